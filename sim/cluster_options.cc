@@ -7,6 +7,7 @@
 #include "kahuna/gateway/http/root.h"
 #include "kahuna/gateway/http/server.h"
 #include "kahuna/gateway/native/native.h"
+#include "kahuna/gateway/redis/server.h"
 #include "kahuna/node/snapshot.h"
 #include "sim/cluster.h"
 
@@ -210,8 +211,11 @@ node::Options Cluster::node_options(size_t node) {
     gateway::http::Limits limits;
     limits.idle_max = options_.http_idle_max;
     if (options_.sessions_spare > 0) limits.connections_max = options_.sessions_spare;
-    o.fronts.push_back(gateway::http::open_http({slots_[node].address.host, kHttpPort},
-                                                gateway::http::make_root, limits));
+    const std::string& host = slots_[node].address.host;
+    o.fronts.push_back(
+        workload_.workload.door == Door::kRedis
+            ? gateway::redis::open_redis({host, kRedisPort}, limits)
+            : gateway::http::open_http({host, kHttpPort}, gateway::http::make_root, limits));
   }
   o.name = slots_[node].name;
   o.listen = slots_[node].address;

@@ -130,10 +130,11 @@ Workload draw_workload(Spec& spec) {
   w.mix.both_compares = weight("mix.if-both", 70, 2, 10);
   if (w.mix.set == 0) w.mix.set = 10;  // something must be written, or the run says nothing
   const std::string door =
-      spec.choice("door", {{"native", 91}, {"http", 3}, {"grpc", 3}, {"mixed", 3}});
+      spec.choice("door", {{"native", 91}, {"http", 2}, {"grpc", 2}, {"mixed", 2}, {"redis", 3}});
   w.door = door == "http"    ? Door::kHttp
            : door == "grpc"  ? Door::kGrpc
            : door == "mixed" ? Door::kMixed
+           : door == "redis" ? Door::kRedis
                              : Door::kNative;
   w.rate = spec.pick("rate", {{2, 6}, {10, 14}, {30, 20}, {100, 30}, {300, 20}, {1000, 8}, {0, 2}});
   w.clients = spec.pick("clients", {{1, 15}, {2, 25}, {3, 25}, {5, 25}, {8, 10}});

@@ -47,11 +47,11 @@ struct OperationMix {
   uint32_t total() const { return set + remove + get + exists + scan; }
 };
 
-// What carries the operations on registers to a node, all but scans: the client library, or one of the node's front
+// The way of the operations on registers to a node, all but scans: the client library, or one of the node's front
 // doors. With kMixed each client host has another.
-enum class Door : uint8_t { kNative, kHttp, kGrpc, kMixed };
-// Where nodes listen for HTTP, in runs that have such a door.
-inline constexpr uint16_t kHttpPort = 8081;
+enum class Door : uint8_t { kNative, kHttp, kGrpc, kMixed, kRedis };
+// Where nodes listen, in runs that have such a door.
+inline constexpr uint16_t kHttpPort = 8081, kRedisPort = 2074;
 
 struct Workload {
   OperationMix mix;              // of registers

@@ -4,6 +4,7 @@
 
 #include "kahuna/client/doors/grpc_client.h"
 #include "kahuna/client/doors/http_client.h"
+#include "kahuna/client/doors/redis_client.h"
 #include "runtime/check.h"
 #include "sim/workload.h"
 #include "sim/workloads/registers.h"
@@ -105,10 +106,13 @@ class ClientDriver::Impl final : public Issuer {
     if (door == Door::kMixed) door = kDoors[number_ % std::size(kDoors)];
     if (door == Door::kNative || number_ >= workload().clients) return;
     client::Options options = options_;
-    for (Address& endpoint : options.endpoints) endpoint.port = kHttpPort;
+    const uint16_t port = door == Door::kRedis ? kRedisPort : kHttpPort;
+    for (Address& endpoint : options.endpoints) endpoint.port = port;
     options.entity = door_number_ = state_.clients++;
     if (door == Door::kGrpc)
       door_ = client::make_grpc_client(host_, options);
+    else if (door == Door::kRedis)
+      door_ = client::make_redis_client(host_, options);
     else
       door_ = client::make_http_client(host_, options, /*by_key=*/door_number_ % 2 == 0);
   }

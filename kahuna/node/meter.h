@@ -1,4 +1,4 @@
-// What clients ask of a node, counted for its operators: by protocol, operation and outcome, with how long it took.
+// Requests of clients, counted for the node's operators: by protocol, operation and outcome, with how long it took.
 // Requests that come from other nodes are counted there.
 //
 // Lives on the home loop.

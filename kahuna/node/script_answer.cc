@@ -33,6 +33,14 @@ std::string write(const ScriptEnd& end, bool forgotten) {
 
 }  // namespace
 
+ScriptEnd overtaken_end(Timestamp age) {
+  return {.outcome = {.kind = script::Kind::kAborted,
+                      .reason = "Transaction aborted: another one has changed what it reads or "
+                                "writes"},
+          .conflict = true,
+          .age = age};
+}
+
 std::string ran_of(const ScriptEnd& end) {
   return write(end, /*forgotten=*/false);
 }

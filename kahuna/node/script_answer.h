@@ -16,6 +16,9 @@ struct ScriptEnd {
   Timestamp age;  // for the next run
 };
 
+// Another transaction was faster; a run as old as `age` may succeed.
+ScriptEnd overtaken_end(Timestamp age = {});
+
 std::string ran_of(const ScriptEnd& end);
 // At most partition::kReplyBodyBytesMax: without the items if need be.
 std::string note_of(const ScriptEnd& end);

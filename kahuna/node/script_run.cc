@@ -137,10 +137,7 @@ class Run {
 
   Response overtaken() {
     SOMETIMES(script_is_overtaken);
-    const ScriptEnd end{
-        .outcome = aborted("Transaction aborted: another one has changed what it reads or writes"),
-        .conflict = true,
-        .age = attempt_.age()};
+    const ScriptEnd end = overtaken_end(attempt_.age());
     if (!call_.again || !may_write_) return provisional(end);
     // An earlier run may have been committed, or may be yet.
     txn::Attempt last_word(call_.program.may_write ? runner_.durable : runner_.ephemeral,

@@ -211,10 +211,7 @@ Result<partition::Reply> run_in_turn(
       if (reply.outcome != partition::Outcome::kDone) {
         // It ended with a conflict, and a conflict is remembered without an answer.
         reply.outcome = partition::Outcome::kDone;
-        reply.body = ran_of({.outcome = {.kind = script::Kind::kAborted,
-                                         .reason = "Transaction aborted: another one has changed "
-                                                   "what it reads or writes"},
-                             .conflict = true});
+        reply.body = ran_of(overtaken_end());
       }
       return reply;
     }

@@ -287,11 +287,7 @@ void Scripts::commit(const Shared& asked, partition::Answer plan, Timestamp now)
         if (!said.ok()) return asked->done(refused(std::move(said.error)));
         if (said.answer != Answer::kDone) {
           SOMETIMES(script_is_overtaken);
-          ran = ran_of({.outcome = {.kind = script::Kind::kAborted,
-                                    .reason = "Transaction aborted: another one has changed "
-                                              "what it reads or writes"},
-                        .conflict = true,
-                        .age = asked->request.age});
+          ran = ran_of(overtaken_end(asked->request.age));
         } else if (said.replayed && is_remembered) {
           SOMETIMES(script_finds_its_first_run);
           ran = std::move(said.body);

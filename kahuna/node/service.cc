@@ -542,7 +542,7 @@ void Service::forward(Request& request, PartitionId id, NodeId leader, Origin or
   const Token token = add(request, id, std::move(origin));
   pending_.find(token)->forwarded_to = leader;
   request.forwarded = true;
-  // What this node has answered with comes first, also for clients that do not say what they have heard.
+  // Writes that this node has answered with come first, also for clients that do not say what they have heard.
   if (writes(request.kind()) && !MUTANT(forwards_without_what_was_heard))
     request.command.heard = std::max(request.command.heard, heard_.version);
   partitions_.wake(id);

@@ -24,7 +24,7 @@ inline constexpr std::array<std::string_view, 5> kStages{"queued", "synced", "fo
                                                          "committed", "applied"};
 using StageTimes = std::array<Latencies, kStages.size()>;
 
-// What the partitions of one loop count.
+// Figures of the partitions of one loop.
 struct LoopCounters {
   StageTimes stages;
   Latencies syncs;              // from an append to the journal until it is on the disk

@@ -27,7 +27,7 @@ class Socket {
   void send(std::string_view text) {
     (void)::send(socket_, text.data(), text.size(), MSG_NOSIGNAL);
   }
-  // What the server takes at once: so many bytes of it.
+  // Bytes that the server takes at once.
   size_t offer(std::string_view text) {
     const ssize_t size = ::send(socket_, text.data(), text.size(), MSG_NOSIGNAL | MSG_DONTWAIT);
     return size > 0 ? static_cast<size_t>(size) : 0;

@@ -12,8 +12,8 @@ import os
 import sys
 import time
 
-sys.path.insert(0, os.path.dirname(os.path.abspath(__file__)))
-import rest  # noqa: E402
+sys.path.insert(0, os.path.dirname(os.path.dirname(os.path.abspath(__file__))))
+from nodes import Cluster  # noqa: E402
 
 EVENT, REFUSED, OPENED = 0, 5, 6
 GOT, INVALID, ON_EPHEMERAL = 3, 100, 109
@@ -96,7 +96,7 @@ def run(ports):
 
 
 def main():
-    with rest.Cluster(sys.argv[1], int(sys.argv[2]) if len(sys.argv) > 2 else None) as cluster:
+    with Cluster(sys.argv[1], int(sys.argv[2]) if len(sys.argv) > 2 else None) as cluster:
         run(cluster.ports)
 
 

@@ -31,7 +31,7 @@ class MemoryWork final : public Work {
   }
 
   std::map<std::string, Seen, std::less<>> keys;
-  std::optional<Error> broken;  // what look() answers
+  std::optional<Error> broken;  // the answer of look()
   int looks = 0;
 };
 

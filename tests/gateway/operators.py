@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""What three nodes tell their operators agrees with what was asked of them, also while one of them is down.
+"""The figures that three nodes tell their operators agree with the requests they got, also while a node is down.
 
     operators.py KAHUNA DEPLOY
 
@@ -9,16 +9,14 @@ import collections
 import json
 import os
 import re
-import shutil
 import subprocess
 import sys
-import tempfile
 import time
 import urllib.error
 import urllib.request
 
-sys.path.insert(0, os.path.dirname(os.path.abspath(__file__)))
-from rest import free_ports  # noqa: E402
+sys.path.insert(0, os.path.dirname(os.path.dirname(os.path.abspath(__file__))))
+from nodes import Cluster  # noqa: E402
 
 SAMPLE = re.compile(r'([a-z_]+)(?:\{(.*)\})? ([0-9.e+-]+)')
 LABEL = re.compile(r'([a-z]+)="((?:[^"\\]|\\.)*)"')
@@ -64,17 +62,8 @@ def expect(what, wanted, found):
 
 def main():
     program, deploy = sys.argv[1:3]
-    ports = free_ports(6)
-    native, http = ports[:3], ports[3:]
-    place = tempfile.mkdtemp(prefix="kahuna-operators-")
-    founders = ",".join(f"n{i + 1}=127.0.0.1:{native[i]}" for i in range(3))
-    nodes = []
-
-    def start(i):
-        log = open(f"{place}/n{i + 1}.log", "a")
-        nodes.append(subprocess.Popen(
-            [program, "server", "--name", f"n{i + 1}", "--listen", f"127.0.0.1:{native[i]}", "--http",
-             f"127.0.0.1:{http[i]}", "--data", f"{place}/n{i + 1}", "--founders", founders], stdout=log, stderr=log))
+    cluster = Cluster(program)
+    http = cluster.ports
 
     def wait(port, path, wanted):
         until = time.time() + 60
@@ -90,16 +79,16 @@ def main():
 
     try:
         # One node alone lives, is not ready, and says why.
-        start(0)
+        cluster.start(0)
         expect("/livez", "ok\n", wait(http[0], "/livez", 200))
         expect("a reason", True, "founded" in wait(http[0], "/readyz", 503))
-        start(1)
-        start(2)
+        cluster.start(1)
+        cluster.start(2)
         for port in http:
             wait(port, "/readyz", 200)
 
         before = total(http, "kahuna_request_duration_seconds_count", protocol="native", operation="set")
-        endpoints = ",".join(f"127.0.0.1:{port}" for port in native)
+        endpoints = ",".join(f"127.0.0.1:{port}" for port in cluster.peers)
         done = subprocess.run([program, "bench", "--json", "--workload", "put", "--connections", "8", "--warmup", "0",
                                "--duration", "2", "--endpoints", endpoints], capture_output=True, text=True, check=True)
         counted = json.loads(done.stdout.splitlines()[-1])
@@ -122,8 +111,7 @@ def main():
             expect(f"{name}, which {deploy} names, is a metric", True, name in known)
 
         # One is down: the others lead all, and say that it is gone.
-        nodes[2].kill()
-        nodes[2].wait()
+        cluster.kill(2)
         until = time.time() + 30
         while leaders(http[:2]) != partitions or total(http[:2], "kahuna_peer_connected", peer="n3") != 0:
             if time.time() > until:
@@ -131,10 +119,7 @@ def main():
             time.sleep(0.2)
         expect("/readyz", 200, get(http[0], "/readyz")[0])
     finally:
-        for node in nodes:
-            node.kill()
-            node.wait()
-        shutil.rmtree(place, ignore_errors=True)
+        cluster.end()
     print("operators: what the nodes tell agrees with what was asked of them")
 
 

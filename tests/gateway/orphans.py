@@ -12,8 +12,8 @@ import os
 import signal
 import sys
 
-sys.path.insert(0, os.path.dirname(os.path.abspath(__file__)))
-import rest  # noqa: E402
+sys.path.insert(0, os.path.dirname(os.path.dirname(os.path.abspath(__file__))))
+from nodes import Cluster  # noqa: E402
 
 SET, COMMITTED, ROLLED_BACK, ABORTED, ERRORED, MISSING, LOCKED = 0, 8, 9, 102, 99, 103, 5
 PERSISTENT = 1
@@ -116,7 +116,7 @@ class Story:
 
 
 def main():
-    with rest.Cluster(sys.argv[1], int(sys.argv[2]) if len(sys.argv) > 2 else None) as cluster:
+    with Cluster(sys.argv[1], int(sys.argv[2]) if len(sys.argv) > 2 else None) as cluster:
         try:
             Story(cluster).run()
         except Exception:

@@ -57,7 +57,7 @@ struct World {
   std::unique_ptr<node::Front> front;
 };
 
-// What an operation has ended with.
+// The end of an operation.
 template <class T>
 struct Heard {
   std::optional<Result<T>> result;

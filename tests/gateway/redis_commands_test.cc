@@ -1,4 +1,4 @@
-// What the recorded commands (vectors/redis.jsonl) do not reach: newer options of Redis, and limits that are ours.
+// Cases that the recorded commands (vectors/redis.jsonl) do not reach: newer options of Redis, and limits that are ours.
 #include <gtest/gtest.h>
 
 #include "kahuna/gateway/redis/commands.h"

@@ -12,16 +12,13 @@ but no error. Where this product answers otherwise on purpose, "ours" has the re
 """
 import json
 import os
-import signal
 import socket
-import subprocess
 import sys
-import tempfile
 import time
 
 HERE = os.path.dirname(os.path.abspath(__file__))
-sys.path.insert(0, HERE)
-from rest import free_ports  # noqa: E402
+sys.path.insert(0, os.path.dirname(HERE))
+from nodes import Cluster  # noqa: E402
 
 
 class Connection:
@@ -95,45 +92,12 @@ def replay(addresses):
     return wrong if count > 0 else 1
 
 
-def is_ready(port):
-    try:
-        connection = Connection(f"127.0.0.1:{port}")
-        return all(connection.send(["SET", f"ready-{port}-{i}", ""]) == "+OK" for i in range(32)) and all(
-            connection.send(["DEL", f"ready-{port}-{i}"]) == 1 for i in range(32)
-        )
-    except OSError:
-        return False
-
-
 def main():
     if sys.argv[1] == "--server":
         return 1 if replay([sys.argv[2]]) else 0
-    ports = list(range(int(sys.argv[2]), int(sys.argv[2]) + 6)) if len(sys.argv) > 2 else free_ports(6)
-    nodes = []
-    with tempfile.TemporaryDirectory(prefix="kahuna-resp-") as place:
-        try:
-            founders = ",".join(f"n{i + 1}=127.0.0.1:{ports[i]}" for i in range(3))
-            for i in range(3):
-                words = [sys.argv[1], "server", "--name", f"n{i + 1}", "--listen", f"127.0.0.1:{ports[i]}",
-                         "--redis", f"127.0.0.1:{ports[i + 3]}", "--data", f"{place}/n{i + 1}", "--founders", founders]
-                log = open(f"{place}/n{i + 1}.log", "w")
-                nodes.append(subprocess.Popen(words, stdout=log, stderr=log))
-            until = time.time() + 60
-            while not all(is_ready(port) for port in ports[3:]):
-                if time.time() > until:
-                    sys.exit("the cluster has not begun to serve:\n" + open(f"{place}/n1.log").read())
-                time.sleep(0.2)
-            wrong = replay([f"127.0.0.1:{port}" for port in ports[3:]])
-            for i, node in enumerate(nodes):
-                if node.poll() is not None:
-                    wrong += 1
-                    print(f"a node has ended with {node.returncode}:\n" + open(f"{place}/n{i + 1}.log").read()[-4000:])
-            return 1 if wrong else 0
-        finally:
-            for node in nodes:
-                if node.poll() is None:
-                    node.send_signal(signal.SIGKILL)
-                    node.wait()
+    with Cluster(sys.argv[1], int(sys.argv[2]) if len(sys.argv) > 2 else None, door="redis") as cluster:
+        wrong = replay([f"127.0.0.1:{port}" for port in cluster.ports])
+        return 1 if wrong + cluster.ended() else 0
 
 
 if __name__ == "__main__":

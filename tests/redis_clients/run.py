@@ -11,14 +11,14 @@ import argparse
 import os
 import pathlib
 import shutil
-import signal
-import socket
 import subprocess
 import sys
-import tempfile
 import time
 
 HERE = pathlib.Path(__file__).resolve().parent
+sys.path.insert(0, str(HERE.parent))
+from nodes import Cluster  # noqa: E402
+
 REDIS_PY = "redis==8.1.0"
 
 
@@ -89,60 +89,6 @@ CLIENTS = {"redis-cli": redis_cli, "redis-py": redis_py, "ioredis, redlock": nod
            "node-redis": node("node_redis.js"), "go-redis, redsync, redislock": go_redis, "Jedis": jedis}
 
 
-def free_ports(count):
-    sockets = [socket.socket() for _ in range(count)]
-    for each in sockets:
-        each.bind(("127.0.0.1", 0))
-    ports = [each.getsockname()[1] for each in sockets]
-    for each in sockets:
-        each.close()
-    return ports
-
-
-def answers(address):
-    """Whether a server takes writes there."""
-    try:
-        with socket.create_connection(address, timeout=5) as connection:
-            connection.sendall(b"SET ready 1\r\n")
-            return connection.recv(100) == b"+OK\r\n"
-    except OSError:
-        return False
-
-
-class Cluster:
-    """Three nodes, each with a port for clients of Redis."""
-
-    def __init__(self, program, first_port):
-        ports = list(range(first_port, first_port + 6)) if first_port else free_ports(6)
-        self.place = tempfile.mkdtemp(prefix="kahuna-redis-")
-        founders = ",".join(f"n{i}=127.0.0.1:{ports[i]}" for i in range(3))
-        self.nodes = []
-        for i in range(3):
-            with open(f"{self.place}/n{i}.log", "w", encoding="utf-8") as log:
-                self.nodes.append(subprocess.Popen(
-                    [program, "server", "--name", f"n{i}", "--listen", f"127.0.0.1:{ports[i]}", "--redis",
-                     f"127.0.0.1:{ports[i + 3]}", "--data", f"{self.place}/n{i}", "--founders", founders],
-                    stdout=log, stderr=log))
-        self.addresses = [("127.0.0.1", port) for port in ports[3:]]
-
-    def await_answers(self):
-        until = time.monotonic() + 60
-        while not all(map(answers, self.addresses)):
-            if time.monotonic() > until or any(each.poll() is not None for each in self.nodes):
-                sys.exit("the cluster has not begun to serve:\n" + self.logs())
-            time.sleep(0.1)
-
-    def logs(self):
-        return "".join(pathlib.Path(f"{self.place}/n{i}.log").read_text(encoding="utf-8") for i in range(3))
-
-    def stop(self):
-        for each in self.nodes:
-            each.send_signal(signal.SIGTERM)
-        for each in self.nodes:
-            each.wait()
-        shutil.rmtree(self.place)
-
-
 def check(name, words, address):
     began = time.monotonic()
     try:
@@ -181,16 +127,10 @@ def main():
     if options.server:
         host, _, port = options.server.rpartition(":")
         sys.exit(0 if all([check(name, words, (host, port)) for name, words in ready.items()]) else 1)
-    cluster = Cluster(options.program, options.first_port)
-    try:
-        cluster.await_answers()
-        works = [check(name, words, cluster.addresses[place % 3]) for place, (name, words) in enumerate(ready.items())]
-        alive = all(each.poll() is None for each in cluster.nodes)
-        if not alive:
-            print("a node has ended:\n" + cluster.logs())
-    finally:
-        cluster.stop()
-    sys.exit(0 if alive and all(works) else 1)
+    with Cluster(options.program, options.first_port, door="redis") as cluster:
+        works = [check(name, words, ("127.0.0.1", cluster.ports[place % 3]))
+                 for place, (name, words) in enumerate(ready.items())]
+        sys.exit(0 if all(works) and not cluster.ended() else 1)
 
 
 if __name__ == "__main__":

@@ -51,7 +51,7 @@ std::string from_base64(std::string_view text) {
 class FieldReader {
  public:
   explicit FieldReader(std::string_view json) : rest_(json) {}
-  // What follows the name and its colon; nothing when no such field comes any more.
+  // The text behind the name and its colon; nothing when no such field comes any more.
   std::string_view find(std::string_view name) {
     const std::string wanted = "\"" + std::string(name) + "\":";
     const size_t at = rest_.find(wanted);

@@ -1,4 +1,4 @@
-// What the first Kahuna's clients are told of one key: types, and moments. REST and gRPC carry them alike.
+// Answers of the first Kahuna about one key: types, and moments. REST and gRPC carry them alike.
 #pragma once
 
 #include <string>

@@ -133,7 +133,7 @@ void PointClient::on_data(ByteView bytes) {
 void PointClient::answered(int64_t number, Answer answer) {
   const auto found = waiting_.find(number);
   if (found == waiting_.end()) return;
-  // What cannot be read says nothing.
+  // An answer that cannot be read says nothing.
   if (found->second.writes && !answer && answer.error().code == ErrorCode::kDamaged)
     answer.error().code = ErrorCode::kUnknown;
   answers_.emplace_back(std::move(found->second.done), std::move(answer));

@@ -1,6 +1,6 @@
 // Operations on single keys over one connection, in a protocol other than the client library's own. 'kahuna bench'
 // measures servers of other protocols with them, and the simulator sends its workload through a node's front doors.
-// Each protocol derives a class of this one. What it does not offer is refused.
+// Each protocol derives a class of this one. Operations that it does not offer are refused.
 //
 // Lives on its host's loop.
 //   P1 all requests of a turn are written together;

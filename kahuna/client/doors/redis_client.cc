@@ -1,6 +1,7 @@
 #include "kahuna/client/doors/redis_client.h"
 
 #include <charconv>
+#include <initializer_list>
 #include <utility>
 
 #include "kahuna/client/doors/point_client.h"
@@ -9,7 +10,7 @@
 namespace kahuna::client {
 namespace {
 
-// A server's answer (RESP2), of the types that SET and GET have.
+// A server's answer (RESP2) to a command on one key.
 struct RedisAnswer {
   char type = '-';  // + - : $
   std::string text;
@@ -38,6 +39,15 @@ bool read_answer(std::string_view input, size_t& at, RedisAnswer& answer, bool& 
   return true;
 }
 
+// Kahuna says with these codes that nothing was done (kahuna/gateway/redis/cluster.h).
+Error error_of(const std::string& text) {
+  const std::string told = "the server says: " + text;
+  if (text.starts_with("ERR outcome unknown")) return {ErrorCode::kUnknown, told};
+  for (const std::string_view again : {"TRYAGAIN", "CLUSTERDOWN", "LOADING"})
+    if (text.starts_with(again)) return {ErrorCode::kUnavailable, told};
+  return {ErrorCode::kInvalid, told};
+}
+
 class RedisClient final : public PointClient {
  public:
   RedisClient(Host& host, const Options& options)
@@ -46,20 +56,37 @@ class RedisClient final : public PointClient {
 
  private:
   bool offers(const PointRequest& request) const override {
-    return request.kind != PointRequest::Kind::kDelete;
+    const SetOptions* its = request.conditions;
+    if (!its) return true;
+    // IFEQ needs a value that is there, and one command takes one condition.
+    return !its->if_revision && its->if_value != "" &&
+           its->if_exists + its->if_absent + its->if_value.has_value() <= 1;
   }
   int64_t request(const PointRequest& request) override {
-    const bool puts = request.writes();
-    output() += puts ? "*3\r\n" : "*2\r\n";
-    add_word(puts ? "SET" : "GET");
-    add_word(request.key);
-    if (puts) add_word(request.value);
+    switch (request.kind) {
+      case PointRequest::Kind::kGet: write({"GET", request.key}); break;
+      case PointRequest::Kind::kExists: write({"EXISTS", request.key}); break;
+      case PointRequest::Kind::kDelete: write({"DEL", request.key}); break;
+      case PointRequest::Kind::kPut: {
+        const SetOptions none;
+        const SetOptions& its = request.conditions ? *request.conditions : none;
+        if (its.if_value)
+          write({"SET", request.key, request.value, "IFEQ", *its.if_value});
+        else if (its.if_exists || its.if_absent)
+          write({"SET", request.key, request.value, its.if_exists ? "XX" : "NX"});
+        else
+          write({"SET", request.key, request.value});
+      }
+    }
     return asked_++;
   }
-  void add_word(std::string_view word) {
-    output() += "$" + std::to_string(word.size()) + "\r\n";
-    output() += word;
-    output() += "\r\n";
+  void write(std::initializer_list<std::string_view> words) {
+    output() += "*" + std::to_string(words.size()) + "\r\n";
+    for (const std::string_view word : words) {
+      output() += "$" + std::to_string(word.size()) + "\r\n";
+      output() += word;
+      output() += "\r\n";
+    }
   }
 
   Result<> read(ByteView bytes) override {
@@ -71,8 +98,8 @@ class RedisClient final : public PointClient {
       if (damaged) return fail(ErrorCode::kDamaged, "the server does not speak Redis' protocol");
       const int64_t number = answered_++;
       if (answer.type == '-')
-        answered(number, fail(ErrorCode::kInvalid, "the server says: " + answer.text));
-      else if (answer.is_null)
+        answered(number, fail(error_of(answer.text)));
+      else if (answer.is_null || (answer.type == ':' && answer.text == "0"))
         answered(number, PointAnswer{});
       else
         answered(number, PointAnswer{.done = true, .value = std::move(answer.text)});

@@ -1,4 +1,4 @@
-// Puts and gets against a Redis server, for 'kahuna bench'.
+// Operations on single keys with the commands of Redis. It has no revisions.
 #pragma once
 
 #include <memory>
@@ -7,7 +7,7 @@
 
 namespace kahuna::client {
 
-// The first endpoint counts.
+// Connects to one of the endpoints: `entity` says which.
 std::unique_ptr<PointClient> make_redis_client(Host& host, const Options& options);
 
 }  // namespace kahuna::client

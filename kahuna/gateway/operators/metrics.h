@@ -1,4 +1,4 @@
-// What /metrics tells of a node.
+// The figures of a node, for /metrics.
 #pragma once
 
 #include <string>

@@ -129,7 +129,7 @@ class Holds {
       if (wish_.at) holds.back().at = wish_.at;
     }
     if (!is_sound(holds)) return {.type = Type::kInvalidInput};
-    // One that ends meanwhile has let go of its history.
+    // A hold that ends meanwhile has let go of its history.
     const Type type = ask(std::move(requests));
     return type == Type::kSet ? write(std::move(holds)) : HistoryReply{.type = type};
   }

@@ -199,7 +199,7 @@ struct Sequence {
   int64_t revision = 0;
   Moment created, updated;
 };
-// What is absent stays as it is.
+// Absent fields stay as they are.
 struct SequenceChange {
   std::string name;
   std::optional<int64_t> current, initial, increment, max, block_size;

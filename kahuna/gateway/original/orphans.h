@@ -10,7 +10,7 @@
 
 namespace kahuna::gateway::original {
 
-// What the anchor remembers of a session that was given up so.
+// The anchor's note of a session that was given up so.
 inline constexpr std::string_view kGivenUp = "given up";
 
 // kCommitted, or kAborted. kErrored: the anchor does not answer, or does not remember so much any more.

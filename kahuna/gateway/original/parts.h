@@ -41,7 +41,7 @@ Hold begin_hold(Asking& asking, Suspend s, const std::string& holder, const Mome
 Hold renew_hold(Asking& asking, Suspend s, const std::string& id, int64_t lease_ms);
 Hold end_hold(Asking& asking, Suspend s, const std::string& id);
 Floor find_floor(Asking& asking, Suspend s);
-// What the cluster holds under a name (kahuna/node/horizon.h). `lease_ms` 0: no longer; `renews`: only if it is held.
+// A hold of the cluster under a name (kahuna/node/horizon.h). `lease_ms` 0: no longer; `renews`: only if it is held.
 node::Request hold_request(const std::string& name, const Moment& at, int64_t lease_ms,
                            bool renews = false);
 // The names of all holds that begin so.

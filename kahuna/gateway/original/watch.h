@@ -45,7 +45,7 @@ struct Frame {
   std::vector<int64_t> partitions;  // kOpened: that are watched
 };
 
-// Who takes the frames.
+// The receiver of the frames.
 class Watcher {
  public:
   virtual ~Watcher() = default;

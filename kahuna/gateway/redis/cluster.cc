@@ -1,37 +1,14 @@
 #include "kahuna/gateway/redis/cluster.h"
 
-#include <utility>
+#include <string_view>
+
+#include "runtime/probe.h"
 
 namespace kahuna::gateway::redis {
 
-node::Response Cluster::ask(Suspend s, node::Request request) {
-  std::vector<node::Request> one;
-  one.push_back(std::move(request));
-  return std::move(ask_all(s, std::move(one))[0]);
-}
-
-std::vector<node::Response> Cluster::ask_all(Suspend s, std::vector<node::Request> requests) {
-  // It outlives a fiber that is cancelled.
-  struct Asked {
-    std::vector<node::Response> responses;
-    size_t left = 0;
-    Callback<void()> wake;
-  };
-  const auto asked = std::make_shared<Asked>();
-  asked->responses.resize(requests.size());
-  asked->left = requests.size();
-  asked->wake = s.waker();
-  for (size_t i = 0; i < requests.size(); ++i)
-    router.ask(std::move(requests[i]), deadline(), [asked, i](node::Response&& response) {
-      asked->responses[i] = std::move(response);
-      if (--asked->left == 0) std::exchange(asked->wake, {})();
-    });
-  while (asked->left > 0) s.park();
-  return std::move(asked->responses);
-}
-
 Reply reply_of(const Error& error) {
-  if (did_it_happen(error.code) == Happened::kUnknown)
+  if (did_it_happen(error.code) == Happened::kUnknown &&
+      !MUTANT(redis_denies_what_may_have_happened))
     return Reply::error("ERR outcome unknown: " + error.text);
   switch (error.code) {
     case ErrorCode::kOverloaded: return Reply::error("TRYAGAIN " + error.text);

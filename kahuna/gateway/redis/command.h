@@ -37,7 +37,7 @@ struct Keys {
   bool is_counted = false;  // the word ahead of them says how many there are
 };
 
-// What the connection does itself.
+// Commands that the connection carries out itself.
 enum class Control : uint8_t { kNone, kMulti, kExec, kDiscard, kWatch, kUnwatch, kQuit, kReset };
 
 struct Command {

@@ -18,7 +18,7 @@ class Commands {
   explicit Commands(const Clock& clock);
   Commands(const Commands&) = delete;
   Commands& operator=(const Commands&) = delete;
-  // Whatever its case. Null: there is none.
+  // Case does not matter. Null: there is none.
   const Command* find(std::string_view name) const;
   const std::vector<Command>& all() const { return rows_; }
 
@@ -64,7 +64,7 @@ extern const Plain kPlainExpire;
 Result<Reply> incr(Words words, Work& work);  // DECR, INCRBY and DECRBY, too
 Result<Reply> incrbyfloat(Words words, Work& work);
 extern const Plain kPlainIncr;
-// What a command with kPlainIncr adds; none: it is wrong.
+// The number that a command with kPlainIncr adds; none: the command is wrong.
 std::optional<int64_t> amount_added(Words words);
 void ask_addition(std::string_view key, int64_t amount, partition::Command& command);
 

@@ -208,11 +208,12 @@ void Connection::ask(const CountedPtr<Entry>& entry) {
   house_.cluster.service.ask(std::move(request), entry, 0);
 }
 
-// What was refused for the moment waits there for another leader, with the same id.
+// A request that was refused for the moment waits there for another leader, with the same id.
 void Connection::ask_again(Entry& entry) {
   entry.is_retried = true;
   node::Request request;
   CHECK(make_request(*entry.command, entry.words(), request.command));
+  if (MUTANT(redis_asks_again_as_new)) entry.operation = house_.cluster.next_operation();
   request.command.operation = entry.operation;
   request.again = entry.is_doubtful;
   if (!entry.command->writes) ++asked_;
@@ -224,7 +225,7 @@ void Connection::ask_again(Entry& entry) {
 
 // --- replies ---
 
-// What waits for the first one does not keep it from being read.
+// Replies that wait for the first one do not keep it from being read.
 bool Connection::has_room(const Entry& entry) const {
   const bool is_first = &entry == entries_[first_].get();
   return (is_first ? 0 : held_bytes_) + wire_.unsent_bytes() < kUnreadBytesMax;

@@ -12,7 +12,7 @@ namespace kahuna::gateway::redis {
 
 class Entry;
 
-// Who has sent it.
+// The sender of an entry.
 class Sender {
  public:
   virtual ~Sender() = default;

@@ -1,4 +1,4 @@
-// What clients send when they connect, and other commands that ask no key.
+// Commands that clients send when they connect, and others that ask no key.
 #include <algorithm>
 #include <array>
 #include <utility>

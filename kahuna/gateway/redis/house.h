@@ -1,4 +1,4 @@
-// What all connections of the port share, and what is known of each client.
+// The state that all connections of the port share, and that of each client.
 #pragma once
 
 #include <cstdint>

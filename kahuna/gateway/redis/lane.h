@@ -1,4 +1,4 @@
-// Transactions over several partitions for pipelines: one at a time on this node. What its clients send meanwhile goes into
+// Transactions over several partitions for pipelines: one at a time on this node. Commands that come meanwhile go into
 // the next one, so they are not in each other's way, and many share its cost.
 #pragma once
 

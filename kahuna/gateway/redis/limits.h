@@ -40,7 +40,7 @@ inline constexpr size_t kHashBytesMax = partition::kValueBytesMax;
 inline constexpr size_t kKeysMax = 10'000;
 // Values that one transaction reads, MGET among them.
 inline constexpr size_t kReadBytesMax = size_t{64} << 20;
-// What one transaction writes: keys and values, and kPerKeyBytes for each. Nodes take no more.
+// Bytes that one transaction writes: keys and values, and kPerKeyBytes for each. Nodes take no more.
 inline constexpr size_t kWrittenBytesMax = size_t{2} << 20, kPerKeyBytes = 100;
 
 // SCAN, KEYS and DBSIZE read so many names at once; KEYS answers with so many bytes at most.

@@ -75,7 +75,7 @@ void Connection::reset() {
   client_.version = Version::kResp2;
 }
 
-// What the client has sent behind it is not carried out.
+// Commands that the client has sent behind it are not carried out.
 void Connection::leave() {
   is_leaving_ = true;
   for (size_t i = next_; i < entries_.size(); ++i) {

@@ -13,7 +13,7 @@
 
 namespace kahuna::gateway::redis {
 
-// What is different after each change of a key. A deleted one has another mark than one that never was.
+// A mark that is different after each change of a key. A deleted one has another mark than one that never was.
 struct Mark {
   bool exists = false;
   Revision revision;
@@ -21,7 +21,7 @@ struct Mark {
   friend bool operator==(const Mark&, const Mark&) = default;
 };
 
-// The keys as the commands of one attempt see and change them. What they write is sent at the end.
+// The keys as the commands of one attempt see and change them. Their writes are sent at the end.
 class Pages final : public Work {
  public:
   Pages(Suspend s, txn::Attempt& attempt) : s_(s), attempt_(attempt) {}
@@ -46,7 +46,7 @@ class Pages final : public Work {
     Mark mark;
   };
   struct Page {
-    std::optional<Found> found;        // what lies in the cluster
+    std::optional<Found> found;        // the key as the cluster has it
     std::optional<std::string> value;  // written
     std::optional<int64_t> ttl_ms;     // likewise, if sets_expiry
     bool sets_expiry = false, removes = false;

@@ -138,7 +138,6 @@ class Run {
     node::Request request;
     if (!make_request(*entry.command, entry.words(), request.command))
       return carry_out_step(step.begin, step.end);
-    request.command.operation = house_.cluster.next_operation();
     node::Response response = house_.cluster.ask(s_, std::move(request));
     const std::optional<Reply> reply = read_response(*entry.command, entry.words(), response);
     if (!reply) return carry_out_step(step.begin, step.end);
@@ -149,10 +148,9 @@ class Run {
   void add(const Step& step) {
     node::Request request;
     ask_addition(entries_[step.begin]->words()[1], step.sum, request.command);
-    request.command.operation = house_.cluster.next_operation();
     node::Response response = house_.cluster.ask(s_, std::move(request));
     const std::optional<Reply> last = kPlainIncr.answer({}, response);
-    // What lies there is no number, or too large a one.
+    // The value there is no number, or too large a one.
     if (response.error.code == ErrorCode::kInvalid || (response.ok() && !last))
       return carry_out_step(step.begin, step.end);
     if (!response.ok()) failure_ = response.error;

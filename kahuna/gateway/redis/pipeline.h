@@ -1,5 +1,5 @@
-// Writes that follow each other on one connection, and reads between them. Whoever sees the effect of one sees those of
-// all ahead of it.
+// Writes that follow each other on one connection, and reads between them. A client that sees the effect of one write
+// sees those of all ahead of it.
 //
 //   W1 commands that may be carried out at once take one step: reads, additions to one key, and writes that look at
 //      nothing and lie in one partition;

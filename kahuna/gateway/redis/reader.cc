@@ -11,7 +11,7 @@
 namespace kahuna::gateway::redis {
 namespace {
 
-// What an idle connection keeps.
+// Memory that an idle connection keeps.
 constexpr size_t kKeptBytes = 1024;
 constexpr std::string_view kLineEnd = "\r\n";
 

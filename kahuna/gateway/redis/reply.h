@@ -1,4 +1,4 @@
-// What a Redis command is answered, as a value: both versions of the protocol are written from it.
+// The answer to a Redis command, as a value: both versions of the protocol are written from it.
 #pragma once
 
 #include <cstdint>

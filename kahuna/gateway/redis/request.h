@@ -12,7 +12,7 @@ bool is_single_read(const Command& command, Words words);
 
 // False: it needs a transaction.
 bool make_request(const Command& command, Words words, partition::Command& request);
-// What the answer to that means. None: a transaction must tell.
+// The reply that the answer means. None: a transaction must tell.
 std::optional<Reply> read_response(const Command& command, Words words, node::Response& response);
 
 }  // namespace kahuna::gateway::redis

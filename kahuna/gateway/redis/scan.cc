@@ -21,7 +21,7 @@ struct Page {
   Timestamp at;      // what was there then
 };
 
-// What all keys that fit the pattern begin with.
+// The text with which all keys begin that fit the pattern.
 std::string prefix_of(std::string_view pattern) {
   return std::string(pattern.substr(0, pattern.find_first_of("*?[\\")));
 }

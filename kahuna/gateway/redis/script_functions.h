@@ -1,4 +1,4 @@
-// What the scripts of lock libraries do with keys: a lock is a key whose value its holder knows.
+// The work of the lock libraries' scripts: a lock is a key whose value its holder knows.
 //
 // `keys` and `args` are what a script calls KEYS and ARGV. The first argument is always the value, `ttl` a time in
 // milliseconds. A lock is held when its key has the value. A time to live that is over removes the key.

@@ -12,7 +12,7 @@
 namespace kahuna::gateway::redis {
 namespace {
 
-// What the words of SET ask for behind its value.
+// The options of SET, behind its value.
 struct SetOptions {
   bool if_absent = false, if_exists = false, gets = false, keeps_expiry = false;
   std::optional<std::string_view> if_value, unless_value;

@@ -20,7 +20,7 @@ using WatchList = std::shared_ptr<std::vector<Watched>>;
 // Adds the keys of `entry` to the list.
 void run_watch(House& house, CountedPtr<Entry> entry, WatchList list);
 
-// What was queued between MULTI and EXEC.
+// Commands that were queued between MULTI and EXEC.
 struct Queued {
   Entries entries;
   std::vector<std::optional<Reply>> replies;  // of commands that ask no key

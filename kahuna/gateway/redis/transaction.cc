@@ -54,7 +54,7 @@ class Run {
       if (!replies && !attempt.is_overtaken()) return replies;
       if (replies && !is_overtaken_) return replies;
       SOMETIMES(redis_transaction_is_overtaken);
-      // One that reads nothing has no age yet.
+      // A transaction that reads nothing has no age yet.
       age = attempt.age() ? attempt.age() : began_;
       const auto half = static_cast<uint64_t>(pause.nanos() / 2);
       const Time again = cluster_.host.clock->now() +
@@ -107,7 +107,7 @@ class Run {
     }
     // Also when it writes nothing: then it hears whether what it has read was the newest.
     ASSIGN_OR_RETURN(const std::optional<txn::Committed> committed, attempt.commit(s_));
-    is_overtaken_ = !committed;
+    is_overtaken_ = !committed && !MUTANT(redis_overlooks_a_conflict);
     return replies;
   }
 

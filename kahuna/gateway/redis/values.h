@@ -1,4 +1,4 @@
-// What lies under a key: a text, or a small hash.
+// The value of a key: a text, or a small hash.
 //
 // A hash is one value: kHashBegin, then each field and its value, both with their length ahead (32 bits, the lowest
 // byte first), in the order in which the fields came. No text of people begins like it.

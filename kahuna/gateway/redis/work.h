@@ -15,7 +15,7 @@ class Work {
   struct Seen {
     bool exists = false;
     std::string value;
-    std::optional<int64_t> ttl_ms;  // what is left of it; none: it does not expire
+    std::optional<int64_t> ttl_ms;  // the time that is left; none: the key does not expire
   };
   virtual ~Work() = default;
 
