@@ -40,6 +40,8 @@ if(CMAKE_CXX_COMPILER_ID STREQUAL "GNU")
   # g++ 12 reports false positives of these three in optimised std::string and std::expected code.
   add_compile_options(-Wno-restrict -Wno-maybe-uninitialized -Wno-array-bounds -Wno-dangling-pointer
                       -Wno-stringop-overflow -Wno-stringop-overread)
+  # Sources that are compiled together are included files, where g++ warns of members of local types.
+  add_compile_options($<$<COMPILE_LANGUAGE:CXX>:-Wno-subobject-linkage>)
 endif()
 if(KAHUNA_SANITIZE)
   string(REPLACE ";" "," sanitizers "${KAHUNA_SANITIZE}")
@@ -70,9 +72,40 @@ target_link_libraries(kahuna_precompiled_tests PRIVATE GTest::gtest rapidcheck r
 set(KAHUNA_TEST_OPTIONS -O0 -Wno-dangling-else)
 target_compile_options(kahuna_precompiled_tests PRIVATE ${KAHUNA_TEST_OPTIONS})
 
+# kahuna_compile_together(target [ALONE a.cc …]): the compiler reads some eight sources of a folder as one unit, since
+# their common headers cost it more than they do. The first word of a file's name picks its unit, so a new file seldom
+# moves others. Files of one folder therefore need distinct names in their anonymous namespaces.
+function(kahuna_compile_together target)
+  cmake_parse_arguments(ARG "" "" "ALONE" ${ARGN})
+  set_target_properties(${target} PROPERTIES UNITY_BUILD ON UNITY_BUILD_MODE GROUP)
+  get_target_property(sources ${target} SOURCES)
+  foreach(source ${sources})
+    cmake_path(ABSOLUTE_PATH source)
+    cmake_path(GET source FILENAME file)
+    cmake_path(GET source PARENT_PATH folder)
+    cmake_path(IS_PREFIX PROJECT_BINARY_DIR ${source} generated)
+    if(generated OR file IN_LIST ARG_ALONE)
+      continue()
+    endif()
+    file(GLOB neighbours ${folder}/*.cc)
+    list(LENGTH neighbours count)
+    set(units 1)
+    while(count GREATER 12)  # units double, so a growing folder only parts files and never joins others
+      math(EXPR count "${count} / 2")
+      math(EXPR units "${units} * 2")
+    endwhile()
+    string(REGEX MATCH "^[a-z0-9]+" word ${file})
+    string(MD5 hash ${word})
+    string(SUBSTRING ${hash} 0 4 hash)
+    math(EXPR unit "0x${hash} % ${units}")
+    cmake_path(GET folder FILENAME folder_name)
+    set_source_files_properties(${source} PROPERTIES UNITY_GROUP ${folder_name}_${unit})
+  endforeach()
+endfunction()
+
 # kahuna_library(name DEPENDS a b … [PUBLIC_DEPENDS c …]): a static library of every .cc in this folder.
 function(kahuna_library name)
-  cmake_parse_arguments(ARG "" "" "DEPENDS;PUBLIC_DEPENDS;EXCLUDE" ${ARGN})
+  cmake_parse_arguments(ARG "" "" "DEPENDS;PUBLIC_DEPENDS;EXCLUDE;ALONE" ${ARGN})
   file(GLOB sources CONFIGURE_DEPENDS *.cc)
   foreach(excluded ${ARG_EXCLUDE})
     list(REMOVE_ITEM sources ${CMAKE_CURRENT_SOURCE_DIR}/${excluded})
@@ -85,6 +118,8 @@ function(kahuna_library name)
   target_include_directories(${name} PRIVATE ${PROJECT_SOURCE_DIR})
   target_link_libraries(${name} PRIVATE ${ARG_DEPENDS} PUBLIC ${ARG_PUBLIC_DEPENDS})
   target_precompile_headers(${name} REUSE_FROM kahuna_precompiled)
+  # At the end of the folder's CMakeLists.txt, which may add sources.
+  cmake_language(EVAL CODE "cmake_language(DEFER CALL kahuna_compile_together ${name} ALONE ${ARG_ALONE})")
 endfunction()
 
 # kahuna_test(name SOURCES a.cc … DEPENDS lib …): one GoogleTest program, each TEST a ctest case.

@@ -1,17 +1,31 @@
-// Standard headers that nearly every source file includes (see kahuna.cmake). Each file still names
+// Libraries' headers that nearly every source file includes (see kahuna.cmake). Each file still names
 // what it uses.
+#include <flatbuffers/flatbuffers.h>
+
 #include <algorithm>
+#include <array>
+#include <atomic>
+#include <bit>
+#include <charconv>
+#include <chrono>
+#include <cmath>
 #include <cstdint>
 #include <cstring>
 #include <deque>
 #include <expected>
 #include <functional>
+#include <limits>
+#include <list>
 #include <map>
 #include <memory>
+#include <mutex>
 #include <optional>
 #include <set>
+#include <span>
 #include <string>
 #include <string_view>
+#include <unordered_map>
+#include <unordered_set>
 #include <utility>
 #include <variant>
 #include <vector>

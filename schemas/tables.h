@@ -3,6 +3,7 @@
 
 #include <flatbuffers/flatbuffers.h>
 
+#include <string>
 #include <string_view>
 #include <vector>
 
@@ -14,9 +15,20 @@ inline std::string_view view_of(const flatbuffers::Vector<uint8_t>* bytes) {
   return {reinterpret_cast<const char*>(bytes->data()), bytes->size()};
 }
 
+// A copy, which outlives the table.
+inline std::string text_of(const flatbuffers::Vector<uint8_t>* bytes) {
+  return std::string(view_of(bytes));
+}
+
 inline flatbuffers::Offset<flatbuffers::Vector<uint8_t>> bytes_in(
     flatbuffers::FlatBufferBuilder& builder, std::string_view text) {
   if (text.empty()) return {};
+  return builder.CreateVector(reinterpret_cast<const uint8_t*>(text.data()), text.size());
+}
+
+// Writes an empty text too, for readers that tell it from an absent one.
+inline flatbuffers::Offset<flatbuffers::Vector<uint8_t>> present_bytes_in(
+    flatbuffers::FlatBufferBuilder& builder, std::string_view text) {
   return builder.CreateVector(reinterpret_cast<const uint8_t*>(text.data()), text.size());
 }
 

@@ -9,7 +9,7 @@ namespace {
 
 constexpr std::string_view kBlank = " \t\r";
 
-std::unexpected<Error> wrong(std::string text) {
+std::unexpected<Error> bad_words(std::string text) {
   return fail(ErrorCode::kInvalid, std::move(text));
 }
 
@@ -46,7 +46,7 @@ Result<std::string> WordReader::word(std::string_view ends) {
          ends.find(rest_[0]) == std::string_view::npos) {
     if (rest_.starts_with("\u201c") || rest_.starts_with("\u201d") || rest_.starts_with("\u2018") ||
         rest_.starts_with("\u2019"))
-      return wrong("these are typographic quotes: write \" or '");
+      return bad_words("these are typographic quotes: write \" or '");
     const char c = rest_[0];
     rest_.remove_prefix(1);
     if (c == '\'' || c == '`') {
@@ -64,7 +64,7 @@ Result<std::string> WordReader::word(std::string_view ends) {
 
 Result<> WordReader::literal(char quote, std::string& word) {
   const size_t end = rest_.find(quote);
-  if (end == std::string_view::npos) return wrong(std::string("a ") + quote + " is not closed");
+  if (end == std::string_view::npos) return bad_words(std::string("a ") + quote + " is not closed");
   word.append(rest_.substr(0, end));
   rest_.remove_prefix(end + 1);
   return {};
@@ -81,17 +81,17 @@ Result<> WordReader::quoted(std::string& word) {
     }
     RETURN_IF_ERROR(escape(word));
   }
-  return wrong("a \" is not closed");
+  return bad_words("a \" is not closed");
 }
 
 Result<> WordReader::escape(std::string& word) {
-  if (rest_.empty()) return wrong("nothing follows the last \\");
+  if (rest_.empty()) return bad_words("nothing follows the last \\");
   const char c = rest_[0];
   rest_.remove_prefix(1);
   if (c == 'x') {
     const auto high = rest_.size() < 2 ? std::nullopt : digit_of(rest_[0]);
     const auto low = rest_.size() < 2 ? std::nullopt : digit_of(rest_[1]);
-    if (!high || !low) return wrong("\\x is followed by two hexadecimal digits");
+    if (!high || !low) return bad_words("\\x is followed by two hexadecimal digits");
     word.push_back(static_cast<char>(*high << 4 | *low));
     rest_.remove_prefix(2);
   } else {

@@ -7,6 +7,7 @@
 #include "kahuna/partition/position.h"
 #include "runtime/check.h"
 #include "runtime/probe.h"
+#include "schemas/tables.h"
 
 namespace kahuna::client {
 namespace {

@@ -2,8 +2,10 @@
 
 #include <algorithm>
 
+#include "kahuna/client/request.h"
 #include "schemas/body.h"
 #include "schemas/keys_generated.h"
+#include "schemas/tables.h"
 
 namespace kahuna::client {
 namespace {
@@ -12,18 +14,9 @@ namespace {
 constexpr uint8_t kDelete = 2, kGet = 3, kTimestamp = 10, kHold = 11, kList = 12, kPut = 17,
                   kExtend = 18, kRead = 20, kHistory = 21, kRange = 22;
 
-std::string text_of(const flatbuffers::Vector<uint8_t>* bytes) {
-  if (!bytes) return {};
-  return {reinterpret_cast<const char*>(bytes->data()), bytes->size()};
-}
-
 // At least one: zero means none.
 uint64_t millis_of(std::optional<Duration> ttl) {
   return ttl ? static_cast<uint64_t>(std::max<int64_t>(ttl->nanos() / 1'000'000, 1)) : 0;
-}
-
-std::unexpected<Error> strange() {
-  return fail(ErrorCode::kVersion, "the server's answer is not understood");
 }
 
 Callback<void(Result<Reply>)> as_write(Callback<void(Result<WriteReply>)> done) {

@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <charconv>
 
+#include "kahuna/client/request.h"
 #include "schemas/body.h"
 #include "schemas/keys_generated.h"
 #include "schemas/leases_generated.h"
@@ -13,13 +14,10 @@ namespace {
 // kahuna/partition/kinds.cc
 constexpr uint8_t kPut = 17, kGrant = 24, kRenew = 25, kRevoke = 26, kAttach = 27, kShow = 28;
 
-uint64_t millis_of(Duration ttl) {
+uint64_t lease_millis(Duration ttl) {
   return static_cast<uint64_t>(std::max<int64_t>(ttl.nanos() / 1'000'000, 1));
 }
 
-std::unexpected<Error> strange() {
-  return fail(ErrorCode::kVersion, "the server's answer is not understood");
-}
 std::unexpected<Error> ended(uint64_t lease) {
   return fail(ErrorCode::kInvalid, "lease " + lease_name(lease) + " has ended");
 }
@@ -50,7 +48,7 @@ std::optional<uint64_t> lease_id(std::string_view name) {
 void grant_lease(Client& client, uint64_t id, Duration ttl, std::optional<Duration> timeout,
                  Callback<void(Result<>)> done) {
   Request request = request_for(kGrant, id, timeout);
-  request.body = grant_body(millis_of(ttl));
+  request.body = grant_body(lease_millis(ttl));
   client.ask(std::move(request), [done = std::move(done)](Result<Reply> reply) mutable {
     reply ? done({}) : done(fail(std::move(reply.error())));
   });
@@ -60,7 +58,7 @@ void renew_lease(Client& client, uint64_t id, std::optional<Duration> ttl,
                  std::optional<Duration> timeout,
                  Callback<void(Result<std::optional<Duration>>)> done) {
   Request request = request_for(kRenew, id, timeout);
-  request.body = grant_body(ttl ? millis_of(*ttl) : 0);
+  request.body = grant_body(ttl ? lease_millis(*ttl) : 0);
   client.ask(std::move(request), [done = std::move(done)](Result<Reply> reply) mutable {
     if (!reply) return done(fail(std::move(reply.error())));
     if (!reply->done) return done(std::nullopt);

@@ -5,10 +5,12 @@
 #include <utility>
 
 #include "kahuna/client/keys.h"
+#include "kahuna/client/request.h"
 #include "kahuna/partition/position.h"
 #include "runtime/probe.h"
 #include "schemas/body.h"
 #include "schemas/locks_generated.h"
+#include "schemas/tables.h"
 
 namespace kahuna::client {
 namespace {
@@ -18,12 +20,7 @@ constexpr uint8_t kLock = 31, kRenew = 32, kUnlock = 33, kShow = 34;
 constexpr Duration kWaitMax = Duration::seconds(200);  // of one request
 constexpr uint32_t kShownAtOnce = 200;
 
-std::string text_of(const flatbuffers::Vector<uint8_t>* bytes) {
-  if (!bytes) return {};
-  return {reinterpret_cast<const char*>(bytes->data()), bytes->size()};
-}
-
-uint64_t millis_of(Duration time) {
+uint64_t lock_millis(Duration time) {
   return static_cast<uint64_t>(std::max<int64_t>(time.nanos() / 1'000'000, 1));
 }
 Duration of_millis(uint64_t millis) {
@@ -32,10 +29,6 @@ Duration of_millis(uint64_t millis) {
 
 std::string key_of(std::string_view name) {
   return std::string(partition::kLockPrefix) + std::string(name);
-}
-
-std::unexpected<Error> strange() {
-  return fail(ErrorCode::kVersion, "the server's answer is not understood");
 }
 
 auto grant_of(Callback<void(Result<Grant>)> done) {
@@ -71,8 +64,8 @@ void acquire_lock(Client& client, std::string_view name, const LockOptions& opti
     };
     const auto owner = bytes(options.owner);
     const auto about = bytes(options.about);
-    return locks::CreateAcquire(builder, owner, millis_of(options.ttl), options.shared, about,
-                                wait > Duration() ? millis_of(wait) : 0);
+    return locks::CreateAcquire(builder, owner, lock_millis(options.ttl), options.shared, about,
+                                wait > Duration() ? lock_millis(wait) : 0);
   });
   client.ask(std::move(request), grant_of(std::move(done)));
 }
@@ -82,7 +75,7 @@ void renew_lock(Client& client, std::string_view name, std::string_view owner, D
   client.ask({.kind = kRenew,
               .writes = true,
               .key = key_of(name),
-              .body = owner_body(owner, millis_of(ttl))},
+              .body = owner_body(owner, lock_millis(ttl))},
              grant_of(std::move(done)));
 }
 

@@ -1,5 +1,7 @@
 #include "kahuna/client/request.h"
 
+#include "schemas/tables.h"
+
 namespace kahuna::client {
 
 using Bytes = flatbuffers::Vector<uint8_t>;
@@ -48,7 +50,8 @@ Page page(const wire::Response& response) {
                                              .revision = Revision(item->revision()),
                                              .stamp = Watermark(item->stamp()),
                                              .version = Timestamp(item->version())},
-                              .ttl = Duration::millis(static_cast<int64_t>(std::min<uint64_t>(item->ttl_ms(), kTtlMsMax)))});
+                              .ttl = Duration::millis(static_cast<int64_t>(
+                                  std::min<uint64_t>(item->ttl_ms(), kTtlMsMax)))});
   }
   return page;
 }
@@ -67,11 +70,6 @@ Reply reply(const wire::Response& response) {
 }
 
 }  // namespace
-
-std::string text_of(const Bytes* bytes) {
-  if (!bytes) return {};
-  return std::string(reinterpret_cast<const char*>(bytes->data()), bytes->size());
-}
 
 // Status and the like are not of either half.
 static wire::RequestKind ephemeral_kind(const Operation& operation) {

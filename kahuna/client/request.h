@@ -6,8 +6,10 @@
 
 namespace kahuna::client {
 
-// "" when there are none.
-std::string text_of(const flatbuffers::Vector<uint8_t>* bytes);
+// The error for an answer of an unexpected shape.
+inline std::unexpected<Error> strange() {
+  return fail(ErrorCode::kVersion, "the server's answer is not understood");
+}
 
 // Finishes `builder` (cleared first) with the request of the present attempt; valid until its next
 // use. `id` is echoed by the server; `time_left` is what the server is given.

@@ -5,6 +5,7 @@
 #include <utility>
 
 #include "kahuna/client/keys.h"
+#include "kahuna/client/request.h"
 #include "kahuna/partition/position.h"
 #include "schemas/body.h"
 #include "schemas/sequences_generated.h"
@@ -18,9 +19,6 @@ constexpr uint32_t kNamesAtOnce = 1'000;
 
 std::string key_of(std::string_view name) {
   return std::string(partition::kSequencePrefix) + std::string(name);
-}
-std::unexpected<Error> strange() {
-  return fail(ErrorCode::kVersion, "the server's answer is not understood");
 }
 
 void write(Client& client, uint8_t kind, std::string_view name, std::string body,

@@ -4,6 +4,7 @@
 #include <utility>
 
 #include "kahuna/client/patience.h"
+#include "kahuna/client/request.h"
 #include "schemas/body.h"
 #include "schemas/tables.h"
 #include "schemas/txn_generated.h"
@@ -15,9 +16,6 @@ constexpr uint8_t kCommit = 42;  // kahuna/partition/kinds.cc
 
 uint64_t millis_of(std::optional<Duration> ttl) {
   return ttl ? static_cast<uint64_t>(std::max<int64_t>(ttl->nanos() / 1'000'000, 1)) : 0;
-}
-std::unexpected<Error> strange() {
-  return fail(ErrorCode::kVersion, "the server's answer is not understood");
 }
 
 }  // namespace

@@ -6,6 +6,7 @@
 
 #include "kahuna/client/keys.h"
 #include "schemas/body.h"
+#include "schemas/tables.h"
 #include "schemas/watch_generated.h"
 
 namespace kahuna::client {
@@ -14,11 +15,6 @@ namespace {
 constexpr uint8_t kWatch = 13;  // schemas/wire.fbs
 
 using Positions = std::map<uint64_t, uint64_t>;  // partitions and entries of their logs
-
-std::string text_of(const flatbuffers::Vector<uint8_t>* bytes) {
-  if (!bytes) return {};
-  return {reinterpret_cast<const char*>(bytes->data()), bytes->size()};
-}
 
 std::string hex(uint64_t number) {
   std::array<char, 16> digits = {};

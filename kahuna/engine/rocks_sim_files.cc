@@ -38,9 +38,9 @@ std::string clean(const std::string& path) {
   return out;
 }
 
-class SequentialFile final : public rocksdb::FSSequentialFile {
+class SimSequentialFile final : public rocksdb::FSSequentialFile {
  public:
-  explicit SequentialFile(std::unique_ptr<SyncFile> file) : file_(std::move(file)) {}
+  explicit SimSequentialFile(std::unique_ptr<SyncFile> file) : file_(std::move(file)) {}
   IOStatus Read(size_t n, const IOOptions&, Slice* result, char* scratch,
                 IODebugContext*) override {
     auto got = file_->read_at(offset_, scratch_view(scratch, n));
@@ -58,9 +58,9 @@ class SequentialFile final : public rocksdb::FSSequentialFile {
   uint64_t offset_ = 0;
 };
 
-class RandomAccessFile final : public rocksdb::FSRandomAccessFile {
+class SimRandomAccessFile final : public rocksdb::FSRandomAccessFile {
  public:
-  explicit RandomAccessFile(std::unique_ptr<SyncFile> file) : file_(std::move(file)) {}
+  explicit SimRandomAccessFile(std::unique_ptr<SyncFile> file) : file_(std::move(file)) {}
   IOStatus Read(uint64_t offset, size_t n, const IOOptions&, Slice* result, char* scratch,
                 IODebugContext*) const override {
     auto got = file_->read_at(offset, scratch_view(scratch, n));
@@ -72,9 +72,9 @@ class RandomAccessFile final : public rocksdb::FSRandomAccessFile {
   std::unique_ptr<SyncFile> file_;
 };
 
-class WritableFile final : public rocksdb::FSWritableFile {
+class SimWritableFile final : public rocksdb::FSWritableFile {
  public:
-  explicit WritableFile(std::unique_ptr<SyncFile> file) : file_(std::move(file)) {}
+  explicit SimWritableFile(std::unique_ptr<SyncFile> file) : file_(std::move(file)) {}
   using FSWritableFile::Append;
   IOStatus Append(const Slice& data, const IOOptions&, IODebugContext*) override {
     return status_of(file_->append(as_bytes(data.ToStringView())));
@@ -92,9 +92,9 @@ class WritableFile final : public rocksdb::FSWritableFile {
   std::unique_ptr<SyncFile> file_;
 };
 
-class Directory final : public rocksdb::FSDirectory {
+class SimDirectory final : public rocksdb::FSDirectory {
  public:
-  Directory(SyncFileSystem& files, std::string path) : files_(files), path_(std::move(path)) {}
+  SimDirectory(SyncFileSystem& files, std::string path) : files_(files), path_(std::move(path)) {}
   IOStatus Fsync(const IOOptions&, IODebugContext*) override {
     return status_of(files_.sync_dir(path_));
   }
@@ -116,22 +116,22 @@ class Files final : public rocksdb::FileSystem {
   IOStatus NewSequentialFile(const std::string& name, const FileOptions&,
                              std::unique_ptr<rocksdb::FSSequentialFile>* result,
                              IODebugContext*) override {
-    return opened<SequentialFile>(files_.open_to_read(clean(name)), result);
+    return opened<SimSequentialFile>(files_.open_to_read(clean(name)), result);
   }
   IOStatus NewRandomAccessFile(const std::string& name, const FileOptions&,
                                std::unique_ptr<rocksdb::FSRandomAccessFile>* result,
                                IODebugContext*) override {
-    return opened<RandomAccessFile>(files_.open_to_read(clean(name)), result);
+    return opened<SimRandomAccessFile>(files_.open_to_read(clean(name)), result);
   }
   IOStatus NewWritableFile(const std::string& name, const FileOptions&,
                            std::unique_ptr<rocksdb::FSWritableFile>* result,
                            IODebugContext*) override {
-    return opened<WritableFile>(files_.create(clean(name)), result);
+    return opened<SimWritableFile>(files_.create(clean(name)), result);
   }
   IOStatus ReopenWritableFile(const std::string& name, const FileOptions&,
                               std::unique_ptr<rocksdb::FSWritableFile>* result,
                               IODebugContext*) override {
-    return opened<WritableFile>(files_.open_to_append(clean(name)), result);
+    return opened<SimWritableFile>(files_.open_to_append(clean(name)), result);
   }
   IOStatus ReuseWritableFile(const std::string& name, const std::string& old_name,
                              const FileOptions& options,
@@ -142,7 +142,7 @@ class Files final : public rocksdb::FileSystem {
   }
   IOStatus NewDirectory(const std::string& name, const IOOptions&,
                         std::unique_ptr<rocksdb::FSDirectory>* result, IODebugContext*) override {
-    *result = std::make_unique<Directory>(files_, clean(name));
+    *result = std::make_unique<SimDirectory>(files_, clean(name));
     return IOStatus::OK();
   }
   IOStatus FileExists(const std::string& name, const IOOptions&, IODebugContext*) override {

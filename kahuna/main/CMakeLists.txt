@@ -7,6 +7,8 @@ if(sources)
     kahuna_journal kahuna_partition kahuna_raft kahuna_codec kahuna_runtime fmt::fmt Threads::Threads)
   # RocksDB's three hidden sources of threads and entropy are replaced by our own symbols (engine/).
   target_link_options(kahuna PRIVATE -rdynamic)
+  target_precompile_headers(kahuna REUSE_FROM kahuna_precompiled)
+  kahuna_compile_together(kahuna)
   target_compile_definitions(kahuna PRIVATE KAHUNA_VERSION="${PROJECT_VERSION}")
   set_target_properties(kahuna PROPERTIES RUNTIME_OUTPUT_DIRECTORY ${PROJECT_BINARY_DIR}/bin)
 endif()

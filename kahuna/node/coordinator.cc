@@ -10,6 +10,7 @@
 #include "runtime/probe.h"
 #include "schemas/body.h"
 #include "schemas/keys_generated.h"
+#include "schemas/tables.h"
 #include "schemas/txn_generated.h"
 
 namespace kahuna::node {
@@ -24,20 +25,6 @@ constexpr partition::CommandKind kRead{20};
 constexpr int64_t kAnyRevision = -2;
 constexpr ptrdiff_t kReadAtOnce = 16;
 constexpr size_t kReadBytesMax = size_t{4} << 20;
-
-std::string text_of(const Bytes* bytes) {
-  if (!bytes) return {};
-  return {reinterpret_cast<const char*>(bytes->data()), bytes->size()};
-}
-flatbuffers::Offset<Bytes> bytes_in(flatbuffers::FlatBufferBuilder& builder,
-                                    std::string_view text) {
-  if (text.empty()) return {};
-  return builder.CreateVector(reinterpret_cast<const uint8_t*>(text.data()), text.size());
-}
-template <class T>
-std::vector<const T*> all(const flatbuffers::Vector<flatbuffers::Offset<T>>* list) {
-  return list ? std::vector<const T*>(list->begin(), list->end()) : std::vector<const T*>();
-}
 
 }  // namespace
 

@@ -7,7 +7,7 @@
 namespace kahuna::node {
 namespace {
 
-constexpr Duration kPace = Duration::seconds(1);
+constexpr Duration kTransactionsPace = Duration::seconds(1);
 // In log time.
 constexpr uint64_t kDecidedMs = 1'000, kUndecidedMs = 5'000;
 constexpr size_t kToldAtOnce = 256;
@@ -16,7 +16,8 @@ constexpr size_t kToldAtOnce = 256;
 
 void Groups::tend_soon() {
   if (!tend_timer_)
-    tend_timer_ = host_.clock->call_at(host_.clock->now() + kPace, guarded([this] { tend(); }));
+    tend_timer_ =
+        host_.clock->call_at(host_.clock->now() + kTransactionsPace, guarded([this] { tend(); }));
 }
 
 void Groups::tend() {

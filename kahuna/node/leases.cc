@@ -8,16 +8,12 @@
 #include "runtime/probe.h"
 #include "schemas/body.h"
 #include "schemas/leases_generated.h"
+#include "schemas/tables.h"
 
 namespace kahuna::node {
 namespace {
 
 constexpr size_t kAtOnce = 32;
-
-std::string text_of(const flatbuffers::Vector<uint8_t>* bytes) {
-  if (!bytes) return {};
-  return {reinterpret_cast<const char*>(bytes->data()), bytes->size()};
-}
 
 }  // namespace
 

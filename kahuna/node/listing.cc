@@ -9,17 +9,13 @@
 #include "runtime/probe.h"
 #include "schemas/body.h"
 #include "schemas/keys_generated.h"
+#include "schemas/tables.h"
 
 namespace kahuna::node {
 namespace {
 
 constexpr uint32_t kLimitMax = 1000, kLimitUsual = 100;
 constexpr uint32_t kSpare = 16;  // asked of each partition beyond its share
-
-std::string text_of(const flatbuffers::Vector<uint8_t>* bytes) {
-  if (!bytes) return {};
-  return {reinterpret_cast<const char*>(bytes->data()), bytes->size()};
-}
 
 }  // namespace
 

@@ -77,11 +77,11 @@ void Peers::offer_founding(Dialer& dialer) {
 }
 
 void Peers::on_offer(const wire::PeerBatch& batch) {
-  auto founding = decode_founding(as_bytes(text_of(batch.founding())));
+  auto founding = decode_founding(as_bytes(view_of(batch.founding())));
   if (!founding) return;
   std::optional<Roster> roster;
   if (batch.roster()) {
-    auto told = decode_roster(as_bytes(text_of(batch.roster())));
+    auto told = decode_roster(as_bytes(view_of(batch.roster())));
     if (!told) return;
     roster = std::move(*told);
   }

@@ -96,7 +96,7 @@ bool Peers::on_news(const wire::PeerBatch& batch) {
   const bool known = member(NodeId(batch.from())) && !MUTANT(strangers_stay_strangers);
   if (known && !batch.roster()) SOMETIMES(stranger_is_a_member_by_now);
   if (!batch.roster()) return !known;
-  const auto told = decode_roster(as_bytes(text_of(batch.roster())));
+  const auto told = decode_roster(as_bytes(view_of(batch.roster())));
   if (!told || told->revision <= roster().revision) return false;
   SOMETIMES(stranger_brings_news_of_members);
   membership_.heard(*told);
@@ -131,7 +131,7 @@ bool Peers::on_batch(NodeId from, const wire::PeerBatch& batch, ByteView bytes) 
     if (batch.founding() && !is_founded()) on_offer(batch);
     if (shards_.started()) {
       if (batch.roster())
-        if (auto told = decode_roster(as_bytes(text_of(batch.roster()))))
+        if (auto told = decode_roster(as_bytes(view_of(batch.roster()))))
           on_roster_told(from, *told);
       if (Dialer* dialer = dialer_of(from); dialer && batch.roster_revision() >= 0)
         dialer->roster = std::max(dialer->roster, Revision(batch.roster_revision()));

@@ -15,7 +15,7 @@
 namespace kahuna::node {
 namespace {
 
-constexpr uint8_t kRead = 20, kRange = 22;  // kahuna/partition/kinds.cc
+constexpr uint8_t kReadKind = 20, kRangeKind = 22;  // kahuna/partition/kinds.cc
 constexpr uint32_t kPageMax = 1000;
 
 std::unexpected<Error> strange() {
@@ -73,7 +73,7 @@ Result<ScriptStore::Seen> ScriptStore::read(bool ephemeral, const std::string& k
   }
   if (ephemeral && past.as_of_ms != 0)
     return fail(ErrorCode::kInvalid, "Ephemeral keys have no snapshots: read them at a revision");
-  txn::Request request{.kind = kRead, .key = key, .at = time_of(ephemeral, past)};
+  txn::Request request{.kind = kReadKind, .key = key, .at = time_of(ephemeral, past)};
   request.body = make_body(
       [&](auto& builder) { return keys::CreateRead(builder, past.revision.value_or(-1)); });
   ASSIGN_OR_RETURN(const txn::Reply reply, ask(ephemeral, std::move(request)));
@@ -94,7 +94,7 @@ Result<std::vector<ScriptStore::Listed>> ScriptStore::bucket(bool ephemeral,
   if (ephemeral && past.as_of_ms != 0)
     return fail(ErrorCode::kInvalid, "Ephemeral keys have no snapshots");
   for (std::string cursor;;) {
-    txn::Request request{.kind = kRange,
+    txn::Request request{.kind = kRangeKind,
                          .key = bucket,
                          .of_a_bucket = true,
                          .cursor = std::move(cursor),

@@ -21,7 +21,7 @@ using script::Outcome;
 using Write = script::Workspace::Write;
 
 constexpr size_t kMemoryMax = size_t{8} << 20;  // of a script that holds the loop
-constexpr size_t kPageMax = 1000;
+constexpr size_t kTurnPageMax = 1000;
 
 constexpr size_t kRangesMax = 16;  // of which one entry can judge
 
@@ -78,14 +78,15 @@ class TurnStore final : public script::Store {
     std::vector<Listed> found;
     size_t taken = 0;
     for (std::string cursor;;) {
-      ASSIGN_OR_RETURN(partition::ScanPage page, state_.scan(bucket, cursor, kPageMax));
+      ASSIGN_OR_RETURN(partition::ScanPage page, state_.scan(bucket, cursor, kTurnPageMax));
       for (partition::ScanItem& item : page.items) {
         taken += item.key.size() + item.record.value.size();
         sum = partition::add_to_sum(sum, item.key, item.record.revision.value());
         found.push_back({std::move(item.key), seen(item.record)});
       }
       // Others may read so much.
-      if (taken > std::min(bytes, kMemoryMax) || found.size() > 10 * kPageMax) return too_long();
+      if (taken > std::min(bytes, kMemoryMax) || found.size() > 10 * kTurnPageMax)
+        return too_long();
       cursor = std::move(page.cursor);
       if (!cursor.empty()) continue;
       if (notes_) readings_.push_back({.from = range.start, .to = range.end, .sum = sum});

@@ -8,6 +8,7 @@
 #include "kahuna/partition/transactions.h"
 #include "runtime/probe.h"
 #include "schemas/body.h"
+#include "schemas/tables.h"
 #include "schemas/txn_generated.h"
 
 namespace kahuna::node {
@@ -15,11 +16,6 @@ namespace {
 
 using txn::LockRange;
 using txn::LockWish;
-
-std::string text_of(const flatbuffers::Vector<uint8_t>* bytes) {
-  if (!bytes) return {};
-  return {reinterpret_cast<const char*>(bytes->data()), bytes->size()};
-}
 
 LockRange range_at(std::string position) {
   std::string end = position;

@@ -4,6 +4,7 @@
 
 #include "kahuna/partition/kinds.h"
 #include "schemas/body.h"
+#include "schemas/tables.h"
 #include "schemas/txn_generated.h"
 
 namespace kahuna::node {
@@ -11,13 +12,6 @@ namespace {
 
 using partition::Verdict;
 
-std::string text_of(const flatbuffers::Vector<uint8_t>* bytes) {
-  if (!bytes) return {};
-  return {reinterpret_cast<const char*>(bytes->data()), bytes->size()};
-}
-auto bytes_in(flatbuffers::FlatBufferBuilder& builder, std::string_view text) {
-  return builder.CreateVector(reinterpret_cast<const uint8_t*>(text.data()), text.size());
-}
 txn::Id id_of(const OperationId& id) {
   return {id.client, id.sequence, id.birth.value()};
 }
@@ -93,7 +87,7 @@ std::optional<TxnOutcome> TxnMessages::decide(Suspend s, const OperationId& id,
                                               const OperationId& of) {
   const std::string body = make_body([&](auto& builder) {
     flatbuffers::Offset<flatbuffers::Vector<uint8_t>> its;
-    if (!note.empty()) its = bytes_in(builder, note);
+    if (!note.empty()) its = present_bytes_in(builder, note);
     const txn::Id asked = id_of(of);
     return txn::CreateDecide(builder, commit.value(), its, of.client != 0 ? &asked : nullptr);
   });
@@ -117,7 +111,7 @@ bool TxnMessages::settle(Suspend s, const OperationId& id, const TxnOutcome& out
   std::vector<Request> requests;
   for (const std::string& key : keys) {
     const std::string body = make_body([&](auto& builder) {
-      const std::vector its{txn::CreateKey(builder, bytes_in(builder, key))};
+      const std::vector its{txn::CreateKey(builder, present_bytes_in(builder, key))};
       const auto list = builder.CreateVector(its);
       const txn::Id name = id_of(id);
       const std::vector settled{txn::CreateSettled(builder, &name, outcome.commit.value(), list)};

@@ -41,8 +41,8 @@ std::string encode_hello(const Hello& h) {
   auto boots = b.CreateVectorOfStructs(line);
   const Boot boot = h.boots.empty() ? Boot() : h.boots.back();
   b.Finish(wire::CreateHello(b, kProtocolVersion, h.role, h.cluster.value(), h.node.value(),
-                             boot.number, h.level.value(), h.watermark.value(), name,
-                             refused, address, list, h.founded, boot.nonce,
+                             boot.number, h.level.value(), h.watermark.value(), name, refused,
+                             address, list, h.founded, boot.nonce,
                              static_cast<uint8_t>(h.refused_code), h.roster_revision.value(), boots,
                              h.hears_members, static_cast<uint64_t>(h.wall.nanos() / 1000)));
   return {reinterpret_cast<const char*>(b.GetBufferPointer()), b.GetSize()};
@@ -111,13 +111,8 @@ void PeerBatchBuilder::add(const raft::Message& m) {
       m.match.index.value(), m.match.term.value(), m.rejected, list, m.needs_snapshot, m.transfer));
 }
 
-static flatbuffers::Offset<flatbuffers::Vector<uint8_t>> bytes_in(flatbuffers::FlatBufferBuilder& b,
-                                                                  std::string_view bytes) {
-  return b.CreateVector(reinterpret_cast<const uint8_t*>(bytes.data()), bytes.size());
-}
-
 void PeerBatchBuilder::add(const SnapshotPart& p) {
-  auto rows = bytes_in(builder_, p.rows), after = bytes_in(builder_, p.after);
+  auto rows = present_bytes_in(builder_, p.rows), after = present_bytes_in(builder_, p.after);
   parts_.push_back(wire::CreateSnapshotPart(builder_, p.group.value(), p.from.incarnation,
                                             p.to.incarnation, p.term.value(), p.stream,
                                             p.position.index.value(), p.position.term.value(),
@@ -125,7 +120,7 @@ void PeerBatchBuilder::add(const SnapshotPart& p) {
 }
 
 void PeerBatchBuilder::add(const SnapshotReply& r) {
-  auto row = bytes_in(builder_, r.last_row);
+  auto row = present_bytes_in(builder_, r.last_row);
   part_replies_.push_back(
       wire::CreateSnapshotReply(builder_, r.group.value(), r.from.incarnation, r.to.incarnation,
                                 r.stream, static_cast<uint8_t>(r.answer), r.parts, row,
@@ -177,7 +172,7 @@ ByteView PeerBatchBuilder::finish(NodeId from, NodeId to, Heard heard) {
   if (!part_replies_.empty()) part_replies = b.CreateVector(part_replies_);
   flatbuffers::Offset<flatbuffers::Vector<uint8_t>> roster;
   flatbuffers::Offset<flatbuffers::Vector<uint64_t>> gone;
-  if (!roster_.empty()) roster = bytes_in(b, roster_);
+  if (!roster_.empty()) roster = present_bytes_in(b, roster_);
   if (!gone_.empty()) gone = b.CreateVector(gone_);
   std::vector<flatbuffers::Offset<wire::Member>> told;
   for (const RosterMember& m : moved_) {
@@ -260,7 +255,7 @@ raft::Message to_message(const wire::RaftMessage& w, NodeId from, NodeId to) {
     for (const auto* e : *w.entries())
       m.entries.push_back({Index(e->index()), Term(e->term()),
                            static_cast<raft::EntryKind>(e->kind()), SemanticLevel(e->level()),
-                           Payload(text_of(e->payload()))});
+                           Payload(view_of(e->payload()))});
   }
   return m;
 }
@@ -294,8 +289,8 @@ SnapshotPart to_part(const wire::SnapshotPart& w, NodeId from, NodeId to) {
   p.position = {Index(w.index()), Term(w.index_term())};
   p.number = w.number();
   p.last = w.last();
-  p.after = text_of(w.after());
-  p.rows = text_of(w.rows());
+  p.after = view_of(w.after());
+  p.rows = view_of(w.rows());
   p.checksum = w.checksum();
   return p;
 }
@@ -309,7 +304,7 @@ SnapshotReply to_reply(const wire::SnapshotReply& w, NodeId from, NodeId to) {
   r.answer = static_cast<SnapshotAnswer>(w.answer());
   r.parts = w.parts();
   r.position = {Index(w.index()), Term(w.index_term())};
-  r.last_row = text_of(w.last_row());
+  r.last_row = view_of(w.last_row());
   return r;
 }
 

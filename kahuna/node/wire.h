@@ -13,6 +13,7 @@
 #include "kahuna/raft/types.h"
 #include "runtime/error.h"
 #include "runtime/host.h"
+#include "schemas/tables.h"
 #include "schemas/wire_generated.h"
 
 namespace kahuna::node {
@@ -32,7 +33,7 @@ struct Hello {
   wire::Role role = wire::Role::Client;
   ClusterId cluster;
   NodeId node;
-  Boots boots;  // never empty from a node
+  Boots boots;                                  // never empty from a node
   SemanticLevel level = kCurrentSemanticLevel;  // the highest that its program knows
   Watermark watermark;
   WallTime wall;  // of nodes; 0: not told
@@ -91,10 +92,5 @@ raft::Message to_message(const wire::RaftMessage& stored, NodeId from, NodeId to
 raft::Message to_message(const wire::Heartbeat& stored, bool reply, NodeId from, NodeId to);
 SnapshotPart to_part(const wire::SnapshotPart& stored, NodeId from, NodeId to);
 SnapshotReply to_reply(const wire::SnapshotReply& stored, NodeId from, NodeId to);
-
-inline std::string_view text_of(const flatbuffers::Vector<uint8_t>* bytes) {
-  return bytes ? std::string_view(reinterpret_cast<const char*>(bytes->data()), bytes->size())
-               : std::string_view();
-}
 
 }  // namespace kahuna::node

@@ -7,9 +7,9 @@ namespace {
 
 constexpr uint8_t kIfExists = 1, kIfAbsent = 2, kIfValue = 4, kIfRevision = 8;
 
-using Bytes = flatbuffers::Offset<flatbuffers::Vector<uint8_t>>;
+using BytesOffset = flatbuffers::Offset<flatbuffers::Vector<uint8_t>>;
 
-Bytes put(flatbuffers::FlatBufferBuilder& builder, std::string_view bytes) {
+BytesOffset put(flatbuffers::FlatBufferBuilder& builder, std::string_view bytes) {
   if (bytes.empty()) return {};
   return builder.CreateVector(reinterpret_cast<const uint8_t*>(bytes.data()), bytes.size());
 }
@@ -29,7 +29,7 @@ uint64_t hash_bound(std::string_view position) {
 flatbuffers::Offset<wire::Route> put(flatbuffers::FlatBufferBuilder& builder, const Route& route) {
   const auto address = builder.CreateString(route.address);
   const partition::Descriptor& owner = route.partition;
-  const Bytes start = put(builder, owner.start), end = put(builder, owner.end);
+  const BytesOffset start = put(builder, owner.start), end = put(builder, owner.end);
   return wire::CreateRoute(builder, owner.id.value(), owner.generation, hash_bound(owner.start),
                            hash_bound(owner.end) - 1, route.leader.value(), address, start, end);
 }
@@ -48,16 +48,16 @@ void read_request(const wire::Request& r, Request& request) {
   c.watermark = Watermark(r.watermark());
   c.heard = Timestamp(r.heard());
   c.level = {};
-  c.key = text_of(r.key());
-  c.value = text_of(r.value());
-  c.body = text_of(r.body());
+  c.key = view_of(r.key());
+  c.value = view_of(r.value());
+  c.body = view_of(r.body());
   c.conditions.if_exists = (r.flags() & kIfExists) != 0;
   c.conditions.if_absent = (r.flags() & kIfAbsent) != 0;
   c.conditions.if_value.reset();
-  if (r.flags() & kIfValue) c.conditions.if_value.emplace(text_of(r.compare_value()));
+  if (r.flags() & kIfValue) c.conditions.if_value.emplace(view_of(r.compare_value()));
   c.conditions.if_revision.reset();
   if (r.flags() & kIfRevision) c.conditions.if_revision = Revision(r.compare_revision());
-  request.cursor = text_of(r.cursor());
+  request.cursor = view_of(r.cursor());
   request.limit = r.limit();
   request.partition = PartitionId(r.partition());
   request.timeout = Duration::micros(static_cast<int64_t>(
@@ -72,10 +72,11 @@ ByteView encode(const Request& request, uint64_t id, Watermark watermark,
                 flatbuffers::FlatBufferBuilder& b) {
   b.Clear();
   const partition::Command& c = request.command;
-  const Bytes key = put(b, c.key), value = put(b, c.value),
-              compare = put(b, c.conditions.if_value ? std::string_view(*c.conditions.if_value)
+  const BytesOffset key = put(b, c.key), value = put(b, c.value),
+                    compare =
+                        put(b, c.conditions.if_value ? std::string_view(*c.conditions.if_value)
                                                      : std::string_view()),
-              cursor = put(b, request.cursor), body = put(b, c.body);
+                    cursor = put(b, request.cursor), body = put(b, c.body);
   const int flags =
       (c.conditions.if_exists ? kIfExists : 0) | (c.conditions.if_absent ? kIfAbsent : 0) |
       (c.conditions.if_value ? kIfValue : 0) | (c.conditions.if_revision ? kIfRevision : 0);
@@ -99,22 +100,22 @@ Response to_response(const wire::Response& r) {
   response.at = Timestamp(r.at());
   response.replayed = r.replayed();
   response.provisional = r.provisional();
-  response.value = text_of(r.value());
-  response.body = text_of(r.body());
+  response.value = view_of(r.value());
+  response.body = view_of(r.body());
   if (r.status()) response.status = r.status()->str();
   if (!r.items() && !r.cursor()) return response;
   partition::ScanPage& page = response.page.emplace();
   if (r.items()) {
     page.items.reserve(r.items()->size());
     for (const auto* item : *r.items())
-      page.items.push_back({std::string(text_of(item->key())),
-                            {.value = std::string(text_of(item->value())),
+      page.items.push_back({std::string(view_of(item->key())),
+                            {.value = std::string(view_of(item->value())),
                              .revision = Revision(item->revision()),
                              .stamp = Watermark(item->stamp()),
                              .version = Timestamp(item->version())},
                             item->ttl_ms()});
   }
-  page.cursor = text_of(r.cursor());
+  page.cursor = view_of(r.cursor());
   return response;
 }
 
@@ -124,14 +125,14 @@ ByteView encode(const Response& r, uint64_t id, Watermark watermark,
   flatbuffers::Offset<flatbuffers::String> text, status;
   if (!r.ok()) text = b.CreateString(r.error.text);
   if (!r.status.empty()) status = b.CreateString(r.status);
-  const Bytes value = put(b, r.value), body = put(b, r.body);
-  Bytes cursor;
+  const BytesOffset value = put(b, r.value), body = put(b, r.body);
+  BytesOffset cursor;
   flatbuffers::Offset<flatbuffers::Vector<flatbuffers::Offset<wire::Item>>> items;
   if (r.page) {
     std::vector<flatbuffers::Offset<wire::Item>> list;
     list.reserve(r.page->items.size());
     for (const partition::ScanItem& item : r.page->items) {
-      const Bytes key = put(b, item.key), content = put(b, item.record.value);
+      const BytesOffset key = put(b, item.key), content = put(b, item.record.value);
       list.push_back(wire::CreateItem(b, key, content, item.record.revision.value(),
                                       item.record.stamp.value(), item.record.version.value(),
                                       item.ttl_ms));

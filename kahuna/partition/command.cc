@@ -4,15 +4,11 @@
 #include "kahuna/partition/position.h"
 #include "runtime/check.h"
 #include "schemas/command_generated.h"
+#include "schemas/tables.h"
 
 namespace kahuna::partition {
 
 namespace {
-
-std::string_view text_of(const flatbuffers::Vector<uint8_t>* bytes) {
-  if (!bytes) return {};
-  return {reinterpret_cast<const char*>(bytes->data()), bytes->size()};
-}
 
 // Reserved keys included: the product writes them itself.
 Result<> validate_any_key(std::string_view key) {
@@ -69,9 +65,8 @@ Result<> validate_key(const Kind& kind, std::string_view key) {
     return fail(ErrorCode::kInvalid, "this kind of request is not about a key");
   if (key.size() == kind.names.size()) return fail(ErrorCode::kInvalid, "the name is empty");
   if (key.size() <= kKeyBytesMax) return {};
-  return fail(ErrorCode::kTooLarge, "a name has at most " +
-                                        std::to_string(kKeyBytesMax - kind.names.size()) +
-                                        " bytes");
+  return fail(ErrorCode::kTooLarge,
+              "a name has at most " + std::to_string(kKeyBytesMax - kind.names.size()) + " bytes");
 }
 
 Result<> validate(const Command& command) {
@@ -141,12 +136,12 @@ Result<CommandView> read_command(ByteView payload, SemanticLevel level) {
                    .watermark = Watermark(fields->watermark()),
                    .heard = Timestamp(fields->heard()),
                    .log_time = LogTime(fields->log_time()),
-                   .key = text_of(fields->key()),
-                   .value = text_of(fields->value()),
-                   .body = text_of(fields->body()),
+                   .key = view_of(fields->key()),
+                   .value = view_of(fields->value()),
+                   .body = view_of(fields->body()),
                    .if_exists = fields->if_exists(),
                    .if_absent = fields->if_absent()};
-  if (fields->if_value()) view.if_value = text_of(fields->if_value());
+  if (fields->if_value()) view.if_value = view_of(fields->if_value());
   if (fields->has_if_revision()) view.if_revision = Revision(fields->if_revision());
   RETURN_IF_ERROR(validate_view(view, level));
   return view;

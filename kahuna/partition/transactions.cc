@@ -7,6 +7,7 @@
 #include "runtime/check.h"
 #include "runtime/probe.h"
 #include "schemas/body.h"
+#include "schemas/tables.h"
 #include "schemas/txn_generated.h"
 
 namespace kahuna::partition {
@@ -15,15 +16,6 @@ namespace {
 using engine::RowKind;
 using Bytes = flatbuffers::Vector<uint8_t>;
 
-std::string text_of(const Bytes* bytes) {
-  if (!bytes) return {};
-  return {reinterpret_cast<const char*>(bytes->data()), bytes->size()};
-}
-flatbuffers::Offset<Bytes> bytes_in(flatbuffers::FlatBufferBuilder& builder,
-                                    std::string_view text) {
-  if (text.empty()) return {};
-  return builder.CreateVector(reinterpret_cast<const uint8_t*>(text.data()), text.size());
-}
 txn::Id id_of(const OperationId& id) {
   return {id.client, id.sequence, id.birth.value()};
 }

@@ -2,17 +2,13 @@
 
 #include <algorithm>
 
+#include "kahuna/script/text.h"
+
 namespace kahuna::script {
 namespace {
 
 constexpr size_t kLocalsMax = 250;
 
-std::string lowered(std::string_view name) {
-  std::string lower(name);
-  for (char& c : lower)
-    if (c >= 'A' && c <= 'Z') c = static_cast<char>(c - 'A' + 'a');
-  return lower;
-}
 std::string capitals(std::string_view name) {
   std::string upper(name);
   for (char& c : upper)

@@ -16,8 +16,8 @@ namespace {
 using Type = Value::Type;
 using Arguments = std::span<const Value>;
 
-constexpr size_t kBytesAStep = 16;    // a step of a run reads so many
-constexpr uint64_t kStepsAnItem = 8;  // to make one
+constexpr size_t kArgumentBytesAStep = 16;  // a step of a run reads so many
+constexpr uint64_t kStepsAnItem = 8;        // to make one
 
 std::unexpected<Error> wrong(std::string text) {
   return fail(ErrorCode::kInvalid, std::move(text));
@@ -31,7 +31,7 @@ std::unexpected<Error> unusable(std::string_view function, Arguments arguments) 
   return wrong("Cannot use '" + std::string(function) + "' on " + types);
 }
 void count(const std::string& text, Surroundings& around) {
-  around.work += text.size() / kBytesAStep;
+  around.work += text.size() / kArgumentBytesAStep;
 }
 bool are_texts(Arguments arguments) {
   for (const Value& each : arguments)
@@ -268,7 +268,7 @@ Result<Value> contains(Arguments a, Surroundings& around) {
       // Texts of other sizes are told apart at once.
       const bool is_long = a[1].type() == Type::kText && item.type() == Type::kText &&
                            item.text().size() == a[1].text().size();
-      around.work += 1 + (is_long ? a[1].text().size() / kBytesAStep : 0);
+      around.work += 1 + (is_long ? a[1].text().size() / kArgumentBytesAStep : 0);
       if (around.work > kStepsMax) return wrong("'contains' takes too many steps");
       const auto same = equals(item, a[1]);
       if (same && *same) return Value(true);

@@ -6,15 +6,10 @@
 #include <optional>
 
 #include "kahuna/script/machine.h"
+#include "kahuna/script/text.h"
 
 namespace kahuna::script {
 namespace {
-
-std::string lowered(std::string text) {
-  for (char& c : text)
-    if (c >= 'A' && c <= 'Z') c = static_cast<char>(c - 'A' + 'a');
-  return text;
-}
 
 std::unexpected<Error> wrong(const Option& option, const std::string& value,
                              std::string_view expected) {

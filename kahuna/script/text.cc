@@ -53,13 +53,6 @@ bool is_space(char c) {
   return c == ' ' || c == '\t' || c == '\n' || c == '\r' || c == '\f' || c == '\v';
 }
 
-std::string lowered(std::string_view text) {
-  std::string lower(text);
-  for (char& c : lower)
-    if (c >= 'A' && c <= 'Z') c = static_cast<char>(c - 'A' + 'a');
-  return lower;
-}
-
 Word word_of(std::string_view text) {
   if (text.size() > 8) return Word::kNone;
   const std::string lower = lowered(text);
@@ -360,6 +353,13 @@ size_t character_size(std::string_view text) {
                         !(first == 0xed && second >= 0xa0) && !(first == 0xf0 && second < 0x90) &&
                         !(first == 0xf4 && second >= 0x90);
   return is_valid ? size : 0;
+}
+
+std::string lowered(std::string_view text) {
+  std::string lower(text);
+  for (char& c : lower)
+    if (c >= 'A' && c <= 'Z') c = static_cast<char>(c - 'A' + 'a');
+  return lower;
 }
 
 std::string beginning_of(std::string_view text, size_t bytes) {

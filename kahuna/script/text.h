@@ -92,6 +92,8 @@ std::string syntax_error(const Token& at, std::string_view what);
 // For messages: "'x'", or "the end of the script".
 std::string quoted(const Token& token);
 
+// The text with its ASCII capitals as small letters.
+std::string lowered(std::string_view text);
 // The size of the character that the text begins with; 0: it is not UTF-8.
 size_t character_size(std::string_view text);
 // At most so many bytes, and then "…" if that is not all; cut between characters.

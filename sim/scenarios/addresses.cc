@@ -47,7 +47,7 @@ void change_places(Stage& s) {
   s.settle();
 }
 
-constexpr Scenario kScenarios[] = {
+constexpr Scenario kAddressesScenarios[] = {
     {"M-23", "two members come back elsewhere, and find only the third where it was", "", "drift",
      comes_back_elsewhere},
     {"M-24", "two members come back, each under the other's address", "", "drift", change_places},
@@ -56,7 +56,7 @@ constexpr Scenario kScenarios[] = {
 }  // namespace
 
 std::span<const Scenario> addresses_scenarios() {
-  return kScenarios;
+  return kAddressesScenarios;
 }
 
 }  // namespace kahuna::sim

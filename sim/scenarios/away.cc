@@ -53,7 +53,7 @@ void away_for_long(Stage& s) {
   s.writes_go_on("and makes a majority");
 }
 
-constexpr Scenario kScenarios[] = {
+constexpr Scenario kAwayScenarios[] = {
     {"H-R26", "a node is away for minutes: it is still a member, and catches up",
      "rate=50,log-keep-bytes=0,log-keep-entries=100,flush-interval=1s", "drift", away_for_long},
     {"H-R29-thread", "one thread of a live node hangs: what it led is led by others",
@@ -64,7 +64,7 @@ constexpr Scenario kScenarios[] = {
 }  // namespace
 
 std::span<const Scenario> away_scenarios() {
-  return kScenarios;
+  return kAwayScenarios;
 }
 
 }  // namespace kahuna::sim

@@ -456,7 +456,7 @@ void all_states_are_lost(Stage& s) {
   s.prove("all had lost the state", false);
 }
 
-constexpr Scenario kScenarios[] = {
+constexpr Scenario kDamageScenarios[] = {
     {"T-24", "both copies of a batch rot: the node does not vote by what is left of it", "rate=300",
      "drift", vote_is_lost},
     {"T-24-gone", "the log of a node is removed: the node does not vote without it", "rate=300",
@@ -517,7 +517,7 @@ constexpr Scenario kScenarios[] = {
 }  // namespace
 
 std::span<const Scenario> damage_scenarios() {
-  return kScenarios;
+  return kDamageScenarios;
 }
 
 }  // namespace kahuna::sim

@@ -159,7 +159,7 @@ void sync_fails(Stage& s) {
   s.settle();
 }
 
-constexpr Scenario kScenarios[] = {
+constexpr Scenario kDiskScenarios[] = {
     {"H-R27", "power is lost everywhere after log was released: what was flushed is there",
      "rate=1000,segment-bytes=131072,save-entries=16,flush-bytes=4096,flush-interval=200ms",
      "batching", power_loss_after_release},
@@ -200,7 +200,7 @@ constexpr Scenario kScenarios[] = {
 }  // namespace
 
 std::span<const Scenario> disk_scenarios() {
-  return kScenarios;
+  return kDiskScenarios;
 }
 
 }  // namespace kahuna::sim

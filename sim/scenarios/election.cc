@@ -254,7 +254,7 @@ void many_failovers(Stage& s) {
   }
 }
 
-constexpr Scenario kScenarios[] = {
+constexpr Scenario kElectionScenarios[] = {
     {"H-R15", "a deposed leader takes the later term from the answer to a stale message", "",
      "delay,drift,batching", stale_leader_learns},
     {"H-R17", "all nodes start at one instant: split votes resolve in bounded time",
@@ -295,7 +295,7 @@ constexpr Scenario kScenarios[] = {
 }  // namespace
 
 std::span<const Scenario> election_scenarios() {
-  return kScenarios;
+  return kElectionScenarios;
 }
 
 }  // namespace kahuna::sim

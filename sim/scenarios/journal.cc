@@ -105,7 +105,7 @@ void copies_around_a_lost_entry(Stage& s) {
   s.settle(group);
 }
 
-constexpr Scenario kScenarios[] = {
+constexpr Scenario kJournalScenarios[] = {
     {"J-1",
      "power fails between two batches of an append that replaces what a deposed leader wrote",
      "disk.kind=fast,journal-batch-bytes=512,append-bytes-max=1,value-bytes-max=1000", "batching",
@@ -120,7 +120,7 @@ constexpr Scenario kScenarios[] = {
 }  // namespace
 
 std::span<const Scenario> journal_scenarios() {
-  return kScenarios;
+  return kJournalScenarios;
 }
 
 }  // namespace kahuna::sim

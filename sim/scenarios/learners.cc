@@ -121,7 +121,7 @@ void promotion_is_overwritten(Stage& s) {
   s.must("the learner votes", s.votes(s.member(learner)));
 }
 
-constexpr Scenario kScenarios[] = {
+constexpr Scenario kLearnersScenarios[] = {
     {"M-10", "a learner counts for nothing until it is promoted; then it makes the majority",
      "nodes=4", "drift,delay", counts_for_nothing},
     {"M-11", "a learner is promoted that cannot be reached, and the leader dies", "nodes=4",
@@ -135,7 +135,7 @@ constexpr Scenario kScenarios[] = {
 }  // namespace
 
 std::span<const Scenario> learners_scenarios() {
-  return kScenarios;
+  return kLearnersScenarios;
 }
 
 }  // namespace kahuna::sim

@@ -269,7 +269,7 @@ constexpr std::string_view kLeaseJoint =
     "nodes=5,reads=lease,clock-drift-ppm-max=200000,rate=1000,processes=40,mix.get=60,timeout=2s";
 constexpr std::string_view kQuorum = "reads=quorum,rate=300,mix.get=60,clients=4";
 
-constexpr Scenario kScenarios[] = {
+constexpr Scenario kLeaseScenarios[] = {
     {"T-17", "leases between clocks that are as far apart as allowed", kLease, "",
      lease_at_the_bound},
     {"T-17-frozen", "a leader whose clock stands still is cut off; reads rest on no clock", kQuorum,
@@ -293,7 +293,7 @@ constexpr Scenario kScenarios[] = {
 }  // namespace
 
 std::span<const Scenario> lease_scenarios() {
-  return kScenarios;
+  return kLeaseScenarios;
 }
 
 }  // namespace kahuna::sim

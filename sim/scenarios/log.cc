@@ -341,7 +341,7 @@ void follower_cannot_apply(Stage& s) {
   });
 }
 
-constexpr Scenario kScenarios[] = {
+constexpr Scenario kLogScenarios[] = {
     {"F-1", "the engine of a follower takes nothing: it takes no more of the log than its bound",
      "rate=1000,value-bytes-max=4000,log-bytes-max=100000,log-keep-bytes=0,log-keep-entries=20,"
      "flush-bytes=10000,flush-interval=200ms,"
@@ -393,7 +393,7 @@ constexpr Scenario kScenarios[] = {
 }  // namespace
 
 std::span<const Scenario> log_scenarios() {
-  return kScenarios;
+  return kLogScenarios;
 }
 
 }  // namespace kahuna::sim

@@ -526,7 +526,7 @@ void asks_a_leader_of_the_past(Stage& s) {
   s.settle_members();
 }
 
-constexpr Scenario kScenarios[] = {
+constexpr Scenario kMembersScenarios[] = {
     {"M-1", "a dead member is replaced under load; then the new one makes the majority", "",
      "drift", dead_member},
     {"M-2",
@@ -575,7 +575,7 @@ constexpr Scenario kScenarios[] = {
 }  // namespace
 
 std::span<const Scenario> members_scenarios() {
-  return kScenarios;
+  return kMembersScenarios;
 }
 
 }  // namespace kahuna::sim

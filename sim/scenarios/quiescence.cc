@@ -163,17 +163,19 @@ void cold_write(Stage& s) {
 constexpr std::string_view kSoon =
     "expiry=0,leases=0,quiesce=soon,sign-of-life-timeouts=2,quiet-probe-timeouts=100000";
 constexpr std::string_view kForgotten =
-    "expiry=0,leases=0,quiesce=soon,sign-of-life-timeouts=2,quiet-probe-timeouts=100000,rate=500,log-keep-bytes=0,"
+    "expiry=0,leases=0,quiesce=soon,sign-of-life-timeouts=2,quiet-probe-timeouts=100000,rate=500,"
+    "log-keep-bytes=0,"
     "log-keep-entries=20,"
     "flush-interval=200ms,save-entries=1,keys=40,value-bytes-max=1000";
 constexpr std::string_view kProbed =
     "expiry=0,leases=0,quiesce=soon,sign-of-life-timeouts=2,quiet-probe-timeouts=5";
 constexpr std::string_view kLulls =
-    "expiry=0,leases=0,quiesce=soon,sign-of-life-timeouts=1,quiet-probe-timeouts=100000,lulls=on,lull-every=20s,lull-"
+    "expiry=0,leases=0,quiesce=soon,sign-of-life-timeouts=1,quiet-probe-timeouts=100000,lulls=on,"
+    "lull-every=20s,lull-"
     "percent=90,"
     "disk.kind=fast,rate=300,mix.get=60";
 
-constexpr Scenario kScenarios[] = {
+constexpr Scenario kQuiescenceScenarios[] = {
     {"H-R13", "a group does not fall silent while a replica lags", kSoon, "delay,drift,batching",
      laggard},
     {"H-R14", "leaders, or all nodes, restart while a group is silent: no livelock of elections",
@@ -196,7 +198,7 @@ constexpr Scenario kScenarios[] = {
 }  // namespace
 
 std::span<const Scenario> quiescence_scenarios() {
-  return kScenarios;
+  return kQuiescenceScenarios;
 }
 
 }  // namespace kahuna::sim

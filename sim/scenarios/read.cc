@@ -223,7 +223,7 @@ void connected_to_no_use(Stage& s) {
   s.writes_go_on("clients find them", 20, Duration::seconds(20));
 }
 
-constexpr Scenario kScenarios[] = {
+constexpr Scenario kReadScenarios[] = {
     {"C-1", "clients are connected to nodes that are cut off: they go on to the others",
      "nodes=5,rate=100", "drift", connected_to_no_use},
     {"H-R31", "clients reach followers only: what they ask is forwarded", "rate=300,clients=4",
@@ -259,7 +259,7 @@ constexpr Scenario kScenarios[] = {
 }  // namespace
 
 std::span<const Scenario> read_scenarios() {
-  return kScenarios;
+  return kReadScenarios;
 }
 
 }  // namespace kahuna::sim

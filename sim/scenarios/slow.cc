@@ -207,7 +207,7 @@ void state_fills_the_link(Stage& s) {
 #define THIN_LINKS                                                                              \
   "net.place=city,net.window_bytes=16384,net.ns_per_kib=5000000,net.jitter_percent=5,timeouts-" \
   "vary=off"
-constexpr Scenario kScenarios[] = {
+constexpr Scenario kSlowScenarios[] = {
     {"G-1",
      "the leader's disk, alone, gets slow or stalls: another leads soon, and writes are quick "
      "again",
@@ -247,7 +247,7 @@ constexpr Scenario kScenarios[] = {
 }  // namespace
 
 std::span<const Scenario> slow_scenarios() {
-  return kScenarios;
+  return kSlowScenarios;
 }
 
 }  // namespace kahuna::sim

@@ -321,7 +321,7 @@ constexpr std::string_view kOlder =
     "log-keep-bytes=0,log-keep-entries=5,flush-interval=200ms,save-entries=1,unsaved-factor=1,"
     "snapshot-part-bytes=1,keys=40,flush-bytes=1,slow-disk-after-ms=0";
 
-constexpr Scenario kScenarios[] = {
+constexpr Scenario kSnapshotScenarios[] = {
     {"H-R8", "after a snapshot a follower is sent the log from there, and keeps up", kSmallParts,
      "delay,batching,reset", catches_up_by_a_snapshot},
     {"H-R9", "a snapshot's stream hangs half-way: nobody is held up, and it is completed",
@@ -356,7 +356,7 @@ constexpr Scenario kScenarios[] = {
 }  // namespace
 
 std::span<const Scenario> snapshot_scenarios() {
-  return kScenarios;
+  return kSnapshotScenarios;
 }
 
 }  // namespace kahuna::sim

@@ -105,7 +105,7 @@ void kept_with_the_state(Stage& s) {
   s.must("all have it again after a time without anybody", all_have_it, Duration::seconds(60));
 }
 
-constexpr Scenario kScenarios[] = {
+constexpr Scenario kTimeScenarios[] = {
     {"L-1",
      "leaders come and go, and wall clocks jump by hours: log time goes on from the last stamp",
      "rate=500,net.place=rack", "delay,batching,skew", leaders_come_and_go},
@@ -119,7 +119,7 @@ constexpr Scenario kScenarios[] = {
 }  // namespace
 
 std::span<const Scenario> time_scenarios() {
-  return kScenarios;
+  return kTimeScenarios;
 }
 
 }  // namespace kahuna::sim

@@ -4,7 +4,7 @@
 namespace kahuna::sim {
 namespace {
 
-constexpr uint64_t kGroups = 3;
+constexpr uint64_t kTransactionGroups = 3;
 
 void run_a_while(Stage& s) {
   s.run(Duration::millis(static_cast<int64_t>(s.random().between(20, 600))));
@@ -31,7 +31,7 @@ void until_hit(Stage& s, std::string_view probe, uint64_t times = 2) {
       probe, 60,
       [&] {
         run_a_while(s);
-        if (s.random().chance(1, 2)) depose_somebody(s, s.random().between(1, kGroups));
+        if (s.random().chance(1, 2)) depose_somebody(s, s.random().between(1, kTransactionGroups));
       },
       times);
 }
@@ -43,7 +43,7 @@ void leaders_die_after_the_check(Stage& s) {
     const uint64_t before = s.probe("reads_hold_at_the_commit_time");
     s.until("a transaction is checked",
             [&] { return s.probe("reads_hold_at_the_commit_time") > before; });
-    const auto lead = s.leader(s.random().between(1, kGroups));
+    const auto lead = s.leader(s.random().between(1, kTransactionGroups));
     if (!lead) continue;
     s.crash(*lead, CrashKind::kProcess);
     run_a_while(s);
@@ -64,7 +64,7 @@ void oracles_are_deposed(Stage& s) {
   s.writes_go_on("transactions go on");
 }
 
-constexpr Scenario kScenarios[] = {
+constexpr Scenario kTransactionsScenarios[] = {
     {"X-1", "a partition that has heard of nothing is written by a transaction that read elsewhere",
      "groups=3,append=200,skew=100,rate=60", "delay",
      [](Stage& s) { until_hit(s, "client_has_heard_more_than_its_node"); }, false,
@@ -106,7 +106,7 @@ constexpr Scenario kScenarios[] = {
 }  // namespace
 
 std::span<const Scenario> transaction_scenarios() {
-  return kScenarios;
+  return kTransactionsScenarios;
 }
 
 }  // namespace kahuna::sim

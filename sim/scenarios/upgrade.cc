@@ -42,7 +42,7 @@ void older_member_is_sent_a_state(Stage& s) {
   s.writes_go_on("clients write");
 }
 
-constexpr Scenario kScenarios[] = {
+constexpr Scenario kUpgradeScenarios[] = {
     {"U-1", "members are started with a newer program one by one, and then the level rises",
      "older-programs=1", "", replaced_one_by_one},
     {"U-2", "a newer program sends its state to an older one",
@@ -53,7 +53,7 @@ constexpr Scenario kScenarios[] = {
 }  // namespace
 
 std::span<const Scenario> upgrade_scenarios() {
-  return kScenarios;
+  return kUpgradeScenarios;
 }
 
 }  // namespace kahuna::sim

@@ -17,7 +17,7 @@
 namespace kahuna::sim {
 namespace {
 
-constexpr uint64_t kKeys = 3;
+constexpr uint64_t kCounterKeys = 3;
 constexpr uint64_t kAmountMax = uint64_t{1} << 40;
 constexpr uint64_t kStepsMax = 200'000;  // of the search over unknown outcomes, for each gap
 
@@ -27,7 +27,7 @@ class CountersPlayer final : public Player {
 
   void issue(uint64_t arrival) override {
     RandomStream& draws = issuer_.draws();
-    const std::string key = fmt::format("count/{}", draws.below(kKeys));
+    const std::string key = fmt::format("count/{}", draws.below(kCounterKeys));
     if (draws.chance(1, 4)) return begin_read(key, arrival, {});
     Operation op = operation(key, arrival);
     op.writes = true;

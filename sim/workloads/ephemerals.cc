@@ -16,7 +16,7 @@
 namespace kahuna::sim {
 namespace {
 
-constexpr uint64_t kKeys = 6;
+constexpr uint64_t kEphemeralKeys = 6;
 constexpr int64_t kLossBits = 32;  // above them stands how many halves were lost (node/ephemeral.h)
 
 class EphemeralsPlayer final : public Player {
@@ -25,7 +25,7 @@ class EphemeralsPlayer final : public Player {
 
   void issue(uint64_t arrival) override {
     RandomStream& draws = issuer_.draws();
-    const std::string key = fmt::format("fleeting{}", draws.below(kKeys));
+    const std::string key = fmt::format("fleeting{}", draws.below(kEphemeralKeys));
     const uint64_t dice = draws.below(10);
     if (dice < 5) return begin_read(key, arrival, {});
     Operation op = operation(key, arrival, dice < 9 ? Function::kWrite : Function::kDelete);

@@ -17,11 +17,11 @@
 namespace kahuna::sim {
 namespace {
 
-constexpr uint64_t kKeys = 5;
+constexpr uint64_t kLeasedKeys = 5;
 // A client host has one lease at a time: that of so many arrivals, granted by one of them.
 constexpr uint64_t kArrivals = 40;
 constexpr uint64_t kTtlMsMin = 1'000, kTtlMsMax = 4'000;
-constexpr int64_t kClockErrorPercent = 35;  // see mortals.cc
+constexpr int64_t kLeaseClockErrorPercent = 35;  // see mortals.cc
 
 // kExists grants or renews a lease for `argument` milliseconds, kDelete revokes it; their key is its
 // name. kWrite writes a key under the lease in `argument`, kRead reads one.
@@ -31,7 +31,7 @@ class LeasesPlayer final : public Player {
 
   void issue(uint64_t arrival) override {
     RandomStream& draws = issuer_.draws();
-    const std::string key = fmt::format("leased/{}", draws.below(kKeys));
+    const std::string key = fmt::format("leased/{}", draws.below(kLeasedKeys));
     const uint64_t dice = draws.below(10);
     if (dice < 3) return begin_read(key, arrival, {});
     const auto lease = static_cast<uint64_t>(issuer_.fresh_value(arrival / kArrivals));
@@ -227,7 +227,7 @@ class Leases final : public Family {
       if (op->invoked > read.completed || !happened) continue;
       if (op->function == Function::kDelete) return false;
       const Time end =
-          op->invoked_at + Duration::micros(op->argument * 10 * (100 - kClockErrorPercent));
+          op->invoked_at + Duration::micros(op->argument * 10 * (100 - kLeaseClockErrorPercent));
       if (end <= read.completed_at && !is_followed(*op, lease, read)) return false;
       granted = granted || (op->is_ok() && op->completed < read.invoked);
     }

@@ -15,8 +15,8 @@
 namespace kahuna::sim {
 namespace {
 
-constexpr uint64_t kKeys = 5;
-constexpr int64_t kTtlMsMax = 4'000;
+constexpr uint64_t kMortalKeys = 5;
+constexpr int64_t kMortalTtlMsMax = 4'000;
 // A leader's clock may be so much too fast, and a key then goes so much earlier in true time.
 constexpr int64_t kClockErrorPercent = 35;
 
@@ -28,12 +28,12 @@ class MortalsPlayer final : public Player {
 
   void issue(uint64_t arrival) override {
     RandomStream& draws = issuer_.draws();
-    const std::string key = fmt::format("mortal/{}", draws.below(kKeys));
+    const std::string key = fmt::format("mortal/{}", draws.below(kMortalKeys));
     if (draws.chance(1, 2)) return begin_read(key, arrival, {});
     const bool writes = draws.chance(2, 3);
     Operation op = operation(key, arrival, writes ? Function::kWrite : Function::kExists);
     op.writes = true;
-    op.argument = draws.chance(1, 6) ? 0 : static_cast<int64_t>(draws.between(1, kTtlMsMax));
+    op.argument = draws.chance(1, 6) ? 0 : static_cast<int64_t>(draws.between(1, kMortalTtlMsMax));
     op.value = issuer_.fresh_value(arrival);
     const OperationNumber number = issuer_.begin(op);
     auto done = [this, number](Result<client::WriteReply> result) {

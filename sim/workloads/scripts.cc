@@ -24,9 +24,9 @@ namespace {
 
 using client::ScriptOutcome;
 
-constexpr uint64_t kArrivalsPerEra =
+constexpr uint64_t kScriptsPerEra =
     120;  // then other keys take their turn, so that lists stay short
-constexpr uint64_t kKeys = 4;
+constexpr uint64_t kScriptKeys = 4;
 
 // Reads two keys, and appends to both.
 constexpr std::string_view kBoth = R"(
@@ -68,9 +68,9 @@ class ScriptsPlayer final : public Player {
 
   void issue(uint64_t arrival) override {
     RandomStream random = issuer_.draws();
-    const uint64_t era = arrival / kArrivalsPerEra;
-    const uint64_t first = random.below(kKeys),
-                   second = (first + 1 + random.below(kKeys - 1)) % kKeys;
+    const uint64_t era = arrival / kScriptsPerEra;
+    const uint64_t first = random.below(kScriptKeys),
+                   second = (first + 1 + random.below(kScriptKeys - 1)) % kScriptKeys;
     const std::string a = key_of(era, first), b = key_of(era, second);
     const uint64_t which = random.below(4);
     if (!ephemeral_) return run(arrival, which, a, b);

@@ -15,7 +15,7 @@
 namespace kahuna::sim {
 namespace {
 
-constexpr uint64_t kKeys = 6;
+constexpr uint64_t kSnapshotKeys = 6;
 constexpr size_t kTimesKept = 8;
 
 // What an operation does is in its function: kWrite, kDelete; kExists asks for the time, kRead reads
@@ -26,7 +26,8 @@ class SnapshotsPlayer final : public Player {
 
   void issue(uint64_t arrival) override {
     RandomStream& draws = issuer_.draws();
-    const std::string key = fmt::format("snap{}/k", draws.chance(1, 2) ? 0 : draws.below(kKeys));
+    const std::string key =
+        fmt::format("snap{}/k", draws.chance(1, 2) ? 0 : draws.below(kSnapshotKeys));
     const uint64_t dice = draws.below(10);
     if (dice < 3) return write(key, arrival, draws.chance(1, 5));
     if (dice < 5) return ask_time(key, arrival);

@@ -18,7 +18,7 @@
 namespace kahuna::sim {
 namespace {
 
-constexpr uint64_t kKeys = 4;
+constexpr uint64_t kWatchedKeys = 4;
 
 // kWrite writes a key, kDelete deletes it. kExists is an event that a watch has told: `argument` is the
 // watch, the reply what was told. kRead waits until a new watch has told of a write.
@@ -29,7 +29,7 @@ class WatchesPlayer final : public Player {
   void issue(uint64_t arrival) override {
     RandomStream& draws = issuer_.draws();
     if (!watch_ || draws.chance(1, 40)) return begin(arrival, draws.chance(1, 2));
-    const std::string key = fmt::format("watched/{}", draws.below(kKeys));
+    const std::string key = fmt::format("watched/{}", draws.below(kWatchedKeys));
     const bool writes = draws.chance(4, 5);
     Operation op = operation(key, arrival, writes ? Function::kWrite : Function::kDelete);
     op.value = writes ? issuer_.fresh_value(arrival) : kBlank;

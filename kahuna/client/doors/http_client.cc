@@ -13,7 +13,7 @@ namespace kahuna::client {
 namespace {
 
 // -1: there is none.
-int64_t number_at(std::string_view text, int base = 10) {
+int64_t number_in_base(std::string_view text, int base = 10) {
   int64_t number = -1;
   std::from_chars(text.data(), text.data() + text.size(), number, base);
   return number;
@@ -44,7 +44,8 @@ bool read_chunks(std::string_view input, size_t& at, std::string& body) {
   for (size_t next = at;;) {
     const size_t line = input.find("\r\n", next);
     if (line == input.npos) return false;
-    const auto size = static_cast<size_t>(std::max<int64_t>(number_at(input.substr(next), 16), 0));
+    const auto size =
+        static_cast<size_t>(std::max<int64_t>(number_in_base(input.substr(next), 16), 0));
     if (input.size() < line + 2 + size + 2) return false;
     body += input.substr(line + 2, size);
     next = line + 2 + size + 2;
@@ -95,12 +96,13 @@ class HttpClient final : public PointClient {
       if (has_body && head.length.empty()) {
         if (!read_chunks(input_, end, body)) break;
       } else if (has_body) {
-        const auto size = static_cast<size_t>(std::max<int64_t>(number_at(head.length), 0));
+        const auto size = static_cast<size_t>(std::max<int64_t>(number_in_base(head.length), 0));
         if (input_.size() - end < size) break;
         body.assign(input_, end, size);
         end += size;
       }
-      const HttpAnswer answer{.status = number_at(rest.substr(9)), .etag = head.etag, .body = body};
+      const HttpAnswer answer{
+          .status = number_in_base(rest.substr(9)), .etag = head.etag, .body = body};
       answered(answered_++, asked.routes.read(asked.kind, answer));
       if (head.connection == "close")
         sound = fail(ErrorCode::kClosed, "the server has ended the connection");

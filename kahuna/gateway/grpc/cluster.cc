@@ -123,17 +123,17 @@ std::string change_ranges(Suspend, Operations&, const Fields& request) {
       .take();
 }
 
-constexpr Method kMethods[] = {{"GetMembership", membership},
-                               {"GetPlacement", placement},
-                               {"GetRanges", ranges},
-                               {"GetRoutingMetadata", routing_metadata}};
+constexpr Method kClusterMethods[] = {{"GetMembership", membership},
+                                      {"GetPlacement", placement},
+                                      {"GetRanges", ranges},
+                                      {"GetRoutingMetadata", routing_metadata}};
 constexpr Method kKeyRangeMethods[] = {{"RegisterKeyRange", change_ranges<6>},
                                        {"RemoveKeyRange", change_ranges<5>}};
 
 }  // namespace
 
 std::span<const Method> cluster_methods() {
-  return kMethods;
+  return kClusterMethods;
 }
 
 std::span<const Method> key_range_methods() {

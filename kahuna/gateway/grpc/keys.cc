@@ -200,7 +200,7 @@ std::string run_script(Suspend s, Operations& operations, const Fields& request)
   return reply.take();
 }
 
-constexpr Method kMethods[] = {
+constexpr Method kKeyMethods[] = {
     {"TrySetKeyValue", set, {1, 3}},
     {"TrySetManyKeyValue", set_many, {2, 4, 0}},
     {"TryExtendKeyValue", extend, {3, 7}},
@@ -220,7 +220,7 @@ constexpr Method kMethods[] = {
 }  // namespace
 
 std::span<const Method> key_methods() {
-  return kMethods;
+  return kKeyMethods;
 }
 
 }  // namespace kahuna::gateway::grpc

@@ -24,7 +24,7 @@ std::string lock(Suspend s, Operations& operations, const Fields& request) {
   return written(operations.lock(s, read_lock(request)));
 }
 
-std::string extend(Suspend s, Operations& operations, const Fields& request) {
+std::string extend_lock(Suspend s, Operations& operations, const Fields& request) {
   return written(operations.extend_lock(s, read_lock(request)));
 }
 
@@ -34,7 +34,7 @@ std::string unlock(Suspend s, Operations& operations, const Fields& request) {
   return Writer().number(2, static_cast<int64_t>(operations.unlock(s, lock).type)).take();
 }
 
-std::string get(Suspend s, Operations& operations, const Fields& request) {
+std::string get_lock(Suspend s, Operations& operations, const Fields& request) {
   const LockReply held =
       operations.get_lock(s, {.resource = request.text(1), .ephemeral = is_ephemeral(request, 2)});
   Writer reply;
@@ -43,17 +43,17 @@ std::string get(Suspend s, Operations& operations, const Fields& request) {
   return reply.moment(4, held.expires).number(7, held.token).take();
 }
 
-constexpr Method kMethods[] = {
+constexpr Method kLockMethods[] = {
     {"TryLock", lock, {1, 3}},
-    {"TryExtendLock", extend, {2, 5}},
+    {"TryExtendLock", extend_lock, {2, 5}},
     {"Unlock", unlock, {3, 4}},
-    {"GetLock", get, {4, 6}},
+    {"GetLock", get_lock, {4, 6}},
 };
 
 }  // namespace
 
 std::span<const Method> lock_methods() {
-  return kMethods;
+  return kLockMethods;
 }
 
 }  // namespace kahuna::gateway::grpc

@@ -92,7 +92,7 @@ std::string reserve(Suspend s, Operations& operations, const Fields& request) {
   return written_values(name, operations.take(s, name, request.small(2), request.text(3)));
 }
 
-constexpr Method kMethods[] = {
+constexpr Method kSequenceMethods[] = {
     {"CreateSequence", create}, {"UpdateSequence", change},  {"GetSequence", get},
     {"DeleteSequence", remove}, {"NextSequenceValue", next}, {"ReserveSequenceRange", reserve},
 };
@@ -100,7 +100,7 @@ constexpr Method kMethods[] = {
 }  // namespace
 
 std::span<const Method> sequence_methods() {
-  return kMethods;
+  return kSequenceMethods;
 }
 
 }  // namespace kahuna::gateway::grpc

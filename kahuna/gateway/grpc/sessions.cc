@@ -134,7 +134,7 @@ std::string hold_history(Suspend s, Operations& operations, const Fields& reques
   return reply.take();
 }
 
-constexpr Method kMethods[] = {
+constexpr Method kSessionMethods[] = {
     {"TryAcquireExclusiveLock", lock_key, {8, 10}},
     {"StartTransaction", begin, {11, 13}},
     {"CommitTransaction", commit, {12, 14}},
@@ -154,7 +154,7 @@ constexpr Method kMethods[] = {
 }  // namespace
 
 std::span<const Method> session_methods() {
-  return kMethods;
+  return kSessionMethods;
 }
 
 }  // namespace kahuna::gateway::grpc

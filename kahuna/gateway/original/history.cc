@@ -20,8 +20,8 @@ namespace kahuna::gateway::original {
 namespace {
 
 constexpr std::string_view kPrefix = "history:";
-constexpr size_t kNameBytesMax = 128;  // of a hold (kahuna/node/horizon.cc)
-constexpr size_t kHoldsMax = 4096;     // of all holders
+constexpr size_t kHoldNameBytesMax = 128;  // of a hold (kahuna/node/horizon.cc)
+constexpr size_t kHoldsMax = 4096;         // of all holders
 
 std::string id_of(int64_t partition, const std::string& holder) {
   return std::string(kPrefix) + std::to_string(partition) + ":" + holder;
@@ -165,7 +165,7 @@ class Holds {
     for (HistoryHold& hold : holds) {
       hold.expires = asking_.in_ms(wish_.lease_ms);
       const std::string name = name_of(hold);
-      if (name.size() > kNameBytesMax) return {.type = Type::kInvalidInput};
+      if (name.size() > kHoldNameBytesMax) return {.type = Type::kInvalidInput};
       news.push_back(hold_request(name, hold.at, wish_.lease_ms));
       const auto known = known_.find(hold.id);
       if (known == known_.end()) continue;

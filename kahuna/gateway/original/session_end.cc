@@ -14,8 +14,8 @@
 namespace kahuna::gateway::original {
 namespace {
 
-constexpr uint8_t kLock = 49, kUnlock = 50;  // kahuna/partition/kinds.cc
-constexpr size_t kBucketBytes = 10;          // of a position: all of a bucket begin with the same
+constexpr uint8_t kLock = 49, kUnlockAtEnd = 50;  // kahuna/partition/kinds.cc
+constexpr size_t kBucketBytes = 10;  // of a position: all of a bucket begin with the same
 
 }  // namespace
 
@@ -61,7 +61,7 @@ Type Session::unlock(Suspend s, const LockKeys& lock) {
   const auto area = area_of(lock);
   if (!area) return Type::kInvalidInput;
   if (locked_.erase(area->from) == 0) return Type::kUnlocked;
-  txn::Request request{.kind = kUnlock, .writes = true, .key = area->key};
+  txn::Request request{.kind = kUnlockAtEnd, .writes = true, .key = area->key};
   request.body = make_body([&](auto& builder) {
     const auto first = bytes_in(builder, area->from), last = bytes_in(builder, area->to);
     return txn::CreateLock(builder, number_, 0, first, last, /*exclusive=*/false, /*firm=*/true);
@@ -111,7 +111,7 @@ void Session::free_locks(Suspend s) {
   if (one_of_each.empty()) return;
   auto freed = std::make_shared<Freed>(Freed{one_of_each.size(), s.waker()});
   for (const auto& [position, key] : one_of_each) {
-    txn::Request request{.kind = kUnlock, .writes = true, .key = key};
+    txn::Request request{.kind = kUnlockAtEnd, .writes = true, .key = key};
     request.body = make_body([&](auto& builder) {
       const auto first = bytes_in(builder, position);
       return txn::CreateLock(builder, number_, 0, first);

@@ -19,7 +19,7 @@ namespace {
 constexpr size_t kUnsentMax = size_t{1} << 20;
 // A resumed watch repeats the changes of this time.
 constexpr Duration kRepeated = Duration::seconds(10);
-constexpr Duration kIdle = Duration::seconds(15), kPause = Duration::millis(100);
+constexpr Duration kIdle = Duration::seconds(15), kWatchPause = Duration::millis(100);
 constexpr int64_t kShutdown = 5;  // a reason to lag
 
 // Partitions tell their events in no common order, and the client knows no moment before which it has all of them. So
@@ -63,7 +63,7 @@ class Run {
       const auto events = Body<watch::Events>::read(response.body);
       if (!response.ok() && may_retry(response.error.code) != Retry::kNever &&
           response.error.code != ErrorCode::kClosed && (is_opened_ || clock.now() < opens_until)) {
-        s_.sleep_until(clock.now() + kPause);
+        s_.sleep_until(clock.now() + kWatchPause);
         continue;
       }
       if (!response.ok() || !events) return end(response.error);
@@ -77,7 +77,7 @@ class Run {
         told_ = clock.now();
       }
       while (watcher_.is_there() && watcher_.unsent_bytes() > kUnsentMax)
-        s_.sleep_until(clock.now() + kPause);
+        s_.sleep_until(clock.now() + kWatchPause);
     }
   }
 

@@ -181,22 +181,23 @@ Reply leave(Call&) {
                   .json()};
 }
 
-constexpr std::array<Route, 11> kRoutes{{{"GET", "/v1/cluster/membership", membership},
-                                         {"GET", "/v1/cluster/health", health},
-                                         {"GET", "/v1/cluster/placement", placement},
-                                         {"POST", "/v1/cluster/leave", leave},
-                                         {"POST", "/v1/cluster/replication-factor", replicate},
-                                         {"GET", "/v1/cluster/routing", routing},
-                                         {"GET", "/v1/ranges", ranges},
-                                         {"POST", "/v1/ranges/register", change_ranges},
-                                         {"POST", "/v1/ranges/unregister", change_ranges},
-                                         {"POST", "/v1/ranges/split", change_ranges},
-                                         {"POST", "/v1/ranges/merge", merge}}};
+constexpr std::array<Route, 11> kClusterRoutes{
+    {{"GET", "/v1/cluster/membership", membership},
+     {"GET", "/v1/cluster/health", health},
+     {"GET", "/v1/cluster/placement", placement},
+     {"POST", "/v1/cluster/leave", leave},
+     {"POST", "/v1/cluster/replication-factor", replicate},
+     {"GET", "/v1/cluster/routing", routing},
+     {"GET", "/v1/ranges", ranges},
+     {"POST", "/v1/ranges/register", change_ranges},
+     {"POST", "/v1/ranges/unregister", change_ranges},
+     {"POST", "/v1/ranges/split", change_ranges},
+     {"POST", "/v1/ranges/merge", merge}}};
 
 }  // namespace
 
 std::span<const Route> cluster_routes() {
-  return kRoutes;
+  return kClusterRoutes;
 }
 
 }  // namespace kahuna::gateway::rest

@@ -149,20 +149,20 @@ Reply exists_many(Call& call) {
   return read_many(call, /*only_asks=*/true);
 }
 
-constexpr std::array<Route, 9> kRoutes{{{"POST", "/v1/kv/try-set", try_set},
-                                        {"POST", "/v1/kv/try-extend", try_extend},
-                                        {"POST", "/v1/kv/try-delete", try_delete},
-                                        {"POST", "/v1/kv/try-get", try_get},
-                                        {"POST", "/v1/kv/try-exists", try_exists},
-                                        {"POST", "/v1/kv/try-set-many", set_many},
-                                        {"POST", "/v1/kv/try-delete-many", delete_many},
-                                        {"POST", "/v1/kv/try-get-many", get_many},
-                                        {"POST", "/v1/kv/try-exists-many", exists_many}}};
+constexpr std::array<Route, 9> kKeyRoutes{{{"POST", "/v1/kv/try-set", try_set},
+                                           {"POST", "/v1/kv/try-extend", try_extend},
+                                           {"POST", "/v1/kv/try-delete", try_delete},
+                                           {"POST", "/v1/kv/try-get", try_get},
+                                           {"POST", "/v1/kv/try-exists", try_exists},
+                                           {"POST", "/v1/kv/try-set-many", set_many},
+                                           {"POST", "/v1/kv/try-delete-many", delete_many},
+                                           {"POST", "/v1/kv/try-get-many", get_many},
+                                           {"POST", "/v1/kv/try-exists-many", exists_many}}};
 
 }  // namespace
 
 std::span<const Route> key_routes() {
-  return kRoutes;
+  return kKeyRoutes;
 }
 
 }  // namespace kahuna::gateway::rest

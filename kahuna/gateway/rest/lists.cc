@@ -107,15 +107,15 @@ Reply run_script(Call& call) {
   return {.body = out.json()};
 }
 
-constexpr std::array<Route, 4> kRoutes{{{"POST", "/v1/kv/get-by-bucket", by_bucket},
-                                        {"POST", "/v1/kv/scan-all-by-prefix", by_prefix},
-                                        {"POST", "/v1/kv/get-by-range", by_range},
-                                        {"POST", "/v1/kv/try-execute-tx-script", run_script}}};
+constexpr std::array<Route, 4> kListRoutes{{{"POST", "/v1/kv/get-by-bucket", by_bucket},
+                                            {"POST", "/v1/kv/scan-all-by-prefix", by_prefix},
+                                            {"POST", "/v1/kv/get-by-range", by_range},
+                                            {"POST", "/v1/kv/try-execute-tx-script", run_script}}};
 
 }  // namespace
 
 std::span<const Route> list_routes() {
-  return kRoutes;
+  return kListRoutes;
 }
 
 }  // namespace kahuna::gateway::rest

@@ -128,7 +128,7 @@ Reply reserve(Call& call) {
   return take(call, call.in.integer("count"));
 }
 
-constexpr std::array<Route, 10> kRoutes{
+constexpr std::array<Route, 10> kLockRoutes{
     {{"POST", "/v1/locks/try-lock", change<&Operations::lock>},
      {"POST", "/v1/locks/try-extend", change<&Operations::extend_lock>},
      {"POST", "/v1/locks/try-unlock", change<&Operations::unlock>},
@@ -143,7 +143,7 @@ constexpr std::array<Route, 10> kRoutes{
 }  // namespace
 
 std::span<const Route> lock_routes() {
-  return kRoutes;
+  return kLockRoutes;
 }
 
 }  // namespace kahuna::gateway::rest

@@ -159,24 +159,25 @@ Reply hold_history(Call& call) {
   return {.body = Object().number("type", reply.type).raw("holds", list_of(holds)).json()};
 }
 
-constexpr std::array<Route, 13> kRoutes{{{"POST", "/v1/kv/start-tx-session", begin},
-                                         {"POST", "/v1/kv/commit-tx-session", commit},
-                                         {"POST", "/v1/kv/rollback-tx-session", roll_back},
-                                         {"POST", "/v1/kv/try-acquire-exclusive-lock", lock_key},
-                                         {"POST", "/v1/kv/try-acquire-prefix-lock", lock_prefix},
-                                         {"POST", "/v1/kv/try-release-prefix-lock", unlock_prefix},
-                                         {"POST", "/v1/kv/try-acquire-range-lock", lock_range},
-                                         {"POST", "/v1/kv/try-release-range-lock", unlock_range},
-                                         {"POST", "/v1/kv/snapshot-hold/acquire", hold},
-                                         {"POST", "/v1/kv/snapshot-hold/renew", renew},
-                                         {"POST", "/v1/kv/snapshot-hold/release", let_go},
-                                         {"GET", "/v1/kv/snapshot-floor", floor},
-                                         {"POST", "/v1/kv/history-holds", hold_history}}};
+constexpr std::array<Route, 13> kSessionRoutes{
+    {{"POST", "/v1/kv/start-tx-session", begin},
+     {"POST", "/v1/kv/commit-tx-session", commit},
+     {"POST", "/v1/kv/rollback-tx-session", roll_back},
+     {"POST", "/v1/kv/try-acquire-exclusive-lock", lock_key},
+     {"POST", "/v1/kv/try-acquire-prefix-lock", lock_prefix},
+     {"POST", "/v1/kv/try-release-prefix-lock", unlock_prefix},
+     {"POST", "/v1/kv/try-acquire-range-lock", lock_range},
+     {"POST", "/v1/kv/try-release-range-lock", unlock_range},
+     {"POST", "/v1/kv/snapshot-hold/acquire", hold},
+     {"POST", "/v1/kv/snapshot-hold/renew", renew},
+     {"POST", "/v1/kv/snapshot-hold/release", let_go},
+     {"GET", "/v1/kv/snapshot-floor", floor},
+     {"POST", "/v1/kv/history-holds", hold_history}}};
 
 }  // namespace
 
 std::span<const Route> session_routes() {
-  return kRoutes;
+  return kSessionRoutes;
 }
 
 }  // namespace kahuna::gateway::rest

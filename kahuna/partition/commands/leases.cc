@@ -7,6 +7,7 @@
 #include "runtime/probe.h"
 #include "schemas/body.h"
 #include "schemas/leases_generated.h"
+#include "schemas/tables.h"
 
 namespace kahuna::partition {
 namespace {
@@ -31,11 +32,6 @@ T read(std::string_view bytes) {
   T value{};
   if (bytes.size() == sizeof value) bytes.copy(reinterpret_cast<char*>(&value), sizeof value);
   return value;
-}
-
-std::string_view text_of(const flatbuffers::Vector<uint8_t>* bytes) {
-  if (!bytes) return {};
-  return {reinterpret_cast<const char*>(bytes->data()), bytes->size()};
 }
 
 bool is_ended(const Head& lease) {
@@ -119,7 +115,7 @@ Result<Reply> apply_revoke(const CommandView& command, Change& change) {
 
 Result<> validate_attach(const CommandView& command) {
   RETURN_IF_ERROR(validate_body<leases::Attach>(command));
-  return validate_key(text_of((*Body<leases::Attach>::read(command.body))->key()));
+  return validate_key(view_of((*Body<leases::Attach>::read(command.body))->key()));
 }
 
 // J1.
@@ -129,7 +125,7 @@ Result<Reply> apply_attach(const CommandView& command, Change& change) {
   Lease lease = read<Lease>(found->value);
   const Fields fields = found->fields;
   const auto body = Body<leases::Attach>::read(command.body);
-  const std::string position = attachment_position(command.key, text_of((*body)->key()));
+  const std::string position = attachment_position(command.key, view_of((*body)->key()));
   const Head lease_head = *found;
   ASSIGN_OR_RETURN(const Head* before, change.newest(position));
   uint64_t place = before->alive ? read<uint64_t>(before->value) : 0;
@@ -158,7 +154,7 @@ Result<Answer> read_lease(StateMachine& state, const Query& query) {
   std::vector<std::pair<std::string, uint64_t>> keys;
   std::string next;
   size_t bytes = 0;
-  RETURN_IF_ERROR(state.visit(attachments(query.key, text_of((*body)->from())),
+  RETURN_IF_ERROR(state.visit(attachments(query.key, view_of((*body)->from())),
                               [&](std::string_view position, const Record& record) {
                                 std::string key = attached_key(query.key, position);
                                 bytes += key.size();
@@ -222,7 +218,7 @@ Result<Reply> apply_forget(const CommandView& command, Change& change) {
   const auto body = Body<leases::Forget>::read(command.body);
   if ((*body)->keys())
     for (const leases::Key* key : *(*body)->keys()) {
-      const std::string attachment = attachment_position(command.key, text_of(key->bytes()));
+      const std::string attachment = attachment_position(command.key, view_of(key->bytes()));
       ASSIGN_OR_RETURN(const Head* attached, change.newest(attachment));
       if (!attached->alive) continue;
       change.remove(attachment, *attached, /*expired=*/true);

@@ -9,16 +9,12 @@
 #include "runtime/probe.h"
 #include "schemas/body.h"
 #include "schemas/locks_generated.h"
+#include "schemas/tables.h"
 
 namespace kahuna::partition {
 namespace {
 
 using Bytes = flatbuffers::Vector<uint8_t>;
-
-std::string_view text_of(const Bytes* bytes) {
-  if (!bytes) return {};
-  return {reinterpret_cast<const char*>(bytes->data()), bytes->size()};
-}
 
 struct Holder {
   std::string owner, about;
@@ -32,8 +28,8 @@ std::vector<Holder> read_holders(std::string_view value) {
   const auto held = Body<locks::Held>::read(value);
   if (!held || !(*held)->holders()) return holders;
   for (const locks::Holder* each : *(*held)->holders())
-    holders.push_back({.owner = std::string(text_of(each->owner())),
-                       .about = std::string(text_of(each->about())),
+    holders.push_back({.owner = std::string(view_of(each->owner())),
+                       .about = std::string(view_of(each->about())),
                        .token = Revision(each->token()),
                        .shared = each->shared(),
                        .deadline = LogTime(each->deadline())});
@@ -128,7 +124,7 @@ bool is_shared(std::string_view body) {
 }
 std::string lock_owner(std::string_view body) {
   const auto acquire = Body<locks::Acquire>::read(body);
-  return acquire ? std::string(text_of((*acquire)->owner())) : std::string();
+  return acquire ? std::string(view_of((*acquire)->owner())) : std::string();
 }
 
 bool is_held_by(std::string_view shown, std::string_view owner) {
@@ -138,7 +134,7 @@ bool is_held_by(std::string_view shown, std::string_view owner) {
 
 std::string unlocking_owner(std::string_view body) {
   const auto unlock = Body<locks::Owner>::read(body);
-  return unlock ? std::string(text_of((*unlock)->owner())) : std::string();
+  return unlock ? std::string(view_of((*unlock)->owner())) : std::string();
 }
 
 std::string lock_attempt(std::string_view body, LockAttempt attempt) {
@@ -146,7 +142,7 @@ std::string lock_attempt(std::string_view body, LockAttempt attempt) {
   if (!acquire) return {};
   return make_body([&](auto& builder) {
     const auto copy = [&](const Bytes* bytes) {
-      const std::string_view text = text_of(bytes);
+      const std::string_view text = view_of(bytes);
       return builder.CreateVector(reinterpret_cast<const uint8_t*>(text.data()), text.size());
     };
     const auto owner = copy((*acquire)->owner());
@@ -160,8 +156,8 @@ Result<> validate_lock(const CommandView& command) {
   const auto body = Body<locks::Acquire>::read(command.body);
   if (!body || (*body)->attempt() > uint8_t(LockAttempt::kBehind))
     return fail(ErrorCode::kInvalid, "the request's body is not understood");
-  RETURN_IF_ERROR(validate_owner(text_of((*body)->owner())));
-  if (text_of((*body)->about()).size() > kOwnerBytesMax)
+  RETURN_IF_ERROR(validate_owner(view_of((*body)->owner())));
+  if (view_of((*body)->about()).size() > kOwnerBytesMax)
     return fail(ErrorCode::kInvalid, "what is said about a lock's owner has at most 256 bytes");
   return validate_lock_ttl((*body)->ttl_ms());
 }
@@ -172,7 +168,7 @@ Result<Reply> apply_lock(const CommandView& command, Change& change) {
   const auto attempt = LockAttempt(wanted.attempt());
   ASSIGN_OR_RETURN(const Head* found, change.newest(change.position()));
   ASSIGN_OR_RETURN(std::vector<Holder> holders, holders_of(*found, change));
-  if (const auto own = find_owner(holders, text_of(wanted.owner())); own != holders.end()) {
+  if (const auto own = find_owner(holders, view_of(wanted.owner())); own != holders.end()) {
     if (!own->shared || wanted.shared()) {
       own->deadline = std::max(own->deadline, deadline_of(wanted.ttl_ms(), change));
       Reply reply = granted(*own, change);
@@ -196,8 +192,8 @@ Result<Reply> apply_lock(const CommandView& command, Change& change) {
                  .revision = found->revision,
                  .body = "a lock is shared by 1000 owners at most"};
   const Revision token = change.next_revision(change.position(), *found);
-  holders.push_back({.owner = std::string(text_of(wanted.owner())),
-                     .about = std::string(text_of(wanted.about())),
+  holders.push_back({.owner = std::string(view_of(wanted.owner())),
+                     .about = std::string(view_of(wanted.about())),
                      .token = token,
                      .shared = wanted.shared(),
                      .deadline = deadline_of(wanted.ttl_ms(), change)});
@@ -210,9 +206,9 @@ Result<> validate_lock_owner(const CommandView& command) {
   const auto body = Body<locks::Owner>::read(command.body);
   if (!body) return fail(ErrorCode::kInvalid, "the request's body is not understood");
   if (command.kind == kUnlock) {
-    return (*body)->owner() ? validate_owner(text_of((*body)->owner())) : Result<>();
+    return (*body)->owner() ? validate_owner(view_of((*body)->owner())) : Result<>();
   }
-  RETURN_IF_ERROR(validate_owner(text_of((*body)->owner())));
+  RETURN_IF_ERROR(validate_owner(view_of((*body)->owner())));
   return validate_lock_ttl((*body)->ttl_ms());
 }
 
@@ -221,7 +217,7 @@ Result<Reply> apply_lock_renew(const CommandView& command, Change& change) {
   const auto body = Body<locks::Owner>::read(command.body);
   ASSIGN_OR_RETURN(const Head* found, change.newest(change.position()));
   ASSIGN_OR_RETURN(std::vector<Holder> holders, holders_of(*found, change));
-  const auto own = find_owner(holders, text_of((*body)->owner()));
+  const auto own = find_owner(holders, view_of((*body)->owner()));
   if (own == holders.end())
     return Reply{.outcome = holders.empty() ? Outcome::kNotFound : Outcome::kNotSet,
                  .revision = found->revision,
@@ -246,7 +242,7 @@ Result<Reply> apply_unlock(const CommandView& command, Change& change) {
       .outcome = Outcome::kNotFound, .revision = found->revision, .version = found->version};
   if (holders.empty()) return reply;
   if ((*body)->owner()) {
-    const auto own = find_owner(holders, text_of((*body)->owner()));
+    const auto own = find_owner(holders, view_of((*body)->owner()));
     if (own == holders.end() && !MUTANT(unlock_by_another_owner)) {
       reply.outcome = Outcome::kNotSet;
       return reply;

@@ -7,16 +7,12 @@
 #include "runtime/probe.h"
 #include "schemas/body.h"
 #include "schemas/sequences_generated.h"
+#include "schemas/tables.h"
 
 namespace kahuna::partition {
 namespace {
 
 using Wide = __int128;
-
-std::string_view text_of(const flatbuffers::Vector<uint8_t>* bytes) {
-  if (!bytes) return {};
-  return {reinterpret_cast<const char*>(bytes->data()), bytes->size()};
-}
 
 Result<> judge(const SequenceState& state) {
   if (state.increment == 0) return fail(ErrorCode::kInvalid, "a sequence's increment is not 0");
@@ -31,7 +27,7 @@ Result<> judge(const SequenceState& state) {
 Reply unfit(const Head& found, std::string_view why) {
   return {.outcome = Outcome::kUnfit, .revision = found.revision, .body = std::string(why)};
 }
-Reply done(Revision revision, const Change& change, std::string body = {}) {
+Reply done_with(Revision revision, const Change& change, std::string body = {}) {
   return {.outcome = Outcome::kDone,
           .revision = revision,
           .version = change.version(),
@@ -123,7 +119,7 @@ std::optional<NextRequest> read_next(std::string_view body) {
   const auto next = Body<sequences::Next>::read(body);
   // The view is of the caller's bytes, even if those of the table were copied.
   if (!next) return std::nullopt;
-  const std::string_view word = text_of((*next)->idempotency());
+  const std::string_view word = view_of((*next)->idempotency());
   const size_t at = word.empty() ? 0 : body.find(word);
   return NextRequest{(*next)->count(), body.substr(at, word.size()), (*next)->as_many()};
 }
@@ -148,7 +144,7 @@ Result<Reply> apply_sequence_create(const CommandView& command, Change& change) 
   if (found->alive) return Reply{.outcome = Outcome::kNotSet, .revision = found->revision};
   SequenceState state = *read_sequence(command.body);
   state.exhausted = false;
-  return done(write(change, *found, state), change);
+  return done_with(write(change, *found, state), change);
 }
 
 Result<> validate_sequence_alter(const CommandView& command) {
@@ -180,7 +176,7 @@ Result<Reply> apply_sequence_alter(const CommandView& command, Change& change) {
   }
   if (const Result<> sound = judge(state); !sound)
     return unfit(*found, sound.error().text.substr(0, kReplyBodyBytesMax));
-  return done(write(change, *found, state), change);
+  return done_with(write(change, *found, state), change);
 }
 
 Result<> validate_sequence_next(const CommandView& command) {
@@ -223,14 +219,14 @@ Result<Reply> apply_sequence_next(const CommandView& command, Change& change) {
     change.put_copy(word, *known, kept_values(*values, sequence.created.revision),
                     {.deadline = deadline_of(kIdempotencyMs, change), .type = kSequenceType});
   }
-  return done(revision, change, body);
+  return done_with(revision, change, body);
 }
 
 Result<Reply> apply_sequence_delete(const CommandView& command, Change& change) {
   (void)command;
   ASSIGN_OR_RETURN(const Head* found, change.newest(change.position()));
   if (!found->alive) return Reply{.outcome = Outcome::kNotFound, .revision = found->revision};
-  return done(change.remove(change.position(), *found, /*expired=*/false), change);
+  return done_with(change.remove(change.position(), *found, /*expired=*/false), change);
 }
 
 Result<Answer> read_sequence_record(StateMachine& state, const Query& query) {

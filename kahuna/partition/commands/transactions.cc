@@ -11,6 +11,7 @@
 #include "runtime/check.h"
 #include "runtime/probe.h"
 #include "schemas/body.h"
+#include "schemas/tables.h"
 #include "schemas/txn_generated.h"
 
 namespace kahuna::partition {
@@ -25,22 +26,13 @@ using Bytes = flatbuffers::Vector<uint8_t>;
 template <class T>
 using List = flatbuffers::Vector<flatbuffers::Offset<T>>;
 
-std::string_view text_of(const Bytes* bytes) {
-  if (!bytes) return {};
-  return {reinterpret_cast<const char*>(bytes->data()), bytes->size()};
-}
 template <class T>
 size_t size_of(const T* list) {
   return list ? list->size() : 0;
 }
-// An absent list is an empty one.
-template <class T>
-std::vector<const T*> all(const List<T>* list) {
-  return list ? std::vector<const T*>(list->begin(), list->end()) : std::vector<const T*>();
-}
 std::vector<std::string> keys_in(const List<txn::Key>* list) {
   std::vector<std::string> keys;
-  for (const txn::Key* key : all(list)) keys.emplace_back(text_of(key->bytes()));
+  for (const txn::Key* key : all(list)) keys.emplace_back(view_of(key->bytes()));
   return keys;
 }
 OperationId id_of(const txn::Id& id) {
@@ -61,12 +53,12 @@ Result<> validate_writes(const List<txn::Write>* writes) {
   if (size_of(writes) > kKeysMax) return too_many("writes");
   std::unordered_set<std::string_view> keys;
   for (const txn::Write* write : all(writes)) {
-    RETURN_IF_ERROR(validate_key(text_of(write->key())));
+    RETURN_IF_ERROR(validate_key(view_of(write->key())));
     RETURN_IF_ERROR(validate_ttl(write->ttl_ms()));
     if (size_of(write->value()) > kValueBytesMax)
       return fail(ErrorCode::kTooLarge, "a value is too large");
     if (Keeps(write->keeps()) > Keeps::kValue) return malformed();
-    if (size_of(writes) > 1 && !keys.insert(text_of(write->key())).second)
+    if (size_of(writes) > 1 && !keys.insert(view_of(write->key())).second)
       return fail(ErrorCode::kInvalid, "a transaction writes each key once");
   }
   return {};
@@ -76,10 +68,10 @@ Result<> validate_steps(const List<txn::Step>* steps) {
   if (size_of(steps) > kKeysMax) return too_many("has");
   std::unordered_set<std::string_view> keys;
   for (const txn::Step* step : all(steps)) {
-    RETURN_IF_ERROR(validate_key(text_of(step->key())));
+    RETURN_IF_ERROR(validate_key(view_of(step->key())));
     RETURN_IF_ERROR(validate_ttl(step->ttl_ms()));
     if (Step::What(step->what()) > Step::What::kDelete) return malformed();
-    if (Step::What(step->what()) != Step::What::kGet && !keys.insert(text_of(step->key())).second)
+    if (Step::What(step->what()) != Step::What::kGet && !keys.insert(view_of(step->key())).second)
       return fail(ErrorCode::kInvalid, "a transaction writes each key once");
   }
   return {};
@@ -92,8 +84,8 @@ bool is_position(std::string_view position) {
 Result<> validate_reads(const List<txn::Read>* reads) {
   if (size_of(reads) > kKeysMax) return too_many("reads");
   for (const txn::Read* read : all(reads)) {
-    const std::string_view from = text_of(read->from());
-    if (read->to() ? from >= text_of(read->to()) : !is_position(from)) return malformed();
+    const std::string_view from = view_of(read->from());
+    if (read->to() ? from >= view_of(read->to()) : !is_position(from)) return malformed();
     if (from < user_positions()) return malformed();
   }
   return {};
@@ -128,7 +120,7 @@ Reply replayed(Reply reply) {
 }
 
 PositionRange range_of(const txn::Read& read) {
-  return {std::string(text_of(read.from())), std::string(text_of(read.to()))};
+  return {std::string(view_of(read.from())), std::string(view_of(read.to()))};
 }
 
 // Whether what is there was there at the time that the transaction goes by, or is what it has seen.
@@ -159,7 +151,7 @@ Result<std::vector<StepResult>> carry_out(const List<txn::Step>* steps, Change& 
   std::vector<StepResult> results;
   std::unordered_set<std::string> written;
   for (const txn::Step* step : all(steps)) {
-    const std::string position = position_of(text_of(step->key()));
+    const std::string position = position_of(view_of(step->key()));
     const auto what = Step::What(step->what());
     if (what == Step::What::kGet) {
       ASSIGN_OR_RETURN(const Head* found, change.newest(position));
@@ -172,7 +164,7 @@ Result<std::vector<StepResult>> carry_out(const List<txn::Step>* steps, Change& 
     written.insert(position);
     const bool deletes = what == Step::What::kDelete;
     ASSIGN_OR_RETURN(const Revision revision,
-                     write(change, position, text_of(step->value()), deletes, step->ttl_ms()));
+                     write(change, position, view_of(step->value()), deletes, step->ttl_ms()));
     results.push_back({.done = !deletes || revision.value() >= 0});
   }
   return results;
@@ -184,7 +176,7 @@ Result<size_t> result_bytes(const List<txn::Step>* steps, Change& change) {
   for (const txn::Step* step : all(steps)) {
     if (Step::What(step->what()) == Step::What::kPut) bytes += size_of(step->value());
     if (Step::What(step->what()) != Step::What::kGet) continue;
-    ASSIGN_OR_RETURN(const Head* found, change.newest(position_of(text_of(step->key()))));
+    ASSIGN_OR_RETURN(const Head* found, change.newest(position_of(view_of(step->key()))));
     bytes += found->value.size();
   }
   return bytes;
@@ -194,13 +186,13 @@ Result<size_t> result_bytes(const List<txn::Step>* steps, Change& change) {
 std::vector<std::string> positions_in(const txn::Transaction& transaction) {
   std::vector<std::string> positions;
   for (const txn::Write* write : all(transaction.writes()))
-    positions.push_back(position_of(text_of(write->key())));
+    positions.push_back(position_of(view_of(write->key())));
   for (const txn::Condition* condition : all(transaction.conditions()))
-    positions.push_back(position_of(text_of(condition->key())));
+    positions.push_back(position_of(view_of(condition->key())));
   for (const auto* steps : {transaction.then(), transaction.otherwise()})
-    for (const txn::Step* step : all(steps)) positions.push_back(position_of(text_of(step->key())));
+    for (const txn::Step* step : all(steps)) positions.push_back(position_of(view_of(step->key())));
   for (const txn::Read* read : all(transaction.reads()))
-    positions.emplace_back(text_of(read->from()));
+    positions.emplace_back(view_of(read->from()));
   return positions;
 }
 
@@ -219,7 +211,7 @@ Result<std::optional<Reply>> judge(const txn::Transaction& transaction, Change& 
       if (!unchanged) return aborted();
       if (rows == 0) return blocked_by_itself();
     } else if (!read->to()) {
-      ASSIGN_OR_RETURN(const Head* found, change.newest(std::string(text_of(read->from()))));
+      ASSIGN_OR_RETURN(const Head* found, change.newest(std::string(view_of(read->from()))));
       if (!is_as_read(*found, read->at(), read->revision()) && !MUTANT(reads_not_validated))
         return aborted();
     }
@@ -227,7 +219,7 @@ Result<std::optional<Reply>> judge(const txn::Transaction& transaction, Change& 
   for (const txn::Write* write : all(transaction.writes())) {
     if (write->at() == 0) continue;  // it has read nothing
     if (Timestamp(write->at()) < change.purged()) return aborted();
-    ASSIGN_OR_RETURN(const Head* found, change.newest(position_of(text_of(write->key()))));
+    ASSIGN_OR_RETURN(const Head* found, change.newest(position_of(view_of(write->key()))));
     if (!is_as_read(*found, write->at(), write->revision()) && !MUTANT(writes_without_at))
       return aborted();
   }
@@ -278,7 +270,7 @@ bool lies_in(const Descriptor& partition, std::string_view body) {
   if (!read) return true;  // its partition refuses it
   const txn::Transaction& transaction = **read;
   for (const txn::Read* each : all(transaction.reads()))
-    if (each->to() && !partition.end.empty() && text_of(each->to()) > partition.end) return false;
+    if (each->to() && !partition.end.empty() && view_of(each->to()) > partition.end) return false;
   const std::vector<std::string> positions = positions_in(transaction);
   return std::all_of(positions.begin(), positions.end(),
                      [&](const std::string& position) { return partition.contains(position); });
@@ -316,7 +308,7 @@ std::vector<std::string> positions_written(const Command& command) {
   std::vector<std::string> positions;
   const auto add = [&](const List<txn::Write>* writes) {
     for (const txn::Write* write : all(writes))
-      positions.push_back(position_of(text_of(write->key())));
+      positions.push_back(position_of(view_of(write->key())));
   };
   if (command.kind == kPrepare) {
     if (const auto body = Body<txn::Prepare>::read(command.body)) add((*body)->writes());
@@ -325,7 +317,7 @@ std::vector<std::string> positions_written(const Command& command) {
     for (const auto* steps : {(*body)->then(), (*body)->otherwise()})
       for (const txn::Step* step : all(steps))
         if (Step::What(step->what()) != Step::What::kGet)
-          positions.push_back(position_of(text_of(step->key())));
+          positions.push_back(position_of(view_of(step->key())));
   }
   return positions;
 }
@@ -336,7 +328,7 @@ std::optional<std::vector<std::string>> keys_checked(const Query& query) {
   std::vector<std::string> keys;
   for (const txn::Read* read : all((*body)->reads())) {
     if (read->to()) return std::nullopt;
-    keys.push_back(key_of(text_of(read->from())));
+    keys.push_back(key_of(view_of(read->from())));
   }
   return keys;
 }
@@ -351,7 +343,7 @@ Result<> validate_commit(const CommandView& command) {
   RETURN_IF_ERROR(validate_writes(transaction.writes()));
   if (size_of(transaction.conditions()) > kKeysMax) return too_many("has conditions on");
   for (const txn::Condition* condition : all(transaction.conditions())) {
-    RETURN_IF_ERROR(validate_key(text_of(condition->key())));
+    RETURN_IF_ERROR(validate_key(view_of(condition->key())));
     if (condition->of() > static_cast<uint8_t>(Condition::Of::kLease) ||
         condition->relation() > static_cast<uint8_t>(Condition::Relation::kGreater))
       return malformed();
@@ -395,7 +387,7 @@ Result<Reply> apply_commit(const CommandView& command, Change& change) {
   }
   bool held = true;
   for (const txn::Condition* condition : all(transaction.conditions())) {
-    ASSIGN_OR_RETURN(const Head* found, change.newest(position_of(text_of(condition->key()))));
+    ASSIGN_OR_RETURN(const Head* found, change.newest(position_of(view_of(condition->key()))));
     held = held && holds(*condition, *found);
   }
   const auto* steps = held ? transaction.then() : transaction.otherwise();
@@ -406,14 +398,14 @@ Result<Reply> apply_commit(const CommandView& command, Change& change) {
     return reply;
   }
   for (const txn::Write* its : all(transaction.writes()))
-    RETURN_IF_ERROR(write(change, position_of(text_of(its->key())), text_of(its->value()),
+    RETURN_IF_ERROR(write(change, position_of(view_of(its->key())), view_of(its->value()),
                           its->deletes(), its->ttl_ms(), Keeps(its->keeps())));
   ASSIGN_OR_RETURN(const std::vector<StepResult> results, carry_out(steps, change));
   Reply reply = committed(change.version());
   const bool has_steps = transaction.then() || transaction.otherwise() || transaction.conditions();
   // The results are told once.
   if (has_steps) reply.body = results_of(held, {});
-  if (transaction.note()) reply.body = text_of(transaction.note());
+  if (transaction.note()) reply.body = view_of(transaction.note());
   change.remember(reply);
   if (!results.empty()) reply.body = results_of(held, results);
   return reply;
@@ -431,10 +423,10 @@ Result<Reply> apply_prepare(const CommandView& command, Change& change) {
   const auto body = Body<txn::Prepare>::read(command.body);
   const OperationId& id = command.operation;
   const auto writes = all((*body)->writes());
-  const std::string anchor(text_of((*body)->anchor()));
+  const std::string anchor(view_of((*body)->anchor()));
   const bool names_anchor = (*body)->all_keys() != nullptr;
   for (const txn::Write* write : writes)
-    if (!change.owns(position_of(text_of(write->key()))))
+    if (!change.owns(position_of(view_of(write->key()))))
       return Reply{.outcome = Outcome::kOutOfRange};
   if (names_anchor && !MUTANT(late_anchor_prepared))
     if (auto outcome = known(id, change)) {
@@ -446,7 +438,7 @@ Result<Reply> apply_prepare(const CommandView& command, Change& change) {
   Transactions& transactions = change.transactions();
   std::vector<std::pair<std::string, const txn::Write*>> missing;
   for (const txn::Write* write : writes) {
-    std::string position = position_of(text_of(write->key()));
+    std::string position = position_of(view_of(write->key()));
     const Intent* intent = transactions.find(position);
     if (intent && name_of(intent->id) != name_of(id)) return blocked(position, *intent);
     if (!intent) missing.emplace_back(std::move(position), write);
@@ -467,7 +459,7 @@ Result<Reply> apply_prepare(const CommandView& command, Change& change) {
                                 .deletes = write->deletes(),
                                 .ttl_ms = write->ttl_ms(),
                                 .keeps = Keeps(write->keeps()),
-                                .value = std::string(text_of(write->value()))});
+                                .value = std::string(view_of(write->value()))});
   if (names_anchor && !transactions.record(name_of(id)))
     transactions.put({.id = id,
                       .anchor = anchor,
@@ -508,7 +500,7 @@ Result<Reply> apply_decide(const CommandView& command, Change& change) {
     if (outcome && !MUTANT(every_run_counts)) commit = {};
   }
   Reply reply = commit ? committed(commit) : aborted();
-  if (commit) reply.body = text_of((*body)->note());
+  if (commit) reply.body = view_of((*body)->note());
   // Its client is told so, and no later run may have it otherwise.
   if (is_last_word && !outcome) change.remember(id_of(*(*body)->of()), reply);
   if (commit) reply.revision = kThisRun;
@@ -604,7 +596,7 @@ Result<Answer> read_near(StateMachine& state, const Query& query) {
   Answer answer;
   size_t rows = kRowsMax, ranges = 0;
   for (const txn::Read* read : all((*body)->earlier())) {
-    const std::string from(text_of(read->from()));
+    const std::string from(view_of(read->from()));
     PositionRange range = range_of(*read);
     if (!read->to()) {
       if (!is_position(from)) return malformed();
@@ -656,7 +648,7 @@ Result<Answer> read_check(StateMachine& state, const Query& query) {
   bool holds = true;
   size_t rows = kCheckedRowsMax;
   for (const txn::Read* read : all((*body)->reads())) {
-    const std::string from(text_of(read->from()));
+    const std::string from(view_of(read->from()));
     PositionRange range = range_of(*read);
     if (!read->to()) {
       if (!is_position(from)) return malformed();

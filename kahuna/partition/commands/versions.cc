@@ -5,23 +5,14 @@
 #include "kahuna/partition/list.h"
 #include "schemas/body.h"
 #include "schemas/keys_generated.h"
+#include "schemas/tables.h"
 
 namespace kahuna::partition {
 namespace {
 
 constexpr size_t kHistoryLimitMax = 1000;
 
-std::string_view text_of(const flatbuffers::Vector<uint8_t>* bytes) {
-  if (!bytes) return {};
-  return {reinterpret_cast<const char*>(bytes->data()), bytes->size()};
-}
-
-template <class Builder>
-auto bytes_in(Builder& builder, std::string_view text) {
-  return builder.CreateVector(reinterpret_cast<const uint8_t*>(text.data()), text.size());
-}
-
-std::unexpected<Error> malformed() {
+std::unexpected<Error> unreadable_body() {
   return fail(ErrorCode::kInvalid, "the request's body is not understood");
 }
 
@@ -29,7 +20,7 @@ std::unexpected<Error> malformed() {
 
 Result<Answer> read_version(StateMachine& state, const Query& query) {
   const auto body = Body<keys::Read>::read(query.body);
-  if (!body) return malformed();
+  if (!body) return unreadable_body();
   const Revision revision((*body)->revision());
   if (revision.value() < 0) {
     ASSIGN_OR_RETURN(Answer newest, read_key(state, query));
@@ -52,7 +43,7 @@ Result<Answer> read_version(StateMachine& state, const Query& query) {
 
 Result<Answer> read_history(StateMachine& state, const Query& query) {
   const auto body = Body<keys::History>::read(query.body);
-  if (!body) return malformed();
+  if (!body) return unreadable_body();
   const int64_t from = (*body)->from();
   const size_t limit = std::min<size_t>(limit_of(query), kHistoryLimitMax);
   ASSIGN_OR_RETURN(std::vector<Version> versions,
@@ -63,7 +54,7 @@ Result<Answer> read_history(StateMachine& state, const Query& query) {
     for (const Version& version : versions)
       all.push_back(keys::CreateVersion(builder, version.record.revision.value(),
                                         version.record.version.value(), version.alive,
-                                        bytes_in(builder, version.record.value)));
+                                        present_bytes_in(builder, version.record.value)));
     return keys::CreateVersions(builder, builder.CreateVector(all));
   });
   return answer;
@@ -72,13 +63,13 @@ Result<Answer> read_history(StateMachine& state, const Query& query) {
 Result<Answer> read_range(StateMachine& state, const Query& query) {
   const auto body = Body<keys::Range>::read(query.body);
   if (!body || (*body)->only() > static_cast<uint8_t>(ScanRequest::Only::kCount))
-    return malformed();
+    return unreadable_body();
   Answer answer;
   ASSIGN_OR_RETURN(answer.page, state.scan({.bucket = query.key,
                                             .cursor = query.cursor,
                                             .limit = limit_of(query),
-                                            .from = text_of((*body)->from()),
-                                            .to = text_of((*body)->to()),
+                                            .from = view_of((*body)->from()),
+                                            .to = view_of((*body)->to()),
                                             .descending = (*body)->descending(),
                                             .only = static_cast<ScanRequest::Only>((*body)->only()),
                                             .at = query.at}));
@@ -100,7 +91,7 @@ Result<Answer> list_holds(StateMachine& state) {
   answer.body = make_body([&](auto& builder) {
     std::vector<flatbuffers::Offset<keys::Listed>> items;
     for (const ScanItem& hold : holds)
-      items.push_back(keys::CreateListed(builder, bytes_in(builder, hold.key), false,
+      items.push_back(keys::CreateListed(builder, present_bytes_in(builder, hold.key), false,
                                          hold.record.revision.value(),
                                          hold.record.version.value()));
     return keys::CreateListing(builder, builder.CreateVector(items));
@@ -112,15 +103,15 @@ Result<Answer> list_holds(StateMachine& state) {
 
 std::string listed_prefix(const Query& query) {
   const auto body = Body<keys::List>::read(query.body);
-  return body ? std::string(text_of((*body)->prefix())) : std::string();
+  return body ? std::string(view_of((*body)->prefix())) : std::string();
 }
 
 Result<Answer> read_listing(StateMachine& state, const Query& query) {
   const auto body = Body<keys::List>::read(query.body);
-  if (!body) return malformed();
-  if (text_of((*body)->prefix()) == kHolds) return list_holds(state);
-  ASSIGN_OR_RETURN(ListPage page, state.list({.prefix = text_of((*body)->prefix()),
-                                              .from = text_of((*body)->from()),
+  if (!body) return unreadable_body();
+  if (view_of((*body)->prefix()) == kHolds) return list_holds(state);
+  ASSIGN_OR_RETURN(ListPage page, state.list({.prefix = view_of((*body)->prefix()),
+                                              .from = view_of((*body)->from()),
                                               .limit = limit_of(query),
                                               .folders = (*body)->folders(),
                                               .at = query.at}));
@@ -128,11 +119,11 @@ Result<Answer> read_listing(StateMachine& state, const Query& query) {
   answer.body = make_body([&](auto& builder) {
     std::vector<flatbuffers::Offset<keys::Listed>> items;
     for (const ListItem& item : page.items)
-      items.push_back(keys::CreateListed(builder, bytes_in(builder, item.key), item.folder,
+      items.push_back(keys::CreateListed(builder, present_bytes_in(builder, item.key), item.folder,
                                          item.revision.value(), item.version.value()));
     auto all = builder.CreateVector(items);
     flatbuffers::Offset<flatbuffers::Vector<uint8_t>> next;
-    if (!page.next.empty()) next = bytes_in(builder, page.next);
+    if (!page.next.empty()) next = present_bytes_in(builder, page.next);
     return keys::CreateListing(builder, all, next);
   });
   return answer;
