@@ -49,6 +49,7 @@ enum class RowKind : uint8_t {
   kMembers = 0x31,  // who belongs to its group; 0x31 · partition id
   kDescriptor = 0x32,  // which positions it owns; 0x32 · partition id
   kHorizon = 0x33,     // below which a state that was sent lacks versions; 0x33 · partition id
+  kMerges = 0x34,      // whether it is frozen, and which partitions it has absorbed; 0x34 · partition id
   kInstall = 0x38,  // while a snapshot replaces a partition's rows; 0x38 · partition id
 };
 // version, log index, ordinal: each inverted, big endian, so that newest sorts first (trap 10).
@@ -78,6 +79,10 @@ class WriteBatch {
   void remove(std::string_view row) { add(kRemove, row, {}); }
   void remove_range(std::string_view from, std::string_view to) { add(kRemoveRange, from, to); }
   void set_applied(AppliedMark mark) { marks_[mark.group] = mark.applied; }
+  void append(const WriteBatch& later) {
+    bytes_ += later.bytes_;
+    for (const auto& [group, applied] : later.marks_) marks_[group] = applied;
+  }
   bool empty() const { return bytes_.empty() && marks_.empty(); }
   size_t size_bytes() const { return bytes_.size(); }
   void clear() {
@@ -204,6 +209,15 @@ class Engine {
   virtual size_t unflushed_bytes() const = 0;
   // That its files take on the disk, about; 0: it has none.
   virtual uint64_t stored_bytes() const { return 0; }
+  // The room that the rows in [from, to) take, about. May be called on every loop (E6).
+  virtual uint64_t approximate_bytes(std::string_view from, std::string_view to) {
+    uint64_t bytes = 0;
+    (void)scan(from, to, [&](std::string_view row, std::string_view value) {
+      bytes += row.size() + value.size();
+      return true;
+    });
+    return bytes;
+  }
   // Starts a flush of everything written so far; `done` runs on the loop when flushed() covers it
   // or it failed. One at a time (kOverloaded otherwise). kNoSpace: flushed() stays, nothing is
   // lost, reads go on, and a later flush covers it all; any other error is final.

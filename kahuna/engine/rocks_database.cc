@@ -192,6 +192,16 @@ uint64_t RocksDatabase::stored_bytes() {
   return bytes;
 }
 
+uint64_t RocksDatabase::approximate_bytes(std::string_view from, std::string_view to) {
+  if (from >= to) return 0;
+  RocksScope scope(entropy());
+  const rocksdb::Range range(from, to);
+  uint64_t bytes = 0;
+  const rocksdb::Status status = db_->GetApproximateSizes(
+      {.include_memtables = true}, db_->DefaultColumnFamily(), &range, 1, &bytes);
+  return status.ok() ? bytes : 0;
+}
+
 uint64_t RocksDatabase::memtables_waiting() {
   RocksScope scope(entropy());
   uint64_t waiting = 0;

@@ -55,6 +55,7 @@ class RocksDatabase {
   // How many are full and not flushed yet.
   uint64_t memtables_waiting();
   uint64_t stored_bytes();
+  uint64_t approximate_bytes(std::string_view from, std::string_view to);
 
   // A view is about to be taken, or was given up.
   void count_view(int by) { needed_->views.fetch_add(by); }

@@ -163,6 +163,9 @@ class RocksEngine final : public Engine {
   const Marks& applied() const override { return applied_; }
   const Marks& flushed() const override { return flushed_; }
   size_t unflushed_bytes() const override { return unflushed_bytes_; }
+  uint64_t approximate_bytes(std::string_view from, std::string_view to) override {
+    return database_->approximate_bytes(from, to);
+  }
   uint64_t stored_bytes() const override { return database_->stored_bytes(); }
   void flush(Callback<void(Result<>)> done) override;
   Result<uint64_t> scrub(Suspend suspend, size_t bytes_per_second) override;

@@ -1,7 +1,7 @@
 // A node that was removed from the cluster goes on serving its replicas until no partition needs
 // them: they may be what a quorum is made of. It asks all the others, and the leader of each
-// partition that can do without it says so; when it has heard that of every partition, the node has
-// left.
+// partition that can do without it says so; when the ranges of these partitions cover all
+// positions, the node has left. It needs no map for that, since its replica of meta hears no more.
 //
 //   A leader says so when its group's configuration is committed, is no joint one, and does not
 //   have the node, and the leader itself knows of the removal: whoever leads the group later, and
@@ -15,6 +15,7 @@
 #include <set>
 #include <vector>
 
+#include "kahuna/partition/map.h"
 #include "runtime/host.h"
 #include "runtime/ids.h"
 
@@ -33,10 +34,11 @@ class Departure {
   Departure(Host& host, Hooks& hooks) : host_(host), hooks_(hooks) {}
   ~Departure() { host_.clock->cancel(timer_); }
 
-  // This node was removed, and hosts these.
-  void begin(std::vector<PartitionId> partitions);
+  // This node was removed from a cluster that was founded with so many partitions.
+  void begin(size_t founded);
   bool begun() const { return begun_; }
-  void heard(PartitionId gone);
+  void heard(PartitionId as_founded);
+  void heard(std::string start, std::string end);  // positions; an empty end has no bound
 
  private:
   void ask();
@@ -44,7 +46,9 @@ class Departure {
   Host& host_;
   Hooks& hooks_;
   bool begun_ = false, ended_ = false;
-  std::set<PartitionId> waiting_;  // for a word about these
+  std::vector<partition::Descriptor> founded_;
+  std::string covered_;  // all positions before it can do without this node
+  std::set<std::pair<std::string, std::string>> later_;  // ... as can these
   TimerId timer_ = 0;
 };
 

@@ -31,6 +31,10 @@ class EngineQueue final : public engine::Engine {
   Result<> visit_rows(const Scan& scan, const engine::RowVisitor& visit) override {
     return engine_.visit_rows(scan, visit);
   }
+  uint64_t approximate_bytes(std::string_view from, std::string_view to) override {
+    return engine_.approximate_bytes(from, to);
+  }
+  uint64_t stored_bytes() const override { return engine_.stored_bytes(); }
   void keep(engine::Retention retention) override { engine_.keep(retention); }
   engine::Retention kept() const override { return engine_.kept(); }
   std::unique_ptr<engine::View> view(std::vector<engine::RowRange> ranges) override {

@@ -57,6 +57,14 @@ class Copy {
     auto installing = from_.get(partition::make_install_row(descriptor.id), install);
     if (!installing && installing.error().code != ErrorCode::kDamaged)
       return fail(std::move(installing.error()));
+    if (const auto row = installing && *installing ? partition::read_install_value(install) : std::nullopt;
+        row && row->vacant) {
+      batch_.put(partition::make_install_row(descriptor.id), install);
+      batch_.set_applied({descriptor.id, mark->second});
+      partition::put_descriptor(descriptor, batch_);
+      RETURN_IF_ERROR(write());
+      return true;
+    }
     bool whole = installing && !*installing;
     const auto ranges = partition::rows_of(descriptor);
     for (const engine::RowRange& range : ranges) {
@@ -94,6 +102,7 @@ class Copy {
     std::string value;
     partition::make_install_value({0, position, 0, {}}, value);
     batch_.put(partition::make_install_row(descriptor.id), value);
+    if (descriptor.generation > 1) partition::put_descriptor(descriptor, batch_);
   }
 
   Result<bool> copy_range(const engine::RowRange& range) {
@@ -143,8 +152,18 @@ class Copy {
 Result<> copy_all(Suspend suspend, engine::Engine& old, Salvage& salvage, const Options& options,
                   const std::vector<partition::Descriptor>& partitions) {
   Copy copy(suspend, old, *salvage.engine, options.salvage_batch_bytes);
-  for (const partition::Descriptor& descriptor : partitions) {
-    ASSIGN_OR_RETURN(bool kept, copy.copy(descriptor));
+  std::map<PartitionId, partition::Descriptor> known;
+  for (const auto& [id, mark] : old.applied()) known[id] = {.id = id, .generation = 0};
+  for (const partition::Descriptor& founded : partitions) known[founded.id] = founded;
+  for (const auto& [id, otherwise] : known) {
+    // The rows of a partition are found by its own descriptor.
+    auto descriptor = partition::stored_descriptor(old, otherwise);
+    if (!descriptor && descriptor.error().code != ErrorCode::kDamaged)
+      return fail(std::move(descriptor.error()));
+    bool kept = descriptor && descriptor->generation > 0;
+    if (kept) {
+      ASSIGN_OR_RETURN(kept, copy.copy(*descriptor));
+    }
     ++(kept ? salvage.kept : salvage.lost);
   }
   return copy.flush();

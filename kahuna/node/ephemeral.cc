@@ -7,6 +7,7 @@
 #include "kahuna/node/script_turn.h"
 #include "kahuna/partition/kinds.h"
 #include "kahuna/partition/position.h"
+#include "kahuna/partition/rows.h"
 #include "runtime/check.h"
 #include "runtime/probe.h"
 
@@ -97,7 +98,7 @@ Ephemeral::Ephemeral(Host& host, EphemeralMemory& memory, const partition::Descr
       log_time_(std::move(log_time)),
       ended_(std::move(ended)) {
   engine_->keep({.horizon = kLatest, .revisions = kRevisions});
-  if (!parts.empty()) take_over(parts);
+  if (!parts.empty()) take_over(parts, losses);
   last_ = state_.applied().index;
   expiry_.begin();
   // An empty command: from now on there are lists of what is here.
@@ -220,7 +221,7 @@ std::vector<std::string> Ephemeral::leave(size_t part_bytes) {
   return parts;
 }
 
-void Ephemeral::take_over(const std::vector<std::string>& parts) {
+void Ephemeral::take_over(const std::vector<std::string>& parts, uint64_t losses) {
   SOMETIMES(ephemeral_half_taken_over);
   std::string all;
   for (const std::string& part : parts) all += part;
@@ -228,12 +229,19 @@ void Ephemeral::take_over(const std::vector<std::string>& parts) {
   CHECK_GE(all.size(), sizeof last);
   all.copy(reinterpret_cast<char*>(&last), sizeof last);
   engine::WriteBatch batch;
-  engine::WriteBatch::for_each_in(
-      std::string_view(all).substr(sizeof last),
-      [&](const engine::WriteBatch::Operation& each) { batch.put(each.row, each.value); });
+  // After a split the parts hold the keys of both sides, under the parent's id.
+  const auto take = [&](const engine::WriteBatch::Operation& each) {
+    const auto kind = engine::RowKind(each.row.front());
+    if (kind == engine::RowKind::kState) descriptor_.id = partition::partition_in_row(each.row);
+    const std::string_view position =
+        kind == engine::RowKind::kRecord   ? partition::position_in_record_row(each.row)
+        : kind == engine::RowKind::kMortal ? partition::read_mortal_row(each.row).second
+                                           : std::string_view();
+    if (position.empty() || descriptor_.contains(position)) batch.put(each.row, each.value);
+  };
+  engine::WriteBatch::for_each_in(std::string_view(all).substr(sizeof last), take);
   batch.set_applied({descriptor_.id, {Index(last), Term(1)}});
   CHECK(engine_->write(batch).has_value());
-  const uint64_t losses = 0;  // its state says where revisions go on
   state_ = open(*engine_, descriptor_, losses, host_.random("ephemeral").next());
   CHECK(state_.visit({descriptor_.start, descriptor_.end},
                      [&](std::string_view position, const partition::Record& record) {

@@ -79,6 +79,7 @@ class Ephemeral {
   Ephemeral(const Ephemeral&) = delete;
 
   Result<ReadAnswer> serve(const ReadRequest& request);
+  bool empty() const { return uses_.empty(); }
   // Those that are held locks stay; the others are gone. How many.
   size_t drop(const std::vector<std::string>& positions);
   // What the next leader takes over, in parts of about that size; at least one.
@@ -88,7 +89,7 @@ class Ephemeral {
   Result<partition::Reply> apply(const partition::Command& command);
   Result<> make_room();
   Result<ReadAnswer> run(const ScriptTurn& script);
-  void take_over(const std::vector<std::string>& parts);
+  void take_over(const std::vector<std::string>& parts, uint64_t losses);
   void expire();
   void arm();
   void save();
@@ -96,8 +97,8 @@ class Ephemeral {
 
   Host& host_;
   EphemeralMemory& memory_;
-  const partition::Descriptor descriptor_;
-  const SemanticLevel level_;  // the cluster's
+  partition::Descriptor descriptor_;  // with the id of the partition in which the half has begun
+  const SemanticLevel level_;         // the cluster's
   std::unique_ptr<engine::Engine> engine_;
   partition::StateMachine state_;
   Expiry expiry_;

@@ -4,6 +4,7 @@
 
 #include "kahuna/node/groups_group.h"
 #include "kahuna/partition/kinds.h"
+#include "kahuna/partition/reshape.h"
 #include "kahuna/partition/rows.h"
 #include "kahuna/partition/transactions.h"
 #include "kahuna/raft/recovery.h"
@@ -32,7 +33,8 @@ static Result<> allows(SemanticLevel level, const partition::Command& command) {
 }
 
 Groups::Groups(Host& host, Hooks& hooks, journal::Journal& journal, engine::Engine& engine,
-               NodeId self, const Options& options, Observer* observer)
+               NodeId self, const Options& options, Observer* observer,
+               std::shared_ptr<Holdings> holdings)
     : host_(host),
       hooks_(hooks),
       journal_(journal),
@@ -42,6 +44,7 @@ Groups::Groups(Host& host, Hooks& hooks, journal::Journal& journal, engine::Engi
       observer_(observer),
       events_(*host.clock, options.event_bytes),
       ephemeral_memory_(options.ephemeral_bytes),
+      holdings_(std::move(holdings)),
       streams_(host, *this, engine, options),
       hand_overs_(
           [this](Token token, Result<> moved) { hooks_.on_transfer(token, std::move(moved)); }),
@@ -58,75 +61,12 @@ Groups::~Groups() {
   host_.clock->cancel(round_timer_);
   host_.clock->cancel(stall_timer_);
   host_.clock->cancel(flush_timer_);
+  host_.clock->cancel(flush_soon_timer_);
   host_.clock->cancel(hand_over_timer_);
   host_.clock->cancel(probe_timer_);
   host_.clock->cancel(members_timer_);
   host_.clock->cancel(work_timer_);
   host_.clock->cancel(tend_timer_);
-}
-
-Result<> Groups::add(const partition::Descriptor& descriptor, std::vector<ReplicaId> founders,
-                     bool alone, Duration promise, journal::RecoveredGroup found) {
-  auto mark = engine_.applied().find(descriptor.id);
-  const bool marked = mark != engine_.applied().end();
-  raft::LogPosition applied = marked ? mark->second : raft::kFoundingBase;
-  const bool nothing = found.entries.empty() && found.faulty.empty();
-  const Index before = std::max(found.released, found.commit);
-  raft::Recovered recovered = raft::recover(found.hard_state, std::move(found.entries),
-                                            found.commit, applied, std::move(found.faulty));
-  const auto founder =
-      std::find_if(founders.begin(), founders.end(), [&](ReplicaId r) { return r.node == self_; });
-  const bool state_lost = recovered.stateless;
-  // Only founders have the state in which a group begins.
-  const bool comes = founder == founders.end() && !marked && !state_lost;
-  const bool gone = !marked && nothing && before > raft::kFoundingBase.index;
-  if ((state_lost || comes || gone) && alone)
-    return fail(ErrorCode::kDamaged,
-                "partition " + std::to_string(descriptor.id.value()) + ": its state up to entry " +
-                    std::to_string(std::max(recovered.applied, before).value()) +
-                    " is lost, and no other replica has it; restore a backup");
-  if (gone && !MUTANT(lost_state_counts_as_held))
-    return fail(ErrorCode::kDamaged, "partition " + std::to_string(descriptor.id.value()) +
-                                         ": neither its state nor its log "
-                                         "is here any more, which reached entry " +
-                                         std::to_string(before.value()) +
-                                         ": what this node has promised of it is not known; remove "
-                                         "it from the cluster and start a "
-                                         "new one on an empty directory");
-  std::optional<Install> install;
-  RETURN_IF_ERROR(recover_install(descriptor, install));
-  recovered.stateless =
-      state_lost || install.has_value() || (comes && !MUTANT(comes_with_the_founding_state));
-  ASSIGN_OR_RETURN(partition::StateMachine state,
-                   recovered.stateless ? partition::StateMachine::make_empty(engine_, descriptor)
-                                       : open_state(descriptor));
-  const ReplicaId self_id = founder == founders.end() ? ReplicaId{self_, 1} : *founder;
-  founders_ = std::move(founders);
-  recovered.promise = promise;
-  if (install && !MUTANT(committed_by_index_alone)) recovered.seen = install->position.term;
-  recovered.configuration = configuration_of(state, recovered.stateless);
-  size_t position = groups_.size();
-  const raft::LogPosition base = recovered.base;
-  const Index applied_to = recovered.applied;
-  const Index journaled = recovered.entries.empty() ? base.index : recovered.entries.back().index;
-  const bool cut = recovered.cut_journal;
-  CHECK(groups_.empty() || groups_.back()->id < descriptor.id);
-  groups_.push_back(std::make_unique<Group>(
-      position, descriptor.id,
-      raft::Replica(options_.raft, descriptor.id, self_id, std::move(recovered),
-                    host_.random("raft", descriptor.id.value()), host_.clock->now()),
-      std::move(state), applied_to));
-  Group& group = *groups_.back();
-  group.journaled = journaled;
-  group.journaled_hard_state = found.hard_state;
-  group.install = std::move(install);
-  if (cut) cut_journal(group, base, false, false);
-  group.faulty = !group.replica.is_whole();
-  group.damage = std::move(found.damage);
-  if (state_lost) report_lost_state(group);
-  if (group.replica.status().stateless) begin_without_state(group);
-  acquaint(group, founders_);
-  return {};
 }
 
 Result<partition::StateMachine> Groups::open_state(const partition::Descriptor& descriptor) {
@@ -136,10 +76,13 @@ Result<partition::StateMachine> Groups::open_state(const partition::Descriptor& 
   if (state && !state->members().empty() && !raft::decode_configuration(as_bytes(state->members())))
     return fail(ErrorCode::kDamaged,
                 "partition " + std::to_string(descriptor.id.value()) + ": malformed members row");
+  if (state)
+    state->ask_before_reshapes([this](const auto& next) { return may_reshape(*find(next.id), next); });
   return state;
 }
 
 void Groups::start() {
+  started_ = true;
   for (auto& group : groups_) {
     if (group->faulty) report_damage(*group);
     if (observer_ && !group->install && !group->replica.status().stateless)
@@ -148,6 +91,7 @@ void Groups::start() {
     if (!group->install && !group->replica.status().stateless)
       events_.begin(group->id, group->applied, group->state.last_version());
     if (!group->install && !group->state.is_derived()) work_soon();
+    if (group->claim) tell_described(*group->claim);
   }
 }
 
@@ -155,10 +99,8 @@ Groups::Group* Groups::find(PartitionId id) const {
   // On a node's only loop ids are dense from 0; otherwise they are searched.
   if (id.value() < groups_.size() && groups_[id.value()]->id == id)
     return groups_[id.value()].get();
-  auto at =
-      std::lower_bound(groups_.begin(), groups_.end(), id,
-                       [](const auto& group, PartitionId wanted) { return group->id < wanted; });
-  return at != groups_.end() && (*at)->id == id ? at->get() : nullptr;
+  const auto found = by_id_.find(id);
+  return found == by_id_.end() ? nullptr : found->second;
 }
 
 const raft::Replica* Groups::replica(PartitionId id) const {
@@ -173,7 +115,8 @@ partition::StateMachine* Groups::state(PartitionId id) {
 
 std::vector<PartitionId> Groups::ids() const {
   std::vector<PartitionId> ids;
-  for (const auto& group : groups_) ids.push_back(group->id);
+  for (const auto& [id, group] : by_id_)
+    if (!is_resting(*group)) ids.push_back(id);
   return ids;
 }
 
@@ -186,20 +129,23 @@ LoopCounters Groups::counters() const {
 
 std::vector<ReplicaStatus> Groups::statuses() const {
   std::vector<ReplicaStatus> statuses;
-  for (const auto& group : groups_)
+  for (const auto& [id, group] : by_id_) {
+    if (is_resting(*group)) continue;
     statuses.push_back({group->replica.status(),
                         group->install ? LogTime() : group->state.log_time(),
                         std::any_of(group->replica.configuration().voters.begin(),
                                     group->replica.configuration().voters.end(),
                                     [this](ReplicaId voter) { return voter.node != self_; })});
+  }
   return statuses;
 }
 
 // --- inputs ---
 
 void Groups::receive(raft::Message message) {
-  Group* group = find(message.group);
-  if (!group || stopped_ || FAULT_POINT(replica_hears_nothing)) return;
+  if (stopped_ || FAULT_POINT(replica_hears_nothing)) return;
+  Group* group = &find_or_add(message.group);
+  if (!group->claim && placement_of(group->id).absorbed) return;
   const bool brings_entries =
       message.kind == raft::MessageKind::kAppend && !message.entries.empty();
   if (brings_entries && FAULT_POINT(entries_are_lost)) return;
@@ -248,6 +194,10 @@ Result<> Groups::propose(PartitionId id, const partition::Command& command, Toke
   }
   log_time(*group);
   RETURN_IF_ERROR(allows(std::max(level_of(*group), command.level), command));
+  if (partition::is_reshape(command.kind) && command.kind != partition::kUnfreeze)
+    return begin_reshape(*group, command, token);
+  if (group->state.is_frozen() && command.kind != partition::kUnfreeze) return fail(being_merged());
+  if (!command.key.empty()) group->load.note(command.key);
   if (!is_timely(*group)) return hold(*group, *proposed, token);
   if (!group->held.empty()) become_timely(*group);
   return propose_now(*group, *proposed, token);
@@ -287,6 +237,8 @@ Result<> Groups::read(PartitionId id, Token token, Timestamp at, const partition
   if (group->reads.size() >= kReadsWaitingMax)
     return fail(ErrorCode::kOverloaded,
                 "too many reads wait until this node has applied what was written");
+  if (query && query->kind != partition::kReplicas && query->kind != partition::kListPart)
+    group->load.note(query->key);
   // A read of a transaction that is judged again at its commit need not be confirmed now.
   if (query && query->kind == partition::kTxnRead && query->limit == 0) {
     group->reads.push_back({group->applied, token});
@@ -311,6 +263,8 @@ Result<> Groups::transfer(PartitionId id, NodeId to, Token token) {
   Group* group = find(id);
   if (!group) return fail(ErrorCode::kWrongPartition, "this node does not host the partition");
   if (stopped_) return fail(ErrorCode::kUnavailable, "this node is stopping");
+  if (group->reshaping || (group->begins_ephemeral && !group->ephemeral))
+    return fail(ErrorCode::kUnavailable, "the partition is busy; try again in a moment");
   if (group->replica.role() != raft::Role::kLeader || !group->ephemeral) {
     RETURN_IF_ERROR(hand_overs_.ask(group->replica, host_.clock->now(), to, token));
     touch(*group);
@@ -326,6 +280,7 @@ Result<> Groups::transfer(PartitionId id, NodeId to, Token token) {
 
 void Groups::hand_over(Callback<void()> done) {
   handed_over_ = std::move(done);
+  retired_ = true;
   const Time now = host_.clock->now();
   for (auto& group : groups_) {
     ++halves_leaving_;
@@ -411,6 +366,7 @@ void Groups::process_group(Group& group) {
       group.stages.clear();
       fail_writes(group);
       fail_snapshots(group);
+      end_reshape(group, fail(ErrorCode::kNotLeader, "leadership was lost"));
       fail_ephemeral(group, {ErrorCode::kNotLeader, "leadership was lost"});
       group.expiry.end();
       streams_.leadership_lost(group.id);
@@ -418,7 +374,7 @@ void Groups::process_group(Group& group) {
     streams_.keep_members(group.replica);
     for (ReplicaId to : ready.snapshots_due)
       streams_.want({group.state.descriptor(), group.replica.status().self, to,
-                     group.replica.term(), group.applied, group.state.horizon()});
+                     group.replica.term(), group.applied, group.state.horizon(), group.young_until});
     for (const raft::ReadGrant& grant : ready.granted_reads) {
       group.reads.push_back({needed_by(group, grant.token, grant.index), grant.token});
       round_part_done();
@@ -436,11 +392,15 @@ void Groups::process_group(Group& group) {
     log_time(group);  // runs from the election on
     if (is_timely(group) && !group.held.empty()) become_timely(group);
     arm_expiry(group);
+    // Only the replicas of this moment have a half that was left, so it is taken over before the members change.
+    if (group.state.has_whole_ephemeral() && !group.ephemeral && !group.begins_ephemeral &&
+        !group.reshaping && group.replica.can_serve() && !group.replica.transferring())
+      begin_ephemeral(group, partition::EphemeralBegin::kTakesOver);
   }
   if (bool serves = group.replica.can_serve();
       serves != std::exchange(group.serves, serves) && serves) {
-    const bool goes_on =
-        !members_timer_ && !wanted_.voters.empty() && !is_there(group.replica, wanted_);
+    const Wanted& wanted = placement_of(group.id).wanted;
+    const bool goes_on = !members_timer_ && !wanted.voters.empty() && !is_there(group.replica, wanted);
     if (goes_on && !MUTANT(next_leader_forgets_a_wish)) move_members_soon();
     ++counters_.elections;
     hooks_.on_serving(group.id);
@@ -490,6 +450,10 @@ void Groups::persist(Group& group, const raft::Persist& persist) {
   group.stalled_persists.push_back(persist);
   if (queued.error().code == ErrorCode::kNoSpace)
     disk_.found_full(DiskWatch::Part::kJournal, queued.error().text);
+  retry_soon();
+}
+
+void Groups::retry_soon() {
   if (!stall_timer_)
     stall_timer_ = host_.clock->call_at(host_.clock->now() + kStallRetry,
                                         guarded([this] { retry_stalled(); }));
@@ -520,6 +484,8 @@ void Groups::retry_stalled() {
     }
   }
   if (std::exchange(save_refused_, false)) write_batch();
+  if (!stopped_ && !too_much_unsaved() && !MUTANT(stalled_entries_forgotten)) apply_stalled();
+  if (!stopped_) consider_save();
 }
 
 // --- apply ---
@@ -534,8 +500,9 @@ void Groups::apply(Group& group, std::vector<raft::Entry>& entries) {
   if (group.stalled_entries.empty()) {
     if (MUTANT(apply_out_of_order) && entries.size() >= 2) std::swap(entries[0], entries[1]);
     for (; next < entries.size() && !too_much_unsaved(); ++next) {
-      apply_one(group, entries[next]);
+      const bool applied = apply_one(group, entries[next]);
       if (stopped_) return;
+      if (!applied) break;
     }
   }
   if (next > 0) {
@@ -553,11 +520,16 @@ void Groups::apply(Group& group, std::vector<raft::Entry>& entries) {
       std::make_move_iterator(entries.end()));
 }
 
-void Groups::apply_one(Group& group, const raft::Entry& entry) {
+bool Groups::apply_one(Group& group, const raft::Entry& entry) {
   if (!MUTANT(apply_out_of_order)) CHECK_EQ(entry.index, group.applied.next());
   const size_t unsaved = group.state.unsaved_bytes();
+  const uint64_t generation = group.state.descriptor().generation;
+  const bool was_frozen = group.state.is_frozen();
   auto reply = group.state.apply(entry);
-  if (!reply) return engine_failed(reply.error());
+  if (!reply) {
+    reply.error().code == ErrorCode::kInUse ? retry_soon() : engine_failed(reply.error());
+    return false;
+  }
   const size_t bytes = group.state.unsaved_bytes() - unsaved;
   group.applied = std::max(group.applied, entry.index);
   ++unsaved_entries_;
@@ -584,6 +556,9 @@ void Groups::apply_one(Group& group, const raft::Entry& entry) {
       answers_.back().reply.body = refused_body(reply->body, entry.payload.view());
     group.writes.pop_front();
   }
+  reshaped(group, generation, was_frozen);
+  tell_applied(group, entry);
+  return true;
 }
 
 void Groups::finish_applied() {
@@ -680,6 +655,7 @@ void Groups::release_reads(Group& group) {
 // --- timers ---
 
 Time Groups::deadline_of(const Group& group) const {
+  if (is_resting(group)) return Time::max();
   const Time deadline = group.replica.deadline();
   return group.replica.role() == raft::Role::kLeader ? std::min(deadline, group.expires_at)
                                                      : std::max(deadline, group.campaign_at);

@@ -42,8 +42,10 @@
 #include "kahuna/node/event_log.h"
 #include "kahuna/node/hand_overs.h"
 #include "kahuna/node/heard.h"
+#include "kahuna/node/holdings.h"
 #include "kahuna/node/membership.h"
 #include "kahuna/node/node.h"
+#include "kahuna/node/replica_news.h"
 #include "kahuna/node/slow_disk.h"
 #include "kahuna/node/snapshot_streams.h"
 #include "kahuna/node/stages.h"
@@ -68,6 +70,13 @@ struct Damage {
   std::string text;
   bool stopped = false;  // nobody leads, nor will until one that has what is lost is back
 };
+
+using EachPartition = std::function<void(const partition::Descriptor&)>;
+
+// The answer of a frozen partition.
+inline Error being_merged() {
+  return {ErrorCode::kWrongPartition, "the partition is being merged; try again in a moment"};
+}
 
 class Groups final : private SnapshotStreams::Hooks {
  public:
@@ -104,6 +113,7 @@ class Groups final : private SnapshotStreams::Hooks {
     // Of a partition that is led here: a lease has ended, and its keys are to be told; or a holder's time
     // with a lock is over. A lock's name begins with kLockPrefix.
     virtual void on_ended(std::string name) { (void)name; }
+    virtual void tell(Callback<void(ReplicaNews&)> news) { (void)news; }
     // The highest version that the node has heard of.
     virtual Timestamp heard() const { return {}; }
     // Ends in on_timestamp(question), with one that is issued after this call; never inside it.
@@ -123,14 +133,17 @@ class Groups final : private SnapshotStreams::Hooks {
   static constexpr int64_t kExtraFlushes = 16;
 
   Groups(Host& host, Hooks& hooks, journal::Journal& journal, engine::Engine& engine, NodeId self,
-         const Options& options, Observer* observer);
+         const Options& options, Observer* observer,
+         std::shared_ptr<Holdings> holdings = std::make_shared<Holdings>());
   ~Groups() override;
 
+  // Before add(): the members of every partition until they change for the first time; sorted.
+  void set_founders(std::vector<ReplicaId> founders) { founders_ = std::move(founders); }
   // Before start(): one hosted partition with what the journal found of it. A replica of a node
   // that is not among the founders begins without a state. `alone`: no other node has what this one
-  // has. `promise`: the longest that it may have given.
-  Result<> add(const partition::Descriptor& descriptor, std::vector<ReplicaId> founders, bool alone,
-               Duration promise, journal::RecoveredGroup found);
+  // has. `promise`: the longest that it may have given. Generation 0: the range is not known here.
+  Result<> add(const partition::Descriptor& descriptor, bool alone, Duration promise,
+               journal::RecoveredGroup found);
   void start();
 
   void receive(raft::Message message);
@@ -171,12 +184,22 @@ class Groups final : private SnapshotStreams::Hooks {
   void set_level(SemanticLevel level);
   // No snapshot below it is read from now on; before the first call none at all.
   void set_horizon(Timestamp horizon) { horizon_ = std::max(horizon_, horizon); }
-  // From now on the groups that are led here move to these members.
-  void want(Wanted wanted);
+  // --- replicas that come and go (groups_tenancy.cc) ---
+  // From now on the group moves to the wanted members while it is led here.
+  void place(PartitionId id, Placement placement);
+  // This node was removed, and hears from meta no more: groups without a placement move to these members.
+  void bequeath(Wanted heirs);
+  void bear(Birth birth);
+  // These members (StateMachine::members) are in force at that committed position. The replica is vacated if it is not
+  // among them and knows of nothing later.
+  void dismiss(PartitionId id, const std::string& members, raft::LogPosition at);
+  // Of the partitions that are served here: all, or those that have changed since the last call.
+  std::vector<Shape> shapes(bool all);
+
   // Partitions led here whose members, as committed, do not include that node: `each` runs for
   // every one of which it is confirmed afterwards that it is led here still. Who leads for all it
   // knows may know of older members only.
-  void find_without(NodeId node, std::function<void(PartitionId)> each);
+  void find_without(NodeId node, EachPartition each);
 
   // Throws the replica's state away and asks its leader for another: for rows that are damaged. Its
   // log and its vote go on counting. kUnavailable: there is nobody to ask.
@@ -188,7 +211,7 @@ class Groups final : private SnapshotStreams::Hooks {
   const raft::Replica* replica(PartitionId id) const;
   // Null when there is no such replica, or it has no state at present.
   partition::StateMachine* state(PartitionId id);
-  std::vector<PartitionId> ids() const;
+  std::vector<PartitionId> ids() const;  // ascending; without replicas that rest (is_resting)
   std::vector<ReplicaStatus> statuses() const;  // in that order
   std::vector<Damage> damaged() const;
   LoopCounters counters() const;
@@ -205,6 +228,29 @@ class Groups final : private SnapshotStreams::Hooks {
   void move_members();
   bool move_members(Group& group);
   static void acquaint(Group& group, const std::vector<ReplicaId>& others);
+
+  // Replicas that come and go (groups_tenancy.cc).
+  Group& find_or_add(PartitionId id);
+  const Placement& placement_of(PartitionId id) const;
+  bool is_resting(const Group& group) const;
+  bool claim(Group& group, const partition::Descriptor& descriptor, bool* outdated = nullptr);
+  void vacate(Group& group);
+  void collect_vacancy(Group& group);
+  void vacated(Group& group);
+
+  // Splits and merges (groups_reshape.cc).
+  Result<> may_begin_reshape(Group& group, const partition::Command& command);
+  Result<> begin_reshape(Group& group, const partition::Command& command, Token token);
+  void go_on_reshaping(Group& group);
+  Result<> choose_boundary(Group& group, partition::Command& command);
+  void end_reshape(Group& group, Result<> proposed);
+  bool may_reshape(Group& group, const partition::Descriptor& next);
+  void reshaped(Group& group, uint64_t generation_before, bool was_frozen);
+  void reshape_saved(Group& group);
+  bool awaits_child(const Group& group) const;
+  void tell_applied(const Group& group, const raft::Entry& entry);
+  void tell_frozen(const Group& group);
+  void tell_described(const partition::Descriptor& descriptor);
 
   // Versions (groups_versions.cc).
   SemanticLevel level_of(const Group& group) const;
@@ -252,15 +298,19 @@ class Groups final : private SnapshotStreams::Hooks {
   void on_persisted(PartitionId id, raft::WriteId write, Index last, Time began);
   void consider_giving_way(Group& group);
   void retry_stalled();
+  void retry_soon();
   // As many of them as may be unsaved; the others are taken away, and wait.
   void apply(Group& group, std::vector<raft::Entry>& entries);
-  void apply_one(Group& group, const raft::Entry& entry);
+  // False: the entry must wait until its range is free (may_reshape).
+  bool apply_one(Group& group, const raft::Entry& entry);
   void finish_applied();
   void apply_stalled();
   bool too_much_unsaved() const;
   bool states_due() const;
   void consider_save();
   void save();
+  // The next batch has the state of that group, and begins as soon as it can.
+  void save_first(Group& group);
   void collect_states();
   // It is being saved, or thrown away.
   void forget_unsaved(Group& group);
@@ -286,6 +336,8 @@ class Groups final : private SnapshotStreams::Hooks {
   void on_timer();
   void consider_flush();
   void start_flush();
+  // Within an election timeout: a flush at once would lengthen the pause of a split.
+  void flush_soon();
   void flush_engine();
   void on_flushed(Result<> flushed);
   void retry_full(DiskWatch::Part part);
@@ -316,6 +368,8 @@ class Groups final : private SnapshotStreams::Hooks {
   void installs_saved();
   void finish_installs();
   void finish_install(Group& group);
+  // The engine has the state at `position`, and the replica goes on from there.
+  void restore(Group& group, raft::LogPosition position);
   Result<partition::StateMachine> open_state(const partition::Descriptor& descriptor);
   void cut_journal(Group& group, raft::LogPosition position, bool held, bool in_place);
   Group* find(PartitionId id) const;
@@ -340,7 +394,10 @@ class Groups final : private SnapshotStreams::Hooks {
   EventLog events_;
   EphemeralMemory ephemeral_memory_;
   size_t halves_leaving_ = 0;  // ephemeral ones, before the node stops
-  std::vector<std::unique_ptr<Group>> groups_;  // ascending by partition id
+  std::vector<std::unique_ptr<Group>> groups_;  // only ever grows, so pointers to groups stay valid
+  std::map<PartitionId, Group*> by_id_;
+  const std::shared_ptr<Holdings> holdings_;
+  bool started_ = false, retired_ = false;
   std::vector<Group*> dirty_;
   raft::Ready ready_;  // of the replica being processed
   bool process_scheduled_ = false;
@@ -359,6 +416,7 @@ class Groups final : private SnapshotStreams::Hooks {
   std::deque<Group*>
       unsaved_;  // groups with unsaved entries, in the order in which they had the first
   std::vector<Group*> saving_;                 // groups in batch_
+  std::vector<Group*> save_first_;
   std::shared_ptr<engine::WriteBatch> batch_;  // null: nothing is being saved
   bool save_refused_ = false;                  // batch_ waits for the stall timer
   bool apply_stalled_ = false;                 // some group has stalled_entries
@@ -371,12 +429,14 @@ class Groups final : private SnapshotStreams::Hooks {
     uint64_t stream, parts;
     std::string row;
     bool whole;
+    bool vacates = false;
   };
   std::vector<InstallSaving> installs_saving_;  // in batch_
 
   SemanticLevel level_ = kFirstSemanticLevel;
   std::vector<ReplicaId> founders_;  // of every partition
-  Wanted wanted_;                    // no voters: not known yet
+  std::map<PartitionId, Placement> placements_;
+  Placement unplaced_;  // of other partitions; it has voters once this node was removed
   TimerId members_timer_ = 0;
   Duration members_pace_ = kMembersPaceMin;
 
@@ -391,7 +451,7 @@ class Groups final : private SnapshotStreams::Hooks {
   struct Leaving {
     PartitionId group;
     NodeId node;
-    std::function<void(PartitionId)> each;
+    EachPartition each;
   };
   std::map<Token, Leaving> leaving_;
   // What was found so: asked at present, and the term in which it was confirmed last. Kept of a few
@@ -426,6 +486,7 @@ class Groups final : private SnapshotStreams::Hooks {
   SlowDisk slow_disk_;
   TimerId stall_timer_ = 0;
   TimerId flush_timer_ = 0;
+  TimerId flush_soon_timer_ = 0;
   bool flush_wanted_ =
       false;  // a flush begins once what was unsaved when it was asked for is saved:
   size_t unsaved_before_flush_ = 0;  // the first so many of unsaved_

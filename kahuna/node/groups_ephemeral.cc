@@ -3,6 +3,7 @@
 
 #include "kahuna/node/groups_group.h"
 #include "kahuna/partition/kinds.h"
+#include "kahuna/partition/reshape.h"
 #include "runtime/probe.h"
 
 namespace kahuna::node {
@@ -17,14 +18,18 @@ void Groups::serve_ephemeral(ReadRequest request, Callback<void(Result<ReadAnswe
   if (!group || group->replica.role() != raft::Role::kLeader)
     return done(fail(ErrorCode::kNotLeader, "this node does not lead the partition"));
   const bool begins = group->begins_ephemeral.has_value();
-  if (group->ephemeral && !group->leaving && !begins) return done(group->ephemeral->serve(request));
+  if (group->state.is_frozen()) return done(fail(being_merged()));
+  const bool pauses = group->leaving || (group->reshaping && !group->reshaping->saves);
+  if (group->ephemeral && !pauses && !begins) return done(group->ephemeral->serve(request));
+  // A half that began now would be lost with the leadership.
+  if (!group->ephemeral && group->replica.transferring())
+    return done(fail(ErrorCode::kUnavailable, "leadership of this partition is being handed over"));
   if (group->ephemeral_requests.size() >= kWaitingMax)
     return done(fail(ErrorCode::kOverloaded, "too many requests wait for the partition's leader"));
   group->ephemeral_requests.push_back({std::move(request), std::move(done)});
   // A command that waited for a timestamp may have been refused afterwards.
   const Time now = host_.clock->now();
-  if (group->leaving ||
-      (begins && now - *group->begins_ephemeral < options_.raft.election_timeout_max))
+  if (pauses || (begins && now - *group->begins_ephemeral < options_.raft.election_timeout_max))
     return;
   if (group->ephemeral) return begin_ephemeral(*group, EphemeralBegin::kGoesOn);
   begin_ephemeral(*group, group->state.has_whole_ephemeral() ? EphemeralBegin::kTakesOver
@@ -51,8 +56,8 @@ void Groups::open_ephemeral(Group& group, Index applied) {
     const uint64_t losses =
         MUTANT(ephemeral_losses_not_counted) ? 0 : group.state.ephemeral_losses();
     group.ephemeral = std::make_unique<Ephemeral>(
-        host_, ephemeral_memory_, group.state.descriptor(), level_of(group), losses, parts,
-        [this, &group] { return log_time(group); },
+        host_, ephemeral_memory_, partition::whole_spaces(group.state.descriptor()),
+        level_of(group), losses, parts, [this, &group] { return log_time(group); },
         [this](const std::string& lock) { hooks_.on_ended(kEphemeralMark + lock); });
   }
   auto requests = std::exchange(group.ephemeral_requests, {});
@@ -110,7 +115,7 @@ void Groups::leave_next_part(Group& group) {
 
 // Leadership was not taken: the half that was left is not to be taken any more.
 void Groups::consider_staying(Group& group) {
-  if (!group.leaving || !group.leaving->given || group.replica.transferring() ||
+  if (!group.leaving || !group.leaving->given || group.reshaping || group.replica.transferring() ||
       group.replica.role() != raft::Role::kLeader || handed_over_)
     return;
   SOMETIMES(ephemeral_half_stays);

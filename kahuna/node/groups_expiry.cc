@@ -16,7 +16,8 @@ constexpr size_t kRecordsPerStep = 2'000, kGroupsPerStep = 64;
 // When the next key's time is over; deadline_of() heeds it.
 void Groups::arm_expiry(Group& group) {
   group.expires_at = Time::max();
-  if (group.replica.role() != raft::Role::kLeader || group.install) return;
+  if (group.replica.role() != raft::Role::kLeader || group.install || group.state.is_frozen())
+    return;
   for (std::string& name : group.expiry.take_ended()) hooks_.on_ended(std::move(name));
   if (group.expiry.loads()) return work_soon();
   const LogTime next = group.expiry.next();

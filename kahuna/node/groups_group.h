@@ -9,6 +9,7 @@
 #include "kahuna/node/expiry.h"
 #include "kahuna/node/groups.h"
 #include "kahuna/node/last_writes.h"
+#include "kahuna/node/load.h"
 #include "kahuna/node/stages.h"
 
 namespace kahuna::node {
@@ -28,6 +29,9 @@ struct Groups::Install {
   bool begins = true;  // the old rows are still there
   bool last = false;   // the last part was accepted
   bool whole = false;  // ... and written: the state is there once flushed
+  partition::Descriptor descriptor;  // of the state that comes
+  bool vacates = false;  // no state comes: the rows are being removed
+  bool had_state = false;  // ... and they were the state at `position`
 };
 
 struct Groups::Group {
@@ -95,6 +99,21 @@ struct Groups::Group {
   std::optional<Time> stopped_since;  // nobody leads, and what is lost may be why
   bool stop_told = false;
   std::string damage;  // where on disk
+
+  // The range that this replica may write (holdings.h). None: the engine has no records of it, and it has no state.
+  std::optional<partition::Descriptor> claim;
+  // Splits and merges (groups_reshape.cc).
+  struct Reshaping {  // leader
+    partition::Command command;
+    Token token = 0;
+    bool saves = true;  // the state is being saved first
+    Index at = {};      // of its entry, once it is proposed
+  };
+  std::optional<Reshaping> reshaping;
+  std::optional<partition::Reshaped> unborn;  // a split that the engine does not have yet
+  bool unborn_saving = false;                 // ... it is in batch_
+  Time young_until;  // the other replicas of a child are about to be born too, and are sent no state
+  Load load;
 
   Group(size_t at, PartitionId partition, raft::Replica r, partition::StateMachine s,
         Index applied_to)

@@ -2,6 +2,7 @@
 #include <algorithm>
 
 #include "kahuna/node/groups_group.h"
+#include "kahuna/partition/reshape.h"
 #include "kahuna/partition/rows.h"
 #include "runtime/check.h"
 #include "runtime/probe.h"
@@ -80,6 +81,8 @@ Result<> Groups::recover_install(const partition::Descriptor& descriptor,
   install->written = install->accepted = row->parts;
   install->written_row = install->accepted_row = row->last_row;
   install->begins = row->parts == 0;
+  install->descriptor = descriptor;
+  install->vacates = row->vacant;
   return {};
 }
 
@@ -91,8 +94,9 @@ void Groups::answer(Group& group, const SnapshotPart& part, SnapshotAnswer answe
 }
 
 void Groups::receive(SnapshotPart part) {
-  Group* group = find(part.group);
-  if (!group || stopped_ || part.to != group->replica.status().self) return;
+  if (stopped_ || placement_of(part.group).absorbed) return;
+  Group* group = &find_or_add(part.group);
+  if (part.to != group->replica.status().self) return;
   if (checksum_of(part) != part.checksum && !MUTANT(snapshot_checksum_ignored)) {
     SOMETIMES(snapshot_part_was_damaged);
     return;  // as if lost
@@ -109,8 +113,9 @@ void Groups::receive(SnapshotPart part) {
     return answer(*group, part, SnapshotAnswer::kHave, 0, {});
   std::optional<Install>& install = group->install;
   if (!install || install->stream != part.stream || install->position != part.position) {
-    // One that is all here is finished first.
-    if (install && install->last) return answer(*group, part, SnapshotAnswer::kBusy, 0, {});
+    // A state that is all here is finished first, as are a removal and a split.
+    if ((install && (install->last || install->vacates)) || group->unborn)
+      return answer(*group, part, SnapshotAnswer::kBusy, 0, {});
     // Nor does one give way to an older state: the engine would not miss what that holds of the
     // same keys (E7). A new leader's applied state may be older for a moment.
     if (install && part.position.index < install->position.index &&
@@ -136,7 +141,7 @@ void Groups::receive(SnapshotPart part) {
   accept_part(*group, std::move(part));
 }
 
-// False: as many as may be are under way.
+// False: as many as may be are under way, or another replica has a part of the range.
 bool Groups::begin_install(Group& group, const SnapshotPart& part) {
   const Time now = host_.clock->now();
   const Duration patience = options_.raft.election_timeout_max * kSnapshotPatience;
@@ -145,6 +150,11 @@ bool Groups::begin_install(Group& group, const SnapshotPart& part) {
            now - other->install->heard < patience;
   });
   if (size_t(busy) >= kSnapshotStreamsMax) return false;
+  const partition::Descriptor& known = group.claim ? *group.claim : group.state.descriptor();
+  auto descriptor = partition::decode_descriptor(part.descriptor);
+  if (part.descriptor.empty() && known.generation == 1) descriptor = known;
+  if (!descriptor || descriptor->id != group.id || !claim(group, *descriptor)) return false;
+  tell_described(*descriptor);
   if (group.install) {
     SOMETIMES(snapshot_install_begins_anew);
   } else {
@@ -154,6 +164,7 @@ bool Groups::begin_install(Group& group, const SnapshotPart& part) {
   group.install.emplace();
   group.install->stream = part.stream;
   group.install->position = part.position;
+  group.install->descriptor = *std::move(descriptor);
   release_reads(group);
   return true;
 }
@@ -168,7 +179,7 @@ void Groups::discard(Group& group) {
 void Groups::accept_part(Group& group, SnapshotPart part) {
   Install& install = *group.install;
   std::string last_row;
-  if (!read_rows(part, group.state.descriptor(), install.accepted_row, last_row))
+  if (!read_rows(part, install.descriptor, install.accepted_row, last_row))
     return;  // its sender is at fault
   install.waiting.push_back(std::move(part.rows));
   install.accepted = part.number + 1;
@@ -186,6 +197,9 @@ Result<> Groups::reseed(PartitionId id) {
     return fail(ErrorCode::kUnavailable, "no other replica of the partition has its state");
   if (group->install) return {};
   group->replica.resign(host_.clock->now());
+  process_group(*group);
+  finish_applied();
+  if (stopped_ || group->unborn) return fail(ErrorCode::kUnavailable, "the replica is busy");
   discard(*group);
   group->install.emplace();
   release_reads(*group);
@@ -201,14 +215,18 @@ void Groups::collect_installs() {
   for (Group* group : installs_due_) {
     group->install_due = false;
     Install& install = *group->install;
+    if (install.vacates) {
+      collect_vacancy(*group);
+      continue;
+    }
     const std::string row = partition::make_install_row(group->id);
     std::vector<std::string> parts;
     parts.swap(install.waiting);
     if (!parts.empty() && std::exchange(install.begins, false)) {
-      for (const auto& [from, to] : partition::rows_of(group->state.descriptor()))
-        batch_->remove_range(from, to);
-      for (const auto& [from, to] : partition::derived_rows_of(group->state.descriptor()))
-        batch_->remove_range(from, to);
+      const bool only_new = MUTANT(install_leaves_the_old_range);
+      partition::remove_state(only_new ? install.descriptor : *group->claim, *batch_);
+      // After a crash the descriptor row tells the claim.
+      if (install.descriptor.generation > 1) partition::put_descriptor(install.descriptor, *batch_);
     }
     for (const std::string& rows : parts)
       engine::WriteBatch::for_each_in(rows, [&](const engine::WriteBatch::Operation& operation) {
@@ -234,7 +252,10 @@ void Groups::installs_saved() {
   saved.swap(installs_saving_);
   for (InstallSaving& each : saved) {
     std::optional<Install>& install = each.group->install;
-    if (!install || install->stream != each.stream) continue;
+    if (each.vacates) vacated(*each.group);
+    if (each.vacates || !install || install->stream != each.stream) continue;
+    if (each.parts > 0 && each.group->claim != install->descriptor)
+      holdings_->narrow(each.group->claim.emplace(install->descriptor));
     install->written = each.parts;
     install->written_row = std::move(each.row);
     install->whole = each.whole;
@@ -259,13 +280,25 @@ void Groups::finish_installs() {
 
 void Groups::finish_install(Group& group) {
   const Install install = std::move(*group.install);
-  auto state = open_state(group.state.descriptor());
-  if (!state) return engine_failed(state.error());
+  restore(group, install.position);
+  if (stopped_) return;
   SOMETIMES(snapshot_installed);
+  if (install.from)
+    hooks_.send(SnapshotReply{group.id,
+                              group.replica.status().self,
+                              install.from,
+                              install.stream,
+                              SnapshotAnswer::kHave,
+                              0,
+                              {}});
+}
+
+void Groups::restore(Group& group, raft::LogPosition position) {
+  auto state = open_state(*group.claim);
+  if (!state) return engine_failed(state.error());
   if (std::exchange(group.state_lost, false)) group.stop_told = false;
   process_group(group);  // what the log has to tell the journal goes first
   if (stopped_) return;
-  const raft::LogPosition position = install.position;
   const bool held = group.replica.term_at(position.index) == position.term;
   const raft::FaultyTail& tail = group.replica.tail();
   // What is lost behind the position was promised; the journal must go on saying so.
@@ -282,14 +315,7 @@ void Groups::finish_install(Group& group) {
   if (!group.state.is_derived()) work_soon();
   hooks_.on_applied(group.id);
   if (observer_) observer_->on_state(self_, group.id, group.state);
-  if (install.from)
-    hooks_.send(SnapshotReply{group.id,
-                              group.replica.status().self,
-                              install.from,
-                              install.stream,
-                              SnapshotAnswer::kHave,
-                              0,
-                              {}});
+  if (group.id == kMetaPartition) hooks_.tell([](ReplicaNews& news) { news.on_map_record({}); });
   touch(group);
 }
 

@@ -21,14 +21,6 @@ void Groups::acquaint(Group& group, const std::vector<ReplicaId>& others) {
     group.replica.acquaint(others);
 }
 
-void Groups::want(Wanted wanted) {
-  wanted_ = std::move(wanted);
-  std::vector<ReplicaId> all = wanted_.voters;
-  all.insert(all.end(), wanted_.learners.begin(), wanted_.learners.end());
-  for (auto& group : groups_) acquaint(*group, all);
-  move_members_soon();
-}
-
 void Groups::move_members_soon() {
   members_pace_ = kMembersPaceMin;
   host_.clock->cancel(members_timer_);
@@ -39,11 +31,13 @@ void Groups::move_members_soon() {
 // looks less and less often, and when all are there, not at all.
 void Groups::move_members() {
   members_timer_ = 0;
-  if (stopped_ || wanted_.voters.empty()) return;
+  if (stopped_) return;
   bool all_there = true;
   size_t steps = 0;
   for (auto& group : groups_) {
-    if (group->replica.role() != raft::Role::kLeader || is_there(group->replica, wanted_)) continue;
+    if (group->replica.role() != raft::Role::kLeader) continue;
+    const Wanted& wanted = placement_of(group->id).wanted;
+    if (wanted.voters.empty() || is_there(group->replica, wanted)) continue;
     all_there = false;
     if (steps < kMemberStepsMax && move_members(*group)) ++steps;
   }
@@ -54,6 +48,7 @@ void Groups::move_members() {
 }
 
 bool Groups::move_members(Group& group) {
+  if (group.reshaping || awaits_child(group) || !group.stalled_entries.empty()) return false;
   const Time now = host_.clock->now();
   const Duration patience = options_.raft.election_timeout_max;
   // In a quiet group nobody was heard lately. It is woken, and falls quiet again when all have
@@ -67,8 +62,8 @@ bool Groups::move_members(Group& group) {
   if (group.woken_to_move && !group.replica.quiet() && now - *group.woken_to_move <= patience)
     return false;
   group.woken_to_move.reset();
-  auto step = next_step(group.replica, wanted_, now, patience);
-  if (!step) return false;
+  auto step = next_step(group.replica, placement_of(group.id).wanted, now, patience);
+  if (!step || (step->successor && group.begins_ephemeral && !group.ephemeral)) return false;
   if (step->successor && group.ephemeral) {
     if (!group.leaving)
       leave_ephemeral(group, [this, &group, to = step->successor] {
@@ -89,10 +84,12 @@ bool Groups::move_members(Group& group) {
 
 bool Groups::does_without(const Group& group, NodeId node) const {
   const raft::Replica& replica = group.replica;
-  return replica.can_serve() && replica.settled() && !replica.configuration().contains({node, 1});
+  // A split before the change must be applied: its child still has the node.
+  return replica.can_serve() && replica.settled() && !replica.configuration().contains({node, 1}) &&
+         group.applied >= replica.status().configuration_index;
 }
 
-void Groups::find_without(NodeId node, std::function<void(PartitionId)> each) {
+void Groups::find_without(NodeId node, EachPartition each) {
   if (stopped_) return;
   if (without_.size() >= kLeaversMax && !without_.contains(node)) without_.clear();
   auto& found = without_[node];
@@ -101,7 +98,7 @@ void Groups::find_without(NodeId node, std::function<void(PartitionId)> each) {
     Without& without = found[group->id];
     // That nobody else had been elected when it was asked first stays true.
     if (without.confirmed == group->replica.term() || MUTANT(gone_by_an_old_leaders_word)) {
-      each(group->id);
+      each(group->state.descriptor());
       continue;
     }
     if (std::exchange(without.asked, true)) continue;
@@ -121,7 +118,7 @@ void Groups::on_read(Token token, Result<> granted) {
   const Group& group = *find(leaving.group);
   if (!granted || !does_without(group, leaving.node)) return;
   without.confirmed = group.replica.term();
-  leaving.each(leaving.group);
+  leaving.each(group.state.descriptor());
 }
 
 }  // namespace kahuna::node

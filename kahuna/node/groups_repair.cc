@@ -37,6 +37,7 @@ void Groups::report_lost_state(Group& group) {
 void Groups::begin_without_state(Group& group) {
   if (group.install) return;  // it was being replaced
   group.install.emplace();
+  if (!group.claim) return;
   group.install_due = true;
   installs_due_.push_back(&group);
 }
@@ -109,7 +110,7 @@ void Groups::look_at_damage(Group& group) {
 std::vector<Damage> Groups::damaged() const {
   std::vector<Damage> out;
   for (const auto& group : groups_) {
-    if (!group->faulty && !group->state_lost) continue;
+    if ((!group->faulty && !group->state_lost) || is_resting(*group)) continue;
     const raft::Status status = group->replica.status();
     // Others may lead since it was told.
     const bool stopped = group->stop_told && is_stopped(status);

@@ -18,13 +18,25 @@ bool Groups::states_due() const {
 }
 
 void Groups::consider_save() {
-  if (!batch_ && (states_due() || !installs_due_.empty())) save();
+  if (!batch_ && (states_due() || !installs_due_.empty() || !save_first_.empty())) save();
+}
+
+void Groups::save_first(Group& group) {
+  if (std::ranges::find(save_first_, &group) == save_first_.end()) save_first_.push_back(&group);
+  schedule();
 }
 
 void Groups::save() {
   CHECK(!batch_ && saving_.empty());
   batch_ = std::make_shared<engine::WriteBatch>();
-  if (states_due()) collect_states();
+  for (Group* group : std::exchange(save_first_, {})) {
+    if (group->install) continue;
+    forget_unsaved(*group);
+    group->state.collect(*batch_);
+    group->unborn_saving = group->unborn.has_value();
+    saving_.push_back(group);
+  }
+  if (saving_.empty() && states_due()) collect_states();
   flush_follows_ = flush_wanted_ && unsaved_before_flush_ == 0;
   collect_installs();
   write_batch();
@@ -71,15 +83,13 @@ void Groups::on_saved(Result<> result) {
     // Without what is refused: it makes room.
     bool retried = disk_.is_full(DiskWatch::Part::kEngine);
     if (!flushing_ && !retried && host_.clock->now() >= extra_flush_from_) flush_engine();
-    if (!stall_timer_)
-      stall_timer_ = host_.clock->call_at(host_.clock->now() + kStallRetry,
-                                          guarded([this] { retry_stalled(); }));
-    return;
+    return retry_soon();
   }
   batch_.reset();
   std::vector<Group*> groups;
   groups.swap(saving_);
   for (Group* group : groups) group->state.saved();
+  for (Group* group : groups) reshape_saved(*group);
   // Asked for while this batch was under way, and it was the last: no other one will bring it
   // about.
   bool nothing_left = flush_wanted_ && unsaved_before_flush_ == 0 && !MUTANT(last_flush_forgotten);
@@ -122,6 +132,15 @@ void Groups::start_flush() {
   if (flushing_ || batch_) return;
   if (unsaved_before_flush_ == 0) return flush_engine();
   save();
+}
+
+void Groups::flush_soon() {
+  if (flush_soon_timer_) return;
+  const Time at = host_.clock->now() + options_.raft.election_timeout_min;
+  flush_soon_timer_ = host_.clock->call_at(at, guarded([this] {
+                                             flush_soon_timer_ = 0;
+                                             if (!stopped_) start_flush();
+                                           }));
 }
 
 void Groups::flush_engine() {
@@ -173,7 +192,13 @@ void Groups::release_flushed() {
   const auto& marks = MUTANT(log_released_unflushed) ? engine_.applied() : engine_.flushed();
   for (auto& group : groups_) {
     auto mark = marks.find(group->id);
-    if (mark == marks.end() || group->install) continue;
+    if (mark == marks.end()) continue;
+    if (!group->claim) {
+      // A vacated replica keeps the end of its log, by which it votes.
+      const Index base = std::min(mark->second.index, group->replica.status().base.index);
+      if (base > group->released) journal_.release(group->id, (group->released = base).prev());
+    }
+    if (group->install) continue;
     Index upto = std::min(mark->second.index, std::max(group->trim, releasable(*group, keep)));
     if (upto <= group->released || upto <= raft::kFoundingBase.index) continue;
     if (MUTANT(log_never_released)) continue;
@@ -192,7 +217,7 @@ Index Groups::releasable(const Group& group, uint64_t keep_bytes) {
   const Index last = group.replica.status().last.index;
   const Index by_count(last.value() - std::min<uint64_t>(last.value(), options_.log_keep_entries));
   const Index index = std::max(group.replica.before_last(keep_bytes), by_count);
-  auto held = streams_.held(group.replica);
+  auto held = awaits_child(group) ? Index() : streams_.held(group.replica);
   if (!held || group.replica.log_bytes() > options_.raft.log_bytes_max / kLogShareKept)
     return index;
   return std::min(index, *held);

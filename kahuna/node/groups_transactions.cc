@@ -26,6 +26,7 @@ void Groups::tend() {
   bool more = false;
   for (auto& group : groups_) {
     if (group->replica.role() != raft::Role::kLeader || group->install) continue;
+    if (group->state.is_frozen()) tell_frozen(*group);
     const partition::Transactions& transactions = group->state.transactions();
     if (transactions.empty()) continue;
     more = true;

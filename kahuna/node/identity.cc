@@ -38,7 +38,8 @@ flatbuffers::Offset<meta::Founding> build(flatbuffers::FlatBufferBuilder& b, con
     members.push_back(meta::CreateFoundingMember(b, m.node.value(), name, address, m.incarnation));
   }
   return meta::CreateFounding(b, f.cluster.value(), b.CreateVector(members),
-                              static_cast<uint32_t>(f.partitions), f.level.value());
+                              static_cast<uint32_t>(f.partitions), f.level.value(),
+                              static_cast<uint32_t>(f.replicas));
 }
 
 Result<Founding> unpack(const meta::Founding& stored) {
@@ -46,6 +47,7 @@ Result<Founding> unpack(const meta::Founding& stored) {
   f.cluster = ClusterId(stored.cluster());
   f.partitions = stored.partitions();
   f.level = SemanticLevel(stored.level());
+  f.replicas = stored.replicas();
   if (!stored.members() || stored.members()->size() == 0 ||
       stored.members()->size() > kMembersMax || f.partitions == 0 ||
       f.partitions > kPartitionsMax || !f.cluster)

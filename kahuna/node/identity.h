@@ -58,6 +58,7 @@ struct Founding {
   std::vector<FoundingMember> members;  // in the founders' listed order
   size_t partitions = 0;
   SemanticLevel level = kFirstSemanticLevel;
+  size_t replicas = 0;  // of each partition, until the cluster is told otherwise; 0: one on every node
 };
 
 // Who belongs to the cluster now: roster.h.

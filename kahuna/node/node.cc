@@ -151,6 +151,14 @@ std::string NodeImpl::address_of(NodeId node) const {
   return m ? to_string(peers_.address_of(*m)) : std::string();
 }
 
+std::vector<NodeId> NodeImpl::possible_leaders(PartitionId partition, bool widely) const {
+  if (tenancy_.hosts(partition)) return {};
+  std::vector<NodeId> connected = peers_.connected(), voters;
+  for (const ReplicaId voter : tenancy_.wanted(partition).voters)
+    if (std::ranges::find(connected, voter.node) != connected.end()) voters.push_back(voter.node);
+  return widely || voters.empty() ? connected : voters;
+}
+
 NodeId NodeImpl::node_named(std::string_view name) const {
   const RosterMember* m = find_member(peers_.roster(), name);
   return m ? m->node : NodeId();

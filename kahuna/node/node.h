@@ -46,6 +46,7 @@ struct Options {
   bool joins = false;
   std::vector<Address> join;
   size_t partitions = 16;  // user partitions of a cluster that this node helps to found
+  size_t replicas = 0;     // ... and replicas of each; 0: one on every node
   raft::Options raft;
   journal::Options journal;
   // Larger ones are refused. A segment of the journal must hold a command with two of them.
@@ -139,6 +140,9 @@ class Observer {
   // `state` is the one after it.
   virtual void on_apply(NodeId node, PartitionId group, const raft::Entry& entry,
                         const partition::Reply& reply, const partition::StateMachine& state) = 0;
+  // The replica has given up its state, since its group does without it or its partition was absorbed. It keeps its vote
+  // and the end of its log.
+  virtual void on_vacated(NodeId node, PartitionId group) { (void)node, (void)group; }
   // A replica starts without the state that its engine once had.
   virtual void on_state_lost(NodeId node, PartitionId group) { (void)node, (void)group; }
   // The replica goes on from this state: its engine had it at the start, or a snapshot has brought
@@ -178,7 +182,7 @@ class Node {
   virtual uint64_t boot() const = 0;    // this boot, as counted in the directory; 0 before that
   virtual Address address() const = 0;  // where it listens; port 0 before it does
   // With more than one loop, what follows is for observers that share the thread of all loops.
-  // Partitions hosted, ascending; the replica is null when not hosted.
+  // Partitions hosted, ascending. A replica that has left (Observer::on_vacated) is not listed, and is still found.
   virtual std::vector<PartitionId> partitions() const = 0;
   virtual const raft::Replica* replica(PartitionId id) const = 0;
   // Null also while it is being replaced by a snapshot.

@@ -87,11 +87,11 @@ Result<> NodeImpl::start_groups(Suspend s) {
   auto hosted = shards_.start(s,
                               {.self = identity_->node(),
                                .founding = founding,
-                               .partitions = partition::Map(
-                                   partition::founding_descriptors(founding.partitions)),
+                               .partitions = partition::founding_descriptors(founding.partitions),
                                .alone = is_alone(),
                                .layout = identity_->layout(),
-                               .promise = identity_->longest_promise()},
+                               .promise = identity_->longest_promise(),
+                               .news = &tenancy_},
                               *engine_);
   if (!hosted) {
     // The engine is all that is read there, on any loop.
@@ -102,7 +102,7 @@ Result<> NodeImpl::start_groups(Suspend s) {
     }
     return hosted;
   }
-  map_.open(founding.partitions);
+  tenancy_.open(founding, identity_->node());
   horizon_.open(*engine_);
   service_.open(map_.map(), identity_->node());
   RETURN_IF_ERROR(peers_.open(s));

@@ -42,7 +42,7 @@ Result<> NodeImpl::open_engine(Suspend s) {
       (salvage.kept == 0
            ? "all of it is fetched from the log and the other nodes"
            : "the states of " + std::to_string(salvage.kept) + " of " +
-                 std::to_string(partitions.size()) +
+                 std::to_string(salvage.kept + salvage.lost) +
                  " partitions are whole; the others are fetched from the log and the other nodes"));
   return {};
 }
@@ -61,7 +61,7 @@ bool NodeImpl::is_only_member() const {
 
 void NodeImpl::consider_only_copy() {
   if (!started() || noting_only_) return;
-  if (is_only_member()) {
+  if (is_only_member() || tenancy_.has_a_sole_replica()) {
     if (!only_copy_) note_only(true);
     return;
   }
@@ -74,8 +74,8 @@ void NodeImpl::consider_only_copy() {
         size_t hosted = 0, shared = 0;
         for (const LoopStatus& each : loops)
           for (const ReplicaStatus& replica : each.replicas) ++hosted, shared += replica.shared;
-        const size_t all = map_.map().size();
-        if (shared == all && hosted == all && !is_only_member()) note_only(false);
+        if (shared == hosted && loops.size() == shards_.loops() && !is_only_member())
+          note_only(false);
       });
 }
 
@@ -115,6 +115,7 @@ void NodeImpl::on_engine_damaged(Error reason) {
 // --- the identity ---
 
 void NodeImpl::on_roster() {
+  tenancy_.on_roster();
   store_identity();
   consider_only_copy();
 }

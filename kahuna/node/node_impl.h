@@ -20,6 +20,7 @@
 #include "kahuna/node/scrubber.h"
 #include "kahuna/node/service.h"
 #include "kahuna/node/shards.h"
+#include "kahuna/node/tenancy.h"
 #include "kahuna/node/timestamps.h"
 #include "kahuna/node/txn_locks.h"
 #include "kahuna/node/watches.h"
@@ -42,6 +43,7 @@ class NodeImpl final : public Node,
                        private Service::Hooks,
                        private Peers::Hooks,
                        private Horizon::Hooks,
+                       private Tenancy::Hooks,
                        private Scrubber::Hooks {
  public:
   NodeImpl(Host& host, Options options, Callback<void(Error)> on_fatal, Observer* observer)
@@ -52,11 +54,12 @@ class NodeImpl final : public Node,
         shards_(host_, *this, options_, observer),
         map_(*this),
         service_(host_, shards_, *this, options_),
-        peers_(host_, *this, options_, identity_, *this, map_, shards_, service_),
+        peers_(host_, *this, options_, identity_, *this, shards_, service_),
         timestamps_(host_, service_, [this] { return peers_.connected(); }),
         oracle_(host_, shards_, *this, [this] { return peers_.wall(); }),
         horizon_(host_, *this, *this, options_.retention, options_.limits.revisions),
         router_(host_, service_),
+        tenancy_(host_, *this, map_, shards_, router_, options_),
         listing_(host_, router_, timestamps_, map_.map()),
         leases_(host_, router_, service_),
         lock_queues_(host_, service_,
@@ -144,12 +147,14 @@ class NodeImpl final : public Node,
   }
   void on_meta_serving() override { peers_.on_meta_serving(); }
   void on_meta_applied() override {
-    map_.update();
     peers_.on_meta_applied();
     horizon_.update();
   }
   void on_leader(PartitionId partition) override {
     if (partition == kMetaPartition) timestamps_.look_again();
+    tell_waiters_soon();
+  }
+  void tell_waiters_soon() {
     // Thousands of partitions may get another leader at a time.
     if (std::exchange(leaders_changed_, true)) return;
     host_.clock->call_at(host_.clock->now() + kLeadersPause,
@@ -178,6 +183,7 @@ class NodeImpl final : public Node,
     return peers_.forward(to, token, request);
   }
   std::string address_of(NodeId node) const override;
+  std::vector<NodeId> possible_leaders(PartitionId partition, bool widely) const override;
   NodeId node_named(std::string_view name) const override;
   void collect_status(Callback<void(const NodeStatus&)> done) override;
   Result<std::optional<partition::Command>> meta_command(const Request& request) override {
@@ -246,6 +252,11 @@ class NodeImpl final : public Node,
   void on_sign_of_life() override { consider_only_copy(); }
   // Once; the owner hears in a turn of its own.
   void stop(Error reason) override;
+
+  // --- Tenancy::Hooks ---
+  const Roster& roster() const override { return peers_.roster(); }
+  void on_map() override { tell_waiters_soon(); }
+  void on_shape() override {}
 
   // --- Horizon::Hooks ---
   void set_horizon(Timestamp horizon) override { shards_.set_horizon(horizon); }
@@ -323,6 +334,7 @@ class NodeImpl final : public Node,
   Oracle oracle_;
   Horizon horizon_;
   Router router_;
+  Tenancy tenancy_;
   Listing listing_;
   Leases leases_;
   LockQueues lock_queues_;

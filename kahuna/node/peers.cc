@@ -8,13 +8,12 @@
 
 namespace kahuna::node {
 Peers::Peers(Host& host, Hooks& hooks, const Options& options,
-             const std::unique_ptr<Identity>& identity, Meta& meta, const PartitionMap& map,
-             Shards& shards, Service& service)
+             const std::unique_ptr<Identity>& identity, Meta& meta, Shards& shards,
+             Service& service)
     : host_(host),
       hooks_(hooks),
       options_(options),
       identity_(identity),
-      map_(map),
       shards_(shards),
       service_(service),
       arrivals_(host, *this, options),

@@ -56,7 +56,7 @@ class Peers final : public Arrivals::Hooks,
 
   // All outlive it. `identity` is read from the directory before anything else is called.
   Peers(Host& host, Hooks& hooks, const Options& options, const std::unique_ptr<Identity>& identity,
-        Meta& meta, const PartitionMap& map, Shards& shards, Service& service);
+        Meta& meta, Shards& shards, Service& service);
   ~Peers() override;
 
   // --- the way of a node ---
@@ -167,7 +167,7 @@ class Peers final : public Arrivals::Hooks,
   void tell_roster_again();
   void on_roster_told(NodeId from, const Roster& roster);
   void on_leaving(NodeId node);
-  void tell_gone(NodeId node, PartitionId partition);
+  void tell_gone(NodeId node, const partition::Descriptor& partition);
   // What is proposed here is of the cluster's level, as this node's replica of meta has it.
   void heed_level();
 
@@ -190,7 +190,6 @@ class Peers final : public Arrivals::Hooks,
   Hooks& hooks_;
   const Options& options_;
   const std::unique_ptr<Identity>& identity_;
-  const PartitionMap& map_;
   Shards& shards_;
   Service& service_;
   std::shared_ptr<char> alive_ = std::make_shared<char>();
@@ -209,11 +208,11 @@ class Peers final : public Arrivals::Hooks,
   std::vector<std::unique_ptr<Dialer>> dialers_;  // in the founders' order, then in the roster's
   TimerId dialers_timer_ = 0;
   Time lingers_until_;  // members that were removed are dialed, connected or not
-  SemanticLevel level_ = kFirstSemanticLevel;        // as the replicas were told
-  std::map<NodeId, std::vector<PartitionId>> gone_;  // to be told to those who leave
-  std::optional<Time> unreached_since_;              // too few members are reached
-  bool cut_off_ = false;                             // ... which was told
-  bool founding_now_ = false;                        // found() was asked for
+  SemanticLevel level_ = kFirstSemanticLevel;                  // as the replicas were told
+  std::map<NodeId, std::vector<partition::Descriptor>> gone_;  // to be told to those who leave
+  std::optional<Time> unreached_since_;                        // too few members are reached
+  bool cut_off_ = false;                                       // ... which was told
+  bool founding_now_ = false;                                  // found() was asked for
 };
 
 }  // namespace kahuna::node

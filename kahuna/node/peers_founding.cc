@@ -36,6 +36,7 @@ void Peers::consider_founding() {
   }
   founding.cluster = ClusterId(host_.random("cluster-id").next() | 1);
   founding.partitions = options_.partitions;
+  founding.replicas = options_.replicas;
   adopt_founding(std::move(founding), std::nullopt);
 }
 

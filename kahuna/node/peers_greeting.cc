@@ -139,6 +139,8 @@ bool Peers::on_batch(NodeId from, const wire::PeerBatch& batch, ByteView bytes) 
       if (batch.leaving()) on_leaving(from);
       if (batch.gone())
         for (uint64_t id : *batch.gone()) departure_.heard(PartitionId(id));
+      for (const wire::Span* span : all(batch.gone_spans()))
+        departure_.heard(text_of(span->start()), text_of(span->end()));
       shards_.receive(from, batch, bytes);
     }
   }

@@ -53,13 +53,9 @@ std::vector<NodeId> Peers::members() const {
 }
 
 void Peers::on_roster() {
-  shards_.want(wanted_by(membership_.roster()));
   const RosterMember* self = member(identity_->node());
-  if (!self || self->state == MemberState::kRemoved) {
-    std::vector<PartitionId> all;
-    for (const partition::Descriptor& d : map_.map()) all.push_back(d.id);
-    departure_.begin(std::move(all));
-  }
+  if (!self || self->state == MemberState::kRemoved)
+    departure_.begin(identity_->founding()->partitions);
   hooks_.on_roster();
   tell_people_of_moves();
   lingers_until_ = host_.clock->now() + kLinger;
@@ -83,11 +79,11 @@ void Peers::ask_whether_gone() {
 void Peers::on_leaving(NodeId node) {
   const RosterMember* leaving = member(node);
   if (!leaving || leaving->state != MemberState::kRemoved) return;  // not known here yet
-  shards_.find_without(node, [this, node](PartitionId id) { tell_gone(node, id); });
+  shards_.find_without(node, [this, node](const auto& gone) { tell_gone(node, gone); });
 }
 
 // Once a turn, for there may be thousands.
-void Peers::tell_gone(NodeId node, PartitionId partition) {
+void Peers::tell_gone(NodeId node, const partition::Descriptor& partition) {
   auto [at, first] = gone_.try_emplace(node);
   at->second.push_back(partition);
   if (!first) return;

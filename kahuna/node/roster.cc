@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <charconv>
 
+#include "kahuna/node/meta.h"
 #include "runtime/probe.h"
 
 namespace kahuna::node {
@@ -69,7 +70,7 @@ Result<std::optional<Roster>> join(const Roster& roster, const std::vector<std::
       return fail(ErrorCode::kInvalid, "member '" + other.name + "' has the address " + words[3] +
                                            "; remove it first, or choose another --listen");
   const size_t present = count(roster, MemberState::kVoter) + count(roster, MemberState::kLearner);
-  if (present >= raft::kVotersMax)
+  if (present >= kNodesMax)
     return fail(ErrorCode::kInvalid,
                 "this cluster has " + std::to_string(present) + " members, and may have no more");
   Roster next = roster;
@@ -109,14 +110,41 @@ Roster founded_roster(const Founding& founding) {
 Wanted wanted_by(const Roster& roster) {
   Wanted wanted;
   for (const RosterMember& m : roster.members) {
-    const bool learns = m.state == MemberState::kLearner && !MUTANT(learners_are_promoted_unasked);
-    if (m.state != MemberState::kRemoved && !learns)
-      wanted.voters.push_back({m.node, m.incarnation});
-    if (learns) wanted.learners.push_back({m.node, m.incarnation});
+    if (m.state == MemberState::kRemoved) continue;
+    const bool learns = (m.state == MemberState::kLearner && !MUTANT(learners_are_promoted_unasked)) ||
+                        wanted.voters.size() == raft::kVotersMax;
+    (learns ? wanted.learners : wanted.voters).push_back({m.node, m.incarnation});
   }
   std::sort(wanted.voters.begin(), wanted.voters.end());
   std::sort(wanted.learners.begin(), wanted.learners.end());
   return wanted;
+}
+
+Wanted wanted_by(const Roster& roster, PartitionId partition, const std::vector<NodeId>& nodes) {
+  if (nodes.empty()) return wanted_by(roster);
+  Wanted wanted;
+  std::vector<ReplicaId> others;
+  for (const RosterMember& m : roster.members) {
+    if (m.state == MemberState::kRemoved) continue;
+    const bool is_named = std::find(nodes.begin(), nodes.end(), m.node) != nodes.end();
+    (m.state == MemberState::kLearner ? wanted.learners : is_named ? wanted.voters : others)
+        .push_back({m.node, m.incarnation});
+  }
+  while (wanted.voters.size() < nodes.size() && !others.empty()) {
+    const auto stand_in = others.begin() + ptrdiff_t(partition.value() % others.size());
+    wanted.voters.push_back(*stand_in);
+    others.erase(stand_in);
+  }
+  if (partition == kMetaPartition)
+    wanted.learners.insert(wanted.learners.end(), others.begin(), others.end());
+  std::sort(wanted.voters.begin(), wanted.voters.end());
+  std::sort(wanted.learners.begin(), wanted.learners.end());
+  return wanted;
+}
+
+bool Wanted::has(NodeId node) const {
+  const auto is_its = [node](ReplicaId replica) { return replica.node == node; };
+  return std::ranges::any_of(voters, is_its) || std::ranges::any_of(learners, is_its);
 }
 
 std::optional<Roster> relocate(const Roster& roster, const std::vector<RosterMember>& moved) {

@@ -27,6 +27,7 @@ namespace kahuna::node {
 inline constexpr const char* kRosterKey = "__kahuna:roster";
 
 inline constexpr size_t kRemovedMax = 32;
+inline constexpr size_t kNodesMax = 25;  // members that were not removed
 
 // The bytes of a record. kDamaged: not what encode_roster() writes.
 std::string encode_roster(const Roster& roster);
@@ -38,11 +39,16 @@ Roster founded_roster(const Founding& founding);
 const RosterMember* find_member(const Roster& roster, NodeId node);
 const RosterMember* find_member(const Roster& roster, std::string_view name);
 
-// Who is to vote, and to learn, in every partition; sorted.
+// The replicas that are to vote and to learn in a partition; sorted.
 struct Wanted {
   std::vector<ReplicaId> voters, learners;
+  bool has(NodeId node) const;
 };
+// Of a partition with a replica on every member. The first raft::kVotersMax members vote.
 Wanted wanted_by(const Roster& roster);
+// Of a partition that is placed on `nodes`. Another member stands in for each one that was removed. Members that only
+// learn get every partition, and every member gets meta.
+Wanted wanted_by(const Roster& roster, PartitionId partition, const std::vector<NodeId>& nodes);
 
 // "join NODE NAME ADDRESS voter|learner", "remove NAME NODE", "promote NAME NODE", where "NODE" is
 // the member's id, or 0 for whoever has that name, or else had it last. Returns what follows;

@@ -35,7 +35,7 @@ bool writes(CommandKind kind) {
 
 // It names its partition, and no key.
 bool is_of_a_partition(CommandKind kind) {
-  return kind == partition::kListPart || kind == partition::kTxnCheck;
+  return partition::find_kind(kind)->names_a_partition;
 }
 
 bool is_scan(CommandKind kind) {
@@ -147,7 +147,7 @@ Result<> Service::judge(const Request& request) {
   const CommandKind kind = request.kind();
   const partition::Kind* known = partition::find_kind(kind);
   const bool of_nodes = request.forwarded || request.own;
-  if (known && (known->is_inner || (known->is_of_nodes && !of_nodes)))
+  if (known && (known->is_of_nodes ? !of_nodes : known->is_inner))
     return fail(ErrorCode::kInvalid, "this kind of request is for the cluster's own use");
   if (!known)
     return fail(ErrorCode::kVersion, "unknown kind of request " +
@@ -244,13 +244,29 @@ bool Service::is_served_here(Request& request, PartitionId id, Origin& origin) {
     refuse(origin, stopping(), id);
     return false;
   }
-  const NodeId leader = partitions_.leader_of(id);
-  if (request.forwarded || leader == self_) return true;
+  if (request.forwarded) return true;
+  const NodeId leader = leader_of(id);
+  if (leader == self_) return true;
   if (!leader)
     refuse(origin, leaderless(id), id);
   else
     forward(request, id, leader, std::move(origin));
   return false;
+}
+
+NodeId Service::leader_of(PartitionId partition) {
+  const NodeId leader = partitions_.leader_of(partition);
+  if (!leader) return hints_.guess(partition);
+  hints_.forget(partition);
+  return leader;
+}
+
+void Service::note_answer(PartitionId partition, NodeId asked, const Response& response) {
+  if (response.ok()) return hints_.hit(partition, asked);
+  if (may_retry(response.error.code) == Retry::kNever) return;
+  const std::optional<Route>& route = response.route;
+  const bool names_one = route && route->partition.id == partition && route->leader != self_;
+  hints_.miss(partition, asked, names_one ? route->leader : NodeId());
 }
 
 // --- time ---
@@ -541,6 +557,7 @@ void Service::apply_ephemeral(Token token, PartitionId id, partition::Command& c
 void Service::forward(Request& request, PartitionId id, NodeId leader, Origin origin) {
   const Token token = add(request, id, std::move(origin));
   pending_.find(token)->forwarded_to = leader;
+  pending_.find(token)->to_leader = true;
   request.forwarded = true;
   // Writes that this node has answered with come first, also for clients that do not say what they have heard.
   if (writes(request.kind()) && !MUTANT(forwards_without_what_was_heard))
@@ -557,7 +574,11 @@ void Service::on_response(Token token, Watermark watermark, Response&& response)
   Pending* pending = pending_.find(token);
   if (!pending || !pending->forwarded_to) return;  // answered already, by its deadline
   const bool reads = !pending->writes && pending->kind != kMoveLeaderRequest;
-  response.route = route_of(pending->partition);
+  if (std::exchange(pending->to_leader, false))
+    note_answer(pending->partition, pending->forwarded_to, response);
+  // Without a replica here, the other node knows better.
+  if (auto route = route_of(pending->partition); !response.route || (route && route->leader))
+    response.route = std::move(route);
   if (reads && response.ok())
     if (auto taken = admit(token); !taken) response = {.error = std::move(taken.error())};
   finish(token, std::move(response));
@@ -686,12 +707,14 @@ std::optional<Route> Service::route_of(PartitionId partition) const {
   if (partition == kMetaPartition) return std::nullopt;
   const partition::Descriptor* owner = map_->find(partition);
   if (!owner) return std::nullopt;
-  const NodeId leader = partitions_.leader_of(partition);
+  NodeId leader = partitions_.leader_of(partition);
+  if (!leader) leader = hints_.confirmed(partition);
   return Route{*owner, leader, leader ? hooks_.address_of(leader) : std::string()};
 }
 
 void Service::finish(Token token, Response&& response) {
   Pending ended = pending_.take(token);
+  if (ended.to_leader) hints_.miss(ended.partition, ended.forwarded_to, {});  // it has not answered
   consider_idle();
   if (ended.origin.asker) ended.origin.answer(std::move(response));
 }

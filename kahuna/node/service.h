@@ -20,6 +20,7 @@
 #include <vector>
 
 #include "kahuna/node/heard.h"
+#include "kahuna/node/leader_hints.h"
 #include "kahuna/node/meta.h"
 #include "kahuna/node/meter.h"
 #include "kahuna/node/node.h"
@@ -54,6 +55,8 @@ class Service {
     // kOverloaded: it would wait there.
     virtual Result<> forward(NodeId to, Token token, const Request& request) = 0;
     virtual std::string address_of(NodeId node) const = 0;
+    // LeaderHints::Candidates.
+    virtual std::vector<NodeId> possible_leaders(PartitionId, bool /*widely*/) const { return {}; }
     virtual NodeId node_named(std::string_view name) const = 0;  // none: there is no such member
     virtual void collect_status(Callback<void(const NodeStatus&)> done) = 0;
     // Begins to scrub this node if that is its name; what is to be said of its last scrub, as JSON.
@@ -145,6 +148,10 @@ class Service {
     heard_.version = std::max(heard_.version, heard.version);
   }
   PartitionId partition_of(std::string_view key) const;  // once it is open
+  // The node to ask: the leader as the replica here knows it, or else a guess. None: there is no leader at the moment.
+  NodeId leader_of(PartitionId partition);
+  // Hints learn from the answers to requests that others have sent to leader_of().
+  void note_answer(PartitionId partition, NodeId asked, const Response& response);
   // Null for meta, which clients do not address.
   std::optional<Route> route_of(PartitionId partition) const;
   Watermark watermark() const { return heard_.stamp; }
@@ -175,6 +182,7 @@ class Service {
     partition::CommandKind kind{};
     PartitionId partition;
     NodeId forwarded_to;  // none: local
+    bool to_leader = false;  // ... as the partition's leader
     bool writes = false;
     Timestamp at;         // of a read; 0: the latest
   };
@@ -220,6 +228,7 @@ class Service {
   Partitions& partitions_;
   Hooks& hooks_;
   const Options& options_;
+  LeaderHints hints_{[this](PartitionId id, bool widely) { return hooks_.possible_leaders(id, widely); }};
   NodeId self_;
   const partition::Map* map_ = nullptr;  // none until open()
   Heard heard_;

@@ -5,6 +5,7 @@
 #include "kahuna/node/script_turn.h"
 #include "kahuna/partition/map.h"
 #include "kahuna/partition/position.h"
+#include "kahuna/partition/reshape.h"
 #include "runtime/check.h"
 #include "runtime/probe.h"
 
@@ -13,19 +14,21 @@ namespace {
 // A turn's messages to one peer are cut into frames of about this size.
 constexpr size_t kFrameBytesMax = 1024 * 1024;
 
-// Adds the partitions of a founded cluster that are pinned to `loop`, with what its journal held.
+// Adds the partitions that are pinned to `loop`: the founded ones, and those that engine or journal know.
 Result<> add_groups(Groups& groups, const Shard::Start& start, size_t loop,
                     RecoveredGroups& recovered) {
   std::vector<ReplicaId> founders;
   for (const FoundingMember& m : start.founding.members)
     founders.push_back({m.node, m.incarnation});
   std::sort(founders.begin(), founders.end());
-  for (const partition::Descriptor& founded : start.partitions) {
-    if (start.layout.loop_of(founded.id) != loop) continue;
-    ASSIGN_OR_RETURN(partition::Descriptor own,
-                     partition::stored_descriptor(*start.engine, founded));
-    RETURN_IF_ERROR(
-        groups.add(own, founders, start.alone, start.promise, std::move(recovered[own.id])));
+  std::map<PartitionId, partition::Descriptor> known;
+  for (const auto& [id, group] : recovered) known[id] = {.id = id, .generation = 0};
+  for (const partition::Descriptor& each : start.partitions) known[each.id] = each;
+  groups.set_founders(founders);
+  for (const auto& [id, descriptor] : known) {
+    if (start.layout.loop_of(id) != loop) continue;
+    if (descriptor.generation == 0 && MUTANT(journal_of_a_child_dropped)) continue;
+    RETURN_IF_ERROR(groups.add(descriptor, start.alone, start.promise, std::move(recovered[id])));
   }
   recovered.clear();
   return {};
@@ -83,11 +86,13 @@ void Shard::start(Start start, Done done) {
   auto work = [this, start = std::move(start)](Suspend) mutable -> Result<> {
     self_ = start.self;
     layout_ = start.layout;
+    news_ = start.news;
     if (loop_ != 0)
       engine_ = std::make_unique<ShardEngine>(*start.engine, std::move(start.applied), *this);
     engine::Engine& engine = engine_ ? *engine_ : *start.engine;
     auto groups =
-        std::make_unique<Groups>(host_, *this, *journal_, engine, self_, options_, observer_);
+        std::make_unique<Groups>(host_, *this, *journal_, engine, self_, options_, observer_,
+                                 start.holdings);
     RETURN_IF_ERROR(add_groups(*groups, start, loop_, recovered_));
     groups_ = std::move(groups);
     for (PartitionId id : groups_->ids())
@@ -109,6 +114,12 @@ LoopStatus Shard::status() const {
 }
 
 // --- from the home loop ---
+
+void Shard::bear(Birth birth) {
+  if (engine_)
+    engine_->set_applied(birth.split.right.id, {birth.split.index, raft::kFoundingBase.term});
+  groups_->bear(std::move(birth));
+}
 
 Result<> Shard::transfer(PartitionId partition, NodeId to, Token token) {
   return groups_->transfer(partition, to, token);
@@ -235,6 +246,10 @@ void Shard::on_write(Token token, Result<partition::Reply> reply) {
 void Shard::on_read(Token token, Result<> granted) {
   ReadRequest request = std::move(reading_[static_cast<uint32_t>(token)]);
   if (granted) granted = home_.admit(token);
+  if (granted && groups_->state(request.partition)->is_frozen() &&
+      request.query.kind != partition::kContent && request.query.kind != partition::kReplicas &&
+      !MUTANT(frozen_partition_reads))
+    granted = fail(being_merged());
   if (!granted) return home_.on_read(token, fail(std::move(granted.error())));
   if (request.ephemeral)
     return groups_->serve_ephemeral(std::move(request), [this, token](Result<ReadAnswer> answer) {

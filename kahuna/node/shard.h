@@ -42,13 +42,16 @@ class Shard final : public Groups::Hooks, public ShardEngine::Hooks {
   struct Start {
     NodeId self;
     Founding founding;
-    partition::Map partitions;  // as founded
+    // As founded, followed by those in the engine, which count more.
+    std::vector<partition::Descriptor> partitions;
     bool alone;                 // no other node has what this one has
     Layout layout;
     Duration promise;  // the longest of any boot
     // On the home loop the replicas write to it themselves; from other loops by way of home.
     engine::Engine* engine;
     Marks applied;
+    ReplicaNews* news = nullptr;  // for the home loop alone
+    std::shared_ptr<Holdings> holdings;
   };
   void start(Start start, Done done);
   // The replicas begin to act.
@@ -62,9 +65,7 @@ class Shard final : public Groups::Hooks, public ShardEngine::Hooks {
   // Answers on the home loop.
   void answer(Callback<void()> call) { home_.run(std::move(call)); }
 
-  void want(Wanted wanted) {
-    if (groups_) groups_->want(std::move(wanted));
-  }
+  void bear(Birth birth);
   void set_level(SemanticLevel level) {
     if (groups_) groups_->set_level(level);
   }
@@ -72,10 +73,10 @@ class Shard final : public Groups::Hooks, public ShardEngine::Hooks {
     if (groups_) groups_->set_horizon(horizon);
   }
   // Groups::find_without(); `each` runs on the home loop.
-  void find_without(NodeId node, std::function<void(PartitionId)> each) {
+  void find_without(NodeId node, EachPartition each) {
     if (groups_)
       groups_->find_without(node,
-                            [this, each](PartitionId id) { answer([each, id] { each(id); }); });
+                            [this, each](const auto& its) { answer([each, its] { each(its); }); });
   }
 
   // For the home loop's own, and for observers that share this loop's thread (the simulator). Null
@@ -91,6 +92,9 @@ class Shard final : public Groups::Hooks, public ShardEngine::Hooks {
   void on_read(Token token, Result<> granted) override;
   void on_transfer(Token token, Result<> moved) override {
     home_.on_transfer(token, std::move(moved));
+  }
+  void tell(Callback<void(ReplicaNews&)> news) override {
+    answer([to = news_, news = std::move(news)]() mutable { news(*to); });
   }
   void on_serving(PartitionId partition) override { home_.on_serving(partition); }
   void on_applied(PartitionId partition) override { home_.on_applied(partition); }
@@ -132,6 +136,7 @@ class Shard final : public Groups::Hooks, public ShardEngine::Hooks {
   std::unique_ptr<ShardEngine> engine_;  // null on the home loop
   NodeId self_;
   Layout layout_;
+  ReplicaNews* news_ = nullptr;
   std::unique_ptr<Groups> groups_;
   std::vector<std::unique_ptr<Outbox>> outboxes_;
   std::vector<ReadRequest> reading_;  // by the lower half of their tokens (waiting.h)

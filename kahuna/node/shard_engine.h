@@ -35,6 +35,9 @@ class ShardEngine final : public engine::Engine {
   Result<> visit_rows(const Scan& scan, const engine::RowVisitor& visit) override {
     return shared_.visit_rows(scan, visit);
   }
+  uint64_t approximate_bytes(std::string_view from, std::string_view to) override {
+    return shared_.approximate_bytes(from, to);
+  }
   void keep(engine::Retention retention) override { shared_.keep(retention); }
   engine::Retention kept() const override { return shared_.kept(); }
   std::unique_ptr<engine::View> view(std::vector<engine::RowRange> ranges) override {
@@ -50,6 +53,8 @@ class ShardEngine final : public engine::Engine {
   // From the home loop.
   void written(Result<> result);
   void set_flushed(Marks marks);
+  // Another loop has written the first mark of a partition of this loop.
+  void set_applied(PartitionId id, raft::LogPosition mark) { applied_[id] = mark; }
   void flush_ended(Result<> result);
 
  private:

@@ -122,7 +122,10 @@ Result<> Shards::adopt(Suspend suspend, const Layout& layout, RecoveredGroups& g
 }
 
 Result<> Shards::start(Suspend suspend, Shard::Start start, engine::Engine& engine) {
-  leaders_.assign(start.founding.partitions + 1, NodeId());
+  ASSIGN_OR_RETURN(const auto stored, stored_descriptors(engine, start.partitions));
+  RETURN_IF_ERROR(holdings_->load(engine, stored));
+  start.partitions.insert(start.partitions.end(), stored.begin(), stored.end());
+  start.holdings = holdings_;
   start.engine = &engine;
   start.applied = engine.applied();
   if (loops() > 1) {
@@ -143,6 +146,7 @@ Result<> Shards::start(Suspend suspend, Shard::Start start, engine::Engine& engi
 
 void Shards::begin() {
   started_ = true;
+  run_near_calls();
   near_->begin();
   for (size_t loop = 1; loop < loops(); ++loop)
     to(loop).calls.push_back([](Shard& shard) { shard.begin(); });
@@ -151,8 +155,10 @@ void Shards::begin() {
 // --- requests ---
 
 NodeId Shards::leader_of(PartitionId partition) const {
-  if (!is_near(partition))
-    return partition.value() < leaders_.size() ? leaders_[partition.value()] : NodeId();
+  if (!is_near(partition)) {
+    const auto found = leaders_.find(partition);
+    return found == leaders_.end() ? NodeId() : found->second;
+  }
   const raft::Replica* replica = this->replica(partition);
   return replica ? replica->leader().node : NodeId();
 }
@@ -254,10 +260,24 @@ void Shards::peer_disconnected(NodeId peer) {
   for (size_t loop = 1; loop < loops(); ++loop) to(loop).disconnected.push_back(peer);
 }
 
-void Shards::want(const Wanted& wanted) {
-  near_->want(wanted);
-  for (size_t loop = 1; loop < loops(); ++loop)
-    to(loop).calls.push_back([wanted](Shard& shard) { shard.want(wanted); });
+void Shards::on_loop(size_t loop, Callback<void(Shard&)> call) {
+  if (loop != 0) return to(loop).calls.push_back(std::move(call));
+  near_calls_.push_back(std::move(call));
+  if (near_calls_.size() > 1) return;
+  host_.scheduler->post([this, sink = sink_] {
+    if (sink->receive) run_near_calls();
+  });
+}
+
+void Shards::run_near_calls() {
+  for (auto& call : std::exchange(near_calls_, {})) call(*near_);
+}
+
+void Shards::collect_shapes(bool all, std::function<void(std::vector<Shape>)> each) {
+  for (size_t loop = 0; loop < loops(); ++loop)
+    on_loop(loop, [all, each](Shard& shard) {
+      shard.answer([each, its = shard.groups()->shapes(all)]() mutable { each(std::move(its)); });
+    });
 }
 
 void Shards::set_level(SemanticLevel level) {
@@ -272,7 +292,7 @@ void Shards::set_horizon(Timestamp horizon) {
     to(loop).calls.push_back([horizon](Shard& shard) { shard.set_horizon(horizon); });
 }
 
-void Shards::find_without(NodeId node, std::function<void(PartitionId)> each) {
+void Shards::find_without(NodeId node, EachPartition each) {
   near_->find_without(node, each);
   for (size_t loop = 1; loop < loops(); ++loop)
     to(loop).calls.push_back([node, each](Shard& shard) { shard.find_without(node, each); });
@@ -388,7 +408,7 @@ void Shards::ask_timestamp_for(size_t loop, uint64_t question) {
 void Shards::receive_batch(ToHome batch) {
   hooks_.hear(batch.heard);
   for (const auto& [partition, leader] : batch.leaders) {
-    if (partition.value() < leaders_.size()) leaders_[partition.value()] = leader;
+    leaders_[partition] = leader;
     hooks_.on_leader(partition);
   }
   for (const PeerFrame& frame : batch.frames) hooks_.send_frame(frame.peer, as_bytes(frame.bytes));

@@ -76,12 +76,16 @@ class Shards final : public Partitions, public Home {
   // A verified PeerBatch has come.
   void receive(NodeId peer, const wire::PeerBatch& batch, ByteView bytes);
   void peer_disconnected(NodeId peer);
-  void want(const Wanted& wanted);
+  // Runs `call` on that loop, later, and in the order of the calls.
+  void on_loop(size_t loop, Callback<void(Shard&)> call);
+  const Holdings& holdings() const { return *holdings_; }
+  // Groups::shapes() of every loop; `each` runs here, once for each loop.
+  void collect_shapes(bool all, std::function<void(std::vector<Shape>)> each);
   void set_level(SemanticLevel level);
   // No snapshot below it is read from now on.
   void set_horizon(Timestamp horizon);
   // Groups::find_without() of each loop; `each` runs here, unless the node ends first.
-  void find_without(NodeId node, std::function<void(PartitionId)> each);
+  void find_without(NodeId node, EachPartition each);
 
   // --- the node ---
   // `done` runs when all loops have (groups.h), each within its patience.
@@ -114,6 +118,7 @@ class Shards final : public Partitions, public Home {
   Groups* groups(size_t loop) const;
   ToShard& to(size_t loop);
   void receive_batch(ToHome batch);
+  void run_near_calls();
   void write_for(size_t loop, std::shared_ptr<const engine::WriteBatch> batch);
   void flush_for(size_t loop);
   void ask_timestamp_for(size_t loop, uint64_t question);
@@ -158,7 +163,9 @@ class Shards final : public Partitions, public Home {
   std::shared_ptr<HomeSink> sink_;
   std::vector<std::shared_ptr<ShardCell>> cells_;      // [0] stays empty
   std::vector<std::unique_ptr<ShardOutlet>> outlets_;  // [0] is null
-  std::vector<NodeId> leaders_;                        // by partition, of other loops
+  std::map<PartitionId, NodeId> leaders_;              // of other loops
+  std::shared_ptr<Holdings> holdings_ = std::make_shared<Holdings>();
+  std::vector<Callback<void(Shard&)>> near_calls_;     // for the home loop
   std::vector<bool> concerned_;                        // scratch
   std::unique_ptr<EngineQueue> engine_queue_;          // null when there is no other loop
   std::unique_ptr<Shard> near_;                        // of the home loop

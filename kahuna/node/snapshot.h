@@ -36,6 +36,7 @@ struct SnapshotPart {
   std::string after;  // the last row of the part before; empty for number 0
   std::string rows;   // puts, in the shape of engine::WriteBatch
   uint64_t checksum = 0;
+  std::string descriptor = {};  // of the state (partition::encode_descriptor); empty: as founded
 };
 // Of everything in it but who sends it when.
 uint64_t checksum_of(const SnapshotPart& part);

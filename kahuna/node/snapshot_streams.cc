@@ -3,6 +3,7 @@
 #include <algorithm>
 
 #include "kahuna/engine/ordered_rows.h"
+#include "kahuna/partition/reshape.h"
 #include "kahuna/partition/rows.h"
 #include "runtime/check.h"
 #include "runtime/hash.h"
@@ -21,6 +22,7 @@ uint64_t checksum_of(const SnapshotPart& part) {
   hash.add(part.after.size());
   hash.add(as_bytes(part.after));
   hash.add(as_bytes(part.rows));
+  if (!part.descriptor.empty()) hash.add(as_bytes(part.descriptor));
   return hash.low();
 }
 
@@ -35,6 +37,7 @@ SnapshotStreams::SnapshotStreams(Host& host, Hooks& hooks, engine::Engine& engin
 void SnapshotStreams::want(Wanted wanted) {
   auto stream = std::make_unique<Stream>();
   stream->wanted = std::move(wanted);
+  stream->not_before = stream->wanted.not_before;
   stream->heard = clock_.now();
   stream->flight_limit = {options_.snapshot_part_bytes * kSnapshotPartsInFlight,
                           options_.raft.election_timeout_min / 2};
@@ -129,8 +132,14 @@ void SnapshotStreams::begin_due() {
 
 Result<> SnapshotStreams::begin(Stream& stream) {
   const PartitionId group = stream.wanted.descriptor.id;
-  stream.ranges = partition::rows_of(stream.wanted.descriptor);
-  auto view = engine_.view(stream.ranges);
+  // The partition may have been split or merged since the stream was asked for, or be so right now.
+  std::unique_ptr<engine::View> view;
+  for (partition::Descriptor& descriptor = stream.wanted.descriptor; !view;) {
+    stream.ranges = partition::rows_of(descriptor);
+    view = engine_.view(stream.ranges);
+    ASSIGN_OR_RETURN(const auto stored, partition::stored_descriptor(engine_, descriptor));
+    if (stored != std::exchange(descriptor, stored)) view.reset();
+  }
   ASSIGN_OR_RETURN(auto marks, view->applied());
   auto mark = marks.find(group);
   stream.position = mark == marks.end() ? raft::kFoundingBase : mark->second;
@@ -227,6 +236,8 @@ Result<SnapshotPart> SnapshotStreams::next_part(Stream& stream) {
   part.last = stream.all_sent = !full;
   part.after = std::move(after);
   part.rows = std::string(rows.bytes());
+  if (stream.wanted.descriptor.generation > 1)
+    part.descriptor = partition::encode_descriptor(stream.wanted.descriptor);
   part.checksum = checksum_of(part);
   if (!part.rows.empty() && FAULT_POINT(snapshot_part_rots)) {
     const size_t at = random_.below(part.rows.size());

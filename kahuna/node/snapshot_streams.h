@@ -62,6 +62,7 @@ class SnapshotStreams {
     Term term;
     Index applied;  // by the leader, now
     Timestamp horizon;  // of the leader's state (StateMachine)
+    Time not_before = {};
   };
   void want(Wanted wanted);
   void on_reply(const SnapshotReply& reply);

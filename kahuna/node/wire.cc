@@ -116,7 +116,8 @@ void PeerBatchBuilder::add(const SnapshotPart& p) {
   parts_.push_back(wire::CreateSnapshotPart(builder_, p.group.value(), p.from.incarnation,
                                             p.to.incarnation, p.term.value(), p.stream,
                                             p.position.index.value(), p.position.term.value(),
-                                            p.number, p.last, rows, p.checksum, after));
+                                            p.number, p.last, rows, p.checksum, after,
+                                            bytes_in(builder_, p.descriptor)));
 }
 
 void PeerBatchBuilder::add(const SnapshotReply& r) {
@@ -144,8 +145,8 @@ void PeerBatchBuilder::set_leaving() {
   leaving_ = true;
 }
 
-void PeerBatchBuilder::set_gone(const std::vector<PartitionId>& partitions) {
-  for (PartitionId id : partitions) gone_.push_back(id.value());
+void PeerBatchBuilder::set_gone(const std::vector<partition::Descriptor>& partitions) {
+  gone_.insert(gone_.end(), partitions.begin(), partitions.end());
 }
 
 void PeerBatchBuilder::set_moved(std::vector<RosterMember> members) {
@@ -173,7 +174,19 @@ ByteView PeerBatchBuilder::finish(NodeId from, NodeId to, Heard heard) {
   flatbuffers::Offset<flatbuffers::Vector<uint8_t>> roster;
   flatbuffers::Offset<flatbuffers::Vector<uint64_t>> gone;
   if (!roster_.empty()) roster = present_bytes_in(b, roster_);
-  if (!gone_.empty()) gone = b.CreateVector(gone_);
+  std::vector<uint64_t> as_founded;
+  std::vector<flatbuffers::Offset<wire::Span>> spans;
+  for (const partition::Descriptor& each : gone_) {
+    if (each.generation == 1) {
+      as_founded.push_back(each.id.value());
+      continue;
+    }
+    const auto start = bytes_in(b, each.start), end = bytes_in(b, each.end);
+    spans.push_back(wire::CreateSpan(b, start, end));
+  }
+  if (!as_founded.empty()) gone = b.CreateVector(as_founded);
+  flatbuffers::Offset<flatbuffers::Vector<flatbuffers::Offset<wire::Span>>> gone_spans;
+  if (!spans.empty()) gone_spans = b.CreateVector(spans);
   std::vector<flatbuffers::Offset<wire::Member>> told;
   for (const RosterMember& m : moved_) {
     auto name = b.CreateString(m.name), address = b.CreateString(to_string(m.address));
@@ -186,7 +199,7 @@ ByteView PeerBatchBuilder::finish(NodeId from, NodeId to, Heard heard) {
   b.Finish(wire::CreatePeerBatch(b, from.value(), to.value(), heard.stamp.value(), messages,
                                  heartbeats, replies, founding, founding_accepted_, parts,
                                  part_replies, roster, leaving_, gone, roster_revision_.value(),
-                                 moved, heard.version.value()));
+                                 moved, heard.version.value(), gone_spans));
   messages_.clear();
   heartbeats_.clear();
   replies_.clear();
@@ -292,6 +305,7 @@ SnapshotPart to_part(const wire::SnapshotPart& w, NodeId from, NodeId to) {
   p.after = view_of(w.after());
   p.rows = view_of(w.rows());
   p.checksum = w.checksum();
+  p.descriptor = view_of(w.descriptor());
   return p;
 }
 

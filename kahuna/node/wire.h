@@ -10,6 +10,7 @@
 #include "kahuna/node/heard.h"
 #include "kahuna/node/identity.h"
 #include "kahuna/node/snapshot.h"
+#include "kahuna/partition/state_machine.h"
 #include "kahuna/raft/types.h"
 #include "runtime/error.h"
 #include "runtime/host.h"
@@ -60,7 +61,7 @@ class PeerBatchBuilder {
   void set_roster(std::string encoded);
   void set_roster_revision(Revision revision);
   void set_leaving();
-  void set_gone(const std::vector<PartitionId>& partitions);
+  void set_gone(const std::vector<partition::Descriptor>& partitions);
   void set_moved(std::vector<RosterMember> members);
   bool empty() const;
   size_t bytes() const { return builder_.GetSize(); }
@@ -79,7 +80,7 @@ class PeerBatchBuilder {
   std::string roster_;
   Revision roster_revision_;
   bool leaving_ = false;
-  std::vector<uint64_t> gone_;
+  std::vector<partition::Descriptor> gone_;
   std::vector<RosterMember> moved_;
 };
 

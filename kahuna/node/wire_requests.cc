@@ -102,6 +102,11 @@ Response to_response(const wire::Response& r) {
   response.provisional = r.provisional();
   response.value = view_of(r.value());
   response.body = view_of(r.body());
+  if (const wire::Route* route = r.route(); route && route->start())
+    response.route = Route{{PartitionId(route->partition()), route->generation(),
+                            text_of(route->start()), text_of(route->end())},
+                           NodeId(route->leader()),
+                           route->address() ? route->address()->str() : std::string()};
   if (r.status()) response.status = r.status()->str();
   if (!r.items() && !r.cursor()) return response;
   partition::ScanPage& page = response.page.emplace();

@@ -6,6 +6,7 @@
 #include <string>
 #include <string_view>
 
+#include "kahuna/partition/command.h"
 #include "kahuna/partition/head_cache.h"
 #include "kahuna/partition/kinds.h"
 #include "kahuna/partition/state_machine.h"
@@ -66,6 +67,9 @@ class Change {
   virtual Timestamp purged() const = 0;
   // Its time may be over meanwhile: it was passed over, for an intent.
   virtual void remind(std::string_view position, const Head& found) = 0;
+
+  // Carries out a command of reshape.h.
+  virtual Reply reshape(const CommandView& command) = 0;
 
   // An ephemeral half of the partition begins.
   virtual void begin_ephemeral(EphemeralBegin how) = 0;

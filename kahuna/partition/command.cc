@@ -71,7 +71,8 @@ Result<> validate_key(const Kind& kind, std::string_view key) {
 
 Result<> validate(const Command& command) {
   const Kind* kind = find_kind(command.kind);
-  RETURN_IF_ERROR(kind ? validate_key(*kind, command.key) : validate_key(command.key));
+  if (!kind || !kind->names_a_partition)
+    RETURN_IF_ERROR(kind ? validate_key(*kind, command.key) : validate_key(command.key));
   CommandView view{.kind = command.kind,
                    .operation = command.operation,
                    .watermark = command.watermark,

@@ -29,6 +29,17 @@ void Derived::begin(bool fresh) {
   unsaved_.merge(saving_);
 }
 
+void Derived::shrink(const Descriptor& descriptor, engine::WriteBatch& batch) {
+  for (const auto& [from, to] : derived_rows_of(descriptor)) batch.remove_range(from, to);
+  std::tie(walked_, end_) = rows_of(descriptor).front();
+  marked_ = false;
+  begin(/*fresh=*/false);
+  Deadlines kept;
+  for (const auto& [position, saved, now] : deadlines_.changes())
+    if (descriptor.contains(position)) kept.note(position, saved, now);
+  std::swap(deadlines_, kept);
+}
+
 void Derived::add_space(std::string_view position) {
   const std::string key = key_of(position);
   if (key.empty()) return;  // what lies there is no key
@@ -92,8 +103,9 @@ Result<> Derived::walk(engine::Engine& engine, size_t records) {
   if (!walks()) return {};
   std::string next;
   bool malformed = false;
+  size_t bytes = 0;
   const auto look = [&](std::string_view row, std::string_view value) {
-    if (records-- == 0) {
+    if (records-- == 0 || std::exchange(bytes, bytes + value.size()) > kWalkBytesMax) {
       next = row;
       return false;
     }

@@ -28,6 +28,8 @@ class Derived {
   // The partition is above the first release's level from now on: below it no rows of this are kept.
   // `fresh`: it has no records yet.
   void begin(bool fresh);
+  // The partition was split: `batch` removes the rows, and a walk makes those of the smaller range.
+  void shrink(const Descriptor& descriptor, engine::WriteBatch& batch);
 
   // `before` is about to be replaced by `after`.
   void on_write(std::string_view position, const Head& before, const Head& after);
@@ -54,6 +56,7 @@ class Derived {
 
  private:
   static constexpr size_t kRecent = 64;
+  static constexpr size_t kWalkBytesMax = size_t{512} << 10;  // of values in one step
   using Names = std::set<std::string, std::less<>>;
 
   void add_space(std::string_view position);

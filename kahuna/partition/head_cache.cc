@@ -148,14 +148,25 @@ void HeadCache::evict() {
       continue;
     }
     SOMETIMES(partition_head_evicted);
-    bytes_ -= cost(slots_[slot]);
-    --used_;
-    index_.erase(slots_[slot].hash, slot);
-    unlink(slot);
-    slots_[slot].head = Head();
-    slots_[slot].position.clear();
-    free_.push_back(slot);
+    drop(slot);
   }
+}
+
+void HeadCache::drop(uint32_t slot) {
+  CHECK(!slots_[slot].unsaved && !slots_[slot].saving);
+  bytes_ -= cost(slots_[slot]);
+  --used_;
+  index_.erase(slots_[slot].hash, slot);
+  unlink(slot);
+  slots_[slot].head = Head();
+  slots_[slot].position.clear();
+  free_.push_back(slot);
+}
+
+void HeadCache::drop_from(std::string_view position) {
+  CHECK(!position.empty());  // as that of a free slot is
+  for (uint32_t slot = 0; slot < slots_.size(); ++slot)
+    if (slots_[slot].position >= position) drop(slot);
 }
 
 size_t HeadCache::cost(const Slot& slot) const {

@@ -83,6 +83,8 @@ class HeadCache {
   }
   // The engine holds what was collected.
   void saved();
+  // Forgets the heads from that position on. None of them is pinned.
+  void drop_from(std::string_view position);
 
   // Calls visit(position, head) for every position with pinned heads, once: the newest at or below
   // `at`, of those that are pinned; none when all are newer.
@@ -145,6 +147,7 @@ class HeadCache {
   void link_newest(uint32_t slot);
   void link_behind_newest(uint32_t slot);
   void evict();
+  void drop(uint32_t slot);
   size_t cost(const Slot& slot) const;
 
   Limits limits_;

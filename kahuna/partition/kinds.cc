@@ -6,6 +6,7 @@
 #include "kahuna/partition/commands/commands.h"
 #include "kahuna/partition/lock.h"
 #include "kahuna/partition/position.h"
+#include "kahuna/partition/reshape.h"
 #include "kahuna/partition/transactions.h"
 #include "runtime/check.h"
 #include "runtime/probe.h"
@@ -19,6 +20,23 @@ Result<Answer> read_nothing(StateMachine&, const Query&) {
 }
 
 constexpr SemanticLevel kFirst = kFirstSemanticLevel, kThird{3};
+
+// A command of reshape.h, or with `query` a query.
+constexpr Kind of_reshapes(CommandKind number, std::string_view name,
+                           decltype(Kind::read) query = nullptr) {
+  const bool writes = is_reshape(number);
+  return {.number = number,
+          .name = name,
+          .level = kReshapeLevel,
+          .validate = writes ? validate_reshape : nullptr,
+          .apply = writes ? apply_reshape : nullptr,
+          .read = query,
+          .is_inner = writes,
+          .is_durable = true,
+          .judges_itself = true,
+          .is_of_nodes = true,
+          .names_a_partition = true};
+}
 
 constexpr std::array kKinds{
     Kind{.number = CommandKind::kSet, .name = "set", .level = kFirst, .apply = apply_set},
@@ -54,7 +72,11 @@ constexpr std::array kKinds{
     Kind{.number = CommandKind(20), .name = "read", .level = kThird, .read = read_version},
     Kind{.number = CommandKind(21), .name = "history", .level = kThird, .read = read_history},
     Kind{.number = kRange, .name = "range", .level = kThird, .read = read_range},
-    Kind{.number = kListPart, .name = "list-part", .level = kThird, .read = read_listing},
+    Kind{.number = kListPart,
+         .name = "list-part",
+         .level = kThird,
+         .read = read_listing,
+         .names_a_partition = true},
     Kind{.number = CommandKind(24),
          .name = "lease-grant",
          .level = kThird,
@@ -213,7 +235,8 @@ constexpr std::array kKinds{
          .read = read_check,
          .is_durable = true,
          .judges_itself = true,
-         .is_of_nodes = true},
+         .is_of_nodes = true,
+         .names_a_partition = true},
     Kind{.number = kTxnLock,
          .name = "txn-lock",
          .level = kThird,
@@ -227,6 +250,12 @@ constexpr std::array kKinds{
          .is_durable = true,
          .judges_itself = true},
     Kind{.number = kTxnRead, .name = "txn-read", .level = kThird, .read = read_near},
+    of_reshapes(kSplit, "split"),
+    of_reshapes(kFreeze, "freeze"),
+    of_reshapes(kUnfreeze, "unfreeze"),
+    of_reshapes(kAbsorb, "absorb"),
+    of_reshapes(kContent, "content", read_content),
+    of_reshapes(kReplicas, "replicas", read_replicas),
 };
 
 // The positions that a query is about, where intents may lie.

@@ -70,8 +70,10 @@ struct Kind {
   // It looks itself whether its operation was executed before, and says what is remembered of it; and it
   // minds intents itself.
   bool judges_itself = false;
-  // Of a transaction's coordinator: only nodes send it.
+  // Only nodes send it, inner or not.
   bool is_of_nodes = false;
+  // Its request names a partition, and no key.
+  bool names_a_partition = false;
 
   bool writes() const { return apply != nullptr; }
 };

@@ -11,6 +11,7 @@
 
 #include <cstddef>
 #include <cstdint>
+#include <functional>
 #include <string>
 #include <string_view>
 
@@ -40,5 +41,8 @@ bool is_shared(std::string_view body);
 bool is_held_by(std::string_view shown, std::string_view owner);
 // Of an `unlock`; empty: it names none.
 std::string unlocking_owner(std::string_view body);
+
+// A lock's record with the deadlines of its holders in another partition's log time.
+std::string with_deadlines(std::string_view value, const std::function<LogTime(LogTime)>& convert);
 
 }  // namespace kahuna::partition

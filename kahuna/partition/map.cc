@@ -3,6 +3,7 @@
 #include <algorithm>
 
 #include "kahuna/partition/position.h"
+#include "kahuna/partition/reshape.h"
 #include "runtime/check.h"
 
 namespace kahuna::partition {
@@ -21,15 +22,39 @@ std::vector<Descriptor> founding_descriptors(size_t count) {
   return all;
 }
 
-bool Map::add(PartitionId id, uint64_t generation, std::string_view start) {
-  if (empty() || find(id)) return false;
-  const auto owner = partitions_.begin() + (&owner_of(start) - partitions_.data());
-  if (owner->start == start) return false;
-  Descriptor added{
-      .id = id, .generation = generation, .start = std::string(start), .end = owner->end};
-  owner->end = start;
-  partitions_.insert(std::next(owner), std::move(added));
+Map::Map(const std::vector<Descriptor>& founded) : partitions_(founded) {
+  for (const Descriptor& each : founded) learned_.emplace_hint(learned_.end(), each.id, each);
+}
+
+bool Map::learn(const Descriptor& descriptor) {
+  const Descriptor* known = learned(descriptor.id);
+  if (empty() || (known && known->generation >= descriptor.generation) || is_absorbed(descriptor))
+    return false;
+  const auto first =
+      std::ranges::lower_bound(partitions_, descriptor.start, {}, &Descriptor::start);
+  const size_t place = size_t(first - partitions_.begin());
+  auto inside = first;
+  while (inside != partitions_.end() && descriptor.contains(inside->start)) ++inside;
+  // Partitions of a higher generation were split off it since, and stay.
+  const auto kept = std::remove_if(first, inside, [&](const Descriptor& each) {
+    return each.generation <= descriptor.generation && learned_.erase(each.id) > 0;
+  });
+  const size_t last = size_t(kept - partitions_.begin());
+  partitions_.erase(kept, inside);
+  partitions_.insert(partitions_.begin() + ptrdiff_t(place), descriptor);
+  learned_[descriptor.id] = descriptor;
+  for (size_t i = place > 0 ? place - 1 : 0; i <= last; ++i)
+    partitions_[i].end = i + 1 < size() ? partitions_[i + 1].start : std::string();
   return true;
+}
+
+bool Map::is_absorbed(const Descriptor& descriptor) const {
+  return was_absorbed(descriptor, *learned(owner_of(descriptor.start).id));
+}
+
+const Descriptor* Map::learned(PartitionId id) const {
+  const auto found = learned_.find(id);
+  return found == learned_.end() ? nullptr : &found->second;
 }
 
 const Descriptor& Map::owner_of(std::string_view position) const {
@@ -40,8 +65,8 @@ const Descriptor& Map::owner_of(std::string_view position) const {
 }
 
 const Descriptor* Map::find(PartitionId id) const {
-  const auto found = std::find_if(begin(), end(), [id](const Descriptor& d) { return d.id == id; });
-  return found == end() ? nullptr : &*found;
+  const Descriptor* known = learned(id);
+  return known ? &owner_of(known->start) : nullptr;
 }
 
 }  // namespace kahuna::partition

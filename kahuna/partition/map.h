@@ -2,6 +2,7 @@
 // overlap: a position belongs to the partition with the greatest start at or below it.
 #pragma once
 
+#include <map>
 #include <string_view>
 #include <vector>
 
@@ -16,11 +17,16 @@ std::vector<Descriptor> founding_descriptors(size_t count);
 class Map {
  public:
   Map() = default;  // empty: not known yet
-  explicit Map(std::vector<Descriptor> founded) : partitions_(std::move(founded)) {}
+  explicit Map(const std::vector<Descriptor>& founded);
 
-  // A partition that begins there, and ends where its owner so far did. False, and nothing changes:
-  // the id or the start is taken, or the map is empty.
-  bool add(PartitionId id, uint64_t generation, std::string_view start);
+  // Takes in a descriptor that a partition has had, in any order: generations tell the later one (reshape.h). Partitions
+  // that it has absorbed go. Until a child is learned, its parent stands for it. False: the descriptor is no news.
+  // References into the map end here.
+  bool learn(const Descriptor& descriptor);
+  // Whether that partition is known to have been absorbed.
+  bool is_absorbed(const Descriptor& descriptor) const;
+  // The descriptor as it was learned, with its own end; null: there is no such partition.
+  const Descriptor* learned(PartitionId id) const;
 
   // CHECKs that the map is not empty.
   const Descriptor& owner_of(std::string_view position) const;
@@ -34,7 +40,8 @@ class Map {
   friend bool operator==(const Map&, const Map&) = default;
 
  private:
-  std::vector<Descriptor> partitions_;
+  std::vector<Descriptor> partitions_;  // each ends where the next one begins
+  std::map<PartitionId, Descriptor> learned_;
 };
 
 }  // namespace kahuna::partition

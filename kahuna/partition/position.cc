@@ -90,4 +90,31 @@ std::string_view user_positions() {
   return {kFirst, sizeof kFirst};
 }
 
+std::string_view space_start(std::string_view position) {
+  return position.starts_with(user_positions()) ? position.substr(0, kPrefixBytes) : position;
+}
+
+std::string next_space_start(std::string_view boundary) {
+  std::string start(space_start(boundary));
+  if (start.size() == boundary.size()) return start;
+  for (size_t i = kPrefixBytes; i-- > 0;) {
+    start[i] = static_cast<char>(static_cast<uint8_t>(start[i]) + 1);
+    if (start[i] != '\0') break;
+  }
+  return start;
+}
+
+bool is_boundary(std::string_view position) {
+  if (position.size() < kPrefixBytes || !position.starts_with(user_positions())) return false;
+  // Leases lie under a first byte 00. The end of a position inside a boundary would part the versions of a key.
+  const std::string_view key = position.substr(kPrefixBytes);
+  return !key.starts_with('\0') && key.find(std::string_view("\x00\x01", 2)) == std::string_view::npos;
+}
+
+std::string boundary_before(std::string_view key) {
+  const std::string_view space = space_of(key);
+  const bool is_first = key.size() <= space.size() + 1 || key.starts_with('\0');
+  return position_in(space, is_first ? std::string_view() : key);
+}
+
 }  // namespace kahuna::partition

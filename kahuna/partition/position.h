@@ -49,4 +49,15 @@ std::string position_of_hash(uint64_t hash);
 // The first position that belongs to users; before it lies what the product records for itself.
 std::string_view user_positions();
 
+// The first position of the space in which `position` lies. Ephemeral keys and leases are routed by it, so a
+// boundary inside a bucket does not part them.
+std::string_view space_start(std::string_view position);
+// The first position of a space at or behind `boundary`.
+std::string next_space_start(std::string_view boundary);
+
+// Whether a partition may begin there: at the start of a space, or just before a key.
+bool is_boundary(std::string_view position);
+// The boundary just before a key. "BUCKET/" and a key without '/' name the start of their space.
+std::string boundary_before(std::string_view key);
+
 }  // namespace kahuna::partition

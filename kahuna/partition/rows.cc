@@ -1,7 +1,10 @@
 #include "kahuna/partition/rows.h"
 
 #include <array>
+#include <bit>
+#include <cstring>
 
+#include "kahuna/partition/reshape.h"
 #include "kahuna/partition/transactions.h"
 #include "runtime/check.h"
 #include "runtime/probe.h"
@@ -12,7 +15,7 @@ namespace {
 
 using engine::RowKind;
 
-constexpr char kFormat = 1, kRecordFormat = 2, kOperationsFormat = 2, kStateFormat = 3;
+constexpr char kFormat = 1, kRecordFormat = 2, kOperationsFormat = 2, kStateFormat = 3, kVacantFormat = 2;
 // Of records.
 constexpr char kTombstoneFlag = 1, kDeadlineFlag = 2, kLeaseFlag = 4, kTypeFlag = 8,
                kCreatedFlag = 16, kFlagsEnd = 32;
@@ -38,13 +41,14 @@ T read_big(std::string_view bytes, size_t at) {
   return v;
 }
 void append_little(std::string& out, uint64_t v) {
+  static_assert(std::endian::native == std::endian::little);
   char bytes[8];
-  for (size_t i = 0; i < 8; ++i) bytes[i] = char(v >> (8 * i));
+  std::memcpy(bytes, &v, sizeof v);
   out.append(bytes, sizeof bytes);
 }
 uint64_t read_little(std::string_view bytes, size_t at) {
   uint64_t v = 0;
-  for (size_t i = 8; i > 0; --i) v = (v << 8) | uint8_t(bytes[at + i - 1]);
+  std::memcpy(&v, bytes.data() + at, sizeof v);
   return v;
 }
 // Rows that members of the first release can read.
@@ -97,6 +101,8 @@ std::vector<engine::RowRange> rows_of(const Descriptor& descriptor) {
   ranges.emplace_back(own, own + '\0');
   std::string horizon = make_horizon_row(descriptor.id);
   ranges.emplace_back(horizon, horizon + '\0');
+  std::string merges = make_merges_row(descriptor.id);
+  if (!MUTANT(snapshot_without_merges)) ranges.emplace_back(merges, merges + '\0');
   return ranges;
 }
 
@@ -105,6 +111,17 @@ std::vector<engine::RowRange> derived_rows_of(const Descriptor& descriptor) {
   return {{make_mortal_row(descriptor.id, {}, ""), make_mortal_row(descriptor.id.next(), {}, "")},
           {make_space_row(descriptor.id, ""), make_space_row(descriptor.id.next(), "")},
           {derived, derived + '\0'}};
+}
+
+void remove_state(const Descriptor& descriptor, engine::WriteBatch& batch) {
+  for (const auto& [from, to] : rows_of(descriptor)) batch.remove_range(from, to);
+  for (const auto& [from, to] : derived_rows_of(descriptor)) batch.remove_range(from, to);
+}
+
+void put_descriptor(const Descriptor& descriptor, engine::WriteBatch& batch) {
+  std::string value;
+  make_descriptor_value(descriptor, value);
+  batch.put(make_descriptor_row(descriptor.id), value);
 }
 
 void make_record_row(std::string_view position, Timestamp version, Index index, uint32_t ordinal,
@@ -170,6 +187,12 @@ std::string make_derived_row(PartitionId id) {
 
 std::string make_horizon_row(PartitionId id) {
   std::string row(1, kind_byte(RowKind::kHorizon));
+  append_big(row, id.value());
+  return row;
+}
+
+std::string make_merges_row(PartitionId id) {
+  std::string row(1, kind_byte(RowKind::kMerges));
   append_big(row, id.value());
   return row;
 }
@@ -244,7 +267,7 @@ std::string make_install_row(PartitionId id) {
 }
 
 void make_install_value(const InstallRow& install, std::string& value) {
-  value.assign(1, kFormat);
+  value.assign(1, install.vacant ? kVacantFormat : kFormat);
   append_little(value, install.stream);
   append_little(value, install.position.index.value());
   append_little(value, install.position.term.value());
@@ -304,6 +327,10 @@ std::optional<RecordRow> read_record_row(std::string_view row, std::string_view 
 std::optional<uint64_t> read_number_value(std::string_view value) {
   if (value.size() != 8) return std::nullopt;
   return read_little(value, 0);
+}
+
+PartitionId partition_in_row(std::string_view row) {
+  return PartitionId(row.size() > 8 ? read_big<uint64_t>(row, 1) : 0);
 }
 
 std::string_view space_in_row(std::string_view row) {
@@ -388,11 +415,13 @@ std::optional<Descriptor> read_descriptor_value(PartitionId id, std::string_view
 }
 
 std::optional<InstallRow> read_install_value(std::string_view value) {
-  if (value.size() < kInstallValueHeader || value[0] != kFormat) return std::nullopt;
+  if (value.size() < kInstallValueHeader || (value[0] != kFormat && value[0] != kVacantFormat))
+    return std::nullopt;
   return InstallRow{.stream = read_little(value, 1),
                     .position = {Index(read_little(value, 9)), Term(read_little(value, 17))},
                     .parts = read_little(value, 25),
-                    .last_row = std::string(value.substr(kInstallValueHeader))};
+                    .last_row = std::string(value.substr(kInstallValueHeader)),
+                    .vacant = value[0] == kVacantFormat};
 }
 
 bool is_well_formed(std::string_view row, std::string_view value) {
@@ -409,6 +438,7 @@ bool is_well_formed(std::string_view row, std::string_view value) {
     case engine::RowKind::kDescriptor: return read_descriptor_value({}, value).has_value();
     case engine::RowKind::kMortal: return value.empty() && row.size() > 1 + 8 + 8;
     case engine::RowKind::kHorizon: return read_number_value(value).has_value();
+    case engine::RowKind::kMerges: return decode_merges(value).has_value();
     case engine::RowKind::kSpaces:
     case engine::RowKind::kDerived: return value.empty();
     default: return false;

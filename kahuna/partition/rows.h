@@ -27,8 +27,10 @@
 //              -> format u8 (1) · generation u64 · length of start u64 · start · end
 //   horizon    33 · partition id 8; of a state that another node has sent
 //              -> version u64: of older versions some may be missing
+//   merges     34 · partition id 8; absent unless the partition is frozen or has absorbed others
+//              -> reshape::Merges (schemas/reshape.fbs)
 //   install    38 · partition id 8
-//              -> format u8 (1) · stream u64 · log index u64 · term u64 · parts u64 · last row
+//              -> format u8 (1; 2: vacant) · stream u64 · log index u64 · term u64 · parts u64 · last row
 //
 // A partition that has applied no command of a level above 2 writes records and operations in format 1
 // and its state in format 2, as the first release does: until all members know a later level, any of
@@ -38,7 +40,8 @@
 // are not sent.
 //
 // An install row says that the partition's other rows are incomplete: they are being replaced by
-// those of a snapshot, of which `parts` parts, up to `last row`, are there.
+// those of a snapshot, of which `parts` parts, up to `last row`, are there. A vacant one says that the replica has left
+// this node: its descriptor row stays, and names a range that other replicas may use.
 //
 // A record's ordinal counts the writes of one log entry; 0 today. An operation's record names no
 // key: its id belongs to one key for good, so whoever divides a partition may give both sides all
@@ -89,6 +92,7 @@ struct InstallRow {
   raft::LogPosition position;  // whose state it will be
   uint64_t parts = 0;
   std::string last_row;
+  bool vacant = false;
 };
 
 // Everything an engine holds of a partition's state that does not follow from other rows, its applied
@@ -96,6 +100,9 @@ struct InstallRow {
 std::vector<engine::RowRange> rows_of(const Descriptor& descriptor);
 // What follows from the records.
 std::vector<engine::RowRange> derived_rows_of(const Descriptor& descriptor);
+// Removes both.
+void remove_state(const Descriptor& descriptor, engine::WriteBatch& batch);
+void put_descriptor(const Descriptor& descriptor, engine::WriteBatch& batch);
 
 // First row of a kind at or after a position; "" = the kind's first. Positions end in 00 01, and no
 // position is a prefix of another, so rows_after(position) follows all rows of exactly `position`.
@@ -114,6 +121,7 @@ std::string make_number_value(uint64_t number);  // of horizon rows
 std::string make_space_row(PartitionId id, std::string_view space);
 std::string make_derived_row(PartitionId id);
 std::string make_horizon_row(PartitionId id);
+std::string make_merges_row(PartitionId id);
 void make_operations_row(PartitionId id, Watermark highest, std::string& row);
 // `level` is the partition's, the same for a whole row.
 void begin_operations_value(SemanticLevel level, std::string& value);
@@ -136,6 +144,8 @@ Index index_in_record_row(std::string_view row);
 // The position inside a record row; empty when it is too short.
 std::string_view position_in_record_row(std::string_view row);
 std::optional<uint64_t> read_number_value(std::string_view value);
+// Of the kinds of rows that begin with a partition id.
+PartitionId partition_in_row(std::string_view row);
 // The name in a spaces row; what a mortal row says.
 std::string_view space_in_row(std::string_view row);
 std::pair<LogTime, std::string_view> read_mortal_row(std::string_view row);

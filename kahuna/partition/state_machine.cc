@@ -17,6 +17,7 @@
 #include "kahuna/partition/position.h"
 #include "kahuna/partition/rows.h"
 #include "kahuna/partition/scan.h"
+#include "kahuna/partition/state.h"
 #include "kahuna/partition/transactions.h"
 #include "runtime/check.h"
 #include "runtime/probe.h"
@@ -25,77 +26,6 @@ namespace kahuna::partition {
 
 using engine::RowKind;
 using engine::WriteBatch;
-
-struct StateMachine::State {
-  using Applying = StateMachine::Applying;
-  State(engine::Engine& e, Descriptor d, Limits l, uint64_t seed)
-      : engine(e),
-        descriptor(std::move(d)),
-        limits(l),
-        state_row(make_state_row(descriptor.id)),
-        members_row(make_members_row(descriptor.id)),
-        heads({.entries = l.heads_max}, seed),
-        operations(seed),
-        first_token(l.first_revision) {}
-
-  engine::Engine& engine;
-  Descriptor descriptor;
-  Limits limits;
-  std::string state_row, members_row;
-  HeadCache heads;
-  OperationTable operations;
-  Watermark last,
-      floor;  // highest stamp drawn; highest stamp whose record was evicted; floor <= last
-  LogTime log_time;
-  SemanticLevel level = kFirstSemanticLevel;
-  Timestamp version;  // highest drawn; before level 3 it equals `last`
-  Timestamp horizon, saved_horizon;  // as in the header
-  Revision first_token;              // of locks (lock.h), or of all keys
-  uint64_t ephemeral_begins = 0;
-  raft::LogPosition ephemeral_begin;
-  bool ephemeral_left = false;                // the former leader has left one whole ...
-  bool ephemeral_whole = false;               // ... and so are its parts here
-  std::vector<std::string> ephemeral_parts, ephemeral_taken;
-  Derived derived;
-  Transactions transactions;
-  Timestamp purged;  // as in the header
-  std::vector<Changed> changed;  // by the last entry
-  StateRow saved_state;
-  raft::LogPosition applied;              // index 0 = the engine has no mark of this group
-  std::deque<Watermark> operations_rows;  // stamps of the rows collected, ascending
-  size_t unsaved_operations = 0;          // newest of `operations` that no row holds
-  std::string members;                    // as in the header
-  bool members_unsaved = false;
-  bool descriptor_saved = false;
-  size_t unsaved_entries = 0, unsaved_bytes = 0;
-  std::string row, value;  // scratch, to spare allocations
-
-  Result<> load();
-  Result<> load_operations();
-  Result<const Head*> head(std::string_view position);
-  // Its value is valid until the next call.
-  Result<Head> head_at(const std::string& position, Timestamp at);
-  Result<bool> is_unchanged(const PositionRange& range, Timestamp since, Timestamp now, size_t& rows,
-                            std::string& next);
-  Result<uint64_t> sum_of(const PositionRange& range, size_t& rows);
-  // How a command ends that is answered from a record, or whose record may be gone; nothing: it may begin.
-  std::optional<Reply> known(const OperationId& id);
-  Result<Reply> execute(const CommandView& command, const raft::Entry& entry);
-  void rise(SemanticLevel to);
-  Timestamp draw_version(const CommandView& command, Watermark stamp);
-  // The stamp that is told to whoever reads that version.
-  Watermark stamp_of(Timestamp of) const {
-    return level > kFirstSemanticLevel ? last : Watermark(of.value());
-  }
-  Record told(const Head& head) const {
-    Record record = record_of(head);
-    record.stamp = stamp_of(head.version);
-    return record;
-  }
-  void remember(const OperationId& id, Watermark stamp, const Reply& reply);
-  void collect_operations(WriteBatch& batch);
-  void collect_forgotten(const std::set<std::string>& forgotten, WriteBatch& batch);
-};
 
 // What the command under way changes goes to the heads.
 class StateMachine::Applying final : public Change {
@@ -152,6 +82,9 @@ class StateMachine::Applying final : public Change {
   Revision next_revision(std::string_view at, const Head& found) const override {
     if (found.revision.value() >= 0) return found.revision.next();
     return state_.limits.revisions_never_go_back || is_lock(at) ? state_.first_token : Revision(0);
+  }
+  Reply reshape(const CommandView& command) override {
+    return state_.reshape(command, entry_.index, version());
   }
   // It depends on the log alone whether one was lost; what was left is in memory, and may be gone here.
   Transactions& transactions() override { return state_.transactions; }
@@ -317,6 +250,12 @@ Result<> StateMachine::State::load() {
     if (!number) return damaged("horizon", descriptor);
     horizon = saved_horizon = Timestamp(*number);
   }
+  ASSIGN_OR_RETURN(found, engine.get(make_merges_row(descriptor.id), value));
+  if (found) {
+    auto read = decode_merges(value);
+    if (!read) return damaged("merges", descriptor);
+    merges = *std::move(read);
+  }
   ASSIGN_OR_RETURN(descriptor_saved, engine.get(make_descriptor_row(descriptor.id), value));
   ASSIGN_OR_RETURN(found, engine.get(members_row, members));
   if (!found) members.clear();
@@ -386,6 +325,8 @@ Timestamp StateMachine::State::draw_version(const CommandView& command, Watermar
 
 Result<Reply> StateMachine::State::execute(const CommandView& command, const raft::Entry& entry) {
   const Kind& kind = *find_kind(command.kind);
+  if (merges.frozen_for != 0 && !is_reshape(command.kind) && !MUTANT(frozen_partition_writes))
+    return Reply{.outcome = Outcome::kOutOfRange};
   if (kind.is_inner) {
     Applying change(*this, entry, {}, draw_version(command, last), last);
     ASSIGN_OR_RETURN(Reply reply, kind.apply(command, change));
@@ -534,8 +475,11 @@ Result<Reply> StateMachine::apply(const raft::Entry& entry) {
     return fail(ErrorCode::kVersion, "an entry needs a newer version of this program");
   Reply reply;
   state.changed.clear();
+  state.reshaped.reset();
   if (entry.kind == raft::EntryKind::kCommand) {
     if (auto command = read_command(entry.payload.view(), entry.level)) {
+      if (is_reshape(command->kind) && state.must_wait(*command))
+        return fail(ErrorCode::kInUse, "another replica on this node has a part of the range");
       if (entry.level > state.level) state.rise(entry.level);
       state.log_time = std::max(state.log_time, command->log_time);
       ASSIGN_OR_RETURN(reply, state.execute(*command, entry));
@@ -597,6 +541,7 @@ void StateMachine::State::collect_forgotten(const std::set<std::string>& forgott
 
 void StateMachine::collect(WriteBatch& batch) {
   State& state = *state_;
+  state.collect_reshapes(batch);
   std::set<std::string> forgotten;
   state.heads.collect(state.limits.revisions, [&](std::string_view position, const Head& head) {
     if (head.revision.value() < 0) return forgotten.emplace(position), void();
@@ -616,11 +561,9 @@ void StateMachine::collect(WriteBatch& batch) {
   state.collect_operations(batch);
   if (state.horizon > std::exchange(state.saved_horizon, state.horizon))
     batch.put(make_horizon_row(state.descriptor.id), make_number_value(state.horizon.value()));
-  const LogTime log_time = MUTANT(log_time_not_saved) ? state.saved_state.log_time : state.log_time;
-  if (StateRow now{state.last,    state.floor,       log_time,
-                   state.level,   state.version,     state.first_token,
-                   state.ephemeral_begins, state.ephemeral_left, state.purged};
-      now != state.saved_state) {
+  StateRow now = state.state_now();
+  if (MUTANT(log_time_not_saved)) now.log_time = state.saved_state.log_time;
+  if (now != state.saved_state) {
     make_state_value(now, state.value);
     batch.put(state.state_row, state.value);
     state.saved_state = now;
@@ -638,6 +581,7 @@ void StateMachine::collect(WriteBatch& batch) {
 void StateMachine::saved() {
   state_->heads.saved();
   state_->derived.saved();
+  state_->merges_saving = false;
 }
 size_t StateMachine::unsaved_entries() const {
   return state_->unsaved_entries;
@@ -688,6 +632,7 @@ Result<Hash128> StateMachine::digest() {
   hash.add(state.ephemeral_left);
   hash.add(state.purged.value());
   state.transactions.digest(hash);
+  if (!state.merges.empty()) hash.add(as_bytes(encode_merges(state.merges)));
   return hash;
 }
 
@@ -772,9 +717,10 @@ Result<std::vector<Version>> StateMachine::history(std::string_view key, Revisio
     return true;
   };
   // What is pinned is newer than the engine's rows, or among them.
-  Index oldest;
+  // Absorbed records have the indexes of another log, and lower versions than all later ones.
+  std::optional<std::pair<Timestamp, Index>> oldest;
   state.heads.for_each_version(position, [&](const Head& head) {
-    oldest = head.index;
+    oldest = {head.version, head.index};
     return take(head);
   });
   bool malformed = false;
@@ -784,7 +730,7 @@ Result<std::vector<Version>> StateMachine::history(std::string_view key, Revisio
         const auto record = read_record_row(row, value);
         malformed = !record;
         if (malformed) return false;
-        if (oldest && index_in_record_row(row) >= oldest) return true;
+        if (oldest && std::pair(record->version, index_in_record_row(row)) >= *oldest) return true;
         return take(head_of(*record));
       }));
   if (malformed) return damaged("record", state.descriptor);

@@ -194,6 +194,14 @@ struct Mortal {
   friend auto operator<=>(const Mortal&, const Mortal&) = default;
 };
 
+// A split or a merge (reshape.h), as the partition on the left has applied it.
+struct Reshaped {
+  bool is_split = false;
+  Descriptor right;  // the child, or the partition that was absorbed
+  Index index;       // of the log of `right`: a child's begins behind it, an absorbed one's writes nothing behind it
+  std::vector<std::string> ephemeral = {};  // split: the half that both sides take over
+};
+
 struct ListRequest;
 struct ListPage;
 
@@ -222,6 +230,23 @@ class StateMachine {
   // the engine's, and kVersion for an entry of a newer semantic level: stop the replica. After an
   // error this object may not be used further.
   Result<Reply> apply(const raft::Entry& entry);
+
+  // --- splits and merges (state_reshape.cc) ---
+  // apply() asks this function before an entry changes the descriptor. If it says no, apply() returns kInUse and
+  // changes nothing: the caller applies the entry later. After a split the next collect() saves the child's state too,
+  // and the function must say no until that is saved.
+  void ask_before_reshapes(std::function<bool(const Descriptor& next)> may);
+  // Of the last entry applied; null: it was no split and no merge.
+  const Reshaped* reshaped() const;
+  bool is_frozen() const;
+  // Whether the records take at most so many bytes, all versions counted. Reads no more than that.
+  Result<bool> is_smaller_than(size_t bytes);
+  // The body of the `absorb` of this frozen partition. It cancels the merge if the content exceeds `bytes_max`.
+  // kUnavailable: the partition is not frozen, or not saved since.
+  Result<std::string> frozen_content(size_t bytes_max);
+  // A child is given Reshaped::ephemeral.
+  void inherit_ephemeral(std::vector<std::string> parts);
+
   // What the last entry applied has written. Valid until the next one is.
   struct Changed {
     std::string position;

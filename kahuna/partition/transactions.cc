@@ -166,6 +166,13 @@ void Transactions::collect(engine::WriteBatch& batch) {
   changed_records_.clear();
 }
 
+void Transactions::end_at(const std::string& position) {
+  CHECK(changed_intents_.empty());
+  intents_.erase(intents_.lower_bound(position), intents_.end());
+  std::erase_if(records_,
+                [&](const auto& each) { return position_of(each.second.anchor) >= position; });
+}
+
 void Transactions::digest(Hash128& hash) const {
   for (const auto& [position, intent] : intents_) {
     hash.add(as_bytes(position));

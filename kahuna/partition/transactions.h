@@ -106,6 +106,8 @@ class Transactions {
 
   // Adds what has changed since the last call.
   void collect(engine::WriteBatch& batch);
+  // After collect(): intents and records from that position on belong to another partition. Their rows stay.
+  void end_at(const std::string& position);
   void digest(Hash128& hash) const;
 
  private:

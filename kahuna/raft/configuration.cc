@@ -64,6 +64,9 @@ bool Configuration::contains(ReplicaId replica) const {
 
 bool Configuration::well_formed() const {
   if (!known()) return outgoing.empty() && learners.empty();
+  const auto leaving = std::count_if(outgoing.begin(), outgoing.end(),
+                                     [this](ReplicaId r) { return !holds(voters, r); });
+  if (voters.size() + learners.size() + size_t(leaving) > kMembersMax) return false;
   return sorted(voters, kVotersMax) && sorted(outgoing, kVotersMax) &&
          sorted(learners, kLearnersMax) && disjoint(learners, voters) &&
          disjoint(learners, outgoing);

@@ -24,9 +24,9 @@
 namespace kahuna::raft {
 
 inline constexpr size_t kVotersMax = 9;
-inline constexpr size_t kLearnersMax = 9;
-inline constexpr size_t kMembersMax = 2 * kVotersMax + kLearnersMax;
-static_assert(kMembersMax <= 32, "a set of members is a word of bits");
+inline constexpr size_t kLearnersMax = 24;
+inline constexpr size_t kMembersMax = 31;  // different replicas in all three lists
+static_assert(kMembersMax < 32, "a set of members is a word of bits, with a bit for strangers");
 
 struct Configuration {
   std::vector<ReplicaId> voters;    // 1..kVotersMax; none: not known (an empty replica)

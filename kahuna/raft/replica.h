@@ -252,6 +252,10 @@ class Replica {
   void heard_committed(LogPosition position);
   // Follower: the leader of `term` offers its state at `position`.
   Offer snapshot_offered(Time now, ReplicaId from, Term term, LogPosition position);
+  // A follower that knows no leader campaigns now, without waiting for its election timeout.
+  void campaign(Time now) {
+    if (role_ == Role::kFollower && !leader_) on_election_timeout(now);
+  }
   // Gives up leadership, or a candidacy. Others campaign.
   void resign(Time now);
   // The state is about to be replaced. CHECKs that it does not lead.

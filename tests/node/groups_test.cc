@@ -107,7 +107,8 @@ class GroupsTest : public testing::Test, public Groups::Hooks {
     held_ = std::make_unique<HeldEngine>(turns_);
     groups_ = std::make_unique<Groups>(turns_.host(), *this, journal_, *held_, NodeId(1), options_,
                                        nullptr);
-    CHECK(groups_->add(descriptor_, {{NodeId(1), 1}}, true, {}, {}).has_value());
+    groups_->set_founders({{NodeId(1), 1}});
+    CHECK(groups_->add(descriptor_, true, {}, {}).has_value());
     groups_->start();
     turns_.advance(Duration::millis(1));
     CHECK(held_->holds());  // the leader's first entry
@@ -164,8 +165,9 @@ TEST_F(GroupsTest, APartitionSharesNoQuestionThatIsAnswered) {
   held_ = std::make_unique<HeldEngine>(turns_);
   groups_ = std::make_unique<Groups>(turns_.host(), *this, journal_, *held_, NodeId(1), options_,
                                      nullptr);
+  groups_->set_founders({{NodeId(1), 1}});
   for (const PartitionId id : {PartitionId(1), PartitionId(2)})
-    ASSERT_TRUE(groups_->add(descriptors[id.value()], {{NodeId(1), 1}}, true, {}, {}));
+    ASSERT_TRUE(groups_->add(descriptors[id.value()], true, {}, {}));
   groups_->start();
   turns_.advance(Duration::millis(1));
   groups_->set_level(kCurrentSemanticLevel);  // from now on leaders need a timestamp

@@ -81,8 +81,9 @@ class InstallTest : public testing::Test {
       groups_.reset();
       groups_ = std::make_unique<Groups>(host_, *this, journal_, *engine_, NodeId(number_),
                                          test_.options_, nullptr);
+      groups_->set_founders(test_.voters_);
       RETURN_IF_ERROR(
-          groups_->add(test_.descriptor_, test_.voters_, false, {}, journal_.recovered()));
+          groups_->add(test_.descriptor_, false, {}, journal_.recovered()));
       groups_->start();
       return {};
     }

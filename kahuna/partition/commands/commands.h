@@ -93,6 +93,12 @@ Result<Answer> read_transaction(StateMachine& state, const Query& query);
 Result<Answer> read_near(StateMachine& state, const Query& query);
 Result<Answer> read_check(StateMachine& state, const Query& query);
 
+// partitions.cc
+Result<> validate_reshape(const CommandView& command);
+Result<Reply> apply_reshape(const CommandView& command, Change& change);
+Result<Answer> read_content(StateMachine& state, const Query& query);
+Result<Answer> read_replicas(StateMachine& state, const Query& query);
+
 // counters.cc
 Result<> validate_add(const CommandView& command);
 Result<Reply> apply_add(const CommandView& command, Change& change);

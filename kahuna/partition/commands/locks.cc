@@ -110,6 +110,12 @@ bool is_lock(std::string_view position) {
          position.substr(kHashPrefixBytes).starts_with(kLockPrefix);
 }
 
+std::string with_deadlines(std::string_view value, const std::function<LogTime(LogTime)>& convert) {
+  std::vector<Holder> holders = read_holders(value);
+  for (Holder& each : holders) each.deadline = convert(each.deadline);
+  return write_holders(holders);
+}
+
 uint64_t lock_wait_ms(std::string_view body) {
   const auto acquire = Body<locks::Acquire>::read(body);
   return acquire ? (*acquire)->wait_ms() : 0;

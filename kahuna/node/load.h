@@ -1,0 +1,32 @@
+// The use that a leader sees of its partition, for decisions on splits and moves.
+#pragma once
+
+#include <string>
+#include <string_view>
+#include <vector>
+
+#include "runtime/ids.h"
+
+namespace kahuna::node {
+
+struct Load {
+  static constexpr uint64_t kSampleEvery =
+      17;  // a prime, so that no short cycle of keys hides from it
+  static constexpr size_t kSamplesMax = 128;
+
+  uint64_t requests = 0;
+  std::vector<std::string> sample;  // of the keys of recent requests
+  // As of the last Shape.
+  uint64_t told_requests = 0, told_bytes = 0;
+  Index told_applied, told_flushed;
+
+  void note(std::string_view key) {
+    if (++requests % kSampleEvery != 0 || key.empty()) return;
+    if (sample.size() < kSamplesMax)
+      sample.emplace_back(key);
+    else
+      sample[requests / kSampleEvery % kSamplesMax] = key;
+  }
+};
+
+}  // namespace kahuna::node

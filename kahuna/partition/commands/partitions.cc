@@ -1,0 +1,59 @@
+// Splits and merges (partition/reshape.h). They change the state machine itself: state_reshape.cc.
+#include "kahuna/partition/commands/commands.h"
+#include "kahuna/partition/position.h"
+#include "kahuna/partition/reshape.h"
+#include "kahuna/partition/reshape_tables.h"
+#include "kahuna/partition/rows.h"
+
+namespace kahuna::partition {
+namespace {
+
+bool is_sound_content(const reshape::Content& content, const Descriptor& right) {
+  bool sound =
+      read_state_value(view_of(content.state())) && decode_merges(view_of(content.merges()));
+  const bool whole = engine::WriteBatch::for_each_in(
+      view_of(content.records()), [&](const engine::WriteBatch::Operation& each) {
+        const std::string_view position = position_in_record_row(each.row);
+        sound = sound && read_record_row(each.row, each.value) && right.contains(position) &&
+                position.ends_with('\x01');
+      });
+  return sound && whole;
+}
+
+bool is_sound_reshape(CommandKind kind, const reshape::Reshape& asked) {
+  if (kind == kSplit)
+    return asked.child() != 0 && (!asked.at() || is_boundary(view_of(asked.at())));
+  if (asked.left_generation() == 0) return false;
+  if (kind != kAbsorb) return true;
+  return asked.right() &&
+         (!asked.content() || is_sound_content(*asked.content(), descriptor_of(*asked.right())));
+}
+
+}  // namespace
+
+Result<> validate_reshape(const CommandView& command) {
+  const auto body = Body<reshape::Reshape>::read(command.body);
+  if (body && is_sound_reshape(command.kind, **body)) return {};
+  return fail(ErrorCode::kInvalid, "the split or merge is not understood");
+}
+
+Result<Reply> apply_reshape(const CommandView& command, Change& change) {
+  return change.reshape(command);
+}
+
+Result<Answer> read_content(StateMachine& state, const Query& query) {
+  Answer answer;
+  ASSIGN_OR_RETURN(answer.body, state.frozen_content(query.limit));
+  return answer;
+}
+
+Result<Answer> read_replicas(StateMachine& state, const Query&) {
+  Answer answer;
+  answer.body = make_body([&](auto& builder) {
+    return reshape::CreateReplicas(builder, bytes_in(builder, state.members()),
+                                   state.applied().index.value(), state.applied().term.value());
+  });
+  return answer;
+}
+
+}  // namespace kahuna::partition

@@ -1,0 +1,113 @@
+// The inside of a StateMachine. Included by state_machine.cc and state_reshape.cc only.
+#pragma once
+
+#include <deque>
+#include <functional>
+#include <optional>
+#include <set>
+#include <string>
+#include <vector>
+
+#include "kahuna/partition/derived.h"
+#include "kahuna/partition/head_cache.h"
+#include "kahuna/partition/operation_table.h"
+#include "kahuna/partition/reshape.h"
+#include "kahuna/partition/rows.h"
+#include "kahuna/partition/scan.h"
+#include "kahuna/partition/state_machine.h"
+#include "kahuna/partition/transactions.h"
+#include "schemas/reshape_generated.h"
+
+namespace kahuna::partition {
+
+struct StateMachine::State {
+  using Applying = StateMachine::Applying;
+  State(engine::Engine& e, Descriptor d, Limits l, uint64_t seed)
+      : engine(e),
+        descriptor(std::move(d)),
+        limits(l),
+        state_row(make_state_row(descriptor.id)),
+        members_row(make_members_row(descriptor.id)),
+        heads({.entries = l.heads_max}, seed),
+        operations(seed),
+        first_token(l.first_revision) {}
+
+  engine::Engine& engine;
+  Descriptor descriptor;
+  Limits limits;
+  std::string state_row, members_row;
+  HeadCache heads;
+  OperationTable operations;
+  Watermark last,
+      floor;  // highest stamp drawn; highest stamp whose record was evicted; floor <= last
+  LogTime log_time;
+  SemanticLevel level = kFirstSemanticLevel;
+  Timestamp version;                 // highest drawn; before level 3 it equals `last`
+  Timestamp horizon, saved_horizon;  // as in the header
+  Revision first_token;              // of locks (lock.h), or of all keys
+  uint64_t ephemeral_begins = 0;
+  raft::LogPosition ephemeral_begin;
+  bool ephemeral_left = false;   // the former leader has left one whole ...
+  bool ephemeral_whole = false;  // ... and so are its parts here
+  std::vector<std::string> ephemeral_parts, ephemeral_taken;
+  Derived derived;
+  Transactions transactions;
+  Timestamp purged;              // as in the header
+  std::vector<Changed> changed;  // by the last entry
+  StateRow saved_state;
+  raft::LogPosition applied;              // index 0 = the engine has no mark of this group
+  std::deque<Watermark> operations_rows;  // stamps of the rows collected, ascending
+  size_t unsaved_operations = 0;          // newest of `operations` that no row holds
+  std::string members;                    // as in the header
+  bool members_unsaved = false;
+  bool descriptor_saved = false;
+  size_t unsaved_entries = 0, unsaved_bytes = 0;
+  std::string row, value;  // scratch, to spare allocations
+
+  Result<> load();
+  Result<> load_operations();
+  Result<const Head*> head(std::string_view position);
+  // Its value is valid until the next call.
+  Result<Head> head_at(const std::string& position, Timestamp at);
+  Result<bool> is_unchanged(const PositionRange& range, Timestamp since, Timestamp now,
+                            size_t& rows, std::string& next);
+  Result<uint64_t> sum_of(const PositionRange& range, size_t& rows);
+  // How a command ends that is answered from a record, or whose record may be gone; nothing: it may begin.
+  std::optional<Reply> known(const OperationId& id);
+  Result<Reply> execute(const CommandView& command, const raft::Entry& entry);
+  void rise(SemanticLevel to);
+  Timestamp draw_version(const CommandView& command, Watermark stamp);
+  // The stamp that is told to whoever reads that version.
+  Watermark stamp_of(Timestamp of) const {
+    return level > kFirstSemanticLevel ? last : Watermark(of.value());
+  }
+  Record told(const Head& head) const {
+    Record record = record_of(head);
+    record.stamp = stamp_of(head.version);
+    return record;
+  }
+  void remember(const OperationId& id, Watermark stamp, const Reply& reply);
+  void collect_operations(engine::WriteBatch& batch);
+  void collect_forgotten(const std::set<std::string>& forgotten, engine::WriteBatch& batch);
+  StateRow state_now() const {
+    return {last,           floor, log_time, level, version, first_token, ephemeral_begins,
+            ephemeral_left, purged};
+  }
+
+  // Splits and merges (state_reshape.cc).
+  Merges merges;
+  bool merges_unsaved = false, merges_saving = false;
+  std::optional<Reshaped> reshaped;  // by the last entry
+  engine::WriteBatch split_rows;     // of a split that is not collected yet
+  std::function<bool(const Descriptor&)> may_reshape;
+
+  bool must_wait(const CommandView& command) const;
+  Reply reshape(const CommandView& command, Index index, Timestamp drawn);
+  void split(const Descriptor& child, Index index);
+  void write_child(const Descriptor& child, Index index);
+  void absorb(const reshape::Content& content, const Descriptor& right);
+  void absorb_records(std::string_view rows, LogTime their_time);
+  void collect_reshapes(engine::WriteBatch& batch);
+};
+
+}  // namespace kahuna::partition
