@@ -76,6 +76,12 @@ void NodeImpl::stop(Error reason) {
   });
 }
 
+void NodeImpl::wish(std::string wish) {
+  if (!started()) return;
+  router_.ask({.command = {.kind = kWishRequest, .key = std::move(wish)}},
+              host_.clock->now() + options_.request_timeout, [](Response&&) {});
+}
+
 // --- Meta ---
 
 void NodeImpl::visit_unapplied(const std::function<void(const raft::Entry&)>& visit) const {

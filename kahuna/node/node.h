@@ -17,11 +17,14 @@
 #include "kahuna/node/meter.h"
 #include "kahuna/node/slow_disk.h"
 #include "kahuna/partition/state_machine.h"
+#include "kahuna/placement/policy.h"
 #include "kahuna/raft/replica.h"
 #include "runtime/fiber.h"
 #include "runtime/host.h"
 
 namespace kahuna::node {
+
+class PartitionMap;  // partition_map.h
 
 struct Founder {
   std::string name;
@@ -47,6 +50,8 @@ struct Options {
   std::vector<Address> join;
   size_t partitions = 16;  // user partitions of a cluster that this node helps to found
   size_t replicas = 0;     // ... and replicas of each; 0: one on every node
+  placement::Policy placement;
+  std::string zone;  // nodes that may fail together share one; written like a name, or empty
   raft::Options raft;
   journal::Options journal;
   // Larger ones are refused. A segment of the journal must hold a command with two of them.
@@ -108,6 +113,8 @@ struct Options {
   Meter::TellSlow on_slow_request;
   // The first client was refused for want of room. May be empty.
   std::function<void()> on_crowded;
+  // This node leads meta, and splits, merges or moves a partition for that reason. May be empty.
+  std::function<void(std::string_view text)> on_placement;
   // A member has come back at another address. May be empty.
   std::function<void(std::string_view text)> on_moved;
   // This node reaches too few members to serve with them, and why; "": it reaches enough again. May
@@ -166,6 +173,9 @@ class Node {
   virtual void shut_down(Callback<void()> done) = 0;
   // If this node leads the partition, asks that node's replica to lead. Nothing is reported.
   virtual void move_leader(PartitionId partition, NodeId to) = 0;
+  // Sends a wish (kahuna/placement/wish.h) to the leader of meta. Nothing is reported.
+  virtual void wish(std::string wish) = 0;
+  virtual const PartitionMap& map() const = 0;
   // Destroys what lives on another loop: called there, after that loop has run for the last time
   // and before the node is destroyed.
   virtual void leave(size_t loop) = 0;

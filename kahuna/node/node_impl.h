@@ -97,6 +97,8 @@ class NodeImpl final : public Node,
   void move_leader(PartitionId partition, NodeId to) override {
     if (started()) (void)shards_.transfer(partition, to, {});
   }
+  void wish(std::string wish) override;
+  const PartitionMap& map() const override { return map_; }
   void leave(size_t loop) override { shards_.leave(loop); }
   bool renews_engine() const override { return renews_engine_; }
   bool booted() const override { return started(); }

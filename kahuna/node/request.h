@@ -15,6 +15,8 @@ namespace kahuna::node {
 inline constexpr partition::CommandKind kStatusRequest{6}, kMoveLeaderRequest{7},
     kMembersRequest{8}, kScrubRequest{9}, kTimestampRequest{10}, kHoldRequest{11}, kListRequest{12},
     kWatchRequest{13}, kScriptRequest{14}, kDoorRequest{15};
+// For the placer (placer.h). Wish: the key is its text. The other two have bodies of schemas/placement.fbs.
+inline constexpr partition::CommandKind kWishRequest{86}, kSurveyRequest{87}, kReportRequest{88};
 
 // The age of a write that is refused, and does not wait, when a transaction has locked what it changes: its answer is
 // kNotSet with the body "locked".
