@@ -4,7 +4,9 @@
 
 #include <algorithm>
 
+#include "kahuna/node/meta.h"
 #include "kahuna/partition/position.h"
+#include "kahuna/partition/transactions.h"
 #include "runtime/check.h"
 #include "runtime/probe.h"
 
@@ -30,6 +32,8 @@ class Cluster::Watcher final : public node::Observer {
 
   void on_step(const raft::Replica& replica) override {
     for (ClusterListener* listener : cluster_.listeners_) listener->step(node_, replica);
+    if (cluster_.reshapes() && replica.status().stateless)
+      cluster_.lineage_.lost_state(node_, replica.group());
     // It begins anew with less than it promised: what it may not do then shows in what it sends.
     if (cluster_.slots_[node_].forgot) return;
     size_t group = replica.group().value();
@@ -38,6 +42,8 @@ class Cluster::Watcher final : public node::Observer {
     if (!slot.id) slot.id = replica.status().self.node;
     bool first = !seen_[group];
     seen_[group] = true;
+    if (first && !cluster_.lineage_.life(node::kMetaPartition).members.known())
+      cluster_.lineage_.found(replica.configuration());
     auto violation = first && slot.directory_starts > 1 ? cluster_.invariants_.restarted(replica)
                                                         : cluster_.invariants_.observe(replica);
     if (violation) cluster_.report("raft", *violation);
@@ -57,10 +63,17 @@ class Cluster::Watcher final : public node::Observer {
       cluster_.report("apply", *violation);
     if (auto violation = cluster_.log_times_.applied(node_, group, entry, state.log_time()))
       cluster_.report("log-time", *violation);
+    follow_lineage(group, entry, state);
   }
 
   void on_state(NodeId, PartitionId group, const partition::StateMachine& state) override {
-    if (!state.applied().index) return;
+    judge(cluster_.lineage_.holds(node_, {state.applied().index, state.descriptor(), state.is_frozen()}));
+    if (!state.applied().index || cluster_.violation_) return;
+    if (state.applied().index == cluster_.lineage_.life(group).base()) {
+      if (const auto digest = const_cast<partition::StateMachine&>(state).digest())
+        judge(cluster_.lineage_.begins_with(node_, group, digest->low()));
+      cluster_.on_moment(node_, Moment::kBirth);
+    }
     cluster_.applies_.goes_on(node_, group, state.applied().index);
     if (auto violation =
             cluster_.log_times_.holds(node_, group, state.applied().index, state.log_time()))
@@ -76,7 +89,37 @@ class Cluster::Watcher final : public node::Observer {
                                 cluster_.slots_[node_].name, group.value()));
   }
 
+  void on_vacated(NodeId member, PartitionId group) override {
+    judge(cluster_.lineage_.vacated(node_, member, group));
+    cluster_.on_moment(node_, Moment::kVacate);
+  }
+
  private:
+  void judge(const Lineage::Wrong& wrong) {
+    if (wrong) cluster_.report("lineage", *wrong);
+  }
+
+  void follow_lineage(PartitionId group, const raft::Entry& entry,
+                      const partition::StateMachine& state) {
+    if (cluster_.violation_) return;
+    Lineage& lineage = cluster_.lineage_;
+    const Lineage::Life& life = lineage.life(group);
+    const partition::Reshaped* reshaped = state.reshaped();
+    if (entry.kind == raft::EntryKind::kConfiguration)
+      lineage.configured(group, entry.index, *raft::decode_configuration(entry.payload.view()));
+    if (reshaped && reshaped->is_split && entry.index > life.applied) {
+      cluster_.invariants_.born(reshaped->right.id, entry.index, life.members);
+      cluster_.log_times_.born(reshaped->right.id, group, entry.index);
+    }
+    const bool is_active = !state.changed().empty() || !state.transactions().empty();
+    judge(lineage.applied(node_,
+                          {entry.index, state.descriptor(), state.is_frozen(), reshaped, is_active}));
+    if (reshaped)
+      cluster_.on_moment(node_, reshaped->is_split ? Moment::kSplit : Moment::kAbsorb);
+    else if (state.is_frozen() && life.shapes.contains(entry.index))
+      cluster_.on_moment(node_, Moment::kFreeze);
+  }
+
   Cluster& cluster_;
   const size_t node_;
   std::vector<bool> seen_;  // by partition
@@ -90,8 +133,10 @@ Cluster::Cluster(World& world, ClusterOptions options, WorkloadState& workload)
       crashing_(world.random("crash-installing")),
       imaging_(world.random("images")),
       deposing_(world.random("deposed")),
-      atlas_(options.atlas, options.nodes),
-      descriptors_(partition::founding_descriptors(options.groups)),
+      reshaping_(world.random("crash-reshaping")),
+      // Any three nodes may come to be the voters of a partition.
+      atlas_(options.atlas, options.reshapes.on ? std::min<size_t>(options.nodes, 3) : options.nodes),
+      lineage_(partition::founding_descriptors(options.groups)),
       log_times_([this](size_t node) {
         return LogTimes::Clocks{world_.clock(slots_[node].handle).monotonic(world_.now()),
                                 world_.fastest_clock()};
@@ -109,7 +154,8 @@ Cluster::Cluster(World& world, ClusterOptions options, WorkloadState& workload)
   crashes_installing_ = options_.crashes_installing;
   deposed_lose_state_ = options_.deposed_lose_state;
   crashes_flushing_ = options_.engine == EngineKind::kRocks ? options_.crashes_flushing : 0;
-  members_changed_ = options_.vacancies > 0;
+  crashes_reshaping_ = options_.reshapes.crashes;
+  members_changed_ = founders() < slots_.size();
 }
 
 Cluster::~Cluster() {
@@ -146,6 +192,10 @@ void Cluster::start() {
           std::make_unique<ClientDriver>(host, workload_, addresses(), i, patience);
     });
   }
+  for (size_t i = founders(); i < slots_.size() - options_.vacancies; ++i) {
+    comes_next(i, Coming::kAsks);
+    add_member(i);
+  }
 }
 
 void Cluster::restart(size_t node) {
@@ -159,6 +209,7 @@ void Cluster::restart(size_t node) {
   slot.stopping = false;
   Host& host = world_.start(slot.handle, draw_loops(node));
   applies_.restarted(node);
+  lineage_.restarted(node);
   slot.watcher = std::make_unique<Watcher>(*this, node);
   slot.files = std::make_unique<SimSyncFileSystem>(world_, slot.handle);
   if (crashes_flushing_ > 0 && !calm_) crash_while_flushing(node);
@@ -210,7 +261,8 @@ void Cluster::stop(size_t node, Callback<void()> done) {
 }
 
 bool Cluster::move_leader(RandomStream& dice, std::string& text) {
-  const PartitionId id = descriptors_[dice.below(descriptors_.size())].id;
+  const std::vector<PartitionId> living = lineage_.living();
+  const PartitionId id = living[dice.below(living.size())];
   const size_t to = dice.below(slots_.size());
   if (!move_leader(id, to)) return false;
   text = fmt::format("partition {} to {}", id.value(), slots_[to].name);
@@ -356,9 +408,7 @@ void Cluster::run_clients() {
   for (size_t i = 0; i < judge_; ++i)
     world_.in_turn(clients_[i].handle, [this, i] { clients_[i].driver->run(); });
   if (options_.judge_timeout.nanos() == 0) return;
-  std::vector<PartitionId> all;
-  for (const partition::Descriptor& descriptor : descriptors_)
-    if (descriptor.id.value() != 0) all.push_back(descriptor.id);
+  std::vector<PartitionId> all = lineage_.living();
   world_.in_turn(judge_handle(), [&] {
     for (const std::string& key : keys_in(all)) judge().get(key, {});
   });
@@ -418,18 +468,20 @@ bool Cluster::stuck() {
 }
 
 PartitionId Cluster::partition_of(std::string_view key) const {
-  return descriptors_.owner_of(partition::position_of(key)).id;
+  return lineage_.owner_of(partition::position_of(key));
 }
 
 std::vector<std::string> Cluster::keys_in(const std::vector<PartitionId>& partitions) const {
   std::map<PartitionId, std::string> keys;
-  for (uint64_t i = 0; keys.size() < options_.groups; ++i) {
-    CHECK_LT(i, uint64_t{1'000'000});
+  constexpr size_t kTriesEach = 200;
+  const size_t count = lineage_.living().size() - 1;
+  for (uint64_t i = 0; keys.size() < count && i < count * kTriesEach; ++i) {
     std::string key = fmt::format("live{}/k", i);
     keys.try_emplace(partition_of(key), key);
   }
   std::vector<std::string> list;
-  for (PartitionId id : partitions) list.push_back(keys[id]);
+  for (PartitionId id : partitions)
+    if (keys.contains(id)) list.push_back(keys[id]);
   return list;
 }
 
@@ -442,21 +494,25 @@ bool Cluster::all_booted(const std::vector<size_t>& nodes) const {
 
 std::vector<PartitionId> Cluster::hosted_by(const std::vector<size_t>& nodes) {
   std::vector<PartitionId> hosted;
-  for (const partition::Descriptor& descriptor : descriptors_) {
-    if (descriptor.id.value() == 0) continue;
+  for (const PartitionId id : lineage_.living()) {
+    if (id == node::kMetaPartition) continue;
+    if (reshapes()) {  // misplaced() judges the places
+      hosted.push_back(id);
+      continue;
+    }
     size_t count = 0;
     for (size_t node : nodes) {
       const Slot& slot = slots_[node];
-      if (slot.node && slot.node->replica(descriptor.id)) {
+      if (slot.node && slot.node->replica(id)) {
         ++count;
       } else if (!slot.lost) {
         report("lost-replica",
-               fmt::format("{} does not run partition {}", slot.name, descriptor.id.value()));
+               fmt::format("{} does not run partition {}", slot.name, id.value()));
         return {};
       }
     }
-    if (count > members() / 2 && !beyond_repair(descriptor.id, nodes))
-      hosted.push_back(descriptor.id);
+    if (count > members() / 2 && !beyond_repair(id, nodes))
+      hosted.push_back(id);
   }
   return hosted;
 }
@@ -470,7 +526,7 @@ bool Cluster::settled(const std::vector<size_t>& nodes,
     if (!slot.node || !slot.node->booted()) return false;
     for (PartitionId id : partitions) {
       const raft::Replica* replica = slot.node->replica(id);
-      if (!replica) continue;
+      if (!replica || !belongs(node, id)) continue;
       raft::Status status = replica->status();
       if (status.stateless || !slot.node->state(id)) return false;
       auto [other, is_first] = first.try_emplace(id, status);
@@ -485,26 +541,25 @@ bool Cluster::settled(const std::vector<size_t>& nodes,
 
 std::optional<std::string> Cluster::differences(const std::vector<size_t>& nodes,
                                                 const std::vector<PartitionId>& partitions) {
-  for (const partition::Descriptor& descriptor : descriptors_) {
-    if (std::find(partitions.begin(), partitions.end(), descriptor.id) == partitions.end())
-      continue;
+  for (const PartitionId id : partitions) {
     std::optional<uint64_t> first;
+    size_t first_node = 0;
     for (size_t node : nodes) {
       const raft::Replica* replica =
-          slots_[node].node ? slots_[node].node->replica(descriptor.id) : nullptr;
-      if (!replica || slots_[node].lost) continue;
-      auto digest = state_digest(node, descriptor.id);
+          slots_[node].node ? slots_[node].node->replica(id) : nullptr;
+      if (!replica || slots_[node].lost || !belongs(node, id)) continue;
+      auto digest = state_digest(node, id);
       // Nobody has read it before: the node would stop, and start with a new engine.
       if (!digest && digest.error().code == ErrorCode::kDamaged && slots_[node].engine_damaged)
         continue;
       if (!digest)
         return fmt::format("{}: its rows cannot be read: {}", slots_[node].name,
                            digest.error().text);
-      if (!first) first = *digest;
+      if (!first) first = *digest, first_node = node;
       if (*first == *digest) continue;
       return fmt::format("partition {} at applied index {}: {} holds other rows than {}",
-                         descriptor.id.value(), replica->status().applied.value(),
-                         slots_[node].name, slots_[nodes.front()].name);
+                         id.value(), replica->status().applied.value(),
+                         slots_[node].name, slots_[first_node].name);
     }
   }
   return std::nullopt;
@@ -558,10 +613,14 @@ std::string Cluster::describe() const {
             s.quiet       ? ", quiet"
             : s.stateless ? ", its state is being replaced"
                           : "",
-            !members_changed_
+            !members_changed_ && !reshapes()
                 ? ""
                 : fmt::format(", voters{}, outgoing{}, learners{}", names(s.configuration->voters),
                               names(s.configuration->outgoing), names(s.configuration->learners)));
+        if (const partition::StateMachine* held = slot.node->state(id); held && reshapes())
+          text += fmt::format(", generation {}{}{}", held->descriptor().generation,
+                              held->is_frozen() ? ", frozen" : "",
+                              lineage_.life(id).absorbed ? ", absorbed" : "");
       }
     }
     text += '\n';

@@ -8,6 +8,7 @@
 //   U3 client machines never crash; their clients come and go (workload.h).
 #pragma once
 
+#include <algorithm>
 #include <array>
 #include <functional>
 #include <map>
@@ -25,6 +26,7 @@
 #include "sim/cluster_log_time.h"
 #include "sim/fault_atlas.h"
 #include "sim/fault_plan.h"
+#include "sim/lineage.h"
 #include "sim/sim_disk_sync.h"
 #include "sim/spec.h"
 #include "sim/workload.h"
@@ -34,7 +36,23 @@ namespace kahuna::sim {
 
 enum class EngineKind : uint8_t { kMemory, kRocks };
 
+// Splits, merges and moves. As it stands here, all partitions stay as founded, on all nodes.
+struct ReshapeOptions {
+  bool on = false;
+  size_t replicas = 0;  // of each partition, until a wish changes it; 0: on all nodes
+  bool thin = false;    // a partition may have one or two replicas, so no disk is harmed
+  size_t zones = 0;
+  placement::Policy policy;
+  size_t content_bytes_max = 0;  // a partition of this size can still be merged
+  size_t crashes = 0;            // so many aim at a Moment
+};
+ReshapeOptions draw_reshapes(Spec& spec, bool by_default);
+
+// A step of a replica in a split, a merge or a move.
+enum class Moment : uint8_t { kSplit, kBirth, kFreeze, kAbsorb, kVacate };
+
 struct ClusterOptions {
+  ReshapeOptions reshapes;
   size_t nodes = 3;
   size_t vacancies = 0;  // machines of these, the last, on which there is no member at first
   size_t groups = 1;     // user partitions
@@ -233,6 +251,23 @@ class Cluster final : public FaultTarget {
   // The first phase is over: no crashes of the cluster's own any more.
   void calm_down();
 
+  // --- splits, merges and moves (cluster_reshapes.cc, cluster_placement.cc) ---
+  bool reshapes() const { return options_.reshapes.on; }
+  bool reshape(RandomStream& dice, std::string& text) override;
+  // The node sends the wish to the leader of meta. False: the node does not run.
+  bool wish(size_t node, const std::string& text);
+  // A key that clients have used lately, or the start of its bucket.
+  std::string draw_busy_key(RandomStream& dice) const;
+  const Lineage& lineage() const { return lineage_; }
+  uint64_t moments(size_t node, Moment moment) const;
+  // No wish has left a partition, or can leave one, with too few voters to lose a node.
+  bool can_spare_a_node() const;
+  // The first thing that is not at rest on the healed nodes: a map that differs from the truth, a
+  // frozen partition, members that meta does not want, or rows without a replica.
+  std::optional<std::string> misplaced() const;
+  // Of users' records in the node's engine.
+  uint64_t record_bytes(size_t node) const;
+
   // --- judging ---
   const std::optional<Violation>& violation() const { return violation_; }
   void report(std::string kind, std::string text);
@@ -241,7 +276,7 @@ class Cluster final : public FaultTarget {
   // A client of the judge's own, on a machine of its own that no fault touches.
   ClientDriver& judge();
   NodeHandle judge_handle() const;
-  // A key in each of the partitions.
+  // A key in each of the partitions, but for narrow ones that splits have made.
   std::vector<std::string> keys_in(const std::vector<PartitionId>& partitions) const;
   PartitionId partition_of(std::string_view key) const;
   bool all_booted(const std::vector<size_t>& nodes) const;
@@ -262,11 +297,14 @@ class Cluster final : public FaultTarget {
     const Slot& slot = slots_[node];
     return slot.node && slot.node->booted() ? slot.node->replica(id) : nullptr;
   }
+  // Null also when the replica has no state.
+  const partition::StateMachine* state(size_t node, PartitionId id) const {
+    return replica(node, id) ? slots_[node].node->state(id) : nullptr;
+  }
   // Applied there; none when it is down or has no state.
   std::optional<LogTime> log_time(size_t node, PartitionId id) const {
-    const Slot& slot = slots_[node];
-    const partition::StateMachine* state = replica(node, id) ? slot.node->state(id) : nullptr;
-    return state ? std::optional(state->log_time()) : std::nullopt;
+    const partition::StateMachine* held = state(node, id);
+    return held ? std::optional(held->log_time()) : std::nullopt;
   }
   uint64_t applied_entries() const { return applies_.applied(); }
   uint64_t rotten() const { return rotten_; }
@@ -278,6 +316,8 @@ class Cluster final : public FaultTarget {
   bool forgot(size_t node) const { return slots_[node].forgot; }
   // The plan has damaged what a node cannot start without, noticed or not.
   bool is_damaged() const;
+  // Some disk has lost anything at all.
+  bool is_harmed() const;
   // Some node says that damage keeps it from serving: it refused to start, or a log or a state of
   // its is not whole.
   bool is_hurt() const;
@@ -293,6 +333,8 @@ class Cluster final : public FaultTarget {
     std::unique_ptr<Watcher> watcher;
     std::unique_ptr<SimSyncFileSystem> files;  // for RocksDB
     std::unique_ptr<node::Node> node;
+    engine::Engine* engine = nullptr;  // valid while the node is booted
+    std::map<Moment, uint64_t> moments;
     std::string last_fatal;
     bool frozen = false;
     bool stopping = false;  // was asked to
@@ -351,6 +393,12 @@ class Cluster final : public FaultTarget {
   // Called after every step of a replica that leads.
   void on_leader(const raft::Replica& leader);
   void lose_state(size_t node);
+  std::string draw_wish(RandomStream& dice) const;
+  void on_moment(size_t node, Moment moment);
+  // The node is to have a replica, by the members that the partition has applied.
+  bool belongs(size_t node, PartitionId id) const;
+  bool is_as_wanted(PartitionId id, const std::vector<NodeId>& named) const;
+  std::optional<std::string> misplaced(size_t node) const;
   void disturb_founding();
   void damage_founder(size_t node, uint64_t how);
   // Members (cluster_members.cc).
@@ -358,7 +406,7 @@ class Cluster final : public FaultTarget {
   void ask(std::string wish, std::function<bool()> wanted, std::function<void()> done);
   void ask_to_add(size_t node);
   void comes(size_t node);
-  size_t founders() const { return slots_.size() - options_.vacancies; }
+  size_t founders() const { return std::min(slots_.size() - options_.vacancies, raft::kVotersMax); }
   size_t members() const;  // whoever is not vacant
   size_t voters() const;
   bool may_start(size_t node);
@@ -385,9 +433,9 @@ class Cluster final : public FaultTarget {
   World& world_;
   const ClusterOptions options_;
   WorkloadState& workload_;
-  RandomStream random_, crashing_, imaging_, deposing_;
+  RandomStream random_, crashing_, imaging_, deposing_, reshaping_;
   FaultAtlas atlas_;
-  const partition::Map descriptors_;
+  Lineage lineage_;
   std::vector<Slot> slots_;
   std::vector<ClientSlot> clients_;
   raft::InvariantChecker invariants_;
@@ -401,6 +449,7 @@ class Cluster final : public FaultTarget {
   size_t judge_ = 0;  // index of the last client
   uint64_t rotten_ = 0;
   size_t crashes_installing_ = 0, crashes_flushing_ = 0, deposed_lose_state_ = 0;  // left
+  size_t crashes_reshaping_ = 0;                                                   // left
   bool calm_ = false;
   bool members_changed_ = false;
   bool moved_ = false;   // some node is at another address than it was founded with

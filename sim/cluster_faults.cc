@@ -255,12 +255,21 @@ bool Cluster::is_damaged() const {
   return std::any_of(slots_.begin(), slots_.end(), [](const Slot& slot) { return slot.damaged; });
 }
 
+bool Cluster::is_harmed() const {
+  return rotten_ > 0 || std::ranges::any_of(slots_, [](const Slot& slot) {
+           return slot.damaged || slot.engine_damaged || slot.lost;
+         });
+}
+
 bool Cluster::is_hurt() const {
-  for (const Slot& slot : slots_) {
+  if (reshapes() && !is_harmed()) return false;  // new replicas have no state either
+  for (size_t node = 0; node < slots_.size(); ++node) {
+    const Slot& slot = slots_[node];
     if (slot.lost) return true;
     if (!slot.node || !slot.node->booted()) continue;
-    for (const partition::Descriptor& descriptor : descriptors_) {
-      const raft::Replica* replica = slot.node->replica(descriptor.id);
+    for (const PartitionId id : lineage_.living()) {
+      const raft::Replica* replica = slot.node->replica(id);
+      if (!belongs(node, id)) continue;
       if (replica && (!replica->is_whole() || replica->status().stateless)) return true;
     }
   }
@@ -274,24 +283,24 @@ bool Cluster::waits_for_what_is_lost() const {
       return true;
   std::vector<size_t> all(slots_.size());
   for (size_t i = 0; i < all.size(); ++i) all[i] = i;
-  return std::any_of(descriptors_.begin(), descriptors_.end(),
-                     [&](const partition::Descriptor& d) { return beyond_repair(d.id, all); });
+  return std::ranges::any_of(lineage_.living(), [&](PartitionId id) { return beyond_repair(id, all); });
 }
 
 bool Cluster::repaired(const std::vector<size_t>& nodes) const {
-  for (const partition::Descriptor& descriptor : descriptors_) {
+  for (const PartitionId id : lineage_.living()) {
     bool whole = true;
     for (size_t node : nodes) {
       const raft::Replica* replica =
-          slots_[node].node ? slots_[node].node->replica(descriptor.id) : nullptr;
-      whole = whole && (!replica || replica->is_whole());
+          slots_[node].node ? slots_[node].node->replica(id) : nullptr;
+      whole = whole && (!replica || replica->is_whole() || !belongs(node, id));
     }
-    if (!whole && !beyond_repair(descriptor.id, nodes)) return false;
+    if (!whole && !beyond_repair(id, nodes)) return false;
   }
   return true;
 }
 
 bool Cluster::beyond_repair(PartitionId id, const std::vector<size_t>& nodes) const {
+  if (reshapes() && !is_harmed()) return false;
   std::vector<const raft::Replica*> replicas, whole;
   for (size_t node : nodes) {
     const raft::Replica* replica = slots_[node].node ? slots_[node].node->replica(id) : nullptr;

@@ -58,6 +58,13 @@ std::optional<std::string> LogTimes::on_step(size_t node, const raft::Replica& r
   return std::nullopt;
 }
 
+void LogTimes::born(PartitionId child, PartitionId parent, Index index) {
+  Group& group = groups_[child];
+  group.first = index;
+  group.applied = {after(groups_[parent], index).value_or(LogTime())};
+  group.least_ahead = groups_[parent].least_ahead;
+}
+
 void LogTimes::elected(size_t node, PartitionId group, Term term, LogTime greatest) {
   groups_[group].leading[node] = {term, greatest, clocks_(node).own};
 }

@@ -44,6 +44,9 @@ class LogTimes {
   // The replica's state is that after `index`, not applied there: of its disk, or of a snapshot.
   std::optional<std::string> holds(size_t node, PartitionId group, Index index, LogTime held);
 
+  // The parent has applied a split at `index` for the first time. The child goes on from its time.
+  void born(PartitionId child, PartitionId parent, Index index);
+
   // What on_step() tells of a leader: it was elected, at this moment, with `greatest` in its log;
   // it has appended this.
   void elected(size_t node, PartitionId group, Term term, LogTime greatest);

@@ -52,7 +52,7 @@ bool Cluster::replace_member(RandomStream& dice, std::string& text) {
   }
   if (!slots_[node].learns && voters() < 3) return false;
   // A group may have so few voters at present that it cannot spare one.
-  dead = dead && members_settled();
+  dead = dead && can_spare_a_node() && members_settled();
   if (dead) text += ", which is dead";
   if (options_.vacancies > 0 && dice.chance(1, 2)) {
     text += ", for good";
@@ -187,7 +187,7 @@ void Cluster::move_at_restart(size_t node) {
 }
 
 bool Cluster::may_harm() {
-  if (members_changed_) return false;
+  if (members_changed_ || options_.reshapes.thin) return false;
   harmed_ = true;
   return true;
 }
@@ -251,12 +251,13 @@ bool Cluster::members_settled() const {
     (slot.learns ? members.learners : members.voters)
         .push_back({slot.lost ? slot.id : slot.node->id(), 1});
   }
+  if (reshapes()) return !misplaced();
   std::sort(members.voters.begin(), members.voters.end());
   std::sort(members.learners.begin(), members.learners.end());
   for (const Slot& slot : slots_) {
     if (slot.lost || slot.vacant) continue;
-    for (const partition::Descriptor& descriptor : descriptors_) {
-      const raft::Replica* replica = slot.node->replica(descriptor.id);
+    for (const PartitionId id : lineage_.living()) {
+      const raft::Replica* replica = slot.node->replica(id);
       if (!replica || !replica->settled() || replica->configuration() != members ||
           replica->status().stateless)
         return false;

@@ -137,6 +137,27 @@ ClusterOptions draw_cluster(Spec& spec) {
   return o;
 }
 
+ReshapeOptions draw_reshapes(Spec& spec, bool by_default) {
+  ReshapeOptions o;
+  o.on = spec.flag("reshapes", by_default, 1);
+  o.replicas = spec.pick("replicas", {{3, 55}, {0, 20}, {2, 13}, {1, 12}});
+  o.thin = spec.flag("thin-partitions", 20, 100) || o.replicas == 1 || o.replicas == 2;
+  o.zones = spec.pick("zones", {{0, 70}, {2, 10}, {3, 20}});
+  o.policy.balances = spec.flag("balances", 50, 100);
+  o.policy.split_bytes = spec.pick("split-bytes", {{0, 60}, {8'000, 20}, {100'000, 20}});
+  o.policy.split_requests_per_second = spec.pick("split-rate", {{0, 70}, {20, 15}, {100, 15}});
+  o.policy.merge_bytes = spec.pick("merge-bytes", {{0, 60}, {2'000, 40}});
+  o.policy.merge_after =
+      spec.duration_log("merge-after", Duration::millis(500), Duration::seconds(20));
+  o.policy.pace = Duration::millis(static_cast<int64_t>(
+      std::max<uint64_t>(spec.pick("placement-pace-ms", {{100, 30}, {300, 40}, {1000, 30}}), 1)));
+  o.content_bytes_max = std::min<size_t>(
+      spec.pick("merge-bytes-max", {{4'000, 20}, {30'000, 30}, {240'000, 50}}),
+      partition::kValueBytesMax);
+  o.crashes = spec.pick("crash-reshaping", {{0, 40}, {2, 30}, {6, 30}});
+  return o.on ? o : ReshapeOptions();
+}
+
 void fit_to_world(ClusterOptions& options, Workload& workload, const WorldOptions& world) {
   const NetworkProfile& net = world.network;
   auto kib = static_cast<int64_t>(workload.value_bytes_max / 1024 + 1);
@@ -145,7 +166,8 @@ void fit_to_world(ClusterOptions& options, Workload& workload, const WorldOption
                   world.disk.per_kib * kib * 2;
   const Duration slow_sync = world.disk.sync_max + world.disk.write_max;
   // A segment must hold the largest command, which may carry a value to set and one to compare.
-  options.value_bytes_max = std::max(workload.value_bytes_max, kValueBytesMin);
+  options.value_bytes_max = 
+      std::max({workload.value_bytes_max, kValueBytesMin, options.reshapes.content_bytes_max});
   // However slowly a partition's state is sent, it arrives well before the judge gives up.
   constexpr uint64_t kRecordsExpected = 15'000, kSecondsExpected = 60, kRecordBytes = 64,
                      kSendingSeconds = 20;
@@ -166,19 +188,19 @@ void fit_to_world(ClusterOptions& options, Workload& workload, const WorldOption
   options.snapshot_part_bytes = std::max<size_t>(
       options.snapshot_part_bytes, state / (round_trips * node::kSnapshotPartsInFlight));
   // One round of heartbeats to everybody fits, or the same would be left out for ever.
-  options.loop_frame_bytes =
-      std::max(options.loop_frame_bytes, options.groups * options.nodes * 200);
+  const size_t groups = options.groups + (options.reshapes.on ? keys : 0);
+  options.loop_frame_bytes = std::max(options.loop_frame_bytes, groups * options.nodes * 200);
   // A small log takes several of the largest commands, and so nodes do not make it larger
   // (node::fitted()).
   options.raft.log_bytes_max =
-      std::max<size_t>(options.raft.log_bytes_max, 16 * workload.value_bytes_max);
+      std::max<size_t>(options.raft.log_bytes_max, 16 * options.value_bytes_max);
   options.flush_bytes = std::min<size_t>(options.flush_bytes, options.raft.log_bytes_max / 8);
   options.log_keep_bytes = std::min<size_t>(options.log_keep_bytes, options.raft.log_bytes_max / 8);
   // Small batches keep up with the clients.
   const uint64_t largest = workload.rate * workload.value_bytes_max;  // a second
   options.journal_batch_bytes = std::max<size_t>(options.journal_batch_bytes,
                                                  2 * largest * slow_sync.nanos() / 1'000'000'000);
-  const uint64_t needed = 4 * (workload.value_bytes_max + 16 * 1024);
+  const uint64_t needed = 4 * (options.value_bytes_max + 16 * 1024);
   if (options.segment_bytes < needed)
     options.segment_bytes = (needed + 0xfffff) & ~uint64_t{0xfffff};
   raft::Options& raft = options.raft;
@@ -192,6 +214,7 @@ void fit_to_world(ClusterOptions& options, Workload& workload, const WorldOption
   raft.quiesce_after = raft.quiesce_after * stretch;
   options.sign_of_life_interval = options.sign_of_life_interval * stretch;
   options.quiet_probe_interval = options.quiet_probe_interval * stretch;
+  options.reshapes.policy.pace = std::max(options.reshapes.policy.pace, slow);
   options.slow_disk.after = options.slow_disk.after * stretch;
   options.slow_disk.wait_min = options.slow_disk.wait_min * stretch;
   // The largest request names a value to set and one to compare.
@@ -228,6 +251,9 @@ node::Options Cluster::node_options(size_t node) {
   }
   o.founder_entry_outdated = o.listen != Address{slots_[node].name, kPort};
   o.partitions = options_.groups;
+  if (options_.older_programs == 0) o.replicas = options_.reshapes.replicas;
+  o.placement = options_.reshapes.policy;
+  if (options_.reshapes.zones > 0) o.zone = "z" + std::to_string(node % options_.reshapes.zones);
   o.raft = options_.raft;
   o.raft.election_timeout_min = draw_election_timeout(node);
   o.journal.segment_bytes = options_.segment_bytes;
@@ -289,6 +315,12 @@ node::Options Cluster::node_options(size_t node) {
   }
   if (!calm_ && world_.random("salvages", uint64_t{node} << 32 | slots_[node].starts).chance(1, 2))
     o.open_engine = fill_disk_of_a_salvage(node, std::move(o.open_engine));
+  o.open_engine = [this, node, open = std::move(o.open_engine)](
+                      Suspend s, Host& host, Fibers& fibers, const std::string& dir) {
+    auto opened = open(s, host, fibers, dir);
+    if (opened && dir == "engine") slots_[node].engine = opened->get();
+    return opened;
+  };
   return o;
 }
 

@@ -112,7 +112,7 @@ int run_one(const CommandOptions& options) {
         "note: the run the plan was written after had another hash, {}: another build, or\n"
         "      other options\n",
         options.plan_hash);
-  console::print("{}\n", report.last_line(options.run.seed));
+  console::print("{}{}\n", report.measured, report.last_line(options.run.seed));
   return status_of(report);
 }
 

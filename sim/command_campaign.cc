@@ -87,6 +87,9 @@ class Campaign {
     events_ += report.events;
     operations_ += report.operations;
     fault_count_ += report.fault_count;
+    reshapes_.splits += report.reshapes.splits;
+    reshapes_.merges += report.reshapes.merges;
+    reshapes_.moves += report.reshapes.moves;
     for (const FaultCount& fault : report.faults) {
       declared_[fault.kind] += fault.declared;
       fired_[fault.kind] += fault.fired > 0;
@@ -159,9 +162,9 @@ class Campaign {
     const char* verdict = violations_ ? "FAIL" : unknown_ * 100 > seeds_ ? "UNKNOWN" : "PASS";
     console::print(
         "{} seeds={} violations={} unknown={} sim={:.0f}s wall={:.1f}s cpu={:.1f}s "
-        "events={} ops={} faults={}\n",
+        "events={} ops={} faults={} splits={} merges={} moves={}\n",
         verdict, seeds_, violations_, unknown_, simulated_s_, wall_s_, cpu_s_, events_, operations_,
-        fault_count_);
+        fault_count_, reshapes_.splits, reshapes_.merges, reshapes_.moves);
     if (violations_) return kExitFail;
     return unknown_ * 100 > seeds_ ? kExitUnknown : kExitPass;
   }
@@ -170,6 +173,7 @@ class Campaign {
   bool usage_ = false;
   uint64_t seeds_ = 0, violations_ = 0, unknown_ = 0;
   uint64_t events_ = 0, operations_ = 0, fault_count_ = 0;
+  ReshapeCounts reshapes_;
   double simulated_s_ = 0, wall_s_ = 0, cpu_s_ = 0;
   std::map<std::string, uint64_t> declared_, fired_, probes_;
   console::Pace pace_;

@@ -40,6 +40,7 @@ constexpr std::string_view kNames[kFaultKinds] = {"crash",
                                                   "wipe",
                                                   "roll-back",
                                                   "members",
+                                                  "reshape",
                                                   "delay",
                                                   "frame-loss",
                                                   "frame-duplication",
@@ -111,6 +112,10 @@ Result<FaultSet> draw_faults(Spec& spec, std::string_view faults) {
     if (is_grave(kind)) percent /= 3;
     // In-code points are off in a fifth of the seeds that have faults, whatever the level.
     if (kind == FaultKind::kPoints && percent > 0) percent = 80;
+    if (kind == FaultKind::kReshape) {
+      if (percent > 0) percent = 21;  // a fifth of all seeds
+      if (const auto pin = spec.pinned("reshapes")) percent = *pin == "on" ? 100 : 0;
+    }
     // A kind named by the user exists; the spec may still pin any.
     set.set(kind,
             set.has(kind) ? spec.flag(field(kind), 1, 1) : spec.flag(field(kind), percent, 100));

@@ -66,6 +66,7 @@ enum class FaultKind : uint8_t {
   kWipe,         // a machine loses power and returns with an empty disk
   kRollBack,     // ... with its disk as it was in an earlier boot
   kMembers,      // a member is removed, and another one joins in its place
+  kReshape,      // an operator wishes for a split, a merge or a move
   // Always at work, at a rate.
   kDelay,      // latency tails
   kFrameLoss,  // single node-to-node frames
@@ -127,6 +128,8 @@ class FaultTarget {
   virtual bool move_leader(RandomStream& dice, std::string& text) = 0;
   // Begins to replace a member by a new one, if that can be done now; `dice` says which and how.
   virtual bool replace_member(RandomStream& dice, std::string& text) = 0;
+  // Sends a wish for a split, a merge or a move; `dice` says which.
+  virtual bool reshape(RandomStream& dice, std::string& text) = 0;
   // Starts one; called only when none runs.
   virtual void restart(size_t node) = 0;
   // kRot, kLatent, kMisdirect: what was durable on the node's disk is damaged, now or (kMisdirect)
@@ -193,6 +196,7 @@ class FaultPoints final : public FaultInjector {
 // In-code points that are held on one node.
 inline constexpr std::string_view kEngineRefuses = "engine_refuses_a_write";
 inline constexpr std::string_view kHearsNothing = "replica_hears_nothing";
+inline constexpr std::string_view kReshapeWaits = "reshape_waits";  // before it is applied
 // Passed when a batch of a journal is synced and an append continues in the next one.
 inline constexpr std::string_view kBetweenBatches = "journal_is_between_batches_of_an_append";
 

@@ -23,6 +23,7 @@ Pace pace_of(FaultKind kind) {
     case FaultKind::kLatent:
     case FaultKind::kRollBack:  // most find nobody who may forget
     case FaultKind::kMisdirect: return {Duration::seconds(1), Duration::seconds(30)};
+    case FaultKind::kReshape: return {Duration::millis(100), Duration::seconds(2)};
     case FaultKind::kWipe:
     case FaultKind::kSyncError:
     case FaultKind::kFullDisk: return {Duration::seconds(5), Duration::seconds(60)};
@@ -154,6 +155,7 @@ bool FaultPlan::apply(FaultKind kind, RandomStream& random, std::string& text) {
   if (kind == FaultKind::kWipe || kind == FaultKind::kRollBack) return forget(kind, random, text);
   if (kind == FaultKind::kMoveLeader) return target_.move_leader(random, text);
   if (kind == FaultKind::kMembers) return target_.replace_member(random, text);
+  if (kind == FaultKind::kReshape) return target_.reshape(random, text);
   if (kind <= FaultKind::kStall) return apply_to_process(kind, random, text);
   if (kind <= FaultKind::kHalfOpen || kind == FaultKind::kBlackHole)
     return apply_to_network(kind, random, text);

@@ -47,6 +47,11 @@ struct Feature {
 constexpr std::pair<std::string_view, std::string_view> kPlain[] = {
     {"groups", "1"},
     {"vacancies", "0"},
+    {"crash-reshaping", "0"},
+    {"balances", "off"},
+    {"split-bytes", "0"},
+    {"split-rate", "0"},
+    {"merge-bytes", "0"},
     {"restarts-elsewhere", "off"},
     {"nodes", "3"},
     {"loops", "1"},

@@ -7,6 +7,7 @@
 #include <optional>
 
 #include "kahuna/node/identity.h"
+#include "kahuna/node/roster.h"
 #include "kahuna/raft/configuration.h"
 #include "runtime/check.h"
 #include "runtime/probe.h"
@@ -63,9 +64,11 @@ Selection RunReport::issued() const {
 }
 
 std::string RunReport::last_line(uint64_t seed) const {
-  return fmt::format("{} seed={} hash={} sim={:.3f}s wall={:.3f}s events={} ops={} faults={}",
+  return fmt::format("{} seed={} hash={} sim={:.3f}s wall={:.3f}s events={} ops={} faults={} "
+                     "splits={} merges={} moves={}",
                      name_of(verdict), seed, to_string(hash), double(simulated.nanos()) / 1e9,
-                     wall_s, events, history.counts().invoked, faults_fired());
+                     wall_s, events, history.counts().invoked, faults_fired(), reshapes.splits,
+                     reshapes.merges, reshapes.moves);
 }
 
 namespace {
@@ -79,8 +82,9 @@ struct Bound {
   uint64_t least, most;
   bool fixed;  // scripts of scenarios name them one by one: it is as the scenario has it
 };
-constexpr Bound kBounds[] = {{"nodes", 1, raft::kVotersMax, true},
-                             {"vacancies", 0, raft::kVotersMax - 1, true},
+constexpr Bound kBounds[] = {{"nodes", 1, node::kNodesMax, true},
+                             {"vacancies", 0, node::kNodesMax - 1, true},
+                             {"replicas", 0, raft::kVotersMax, false},
                              {"groups", 1, node::kPartitionsMax, true},
                              {"loops", 1, kLoopsMax, false}};
 
@@ -149,6 +153,13 @@ class Run {
     whole_core_ = spec_.flag("heal-all", 50, 100);
     early_ = spec_.flag("faults-while-founding", 2, 100);
     ASSIGN_OR_RETURN(faults_, draw_faults(spec_, faults));
+    const bool is_large = cluster_options_.nodes > raft::kVotersMax;
+    cluster_options_.reshapes = draw_reshapes(spec_, is_large || faults_.has(FaultKind::kReshape));
+    if (is_large && !cluster_options_.reshapes.on)
+      return fail(ErrorCode::kInvalid,
+                  fmt::format("more than {} nodes need reshapes=on", raft::kVotersMax));
+    if (is_large) cluster_options_.older_programs = 0;
+    if (faults == "off") cluster_options_.reshapes.crashes = 0;
     // Leases rest on the bound; without them clocks may do what they like.
     FaultLimits limits;
     limits.clocks_unbounded = cluster_options_.raft.reads != raft::Reads::kLease;
@@ -201,6 +212,7 @@ class Run {
       Stage stage(*world_, *cluster_, state_, *plan_);
       scenario_->play(stage);
       missed_ = stage.missed();
+      report_.measured = stage.measured();
       if (!missed_.empty()) missed_state_ = cluster_->describe();
       stage.finish();
       report_.recording.steps = stage.steps();
@@ -245,7 +257,10 @@ class Run {
         run_liveness(*world_, *cluster_, state_, core, world_options_.network.give_up_max);
     if (!violation || !going()) return;
     // Damage had no limit: to stop and say so is right, to lie is not.
-    const bool stalled = violation->kind == "liveness" || violation->kind == "repair";
+    const bool stalled = violation->kind == "liveness" || violation->kind == "repair" ||
+                         violation->kind == "placement";
+    // A lost partition holds up its neighbours, its children and the planner, too.
+    if (stalled && cluster_->reshapes() && cluster_->waits_for_what_is_lost()) return;
     if (stalled && cluster_options_.atlas == FaultAtlas::Mode::kOff && cluster_->is_hurt()) {
       SOMETIMES(sim_stopped_for_damage_without_an_atlas);
       return;
@@ -267,6 +282,10 @@ class Run {
     // start.
     bool all = whole_core_ || cluster_->members_changed() || cluster_->applied_entries() == 0 ||
                cluster_->is_damaged();
+    if (cluster_->reshapes()) {  // each group must keep a quorum
+      all |= !cluster_->can_spare_a_node() || cluster_->is_harmed();
+      quorum = std::max(quorum, nodes.size() - 1);
+    }
     nodes.resize(all ? nodes.size() : random.between(quorum, nodes.size()));
     std::sort(nodes.begin(), nodes.end());
     return nodes;
@@ -284,6 +303,7 @@ class Run {
       report_.probes.emplace_back(site->name, site->hits.load());
     std::sort(report_.probes.begin(), report_.probes.end());
     collect_faults();
+    report_.reshapes = cluster_->lineage().counts();
     if (recorder_) {
       auto steps = std::move(report_.recording.steps);
       report_.recording = recorder_->take();

@@ -12,6 +12,7 @@
 #include "runtime/time.h"
 #include "sim/fault_plan.h"
 #include "sim/history.h"
+#include "sim/lineage.h"
 #include "sim/recording.h"
 #include "sim/trace.h"
 
@@ -57,6 +58,8 @@ struct RunReport {
   std::vector<std::pair<std::string, uint64_t>> probes;  // hits by name, sorted
   std::vector<TraceCheckpoint> checkpoints;
   std::vector<EventRecord> records;
+  ReshapeCounts reshapes;
+  std::string measured;  // by a scenario, in lines for people
   History history;
   Recording recording;  // when asked for; scenarios' steps always
 
@@ -64,7 +67,7 @@ struct RunReport {
   // Faults of the time line that struck; arrivals that became operations (Workload::only).
   Selection struck() const;
   Selection issued() const;
-  // "PASS seed=… hash=… sim=…s wall=…s events=… ops=… faults=…"
+  // "PASS seed=… hash=… sim=…s wall=…s events=… ops=… faults=… splits=… merges=… moves=…"
   std::string last_line(uint64_t seed) const;
 };
 

@@ -41,6 +41,7 @@ class Liveness {
                                     world_.now() + patience_ * 3);
     if (world_.stopped()) return std::nullopt;
     if (!settled && cluster_.waits_for_what_is_lost()) return std::nullopt;
+    if (auto wrong = settled ? std::nullopt : misplaced()) return wrong;
     if (!settled)
       return Violation{"members",
                        fmt::format("members did not settle within {} in a healed cluster\n{}",
@@ -73,12 +74,21 @@ class Liveness {
   }
 
  private:
+  bool is_served(const std::string& key) const {
+    return cluster_.reshapes() || std::ranges::binary_search(partitions_, cluster_.partition_of(key));
+  }
+
+  std::optional<Violation> misplaced() const {
+    const auto wrong = cluster_.reshapes() ? cluster_.misplaced() : std::nullopt;
+    if (!wrong) return std::nullopt;
+    return Violation{"placement", *wrong + "\n" + cluster_.describe()};
+  }
+
   std::vector<std::string> all_keys() const {
     std::vector<std::string> keys;
     for (const KeyHistory& key : split_by_key(workload_.history)) {
       const std::string& text = workload_.history.text(key.key);
-      if (std::binary_search(partitions_.begin(), partitions_.end(), cluster_.partition_of(text)))
-        keys.push_back(text);
+      if (is_served(text)) keys.push_back(text);
     }
     return keys;
   }
@@ -87,8 +97,7 @@ class Liveness {
     std::set<std::string> keys;
     const auto add = [&](NameId key) {
       const std::string& text = workload_.history.text(key);
-      if (std::binary_search(partitions_.begin(), partitions_.end(), cluster_.partition_of(text)))
-        keys.insert(text);
+      if (is_served(text)) keys.insert(text);
     };
     for (const Operation& op : workload_.history.operations()) {
       if (op.family != family) continue;
@@ -158,6 +167,7 @@ class Liveness {
     bool settled = world_.run_until([&] { return cluster_.stuck() || settled_now(); },
                                     world_.now() + patience_);
     if (world_.stopped()) return std::nullopt;
+    if (auto wrong = settled ? std::nullopt : misplaced()) return wrong;
     if (!settled)
       return Violation{"liveness",
                        fmt::format("the replicas did not settle within {} of virtual time\n{}",
@@ -171,7 +181,9 @@ class Liveness {
   bool settled_now() {
     if (world_.now() < look_again_) return false;
     look_again_ = world_.now() + Duration::millis(1);
-    return cluster_.settled(core_, partitions_);
+    if (!cluster_.reshapes()) return cluster_.settled(core_, partitions_);
+    partitions_ = cluster_.hosted_by(core_);  // they go on splitting and merging
+    return cluster_.settled(core_, partitions_) && !cluster_.misplaced();
   }
 
   bool members_settled() {

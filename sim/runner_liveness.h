@@ -3,7 +3,7 @@
 //   1. the clients stop asking and hear how their operations ended;
 //   2. a new write is acknowledged in every partition;
 //   3. every key that any client named is read (so a lost write cannot hide);
-//   4. the healed replicas apply the same and hold the same rows.
+//   4. the healed replicas apply the same and hold the same rows, and none is misplaced.
 // Each step has a bound in virtual time, which starts anew with every operation that completes: a
 // minute, beyond the time after which the simulated network tells a sender that its peer is gone.
 #pragma once

@@ -441,6 +441,7 @@ std::vector<Scenario> scenarios() {
   for (auto part : {election_scenarios(), log_scenarios(), read_scenarios(), disk_scenarios(),
                     damage_scenarios(), snapshot_scenarios(), quiescence_scenarios(),
                     lease_scenarios(), time_scenarios(), away_scenarios(), members_scenarios(),
+                     split_scenarios(), merge_scenarios(), balance_scenarios(),
                      addresses_scenarios(), learners_scenarios(), slow_scenarios(),
                      journal_scenarios(), upgrade_scenarios(), transaction_scenarios()})
     all.insert(all.end(), part.begin(), part.end());
@@ -461,12 +462,11 @@ std::vector<Scenario> scenarios() {
 
 std::span<const Unsteered> unsteered() {
   static constexpr Unsteered kUnsteered[] = {
-      {"H-R30", "about splits and merges, which there are none of yet"},
-      {"H-R32", "about zones, which there are none of yet"},
+      {"H-R30", "about crashes during a merge, which P-11 to P-18 play"},
+      {"H-R32", "about zones, which the tests of the planner cover"},
       {"H-R35", "about two ways to sync in one cluster; here all nodes sync in one way"},
       {"H-R38", "about shared secrets, which there are none of yet"},
-      {"H-R39", "about a number of replicas that is set; here every voting member has one"},
-      {"T-29", "about splits and merges, which there are none of yet"},
+      {"T-29", "about a split that is applied again, which P-1 plays"},
   };
   return kUnsteered;
 }

@@ -21,7 +21,8 @@
 //
 // Names: H-R4 is row R4 of the table of known failures (Kommander), H-K20 row K20 (Kahuna), T-22 a
 // protocol trap, M-: members that come and go, G-: nodes that live and are slow, L-: log time, C-:
-// clients, J-: the journal, U-: programs of two versions. kahuna sim --scenarios prints them.
+// clients, J-: the journal, U-: programs of two versions, P-: partitions that split, merge and move.
+// kahuna sim --scenarios prints them.
 #pragma once
 
 #include <functional>
@@ -228,6 +229,36 @@ class Stage final : private ClusterListener {
   void soon(Callback<void()> task) { world_.call_soon(std::move(task)); }
   TrueTime now() const { return world_.now(); }
 
+  // --- splits, merges and moves (scenario_reshapes.cc); they need reshapes=on ---
+  const Lineage::Life& life(uint64_t group) const {
+    return cluster_.lineage().life(PartitionId(group));
+  }
+  const ReshapeCounts& reshape_counts() const { return cluster_.lineage().counts(); }
+  uint64_t owner(std::string_view key) const { return cluster_.partition_of(key).value(); }
+  // Null when the node has none.
+  const partition::StateMachine* state(size_t node, uint64_t group) const {
+    return cluster_.state(node, PartitionId(group));
+  }
+  uint64_t moments(Moment moment, size_t node) const { return cluster_.moments(node, moment); }
+  uint64_t record_bytes(size_t node) const { return cluster_.record_bytes(node); }
+  std::string busy_key() { return cluster_.draw_busy_key(random_); }
+  void wish(const std::string& text);
+  // Repeats the wish, and proves that it took effect.
+  void wish_until(const std::string& text, const std::function<bool()>& reached);
+  // Returns the child as soon as the first replica has applied the split.
+  uint64_t split(const std::string& key);
+  // Returns as soon as exactly these nodes vote.
+  void place(uint64_t group, const std::vector<size_t>& nodes);
+  // The run fails unless all comes to rest (Cluster::misplaced).
+  void settle_partitions();
+  // Clients reach the nodes, and hear nothing from them until heal().
+  void withhold_answers();
+  // The judge's client sets these keys at once.
+  void write(const std::vector<std::string>& keys);
+  // A line that the run prints before its result.
+  void measured(const std::string& line) { measured_ += line + "\n"; }
+  const std::string& measured() const { return measured_; }
+
   // Undoes what the script did.
   void finish();
   // "" when the scenario got where it wanted to.
@@ -250,7 +281,7 @@ class Stage final : private ClusterListener {
   std::map<size_t, int64_t> rates_;  // as they were
   std::set<std::pair<std::string, size_t>> held_;
   std::function<void(size_t, const raft::Message&)> hook_;
-  std::string missed_;
+  std::string missed_, measured_;
   std::vector<Recording::Step> steps_;
 };
 
@@ -263,6 +294,7 @@ struct Scenario {
   bool at_founding = false;  // plays from the first instant, before there is a cluster
   std::string_view reaches =
       {};  // a probe that hardly any seed gets to without being steered there
+  bool is_long = false;  // takes minutes, so no test plays it
 };
 
 // What all scenarios pin: a small cluster that clients keep busy.
@@ -275,6 +307,8 @@ inline constexpr std::string_view kScenarioSpec =
     "answer-bytes-max=16777216,vacancies=0,flushes-take-time=off,older-programs=0,counters=0,"
     "door=native,locks=0,sequences=0,ephemerals=0,watches=0,"
     "bank=0,append=0,skew=0,counter=0,inserts=0,append-si=0,scripts=0,"
+    "reshapes=off,fault.reshape=off,replicas=0,thin-partitions=on,zones=0,balances=off,"
+    "split-bytes=0,split-rate=0,merge-bytes=0,merge-bytes-max=240000,crash-reshaping=0,"
     "crash-flushing=off,deposed-lose-state=off,restarts-elsewhere=off";
 
 // All of them, by name.
@@ -303,6 +337,9 @@ std::span<const Scenario> addresses_scenarios();
 std::span<const Scenario> learners_scenarios();
 std::span<const Scenario> slow_scenarios();
 std::span<const Scenario> journal_scenarios();
+std::span<const Scenario> split_scenarios();
+std::span<const Scenario> merge_scenarios();
+std::span<const Scenario> balance_scenarios();
 std::span<const Scenario> upgrade_scenarios();
 std::span<const Scenario> transaction_scenarios();
 

@@ -106,7 +106,7 @@ bool Groups::awaits_child(const Group& group) const {
 // --- applying ---
 
 bool Groups::may_reshape(Group& group, const partition::Descriptor& next) {
-  if (group.unborn) return false;
+  if (group.unborn || FAULT_POINT(reshape_waits)) return false;
   bool outdated = false;
   if (claim(group, next, &outdated)) return true;
   if (!outdated) return false;

@@ -71,6 +71,12 @@ InvariantChecker::Violation InvariantChecker::observe(const Replica& replica, bo
   return check(replica, group, shadow, false);
 }
 
+void InvariantChecker::born(PartitionId id, Index base, const Configuration& members) {
+  Group& group = group_of(id);
+  group.first = base.next();
+  group.committed_members[base] = std::make_shared<const Configuration>(members);
+}
+
 InvariantChecker::Violation InvariantChecker::restarted(const Replica& replica) {
   Status now = replica.status();
   Group& group = group_of(now.group);

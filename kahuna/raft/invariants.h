@@ -51,6 +51,8 @@ class InvariantChecker {
   Violation observe(const Replica& replica, bool node_alive = true);
   // The first look at a replica that recovered from its disk.
   Violation restarted(const Replica& replica);
+  // A split makes this group, with a log that begins behind `base`. Before any look at its replicas.
+  void born(PartitionId id, Index base, const Configuration& members);
   // A message that left its sender.
   Violation sent(const Message& message);
 

@@ -14,7 +14,7 @@ void step_wall_clocks(Stage& s) {
   }
 }
 
-void run_a_while(Stage& s) {
+void let_time_pass(Stage& s) {
   s.run(Duration::millis(static_cast<int64_t>(s.random().between(50, 1500))));
 }
 
@@ -33,7 +33,7 @@ void leaders_come_and_go(Stage& s) {
   for (int round = 0; round < 12 && s.probe(kGoesOn) < before + 6 && s.going(); ++round) {
     s.settle();
     step_wall_clocks(s);
-    run_a_while(s);
+    let_time_pass(s);
     const auto lead = s.leader();
     if (!lead) continue;
     const size_t old = *lead;
@@ -60,16 +60,16 @@ void clocks_go_their_ways(Stage& s) {
     s.settle();
     for (size_t node = 0; node < s.nodes(); ++node)
       s.set_rate(node, static_cast<int64_t>(s.random().below(380'000'001)) - 190'000'000);
-    run_a_while(s);
+    let_time_pass(s);
     const Duration length = Duration::seconds(static_cast<int64_t>(s.random().below(3600)));
     s.leap(s.random().below(s.nodes()), length);
-    run_a_while(s);
+    let_time_pass(s);
     const auto lead = s.leader();
     if (!lead) continue;
     s.set_rate(*lead, kFrozenPpb);
-    run_a_while(s);
+    let_time_pass(s);
     if (s.random().chance(1, 2)) s.set_rate(*lead, 0);
-    run_a_while(s);
+    let_time_pass(s);
     s.crash(*lead, CrashKind::kProcess);
     another_leads_and_writes(s, *lead);
     s.set_rate(*lead, 0);

@@ -24,6 +24,7 @@ TEST_P(Scenarios, GetsThereAndPasses) {
   if (GetParam().spec.find("engine=rocks") != std::string_view::npos)
     GTEST_SKIP()
         << "this program has no interposer for that engine; the sim_rocks_scenario tests play it";
+  if (GetParam().is_long) GTEST_SKIP() << "it takes minutes: play it with kahuna sim --scenario";
   size_t reached = 0;
   uint64_t hits = 0;  // of the probe that it is for
   for (uint64_t seed = 1; seed <= 3; ++seed) {

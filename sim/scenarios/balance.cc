@@ -1,0 +1,79 @@
+// Many nodes join three that hold partitions of uneven sizes.
+#include <algorithm>
+
+#include "sim/scenario.h"
+
+namespace kahuna::sim {
+namespace {
+
+// A bucket has 1 to 16 keys, and the hash gives a partition any number of buckets.
+void fill_unevenly(Stage& s, size_t buckets) {
+  for (size_t bucket = 0; bucket < buckets; ++bucket) {
+    std::vector<std::string> keys(size_t{1} << s.random().below(5));
+    for (size_t i = 0; i < keys.size(); ++i)
+      keys[i] = "bulk" + std::to_string(bucket) + "/k" + std::to_string(i);
+    s.write(keys);
+  }
+}
+
+// The bytes of the busiest node, in percent of the mean, rounded up.
+uint64_t busiest_percent(const Stage& s) {
+  uint64_t most = 0, sum = 0;
+  for (size_t node = 0; node < s.nodes(); ++node) {
+    const uint64_t bytes = s.record_bytes(node);
+    most = std::max(most, bytes);
+    sum += bytes;
+  }
+  return sum == 0 ? UINT64_MAX : (100 * most * s.nodes() + sum - 1) / sum;
+}
+
+void spread_over_new_nodes(Stage& s, size_t buckets, int seconds) {
+  fill_unevenly(s, buckets);
+  for (size_t node = 0; node < s.nodes(); ++node)
+    if (s.vacant(node)) s.add(node);
+  int last_move = 0;
+  for (int second = 1; second <= seconds && s.going(); ++second) {
+    const uint64_t moves = s.reshape_counts().moves;
+    s.run(Duration::seconds(1));
+    if (s.reshape_counts().moves > moves) last_move = second;
+  }
+  const uint64_t percent = busiest_percent(s);
+  s.measured("the busiest node holds " + std::to_string(percent) + " % of the mean; the last of " +
+             std::to_string(s.reshape_counts().moves) + " moves came after " +
+             std::to_string(last_move) + " s");
+  s.must("the busiest node holds at most 1.2 times the mean", percent <= 120);
+  s.must("nothing moves in the last sixth of the time", last_move <= seconds - seconds / 6);
+}
+
+// The nodes have the limits and the pace of a real server.
+#define KAHUNA_BALANCE_SPEC                                                                \
+  "reshapes=on,replicas=3,balances=on,placement-pace-ms=1000,rate=0,value-bytes-max=4000," \
+  "engine=memory,loops=1,quiesce=late,sign-of-life-timeouts=2,quiet-probe-timeouts=10,"    \
+  "campaign-pace-us=150,disk.kind=fast,segment-bytes=1048576,flush-bytes=4194304,"         \
+  "flush-interval=10s,snapshot-part-bytes=262144,snapshot-bytes-per-second=16777216,"      \
+  "journal-pending-bytes=67108864,operation-records-max=65536,timeouts-vary=off,"          \
+  "joins-elsewhere=off,sessions-spare=0,replace-clients=off,retention=600s,heal-all=on"
+
+constexpr Scenario kBalanceScenarios[] = {
+    {"P-19", "48 uneven partitions spread from 3 nodes over 10, and moves stop",
+     "nodes=10,vacancies=7,groups=48," KAHUNA_BALANCE_SPEC, "",
+     [](Stage& s) { spread_over_new_nodes(s, 150, 300); }},
+    {"P-20",
+     "1,000 uneven partitions spread from 3 nodes over 25 within an hour, and moves stop",
+     "nodes=25,vacancies=22,groups=1000," KAHUNA_BALANCE_SPEC,
+     "",
+     [](Stage& s) { spread_over_new_nodes(s, 2000, 3600); },
+     false,
+     {},
+     /*is_long=*/true},
+};
+
+#undef KAHUNA_BALANCE_SPEC
+
+}  // namespace
+
+std::span<const Scenario> balance_scenarios() {
+  return kBalanceScenarios;
+}
+
+}  // namespace kahuna::sim

@@ -1,0 +1,165 @@
+// Crashes and races at each step of a merge. Partition 1 is the left neighbour.
+#include "sim/scenario.h"
+
+namespace kahuna::sim {
+namespace {
+
+void hold_on_all(Stage& s, std::string_view point, bool on = true) {
+  for (size_t node = 0; node < s.nodes(); ++node) s.hold(point, node, on);
+}
+
+// With five nodes the neighbours share none, so the right one outlives its merge for a while.
+uint64_t make_right_neighbour(Stage& s, const std::string& key = "b0/k1") {
+  const uint64_t right = s.split(key);
+  if (s.nodes() == 5) {
+    s.place(1, {0, 1, 2});
+    s.place(right, {3, 4});
+  }
+  s.settle_partitions();
+  s.writes_go_on("both sides serve");
+  return right;
+}
+
+void begin_merge(Stage& s, uint64_t right) {
+  s.wish_until("merge " + std::to_string(right), [&] { return s.life(right).frozen(); });
+}
+
+void end_merge(Stage& s, uint64_t right) {
+  hold_on_all(s, kReshapeWaits, false);
+  s.must("the neighbour absorbs the partition", [&] { return s.life(right).absorbed; });
+}
+
+void power_fails_while_frozen(Stage& s) {
+  const uint64_t right = make_right_neighbour(s);
+  hold_on_all(s, kReshapeWaits);
+  begin_merge(s, right);
+  for (int round = 0; round < 2; ++round) {  // before the freeze is flushed, and after
+    for (size_t node = 0; node < s.nodes(); ++node) s.crash(node);
+    for (size_t node = 0; node < s.nodes(); ++node) s.start(node);
+    s.settle(right);
+    s.run(Duration::seconds(2));
+  }
+  end_merge(s, right);
+}
+
+void absorb_is_not_answered(Stage& s) {
+  const uint64_t right = make_right_neighbour(s);
+  hold_on_all(s, kReshapeWaits);
+  begin_merge(s, right);
+  s.run(Duration::millis(static_cast<int64_t>(s.random().between(5000, 8000))));
+  s.must("the partition stays frozen", s.life(right).frozen());
+  end_merge(s, right);
+  s.until("a second absorb is applied", [&] { return s.probe("absorb_arrives_again") > 0; });
+  s.settle_partitions();
+  s.must("no absorb is refused", s.probe("merge_is_refused") == 0);
+}
+
+void refusal_is_final(Stage& s) {
+  const uint64_t right = make_right_neighbour(s);
+  hold_on_all(s, kReshapeWaits);
+  hold_on_all(s, "merge_is_too_large");
+  begin_merge(s, right);
+  s.until("the merge is cancelled", [&] { return s.probe("merge_is_cancelled") > 0; });
+  hold_on_all(s, "merge_is_too_large", false);
+  s.run(Duration::seconds(5));  // an absorb with content follows in the neighbour's log
+  hold_on_all(s, kReshapeWaits, false);
+  s.must(
+      "the partition unfreezes", [&] { return !s.life(right).frozen(); }, Duration::seconds(20));
+  if (const auto leader = s.leader(right)) s.crash(*leader);
+  s.writes_go_on("both sides serve");
+}
+
+void frozen_side_misses_the_merge(Stage& s) {
+  const uint64_t right = make_right_neighbour(s);
+  s.lead(0, kMeta);
+  hold_on_all(s, kReshapeWaits);
+  begin_merge(s, right);
+  s.run(Duration::seconds(1));
+  for (const size_t near : {0, 1, 2})
+    for (const size_t far : {3, 4}) s.cut(near, far);
+  end_merge(s, right);
+  s.run(Duration::seconds(5));
+  s.prove("the frozen partition still has a leader", s.leader(right).has_value());
+}
+
+void log_times_differ(Stage& s) {
+  const uint64_t right = make_right_neighbour(s, "mortal/");
+  s.crash(3);
+  s.crash(4);
+  s.run(Duration::seconds(8));
+  s.start(3);
+  s.start(4);
+  s.settle_partitions();
+  s.writes_go_on("keys get deadlines", 40);
+  begin_merge(s, right);
+  end_merge(s, right);
+  s.prove("the absorbed partition's time was behind",
+          s.log_time(3, right) + 4000 < s.log_time(s.leader().value_or(0)));
+}
+
+void power_fails_after_the_absorb(Stage& s) {
+  const uint64_t right = make_right_neighbour(s);
+  s.withhold_answers();
+  s.run(Duration::millis(200));
+  begin_merge(s, right);
+  end_merge(s, right);
+  s.run(Duration::micros(int64_t{1} << s.random().below(20)));
+  for (size_t node = 0; node < s.nodes(); ++node) s.crash(node);
+  s.heal();
+  for (size_t node = 0; node < s.nodes(); ++node) s.start(node);
+  s.writes_go_on("the merged partition serves");
+}
+
+void replica_skips_the_merge(Stage& s) {
+  const uint64_t right = make_right_neighbour(s);
+  s.run(Duration::seconds(1));
+  s.crash(0);
+  begin_merge(s, right);
+  end_merge(s, right);
+  const Index merged = s.life(1).applied;
+  s.until("the logs begin behind the merge",
+          [&] { return std::min(s.status(1).base.index, s.status(2).base.index) > merged; });
+  s.start(0);
+  s.settle_partitions();
+  s.prove("the late node never applied the merge", s.moments(Moment::kAbsorb, 0) == 0);
+}
+
+void leader_dies_before_it_reads_the_content(Stage& s) {
+  for (int round = 0; round < 3 && s.going(); ++round) {
+    const uint64_t right = make_right_neighbour(s, "snap0/");
+    begin_merge(s, right);
+    const size_t old = s.leader(right).value_or(0);
+    s.crash(old);
+    end_merge(s, right);
+    s.start(old);
+    s.settle_partitions();
+  }
+}
+
+constexpr Scenario kMergeScenarios[] = {
+    {"P-11", "power fails everywhere while a partition is frozen",
+     "reshapes=on,buckets=1,flush-interval=500ms", "", power_fails_while_frozen},
+    {"P-12", "a frozen partition's leader dies before it reads the content and takes a timestamp",
+     "reshapes=on,snapshots=200,rate=200", "", leader_dies_before_it_reads_the_content},
+    {"P-13", "an absorb is committed and not answered, and is sent again",
+     "reshapes=on,nodes=5,buckets=1", "", absorb_is_not_answered, false, "absorb_arrives_again"},
+    {"P-14", "an absorb arrives after the neighbour has refused the merge", "reshapes=on,buckets=1",
+     "", refusal_is_final, false, "merge_is_refused"},
+    {"P-15", "clients ask a frozen partition that has not heard of its merge",
+     "reshapes=on,nodes=5,buckets=1,attempt-timeout=200ms,timeout=1s", "",
+     frozen_side_misses_the_merge},
+    {"P-16", "keys with deadlines are absorbed by a partition of another log time",
+     "reshapes=on,nodes=5,expiry=200,rate=30", "", log_times_differ},
+    {"P-17", "power fails everywhere after an absorb, and retries reach the new owner",
+     "reshapes=on,buckets=1,attempt-timeout=1s,timeout=12s", "", power_fails_after_the_absorb},
+    {"P-18", "a node that holds both neighbours gets a state of after their merge",
+     "reshapes=on,buckets=1,log-keep-bytes=0,flush-interval=500ms", "", replica_skips_the_merge},
+};
+
+}  // namespace
+
+std::span<const Scenario> merge_scenarios() {
+  return kMergeScenarios;
+}
+
+}  // namespace kahuna::sim

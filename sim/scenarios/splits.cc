@@ -1,0 +1,195 @@
+// Crashes and races of a split, and of replicas that come and go.
+#include "sim/scenario.h"
+
+namespace kahuna::sim {
+namespace {
+
+void lose_power_everywhere(Stage& s) {
+  for (size_t node = 0; node < s.nodes(); ++node) s.crash(node);
+  for (size_t node = 0; node < s.nodes(); ++node) s.start(node);
+}
+
+void power_fails_before_the_flush(Stage& s) {
+  int round = 0;
+  s.repeat_until_hit("child_is_born_again", 4, [&] {
+    const uint64_t child = s.split("b0/k" + std::to_string(++round));
+    s.until("the child commits entries",
+            [&] { return s.life(child).applied.value() > s.life(child).base().value() + 2; });
+    lose_power_everywhere(s);
+    s.settle_partitions();
+  });
+  s.writes_go_on("both sides serve");
+}
+
+void leader_stalls_before_the_split(Stage& s) {
+  const size_t old = s.settle();
+  s.hold(kReshapeWaits, old);
+  const uint64_t child = s.split("b0/k1");
+  s.must("the child elects a leader", [&] { return s.leader_but(old, child).has_value(); });
+  s.run(Duration::seconds(5));
+  s.prove("the parent's leader has not applied the split", s.moments(Moment::kSplit, old) == 0);
+  s.hold(kReshapeWaits, old, false);
+  s.writes_go_on("both sides serve");
+}
+
+void splits_part_transactions(Stage& s) {
+  s.repeat_until_hit(
+      "partition_splits_with_intents", 60,
+      [&] {
+        s.wish("split " + s.busy_key());
+        s.run(Duration::millis(200));
+      },
+      5 * s.nodes());
+  lose_power_everywhere(s);
+  s.writes_go_on("transactions go on");
+}
+
+void replica_lags_before_the_split(Stage& s) {
+  const size_t late = s.others(s.settle()).front();
+  s.hold(kReshapeWaits, late);
+  const uint64_t child = s.split("b0/k2");
+  s.until("the child's state is offered to it",
+          [&] { return s.probe("range_is_held_by_another_replica") > 0; });
+  s.writes_go_on("both sides serve");
+  s.must("the late node has no state of the child", !s.state(late, child));
+  s.hold(kReshapeWaits, late, false);
+}
+
+// The child leaves the late node, so no state of the child replaces the old rows there.
+void replica_skips_the_split(Stage& s) {
+  s.place(1, {0, 1, 2});
+  s.run(Duration::seconds(2));
+  const uint64_t had = s.last(0);
+  s.crash(0);
+  const uint64_t child = s.split("b0/k3");
+  s.place(child, {1, 2, 3});
+  s.until("the parent's logs begin behind the split", [&] {
+    return std::min(s.status(1).base.index, s.status(2).base.index) > s.life(child).base();
+  });
+  s.start(0);
+  s.must("the late node gets a state", [&] { return s.state(0, 1) && s.last(0) > had; });
+  s.settle_partitions();
+  s.prove("the late node never applied the split", s.moments(Moment::kSplit, 0) == 0);
+}
+
+void retries_reach_the_child(Stage& s) {
+  for (const char* key : {"b0/k1", "b0/k2", "b0/k3"}) {
+    s.settle_partitions();
+    s.withhold_answers();
+    s.run(Duration::millis(200));
+    s.split(key);
+    s.run(Duration::seconds(2));
+    s.heal();
+    s.writes_go_on("both sides serve");
+  }
+}
+
+void ephemeral_keys_outlive_splits(Stage& s) {
+  s.run(Duration::millis(500));
+  lose_power_everywhere(s);
+  s.until("the first half is counted as lost",
+          [&] { return s.state(0, 1) && s.state(0, 1)->ephemeral_losses() > 0; });
+  for (const char* key : {"fleeting1", "fleeting4"}) {
+    const uint64_t parent = s.owner(key);
+    s.run(Duration::seconds(1));
+    const size_t leader = s.settle(parent);
+    if (!s.going()) return;
+    const uint64_t losses = s.state(leader, parent)->ephemeral_losses();
+    const uint64_t child = s.split(key);
+    s.settle_partitions();
+    s.run(Duration::seconds(1));
+    for (const uint64_t group : {parent, child})
+      s.must("the split loses no ephemeral half",
+             s.state(leader, group) && s.state(leader, group)->ephemeral_losses() == losses);
+  }
+}
+
+void power_fails_while_a_replica_comes(Stage& s) {
+  s.place(1, {0, 1, 2});
+  const uint64_t child = s.split("b0/k2");
+  s.settle_partitions();
+  const uint64_t begun = s.probe("snapshot_install_begins_anew");
+  s.wish_until("move " + std::to_string(child) + " n2,n3,n4",
+               [&] { return s.probe("snapshot_install_begins_anew") > begun; });
+  s.run(Duration::micros(int64_t{1} << s.random().below(16)));
+  s.crash(3);
+  s.start(3);
+  s.place(child, {1, 2, 3});
+}
+
+void power_fails_while_a_replica_goes(Stage& s) {
+  s.run(Duration::seconds(1));
+  s.wish_until("move 1 n2,n3,n4", [&] { return s.moments(Moment::kVacate, 0) > 0; });
+  s.crash(0);
+  s.start(0);
+  s.must("the replica is vacated again", [&] { return s.moments(Moment::kVacate, 0) > 1; });
+  s.run(Duration::seconds(3));  // the vacancy is flushed
+  s.crash(0);
+  s.start(0);
+  s.settle_partitions();
+  s.place(1, {0, 1, 2});
+  s.writes_go_on("the partition serves with the replica that came back");
+}
+
+void move_waits_for_the_new_replica(Stage& s) {
+  s.place(1, {0, 1, 2});
+  s.settle_partitions();
+  for (size_t node = 0; node < 3; ++node) s.hold("snapshot_part_is_lost", node);
+  s.wish_until("move 1 n2,n3,n4", [&] { return s.life(1).members.contains({s.member(3), 1}); });
+  s.run(Duration::seconds(3));
+  s.must("the old replica stays", s.state(0, 1) != nullptr);
+  for (size_t node = 0; node < 3; ++node) s.hold("snapshot_part_is_lost", node, false);
+  s.place(1, {1, 2, 3});
+}
+
+void factor_falls_and_a_node_drains(Stage& s) {
+  const auto all_have_three = [&](NodeId without) {
+    for (uint64_t group = 1; group <= 3; ++group)
+      if (const raft::Configuration& members = s.life(group).members;
+          members.voters.size() != 3 || members.contains({without, 1}))
+        return false;
+    return true;
+  };
+  s.run(Duration::seconds(1));
+  s.wish_until("replicas 3", [&] { return all_have_three(NodeId()); });
+  s.wish_until("drain n1", [&] { return all_have_three(s.member(0)); });
+  s.settle_partitions();
+  s.must("the drained node holds no records", s.record_bytes(0) == 0);
+  s.writes_go_on("the others serve");
+}
+
+constexpr Scenario kSplitScenarios[] = {
+    {"P-1", "power fails everywhere after a child has written, and before the split is flushed",
+     "reshapes=on,buckets=1,flush-bytes=4194304,flush-interval=60s", "",
+     power_fails_before_the_flush, false, "child_is_born_again"},
+    {"P-2", "the parent's leader stalls before it applies a split, while the child serves",
+     "reshapes=on,buckets=1,attempt-timeout=200ms,timeout=1s", "", leader_stalls_before_the_split},
+    {"P-3", "splits part the intents and records of transactions",
+     "reshapes=on,groups=3,append=300,bank=300,rate=300", "delay", splits_part_transactions, false,
+     "partition_splits_with_intents"},
+    {"P-4", "a replica lags before a split while the child's leader offers it a state",
+     "reshapes=on,buckets=1", "", replica_lags_before_the_split},
+    {"P-5", "a replica that lags before a split gets a state of after the split",
+     "reshapes=on,nodes=4,buckets=1,log-keep-bytes=0,flush-interval=500ms", "",
+     replica_skips_the_split},
+    {"P-6", "the parent has carried out writes, and their retries reach the child",
+     "reshapes=on,buckets=1,attempt-timeout=500ms,timeout=10s", "", retries_reach_the_child},
+    {"P-7", "a partition with ephemeral keys splits",
+     "reshapes=on,ephemerals=200,slow-disk-after-ms=0", "", ephemeral_keys_outlive_splits},
+    {"P-8", "a moved partition splits, and power fails on a node to which the child comes",
+     "reshapes=on,nodes=4,buckets=1", "", power_fails_while_a_replica_comes},
+    {"P-9", "power fails before and after a vacancy is flushed, and the replica comes back",
+     "reshapes=on,nodes=4,flush-interval=500ms", "", power_fails_while_a_replica_goes},
+    {"P-10", "meta wants a replica elsewhere, and its successor gets no state",
+     "reshapes=on,nodes=4", "", move_waits_for_the_new_replica},
+    {"H-R39", "a cluster with replicas on all nodes goes to three of each, and drains a node",
+     "reshapes=on,nodes=5,groups=3,flush-interval=500ms", "", factor_falls_and_a_node_drains},
+};
+
+}  // namespace
+
+std::span<const Scenario> split_scenarios() {
+  return kSplitScenarios;
+}
+
+}  // namespace kahuna::sim
