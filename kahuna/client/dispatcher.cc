@@ -114,6 +114,8 @@ Operation* Dispatcher::admit(wire::RequestKind kind, std::string_view key,
   operation.key.assign(key);
   operation.position = kind == wire::RequestKind::Scan ? partition::positions_of_space(key).start
                                                        : partition::position_of(key);
+  if (options_.ephemeral)
+    operation.position.resize(partition::space_start(operation.position).size());
   operation.at = kLatest;
   operation.age = {};
   operation.patience = options_.attempt_timeout;

@@ -22,25 +22,33 @@ using partition::Verdict;
 using Bytes = flatbuffers::Vector<uint8_t>;
 
 constexpr partition::CommandKind kRead{20};
-constexpr int64_t kAnyRevision = -2;
 constexpr ptrdiff_t kReadAtOnce = 16;
 constexpr size_t kReadBytesMax = size_t{4} << 20;
+constexpr size_t kEarlierReadsMax = 4096;
+
+CheckedRead checked_read(const txn::Read& read) {
+  return {text_of(read.from()), text_of(read.to()), Timestamp(read.at()), read.revision(),
+          read.has_sum() ? std::optional(read.sum()) : std::nullopt};
+}
+
+Request read_at(const std::string& key, Timestamp at, Timestamp age) {
+  Request request = txn_request(kRead, {}, key,
+                                make_body([](auto& builder) { return keys::CreateRead(builder); }));
+  request.at = at;
+  request.age = age;
+  return request;
+}
 
 }  // namespace
 
 struct Coordinator::Work {
-  struct Read {
-    std::string from, to;  // positions; `to` empty: `from` alone
-    Timestamp at;
-    int64_t revision = kAnyRevision;
-  };
   struct Write {
     std::string key, value;
     bool deletes = false;
     uint64_t ttl_ms = 0;
     uint8_t keeps = 0;
     Timestamp at;
-    int64_t revision = kAnyRevision;
+    int64_t revision = CheckedRead::kAnyRevision;
   };
   OperationId id;  // of this run
   OperationId of;  // the client's
@@ -50,7 +58,7 @@ struct Coordinator::Work {
   uint64_t session = 0;
   bool is_last_word = false;  // its end is remembered although it writes nothing
   bool is_impatient = false;  // it waits for no locks (request.h)
-  std::vector<Read> reads;
+  std::vector<CheckedRead> reads;
   std::vector<Write> writes;
   std::optional<Body<txn::Transaction>> steps;  // if it is known beforehand
   std::string results, note;                    // of these
@@ -60,15 +68,48 @@ struct Coordinator::Work {
     for (const Write& write : writes) keys.push_back(write.key);
     return keys;
   }
+
+  // The Prepare of one partition. A null write stands for the transaction's record, and comes first.
+  Request prepare(const std::vector<const Write*>& part) const {
+    const bool has_anchor = part.front() == nullptr;
+    const std::string body = make_body([&](auto& builder) {
+      std::vector<flatbuffers::Offset<txn::Write>> list;
+      for (const Write* write : part) {
+        if (!write) continue;
+        const auto key = bytes_in(builder, write->key), value = bytes_in(builder, write->value);
+        list.push_back(txn::CreateWrite(builder, key, value, write->deletes, write->ttl_ms,
+                                        write->at.value(), write->revision, write->keeps));
+      }
+      flatbuffers::Offset<flatbuffers::Vector<flatbuffers::Offset<txn::Key>>> names;
+      if (has_anchor) {
+        std::vector<flatbuffers::Offset<txn::Key>> each;
+        for (const Write& write : writes)
+          each.push_back(txn::CreateKey(builder, bytes_in(builder, write.key)));
+        names = builder.CreateVector(each);
+      }
+      const auto its_anchor = bytes_in(builder, anchor);
+      return txn::CreatePrepare(builder, age.value(), its_anchor, builder.CreateVector(list), names,
+                                session, of.client);
+    });
+    Request request =
+        txn_request(partition::kPrepare, id, has_anchor ? anchor : part.front()->key, body);
+    request.command.heard = MUTANT(prepare_hears_the_age_only) ? age : heard;
+    if (is_impatient) request.age = kImpatient;
+    request.regroups = true;
+    return request;
+  }
 };
 
-void Coordinator::commit(Request&& request, Done done) {
+void Coordinator::ask(Request&& request, Done done) {
   struct Asked {
     Request request;
     Done done;
   };
   auto asked = std::make_shared<Asked>(Asked{std::move(request), std::move(done)});
-  fibers_.spawn("transaction", [this, asked](Suspend s) { asked->done(run(s, asked->request)); });
+  fibers_.spawn("transaction", [this, asked](Suspend s) {
+    Request& its = asked->request;
+    asked->done(its.kind() == partition::kCommit ? run(s, its) : read_near(s, its));
+  });
 }
 
 Result<> Coordinator::read(const Request& request, Work& work) {
@@ -84,17 +125,7 @@ Result<> Coordinator::read(const Request& request, Work& work) {
   work.session = (*body)->session();
   work.is_last_word = (*body)->is_last_word();
   work.deadline = host_.clock->now() + request.timeout;
-  for (const txn::Read* read : all((*body)->reads())) {
-    if (read->has_sum())
-      return fail(
-          ErrorCode::kTooLarge,
-          "the transaction rests on too many keys of its bucket; without naming a bucket it may "
-          "read more");
-    work.reads.push_back({.from = text_of(read->from()),
-                          .to = text_of(read->to()),
-                          .at = Timestamp(read->at()),
-                          .revision = read->revision()});
-  }
+  for (const txn::Read* read : all((*body)->reads())) work.reads.push_back(checked_read(*read));
   for (const txn::Write* write : all((*body)->writes()))
     work.writes.push_back({.key = text_of(write->key()),
                            .value = text_of(write->value()),
@@ -172,10 +203,38 @@ Response Coordinator::check_alone(Suspend s, Work& work) {
   return {.answer = *holds ? Answer::kDone : Answer::kNotSet, .version = *now};
 }
 
+// Answers as a single partition would (read_near() of partition/commands), by way of a snapshot.
+Response Coordinator::read_near(Suspend s, const Request& request) {
+  SOMETIMES(near_transaction_is_spread);
+  const auto body = Body<txn::Near>::read(request.command.body);  // Service has read it
+  std::vector<CheckedRead> earlier;
+  for (const txn::Read* read : all((*body)->earlier())) earlier.push_back(checked_read(*read));
+  const auto is_of_meta = [](const CheckedRead& read) {
+    return read.from < partition::user_positions();
+  };
+  if (earlier.size() > kEarlierReadsMax || std::ranges::any_of(earlier, is_of_meta))
+    return {.error = {ErrorCode::kInvalid, "the transaction is not understood"}};
+  const Time deadline = host_.clock->now() + request.timeout;
+  const auto now = timestamp(s, deadline);
+  if (!now) return {.error = {ErrorCode::kTimeout, "the cluster's clock did not answer in time"}};
+  const auto holds =
+      check_reads(s, {messages_, map_, {}, request.age, *now, deadline}, std::move(earlier));
+  if (!holds) return {.error = holds.error()};
+  Response response{.answer = Answer::kNotFound};
+  if (*holds && !(*body)->checks_only())
+    response = messages_.ask(s, read_at(request.command.key, *now, request.age), deadline);
+  const auto details = Body<keys::Details>::read(response.body);
+  const uint64_t ttl_ms = details ? (*details)->ttl_ms() : 0;
+  response.body =
+      make_body([&](auto& builder) { return txn::CreateChecked(builder, *holds, ttl_ms); });
+  return response;
+}
+
 // A transaction that has read nothing is as old as this. By that time a partition refuses a Prepare that comes
 // after its own transaction was committed and settled.
 Result<> Coordinator::begin(Suspend s, Work& work) {
-  const auto is_blind = [](const Work::Write& write) { return !write.at; };
+  // A transaction in one bucket knows revisions, and no times.
+  const auto is_blind = [](const Work::Write& write) { return !write.at || write.at == kLatest; };
   if (work.age && std::none_of(work.writes.begin(), work.writes.end(), is_blind)) return {};
   const auto now = timestamp(s, work.deadline);
   if (!now) return fail(ErrorCode::kTimeout, "the cluster's clock did not answer in time");
@@ -203,12 +262,7 @@ Result<> Coordinator::resolve(Suspend s, Work& work) {
   for (const auto* steps : {transaction.then(), transaction.otherwise()})
     for (const txn::Step* step : all(steps)) found[text_of(step->key())];
   std::vector<Request> requests;
-  for (const auto& [key, response] : found) {
-    requests.push_back(txn_request(
-        kRead, {}, key, make_body([](auto& builder) { return keys::CreateRead(builder); })));
-    requests.back().at = *now;
-    requests.back().age = work.age;
-  }
+  for (const auto& [key, response] : found) requests.push_back(read_at(key, *now, work.age));
   std::vector<Response> responses;
   size_t bytes = 0;
   for (auto next = requests.begin(); next != requests.end();) {
@@ -278,95 +332,51 @@ Result<> Coordinator::resolve(Suspend s, Work& work) {
 // --- the phases ---
 
 Result<bool> Coordinator::prepare(Suspend s, Work& work) {
-  const std::vector<std::string> keys = work.keys();
   size_t bytes = 0;
   for (const Work::Write& write : work.writes) bytes += 2 * write.key.size() + write.value.size();
   if (bytes > bytes_max_)
     return fail(ErrorCode::kTooLarge, "a transaction over several partitions writes at most " +
                                           std::to_string(bytes_max_) + " bytes");
-  std::map<PartitionId, std::vector<const Work::Write*>> parts;
-  const PartitionId home = map_.owner_of(partition::position_of(work.anchor)).id;
-  parts[home];
-  for (const Work::Write& write : work.writes)
-    parts[map_.owner_of(partition::position_of(write.key)).id].push_back(&write);
-  std::vector<Request> requests;
-  for (const auto& [partition, writes] : parts) {
-    const std::string body = make_body([&, &its = writes](auto& builder) {
-      std::vector<flatbuffers::Offset<txn::Write>> list;
-      for (const Work::Write* write : its) {
-        const auto key = bytes_in(builder, write->key), value = bytes_in(builder, write->value);
-        list.push_back(txn::CreateWrite(builder, key, value, write->deletes, write->ttl_ms,
-                                        write->at.value(), write->revision, write->keeps));
+  std::vector<const Work::Write*> left{nullptr};
+  for (const Work::Write& write : work.writes) left.push_back(&write);
+  for (Regrouping regrouping(work.deadline);;) {
+    std::map<PartitionId, std::vector<const Work::Write*>> parts;
+    for (const Work::Write* write : std::exchange(left, {})) {
+      auto& part = parts[service_.partition_of(write ? write->key : work.anchor)];
+      part.insert(write ? part.end() : part.begin(), write);
+    }
+    std::vector<Request> requests;
+    for (const auto& [partition, part] : parts) requests.push_back(work.prepare(part));
+    auto next = parts.begin();
+    for (Response& response : messages_.ask_all(s, std::move(requests), work.deadline)) {
+      const auto& part = (next++)->second;
+      if (response.error.code == ErrorCode::kWrongPartition) {
+        if (!MUTANT(refused_writes_are_prepared)) left.insert(left.end(), part.begin(), part.end());
+        continue;
       }
-      flatbuffers::Offset<flatbuffers::Vector<flatbuffers::Offset<txn::Key>>> names;
-      if (partition == home) {
-        std::vector<flatbuffers::Offset<txn::Key>> each;
-        for (const std::string& key : keys)
-          each.push_back(txn::CreateKey(builder, bytes_in(builder, key)));
-        names = builder.CreateVector(each);
-      }
-      const auto anchor = bytes_in(builder, work.anchor);
-      return txn::CreatePrepare(builder, work.age.value(), anchor, builder.CreateVector(list),
-                                names, work.session, work.of.client);
-    });
-    requests.push_back(txn_request(partition::kPrepare, work.id,
-                                   partition == home ? work.anchor : writes.front()->key, body));
-    requests.back().command.heard = MUTANT(prepare_hears_the_age_only) ? work.age : work.heard;
-    if (work.is_impatient) requests.back().age = kImpatient;
+      if (!response.ok()) return fail(std::move(response.error));
+      // A known outcome is what the anchor will say again.
+      if (response.body.empty() || Verdict(response.body.front()) != Verdict::kPrepared)
+        return false;
+    }
+    if (left.empty()) return true;
+    RETURN_IF_ERROR(regrouping.pause(s));
   }
-  for (Response& response : messages_.ask_all(s, std::move(requests), work.deadline)) {
-    if (!response.ok()) return fail(std::move(response.error));
-    const auto verdict =
-        response.body.empty() ? Verdict::kUndecided : Verdict(response.body.front());
-    // A known outcome is what the anchor will say again.
-    if (verdict != Verdict::kPrepared) return false;
-  }
-  return true;
 }
 
 Result<bool> Coordinator::check(Suspend s, Work& work, Timestamp commit) {
   if (MUTANT(reads_not_checked)) return true;
-  std::set<std::string> written;
-  for (const Work::Write& write : work.writes) written.insert(partition::position_of(write.key));
-  std::map<PartitionId, std::vector<Work::Read>> parts;
-  for (const Work::Read& read : work.reads) {
-    if (read.to.empty()) {
-      // Its intent has guarded it since Prepare.
-      if (!written.contains(read.from)) parts[map_.owner_of(read.from).id].push_back(read);
-      continue;
-    }
-    for (std::string from = read.from; from < read.to;) {
-      const partition::Descriptor& owner = map_.owner_of(from);
-      const bool ends = owner.end.empty() || read.to <= owner.end;
-      const std::string to = ends ? read.to : owner.end;
-      parts[owner.id].push_back({from, to, read.at});
-      from = to;
-    }
-  }
-  if (parts.empty()) return true;
-  std::vector<Request> requests;
-  for (const auto& [partition, reads] : parts) {
-    const std::string body = make_body([&, &its = reads](auto& builder) {
-      std::vector<flatbuffers::Offset<txn::Read>> list;
-      for (const Work::Read& read : its) {
-        const auto from = bytes_in(builder, read.from), to = bytes_in(builder, read.to);
-        list.push_back(txn::CreateRead(builder, from, to, read.at.value(), read.revision));
-      }
-      const txn::Id id{work.id.client, work.id.sequence, work.id.birth.value()};
-      return txn::CreateCheck(builder, &id, builder.CreateVector(list));
-    });
-    requests.push_back(txn_request(partition::kTxnCheck, work.id, {}, body));
-    requests.back().partition = partition;
-    requests.back().at = commit;
-    requests.back().age = work.age;
-  }
-  for (Response& response : messages_.ask_all(s, std::move(requests), work.deadline)) {
-    if (!response.ok()) return fail(std::move(response.error));
-    const auto checked = Body<txn::Checked>::read(response.body);
-    if (!checked) return fail(ErrorCode::kVersion, "a node's answer is not understood");
-    if (!(*checked)->holds()) return false;
-  }
-  return true;
+  std::map<std::string, int64_t> written;  // with the revision that Prepare has asked for
+  for (const Work::Write& write : work.writes)
+    written[partition::position_of(write.key)] = write.revision;
+  // An intent has guarded its key since Prepare. A script that was planned in one turn names revisions in its reads alone.
+  std::erase_if(work.reads, [&](const CheckedRead& read) {
+    const auto write = written.find(read.from);
+    return read.to.empty() && write != written.end() &&
+           (write->second == read.revision || MUTANT(written_keys_not_checked));
+  });
+  return check_reads(s, {messages_, map_, work.id, work.age, commit, work.deadline},
+                     std::move(work.reads));
 }
 
 // --- what others have left ---

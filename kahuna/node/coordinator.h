@@ -8,7 +8,8 @@
 //      or written there before;
 //   D2 the anchor's answer to Decide is the outcome, whatever was asked for;
 //   D3 a client that has lost an answer sends its operation again, perhaps to another coordinator. Each run has
-//      an id of its own, and intents of its own; the anchor lets one of them count.
+//      an id of its own, and intents of its own; the anchor lets one of them count;
+//   D4 keys that a partition refuses as out of its range are grouped anew, by the map of that moment.
 //
 // Lives on the home loop; each transaction is a fiber.
 #pragma once
@@ -18,6 +19,7 @@
 #include <string>
 #include <vector>
 
+#include "kahuna/node/read_check.h"
 #include "kahuna/node/settler.h"
 #include "kahuna/node/timestamps.h"
 #include "kahuna/node/txn_messages.h"
@@ -43,8 +45,8 @@ class Coordinator {
         client_(host.random("coordinator").next() | 1),
         bytes_max_(bytes_max) {}
 
-  // A `commit`; `request.timeout` says how long it may take.
-  void commit(Request&& request, Done done);
+  // A `commit`, or a `txn-read` whose earlier reads lie in several partitions. `request.timeout` says how long it may take.
+  void ask(Request&& request, Done done);
   // An intent or a record that was left (txn::Intent; without a key: a record).
   void see_to(std::string_view left);
 
@@ -56,6 +58,7 @@ class Coordinator {
   Result<> resolve(Suspend s, Work& work);
   Result<> begin(Suspend s, Work& work);
   Response check_alone(Suspend s, Work& work);
+  Response read_near(Suspend s, const Request& request);
   Result<bool> prepare(Suspend s, Work& work);
   Result<bool> check(Suspend s, Work& work, Timestamp commit);
   std::optional<Timestamp> timestamp(Suspend s, Time deadline);

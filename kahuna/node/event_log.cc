@@ -1,6 +1,7 @@
 #include "kahuna/node/event_log.h"
 
 #include <algorithm>
+#include <ranges>
 #include <utility>
 
 #include "kahuna/partition/position.h"
@@ -9,6 +10,16 @@
 #include "schemas/watch_generated.h"
 
 namespace kahuna::node {
+
+struct EventLog::Found {
+  std::vector<std::pair<PartitionId, const Event*>> events;
+  size_t bytes = 0;
+  std::vector<watch::Position> needs;
+  std::vector<watch::Missing> missing;
+  bool may_wait = true;
+
+  bool is_full() const { return events.size() >= kEventsAtOnce || bytes >= kBytesAtOnce; }
+};
 
 EventLog::~EventLog() {
   for (auto& [id, watcher] : watchers_) clock_.cancel(watcher.timer);
@@ -20,14 +31,46 @@ void EventLog::begin(PartitionId partition, Index applied, Timestamp version) {
     log.last = applied;
     return;
   }
-  bytes_ -= log.bytes;
-  log = {.floor = applied, .floor_version = version, .last = applied};
-  // Whoever waits for what is gone asks again.
-  for (auto& [id, watcher] : watchers_) {
-    if (!watcher.query.positions.contains(partition)) continue;
-    watcher.since[partition] = Index();
+  concern(watchers_of(partition), partition, log.last.next());
+  // A watcher that was ahead of this replica may be behind its new state.
+  for (const uint64_t id : watchers_of(partition)) {
+    watchers_.at(id).since.try_emplace(partition, Index());
     due_.insert(id);
   }
+  bytes_ -= log.bytes;
+  log = {.floor = applied, .floor_version = version, .last = applied};
+}
+
+void EventLog::born(const partition::Descriptor& child, PartitionId parent) {
+  Log& log = logs_.at(child.id);
+  const Timestamp version = std::exchange(log.floor_version, {});
+  if (!MUTANT(child_is_watched_before_its_parent))
+    log.sources.push_back({log.last, child, parent, log.last, version});
+}
+
+void EventLog::end(PartitionId partition) {
+  const Time now = clock_.now();
+  std::erase_if(logs_, [&](const auto& each) {
+    const bool goes = each.second.ended && *each.second.ended + kEndedKept < now;
+    if (goes) bytes_ -= each.second.bytes;
+    return goes;
+  });
+  if (const auto found = logs_.find(partition); found != logs_.end()) found->second.ended = now;
+  due_.merge(watchers_of(partition));
+  tell();
+}
+
+EventLog::Ids EventLog::watchers_of(PartitionId partition) const {
+  Ids ids;
+  for (const auto& [id, watcher] : watchers_)
+    if (watcher.query.parts.contains(partition)) ids.insert(id);
+  return ids;
+}
+
+void EventLog::drop_source(Log& log) {
+  log.floor = std::max(log.floor, log.sources.front().index);
+  log.floor_version = std::max(log.floor_version, log.sources.front().version);
+  log.sources.pop_front();
 }
 
 void EventLog::add(PartitionId partition, Index entry, const partition::StateMachine& state) {
@@ -35,6 +78,13 @@ void EventLog::add(PartitionId partition, Index entry, const partition::StateMac
   if (found == logs_.end()) return;
   Log& log = found->second;
   log.last = entry;
+  if (const partition::Reshaped* merge = state.reshaped();
+      merge && !merge->is_split && !MUTANT(absorbed_events_not_told)) {
+    log.sources.push_back(
+        {entry, merge->right, merge->right.id, merge->index, state.last_version()});
+    if (log.sources.size() > kSourcesMax) drop_source(log);
+    concern(watchers_of(partition), partition, entry);
+  }
   for (const auto& change : state.changed()) {
     const bool same = change.revision == change.revision_before;
     if (change.bytes == 0 || (change.alive && same) || (!change.alive && !change.was_alive))
@@ -64,9 +114,8 @@ void EventLog::concern(const Ids& watchers, PartitionId partition, Index entry) 
   for (const uint64_t id : watchers) {
     Watcher& watcher = watchers_.at(id);
     // Another replica may have told of it, which was ahead of this one.
-    const auto position = watcher.query.positions.find(partition);
-    if (position == watcher.query.positions.end() ||
-        (entry <= position->second && !MUTANT(watcher_told_twice)))
+    if (!watcher.query.parts.contains(partition) ||
+        (entry <= watcher.query.positions[partition] && !MUTANT(watcher_told_twice)))
       continue;
     watcher.since.try_emplace(partition, entry);
     due_.insert(id);
@@ -83,7 +132,7 @@ void EventLog::make_room() {
   const size_t enough = log.bytes - log.bytes / 8;
   while (!log.events.empty() && (log.bytes > enough || log.events.front().index == log.floor)) {
     const Event& first = log.events.front();
-    if (!MUTANT(dropped_events_not_noted)) log.floor = first.index;
+    if (!MUTANT(dropped_events_not_noted)) log.floor = std::max(log.floor, first.index);
     log.floor_version = std::max(log.floor_version, first.version);
     log.bytes -= first.bytes();
     bytes_ -= first.bytes();
@@ -101,48 +150,86 @@ bool EventLog::matches(const WatchQuery& query, const Event& event) {
   return query.prefix ? event.key.starts_with(query.key) : event.key == query.key;
 }
 
-bool EventLog::collect(WatchQuery& query,
-                       std::vector<std::pair<PartitionId, const Event*>>& found) const {
-  size_t bytes = 0;
-  const auto is_full = [&] { return found.size() >= kEventsAtOnce || bytes >= kBytesAtOnce; };
-  for (auto& [partition, position] : query.positions) {
+bool EventLog::matches(const WatchQuery& query, const Source& source) {
+  return source.version > query.from &&
+         (query.prefix || source.keys.contains(partition::position_of(query.key)));
+}
+
+EventLog::Found EventLog::collect(WatchQuery& query) const {
+  Found found;
+  for (const auto& [partition, part] : query.parts) {
+    const Index before = query.positions[partition];
     const auto known = logs_.find(partition);
-    if (known == logs_.end()) return false;
+    if (known == logs_.end()) {
+      found.missing.emplace_back(partition.value(), watch::Lack::Absent);
+      continue;
+    }
     const Log& log = known->second;
-    auto next = log.events.begin();
-    if (position) {
-      if (position < log.floor) return false;
-      next = std::partition_point(next, log.events.end(),
-                                  [&](const Event& each) { return each.index <= position; });
-    } else {
-      if (query.from < log.floor_version) return false;
-      next = std::partition_point(next, log.events.end(),
-                                  [&](const Event& each) { return each.highest <= query.from; });
-    }
-    // An entry is told whole.
-    for (; next != log.events.end(); ++next) {
-      if (is_full() && next->index != position) break;
-      position = next->index;
-      if (!matches(query, *next)) continue;
-      found.emplace_back(partition, &*next);
-      bytes += next->bytes();
-    }
-    if (next == log.events.end())
-      position = std::max(position, log.last);
-    else if (!position)
-      position = next->index.prev();
+    const size_t needs = found.needs.size();
+    const bool is_kept = collect(query, partition, log, found);
+    if (!is_kept) SOMETIMES(events_not_kept);
+    if (is_kept && !log.ended && part.is_led && !part.needed) continue;
+    found.may_wait = false;
+    const bool is_of_use =
+        query.positions[partition] > before || found.needs.size() > needs || found.is_full();
+    if (is_kept && is_of_use) continue;
+    // A replica without a leader may be cut off from those that go back further.
+    const bool is_final = !is_kept && (part.is_led || part.needed);
+    found.missing.emplace_back(partition.value(), log.ended  ? watch::Lack::Absent
+                                                  : is_final ? watch::Lack::Dropped
+                                                             : watch::Lack::Behind);
   }
+  found.may_wait &= found.events.empty() && found.needs.empty() && found.missing.empty();
+  return found;
+}
+
+bool EventLog::collect(WatchQuery& query, PartitionId partition, const Log& log, Found& found) {
+  Index& position = query.positions[partition];
+  const auto is_ahead = [&](const Source& source) {
+    return source.index > position && matches(query, source);
+  };
+  const auto is_in_the_way = [&](const Source& source) {
+    if (!is_ahead(source) || query.positions[source.partition] >= source.last) return false;
+    SOMETIMES(watch_needs_an_earlier_owner);
+    found.needs.emplace_back(source.partition.value(), source.last.value());
+    return true;
+  };
+  // A single key has no events here while it is away, so that stretch of the log need not be kept.
+  const Index needed = query.parts.at(partition).needed;
+  if (!query.prefix)
+    for (const Source& source : log.sources | std::views::reverse) {
+      if (!is_ahead(source) || (needed && source.index > needed)) continue;
+      if (is_in_the_way(source)) return true;
+      position = source.index;
+    }
+  if (position ? position < log.floor : query.from < log.floor_version) return false;
+  const auto barrier = std::ranges::find_if(log.sources, is_in_the_way);
+  Index last = barrier == log.sources.end() ? log.last : barrier->index.prev();
+  auto next = std::ranges::partition_point(log.events, [&](const Event& each) {
+    return position ? each.index <= position : each.highest <= query.from;
+  });
+  for (; next != log.events.end() && next->index <= last; ++next) {
+    // An entry is told whole.
+    if (found.is_full() && next->index != position) {
+      last = next->index.prev();
+      break;
+    }
+    position = next->index;
+    if (!matches(query, *next)) continue;
+    found.events.emplace_back(partition, &*next);
+    found.bytes += next->bytes();
+  }
+  if (last >= log.floor) position = std::max(position, last);
   return true;
 }
 
-std::string EventLog::encode(const WatchQuery& query,
-                             const std::vector<std::pair<PartitionId, const Event*>>& events) {
+std::string EventLog::encode(const WatchQuery& query, const Found& found) {
   return make_body([&](auto& builder) {
     const auto bytes = [&](std::string_view text) {
       return builder.CreateVector(reinterpret_cast<const uint8_t*>(text.data()), text.size());
     };
     std::vector<flatbuffers::Offset<watch::Event>> all;
-    for (const auto& [partition, event] : events) {
+    for (const auto& [partition, event] : found.events) {
       const auto key = bytes(event->key);
       flatbuffers::Offset<flatbuffers::Vector<uint8_t>> value;
       if (event->what == What::kPut) value = bytes(event->value);
@@ -151,21 +238,16 @@ std::string EventLog::encode(const WatchQuery& query,
                                        partition.value(), event->index.value()));
     }
     std::vector<watch::Position> positions;
-    for (const auto& [partition, index] : query.positions)
-      positions.emplace_back(partition.value(), index.value());
-    const auto list = builder.CreateVector(all);
-    return watch::CreateEvents(builder, list, builder.CreateVectorOfStructs(positions),
-                               /*compacted=*/false, query.from.value());
+    for (const auto& [partition, part] : query.parts)
+      positions.emplace_back(partition.value(), query.positions.at(partition).value());
+    return watch::CreateEventsDirect(builder, &all, &positions, /*compacted=*/false,
+                                     query.from.value(), &found.needs, &found.missing);
   });
 }
 
 void EventLog::watch(uint64_t id, WatchQuery query, Done done) {
-  std::vector<std::pair<PartitionId, const Event*>> found;
-  if (!collect(query, found)) {
-    SOMETIMES(events_not_kept);
-    return done({.compacted = true});
-  }
-  if (!found.empty() || query.wait <= Duration()) return done({.body = encode(query, found)});
+  const Found found = collect(query);
+  if (!found.may_wait || query.wait <= Duration()) return done({.body = encode(query, found)});
   index(id, query);
   Watcher& watcher = watchers_[id];
   watcher.timer = clock_.call_at(clock_.now() + query.wait, [this, id] {
@@ -200,15 +282,15 @@ void EventLog::answer(uint64_t id) {
   unindex(id, watcher.query);
   watchers_.erase(id);
   due_.erase(id);
-  for (auto& [partition, position] : watcher.query.positions) {
+  for (const auto& [partition, part] : watcher.query.parts) {
+    Index& position = watcher.query.positions[partition];
     const auto since = watcher.since.find(partition);
     if (since != watcher.since.end() && !since->second) continue;  // another state has come
     position = since == watcher.since.end() ? std::max(position, logs_[partition].last)
                                             : since->second.prev();
     if (MUTANT(watcher_skips_an_event) && since != watcher.since.end()) position = since->second;
   }
-  std::vector<std::pair<PartitionId, const Event*>> found;
-  if (!collect(watcher.query, found)) return watcher.done({.compacted = true});
+  const Found found = collect(watcher.query);
   watcher.done({.body = encode(watcher.query, found)});
 }
 

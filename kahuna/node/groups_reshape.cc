@@ -150,7 +150,7 @@ void Groups::reshaped(Group& group, uint64_t generation_before, bool was_frozen)
 void Groups::reshape_saved(Group& group) {
   const bool leads = group.replica.role() == raft::Role::kLeader;
   if (std::exchange(group.unborn_saving, false)) {
-    Birth birth{*std::exchange(group.unborn, {}), leads};
+    Birth birth{*std::exchange(group.unborn, {}), leads, group.id};
     holdings_->split(group.claim.emplace(group.state.descriptor()), birth.split.right);
     hooks_.tell(
         [birth = std::move(birth)](ReplicaNews& news) mutable { news.on_born(std::move(birth)); });

@@ -120,6 +120,7 @@ void Groups::bear(Birth birth) {
   if (group.replica.status().last.index > birth.split.index) SOMETIMES(child_is_born_again);
   restore(group, {birth.split.index, raft::kFoundingBase.term});
   if (stopped_) return;
+  events_.born(child, birth.parent);
   if (!MUTANT(child_without_its_ephemeral_half))
     group.state.inherit_ephemeral(std::move(birth.split.ephemeral));
   const Time now = host_.clock->now();
@@ -233,6 +234,7 @@ void Groups::vacate(Group& group) {
   group.state_lost = false;
   release_reads(group);
   if (!std::exchange(group.install_due, true)) installs_due_.push_back(&group);
+  events_.end(group.id);
   if (observer_) observer_->on_vacated(self_, group.id);
 }
 

@@ -22,18 +22,23 @@ constexpr uint32_t kSpare = 16;  // asked of each partition beyond its share
 struct Listing::Asked {
   Request request;
   Time deadline;
+  Duration pause = Router::kPauseMin;
   size_t limit = 0, left = 0;
   std::map<std::string, partition::ListItem> found;  // folders of several partitions are one
   std::optional<std::string> bound;  // some partition has shown nothing from here on
   std::optional<Error> error;
   Callback<void(Response&&)> done;
 
-  void take(Response&& page) {
+  // `end`: of the partition, as the map has it.
+  void take(Response&& page, const std::string& end) {
     const auto body = Body<keys::Listing>::read(page.body);
     if (!page.ok() || !body) {
       if (!error)
         error = page.ok() ? Error(ErrorCode::kVersion, "a node's listing is not understood")
                           : std::move(page.error);
+    } else if ((*body)->end() && (end.empty() || view_of((*body)->end()) < end) &&
+               !MUTANT(listing_leaves_a_gap)) {
+      error = Error(ErrorCode::kWrongPartition, "a partition was split meanwhile; try again");
     } else {
       if ((*body)->items())
         for (const keys::Listed* item : *(*body)->items())
@@ -47,7 +52,6 @@ struct Listing::Asked {
         if (!bound || next < *bound) bound = next;
       }
     }
-    if (--left == 0) finish();
   }
 
   void finish() {
@@ -98,22 +102,39 @@ void Listing::ask(Request request, Callback<void(Response&&)> done) {
 }
 
 void Listing::ask_partitions(const std::shared_ptr<Asked>& asked) {
-  std::vector<PartitionId> partitions;
+  std::vector<partition::Descriptor> partitions;
   for (const partition::Descriptor& each : map_)
-    if (each.id != kMetaPartition) partitions.push_back(each.id);
+    if (each.id != kMetaPartition) partitions.push_back(each);
   asked->left = partitions.size();
   const size_t share = 2 * asked->limit / partitions.size() + kSpare;
-  for (PartitionId id : partitions) {
+  for (const partition::Descriptor& each : partitions) {
     Request part;
     part.command.kind = partition::kListPart;
     part.command.body = asked->request.command.body;
-    part.partition = id;
+    part.partition = each.id;
+    part.regroups = true;
     part.ephemeral = asked->request.ephemeral;
     part.at = MUTANT(listing_of_several_times) ? kLatest : asked->request.at;
     part.limit = static_cast<uint32_t>(std::min(share, asked->limit));
-    router_.ask(std::move(part), asked->deadline,
-                [asked](Response&& page) { asked->take(std::move(page)); });
+    router_.ask(std::move(part), asked->deadline, [this, asked, end = each.end](Response&& page) {
+      asked->take(std::move(page), end);
+      if (--asked->left == 0) on_pages(asked);
+    });
   }
+}
+
+void Listing::on_pages(const std::shared_ptr<Asked>& asked) {
+  const Time again = host_.clock->now() + asked->pause;
+  if (!asked->error || asked->error->code != ErrorCode::kWrongPartition || again >= asked->deadline)
+    return asked->finish();
+  SOMETIMES(listing_meets_another_map);
+  asked->pause = std::min(asked->pause * 2, Router::kPauseMax);
+  asked->error.reset();
+  asked->bound.reset();
+  asked->found.clear();
+  host_.clock->call_at(again, [this, asked, alive = std::weak_ptr<char>(alive_)] {
+    if (!alive.expired()) ask_partitions(asked);
+  });
 }
 
 }  // namespace kahuna::node

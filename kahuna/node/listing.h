@@ -1,5 +1,6 @@
 // Keys by prefix, over all partitions: each one's leader is asked for a page of its own, all at one
-// time, and the pages are merged. Lives on the home loop.
+// time, and the pages are merged. If the partitions' ranges leave a gap, all are asked again.
+// Lives on the home loop.
 #pragma once
 
 #include <functional>
@@ -21,12 +22,14 @@ class Listing {
 
  private:
   struct Asked;
+  void on_pages(const std::shared_ptr<Asked>& asked);
   void ask_partitions(const std::shared_ptr<Asked>& asked);
 
   Host& host_;
   Router& router_;
   Timestamps& timestamps_;
   const partition::Map& map_;
+  std::shared_ptr<char> alive_ = std::make_shared<char>();
 };
 
 }  // namespace kahuna::node

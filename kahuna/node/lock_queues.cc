@@ -237,9 +237,11 @@ void LockQueues::refuse_idle(const std::string& lock, Queue& queue, const Error&
 
 void LockQueues::leader_changed() {
   std::vector<std::string> lost;
-  for (const auto& [lock, queue] : queues_)
-    if (!leads_(std::string_view(lock).substr(lock.starts_with(kEphemeralMark) ? 1 : 0)))
+  for (const auto& [lock, queue] : queues_) {
+    const bool ephemeral = lock.starts_with(kEphemeralMark);
+    if (!leads_(service_.partition_of(std::string_view(lock).substr(ephemeral ? 1 : 0), ephemeral)))
       lost.push_back(lock);
+  }
   for (const std::string& lock : lost) {
     SOMETIMES(waiters_for_a_lock_lose_their_leader);
     if (const auto found = queues_.find(lock); found != queues_.end())

@@ -30,8 +30,8 @@ class LockQueues {
   static constexpr Duration kReturn = Duration::millis(100);
   using Done = Callback<void(Response&&)>;
 
-  // `leads`: whether the lock's partition is led here. All outlive it.
-  LockQueues(Host& host, Service& service, std::function<bool(std::string_view lock)> leads)
+  // `leads`: whether a partition is led here. All outlive it.
+  LockQueues(Host& host, Service& service, std::function<bool(PartitionId)> leads)
       : host_(host), service_(service), leads_(std::move(leads)) {}
   ~LockQueues();
 
@@ -92,7 +92,7 @@ class LockQueues {
 
   Host& host_;
   Service& service_;
-  const std::function<bool(std::string_view)> leads_;
+  const std::function<bool(PartitionId)> leads_;
   Queues queues_;
   uint64_t next_ = 1;
   bool closed_ = false;

@@ -12,8 +12,8 @@
 #include "kahuna/node/meta.h"
 #include "kahuna/node/node.h"
 #include "kahuna/node/obstacles.h"
-#include "kahuna/node/partition_map.h"
 #include "kahuna/node/oracle.h"
+#include "kahuna/node/partition_map.h"
 #include "kahuna/node/peers.h"
 #include "kahuna/node/router.h"
 #include "kahuna/node/scripts.h"
@@ -63,19 +63,15 @@ class NodeImpl final : public Node,
         listing_(host_, router_, timestamps_, map_.map()),
         leases_(host_, router_, service_),
         lock_queues_(host_, service_,
-                     [this](std::string_view lock) {
-                       const PartitionId id =
-                           map_.map().owner_of(partition::position_of(lock)).id;
-                       return shards_.leader_of(id) == this->id();
-                     }),
+                     [this](PartitionId id) { return shards_.leader_of(id) == this->id(); }),
         blocks_(host_, service_),
         txn_messages_(host_, router_),
         obstacles_(host_, fibers_, txn_messages_),
         coordinator_(host_, fibers_, service_, router_, timestamps_, txn_messages_, map_.map(),
                      2 * options_.value_bytes_max),
-        txn_locks_(host_,
-                   [this](std::string_view position) { return map_.map().owner_of(position).id; },
-                   [this](PartitionId id) { return shards_.leader_of(id) == this->id(); }),
+        txn_locks_(
+            host_, [this](std::string_view position) { return map_.map().owner_of(position).id; },
+            [this](PartitionId id) { return shards_.leader_of(id) == this->id(); }),
         watches_(host_, service_, shards_, map_.map(), [this] { return peers_.connected(); }),
         scripts_({.host = host_,
                   .fibers = fibers_,
@@ -154,6 +150,7 @@ class NodeImpl final : public Node,
   }
   void on_leader(PartitionId partition) override {
     if (partition == kMetaPartition) timestamps_.look_again();
+    service_.on_leader(partition);
     tell_waiters_soon();
   }
   void tell_waiters_soon() {
@@ -166,6 +163,7 @@ class NodeImpl final : public Node,
                            lock_queues_.leader_changed();
                            txn_locks_.leader_changed();
                            service_.on_leaders();
+                           watches_.on_map();
                          });
   }
   void on_stopped(Error reason) override { stop(std::move(reason)); }
@@ -208,8 +206,8 @@ class NodeImpl final : public Node,
       return blocks_.next(std::move(request), std::move(done));
     if (request.kind() == partition::kTxnLock || request.kind() == partition::kTxnUnlock)
       return txn_locks_.ask(std::move(request), std::move(done));
-    if (request.kind() == partition::kCommit)
-      return coordinator_.commit(std::move(request), std::move(done));
+    if (request.kind() == partition::kCommit || request.kind() == partition::kTxnRead)
+      return coordinator_.ask(std::move(request), std::move(done));
     lock_queues_.add(std::move(request), std::move(asker), std::move(done));
   }
   bool passes_locks(PartitionId partition, const partition::Command& command) override {
@@ -257,7 +255,10 @@ class NodeImpl final : public Node,
 
   // --- Tenancy::Hooks ---
   const Roster& roster() const override { return peers_.roster(); }
-  void on_map() override { tell_waiters_soon(); }
+  void on_map() override {
+    service_.on_map();
+    tell_waiters_soon();
+  }
   void on_shape() override {}
 
   // --- Horizon::Hooks ---

@@ -23,6 +23,7 @@ struct Placement {
 struct Birth {
   partition::Reshaped split;
   bool campaigns = false;  // the parent is led here
+  PartitionId parent = {};
 };
 
 // A partition as its leader sees it.

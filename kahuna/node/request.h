@@ -38,6 +38,8 @@ struct Request {
   bool ephemeral = false;  // of the partition's ephemeral half (ephemeral.h)
   bool own = false;        // asked by a part of this node, on behalf of a client
   bool again = false;      // an earlier attempt may have been executed
+  bool regroups = false;  // Router: kWrongPartition ends it, since its sender divides the work anew
+  bool was_held = false;  // Service: it has waited for a new partition's leader
 
   partition::CommandKind kind() const { return command.kind; }
 };
@@ -76,6 +78,10 @@ struct Response {
 
   bool ok() const { return error.code == ErrorCode::kOk; }
 };
+
+inline constexpr std::string_view kEphemeralKeysApart =
+    "the ephemeral keys of a transaction lie in one partition: give them the same name up to the "
+    "last '/'";
 
 inline Ending ending_of(const Response& response) {
   if (response.answer == Answer::kNotSet && response.body == "locked") return Ending::kConflict;

@@ -31,13 +31,15 @@ void Router::attempt(uint64_t number) {
 void Router::on_response(uint64_t number, Response&& response) {
   Asked& asked = asked_.at(number);
   const ErrorCode code = response.error.code;
-  if (!response.ok()) {
+  const bool is_misplaced = code == ErrorCode::kWrongPartition;
+  if (!response.ok() && !(is_misplaced && asked.request.regroups)) {
+    const bool is_gone = is_misplaced && !service_.map()->find(asked.request.partition);
     // Alone kTooOld says that this was not executed: it was sent for the first time.
     asked.doubtful |= code != ErrorCode::kTooOld && did_it_happen(code) == Happened::kUnknown;
     const auto half = static_cast<uint64_t>(asked.pause.nanos() / 2);
     const Time again =
         host_.clock->now() + Duration::nanos(static_cast<int64_t>(half + random_.below(half + 1)));
-    if (may_retry(code) != Retry::kNever && again < asked.deadline) {
+    if (may_retry(code) != Retry::kNever && again < asked.deadline && !is_gone) {
       SOMETIMES(router_asks_again);
       asked.pause = std::min(asked.pause * 2, kPauseMax);
       asked.timer = host_.clock->call_at(again, [this, number] { attempt(number); });

@@ -5,6 +5,7 @@
 //   Q1 every attempt carries the operation id of the first, so a write happens once at most;
 //   Q2 once an attempt may have happened, nothing but an answer to a later one says what became of
 //      it: the last word is kUnknown otherwise.
+//      A request that regroups is exempt: repeating it must be harmless.
 //
 // Lives on the home loop.
 #pragma once

@@ -37,7 +37,7 @@ void RouterAsks::ask(txn::Request request, Callback<void(Result<txn::Reply>)> do
   asked.command.kind = partition::CommandKind(request.kind);
   const bool takes_numbers =
       asked.command.kind == partition::kSequenceNext || MUTANT(script_runs_under_new_ids);
-  if (request.writes) asked.command.operation = takes_numbers ? own_() : operation_;
+  if (request.writes) asked.command.operation = takes_numbers || has_own_ids_ ? own_() : operation_;
   asked.command.heard = heard_;
   asked.command.key = std::move(request.key);
   asked.command.value = std::move(request.value);

@@ -31,6 +31,8 @@ class RouterAsks final : public txn::Asks {
   void hear(Timestamp time) { heard_ = std::max(heard_, time); }
   // From now on a write that meets somebody's lock is not done, and does not wait for it (request.h, kImpatient).
   void refuse_to_wait() { is_impatient_ = true; }
+  // From now on each write is an operation of its own.
+  void use_own_ids() { has_own_ids_ = true; }
 
  private:
   Router& router_;
@@ -40,7 +42,7 @@ class RouterAsks final : public txn::Asks {
   Timestamp heard_;
   const Time deadline_;
   const bool ephemeral_;
-  bool is_impatient_ = false;
+  bool is_impatient_ = false, has_own_ids_ = false;
 };
 
 }  // namespace kahuna::node

@@ -193,9 +193,8 @@ class Run {
     if ((*committed)->replayed && may_write_) return told_before(**committed);
     if (anchor_is_behind && is_last_word) {
       txn::Attempt first(runner_.ephemeral, {.one_partition = true});
-      const PartitionId home = partition_of(call_.anchor);
       std::erase_if(behind, [&](const Write& write) {
-        const bool is_there = partition_of(write.key) == home;
+        const bool is_there = partition::space_of(write.key) == partition::space_of(call_.anchor);
         if (is_there) put(first, write);
         return is_there;
       });
@@ -204,14 +203,11 @@ class Run {
       if (!said) return {.error = said.error()};
       if (*said && (*said)->replayed) return told_before(**said);
     }
-    put_behind(std::move(behind));
+    put_behind(behind);
     Response response =
         script_answer(ran_of({.outcome = std::move(outcome)}), (*committed)->version);
     response.provisional = may_write_ && written == 0 && !is_last_word;
     return response;
-  }
-  PartitionId partition_of(const std::string& key) const {
-    return call_.map.owner_of(partition::position_of(key)).id;
   }
 
   static void put(txn::Attempt& attempt, const Write& write) {
@@ -225,16 +221,27 @@ class Run {
     }
   }
 
-  // In each partition of theirs at once. Nobody validates what was read there, and a node that dies meanwhile
+  // Each bucket at once, since no split parts it. Nobody validates what was read there, and a node that dies meanwhile
   // takes with it what is left.
-  void put_behind(std::vector<Write> writes) {
-    std::map<PartitionId, std::vector<Write>> parts;
-    for (Write& write : writes) parts[partition_of(write.key)].push_back(std::move(write));
-    for (const auto& [partition, its] : parts) {
-      txn::Attempt attempt(runner_.ephemeral, {.one_partition = true});
-      for (const Write& write : its) put(attempt, write);
-      (void)attempt.commit(s_);
-    }
+  void put_behind(const std::vector<Write>& writes) {
+    if (writes.empty()) return;
+    runner_.ephemeral.use_own_ids();  // several buckets may share a partition
+    std::map<std::string_view, txn::Attempt> buckets;
+    const txn::TransactionOptions options{.one_partition = true};
+    for (const Write& write : writes)
+      put(buckets.try_emplace(partition::space_of(write.key), runner_.ephemeral, options)
+              .first->second,
+          write);
+    struct Commits {
+      size_t left;
+      Callback<void()> wake;
+    };
+    auto commits = std::make_shared<Commits>(Commits{buckets.size(), s_.waker()});
+    for (auto& [bucket, attempt] : buckets)
+      attempt.commit([commits](const Result<std::optional<txn::Committed>>&) {
+        if (--commits->left == 0) commits->wake();
+      });
+    while (commits->left > 0) s_.park();
   }
 
   Suspend s_;

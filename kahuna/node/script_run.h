@@ -5,7 +5,6 @@
 #include <vector>
 
 #include "kahuna/node/script_store.h"
-#include "kahuna/partition/map.h"
 #include "kahuna/script/settings.h"
 
 namespace kahuna::node {
@@ -15,7 +14,6 @@ struct ScriptCall {
   const std::vector<script::Parameter>& parameters;
   const script::Settings& settings;
   const std::string& anchor;
-  const partition::Map& map;
   bool in_one_partition = false;  // all its keys
   bool is_ephemeral = false;      // ... which are ephemeral ones
   bool again = false;             // an earlier run may have been committed

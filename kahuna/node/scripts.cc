@@ -22,6 +22,10 @@ Response refused(Error error) {
   return {.error = std::move(error)};
 }
 
+Response split_meanwhile() {
+  return refused({ErrorCode::kWrongPartition, "the script's partition was split; try again"});
+}
+
 // A lock that somebody holds is a conflict, and not waited for.
 bool is_impatient(const Request& request) {
   const auto body = Body<scripts::Run>::read(request.command.body);
@@ -151,17 +155,23 @@ void Scripts::begin(Request&& request, const std::string& hash, Program program,
                     std::min(Duration::millis(settings->timeout_ms), asked->request.timeout);
 
   const std::optional<PartitionId> home = home_of(*asked);
-  const NodeId leader = home ? world_.partitions.leader_of(*home) : NodeId();
+  const NodeId leader = home ? world_.service.leader_of(*home) : NodeId();
   if (leader && leader != world_.self() && !asked->request.forwarded) {
     Request there = asked->request;
     there.forwarded = true;
     return world_.service.ask_by_way_of(leader, std::move(there),
-                                        [this, asked, home](Response&& response) {
+                                        [this, asked, home, leader](Response&& response) {
+                                          world_.service.note_answer(*home, leader, response);
                                           if (!response.route)
                                             response.route = world_.service.route_of(*home);
                                           asked->done(std::move(response));
                                         });
   }
+  if (home && leader != world_.self())
+    asked->done = [this, home, done = std::move(asked->done)](Response&& response) mutable {
+      response.route = world_.service.route_of(*home);
+      done(std::move(response));
+    };
   if (home && leader == world_.self() && fits_one_turn(*asked))
     return asked->durable.empty() ? run_in_one_turn(asked, *home) : plan_in_one_turn(asked, *home);
   run_in_fiber(asked);
@@ -180,7 +190,7 @@ Result<> Scripts::look_over(Asked& asked) const {
       const partition::PositionRange range = partition::positions_of_space(key);
       const partition::Descriptor& owner = world_.map.owner_of(range.start);
       add(partitions, owner.id);
-      if (!owner.end.empty() && range.end > owner.end)
+      if (!command.ephemeral && !owner.covers(range))
         add(partitions, world_.map.owner_of(owner.end).id);
       continue;
     }
@@ -189,7 +199,7 @@ Result<> Scripts::look_over(Asked& asked) const {
         !sound)
       return fail(ErrorCode::kInvalid,
                   sound.error().text + " at line " + std::to_string(command.line));
-    add(partitions, world_.map.owner_of(partition::position_of(key)).id);
+    add(partitions, world_.service.partition_of(key, command.ephemeral));
     std::string& anchor = command.ephemeral ? ephemeral_anchor : asked.anchor;
     if (command.writes() && anchor.empty()) anchor = key;
   }
@@ -323,6 +333,7 @@ void Scripts::run_in_one_turn(const Shared& asked, PartitionId home) {
           SOMETIMES(script_is_too_long_for_one_turn);
           return run_in_fiber(asked);
         }
+        if (reply.outcome == partition::Outcome::kOutOfRange) return asked->done(split_meanwhile());
         if (reply.outcome == partition::Outcome::kTooOld)
           return asked->done(
               refused({ErrorCode::kTooOld,
@@ -344,6 +355,8 @@ void Scripts::run_in_fiber(const Shared& asked) {
   ++running_;
   world_.fibers.spawn("script", [this, asked](Suspend s) {
     Response response = carry_out(s, *asked);
+    if (response.error.code == ErrorCode::kInvalid && response.error.text == kEphemeralKeysApart)
+      response = split_meanwhile();
     --running_;
     asked->done(std::move(response));
   });
@@ -392,7 +405,6 @@ Response Scripts::carry_out(Suspend s, const Asked& asked) {
        .parameters = asked.parameters,
        .settings = asked.settings,
        .anchor = asked.anchor,
-       .map = world_.map,
        // One that only reads has its place by the time at which it reads.
        .in_one_partition = is_ephemeral || (asked.durable.size() == 1 && asked.program->may_write &&
                                             !asked.settings.locks),

@@ -2,14 +2,18 @@
 
 #include <algorithm>
 
+#include "kahuna/node/pieces.h"
 #include "kahuna/node/roster.h"
 #include "kahuna/node/status.h"
 #include "kahuna/node/txn_locks.h"
 #include "kahuna/partition/kinds.h"
 #include "kahuna/partition/lock.h"
 #include "kahuna/partition/position.h"
+#include "kahuna/partition/reshape.h"
 #include "kahuna/partition/transactions.h"
 #include "runtime/probe.h"
+#include "schemas/body.h"
+#include "schemas/txn_generated.h"
 
 namespace kahuna::node {
 namespace {
@@ -30,16 +34,13 @@ Error leaderless(PartitionId id) {
 
 bool writes(CommandKind kind) {
   const partition::Kind* known = partition::find_kind(kind);
-  return kind == kMembersRequest || kind == kHoldRequest || kind == kScriptRequest || (known && known->writes());
+  return kind == kMembersRequest || kind == kHoldRequest || kind == kScriptRequest ||
+         (known && known->writes());
 }
 
 // It names its partition, and no key.
 bool is_of_a_partition(CommandKind kind) {
   return partition::find_kind(kind)->names_a_partition;
-}
-
-bool is_scan(CommandKind kind) {
-  return kind == CommandKind::kScan || kind == partition::kRange;
 }
 
 // What the replicas made of a command, for whoever asked for it.
@@ -106,10 +107,14 @@ class Once final : public Service::Asker {
 }  // namespace
 
 Service::Service(Host& host, Partitions& partitions, Hooks& hooks, const Options& options)
-    : host_(host), partitions_(partitions), hooks_(hooks), options_(options),
+    : host_(host),
+      partitions_(partitions),
+      hooks_(hooks),
+      options_(options),
       meter_(*host.clock, options.slow_request, options.on_slow_request) {}
 
 Service::~Service() {
+  for (const auto& [partition, held] : held_) host_.clock->cancel(held.timer);
   host_.clock->cancel(timer_);
 }
 
@@ -154,10 +159,12 @@ Result<> Service::judge(const Request& request) {
                                          std::to_string(static_cast<int>(kind)) +
                                          "; this server is older than its client");
   if (request.ephemeral && known->is_durable)
-    return fail(ErrorCode::kInvalid, "leases, sequences and transactions of several partitions are never ephemeral");
-  if (request.ephemeral && request.at == kFresh)
     return fail(ErrorCode::kInvalid,
-                "a transaction over ephemeral keys names their bucket (TransactionOptions::bucket)");
+                "leases, sequences and transactions of several partitions are never ephemeral");
+  if (request.ephemeral && request.at == kFresh)
+    return fail(
+        ErrorCode::kInvalid,
+        "a transaction over ephemeral keys names their bucket (TransactionOptions::bucket)");
   if (request.ephemeral && request.at != kLatest)
     return fail(ErrorCode::kInvalid, "ephemeral data has no snapshots: read by revision");
   if (is_of_a_partition(kind)) return {};
@@ -183,8 +190,8 @@ void Service::ask(Request& request, Origin origin) {
     if (request.forwarded) hear(command.watermark);
     if (!credible(command.watermark) || !credible(command.operation.birth))
       return refuse(origin, {ErrorCode::kInvalid,
-                            "the request's birth or watermark is beyond anything that this "
-                            "cluster can have told; start the client anew"});
+                             "the request's birth or watermark is beyond anything that this "
+                             "cluster can have told; start the client anew"});
     hear(command.watermark);
   }
   if (request.kind() == kStatusRequest)
@@ -217,17 +224,65 @@ void Service::ask(Request& request, Origin origin) {
   if (in_flight() >= options_.requests_max && !request.own && !kind->is_of_nodes)
     return refuse(origin, overloaded());
   if (!request.forwarded && is_news(request)) return check_time(request, std::move(origin));
+  route(request, std::move(origin));
+}
 
-  // A bucket is a key's text before its last '/': its positions are those of the key "bucket/".
-  PartitionId id = request.partition;
-  if (!is_of_a_partition(request.kind()))
-    id = map_->owner_of(is_scan(request.kind())
-                            ? partition::positions_of_space(command.key).start
-                            : partition::position_of(command.key))
-             .id;
-  else if (!map_->find(id))
-    return refuse(origin, {ErrorCode::kWrongPartition, "there is no such partition"});
+void Service::route(Request& request, Origin origin) {
+  const partition::Descriptor* owner = nullptr;
+  if (is_of_a_partition(request.kind())) {
+    owner = map_->find(request.partition);
+    if (!owner) return refuse(origin, {ErrorCode::kWrongPartition, "there is no such partition"});
+  } else {
+    const partition::PositionRange reach = reach_of(request);
+    owner = &map_->owner_of(reach.start);
+    if (!reach.end.empty() && !owner->covers(reach)) {
+      if (closed_ && !request.own) return refuse(origin, stopping());
+      const Token token = add(request, owner->id, std::move(origin));
+      return ask_in_pieces(*this, std::move(request), [this, token](Response&& response) {
+        if (response.page)
+          if (auto taken = admit(token); !taken) response = {.error = std::move(taken.error())};
+        if (pending_.find(token)) finish(token, std::move(response));
+      });
+    }
+  }
+  const PartitionId id = owner->id;
+  if (owner->generation > 1 && host_.clock->now() < holds_until_ && !request.was_held && !closed_ &&
+      !leader_of(id))
+    return hold(request, id, std::move(origin));
   if (is_served_here(request, id, origin)) serve(request, id, std::move(origin));
+}
+
+void Service::hold(Request& request, PartitionId id, Origin origin) {
+  SOMETIMES(request_waits_for_a_new_partition);
+  const Token token = add(request, id, std::move(origin));
+  pending_.find(token)->writes = false;  // nothing is proposed yet
+  request.was_held = true;
+  Held& held = held_[id];
+  held.requests.emplace_back(token, std::move(request));
+  if (!held.timer) held.timer = host_.clock->call_at(holds_until_, [this, id] { release(id); });
+}
+
+void Service::on_leader(PartitionId id) {
+  const auto held = held_.find(id);
+  if (held == held_.end() || !partitions_.leader_of(id)) return;
+  // In a turn of its own, since the replica is in the middle of a step.
+  host_.clock->cancel(held->second.timer);
+  held->second.timer = host_.clock->call_at(host_.clock->now(), [this, id] { release(id); });
+}
+
+void Service::release(PartitionId id) {
+  auto held = held_.extract(id);
+  for (auto& [token, request] : held.mapped().requests)
+    if (pending_.find(token)) route(request, pending_.take(token).origin);
+  consider_idle();
+}
+
+bool Service::is_near(const Request& request, PartitionId id) const {
+  const auto lies_in =
+      request.kind() == partition::kCommit ? partition::lies_in : partition::earlier_reads_lie_in;
+  const partition::Descriptor& owner = *map_->find(id);
+  return request.ephemeral ? lies_in(partition::whole_spaces(owner), request.command.body)
+                           : lies_in(owner, request.command.body);
 }
 
 Error Service::blocked() {
@@ -262,10 +317,11 @@ NodeId Service::leader_of(PartitionId partition) {
 }
 
 void Service::note_answer(PartitionId partition, NodeId asked, const Response& response) {
-  if (response.ok()) return hints_.hit(partition, asked);
-  if (may_retry(response.error.code) == Retry::kNever) return;
   const std::optional<Route>& route = response.route;
   const bool names_one = route && route->partition.id == partition && route->leader != self_;
+  // Any node runs a script, and then names the leader.
+  if (response.ok() && (!names_one || route->leader == asked)) return hints_.hit(partition, asked);
+  if (!response.ok() && may_retry(response.error.code) == Retry::kNever) return;
   hints_.miss(partition, asked, names_one ? route->leader : NodeId());
 }
 
@@ -281,7 +337,8 @@ bool Service::is_news(const Request& request) const {
 void Service::check_time(Request& request, Origin origin) {
   SOMETIMES(client_has_heard_more_than_its_node);
   const Token token = add(request, kMetaPartition, std::move(origin));
-  const Duration patience = request.timeout > Duration() ? request.timeout : options_.request_timeout;
+  const Duration patience =
+      request.timeout > Duration() ? request.timeout : options_.request_timeout;
   const Time until = host_.clock->now() + patience;
   auto go_on = [this, token, request = std::move(request)](Timestamp) mutable {
     if (!pending_.find(token)) return;
@@ -349,9 +406,9 @@ void Service::move_leader(Request& request, Origin origin) {
                                             "; 'kahuna status --json' lists them"});
   const NodeId to = hooks_.node_named(request.command.key);
   if (!to)
-    return refuse(origin, {ErrorCode::kInvalid, "no node of this cluster is named '" +
-                                                    request.command.key +
-                                                    "'; 'kahuna status' lists them"});
+    return refuse(origin,
+                  {ErrorCode::kInvalid, "no node of this cluster is named '" + request.command.key +
+                                            "'; 'kahuna status' lists them"});
   if (!is_served_here(request, id, origin)) return;
   const Token token = add(request, id, std::move(origin));
   auto moved = [this, token, id](Result<> moved) {
@@ -389,9 +446,8 @@ void Service::fulfil(Token token, const Request& request) {
   command.operation = request.command.operation;
   command.watermark = heard_.stamp;
   auto accepted =
-      partitions_.propose(kMetaPartition, std::move(command), [this, token](auto reply) {
-        on_write(token, std::move(reply));
-      });
+      partitions_.propose(kMetaPartition, std::move(command),
+                          [this, token](auto reply) { on_write(token, std::move(reply)); });
   if (!accepted) finish(token, {.error = std::move(accepted.error())});
 }
 
@@ -416,6 +472,14 @@ void Service::serve(Request& request, PartitionId id, Origin origin) {
   partition::Command& command = request.command;
   if (command.kind == partition::kTxnLock || command.kind == partition::kTxnUnlock)
     return ask_part(request, id, std::move(origin));
+  if (command.kind == partition::kTxnRead && !is_near(request, id)) {
+    if (!request.ephemeral) return ask_part(request, id, std::move(origin));
+    // A split has parted the buckets of a script. The script begins anew, as after a conflict.
+    return origin.answer({.answer = Answer::kFound, .body = make_body([](auto& builder) {
+                                                      return txn::CreateChecked(builder,
+                                                                                /*holds=*/false);
+                                                    })});
+  }
   if (!writes(request.kind())) {
     if (request.at == kFresh) return read_at_new_time(request, id, std::move(origin));
     const Token token = add(request, id, std::move(origin));
@@ -442,29 +506,26 @@ void Service::serve(Request& request, PartitionId id, Origin origin) {
   const bool of_transaction = partition::find_kind(command.kind)->judges_itself;
   if (of_transaction && body > 2 * options_.value_bytes_max)
     return refuse(origin, {ErrorCode::kTooLarge, "a transaction may write and read " +
-                                                    std::to_string(2 * options_.value_bytes_max) +
-                                                    " bytes at most, names of keys included"});
+                                                     std::to_string(2 * options_.value_bytes_max) +
+                                                     " bytes at most, names of keys included"});
   if ((!of_transaction && command.value.size() + body > options_.value_bytes_max) ||
       (comparand && comparand->size() > options_.value_bytes_max))
-    return refuse(origin, {ErrorCode::kTooLarge, "this node takes values of at most " +
-                                                    std::to_string(options_.value_bytes_max) +
-                                                    " bytes"});
+    return refuse(origin,
+                  {ErrorCode::kTooLarge, "this node takes values of at most " +
+                                             std::to_string(options_.value_bytes_max) + " bytes"});
   if (command.kind == partition::kLock && !request.own) {
     if (partition::is_attempt(command.body))
       return refuse(origin, {ErrorCode::kInvalid, "only a leader tries again"});
-    if (partition::lock_wait_ms(command.body) > 0)
-      return ask_part(request, id, std::move(origin));
+    if (partition::lock_wait_ms(command.body) > 0) return ask_part(request, id, std::move(origin));
   }
   if (command.kind == partition::kSequenceNext && !request.own)
     return ask_part(request, id, std::move(origin));
-  const bool coordinated = command.kind == partition::kCommit &&
-                           (!partition::lies_in(*map_->find(id), command.body) ||
-                            (!request.ephemeral && partition::only_reads(command.body)));
+  const bool coordinated =
+      command.kind == partition::kCommit &&
+      (!is_near(request, id) || (!request.ephemeral && partition::only_reads(command.body)));
   if (coordinated) {
     if (!request.ephemeral) return ask_part(request, id, std::move(origin));
-    return refuse(origin, {ErrorCode::kInvalid,
-                           "the ephemeral keys of a transaction lie in one partition: give them the "
-                           "same name up to the last '/'"});
+    return refuse(origin, {ErrorCode::kInvalid, std::string(kEphemeralKeysApart)});
   }
   if (request.age == kImpatient && !passes_locks(id, request))
     return origin.answer({.answer = Answer::kNotSet, .body = "locked"});
@@ -489,28 +550,34 @@ bool Service::passes_locks(PartitionId id, const Request& request) {
 }
 
 void Service::read(Token token, ReadRequest request) {
-  auto accepted = partitions_.read(
-      std::move(request),
-      {.admit = [this, token] { return admit(token); },
-       .done = [this, token](auto found) { on_read(token, std::move(found)); }});
+  auto accepted =
+      partitions_.read(std::move(request),
+                       {.admit = [this, token] { return admit(token); },
+                        .done = [this, token](auto found) { on_read(token, std::move(found)); }});
   if (!accepted) on_read(token, fail(std::move(accepted.error())));
 }
 
 void Service::read_at_new_time(Request& request, PartitionId id, Origin origin) {
   const Token token = add(request, id, std::move(origin));
-  const Duration patience = request.timeout > Duration() ? request.timeout : options_.request_timeout;
+  const Duration patience =
+      request.timeout > Duration() ? request.timeout : options_.request_timeout;
   const Time until = host_.clock->now() + patience;
-  auto go_on = [this, token, id, request = std::move(request)](Timestamp now) mutable {
+  auto go_on = [this, token, request = std::move(request)](Timestamp now) mutable {
     if (!pending_.find(token)) return;
     request.at = now;
     Pending waiting = pending_.take(token);
-    serve(request, id, std::move(waiting.origin));
+    route(request, std::move(waiting.origin));
     consider_idle();
   };
   hooks_.ask_timestamp(std::move(go_on), until);
 }
 
 void Service::ask_part(Request& request, PartitionId id, Origin origin) {
+  // A node without a replica guesses the leader. Locks that were granted here would bind nobody.
+  if (partitions_.leader_of(id) != self_) {
+    partitions_.wake(id);
+    return refuse(origin, {ErrorCode::kNotLeader, "this node does not lead the partition"}, id);
+  }
   CountedPtr<Asker> asker = origin.asker;
   const Token token = add(request, id, std::move(origin));
   if (request.timeout <= Duration()) request.timeout = options_.request_timeout;
@@ -545,11 +612,11 @@ void Service::apply_ephemeral(Token token, PartitionId id, partition::Command& c
   command.heard = std::max(command.heard, heard_.version);
   const std::optional<Unlock> unlock = unlock_in(command);
   ReadRequest request{.partition = id, .ephemeral = true, .command = std::move(command)};
-  auto accepted = partitions_.read(
-      std::move(request), {.done = [this, token](Result<ReadAnswer> answer) {
-        if (!answer) return on_write(token, fail(std::move(answer.error())));
-        on_write(token, *std::move(answer->reply));
-      }});
+  auto accepted =
+      partitions_.read(std::move(request), {.done = [this, token](Result<ReadAnswer> answer) {
+                         if (!answer) return on_write(token, fail(std::move(answer.error())));
+                         on_write(token, *std::move(answer->reply));
+                       }});
   if (!accepted) return on_write(token, fail(std::move(accepted.error())));
   if (unlock) hooks_.on_unlock(unlock->lock, /*ephemeral=*/true, unlock->body);
 }
@@ -600,7 +667,8 @@ void Service::on_leaders() {
     const Pending* pending = pending_.find(token);
     if (!pending || pending->kind != partition::kLock || !pending->forwarded_to) continue;
     const PartitionId partition = pending->partition;
-    const NodeId leader = partitions_.leader_of(partition);
+    NodeId leader = partitions_.leader_of(partition);
+    if (!leader) leader = hints_.confirmed(partition);
     if (!leader || pending->forwarded_to == leader) continue;
     SOMETIMES(request_waits_at_a_former_leader);
     finish(token, {.error = {ErrorCode::kUnknown, "the partition's leader changed meanwhile"},
@@ -677,7 +745,8 @@ void Service::on_read(Token token, Result<ReadAnswer> found) {
     return;
   }
   if (!found)
-    return finish(token, {.error = std::move(found.error()), .route = route_of(pending->partition)});
+    return finish(token,
+                  {.error = std::move(found.error()), .route = route_of(pending->partition)});
   Response response;
   response.at = pending->at;
   response.body = std::move(found->body);
@@ -699,13 +768,15 @@ void Service::on_read(Token token, Result<ReadAnswer> found) {
   finish(token, std::move(response));
 }
 
-PartitionId Service::partition_of(std::string_view key) const {
-  return map_->owner_of(partition::position_of(key)).id;
+PartitionId Service::partition_of(std::string_view key, bool ephemeral) const {
+  const std::string position = partition::position_of(key);
+  return map_->owner_of(ephemeral ? partition::space_start(position) : position).id;
 }
 
 std::optional<Route> Service::route_of(PartitionId partition) const {
   if (partition == kMetaPartition) return std::nullopt;
-  const partition::Descriptor* owner = map_->find(partition);
+  // In the map a parent stands for its unknown children. With that range its generation would hide them from a client.
+  const partition::Descriptor* owner = map_->learned(partition);
   if (!owner) return std::nullopt;
   NodeId leader = partitions_.leader_of(partition);
   if (!leader) leader = hints_.confirmed(partition);

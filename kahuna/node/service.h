@@ -8,7 +8,8 @@
 //      this node has heard than all writes of many years is refused, and not heard. However many
 //      clients push, they come to half of what stamps may reach, and there all go on;
 //   S6 a client that does not take what it reads gets no more: above a mark of unsent answers its
-//      reads end with kOverloaded, before anything is read.
+//      reads end with kOverloaded, before anything is read;
+//   S7 a request for the child of a split waits a moment for its first leader, so that its client does not back off.
 //
 // Lives on the home loop. Knows no protocol: front doors turn theirs into requests (request.h).
 #pragma once
@@ -96,6 +97,7 @@ class Service {
 
   static constexpr Duration kDeadlineGrain = Duration::millis(64);
   static constexpr Duration kTimeoutMax = Duration::seconds(300);
+  static constexpr Duration kHoldMax = Duration::millis(100);  // S7
 
   Service(Host& host, Partitions& partitions, Hooks& hooks, const Options& options);
   ~Service();
@@ -125,6 +127,10 @@ class Service {
   // Partitions have other leaders: requests that wait for locks at the former ones end. Looks at all that is
   // in flight.
   void on_leaders();
+  // The map has changed, or that partition has another leader (S7).
+  void on_map() { holds_until_ = host_.clock->now() + kHoldMax; }
+  void on_leader(PartitionId partition);
+  bool is_closed() const { return closed_; }
 
   // How far a client's knowledge may be ahead of this node's (S5). Every write is one step.
   static constexpr uint64_t kLeadMax = uint64_t{1} << 40;
@@ -147,7 +153,7 @@ class Service {
     hear(heard.stamp);
     heard_.version = std::max(heard_.version, heard.version);
   }
-  PartitionId partition_of(std::string_view key) const;  // once it is open
+  PartitionId partition_of(std::string_view key, bool ephemeral = false) const;  // once it is open
   // The node to ask: the leader as the replica here knows it, or else a guess. None: there is no leader at the moment.
   NodeId leader_of(PartitionId partition);
   // Hints learn from the answers to requests that others have sent to leader_of().
@@ -181,13 +187,24 @@ class Service {
     Origin origin;
     partition::CommandKind kind{};
     PartitionId partition;
-    NodeId forwarded_to;  // none: local
+    NodeId forwarded_to;     // none: local
     bool to_leader = false;  // ... as the partition's leader
     bool writes = false;
-    Timestamp at;         // of a read; 0: the latest
+    Timestamp at;  // of a read; 0: the latest
+  };
+
+  struct Held {
+    std::vector<std::pair<Token, Request>> requests;
+    TimerId timer = 0;
   };
 
   void ask(Request& request, Origin origin);
+  // Finds the partitions of a sound request by the map of this turn.
+  void route(Request& request, Origin origin);
+  void hold(Request& request, PartitionId partition, Origin origin);
+  void release(PartitionId partition);
+  // Whether a `commit` or a `txn-read` needs that partition alone.
+  bool is_near(const Request& request, PartitionId partition) const;
   Meter::Operation& operation_of(partition::CommandKind kind);
   // The request names a time that this node has not heard of. It may have been issued since.
   bool is_news(const Request& request) const;
@@ -219,7 +236,8 @@ class Service {
   Result<> admit(Token token);
   void finish(Token token, Response&& response);
   void consider_idle();
-  void refuse(const Origin& origin, Error error, std::optional<PartitionId> partition = std::nullopt);
+  void refuse(const Origin& origin, Error error,
+              std::optional<PartitionId> partition = std::nullopt);
   void expire();
   void forget_ended();
   Error stopping() const;
@@ -228,12 +246,15 @@ class Service {
   Partitions& partitions_;
   Hooks& hooks_;
   const Options& options_;
-  LeaderHints hints_{[this](PartitionId id, bool widely) { return hooks_.possible_leaders(id, widely); }};
+  LeaderHints hints_{
+      [this](PartitionId id, bool widely) { return hooks_.possible_leaders(id, widely); }};
   NodeId self_;
   const partition::Map* map_ = nullptr;  // none until open()
   Heard heard_;
 
   Waiting<Pending> pending_;
+  std::map<PartitionId, Held> held_;
+  Time holds_until_;
   AnswerDoor answer_door_;
   bool closed_ = false;
   Callback<void()> idle_;  // to be told when closed

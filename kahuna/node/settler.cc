@@ -7,6 +7,7 @@
 #include "kahuna/partition/position.h"
 #include "runtime/probe.h"
 #include "schemas/body.h"
+#include "schemas/tables.h"
 #include "schemas/txn_generated.h"
 
 namespace kahuna::node {
@@ -20,24 +21,42 @@ txn::Id id_of(const OperationId& id) {
 
 void Settler::settle(const OperationId& id, const std::string& anchor, Timestamp commit,
                      const std::vector<std::string>& keys) {
-  auto txn = std::make_shared<Decided>(Decided{id, anchor, commit});
-  const PartitionId home = map_.owner_of(partition::position_of(anchor)).id;
-  std::map<PartitionId, std::vector<std::string>> parts;
+  auto txn = std::make_shared<Decided>(Decided{id, anchor, commit, host_.clock->now() + kPatience});
+  const partition::Descriptor& home = map_.owner_of(partition::position_of(anchor));
+  Part others{txn, {}};
   for (const std::string& key : keys)
-    if (const PartitionId owner = map_.owner_of(partition::position_of(key)).id; owner != home)
-      parts[owner].push_back(key);
-  txn->left = parts.size();
-  if (parts.empty() || MUTANT(forgotten_before_it_is_settled)) forget_soon(txn);
+    (home.contains(partition::position_of(key)) ? txn->beside : others.keys).push_back(key);
+  if (MUTANT(forgotten_before_it_is_settled)) forget_soon(txn);
+  txn->left = 1;
+  divide(std::move(others));
+}
+
+void Settler::divide(Part part) {
+  std::map<PartitionId, std::vector<std::string>> parts;
+  for (std::string& key : part.keys) {
+    const PartitionId owner = map_.owner_of(partition::position_of(key)).id;
+    parts[owner].push_back(std::move(key));
+  }
+  part.txn->left += parts.size();
+  if (--part.txn->left == 0) forget_soon(part.txn);
   for (auto& [partition, its] : parts) {
     Queue& queue = queues_[partition];
-    if (queue.parts.size() < kQueuedMax) queue.parts.push_back({txn, std::move(its)});
+    if (queue.parts.size() < kQueuedMax) queue.parts.push_back({part.txn, std::move(its)});
     send(partition);
   }
 }
 
+void Settler::divide_soon(Part part) {
+  SOMETIMES(settling_meets_another_map);
+  if (host_.clock->now() >= part.txn->until || refused_.size() >= kQueuedMax) return;
+  refused_.push_back(std::move(part));
+  arm();
+}
+
 void Settler::send(PartitionId partition) {
   Queue& queue = queues_[partition];
-  if (queue.busy || queue.parts.empty()) return;
+  if (queue.busy) return;
+  if (queue.parts.empty()) return void(queues_.erase(partition));
   queue.busy = true;
   size_t count = 0;
   for (size_t bytes = 0; count < std::min(queue.parts.size(), kAtOnce) && bytes < kBytesAtOnce;
@@ -67,9 +86,12 @@ void Settler::send(PartitionId partition) {
   });
   Request request = txn_request(partition::kSettle, parts[0].txn->id, parts[0].keys[0], body);
   request.command.heard = heard;
+  request.regroups = true;
   router_.ask(std::move(request), host_.clock->now() + kPatience,
               [this, partition, parts = std::move(parts)](Response&& response) {
                 queues_[partition].busy = false;
+                if (response.error.code == ErrorCode::kWrongPartition)
+                  for (const Part& part : parts) divide_soon(part);
                 if (response.ok())
                   for (const Part& part : parts)
                     if (--part.txn->left == 0) forget_soon(part.txn);
@@ -79,21 +101,41 @@ void Settler::send(PartitionId partition) {
 
 void Settler::forget_soon(const std::shared_ptr<Decided>& txn) {
   settled_[map_.owner_of(partition::position_of(txn->anchor)).id].push_back(txn);
-  if (!timer_)
-    timer_ = host_.clock->call_at(host_.clock->now() + kForgetPause, [this] { forget(); });
+  arm();
 }
 
-void Settler::forget() {
-  timer_ = 0;
-  for (auto& [partition, all] : std::exchange(settled_, {})) {
-    const std::string body = make_body([&](auto& builder) {
-      std::vector<txn::Id> names;
-      for (const auto& txn : all) names.push_back(id_of(txn->id));
-      return txn::CreateForget(builder, builder.CreateVectorOfStructs(names));
-    });
-    router_.ask(txn_request(partition::kTxnForget, all[0]->id, all[0]->anchor, body),
-                host_.clock->now() + kPatience, [](Response&&) {});
+void Settler::arm() {
+  if (timer_) return;
+  timer_ = host_.clock->call_at(host_.clock->now() + kForgetPause, [this] {
+    timer_ = 0;
+    for (Part& part : std::exchange(refused_, {})) divide(std::move(part));
+    for (auto& [partition, all] : std::exchange(settled_, {})) forget(std::move(all));
+  });
+}
+
+void Settler::forget(std::vector<std::shared_ptr<Decided>> all) {
+  std::vector<txn::Id> names;
+  std::vector<std::string> positions;
+  for (const auto& txn : all) {
+    names.push_back(id_of(txn->id));
+    positions.push_back(partition::position_of(txn->anchor));
+    for (const std::string& key : txn->beside) positions.push_back(partition::position_of(key));
   }
+  const std::string body = make_body([&](auto& builder) {
+    const auto [least, most] = std::ranges::minmax_element(positions);
+    const auto first = bytes_in(builder, *least), last = bytes_in(builder, *most);
+    return txn::CreateForget(builder, builder.CreateVectorOfStructs(names), first, last);
+  });
+  Request request = txn_request(partition::kTxnForget, all[0]->id, all[0]->anchor, body);
+  request.regroups = true;
+  router_.ask(std::move(request), host_.clock->now() + kPatience,
+              [this, all = std::move(all)](Response&& response) {
+                if (response.error.code != ErrorCode::kWrongPartition) return;
+                for (const auto& txn : all) {
+                  ++txn->left;
+                  divide_soon({txn, std::exchange(txn->beside, {})});
+                }
+              });
 }
 
 }  // namespace kahuna::node

@@ -2,6 +2,9 @@
 // and then their anchors forget them. Nobody waits for it. What is left undone, the leader of the partition
 // where it lies will find (groups_transactions.cc).
 //
+// Decide has settled the keys in the anchor's partition, but this node's map may not know of a split. So the anchor forgets
+// only if it still owns those keys. A key that has left and come back has no intent, since a merge takes none.
+//
 // Lives on the home loop.
 #pragma once
 
@@ -36,7 +39,9 @@ class Settler {
     OperationId id;
     std::string anchor;
     Timestamp commit;
-    size_t left = 0;  // partitions
+    Time until;                            // then the leaders see to the rest
+    std::vector<std::string> beside = {};  // keys that Decide is taken to have settled
+    size_t left = 0;                       // parts
   };
   struct Part {
     std::shared_ptr<Decided> txn;
@@ -46,16 +51,21 @@ class Settler {
     std::vector<Part> parts;
     bool busy = false;
   };
+  // Replaces a part by one for each of its partitions.
+  void divide(Part part);
+  void divide_soon(Part part);
+  void arm();
   void send(PartitionId partition);
   void forget_soon(const std::shared_ptr<Decided>& txn);
-  void forget();
+  void forget(std::vector<std::shared_ptr<Decided>> all);
 
   Host& host_;
   Router& router_;
   const partition::Map& map_;
   std::map<PartitionId, Queue> queues_;
   std::map<PartitionId, std::vector<std::shared_ptr<Decided>>>
-      settled_;  // by their anchors' partitions
+      settled_;                // by their anchors' partitions
+  std::vector<Part> refused_;  // by their partitions, as out of range
   TimerId timer_ = 0;
 };
 

@@ -82,7 +82,8 @@ void TxnLocks::ask(Request&& request, Done done) {
   const std::string from = body ? text_of((*body)->from()) : std::string();
   if (from.empty())
     return done(Response{.error = {ErrorCode::kInvalid, "the request's body is not understood"}});
-  const PartitionId partition = owner_of_(from);
+  const std::string piece = (*body)->piece() ? text_of((*body)->piece()) : from;
+  const PartitionId partition = owner_of_(piece);
   const txn::LockOwner owner{
       request.command.operation.client,
       (*body)->session() != 0 ? (*body)->session() : request.command.operation.sequence};
@@ -99,7 +100,8 @@ void TxnLocks::ask(Request&& request, Done done) {
                 .firm = (*body)->firm(),
                 .owner = owner,
                 .age = Timestamp((*body)->age()),
-                .lasts = kLasts};
+                .lasts = kLasts,
+                .piece = piece};
   if ((*body)->lasts_ms() > 0)
     wish.lasts = std::min(Duration::millis(static_cast<int64_t>(std::min<uint64_t>(
                               (*body)->lasts_ms(), uint64_t(kLastsMax.nanos() / 1'000'000)))),
@@ -123,8 +125,8 @@ void TxnLocks::ask(Request&& request, Done done) {
   SOMETIMES(transaction_waits_for_a_lock);
   const uint64_t number = next_++;
   table.wait(number, std::move(wish), /*holds=*/true);
-  waiters_.emplace(number,
-                   Waiter{partition, std::move(done), {}, now + request.timeout, owner.session});
+  waiters_.emplace(
+      number, Waiter{partition, piece, std::move(done), {}, now + request.timeout, owner.session});
   arm();
 }
 
@@ -155,8 +157,9 @@ bool TxnLocks::await(PartitionId partition, const partition::Command& command,
   for (LockWish& wish : writes_of(command)) {
     if (table.may_write(wish, now)) continue;
     const uint64_t number = next_++;
+    waiters_.emplace(number,
+                     Waiter{partition, wish.range.from, {}, std::move(go_on), now + kWriteWaits});
     table.wait(number, std::move(wish), /*holds=*/false);
-    waiters_.emplace(number, Waiter{partition, {}, std::move(go_on), now + kWriteWaits});
     arm();
     return true;
   }
@@ -184,11 +187,19 @@ void TxnLocks::answer(uint64_t number, Response&& response) {
 
 void TxnLocks::leader_changed() {
   std::vector<uint64_t> gone;
-  for (const auto& [number, waiter] : waiters_)
-    if (!leads_(waiter.partition)) gone.push_back(number);
+  for (const auto& [number, waiter] : waiters_) {
+    if (leads_(waiter.partition) && owner_of_(waiter.position) == waiter.partition) continue;
+    gone.push_back(number);
+    if (const auto table = tables_.find(waiter.partition); table != tables_.end())
+      table->second.drop(number);
+  }
+  for (auto& table : tables_)
+    table.second.release_if(
+        [&](const LockWish& held) { return owner_of_(held.piece) != table.first; });
   std::erase_if(tables_, [this](const auto& table) { return !leads_(table.first); });
   for (const uint64_t number : gone)
     answer(number, {.error = {ErrorCode::kNotLeader, "the partition's leader changed meanwhile"}});
+  resolve_all();
 }
 
 void TxnLocks::arm() {
@@ -216,6 +227,10 @@ void TxnLocks::on_timer() {
       table->second.drop(number);
     answer(number, {.error = {ErrorCode::kTimeout, "an older transaction holds the lock"}});
   }
+  resolve_all();
+}
+
+void TxnLocks::resolve_all() {
   std::vector<PartitionId> partitions;
   for (const auto& [partition, table] : tables_) partitions.push_back(partition);
   for (const PartitionId partition : partitions)

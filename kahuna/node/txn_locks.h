@@ -1,5 +1,5 @@
 // The locks that transactions hold in partitions that are led here (txn/lock_table.h), and who waits for them.
-// After a change of leaders the tables begin empty.
+// A table begins empty after a change of leaders, and in the child of a split.
 //
 // Lives on the home loop.
 #pragma once
@@ -36,6 +36,7 @@ class TxnLocks {
   bool passes(PartitionId partition, const partition::Command& command);
   // ... and if not: `go_on` runs when it is worth another try. False: too many wait already.
   bool await(PartitionId partition, const partition::Command& command, Callback<void()> go_on);
+  // Ends the locks and waits at positions that have another leader or another partition now.
   void leader_changed();
 
   // The locks of ephemeral keys lie in the same partitions, at positions that no persistent key has.
@@ -47,12 +48,14 @@ class TxnLocks {
  private:
   struct Waiter {
     PartitionId partition;
+    std::string position;
     Done done;               // of a lock
     Callback<void()> go_on;  // of a write
     Time until;
     uint64_t session = 0;
   };
   void changed(PartitionId partition);
+  void resolve_all();
   void answer(uint64_t number, Response&& response);
   void arm();
   void on_timer();

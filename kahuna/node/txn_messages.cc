@@ -3,6 +3,7 @@
 #include <utility>
 
 #include "kahuna/partition/kinds.h"
+#include "runtime/probe.h"
 #include "schemas/body.h"
 #include "schemas/tables.h"
 #include "schemas/txn_generated.h"
@@ -37,6 +38,16 @@ Request txn_request(partition::CommandKind kind, const OperationId& id, std::str
   request.command.body = std::move(body);
   request.own = true;
   return request;
+}
+
+Result<> Regrouping::pause(Suspend s) {
+  SOMETIMES(transaction_meets_another_map);
+  const Time again = s.fibers().clock().now() + pause_;
+  if (again >= deadline_)
+    return fail(ErrorCode::kTimeout, "a partition is being split or merged; try again in a moment");
+  pause_ = std::min(pause_ * 2, Router::kPauseMax);
+  s.sleep_until(again);
+  return {};
 }
 
 std::vector<Response> TxnMessages::ask_all(Suspend s, std::vector<Request> requests,

@@ -61,6 +61,18 @@ class TxnMessages {
   Router& router_;
 };
 
+// The pauses of a fiber that waits for a newer map, after partitions have refused keys.
+class Regrouping {
+ public:
+  explicit Regrouping(Time deadline) : deadline_(deadline) {}
+  // kTimeout: the deadline comes first.
+  Result<> pause(Suspend s);
+
+ private:
+  const Time deadline_;
+  Duration pause_ = Router::kPauseMin;
+};
+
 Request txn_request(partition::CommandKind kind, const OperationId& id, std::string key,
                     std::string body);
 

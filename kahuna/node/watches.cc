@@ -9,21 +9,147 @@
 #include "runtime/probe.h"
 #include "schemas/body.h"
 #include "schemas/keys_generated.h"
+#include "schemas/tables.h"
 #include "schemas/watch_generated.h"
 
 namespace kahuna::node {
 
+namespace {
+
+// For a replica that need not wait for events. Then another one is asked.
+constexpr Duration kLegPatience = Duration::seconds(1);
+constexpr size_t kWatchRoundsMax = 4'096;
+constexpr size_t kWatchBytesMax = size_t{4} << 20;  // of answers that are joined
+
+std::vector<watch::Position> position_list(const std::map<PartitionId, Index>& positions) {
+  std::vector<watch::Position> list;
+  for (const auto& [partition, index] : positions)
+    list.emplace_back(partition.value(), index.value());
+  return list;
+}
+
+std::map<PartitionId, Index> position_map(const flatbuffers::Vector<const watch::Position*>* list) {
+  std::map<PartitionId, Index> positions;
+  if (list)
+    for (const watch::Position* each : *list)
+      positions[PartitionId(each->partition())] = Index(each->index());
+  return positions;
+}
+
+Request leg_request(const WatchQuery& query, uint64_t round,
+                    const std::vector<watch::Position>* parts, Duration wait) {
+  Request request{.command = {.kind = kWatchRequest, .key = query.key},
+                  .timeout = wait + kLegPatience,
+                  .forwarded = true};
+  request.command.body = make_body([&](auto& builder) {
+    const auto positions = position_list(query.positions);
+    return watch::CreateWatchDirect(builder, query.prefix, parts ? &positions : nullptr,
+                                    query.from.value(), static_cast<uint64_t>(wait.millis()), parts,
+                                    round);
+  });
+  return request;
+}
+
+}  // namespace
+
 struct Watches::Asked {
-  Request request;
-  std::map<size_t, WatchQuery> queries;  // by loop
-  uint64_t id = 0;
-  size_t left = 0;                   // loops that have not answered
-  std::vector<std::string> answers;  // bodies of the others
-  bool compacted = false;            // one of them does not go back so far
-  bool unheard = false;              // a node did not answer that might
-  std::vector<NodeId> others;        // that were not asked yet
+  // The question of a round to one loop, or to another node.
+  struct Leg {
+    NodeId node;  // none: this one
+    size_t loop = 0;
+    Parts parts;
+    bool waits = false, is_answered = false;
+  };
+  // The search for a replica that can tell of a partition.
+  struct Search {
+    NodeId node;  // none: this one
+    std::set<NodeId> tried = {};
+    bool dropped = false, unheard = false;
+  };
+
+  WatchQuery query;  // without parts
+  Time until;
   Done done;
+  bool begins = false;  // from now on: an error would make its client begin later, and miss events
+  bool is_leg = false;  // of another node's round
+  Parts meant;          // by the last full round
+  std::map<PartitionId, Search> searches;
+  std::vector<std::string> answers;  // that have events, in order
+  size_t bytes = 0, rounds = 0;
+
+  // The round under way.
+  uint64_t round = 0;
+  std::vector<Leg> legs;
+  size_t left = 0;
+  bool is_full = false, is_hurried = false;
+  TimerId timer = 0;
+  std::vector<watch::Position> needs;
+  std::map<PartitionId, watch::Lack> missing;
+
+  // An empty body: the leg has failed.
+  void take(Leg& leg, std::string body) {
+    leg.is_answered = true;
+    const auto read = Body<watch::Events>::read(body);
+    if (!read || !(*read)->events() || !(*read)->needs() || !(*read)->missing()) {
+      for (const auto& [partition, needed] : leg.parts) missing[partition] = watch::Lack::Behind;
+      return;
+    }
+    const watch::Events& told = **read;
+    if (bytes > 0 && bytes + body.size() > kWatchBytesMax) return;  // W2
+    for (const auto& [partition, index] : position_map(told.positions())) {
+      if (index <= query.positions[partition]) continue;
+      query.positions[partition] = index;
+      // Replicas that did not go back far enough may do so now.
+      if (const auto search = searches.find(partition); search != searches.end())
+        search->second = {leg.node};
+    }
+    for (const watch::Position* each : *told.needs()) needs.push_back(*each);
+    for (const watch::Missing* each : *told.missing())
+      missing[PartitionId(each->partition())] = each->lack();
+    if (told.events()->size() == 0) return;
+    bytes += body.size();
+    answers.push_back(std::move(body));
+  }
+
+  void answer() {
+    if (rounds == 1 && legs.size() == 1 && answers.size() == 1)
+      return done({.answer = Answer::kFound, .body = std::move(answers.front())});
+    std::string joined = make_body([&](auto& builder) {
+      std::vector<flatbuffers::Offset<watch::Event>> events;
+      for (const std::string& answer : answers) {
+        const auto body = Body<watch::Events>::read(answer);
+        for (const watch::Event* each : *(*body)->events()) {
+          const auto key = bytes_in(builder, view_of(each->key()));
+          const auto value = bytes_in(builder, view_of(each->value()));
+          events.push_back(watch::CreateEvent(builder, each->what(), key, value, each->revision(),
+                                              each->version(), each->partition(), each->index()));
+        }
+      }
+      const auto positions = position_list(query.positions);
+      std::vector<watch::Missing> lacks;
+      for (const auto& [partition, lack] : missing) lacks.emplace_back(partition.value(), lack);
+      return watch::CreateEventsDirect(builder, &events, &positions, /*compacted=*/false,
+                                       query.from.value(), &needs, &lacks);
+    });
+    done({.answer = Answer::kFound, .body = std::move(joined)});
+  }
+
+  // No node can tell of a partition.
+  void give_up(bool for_good) {
+    if (for_good)
+      return done({.answer = Answer::kFound, .body = make_body([](auto& builder) {
+                                               return watch::CreateEvents(builder, 0, 0,
+                                                                          /*compacted=*/true);
+                                             })});
+    if (begins || !answers.empty()) return answer();
+    done({.error = {ErrorCode::kUnavailable,
+                    "no replica of a partition can tell its events at the moment; try again"}});
+  }
 };
+
+Watches::~Watches() {
+  for (const auto& [round, asked] : rounds_) host_.clock->cancel(asked->timer);
+}
 
 void Watches::ask(Request&& request, Done done) {
   const auto body = Body<watch::Watch>::read(request.command.body);
@@ -32,35 +158,29 @@ void Watches::ask(Request&& request, Done done) {
   if (const std::string& name = request.command.key;
       name.starts_with(partition::kReservedPrefix) || (name.empty() && !(*body)->prefix()))
     return done(Response{.error = {ErrorCode::kInvalid, "there is no such key to watch"}});
-  std::map<PartitionId, Index> given;
-  if ((*body)->positions())
-    for (const watch::Position* each : *(*body)->positions())
-      given[PartitionId(each->partition())] = Index(each->index());
-  auto asked = std::make_shared<Asked>();
-  const std::string& key = request.command.key;
-  const PartitionId owner = map_.owner_of(partition::position_of(key)).id;
-  const Duration wait = std::min(
-      Duration::millis(static_cast<int64_t>(std::min((*body)->wait_ms(), uint64_t{600'000}))),
-      request.timeout > Duration() ? request.timeout * 7 / 8 : Duration::seconds(5));
-  for (const partition::Descriptor& each : map_) {
-    if (each.id == kMetaPartition || (!(*body)->prefix() && each.id != owner)) continue;
-    if (!shards_.leader_of(each.id)) {
-      shards_.wake(each.id);
-      return done(Response{
-          .error = {ErrorCode::kUnavailable, "a partition has no leader that this node knows"}});
-    }
-    WatchQuery& query = asked->queries[shards_.loop_of(each.id)];
-    query.key = key;
-    query.prefix = (*body)->prefix();
-    query.from = Timestamp((*body)->from());
-    query.wait = wait;
-    const auto known = given.find(each.id);
-    query.positions[each.id] = known == given.end() ? Index() : known->second;
+  const watch::Watch& wish = **body;
+  if (request.forwarded) {
+    const auto known = rounds_.find(wish.id());
+    const bool is_known = known != rounds_.end();
+    if (is_known) hurry(Shared(known->second));
+    if (is_known || !wish.parts()) return done({.answer = Answer::kDone});
   }
-  if (!request.forwarded) asked->others = others_();
-  asked->request = std::move(request);
+  const Duration wait =
+      std::min(Duration::millis(static_cast<int64_t>(std::min(wish.wait_ms(), uint64_t{600'000}))),
+               request.forwarded ? request.timeout : request.timeout * 7 / 8);
+  auto asked = std::make_shared<Asked>();
+  asked->query = {.key = request.command.key,
+                  .prefix = wish.prefix(),
+                  .positions = position_map(wish.positions()),
+                  .from = Timestamp(wish.from())};
+  asked->until = host_.clock->now() + wait;
   asked->done = std::move(done);
-  if ((*body)->from() > 0 || !given.empty()) return ask_loops(asked);
+  asked->is_leg = request.forwarded;
+  if (asked->is_leg) {
+    asked->round = wish.id();
+    return ask_round(asked, position_map(wish.parts()), wait);
+  }
+  if (asked->query.from || !asked->query.positions.empty()) return ask_all(asked);
   beginning_.push_back(std::move(asked));
   begin_next();
 }
@@ -89,82 +209,166 @@ void Watches::begin(const std::vector<std::shared_ptr<Asked>>& all, const Respon
       asked->done(Response{.error = settled.error});
       continue;
     }
-    for (auto& [loop, query] : asked->queries) query.from = at;
-    ask_loops(asked);
+    asked->query.from = at;
+    asked->begins = true;
+    ask_all(asked);
   }
   begin_next();
 }
 
-void Watches::ask_loops(const std::shared_ptr<Asked>& asked) {
-  asked->id = next_++;
-  asked->left = asked->queries.size();
-  // As soon as one loop has something to say, or no time left, all of them answer.
-  for (auto& [loop, query] : asked->queries) {
-    if (!asked->answers.empty()) query.wait = {};
-    shards_.watch(loop, asked->id, query, [this, asked](WatchAnswer answer) {
-      const bool first = asked->answers.empty();
-      asked->compacted = asked->compacted || answer.compacted;
-      asked->answers.push_back(std::move(answer.body));
-      --asked->left;
-      if (first && asked->left > 0)
-        for (const auto& [other, its] : asked->queries) shards_.hurry_watch(other, asked->id);
-      if (asked->left > 0) return;
-      if (asked->compacted) return ask_next_node(asked);
-      asked->done(Response{.answer = Answer::kFound, .body = join(asked->answers)});
-    });
-  }
+Watches::Parts Watches::parts_of(const WatchQuery& query) const {
+  if (!query.prefix) return {{service_.partition_of(query.key), Index()}};
+  Parts parts;
+  for (const partition::Descriptor& each : map_)
+    if (each.id != kMetaPartition) parts[each.id];
+  return parts;
 }
 
-std::string Watches::join(std::vector<std::string>& answers) {
-  if (answers.size() == 1) return std::move(answers.front());
-  return make_body([&](auto& builder) {
-    const auto copy = [&](const flatbuffers::Vector<uint8_t>* bytes) {
-      return bytes ? builder.CreateVector(bytes->data(), bytes->size())
-                   : flatbuffers::Offset<flatbuffers::Vector<uint8_t>>();
-    };
-    std::vector<flatbuffers::Offset<watch::Event>> events;
-    std::vector<watch::Position> positions;
-    uint64_t from = 0;
-    for (const std::string& answer : answers) {
-      const auto body = Body<watch::Events>::read(answer);
-      from = (*body)->from();
-      for (const watch::Event* each : *(*body)->events()) {
-        const auto key = copy(each->key());
-        const auto value = copy(each->value());
-        events.push_back(watch::CreateEvent(builder, each->what(), key, value, each->revision(),
-                                            each->version(), each->partition(), each->index()));
-      }
-      for (const watch::Position* each : *(*body)->positions()) positions.push_back(*each);
+void Watches::on_map() {
+  if (rounds_.empty()) return;
+  const Parts all = parts_of({.prefix = true});
+  std::vector<Shared> outdated;
+  for (const auto& [round, asked] : rounds_)
+    if (asked->is_full &&
+        (asked->query.prefix ? asked->meant != all : asked->meant != parts_of(asked->query)))
+      outdated.push_back(asked);
+  for (const Shared& asked : outdated) hurry(asked);
+}
+
+// --- rounds ---
+
+void Watches::ask_all(const Shared& asked) {
+  asked->meant = parts_of(asked->query);
+  asked->is_full = true;
+  for (const auto& [partition, needed] : asked->meant)
+    if (!shards_.leader_of(partition))
+      asked->searches.try_emplace(partition, Asked::Search{service_.leader_of(partition)});
+  ask_round(asked, asked->meant, std::max(asked->until - host_.clock->now(), Duration()));
+}
+
+void Watches::ask_round(const Shared& asked, const Parts& parts, Duration wait) {
+  std::map<std::pair<NodeId, size_t>, Parts> places;  // this node's come first
+  for (const auto& [partition, needed] : parts) {
+    const auto search = asked->searches.find(partition);
+    const NodeId node = search == asked->searches.end() ? NodeId() : search->second.node;
+    places[{node, node ? 0 : shards_.loop_of(partition)}][partition] = needed;
+  }
+  asked->legs.clear();
+  for (auto& [place, its] : places)
+    asked->legs.push_back({place.first, place.second, std::move(its)});
+  asked->needs.clear();
+  asked->missing.clear();
+  asked->is_hurried = false;
+  ++asked->rounds;
+  if (!asked->is_leg) asked->round = next_++;
+  rounds_[asked->round] = asked;
+  asked->left = asked->legs.size() + 1;  // a leg may answer at once
+  for (size_t number = 0; number < asked->legs.size(); ++number)
+    ask_leg(asked, number, asked->is_hurried ? Duration() : wait);
+  if (--asked->left == 0) end_round(asked);
+}
+
+void Watches::ask_leg(const Shared& asked, size_t number, Duration wait) {
+  Asked::Leg& leg = asked->legs[number];
+  const uint64_t round = asked->round;
+  leg.waits = wait > Duration();
+  if (leg.node) {
+    SOMETIMES(watch_goes_on_elsewhere);
+    const auto parts = position_list(leg.parts);
+    return service_.ask_by_way_of(
+        leg.node, leg_request(asked->query, round, &parts, wait),
+        [this, round, number](Response&& told) { on_leg(round, number, std::move(told.body)); });
+  }
+  WatchQuery query = asked->query;
+  query.wait = wait;
+  for (const auto& [partition, needed] : leg.parts) {
+    const bool is_led = static_cast<bool>(shards_.leader_of(partition));
+    if (!is_led) shards_.wake(partition);
+    query.parts[partition] = {needed, is_led};
+  }
+  shards_.watch(leg.loop, round, std::move(query), [this, round, number](WatchAnswer told) {
+    on_leg(round, number, std::move(told.body));
+  });
+}
+
+void Watches::on_leg(uint64_t round, size_t number, std::string body) {
+  const auto found = rounds_.find(round);
+  if (found == rounds_.end()) return;
+  const Shared asked = found->second;
+  if (number >= asked->legs.size() || asked->legs[number].is_answered) return;
+  asked->take(asked->legs[number], std::move(body));
+  --asked->left == 0 ? end_round(asked) : hurry(asked);
+}
+
+void Watches::hurry(const Shared& asked) {
+  if (asked->left == 0 || std::exchange(asked->is_hurried, true)) return;
+  ++asked->left;
+  for (const Asked::Leg& leg : asked->legs) {
+    if (!leg.waits || leg.is_answered) continue;
+    if (leg.node)
+      service_.ask_by_way_of(leg.node, leg_request(asked->query, asked->round, nullptr, {}),
+                             [](Response&&) {});
+    else
+      shards_.hurry_watch(leg.loop, asked->round);
+  }
+  if (--asked->left == 0) return end_round(asked);
+  if (!asked->legs.back().node) return;
+  asked->timer = host_.clock->call_at(host_.clock->now() + kLegPatience, [this, asked] {
+    asked->timer = 0;
+    for (Asked::Leg& leg : asked->legs)
+      if (!leg.is_answered) asked->take(leg, {});
+    asked->left = 0;
+    end_round(asked);
+  });
+}
+
+void Watches::end_round(const Shared& asked) {
+  host_.clock->cancel(std::exchange(asked->timer, 0));
+  rounds_.erase(asked->round);
+  if (asked->is_leg || service_.is_closed() || asked->rounds == kWatchRoundsMax)
+    return asked->answer();
+  Parts next;
+  for (const Asked::Leg& leg : asked->legs)
+    for (const auto& [partition, needed] : leg.parts) {
+      if (!asked->missing.contains(partition)) continue;
+      next[partition] = needed;
+      if (turn_elsewhere(*asked, partition)) continue;
+      // A partition of the map that is absent everywhere was absorbed, and the map will say so.
+      const Asked::Search& search = asked->searches[partition];
+      return asked->give_up(
+          !search.unheard &&
+          (needed ? static_cast<bool>(shards_.leader_of(kMetaPartition)) : search.dropped));
     }
-    const auto list = builder.CreateVector(events);
-    return watch::CreateEvents(builder, list, builder.CreateVectorOfStructs(positions),
-                               /*compacted=*/false, from);
+  for (const watch::Position& each : asked->needs) {
+    const PartitionId partition(each.partition());
+    if (asked->query.positions[partition] < Index(each.index()))
+      next.try_emplace(partition, each.index());
+  }
+  const bool was_plain = std::exchange(asked->is_full, false) && asked->needs.empty();
+  if (next.empty() && (was_plain || !asked->answers.empty())) return asked->answer();
+  // In a turn of its own, since rounds may end at once.
+  rounds_[asked->round] = asked;
+  asked->timer = host_.clock->call_at(host_.clock->now(), [this, asked, next = std::move(next)] {
+    asked->timer = 0;
+    rounds_.erase(asked->round);
+    next.empty() ? ask_all(asked) : ask_round(asked, next, {});
   });
 }
 
-// Another replica may go back further.
-void Watches::ask_next_node(const std::shared_ptr<Asked>& asked) {
-  if (asked->others.empty()) {
-    if (asked->unheard)
-      return asked->done(
-          Response{.error = {ErrorCode::kUnavailable,
-                             "this node does not go back so far, and another one that "
-                             "may does not answer"}});
-    const std::string body = make_body(
-        [](auto& builder) { return watch::CreateEvents(builder, 0, 0, /*compacted=*/true); });
-    return asked->done(Response{.answer = Answer::kFound, .body = body});
-  }
-  SOMETIMES(watch_goes_on_elsewhere);
-  const NodeId node = asked->others.back();
-  asked->others.pop_back();
-  Request request = asked->request;
-  request.forwarded = true;
-  service_.ask_by_way_of(node, std::move(request), [this, asked](Response&& answer) {
-    const auto body = Body<watch::Events>::read(answer.body);
-    asked->unheard = asked->unheard || !answer.ok();
-    if (!answer.ok() || !body || (*body)->compacted()) return ask_next_node(asked);
-    asked->done(std::move(answer));
-  });
+bool Watches::turn_elsewhere(Asked& asked, PartitionId partition) {
+  Asked::Search& search = asked.searches[partition];
+  const watch::Lack lack = asked.missing.at(partition);
+  search.dropped |= lack == watch::Lack::Dropped;
+  search.unheard |= lack == watch::Lack::Behind;
+  search.tried.insert(search.node);
+  if (search.node && lack != watch::Lack::Dropped)
+    service_.note_answer(partition, search.node, {.error = {ErrorCode::kNotLeader, {}}});
+  std::vector<NodeId> nodes = others_();
+  nodes.insert(nodes.begin(), NodeId());
+  const auto next =
+      std::ranges::find_if(nodes, [&](NodeId node) { return !search.tried.contains(node); });
+  if (next != nodes.end()) search.node = *next;
+  return next != nodes.end();
 }
 
 }  // namespace kahuna::node

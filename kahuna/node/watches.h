@@ -1,6 +1,12 @@
 // Requests that watch keys: each is answered with what has happened, or after a while with nothing, and then
-// asked again from where it ended. This node asks the loops of the partitions that are meant, and other
-// nodes when its own replicas do not go back far enough.
+// asked again from where it ended.
+//
+// A request is served in rounds. A full round asks a replica of each partition of the map that may have the keys: on a loop
+// here, or on another node. The first answer hurries the others. Further rounds do not wait. They ask for the earlier
+// owners of keys (V4 of event_log.h), and ask other nodes for partitions that were missing.
+//
+//   W1 positions only rise, and those of partitions that have ended stay. So a node with any map can go on with them;
+//   W2 an answer may be dropped as a whole, since the next request finds its events again.
 //
 // Lives on the home loop.
 #pragma once
@@ -25,26 +31,44 @@ class Watches {
   // All outlive it. `others`: the nodes that this one is connected to.
   Watches(Host& host, Service& service, Shards& shards, const partition::Map& map,
           std::function<std::vector<NodeId>()> others)
-      : host_(host), service_(service), shards_(shards), map_(map), others_(std::move(others)) {}
+      : host_(host),
+        service_(service),
+        shards_(shards),
+        map_(map),
+        others_(std::move(others)),
+        next_(host.random("watches").next() / 2 + 1) {}
+  ~Watches();
 
   void ask(Request&& request, Done done);
+  // Answers the requests whose keys have other partitions now.
+  void on_map();
 
  private:
   struct Asked;
+  using Shared = std::shared_ptr<Asked>;
+  using Parts = std::map<PartitionId, Index>;  // with WatchQuery::Part::needed
+
   // Watches from now on begin at a new timestamp, once all leaders have served a read at it: they write
   // nothing below it any more. One question serves all that came before it.
   void begin_next();
   void begin(const std::vector<std::shared_ptr<Asked>>& all, const Response& settled, Timestamp at);
-  static std::string join(std::vector<std::string>& answers);
-  void ask_loops(const std::shared_ptr<Asked>& asked);
-  void ask_next_node(const std::shared_ptr<Asked>& asked);
+  Parts parts_of(const WatchQuery& query) const;
+  void ask_all(const Shared& asked);
+  void ask_round(const Shared& asked, const Parts& parts, Duration wait);
+  void ask_leg(const Shared& asked, size_t number, Duration wait);
+  void on_leg(uint64_t round, size_t number, std::string body);
+  void hurry(const Shared& asked);
+  void end_round(const Shared& asked);
+  // Chooses another node for a partition that was missing. False: all were asked.
+  bool turn_elsewhere(Asked& asked, PartitionId partition);
 
   Host& host_;
   Service& service_;
   Shards& shards_;
   const partition::Map& map_;
   const std::function<std::vector<NodeId>()> others_;
-  uint64_t next_ = 1;
+  uint64_t next_;  // begins at random, since other nodes know a round by its number
+  std::map<uint64_t, Shared> rounds_;  // under way
   std::vector<std::shared_ptr<Asked>> beginning_;
   bool is_asking_ = false;  // for the others that begin
 };

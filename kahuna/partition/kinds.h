@@ -74,6 +74,8 @@ struct Kind {
   bool is_of_nodes = false;
   // Its request names a partition, and no key.
   bool names_a_partition = false;
+  // Its key names a lease, which lies at the start of that space.
+  bool names_a_lease = false;
 
   bool writes() const { return apply != nullptr; }
 };

@@ -94,8 +94,9 @@ class Finder {
 
   Result<> look_into(std::string_view space) {
     PositionRange all = positions_of_space(space);
-    if (!descriptor_.contains(all.start)) return {};
-    all.start = position_in(space, from_);
+    all.start = std::max(position_in(space, from_), descriptor_.start);
+    if (!descriptor_.end.empty()) all.end = std::min(all.end, descriptor_.end);
+    if (all.start >= all.end) return {};
     size_t records = 0;
     return visit_records(engine_, heads_, {.range = std::move(all), .at = request_.at},
                          [&](std::string_view position, const Head& head) {

@@ -109,8 +109,10 @@ class PageBuilder {
   ScanPage page_;
 };
 
-// Of the keys that the request names, those behind its cursor.
-Result<PositionRange> range_of(const ScanRequest& request, std::string_view prefix) {
+}  // namespace
+
+Result<PositionRange> scanned_range(const ScanRequest& request) {
+  const std::string prefix = std::string(request.bucket) + "/";
   const auto belongs = [&](std::string_view key) { return key.empty() || key.starts_with(prefix); };
   if (!belongs(request.cursor))
     return fail(ErrorCode::kInvalid, "the cursor belongs to another bucket");
@@ -119,6 +121,8 @@ Result<PositionRange> range_of(const ScanRequest& request, std::string_view pref
   PositionRange range = positions_of_prefix(prefix);
   if (!request.to.empty()) range.end = position_in(request.bucket, request.to);
   if (!request.from.empty()) range.start = position_in(request.bucket, request.from);
+  if (request.start > range.start) range.start = request.start;
+  if (!request.end.empty() && request.end < range.end) range.end = request.end;
   if (request.cursor.empty()) return range;
   const std::string last = position_in(request.bucket, request.cursor);
   if (request.descending)
@@ -127,8 +131,6 @@ Result<PositionRange> range_of(const ScanRequest& request, std::string_view pref
     range.start = std::max(range.start, last + std::string("\x00\x02", 2));
   return range;
 }
-
-}  // namespace
 
 Head head_of(const RecordRow& record) {
   return {.alive = !record.tombstone,
@@ -206,12 +208,11 @@ Result<ScanPage> scan_bucket(engine::Engine& engine, const HeadCache& heads,
   if (request.limit < 1 || request.limit > kScanLimitMax)
     return fail(ErrorCode::kInvalid, "the limit of a scan is 1 to 1000");
   const std::string prefix = std::string(request.bucket) + "/";
-  ASSIGN_OR_RETURN(PositionRange range, range_of(request, prefix));
-  PositionRange all = positions_of_space(request.bucket);
-  bool ends_inside = descriptor.end.empty() || all.end <= descriptor.end;
-  if (!descriptor.contains(all.start) || !ends_inside)
+  ASSIGN_OR_RETURN(PositionRange range, scanned_range(request));
+  // The product's own keys lie in no bucket.
+  if (range.start >= range.end || range.start < user_positions()) return ScanPage{};
+  if (!descriptor.covers(range) && !MUTANT(scan_beyond_the_range))
     return fail(ErrorCode::kWrongPartition, "the bucket belongs to another partition");
-  if (range.start >= range.end) return ScanPage{};
 
   PageBuilder page(prefix, request);
   RETURN_IF_ERROR(visit_records(

@@ -28,6 +28,10 @@ Head head_of(const RecordRow& record);  // `value` points where the row's does
 // As a client sees it; `stamp` is its version.
 Record record_of(const Head& head);
 
+// The positions that are left to scan behind the cursor; start >= end: none. kInvalid: the cursor or a bound belongs to
+// another bucket.
+Result<PositionRange> scanned_range(const ScanRequest& request);
+
 // Contract: StateMachine::scan.
 Result<ScanPage> scan_bucket(engine::Engine& engine, const HeadCache& heads,
                              const Descriptor& descriptor, const ScanRequest& request);

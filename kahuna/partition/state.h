@@ -71,7 +71,8 @@ struct StateMachine::State {
   Result<Head> head_at(const std::string& position, Timestamp at);
   Result<bool> is_unchanged(const PositionRange& range, Timestamp since, Timestamp now,
                             size_t& rows, std::string& next);
-  Result<uint64_t> sum_of(const PositionRange& range, size_t& rows);
+  Result<uint64_t> sum_of(const PositionRange& range, size_t& rows, Timestamp at = kLatest,
+                          uint64_t sum = 0);
   // How a command ends that is answered from a record, or whose record may be gone; nothing: it may begin.
   std::optional<Reply> known(const OperationId& id);
   Result<Reply> execute(const CommandView& command, const raft::Entry& entry);

@@ -38,10 +38,7 @@ class StateMachine::Applying final : public Change {
         id_(id) {}
 
   bool owns(std::string_view at) const override { return state_.descriptor.contains(at); }
-  bool owns(const PositionRange& range) const override {
-    const Descriptor& own = state_.descriptor;
-    return own.contains(range.start) && (own.end.empty() || range.end <= own.end);
-  }
+  bool owns(const PositionRange& range) const override { return state_.descriptor.covers(range); }
   bool was_executed(uint64_t client, uint64_t sequence) const override {
     return state_.operations.find(client, sequence) != nullptr;
   }
@@ -209,9 +206,9 @@ Result<Descriptor> stored_descriptor(engine::Engine& engine, Descriptor otherwis
   return *std::move(descriptor);
 }
 
-Result<uint64_t> StateMachine::State::sum_of(const PositionRange& range, size_t& rows) {
-  uint64_t sum = 0;
-  RETURN_IF_ERROR(visit_records(engine, heads, {.range = range},
+Result<uint64_t> StateMachine::State::sum_of(const PositionRange& range, size_t& rows, Timestamp at,
+                                             uint64_t sum) {
+  RETURN_IF_ERROR(visit_records(engine, heads, {.range = range, .at = at},
                                 [&](std::string_view position, const Head& head) {
                                   if (head.revision.value() < 0) return true;
                                   if (rows == 0) return false;
@@ -227,8 +224,7 @@ Result<> StateMachine::State::load() {
   ASSIGN_OR_RETURN(bool found, engine.get(state_row, value));
   if (found) {
     auto state = read_state_value(value);
-    if (is_newer_state_value(value, limits.level_max) ||
-        (state && state->level > limits.level_max))
+    if (is_newer_state_value(value, limits.level_max) || (state && state->level > limits.level_max))
       return fail(ErrorCode::kVersion, "partition " + std::to_string(descriptor.id.value()) +
                                            ": its state needs a newer version of this program");
     if (!state || state->floor > state->last || state->log_time.value() >= kLogTimeMax)
@@ -312,14 +308,16 @@ Result<const Head*> StateMachine::State::head(std::string_view position) {
 }
 
 void StateMachine::State::rise(SemanticLevel to) {
-  if (level <= kFirstSemanticLevel && to > kFirstSemanticLevel) derived.begin(version == Timestamp());
+  if (level <= kFirstSemanticLevel && to > kFirstSemanticLevel)
+    derived.begin(version == Timestamp());
   level = to;
 }
 
 // P3.
 Timestamp StateMachine::State::draw_version(const CommandView& command, Watermark stamp) {
   if (level <= kFirstSemanticLevel) return Timestamp(stamp.value());
-  const Timestamp least = MUTANT(last_version_ignored) ? command.heard : std::max(version, command.heard);
+  const Timestamp least =
+      MUTANT(last_version_ignored) ? command.heard : std::max(version, command.heard);
   return Timestamp(least.value() | 1);
 }
 
@@ -334,7 +332,8 @@ Result<Reply> StateMachine::State::execute(const CommandView& command, const raf
     return reply;
   }
   std::string position = position_of(command.key);
-  if (!descriptor.contains(position) && !MUTANT(range_not_checked))
+  if (!descriptor.contains(kind.names_a_lease ? space_start(position) : position) &&
+      !MUTANT(range_not_checked))
     return Reply{.outcome = Outcome::kOutOfRange};
   const OperationId& id = command.operation;
   if (!kind.judges_itself) {
@@ -509,8 +508,7 @@ void StateMachine::State::collect_forgotten(const std::set<std::string>& forgott
   SOMETIMES(deleted_key_forgotten);
   std::map<std::string, bool> spaces;  // whether there is a key left
   for (const std::string& position : forgotten) {
-    (void)engine.scan(rows_from(RowKind::kRecord, position),
-                      rows_after(RowKind::kRecord, position),
+    (void)engine.scan(rows_from(RowKind::kRecord, position), rows_after(RowKind::kRecord, position),
                       [&](std::string_view found, std::string_view) {
                         batch.remove(found);
                         return true;
@@ -531,8 +529,8 @@ void StateMachine::State::collect_forgotten(const std::set<std::string>& forgott
                                .to = end.empty() ? after_all : rows_from(RowKind::kRecord, end),
                                .newest_only = true},
                               [&, &has_keys = has_keys](std::string_view row, std::string_view) {
-                                has_keys = !forgotten.contains(
-                                    std::string(position_in_record_row(row)));
+                                has_keys =
+                                    !forgotten.contains(std::string(position_in_record_row(row)));
                                 return !has_keys;
                               });
     if (!has_keys) derived.on_forget(space);
@@ -594,22 +592,23 @@ Result<Hash128> StateMachine::digest() {
   State& state = *state_;
   Hash128 hash;
   const RecordScan all{.range = {state.descriptor.start, state.descriptor.end}};
-  RETURN_IF_ERROR(visit_records(
-      state.engine, state.heads, all, [&](std::string_view position, const Head& head) {
-        if (head.revision.value() < 0) return true;  // forgotten, and not saved yet
-        hash.add(as_bytes(position));
-        hash.add(head.alive);
-        hash.add(uint64_t(head.revision.value()));
-        hash.add(head.version.value());
-        hash.add(as_bytes(head.value));
-        hash.add(head.fields.deadline.value());
-        if (!head.alive) return true;
-        hash.add(head.fields.lease);
-        hash.add(head.fields.type);
-        hash.add(head.created.version.value());
-        hash.add(uint64_t(head.created.revision.value()));
-        return true;
-      }));
+  RETURN_IF_ERROR(visit_records(state.engine, state.heads, all,
+                                [&](std::string_view position, const Head& head) {
+                                  if (head.revision.value() < 0)
+                                    return true;  // forgotten, and not saved yet
+                                  hash.add(as_bytes(position));
+                                  hash.add(head.alive);
+                                  hash.add(uint64_t(head.revision.value()));
+                                  hash.add(head.version.value());
+                                  hash.add(as_bytes(head.value));
+                                  hash.add(head.fields.deadline.value());
+                                  if (!head.alive) return true;
+                                  hash.add(head.fields.lease);
+                                  hash.add(head.fields.type);
+                                  hash.add(head.created.version.value());
+                                  hash.add(uint64_t(head.created.revision.value()));
+                                  return true;
+                                }));
   for (size_t i = 0; i < state.operations.size(); ++i) {
     const OperationRow& operation = state.operations[i];
     hash.add(operation.client);
@@ -650,8 +649,9 @@ Result<StateMachine::Seen> StateMachine::seen(const std::string& position, Times
   return Seen{head.revision, head.version, head.alive};
 }
 
-Result<uint64_t> StateMachine::sum_of(const PositionRange& range, size_t& rows) {
-  return state_->sum_of(range, rows);
+Result<uint64_t> StateMachine::sum_of(const PositionRange& range, size_t& rows, Timestamp at,
+                                      uint64_t sum_before) {
+  return state_->sum_of(range, rows, at, sum_before);
 }
 
 Result<bool> StateMachine::is_unchanged(const PositionRange& range, Timestamp since, Timestamp now,
@@ -691,13 +691,13 @@ Result<std::vector<ScanItem>> StateMachine::reserved(std::string_view prefix) {
   std::string start = position_of(prefix);
   start.resize(start.size() - 2);  // without the terminator
   std::vector<ScanItem> items;
-  RETURN_IF_ERROR(visit_records(
-      state.engine, state.heads, {.range = {start, state.descriptor.end}},
-      [&](std::string_view position, const Head& head) {
-        if (!position.starts_with(start)) return false;
-        if (head.alive) items.push_back({key_of(position), state.told(head)});
-        return true;
-      }));
+  RETURN_IF_ERROR(visit_records(state.engine, state.heads, {.range = {start, state.descriptor.end}},
+                                [&](std::string_view position, const Head& head) {
+                                  if (!position.starts_with(start)) return false;
+                                  if (head.alive)
+                                    items.push_back({key_of(position), state.told(head)});
+                                  return true;
+                                }));
   return items;
 }
 
@@ -725,14 +725,16 @@ Result<std::vector<Version>> StateMachine::history(std::string_view key, Revisio
   });
   bool malformed = false;
   const std::string first = rows_from(RowKind::kRecord, position);
-  RETURN_IF_ERROR(state.engine.scan(
-      first, rows_after(RowKind::kRecord, position), [&](std::string_view row, std::string_view value) {
-        const auto record = read_record_row(row, value);
-        malformed = !record;
-        if (malformed) return false;
-        if (oldest && std::pair(record->version, index_in_record_row(row)) >= *oldest) return true;
-        return take(head_of(*record));
-      }));
+  RETURN_IF_ERROR(state.engine.scan(first, rows_after(RowKind::kRecord, position),
+                                    [&](std::string_view row, std::string_view value) {
+                                      const auto record = read_record_row(row, value);
+                                      malformed = !record;
+                                      if (malformed) return false;
+                                      if (oldest && std::pair(record->version,
+                                                              index_in_record_row(row)) >= *oldest)
+                                        return true;
+                                      return take(head_of(*record));
+                                    }));
   if (malformed) return damaged("record", state.descriptor);
   return versions;
 }

@@ -51,6 +51,10 @@ struct Descriptor {
   bool contains(std::string_view position) const {
     return position >= start && (end.empty() || position < end);
   }
+  // `range` has an end.
+  bool covers(const PositionRange& range) const {
+    return contains(range.start) && (end.empty() || range.end <= end);
+  }
   friend bool operator==(const Descriptor&, const Descriptor&) = default;
 };
 
@@ -157,6 +161,7 @@ struct ScanRequest {
   bool descending = false;
   Only only = Only::kAll;
   Timestamp at = kLatest;
+  std::string_view start = {}, end = {};  // positions that bound it further; empty: no bound
 };
 
 // A version of a key, as its history shows it.
@@ -198,7 +203,8 @@ struct Mortal {
 struct Reshaped {
   bool is_split = false;
   Descriptor right;  // the child, or the partition that was absorbed
-  Index index;       // of the log of `right`: a child's begins behind it, an absorbed one's writes nothing behind it
+  Index
+      index;  // of the log of `right`: a child's begins behind it, an absorbed one's writes nothing behind it
   std::vector<std::string> ephemeral = {};  // split: the half that both sides take over
 };
 
@@ -280,7 +286,7 @@ class StateMachine {
   Result<> visit(const PositionRange& range,
                  const std::function<bool(std::string_view position, const Record& record)>& visit);
   // Keys of exactly one bucket (the text before the last '/'), in order. A page may be empty and have a
-  // cursor. kWrongPartition when the bucket is not all in range; kInvalid: limit, or a cursor or bound
+  // cursor. kWrongPartition when the keys are not all in range; kInvalid: limit, or a cursor or bound
   // of another bucket.
   Result<ScanPage> scan(const ScanRequest& request);
   Result<ScanPage> scan(std::string_view bucket, std::string_view cursor, size_t limit) {
@@ -324,11 +330,12 @@ class StateMachine {
   Result<Seen> seen(const std::string& position, Timestamp at);
   // Whether all that there was at `now` is as old as `since`, or older. Looks at `rows` positions at most,
   // counts them down, and says in `next` where it would go on.
-  Result<bool> is_unchanged(const PositionRange& range, Timestamp since, Timestamp now, size_t& rows,
-                            std::string& next);
+  Result<bool> is_unchanged(const PositionRange& range, Timestamp since, Timestamp now,
+                            size_t& rows, std::string& next);
   // Of the keys that are there, as add_to_sum() makes it. Looks at `rows` positions at most, and counts them
   // down; none left: it is not complete.
-  Result<uint64_t> sum_of(const PositionRange& range, size_t& rows);
+  Result<uint64_t> sum_of(const PositionRange& range, size_t& rows, Timestamp at = kLatest,
+                          uint64_t sum_before = 0);
   Timestamp purged() const;  // no deleted key that was forgotten had a higher version
 
   // Of everything that is applied: equal on replicas that applied equal entries (P6).

@@ -122,6 +122,8 @@ std::string whose(std::string_view position, const Intent& intent);
 
 // Whether all that a `commit` concerns lies in that partition.
 bool lies_in(const Descriptor& partition, std::string_view body);
+// Whether the earlier reads that a `txn-read` names lie in that partition.
+bool earlier_reads_lie_in(const Descriptor& partition, std::string_view body);
 // Whether it writes nothing, whatever its conditions say.
 bool only_reads(std::string_view body);
 // When the first attempt began of a transaction that a `commit` or a `prepare` belongs to; 0: another command.

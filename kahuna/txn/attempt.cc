@@ -58,10 +58,11 @@ struct Attempt::State : std::enable_shared_from_this<State> {
   Timestamp age;
   Timestamp at;  // of the next reads; 0: a new time
   bool read_at_several_times = false;
-  bool overtaken = false;           // it has seen that it cannot be committed
-  bool expects = false;             // something that is judged at the end
-  uint64_t session = 0;             // of its locks
-  std::vector<std::string> locked;  // keys in what it has locked
+  bool overtaken = false;                      // it has seen that it cannot be committed
+  bool expects = false;                        // something that is judged at the end
+  uint64_t session = 0;                        // of its locks
+  std::vector<std::string> locked;             // keys in what it has locked
+  std::map<Range, std::string> locked_ranges;  // each with a key of its bucket
   std::string first_read;
   bool asks_time = false;
   std::vector<Callback<void()>> waiting;  // for `at`
@@ -77,6 +78,8 @@ struct Attempt::State : std::enable_shared_from_this<State> {
     for (const std::string& key : std::exchange(locked, {}))
       asks.ask(lock_request(kUnlock, key, partition::position_of(key), {}, {}),
                [](Result<Reply>) {});
+    for (const auto& [range, key] : std::exchange(locked_ranges, {}))
+      asks.ask(lock_request(kUnlock, key, range.first, range.second, {}), [](Result<Reply>) {});
   }
 
   Request lock_request(uint8_t kind, const std::string& key, const std::string& from,
@@ -103,6 +106,8 @@ struct Attempt::State : std::enable_shared_from_this<State> {
       return;
     }
     if (session == 0) session = asks.draw() | 1;
+    // Some partitions of a range may grant the lock although the request fails.
+    if (!to.empty()) locked_ranges.try_emplace({from, to}, key);
     asks.ask(lock_request(kLock, key, from, to, how),
              [self = shared_from_this(), key, done = std::move(done)](Result<Reply> reply) mutable {
                // Whatever became of the lock, the transaction has changed nothing.

@@ -20,8 +20,8 @@ enum class LockMode : uint8_t { kShared, kExclusive };
 
 struct TransactionOptions {
   Isolation isolation = Isolation::kSerializable;
-  // All its keys lie directly in this bucket. Then it asks the cluster's clock nothing, and is faster. Ephemeral
-  // keys need it. Not with locks.
+  // All its keys lie directly in this bucket. Then it asks the cluster's clock nothing, and is faster, unless the
+  // bucket is split. Ephemeral keys need it. Not with locks.
   std::string bucket;
   // All its keys lie in one partition, as the caller knows: likewise, and a bucket need not be named.
   bool one_partition = false;

@@ -105,6 +105,10 @@ void LockTable::release(const LockOwner& owner, const LockRange& range) {
   });
 }
 
+void LockTable::release_if(const std::function<bool(const LockWish&)>& is_gone) {
+  std::erase_if(held_, [&](const Held& held) { return is_gone(held.wish); });
+}
+
 void LockTable::renew(const LockOwner& owner, Time now) {
   for (Held& held : held_)
     if (held.wish.owner == owner && !held.wish.firm)

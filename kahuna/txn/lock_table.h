@@ -11,6 +11,7 @@
 #pragma once
 
 #include <cstdint>
+#include <functional>
 #include <string>
 #include <string_view>
 #include <vector>
@@ -37,6 +38,7 @@ struct LockWish {
   LockOwner owner;  // none: a plain write
   Timestamp age;    // of the first attempt; 0: none, which is younger than all
   Duration lasts = Duration::seconds(15);
+  std::string piece = {};  // the position by which the lock has come to this partition
 };
 
 class LockTable {
@@ -64,6 +66,7 @@ class LockTable {
   void release(const LockOwner& owner);
   // One lock, as it was asked for.
   void release(const LockOwner& owner, const LockRange& range);
+  void release_if(const std::function<bool(const LockWish&)>& is_gone);
   void renew(const LockOwner& owner, Time now);
   // When the next lock ends by itself; max: none does.
   Time next_end() const;

@@ -40,13 +40,14 @@ class EventLogTest : public testing::Test {
                               Duration wait = Duration::seconds(10)) {
     auto told = std::make_shared<Told>();
     WatchQuery query{.key = std::move(key), .prefix = prefix, .wait = wait};
+    query.parts[kPartition];
     query.positions[kPartition] = position;
     log_->watch(++watches_, std::move(query), [told](const WatchAnswer& answer) {
       told->answered = true;
-      told->compacted = answer.compacted;
-      if (answer.compacted) return;
       const auto body = Body<watch::Events>::read(answer.body);
       ASSERT_TRUE(body.has_value());
+      for (const watch::Missing* each : *(*body)->missing())
+        told->compacted = each->lack() == watch::Lack::Dropped;
       for (const watch::Event* each : *(*body)->events())
         told->events.push_back(
             std::string(watch::EnumNameWhat(each->what())) + " " +

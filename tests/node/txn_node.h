@@ -211,8 +211,8 @@ class TxnNode final : private node::Partitions, private node::Service::Hooks {
   void watch(Request&&, Callback<void(Response&&)>) override {}
   void ask_part(Request&& request, CountedPtr<node::Service::Asker>,
                 Callback<void(Response&&)> done) override {
-    if (request.kind() == partition::kCommit)
-      return coordinator_.commit(std::move(request), std::move(done));
+    if (request.kind() == partition::kCommit || request.kind() == partition::kTxnRead)
+      return coordinator_.ask(std::move(request), std::move(done));
     locks_.ask(std::move(request), std::move(done));
   }
   bool passes_locks(PartitionId id, const partition::Command& command) override {

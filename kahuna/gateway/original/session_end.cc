@@ -15,7 +15,6 @@ namespace kahuna::gateway::original {
 namespace {
 
 constexpr uint8_t kLock = 49, kUnlockAtEnd = 50;  // kahuna/partition/kinds.cc
-constexpr size_t kBucketBytes = 10;  // of a position: all of a bucket begin with the same
 
 }  // namespace
 
@@ -96,11 +95,11 @@ Held Session::lock_positions(Suspend s, const std::string& key, std::string from
 }
 
 void Session::free_locks(Suspend s) {
-  // A request frees all locks in its partition, and each bucket lies in one partition.
+  // A request frees all locks in the partitions of its bucket.
   std::string last;
   std::vector<std::pair<std::string, std::string>> one_of_each;
   for (const auto& [position, key] : std::exchange(locked_, {})) {
-    const std::string bucket = position.substr(0, kBucketBytes);
+    const std::string bucket(partition::space_start(position));
     if (bucket != last) one_of_each.emplace_back(position, key);
     last = bucket;
   }
@@ -113,8 +112,9 @@ void Session::free_locks(Suspend s) {
   for (const auto& [position, key] : one_of_each) {
     txn::Request request{.kind = kUnlockAtEnd, .writes = true, .key = key};
     request.body = make_body([&](auto& builder) {
-      const auto first = bytes_in(builder, position);
-      return txn::CreateLock(builder, number_, 0, first);
+      const auto first = bytes_in(builder, partition::space_start(position));
+      const auto behind = bytes_in(builder, partition::next_space_start(position));
+      return txn::CreateLock(builder, number_, 0, first, behind);
     });
     durable_asks_.ask(std::move(request), [freed](const Result<txn::Reply>&) {
       if (--freed->left == 0) std::exchange(freed->wake, {})();

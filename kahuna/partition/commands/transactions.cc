@@ -46,6 +46,11 @@ std::unexpected<Error> too_many(std::string_view what) {
   return fail(ErrorCode::kTooLarge, "a transaction " + std::string(what) + " at most " +
                                         std::to_string(kKeysMax) + " keys and ranges");
 }
+std::unexpected<Error> too_wide() {
+  return fail(ErrorCode::kTooLarge, "a transaction rests on a range of more than " +
+                                        std::to_string(kCheckedRowsMax) +
+                                        " keys; read fewer at a time");
+}
 
 // --- what is wrong with one, whatever the state ---
 
@@ -121,6 +126,10 @@ Reply replayed(Reply reply) {
 
 PositionRange range_of(const txn::Read& read) {
   return {std::string(view_of(read.from())), std::string(view_of(read.to()))};
+}
+
+bool has_read(const Descriptor& partition, const txn::Read& read) {
+  return read.to() ? partition.covers(range_of(read)) : partition.contains(view_of(read.from()));
 }
 
 // Whether what is there was there at the time that the transaction goes by, or is what it has seen.
@@ -274,6 +283,13 @@ bool lies_in(const Descriptor& partition, std::string_view body) {
   const std::vector<std::string> positions = positions_in(transaction);
   return std::all_of(positions.begin(), positions.end(),
                      [&](const std::string& position) { return partition.contains(position); });
+}
+
+bool earlier_reads_lie_in(const Descriptor& partition, std::string_view body) {
+  const auto near = Body<txn::Near>::read(body);
+  return !near || std::ranges::all_of(all((*near)->earlier()), [&](const txn::Read* read) {
+    return has_read(partition, *read);
+  });
 }
 
 bool only_reads(std::string_view body) {
@@ -550,6 +566,9 @@ Result<> validate_txn_forget(const CommandView& command) {
 Result<Reply> apply_txn_forget(const CommandView& command, Change& change) {
   const auto body = Body<txn::Forget>::read(command.body);
   if (!(*body)->transactions()) return Reply();
+  for (const Bytes* position : {(*body)->first(), (*body)->last()})
+    if (position && !change.owns(view_of(position)) && !MUTANT(forgets_keys_that_were_split_off))
+      return Reply{.outcome = Outcome::kOutOfRange};
   for (const txn::Id* each : *(*body)->transactions()) {
     const TransactionName name = name_of(id_of(*each));
     const TransactionRecord* record = change.transactions().record(name);
@@ -563,6 +582,8 @@ Result<Reply> apply_txn_forget(const CommandView& command, Change& change) {
 Result<Answer> read_transaction(StateMachine& state, const Query& query) {
   const auto body = Body<txn::Show>::read(query.body);
   if (!body || !(*body)->id()) return malformed();
+  if (!state.descriptor().contains(position_of(query.key)))
+    return fail(ErrorCode::kWrongPartition, "the anchor belongs to another partition");
   const OperationId id = id_of(*(*body)->id());
   Verdict verdict = Verdict::kUndecided;
   Timestamp commit;
@@ -603,7 +624,7 @@ Result<Answer> read_near(StateMachine& state, const Query& query) {
       range.end = from;
       range.end.back() = '\x02';
     }
-    if (!state.descriptor().contains(from))
+    if (!has_read(state.descriptor(), *read))
       return fail(ErrorCode::kWrongPartition, "the keys belong to another partition");
     if (const auto* intent = state.transactions().in_the_way(range, kLatest)) {
       answer.obstacle =
@@ -647,6 +668,7 @@ Result<Answer> read_check(StateMachine& state, const Query& query) {
   Answer answer;
   bool holds = true;
   size_t rows = kCheckedRowsMax;
+  uint64_t sum = 0;
   for (const txn::Read* read : all((*body)->reads())) {
     const std::string from(view_of(read->from()));
     PositionRange range = range_of(*read);
@@ -655,8 +677,7 @@ Result<Answer> read_check(StateMachine& state, const Query& query) {
       range.end = from;
       range.end.back() = '\x02';
     }
-    if (!state.descriptor().contains(from) ||
-        !(state.descriptor().end.empty() || range.end <= state.descriptor().end))
+    if (!has_read(state.descriptor(), *read))
       return fail(ErrorCode::kWrongPartition, "the keys belong to another partition");
     const auto* intent = state.transactions().in_the_way(range, query.at, own);
     if (intent) SOMETIMES(check_meets_an_intent);
@@ -666,14 +687,14 @@ Result<Answer> read_check(StateMachine& state, const Query& query) {
       return answer;
     }
     if (Timestamp(read->at()) < state.purged()) holds = false;
-    if (read->to()) {
+    if (read->has_sum()) {
+      ASSIGN_OR_RETURN(sum, state.sum_of(range, rows, query.at, read->sum()));
+      if (rows == 0) return too_wide();
+    } else if (read->to()) {
       std::string next;
       ASSIGN_OR_RETURN(const bool unchanged,
                        state.is_unchanged(range, Timestamp(read->at()), query.at, rows, next));
-      if (!next.empty())
-        return fail(ErrorCode::kTooLarge, "a transaction rests on a range of more than " +
-                                              std::to_string(kCheckedRowsMax) +
-                                              " keys; read fewer at a time");
+      if (!next.empty()) return too_wide();
       holds = holds && unchanged;
     } else {
       ASSIGN_OR_RETURN(const auto seen, state.seen(from, query.at));
@@ -683,7 +704,8 @@ Result<Answer> read_check(StateMachine& state, const Query& query) {
     }
     if (!holds) break;
   }
-  answer.body = make_body([&](auto& builder) { return txn::CreateChecked(builder, holds); });
+  answer.body =
+      make_body([&](auto& builder) { return txn::CreateChecked(builder, holds, 0, sum); });
   return answer;
 }
 

@@ -72,7 +72,9 @@ Result<Answer> read_range(StateMachine& state, const Query& query) {
                                             .to = view_of((*body)->to()),
                                             .descending = (*body)->descending(),
                                             .only = static_cast<ScanRequest::Only>((*body)->only()),
-                                            .at = query.at}));
+                                            .at = query.at,
+                                            .start = view_of((*body)->start()),
+                                            .end = view_of((*body)->end())}));
   for (ScanItem& item : answer.page.items)
     item.ttl_ms = time_left(item.record.fields.deadline, query.now);
   answer.body =
@@ -124,7 +126,7 @@ Result<Answer> read_listing(StateMachine& state, const Query& query) {
     auto all = builder.CreateVector(items);
     flatbuffers::Offset<flatbuffers::Vector<uint8_t>> next;
     if (!page.next.empty()) next = present_bytes_in(builder, page.next);
-    return keys::CreateListing(builder, all, next);
+    return keys::CreateListing(builder, all, next, bytes_in(builder, state.descriptor().end));
   });
   return answer;
 }
