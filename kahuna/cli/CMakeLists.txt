@@ -1,6 +1,6 @@
 # The command line's verbs. May include: runtime, schemas, net's codecs, client.
 kahuna_library(kahuna_cli DEPENDS kahuna_console kahuna_runtime kahuna_codec kahuna_client_doors kahuna_client kahuna_script
-  kahuna_schemas fmt::fmt PkgConfig::edit)
+  kahuna_placement kahuna_schemas fmt::fmt PkgConfig::edit)
 file(GLOB verbs CONFIGURE_DEPENDS verbs/*.cc shell/*.cc)
 target_sources(kahuna_cli PRIVATE ${verbs})
 # CLI11 and toml++ throw and warn inside; each is used by one file.

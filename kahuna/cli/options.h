@@ -11,6 +11,7 @@
 #include <variant>
 #include <vector>
 
+#include "kahuna/placement/policy.h"
 #include "runtime/host.h"
 
 namespace kahuna::cli {
@@ -128,6 +129,9 @@ struct ServerOptions {
   bool joins = false;         // a cluster that exists; then there are no founders
   std::vector<Address> join;  // whom to ask; none: it waits
   size_t partitions = 16;
+  size_t replicas = 3;  // 0: one on every node
+  std::string zone;
+  placement::Policy placement;
   size_t loops = 1;              // event loops, each with a thread
   std::string engine = "rocks";  // rocks | memory
   std::string io = "uring";      // uring | epoll

@@ -136,6 +136,16 @@ Result<> declare_server(CLI::App& app, RawServer& raw, bool called, int argc, ch
                "join; or 'wait', until "
                "'kahuna members add' names it");
   settings.add("partitions", raw.partitions, "user partitions of a cluster founded now, 1..16384");
+  settings.add("replicas", raw.replicas,
+               "replicas of each partition of a cluster founded now, 1..9; 0: one on every node");
+  settings.add("zone", raw.zone,
+               "this node's rack or site; the replicas of a partition spread over zones");
+  settings.add("balance", raw.balance, "on | off: replicas and leaders move to even out the nodes");
+  settings.add("split-mib", raw.split_mib, "MiB above which a partition is split; 0: never");
+  settings.add("split-requests-per-second", raw.split_requests_per_second,
+               "load above which a partition is split; 0: never");
+  settings.add("merge-after-s", raw.merge_after_s,
+               "seconds after which a small idle partition joins its neighbour; 0: never");
   settings.add("loops", raw.loops,
                "event loops that share the partitions, 1..64; may change at a restart");
   settings.add("engine", raw.engine, "rocks | memory (images on disk, all state in memory)");
@@ -167,7 +177,7 @@ Result<> declare_server(CLI::App& app, RawServer& raw, bool called, int argc, ch
                "the whole "
                "partition");
   settings.add("snapshot-mib-per-second", raw.snapshot_mib_per_second,
-               "MiB a second of partitions that each event loop sends to nodes that are behind; up "
+               "MiB a second of partitions that each event loop sends to new or lagging replicas; up "
                "to 16 times as "
                "many when the log that is kept for them gets full");
   settings.add("scrub-mib-per-second", raw.scrub_mib_per_second,
@@ -645,8 +655,8 @@ class Parser {
     } else if (verb == "local") {
       RETURN_IF_ERROR(one_of("--engine", local_.engine, {"rocks", "memory"}));
       RETURN_IF_ERROR(one_of("--io", local_.io, {"uring", "epoll"}));
-      if (local_.nodes && (*local_.nodes < 1 || *local_.nodes > 9)) {
-        return fail(ErrorCode::kInvalid, "--nodes must be 1..9");
+      if (local_.nodes && (*local_.nodes < 1 || *local_.nodes > 25)) {
+        return fail(ErrorCode::kInvalid, "--nodes must be 1..25");
       }
       invocation.connect.json = connect_.json;
       invocation.verb = local_;

@@ -6,6 +6,30 @@
 #include "kahuna/cli/settings.h"
 
 namespace kahuna::cli {
+namespace {
+
+Result<> check_placement(const RawServer& raw, ServerOptions& options) {
+  if (raw.replicas > 9)
+    return fail(ErrorCode::kInvalid, "--replicas must be 1..9, or 0 for a replica on every node");
+  if (!raw.zone.empty()) RETURN_IF_ERROR(check_name("--zone", raw.zone));
+  RETURN_IF_ERROR(one_of("--balance", raw.balance, {"on", "off"}));
+  if (raw.split_mib > 1'048'576) return fail(ErrorCode::kInvalid, "--split-mib must be 0..1048576");
+  if (raw.split_requests_per_second > 100'000'000)
+    return fail(ErrorCode::kInvalid, "--split-requests-per-second must be 0..100000000");
+  if (raw.merge_after_s > 604'800)
+    return fail(ErrorCode::kInvalid, "--merge-after-s must be 0..604800");
+  options.replicas = raw.replicas;
+  options.zone = raw.zone;
+  options.placement = {.balances = raw.balance == "on",
+                       .little_bytes = uint64_t{32} << 20,
+                       .split_bytes = raw.split_mib << 20,
+                       .split_requests_per_second = raw.split_requests_per_second,
+                       .merge_bytes = raw.merge_after_s > 0 ? uint64_t{256} << 10 : 0,
+                       .merge_after = Duration::seconds(static_cast<int64_t>(raw.merge_after_s))};
+  return {};
+}
+
+}  // namespace
 
 Result<ServerOptions> check_server(const RawServer& raw) {
   ServerOptions options;
@@ -71,6 +95,7 @@ Result<ServerOptions> check_server(const RawServer& raw) {
     return fail(ErrorCode::kInvalid, "--partitions must be 1..16384");
   }
   options.partitions = raw.partitions;
+  RETURN_IF_ERROR(check_placement(raw, options));
   if (raw.loops < 1 || raw.loops > kLoopsMax) {
     return fail(ErrorCode::kInvalid, "--loops must be 1..64");
   }

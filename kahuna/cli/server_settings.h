@@ -13,6 +13,9 @@ struct RawServer {
   std::string config, name = "n1", listen = "127.0.0.1:2073", advertise, http, redis, data,
                       founders, join;
   uint64_t partitions = 16;
+  uint64_t replicas = 3;
+  std::string zone, balance = "on";
+  uint64_t split_mib = 512, split_requests_per_second = 20'000, merge_after_s = 600;
   uint64_t loops = 1;
   std::string engine = "rocks", io = "uring", reads = "quorum", log_level = "info";
   uint64_t clock_drift_ppm_max = 1000;

@@ -5,6 +5,7 @@
 #include <rocksdb/filter_policy.h>
 #include <rocksdb/rate_limiter.h>
 #include <rocksdb/table.h>
+#include <rocksdb/table_properties.h>
 
 #include "kahuna/engine/ordered_rows.h"
 #include "kahuna/engine/rocks_cache.h"
@@ -54,6 +55,35 @@ class SupersededFilterFactory final : public rocksdb::CompactionFilterFactory {
   std::shared_ptr<const RowsNeeded> needed_;
 };
 
+// Asks for the compaction of every table that removes a range of records. So the removal sinks level
+// by level, and the room of a replica that has left comes back without further writes.
+class RemovalSpotter final : public rocksdb::TablePropertiesCollector {
+ public:
+  rocksdb::Status AddUserKey(const rocksdb::Slice& row, const rocksdb::Slice&,
+                             rocksdb::EntryType type, rocksdb::SequenceNumber, uint64_t) override {
+    removes_ |=
+        type == rocksdb::kEntryRangeDeletion && !row.empty() && row[0] == char(RowKind::kRecord);
+    return rocksdb::Status::OK();
+  }
+  rocksdb::Status Finish(rocksdb::UserCollectedProperties*) override {
+    return rocksdb::Status::OK();
+  }
+  rocksdb::UserCollectedProperties GetReadableProperties() const override { return {}; }
+  bool NeedCompact() const override { return removes_; }
+  const char* Name() const override { return "kahuna-removals"; }
+
+ private:
+  bool removes_ = false;
+};
+
+class RemovalSpotterFactory final : public rocksdb::TablePropertiesCollectorFactory {
+ public:
+  rocksdb::TablePropertiesCollector* CreateTablePropertiesCollector(Context) override {
+    return new RemovalSpotter();
+  }
+  const char* Name() const override { return "kahuna-removals"; }
+};
+
 constexpr uint64_t kBytesPerSync = uint64_t{512} << 10;
 constexpr int64_t kBackgroundBytesPerSecond = int64_t{128} << 20;  // by flushes and compactions
 constexpr int64_t kRefillMicros = 10'000;
@@ -92,6 +122,7 @@ rocksdb::Options rocks_settings(const RocksOptions& options, rocksdb::Env* env,
   // Compactions: one thread's worth, spread over what levels need. Writes are refused, not slowed,
   // and only when compaction has fallen far behind.
   o.compaction_filter_factory = std::make_shared<SupersededFilterFactory>(std::move(needed));
+  o.table_properties_collector_factories.push_back(std::make_shared<RemovalSpotterFactory>());
   o.max_background_jobs = 2;
   o.max_subcompactions = 1;
   o.level0_slowdown_writes_trigger = 48;

@@ -14,7 +14,7 @@ constexpr uint64_t kSegmentsMin = 8, kSegmentsMax = 48;
 constexpr uint64_t kEngineMin = 20;      // RocksDB takes no fewer
 constexpr uint64_t kEngineMany = 4'096;  // tables of some 250 GiB
 constexpr uint64_t kClientsMin = 4, kClientsMax = 20'000;
-constexpr uint64_t kOthersMax = 8, kSpareMax = 32;
+constexpr uint64_t kOthersMax = 24, kSpareMax = 32;
 
 }  // namespace
 

@@ -74,6 +74,9 @@ node::Options node_options(const cli::ServerOptions& options, const cli::Adverti
   result.joins = options.joins;
   result.join = options.join;
   result.partitions = options.partitions;
+  result.replicas = options.replicas;
+  result.zone = options.zone;
+  result.placement = options.placement;
   result.sessions_max = descriptors.clients;
   const gateway::http::Limits limits = port_limits(options, descriptors);
   if (options.http)
@@ -192,6 +195,9 @@ class Server {
     };
     options.on_damage = [this](std::string_view text) {
       log_.warn("disk-damage", {{"text", std::string(text)}});
+    };
+    options.on_placement = [this](std::string_view text) {
+      log_.info("placement", {{"text", std::string(text)}});
     };
     options.on_slow_disk = [this](std::string_view text) {
       log_.warn("disk-slow", {{"text", std::string(text)}});

@@ -1,3 +1,3 @@
 # Composition. May include: partition, raft, journal, engine, runtime, schemas, net's codecs.
 kahuna_library(kahuna_node DEPENDS kahuna_runtime kahuna_raft kahuna_journal kahuna_engine kahuna_partition kahuna_txn kahuna_script
-               kahuna_codec kahuna_schemas flatbuffers::flatbuffers)
+               kahuna_placement kahuna_codec kahuna_schemas flatbuffers::flatbuffers)

@@ -31,6 +31,10 @@ Result<> validate(const Options& o) {
     return fail(ErrorCode::kInvalid, "node '" + o.name + "' is not among its own founders");
   if (o.partitions < 1 || o.partitions > kPartitionsMax)
     return fail(ErrorCode::kInvalid, "the number of partitions must be 1..16384");
+  if (!o.zone.empty() && !valid_name(o.zone))
+    return fail(ErrorCode::kInvalid, "bad zone: use 1..64 of letters, digits, '-', '_', '.'");
+  if (o.replicas > raft::kVotersMax || o.placement.pace < Duration::millis(1))
+    return fail(ErrorCode::kInvalid, "placement takes 0..9 replicas and a pace of 1 ms or more");
   if (o.scrub_bytes_per_second == 0)
     return fail(ErrorCode::kInvalid, "a scrub must read some bytes a second");
   // A command that fits no segment would stop the node that was asked to log it.
@@ -101,6 +105,7 @@ void NodeImpl::shut_down(Callback<void()> done) {
   if (!shards_.has_replicas()) return host_.scheduler->post(std::move(done));
   stopped_ = std::move(done);
   if (!started()) return flush_last();
+  placing_->on_stopping();
   shards_.hand_over([this, alive = std::weak_ptr<char>(alive_)] {
     if (!alive.expired()) drain();
   });
@@ -206,6 +211,7 @@ void NodeImpl::collect_status(Callback<void(const NodeStatus&)> done) {
     if (alive.expired()) return;
     NodeStatus all = status();
     all.parts = std::move(parts);
+    placing_->describe(all);
     done(all);
   });
 }

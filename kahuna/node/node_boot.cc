@@ -108,6 +108,7 @@ Result<> NodeImpl::start_groups(Suspend s) {
   RETURN_IF_ERROR(peers_.open(s));
   shards_.begin();
   peers_.begin();
+  placing_->on_meta();
   scrubber_.open(fibers_, options_.scrub_interval);
   return {};
 }

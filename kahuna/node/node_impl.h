@@ -15,6 +15,7 @@
 #include "kahuna/node/oracle.h"
 #include "kahuna/node/partition_map.h"
 #include "kahuna/node/peers.h"
+#include "kahuna/node/placing.h"
 #include "kahuna/node/router.h"
 #include "kahuna/node/scripts.h"
 #include "kahuna/node/scrubber.h"
@@ -143,13 +144,18 @@ class NodeImpl final : public Node,
   void on_proposed() override {
     if (peers_.level() > kFirstSemanticLevel) timestamps_.keep_fresh();
   }
-  void on_meta_serving() override { peers_.on_meta_serving(); }
+  void on_meta_serving() override {
+    peers_.on_meta_serving();
+    placing_->on_meta();
+  }
   void on_meta_applied() override {
     peers_.on_meta_applied();
     horizon_.update();
+    placing_->on_meta();
   }
   void on_leader(PartitionId partition) override {
     if (partition == kMetaPartition) timestamps_.look_again();
+    if (partition == kMetaPartition) placing_->on_meta();
     service_.on_leader(partition);
     tell_waiters_soon();
   }
@@ -175,6 +181,7 @@ class NodeImpl final : public Node,
     if (options_.on_damage) options_.on_damage(text);
   }
   void on_slow_disk(std::string text) override {
+    placing_->on_slow_disk();
     if (options_.on_slow_disk) options_.on_slow_disk(text);
   }
 
@@ -240,6 +247,12 @@ class NodeImpl final : public Node,
   void list(Request&& request, Callback<void(Response&&)> done) override {
     listing_.ask(std::move(request), std::move(done));
   }
+  void ask_placer(const Request& request, Callback<void(Response&&)> done) override {
+    placing_->ask(request, std::move(done));
+  }
+  void on_leader_chosen(PartitionId partition) override {
+    if (options_.placement.balances) wish("keep " + std::to_string(partition.value()));
+  }
   std::string scrub(std::string_view node) override {
     if (node == options_.name && started()) scrubber_.begin();
     return scrubber_.to_json(options_.name);
@@ -259,7 +272,7 @@ class NodeImpl final : public Node,
     service_.on_map();
     tell_waiters_soon();
   }
-  void on_shape() override {}
+  void on_shape() override { placing_->on_shape(); }
 
   // --- Horizon::Hooks ---
   void set_horizon(Timestamp horizon) override { shards_.set_horizon(horizon); }
@@ -349,6 +362,8 @@ class NodeImpl final : public Node,
   Watches watches_;
   Scripts scripts_;
   Scrubber scrubber_;
+  const std::unique_ptr<Placing> placing_ = Placing::create(
+      {host_, options_, identity_, *this, map_, shards_, service_, router_, peers_});
   std::unique_ptr<Listener> listener_;
   std::vector<std::unique_ptr<Front>> fronts_;
   size_t open_fronts_ = 0;          // that have clients yet, during a stop

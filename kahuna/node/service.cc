@@ -34,8 +34,13 @@ Error leaderless(PartitionId id) {
 
 bool writes(CommandKind kind) {
   const partition::Kind* known = partition::find_kind(kind);
+  if (kind == kWishRequest) return true;
   return kind == kMembersRequest || kind == kHoldRequest || kind == kScriptRequest ||
          (known && known->writes());
+}
+
+bool is_for_placer(CommandKind kind) {
+  return kind >= kWishRequest && kind <= kReportRequest;
 }
 
 // It names its partition, and no key.
@@ -126,10 +131,12 @@ void Service::open(const partition::Map& map, NodeId self) {
 Meter::Operation& Service::operation_of(CommandKind kind) {
   Meter::Operation*& its = native_[static_cast<uint8_t>(kind)];
   if (its) return *its;
-  static constexpr std::array<std::pair<CommandKind, std::string_view>, 10> kOfNodes{
+  static constexpr std::array<std::pair<CommandKind, std::string_view>, 12> kOfNodes{
       {{kStatusRequest, "status"},
        {kMoveLeaderRequest, "move-leader"},
        {kMembersRequest, "members"},
+       {kWishRequest, "place"},
+       {kSurveyRequest, "partitions"},
        {kScrubRequest, "scrub"},
        {kTimestampRequest, "timestamp"},
        {kHoldRequest, "hold"},
@@ -198,12 +205,17 @@ void Service::ask(Request& request, Origin origin) {
     return hooks_.collect_status([origin = std::move(origin)](const NodeStatus& status) mutable {
       origin.answer(Response{.status = to_json(status)});
     });
-  if (!is_open() && request.kind() >= kMoveLeaderRequest && request.kind() <= kScriptRequest)
+  if (!is_open() && (is_for_placer(request.kind()) ||
+                     (request.kind() >= kMoveLeaderRequest && request.kind() <= kScriptRequest)))
     return refuse(origin, {ErrorCode::kUnavailable,
                            "this node is still starting, or its cluster is being founded"});
   if (request.kind() == kMoveLeaderRequest) return move_leader(request, std::move(origin));
   if (request.kind() == kMembersRequest || request.kind() == kHoldRequest)
     return change_meta(request, std::move(origin));
+  if (request.kind() == kWishRequest || request.kind() == kSurveyRequest)
+    return change_meta(request, std::move(origin));
+  if (request.kind() == kReportRequest && request.forwarded)
+    return fulfil(add(request, kMetaPartition, std::move(origin)), request);
   if (request.kind() == kTimestampRequest) return issue_timestamp(request, std::move(origin));
   if (request.kind() == kListRequest || request.kind() == kWatchRequest)
     return list(request, std::move(origin));
@@ -409,6 +421,7 @@ void Service::move_leader(Request& request, Origin origin) {
     return refuse(origin,
                   {ErrorCode::kInvalid, "no node of this cluster is named '" + request.command.key +
                                             "'; 'kahuna status' lists them"});
+  if (!request.own && !request.forwarded) hooks_.on_leader_chosen(id);
   if (!is_served_here(request, id, origin)) return;
   const Token token = add(request, id, std::move(origin));
   auto moved = [this, token, id](Result<> moved) {
@@ -439,6 +452,10 @@ void Service::change_meta(Request& request, Origin origin) {
 
 void Service::fulfil(Token token, const Request& request) {
   if (!pending_.find(token)) return;
+  if (is_for_placer(request.kind()))
+    return hooks_.ask_placer(request, [this, token](Response&& response) {
+      if (pending_.find(token)) finish(token, std::move(response));
+    });
   auto change = hooks_.meta_command(request);
   if (!change) return finish(token, {.error = std::move(change.error())});
   if (!*change) return finish(token, {.answer = Answer::kDone});

@@ -65,6 +65,12 @@ class Service {
     // On the leader of meta: what a request about members or holds writes there (membership.h,
     // horizon.h); nothing: it is so already.
     virtual Result<std::optional<partition::Command>> meta_command(const Request& request) = 0;
+    // Placing::ask().
+    virtual void ask_placer(const Request&, Callback<void(Response&&)> done) {
+      done({.error = {ErrorCode::kInvalid, "this node places no partitions"}});
+    }
+    // A client asks to move that partition's leader.
+    virtual void on_leader_chosen(PartitionId) {}
     // On the leader of meta: a new timestamp above `above`, or why there is none.
     virtual void issue_timestamp(Timestamp above, Callback<void(Result<Timestamp>)> done) = 0;
     // Answers with what has happened to keys since, or after a while.

@@ -47,6 +47,7 @@ std::string partitions_json(const NodeStatus& status) {
   std::string out;
   for (const auto& [replica, loop] : replicas) {
     const raft::Status& s = replica->raft;
+    const auto coming = status.coming.find(s.group);
     const RosterMember* leader = find_member(status.roster, s.leader.node);
     out += std::string(out.empty() ? "" : ",") + "{\"id\":" + number(s.group.value()) +
            ",\"loop\":" + number(loop) + ",\"role\":\"" + name_of(s.role) + "\",\"leader\":\"" +
@@ -57,6 +58,8 @@ std::string partitions_json(const NodeStatus& status) {
            ",\"base\":" + number(s.base.index.value()) + ",\"lost\":" + number(s.lost) +
            ",\"installing\":" + (s.stateless ? "true" : "false") +
            ",\"quiet\":" + (s.quiet ? "true" : "false") +
+           (status.passing.contains(s.group) ? ",\"passing\":true" : "") +
+           (coming == status.coming.end() ? "" : ",\"coming\":" + names_json(status, coming->second)) +
            ",\"voters\":" + names_json(status, s.configuration->voters) +
            ",\"leaving\":" + names_json(status, s.configuration->outgoing) +
            ",\"learners\":" + names_json(status, s.configuration->learners) + "}";
@@ -92,6 +95,8 @@ std::string to_json(const NodeStatus& status) {
                     ",\"disk_full\":" + (status.disk_full ? "true" : "false") +
                     ",\"loops\":" + number(status.loops) + ",\"cluster\":\"" +
                     number(status.cluster.value()) + "\"";
+  out += ",\"zone\":\"" + status.zone + "\",\"drained\":" + (status.drained ? "true" : "false") +
+         ",\"cluster_partitions\":" + number(status.cluster_partitions);
   out += ",\"watermark\":" + number(status.watermark.value()) +
          ",\"in_flight\":" + number(status.in_flight) + ",\"sessions\":" + number(status.sessions) +
          ",\"peers\":[";

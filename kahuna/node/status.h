@@ -2,6 +2,8 @@
 // for scripts.
 #pragma once
 
+#include <map>
+#include <set>
 #include <string>
 #include <vector>
 
@@ -36,6 +38,11 @@ struct NodeStatus {
   };
   std::vector<Requests> requests;  // of clients, since the start
   std::vector<LoopStatus> parts;  // of each loop that answered
+  std::string zone;
+  bool drained = false;
+  size_t cluster_partitions = 0;  // meta included
+  std::set<PartitionId> passing;  // replicas that come or go, and need not know a leader
+  std::map<PartitionId, std::vector<ReplicaId>> coming;  // members that partitions led here still lack
 };
 
 std::string to_json(const NodeStatus& status);

@@ -10,6 +10,8 @@ namespace kahuna::placement {
 // All is off by default. Replication factors, drains and wishes work under every policy.
 struct Policy {
   bool balances = false;  // replicas and leaders move for the sake of balance alone
+  uint64_t little_bytes =
+      0;  // while members hold less on average, balance goes more and more by the number of replicas
   // Zero turns each of these off.
   uint64_t split_bytes = 0;                       // a larger partition is split
   uint64_t split_requests_per_second = 0;         // a busier partition is split

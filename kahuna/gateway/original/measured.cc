@@ -178,6 +178,8 @@ class Measured final : public Operations {
 
   // The node answers these by itself.
   Routing find_routing(const std::string& space) override { return its_->find_routing(space); }
+  Result<placement::Survey> survey(Suspend s) override { return its_->survey(s); }
+  Result<> wish(Suspend s, const std::string& wish) override { return its_->wish(s, wish); }
   std::string status(Suspend s) override { return its_->status(s); }
 
  private:

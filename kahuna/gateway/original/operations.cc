@@ -110,6 +110,24 @@ class Original final : public Operations {
 
   Routing find_routing(const std::string& space) override { return route_space(asking_, space); }
 
+  Result<placement::Survey> survey(Suspend s) override {
+    placement::Survey all;
+    std::string cursor;
+    do {
+      const node::Response page =
+          asking_.ask(s, {.command = {.kind = node::kSurveyRequest}, .cursor = cursor});
+      if (!page.ok()) return fail(page.error);
+      ASSIGN_OR_RETURN(cursor, placement::add_page(page.body, all));
+    } while (!cursor.empty());
+    return all;
+  }
+  Result<> wish(Suspend s, const std::string& wish) override {
+    const node::Response response =
+        asking_.ask(s, {.command = {.kind = node::kWishRequest, .key = wish}});
+    if (!response.ok()) return fail(response.error);
+    return {};
+  }
+
   std::string status(Suspend s) override {
     node::Request request;
     request.command.kind = node::kStatusRequest;

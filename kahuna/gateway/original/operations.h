@@ -15,6 +15,7 @@
 #include <string>
 #include <vector>
 
+#include "kahuna/placement/survey.h"
 #include "runtime/fiber.h"
 
 namespace kahuna::node {
@@ -270,6 +271,9 @@ class Operations {
 
   // Where the keys of that space lie; "": of none.
   virtual Routing find_routing(const std::string& space) = 0;
+  virtual Result<placement::Survey> survey(Suspend s) = 0;
+  // A wish of kahuna/placement/wish.h.
+  virtual Result<> wish(Suspend s, const std::string& wish) = 0;
 
   // The node's own, as JSON (`kahuna status --json`): members, partitions and their leaders.
   virtual std::string status(Suspend s) = 0;

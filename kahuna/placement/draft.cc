@@ -1,0 +1,86 @@
+#include "kahuna/placement/draft.h"
+
+namespace kahuna::placement {
+namespace {
+
+bool copies_much(const Partition& partition, const Nodes& nodes) {
+  // Every member has meta already.
+  return !partition.is_meta() && partition.bytes > kLightBytes &&
+         !std::ranges::includes(partition.voters, nodes);
+}
+
+}  // namespace
+
+Draft::Draft(const View& its_view, const Policy& its_policy) : view(its_view), policy(its_policy) {
+  uint64_t bytes = 0, replicas = 0;
+  for (const Partition& each : view.partitions) {
+    errands_ += each.busy && each.leader;
+    if (each.moving && each.leader && !each.overdue) {
+      ++moves_;
+      copies_ += copies_much(each, each.wanted);
+    }
+    if (each.is_meta()) continue;
+    bytes += each.bytes * each.wanted.size();
+    replicas += each.wanted.size();
+  }
+  replicas = std::max<uint64_t>(replicas, 1);
+  const uint64_t padded = std::max(bytes, policy.little_bytes * view.members.size());
+  padding_ = (padded - bytes) / replicas + 1;
+  mean_weight_ = padded / replicas + 1;
+  for (const Member& each : view.members) {
+    members_[each.id] = &each;
+    loads_[each.id] = 0;
+  }
+  for (const Partition& each : view.partitions)
+    for (const NodeId node : each.wanted) loads_[node] += weight(each);
+}
+
+const Member* Draft::member(NodeId id) const {
+  const auto found = members_.find(id);
+  return found == members_.end() ? nullptr : found->second;
+}
+
+std::string Draft::names(const Nodes& nodes) const {
+  std::set<std::string> sorted;
+  for (const NodeId node : nodes) sorted.insert(member(node)->name);
+  std::string text;
+  for (const std::string& name : sorted) text += (text.empty() ? "" : ",") + name;
+  return text;
+}
+
+size_t Draft::zone_mates(const Member& member, const Nodes& nodes) const {
+  if (member.zone.empty()) return 0;
+  return size_t(std::ranges::count_if(nodes, [&](NodeId node) {
+    return node != member.id && members_.at(node)->zone == member.zone;
+  }));
+}
+
+bool Draft::place(const Partition& partition, const Nodes& nodes, std::string reason, bool on_all) {
+  // A move that changes its target keeps its turn.
+  const bool has_turn = partition.moving && !partition.overdue;
+  const bool moves = !has_turn && nodes != partition.wanted;
+  const bool copies = nodes != partition.wanted && copies_much(partition, nodes) &&
+                      !(has_turn && copies_much(partition, partition.wanted));
+  if ((moves && moves_ >= kMovesMax) || (copies && copies_ > 0) || steps.size() >= 4 * kMovesMax)
+    return false;
+  moves_ += moves;
+  copies_ += copies;
+  for (const NodeId node : partition.wanted) loads_[node] -= weight(partition);
+  for (const NodeId node : nodes) loads_[node] += weight(partition);
+  take(partition);
+  steps.push_back({Step::Kind::kPlace, partition.id, on_all ? Nodes() : nodes, std::move(reason)});
+  return true;
+}
+
+bool Draft::send(Step step) {
+  const bool splits =
+      step.kind == Step::Kind::kSplitBySize || step.kind == Step::Kind::kSplitByLoad;
+  if (errands_ >= kErrandsMax || (splits && splits_ >= view.room)) return false;
+  ++errands_;
+  splits_ += splits;
+  taken_.insert(step.partition);
+  steps.push_back(std::move(step));
+  return true;
+}
+
+}  // namespace kahuna::placement

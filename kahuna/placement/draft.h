@@ -1,0 +1,65 @@
+// A plan in the making: the steps so far, and the load that the members will have after them. Private to this folder.
+#pragma once
+
+#include <map>
+#include <set>
+
+#include "kahuna/placement/plan.h"
+
+namespace kahuna::placement {
+
+class Draft {
+ public:
+  // Both outlive it.
+  Draft(const View& its_view, const Policy& its_policy);
+
+  const Member* member(NodeId id) const;  // null: it was removed
+  std::string names(const Nodes& nodes) const;
+  // How many others of `nodes` share the zone of `member`.
+  size_t zone_mates(const Member& member, const Nodes& nodes) const;
+
+  // A replica weighs its bytes and a padding. The padding prevails while there is little data.
+  uint64_t weight(const Partition& partition) const {
+    return partition.is_meta() ? 0 : partition.bytes + padding_;
+  }
+  uint64_t mean_weight() const { return mean_weight_; }
+  uint64_t load(NodeId id) const { return loads_.at(id); }
+
+  bool is_free(const Partition& partition) const {
+    return partition.is_steady() && !taken_.contains(partition.id);
+  }
+  bool has_moves() const { return moves_ > 0; }
+  bool has_errands() const { return errands_ > 0; }
+
+  // Each of these adds a step, or returns false because too much is under way.
+  // With `on_all`, the record names no members.
+  bool place(const Partition& partition, const Nodes& nodes, std::string reason,
+             bool on_all = false);
+  bool send(Step step);
+  // No further step touches the partition.
+  void take(const Partition& partition) { taken_.insert(partition.id); }
+
+  const View& view;
+  const Policy& policy;
+  std::vector<Step> steps;
+
+ private:
+  std::map<NodeId, const Member*> members_;
+  std::map<NodeId, uint64_t> loads_;
+  std::set<PartitionId> taken_;
+  uint64_t padding_ = 1, mean_weight_ = 1;
+  size_t moves_ = 0, copies_ = 0, errands_ = 0, splits_ = 0;
+};
+
+inline bool is_open(const Member& member) {
+  return member.presence == Presence::kUp && member.takes_replicas && !member.drained;
+}
+
+// The stages of a plan. repair() returns whether all partitions were in place.
+bool repair(Draft& draft);
+void resize(Draft& draft);
+void drain_leaders(Draft& draft);
+void balance_replicas(Draft& draft);
+void balance_leaders(Draft& draft);
+
+}  // namespace kahuna::placement

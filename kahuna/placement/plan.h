@@ -1,0 +1,33 @@
+// The next steps towards a cluster in good order.
+//
+//   P1 a plan has at most one step for a partition, and each step has a reason;
+//   P2 one partition is copied at a time. Moves that copy at most kLightBytes run beside it, up to kMovesMax in all;
+//   P3 no step leaves a partition with fewer replicas than both its factor and its present number;
+//   P4 a move for balance narrows the gap between two members, and never lessens the spread over zones. So moves end
+//      while the data stays as it is;
+//   P5 factors, drains and zones come before balance.
+#pragma once
+
+#include "kahuna/placement/policy.h"
+#include "kahuna/placement/view.h"
+
+namespace kahuna::placement {
+
+inline constexpr uint64_t kLightBytes = uint64_t{256} << 10;
+inline constexpr size_t kMovesMax = 16;
+inline constexpr size_t kErrandsMax = 8;  // splits, merges and hand-overs at a time
+inline constexpr size_t kMetaVotersMax = 5;
+// A drain leaves at least so many replicas of a partition that is on all members.
+inline constexpr size_t kDrainFloor = 3;
+
+struct Step {
+  enum class Kind : uint8_t { kPlace, kLead, kSplitBySize, kSplitByLoad, kMerge };
+  Kind kind = Kind::kPlace;
+  PartitionId partition;  // kMerge: the right one
+  Nodes nodes = {};       // kPlace: for the record; kLead: the next leader
+  std::string reason;
+};
+
+std::vector<Step> plan(const View& view, const Policy& policy);
+
+}  // namespace kahuna::placement

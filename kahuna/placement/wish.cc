@@ -1,0 +1,78 @@
+#include "kahuna/placement/wish.h"
+
+#include <array>
+#include <charconv>
+
+#include "kahuna/placement/view.h"
+
+namespace kahuna::placement {
+namespace {
+
+constexpr size_t kWordsBytesMax = 1024;
+
+struct WishForm {
+  std::string_view verb;
+  Wish::Kind kind;
+  std::string_view words;  // p: a partition; n: a number; m: a member; l: a list of members
+  size_t required;
+  std::string_view usage;
+};
+constexpr std::array<WishForm, 8> kWishForms{
+    {{"halve", Wish::Kind::kHalve, "pn", 1, "ID [GENERATION]"},
+     {"merge", Wish::Kind::kMerge, "p", 1, "ID"},
+     {"move", Wish::Kind::kMove, "pl", 2, "ID NAME,NAME,…"},
+     {"drain", Wish::Kind::kDrain, "m", 1, "NAME"},
+     {"undrain", Wish::Kind::kUndrain, "m", 1, "NAME"},
+     {"replicas", Wish::Kind::kReplicas, "np", 1, "N [ID]"},
+     {"inherit", Wish::Kind::kInherit, "p", 1, "ID"},
+     {"keep", Wish::Kind::kKeep, "p", 1, "ID"}}};
+
+std::vector<std::string> cut_at(std::string_view text, char mark) {
+  std::vector<std::string> parts(1);
+  for (const char each : text) {
+    if (each == mark)
+      parts.emplace_back();
+    else
+      parts.back().push_back(each);
+  }
+  return parts;
+}
+
+bool take_word(char kind, const std::string& word, Wish& wish) {
+  if (kind == 'm' || kind == 'l') {
+    wish.names = kind == 'l' ? cut_at(word, ',') : std::vector{word};
+    return std::ranges::none_of(wish.names, &std::string::empty);
+  }
+  uint64_t number = 0;
+  const auto [end, error] = std::from_chars(word.data(), word.data() + word.size(), number);
+  if (kind == 'p')
+    wish.partition = PartitionId(number);
+  else
+    wish.number = number;
+  return error == std::errc() && end == word.data() + word.size();
+}
+
+}  // namespace
+
+Result<Wish> read_wish(std::string_view text) {
+  if (constexpr std::string_view kSplit = "split "; text.starts_with(kSplit))
+    return Wish{.key = std::string(text.substr(kSplit.size()))};
+  if (text.size() > kWordsBytesMax)
+    return fail(ErrorCode::kInvalid, "a wish about partitions has at most 1024 bytes");
+  const std::vector<std::string> words = cut_at(text, ' ');
+  const auto form = std::ranges::find(kWishForms, words[0], &WishForm::verb);
+  if (form == kWishForms.end())
+    return fail(ErrorCode::kInvalid,
+                "unknown wish about partitions; this server may be older than its client");
+  Wish wish{.kind = form->kind};
+  bool fits = words.size() > form->required && words.size() <= form->words.size() + 1;
+  for (size_t i = 1; fits && i < words.size(); ++i)
+    fits = take_word(form->words[i - 1], words[i], wish);
+  if (!fits) return fail(ErrorCode::kInvalid, "write " + words[0] + " " + std::string(form->usage));
+  if (wish.names.size() > kFactorMax ||
+      (wish.kind == Wish::Kind::kReplicas && wish.number > kFactorMax))
+    return fail(ErrorCode::kInvalid, "a partition has 1 to 9 replicas, or one on every member");
+  return wish;
+}
+
+}  // namespace kahuna::placement

@@ -1,0 +1,45 @@
+// The requests of operators about partitions, as text. A wish names a goal, so it may be sent again.
+//
+//   split KEY               a partition begins at KEY, which is all the rest of the text
+//   halve ID [GENERATION]   that generation of the partition is split in the middle; none: the present one
+//   merge ID                the partition joins its left neighbour
+//   move ID NAME,NAME,…     these members hold the partition
+//   drain NAME, undrain NAME
+//   replicas N [ID]         the replication factor of the cluster or of a partition; 0: all members
+//   inherit ID              the partition has the cluster's factor again
+//   keep ID                 the partition's leader was chosen by hand
+#pragma once
+
+#include <optional>
+#include <string>
+#include <string_view>
+#include <vector>
+
+#include "runtime/error.h"
+#include "runtime/ids.h"
+
+namespace kahuna::placement {
+
+struct Wish {
+  enum class Kind : uint8_t {
+    kSplit,
+    kHalve,
+    kMerge,
+    kMove,
+    kDrain,
+    kUndrain,
+    kReplicas,
+    kInherit,
+    kKeep
+  };
+  Kind kind = Kind::kSplit;
+  std::optional<PartitionId> partition = {};
+  uint64_t number = 0;  // a factor or a generation
+  std::string key = {};
+  std::vector<std::string> names = {};
+};
+
+// kInvalid says what to write.
+Result<Wish> read_wish(std::string_view text);
+
+}  // namespace kahuna::placement
