@@ -77,18 +77,22 @@ class ServiceTest : public testing::Test, protected Partitions, protected Servic
   bool is_time_fresh() const override { return true; }
   void freshen_time(Callback<void()>) override {}
   void issue_timestamp(Timestamp, Callback<void(Result<Timestamp>)>) override {}
-  void ask_timestamp(Callback<void(Timestamp)> done, Time) override { asks_time_ = std::move(done); }
+  void ask_timestamp(Callback<void(Timestamp)> done, Time) override {
+    asks_time_ = std::move(done);
+  }
   void watch(Request&&, Callback<void(Response&&)>) override {}
   void ask_part(Request&&, CountedPtr<Service::Asker>, Callback<void(Response&&)>) override {}
   bool passes_locks(PartitionId, const partition::Command&) override { return true; }
-  bool await_lock(PartitionId, const partition::Command&, Callback<void()>) override { return true; }
+  bool await_lock(PartitionId, const partition::Command&, Callback<void()>) override {
+    return true;
+  }
   bool clear(std::string_view, Timestamp, size_t, Callback<void()>) override { return true; }
   void on_unlock(const std::string&, bool, const std::string&) override {}
   uint32_t waiting_for(const Request&) const override { return 0; }
   void list(Request&&, Callback<void(Response&&)>) override {}
   void run_script(Request&&, Callback<void(Response&&)>) override {}
 
-  const partition::Map map_{partition::founding_descriptors(1)};
+  partition::Map map_{partition::founding_descriptors(1)};
   ManualHost turns_;
   Options options_;
   Service service_{turns_.host(), *this, *this, options_};
@@ -135,6 +139,24 @@ TEST_F(ServiceTest, AClientsVersionCountsOnceTheClusterHasConfirmedIt) {
   EXPECT_EQ(error_, ErrorCode::kOk);
   ASSERT_EQ(proposed_.size(), 1u);
   EXPECT_EQ(proposed_[0].heard, later);
+}
+
+TEST_F(ServiceTest, ARequestWaitsAMomentForTheFirstLeaderOfAChild) {
+  const PartitionId child(2);
+  map_.learn({child, 2, partition::boundary_before("k"), ""});
+  leader_ = {};
+  service_.on_map();
+  set(0, 0);
+  EXPECT_EQ(error_, ErrorCode::kOk);
+  turns_.advance(Service::kHoldMax);
+  EXPECT_EQ(error_, ErrorCode::kUnavailable);
+
+  service_.on_map();
+  set(0, 0);
+  leader_ = NodeId(1);
+  service_.on_leader(child);
+  turns_.advance(Duration::micros(1));
+  EXPECT_EQ(proposed_.size(), 1u);
 }
 
 TEST_F(ServiceTest, AClientMayKnowMoreThanThisNode) {

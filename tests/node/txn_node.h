@@ -11,10 +11,12 @@
 
 #include "kahuna/node/coordinator.h"
 #include "kahuna/node/ephemeral.h"
+#include "kahuna/node/listing.h"
 #include "kahuna/node/obstacles.h"
 #include "kahuna/node/script_turn.h"
 #include "kahuna/node/scripts.h"
 #include "kahuna/node/txn_locks.h"
+#include "kahuna/partition/reshape.h"
 #include "tests/node/manual_host.h"
 #include "tests/partition/replica.h"
 #include "tests/partition/txn_commands.h"
@@ -122,6 +124,30 @@ class TxnNode final : private node::Partitions, private node::Service::Hooks {
       return replica.second->machine().transactions().empty();
     });
   }
+  // Splits a partition before that key. The map stays behind until learn().
+  void split(const std::string& key) {
+    partition::TestReplica& parent = *replicas_.at(owner_of(key));
+    const PartitionId id(replicas_.size());
+    const partition::Split split{parent.machine().descriptor().generation, id,
+                                 partition::boundary_before(key)};
+    parent.stage(partition::split_command(split), log_time(), kCurrentSemanticLevel);
+    auto child = std::make_unique<partition::TestReplica>(parent.machine().reshaped()->right);
+    parent.write();
+    engine::WriteBatch rows;
+    for (const auto& [row, value] : parent.rows()) rows.put(row, value);
+    CHECK(child->engine().write(rows).has_value());
+    child->reopen();
+    while (!child->machine().is_derived()) {
+      CHECK(child->machine().derive(1000).has_value());
+      child->write();
+    }
+    replicas_.emplace(id, std::move(child));
+    now();
+  }
+  void learn() {
+    for (const auto& [id, replica] : replicas_) map_.learn(replica->machine().descriptor());
+    locks_.leader_changed();
+  }
   node::Coordinator& coordinator() { return coordinator_; }
 
   // Sees each command that is proposed, before it is applied; false: it is not, and leadership is lost before
@@ -144,7 +170,7 @@ class TxnNode final : private node::Partitions, private node::Service::Hooks {
     return command;
   }
   partition::Reply apply(PartitionId id, const Payload& payload) {
-    partition::Reply reply = replicas_.at(id)->stage_payload(payload, SemanticLevel(3));
+    partition::Reply reply = replicas_.at(id)->stage_payload(payload, kCurrentSemanticLevel);
     if (reply.outcome == partition::Outcome::kBlocked)
       reply.body = node::refused_body(reply.body, payload.view());
     return reply;
@@ -186,8 +212,9 @@ class TxnNode final : private node::Partitions, private node::Service::Hooks {
     std::unique_ptr<node::Ephemeral>& its = halves_[id];
     if (!its)
       its = std::make_unique<node::Ephemeral>(
-          host_.host(), memory_, *map_.find(id), kCurrentSemanticLevel, /*losses=*/0,
-          std::vector<std::string>(), [this] { return log_time(); }, [](const std::string&) {});
+          host_.host(), memory_, partition::whole_spaces(*map_.find(id)), kCurrentSemanticLevel,
+          /*losses=*/0, std::vector<std::string>(), [this] { return log_time(); },
+          [](const std::string&) {});
     return *its;
   }
 
@@ -228,12 +255,14 @@ class TxnNode final : private node::Partitions, private node::Service::Hooks {
   }
   void on_unlock(const std::string&, bool, const std::string&) override {}
   uint32_t waiting_for(const Request&) const override { return 0; }
-  void list(Request&&, Callback<void(Response&&)>) override {}
+  void list(Request&& request, Callback<void(Response&&)> done) override {
+    listing_.ask(std::move(request), std::move(done));
+  }
   void run_script(Request&& request, Callback<void(Response&&)> done) override {
     scripts_.run(std::move(request), std::move(done));
   }
 
-  const partition::Map map_{partition::founding_descriptors(4)};
+  partition::Map map_{partition::founding_descriptors(4)};
   std::map<PartitionId, std::unique_ptr<partition::TestReplica>> replicas_;
   Timestamp heard_{kTimelineBegins.value() + 100}, issued_;
   ManualHost host_;
@@ -242,6 +271,7 @@ class TxnNode final : private node::Partitions, private node::Service::Hooks {
   node::Service service_{host_.host(), *this, *this, options_};
   node::Router router_{host_.host(), service_};
   node::Timestamps timestamps_{host_.host(), service_, [] { return std::vector<NodeId>(); }};
+  node::Listing listing_{host_.host(), router_, timestamps_, map_};
   node::TxnMessages messages_{host_.host(), router_};
   node::Obstacles obstacles_{host_.host(), fibers_, messages_};
   node::Coordinator coordinator_{host_.host(), fibers_,   service_, router_,
