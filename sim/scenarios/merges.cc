@@ -136,6 +136,23 @@ void leader_dies_before_it_reads_the_content(Stage& s) {
   }
 }
 
+void watched_keys_wander(Stage& s) {
+  for (int round = 0; round < 10 && s.going(); ++round) {
+    const std::string key = "watched/" + std::to_string(1 + s.random().below(3));
+    const uint64_t owner = s.owner(key);
+    if (owner != 1 && s.random().chance(1, 2)) {
+      s.wish_until("merge " + std::to_string(owner), [&] { return s.life(owner).absorbed; });
+    } else if (const uint64_t child = s.split(key); s.random().chance(1, 2)) {
+      const size_t first = s.random().below(s.nodes() - 1);
+      s.place(child, {first, first + 1});
+    }
+    s.run(Duration::millis(400));
+  }
+  s.run(Duration::seconds(3));
+  s.must("no watch ends as compacted", s.probe("sim_watch_compacted") == 0);
+  s.must("watches keep up", s.probe("sim_watch_lags") == 0);
+}
+
 constexpr Scenario kMergeScenarios[] = {
     {"P-11", "power fails everywhere while a partition is frozen",
      "reshapes=on,buckets=1,flush-interval=500ms", "", power_fails_while_frozen},
@@ -154,6 +171,9 @@ constexpr Scenario kMergeScenarios[] = {
      "reshapes=on,buckets=1,attempt-timeout=1s,timeout=12s", "", power_fails_after_the_absorb},
     {"P-18", "a node that holds both neighbours gets a state of after their merge",
      "reshapes=on,buckets=1,log-keep-bytes=0,flush-interval=500ms", "", replica_skips_the_merge},
+    {"P-21", "watches go on while their keys split off, move to other nodes and merge back",
+     "reshapes=on,nodes=5,replicas=3,watches=800,event-bytes=67108864", "", watched_keys_wander,
+     false, "watch_needs_an_earlier_owner"},
 };
 
 }  // namespace

@@ -8,6 +8,7 @@
 #include <algorithm>
 #include <map>
 #include <memory>
+#include <optional>
 #include <vector>
 
 #include "kahuna/client/keys.h"
@@ -19,6 +20,7 @@ namespace kahuna::sim {
 namespace {
 
 constexpr uint64_t kWatchedKeys = 4;
+constexpr Duration kWatchLagMax = Duration::seconds(1);  // without faults
 
 // kWrite writes a key, kDelete deletes it. kExists is an event that a watch has told: `argument` is the
 // watch, the reply what was told. kRead waits until a new watch has told of a write.
@@ -28,15 +30,25 @@ class WatchesPlayer final : public Player {
 
   void issue(uint64_t arrival) override {
     RandomStream& draws = issuer_.draws();
-    if (!watch_ || draws.chance(1, 40)) return begin(arrival, draws.chance(1, 2));
+    if (now() >= away_until_ && (!watch_ || draws.chance(1, 40))) {
+      if (!watch_ || draws.chance(2, 3)) return begin(arrival, !watch_ || draws.chance(2, 3));
+      // Partitions may split and merge several times before the token is used.
+      watch_.reset();
+      away_until_ = now() + Duration::millis(static_cast<int64_t>(draws.below(3000)));
+    }
+    if (watch_ && owed_ && now() > owed_->since + kWatchLagMax) SOMETIMES(sim_watch_lags);
     const std::string key = fmt::format("watched/{}", draws.below(kWatchedKeys));
     const bool writes = draws.chance(4, 5);
     Operation op = operation(key, arrival, writes ? Function::kWrite : Function::kDelete);
     op.value = writes ? issuer_.fresh_value(arrival) : kBlank;
     const OperationNumber number = issuer_.begin(op);
-    auto done = [this, number](Result<client::WriteReply> written) {
+    const int64_t watch = token_.empty() || !key.starts_with(watched_) ? 0 : number_;
+    auto done = [this, number, key, watch](Result<client::WriteReply> written) {
       Issuer::Done none;
       if (!written) return issuer_.fail(number, written.error(), none);
+      if (written->done && watch != 0 && watch == number_ && !owed_ &&
+          told_[key] < written->revision)
+        owed_ = {key, written->revision, now()};
       issuer_.end(number, {.done = written->done, .revision = written->revision.value()}, none);
     };
     if (writes)
@@ -73,6 +85,15 @@ class WatchesPlayer final : public Player {
     bool ended = false;
   };
 
+  // A write of this client that its watch has not told yet.
+  struct Owed {
+    std::string key;
+    Revision revision;
+    Time since;
+  };
+
+  Time now() const { return issuer_.host().clock->now(); }
+
   void finish(Last& last, const Error* error) {
     if (std::exchange(last.ended, true)) return;
     if (error) return issuer_.fail(last.number, *error, last.done);
@@ -103,13 +124,19 @@ class WatchesPlayer final : public Player {
 
   // Another watch takes the place of the one there is: it goes on behind it, or begins anew.
   void begin(uint64_t arrival, bool goes_on) {
-    client::WatchOptions options{.prefix = true, .idle = Duration::seconds(2)};
-    if (goes_on && watch_ && !token_.empty()) {
+    client::WatchOptions options{.idle = Duration::seconds(2)};
+    if (goes_on && !token_.empty()) {
       SOMETIMES(sim_watch_goes_on);
       options.from = token_;
+      if (owed_) owed_->since = now();
     } else {
       number_ = issuer_.fresh_value(arrival);
+      const uint64_t key = issuer_.draws().below(3 * kWatchedKeys);
+      watched_ = "watched/" + (key < kWatchedKeys ? std::to_string(key) : "");
+      owed_.reset();
+      told_.clear();
     }
+    options.prefix = watched_.ends_with('/');
     watch_.reset();
     auto seen = [this](const std::vector<client::Event>& events, const std::string& token) {
       token_ = token;
@@ -120,11 +147,13 @@ class WatchesPlayer final : public Player {
       token_.clear();
     };
     token_.clear();
-    watch_ = std::make_unique<client::Watch>(issuer_.client(), "watched/", std::move(options),
+    watch_ = std::make_unique<client::Watch>(issuer_.client(), watched_, std::move(options),
                                              std::move(seen), std::move(ended));
   }
 
   void tell(const client::Event& event) {
+    told_[event.key] = event.revision;
+    if (owed_ && told_[owed_->key] >= owed_->revision) owed_.reset();
     Operation op = operation(event.key, kNoArrival, Function::kExists);
     op.argument = number_;
     const OperationNumber number = issuer_.begin(op);
@@ -138,7 +167,10 @@ class WatchesPlayer final : public Player {
   Issuer& issuer_;
   std::unique_ptr<client::Watch> watch_;
   std::map<std::string, std::unique_ptr<client::Watch>> lasts_;
-  std::string token_;
+  std::string watched_, token_;
+  std::map<std::string, Revision> told_;
+  std::optional<Owed> owed_;
+  Time away_until_;
   int64_t number_ = 0;
   std::shared_ptr<char> alive_ = std::make_shared<char>();
 };
