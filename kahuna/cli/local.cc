@@ -27,6 +27,7 @@ namespace kahuna::cli {
 namespace {
 
 constexpr uint16_t kPortStep = 10, kUsualPort = 2073, kHttpPort = 8081, kRedisPort = 2074;
+constexpr size_t kFoundersMax = 9;  // further nodes join
 constexpr Duration kCheckInterval = Duration::millis(100);
 constexpr Duration kStopPatience = Duration::seconds(10);
 
@@ -160,15 +161,17 @@ class LocalCluster {
   }
 
   Result<> spawn(Child& child) {
+    const bool joins = size_t(&child - children_.data()) >= kFoundersMax;
     std::string founders;
-    for (const Child& other : children_) {
-      founders += (founders.empty() ? "" : ",") + other.name + "=" + to_string(other.address);
+    for (size_t i = 0; i < std::min(children_.size(), kFoundersMax); ++i) {
+      founders += (i == 0 ? "" : ",") + (joins ? "" : children_[i].name + "=") +
+                  to_string(children_[i].address);
     }
     std::vector<std::string> words = {"kahuna",       "server",
                                             "--name",       child.name,
                                             "--listen",     to_string(child.address),
                                             "--data",       options_.data + "/" + child.name,
-                                            "--founders",   founders,
+                                            joins ? "--join" : "--founders", founders,
                                             "--partitions", std::to_string(plan_.partitions),
                                             "--loops",      std::to_string(options_.loops),
                                             "--engine",     options_.engine,
@@ -267,7 +270,7 @@ class LocalCluster {
     const Result<Json> status = parse_json(text);
     if (!status || !(*status)["serving"].is_true()) return false;
     for (const Json& partition : (*status)["partitions"].items) {
-      if (partition["leader"].text.empty()) return false;
+      if (partition["leader"].text.empty() && !partition["passing"].is_true()) return false;
     }
     return true;
   }

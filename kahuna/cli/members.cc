@@ -17,6 +17,7 @@ struct Roster {
   struct Member {
     std::string name, node, address, state;  // state: voter, learner, removed
     size_t votes = 0, learns = 0;            // in how many partitions, by the word of their leaders
+    size_t awaited = 0;                      // by so many partitions, as a new replica
   };
   std::vector<Member> members;
   size_t partitions = 0;  // whose leader was heard
@@ -45,6 +46,15 @@ void count(const Json& status, Roster& roster) {
     ++roster.partitions;
     each(partition["voters"], &Roster::Member::votes);
     each(partition["learners"], &Roster::Member::learns);
+    each(partition["coming"], &Roster::Member::awaited);
+    // An older leader wants every member, and a leader may not have heard of a new member yet.
+    for (Roster::Member& member : roster.members) {
+      const auto votes = [&](const Json& word) { return find(roster, word.text) == &member; };
+      const auto is_it = [&](const Json& its) { return its["node"].text == member.node; };
+      member.awaited += status["cluster_partitions"].text.empty()
+                            ? std::ranges::none_of(partition["voters"].items, votes)
+                            : std::ranges::none_of(status["members"].items, is_it);
+    }
   }
 }
 
@@ -94,9 +104,9 @@ Result<Roster> survey(World& world, client::Client& client, const ConnectOptions
 }
 
 // Where it is on its way to what it is to be.
-std::string state_of(const Roster::Member& member, size_t partitions) {
+std::string state_of(const Roster::Member& member) {
   if (member.state == "removed") return member.votes + member.learns > 0 ? "leaving" : "removed";
-  if (member.state == "voter" && member.votes < partitions) return "joining";
+  if (member.state == "voter" && member.awaited > 0) return "joining";
   return member.state == "voter" ? "member" : "learner";
 }
 
@@ -106,14 +116,14 @@ int list(World& world, client::Client& client, const ConnectOptions& connect) {
   std::vector<std::vector<std::string>> rows = {{"NAME", "ADDRESS", "STATE", "VOTES IN", "NODE"}};
   std::string json;
   for (const Roster::Member& m : roster->members) {
-    rows.push_back({m.name, m.address, state_of(m, roster->partitions),
+    rows.push_back({m.name, m.address, state_of(m),
                     fmt::format("{} of {}", m.votes, roster->partitions), m.node});
     json += fmt::format(
         "{}{{\"name\":{},\"address\":{},\"state\":\"{}\",\"votes\":{},\"learns\":{},\"partitions\":"
         "{},"
         "\"node\":\"{}\"}}",
         json.empty() ? "" : ",", json_string(m.name), json_string(m.address),
-        state_of(m, roster->partitions), m.votes, m.learns, roster->partitions, m.node);
+        state_of(m), m.votes, m.learns, roster->partitions, m.node);
   }
   if (connect.json)
     console::print("[{}]\n", json);

@@ -18,9 +18,9 @@ struct NodeStatus {
 };
 
 // Asks the endpoints first, then whoever their greetings named.
-class Survey {
+class RollCall {
  public:
-  Survey(World& world, const ConnectOptions& connect) : world_(world) {
+  RollCall(World& world, const ConnectOptions& connect) : world_(world) {
     client_ = make_client(world, connect);
     for (const Address& endpoint : connect.endpoints) ask(endpoint);
   }
@@ -94,6 +94,7 @@ std::string note_of(const Json& status, const std::string& address, size_t leade
   if (note.empty() && leaderless > 0)
     add(fmt::format("{} {} without a leader", leaderless,
                     leaderless == 1 ? "partition" : "partitions"));
+  if (status["drained"].is_true()) add("drained: takes no replicas");
   return note;
 }
 
@@ -107,7 +108,7 @@ std::vector<std::string> row_of(const NodeStatus& node) {
   size_t leads = 0, leaderless = 0;
   for (const Json& partition : (*status)["partitions"].items) {
     leads += partition["role"].text == "leader";
-    leaderless += partition["leader"].text.empty();
+    leaderless += partition["leader"].text.empty() && !partition["passing"].is_true();
   }
   size_t peers = 0;
   for (const Json& peer : (*status)["peers"].items) peers += peer["connected"].is_true();
@@ -125,7 +126,7 @@ std::vector<std::string> row_of(const NodeStatus& node) {
 }  // namespace
 
 int run_verb(World& world, const ConnectOptions& connect, const StatusOptions&) {
-  const std::vector<NodeStatus> nodes = Survey(world, connect).run();
+  const std::vector<NodeStatus> nodes = RollCall(world, connect).run();
   size_t reached = 0;
   std::vector<std::vector<std::string>> rows = {
       {"NAME", "ADDRESS", "STATE", "LEADS", "PEERS", "LOOPS", "BOOT", "NOTE"}};

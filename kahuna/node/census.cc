@@ -206,8 +206,12 @@ std::string Census::survey(const Orders& orders, const std::string& cursor) {
     for (size_t i = partition::user_positions().size(); i < space.size(); ++i)
       row.start_hash = row.start_hash << 8 | uint8_t(space[i]);
     if (its.leader) row.leader = names_of({its.leader}).front();
-    if (const Sighting* seen = find(its.id))
-      row.learners = names_of(nodes_of(seen->shape.configuration.learners));
+    if (const Sighting* seen = find(its.id)) {
+      const raft::Configuration& members = seen->shape.configuration;
+      row.learners = names_of(nodes_of(members.learners));
+      // Voters that leave count until the change is over.
+      if (members.joint()) row.voters = names_of(nodes_of(members.outgoing));
+    }
     page.partitions.push_back(std::move(row));
   }
   return placement::encode_page(page, at == map.end() ? std::string() : at->start);

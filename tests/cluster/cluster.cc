@@ -102,7 +102,7 @@ bool Cluster::await_ready(Duration patience) {
     const cli::Json status = status_of(node.address);
     if (!status["serving"].is_true()) return false;
     for (const cli::Json& partition : status["partitions"].items) {
-      if (partition["leader"].text.empty()) return false;
+      if (partition["leader"].text.empty() && !partition["passing"].is_true()) return false;
     }
     return true;
   };

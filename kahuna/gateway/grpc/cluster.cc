@@ -1,8 +1,9 @@
-// Cluster, for reading, and the key ranges of KeyValuer.
+// Cluster, and the key ranges of KeyValuer.
 #include <algorithm>
 #include <charconv>
 
 #include "kahuna/gateway/grpc/method.h"
+#include "kahuna/gateway/original/ranges.h"
 #include "kahuna/gateway/original/routing.h"
 #include "kahuna/gateway/rest/reader.h"
 #include "kahuna/partition/position.h"
@@ -33,8 +34,7 @@ struct Status {
     if (!status) return;
     is_serving = status->truth("serving");
     members = status->objects("members").value_or(std::vector<Reader>());
-    partitions = status->objects("partitions").value_or(std::vector<Reader>());
-    const std::string name = status->text("name");
+    name = status->text("name");
     const auto self = std::ranges::find_if(
         members, [&](const Reader& member) { return member.text("name") == name; });
     if (self == members.end()) return;
@@ -43,8 +43,8 @@ struct Status {
   }
 
   bool is_serving = false;
-  std::vector<Reader> members, partitions;
-  std::string endpoint;
+  std::vector<Reader> members;
+  std::string name, endpoint;
   Role role = kNotMember;
 };
 
@@ -64,20 +64,34 @@ std::string membership(Suspend s, Operations& operations, const Fields&) {
 
 std::string placement(Suspend s, Operations& operations, const Fields&) {
   const Status status(s, operations);
+  original::Placements all;
+  if (status.is_serving) all = original::find_placements(s, operations, status.name);
   Writer reply;
-  int64_t hosted = 0;
-  for (const Reader& partition : status.partitions) {
-    const int32_t id = partition.integer("id");
-    if (id == 0) continue;  // the cluster's own, which clients do not address
-    reply.message(6, Writer().number(1, id).text(2, "Active").number(3, 1).number(5, 1).take());
-    ++hosted;
+  reply.number(1, all.factor).number(2, all.balances).number(3, all.is_known);
+  for (const original::Placements::Partition& each : all.partitions) {
+    Writer its;
+    its.number(1, each.id).text(2, "Active").number(3, each.generation);
+    for (const original::Placements::Replica& replica : each.replicas)
+      its.message(6, Writer().text(1, replica.endpoint).number(2, int64_t(replica.role)).take());
+    reply.message(6, its.number(4, each.factor).number(5, each.is_hosted).take());
   }
-  return reply.number(3, status.is_serving).text(4, status.endpoint).number(5, hosted).take();
+  return reply.text(4, status.endpoint).number(5, all.hosted).take();
 }
 
-std::string ranges(Suspend s, Operations& operations, const Fields&) {
+std::string space_message(const std::string& space, const original::Routing& routing) {
+  Writer its;
+  its.text(1, space).text(2, "KeyRange");
+  for (const original::Routing::Range& range : routing.ranges)
+    its.message(3, Writer().optional_text(1, range.start).optional_text(2, range.end).number(3, range.partition).number(4, range.generation).take());
+  return its.take();
+}
+
+std::string ranges(Suspend s, Operations& operations, const Fields& request) {
   const Status status(s, operations);
-  return Writer().number(1, status.is_serving).text(2, status.endpoint).take();
+  Writer reply;
+  for (const std::string& space : original::spaces_to_list(operations, request.text(1)))
+    reply.message(3, space_message(space, operations.find_routing(space)));
+  return reply.number(1, status.is_serving).text(2, status.endpoint).take();
 }
 
 std::string routing_metadata(Suspend s, Operations& operations, const Fields& request) {
@@ -94,41 +108,40 @@ std::string routing_metadata(Suspend s, Operations& operations, const Fields& re
       .text(9, status.endpoint)
       .number(10, routing.version)
       .number(11, 1);
-  if (!space.empty()) {
-    Writer its;
-    its.text(1, space).text(2, "KeyRange");
-    for (const original::Routing::Range& range : routing.ranges)
-      its.message(3, Writer()
-                         .optional_text(1, range.start)
-                         .optional_text(2, range.end)
-                         .number(3, range.partition)
-                         .number(4, range.generation)
-                         .take());
-    reply.message(12, its.take());
-  }
+  if (!space.empty()) reply.message(12, space_message(space, routing));
   for (const original::Routing::Leader& leader : routing.leaders)
     reply.message(13, Writer().number(1, leader.partition).text(2, leader.endpoint).take());
   return reply.take();
 }
 
-// Where the reply of a change of ranges has its reason.
-template <Number kReason>
-std::string change_ranges(Suspend, Operations&, const Fields& request) {
-  const bool is_named = !request.bytes(1).empty();
-  return Writer()
-      .text(2, is_named ? "KeyRangeDisabled" : "InvalidInput")
-      .text(kReason, is_named
-                         ? "this cluster divides its keys itself; there are no ranges to change"
-                         : "the key space is missing")
-      .take();
+// The reply has the routing mode in field `kMode`, then the number of ranges and the reason.
+template <auto kChange, Number kMode>
+std::string change_space(Suspend, Operations& operations, const Fields& request) {
+  const original::RangeChange change = kChange(operations, request.text(1));
+  return Writer().number(1, change.success).text(2, change.status).text(kMode, "KeyRange").number(kMode + 1, change.count).text(kMode + 2, change.reason).take();
+}
+
+std::string split_range(Suspend s, Operations& operations, const Fields& request) {
+  const auto change = original::split_space(s, operations, request.text(1), request.text(2));
+  return Writer().number(1, change.success).text(2, change.status).number(3, change.determinate).number(4, change.partition).number(5, change.generation).text(7, change.reason).take();
+}
+
+std::string merge_ranges(Suspend s, Operations& operations, const Fields&) {
+  const auto change = original::merge_spaces(s, operations);
+  return Writer().number(1, change.success).text(2, change.status).number(3, change.determinate).number(4, change.count).text(6, change.reason).take();
+}
+
+std::string set_replication_factor(Suspend s, Operations& operations, const Fields& request) {
+  const auto change = original::set_factor(s, operations, request.small(1), request.small(2));
+  return Writer().number(1, change.success).text(2, change.status).number(3, change.generation).text(4, change.reason).take();
 }
 
 constexpr Method kClusterMethods[] = {{"GetMembership", membership},
                                       {"GetPlacement", placement},
-                                      {"GetRanges", ranges},
+                                      {"GetRanges", ranges},{"SplitRange", split_range}, {"MergeRanges", merge_ranges}, {"SetReplicationFactor", set_replication_factor},
                                       {"GetRoutingMetadata", routing_metadata}};
-constexpr Method kKeyRangeMethods[] = {{"RegisterKeyRange", change_ranges<6>},
-                                       {"RemoveKeyRange", change_ranges<5>}};
+constexpr Method kKeyRangeMethods[] = {{"RegisterKeyRange", change_space<original::register_space, 4>},
+                                       {"RemoveKeyRange", change_space<original::unregister_space, 3>}};
 
 }  // namespace
 

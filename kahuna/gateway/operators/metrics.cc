@@ -29,7 +29,7 @@ void tell_partitions(Exposition& out, const node::NodeStatus& status) {
       const bool learns = std::ranges::find(raft.configuration->learners, raft.self) !=
                           raft.configuration->learners.end();
       ++(raft.role == raft::Role::kLeader ? leader : learns ? learner : follower);
-      without += !raft.leader.node;
+      without += !raft.leader.node && !status.passing.contains(raft.group);
     }
     damaged += part.damaged.size();
   }
@@ -43,6 +43,14 @@ void tell_partitions(Exposition& out, const node::NodeStatus& status) {
   out.family("kahuna_partitions_damaged", Kind::kGauge,
              "Replicas on this node of which the disk has lost a part that is not back yet.");
   out.sample(damaged);
+  out.family("kahuna_partitions_moving", Kind::kGauge,
+             "Partitions that this node leads and that wait for a new replica.");
+  out.sample(status.coming.size());
+  out.family("kahuna_cluster_partitions", Kind::kGauge,
+             "Partitions of the whole cluster, meta included.");
+  out.sample(status.cluster_partitions);
+  out.family("kahuna_drained", Kind::kGauge, "1: this node is to hold no replicas.");
+  out.sample(status.drained ? 1 : 0);
 }
 
 void tell_writes(Exposition& out, const node::NodeStatus& status) {

@@ -32,7 +32,7 @@ std::vector<std::string> obstacles_of(const node::NodeStatus& status) {
   size_t leaderless = 0;
   for (const node::LoopStatus& part : status.parts) {
     for (const node::ReplicaStatus& replica : part.replicas)
-      leaderless += !replica.raft.leader.node;
+      leaderless += !replica.raft.leader.node && !status.passing.contains(replica.raft.group);
     for (const node::Damage& damage : part.damaged)
       if (damage.stopped) all.push_back(damage.text);
   }

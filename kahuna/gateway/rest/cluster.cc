@@ -1,10 +1,10 @@
-// The cluster as the first Kahuna shows it. Its ranges and replication factors cannot be changed: here partitions are
-// the cluster's own business.
+// The cluster, its placement and its key ranges, as the first Kahuna shows them.
 #include <algorithm>
 #include <array>
 #include <charconv>
 #include <utility>
 
+#include "kahuna/gateway/original/ranges.h"
 #include "kahuna/gateway/original/routing.h"
 #include "kahuna/gateway/rest/call.h"
 #include "kahuna/partition/position.h"
@@ -76,58 +76,57 @@ Reply health(Call& call) {
                       .json()};
 }
 
+std::string placement_json(const original::Placements::Partition& partition) {
+  constexpr std::array kRoles{"Voter", "Learner", "Removing"};
+  std::vector<std::string> replicas;
+  for (const original::Placements::Replica& each : partition.replicas)
+    replicas.push_back(Object().text("endpoint", each.endpoint).text("role", kRoles[size_t(each.role)]).json());
+  return Object().number("partitionId", partition.id).text("state", "Active").number("generation", partition.generation)
+      .number("effectiveReplicationFactor", partition.factor).truth("hostedLocally", partition.is_hosted)
+      .raw("replicas", list_of(replicas)).json();
+}
+
 Reply placement(Call& call) {
   const Status status(call);
+  original::Placements all;
+  if (status.is_serving) all = original::find_placements(call.s, call.operations, status.reader->text("name"));
   std::vector<std::string> partitions;
-  for (const Reader& partition : status.partitions)
-    partitions.push_back(Object()
-                             .number("partitionId", partition.integer("id"))
-                             .text("state", "Active")
-                             .number("generation", 1)
-                             .number("effectiveReplicationFactor", 0)
-                             .truth("hostedLocally", true)
-                             .raw("replicas", "[]")
-                             .json());
-  return {.body = Object()
-                      .number("replicationFactor", 0)
-                      .truth("rebalancerEnabled", false)
-                      .truth("initialized", status.is_serving)
-                      .text("localEndpoint", status.endpoint)
-                      .number("hostedPartitionCount", status.partitions.size())
-                      .raw("partitions", list_of(partitions))
-                      .json()};
+  for (const auto& each : all.partitions) partitions.push_back(placement_json(each));
+  return {.body = Object().number("replicationFactor", all.factor).truth("rebalancerEnabled", all.balances)
+                      .truth("initialized", all.is_known).text("localEndpoint", status.endpoint)
+                      .number("hostedPartitionCount", all.hosted).raw("partitions", list_of(partitions)).json()};
+}
+
+// `field` names the list of its ranges.
+std::string space_json(const std::string& space, const original::Routing& routing, std::string_view field) {
+  std::vector<std::string> ranges;
+  for (const original::Routing::Range& range : routing.ranges) {
+    Object its;
+    range.start ? its.text("startKey", *range.start) : its.null("startKey");
+    range.end ? its.text("endKey", *range.end) : its.null("endKey");
+    ranges.push_back(its.number("partitionId", range.partition).number("generation", range.generation).json());
+  }
+  return Object().text("keySpace", space).text("routingMode", "KeyRange").raw(field, list_of(ranges)).json();
 }
 
 Reply ranges(Call& call) {
   const Status status(call);
-  return {.body = Object()
-                      .truth("initialized", status.is_serving)
-                      .text("localEndpoint", status.endpoint)
-                      .raw("keySpaces", "[]")
-                      .json()};
+  std::vector<std::string> spaces;
+  for (const std::string& space : original::spaces_to_list(call.operations, call.in.text("keySpace")))
+    spaces.push_back(space_json(space, call.operations.find_routing(space), "descriptors"));
+  return {.body = Object().truth("initialized", status.is_serving).text("localEndpoint", status.endpoint)
+                      .raw("keySpaces", list_of(spaces)).json()};
 }
 
 Reply routing(Call& call) {
   const std::string space = call.in.text("keySpace");
   const Status status(call);
   const original::Routing routing = call.operations.find_routing(space);
-  std::vector<std::string> ranges, leaders, spaces;
-  for (const original::Routing::Range& range : routing.ranges) {
-    Object its;
-    range.start ? its.text("startKey", *range.start) : its.null("startKey");
-    range.end ? its.text("endKey", *range.end) : its.null("endKey");
-    ranges.push_back(
-        its.number("partitionId", range.partition).number("generation", range.generation).json());
-  }
+  std::vector<std::string> leaders, spaces;
   for (const original::Routing::Leader& leader : routing.leaders)
     leaders.push_back(
         Object().number("partitionId", leader.partition).text("endpoint", leader.endpoint).json());
-  if (!space.empty())
-    spaces.push_back(Object()
-                         .text("keySpace", space)
-                         .text("routingMode", "KeyRange")
-                         .raw("ranges", list_of(ranges))
-                         .json());
+  if (!space.empty()) spaces.push_back(space_json(space, routing, "ranges"));
   return {.body =
               Object()
                   .truth("initialized", status.is_serving)
@@ -147,26 +146,35 @@ Reply routing(Call& call) {
                   .json()};
 }
 
-Reply refused(int status, std::string_view name, std::string_view reason) {
-  return {
-      .status = status,
-      .body = Object().truth("success", false).text("status", name).text("reason", reason).json()};
+Reply changed(const original::RangeChange& change, Object& fields) {
+  fields.truth("success", change.success).text("status", change.status);
+  change.success ? fields.null("reason") : fields.text("reason", change.reason);
+  const int refusal = change.status == "InvalidInput" ? 400 : 409;
+  return {.status = change.success ? 200 : refusal, .body = fields.json()};
 }
-Reply change_ranges(Call& call) {
-  const bool names_one = !call.in.text("keySpace").empty();
+template <auto kChange>
+Reply change_space(Call& call) {
+  const std::string space = call.in.text("keySpace");
   if (call.is_wrong()) return {};
-  if (!names_one) return refused(400, "InvalidInput", "the key space is missing");
-  return refused(409, "KeyRangeDisabled",
-                 "this cluster divides its keys itself; there are no ranges to change");
+  const original::RangeChange change = kChange(call.operations, space);
+  return changed(change, Object().truth("seeded", false).text("routingMode", space.empty() ? "Hash" : "KeyRange").number("descriptorCount", change.count));
 }
-Reply merge(Call&) {
-  return refused(409, "KeyRangeDisabled",
-                 "this cluster divides its keys itself; there are no ranges to merge");
+Reply split_range(Call& call) {
+  const std::string space = call.in.text("keySpace"), key = call.in.text("splitKey");
+  if (call.is_wrong()) return {};
+  const auto change = original::split_space(call.s, call.operations, space, key);
+  return changed(change, Object().truth("determinate", change.determinate).number("newPartitionId", change.partition)
+                             .number("newGeneration", change.generation).null("leaderHint"));
 }
-Reply replicate(Call&) {
-  return refused(
-      409, "InvalidInput",
-      "the replication factor cannot be changed over REST; every member has all partitions");
+Reply merge(Call& call) {
+  const auto change = original::merge_spaces(call.s, call.operations);
+  return changed(change, Object().truth("determinate", change.determinate).number("merges", change.count).null("leaderHint"));
+}
+Reply replicate(Call& call) {
+  const int32_t partition = call.in.integer("partitionId"), factor = call.in.integer("replicationFactor");
+  if (call.is_wrong()) return {};
+  const auto change = original::set_factor(call.s, call.operations, partition, factor);
+  return {.status = change.success ? 200 : 409, .body = changed(change, Object().number("generation", change.generation)).body};
 }
 Reply leave(Call&) {
   return {
@@ -189,9 +197,9 @@ constexpr std::array<Route, 11> kClusterRoutes{
      {"POST", "/v1/cluster/replication-factor", replicate},
      {"GET", "/v1/cluster/routing", routing},
      {"GET", "/v1/ranges", ranges},
-     {"POST", "/v1/ranges/register", change_ranges},
-     {"POST", "/v1/ranges/unregister", change_ranges},
-     {"POST", "/v1/ranges/split", change_ranges},
+     {"POST", "/v1/ranges/register", change_space<original::register_space>},
+     {"POST", "/v1/ranges/unregister", change_space<original::unregister_space>},
+     {"POST", "/v1/ranges/split", split_range},
      {"POST", "/v1/ranges/merge", merge}}};
 
 }  // namespace

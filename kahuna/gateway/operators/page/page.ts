@@ -10,6 +10,7 @@ interface Requests {
   latencies: number[];
 }
 interface Partition {
+  passing?: boolean;
   id: number;
   role: string;
   leader: string;
@@ -21,6 +22,8 @@ interface Status {
   cluster: string;
   members: { name: string; address: string; state: string }[];
   partitions: Partition[];
+  cluster_partitions?: number;
+  drained?: boolean;
   damaged: { id: number; text: string }[];
   requests: Requests[];
   sync_latencies: number[];
@@ -96,7 +99,7 @@ function answered(requests: Requests): number {
 const colors = new Map<string, string>();
 function color(name: string): string {
   if (!name) return "#777";
-  if (!colors.has(name)) colors.set(name, kColors[colors.size % kColors.length]);
+  if (!colors.has(name)) colors.set(name, kColors[colors.size] ?? `hsl(${(colors.size * 137) % 360} 55% ${32 + (colors.size % 3) * 7}%)`);
   return colors.get(name)!;
 }
 
@@ -155,9 +158,12 @@ function alarms(summary: Summary): string[] {
     for (const damage of node.status.damaged) all.push(`${node.name}: ${damage.text}`);
     for (const partition of node.status.partitions) if (partition.role === "leader") led.add(partition.id);
   }
-  const known = new Set(summary.nodes.flatMap((node) => node.status?.partitions.map((each) => each.id) ?? []));
+  const known = new Set(summary.nodes.flatMap((node) => node.status?.partitions ?? [])
+    .filter((each) => !each.passing || each.role === "leader").map((each) => each.id));
   const lost = [...known].filter((id) => !led.has(id));
   if (lost.length > 0) all.push(`Partitions without a leader: ${lost.join(", ")}`);
+  const unseen = Math.max(0, ...summary.nodes.map((node) => node.status?.cluster_partitions ?? 0)) - known.size;
+  if (unseen > 0 && summary.nodes.some((node) => !node.status)) all.push(`Partitions on no member that answers: ${unseen}`);
   return all;
 }
 
@@ -219,7 +225,7 @@ function show(summary: Summary): void {
     const sync = status && before ? percentile(since(status.sync_latencies, before.sync_latencies), summary.bounds_us, 0.99) : undefined;
     const state = status ? (status.serving ? "serves" : "starts") : "does not answer";
     return row(cell(member.name), cell(member.address), cell(member.state === "learner" ? `${state}, learner` : state),
-      cell(status ? `${leads} of ${status.partitions.length}` : "–", "number"),
+      cell(status ? `${leads} of ${status.partitions.length}${status.drained ? " (drained)" : ""}` : "–", "number"),
       cell(status ? count(perNode.get(member.name) ?? 0) : "–", "number"), cell(time(sync), "number"),
       cell(status ? bytes(status.store_bytes) : "–", "number"));
   }));
@@ -228,7 +234,7 @@ function show(summary: Summary): void {
   for (const [name, status] of statuses)
     for (const partition of status.partitions) {
       if (partition.role === "leader") leaders.set(partition.id, name);
-      else if (!leaders.has(partition.id)) leaders.set(partition.id, "");
+      else if (!partition.passing && !leaders.has(partition.id)) leaders.set(partition.id, "");
     }
   element("partitions").replaceChildren(...[...leaders].sort((a, b) => a[0] - b[0]).map(([id, leader]) => {
     const its = document.createElement("li");

@@ -1,0 +1,49 @@
+#include "kahuna/cli/verbs/drain.h"
+
+#include "kahuna/cli/settings.h"
+#include "kahuna/cli/verbs.h"
+#include "kahuna/cli/verbs/placing.h"
+
+namespace kahuna::cli {
+namespace {
+
+class DrainVerb final : public Verb {
+ public:
+  std::string_view name() const override { return "drain"; }
+  std::string_view help() const override { return "move all replicas and leaders away from a node; it stays a member"; }
+  bool is_about_keys() const override { return false; }
+  std::vector<Word> words() override { return {{"node", "its name", &node_}}; }
+  std::vector<Flag> flags() override { return {{"--undo", "let it take replicas again", &undo_}}; }
+  std::vector<Word> options() override { return {wait_.option()}; }
+  Result<> check() override {
+    RETURN_IF_ERROR(check_name("the node", node_));
+    return wait_.check();
+  }
+
+  int run(World& world, const ConnectOptions& connect) override {
+    const auto client = make_client(world, connect);
+    const auto recorded = ask<void>(world, *client, [&](auto& asked, auto done) { client::set_drained(asked, node_, !undo_, done); });
+    if (!recorded) return failed(recorded.error(), connect);
+    return wait_.run(world, *client, connect, [this](const Survey::Partition& each) { return !undo_ && needs_node(each); },
+                     node_ + (undo_ ? " takes replicas again" : " is drained: no partition needs it"));
+  }
+
+ private:
+  // A partition without a report may still have the node. Every member learns meta.
+  bool needs_node(const Survey::Partition& partition) const {
+    return partition.voters.empty() || is_among(node_, partition.voters) || is_among(node_, partition.wanted) ||
+           (partition.id && is_among(node_, partition.learners));
+  }
+
+  std::string node_;
+  bool undo_ = false;
+  MoveWait wait_;
+};
+
+}  // namespace
+
+std::shared_ptr<Verb> drain_verb() {
+  return std::make_shared<DrainVerb>();
+}
+
+}  // namespace kahuna::cli

@@ -1,0 +1,33 @@
+// The parts that the verbs about partitions share.
+#pragma once
+
+#include <functional>
+
+#include "kahuna/cli/verbs/verb.h"
+#include "kahuna/client/partitions.h"
+
+namespace kahuna::cli {
+
+using client::Survey;
+
+Result<PartitionId> read_partition(const std::string& text);
+Result<Survey> survey_partitions(World& world, client::Client& client);
+// kInvalid: there is none.
+Result<Survey::Partition> find_partition(World& world, client::Client& client, PartitionId id);
+bool is_among(const std::string& name, const std::vector<std::string>& names);
+
+// The option --wait of a verb that makes replicas move.
+class MoveWait {
+ public:
+  Verb::Word option() { return {"--wait", "how long to wait for a move or a drain; 0s: not at all", &text_, false}; }
+  Result<> check();
+  // Waits until no partition `is_left`, and prints the outcome. Returns the exit status.
+  int run(World& world, client::Client& client, const ConnectOptions& connect,
+          const std::function<Result<bool>(const Survey::Partition&)>& is_left, const std::string& done) const;
+
+ private:
+  std::string text_ = "1h";
+  Duration patience_;
+};
+
+}  // namespace kahuna::cli
