@@ -8,32 +8,37 @@ namespace {
 constexpr uint8_t kWish = 86, kSurvey = 87;  // kahuna/node/request.h
 
 void send_wish(Client& client, std::string wish, Callback<void(Result<>)> done) {
-  client.ask({.kind = kWish, .writes = true, .key = std::move(wish)}, [done = std::move(done)](Result<Reply> reply) mutable {
-    if (!reply) return done(fail(std::move(reply.error())));
-    done({});
-  });
+  client.ask({.kind = kWish, .writes = true, .key = std::move(wish)},
+             [done = std::move(done)](Result<Reply> reply) mutable {
+               if (!reply) return done(fail(std::move(reply.error())));
+               done({});
+             });
 }
 
 void send_split(Client& client, std::string wish, Callback<void(Result<PartitionId>)> done) {
-  client.ask({.kind = kWish, .writes = true, .key = std::move(wish)}, [done = std::move(done)](Result<Reply> reply) mutable {
-    if (!reply) return done(fail(std::move(reply.error())));
-    const std::string& text = reply->value;
-    uint64_t child = 0;
-    if (std::from_chars(text.data(), text.data() + text.size(), child).ec != std::errc())
-      return done(fail(ErrorCode::kVersion, "the server's answer to a split is not understood"));
-    done(PartitionId(child));
-  });
+  client.ask({.kind = kWish, .writes = true, .key = std::move(wish)},
+             [done = std::move(done)](Result<Reply> reply) mutable {
+               if (!reply) return done(fail(std::move(reply.error())));
+               const std::string& text = reply->value;
+               uint64_t child = 0;
+               if (std::from_chars(text.data(), text.data() + text.size(), child).ec != std::errc())
+                 return done(
+                     fail(ErrorCode::kVersion, "the server's answer to a split is not understood"));
+               done(PartitionId(child));
+             });
 }
 
-void survey_from(Client& client, std::string cursor, Survey survey, Callback<void(Result<Survey>)> done) {
-  client.ask({.kind = kSurvey, .cursor = std::move(cursor)},
-             [&client, survey = std::move(survey), done = std::move(done)](Result<Reply> reply) mutable {
-               if (!reply) return done(fail(std::move(reply.error())));
-               auto next = placement::add_page(reply->body, survey);
-               if (!next) return done(fail(std::move(next.error())));
-               if (next->empty()) return done(std::move(survey));
-               survey_from(client, *std::move(next), std::move(survey), std::move(done));
-             });
+void survey_from(Client& client, std::string cursor, Survey survey,
+                 Callback<void(Result<Survey>)> done) {
+  client.ask(
+      {.kind = kSurvey, .cursor = std::move(cursor)},
+      [&client, survey = std::move(survey), done = std::move(done)](Result<Reply> reply) mutable {
+        if (!reply) return done(fail(std::move(reply.error())));
+        auto next = placement::add_page(reply->body, survey);
+        if (!next) return done(fail(std::move(next.error())));
+        if (next->empty()) return done(std::move(survey));
+        survey_from(client, *std::move(next), std::move(survey), std::move(done));
+      });
 }
 
 }  // namespace
@@ -46,15 +51,20 @@ void split_at(Client& client, std::string_view key, Callback<void(Result<Partiti
   send_split(client, "split " + std::string(key), std::move(done));
 }
 
-void halve_partition(Client& client, const Survey::Partition& partition, Callback<void(Result<PartitionId>)> done) {
-  send_split(client, "halve " + std::to_string(partition.id.value()) + " " + std::to_string(partition.generation), std::move(done));
+void halve_partition(Client& client, const Survey::Partition& partition,
+                     Callback<void(Result<PartitionId>)> done) {
+  send_split(
+      client,
+      "halve " + std::to_string(partition.id.value()) + " " + std::to_string(partition.generation),
+      std::move(done));
 }
 
 void merge_partition(Client& client, PartitionId partition, Callback<void(Result<>)> done) {
   send_wish(client, "merge " + std::to_string(partition.value()), std::move(done));
 }
 
-void move_partition(Client& client, PartitionId partition, const std::vector<std::string>& nodes, Callback<void(Result<>)> done) {
+void move_partition(Client& client, PartitionId partition, const std::vector<std::string>& nodes,
+                    Callback<void(Result<>)> done) {
   std::string wish = "move " + std::to_string(partition.value());
   for (size_t i = 0; i < nodes.size(); ++i) wish += (i == 0 ? " " : ",") + nodes[i];
   send_wish(client, std::move(wish), std::move(done));
@@ -64,12 +74,14 @@ void set_replicas(Client& client, uint32_t factor, Callback<void(Result<>)> done
   send_wish(client, "replicas " + std::to_string(factor), std::move(done));
 }
 
-void set_replicas(Client& client, PartitionId partition, std::optional<uint32_t> factor, Callback<void(Result<>)> done) {
+void set_replicas(Client& client, PartitionId partition, std::optional<uint32_t> factor,
+                  Callback<void(Result<>)> done) {
   const std::string goal = factor ? "replicas " + std::to_string(*factor) : "inherit";
   send_wish(client, goal + " " + std::to_string(partition.value()), std::move(done));
 }
 
-void set_drained(Client& client, std::string_view node, bool drained, Callback<void(Result<>)> done) {
+void set_drained(Client& client, std::string_view node, bool drained,
+                 Callback<void(Result<>)> done) {
   send_wish(client, (drained ? "drain " : "undrain ") + std::string(node), std::move(done));
 }
 

@@ -14,19 +14,23 @@ void list_partitions(Client& client, Callback<void(Result<Survey>)> done);
 // Lets a partition begin at `key`, and answers with that partition. "BUCKET/" names the start of a bucket.
 void split_at(Client& client, std::string_view key, Callback<void(Result<PartitionId>)> done);
 // Splits a listed partition in the middle of its bytes, and answers with the right half.
-void halve_partition(Client& client, const Survey::Partition& partition, Callback<void(Result<PartitionId>)> done);
+void halve_partition(Client& client, const Survey::Partition& partition,
+                     Callback<void(Result<PartitionId>)> done);
 // Merges the partition into its left neighbour. kTooLarge: it holds more than a value may.
 void merge_partition(Client& client, PartitionId partition, Callback<void(Result<>)> done);
 
 // The following calls are done when the cluster has recorded the goal. list_partitions() shows the replicas follow.
 
 // The number of `nodes` becomes the partition's replication factor.
-void move_partition(Client& client, PartitionId partition, const std::vector<std::string>& nodes, Callback<void(Result<>)> done);
+void move_partition(Client& client, PartitionId partition, const std::vector<std::string>& nodes,
+                    Callback<void(Result<>)> done);
 // Of the cluster: 1 to 9, or 0 for a replica on every member.
 void set_replicas(Client& client, uint32_t factor, Callback<void(Result<>)> done);
 // Of one partition; nullopt: it follows the cluster again.
-void set_replicas(Client& client, PartitionId partition, std::optional<uint32_t> factor, Callback<void(Result<>)> done);
+void set_replicas(Client& client, PartitionId partition, std::optional<uint32_t> factor,
+                  Callback<void(Result<>)> done);
 // A drained node stays a member, and gives up its replicas and leaders.
-void set_drained(Client& client, std::string_view node, bool drained, Callback<void(Result<>)> done);
+void set_drained(Client& client, std::string_view node, bool drained,
+                 Callback<void(Result<>)> done);
 
 }  // namespace kahuna::client

@@ -10,7 +10,9 @@ namespace {
 class DrainVerb final : public Verb {
  public:
   std::string_view name() const override { return "drain"; }
-  std::string_view help() const override { return "move all replicas and leaders away from a node; it stays a member"; }
+  std::string_view help() const override {
+    return "move all replicas and leaders away from a node; it stays a member";
+  }
   bool is_about_keys() const override { return false; }
   std::vector<Word> words() override { return {{"node", "its name", &node_}}; }
   std::vector<Flag> flags() override { return {{"--undo", "let it take replicas again", &undo_}}; }
@@ -22,16 +24,21 @@ class DrainVerb final : public Verb {
 
   int run(World& world, const ConnectOptions& connect) override {
     const auto client = make_client(world, connect);
-    const auto recorded = ask<void>(world, *client, [&](auto& asked, auto done) { client::set_drained(asked, node_, !undo_, done); });
+    const auto recorded = ask<void>(world, *client, [&](auto& asked, auto done) {
+      client::set_drained(asked, node_, !undo_, done);
+    });
     if (!recorded) return failed(recorded.error(), connect);
-    return wait_.run(world, *client, connect, [this](const Survey::Partition& each) { return !undo_ && needs_node(each); },
-                     node_ + (undo_ ? " takes replicas again" : " is drained: no partition needs it"));
+    return wait_.run(
+        world, *client, connect,
+        [this](const Survey::Partition& each) { return !undo_ && needs_node(each); },
+        node_ + (undo_ ? " takes replicas again" : " is drained: no partition needs it"));
   }
 
  private:
   // A partition without a report may still have the node. Every member learns meta.
   bool needs_node(const Survey::Partition& partition) const {
-    return partition.voters.empty() || is_among(node_, partition.voters) || is_among(node_, partition.wanted) ||
+    return partition.voters.empty() || is_among(node_, partition.voters) ||
+           is_among(node_, partition.wanted) ||
            (partition.id && is_among(node_, partition.learners));
   }
 

@@ -40,27 +40,30 @@ std::string json_names(std::vector<std::string> names) {
 std::string json_start(const Survey& survey, size_t place) {
   if (place == 0 || place == survey.partitions.size()) return "null";
   const Survey::Partition& its = survey.partitions[place];
-  return fmt::format(R"({{"hash":"{:016x}",{}}})", its.start_hash, json_bytes("key", its.start_key));
+  return fmt::format(R"({{"hash":"{:016x}",{}}})", its.start_hash,
+                     json_bytes("key", its.start_key));
 }
 
 void print_survey_json(const Survey& survey) {
   std::vector<std::string> nodes, partitions;
   for (const Survey::Member& each : survey.members) {
     const NodeShare share = share_of(survey, each.name);
-    nodes.push_back(fmt::format(R"({{"name":{},"zone":{},"up":{},"drained":{},"replicas":{},"leads":{},"bytes":{}}})",
-                                json_string(each.name), json_string(each.zone), each.up, each.drained, share.replicas, share.leads, share.bytes));
+    nodes.push_back(fmt::format(
+        R"({{"name":{},"zone":{},"up":{},"drained":{},"replicas":{},"leads":{},"bytes":{}}})",
+        json_string(each.name), json_string(each.zone), each.up, each.drained, share.replicas,
+        share.leads, share.bytes));
   }
   for (size_t i = 0; i < survey.partitions.size(); ++i) {
     const Survey::Partition& its = survey.partitions[i];
     partitions.push_back(fmt::format(
         R"({{"id":{},"generation":{},"start":{},"end":{},"bytes":{},"requests_per_second":{},)"
         R"("factor":{},"leader":{},"voters":{},"learners":{},"wanted":{},"moving":{},"reason":{}}})",
-        its.id.value(), its.generation, json_start(survey, i), json_start(survey, i + 1), its.bytes, its.requests_per_second,
-        its.factor, json_string(its.leader), json_names(its.voters), json_names(its.learners), json_names(its.wanted),
-        its.moving, json_string(its.reason)));
+        its.id.value(), its.generation, json_start(survey, i), json_start(survey, i + 1), its.bytes,
+        its.requests_per_second, its.factor, json_string(its.leader), json_names(its.voters),
+        json_names(its.learners), json_names(its.wanted), its.moving, json_string(its.reason)));
   }
-  console::print("{{\"factor\":{},\"balances\":{},\"nodes\":[{}],\"partitions\":[{}]}}\n", survey.factor, survey.balances,
-                 with_commas(nodes), with_commas(partitions));
+  console::print("{{\"factor\":{},\"balances\":{},\"nodes\":[{}],\"partitions\":[{}]}}\n",
+                 survey.factor, survey.balances, with_commas(nodes), with_commas(partitions));
 }
 
 std::string start_cell(const Survey::Partition& partition) {
@@ -68,45 +71,58 @@ std::string start_cell(const Survey::Partition& partition) {
   if (!partition.id) return "(meta)";
   std::string cell = fmt::format("{:016x}", partition.start_hash);
   if (partition.start_key.empty()) return cell;
-  return cell + " " + console::printable(json_string(partition.start_key.substr(0, kKeyBytesShown))) +
+  return cell + " " +
+         console::printable(json_string(partition.start_key.substr(0, kKeyBytesShown))) +
          (partition.start_key.size() > kKeyBytesShown ? "..." : "");
 }
 
 void print_survey(const Survey& survey) {
-  std::vector<std::vector<std::string>> partitions{{"ID", "FROM", "SIZE", "REQ/S", "REPLICAS", "LEADER", "LAST CHANGE"}};
+  std::vector<std::vector<std::string>> partitions{
+      {"ID", "FROM", "SIZE", "REQ/S", "REPLICAS", "LEADER", "LAST CHANGE"}};
   for (const Survey::Partition& each : survey.partitions) {
     std::string replicas = each.voters.empty() ? "?" : with_commas(each.voters);
     if (each.moving) replicas += " -> " + with_commas(each.wanted);
-    partitions.push_back({std::to_string(each.id.value()), start_cell(each), placement::bytes_text(each.bytes),
-                          std::to_string(each.requests_per_second), replicas, each.leader.empty() ? "?" : each.leader, each.reason});
+    partitions.push_back({std::to_string(each.id.value()), start_cell(each),
+                          placement::bytes_text(each.bytes),
+                          std::to_string(each.requests_per_second), replicas,
+                          each.leader.empty() ? "?" : each.leader, each.reason});
   }
-  std::vector<std::vector<std::string>> nodes{{"NODE", "ZONE", "STATE", "REPLICAS", "LEADS", "SIZE"}};
+  std::vector<std::vector<std::string>> nodes{
+      {"NODE", "ZONE", "STATE", "REPLICAS", "LEADS", "SIZE"}};
   for (const Survey::Member& each : survey.members) {
     const NodeShare share = share_of(survey, each.name);
     std::string state = each.up ? "up" : "down";
     if (each.drained) state += share.replicas > 0 ? ", draining" : ", drained";
-    nodes.push_back({each.name, each.zone.empty() ? "-" : each.zone, state, std::to_string(share.replicas),
-                     std::to_string(share.leads), placement::bytes_text(share.bytes)});
+    nodes.push_back({each.name, each.zone.empty() ? "-" : each.zone, state,
+                     std::to_string(share.replicas), std::to_string(share.leads),
+                     placement::bytes_text(share.bytes)});
   }
   console::print("{}\n{}\nreplication factor: {}; balance: {}\n", table(partitions), table(nodes),
-                 survey.factor == 0 ? "all" : std::to_string(survey.factor), survey.balances ? "on" : "off");
+                 survey.factor == 0 ? "all" : std::to_string(survey.factor),
+                 survey.balances ? "on" : "off");
 }
 
 class PartitionsVerb final : public Verb {
  public:
   std::string_view name() const override { return "partitions"; }
-  std::string_view help() const override { return "show the partitions, set their number of replicas, or move one"; }
+  std::string_view help() const override {
+    return "show the partitions, set their number of replicas, or move one";
+  }
   bool is_about_keys() const override { return false; }
   std::vector<Word> words() override {
-    return {{"what", "list | replicas FACTOR [PARTITION] | move PARTITION NODE,NODE,…", &what_, false},
-            {"first", "replicas: 1..9, all, or (of a partition) default; move: the partition", &first_, false},
-            {"second", "replicas: the partition (none: the cluster); move: its nodes", &second_, false}};
+    return {
+        {"what", "list | replicas FACTOR [PARTITION] | move PARTITION NODE,NODE,…", &what_, false},
+        {"first", "replicas: 1..9, all, or (of a partition) default; move: the partition", &first_,
+         false},
+        {"second", "replicas: the partition (none: the cluster); move: its nodes", &second_,
+         false}};
   }
   std::vector<Word> options() override { return {wait_.option()}; }
 
   Result<> check() override {
     RETURN_IF_ERROR(one_of("the word after 'partitions'", what_, {"list", "replicas", "move"}));
-    if (what_ == "list" && !first_.empty()) return fail(ErrorCode::kInvalid, "'partitions list' takes no further word");
+    if (what_ == "list" && !first_.empty())
+      return fail(ErrorCode::kInvalid, "'partitions list' takes no further word");
     if (what_ == "replicas") RETURN_IF_ERROR(check_replicas());
     if (what_ == "move") RETURN_IF_ERROR(check_move());
     return wait_.check();
@@ -128,15 +144,20 @@ class PartitionsVerb final : public Verb {
       ASSIGN_OR_RETURN(partition_, read_partition(second_));
     }
     if (first_ == "all") factor_ = 0;
-    if (first_.size() == 1 && first_[0] >= '1' && first_[0] <= '9') factor_ = uint32_t(first_[0] - '0');
+    if (first_.size() == 1 && first_[0] >= '1' && first_[0] <= '9')
+      factor_ = uint32_t(first_[0] - '0');
     if (factor_ || (partition_ && first_ == "default")) return {};
-    return fail(ErrorCode::kInvalid, "write the factor behind 'replicas': 1..9, all, or default followed by a partition");
+    return fail(
+        ErrorCode::kInvalid,
+        "write the factor behind 'replicas': 1..9, all, or default followed by a partition");
   }
 
   Result<> check_move() {
     nodes_ = parts_of(second_);
     if (nodes_.empty())
-      return fail(ErrorCode::kInvalid, "write a partition and all nodes that are to hold it: kahuna partitions move 3 n1,n2,n4");
+      return fail(
+          ErrorCode::kInvalid,
+          "write a partition and all nodes that are to hold it: kahuna partitions move 3 n1,n2,n4");
     ASSIGN_OR_RETURN(partition_, read_partition(first_));
     for (const std::string& node : nodes_) RETURN_IF_ERROR(check_name("the node", node));
     std::ranges::sort(nodes_);
@@ -149,19 +170,25 @@ class PartitionsVerb final : public Verb {
       client::set_replicas(asked, *factor_, done);
     });
     if (!recorded) return failed(recorded.error(), connect);
-    console::write(connect.json ? "{\"recorded\":true}\n" : "recorded; 'kahuna partitions' shows the replicas follow\n");
+    console::write(connect.json ? "{\"recorded\":true}\n"
+                                : "recorded; 'kahuna partitions' shows the replicas follow\n");
     return kSuccess;
   }
 
   int move(World& world, client::Client& client, const ConnectOptions& connect) const {
-    const auto recorded = ask<void>(world, client, [&](auto& asked, auto done) { client::move_partition(asked, *partition_, nodes_, done); });
+    const auto recorded = ask<void>(world, client, [&](auto& asked, auto done) {
+      client::move_partition(asked, *partition_, nodes_, done);
+    });
     if (!recorded) return failed(recorded.error(), connect);
     const auto is_left = [this](const Survey::Partition& each) -> Result<bool> {
       if (each.id != partition_) return false;
       if (each.wanted == nodes_) return each.moving;
-      return fail(ErrorCode::kUnavailable, "the move was given up; the partition was " + each.reason);
+      return fail(ErrorCode::kUnavailable,
+                  "the move was given up; the partition was " + each.reason);
     };
-    return wait_.run(world, client, connect, is_left, fmt::format("partition {} is on {}", partition_->value(), with_commas(nodes_)));
+    return wait_.run(
+        world, client, connect, is_left,
+        fmt::format("partition {} is on {}", partition_->value(), with_commas(nodes_)));
   }
 
   std::string what_ = "list", first_, second_;

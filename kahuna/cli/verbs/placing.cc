@@ -16,17 +16,21 @@ namespace kahuna::cli {
 Result<PartitionId> read_partition(const std::string& text) {
   uint64_t id = 0;
   if (!text.empty() && assign(id, console::Setting::kNumber, text, "")) return PartitionId(id);
-  return fail(ErrorCode::kInvalid, "'" + console::printable(text) + "' is not a partition: write its number, as 'kahuna partitions' lists it");
+  return fail(ErrorCode::kInvalid,
+              "'" + console::printable(text) +
+                  "' is not a partition: write its number, as 'kahuna partitions' lists it");
 }
 
 Result<Survey> survey_partitions(World& world, client::Client& client) {
-  return ask<Survey>(world, client, [](auto& asked, auto done) { client::list_partitions(asked, done); });
+  return ask<Survey>(world, client,
+                     [](auto& asked, auto done) { client::list_partitions(asked, done); });
 }
 
 Result<Survey::Partition> find_partition(World& world, client::Client& client, PartitionId id) {
   ASSIGN_OR_RETURN(const Survey survey, survey_partitions(world, client));
   if (const Survey::Partition* found = survey.find(id)) return *found;
-  return fail(ErrorCode::kInvalid, fmt::format("there is no partition {}; 'kahuna partitions' lists them", id.value()));
+  return fail(ErrorCode::kInvalid,
+              fmt::format("there is no partition {}; 'kahuna partitions' lists them", id.value()));
 }
 
 bool is_among(const std::string& name, const std::vector<std::string>& names) {
@@ -39,7 +43,8 @@ Result<> MoveWait::check() {
 }
 
 int MoveWait::run(World& world, client::Client& client, const ConnectOptions& connect,
-                  const std::function<Result<bool>(const Survey::Partition&)>& is_left, const std::string& done) const {
+                  const std::function<Result<bool>(const Survey::Partition&)>& is_left,
+                  const std::string& done) const {
   constexpr Duration kPause = Duration::millis(250);
   Clock& clock = *world.host().clock;
   const Time until = clock.now() + patience_;
@@ -47,7 +52,9 @@ int MoveWait::run(World& world, client::Client& client, const ConnectOptions& co
   for (;;) {
     const auto survey = survey_partitions(world, client);
     if (!survey)
-      return failed({survey.error().code, survey.error().text + "; the change is recorded, and the moves go on"}, connect);
+      return failed({survey.error().code,
+                     survey.error().text + "; the change is recorded, and the moves go on"},
+                    connect);
     left = 0;
     for (const Survey::Partition& each : survey->partitions) {
       const Result<bool> waits = is_left(each);
@@ -56,14 +63,17 @@ int MoveWait::run(World& world, client::Client& client, const ConnectOptions& co
     }
     if (left == 0 || clock.now() >= until) break;
     console::show_progress(fmt::format("partitions still to move: {}", left));
-    (void)ask<void>(world, client, [&](auto&, auto rested) { clock.call_at(clock.now() + kPause, [rested] { rested({}); }); });
+    (void)ask<void>(world, client, [&](auto&, auto rested) {
+      clock.call_at(clock.now() + kPause, [rested] { rested({}); });
+    });
   }
   if (connect.json)
     console::print("{{\"done\":{},\"left\":{}}}\n", left == 0, left);
   else if (left == 0)
     console::print("{}\n", done);
   else
-    console::print("recorded; partitions still to move: {}; 'kahuna partitions' shows them\n", left);
+    console::print("recorded; partitions still to move: {}; 'kahuna partitions' shows them\n",
+                   left);
   return left == 0 || patience_ == Duration() ? kSuccess : kUnavailable;
 }
 

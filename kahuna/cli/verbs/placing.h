@@ -19,11 +19,14 @@ bool is_among(const std::string& name, const std::vector<std::string>& names);
 // The option --wait of a verb that makes replicas move.
 class MoveWait {
  public:
-  Verb::Word option() { return {"--wait", "how long to wait for a move or a drain; 0s: not at all", &text_, false}; }
+  Verb::Word option() {
+    return {"--wait", "how long to wait for a move or a drain; 0s: not at all", &text_, false};
+  }
   Result<> check();
   // Waits until no partition `is_left`, and prints the outcome. Returns the exit status.
   int run(World& world, client::Client& client, const ConnectOptions& connect,
-          const std::function<Result<bool>(const Survey::Partition&)>& is_left, const std::string& done) const;
+          const std::function<Result<bool>(const Survey::Partition&)>& is_left,
+          const std::string& done) const;
 
  private:
   std::string text_ = "1h";

@@ -11,15 +11,22 @@ namespace {
 class SplitVerb final : public Verb {
  public:
   std::string_view name() const override { return "split"; }
-  std::string_view help() const override { return "let a partition begin at a key; no data is copied"; }
+  std::string_view help() const override {
+    return "let a partition begin at a key; no data is copied";
+  }
   bool is_about_keys() const override { return false; }
-  std::vector<Word> words() override { return {{"key", "the new partition's first key; BUCKET/ for a bucket's start", &key_, false}}; }
+  std::vector<Word> words() override {
+    return {{"key", "the new partition's first key; BUCKET/ for a bucket's start", &key_, false}};
+  }
   std::vector<Word> options() override {
-    return {{"--partition", "instead of a key: split this partition in the middle of its bytes", &partition_, false}};
+    return {{"--partition", "instead of a key: split this partition in the middle of its bytes",
+             &partition_, false}};
   }
   Result<> check() override {
     if (key_.empty() == partition_.empty())
-      return fail(ErrorCode::kInvalid, "name either a key (kahuna split users/m) or a partition (kahuna split --partition 3)");
+      return fail(
+          ErrorCode::kInvalid,
+          "name either a key (kahuna split users/m) or a partition (kahuna split --partition 3)");
     if (key_.empty()) RETURN_IF_ERROR(read_partition(partition_));
     return {};
   }
@@ -30,7 +37,8 @@ class SplitVerb final : public Verb {
     if (connect.json)
       console::print("{{\"partition\":{}}}\n", child->value());
     else if (key_.empty())
-      console::print("partition {} has the second half of partition {}\n", child->value(), partition_);
+      console::print("partition {} has the second half of partition {}\n", child->value(),
+                     partition_);
     else
       console::print("partition {} begins at {}\n", child->value(), console::printable(key_));
     return kSuccess;
@@ -39,9 +47,13 @@ class SplitVerb final : public Verb {
  private:
   Result<PartitionId> split(World& world, client::Client& client) const {
     if (!key_.empty())
-      return ask<PartitionId>(world, client, [&](auto& asked, auto done) { client::split_at(asked, key_, done); });
-    ASSIGN_OR_RETURN(const Survey::Partition parent, find_partition(world, client, *read_partition(partition_)));
-    return ask<PartitionId>(world, client, [&](auto& asked, auto done) { client::halve_partition(asked, parent, done); });
+      return ask<PartitionId>(world, client,
+                              [&](auto& asked, auto done) { client::split_at(asked, key_, done); });
+    ASSIGN_OR_RETURN(const Survey::Partition parent,
+                     find_partition(world, client, *read_partition(partition_)));
+    return ask<PartitionId>(world, client, [&](auto& asked, auto done) {
+      client::halve_partition(asked, parent, done);
+    });
   }
 
   std::string key_, partition_;
@@ -50,7 +62,9 @@ class SplitVerb final : public Verb {
 class MergeVerb final : public Verb {
  public:
   std::string_view name() const override { return "merge"; }
-  std::string_view help() const override { return "merge a partition of at most 1 MiB into its left neighbour"; }
+  std::string_view help() const override {
+    return "merge a partition of at most 1 MiB into its left neighbour";
+  }
   bool is_about_keys() const override { return false; }
   std::vector<Word> words() override { return {{"partition", "its number", &text_}}; }
   Result<> check() override {
@@ -59,7 +73,8 @@ class MergeVerb final : public Verb {
   }
 
   int run(World& world, const ConnectOptions& connect) override {
-    const auto merged = ask<void>(world, connect, [&](auto& asked, auto done) { client::merge_partition(asked, id_, done); });
+    const auto merged = ask<void>(
+        world, connect, [&](auto& asked, auto done) { client::merge_partition(asked, id_, done); });
     if (!merged) return failed(merged.error(), connect);
     if (connect.json)
       console::print("{{\"merged\":{}}}\n", id_.value());

@@ -82,7 +82,12 @@ std::string space_message(const std::string& space, const original::Routing& rou
   Writer its;
   its.text(1, space).text(2, "KeyRange");
   for (const original::Routing::Range& range : routing.ranges)
-    its.message(3, Writer().optional_text(1, range.start).optional_text(2, range.end).number(3, range.partition).number(4, range.generation).take());
+    its.message(3, Writer()
+                       .optional_text(1, range.start)
+                       .optional_text(2, range.end)
+                       .number(3, range.partition)
+                       .number(4, range.generation)
+                       .take());
   return its.take();
 }
 
@@ -118,30 +123,58 @@ std::string routing_metadata(Suspend s, Operations& operations, const Fields& re
 template <auto kChange, Number kMode>
 std::string change_space(Suspend, Operations& operations, const Fields& request) {
   const original::RangeChange change = kChange(operations, request.text(1));
-  return Writer().number(1, change.success).text(2, change.status).text(kMode, "KeyRange").number(kMode + 1, change.count).text(kMode + 2, change.reason).take();
+  return Writer()
+      .number(1, change.success)
+      .text(2, change.status)
+      .text(kMode, "KeyRange")
+      .number(kMode + 1, change.count)
+      .text(kMode + 2, change.reason)
+      .take();
 }
 
 std::string split_range(Suspend s, Operations& operations, const Fields& request) {
   const auto change = original::split_space(s, operations, request.text(1), request.text(2));
-  return Writer().number(1, change.success).text(2, change.status).number(3, change.determinate).number(4, change.partition).number(5, change.generation).text(7, change.reason).take();
+  return Writer()
+      .number(1, change.success)
+      .text(2, change.status)
+      .number(3, change.determinate)
+      .number(4, change.partition)
+      .number(5, change.generation)
+      .text(7, change.reason)
+      .take();
 }
 
 std::string merge_ranges(Suspend s, Operations& operations, const Fields&) {
   const auto change = original::merge_spaces(s, operations);
-  return Writer().number(1, change.success).text(2, change.status).number(3, change.determinate).number(4, change.count).text(6, change.reason).take();
+  return Writer()
+      .number(1, change.success)
+      .text(2, change.status)
+      .number(3, change.determinate)
+      .number(4, change.count)
+      .text(6, change.reason)
+      .take();
 }
 
 std::string set_replication_factor(Suspend s, Operations& operations, const Fields& request) {
   const auto change = original::set_factor(s, operations, request.small(1), request.small(2));
-  return Writer().number(1, change.success).text(2, change.status).number(3, change.generation).text(4, change.reason).take();
+  return Writer()
+      .number(1, change.success)
+      .text(2, change.status)
+      .number(3, change.generation)
+      .text(4, change.reason)
+      .take();
 }
 
 constexpr Method kClusterMethods[] = {{"GetMembership", membership},
                                       {"GetPlacement", placement},
-                                      {"GetRanges", ranges},{"SplitRange", split_range}, {"MergeRanges", merge_ranges}, {"SetReplicationFactor", set_replication_factor},
+                                      {"GetRanges", ranges},
+                                      {"SplitRange", split_range},
+                                      {"MergeRanges", merge_ranges},
+                                      {"SetReplicationFactor", set_replication_factor},
                                       {"GetRoutingMetadata", routing_metadata}};
-constexpr Method kKeyRangeMethods[] = {{"RegisterKeyRange", change_space<original::register_space, 4>},
-                                       {"RemoveKeyRange", change_space<original::unregister_space, 3>}};
+constexpr Method kKeyRangeMethods[] = {
+    {"RegisterKeyRange", change_space<original::register_space, 4>},
+    {"RemoveKeyRange", change_space<original::unregister_space, 3>}};
 
 }  // namespace
 

@@ -28,7 +28,9 @@ std::vector<std::string> spaces_to_list(Operations& operations, const std::strin
 
 RangeChange register_space(Operations& operations, const std::string& space) {
   if (space.empty()) return {"InvalidInput", "the key space is missing"};
-  return {.status = "AlreadySeeded", .success = true, .count = std::ssize(operations.find_routing(space).ranges)};
+  return {.status = "AlreadySeeded",
+          .success = true,
+          .count = std::ssize(operations.find_routing(space).ranges)};
 }
 
 RangeChange unregister_space(Operations& operations, const std::string& space) {
@@ -38,13 +40,18 @@ RangeChange unregister_space(Operations& operations, const std::string& space) {
           .count = std::ssize(operations.find_routing(space).ranges)};
 }
 
-RangeChange split_space(Suspend s, Operations& operations, const std::string& space, const std::string& key) {
+RangeChange split_space(Suspend s, Operations& operations, const std::string& space,
+                        const std::string& key) {
   if (space.empty() || key.empty()) return {"InvalidInput", "name a key space and a split key"};
   const std::string bucket = bucket_of(space);
   if (partition::space_of(key) != bucket)
-    return {"NoRange", "the split key lies outside the key space; write the whole key, with the space before its last '/'"};
-  if (key.size() <= bucket.size() + 1) return {"InvalidSplitKey", "no key of the space lies before the split key"};
-  if (const auto split = operations.wish(s, "split " + key); !split) return change_failed(split.error());
+    return {"NoRange",
+            "the split key lies outside the key space; write the whole key, with the space before "
+            "its last '/'"};
+  if (key.size() <= bucket.size() + 1)
+    return {"InvalidSplitKey", "no key of the space lies before the split key"};
+  if (const auto split = operations.wish(s, "split " + key); !split)
+    return change_failed(split.error());
   RangeChange change{.status = "Succeeded", .success = true};
   const placement::Survey survey = operations.survey(s).value_or(placement::Survey());
   for (const placement::Survey::Partition& each : survey.partitions) {
@@ -75,9 +82,11 @@ RangeChange merge_spaces(Suspend s, Operations& operations) {
 
 RangeChange set_factor(Suspend s, Operations& operations, int64_t partition, int64_t factor) {
   if (partition <= 0 || factor < 0)
-    return {"InvalidInput", "name a partition above 0, and a factor of 1 to 9, or 0 for that of the cluster"};
+    return {"InvalidInput",
+            "name a partition above 0, and a factor of 1 to 9, or 0 for that of the cluster"};
   const std::string goal = factor == 0 ? "inherit" : "replicas " + std::to_string(factor);
-  if (const auto set = operations.wish(s, goal + " " + std::to_string(partition)); !set) return change_failed(set.error());
+  if (const auto set = operations.wish(s, goal + " " + std::to_string(partition)); !set)
+    return change_failed(set.error());
   const placement::Survey survey = operations.survey(s).value_or(placement::Survey());
   const auto* its = survey.find(PartitionId(uint64_t(partition)));
   return {.status = "Success", .success = true, .generation = its ? int64_t(its->generation) : 0};

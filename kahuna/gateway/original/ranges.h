@@ -19,7 +19,8 @@ std::vector<std::string> spaces_to_list(Operations& operations, const std::strin
 
 RangeChange register_space(Operations& operations, const std::string& space);
 RangeChange unregister_space(Operations& operations, const std::string& space);
-RangeChange split_space(Suspend s, Operations& operations, const std::string& space, const std::string& key);
+RangeChange split_space(Suspend s, Operations& operations, const std::string& space,
+                        const std::string& key);
 // Merges up to kRangeMergesMax small partitions that begin inside a space.
 inline constexpr int kRangeMergesMax = 64;
 RangeChange merge_spaces(Suspend s, Operations& operations);

@@ -80,42 +80,64 @@ std::string placement_json(const original::Placements::Partition& partition) {
   constexpr std::array kRoles{"Voter", "Learner", "Removing"};
   std::vector<std::string> replicas;
   for (const original::Placements::Replica& each : partition.replicas)
-    replicas.push_back(Object().text("endpoint", each.endpoint).text("role", kRoles[size_t(each.role)]).json());
-  return Object().number("partitionId", partition.id).text("state", "Active").number("generation", partition.generation)
-      .number("effectiveReplicationFactor", partition.factor).truth("hostedLocally", partition.is_hosted)
-      .raw("replicas", list_of(replicas)).json();
+    replicas.push_back(
+        Object().text("endpoint", each.endpoint).text("role", kRoles[size_t(each.role)]).json());
+  return Object()
+      .number("partitionId", partition.id)
+      .text("state", "Active")
+      .number("generation", partition.generation)
+      .number("effectiveReplicationFactor", partition.factor)
+      .truth("hostedLocally", partition.is_hosted)
+      .raw("replicas", list_of(replicas))
+      .json();
 }
 
 Reply placement(Call& call) {
   const Status status(call);
   original::Placements all;
-  if (status.is_serving) all = original::find_placements(call.s, call.operations, status.reader->text("name"));
+  if (status.is_serving)
+    all = original::find_placements(call.s, call.operations, status.reader->text("name"));
   std::vector<std::string> partitions;
   for (const auto& each : all.partitions) partitions.push_back(placement_json(each));
-  return {.body = Object().number("replicationFactor", all.factor).truth("rebalancerEnabled", all.balances)
-                      .truth("initialized", all.is_known).text("localEndpoint", status.endpoint)
-                      .number("hostedPartitionCount", all.hosted).raw("partitions", list_of(partitions)).json()};
+  return {.body = Object()
+                      .number("replicationFactor", all.factor)
+                      .truth("rebalancerEnabled", all.balances)
+                      .truth("initialized", all.is_known)
+                      .text("localEndpoint", status.endpoint)
+                      .number("hostedPartitionCount", all.hosted)
+                      .raw("partitions", list_of(partitions))
+                      .json()};
 }
 
 // `field` names the list of its ranges.
-std::string space_json(const std::string& space, const original::Routing& routing, std::string_view field) {
+std::string space_json(const std::string& space, const original::Routing& routing,
+                       std::string_view field) {
   std::vector<std::string> ranges;
   for (const original::Routing::Range& range : routing.ranges) {
     Object its;
     range.start ? its.text("startKey", *range.start) : its.null("startKey");
     range.end ? its.text("endKey", *range.end) : its.null("endKey");
-    ranges.push_back(its.number("partitionId", range.partition).number("generation", range.generation).json());
+    ranges.push_back(
+        its.number("partitionId", range.partition).number("generation", range.generation).json());
   }
-  return Object().text("keySpace", space).text("routingMode", "KeyRange").raw(field, list_of(ranges)).json();
+  return Object()
+      .text("keySpace", space)
+      .text("routingMode", "KeyRange")
+      .raw(field, list_of(ranges))
+      .json();
 }
 
 Reply ranges(Call& call) {
   const Status status(call);
   std::vector<std::string> spaces;
-  for (const std::string& space : original::spaces_to_list(call.operations, call.in.text("keySpace")))
+  for (const std::string& space :
+       original::spaces_to_list(call.operations, call.in.text("keySpace")))
     spaces.push_back(space_json(space, call.operations.find_routing(space), "descriptors"));
-  return {.body = Object().truth("initialized", status.is_serving).text("localEndpoint", status.endpoint)
-                      .raw("keySpaces", list_of(spaces)).json()};
+  return {.body = Object()
+                      .truth("initialized", status.is_serving)
+                      .text("localEndpoint", status.endpoint)
+                      .raw("keySpaces", list_of(spaces))
+                      .json()};
 }
 
 Reply routing(Call& call) {
@@ -157,24 +179,35 @@ Reply change_space(Call& call) {
   const std::string space = call.in.text("keySpace");
   if (call.is_wrong()) return {};
   const original::RangeChange change = kChange(call.operations, space);
-  return changed(change, Object().truth("seeded", false).text("routingMode", space.empty() ? "Hash" : "KeyRange").number("descriptorCount", change.count));
+  return changed(change, Object()
+                             .truth("seeded", false)
+                             .text("routingMode", space.empty() ? "Hash" : "KeyRange")
+                             .number("descriptorCount", change.count));
 }
 Reply split_range(Call& call) {
   const std::string space = call.in.text("keySpace"), key = call.in.text("splitKey");
   if (call.is_wrong()) return {};
   const auto change = original::split_space(call.s, call.operations, space, key);
-  return changed(change, Object().truth("determinate", change.determinate).number("newPartitionId", change.partition)
-                             .number("newGeneration", change.generation).null("leaderHint"));
+  return changed(change, Object()
+                             .truth("determinate", change.determinate)
+                             .number("newPartitionId", change.partition)
+                             .number("newGeneration", change.generation)
+                             .null("leaderHint"));
 }
 Reply merge(Call& call) {
   const auto change = original::merge_spaces(call.s, call.operations);
-  return changed(change, Object().truth("determinate", change.determinate).number("merges", change.count).null("leaderHint"));
+  return changed(change, Object()
+                             .truth("determinate", change.determinate)
+                             .number("merges", change.count)
+                             .null("leaderHint"));
 }
 Reply replicate(Call& call) {
-  const int32_t partition = call.in.integer("partitionId"), factor = call.in.integer("replicationFactor");
+  const int32_t partition = call.in.integer("partitionId"),
+                factor = call.in.integer("replicationFactor");
   if (call.is_wrong()) return {};
   const auto change = original::set_factor(call.s, call.operations, partition, factor);
-  return {.status = change.success ? 200 : 409, .body = changed(change, Object().number("generation", change.generation)).body};
+  return {.status = change.success ? 200 : 409,
+          .body = changed(change, Object().number("generation", change.generation)).body};
 }
 Reply leave(Call&) {
   return {
