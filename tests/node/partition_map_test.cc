@@ -38,9 +38,12 @@ class PartitionMapTest : public testing::Test, public Meta {
                               .payload = partition::encode(command)}));
     next_ = next_.next();
   }
-  void split(uint64_t id, const std::string& start) {
-    record(PartitionMap::entry_key(PartitionId(id)), PartitionMap::encode_entry(2, start));
-    record(PartitionMap::kNextKey, std::to_string(id + 1));
+  std::vector<PartitionId> describe(uint64_t id, uint64_t generation, std::string_view start,
+                                    const std::string& end) {
+    const std::string key = PartitionMap::key_of(PartitionId(id));
+    record(key, PartitionMap::encode(
+                    {{PartitionId(id), generation, std::string(start), end}, {NodeId(7)}}));
+    return map_.read(key).value();
   }
   PartitionId owner(const std::string& key) const {
     return map_.map().owner_of(partition::position_of(key)).id;
@@ -55,25 +58,33 @@ class PartitionMapTest : public testing::Test, public Meta {
 
 TEST_F(PartitionMapTest, IsAsFoundedWhileMetaSaysNothing) {
   EXPECT_TRUE(map_.map().empty());
-  map_.open(3);
+  map_.open({.partitions = 3});
   EXPECT_EQ(map_.map(), partition::Map(partition::founding_descriptors(3)));
 }
 
 TEST_F(PartitionMapTest, LearnsOfPartitionsThatCameLater) {
-  map_.open(1);
+  map_.open({.partitions = 1});
   EXPECT_EQ(owner("a/m"), PartitionId(1));
-  split(2, partition::position_of("a/m"));
-  map_.update();
+  describe(2, 2, partition::boundary_before("a/m"), "");
   EXPECT_EQ(owner("a/l"), PartitionId(1));
   EXPECT_EQ(owner("a/m"), PartitionId(2)) << "a boundary belongs to the right";
-  split(3, partition::position_of("a/x"));
-  map_.update();
+  describe(3, 3, partition::boundary_before("a/x"), "");
   EXPECT_EQ(owner("a/n"), PartitionId(2));
   EXPECT_EQ(owner("a/x"), PartitionId(3));
   // A node that starts later finds the same.
   PartitionMap again(*this);
-  again.open(1);
+  again.open({.partitions = 1});
+  ASSERT_TRUE(again.read({}));
   EXPECT_EQ(again.map(), map_.map());
+}
+
+TEST_F(PartitionMapTest, ForgetsAPartitionThatWasAbsorbed) {
+  map_.open({.partitions = 2});
+  EXPECT_EQ(describe(1, 2, partition::user_positions(), ""),
+            (std::vector{PartitionId(2), PartitionId(1)}));
+  EXPECT_EQ(map_.record(PartitionId(2)), nullptr);
+  EXPECT_EQ(map_.record(PartitionId(1))->replicas, std::vector{NodeId(7)});
+  EXPECT_EQ(map_.map().size(), 2u);
 }
 
 }  // namespace

@@ -1,0 +1,186 @@
+// Splits and merges of state machines that share one engine, and the map that learns of them.
+#include "kahuna/partition/reshape.h"
+
+#include <gtest/gtest.h>
+#include <rapidcheck/gtest.h>
+
+#include "kahuna/partition/kinds.h"
+#include "kahuna/partition/middle.h"
+#include "kahuna/partition/rows.h"
+#include "schemas/body.h"
+#include "schemas/keys_generated.h"
+#include "tests/partition/replica.h"
+
+namespace kahuna::partition {
+namespace {
+
+class Reshapes : public testing::Test {
+ protected:
+  static Result<Reply> offer(StateMachine& state, const Command& command, uint64_t now = 0) {
+    return state.apply({.index = std::max(state.applied().index, raft::kFoundingBase.index).next(),
+                        .term = Term(2),
+                        .kind = raft::EntryKind::kCommand,
+                        .level = kReshapeLevel,
+                        .payload = encode(command, LogTime(now))});
+  }
+  Reply run(StateMachine& state, const Command& command, uint64_t now = 0) {
+    Reply reply = offer(state, command, now).value();
+    engine::WriteBatch batch;
+    state.collect(batch);
+    EXPECT_TRUE(store_.engine().write(batch));
+    state.saved();
+    return reply;
+  }
+  StateMachine reopened(uint64_t id) {
+    return StateMachine::open(store_.engine(),
+                              stored_descriptor(store_.engine(), {PartitionId(id)}).value())
+        .value();
+  }
+  StateMachine split_at(std::string_view key, uint64_t child) {
+    const Command split =
+        split_command({left().descriptor().generation, PartitionId(child), boundary_before(key)});
+    EXPECT_EQ(run(left(), split).outcome, Outcome::kDone);
+    return reopened(child);
+  }
+  Command freeze(StateMachine& right, size_t bytes_max = kValueBytesMax) {
+    EXPECT_EQ(run(right, freeze_command(left().descriptor(), right.descriptor())).outcome,
+              Outcome::kDone);
+    return {
+        .kind = kAbsorb, .heard = Timestamp(1000), .body = right.frozen_content(bytes_max).value()};
+  }
+  void merge(StateMachine& right, const Command& absorb, uint64_t now = 0) {
+    engine::WriteBatch batch;
+    remove_state(right.descriptor(), batch);
+    ASSERT_TRUE(store_.engine().write(batch));
+    ASSERT_EQ(run(left(), absorb, now).outcome, Outcome::kDone);
+  }
+  StateMachine& left() { return store_.machine(); }
+
+  TestReplica store_;
+};
+
+TEST_F(Reshapes, SplitGivesTheChildItsKeysAndAllReplies) {
+  ASSERT_TRUE(offer(left(), set_command("b/a", "left", 1)));
+  ASSERT_TRUE(offer(left(), set_command("b/m", "right", 2)));
+  StateMachine child = split_at("b/m", 2);
+  EXPECT_EQ(child.applied(), (raft::LogPosition{left().applied().index, Term(1)}));
+  EXPECT_EQ(child.get("b/m").value()->value, "right");
+  EXPECT_EQ(child.get("b/a").error().code, ErrorCode::kWrongPartition);
+  EXPECT_EQ(run(left(), set_command("b/m", "late", 3)).outcome, Outcome::kOutOfRange);
+  EXPECT_TRUE(run(child, set_command("b/m", "right", 2)).replayed);
+  EXPECT_EQ(reopened(1).digest().value(), left().digest().value());
+}
+
+TEST_F(Reshapes, SplitThatArrivesAgainChangesNothing) {
+  split_at("b/m", 2);
+  EXPECT_EQ(run(left(), split_command({1, PartitionId(2), boundary_before("b/c")})).outcome,
+            Outcome::kNotSet);
+  EXPECT_EQ(left().descriptor().end, boundary_before("b/m"));
+}
+
+TEST_F(Reshapes, EntryWaitsWhileItsRangeIsHeld) {
+  left().ask_before_reshapes([](const Descriptor&) { return false; });
+  const Hash128 before = left().digest().value();
+  EXPECT_EQ(
+      offer(left(), split_command({1, PartitionId(2), boundary_before("b/m")}), 50).error().code,
+      ErrorCode::kInUse);
+  EXPECT_EQ(left().digest().value(), before);
+}
+
+TEST_F(Reshapes, MergeBringsHistoryAndTheTimeThatIsLeft) {
+  run(left(), set_command("b/m", "first", 1));
+  StateMachine right = split_at("b/m", 2);
+  run(right, set_command("b/m", "second", 2), 100);
+  Command extend = set_command("b/m", "", 3);
+  extend.kind = CommandKind(18);
+  extend.body = make_body([](auto& builder) { return keys::CreateExtend(builder, 500); });
+  run(right, extend, 100);
+  const Command absorb = freeze(right);
+  EXPECT_EQ(run(right, set_command("b/m", "frozen", 4)).outcome, Outcome::kOutOfRange);
+  EXPECT_TRUE(reopened(2).is_frozen());
+  merge(right, absorb, 9000);
+
+  EXPECT_EQ(left().get("b/m").value()->value, "second");
+  EXPECT_EQ(left().get("b/m").value()->fields.deadline, LogTime(9501));
+  EXPECT_EQ(left().history("b/m", Revision(0), 1).value().at(0).record.value, "first");
+  EXPECT_EQ(run(left(), set_command("b/m", "second", 2)).outcome, Outcome::kTooOld);
+  EXPECT_EQ(reopened(1).digest().value(), left().digest().value());
+}
+
+TEST_F(Reshapes, MergeIsRememberedThroughLaterSplits) {
+  StateMachine right = split_at("b/m", 2);
+  const Command absorb = freeze(right);
+  merge(right, absorb);
+  StateMachine heir = split_at("b/c", 3);
+  EXPECT_EQ(run(left(), absorb).outcome, Outcome::kOutOfRange);
+  EXPECT_EQ(run(heir, absorb).outcome, Outcome::kDone);
+  EXPECT_EQ(heir.reshaped(), nullptr);
+}
+
+TEST_F(Reshapes, CancelledMergeRefusesTheContentOfAnotherLeader) {
+  StateMachine right = split_at("b/m", 2);
+  const uint64_t generation = left().descriptor().generation;
+  EXPECT_EQ(run(left(), freeze(right, /*bytes_max=*/1)).outcome, Outcome::kNotSet);
+  EXPECT_EQ(
+      run(left(), {.kind = kAbsorb, .body = right.frozen_content(kValueBytesMax).value()}).outcome,
+      Outcome::kNotSet);
+  EXPECT_EQ(run(right, unfreeze_command(generation)).outcome, Outcome::kDone);
+  freeze(right);
+  EXPECT_EQ(run(right, unfreeze_command(generation)).outcome, Outcome::kNotSet)
+      << "it ends no later freeze";
+}
+
+TEST_F(Reshapes, MiddleOfOneBucketHalvesItsKeys) {
+  run(left(), set_command("users/1000", "x", 1));
+  EXPECT_EQ(middle_of_bytes(store_.engine(), left().descriptor()).value(), "");
+  for (uint64_t i = 1001; i < 1200; ++i)
+    run(left(), set_command("users/" + std::to_string(i), "x", i));
+  const std::string at = middle_of_bytes(store_.engine(), left().descriptor()).value();
+  EXPECT_GE(at, boundary_before("users/1098"));
+  EXPECT_LE(at, boundary_before("users/1102"));
+}
+
+TEST(MiddleOfLoad, KeepsBucketsWholeAndLeavesAHotKeyAlone) {
+  std::vector<std::string> keys(20, "hot/key");
+  keys.emplace_back("hot/other");
+  EXPECT_EQ(middle_of_load(keys, whole_space()), "");
+  EXPECT_EQ(middle_of_load({"a/1", "a/2", "a/3", "b/1"}, whole_space()),
+            std::max(boundary_before("a/"), boundary_before("b/")));
+  EXPECT_EQ(middle_of_load({"a/1", "a/2", "a/3", "a/4"}, whole_space()), boundary_before("a/3"));
+}
+
+RC_GTEST_PROP(MapOfPartitions, LearnsTheTruthInAnyOrder, ()) {
+  std::vector<Descriptor> truth = founding_descriptors(2), past;
+  const uint64_t steps = *rc::gen::inRange<uint64_t>(0, 40);
+  for (uint64_t step = 0; step < steps; ++step) {
+    const std::string at =
+        position_of_hash(*rc::gen::resize(100, rc::gen::inRange<uint64_t>(1, 8)) << 61);
+    const auto owner =
+        std::ranges::find_if(truth, [&](const Descriptor& each) { return each.contains(at); });
+    past.push_back(*owner);
+    if (owner->start != at) {
+      const Descriptor child{PartitionId(step + 3), ++owner->generation, at,
+                             std::exchange(owner->end, at)};
+      truth.insert(std::next(owner), child);
+      continue;
+    }
+    Descriptor& left = *std::prev(owner);
+    past.push_back(left);
+    left.generation = std::max(left.generation, owner->generation) + 1;
+    left.end = owner->end;
+    truth.erase(owner);
+  }
+  std::erase_if(past, [](const Descriptor&) { return *rc::gen::arbitrary<bool>(); });
+  past.insert(past.end(), truth.begin(), truth.end());
+  Map map(founding_descriptors(2));
+  while (!past.empty()) {
+    std::swap(past.back(), past[*rc::gen::resize(100, rc::gen::inRange<size_t>(0, past.size()))]);
+    map.learn(past.back());
+    past.pop_back();
+    for (const Descriptor& living : truth) RC_ASSERT(!map.is_absorbed(living));
+  }
+  RC_ASSERT(std::ranges::equal(map, truth));
+}
+
+}  // namespace
+}  // namespace kahuna::partition
