@@ -12,9 +12,10 @@
 #include "kahuna/node/meta.h"
 #include "kahuna/node/node.h"
 #include "kahuna/node/obstacles.h"
-#include "kahuna/node/partition_map.h"
 #include "kahuna/node/oracle.h"
+#include "kahuna/node/partition_map.h"
 #include "kahuna/node/peers.h"
+#include "kahuna/node/placing.h"
 #include "kahuna/node/router.h"
 #include "kahuna/node/scripts.h"
 #include "kahuna/node/scrubber.h"
@@ -63,19 +64,15 @@ class NodeImpl final : public Node,
         listing_(host_, router_, timestamps_, map_.map()),
         leases_(host_, router_, service_),
         lock_queues_(host_, service_,
-                     [this](std::string_view lock) {
-                       const PartitionId id =
-                           map_.map().owner_of(partition::position_of(lock)).id;
-                       return shards_.leader_of(id) == this->id();
-                     }),
+                     [this](PartitionId id) { return shards_.leader_of(id) == this->id(); }),
         blocks_(host_, service_),
         txn_messages_(host_, router_),
         obstacles_(host_, fibers_, txn_messages_),
         coordinator_(host_, fibers_, service_, router_, timestamps_, txn_messages_, map_.map(),
                      2 * options_.value_bytes_max),
-        txn_locks_(host_,
-                   [this](std::string_view position) { return map_.map().owner_of(position).id; },
-                   [this](PartitionId id) { return shards_.leader_of(id) == this->id(); }),
+        txn_locks_(
+            host_, [this](std::string_view position) { return map_.map().owner_of(position).id; },
+            [this](PartitionId id) { return shards_.leader_of(id) == this->id(); }),
         watches_(host_, service_, shards_, map_.map(), [this] { return peers_.connected(); }),
         scripts_({.host = host_,
                   .fibers = fibers_,
@@ -97,6 +94,8 @@ class NodeImpl final : public Node,
   void move_leader(PartitionId partition, NodeId to) override {
     if (started()) (void)shards_.transfer(partition, to, {});
   }
+  void wish(std::string wish) override;
+  const PartitionMap& map() const override { return map_; }
   void leave(size_t loop) override { shards_.leave(loop); }
   bool renews_engine() const override { return renews_engine_; }
   bool booted() const override { return started(); }
@@ -145,13 +144,19 @@ class NodeImpl final : public Node,
   void on_proposed() override {
     if (peers_.level() > kFirstSemanticLevel) timestamps_.keep_fresh();
   }
-  void on_meta_serving() override { peers_.on_meta_serving(); }
+  void on_meta_serving() override {
+    peers_.on_meta_serving();
+    placing_->on_meta();
+  }
   void on_meta_applied() override {
     peers_.on_meta_applied();
     horizon_.update();
+    placing_->on_meta();
   }
   void on_leader(PartitionId partition) override {
     if (partition == kMetaPartition) timestamps_.look_again();
+    if (partition == kMetaPartition) placing_->on_meta();
+    service_.on_leader(partition);
     tell_waiters_soon();
   }
   void tell_waiters_soon() {
@@ -164,6 +169,7 @@ class NodeImpl final : public Node,
                            lock_queues_.leader_changed();
                            txn_locks_.leader_changed();
                            service_.on_leaders();
+                           watches_.on_map();
                          });
   }
   void on_stopped(Error reason) override { stop(std::move(reason)); }
@@ -175,6 +181,7 @@ class NodeImpl final : public Node,
     if (options_.on_damage) options_.on_damage(text);
   }
   void on_slow_disk(std::string text) override {
+    placing_->on_slow_disk();
     if (options_.on_slow_disk) options_.on_slow_disk(text);
   }
 
@@ -206,8 +213,8 @@ class NodeImpl final : public Node,
       return blocks_.next(std::move(request), std::move(done));
     if (request.kind() == partition::kTxnLock || request.kind() == partition::kTxnUnlock)
       return txn_locks_.ask(std::move(request), std::move(done));
-    if (request.kind() == partition::kCommit)
-      return coordinator_.commit(std::move(request), std::move(done));
+    if (request.kind() == partition::kCommit || request.kind() == partition::kTxnRead)
+      return coordinator_.ask(std::move(request), std::move(done));
     lock_queues_.add(std::move(request), std::move(asker), std::move(done));
   }
   bool passes_locks(PartitionId partition, const partition::Command& command) override {
@@ -240,6 +247,12 @@ class NodeImpl final : public Node,
   void list(Request&& request, Callback<void(Response&&)> done) override {
     listing_.ask(std::move(request), std::move(done));
   }
+  void ask_placer(const Request& request, Callback<void(Response&&)> done) override {
+    placing_->ask(request, std::move(done));
+  }
+  void on_leader_chosen(PartitionId partition) override {
+    if (options_.placement.balances) wish("keep " + std::to_string(partition.value()));
+  }
   std::string scrub(std::string_view node) override {
     if (node == options_.name && started()) scrubber_.begin();
     return scrubber_.to_json(options_.name);
@@ -255,8 +268,11 @@ class NodeImpl final : public Node,
 
   // --- Tenancy::Hooks ---
   const Roster& roster() const override { return peers_.roster(); }
-  void on_map() override { tell_waiters_soon(); }
-  void on_shape() override {}
+  void on_map() override {
+    service_.on_map();
+    tell_waiters_soon();
+  }
+  void on_shape() override { placing_->on_shape(); }
 
   // --- Horizon::Hooks ---
   void set_horizon(Timestamp horizon) override { shards_.set_horizon(horizon); }
@@ -346,6 +362,8 @@ class NodeImpl final : public Node,
   Watches watches_;
   Scripts scripts_;
   Scrubber scrubber_;
+  const std::unique_ptr<Placing> placing_ = Placing::create(
+      {host_, options_, identity_, *this, map_, shards_, service_, router_, peers_});
   std::unique_ptr<Listener> listener_;
   std::vector<std::unique_ptr<Front>> fronts_;
   size_t open_fronts_ = 0;          // that have clients yet, during a stop

@@ -15,6 +15,8 @@ namespace kahuna::node {
 inline constexpr partition::CommandKind kStatusRequest{6}, kMoveLeaderRequest{7},
     kMembersRequest{8}, kScrubRequest{9}, kTimestampRequest{10}, kHoldRequest{11}, kListRequest{12},
     kWatchRequest{13}, kScriptRequest{14}, kDoorRequest{15};
+// For the placer (placer.h). Wish: the key is its text. The other two have bodies of schemas/placement.fbs.
+inline constexpr partition::CommandKind kWishRequest{86}, kSurveyRequest{87}, kReportRequest{88};
 
 // The age of a write that is refused, and does not wait, when a transaction has locked what it changes: its answer is
 // kNotSet with the body "locked".
@@ -36,6 +38,8 @@ struct Request {
   bool ephemeral = false;  // of the partition's ephemeral half (ephemeral.h)
   bool own = false;        // asked by a part of this node, on behalf of a client
   bool again = false;      // an earlier attempt may have been executed
+  bool regroups = false;  // Router: kWrongPartition ends it, since its sender divides the work anew
+  bool was_held = false;  // Service: it has waited for a new partition's leader
 
   partition::CommandKind kind() const { return command.kind; }
 };
@@ -74,6 +78,10 @@ struct Response {
 
   bool ok() const { return error.code == ErrorCode::kOk; }
 };
+
+inline constexpr std::string_view kEphemeralKeysApart =
+    "the ephemeral keys of a transaction lie in one partition: give them the same name up to the "
+    "last '/'";
 
 inline Ending ending_of(const Response& response) {
   if (response.answer == Answer::kNotSet && response.body == "locked") return Ending::kConflict;
