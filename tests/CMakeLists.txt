@@ -1,5 +1,5 @@
 # One program per tests/FOLDER: every .cc in it, linked to the libraries listed in its deps.cmake
-# (a file that sets `deps`, and optionally `timeout` in seconds).
+# (a file that sets `deps`, and optionally `timeout` in seconds and `alone`, the files that are compiled singly).
 include(GoogleTest)
 file(GLOB folders CONFIGURE_DEPENDS LIST_DIRECTORIES true ${CMAKE_CURRENT_SOURCE_DIR}/*)
 foreach(folder ${folders})
@@ -7,10 +7,11 @@ foreach(folder ${folders})
     get_filename_component(name ${folder} NAME)
     file(GLOB sources CONFIGURE_DEPENDS ${folder}/*.cc)
     set(deps)
+    set(alone)
     set(timeout 120)
     include(${folder}/deps.cmake)
     if(sources)
-      kahuna_test(${name}_tests SOURCES ${sources} DEPENDS ${deps} TIMEOUT ${timeout} LABELS ${name})
+      kahuna_test(${name}_tests SOURCES ${sources} DEPENDS ${deps} TIMEOUT ${timeout} LABELS ${name} ALONE ${alone})
     endif()
   endif()
 endforeach()

@@ -21,7 +21,8 @@ Machine machine(std::vector<std::string> addresses = {"10.0.0.1"}) {
           .addresses = std::move(addresses)};
 }
 
-ServerOptions server(Address listen, std::vector<std::pair<std::string, Address>> founders = {}) {
+ServerOptions server_at(Address listen,
+                        std::vector<std::pair<std::string, Address>> founders = {}) {
   ServerOptions options;
   options.listen = std::move(listen);
   options.founders = std::move(founders);
@@ -35,44 +36,47 @@ std::string refusal(const Result<Advertised>& chosen) {
 
 TEST(Advertise, WhatTheFlagsSayCounts) {
   for (const Address& listen : {Address{"10.0.0.1", 1}, Address{"127.0.0.1", 1}}) {
-    const auto chosen = choose_address(server(listen), machine());
+    const auto chosen = choose_address(server_at(listen), machine());
     ASSERT_TRUE(chosen);
     EXPECT_FALSE(chosen->address || chosen->founder_entry_outdated);
     EXPECT_EQ(chosen->warning, "");
   }
-  ServerOptions named = server({"0.0.0.0", 1});
+  ServerOptions named = server_at({"0.0.0.0", 1});
   named.advertise = Address{"h1", 5};
   EXPECT_EQ(choose_address(named, machine())->address, (Address{"h1", 5}));
 }
 
 TEST(Advertise, AWildcardStandsForAnAddressOfTheMachine) {
-  EXPECT_EQ(choose_address(server({"0.0.0.0", 1}), machine())->address, (Address{"10.0.0.1", 1}));
-  EXPECT_EQ(choose_address(server({"::", 1}), machine({}))->address, (Address{"127.0.0.1", 1}));
-  const auto several = choose_address(server({"0.0.0.0", 1}), machine({"10.0.0.1", "172.17.0.1"}));
+  EXPECT_EQ(choose_address(server_at({"0.0.0.0", 1}), machine())->address,
+            (Address{"10.0.0.1", 1}));
+  EXPECT_EQ(choose_address(server_at({"::", 1}), machine({}))->address, (Address{"127.0.0.1", 1}));
+  const auto several =
+      choose_address(server_at({"0.0.0.0", 1}), machine({"10.0.0.1", "172.17.0.1"}));
   EXPECT_EQ(several->address, (Address{"10.0.0.1", 1}));
   EXPECT_NE(several->warning.find("--advertise"), std::string::npos) << several->warning;
   // With others the list says it.
   const auto listed =
-      choose_address(server({"0.0.0.0", 1}, {{"n1", {"h1", 1}}, {"n2", {"h2", 1}}}), machine());
+      choose_address(server_at({"0.0.0.0", 1}, {{"n1", {"h1", 1}}, {"n2", {"h2", 1}}}), machine());
   ASSERT_TRUE(listed);
   EXPECT_FALSE(listed->address || listed->founder_entry_outdated);
 }
 
 TEST(Advertise, ANameThatMeansLoopbackHereIsRefusedWhenOthersAreElsewhere) {
   const auto refused =
-      choose_address(server({"h1", 1}, {{"n1", {"h1", 1}}, {"n2", {"h2", 1}}}), machine());
+      choose_address(server_at({"h1", 1}, {{"n1", {"h1", 1}}, {"n2", {"h2", 1}}}), machine());
   EXPECT_EQ(refusal(refused),
             "--listen h1:1 is 127.0.1.1 here (see /etc/hosts), and takes connections from this "
             "machine only, but other nodes are elsewhere: write --listen 0.0.0.0:1 --advertise "
             "h1:1");
-  ServerOptions joins = server({"127.0.0.1", 1});
+  ServerOptions joins = server_at({"127.0.0.1", 1});
   joins.founders.clear();
   joins.joins = true;
   joins.join = {{"10.0.0.2", 1}};
   EXPECT_NE(refusal(choose_address(joins, machine())), "");
   // All on this machine, or nobody else yet.
-  EXPECT_TRUE(choose_address(server({"h1", 1}, {{"n1", {"h1", 1}}, {"n2", {"h1", 2}}}), machine()));
-  const auto alone = choose_address(server({"h1", 1}), machine());
+  EXPECT_TRUE(
+      choose_address(server_at({"h1", 1}, {{"n1", {"h1", 1}}, {"n2", {"h1", 2}}}), machine()));
+  const auto alone = choose_address(server_at({"h1", 1}), machine());
   ASSERT_TRUE(alone);
   EXPECT_NE(alone->warning.find("from this machine only"), std::string::npos) << alone->warning;
 }
@@ -80,7 +84,8 @@ TEST(Advertise, ANameThatMeansLoopbackHereIsRefusedWhenOthersAreElsewhere) {
 TEST(Advertise, AnEntryOfAnEarlierAddressIsOutdated) {
   const auto outdated = [](Address listen, Address entry) {
     const auto chosen = choose_address(
-        server(std::move(listen), {{"n1", std::move(entry)}, {"n2", {"10.0.0.2", 1}}}), machine());
+        server_at(std::move(listen), {{"n1", std::move(entry)}, {"n2", {"10.0.0.2", 1}}}),
+        machine());
     return chosen && chosen->founder_entry_outdated;
   };
   EXPECT_TRUE(outdated({"10.0.0.1", 1}, {"10.0.0.9", 1}));
@@ -92,16 +97,16 @@ TEST(Advertise, AnEntryOfAnEarlierAddressIsOutdated) {
 }
 
 TEST(Advertise, WhatNamesNoMachineIsRefused) {
-  ServerOptions options = server({"10.0.0.1", 1});
+  ServerOptions options = server_at({"10.0.0.1", 1});
   EXPECT_TRUE(check_addresses(options));
   options.advertise = Address{"0.0.0.0", 1};
   EXPECT_FALSE(check_addresses(options));
   options.advertise = Address{"h1", 0};
   EXPECT_FALSE(check_addresses(options));
-  EXPECT_TRUE(check_addresses(server({"0.0.0.0", 1})));
-  EXPECT_FALSE(
-      check_addresses(server({"0.0.0.0", 1}, {{"n1", {"0.0.0.0", 1}}, {"n2", {"10.0.0.2", 1}}})));
-  options = server({"0.0.0.0", 1});
+  EXPECT_TRUE(check_addresses(server_at({"0.0.0.0", 1})));
+  EXPECT_FALSE(check_addresses(
+      server_at({"0.0.0.0", 1}, {{"n1", {"0.0.0.0", 1}}, {"n2", {"10.0.0.2", 1}}})));
+  options = server_at({"0.0.0.0", 1});
   options.joins = true;
   EXPECT_FALSE(check_addresses(options));
   options.advertise = Address{"h1", 1};

@@ -16,7 +16,7 @@ using client::Step;
 using Of = Condition::Of;
 using Relation = Condition::Relation;
 
-Plan read(std::string_view text) {
+Plan plan_in(std::string_view text) {
   const auto plan = read_plan(text);
   EXPECT_TRUE(plan.has_value()) << text << "\n" << plan.error().text;
   return plan.value_or(Plan());
@@ -49,13 +49,13 @@ std::string shown(const Plan& plan) {
 // --- as etcdctl reads it ---
 
 TEST(TxnText, HasConditionsStepsAndOtherSteps) {
-  EXPECT_EQ(shown(read("mod(\"job\") > \"0\"\n"
-                       "\n"
-                       "put job \"taken over\"\n"
-                       "\n"
-                       "put job \"begun\"\n"
-                       "put log \"it is new\"\n"
-                       "\n")),
+  EXPECT_EQ(shown(plan_in("mod(\"job\") > \"0\"\n"
+                          "\n"
+                          "put job \"taken over\"\n"
+                          "\n"
+                          "put job \"begun\"\n"
+                          "put log \"it is new\"\n"
+                          "\n")),
             "version(job) > 0\n"
             "then\n"
             "put(job) taken over\n"
@@ -65,30 +65,30 @@ TEST(TxnText, HasConditionsStepsAndOtherSteps) {
 }
 
 TEST(TxnText, MayHaveNoConditionsAndNoOtherSteps) {
-  EXPECT_EQ(shown(read("\nget a")), "then\nget(a)\nelse\n");
-  EXPECT_EQ(shown(read("value(a) = 1\n\n\nget a")), "value(a) = 1\nthen\nelse\nget(a)\n");
+  EXPECT_EQ(shown(plan_in("\nget a")), "then\nget(a)\nelse\n");
+  EXPECT_EQ(shown(plan_in("value(a) = 1\n\n\nget a")), "value(a) = 1\nthen\nelse\nget(a)\n");
 }
 
 // What its interactive mode prints may stand there.
 TEST(TxnText, LinesWithAHashAreRemarks) {
-  EXPECT_EQ(shown(read("# compares:\n"
-                       "value(\"user\") = \"bad\"\n"
-                       "\n"
-                       "# success requests (get, put, del):\n"
-                       "del user\n"
-                       "  # no empty line\n"
-                       "get user\n")),
+  EXPECT_EQ(shown(plan_in("# compares:\n"
+                          "value(\"user\") = \"bad\"\n"
+                          "\n"
+                          "# success requests (get, put, del):\n"
+                          "del user\n"
+                          "  # no empty line\n"
+                          "get user\n")),
             "value(user) = bad\nthen\ndel(user)\nget(user)\nelse\n");
 }
 
 TEST(TxnText, ConditionsHaveTheirLongAndTheirShortNames) {
-  EXPECT_EQ(shown(read("value(\"k\") = \"v\"\nval(\"k\") != \"v\"\n"
-                       "mod(\"k\") < \"5\"\nm(\"k\") > \"5\"\n"
-                       "create(\"k\") = \"0\"\nc(\"k\") == 0\n"
-                       "version(\"k\") = \"3\"\nver(\"k\")=3\n"
-                       "revision(\"k\") = -1\nrev( k ) = 7\n"
-                       "lease(\"k\") = \"1a\"\n"
-                       "\nget k")),
+  EXPECT_EQ(shown(plan_in("value(\"k\") = \"v\"\nval(\"k\") != \"v\"\n"
+                          "mod(\"k\") < \"5\"\nm(\"k\") > \"5\"\n"
+                          "create(\"k\") = \"0\"\nc(\"k\") == 0\n"
+                          "version(\"k\") = \"3\"\nver(\"k\")=3\n"
+                          "revision(\"k\") = -1\nrev( k ) = 7\n"
+                          "lease(\"k\") = \"1a\"\n"
+                          "\nget k")),
             "value(k) = v\nvalue(k) != v\n"
             "version(k) < 5\nversion(k) > 5\n"
             "created(k) = 0\ncreated(k) = 0\n"
@@ -99,14 +99,14 @@ TEST(TxnText, ConditionsHaveTheirLongAndTheirShortNames) {
 }
 
 TEST(TxnText, StepsHaveTheirNamesInOtherVerbsAsWell) {
-  EXPECT_EQ(shown(read("\nput a 1\nset b 2\ndel c\ndelete d\nget e\nput f 3 --ttl 30s")),
+  EXPECT_EQ(shown(plan_in("\nput a 1\nset b 2\ndel c\ndelete d\nget e\nput f 3 --ttl 30s")),
             "then\nput(a) 1\nput(b) 2\ndel(c)\ndel(d)\nget(e)\nput(f) 3 for 30000ms\nelse\n");
 }
 
 // --- words ---
 
 std::string value_in(const std::string& word) {
-  const Plan plan = read("\nput k " + word);
+  const Plan plan = plan_in("\nput k " + word);
   return plan.then.size() == 1 ? plan.then[0].value : "(none)";
 }
 
@@ -126,7 +126,7 @@ TEST(TxnText, QuotesHoldBlanksAndEscapes) {
 }
 
 TEST(TxnText, KeysOfConditionsMayHaveBracketsInQuotes) {
-  EXPECT_EQ(shown(read("value(\"f(x)\") = \"(\"\n\nget \"f(x)\"").conditions[0]),
+  EXPECT_EQ(shown(plan_in("value(\"f(x)\") = \"(\"\n\nget \"f(x)\"").conditions[0]),
             "value(f(x)) = (\n");
 }
 
@@ -162,19 +162,19 @@ TEST(TxnText, IsTheSameFromAnyEditor) {
     windows += c;
     utf16 += {c, '\0'};
   }
-  const std::string expected = shown(read(text));
+  const std::string expected = shown(plan_in(text));
   for (const std::string& bytes :
        {windows, "\xef\xbb\xbf" + windows, "\xef\xbb\xbf" + text, utf16}) {
     const auto decoded = console::decode_text(bytes);
     ASSERT_TRUE(decoded.has_value()) << decoded.error().text;
-    EXPECT_EQ(shown(read(*decoded)), expected);
+    EXPECT_EQ(shown(plan_in(*decoded)), expected);
   }
-  EXPECT_EQ(shown(read(windows)), expected);
+  EXPECT_EQ(shown(plan_in(windows)), expected);
 }
 
 TEST(TxnText, LinesWithBlanksAloneAreEmpty) {
-  EXPECT_EQ(shown(read("mod(a) = 0  \n \t\n\tput a 1 \n  \nget a")),
-            shown(read("mod(a) = 0\n\nput a 1\n\nget a")));
+  EXPECT_EQ(shown(plan_in("mod(a) = 0  \n \t\n\tput a 1 \n  \nget a")),
+            shown(plan_in("mod(a) = 0\n\nput a 1\n\nget a")));
 }
 
 // --- what is wrong, where, and what to write instead ---

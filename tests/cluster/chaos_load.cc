@@ -9,7 +9,7 @@ namespace {
 
 using namespace literals;
 
-constexpr Duration kTurnMax = Duration::millis(10);
+constexpr Duration kChaosTurnMax = Duration::millis(10);
 constexpr size_t kClients = 4;
 
 std::unique_ptr<net::Loop> make_loop() {
@@ -77,7 +77,7 @@ ChaosLoad::~ChaosLoad() {
 }
 
 void ChaosLoad::turn() {
-  loop_->turn(kTurnMax);
+  loop_->turn(kChaosTurnMax);
 }
 
 void ChaosLoad::run_for(Duration duration) {

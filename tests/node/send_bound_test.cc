@@ -7,12 +7,12 @@
 namespace kahuna::node {
 namespace {
 
-constexpr Duration kPatience = Duration::seconds(1);
+constexpr Duration kSendPatience = Duration::seconds(1);
 
 // A connection that carries so many bytes a millisecond.
 struct Line {
   size_t pace;
-  SendBound bound{kPatience};
+  SendBound bound{kSendPatience};
   Time now = Time() + Duration::seconds(100);
   uint64_t sent = 0;
   size_t unsent = 0;

@@ -6,7 +6,7 @@ namespace kahuna::node {
 namespace {
 
 using namespace literals;
-const PartitionId kPartition(3);
+const PartitionId kSlowPartition(3);
 
 // A journal of which one batch after the other takes that long, and of which what it holds is
 // committed by others after that long.
@@ -84,17 +84,17 @@ TEST(SlowDisk, IsNeverFoundWhenNobodyAsks) {
 TEST(SlowDisk, GivesAPartitionAwayAfterLongerAndLongerPauses) {
   SlowDisk disk({.pause = 10_s});
   Time now = Time() + 1000_s;
-  EXPECT_TRUE(disk.may_give_away(kPartition, now));
+  EXPECT_TRUE(disk.may_give_away(kSlowPartition, now));
   for (int64_t pause : {10, 20, 40, 80, 160, 320, 640, 640}) {
-    disk.given_away(kPartition, now);
-    EXPECT_FALSE(disk.may_give_away(kPartition, now + Duration::seconds(pause) - 1_ms));
+    disk.given_away(kSlowPartition, now);
+    EXPECT_FALSE(disk.may_give_away(kSlowPartition, now + Duration::seconds(pause) - 1_ms));
     EXPECT_TRUE(disk.may_give_away(PartitionId(4), now)) << "others have their own";
     now = now + Duration::seconds(pause);
-    EXPECT_TRUE(disk.may_give_away(kPartition, now));
+    EXPECT_TRUE(disk.may_give_away(kSlowPartition, now));
   }
   now = now + Duration::seconds(640 * 4);
-  disk.given_away(kPartition, now);
-  EXPECT_TRUE(disk.may_give_away(kPartition, now + 10_s)) << "long ago";
+  disk.given_away(kSlowPartition, now);
+  EXPECT_TRUE(disk.may_give_away(kSlowPartition, now + 10_s)) << "long ago";
 }
 
 }  // namespace

@@ -10,7 +10,7 @@
 namespace kahuna::partition {
 namespace {
 
-constexpr SemanticLevel kThird{3};
+constexpr SemanticLevel kSequencesLevel{3};
 
 std::vector<int64_t> firsts(SequenceState state, uint64_t count, int times) {
   std::vector<int64_t> all;
@@ -52,7 +52,7 @@ class SequenceTest : public testing::Test {
                            .operation = {.client = 7, .sequence = ++sequence_},
                            .key = std::string(kSequencePrefix) + "s",
                            .body = std::move(body)},
-                          LogTime(now), kThird);
+                          LogTime(now), kSequencesLevel);
   }
   int64_t next(std::string_view word = {}, uint64_t now = 0) {
     const auto values =

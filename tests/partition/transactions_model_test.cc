@@ -17,9 +17,9 @@
 namespace kahuna::partition {
 namespace {
 
-constexpr SemanticLevel kThird{3};
+constexpr SemanticLevel kTransactionsLevel{3};
 
-const std::vector<std::string>& names() {
+const std::vector<std::string>& key_names() {
   static const std::vector<std::string> all{"a", "b", "b/1", "b/2", "b/2/x", "c/1"};
   return all;
 }
@@ -42,7 +42,7 @@ struct Planned {
 };
 
 // What the contract says, without caches, rows or batches.
-class Model {
+class SerialModel {
  public:
   struct Key {
     std::optional<std::string> value;
@@ -76,7 +76,7 @@ class Model {
       changed |= is_changed(keys[write.key], write.at);
     }
     for (const TxnRead& read : txn.reads)
-      for (const std::string& name : names()) {
+      for (const std::string& name : key_names()) {
         if (!covers(read, name)) continue;
         blocked |= intents.contains(name);
         changed |= is_changed(keys[name], read.at);
@@ -168,7 +168,7 @@ class TransactionsModel {
     switch (*rc::gen::inRange(0, 8)) {
       case 0:
       case 1: {
-        const std::string& key = *rc::gen::elementOf(names());
+        const std::string& key = *rc::gen::elementOf(key_names());
         const OperationId id = next_id();
         const bool deletes = *rc::gen::inRange(0, 3) == 0;
         const auto value = deletes ? std::nullopt : std::optional(std::to_string(id.sequence));
@@ -226,14 +226,14 @@ class TransactionsModel {
   Planned plan() {
     Planned txn{.id = next_id(), .at = now_, .is_anchored_here = *rc::gen::inRange(0, 3) > 0};
     std::set<std::string> keys;
-    for (int i = *rc::gen::inRange(1, 4); i > 0; --i) keys.insert(*rc::gen::elementOf(names()));
+    for (int i = *rc::gen::inRange(1, 4); i > 0; --i) keys.insert(*rc::gen::elementOf(key_names()));
     for (const std::string& key : keys) {
       const bool deletes = *rc::gen::inRange(0, 4) == 0;
       txn.writes.push_back(
           {key, deletes ? std::nullopt : std::optional("t" + std::to_string(sequence_)), now_});
     }
     if (*rc::gen::arbitrary<bool>())
-      txn.reads.push_back(key_read(*rc::gen::elementOf(names()), now_));
+      txn.reads.push_back(key_read(*rc::gen::elementOf(key_names()), now_));
     if (*rc::gen::inRange(0, 3) == 0) txn.reads.push_back(bucket_read("b", now_));
     return txn;
   }
@@ -270,11 +270,11 @@ class TransactionsModel {
     apply(settle_command({{txn.id, commit, txn.keys()}}), {.outcome = Outcome::kDone});
   }
 
-  void apply(Command command, const Model::Told& expected) {
+  void apply(Command command, const SerialModel::Told& expected) {
     command.heard = now_;
     const Payload payload = encode(command, LogTime(1000));
     for (auto& replica : replicas_) {
-      const Reply reply = replica->stage_payload(payload, kThird);
+      const Reply reply = replica->stage_payload(payload, kTransactionsLevel);
       RC_ASSERT(reply.outcome == expected.outcome);
       if (expected.version) RC_ASSERT(reply.version == expected.version);
       if (command.kind == kPrepare && reply.outcome != Outcome::kBlocked)
@@ -292,7 +292,7 @@ class TransactionsModel {
   }
 
   std::array<std::unique_ptr<TestReplica>, 3> replicas_;
-  Model model_;
+  SerialModel model_;
   std::vector<Planned> transactions_;
   Timestamp now_{kTimelineBegins.value() + 2};
   uint64_t sequence_ = 0;

@@ -17,7 +17,7 @@ namespace {
 
 using namespace literals;
 
-struct World {
+struct ActorWorld {
   ManualLoop loop;
   Fibers fibers{loop, loop};
   std::vector<std::string> failures;
@@ -40,7 +40,7 @@ ActorFactory<M> each(F f) {
 }
 
 TEST(Actor, HandlesMessagesInOrderOneAtATime) {
-  World w;
+  ActorWorld w;
   std::vector<int> seen;
   bool busy = false;
   auto ref = w.system.spawn<int>("a", {}, each<int>([&](Suspend s, int n) -> Result<> {
@@ -57,7 +57,7 @@ TEST(Actor, HandlesMessagesInOrderOneAtATime) {
 }
 
 TEST(Actor, IdleActorsHaveNoFiber) {
-  World w;
+  ActorWorld w;
   std::vector<ActorRef<int>> refs;
   for (int i = 0; i < 1000; ++i)
     refs.push_back(
@@ -72,7 +72,7 @@ TEST(Actor, IdleActorsHaveNoFiber) {
 
 // Actors share a fiber until one of them suspends.
 TEST(Actor, AnActorThatSuspendsHoldsUpNoOther) {
-  World w;
+  ActorWorld w;
   std::vector<int> done;
   std::vector<ActorRef<int>> refs;
   for (int i = 0; i < 4; ++i)
@@ -88,7 +88,7 @@ TEST(Actor, AnActorThatSuspendsHoldsUpNoOther) {
 }
 
 TEST(Actor, FullMailboxIsOverloadedAndKeepsTheMessage) {
-  World w;
+  ActorWorld w;
   ActorOptions options;
   options.mailbox_capacity = 2;
   auto ref = w.system.spawn<std::string>(
@@ -104,7 +104,7 @@ TEST(Actor, FullMailboxIsOverloadedAndKeepsTheMessage) {
 }
 
 TEST(Actor, ControlMessagesGoFirst) {
-  World w;
+  ActorWorld w;
   std::string seen;
   auto ref = w.system.spawn<char>("a", {}, each<char>([&](Suspend, char c) -> Result<> {
                                     seen += c;
@@ -117,7 +117,7 @@ TEST(Actor, ControlMessagesGoFirst) {
 }
 
 TEST(Actor, QuantumLetsOthersIn) {
-  World w;
+  ActorWorld w;
   ActorOptions options;
   options.quantum = 2;
   std::string seen;
@@ -138,7 +138,7 @@ struct Question {
 };
 
 TEST(Ask, ReturnsTheAnswer) {
-  World w;
+  ActorWorld w;
   auto ref =
       w.system.spawn<Question>("a", {}, each<Question>([](Suspend s, Question q) -> Result<> {
                                  s.yield();
@@ -161,7 +161,7 @@ TEST(Ask, ReturnsTheAnswer) {
 }
 
 TEST(Ask, TimeoutSaysWhetherItWasHandled) {
-  World w;
+  ActorWorld w;
   std::vector<int> handled;
   auto ref =
       w.system.spawn<Question>("a", {}, each<Question>([&](Suspend s, Question q) -> Result<> {
@@ -186,7 +186,7 @@ TEST(Ask, TimeoutSaysWhetherItWasHandled) {
 }
 
 TEST(Ask, DroppedQuestions) {
-  World w;
+  ActorWorld w;
   ActorOptions once;
   once.max_restarts = 0;
   auto failing = w.system.spawn<Question>("failing", once, each<Question>([](Suspend, Question) {
@@ -233,14 +233,14 @@ TEST(Ask, CancelledAskerIsForgotten) {
 }
 
 TEST(Supervision, RestartsWithDoublingBackOffAndKeepsTheMailbox) {
-  World w;
+  ActorWorld w;
   std::vector<int64_t> starts;
   std::vector<int> seen;
   struct Fragile : Actor<int> {
-    World& w;
+    ActorWorld& w;
     std::vector<int64_t>& starts;
     std::vector<int>& seen;
-    Fragile(World& world, std::vector<int64_t>& st, std::vector<int>& se)
+    Fragile(ActorWorld& world, std::vector<int64_t>& st, std::vector<int>& se)
         : w(world), starts(st), seen(se) {}
     Result<> started(Suspend) override {
       starts.push_back(now().nanos() / 1'000'000);
@@ -288,7 +288,7 @@ struct Parent : Actor<int> {
 };
 
 TEST(Supervision, EscalatesToTheParentWhichRestarts) {
-  World w;
+  ActorWorld w;
   std::string log;
   ActorOptions fatal, options;
   fatal.max_restarts = 0;
@@ -310,7 +310,7 @@ TEST(Supervision, EscalatesToTheParentWhichRestarts) {
 }
 
 TEST(Supervision, StoppingAParentStopsItsChildren) {
-  World w;
+  ActorWorld w;
   std::string log;
   auto ref = w.system.spawn<int>("p", {}, [&]() -> std::unique_ptr<Actor<int>> {
     return std::make_unique<Parent>(log, ActorOptions());
@@ -325,7 +325,7 @@ TEST(Supervision, StoppingAParentStopsItsChildren) {
 }
 
 TEST(Supervision, FailedStartIsRetried) {
-  World w;
+  ActorWorld w;
   int starts = 0;
   struct Slow : Actor<int> {
     int& starts;
@@ -344,7 +344,7 @@ TEST(Supervision, FailedStartIsRetried) {
 }
 
 TEST(ActorLife, StopLetsTheCurrentMessageEndAndDropsTheRest) {
-  World w;
+  ActorWorld w;
   std::vector<int> seen;
   auto ref = w.system.spawn<int>("a", {}, each<int>([&](Suspend s, int n) -> Result<> {
                                    s.sleep_until(w.loop.now() + 5_ms);
@@ -370,7 +370,7 @@ TEST(ActorLife, StopLetsTheCurrentMessageEndAndDropsTheRest) {
 }
 
 TEST(ActorLife, StopWhileWaitingToRestart) {
-  World w;
+  ActorWorld w;
   auto ref = w.system.spawn<int>(
       "a", {}, each<int>([](Suspend, int) { return Result<>(fail(ErrorCode::kIo, "x")); }));
   ASSERT_TRUE(ref.tell(1));
@@ -383,7 +383,7 @@ TEST(ActorLife, StopWhileWaitingToRestart) {
 }
 
 TEST(ActorLife, StopsItself) {
-  World w;
+  ActorWorld w;
   struct Suicidal : Actor<int> {
     Result<> receive(Suspend, int) override {
       self().stop();
@@ -427,7 +427,7 @@ TEST(ActorLife, CancellingTheFibersKillsRunningActors) {
 }
 
 TEST(ActorTimers, TellTheActorLaterUnlessCancelledOrRestarted) {
-  World w;
+  ActorWorld w;
   std::string seen;
   struct Alarmed : Actor<char> {
     std::string& seen;
@@ -458,7 +458,7 @@ TEST(ActorTimers, TellTheActorLaterUnlessCancelledOrRestarted) {
 }
 
 TEST(Router, RoundRobinSkipsTheFull) {
-  World w;
+  ActorWorld w;
   std::map<char, int> seen;
   std::vector<ActorRef<int>> members;
   ActorOptions options;
@@ -479,7 +479,7 @@ TEST(Router, RoundRobinSkipsTheFull) {
 }
 
 TEST(Router, ConsistentHashMovesOnlyItsShare) {
-  World w;
+  ActorWorld w;
   ConsistentHash<int> router;
   auto member = [&](const std::string& name) {
     return w.system.spawn<int>(name, {}, each<int>([](Suspend, int) { return Result<>(); }));
@@ -516,7 +516,7 @@ TEST(Router, ConsistentHashMovesOnlyItsShare) {
 // never handled, one that was answered was handled exactly once, and nothing is left behind.
 RC_GTEST_PROP(AskProperty, OutcomesAreHonest, (uint64_t seed)) {
   RandomStream random(seed, "actors");
-  World w;
+  ActorWorld w;
   w.loop.shuffle(random.split("schedule"));
   ActorOptions options;
   options.mailbox_capacity = random.between(1, 8);

@@ -16,14 +16,14 @@ namespace {
 
 using namespace literals;
 
-struct World {
+struct SyncWorld {
   ManualLoop loop;
   Fibers fibers{loop, loop};
   void spawn(Callback<void(Suspend)> body) { fibers.spawn("f", std::move(body)); }
 };
 
 TEST(Event, ReleasesAllWhoWait) {
-  World w;
+  SyncWorld w;
   Event event;
   int through = 0;
   for (int i = 0; i < 3; ++i) w.spawn([&](Suspend s) { through += event.wait(s); });
@@ -41,7 +41,7 @@ TEST(Event, ReleasesAllWhoWait) {
 }
 
 TEST(Notify, OneWakesTheFirst) {
-  World w;
+  SyncWorld w;
   Notify notify;
   std::string order;
   for (char c : {'a', 'b', 'c'}) {
@@ -62,7 +62,7 @@ TEST(Notify, OneWakesTheFirst) {
 }
 
 TEST(Notify, WaitForTestsAgain) {
-  World w;
+  SyncWorld w;
   Notify notify;
   int value = 0;
   bool reached = false, missed = true;
@@ -97,7 +97,7 @@ TEST(Notify, PassesOnWhatACancelledFiberWasGiven) {
 }
 
 TEST(Mutex, IsFifoAndNotOvertaken) {
-  World w;
+  SyncWorld w;
   Mutex mutex;
   std::string order;
   for (char c : {'a', 'b', 'c'}) {
@@ -117,7 +117,7 @@ TEST(Mutex, IsFifoAndNotOvertaken) {
 }
 
 TEST(Mutex, LockUntilGivesUp) {
-  World w;
+  SyncWorld w;
   Mutex mutex;
   bool second = true, third = false;
   w.spawn([&](Suspend s) {
@@ -159,7 +159,7 @@ TEST(Mutex, CancelledOwnerAndHeirReleaseIt) {
 }
 
 TEST(Semaphore, LargeRequestIsNotStarved) {
-  World w;
+  SyncWorld w;
   Semaphore permits(2);
   std::string order;
   w.spawn([&](Suspend s) {
@@ -187,7 +187,7 @@ TEST(Semaphore, LargeRequestIsNotStarved) {
 }
 
 TEST(Semaphore, GivingUpFreesThoseBehind) {
-  World w;
+  SyncWorld w;
   Semaphore permits(1);
   bool small = false;
   w.spawn([&](Suspend s) {
@@ -201,7 +201,7 @@ TEST(Semaphore, GivingUpFreesThoseBehind) {
 }
 
 TEST(Semaphore, CloseFailsWaiters) {
-  World w;
+  SyncWorld w;
   Semaphore permits(0);
   ErrorCode code = ErrorCode::kOk;
   w.spawn([&](Suspend s) { code = permits.acquire(s).error().code; });
@@ -214,7 +214,7 @@ TEST(Semaphore, CloseFailsWaiters) {
 }
 
 TEST(WaitGroup, WaitsForAll) {
-  World w;
+  SyncWorld w;
   WaitGroup group;
   bool done = false, timed_out = false;
   group.add(3);
@@ -234,7 +234,7 @@ TEST(WaitGroup, WaitsForAll) {
 }
 
 TEST(WaitQueueDeathTest, DestroyedWithWaitersIsFatal) {
-  World w;
+  SyncWorld w;
   auto event = std::make_unique<Event>();
   w.spawn([&](Suspend s) { event->wait(s); });
   w.loop.settle();
@@ -243,7 +243,7 @@ TEST(WaitQueueDeathTest, DestroyedWithWaitersIsFatal) {
 }
 
 TEST(Channel, BlocksWhenFullAndWhenEmpty) {
-  World w;
+  SyncWorld w;
   Channel<std::unique_ptr<int>> channel(2);
   std::vector<int> got;
   w.spawn([&](Suspend s) {
@@ -267,7 +267,7 @@ TEST(Channel, BlocksWhenFullAndWhenEmpty) {
 }
 
 TEST(Channel, FailuresLeaveTheValue) {
-  World w;
+  SyncWorld w;
   Channel<std::string> channel(1);
   ASSERT_TRUE(channel.try_send("first"));
   std::string value = "a value too long to be stored inline";
@@ -288,7 +288,7 @@ TEST(Channel, FailuresLeaveTheValue) {
 }
 
 TEST(Channel, ReceiveTimesOut) {
-  World w;
+  SyncWorld w;
   Channel<int> channel(1);
   EXPECT_EQ(channel.try_receive().error().code, ErrorCode::kUnavailable);
   w.spawn([&](Suspend s) {

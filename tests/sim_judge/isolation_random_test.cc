@@ -15,9 +15,9 @@
 namespace kahuna::sim {
 namespace {
 
-constexpr Isolation kLevels[] = {Isolation::kStrictSerializable, Isolation::kSerializable,
-                                 Isolation::kStrongSnapshot, Isolation::kSnapshot,
-                                 Isolation::kReadCommitted};
+constexpr Isolation kAllLevels[] = {Isolation::kStrictSerializable, Isolation::kSerializable,
+                                    Isolation::kStrongSnapshot, Isolation::kSnapshot,
+                                    Isolation::kReadCommitted};
 
 // Whether a store of that level keeps to the other one as well.
 bool implies(Isolation store, Isolation level) {
@@ -35,10 +35,10 @@ std::vector<Move> moves_of(uint64_t seed) {
 }
 
 TEST(RandomTransactions, OfCorrectStoresAreAccepted) {
-  for (const Isolation store : kLevels) {
+  for (const Isolation store : kAllLevels) {
     for (uint64_t seed = 0; seed < 1000; ++seed) {
       const History history = TransactionStore(store).run(moves_of(seed));
-      for (const Isolation level : kLevels) {
+      for (const Isolation level : kAllLevels) {
         if (!implies(store, level)) continue;
         const Judgement judgement = check_isolation(history, {.level = level});
         ASSERT_EQ(judgement.finding, Finding::kOk)
@@ -114,14 +114,14 @@ TEST(RandomTransactions, AreJudgedAsASearchThroughAllOrdersDoes) {
   int refused = 0, missed = 0;
   for (uint64_t seed = 0; seed < 1500; ++seed) {
     RandomStream draw(seed, "small");
-    const Isolation store = kLevels[draw.below(std::size(kLevels))];
+    const Isolation store = kAllLevels[draw.below(std::size(kAllLevels))];
     const auto bug = static_cast<Bug>(draw.chance(1, 3) ? draw.below(7) : 0);
     History history =
         TransactionStore(store, bug)
             .run(TransactionStore::random_moves(draw.split("moves"), draw.between(4, 24),
                                                 draw.between(2, 4), draw.between(1, 3), 10));
     if (draw.chance(1, 2)) history = with_lie(history, draw.split("lie"));
-    for (const Isolation level : kLevels) {
+    for (const Isolation level : kAllLevels) {
       IsolationOracle oracle(history, level);
       if (level == Isolation::kReadCommitted || oracle.size() > 6) continue;
       const Judgement judgement = check_isolation(history, {.level = level});
@@ -165,13 +165,13 @@ TEST(RandomTransactions, ShrinkToTheTransactionsThatShowABug) {
 
 RC_GTEST_PROP(RandomTransactions, SurviveExportAndImport, ()) {
   const auto store =
-      *rc::gen::elementOf(std::vector<Isolation>(std::begin(kLevels), std::end(kLevels)));
+      *rc::gen::elementOf(std::vector<Isolation>(std::begin(kAllLevels), std::end(kAllLevels)));
   const History history = TransactionStore(store).run(moves_of(*rc::gen::arbitrary<uint64_t>()));
   const std::string text = history.to_json_lines();
   const auto again = History::from_json_lines(text);
   RC_ASSERT(again.has_value());
   RC_ASSERT(again->to_json_lines() == text);
-  for (const Isolation level : kLevels)
+  for (const Isolation level : kAllLevels)
     RC_ASSERT(check_isolation(*again, {.level = level}).kind ==
               check_isolation(history, {.level = level}).kind);
 }
