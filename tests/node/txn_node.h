@@ -46,6 +46,8 @@ class TxnNode final : private node::Partitions, private node::Service::Hooks {
         return key;
   }
 
+  node::Service& service() { return service_; }
+
   // --- clients ---
   Told ask(Request request) {
     auto told = std::make_shared<std::optional<Response>>();

@@ -43,6 +43,8 @@ void Connection::take(ByteView bytes) {
   go_on();
   reader_.keep();
   count_bytes();
+  grown_bytes_ += bytes.size();
+  await_rest();
   if (!house_.is_full() || reader_.kept_bytes() <= kSmallBytesMax) return;
   SOMETIMES(redis_half_a_command_refused_for_memory);
   reader_.refuse(std::string(kNoMemory));
@@ -58,6 +60,24 @@ void Connection::flush() {
   go_on();
   reader_.keep();
   count_bytes();
+  await_rest();
+}
+
+void Connection::await_rest() {
+  // The time does not run while this node is not reading.
+  if (!reader_.is_midway() || !wants_input() || wire_.unsent_bytes() >= kUnreadBytesMax) {
+    rest_due_ = Time::max();
+  } else if (rest_due_ == Time::max() || grown_bytes_ >= house_.limits.body_progress_bytes) {
+    rest_due_ = wire_.now() + house_.limits.body_patience;
+    grown_bytes_ = 0;
+  }
+}
+
+void Connection::on_time() {
+  std::exchange(reader_, {});  // an assignment would keep the memory
+  add(Reader::Found::kNothing);
+  entries_.back()->refusal = "ERR Protocol error: the rest of the command did not come in time";
+  is_leaving_ = drops_input_ = true;
 }
 
 bool Connection::wants_input() const {
@@ -90,6 +110,7 @@ bool Connection::read() {
 }
 
 void Connection::add(Reader::Found found) {
+  rest_due_ = Time::max();
   CountedPtr<Entry> entry;
   if (house_.spare.empty()) {
     entry = make_counted<Entry>();

@@ -3,7 +3,8 @@
 //   C1 a command begins when all ahead of it have taken effect. Reads that follow each other run at once, and writes
 //      that follow each other take few steps (pipeline.h);
 //   C2 a client that takes no replies is not read from, and none of its reads begins, until it does;
-//   C3 the connection is never closed because an outcome is unknown: clients would send the command again.
+//   C3 the connection is never closed because an outcome is unknown: clients would send the command again;
+//   C4 a command that is half sent must grow like the body of an HTTP request (http::Limits), or its connection ends.
 #pragma once
 
 #include <memory>
@@ -29,8 +30,8 @@ class Connection final : public http::Carrier, private Sender {
   size_t unsent_bytes_max() const override { return kUnreadBytesMax; }
   bool is_idle() const override { return entries_.empty(); }
   void close() override;
-  Time deadline() const override { return Time::max(); }
-  void on_time() override {}
+  Time deadline() const override { return rest_due_; }
+  void on_time() override;
 
  private:
   void on_response(Entry& entry, node::Response&& response) override;
@@ -61,12 +62,16 @@ class Connection final : public http::Carrier, private Sender {
   void retire();
   void release(CountedPtr<Entry> entry);
   void count_bytes();
+  // Sets the deadline of C4.
+  void await_rest();
 
   http::Wire& wire_;
   House& house_;
   Client client_;
   Reader reader_;
-  http::Share share_;  // of requests and of replies that wait for those ahead of them
+  http::Share share_;            // of requests and of replies that wait for those ahead of them
+  Time rest_due_ = Time::max();  // of a command that is half sent
+  size_t grown_bytes_ = 0;       // since that was set
 
   Entries entries_;   // in order; those that have ended are null
   size_t first_ = 0;  // that has not ended

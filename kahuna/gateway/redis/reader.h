@@ -36,6 +36,8 @@ class Reader {
   void refuse(std::string why);
   // The memory that holds what is not consumed.
   size_t kept_bytes() const { return kept_.empty() ? 0 : kept_.capacity(); }
+  // After next() has found nothing: a part of a request has come.
+  bool is_midway() const { return left_ > 0 || !text_.empty(); }
 
  private:
   struct Span {

@@ -7,8 +7,8 @@
 
 namespace kahuna::gateway::redis {
 
-// For node::Options::fronts. Of the limits, those of HTTP's requests do not count, and idle connections are closed only
-// when others need the room.
+// For node::Options::fronts. Of the limits, those of a request's body count for a command. Idle connections are closed
+// only when others need the room.
 node::OpenFront open_redis(Address listen, http::Limits limits = {});
 
 }  // namespace kahuna::gateway::redis

@@ -1,0 +1,67 @@
+#include <gtest/gtest.h>
+
+#include "kahuna/gateway/redis/server.h"
+#include "tests/gateway/http_world.h"
+#include "tests/node/txn_node.h"
+
+namespace kahuna::gateway::redis {
+namespace {
+
+struct RedisPatience : ::testing::Test {
+  static constexpr std::string_view kLate =
+      "-ERR Protocol error: the rest of the command did not come in time\r\n";
+
+  void send_and_wait(std::string_view bytes, int64_t seconds) {
+    caller.send(bytes);
+    host.settle();
+    host.advance(Duration::seconds(seconds));
+  }
+  bool is_memory_full() {
+    http::Caller other(host, address);
+    other.send("GET k\r\n");
+    host.settle();
+    return other.heard.starts_with("-TRYAGAIN");
+  }
+
+  const Address address{"node", 2074};
+  testing::MemoryHost host;
+  node_test::TxnNode behind;
+  Fibers fibers{host, host};
+  std::unique_ptr<node::Front> front =
+      *open_redis(address, {.memory_bytes_max = 1'000})(host.host(), fibers, behind.service());
+  http::Caller caller{host, address};
+};
+
+TEST_F(RedisPatience, AHalfSentCommandEndsItsConnectionAndFreesItsMemory) {
+  send_and_wait("PING\r\n*2\r\n$4\r\nECHO\r\n$9000\r\n" + std::string(8'000, 'x'), 29);
+  EXPECT_EQ(caller.heard, "+PONG\r\n");
+  EXPECT_TRUE(is_memory_full());
+  host.advance(Duration::seconds(1));
+  EXPECT_EQ(caller.heard, "+PONG\r\n" + std::string(kLate));
+  EXPECT_FALSE(is_memory_full());
+  host.advance(Duration::seconds(60));
+  EXPECT_TRUE(caller.closed);
+}
+
+TEST_F(RedisPatience, SingleBytesGainNoTime) {
+  for (const char* byte : {"P", "I", "N"}) send_and_wait(byte, 11);
+  EXPECT_EQ(caller.heard, kLate);
+}
+
+TEST_F(RedisPatience, ASlowCommandThatGrowsIsServed) {
+  send_and_wait("*2\r\n$4\r\nECHO\r\n$8192\r\n", 25);
+  for (int i = 0; i < 2; ++i) send_and_wait(std::string(4096, 'x'), 25);
+  send_and_wait("\r\n", 0);
+  EXPECT_EQ(caller.heard, "$8192\r\n" + std::string(8192, 'x') + "\r\n");
+}
+
+TEST_F(RedisPatience, EachCommandHasItsOwnTimeAndAnIdleClientStays) {
+  send_and_wait("PI", 25);
+  send_and_wait("NG\r\nPI", 25);
+  send_and_wait("NG\r\n\r\n", 3600);
+  EXPECT_EQ(caller.heard, "+PONG\r\n+PONG\r\n");
+  EXPECT_FALSE(caller.closed);
+}
+
+}  // namespace
+}  // namespace kahuna::gateway::redis
