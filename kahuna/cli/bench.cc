@@ -5,6 +5,7 @@
 
 #include <vector>
 
+#include "kahuna/cli/bench_stages.h"
 #include "kahuna/cli/bench_txn.h"
 #include "kahuna/cli/bench_watch.h"
 #include "kahuna/cli/text.h"
@@ -56,6 +57,7 @@ class Bench {
   Bench(World& world, const ConnectOptions& connect, const BenchOptions& options)
       : world_(world),
         clock_(*world.host().clock),
+        connect_(connect),
         options_(options),
         random_(world.host().random("bench")),
         value_(make_value()) {
@@ -85,6 +87,7 @@ class Bench {
       filling_ = false;
       if (first_error_ && !interrupted_) return fail(*first_error_);
     }
+    if (options_.stages && !interrupted_) readings_.emplace(world_, connect_);
     if (interrupted_) return {};
     if (options_.workload == Workload::kAsOf) {
       ASSIGN_OR_RETURN(at_, ask<Timestamp>(world_, *clients_[0], [](Client& client, auto done) {
@@ -94,7 +97,10 @@ class Bench {
     const Time now = clock_.now();
     begin_ = now + options_.warmup;
     end_ = begin_ + options_.duration;
-    clock_.call_at(begin_, [this] { cpu_before_ = cpu_used(); });
+    clock_.call_at(begin_, [this] {
+      cpu_before_ = cpu_used();
+      if (readings_ && options_.warmup > Duration()) readings_->begin_again();
+    });
     clock_.call_at(end_, [this] { finish(); });
     clock_.cancel(progress_timer_);  // that of the filling
     arm_progress();
@@ -107,6 +113,7 @@ class Bench {
       start_all();
     }
     world_.run();
+    if (readings_) stages_ = readings_->end();
     return {};
   }
 
@@ -128,6 +135,7 @@ class Bench {
     if (tally_.puts.count()) rows.push_back(row("put", tally_.puts));
     if (tally_.gets.count()) rows.push_back(row("get", tally_.gets));
     console::print("{}", table(rows));
+    if (stages_) console::print("\n{}", stages_->text());
     if (first_error_) console::print_error("kahuna: first error: {}\n", first_error_->text);
   }
 
@@ -358,15 +366,17 @@ class Bench {
         "{{\"workload\":\"{}\",\"connections\":{},\"pipeline\":{},\"value_bytes\":{},\"keys\":{},"
         "\"rate\":{},\"seconds\":{:.3f},\"operations\":{},\"failed\":{},\"unknown\":{},"
         "\"ops_per_second\":{:.1f},\"client_cpu_seconds\":{:.3f},\"latency_us\":{},"
-        "\"put_latency_us\":{},\"get_latency_us\":{}{}}}\n",
+        "\"put_latency_us\":{},\"get_latency_us\":{}{}{}}}\n",
         kWorkloadNames[static_cast<size_t>(options_.workload)], options_.connections, options_.pipeline,
         options_.value_bytes, options_.keys, options_.rate, seconds, all.count(), tally_.failed,
         tally_.unknown, rate, cpu, latencies(all), latencies(tally_.puts), latencies(tally_.gets),
+        stages_ ? ",\"stages\":" + stages_->json() : "",
         first_error_ && all.count() == 0 ? "," + error_members(*first_error_) : "");
   }
 
   World& world_;
   Clock& clock_;
+  const ConnectOptions& connect_;
   const BenchOptions& options_;
   RandomStream random_;
   std::string value_;
@@ -382,6 +392,8 @@ class Bench {
   Time handed_over_;    // kHandOver: when a client last heard that it has the lock
   Duration measured_, cpu_before_, cpu_;
   Tally tally_;
+  std::optional<StageReadings> readings_;
+  std::optional<StageFigures> stages_;
   std::optional<Error> first_error_;
 };
 

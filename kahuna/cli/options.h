@@ -106,6 +106,7 @@ struct BenchOptions {
   uint64_t rate = 0;  // operations a second; 0 = closed loop
   std::string prefix = "bench-";
   std::string protocol = "native";  // native | redis | http | grpc
+  bool stages = false;
 };
 
 struct LocalOptions {

@@ -125,7 +125,8 @@ Result<> declare_server(CLI::App& app, RawServer& raw, bool called, int argc, ch
   settings.add("http", raw.http, "HOST:PORT for clients that speak HTTP (none: there is no such port)");
   settings.add("redis", raw.redis, "HOST:PORT for Redis clients (none: there is no such port)");
   settings.add("http-patience-ms", raw.http_patience_ms,
-               "milliseconds for the headers of a request over HTTP, and for each 4 KiB of its body");
+               "milliseconds for the headers of a request over HTTP, and for each 4 KiB of its body "
+               "or of a Redis command");
   settings.add("data", raw.data, "directory that this node owns; created when missing",
                Setting::kPath);
   settings.add("founders", raw.founders,
@@ -250,6 +251,10 @@ Result<> check_bench(const RawBench& raw, BenchOptions& options) {
       raw.workload != "mixed")
     return fail(ErrorCode::kInvalid,
                 "--protocol " + options.protocol + " goes with --workload put, get and mixed");
+  if (options.stages && (options.protocol != "native" || raw.workload == "watch"))
+    return fail(ErrorCode::kInvalid,
+                "--stages goes with --protocol native and any workload but watch; under other "
+                "load, read kahuna_write_stage_seconds from /metrics");
   options.workload = static_cast<Workload>(named - kWorkloadNames.begin());
   if (!(raw.duration_s > 0 && raw.duration_s <= 86'400) || !(raw.warmup_s >= 0)) {
     return fail(ErrorCode::kInvalid, "--duration must be above 0 and at most 86400 seconds");
@@ -521,6 +526,8 @@ class Parser {
     app->add_option("--prefix", bench_.prefix, "what the keys start with")->capture_default_str();
     app->add_option("--duration", raw_bench_.duration_s, "seconds measured")->capture_default_str();
     app->add_option("--warmup", raw_bench_.warmup_s, "seconds before that")->capture_default_str();
+    app->add_flag("--stages", bench_.stages,
+                  "also print when writes reached each stage inside the servers");
     app->add_option(
            "--rate", bench_.rate,
            "operations per second, started on schedule however slow the answers, and timed "

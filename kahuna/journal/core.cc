@@ -215,6 +215,7 @@ void Core::flush() {
     if (!queue_.empty()) {
       const size_t chunk = next_chunk();
       if (make_room(chunk)) {
+        statistics_.batch_began = host_.clock->now();
         launch(MutableByteView(queue_).first(chunk), queue_end_ - (queue_.size() - chunk));
         if (chunk == queue_.size())
           queue_.clear();

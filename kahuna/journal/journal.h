@@ -65,6 +65,7 @@ struct RecoveredGroup {
 
 struct Statistics {
   uint64_t batches = 0;  // each was made durable on its own
+  Time batch_began;      // when the write of the latest batch of appends began
   uint64_t bytes = 0;    // written in batches, bodies and headers
   uint64_t records = 0;
   uint64_t segments = 0;  // in use now

@@ -119,6 +119,8 @@ void Dialer::drop(std::string why) {
 }
 
 void Dialer::on_frame(codec::FrameConnection&, codec::FrameKind kind, ByteView payload) {
+  if (kind == codec::FrameKind::kPong)
+    if (const auto age = liveness_.ping_age()) round_trips_.note(*age);
   if (up_) liveness_.on_heard();
   if (up_) hooks_.on_heard(*this);
   if (up_ && kind == codec::FrameKind::kResponse) return hooks_.on_response(*this, payload);

@@ -11,6 +11,7 @@
 #include <optional>
 #include <string>
 
+#include "kahuna/node/latencies.h"
 #include "kahuna/node/send_bound.h"
 #include "kahuna/node/wire.h"
 #include "net/codec/frame.h"
@@ -52,6 +53,8 @@ class Dialer final : public codec::FrameConnection::Owner {
   bool up() const { return up_; }
   // Why it is not, as far as it was tried, for people.
   const std::string& trouble() const { return trouble_; }
+  // Of pings: about one a second while the connection is in use.
+  const Latencies& round_trips() const { return round_trips_; }
   bool for_requests() const { return bound_.has_value(); }
   // kUnavailable when not up, kOverloaded when too much is unsent.
   Result<> send(codec::FrameKind kind, ByteView payload);
@@ -86,6 +89,7 @@ class Dialer final : public codec::FrameConnection::Owner {
   RandomStream random_;
   std::unique_ptr<codec::FrameConnection> connection_;
   codec::Liveness liveness_;  // while up
+  Latencies round_trips_;
   bool up_ = false;
   std::string trouble_;
   std::optional<SendBound> bound_;  // of requests

@@ -264,6 +264,7 @@ Result<> Groups::propose_now(Group& group, const partition::Command& command, To
   CHECK(group.writes.empty() || group.writes.back().at.index < at.index);
   group.writes.push_back({at, token});
   group.stages.proposed(at.index, host_.clock->now());
+  group.stages.received(command.received, counters_.stages);
   group.last_writes.proposed(proposed, at.index);
   touch(group);
   return {};
@@ -499,6 +500,7 @@ void Groups::on_persisted(PartitionId id, raft::WriteId write, Index last, Time 
   Group* group = find(id);
   const Time now = host_.clock->now();
   counters_.syncs.note(now - began);
+  group->stages.reached(Stage::kWriting, last, journal_.statistics().batch_began, counters_.stages);
   group->stages.reached(Stage::kSynced, last, now, counters_.stages);
   if (group->replica.role() == raft::Role::kLeader)
     slow_disk_.synced(began, group->replica.holds_up_since(), now);

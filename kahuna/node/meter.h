@@ -12,6 +12,7 @@
 #include <string_view>
 #include <utility>
 
+#include "kahuna/node/fine_latencies.h"
 #include "kahuna/node/latencies.h"
 #include "runtime/error.h"
 #include "runtime/host.h"
@@ -73,6 +74,9 @@ class Meter {
   Operation& operation(std::string_view protocol, std::string_view name);
   Begun begin(Operation& operation) { return {*this, operation}; }
   const std::deque<Operation>& operations() const { return operations_; }
+  // The answer to a durable write leaves its leader (Stage::kSent).
+  void write_sent(Time received) { writes_sent_.note(clock_.now() - received); }
+  const FineLatencies& writes_sent() const { return writes_sent_; }
 
  private:
   void note(Operation& operation, Ending how, Duration took) {
@@ -85,6 +89,7 @@ class Meter {
   const Duration slow_above_;
   const TellSlow tell_slow_;
   std::deque<Operation> operations_;
+  FineLatencies writes_sent_;
   Time told_;
   uint64_t untold_ = 0;
 };

@@ -174,6 +174,7 @@ NodeStatus NodeImpl::status() {
   status.in_flight = service_.in_flight();
   status.sessions = peers_.sessions();
   status.peers = peers_.status();
+  status.writes_sent = service_.meter().writes_sent();
   for (const Meter::Operation& operation : service_.meter().operations()) {
     auto its = std::ranges::find(status.requests, operation.protocol, &NodeStatus::Requests::protocol);
     if (its == status.requests.end())

@@ -109,7 +109,8 @@ std::vector<NodeId> Peers::connected() const {
 
 std::vector<NodeStatus::Peer> Peers::status() const {
   std::vector<NodeStatus::Peer> all;
-  for (const auto& d : dialers_) all.push_back({d->name(), d->address(), d->up()});
+  for (const auto& d : dialers_)
+    all.push_back({d->name(), d->address(), d->up(), d->round_trips()});
   return all;
 }
 

@@ -505,6 +505,9 @@ void Service::ask_part(Request& request, PartitionId id, Origin origin) {
 }
 
 void Service::propose(Token token, PartitionId id, partition::Command& command) {
+  Pending& write = *pending_.find(token);
+  write.is_proposed = true;
+  command.received = write.received;
   if (!hooks_.passes_locks(id, command)) {
     auto waiting = std::make_shared<partition::Command>(std::move(command));
     const bool waits = hooks_.await_lock(id, *waiting, [this, token, id, waiting] {
@@ -616,6 +619,7 @@ void Service::on_write(Token token, Result<partition::Reply> reply) {
   const Pending* pending = pending_.find(token);
   if (!pending) return;
   if (reply && reply->outcome == partition::Outcome::kBlocked) return on_refused(token, *reply);
+  if (reply && pending->is_proposed) meter_.write_sent(pending->received);
   Response response;
   if (reply) {
     hear({reply->stamp, reply->version});
@@ -709,6 +713,7 @@ Token Service::add(const Request& request, PartitionId partition, Origin origin)
                                     .kind = request.kind(),
                                     .partition = partition,
                                     .writes = writes(request.kind())});
+  pending_.find(token)->received = host_.clock->now();
   const Duration timeout = request.timeout > Duration() ? std::min(request.timeout, kTimeoutMax)
                                                         : options_.request_timeout;
   const int64_t grain = kDeadlineGrain.nanos();

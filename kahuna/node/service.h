@@ -177,6 +177,8 @@ class Service {
     NodeId forwarded_to;  // none: local
     bool writes = false;
     Timestamp at;         // of a read; 0: the latest
+    Time received;
+    bool is_proposed = false;
   };
 
   void ask(Request& request, Origin origin);

@@ -1,4 +1,4 @@
-// Where the time goes of writes that are led here: how long after it was proposed each of them reaches each stage.
+// The stages of durable writes that this node leads, each with its time since the node received the write.
 //
 // Lives on the loop of its partition.
 #pragma once
@@ -6,23 +6,33 @@
 #include <array>
 #include <cstdint>
 #include <deque>
+#include <string>
 #include <string_view>
 
+#include "kahuna/node/fine_latencies.h"
 #include "kahuna/node/latencies.h"
 #include "runtime/ids.h"
 
 namespace kahuna::node {
 
 enum class Stage : uint8_t {
+  kProposed,   // it has its place in the log
   kQueued,     // the journal has it, and writes it with its next batch
+  kWriting,    // the journal has begun to write that batch
   kSynced,     // it is on this node's disk
   kFollowed,   // ... and on the first follower's
   kCommitted,  // ... and on those of a majority, as this node has heard
-  kApplied     // the answer leaves
+  kApplied,    // the state machine has its outcome
+  kSent        // the home loop has handed the answer to its asker
 };
-inline constexpr std::array<std::string_view, 5> kStages{"queued", "synced", "followed",
-                                                         "committed", "applied"};
-using StageTimes = std::array<Latencies, kStages.size()>;
+inline constexpr std::array<std::string_view, 8> kStages{
+    "proposed", "queued", "writing", "synced", "followed", "committed", "applied", "sent"};
+using StageTimes = std::array<FineLatencies, kStages.size()>;
+
+struct NodeStatus;
+// Of all loops together.
+StageTimes stages_of(const NodeStatus& status);
+std::string stages_json(const StageTimes& times);
 
 // Figures of the partitions of one loop.
 struct LoopCounters {
@@ -37,12 +47,19 @@ struct LoopCounters {
 class Stages {
  public:
   void proposed(Index at, Time now) { writes_.push_back({at, now}); }
+  // Tells when the write that was just proposed had come. Time(): the node has made it itself.
+  void received(Time when, StageTimes& all) {
+    Time& since = writes_.back().since;
+    const Time proposed = since;
+    if (when != Time()) since = when;
+    all[static_cast<size_t>(Stage::kProposed)].note(proposed - since);
+  }
   // All up to that one have.
   void reached(Stage stage, Index last, Time now, StageTimes& all) {
     uint64_t& next = next_[static_cast<size_t>(stage)];
     if (next < first_) next = first_;
     for (; next < first_ + writes_.size() && writes_[next - first_].at <= last; ++next)
-      all[static_cast<size_t>(stage)].note(now - writes_[next - first_].proposed);
+      all[static_cast<size_t>(stage)].note(now - writes_[next - first_].since);
     if (stage != Stage::kApplied) return;
     for (; first_ < next; ++first_) writes_.pop_front();
   }
@@ -53,7 +70,7 @@ class Stages {
  private:
   struct Write {
     Index at;
-    Time proposed;
+    Time since;
   };
   std::deque<Write> writes_;
   uint64_t first_ = 0;                           // the number of the first in `writes_`

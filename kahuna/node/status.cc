@@ -123,6 +123,7 @@ std::string to_json(const NodeStatus& status) {
          ",\"records\":" + number(j.records) + ",\"segments\":" + number(j.segments) +
          "},\"store_bytes\":" + number(store_bytes) + ",\"requests\":" + requests_json(status) +
          ",\"sync_latencies\":" + list_json(syncs.counts);
+  out += ",\"stages\":" + stages_json(stages_of(status));
   return out + "}";
 }
 

@@ -16,6 +16,7 @@ struct NodeStatus {
     std::string name;
     Address address;
     bool connected = false;
+    Latencies round_trips;
   };
   std::string name;
   NodeId node;
@@ -29,6 +30,7 @@ struct NodeStatus {
   Watermark watermark;
   size_t in_flight = 0, sessions = 0;
   std::vector<Peer> peers;
+  FineLatencies writes_sent;  // Stage::kSent
   struct Requests {
     std::string protocol;
     std::array<uint64_t, kEndings.size()> endings{};

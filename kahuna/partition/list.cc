@@ -16,11 +16,6 @@ constexpr size_t kRecordsPerSpaceMax = 2'000;
 constexpr size_t kSpacesMax = 5'000;
 constexpr size_t kNamesAtOnce = 64;
 
-// The keys of a space S are S itself and those that begin with "S/": all from S on and before this.
-std::string end_of(std::string_view space) {
-  return std::string(space) + static_cast<char>('/' + 1);
-}
-
 // The smallest keys from `from` on. What lies at or behind `bound` was not all looked at.
 class Finder {
  public:

@@ -40,6 +40,7 @@
 #include "runtime/error.h"
 #include "runtime/hash.h"
 #include "runtime/ids.h"
+#include "runtime/time.h"
 
 namespace kahuna::partition {
 
@@ -78,6 +79,7 @@ struct Command {
   Conditions conditions;
   // Its entry is at least of this level, whatever that of the cluster. Not encoded.
   SemanticLevel level;
+  Time received;  // by the leader, for its operators. Not encoded.
 };
 
 // Limits, part of the wire and disk contract.

@@ -33,6 +33,7 @@ void Liveness::on_use() {
 
 void Liveness::ping() {
   pinged_ = connection_->send(FrameKind::kPing, {}).has_value();
+  pinged_at_ = clock_.now();
   ping_end_ = connection_->sent_bytes() + connection_->unsent_bytes();
 }
 

@@ -13,6 +13,8 @@
 // connections whose dialer is gone (their owner closes them when it is greeted anew).
 #pragma once
 
+#include <optional>
+
 #include "net/codec/frame.h"
 #include "runtime/callback.h"
 #include "runtime/host.h"
@@ -39,6 +41,10 @@ class Liveness {
   void on_use();
   // A frame has come, of any kind.
   void on_heard();
+  // The time since the unanswered ping was queued, if there is one.
+  std::optional<Duration> ping_age() const {
+    return pinged_ ? std::optional(clock_.now() - pinged_at_) : std::nullopt;
+  }
 
  private:
   void ping();
@@ -50,6 +56,7 @@ class Liveness {
   Time heard_;                             // the last sign of life
   TimerId timer_ = 0;                      // of the next look; 0 = nothing is awaited
   bool pinged_ = false;                    // the ping is queued (else there was no room for it)
+  Time pinged_at_;                         // when it was queued
   uint64_t ping_end_ = 0;                  // the ping has left when so many bytes were taken
   uint64_t taken_ = 0;                     // as of the last look
   int looks_ = 0;                          // without a sign of life or of progress

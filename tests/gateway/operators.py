@@ -60,6 +60,79 @@ def expect(what, wanted, found):
         sys.exit(f"{what}: expected {wanted}, found {found}")
 
 
+def eventually(what, holds):
+    until = time.time() + 60
+    while not holds():
+        if time.time() > until:
+            sys.exit(f"never seen: {what}")
+        time.sleep(0.1)
+
+
+def compare_under_load(cluster, up):
+    """Compares /metrics and the dashboard's data with `kahuna status` and `kahuna bench`. The first `up` nodes run."""
+    ports, names = cluster.ports[:up], ["n1", "n2", "n3"][:up]
+    connect = ["--json", "--endpoints", f"127.0.0.1:{cluster.peers[0]}"]
+    load = [cluster.program, "bench", "--workload", "put", "--connections", "8", "--warmup", "0", *connect]
+
+    def by_name(nodes):
+        return {node["status"]["name"]: node["status"] for node in nodes if "status" in node}
+
+    def dashboard():
+        shown = {}
+
+        def is_whole():
+            nodes = json.loads(get(ports[0], "/dashboard/summary")[1])["nodes"]
+            shown.clear()
+            shown.update(by_name(nodes))
+            return len(nodes) == 3 and sorted(shown) == names
+
+        eventually("the dashboard shows which nodes are up", is_whole)
+        return shown
+
+    def roles(nodes):
+        return {name: (sum(each["role"] == "leader" for each in status["partitions"]),
+                       sum(peer["connected"] for peer in status["peers"])) for name, status in nodes.items()}
+
+    def roles_agree():
+        status = by_name(json.loads(subprocess.check_output([cluster.program, "status", *connect])))
+        scraped = {name: (total([port], "kahuna_partitions", role="leader"), total([port], "kahuna_peer_connected"))
+                   for name, port in zip(names, ports)}
+        return (roles(status) == roles(dashboard()) == scraped
+                and sum(leads for leads, _ in scraped.values()) == len(status["n1"]["partitions"]))
+
+    def requests(**labels):
+        return total(ports, "kahuna_request_duration_seconds_count", protocol="native", outcome="ok", **labels)
+
+    eventually("all partitions are led", roles_agree)
+    before = requests(operation="set")
+    bench = subprocess.Popen([*load, "--stages", "--duration", "600"], stdout=subprocess.PIPE)
+    try:
+        eventually("load", lambda: requests(operation="set") > before + 2000)
+        # Leaders may move between two looks.
+        eventually("status, dashboard and /metrics agree on leaders and peers", roles_agree)
+        least = requests()
+        shown = sum(each["ok"] for status in dashboard().values() for each in status["requests"] if each["protocol"] == "native")
+        expect(f"the dashboard's {shown} requests lie between two scrapes", True, least <= shown <= requests())
+    finally:
+        bench.terminate()
+    counted = json.loads(bench.communicate()[0])
+    wanted, scraped = counted["operations"], requests(operation="set") - before
+    # The bench does not count the puts that are under way at its end.
+    if not wanted <= scraped <= wanted + 16 + counted["unknown"]:
+        sys.exit(f"bench counted {wanted} puts, the nodes {scraped}")
+
+    expect("nodes with stages", names, counted["stages"]["nodes"])
+    expect("nodes without", ["n3"][:3 - up], counted["stages"]["left_out"])
+    stages = counted["stages"]["since_received_us"]
+    expect("stages", ["proposed", "queued", "writing", "synced", "followed", "committed", "applied", "sent"], list(stages))
+    for name, stage in stages.items():
+        # The cluster writes a little itself, and a leader that steps down forgets the writes under way.
+        expect(f"{name}: {stage} is about {wanted} puts", True, 0.9 * wanted <= stage["count"] <= 1.25 * wanted)
+        expect(f"/metrics has {name}", True, total(ports, "kahuna_write_stage_seconds_count", stage=name) >= stage["count"])
+    means = [stages[name]["mean"] for name in ("proposed", "writing", "synced")]
+    expect("the order of stages", sorted(means), means)
+
+
 def main():
     program, deploy = sys.argv[1:3]
     cluster = Cluster(program)
@@ -87,24 +160,9 @@ def main():
         for port in http:
             wait(port, "/readyz", 200)
 
-        before = total(http, "kahuna_request_duration_seconds_count", protocol="native", operation="set")
-        endpoints = ",".join(f"127.0.0.1:{port}" for port in cluster.peers)
-        done = subprocess.run([program, "bench", "--json", "--workload", "put", "--connections", "8", "--warmup", "0",
-                               "--duration", "2", "--endpoints", endpoints], capture_output=True, text=True, check=True)
-        counted = json.loads(done.stdout.splitlines()[-1])
-        after = total(http, "kahuna_request_duration_seconds_count", protocol="native", operation="set")
-        wanted = counted["operations"]
-        # Those at the very end are not counted by the bench.
-        if not wanted <= after - before <= wanted + 16:
-            sys.exit(f"bench counted {wanted} puts, the nodes {after - before}")
-
-        def leaders(ports):
-            return total(ports, "kahuna_partitions", role="leader")
-
-        status = json.loads(subprocess.run([program, "status", "--json", "--endpoints", endpoints], capture_output=True,
-                                           text=True, check=True).stdout.splitlines()[0])
-        partitions = len(status[0]["status"]["partitions"])
-        expect("leaders", partitions, leaders(http))
+        compare_under_load(cluster, 3)
+        eventually("pings to both peers", lambda: all(
+            total(http[:1], "kahuna_peer_round_trip_seconds_sum", peer=peer) > 0 for peer in ("n2", "n3")))
         known = metrics(http[0])
         text = "".join(open(os.path.join(folder, name)).read() for folder, _, names in os.walk(deploy) for name in names)
         for name in sorted(set(re.findall(r"kahuna_[a-z_]+", text))):
@@ -112,12 +170,9 @@ def main():
 
         # One is down: the others lead all, and say that it is gone.
         cluster.kill(2)
-        until = time.time() + 30
-        while leaders(http[:2]) != partitions or total(http[:2], "kahuna_peer_connected", peer="n3") != 0:
-            if time.time() > until:
-                sys.exit(f"{leaders(http[:2])} of {partitions} partitions are led")
-            time.sleep(0.2)
-        expect("/readyz", 200, get(http[0], "/readyz")[0])
+        eventually("n3 is missed", lambda: total(http[:2], "kahuna_peer_connected", peer="n3") == 0)
+        compare_under_load(cluster, 2)
+        wait(http[0], "/readyz", 200)
     finally:
         cluster.end()
     print("operators: what the nodes tell agrees with what was asked of them")

@@ -49,7 +49,6 @@ void tell_writes(Exposition& out, const node::NodeStatus& status) {
   node::LoopCounters all;
   journal::Statistics journal;
   for (const node::LoopStatus& part : status.parts) {
-    for (size_t i = 0; i < node::kStages.size(); ++i) all.stages[i].add(part.counters.stages[i]);
     all.syncs.add(part.counters.syncs);
     all.elections += part.counters.elections;
     all.writes_pending += part.counters.writes_pending;
@@ -59,10 +58,11 @@ void tell_writes(Exposition& out, const node::NodeStatus& status) {
     journal.segments += part.journal.segments;
   }
   out.family("kahuna_write_stage_seconds", Kind::kHistogram,
-             "Writes that this node leads: how long after it was proposed a write has reached each "
+             "Writes that this node leads: how long after it was received a write has reached each "
              "stage.");
+  const node::StageTimes stages = node::stages_of(status);
   for (size_t i = 0; i < node::kStages.size(); ++i)
-    out.sample(all.stages[i], {{"stage", node::kStages[i]}});
+    out.sample(stages[i].coarse(), {{"stage", node::kStages[i]}});
   out.family("kahuna_journal_sync_seconds", Kind::kHistogram,
              "From an append to the journal until it is on the disk.");
   out.sample(all.syncs);
@@ -98,6 +98,10 @@ std::string metrics_of(const node::NodeStatus& status, const node::Meter& meter)
   out.family("kahuna_peer_connected", Kind::kGauge, "1: this node is connected to that one.");
   for (const node::NodeStatus::Peer& peer : status.peers)
     out.sample(peer.connected ? 1 : 0, {{"peer", peer.name}});
+  out.family("kahuna_peer_round_trip_seconds", Kind::kHistogram,
+             "From a ping to that node until its answer.");
+  for (const node::NodeStatus::Peer& peer : status.peers)
+    out.sample(peer.round_trips, {{"peer", peer.name}});
   out.family("kahuna_connections", Kind::kGauge,
              "Connections of clients and nodes to the native port.");
   out.sample(status.sessions);

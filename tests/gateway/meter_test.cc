@@ -1,0 +1,26 @@
+#include "kahuna/node/meter.h"
+
+#include <gtest/gtest.h>
+
+#include "tests/client/memory_host.h"
+
+namespace kahuna::node {
+namespace {
+
+TEST(Meter, TellsOfSlowRequestsOnceASecondAndNotOfWaitsForLocks) {
+  testing::MemoryHost host;
+  std::vector<std::string> told;
+  Meter meter(host, Duration::millis(100), [&](const Meter::Slow& slow) {
+    told.push_back(slow.operation.name + " and " + std::to_string(slow.others));
+  });
+  for (const auto& [name, millis] :
+       {std::pair{"get", 100}, {"lock", 5000}, {"set", 101}, {"add", 200}, {"scan", 900}}) {
+    const Meter::Begun begun = meter.begin(meter.operation("native", name));
+    host.advance(Duration::millis(millis));
+    begun.end(Ending::kOk);
+  }
+  EXPECT_EQ(told, (std::vector<std::string>{"set and 0", "scan and 1"}));
+}
+
+}  // namespace
+}  // namespace kahuna::node

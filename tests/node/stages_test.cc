@@ -1,0 +1,35 @@
+#include "kahuna/node/stages.h"
+
+#include <gtest/gtest.h>
+
+namespace kahuna::node {
+namespace {
+
+TEST(Stages, CountEachWriteOnceFromItsArrival) {
+  StageTimes all;
+  Stages stages;
+  stages.proposed(Index(1), Time::from_nanos(130));
+  stages.received(Time::from_nanos(100), all);
+  stages.proposed(Index(2), Time::from_nanos(200));
+  stages.received(Time(), all);
+  stages.reached(Stage::kSynced, Index(1), Time::from_nanos(500), all);
+  stages.reached(Stage::kSynced, Index(2), Time::from_nanos(900), all);
+  EXPECT_EQ(all[static_cast<size_t>(Stage::kProposed)].nanos, 30u);
+  EXPECT_EQ(all[static_cast<size_t>(Stage::kSynced)].nanos, 400u + 700u);
+}
+
+TEST(Stages, FineRangesAddUpToTheRangesOfMetrics) {
+  FineLatencies fine;
+  Latencies coarse;
+  for (const int64_t bound : FineLatencies::kBoundsMicros) {
+    for (const int64_t off : {-1, 0, 1}) {
+      fine.note(Duration::nanos(bound * 1000 + off));
+      coarse.note(Duration::nanos(bound * 1000 + off));
+    }
+  }
+  EXPECT_EQ(fine.coarse().counts, coarse.counts);
+  EXPECT_EQ(fine.coarse().nanos, coarse.nanos);
+}
+
+}  // namespace
+}  // namespace kahuna::node
