@@ -197,6 +197,8 @@ class Service {
     bool to_leader = false;  // ... as the partition's leader
     bool writes = false;
     Timestamp at;  // of a read; 0: the latest
+    Time received;
+    bool is_proposed = false;
   };
 
   struct Held {
