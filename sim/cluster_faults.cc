@@ -256,6 +256,10 @@ bool Cluster::is_damaged() const {
 }
 
 bool Cluster::is_harmed() const {
+  // A journal that distrusts tears counts a torn write as lost.
+  for (size_t node = 0; node < slots_.size() && options_.distrust_tears; ++node)
+    for (const PartitionId id : lineage_.living())
+      if (replica(node, id) && !replica(node, id)->is_whole() && belongs(node, id)) return true;
   return rotten_ > 0 || std::ranges::any_of(slots_, [](const Slot& slot) {
            return slot.damaged || slot.engine_damaged || slot.lost;
          });
@@ -300,7 +304,6 @@ bool Cluster::repaired(const std::vector<size_t>& nodes) const {
 }
 
 bool Cluster::beyond_repair(PartitionId id, const std::vector<size_t>& nodes) const {
-  if (reshapes() && !is_harmed()) return false;
   std::vector<const raft::Replica*> replicas, whole;
   for (size_t node : nodes) {
     const raft::Replica* replica = slots_[node].node ? slots_[node].node->replica(id) : nullptr;
@@ -308,7 +311,7 @@ bool Cluster::beyond_repair(PartitionId id, const std::vector<size_t>& nodes) co
     replicas.push_back(replica);
     if (replica->tail().empty() && !replica->status().stateless) whole.push_back(replica);
   }
-  if (can_elect(whole)) return false;
+  if (can_elect(whole) || (reshapes() && !is_harmed())) return false;
   auto has = [](const raft::Replica& replica, raft::LogPosition position) {
     raft::Status status = replica.status();
     if (position.index <= status.base.index) return !status.stateless;

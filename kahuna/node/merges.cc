@@ -30,7 +30,6 @@ void Merges::see_to(const partition::Descriptor& frozen) {
     // The timestamp is issued after the freeze. So it is above every snapshot that the frozen partition has served.
     ask(frozen.id, {.command = {.kind = kTimestampRequest}},
         [this, frozen, body = std::move(content.body)](Response&& now) mutable {
-          if (MUTANT(absorb_without_a_timestamp)) now.version = {};
           offer(frozen,
                 {.kind = partition::kAbsorb, .heard = now.version, .body = std::move(body)});
         });

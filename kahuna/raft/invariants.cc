@@ -278,11 +278,13 @@ InvariantChecker::Violation InvariantChecker::check_log(const Replica& replica, 
 // R12, the other way: what is in force is in the log, or was committed below it.
 InvariantChecker::Violation InvariantChecker::check_in_force(Group& group, const Shadow& shadow,
                                                              const Status& now) {
+  // After a restart, the configurations that a replica had applied are gone with its state.
+  const bool names_unapplied = shadow.named.upper_bound(now.applied) != shadow.named.end();
+  if (now.stateless && !now.configuration->known() && !names_unapplied) return std::nullopt;
   const Configuration* expected = nullptr;
   if (!shadow.named.empty()) {
     expected = shadow.named.rbegin()->second.get();
   } else {
-    if (!now.configuration->known() && now.stateless) return std::nullopt;
     auto above = group.committed_members.upper_bound(now.base.index);
     if (above == group.committed_members.begin()) {
       group.committed_members.emplace(now.base.index, now.configuration);

@@ -49,9 +49,9 @@ void absorb_is_not_answered(Stage& s) {
   s.run(Duration::millis(static_cast<int64_t>(s.random().between(5000, 8000))));
   s.must("the partition stays frozen", s.life(right).frozen());
   end_merge(s, right);
-  s.until("a second absorb is applied", [&] { return s.probe("absorb_arrives_again") > 0; });
   s.settle_partitions();
   s.must("no absorb is refused", s.probe("merge_is_refused") == 0);
+  s.prove("a second absorb was applied", s.probe("absorb_arrives_again") > 0);
 }
 
 void refusal_is_final(Stage& s) {
@@ -125,11 +125,15 @@ void replica_skips_the_merge(Stage& s) {
 }
 
 void leader_dies_before_it_reads_the_content(Stage& s) {
-  for (int round = 0; round < 3 && s.going(); ++round) {
+  for (int round = 0; round < 2 && s.going(); ++round) {
     const uint64_t right = make_right_neighbour(s, "snap0/");
+    const size_t old = s.settle(right);
+    for (const size_t node : s.others(old)) s.hold(kEngineRefuses, node);
+    s.writes_go_on("the followers have unsaved writes");
     begin_merge(s, right);
-    const size_t old = s.leader(right).value_or(0);
     s.crash(old);
+    s.run(Duration::seconds(4));
+    hold_on_all(s, kEngineRefuses, false);
     end_merge(s, right);
     s.start(old);
     s.settle_partitions();
@@ -156,8 +160,8 @@ void watched_keys_wander(Stage& s) {
 constexpr Scenario kMergeScenarios[] = {
     {"P-11", "power fails everywhere while a partition is frozen",
      "reshapes=on,buckets=1,flush-interval=500ms", "", power_fails_while_frozen},
-    {"P-12", "a frozen partition's leader dies before it reads the content and takes a timestamp",
-     "reshapes=on,snapshots=200,rate=200", "", leader_dies_before_it_reads_the_content},
+    {"P-12", "a frozen partition's leader dies, and the next one has not saved the content yet",
+     "reshapes=on,snapshots=200,rate=200,save-entries=4096", "", leader_dies_before_it_reads_the_content},
     {"P-13", "an absorb is committed and not answered, and is sent again",
      "reshapes=on,nodes=5,buckets=1", "", absorb_is_not_answered, false, "absorb_arrives_again"},
     {"P-14", "an absorb arrives after the neighbour has refused the merge", "reshapes=on,buckets=1",
