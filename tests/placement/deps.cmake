@@ -1,0 +1,1 @@
+set(deps kahuna_placement kahuna_runtime)
