@@ -32,7 +32,7 @@ if(TARGET kahuna)
   add_test(NAME check COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/check/run $<TARGET_FILE:kahuna>)
   set_tests_properties(check PROPERTIES LABELS sim TIMEOUT 120)
   # What the first Kahuna has answered.
-  foreach(recorded keys locks sequences sessions scripts cluster own)
+  foreach(recorded keys locks sequences sessions scripts cluster own ranges)
     add_test(NAME rest_${recorded} COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/gateway/rest.py $<TARGET_FILE:kahuna>
              ${CMAKE_CURRENT_SOURCE_DIR}/gateway/vectors/${recorded}.jsonl)
     set_tests_properties(rest_${recorded} PROPERTIES LABELS "release-only;gateway" TIMEOUT 180)

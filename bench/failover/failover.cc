@@ -141,7 +141,7 @@ class Bench {
  private:
   static std::vector<std::string> flags(const Settings& settings) {
     std::vector<std::string> flags = {"--loops", std::to_string(settings.loops), "--partitions",
-                                      std::to_string(settings.partitions)};
+                                      std::to_string(settings.partitions), "--balance", "off"};
     flags.insert(flags.end(), settings.flags.begin(), settings.flags.end());
     return flags;
   }

@@ -22,7 +22,8 @@ class Partitions : public ::testing::Test {
   Ran run(std::vector<std::string> words) {
     words.insert(words.end(), {"--timeout", "30"});
     auto ran = std::async(std::launch::async, [&] { return cluster_.run(words); });
-    while (ran.wait_for(std::chrono::seconds(0)) != std::future_status::ready) load_.run_for(Duration::millis(10));
+    while (ran.wait_for(std::chrono::seconds(0)) != std::future_status::ready)
+      load_.run_for(Duration::millis(10));
     return ran.get();
   }
   cli::Json json(std::vector<std::string> words) {
@@ -47,15 +48,20 @@ class Partitions : public ::testing::Test {
   void start_joiners() {
     joiners_.clear();
     for (const uint16_t port : ports_) {
-      const std::string name = "n" + std::to_string(4 + joiners_.size()), data = cluster_.place() + "/" + name;
-      const std::vector<std::string> words{"server", "--name", name, "--listen", "127.0.0.1:" + std::to_string(port),
-                                           "--data", data, "--join", cluster_.endpoints()};
+      const std::string name = "n" + std::to_string(4 + joiners_.size()),
+                        data = cluster_.place() + "/" + name;
+      const std::vector<std::string> words{
+          "server", "--name", name,     "--listen",          "127.0.0.1:" + std::to_string(port),
+          "--data", data,     "--join", cluster_.endpoints()};
       joiners_.push_back(std::make_unique<Process>(words, data + ".log"));
     }
   }
 
   Cluster cluster_{3, {"--partitions", "4", "--split-mib", "2", "--flush-mib", "1"}};
-  RecordedLoad load_{{.endpoints = cluster_.addresses(), .workers = 8, .keys = 8, .timeout = Duration::seconds(30)}};
+  RecordedLoad load_{{.endpoints = cluster_.addresses(),
+                      .workers = 8,
+                      .keys = 8,
+                      .timeout = Duration::seconds(30)}};
   const std::vector<uint16_t> ports_ = free_ports(2);
   std::vector<std::unique_ptr<Process>> joiners_;
 };
@@ -71,11 +77,14 @@ TEST_F(Partitions, SplitMergeGrowDrainAndRestartLoseNothing) {
 
   start_joiners();
   ASSERT_TRUE(comes_true([](const cli::Json& all) {
-    return std::ranges::count_if(all["nodes"].items, [](const cli::Json& node) { return std::stoi(node["replicas"].text) >= 2; }) == 5;
+    return std::ranges::count_if(all["nodes"].items, [](const cli::Json& node) {
+             return std::stoi(node["replicas"].text) >= 2;
+           }) == 5;
   }));
   EXPECT_TRUE(json({"partitions", "move", last, "n1,n4,n5"})["done"].is_true());
   EXPECT_TRUE(json({"drain", "n1"})["done"].is_true());
-  EXPECT_TRUE(comes_true([&](const cli::Json&) { return cluster_.status(0)["partitions"].items.size() == 1; }));
+  EXPECT_TRUE(comes_true(
+      [&](const cli::Json&) { return cluster_.status(0)["partitions"].items.size() == 1; }));
   EXPECT_EQ(load_.failures() + load_.unknown(), 0u);
 
   for (size_t node = 0; node < cluster_.size(); ++node) cluster_.kill(node);
@@ -87,14 +96,16 @@ TEST_F(Partitions, SplitMergeGrowDrainAndRestartLoseNothing) {
   json({"drain", "n1", "--undo"});
   json({"partitions", "replicas", "all"});
   EXPECT_TRUE(comes_true([](const cli::Json& all) {
-    return std::ranges::all_of(all["partitions"].items, [](const cli::Json& each) { return each["voters"].items.size() == 5; });
+    return std::ranges::all_of(all["partitions"].items, [](const cli::Json& each) {
+      return each["voters"].items.size() == 5;
+    });
   }));
   expect_right(cluster_, load_);
 }
 
 TEST_F(Partitions, ALargeOneSplitsByItselfAndSaysWhy) {
-  json({"bench", "--workload", "get", "--prefix", "big/", "--keys", "64", "--value-size", "65536", "--connections", "2",
-        "--duration", "0.1", "--warmup", "0"});
+  json({"bench", "--workload", "get", "--prefix", "big/", "--keys", "64", "--value-size", "65536",
+        "--connections", "2", "--duration", "0.1", "--warmup", "0"});
   ASSERT_TRUE(comes_true([](const cli::Json& all) { return all["partitions"].items.size() > 5; }));
   EXPECT_TRUE(run({"partitions"}).out.contains("it held"));
   EXPECT_TRUE((cluster_.log(0) + cluster_.log(1) + cluster_.log(2)).contains("it held"));

@@ -52,6 +52,26 @@ TEST(RocksSimulated, HasItsThreadAndEntropyReplaced) {
   EXPECT_TRUE(rocks_interposed());
 }
 
+TEST(RocksSimulated, GivesBackTheRoomOfARemovedRangeWithoutFurtherWrites) {
+  Machine machine(Kind::kRocksSimulated);
+  machine.open();
+  RandomStream random(1, "values");
+  const std::string records(1, char(RowKind::kRecord));
+  WriteBatch rows, removal;
+  for (int i = 1000; i < 2000; ++i) {
+    std::string value(2, '\0');
+    while (value.size() < 200) value.push_back(char(random.next()));
+    rows.put(records + std::to_string(i) + std::string(kVersionSuffixBytes, 'v'), value);
+  }
+  ASSERT_TRUE(machine.engine().write(rows) && machine.flush());
+  const uint64_t before = machine.engine().stored_bytes();
+  removal.remove_range(records + "1100", records + "1900");
+  ASSERT_TRUE(machine.engine().write(removal) && machine.flush());
+  machine.loop().advance(Duration::seconds(2));
+  EXPECT_LT(machine.engine().stored_bytes(), before / 3);
+  EXPECT_GT(machine.engine().stored_bytes(), before / 6);
+}
+
 TEST(RocksSimulated, RunsOnOneThreadAndRepeatsByteForByte) {
   size_t before = threads();
   Hash128 first = run_world(7);

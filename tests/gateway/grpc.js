@@ -179,6 +179,17 @@ async function more(grpc, client, address) {
     [['m', 'KeyRange', [PartitionId]]]);
   assert.equal(routing.Leaders.find((leader) => leader.PartitionId === PartitionId).Endpoint, routing.LocalEndpoint);
 
+  const cluster = client('Cluster');
+  const split = await call(cluster, 'SplitRange', { KeySpace: 'parted', SplitKey: 'parted/m' });
+  assert.equal(split.Status, 'Succeeded');
+  const [parted] = (await call(cluster, 'GetRanges', {})).KeySpaces;
+  assert.deepEqual([parted.KeySpace, parted.Descriptors[1].StartKey, parted.Descriptors[1].PartitionId], ['parted', 'parted/m', split.NewPartitionId]);
+  const last = (await call(cluster, 'SplitRange', { KeySpace: 'parted', SplitKey: 'parted/z' })).NewPartitionId;
+  assert.ok((await call(cluster, 'SetReplicationFactor', { PartitionId: last, ReplicationFactor: 5 })).Success);
+  const placed = (await call(cluster, 'GetPlacement', {})).Partitions.find((each) => each.PartitionId === last);
+  assert.deepEqual([placed.EffectiveReplicationFactor, placed.Replicas.map((each) => each.Endpoint)], [5, [routing.LocalEndpoint]]);
+  assert.equal((await call(cluster, 'MergeRanges', {})).Merges, 1);  // the last one keeps its own factor
+
   const failure = (promise, code) => assert.rejects(promise, (error) => error.code === code);
   await failure(call(client('Sequencer'), 'GetSequence', {}, { deadline: Date.now() - 1 }), grpc.status.DEADLINE_EXCEEDED);
   const path = '/KeyValuer/TryExecuteTransactionScript';

@@ -21,13 +21,15 @@ TEST(Ledger, RecordsAChildBeforeItsParentAndNeverAnAbsorbedPartition) {
   map.learn(child);
   EXPECT_EQ(judge_recording(map, parent), Recording::kNow);
   map.learn(parent);
-  for (const auto& old : {left, right, merged, parent, child}) EXPECT_EQ(judge_recording(map, old), Recording::kNever);
+  for (const auto& old : {left, right, merged, parent, child})
+    EXPECT_EQ(judge_recording(map, old), Recording::kNever);
 }
 
 TEST(Ledger, PinsEndAndAreBounded) {
   Orders orders;
   const WallTime now;
-  for (uint64_t id = 1; id <= Orders::kPinsMax + 1; ++id) orders.pin(PartitionId(id), Pin::kLeader, now, Duration::seconds(int64_t(id)));
+  for (uint64_t id = 1; id <= Orders::kPinsMax + 1; ++id)
+    orders.pin(PartitionId(id), Pin::kLeader, now, Duration::seconds(int64_t(id)));
   EXPECT_FALSE(orders.is_pinned(PartitionId(1), Pin::kLeader, now));
   EXPECT_TRUE(orders.is_pinned(PartitionId(2), Pin::kLeader, now));
   EXPECT_FALSE(orders.is_pinned(PartitionId(2), Pin::kStart, now));

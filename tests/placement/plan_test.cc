@@ -21,9 +21,11 @@ Nodes ids(std::initializer_list<uint64_t> numbers) {
 struct Model {
   // The first three members hold everything, and the first one leads it.
   Model(size_t members, size_t partitions, uint64_t bytes) {
-    for (size_t i = 1; i <= members; ++i) view.members.push_back({NodeId(i), "n" + std::to_string(i)});
+    for (size_t i = 1; i <= members; ++i)
+      view.members.push_back({NodeId(i), "n" + std::to_string(i)});
     for (size_t i = 0; i <= partitions; ++i) {
-      view.partitions.push_back({.id = PartitionId(i), .factor = 3, .bytes = bytes, .keeps_start = true});
+      view.partitions.push_back(
+          {.id = PartitionId(i), .factor = 3, .bytes = bytes, .keeps_start = true});
       put(at(i), i == 0 ? Nodes() : ids({1, 2, 3}));
     }
   }
@@ -86,7 +88,8 @@ struct Model {
   std::pair<double, double> spread(Amount amount) const {
     std::vector<double> sums(view.members.size());
     for (const Partition& each : view.partitions)
-      for (const NodeId node : each.voters) sums[node.value() - 1] += each.id ? double(amount(each, node)) : 0;
+      for (const NodeId node : each.voters)
+        sums[node.value() - 1] += each.id ? double(amount(each, node)) : 0;
     return {std::ranges::min(sums), std::ranges::max(sums)};
   }
   double bytes_ratio() const {
@@ -95,7 +98,11 @@ struct Model {
   }
 
   View view{.room = 10'000};
-  Policy policy{.balances = true, .little_bytes = 32 * kMiB, .split_bytes = 512 * kMiB, .split_requests_per_second = 1000, .merge_bytes = kMiB / 4};
+  Policy policy{.balances = true,
+                .little_bytes = 32 * kMiB,
+                .split_bytes = 512 * kMiB,
+                .split_requests_per_second = 1000,
+                .merge_bytes = kMiB / 4};
   std::map<Kind, size_t> counts;
 };
 
@@ -110,7 +117,9 @@ TEST(Plan, ThreeNewMembersGetHalfWithoutASpareMove) {
   EXPECT_EQ(model.bytes_ratio(), 1);
   EXPECT_EQ(model.counts[Kind::kPlace], 24u + 1);  // and meta
   EXPECT_EQ(model.at(0).voters.size(), kMetaVotersMax);
-  EXPECT_LE(model.spread([](const Partition& each, NodeId node) { return each.leader == node; }).second, 4);
+  EXPECT_LE(
+      model.spread([](const Partition& each, NodeId node) { return each.leader == node; }).second,
+      4);
 }
 
 TEST(Plan, CountsReplicasWhileThereIsLittleData) {

@@ -15,8 +15,9 @@ TEST(Wish, TakesItsWords) {
 }
 
 TEST(Wish, RefusesOtherText) {
-  for (const char* text : {"", "split", "dance 1", "merge", "merge x", "merge -1", "merge 1 2", "merge 99999999999999999999", "move 1",
-                           "move 1 a,,b", "move 1 a,b,c,d,e,f,g,h,i,j", "drain ", "replicas 10"})
+  for (const char* text : {"", "split", "dance 1", "merge", "merge x", "merge -1", "merge 1 2",
+                           "merge 99999999999999999999", "move 1", "move 1 a,,b",
+                           "move 1 a,b,c,d,e,f,g,h,i,j", "drain ", "replicas 10"})
     EXPECT_FALSE(read_wish(text)) << text;
 }
 

@@ -94,9 +94,11 @@ std::string space_message(const std::string& space, const original::Routing& rou
 std::string ranges(Suspend s, Operations& operations, const Fields& request) {
   const Status status(s, operations);
   Writer reply;
-  for (const std::string& space : original::spaces_to_list(operations, request.text(1)))
-    reply.message(3, space_message(space, operations.find_routing(space)));
-  return reply.number(1, status.is_serving).text(2, status.endpoint).take();
+  const auto all =
+      status.is_serving ? original::list_ranges(s, operations, request.text(1)) : std::nullopt;
+  for (const auto& [space, routing] : all.value_or(original::SpaceRanges()))
+    reply.message(3, space_message(space, routing));
+  return reply.number(1, all.has_value()).text(2, status.endpoint).take();
 }
 
 std::string routing_metadata(Suspend s, Operations& operations, const Fields& request) {

@@ -22,8 +22,32 @@ RangeChange change_failed(const Error& error) {
 
 }  // namespace
 
-std::vector<std::string> spaces_to_list(Operations& operations, const std::string& space) {
-  return space.empty() ? operations.find_routing({}).split_spaces : std::vector{space};
+std::optional<SpaceRanges> list_ranges(Suspend s, Operations& operations,
+                                       const std::string& space) {
+  const auto survey = operations.survey(s);
+  if (!survey && survey.error().code != ErrorCode::kVersion) return std::nullopt;
+  SpaceRanges all;
+  if (!survey) {  // an upgrade is under way, and the partitions are as founded
+    if (!space.empty()) all[space] = operations.find_routing(space);
+    return all;
+  }
+  const std::string bucket = bucket_of(space), first = partition::positions_of_space(bucket).start;
+  Routing::Range before, owner;
+  for (const placement::Survey::Partition& each : survey->partitions) {
+    const Routing::Range range{.partition = int64_t(each.id.value()),
+                               .generation = int64_t(each.generation)};
+    if (partition::position_of_hash(each.start_hash) <= first) owner = range;
+    const std::string its(partition::space_of(each.start_key));
+    if (!each.start_key.empty() && (space.empty() || its == bucket)) {
+      auto& ranges = all[space.empty() ? its : space].ranges;
+      if (ranges.empty()) ranges.push_back(before);
+      ranges.back().end = each.start_key;
+      ranges.emplace_back(range).start = each.start_key;
+    }
+    before = range;
+  }
+  if (!space.empty() && all.empty()) all[space].ranges = {owner};
+  return all;
 }
 
 RangeChange register_space(Operations& operations, const std::string& space) {
@@ -67,7 +91,9 @@ RangeChange merge_spaces(Suspend s, Operations& operations) {
   if (!survey) return change_failed(survey.error());
   RangeChange change{.status = "Completed", .success = true};
   int attempts = 0;
+  uint32_t left_factor = 0;
   for (const placement::Survey::Partition& each : survey->partitions) {
+    if (std::exchange(left_factor, each.factor) != each.factor) continue;
     if (each.start_key.empty() || each.bytes > partition::kValueBytesMax) continue;
     if (++attempts > kRangeMergesMax) break;
     const auto merged = operations.wish(s, "merge " + std::to_string(each.id.value()));

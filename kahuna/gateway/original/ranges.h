@@ -2,7 +2,9 @@
 // needs to be registered before a split.
 #pragma once
 
-#include "kahuna/gateway/original/operations.h"
+#include <map>
+
+#include "kahuna/gateway/original/routing.h"
 
 namespace kahuna::gateway::original {
 
@@ -14,14 +16,15 @@ struct RangeChange {
   int64_t count = 0;  // of merges, or of the ranges of a space
 };
 
-// That space, or without one all spaces that lie in several partitions.
-std::vector<std::string> spaces_to_list(Operations& operations, const std::string& space);
+// The ranges of that space, or without one of all spaces that lie in several partitions. Nullopt: meta has no leader.
+using SpaceRanges = std::map<std::string, Routing>;
+std::optional<SpaceRanges> list_ranges(Suspend s, Operations& operations, const std::string& space);
 
 RangeChange register_space(Operations& operations, const std::string& space);
 RangeChange unregister_space(Operations& operations, const std::string& space);
 RangeChange split_space(Suspend s, Operations& operations, const std::string& space,
                         const std::string& key);
-// Merges up to kRangeMergesMax small partitions that begin inside a space.
+// Merges up to kRangeMergesMax small partitions that begin inside a space, and have the factor of their left neighbour.
 inline constexpr int kRangeMergesMax = 64;
 RangeChange merge_spaces(Suspend s, Operations& operations);
 // Factor 0: the partition follows the cluster again.

@@ -33,9 +33,6 @@ Routing route_space(Asking& asking, const std::string& space) {
     hash.add(as_bytes(each.start));
     const auto route = asking.service.route_of(each.id);
     routing.leaders.push_back({.partition = id, .endpoint = route ? route->address : ""});
-    const std::string split(partition::space_of(key_at(each.start)));
-    if (!split.empty() && (routing.split_spaces.empty() || routing.split_spaces.back() != split))
-      routing.split_spaces.push_back(split);
     const bool has_keys = each.start < keys.end && (each.end.empty() || each.end > keys.start);
     if (space.empty() || !has_keys) continue;
     Routing::Range range{.partition = id, .generation = static_cast<int64_t>(each.generation)};

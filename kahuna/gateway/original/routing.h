@@ -27,7 +27,6 @@ struct Routing {
   int64_t version = 0;        // equal maps have equal ones
   std::vector<Range> ranges;  // of the space that was asked for
   std::vector<Leader> leaders;
-  std::vector<std::string> split_spaces;  // that lie in several partitions
 };
 
 Routing route_space(Asking& asking, const std::string& space);

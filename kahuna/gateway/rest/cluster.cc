@@ -130,11 +130,13 @@ std::string space_json(const std::string& space, const original::Routing& routin
 Reply ranges(Call& call) {
   const Status status(call);
   std::vector<std::string> spaces;
-  for (const std::string& space :
-       original::spaces_to_list(call.operations, call.in.text("keySpace")))
-    spaces.push_back(space_json(space, call.operations.find_routing(space), "descriptors"));
+  const auto all = status.is_serving
+                       ? original::list_ranges(call.s, call.operations, call.in.text("keySpace"))
+                       : std::nullopt;
+  for (const auto& [space, routing] : all.value_or(original::SpaceRanges()))
+    spaces.push_back(space_json(space, routing, "descriptors"));
   return {.body = Object()
-                      .truth("initialized", status.is_serving)
+                      .truth("initialized", all.has_value())
                       .text("localEndpoint", status.endpoint)
                       .raw("keySpaces", list_of(spaces))
                       .json()};
