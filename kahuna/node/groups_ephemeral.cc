@@ -49,6 +49,7 @@ void Groups::begin_ephemeral(Group& group, EphemeralBegin how) {
 void Groups::open_ephemeral(Group& group, Index applied) {
   if (group.leaving) return leave_next_part(group);
   if (group.state.ephemeral_begin() != raft::LogPosition{applied, group.replica.term()}) return;
+  if (applied <= group.begins_outdated) return;
   group.begins_ephemeral.reset();
   const std::vector<std::string> parts = group.state.take_ephemeral();
   if (!group.ephemeral) {
@@ -66,6 +67,11 @@ void Groups::open_ephemeral(Group& group, Index applied) {
 
 void Groups::fail_ephemeral(Group& group, const Error& error) {
   if (group.ephemeral) SOMETIMES(ephemeral_half_ends);
+  // The log of a deposed leader may be cut, and the term tells its begins apart.
+  if (group.replica.role() != raft::Role::kLeader)
+    group.begins_outdated = {};
+  else if (group.ephemeral)
+    group.begins_outdated = group.replica.status().last.index;
   if (!MUTANT(ephemeral_half_outlives_its_term)) group.ephemeral.reset();
   group.begins_ephemeral.reset();
   if (auto leaving = std::exchange(group.leaving, {}); leaving && leaving->then) leaving->then();
@@ -87,6 +93,7 @@ void Groups::leave_ephemeral(Group& group, Callback<void()> then) {
   }
   if (!group.ephemeral || group.leaving || group.replica.role() != raft::Role::kLeader)
     return then();
+  group.begins_outdated = group.replica.status().last.index;
   group.leaving.emplace(Group::Leaving{
       .parts = group.ephemeral->leave(std::min(kPartBytes, options_.value_bytes_max)),
       .then = std::move(then)});

@@ -82,6 +82,7 @@ struct Groups::Group {
   };
   std::optional<Leaving> leaving;
   std::optional<Time> begins_ephemeral;  // since when that is on its way into the log
+  Index begins_outdated;  // begins up to here were proposed before the half was last left or dropped
   LastWrites last_writes;            // ... in the terms that it led
   std::map<Token, Index> snapshots;  // reads of snapshots, and what must be applied before
   bool serves = false;                         // leads, with an entry of its own term committed

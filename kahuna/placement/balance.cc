@@ -1,5 +1,6 @@
 // Moves replicas from full members to empty ones.
 #include "kahuna/placement/draft.h"
+#include "runtime/probe.h"
 
 namespace kahuna::placement {
 namespace {
@@ -38,6 +39,7 @@ class Balancer {
   uint64_t load(const Member* member) const { return draft_.load(member->id); }
 
   bool is_uneven(uint64_t more, uint64_t less) const {
+    if (MUTANT(balance_never_rests)) return more > less;
     return more * 100 > less * kOfOtherPercent ||
            (more * 100 > mean_ * kOfMeanPercent && less < mean_);
   }
@@ -70,7 +72,7 @@ class Balancer {
           draft_.zone_mates(to, each->wanted) > draft_.zone_mates(from, each->wanted))
         continue;
       // The margin keeps an error in the estimate of bytes from undoing the move.
-      if (draft_.weight(*each) * 4 > gap * 3) {
+      if (draft_.weight(*each) * 4 > gap * 3 && !MUTANT(balance_never_rests)) {
         if (may_split(*each) && (!coarse_ || each->bytes > coarse_->bytes)) coarse_ = each;
       } else if (each->just_moved || !draft_.is_free(*each)) {
         waits_ = true;
