@@ -37,6 +37,9 @@ bool Census::take(NodeId leader, Shape shape) {
     its.child = {};
     its.requests_per_second = 0;
     its.next_errand_at = {};
+    // The halves of a split first show their own sizes and loads.
+    if (shape.descriptor.generation > 1)
+      its.replicas_calm_at = std::max(its.replicas_calm_at, now + policy_.pace * (kCalmPaces / 10));
   }
   if (is_elected || is_reshaped || shape.requests > old.requests) its.used_at = now;
   const bool counts_anew = is_elected || is_reshaped || shape.requests < its.counted;
