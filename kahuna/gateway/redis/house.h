@@ -3,6 +3,7 @@
 
 #include <cstdint>
 #include <deque>
+#include <memory>
 #include <optional>
 #include <string>
 #include <unordered_map>
@@ -33,8 +34,9 @@ class Cursors {
   std::deque<uint64_t> order_;
 };
 
-// Lives on the home loop. Outlives all connections and the fibers of their commands.
-struct House {
+// Lives on the home loop. Outlives all connections. The fibers of commands share it, since they unwind after the port
+// has closed; `limits` and `load` are gone by then.
+struct House : std::enable_shared_from_this<House> {
   House(Host& host, Fibers& fibers, node::Service& service, const http::Limits& its_limits,
         http::Load& its_load);
 

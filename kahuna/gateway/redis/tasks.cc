@@ -6,21 +6,23 @@
 
 namespace kahuna::gateway::redis {
 void run_writes(House& house, Entries entries) {
-  house.cluster.fibers.spawn("redis writes", [&house, entries = std::move(entries)](Suspend s) {
-    write_in_order(s, house, entries);
-  });
+  house.cluster.fibers.spawn(
+      "redis writes", [&house, kept = house.shared_from_this(), entries = std::move(entries)](
+                          Suspend s) { write_in_order(s, house, entries); });
 }
 
 void run_transaction(House& house, CountedPtr<Entry> entry) {
-  house.cluster.fibers.spawn("redis", [&house, entry = std::move(entry)](Suspend s) {
-    const Job job{entry->command, entry->words()};
-    const Result<Replies> replies = carry_out(s, house.cluster, {&job, 1});
-    entry->reply(replies ? (**replies)[0] : reply_of(replies.error()));
-  });
+  house.cluster.fibers.spawn(
+      "redis", [&house, kept = house.shared_from_this(), entry = std::move(entry)](Suspend s) {
+        const Job job{entry->command, entry->words()};
+        const Result<Replies> replies = carry_out(s, house.cluster, {&job, 1});
+        entry->reply(replies ? (**replies)[0] : reply_of(replies.error()));
+      });
 }
 
 void run_search(House& house, CountedPtr<Entry> entry) {
-  house.cluster.fibers.spawn("redis search", [&house, entry = std::move(entry)](Suspend s) {
+  house.cluster.fibers.spawn("redis search", [&house, kept = house.shared_from_this(),
+                                              entry = std::move(entry)](Suspend s) {
     const Result<Reply> reply = entry->command->search(s, entry->words(), house);
     entry->reply(reply ? *reply : reply_of(reply.error()));
   });
@@ -28,7 +30,8 @@ void run_search(House& house, CountedPtr<Entry> entry) {
 
 void run_watch(House& house, CountedPtr<Entry> entry, WatchList list) {
   house.cluster.fibers.spawn("redis watch",
-                             [&house, entry = std::move(entry), list = std::move(list)](Suspend s) {
+                             [&house, kept = house.shared_from_this(), entry = std::move(entry),
+                              list = std::move(list)](Suspend s) {
                                auto watched = watch(s, house.cluster, entry->words().subspan(1));
                                if (!watched) return entry->reply(reply_of(watched.error()));
                                for (Watched& each : *watched) list->push_back(std::move(each));
@@ -38,8 +41,8 @@ void run_watch(House& house, CountedPtr<Entry> entry, WatchList list) {
 
 void run_exec(House& house, CountedPtr<Entry> exec, Queued queued, WatchList watched) {
   house.cluster.fibers.spawn(
-      "redis exec", [&house, exec = std::move(exec), queued = std::move(queued),
-                     watched = std::move(watched)](Suspend s) mutable {
+      "redis exec", [&house, kept = house.shared_from_this(), exec = std::move(exec),
+                     queued = std::move(queued), watched = std::move(watched)](Suspend s) mutable {
         std::vector<Job> jobs;
         for (size_t i = 0; i < queued.entries.size(); ++i)
           if (!queued.replies[i])
