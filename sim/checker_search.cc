@@ -26,8 +26,8 @@ struct Item {
 
 class Search {
  public:
-  Search(const History& history, const KeyHistory& key, uint64_t steps_max)
-      : history_(history), steps_max_(steps_max) {
+  Search(const History& history, const KeyHistory& key, uint64_t steps_max, bool by_revisions)
+      : history_(history), steps_max_(steps_max), by_revisions_(by_revisions) {
     auto add = [&](OperationNumber n, bool sure) {
       const Operation& op = history.operations()[n];
       items_.push_back({n, false, {}, op.invoked, sure ? op.completed : kNever});
@@ -87,13 +87,15 @@ class Search {
     }
     state.present = op.function == Function::kWrite;
     state.value = state.present ? op.value : kNothing;
+    if (!by_revisions_) return true;
     ++state.revision;
     return item.completed == kNever || op.reply.revision == kNoRevision ||
            op.reply.revision == state.revision;
   }
 
-  static bool sees(const Look& look, const Operation& op, const State& state) {
-    if (look.revision != kNoRevision && look.revision != state.revision) return false;
+  bool sees(const Look& look, const Operation& op, const State& state) const {
+    if (by_revisions_ && look.revision != kNoRevision && look.revision != state.revision)
+      return false;
     if (look.refused)
       return !conditions_hold(op.conditions, state.present, state.value, state.revision);
     if (look.absent == state.present) return false;
@@ -102,6 +104,7 @@ class Search {
 
   const History& history_;
   const uint64_t steps_max_;
+  const bool by_revisions_;
   std::vector<Item> items_;
   std::vector<bool> done_;
   size_t required_ = 0;
@@ -112,8 +115,9 @@ class Search {
 
 }  // namespace
 
-Finding search_key(const History& history, const KeyHistory& key, uint64_t steps_max) {
-  return Search(history, key, steps_max).run();
+Finding search_key(const History& history, const KeyHistory& key, uint64_t steps_max,
+                   bool by_revisions) {
+  return Search(history, key, steps_max, by_revisions).run();
 }
 
 }  // namespace kahuna::sim

@@ -11,7 +11,8 @@
 
 namespace kahuna::sim {
 
-// kUndecided after `steps_max` steps.
-Finding search_key(const History& history, const KeyHistory& key, uint64_t steps_max);
+// kUndecided after `steps_max` steps. Without `by_revisions` it ignores those that replies name.
+Finding search_key(const History& history, const KeyHistory& key, uint64_t steps_max,
+                   bool by_revisions = true);
 
 }  // namespace kahuna::sim

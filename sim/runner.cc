@@ -11,6 +11,7 @@
 #include "runtime/check.h"
 #include "runtime/probe.h"
 #include "sim/checker.h"
+#include "sim/checker_values.h"
 #include "sim/cluster.h"
 #include "sim/fault_plan.h"
 #include "sim/runner_liveness.h"
@@ -321,7 +322,8 @@ class Run {
       return;
     }
     if (std::optional<std::string> song = sings()) return verdict(Verdict::kFail, "canary", *song);
-    Judgement registers = check_registers(state_.history);
+    Judgement registers = state_.workload.door == Door::kRedis ? check_values(state_.history)
+                                                               : check_registers(state_.history);
     if (registers.finding == Finding::kViolation)
       return verdict(Verdict::kFail, registers.kind, registers.text);
     Judgement stamps = check_stamps(state_.history);

@@ -51,7 +51,7 @@ struct OperationMix {
 // doors. With kMixed each client host has another.
 enum class Door : uint8_t { kNative, kHttp, kGrpc, kMixed, kRedis };
 // Where nodes listen, in runs that have such a door.
-inline constexpr uint16_t kHttpPort = 8081, kRedisPort = 2074;
+inline constexpr uint16_t kHttpPort = 8081, kRedisPort = 6379;
 
 struct Workload {
   OperationMix mix;              // of registers

@@ -214,6 +214,7 @@ class RegistersPlayer::Impl {
 
   void see(NameId key, int64_t revision, ValueId value) {
     WorkloadState::Seen& seen = seen_of(key);
+    if (revision == kNoRevision) revision = seen.revision;
     if (revision >= seen.revision) seen = {revision, value == kGarbage ? kBlank : value};
   }
 

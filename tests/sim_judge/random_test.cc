@@ -12,6 +12,7 @@
 #include "sim/checker.h"
 #include "sim/checker_key.h"
 #include "sim/checker_search.h"
+#include "sim/checker_values.h"
 
 namespace kahuna::sim {
 namespace {
@@ -212,6 +213,7 @@ RC_GTEST_PROP(RandomHistories, LegalOnesAreAccepted, ()) {
   History history = Generator(*rc::gen::arbitrary<uint64_t>(), shape).run();
   Judgement judgement = check_registers(history);
   if (judgement.finding != Finding::kOk) RC_FAIL(judgement.text + "\n" + history.to_json_lines());
+  RC_ASSERT(check_values(history, 0).text == "");
 }
 
 RC_GTEST_PROP(RandomHistories, BothCheckersAgreeOnLies, ()) {
