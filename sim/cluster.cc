@@ -442,6 +442,8 @@ bool Cluster::all_booted(const std::vector<size_t>& nodes) const {
 
 std::vector<PartitionId> Cluster::hosted_by(const std::vector<size_t>& nodes) {
   std::vector<PartitionId> hosted;
+  // A new leader needs a timestamp, so no partition owes progress while meta cannot have a leader.
+  if (beyond_repair(PartitionId(0), nodes)) return hosted;
   for (const partition::Descriptor& descriptor : descriptors_) {
     if (descriptor.id.value() == 0) continue;
     size_t count = 0;
