@@ -494,6 +494,8 @@ bool Cluster::all_booted(const std::vector<size_t>& nodes) const {
 
 std::vector<PartitionId> Cluster::hosted_by(const std::vector<size_t>& nodes) {
   std::vector<PartitionId> hosted;
+  // A new leader needs a timestamp, so no partition owes progress while meta cannot have a leader.
+  if (beyond_repair(node::kMetaPartition, nodes)) return hosted;
   for (const PartitionId id : lineage_.living()) {
     if (id == node::kMetaPartition) continue;
     if (reshapes()) {  // misplaced() judges the places
