@@ -92,6 +92,7 @@ void Groups::start() {
       events_.begin(group->id, group->applied, group->state.last_version());
     if (!group->install && !group->state.is_derived()) work_soon();
     if (group->claim) tell_described(*group->claim);
+    if (!group->install) recall_splits(*group);
   }
 }
 

@@ -248,6 +248,8 @@ class Groups final : private SnapshotStreams::Hooks {
   void reshaped(Group& group, uint64_t generation_before, bool was_frozen);
   void reshape_saved(Group& group);
   bool awaits_child(const Group& group) const;
+  void recall_splits(Group& group);
+  static bool owes_a_birth(const Group& group);
   void tell_applied(const Group& group, const raft::Entry& entry);
   void tell_frozen(const Group& group);
   void tell_described(const partition::Descriptor& descriptor);

@@ -114,7 +114,7 @@ void Groups::receive(SnapshotPart part) {
   std::optional<Install>& install = group->install;
   if (!install || install->stream != part.stream || install->position != part.position) {
     // A state that is all here is finished first, as are a removal and a split.
-    if ((install && (install->last || install->vacates)) || group->unborn)
+    if ((install && (install->last || install->vacates)) || owes_a_birth(*group))
       return answer(*group, part, SnapshotAnswer::kBusy, 0, {});
     // Nor does one give way to an older state: the engine would not miss what that holds of the
     // same keys (E7). A new leader's applied state may be older for a moment.

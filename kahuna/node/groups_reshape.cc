@@ -11,6 +11,17 @@
 
 namespace kahuna::node {
 
+namespace {
+
+// None: the entry is no split.
+PartitionId child_in(const raft::Entry* entry) {
+  if (!entry || entry->kind != raft::EntryKind::kCommand) return {};
+  const auto command = partition::read_command(entry->payload.view(), entry->level);
+  return command && command->kind == partition::kSplit ? partition::read_split(command->body).child : PartitionId();
+}
+
+}  // namespace
+
 // --- leading ---
 
 Result<> Groups::may_begin_reshape(Group& group, const partition::Command& command) {
@@ -115,6 +126,26 @@ bool Groups::may_reshape(Group& group, const partition::Descriptor& next) {
   host_.scheduler->post(guarded([this, &group, applied = group.applied] {
     if (!stopped_ && group.applied == applied) (void)reseed(group.id);
   }));
+  return false;
+}
+
+// A child acknowledges entries before its first state is flushed. After a crash only the parent can make that state again,
+// and the parent's leader may never speak to it again. The child's log proves that the split is committed.
+void Groups::recall_splits(Group& group) {
+  if (MUTANT(crashed_split_not_replayed)) return;
+  for (const auto& [child, split] : holdings_->expected_births()) {
+    if (split <= group.replica.status().commit || child_in(group.replica.entry(split)) != child) continue;
+    SOMETIMES(split_is_recalled_by_its_child);
+    group.replica.applied_before(split);
+  }
+}
+
+// Such a replica keeps its state until the child has its own.
+bool Groups::owes_a_birth(const Group& group) {
+  if (group.unborn) return true;
+  if (group.install || MUTANT(crashed_split_not_replayed)) return false;
+  for (Index i = group.replica.status().commit; i > group.applied; i = i.prev())
+    if (child_in(group.replica.entry(i))) return true;
   return false;
 }
 

@@ -195,6 +195,7 @@ void Groups::release_flushed() {
     if (mark == marks.end()) continue;
     if (!group->claim) {
       // A vacated replica keeps the end of its log, by which it votes.
+      if (group->install->position == mark->second) group->replica.compact_vacant(mark->second.index);
       const Index base = std::min(mark->second.index, group->replica.status().base.index);
       if (base > group->released) journal_.release(group->id, (group->released = base).prev());
     }

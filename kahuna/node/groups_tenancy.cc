@@ -49,7 +49,8 @@ Result<> Groups::add(const partition::Descriptor& descriptor, bool alone, Durati
 
   // A child's log begins in the founding term. If a crash has taken the split, its parent applies the split again.
   const bool unborn = !is_known && recovered.base.term == raft::kFoundingBase.term;
-  const bool state_lost = recovered.stateless && !unborn && !vacant;
+  if (unborn && !nothing) holdings_->expect_birth(id, recovered.base.index);
+const bool state_lost = recovered.stateless && !unborn && !vacant;
   const auto founder = std::ranges::find(founders_, self_, &ReplicaId::node);
   // Only founders have the state in which a founded group begins.
   const bool comes = !marked && (founder == founders_.end() || descriptor.generation != 1);
@@ -121,7 +122,8 @@ void Groups::bear(Birth birth) {
   restore(group, {birth.split.index, raft::kFoundingBase.term});
   if (stopped_) return;
   events_.born(child, birth.parent);
-  if (!MUTANT(child_without_its_ephemeral_half))
+  recall_splits(group);
+if (!MUTANT(child_without_its_ephemeral_half))
     group.state.inherit_ephemeral(std::move(birth.split.ephemeral));
   const Time now = host_.clock->now();
   group.young_until = now + options_.raft.election_timeout_min;
@@ -221,15 +223,12 @@ void Groups::vacate(Group& group) {
   process_group(group);
   finish_applied();
   touch(group);
-  if (stopped_ || group.unborn) return;
+  if (stopped_ || owes_a_birth(group)) return;
   SOMETIMES(replica_is_vacated);
   Install vacancy{.position = group.install ? group.install->position : group.state.applied(),
                   .vacates = true};
   vacancy.had_state = !group.install && vacancy.position.index;
-  if (!group.install) {
-    group.replica.compact(group.applied);
-    discard(group);
-  }
+  if (!group.install) discard(group);
   group.install = std::move(vacancy);
   group.state_lost = false;
   release_reads(group);

@@ -102,12 +102,23 @@ void Holdings::split(const Descriptor& parent, const Descriptor& child) {
 void Holdings::born(const Descriptor& child) {
   const std::lock_guard lock(mutex_);
   claims_.at(child.start).unborn = false;
+  expected_.erase(child.id);
 }
 
 void Holdings::vacate(const Descriptor& claim) {
   const std::lock_guard lock(mutex_);
   claims_.erase(claim.start);
   vacated_[claim.id] = claim;
+}
+
+void Holdings::expect_birth(PartitionId child, Index split) {
+  const std::lock_guard lock(mutex_);
+  expected_[child] = split;
+}
+
+std::map<PartitionId, Index> Holdings::expected_births() const {
+  const std::lock_guard lock(mutex_);
+  return expected_;
 }
 
 bool Holdings::has(const Descriptor& descriptor) const {

@@ -41,6 +41,10 @@ class Holdings {
   void born(const partition::Descriptor& child);
   void vacate(const partition::Descriptor& claim);
 
+  // A child has a log that begins behind `split`, and no state: a crash has taken the split from the engine.
+  void expect_birth(PartitionId child, Index split);
+  std::map<PartitionId, Index> expected_births() const;
+
   bool has(const partition::Descriptor& descriptor) const;  // that partition has a claim
   std::vector<partition::Descriptor> claims() const;
 
@@ -52,6 +56,7 @@ class Holdings {
   mutable std::mutex mutex_;
   std::map<std::string, Claim> claims_;  // by start
   std::map<PartitionId, partition::Descriptor> vacated_;
+  std::map<PartitionId, Index> expected_;
 };
 
 // `later` with the further one of both ends.

@@ -243,6 +243,13 @@ class Replica {
   void release(Index index);
   // The same whatever the others hold: those who lack it will need a snapshot.
   void compact(Index index);
+  // The same for a replica that has given up its state for good.
+  void compact_vacant(Index index) {
+    const Index up_to = std::min({index, applied_, durability_.index()});
+    if (up_to > log_.base().index) log_.release(up_to);
+  }
+  // This replica has applied that entry of its log before a restart, so the entry is committed.
+  void applied_before(Index index) { set_commit(index); }
   // Leader: a stream for snapshots_due, asked for in `term`, ended, well or not.
   void snapshot_ended(ReplicaId to, Term term);
   // Leader: somebody holds a part of the state at `position`, which a leader had committed. With
