@@ -193,7 +193,8 @@ void Groups::accept_part(Group& group, SnapshotPart part) {
 Result<> Groups::reseed(PartitionId id) {
   Group* group = find(id);
   if (!group) return fail(ErrorCode::kWrongPartition, "this node does not host the partition");
-  if (group->replica.configuration().voters.size() < 2)
+  if (std::ranges::all_of(group->replica.configuration().voters,
+                          [this](ReplicaId voter) { return voter.node == self_; }))
     return fail(ErrorCode::kUnavailable, "no other replica of the partition has its state");
   if (group->install) return {};
   group->replica.resign(host_.clock->now());
