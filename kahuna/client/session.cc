@@ -54,11 +54,20 @@ void Session::connected(Result<std::unique_ptr<Stream>> stream) {
   CHECK_EQ(state_, State::kConnecting);
   if (!stream) return lose(stream.error());
   enter(State::kGreeting);
+  if (options_.tls)
+    stream = tls::as_client(host_, std::move(*stream), *options_.tls, address_.host);
   connection_ = std::make_unique<codec::FrameConnection>(
       *host_.scheduler, std::move(*stream), *this,
       codec::FrameConnection::Options{options_.unsent_bytes_max});
   flatbuffers::FlatBufferBuilder builder(128);
+  flatbuffers::Offset<flatbuffers::String> user, secret;
+  if (!options_.credentials.empty()) {
+    user = builder.CreateString(options_.credentials.user);
+    secret = builder.CreateString(options_.credentials.secret);
+  }
   wire::HelloBuilder greeting(builder);
+  greeting.add_user(user);
+  greeting.add_secret(secret);
   greeting.add_protocol(kProtocol);
   greeting.add_role(wire::Role::Client);
   greeting.add_cluster(owner_.expected_cluster().value());
