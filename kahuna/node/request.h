@@ -3,6 +3,7 @@
 #pragma once
 
 #include <cstdint>
+#include <memory>
 #include <optional>
 #include <string>
 
@@ -22,6 +23,11 @@ inline constexpr partition::CommandKind kWishRequest{86}, kSurveyRequest{87}, kR
 // kNotSet with the body "locked".
 inline constexpr Timestamp kImpatient{1};
 
+// About users and roles (gate/directory.h): from a client to any node, and from there to the leader of meta.
+inline constexpr partition::CommandKind kUsersRequest{70}, kUsersRecordRequest{71};
+
+class Caller;  // gate/caller.h
+
 struct Request {
   // Of queries kind, key and body only. Scan: `key` is the bucket. MoveLeader: the name of the node
   // that is to lead. Members: a wish (roster.h). Scrub: the name of the node that is to begin. Hold: its
@@ -40,6 +46,8 @@ struct Request {
   bool again = false;      // an earlier attempt may have been executed
   bool regroups = false;  // Router: kWrongPartition ends it, since its sender divides the work anew
   bool was_held = false;  // Service: it has waited for a new partition's leader
+  std::shared_ptr<Caller>
+      caller;  // of a script or a kUsersRequest, on the node that it entered; null: trusted
 
   partition::CommandKind kind() const { return command.kind; }
 };

@@ -2,6 +2,7 @@
 
 #include <algorithm>
 
+#include "kahuna/node/gate/gate.h"
 #include "kahuna/node/pieces.h"
 #include "kahuna/node/roster.h"
 #include "kahuna/node/status.h"
@@ -33,6 +34,7 @@ Error leaderless(PartitionId id) {
 }
 
 bool writes(CommandKind kind) {
+  if (kind == kUsersRecordRequest) return true;
   const partition::Kind* known = partition::find_kind(kind);
   if (kind == kWishRequest) return true;
   return kind == kMembersRequest || kind == kHoldRequest || kind == kScriptRequest ||
@@ -224,6 +226,12 @@ void Service::ask(Request& request, Origin origin) {
     return answer_door_(std::move(request), [origin = std::move(origin)](Response&& response) {
       origin.answer(std::move(response));
     });
+  if (request.kind() == kUsersRequest)
+    return gate_->ask(std::move(request), [origin = std::move(origin)](Response&& response) {
+      origin.answer(std::move(response));
+    });
+  if (request.kind() == kUsersRecordRequest && (request.own || request.forwarded))
+    return is_open() ? change_meta(request, std::move(origin)) : refuse(origin, Directory::not_current());
   if (request.kind() == kScrubRequest)
     return origin.answer(Response{.status = hooks_.scrub(command.key)});
   if (auto sound = judge(request); !sound) return refuse(origin, std::move(sound.error()));
