@@ -17,7 +17,8 @@ namespace {
 PartitionId child_in(const raft::Entry* entry) {
   if (!entry || entry->kind != raft::EntryKind::kCommand) return {};
   const auto command = partition::read_command(entry->payload.view(), entry->level);
-  return command && command->kind == partition::kSplit ? partition::read_split(command->body).child : PartitionId();
+  return command && command->kind == partition::kSplit ? partition::read_split(command->body).child
+                                                       : PartitionId();
 }
 
 }  // namespace
@@ -134,7 +135,8 @@ bool Groups::may_reshape(Group& group, const partition::Descriptor& next) {
 void Groups::recall_splits(Group& group) {
   if (MUTANT(crashed_split_not_replayed)) return;
   for (const auto& [child, split] : holdings_->expected_births()) {
-    if (split <= group.replica.status().commit || child_in(group.replica.entry(split)) != child) continue;
+    if (split <= group.replica.status().commit || child_in(group.replica.entry(split)) != child)
+      continue;
     SOMETIMES(split_is_recalled_by_its_child);
     group.replica.applied_before(split);
   }

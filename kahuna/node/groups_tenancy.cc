@@ -50,7 +50,7 @@ Result<> Groups::add(const partition::Descriptor& descriptor, bool alone, Durati
   // A child's log begins in the founding term. If a crash has taken the split, its parent applies the split again.
   const bool unborn = !is_known && recovered.base.term == raft::kFoundingBase.term;
   if (unborn && !nothing) holdings_->expect_birth(id, recovered.base.index);
-const bool state_lost = recovered.stateless && !unborn && !vacant;
+  const bool state_lost = recovered.stateless && !unborn && !vacant;
   const auto founder = std::ranges::find(founders_, self_, &ReplicaId::node);
   // Only founders have the state in which a founded group begins.
   const bool comes = !marked && (founder == founders_.end() || descriptor.generation != 1);
@@ -123,7 +123,7 @@ void Groups::bear(Birth birth) {
   if (stopped_) return;
   events_.born(child, birth.parent);
   recall_splits(group);
-if (!MUTANT(child_without_its_ephemeral_half))
+  if (!MUTANT(child_without_its_ephemeral_half))
     group.state.inherit_ephemeral(std::move(birth.split.ephemeral));
   const Time now = host_.clock->now();
   group.young_until = now + options_.raft.election_timeout_min;

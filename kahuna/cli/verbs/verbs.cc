@@ -20,10 +20,11 @@
 namespace kahuna::cli {
 
 std::vector<std::shared_ptr<Verb>> make_verbs() {
-  return {add_verb(),   extend_verb(), persist_verb(), list_verb(),   history_verb(), hold_verb(),
-          lease_verb(), lock_verb(),   elect_verb(),   renew_verb(),  unlock_verb(),  locks_verb(),
-          seq_verb(),   watch_verb(),  txn_verb(),     script_verb(), shell_verb(),  split_verb(),
-          merge_verb(), drain_verb(),  partitions_verb(), user_verb(), role_verb()};
+  return {add_verb(),        extend_verb(), persist_verb(), list_verb(),  history_verb(),
+          hold_verb(),       lease_verb(),  lock_verb(),    elect_verb(), renew_verb(),
+          unlock_verb(),     locks_verb(),  seq_verb(),     watch_verb(), txn_verb(),
+          script_verb(),     shell_verb(),  split_verb(),   merge_verb(), drain_verb(),
+          partitions_verb(), user_verb(),   role_verb()};
 }
 
 }  // namespace kahuna::cli
