@@ -101,8 +101,10 @@ uint64_t Cluster::record_bytes(size_t node) const {
   const engine::RowRange records =
       partition::rows_of({.start = std::string(partition::user_positions())}).front();
   uint64_t bytes = 0;
-  world_.in_turn(slot.handle,
-                 [&] { bytes = slot.engine->approximate_bytes(records.first, records.second); });
+  // The base class counts each row. RocksDB's estimate includes removed ones.
+  world_.in_turn(slot.handle, [&] {
+    bytes = slot.engine->Engine::approximate_bytes(records.first, records.second);
+  });
   return bytes;
 }
 

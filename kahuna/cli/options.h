@@ -11,6 +11,7 @@
 #include <variant>
 #include <vector>
 
+#include "kahuna/cli/security.h"
 #include "kahuna/placement/policy.h"
 #include "runtime/host.h"
 
@@ -25,6 +26,7 @@ enum Status : int {
   kUnavailable = 3,  // not done: no node or no quorum reachable, or no answer in time
   kUnknown = 4,      // sent, outcome not known
   // console::kOutputLost = 5: done, but standard output took no answer
+  kRefused = 6,  // not done: credentials or a right are missing
 };
 
 struct ConnectOptions {
@@ -32,6 +34,7 @@ struct ConnectOptions {
   Duration timeout = Duration::seconds(5);
   bool json = false;
   bool ephemeral = false;
+  ClientSecurity security;
 };
 
 struct PutOptions {
@@ -152,6 +155,7 @@ struct ServerOptions {
   Duration retention = Duration::seconds(600);
   uint32_t revisions = 16;
   std::string log_level = "info";
+  ServerSecurity security;
 };
 
 // A verb of verbs/verb.h, which has its own words.

@@ -114,7 +114,7 @@ void Groups::receive(SnapshotPart part) {
   std::optional<Install>& install = group->install;
   if (!install || install->stream != part.stream || install->position != part.position) {
     // A state that is all here is finished first, as are a removal and a split.
-    if ((install && (install->last || install->vacates)) || group->unborn)
+    if ((install && (install->last || install->vacates)) || owes_a_birth(*group))
       return answer(*group, part, SnapshotAnswer::kBusy, 0, {});
     // Nor does one give way to an older state: the engine would not miss what that holds of the
     // same keys (E7). A new leader's applied state may be older for a moment.
@@ -193,7 +193,8 @@ void Groups::accept_part(Group& group, SnapshotPart part) {
 Result<> Groups::reseed(PartitionId id) {
   Group* group = find(id);
   if (!group) return fail(ErrorCode::kWrongPartition, "this node does not host the partition");
-  if (group->replica.configuration().voters.size() < 2)
+  if (std::ranges::all_of(group->replica.configuration().voters,
+                          [this](ReplicaId voter) { return voter.node == self_; }))
     return fail(ErrorCode::kUnavailable, "no other replica of the partition has its state");
   if (group->install) return {};
   group->replica.resign(host_.clock->now());

@@ -49,6 +49,7 @@ Result<> Groups::add(const partition::Descriptor& descriptor, bool alone, Durati
 
   // A child's log begins in the founding term. If a crash has taken the split, its parent applies the split again.
   const bool unborn = !is_known && recovered.base.term == raft::kFoundingBase.term;
+  if (unborn && !nothing) holdings_->expect_birth(id, recovered.base.index);
   const bool state_lost = recovered.stateless && !unborn && !vacant;
   const auto founder = std::ranges::find(founders_, self_, &ReplicaId::node);
   // Only founders have the state in which a founded group begins.
@@ -121,6 +122,7 @@ void Groups::bear(Birth birth) {
   restore(group, {birth.split.index, raft::kFoundingBase.term});
   if (stopped_) return;
   events_.born(child, birth.parent);
+  recall_splits(group);
   if (!MUTANT(child_without_its_ephemeral_half))
     group.state.inherit_ephemeral(std::move(birth.split.ephemeral));
   const Time now = host_.clock->now();
@@ -221,15 +223,12 @@ void Groups::vacate(Group& group) {
   process_group(group);
   finish_applied();
   touch(group);
-  if (stopped_ || group.unborn) return;
+  if (stopped_ || owes_a_birth(group)) return;
   SOMETIMES(replica_is_vacated);
   Install vacancy{.position = group.install ? group.install->position : group.state.applied(),
                   .vacates = true};
   vacancy.had_state = !group.install && vacancy.position.index;
-  if (!group.install) {
-    group.replica.compact(group.applied);
-    discard(group);
-  }
+  if (!group.install) discard(group);
   group.install = std::move(vacancy);
   group.state_lost = false;
   release_reads(group);

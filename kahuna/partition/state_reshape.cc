@@ -130,7 +130,7 @@ Result<std::string> StateMachine::frozen_content(size_t bytes_max) {
 void StateMachine::State::absorb(const reshape::Content& content, const Descriptor& right) {
   SOMETIMES(partition_absorbs_another);
   const StateRow theirs = *read_state_value(view_of(content.state()));
-  if (!MUTANT(heads_outlive_a_split)) heads.drop_from(right.start);
+  heads.drop_from(right.start);
   absorb_records(view_of(content.records()), theirs.log_time);
 
   // Their exactly-once records stay behind, so operations of that time are too old here.

@@ -44,11 +44,16 @@ void power_fails_while_frozen(Stage& s) {
 
 void absorb_is_not_answered(Stage& s) {
   const uint64_t right = make_right_neighbour(s);
+  s.lead(0, kMeta);
   hold_on_all(s, kReshapeWaits);
   begin_merge(s, right);
   s.run(Duration::millis(static_cast<int64_t>(s.random().between(5000, 8000))));
   s.must("the partition stays frozen", s.life(right).frozen());
+  // Meta's record of the merge would vacate the partition before it asks again.
+  for (const size_t node : {3, 4}) s.hold("entries_are_lost", node);
   end_merge(s, right);
+  s.run(Duration::seconds(3));
+  hold_on_all(s, "entries_are_lost", false);
   s.settle_partitions();
   s.must("no absorb is refused", s.probe("merge_is_refused") == 0);
   s.prove("a second absorb was applied", s.probe("absorb_arrives_again") > 0);
@@ -105,8 +110,9 @@ void power_fails_after_the_absorb(Stage& s) {
   end_merge(s, right);
   s.run(Duration::micros(int64_t{1} << s.random().below(20)));
   for (size_t node = 0; node < s.nodes(); ++node) s.crash(node);
-  s.heal();
   for (size_t node = 0; node < s.nodes(); ++node) s.start(node);
+  s.run(Duration::seconds(3));  // the clients give up the answers that are withheld
+  s.heal();
   s.writes_go_on("the merged partition serves");
 }
 
@@ -161,7 +167,8 @@ constexpr Scenario kMergeScenarios[] = {
     {"P-11", "power fails everywhere while a partition is frozen",
      "reshapes=on,buckets=1,flush-interval=500ms", "", power_fails_while_frozen},
     {"P-12", "a frozen partition's leader dies, and the next one has not saved the content yet",
-     "reshapes=on,snapshots=200,rate=200,save-entries=4096", "", leader_dies_before_it_reads_the_content},
+     "reshapes=on,snapshots=200,rate=200,save-entries=4096", "",
+     leader_dies_before_it_reads_the_content},
     {"P-13", "an absorb is committed and not answered, and is sent again",
      "reshapes=on,nodes=5,buckets=1", "", absorb_is_not_answered, false, "absorb_arrives_again"},
     {"P-14", "an absorb arrives after the neighbour has refused the merge", "reshapes=on,buckets=1",

@@ -21,6 +21,28 @@ void power_fails_before_the_flush(Stage& s) {
   s.writes_go_on("both sides serve");
 }
 
+// The parent's leader waits and no client writes, so no later entry takes the commit of the split
+// into the journal of node 0.
+void parent_leaves_after_a_crashed_split(Stage& s) {
+  s.write({"b0/k1", "b0/k3"});
+  s.lead_all(1);
+  s.hold(kReshapeWaits, 1);
+  const uint64_t child = s.split("b0/k2");
+  s.until("node 0 commits an entry of the child",
+          [&] { return s.commit(0, child) > s.life(child).base().value(); });
+  s.crash(0);
+  s.hold(kReshapeWaits, 1, false);
+  s.place(1, {1, 2});
+  s.write({"b0/k3"});
+  s.hold(kReshapeWaits, 0);
+  s.start(0);
+  s.until("node 0 runs again", [&] { return s.hosts(0); });
+  s.prove("the crash has taken the child's state", !s.state(0, child));
+  s.run(Duration::seconds(3));  // node 0 hears that the parent does without it
+  s.hold(kReshapeWaits, 0, false);
+  s.must("node 0 applies the split again", [&] { return s.moments(Moment::kSplit, 0) == 2; });
+}
+
 void leader_stalls_before_the_split(Stage& s) {
   const size_t old = s.settle();
   s.hold(kReshapeWaits, old);
@@ -182,6 +204,10 @@ constexpr Scenario kSplitScenarios[] = {
      "reshapes=on,nodes=4,flush-interval=500ms", "", power_fails_while_a_replica_goes},
     {"P-10", "meta wants a replica elsewhere, and its successor gets no state",
      "reshapes=on,nodes=4", "", move_waits_for_the_new_replica},
+    {"P-22", "a crash takes a child's first state, and the parent is dismissed from that node",
+     "reshapes=on,rate=0,flush-bytes=4194304,flush-interval=60s,flushes-take-time=on,"
+     "flush-takes=30s,engine=memory,quiesce=off",
+     "", parent_leaves_after_a_crashed_split, false, "split_is_recalled_by_its_child"},
     {"H-R39", "a cluster with replicas on all nodes goes to three of each, and drains a node",
      "reshapes=on,nodes=5,groups=3,flush-interval=500ms", "", factor_falls_and_a_node_drains},
 };
