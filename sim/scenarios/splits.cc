@@ -32,6 +32,7 @@ void parent_leaves_after_a_crashed_split(Stage& s) {
           [&] { return s.commit(0, child) > s.life(child).base().value(); });
   s.crash(0);
   s.hold(kReshapeWaits, 1, false);
+  s.run(Duration::seconds(5));  // a child that meta records later inherits the factor of this move
   s.place(1, {1, 2});
   s.write({"b0/k3"});
   s.hold(kReshapeWaits, 0);
