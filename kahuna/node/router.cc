@@ -39,7 +39,12 @@ void Router::on_response(uint64_t number, Response&& response) {
     const auto half = static_cast<uint64_t>(asked.pause.nanos() / 2);
     const Time again =
         host_.clock->now() + Duration::nanos(static_cast<int64_t>(half + random_.below(half + 1)));
-    if (may_retry(code) != Retry::kNever && again < asked.deadline && !is_gone) {
+    // A merge makes all operations too old that are under way. If this one has never run, it may be born anew.
+    // The id of an `own` request belongs to a client or a transaction, and others may have sent it.
+    const bool is_reborn =
+        code == ErrorCode::kTooOld && !asked.doubtful && !asked.request.again && !asked.request.own;
+    if (is_reborn) asked.request.command.operation.birth = service_.watermark();
+    if ((is_reborn || may_retry(code) != Retry::kNever) && again < asked.deadline && !is_gone) {
       SOMETIMES(router_asks_again);
       asked.pause = std::min(asked.pause * 2, kPauseMax);
       asked.timer = host_.clock->call_at(again, [this, number] { attempt(number); });

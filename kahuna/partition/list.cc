@@ -150,10 +150,9 @@ Result<ListPage> list_keys(engine::Engine& engine, const HeadCache& heads, const
   if (request.limit < 1 || request.limit > kListLimitMax)
     return fail(ErrorCode::kInvalid, "the limit of a listing is 1 to 1000");
   if (!derived.complete())
-    return fail(
-        ErrorCode::kUnavailable,
-        "this node is still making its list of names, once after an upgrade or after its data "
-        "was replaced; try again in a moment");
+    return fail(ErrorCode::kUnavailable,
+                "this node is still making its list of names, after a split, an upgrade or a "
+                "replacement of its data; try again in a moment");
   ListPage page;
   page.next = std::string(request.from);
   do {

@@ -259,6 +259,24 @@ TEST_F(ServiceTest, TheRouterAsksAgainUntilSomebodyLeads) {
   EXPECT_EQ(response->revision, Revision(4));
 }
 
+TEST_F(ServiceTest, TheRouterRenewsATooOldBirthOnlyIfTheWriteHasNeverRun) {
+  Router router(turns_.host(), service_);
+  std::optional<Response> response;
+  router.ask(request(CommandKind::kSet), turns_.now() + Duration::seconds(5),
+             [&](Response&& r) { response = std::move(r); });
+  const auto answer = [&](Result<partition::Reply> reply) {
+    std::exchange(written_, {})(std::move(reply));
+    turns_.advance(Duration::seconds(1));
+  };
+  const partition::Reply too_old{.outcome = partition::Outcome::kTooOld, .stamp = Watermark(2000)};
+  answer(too_old);
+  ASSERT_EQ(proposed_.size(), 2u);
+  EXPECT_EQ(proposed_[1].operation.birth, Watermark(2000));
+  answer(fail(ErrorCode::kUnknown, "leadership was lost"));
+  answer(too_old);
+  EXPECT_EQ(response.value().error.code, ErrorCode::kUnknown);
+}
+
 TEST_F(ServiceTest, TheRouterDoesNotDenyWhatMayHaveHappened) {
   Router router(turns_.host(), service_);
   std::optional<Response> response;

@@ -139,10 +139,11 @@ class TxnNode final : private node::Partitions, private node::Service::Hooks {
     for (const auto& [row, value] : parent.rows()) rows.put(row, value);
     CHECK(child->engine().write(rows).has_value());
     child->reopen();
-    while (!child->machine().is_derived()) {
-      CHECK(child->machine().derive(1000).has_value());
-      child->write();
-    }
+    for (partition::TestReplica* side : {&parent, child.get()})
+      while (!side->machine().is_derived()) {
+        CHECK(side->machine().derive(1000).has_value());
+        side->write();
+      }
     replicas_.emplace(id, std::move(child));
     now();
   }

@@ -184,7 +184,9 @@ End Session::settle(Suspend s, const std::string& anchor) {
   if (!is_ephemeral) how.anchor = anchor_;
   const auto committed = attempt.commit(s, how);
   if (!committed) {
-    if (attempt.is_overtaken() || committed.error().code == ErrorCode::kTimeout)
+    // The router says kTooOld only of a commit that has never run, such as after a merge.
+    const ErrorCode code = committed.error().code;
+    if (attempt.is_overtaken() || code == ErrorCode::kTimeout || code == ErrorCode::kTooOld)
       return outcome(Type::kAborted);
     return outcome(type_of(committed.error(), /*writes=*/true) == Type::kErrored ? Type::kErrored
                                                                                  : Type::kAborted);

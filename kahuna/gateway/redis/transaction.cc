@@ -51,7 +51,9 @@ class Run {
                                             .bytes_max = kWrittenBytesMax};
       txn::Attempt attempt(asks, options, age);
       Result<Replies> replies = try_once(attempt);
-      if (!replies && !attempt.is_overtaken()) return replies;
+      // The router says kTooOld only of a commit that has never run, such as after a merge.
+      if (!replies && !attempt.is_overtaken() && replies.error().code != ErrorCode::kTooOld)
+        return replies;
       if (replies && !is_overtaken_) return replies;
       SOMETIMES(redis_transaction_is_overtaken);
       // A transaction that reads nothing has no age yet.
