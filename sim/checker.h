@@ -30,6 +30,8 @@ struct Judgement {
 struct CheckerOptions {
   // Steps of the search over unknown outcomes, per key, beyond one pass over its states.
   uint64_t steps_max = 500'000;
+  // The positions at which partitions have ever begun (checker_scan.h).
+  std::vector<std::string> boundaries = {};
 };
 
 // Linearizability of every key, by itself (it composes), scans included as reads of each key they

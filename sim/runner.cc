@@ -64,11 +64,11 @@ Selection RunReport::issued() const {
 }
 
 std::string RunReport::last_line(uint64_t seed) const {
-  return fmt::format("{} seed={} hash={} sim={:.3f}s wall={:.3f}s events={} ops={} faults={} "
-                     "splits={} merges={} moves={}",
-                     name_of(verdict), seed, to_string(hash), double(simulated.nanos()) / 1e9,
-                     wall_s, events, history.counts().invoked, faults_fired(), reshapes.splits,
-                     reshapes.merges, reshapes.moves);
+  return fmt::format(
+      "{} seed={} hash={} sim={:.3f}s wall={:.3f}s events={} ops={} faults={} "
+      "splits={} merges={} moves={}",
+      name_of(verdict), seed, to_string(hash), double(simulated.nanos()) / 1e9, wall_s, events,
+      history.counts().invoked, faults_fired(), reshapes.splits, reshapes.merges, reshapes.moves);
 }
 
 namespace {
@@ -341,7 +341,10 @@ class Run {
       return;
     }
     if (std::optional<std::string> song = sings()) return verdict(Verdict::kFail, "canary", *song);
-    Judgement registers = check_registers(state_.history);
+    CheckerOptions checker;
+    for (const auto& [id, life] : cluster_->lineage().lives())
+      checker.boundaries.push_back(life.range().start);
+    Judgement registers = check_registers(state_.history, checker);
     if (registers.finding == Finding::kViolation)
       return verdict(Verdict::kFail, registers.kind, registers.text);
     Judgement stamps = check_stamps(state_.history);

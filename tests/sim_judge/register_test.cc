@@ -1,5 +1,6 @@
 #include <gtest/gtest.h>
 
+#include "kahuna/partition/position.h"
 #include "sim/checker.h"
 #include "sim/checker_key.h"
 #include "sim/checker_search.h"
@@ -318,6 +319,11 @@ TEST(Scans, RejectsPageThatMixesMoments) {
   Judgement judgement = check_registers(h.history);
   EXPECT_EQ(judgement.finding, Finding::kViolation);
   EXPECT_EQ(judgement.kind, "snapshot");
+  const auto split_at = [&](std::string_view key) {
+    return check_registers(h.history, {.boundaries = {partition::boundary_before(key)}}).finding;
+  };
+  EXPECT_EQ(split_at("b/y"), Finding::kOk);
+  EXPECT_EQ(split_at("b/z"), Finding::kViolation);
 }
 
 TEST(Scans, RejectsPagesThatContradictEachOther) {
