@@ -6,6 +6,9 @@ namespace {
 
 using LeaderCounts = std::map<NodeId, size_t>;
 
+// Beyond so many partitions per member only those in use count, so that thousands of quiet groups stay quiet.
+constexpr size_t kFewPerMember = 128;
+
 // The other voter that may lead and leads least; null: there is none.
 const Member* next_leader(const Draft& draft, const Partition& partition, LeaderCounts& counts) {
   const Member* best = nullptr;
@@ -31,11 +34,15 @@ void spread_leaders(Draft& draft, bool of_busy) {
   const auto is_busy = [limit](const Partition& each) {
     return limit > 0 && each.requests_per_second > limit / 8;
   };
+  const bool are_few = draft.view.partitions.size() <= kFewPerMember * draft.view.members.size();
+  const auto matters = [are_few](const Partition& each) {
+    return !each.is_meta() && (are_few || each.requests_per_second > 0);
+  };
   LeaderCounts counts;
   for (const Partition& each : draft.view.partitions)
-    counts[each.leader] += !each.is_meta() && (!of_busy || is_busy(each));
+    counts[each.leader] += matters(each) && (!of_busy || is_busy(each));
   for (const Partition& each : draft.view.partitions) {
-    if (each.is_meta() || is_busy(each) != of_busy || each.keeps_leader || each.just_elected ||
+    if (!matters(each) || is_busy(each) != of_busy || each.keeps_leader || each.just_elected ||
         !draft.is_free(each))
       continue;
     const Member* from = draft.member(each.leader);

@@ -214,6 +214,13 @@ TEST(Plan, SplitsABusyPartitionAndSpreadsItsLeaders) {
   EXPECT_NE(model.at(1).leader, model.at(2).leader);
 }
 
+TEST(Plan, AmongManyPartitionsMovesOnlyTheLeadersInUse) {
+  Model model(3, 1000, 0);
+  for (const size_t place : {1u, 2u, 3u}) model.at(place).requests_per_second = 1;
+  model.settle();
+  EXPECT_EQ(model.counts[Kind::kLead], 2u);
+}
+
 TEST(Plan, SplitsNoFurtherThanThereIsRoom) {
   Model model(3, 8, 1000 * kMiB);
   model.view.room = 3;
