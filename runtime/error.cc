@@ -44,6 +44,8 @@ std::string_view name_of(ErrorCode code) {
     case ErrorCode::kNotFound: return "not-found";
     case ErrorCode::kRolledBack: return "rolled-back";
     case ErrorCode::kRemoved: return "removed";
+    case ErrorCode::kUnauthenticated: return "unauthenticated";
+    case ErrorCode::kDenied: return "denied";
   }
   return "invalid";
 }

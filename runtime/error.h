@@ -31,6 +31,8 @@ enum class ErrorCode : uint8_t {
   kNotFound = 17,       // a file or directory that should exist does not
   kRolledBack = 18,     // the directory has lost what it once held; it must not be used any more
   kRemoved = 19,        // the node does not belong to the cluster (any more); another directory may
+  kUnauthenticated = 20,  // credentials are missing or wrong; not done
+  kDenied = 21,           // the user lacks a right; not done
 };
 
 enum class Retry : uint8_t { kNever, kNow, kLater, kElsewhere };

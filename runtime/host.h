@@ -129,6 +129,12 @@ class StreamHandler {
   virtual void on_closed(Error reason) = 0;
 };
 
+// The subject of a verified certificate (net/codec/tls.h).
+struct Certified {
+  std::string name;  // empty: there is no certificate
+  bool is_node = false;
+};
+
 // A connected byte stream. Destroying it closes it at once; unsent bytes may be lost. May be
 // destroyed inside any of its handler's calls.
 class Stream {
@@ -144,6 +150,8 @@ class Stream {
   virtual void pause_reading() = 0;
   virtual void resume_reading() = 0;
   virtual Address peer() const = 0;
+  // The peer's certificate, from its first bytes on.
+  virtual Certified certified() const { return {}; }
 };
 
 // Destroying it stops listening.

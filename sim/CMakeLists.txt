@@ -1,7 +1,8 @@
 # The simulated world and the judge. May include: runtime, schemas, client, node and below; never net's loops.
 kahuna_library(kahuna_sim DEPENDS kahuna_console kahuna_runtime kahuna_raft kahuna_journal kahuna_engine kahuna_partition
                kahuna_gateway kahuna_node kahuna_client_doors kahuna_client kahuna_codec kahuna_schemas fmt::fmt
-               ALONE libc_guard.cc)
+               kahuna_access OpenSSL::Crypto
+               ALONE libc_guard.cc authority.cc)
 # Which probes there are, for --coverage.
 set(probed runtime kahuna/raft kahuna/journal kahuna/engine kahuna/partition kahuna/partition/commands kahuna/node kahuna/gateway/native kahuna/client sim sim/workloads)
 set(probed_globs ${probed})

@@ -200,6 +200,7 @@ class Cluster final : public FaultTarget {
   // voters, and learners.
   bool members_settled() const;
   NodeId member(size_t node) const { return slots_[node].id; }
+  const Address& address(size_t node) const { return slots_[node].address; }
   // Asks the leader of the latest term; false when there is none, or it is `to`, or either does not
   // run.
   bool move_leader(PartitionId id, size_t to);

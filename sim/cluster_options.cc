@@ -8,6 +8,7 @@
 #include "kahuna/gateway/http/server.h"
 #include "kahuna/gateway/native/native.h"
 #include "kahuna/gateway/redis/server.h"
+#include "kahuna/node/gate/gate.h"
 #include "kahuna/node/snapshot.h"
 #include "sim/cluster.h"
 
@@ -217,6 +218,8 @@ node::Options Cluster::node_options(size_t node) {
             ? gateway::redis::open_redis({host, kRedisPort}, limits)
             : gateway::http::open_http({host, kHttpPort}, gateway::http::make_root, limits));
   }
+  if (workload_.authority) o.security = workload_.authority->of_node(slots_[node].name, slots_[node].address.host);
+  for (node::OpenFront& front : o.fronts) front = node::with_tls(front, "front", o.security.tls);
   o.name = slots_[node].name;
   o.listen = slots_[node].address;
   o.joins = slots_[node].joins;

@@ -88,12 +88,12 @@ __attribute__((noinline)) void refuse(const char* function, void* caller) {
   std::abort();
 }
 
-// libnghttp2 counts the streams that a client resets a second: simulated ones have the world's seconds. False: another
-// library asks.
+// libnghttp2 counts the streams that a client resets a second, and libssl dates its sessions. Both get the world's
+// time. False: another library asks.
 bool tell_world_time(void* caller, timespec* at) {
   if (is_known_exempt(caller)) return false;
   LibcGuard::Allow allow;
-  if (!lies_in(caller, "libnghttp2")) return false;
+  if (!lies_in(caller, "libnghttp2") && !lies_in(caller, "libssl")) return false;
   constexpr int64_t kSecond = 1'000'000'000;
   const int64_t nanos = kahuna::sim::World::instant().nanos();
   *at = {.tv_sec = nanos / kSecond, .tv_nsec = nanos % kSecond};
@@ -124,6 +124,8 @@ int gettimeofday(struct timeval* at, void* zone) noexcept {
   return next(at, zone);
 }
 time_t time(time_t* at) noexcept {
+  if (timespec told{}; LibcGuard::active() && tell_world_time(__builtin_return_address(0), &told))
+    return at ? *at = told.tv_sec : told.tv_sec;
   FORBID(time);
   return next(at);
 }

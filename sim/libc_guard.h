@@ -5,7 +5,7 @@
 // for shared libraries too). Outside of a guard they go straight through to libc, one branch later:
 // a server in the same binary is not affected. Calls made by librocksdb are let through: its own
 // bookkeeping clocks cannot reach our events, since a simulated engine runs on its own Env. libnghttp2
-// is told the world's time. What no symbol reaches is not caught: rdtsc, rdrand, system calls made by
+// and libssl are told the world's time. What no symbol reaches is not caught: rdtsc, rdrand, system calls made by
 // hand, calls inside libc.
 //
 // Not in sanitizer builds, which have interceptors of their own.

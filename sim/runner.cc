@@ -101,6 +101,8 @@ class Run {
 
  private:
   Result<> pin(const std::string& name, const std::string& value) {
+    if (name == "secure" && value != "on" && scenario_ && scenario_->spec.contains("secure=on"))
+      return fail(ErrorCode::kInvalid, fmt::format("scenario {} needs secure=on", scenario_->name));
     const auto number = parse_number(value);
     for (const Bound& bound : kBounds) {
       if (bound.name != name || !number) continue;
@@ -164,6 +166,7 @@ class Run {
   Result<> build() {
     world_ = std::make_unique<World>(options_.seed, world_options_);
     world_->stop_at(options_.until);
+    if (state_.workload.secure) state_.authority = std::make_shared<Authority>(options_.seed);
     if (options_.record_to > 0) world_->trace().record(options_.record_from, options_.record_to);
     state_.true_time = [](void* world) {
       return Time::from_nanos(static_cast<World*>(world)->now().nanos());

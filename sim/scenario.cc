@@ -438,7 +438,7 @@ void Stage::finish() {
 
 std::vector<Scenario> scenarios() {
   std::vector<Scenario> all;
-  for (auto part : {election_scenarios(), log_scenarios(), read_scenarios(), disk_scenarios(),
+  for (auto part : {access_scenarios(), election_scenarios(), log_scenarios(), read_scenarios(), disk_scenarios(),
                     damage_scenarios(), snapshot_scenarios(), quiescence_scenarios(),
                     lease_scenarios(), time_scenarios(), away_scenarios(), members_scenarios(),
                      addresses_scenarios(), learners_scenarios(), slow_scenarios(),

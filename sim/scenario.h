@@ -220,6 +220,12 @@ class Stage final : private ClusterListener {
   void roll_back(size_t node, const DiskImage& image) {
     if (going()) cluster_.roll_back(node, image);
   }
+  // For clients of the scenario's own: `task` runs at once, on the judge's machine.
+  void as_client(const std::function<void(Host&)>& task) {
+    world_.in_turn(cluster_.judge_handle(), [&] { task(world_.host(cluster_.judge_handle())); });
+  }
+  const Address& address(size_t node) const { return cluster_.address(node); }
+  Authority& authority() { return *workload_.authority; }  // with secure=on
   void stop_clients() { cluster_.stop_clients(); }
   // Called for every message that a replica is about to send, in its node's turn; to act, soon().
   void on_message(std::function<void(size_t node, const raft::Message&)> hook) {
@@ -273,7 +279,7 @@ inline constexpr std::string_view kScenarioSpec =
     "net.place=rack,raft-pace-percent=100,lulls=off,in-flight-max=65536,founding-disturbed=off,"
     "journal-batch-bytes=4194304,copy-forward-segments=3,"
     "answer-bytes-max=16777216,vacancies=0,flushes-take-time=off,older-programs=0,counters=0,"
-    "door=native,locks=0,sequences=0,ephemerals=0,watches=0,"
+    "secure=off,door=native,locks=0,sequences=0,ephemerals=0,watches=0,"
     "bank=0,append=0,skew=0,counter=0,inserts=0,append-si=0,scripts=0,"
     "crash-flushing=off,deposed-lose-state=off,restarts-elsewhere=off";
 
@@ -288,6 +294,7 @@ std::span<const Unsteered> unsteered();
 const Scenario* find_scenario(std::string_view name);
 
 // Where they are told: sim/scenarios/*.cc.
+std::span<const Scenario> access_scenarios();
 std::span<const Scenario> election_scenarios();
 std::span<const Scenario> log_scenarios();
 std::span<const Scenario> read_scenarios();

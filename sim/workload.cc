@@ -128,7 +128,8 @@ Workload draw_workload(Spec& spec) {
   w.mix.compare_value = weight("mix.if-value", 40, 5, 50);
   w.mix.compare_revision = weight("mix.if-revision", 40, 5, 50);
   w.mix.both_compares = weight("mix.if-both", 70, 2, 10);
-  if (w.mix.set == 0) w.mix.set = 10;  // something must be written, or the run says nothing
+  if (w.mix.set == 0) w.mix.set = 10;      // something must be written, or the run says nothing
+  w.secure = spec.flag("secure", 2, 100);  // seldom, because handshakes are dear
   const std::string door =
       spec.choice("door", {{"native", 91}, {"http", 2}, {"grpc", 2}, {"mixed", 2}, {"redis", 3}});
   w.door = door == "http"    ? Door::kHttp

@@ -20,6 +20,7 @@
 
 #include "kahuna/client/client.h"
 #include "runtime/host.h"
+#include "sim/authority.h"
 #include "sim/history.h"
 #include "sim/spec.h"
 
@@ -56,6 +57,7 @@ inline constexpr uint16_t kHttpPort = 8081, kRedisPort = 6379;
 struct Workload {
   OperationMix mix;              // of registers
   Door door = Door::kNative;
+  bool secure = false;  // nodes have TLS and users, and the clients are root
   std::vector<uint32_t> shares;  // of families(), beside the mix
   uint64_t total() const {
     return std::accumulate(shares.begin(), shares.end(), uint64_t{mix.total()});
@@ -94,6 +96,7 @@ Workload draw_workload(Spec& spec);
 // What all clients of a run share.
 struct WorkloadState {
   Workload workload;
+  std::shared_ptr<Authority> authority;  // null unless the workload is secure
   History history;
   uint32_t clients = 0;  // client library instances so far
   // Revisions and values last seen, by key number: conditions aim at them, so that they often hold.

@@ -89,6 +89,10 @@ class ClientDriver::Impl final : public Issuer {
       options.in_flight_max = workload().in_flight_max;
       options.unsent_bytes_max = workload().unsent_bytes_max;
     }
+    if (state_.authority) {
+      options.tls = options_.tls ? options_.tls : state_.authority->context({.name = "root"});
+      if (number_ % 2 == 1) options.credentials = {"root", Authority::kRootPassword};
+    }
     client_number_ = state_.clients++;
     options.entity = client_number_;
     client_ = client::Client::create(host_, options);

@@ -68,6 +68,8 @@ class Bench {
       client_options.timeout = connect.timeout;
       client_options.entity = i;
       client_options.ephemeral = connect.ephemeral;
+      client_options.tls = connect.security.tls;
+      client_options.credentials = connect.security.credentials;
       clients_.push_back(make_client(world.host(), client_options, options.protocol));
     }
   }

@@ -24,7 +24,8 @@ class WatchBench {
       : world_(world), clock_(*world.host().clock), options_(options) {
     const size_t clients = options.connections / kWatchesPerClient + 2;
     for (size_t i = 0; i < clients; ++i) {
-      client::Options how{.endpoints = connect.endpoints, .timeout = connect.timeout, .entity = i};
+      client::Options how = client_options(connect, i);
+      how.ephemeral = false;
       clients_.push_back(client::Client::create(world.host(), how));
     }
   }

@@ -182,6 +182,8 @@ class LocalCluster {
     if (log < 0) {
       return fail(ErrorCode::kIo, "cannot write " + child.log + ": " + std::strerror(errno));
     }
+    // These are meant for verbs that ask another cluster.
+    for (const char* name : {"KAHUNA_TLS_CA", "KAHUNA_TLS_CERT", "KAHUNA_TLS_KEY"}) ::unsetenv(name);
     const pid_t parent = ::getpid();
     const pid_t pid = ::fork();
     if (pid == 0) {

@@ -11,6 +11,7 @@
 #include <variant>
 #include <vector>
 
+#include "kahuna/cli/security.h"
 #include "runtime/host.h"
 
 namespace kahuna::cli {
@@ -24,6 +25,7 @@ enum Status : int {
   kUnavailable = 3,  // not done: no node or no quorum reachable, or no answer in time
   kUnknown = 4,      // sent, outcome not known
   // console::kOutputLost = 5: done, but standard output took no answer
+  kRefused = 6,  // not done: credentials or a right are missing
 };
 
 struct ConnectOptions {
@@ -31,6 +33,7 @@ struct ConnectOptions {
   Duration timeout = Duration::seconds(5);
   bool json = false;
   bool ephemeral = false;
+  ClientSecurity security;
 };
 
 struct PutOptions {
@@ -148,6 +151,7 @@ struct ServerOptions {
   Duration retention = Duration::seconds(600);
   uint32_t revisions = 16;
   std::string log_level = "info";
+  ServerSecurity security;
 };
 
 // A verb of verbs/verb.h, which has its own words.

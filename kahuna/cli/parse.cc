@@ -23,7 +23,7 @@ constexpr uint16_t kLocalHttpPort = 8081, kLocalRedisPort = 2074;
 constexpr const char* kExitStatuses =
     "Exit status: 0 done; 1 no such key, or a condition did not hold; 2 wrong usage;\n"
     "3 not done (nobody reachable, or no answer in time); 4 sent, outcome unknown;\n"
-    "5 the answer could not be written to standard output.";
+    "5 the answer could not be written to standard output; 6 credentials or a right are missing.";
 
 constexpr const char* kAsOfHelp =
     "what was there then: 10m (ago), 2026-12-21T08:30:00Z, or a version as --json prints it";
@@ -99,6 +99,23 @@ Result<std::string> config_path(int argc, char** argv) {
   }
   RETURN_IF_ERROR(assign(path, Setting::kPath, path, where));
   return path;
+}
+
+void declare_security(ServerSettings& settings, ServerSecurity& raw) {
+  const auto file = [&](const std::string& flag, std::string& path, const std::string& help) {
+    settings.add(flag, path, help, Setting::kPath);
+  };
+  file("tls-cert", raw.native.certificate,
+       "this node's certificate (PEM), with OU=kahuna-node and its name as CN; turns TLS on for all ports");
+  file("tls-key", raw.native.key, "its private key");
+  file("tls-ca", raw.native.authorities, "certificates of the CAs that sign those of nodes and users");
+  file("http-tls-cert", raw.http.certificate, "another certificate for the port of --http");
+  file("http-tls-key", raw.http.key, "its private key");
+  file("redis-tls-cert", raw.redis.certificate, "another certificate for the port of --redis");
+  file("redis-tls-key", raw.redis.key, "its private key");
+  settings.add("without-tls", raw.without_tls, "http, redis or http,redis: ports that stay without TLS");
+  file("root-password-file", raw.root_password_file, "file with the password of the user root; turns users on");
+  file("audit-log", raw.audit_log, "file to which the audit log is appended (none: stderr)");
 }
 
 // `called`: it is the server that is to be run.
@@ -180,6 +197,7 @@ Result<> declare_server(CLI::App& app, RawServer& raw, bool called, int argc, ch
                "seconds for which keys can be read as they were (--as-of); the same on all nodes");
   settings.add("revisions", raw.revisions,
                "revisions of each key that are kept beyond that, for 'kahuna history'");
+  declare_security(settings, raw.security);
   settings.add("log-level", raw.log_level, "error | warn | info, to stderr");
   RETURN_IF_ERROR(refuse_unknown_keys(path, config, settings.keys()));
   return settings.outcome();
@@ -190,16 +208,33 @@ struct RawConnect {
   double timeout_s = 5;
   bool json = false;
   bool ephemeral = false;
+  ClientSecurity::Settings security = client_security_of_environment();
+  std::optional<ClientSecurity> loaded;  // by the shell, which asks for a password once
 };
 
 RawConnect raw_of(const ConnectOptions& options) {
   RawConnect raw{.endpoints = "",
                  .timeout_s = static_cast<double>(options.timeout.nanos()) / 1e9,
                  .json = options.json,
-                 .ephemeral = options.ephemeral};
+                 .ephemeral = options.ephemeral,
+                 .security = options.security.settings,
+                 .loaded = options.security};
   for (const Address& endpoint : options.endpoints)
     raw.endpoints += (raw.endpoints.empty() ? "" : ",") + to_string(endpoint);
   return raw;
+}
+
+void declare_security(CLI::App& app, ClientSecurity::Settings& raw) {
+  const auto add = [&](const char* flag, const char* variable, std::string& target, const char* help) {
+    show_environment(setting(app.add_option(flag, target, help), Setting::kPath)->group("Security"), variable);
+  };
+  add("--tls-ca", "KAHUNA_TLS_CA", raw.files.authorities, "certificate of the CA to trust; turns TLS on");
+  add("--tls-cert", "KAHUNA_TLS_CERT", raw.files.certificate, "certificate whose CN names the user");
+  add("--tls-key", "KAHUNA_TLS_KEY", raw.files.key, "its private key");
+  add("--user", "KAHUNA_USER", raw.user, "name of the user");
+  add("--password-file", "KAHUNA_PASSWORD_FILE", raw.password_file,
+      "file with the password (none: KAHUNA_PASSWORD, or the terminal)");
+  add("--token-file", "KAHUNA_TOKEN_FILE", raw.token_file, "file with a token (none: KAHUNA_TOKEN)");
 }
 
 // `keys`: the verb is about keys or locks.
@@ -216,6 +251,7 @@ void declare_connect(CLI::App& app, RawConnect& raw, bool keys = true) {
   if (keys)
     app.add_flag("--ephemeral", raw.ephemeral,
                  "keys and locks in memory only, which are lost when a node dies");
+  declare_security(app, raw.security);
   app.footer(kExitStatuses);
 }
 
@@ -234,6 +270,8 @@ Result<ConnectOptions> check_connect(const RawConnect& raw, bool named) {
   options.timeout = Duration::nanos(static_cast<int64_t>(raw.timeout_s * 1e9));
   options.json = raw.json;
   options.ephemeral = raw.ephemeral;
+  const bool is_loaded = raw.loaded && raw.loaded->settings == raw.security;
+  ASSIGN_OR_RETURN(options.security, is_loaded ? *raw.loaded : load_client_security(raw.security));
   return options;
 }
 

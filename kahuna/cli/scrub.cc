@@ -74,6 +74,7 @@ Result<std::vector<Scrubbed>> begin_all(World& world, client::Client& client,
                                    [&](const Scrubbed& s) { return s.name == node.name; });
     if (twice || (!name.empty() && node.name != name)) continue;
     node.last = tell(world, client, node.address, node.name, node.text);
+    if (!node.last && status_of(node.last.error().code) == kRefused) return fail(node.last.error());
     if (node.last) node.number = (*node.last)["scrub"].text;
     if (node.number == "0")
       node.last = fail(ErrorCode::kUnavailable, "the node is still starting; try again");

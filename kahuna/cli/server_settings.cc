@@ -67,6 +67,8 @@ Result<ServerOptions> check_server(const RawServer& raw) {
                                          raw.listen);
   }
   RETURN_IF_ERROR(check_addresses(options));
+  ASSIGN_OR_RETURN(options.security,
+                   check_server_security(raw.security, options.founders.size() == 1));
   if (raw.partitions < 1 || raw.partitions > 16'384) {
     return fail(ErrorCode::kInvalid, "--partitions must be 1..16384");
   }

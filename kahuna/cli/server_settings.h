@@ -22,6 +22,7 @@ struct RawServer {
            election_timeout_ms_max = 1'000, heartbeat_ms = 100, flush_mib = 64, log_keep_mib = 64,
            snapshot_mib_per_second = 16, scrub_mib_per_second = 16, scrub_interval_s = 86'400,
            retention_s = 600, revisions = 16;
+  ServerSecurity security;
 };
 
 // kInvalid says which setting to change, and to what.

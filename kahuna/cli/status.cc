@@ -126,6 +126,9 @@ std::vector<std::string> row_of(const NodeStatus& node) {
 
 int run_verb(World& world, const ConnectOptions& connect, const StatusOptions&) {
   const std::vector<NodeStatus> nodes = Survey(world, connect).run();
+  for (const NodeStatus& node : nodes)
+    if (!node.json && status_of(node.json.error().code) == kRefused)
+      return failed(node.json.error(), connect);
   size_t reached = 0;
   std::vector<std::vector<std::string>> rows = {
       {"NAME", "ADDRESS", "STATE", "LEADS", "PEERS", "LOOPS", "BOOT", "NOTE"}};

@@ -35,6 +35,8 @@ Error with_advice(Error error, const ConnectOptions& connect) {
     error.text.replace(0, kClientClosed.size(), "not waited for any longer");
     return error;
   }
+  if (error.code == ErrorCode::kUnauthenticated)
+    error.text += "\n  credentials come from --user, --token-file or --tls-cert";
   // Of a file on this machine: the cluster was not asked.
   const bool is_local = error.code == ErrorCode::kNotFound || error.code == ErrorCode::kIo;
   if (status_of(error.code) != kUnavailable || error.code == ErrorCode::kNoSpace || is_local)
@@ -51,6 +53,7 @@ Error with_advice(Error error, const ConnectOptions& connect) {
 
 int status_of(ErrorCode code) {
   if (did_it_happen(code) == Happened::kUnknown) return kUnknown;
+  if (code == ErrorCode::kUnauthenticated || code == ErrorCode::kDenied) return kRefused;
   if (code == ErrorCode::kInvalid || code == ErrorCode::kTooLarge) return kUsage;
   return kUnavailable;
 }

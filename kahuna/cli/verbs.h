@@ -45,14 +45,19 @@ Result<T> ask(World& world, client::Client& client, Start start) {
   return *std::move(answer);
 }
 
+inline client::Options client_options(const ConnectOptions& connect, uint64_t entity = 0) {
+  return {.endpoints = connect.endpoints,
+          .timeout = connect.timeout,
+          .entity = entity,
+          .ephemeral = connect.ephemeral,
+          .tls = connect.security.tls,
+          .credentials = connect.security.credentials};
+}
+
 // One for a whole verb: it keeps its connections, and what it learned of leaders.
 inline std::shared_ptr<client::Client> make_client(World& world, const ConnectOptions& connect) {
   if (auto shared = world.shared_client(connect)) return shared;
-  client::Options options;
-  options.endpoints = connect.endpoints;
-  options.timeout = connect.timeout;
-  options.ephemeral = connect.ephemeral;
-  return client::Client::create(world.host(), options);
+  return client::Client::create(world.host(), client_options(connect));
 }
 
 template <class T, class Start>

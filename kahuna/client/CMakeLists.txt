@@ -1,3 +1,3 @@
 # The C++ client. May include: runtime, schemas, net's codecs, partition/position.h, txn, script/text.h.
-kahuna_library(kahuna_client DEPENDS kahuna_txn kahuna_script kahuna_partition kahuna_runtime kahuna_codec kahuna_schemas flatbuffers::flatbuffers)
+kahuna_library(kahuna_client DEPENDS kahuna_access kahuna_txn kahuna_script kahuna_partition kahuna_runtime kahuna_codec kahuna_schemas flatbuffers::flatbuffers)
 add_subdirectory(doors)

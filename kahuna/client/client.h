@@ -18,7 +18,9 @@
 #include <string_view>
 #include <vector>
 
+#include "kahuna/access/credentials.h"
 #include "kahuna/txn/asks.h"
+#include "net/codec/tls.h"
 #include "runtime/callback.h"
 #include "runtime/error.h"
 #include "runtime/host.h"
@@ -41,6 +43,10 @@ struct Options {
   // All that this client asks for is about ephemeral keys and locks. They have names of their own, live in
   // the memory of the nodes that lead their partitions, and are lost when such a node dies.
   bool ephemeral = false;
+  // The authorities to trust, and perhaps a certificate of this client. Null: no TLS.
+  std::shared_ptr<const tls::Context> tls;
+  // Refusals end operations with kUnauthenticated or kDenied.
+  access::Credentials credentials;
 };
 
 using txn::Item;

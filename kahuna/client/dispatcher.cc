@@ -547,7 +547,7 @@ void Dispatcher::attempt_failed(Operation& operation, const wire::Response& resp
   if (text.size() > kErrorTextBytesMax) text.resize(kErrorTextBytesMax);
   const Next next = judge(operation, code);
   if (next == Next::kFinish || operation.asks_a_node()) {
-    const bool known = response.error() <= static_cast<uint8_t>(ErrorCode::kRemoved);
+    const bool known = response.error() <= static_cast<uint8_t>(ErrorCode::kDenied);
     Error error =
         operation.maybe_executed
             ? Error(ErrorCode::kUnknown, text + "; it may have happened: read before writing again")

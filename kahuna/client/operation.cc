@@ -48,6 +48,8 @@ Next judge(Operation& operation, ErrorCode code) {
     case ErrorCode::kWrongCluster:
     case ErrorCode::kRolledBack:
     case ErrorCode::kRemoved:
+    case ErrorCode::kUnauthenticated:
+    case ErrorCode::kDenied:
     case ErrorCode::kDamaged:
     case ErrorCode::kIo:
     case ErrorCode::kInUse:

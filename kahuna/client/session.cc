@@ -54,11 +54,20 @@ void Session::connected(Result<std::unique_ptr<Stream>> stream) {
   CHECK_EQ(state_, State::kConnecting);
   if (!stream) return lose(stream.error());
   enter(State::kGreeting);
+  if (options_.tls)
+    stream = tls::as_client(host_, std::move(*stream), *options_.tls, address_.host);
   connection_ = std::make_unique<codec::FrameConnection>(
       *host_.scheduler, std::move(*stream), *this,
       codec::FrameConnection::Options{options_.unsent_bytes_max});
   flatbuffers::FlatBufferBuilder builder(128);
+  flatbuffers::Offset<flatbuffers::String> user, secret;
+  if (!options_.credentials.empty()) {
+    user = builder.CreateString(options_.credentials.user);
+    secret = builder.CreateString(options_.credentials.secret);
+  }
   wire::HelloBuilder greeting(builder);
+  greeting.add_user(user);
+  greeting.add_secret(secret);
   greeting.add_protocol(kProtocol);
   greeting.add_role(wire::Role::Client);
   greeting.add_cluster(owner_.expected_cluster().value());
@@ -71,7 +80,9 @@ void Session::connected(Result<std::unique_ptr<Stream>> stream) {
   if (Result<> sent = connection_->send(codec::FrameKind::kHello, hello); !sent) {
     return lose(sent.error());
   }
-  greeting_timer_ = host_.clock->call_at(host_.clock->now() + options_.connect_timeout, [this] {
+  // Handshakes queue up when many clients connect at once. Giving up early would add to the queue.
+  const Duration patience = options_.connect_timeout * (options_.tls ? 3 : 1);
+  greeting_timer_ = host_.clock->call_at(host_.clock->now() + patience, [this] {
     greeting_timer_ = 0;
     SOMETIMES(client_greeting_unanswered);
     lose(Error(ErrorCode::kTimeout, to_string(address_) + " accepted but did not answer"));

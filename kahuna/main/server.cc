@@ -22,6 +22,7 @@
 #include "kahuna/gateway/redis/server.h"
 #include "kahuna/main/descriptors.h"
 #include "kahuna/main/loop_world.h"
+#include "kahuna/main/protection.h"
 #include "kahuna/node/node.h"
 #include "kahuna/partition/state_machine.h"
 #include "net/sockets.h"
@@ -61,8 +62,9 @@ gateway::http::Limits port_limits(const cli::ServerOptions& options,
 }
 
 node::Options node_options(const cli::ServerOptions& options, const cli::Advertised& advertised,
-                           const Descriptors& descriptors) {
+                           const Descriptors& descriptors, Protection& protection) {
   node::Options result;
+  result.security = protection.of_node();
   result.open_door = gateway::open_native;
   // A synced 4 KiB write past the page cache is the quickest way to a durable entry.
   result.journal.direct = true;
@@ -77,9 +79,11 @@ node::Options node_options(const cli::ServerOptions& options, const cli::Adverti
   result.sessions_max = descriptors.clients;
   const gateway::http::Limits limits = port_limits(options, descriptors);
   if (options.http)
+    result.fronts.push_back(protection.around_http(
+        gateway::http::open_http(*options.http, gateway::http::make_root, limits)));
+  if (options.redis)
     result.fronts.push_back(
-        gateway::http::open_http(*options.http, gateway::http::make_root, limits));
-  if (options.redis) result.fronts.push_back(gateway::redis::open_redis(*options.redis, limits));
+        protection.around_redis(gateway::redis::open_redis(*options.redis, limits)));
   result.sessions_max -= result.fronts.size() * (limits.connections_max + limits.refused_max);
   result.sessions_spare = descriptors.nodes;
   // Some segments are always there, and some more while others are emptied.
@@ -167,6 +171,10 @@ class Server {
         log_(*world.host().clock, options.log_level) {}
 
   int run() {
+    if (const Result<> opened = protection_.open(); !opened) {
+      std::fprintf(stderr, "kahuna: %s\n", opened.error().text.c_str());
+      return cli::kUsage;
+    }
     const net::Loop& loop = world_.loop();
     if (!loop.fallback_reason().empty()) {
       log_.warn("io-fallback",
@@ -181,7 +189,7 @@ class Server {
     if (!advertised_.warning.empty()) log_.warn("address", {{"text", advertised_.warning}});
     world_.on_signal([this](int number) { on_signal(number); });
     started_ = world_.host().clock->now();
-    node::Options options = node_options(options_, advertised_, descriptors_);
+    node::Options options = node_options(options_, advertised_, descriptors_, protection_);
     options.on_disk_full = [this](std::string_view why) {
       if (why.empty())
         log_.info("disk-has-room", {{"text", "the disk has room again: this node takes writes"}});
@@ -301,6 +309,7 @@ class Server {
   const cli::Advertised& advertised_;
   const Descriptors& descriptors_;
   cli::Log log_;
+  Protection protection_{world_.host(), options_, log_};
   std::unique_ptr<node::Node> node_;
   std::optional<Error> fatal_;
   Time started_;

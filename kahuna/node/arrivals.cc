@@ -106,7 +106,10 @@ Result<> Arrivals::judge(const Hello& hello, const Hello& own, bool news) {
 }
 
 void Arrivals::greet(Session& session, uint64_t id, ByteView payload) {
-  const auto hello = decode_hello(payload);
+  auto hello = decode_hello(payload);
+  if (hello && hello->role != wire::Role::Client)
+    if (auto proven = hooks_.judge_certificate(*hello, *session.connection); !proven)
+      hello = fail(std::move(proven.error()));
   Hello answer = hooks_.greeting();
   const bool news = hello && hooks_.brings_news(*hello);
   const Result<> accepted = hello ? judge(*hello, answer, news) : fail(hello.error());
@@ -121,10 +124,11 @@ void Arrivals::greet(Session& session, uint64_t id, ByteView payload) {
   session.hears_members = hello->hears_members && hello->role == wire::Role::Client;
   if (!answer.members.empty()) session.told = answer.roster_revision;
   if (door_)
-    session.client = door_->open(*session.connection, hello->role != wire::Role::Client,
-                                 [this, id, alive = std::weak_ptr<char>(alive_)] {
-                                   if (!alive.expired()) close_soon(id);
-                                 });
+    session.client =
+        door_->open(*session.connection, hello->role != wire::Role::Client, hello->credentials,
+                    [this, id, alive = std::weak_ptr<char>(alive_)] {
+                      if (!alive.expired()) close_soon(id);
+                    });
   hooks_.hear(*hello);
   if (hello->role == wire::Role::Client || news) return;
   session.node = hello->node;

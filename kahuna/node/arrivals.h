@@ -24,6 +24,9 @@ class Arrivals final : public codec::FrameConnection::Owner {
     virtual ~Hooks() = default;
     virtual Hello greeting() const = 0;
     virtual Revision roster_revision() const = 0;
+    // Why the connection may not speak for the node that has greeted (gate/gate.h).
+    virtual Result<> judge_certificate(const Hello& hello,
+                                       const codec::FrameConnection& connection) = 0;
     // Why that node is not listened to.
     virtual Result<> judge(const Hello& hello) const = 0;
     // It is no member that this node knows, and knows of later members.

@@ -128,6 +128,11 @@ void Dialer::on_frame(codec::FrameConnection&, codec::FrameKind kind, ByteView p
   std::string why = kStrangeAnswer;
   if (!up_ && kind == codec::FrameKind::kHello) {
     auto hello = decode_hello(payload);
+    if (auto proven = hello ? hooks_.judge_certificate(*hello, *connection_) : Result<>();
+        !proven) {
+      back_off_ = kBackOffMax;
+      return drop(std::move(proven.error().text));
+    }
     if (hello && hello->refused.empty()) {
       host_.clock->cancel(timer_);
       timer_ = 0;

@@ -6,6 +6,7 @@
 #include <functional>
 #include <memory>
 
+#include "kahuna/access/credentials.h"
 #include "net/codec/frame.h"
 #include "runtime/fiber.h"
 
@@ -26,6 +27,7 @@ class Door {
   // `connection` outlives the session. `forwards`: it is another node's. `close` closes it soon,
   // with the session.
   virtual std::unique_ptr<Session> open(codec::FrameConnection& connection, bool forwards,
+                                        const access::Credentials& credentials,
                                         Callback<void()> close) = 0;
 };
 

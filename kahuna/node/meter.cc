@@ -10,6 +10,8 @@ Ending ending_of(ErrorCode code) {
     case ErrorCode::kInvalid:
     case ErrorCode::kTooLarge:
     case ErrorCode::kVersion:
+    case ErrorCode::kUnauthenticated:
+    case ErrorCode::kDenied:
     case ErrorCode::kNotFound: return Ending::kRefused;
     default: break;
   }

@@ -14,6 +14,7 @@
 #include "kahuna/engine/engine.h"
 #include "kahuna/journal/journal.h"
 #include "kahuna/node/door.h"
+#include "kahuna/node/gate/security.h"
 #include "kahuna/node/meter.h"
 #include "kahuna/node/slow_disk.h"
 #include "kahuna/partition/state_machine.h"
@@ -115,6 +116,7 @@ struct Options {
   // The front door for clients of the native protocol. Empty: the node talks to nodes only.
   OpenDoor open_door;
   std::vector<OpenFront> fronts;  // for other protocols
+  Security security;
   // Opens the engine in that directory inside the node's: `engine_dir`, or one beside it.
   std::string engine_dir = "engine";
   OpenEngine open_engine;

@@ -20,7 +20,7 @@ Result<> NodeImpl::boot(Suspend s) {
   RETURN_IF_ERROR(open_engine(s));
   RETURN_IF_ERROR(open_journals(s));
   ASSIGN_OR_RETURN(listener_, once_free(s, [this] {
-                     return host_.network->listen(
+                     return gate_.native_host().network->listen(
                          options_.listen, [this](std::unique_ptr<Stream> stream) {
                            peers_.arrivals().accept(std::move(stream));
                          });
@@ -104,6 +104,7 @@ Result<> NodeImpl::start_groups(Suspend s) {
   }
   map_.open(founding.partitions);
   horizon_.open(*engine_);
+  gate_.directory.update();
   service_.open(map_.map(), identity_->node());
   RETURN_IF_ERROR(peers_.open(s));
   shards_.begin();

@@ -5,6 +5,7 @@
 
 #include "kahuna/node/blocks.h"
 #include "kahuna/node/coordinator.h"
+#include "kahuna/node/gate/gate.h"
 #include "kahuna/node/horizon.h"
 #include "kahuna/node/leases.h"
 #include "kahuna/node/listing.h"
@@ -52,7 +53,8 @@ class NodeImpl final : public Node,
         shards_(host_, *this, options_, observer),
         map_(*this),
         service_(host_, shards_, *this, options_),
-        peers_(host_, *this, options_, identity_, *this, map_, shards_, service_),
+        gate_(host_, options_.security, *this, service_, [this] { return peers_.connected(); }),
+        peers_(gate_.native_host(), *this, options_, identity_, *this, map_, shards_, service_),
         timestamps_(host_, service_, [this] { return peers_.connected(); }),
         oracle_(host_, shards_, *this, [this] { return peers_.wall(); }),
         horizon_(host_, *this, *this, options_.retention, options_.limits.revisions),
@@ -147,6 +149,7 @@ class NodeImpl final : public Node,
     map_.update();
     peers_.on_meta_applied();
     horizon_.update();
+    gate_.directory.update();
   }
   void on_leader(PartitionId partition) override {
     if (partition == kMetaPartition) timestamps_.look_again();
@@ -182,6 +185,7 @@ class NodeImpl final : public Node,
   void collect_status(Callback<void(const NodeStatus&)> done) override;
   Result<std::optional<partition::Command>> meta_command(const Request& request) override {
     if (request.kind() == kMembersRequest) return peers_.members_command(request.command.key);
+    if (request.kind() == kUsersRecordRequest) return gate_.directory.command(request);
     return horizon_.hold_command(request);
   }
   void issue_timestamp(Timestamp above, Callback<void(Result<Timestamp>)> done) override {
@@ -318,6 +322,7 @@ class NodeImpl final : public Node,
   Shards shards_;
   PartitionMap map_;
   Service service_;
+  Gate gate_;
   Peers peers_;
   Timestamps timestamps_;
   Oracle oracle_;

@@ -106,6 +106,7 @@ class Peers final : public Arrivals::Hooks,
   Hello greeting() const override;
   Revision roster_revision() const override { return roster().revision; }
   Result<> judge(const Hello& hello) const override;
+  Result<> judge_certificate(const Hello& hello, const codec::FrameConnection& connection) override;
   bool brings_news(const Hello& hello) const override;
   void on_node_greeted(const Hello& hello) override;
   void on_node_heard(NodeId node) override { signs_.heard(node); }

@@ -1,6 +1,7 @@
 // Which nodes are listened to, and what their batches bring.
 #include <algorithm>
 
+#include "kahuna/node/gate/gate.h"
 #include "kahuna/node/peers.h"
 #include "runtime/probe.h"
 
@@ -30,6 +31,10 @@ Hello Peers::greeting(const Dialer& dialer) const {
   Hello hello = greeting();
   if (dialer.for_requests()) hello.role = wire::Role::Forwarder;
   return hello;
+}
+
+Result<> Peers::judge_certificate(const Hello& hello, const codec::FrameConnection& connection) {
+  return service_.gate().judge_node(hello, connection, greeting().members);
 }
 
 Result<> Peers::judge(const Hello& hello) const {

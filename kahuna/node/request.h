@@ -3,6 +3,7 @@
 #pragma once
 
 #include <cstdint>
+#include <memory>
 #include <optional>
 #include <string>
 
@@ -20,6 +21,11 @@ inline constexpr partition::CommandKind kStatusRequest{6}, kMoveLeaderRequest{7}
 // kNotSet with the body "locked".
 inline constexpr Timestamp kImpatient{1};
 
+// About users and roles (gate/directory.h): from a client to any node, and from there to the leader of meta.
+inline constexpr partition::CommandKind kUsersRequest{70}, kUsersRecordRequest{71};
+
+class Caller;  // gate/caller.h
+
 struct Request {
   // Of queries kind, key and body only. Scan: `key` is the bucket. MoveLeader: the name of the node
   // that is to lead. Members: a wish (roster.h). Scrub: the name of the node that is to begin. Hold: its
@@ -36,6 +42,8 @@ struct Request {
   bool ephemeral = false;  // of the partition's ephemeral half (ephemeral.h)
   bool own = false;        // asked by a part of this node, on behalf of a client
   bool again = false;      // an earlier attempt may have been executed
+  std::shared_ptr<Caller>
+      caller;  // of a script or a kUsersRequest, on the node that it entered; null: trusted
 
   partition::CommandKind kind() const { return command.kind; }
 };

@@ -4,6 +4,7 @@
 #include <utility>
 
 #include "kahuna/node/await_until.h"
+#include "kahuna/node/gate/rights.h"
 #include "kahuna/node/script_run.h"
 #include "kahuna/node/script_turn.h"
 #include "kahuna/partition/position.h"
@@ -147,6 +148,9 @@ void Scripts::begin(Request&& request, const std::string& hash, Program program,
   asked->settings = *settings;
   if (auto sound = look_over(*asked); !sound)
     return asked->done(wrong(std::move(sound.error().text)));
+  if (Caller* caller = asked->request.caller.get())
+    if (auto allowed = judge_rights(*caller, *asked->program, asked->parameters); !allowed)
+      return asked->done(refused(std::move(allowed.error())));
   asked->deadline = world_.host.clock->now() +
                     std::min(Duration::millis(settings->timeout_ms), asked->request.timeout);
 

@@ -2,6 +2,7 @@
 
 #include <algorithm>
 
+#include "kahuna/node/gate/gate.h"
 #include "kahuna/node/roster.h"
 #include "kahuna/node/status.h"
 #include "kahuna/node/txn_locks.h"
@@ -29,6 +30,7 @@ Error leaderless(PartitionId id) {
 }
 
 bool writes(CommandKind kind) {
+  if (kind == kUsersRecordRequest) return true;
   const partition::Kind* known = partition::find_kind(kind);
   return kind == kMembersRequest || kind == kHoldRequest || kind == kScriptRequest || (known && known->writes());
 }
@@ -205,6 +207,12 @@ void Service::ask(Request& request, Origin origin) {
     return answer_door_(std::move(request), [origin = std::move(origin)](Response&& response) {
       origin.answer(std::move(response));
     });
+  if (request.kind() == kUsersRequest)
+    return gate_->ask(std::move(request), [origin = std::move(origin)](Response&& response) {
+      origin.answer(std::move(response));
+    });
+  if (request.kind() == kUsersRecordRequest && (request.own || request.forwarded))
+    return is_open() ? change_meta(request, std::move(origin)) : refuse(origin, Directory::not_current());
   if (request.kind() == kScrubRequest)
     return origin.answer(Response{.status = hooks_.scrub(command.key)});
   if (auto sound = judge(request); !sound) return refuse(origin, std::move(sound.error()));

@@ -31,6 +31,7 @@
 namespace kahuna::node {
 
 struct NodeStatus;  // status.h
+class Gate;         // gate/gate.h
 
 class Service {
  public:
@@ -155,6 +156,13 @@ class Service {
   size_t answer_bytes_max() const { return options_.answer_bytes_max; }
   size_t deadlines() const { return dated_; }
   Meter& meter() { return meter_; }
+  Gate& gate() { return *gate_; }
+  void set_gate(Gate& gate) { gate_ = &gate; }
+  // Answers and counts a request that the gate has refused.
+  void turn_away(const Request& request, const CountedPtr<Asker>& asker, uint64_t id, Error error) {
+    meter_.begin(operation_of(request.kind())).end(ending_of(error.code));
+    asker->answer(id, {.error = std::move(error)});
+  }
   void collect_status(Callback<void(const NodeStatus&)> done) {
     hooks_.collect_status(std::move(done));
   }
@@ -228,6 +236,7 @@ class Service {
 
   Waiting<Pending> pending_;
   AnswerDoor answer_door_;
+  Gate* gate_ = nullptr;
   bool closed_ = false;
   Callback<void()> idle_;  // to be told when closed
   std::map<Time, std::vector<Token>>

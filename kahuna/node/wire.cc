@@ -59,6 +59,7 @@ Result<Hello> decode_hello(ByteView bytes) {
     return fail(ErrorCode::kVersion, "the other side is in a role that this one does not know");
   Hello h;
   h.role = w->role();
+  h.credentials = {flatbuffers::GetString(w->user()), flatbuffers::GetString(w->secret())};
   h.cluster = ClusterId(w->cluster());
   h.node = NodeId(w->node());
   if (w->boots() && w->boots()->size() > kBootsMax)

@@ -7,6 +7,7 @@
 #include <string>
 #include <vector>
 
+#include "kahuna/access/credentials.h"
 #include "kahuna/node/heard.h"
 #include "kahuna/node/identity.h"
 #include "kahuna/node/snapshot.h"
@@ -45,6 +46,7 @@ struct Hello {
   Revision roster_revision;
   bool hears_members = false;
   std::vector<HelloMember> members;
+  access::Credentials credentials;  // of a client; only decoded
 };
 
 std::string encode_hello(const Hello& hello);

@@ -66,6 +66,7 @@ void read_request(const wire::Request& r, Request& request) {
   request.at = r.at() != 0 ? Timestamp(r.at()) : kLatest;
   request.age = Timestamp(r.age());
   request.again = r.again();
+  request.caller.reset();
 }
 
 ByteView encode(const Request& request, uint64_t id, Watermark watermark,

@@ -115,6 +115,7 @@ class FrameConnection final : public StreamHandler {
   void pause_reading();
   void resume_reading();
   Address peer() const;
+  Certified certified() const { return stream_ ? stream_->certified() : Certified(); }
 
   void on_data(ByteView bytes) override;
   void on_writable() override;

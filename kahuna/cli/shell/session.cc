@@ -4,13 +4,15 @@
 
 #include <utility>
 
+#include "kahuna/cli/verbs.h"
 #include "kahuna/console/output.h"
 
 namespace kahuna::cli {
 namespace {
 
 bool are_alike(const ConnectOptions& a, const ConnectOptions& b) {
-  return a.endpoints == b.endpoints && a.timeout == b.timeout && a.ephemeral == b.ephemeral;
+  return a.endpoints == b.endpoints && a.timeout == b.timeout && a.ephemeral == b.ephemeral &&
+         a.security.settings == b.security.settings;
 }
 
 }  // namespace
@@ -18,11 +20,7 @@ bool are_alike(const ConnectOptions& a, const ConnectOptions& b) {
 std::shared_ptr<client::Client> Session::shared_client(const ConnectOptions& connect) {
   Kept& kept = are_alike(connect, connect_) ? usual_ : other_;
   if (kept.client && are_alike(connect, kept.connect)) return kept.client;
-  client::Options options;
-  options.endpoints = connect.endpoints;
-  options.timeout = connect.timeout;
-  options.ephemeral = connect.ephemeral;
-  options.entity = ++clients_;
+  const client::Options options = client_options(connect, ++clients_);
   kept = {.connect = connect, .client = client::Client::create(world_.host(), options)};
   // The verb goes on to ask, and hears that it is over.
   if (closed_) kept.client->close();

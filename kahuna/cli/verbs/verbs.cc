@@ -10,15 +10,17 @@
 #include "kahuna/cli/verbs/shell.h"
 #include "kahuna/cli/verbs/ttl.h"
 #include "kahuna/cli/verbs/txn.h"
+#include "kahuna/cli/verbs/users.h"
 #include "kahuna/cli/verbs/verb.h"
 #include "kahuna/cli/verbs/watch.h"
 
 namespace kahuna::cli {
 
 std::vector<std::shared_ptr<Verb>> make_verbs() {
-  return {add_verb(),   extend_verb(), persist_verb(), list_verb(),   history_verb(), hold_verb(),
-          lease_verb(), lock_verb(),   elect_verb(),   renew_verb(),  unlock_verb(),  locks_verb(),
-          seq_verb(),   watch_verb(),  txn_verb(),     script_verb(), shell_verb()};
+  return {add_verb(),    extend_verb(), persist_verb(), list_verb(),  history_verb(),
+          hold_verb(),   lease_verb(),  lock_verb(),    elect_verb(), renew_verb(),
+          unlock_verb(), locks_verb(),  seq_verb(),     watch_verb(), txn_verb(),
+          script_verb(), shell_verb(),  user_verb(),    role_verb()};
 }
 
 }  // namespace kahuna::cli

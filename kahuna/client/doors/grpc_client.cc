@@ -79,16 +79,17 @@ class GrpcClient final : public PointClient {
         std::to_string(std::clamp<int64_t>(request.timeout.millis(), 1, kTimeoutMsMax)) + "m";
     // The names and values of a request that waits for its turn are copied.
     nghttp2_nv fields[] = {field(":method", "POST"),
-                           field(":scheme", "http"),
+                           field(":scheme", options().tls ? "https" : "http"),
                            field(":path", method_of(request.kind).path),
                            field(":authority", authority_),
                            field("content-type", "application/grpc"),
                            field("te", "trailers"),
-                           field("grpc-timeout", timeout)};
-    fields[std::size(fields) - 1].flags = NGHTTP2_NV_FLAG_NO_COPY_NAME;
+                           field("grpc-timeout", timeout),
+                           field("authorization", authorization_)};
+    fields[std::size(fields) - 2].flags = NGHTTP2_NV_FLAG_NO_COPY_NAME;
+    const size_t count = std::size(fields) - (authorization_.empty() ? 1 : 0);
     const nghttp2_data_provider source = {{.ptr = this}, read_request};
-    const int32_t id =
-        nghttp2_submit_request(session_, nullptr, fields, std::size(fields), &source, nullptr);
+    const int32_t id = nghttp2_submit_request(session_, nullptr, fields, count, &source, nullptr);
     if (id >= 0) calls_[id] = {.kind = request.kind, .request = message(request)};
     return id;
   }
@@ -178,6 +179,9 @@ class GrpcClient final : public PointClient {
       return {is_refused ? ErrorCode::kUnavailable : ErrorCode::kUnknown,
               "the server has reset the request: " + std::string(nghttp2_http2_strerror(code))};
     }
+    constexpr int kPermissionDenied = 7, kUnauthenticated = 16;
+    if (call.status == kPermissionDenied) return {ErrorCode::kDenied, call.message};
+    if (call.status == kUnauthenticated) return {ErrorCode::kUnauthenticated, call.message};
     const bool is_wrong = call.status == kInvalidArgument || call.status == kUnimplemented;
     return {
         is_wrong ? ErrorCode::kInvalid : ErrorCode::kUnknown,
@@ -226,6 +230,7 @@ class GrpcClient final : public PointClient {
   }
 
   const std::string authority_;
+  const std::string authorization_ = authorization();
   nghttp2_session* session_ = nullptr;
   std::unordered_map<int32_t, Call> calls_;  // by stream
 };

@@ -1,5 +1,4 @@
-// Operations on single keys over gRPC, by the methods of KeyValuer. Each request is a stream of one HTTP/2 connection
-// without TLS.
+// Operations on single keys over gRPC, by the methods of KeyValuer. Each request is a stream of one HTTP/2 connection.
 #pragma once
 
 #include <memory>

@@ -60,7 +60,8 @@ class HttpClient final : public PointClient {
   HttpClient(Host& host, const Options& options, bool by_key)
       : PointClient(host, options, options.endpoints[options.entity % options.endpoints.size()],
                     "http"),
-        host_line_("host: " + to_string(endpoint()) + "\r\n"),
+        host_line_("host: " + to_string(endpoint()) + "\r\n" +
+                   (authorization().empty() ? "" : "authorization: " + authorization() + "\r\n")),
         first_(first_routes(options.ephemeral)),
         routes_(by_key && !options.ephemeral ? key_routes() : first_) {}
 
@@ -103,7 +104,12 @@ class HttpClient final : public PointClient {
       }
       const HttpAnswer answer{
           .status = number_in_base(rest.substr(9)), .etag = head.etag, .body = body};
-      answered(answered_++, asked.routes.read(asked.kind, answer));
+      if (answer.status == 401 || answer.status == 403)
+        answered(answered_++,
+                 fail(answer.status == 401 ? ErrorCode::kUnauthenticated : ErrorCode::kDenied,
+                      "the server says: " + body));
+      else
+        answered(answered_++, asked.routes.read(asked.kind, answer));
       if (head.connection == "close")
         sound = fail(ErrorCode::kClosed, "the server has ended the connection");
       asked_.pop_front();

@@ -2,6 +2,7 @@
 
 #include <algorithm>
 
+#include "kahuna/console/encoding.h"
 #include "runtime/bytes.h"
 #include "runtime/probe.h"
 
@@ -17,6 +18,9 @@ PointClient::PointClient(Host& host, const Options& options, Address endpoint, s
                            if (!*alive || broken_) return;
                            if (!stream) return break_off(stream.error());
                            stream_ = std::move(*stream);
+                           if (options_.tls)
+                             stream_ = tls::as_client(host_, std::move(stream_), *options_.tls,
+                                                      endpoint_.host);
                            stream_->set_handler(this);
                            flush();
                          });
@@ -25,6 +29,12 @@ PointClient::PointClient(Host& host, const Options& options, Address endpoint, s
 PointClient::~PointClient() {
   *alive_ = false;
   host_.clock->cancel(timer_);
+}
+
+std::string PointClient::authorization() const {
+  const auto& [user, secret] = options_.credentials;
+  if (user.empty()) return secret.empty() ? "" : "Bearer " + secret;
+  return "Basic " + console::base64(user + ":" + secret);
 }
 
 // --- operations ---

@@ -72,6 +72,8 @@ class PointClient : public Client, private StreamHandler {
   std::string& output() { return output_; }
   const Options& options() const { return options_; }
   const Address& endpoint() const { return endpoint_; }
+  // The value of HTTP's header; empty without credentials.
+  std::string authorization() const;
 
  private:
   using Done = Callback<void(Answer)>;

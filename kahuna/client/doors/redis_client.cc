@@ -45,6 +45,9 @@ Error error_of(const std::string& text) {
   if (text.starts_with("ERR outcome unknown")) return {ErrorCode::kUnknown, told};
   for (const std::string_view again : {"TRYAGAIN", "CLUSTERDOWN", "LOADING"})
     if (text.starts_with(again)) return {ErrorCode::kUnavailable, told};
+  if (text.starts_with("NOPERM")) return {ErrorCode::kDenied, told};
+  if (text.starts_with("NOAUTH") || text.starts_with("WRONGPASS"))
+    return {ErrorCode::kUnauthenticated, told};
   return {ErrorCode::kInvalid, told};
 }
 
@@ -52,9 +55,16 @@ class RedisClient final : public PointClient {
  public:
   RedisClient(Host& host, const Options& options)
       : PointClient(host, options, options.endpoints[options.entity % options.endpoints.size()],
-                    "redis") {}
+                    "redis") {
+    const auto& [user, secret] = options.credentials;
+    if (options.credentials.empty()) return;
+    user.empty() ? write({"AUTH", secret}) : write({"AUTH", user, secret});
+    answered_ = kAuth;
+  }
 
  private:
+  static constexpr int64_t kAuth = -1;  // the number of that command
+
   bool offers(const PointRequest& request) const override {
     const SetOptions* its = request.conditions;
     if (!its) return true;
@@ -97,6 +107,7 @@ class RedisClient final : public PointClient {
     while (answered_ < asked_ && read_answer(input_, at, answer, damaged)) {
       if (damaged) return fail(ErrorCode::kDamaged, "the server does not speak Redis' protocol");
       const int64_t number = answered_++;
+      if (number == kAuth && answer.type == '-') return fail(error_of(answer.text));
       if (answer.type == '-')
         answered(number, fail(error_of(answer.text)));
       else if (answer.is_null || (answer.type == ':' && answer.text == "0"))

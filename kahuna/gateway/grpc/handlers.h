@@ -18,6 +18,7 @@ struct Context {
   // Fibers of calls hold it, too: they may outlive the site.
   std::shared_ptr<original::Operations> operations;
   node::Service& service;
+  std::shared_ptr<http::Admission> admission;  // of the call; null: the node has no users
 };
 
 // One request, and one reply or a stream of them.

@@ -4,6 +4,7 @@
 #include <utility>
 
 #include "kahuna/gateway/grpc/handlers.h"
+#include "kahuna/gateway/original/guarded.h"
 
 namespace kahuna::gateway::grpc {
 namespace {
@@ -45,7 +46,7 @@ class GrpcSite final : public http::Site {
       line->finish(Code::kInvalidArgument, "grpc-timeout is malformed");
     } else {
       if (patience) line->finish_at(context_.clock.now() + *patience);
-      handler = handle(head.path, line, patience.has_value());
+      handler = handle(head, line, patience.has_value());
       if (!handler) line->finish(Code::kUnimplemented, "there is no method " + head.path);
     }
     if (!handler) return std::make_unique<Refused>();
@@ -54,8 +55,9 @@ class GrpcSite final : public http::Site {
 
  private:
   // Null: there is no such method.
-  std::shared_ptr<Handler> handle(std::string_view path, const std::shared_ptr<Line>& line,
+  std::shared_ptr<Handler> handle(const http::Head& head, const std::shared_ptr<Line>& line,
                                   bool has_deadline) {
+    const std::string_view path = head.path;
     const size_t slash = path.rfind('/');
     if (slash == 0 || slash == std::string_view::npos) return nullptr;
     const std::string_view service_name = path.substr(1, slash - 1), name = path.substr(slash + 1);
@@ -67,15 +69,25 @@ class GrpcSite final : public http::Site {
          service_name == "grpc.reflection.v1alpha.ServerReflection") &&
         name == "ServerReflectionInfo")
       return handle_reflection(line);
-    if (path == "/KeyValuer/Watch") return handle_watches(context_, line);
+    if (path == "/KeyValuer/Watch") return handle_watches(context_of(head), line);
     const Service* service = find(service_name);
     if (!service) return nullptr;
-    if (!name.empty() && name == service->batch) return handle_batch(context_, line, *service);
+    if (!name.empty() && name == service->batch)
+      return handle_batch(context_of(head, original::Refusal::kAnswersTheOperation), line,
+                          *service);
     const auto method = std::ranges::find(service->methods, name, &Method::name);
     if (method == service->methods.end()) return nullptr;
     if (!has_deadline && method->run) line->finish_at(context_.clock.now() + kPatience);
-    return handle_method(context_, line, *method);
+    return handle_method(context_of(head), line, *method);
   }
+  Context context_of(const http::Head& head,
+                     original::Refusal refusal = original::Refusal::kEndsTheCall) const {
+    Context its = context_;
+    its.operations = original::guarded(std::move(its.operations), head.admission, refusal);
+    its.admission = head.admission;
+    return its;
+  }
+
   const Service* find(std::string_view name) const {
     const auto found = std::ranges::find(services_, name, &Service::name);
     return found == services_.end() ? nullptr : &*found;

@@ -66,7 +66,10 @@ class Named final : public original::Watcher {
 class Watches final : public Handler, public std::enable_shared_from_this<Watches> {
  public:
   Watches(const Context& context, std::shared_ptr<Line> line)
-      : fibers_(context.fibers), service_(context.service), line_(std::move(line)) {}
+      : fibers_(context.fibers),
+        service_(context.service),
+        admission_(context.admission),
+        line_(std::move(line)) {}
 
   void on_message(Message message) override {
     const Fields request(message.bytes);
@@ -84,12 +87,13 @@ class Watches final : public Handler, public std::enable_shared_from_this<Watche
                             .type = id == 0 ? Type::kInvalidInput : Type::kWatchLimit});
     open_[id] = watcher;
     ++running_;
-    fibers_.spawn("grpc watch",
-                  [self = shared_from_this(), id, watcher, watch = read_watch(request)](Suspend s) {
-                    original::run_watch(s, self->service_, watch, *watcher);
-                    --self->running_;
-                    if (!watcher->is_cancelled) self->open_.erase(id);
-                  });
+    fibers_.spawn("grpc watch", [self = shared_from_this(), id, watcher,
+                                 watch = read_watch(request)](Suspend s) mutable {
+      watch.admission = self->admission_;
+      original::run_watch(s, self->service_, watch, *watcher);
+      --self->running_;
+      if (!watcher->is_cancelled) self->open_.erase(id);
+    });
   }
   void on_half_close() override { line_->finish(Code::kOk); }
   void on_closing() override { line_->finish(Code::kOk); }
@@ -97,6 +101,7 @@ class Watches final : public Handler, public std::enable_shared_from_this<Watche
  private:
   Fibers& fibers_;
   node::Service& service_;
+  const std::shared_ptr<http::Admission> admission_;
   const std::shared_ptr<Line> line_;
   std::map<int64_t, std::shared_ptr<Named>> open_;  // by the client's number
   size_t running_ = 0;

@@ -23,6 +23,8 @@ class Wire {
 
   virtual ~Wire() = default;
   virtual Time now() const = 0;
+  // For the client's address and certificate.
+  virtual const Stream& stream() const = 0;
   // Takes all bytes. Those of one turn are sent together at its end.
   virtual void write(std::string_view bytes) = 0;
   virtual size_t unsent_bytes() const = 0;

@@ -35,6 +35,7 @@ class Connection final : private StreamHandler, private Wire {
   void on_closed(Error reason) override;
 
   Time now() const override { return host_.clock->now(); }
+  const Stream& stream() const override { return *stream_; }
   void write(std::string_view bytes) override;
   size_t unsent_bytes() const override { return unsent_.size(); }
   void request_flush() override;

@@ -11,6 +11,7 @@
 
 #include "runtime/bytes.h"
 #include "runtime/callback.h"
+#include "runtime/host.h"
 
 namespace kahuna::gateway::http {
 
@@ -22,12 +23,16 @@ using Headers = std::vector<Header>;
 // Its value cannot end the line. Other headers of an answer are left out.
 bool is_sendable(const Header& header);
 
+class Admission;  // admission.h
+
 struct Head {
   std::string method;
   std::string path;   // as it was sent: with its %20, and without what follows the ?
   std::string query;  // ... without the ?
   Headers headers;
-  int version = 11;  // 10: HTTP/1.0; 20: HTTP/2
+  int version = 11;                      // 10: HTTP/1.0; 20: HTTP/2
+  const Stream* stream = nullptr;        // valid during Site::open()
+  std::shared_ptr<Admission> admission;  // null: the node has no users
 
   // "" when there is none.
   std::string_view operator[](std::string_view name) const {

@@ -95,6 +95,7 @@ void H1Carrier::open(H1Reader::Event event) {
   waits_since_ = wire_.now();
   answer_ = std::make_shared<H1Answer>(*this, event.head, event.keeps_alive);
   const bool asks = event.head["expect"] == "100-continue" && event.head.version == 11;
+  event.head.stream = &wire_.stream();
   exchange_ = house_.site.open(std::move(event.head), answer_);
   if (asks && !answer_->has_begun() && !reader_.has_whole_request())
     wire_.write("HTTP/1.1 100 Continue\r\n\r\n");

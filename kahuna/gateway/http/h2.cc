@@ -147,6 +147,7 @@ void H2Carrier::open(H2Stream& stream) {
   }
   if (!stream.head.path.starts_with('/') && stream.head.path != "*")
     return refuse(stream, 400, "the request names no path");
+  stream.head.stream = &wire_.stream();
   stream.exchange = house_.site.open(std::move(stream.head), stream.answer);
 }
 

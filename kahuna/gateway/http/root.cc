@@ -3,9 +3,11 @@
 #include <utility>
 
 #include "kahuna/gateway/grpc/site.h"
+#include "kahuna/gateway/http/admission.h"
 #include "kahuna/gateway/operators/site.h"
 #include "kahuna/gateway/original/measured.h"
 #include "kahuna/gateway/rest/site.h"
+#include "kahuna/node/gate/gate.h"
 #include "kahuna/node/service.h"
 
 namespace kahuna::gateway::http {
@@ -16,14 +18,18 @@ constexpr size_t kBodyBytesMax = size_t{4} << 20;
 class Root final : public Site {
  public:
   Root(Host& host, Fibers& fibers, node::Service& service)
-      : operations_(original::make_operations(host, fibers, service)),
-        by_rest_(original::measured(operations_, service.meter(), "rest")),
-        rest_(rest::make_site(fibers, *by_rest_, service)),
+      : gate_(service.gate()),
+        operations_(original::make_operations(host, fibers, service)),
+        rest_(rest::make_site(fibers, original::measured(operations_, service.meter(), "rest"),
+                              service)),
         grpc_(grpc::make_site(host, fibers,
                               original::measured(operations_, service.meter(), "grpc"), service)),
         operators_(operators::make_site(service)) {}
 
   std::unique_ptr<Exchange> open(Head head, std::shared_ptr<Answer> answer) override {
+    if (gate_.has_users())
+      answer = head.admission =
+          std::make_shared<Admission>(gate_, head, grpc::is_grpc(head), answer);
     if (grpc::is_grpc(head)) return grpc_->open(std::move(head), std::move(answer));
     if (head.path.starts_with("/v1/")) return rest_->open(std::move(head), std::move(answer));
     if (operators::is_for_operators(head.path))
@@ -36,8 +42,8 @@ class Root final : public Site {
   }
 
  private:
+  node::Gate& gate_;
   const std::shared_ptr<original::Operations> operations_;
-  const std::unique_ptr<original::Operations> by_rest_;
   std::unique_ptr<Site> rest_, grpc_, operators_;
 };
 

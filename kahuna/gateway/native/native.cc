@@ -1,5 +1,7 @@
 #include "kahuna/gateway/native/native.h"
 
+#include "kahuna/node/gate/gate.h"
+#include "kahuna/node/gate/rights.h"
 #include "kahuna/node/service.h"
 #include "kahuna/node/wire_requests.h"
 #include "runtime/actor.h"
@@ -51,10 +53,16 @@ class Line final : public node::Service::Asker {
 // One client.
 class Client final : public Actor<Asked> {
  public:
-  Client(Shared& shared, CountedPtr<Line> line) : shared_(shared), line_(std::move(line)) {}
+  Client(Shared& shared, CountedPtr<Line> line, std::shared_ptr<node::Caller> caller)
+      : shared_(shared), line_(std::move(line)), caller_(std::move(caller)) {}
 
-  Result<> receive(Suspend, Asked asked) override {
-    shared_.service.ask(std::move(*asked.request), line_, asked.id);
+  Result<> receive(Suspend s, Asked asked) override {
+    if (caller_ && shared_.service.gate().has_users()) {
+      caller_->prepare(s);
+      node::ask_as(caller_, shared_.service, std::move(*asked.request), line_, asked.id);
+    } else {
+      shared_.service.ask(std::move(*asked.request), line_, asked.id);
+    }
     if (shared_.spare.size() < kSpareMax) shared_.spare.push_back(std::move(asked.request));
     return {};
   }
@@ -62,19 +70,25 @@ class Client final : public Actor<Asked> {
  private:
   Shared& shared_;
   const CountedPtr<Line> line_;
+  const std::shared_ptr<node::Caller> caller_;  // null: another node
 };
 
 class Session final : public node::Door::Session {
  public:
   Session(ActorSystem& actors, Shared& shared, codec::FrameConnection& connection, bool forwards,
-          Callback<void()> close)
+          const access::Credentials& credentials, Callback<void()> close)
       : shared_(shared),
         forwards_(forwards),
         line_(make_counted<Line>(shared, connection, forwards, std::move(close))) {
     const ActorOptions options{.mailbox_capacity = shared.service.requests_max(),
                                .max_restarts = 0};
-    client_ = actors.spawn<Asked>("client", options,
-                                  [this] { return std::make_unique<Client>(shared_, line_); });
+    std::shared_ptr<node::Caller> caller;
+    if (!forwards)
+      caller = std::make_shared<node::Caller>(shared.service.gate(), "native", connection.peer(),
+                                              connection.certified(), credentials);
+    client_ = actors.spawn<Asked>("client", options, [this, caller] {
+      return std::make_unique<Client>(shared_, line_, caller);
+    });
   }
   ~Session() override {
     line_->cut();
@@ -116,8 +130,9 @@ class NativeDoor final : public node::Door {
         }) {}
 
   std::unique_ptr<Session> open(codec::FrameConnection& connection, bool forwards,
+                                const access::Credentials& credentials,
                                 Callback<void()> close) override {
-    return std::make_unique<gateway::Session>(actors_, shared_, connection, forwards,
+    return std::make_unique<gateway::Session>(actors_, shared_, connection, forwards, credentials,
                                               std::move(close));
   }
 

@@ -4,6 +4,7 @@
 #include <utility>
 #include <vector>
 
+#include "kahuna/gateway/http/admission.h"
 #include "kahuna/gateway/operators/metrics.h"
 #include "kahuna/gateway/operators/page.h"
 #include "kahuna/gateway/operators/summary.h"
@@ -52,10 +53,21 @@ class Operators final : public http::Site {
   std::unique_ptr<http::Exchange> open(http::Head head, Sent answer) override {
     return http::collect(
         std::move(head), std::move(answer), kBodyBytesMax,
-        [this](const http::Head& its, const std::string&, const Sent& back) { take(its, back); });
+        [this](const http::Head& its, const std::string&, const Sent& back) { admit(its, back); });
   }
 
  private:
+  void admit(const http::Head& head, const Sent& answer) {
+    // Probes of load balancers present no credentials.
+    const bool is_probe = head.path == "/livez" || head.path == "/readyz" ||
+                          (head.path == "/" && !head["accept"].contains("text/html"));
+    if (!head.admission || is_probe) return take(head, answer);
+    head.admission->caller->prepare([this, head, answer] {
+      if (answer->is_there() && head.admission->passes(head.admission->caller->may_enter()))
+        take(head, answer);
+    });
+  }
+
   void take(const http::Head& head, const Sent& answer) {
     if (head.method != "GET") {
       answer->respond(405, {{"allow", "GET"}, {"content-type", std::string(kText)}},

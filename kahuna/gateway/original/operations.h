@@ -18,8 +18,9 @@
 #include "runtime/fiber.h"
 
 namespace kahuna::node {
+class Caller;
 class Service;
-}
+}  // namespace kahuna::node
 
 namespace kahuna::gateway::original {
 
@@ -82,6 +83,7 @@ struct Within {
   Moment session;
   std::string coordinator_key;
   uint64_t operation_high = 0, operation_low = 0;  // a repeated one is run once
+  std::string user;                                // that asks (guarded.h)
 };
 
 // --- keys ---
@@ -143,12 +145,14 @@ struct Page {
 struct Script {
   std::optional<std::string> text;
   std::vector<std::pair<std::string, std::string>> parameters;
+  std::shared_ptr<node::Caller> caller;  // null: the node has no users
 };
 struct ScriptReply {
   Type type = Type::kGot;
   std::string reason;
   std::vector<Entry> items;  // computed ones have no key: `computed`
   std::vector<bool> computed;
+  std::optional<Error> refusal;  // the caller lacks a right
 };
 
 // --- sessions ---
@@ -157,7 +161,8 @@ struct Begin {
   std::string coordinator_key;
   int64_t timeout_ms = 0;
   bool is_optimistic = false, only_durable = false, validates_reads = false;
-  Moment at;  // it reads that moment, and writes nothing
+  Moment at;         // it reads that moment, and writes nothing
+  std::string user;  // no other user finds the session
 };
 struct Held {
   Type type = Type::kLocked;

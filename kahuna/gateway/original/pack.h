@@ -14,7 +14,7 @@
 
 namespace kahuna::gateway::original {
 
-inline constexpr uint64_t kPackVersion = 1;
+inline constexpr uint64_t kPackVersion = 2;
 
 template <class Value, class T>
 concept Of = std::same_as<std::remove_const_t<Value>, T>;
@@ -23,7 +23,7 @@ void fields(auto& pack, Of<Moment> auto& x) {
   pack(x.node, x.ms, x.counter);
 }
 void fields(auto& pack, Of<Within> auto& x) {
-  pack(x.session, x.coordinator_key, x.operation_high, x.operation_low);
+  pack(x.session, x.coordinator_key, x.operation_high, x.operation_low, x.user);
 }
 void fields(auto& pack, Of<Set> auto& x) {
   pack(x.key, x.value, x.compare_value, x.compare_revision, x.flags, x.expires_ms, x.ephemeral,

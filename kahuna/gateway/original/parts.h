@@ -27,6 +27,8 @@ LockReply renew_lock(Asking& asking, Suspend s, const Lock& lock);
 LockReply release_lock(Asking& asking, Suspend s, const Lock& lock);
 LockReply show_lock(Asking& asking, Suspend s, const Lock& lock);
 
+// Without the blanks around it.
+std::string sequence_name(const std::string& name);
 SequenceReply make_sequence(Asking& asking, Suspend s, const Sequence& sequence);
 SequenceReply alter_sequence(Asking& asking, Suspend s, const SequenceChange& change);
 SequenceReply show_sequence(Asking& asking, Suspend s, const std::string& name);

@@ -51,7 +51,12 @@ ScriptReply run_script(Asking& asking, Suspend s, const Script& script) {
     request.command.kind = node::kScriptRequest;
     request.command.body = body;
     request.age = age;
+    request.caller = script.caller;
     const node::Response response = asking.ask(s, std::move(request));
+    if (const ErrorCode code = response.error.code;
+        code == ErrorCode::kDenied || code == ErrorCode::kUnauthenticated)
+      return {
+          .type = Type::kInvalidInput, .reason = response.error.text, .refusal = response.error};
     if (!response.ok()) {
       const Type type = type_of(response.error, /*writes=*/true);
       // A client would run it again after kRetry.

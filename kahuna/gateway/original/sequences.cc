@@ -21,12 +21,6 @@ constexpr int kAttemptsMax = 16;  // of a change, while others take values
 constexpr int64_t kMost = std::numeric_limits<int64_t>::max();
 
 // As the first Kahuna does, without the blanks around it.
-std::string trimmed(const std::string& name) {
-  constexpr std::string_view kBlanks = " \t\r\n";
-  const size_t begin = name.find_first_not_of(kBlanks);
-  if (begin == std::string::npos) return {};
-  return name.substr(begin, name.find_last_not_of(kBlanks) - begin + 1);
-}
 bool is_name(const std::string& name) {
   return !name.empty() && name.size() <= kNameBytesMax;
 }
@@ -64,7 +58,7 @@ SequenceReply shown(const std::string& name, const partition::SequenceState& sta
 }
 
 bool is_sound(const SequenceChange& change) {
-  return is_name(trimmed(change.name)) && change.increment.value_or(1) > 0 &&
+  return is_name(sequence_name(change.name)) && change.increment.value_or(1) > 0 &&
          change.block_size.value_or(1) > 0 && !(change.max && change.removes_max) &&
          !(change.block_size && change.removes_block_size);
 }
@@ -84,8 +78,15 @@ std::optional<partition::SequenceState> changed(partition::SequenceState state,
 
 }  // namespace
 
+std::string sequence_name(const std::string& name) {
+  constexpr std::string_view kBlanks = " \t\r\n";
+  const size_t begin = name.find_first_not_of(kBlanks);
+  if (begin == std::string::npos) return {};
+  return name.substr(begin, name.find_last_not_of(kBlanks) - begin + 1);
+}
+
 SequenceReply make_sequence(Asking& asking, Suspend s, const Sequence& sequence) {
-  const std::string name = trimmed(sequence.name);
+  const std::string name = sequence_name(sequence.name);
   const int64_t max = sequence.max.value_or(kMost);
   if (!is_name(name) || sequence.increment <= 0 || max < sequence.initial)
     return {.type = SequenceType::kInvalidInput, .revision = -1};
@@ -107,7 +108,7 @@ SequenceReply make_sequence(Asking& asking, Suspend s, const Sequence& sequence)
 }
 
 SequenceReply show_sequence(Asking& asking, Suspend s, const std::string& given) {
-  const std::string name = trimmed(given);
+  const std::string name = sequence_name(given);
   if (!is_name(name)) return {.type = SequenceType::kInvalidInput};
   const node::Response response = asking.ask(s, request_of(partition::kSequenceGet, name));
   if (!response.ok()) return {.type = type_of_sequence(response.error)};
@@ -119,7 +120,7 @@ SequenceReply show_sequence(Asking& asking, Suspend s, const std::string& given)
 
 SequenceReply alter_sequence(Asking& asking, Suspend s, const SequenceChange& change) {
   if (!is_sound(change)) return {.type = SequenceType::kInvalidInput, .revision = -1};
-  const std::string name = trimmed(change.name);
+  const std::string name = sequence_name(change.name);
   for (int attempt = 0; attempt < kAttemptsMax; ++attempt) {
     const node::Response found = asking.ask(s, request_of(partition::kSequenceGet, name));
     if (!found.ok()) return {.type = type_of_sequence(found.error)};
@@ -141,7 +142,7 @@ SequenceReply alter_sequence(Asking& asking, Suspend s, const SequenceChange& ch
 }
 
 SequenceReply drop_sequence(Asking& asking, Suspend s, const std::string& given) {
-  const std::string name = trimmed(given);
+  const std::string name = sequence_name(given);
   if (!is_name(name)) return {.type = SequenceType::kInvalidInput};
   const node::Response response = asking.ask(s, request_of(kDelete, name));
   if (!response.ok()) return {.type = type_of_sequence(response.error)};
@@ -151,9 +152,9 @@ SequenceReply drop_sequence(Asking& asking, Suspend s, const std::string& given)
 
 SequenceReply take_values(Asking& asking, Suspend s, const std::string& given, int32_t count,
                           const std::string& idempotency) {
-  const std::string name = trimmed(given);
+  const std::string name = sequence_name(given);
   if (!is_name(name) || count <= 0) return {.type = SequenceType::kInvalidInput};
-  const std::string word = trimmed(idempotency);
+  const std::string word = sequence_name(idempotency);
   node::Request request = request_of(partition::kSequenceNext, name);
   request.command.body =
       partition::write_next({.count = static_cast<uint64_t>(count), .idempotency = word});

@@ -38,6 +38,7 @@ class Session {
   void give_up(Suspend s, Type type);
   // Ends it if its time is over and no request of it is under way.
   void expire();
+  const std::string& user() const { return options_.user; }
 
   // Its requests take turns. A session that has ended remembers its end alone.
   void enter(Suspend s);

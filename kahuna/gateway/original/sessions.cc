@@ -96,7 +96,7 @@ void Sessions::forget_old() {
 
 Sessions::Shared Sessions::find(const Within& within) const {
   const auto found = sessions_.find(key_of(within.session));
-  return found == sessions_.end() ? nullptr : found->second;
+  return found == sessions_.end() || found->second->user() != within.user ? nullptr : found->second;
 }
 
 template <class Reply, class Work>

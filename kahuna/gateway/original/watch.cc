@@ -57,9 +57,10 @@ class Run {
   void run() {
     Clock& clock = s_.fibers().clock();
     const Time opens_until = clock.now() + Asking::kPatience;
+    if (!is_allowed()) return;
     while (watcher_.is_there()) {
       const node::Response response = ask(is_opened_ ? kIdle : Duration::millis(1));
-      if (!watcher_.is_there()) return;
+      if (!watcher_.is_there() || !is_allowed()) return;
       const auto events = Body<watch::Events>::read(response.body);
       if (!response.ok() && may_retry(response.error.code) != Retry::kNever &&
           response.error.code != ErrorCode::kClosed && (is_opened_ || clock.now() < opens_until)) {
@@ -82,6 +83,14 @@ class Run {
   }
 
  private:
+  std::string watched() const {
+    return watch_.scope == Watch::Scope::kRange ? bucket_ + "/" : watch_.name;
+  }
+  bool is_allowed() {
+    return !watch_.admission ||
+           watch_.admission->may_watch(s_, watched(), watch_.scope != Watch::Scope::kKey);
+  }
+
   void take(const Frame& frame) {
     watcher_.take(frame);
     told_ = s_.fibers().clock().now();
@@ -90,7 +99,7 @@ class Run {
   node::Response ask(Duration wait) {
     node::Request request;
     request.command.kind = node::kWatchRequest;
-    request.command.key = watch_.scope == Watch::Scope::kRange ? bucket_ + "/" : watch_.name;
+    request.command.key = watched();
     request.command.body = make_body([&](auto& builder) {
       std::vector<watch::Position> positions;
       for (const auto& [partition, index] : positions_) positions.emplace_back(partition, index);

@@ -11,6 +11,7 @@
 #include <string>
 #include <vector>
 
+#include "kahuna/gateway/http/admission.h"
 #include "kahuna/gateway/original/operations.h"
 
 namespace kahuna::gateway::original {
@@ -21,8 +22,9 @@ struct Watch {
   std::string name;                       // a key, the first letters of keys, or a bucket
   std::optional<std::string> start, end;  // of a range: [start, end)
   bool ephemeral = false, keys_only = false;
-  std::vector<int64_t> partitions;  // none: all
-  std::vector<Moment> since;        // it goes on from the earliest; none: from now on
+  std::vector<int64_t> partitions;             // none: all
+  std::vector<Moment> since;                   // it goes on from the earliest; none: from now on
+  std::shared_ptr<http::Admission> admission;  // null: the node has no users
 };
 
 struct Frame {

@@ -11,6 +11,9 @@ Reply reply_of(const Error& error) {
       !MUTANT(redis_denies_what_may_have_happened))
     return Reply::error("ERR outcome unknown: " + error.text);
   switch (error.code) {
+    case ErrorCode::kUnauthenticated:
+      return Reply::error("NOAUTH Authentication required: " + error.text);
+    case ErrorCode::kDenied: return Reply::error("NOPERM " + error.text);
     case ErrorCode::kOverloaded: return Reply::error("TRYAGAIN " + error.text);
     case ErrorCode::kNotLeader:
     case ErrorCode::kUnavailable:

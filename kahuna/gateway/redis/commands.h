@@ -80,11 +80,14 @@ Result<Reply> hlen(Words words, Work& work);
 Result<Reply> hincrby(Words words, Work& work);
 
 // --- scan.cc ---
+// All keys that a command of this kind looks at begin so.
+std::string searched_prefix(Words words);
 Result<Reply> scan(Suspend s, Words words, House& house);
 Result<Reply> keys(Suspend s, Words words, House& house);
 Result<Reply> dbsize(Suspend s, Words words, House& house);
 
 // --- handshake.cc ---
+Reply wrong_password();
 Reply hello(Words words, Client& client);
 Reply auth(Words words, Client& client);
 Reply ping(Words words, Client& client);

@@ -164,6 +164,7 @@ bool Connection::begin() {
         entry->command && !queued_ && is_single_read(*entry->command, entry->words());
     if (running_ > 0 && !(only_reads_ && is_read)) break;
     if (is_read && !may_read(*entry)) break;  // flush() follows
+    if (awaits_caller(entry)) break;
     only_reads_ = is_read;
     any = true;
     start(entry);
@@ -174,6 +175,8 @@ bool Connection::begin() {
 void Connection::start(const CountedPtr<Entry>& entry) {
   ++next_;
   ++running_;
+  if (signs_in(entry)) return;
+  judge_rights(*entry);
   const Command* command = entry->command;
   if (!command) {
     if (queued_) queued_->is_void = true;
@@ -199,7 +202,8 @@ void Connection::start_writes(const CountedPtr<Entry>& first) {
   size_t bytes = first->size(), reads = 0;
   size_t end = next_;  // behind the last that writes
   for (size_t i = begin; i < entries_.size() && i - begin < kTogetherMax; ++i) {
-    const Entry& entry = *entries_[i];
+    Entry& entry = *entries_[i];
+    if (entry.command && entry.command->run) judge_rights(entry);
     bytes += entry.size();
     if (!entry.command || !entry.command->run || bytes > kTogetherBytesMax) break;
     if (entry.command->writes)

@@ -10,6 +10,7 @@
 #include <memory>
 #include <vector>
 
+#include "kahuna/access/credentials.h"
 #include "kahuna/gateway/http/carrier.h"
 #include "kahuna/gateway/redis/entry.h"
 #include "kahuna/gateway/redis/house.h"
@@ -51,6 +52,14 @@ class Connection final : public http::Carrier, private Sender {
   void start_writes(const CountedPtr<Entry>& first);
   void ask(const CountedPtr<Entry>& entry);
   void ask_again(Entry& entry);
+  // rights.cc
+  std::shared_ptr<node::Caller> make_caller(access::Credentials credentials) const;
+  // True: the next command must wait; flush() follows.
+  bool awaits_caller(const CountedPtr<Entry>& next);
+  // True: the command has credentials, and gets its reply from there.
+  bool signs_in(const CountedPtr<Entry>& entry);
+  // Turns a command that lacks a right into a refused entry.
+  void judge_rights(Entry& entry) const;
   // multi.cc
   void control(const CountedPtr<Entry>& entry);
   void queue(Entry& entry);
@@ -68,6 +77,8 @@ class Connection final : public http::Carrier, private Sender {
   http::Wire& wire_;
   House& house_;
   Client client_;
+  std::shared_ptr<node::Caller> caller_;  // from the first command on, if the node has users
+  bool is_preparing_ = false;
   Reader reader_;
   http::Share share_;            // of requests and of replies that wait for those ahead of them
   Time rest_due_ = Time::max();  // of a command that is half sent

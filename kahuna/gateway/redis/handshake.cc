@@ -5,14 +5,13 @@
 
 #include "kahuna/gateway/redis/house.h"
 #include "kahuna/gateway/redis/text.h"
+#include "kahuna/node/gate/gate.h"
 
 namespace kahuna::gateway::redis {
 namespace {
 
 // Clients choose their commands by it: from this version on there are SET … IFEQ and DELEX.
 constexpr std::string_view kVersion = "8.4.0";
-constexpr std::string_view kWrongPassword =
-    "WRONGPASS invalid username-password pair or user is disabled.";
 
 Reply text(std::string_view value) {
   return Reply::bulk(std::string(value));
@@ -23,7 +22,7 @@ Reply unknown_subcommand(std::string_view word, std::string_view command) {
                       std::string(command) + " HELP.");
 }
 
-// There are no passwords: as with a Redis without any, its only user may name one.
+// On a node without users, as on a Redis without passwords, this user may name any password.
 bool may_enter(std::string_view user) {
   return user == "default";
 }
@@ -48,6 +47,10 @@ std::vector<Reply> describe(const Command& command) {
 
 }  // namespace
 
+Reply wrong_password() {
+  return Reply::error("WRONGPASS invalid username-password pair or user is disabled.");
+}
+
 Reply hello(Words words, Client& client) {
   Version version = client.version;
   if (words.size() > 1) {
@@ -60,7 +63,9 @@ Reply hello(Words words, Client& client) {
   for (size_t i = 2; i < words.size();) {
     const size_t left = words.size() - i - 1;
     if (is_word(words[i], "auth") && left >= 2) {
-      if (!may_enter(words[i + 1])) return Reply::error(std::string(kWrongPassword));
+      // With users, the connection has checked the credentials (rights.cc).
+      if (!client.house.cluster.service.gate().has_users() && !may_enter(words[i + 1]))
+        return wrong_password();
       i += 3;
     } else if (is_word(words[i], "setname") && left >= 1) {
       if (!is_name(words[i + 1])) return bad_name();
@@ -86,7 +91,7 @@ Reply auth(Words words, Client&) {
     return Reply::error(
         "ERR AUTH <password> called without any password configured for the default user. Are you "
         "sure your configuration is correct?");
-  return may_enter(words[1]) ? Reply::ok() : Reply::error(std::string(kWrongPassword));
+  return may_enter(words[1]) ? Reply::ok() : wrong_password();
 }
 
 Reply ping(Words words, Client&) {

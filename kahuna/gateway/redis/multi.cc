@@ -56,6 +56,10 @@ void Connection::exec(const CountedPtr<Entry>& entry) {
   if (!queued_) return entry->reply(Reply::error("ERR EXEC without MULTI"));
   const std::unique_ptr<Queued> queued = std::move(queued_);
   WatchList watched = std::exchange(watched_, {});
+  for (const CountedPtr<Entry>& each : queued->entries) {
+    judge_rights(*each);  // rights may have changed since it was queued
+    if (!each->command) return entry->reply(Reply::error(each->refusal));
+  }
   if (queued->is_void)
     return entry->reply(
         Reply::error("EXECABORT Transaction discarded because of previous errors."));
@@ -71,6 +75,7 @@ void Connection::exec(const CountedPtr<Entry>& entry) {
 void Connection::reset() {
   queued_.reset();
   watched_.reset();
+  caller_.reset();
   client_.name.clear();
   client_.version = Version::kResp2;
 }

@@ -132,6 +132,13 @@ std::optional<std::string> Cursors::find(uint64_t cursor) const {
   return found->second;
 }
 
+std::string searched_prefix(Words words) {
+  ScanOptions options;
+  if (is_word(words[0], "keys")) options.pattern = words[1];
+  if (is_word(words[0], "scan")) (void)read_options(words, options);
+  return prefix_of(options.pattern);
+}
+
 Result<Reply> scan(Suspend s, Words words, House& house) {
   const std::optional<int64_t> cursor = read_integer(words[1]);
   const std::optional<std::string> from = !cursor ? std::nullopt

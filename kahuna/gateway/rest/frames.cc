@@ -72,8 +72,10 @@ class Events final : public original::Watcher {
 
 }  // namespace
 
-void answer_frames(Suspend s, node::Service& service, const Reader& in, http::Answer& answer) {
-  const original::Watch watch = read_watch(in);
+void answer_frames(Suspend s, node::Service& service, const Reader& in, http::Answer& answer,
+                   std::shared_ptr<http::Admission> admission) {
+  original::Watch watch = read_watch(in);
+  watch.admission = std::move(admission);
   if (!in.wrong().empty()) return refuse(answer, 400, in.wrong());
   Events events(answer);
   original::run_watch(s, service, watch, events);

@@ -20,6 +20,8 @@ bool is_same(std::string_view a, std::string_view b) {
                                             [&](char x, char y) { return small(x) == small(y); });
 }
 
+}  // namespace
+
 std::optional<std::string> from_base64(std::string_view text) {
   if (text.size() % 4 != 0) return std::nullopt;
   size_t padding = 0;
@@ -49,8 +51,6 @@ std::optional<std::string> from_base64(std::string_view text) {
   }
   return bytes;
 }
-
-}  // namespace
 
 std::string to_base64(std::string_view bytes) {
   std::string text((bytes.size() + 2) / 3 * 4, '=');

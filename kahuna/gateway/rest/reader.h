@@ -50,5 +50,6 @@ class Reader {
 };
 
 std::string to_base64(std::string_view bytes);
+std::optional<std::string> from_base64(std::string_view text);
 
 }  // namespace kahuna::gateway::rest

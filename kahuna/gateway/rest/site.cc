@@ -3,6 +3,7 @@
 #include <map>
 #include <utility>
 
+#include "kahuna/gateway/original/guarded.h"
 #include "kahuna/gateway/rest/call.h"
 #include "kahuna/gateway/rest/people.h"
 
@@ -32,8 +33,8 @@ bool is_of_backups(std::string_view path) {
 
 class Rest final : public http::Site {
  public:
-  Rest(Fibers& fibers, original::Operations& operations, node::Service& service)
-      : fibers_(fibers), operations_(operations), service_(service) {
+  Rest(Fibers& fibers, std::shared_ptr<original::Operations> operations, node::Service& service)
+      : fibers_(fibers), operations_(std::move(operations)), service_(service) {
     for (const auto routes :
          {key_routes(), list_routes(), session_routes(), lock_routes(), cluster_routes()})
       for (const Route& route : routes) routes_.emplace(route.path, &route);
@@ -79,9 +80,13 @@ class Rest final : public http::Site {
     }
     auto reader = Reader::parse(body);
     if (!reader) return refuse(*answer, 400, reader.error().text);
-    fibers_.spawn("rest", [this, &route, answer, in = *std::move(reader)](Suspend s) {
-      if (!route.handle) return answer_frames(s, service_, in, *answer);
-      Call call{s, operations_, in};
+    fibers_.spawn("rest", [this, &route, answer, admission = head.admission,
+                           in = *std::move(reader)](Suspend s) {
+      if (admission) admission->caller->prepare(s);
+      if (admission && !admission->passes(admission->caller->may_enter())) return;
+      if (!route.handle) return answer_frames(s, service_, in, *answer, admission);
+      const auto operations = original::guarded(operations_, admission);
+      Call call{s, *operations, in};
       const Reply reply = route.handle(call);
       if (call.is_wrong()) return refuse(*answer, 400, in.wrong());
       respond(*answer, reply.status, reply.body);
@@ -97,7 +102,8 @@ class Rest final : public http::Site {
     auto asked =
         std::make_shared<Asked>(Asked{head, std::move(body), answer, *key, *std::move(query)});
     fibers_.spawn(watches ? "watch by http" : "rest", [this, asked, watches](Suspend s) {
-      watches ? answer_watch(s, service_, *asked) : answer_keys(s, operations_, *asked);
+      watches ? answer_watch(s, service_, *asked)
+              : answer_keys(s, *original::guarded(operations_, asked->head.admission), *asked);
     });
   }
   static bool takes_no_body(std::string_view path) {
@@ -105,16 +111,17 @@ class Rest final : public http::Site {
   }
 
   Fibers& fibers_;
-  original::Operations& operations_;
+  const std::shared_ptr<original::Operations> operations_;
   node::Service& service_;
   std::map<std::string_view, const Route*> routes_;  // by path
 };
 
 }  // namespace
 
-std::unique_ptr<http::Site> make_site(Fibers& fibers, original::Operations& operations,
+std::unique_ptr<http::Site> make_site(Fibers& fibers,
+                                      std::shared_ptr<original::Operations> operations,
                                       node::Service& service) {
-  return std::make_unique<Rest>(fibers, operations, service);
+  return std::make_unique<Rest>(fibers, std::move(operations), service);
 }
 
 }  // namespace kahuna::gateway::rest

@@ -10,7 +10,8 @@
 namespace kahuna::gateway::rest {
 
 // All outlive the site. It answers for every path that begins with "/v1/".
-std::unique_ptr<http::Site> make_site(Fibers& fibers, original::Operations& operations,
+std::unique_ptr<http::Site> make_site(Fibers& fibers,
+                                      std::shared_ptr<original::Operations> operations,
                                       node::Service& service);
 
 }  // namespace kahuna::gateway::rest

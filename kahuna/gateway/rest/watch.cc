@@ -4,6 +4,7 @@
 #include <map>
 #include <utility>
 
+#include "kahuna/gateway/http/admission.h"
 #include "kahuna/gateway/rest/people.h"
 #include "kahuna/gateway/rest/writer.h"
 #include "kahuna/node/service.h"
@@ -97,8 +98,13 @@ void answer_watch(Suspend s, node::Service& service, const Asked& asked) {
   const auto prefix = asked.query.find("prefix");
   const std::string key = is_prefix && prefix != asked.query.end() ? prefix->second : asked.key;
   Clock& clock = s.fibers().clock();
+  const auto is_allowed = [&] {
+    return !asked.head.admission || asked.head.admission->may_watch(s, key, is_prefix);
+  };
+  if (!is_allowed()) return;
   for (bool has_begun = false; answer.is_there();) {
     const node::Response response = ask(s, service, key, is_prefix, place);
+    if (!is_allowed()) return;
     const auto events = Body<watch::Events>::read(response.body);
     const bool may_pass = may_retry(response.error.code) != Retry::kNever;
     if (!response.ok() && may_pass && response.error.code != ErrorCode::kClosed) {

@@ -1,0 +1,24 @@
+// Passwords and tokens. A cluster stores only their hashes.
+#pragma once
+
+#include <string>
+#include <string_view>
+
+namespace kahuna::access {
+
+inline constexpr std::string_view kTokenPrefix = "kahuna_";
+// scrypt (RFC 7914) with N = 2^cost, r = 8 and p = 3. This cost takes 32 MiB; lower ones are for tests.
+inline constexpr int kPasswordCost = 15;
+
+// Both are slow on purpose: never call them on a loop that serves others.
+std::string hash_password(std::string_view password, int cost = kPasswordCost);
+bool matches(std::string_view hash, std::string_view password);
+
+bool is_password_hash(std::string_view text);
+
+// A token has 256 random bits, so a quick digest protects it.
+std::string make_token();
+std::string digest_of_token(std::string_view token);
+inline constexpr size_t kDigestBytes = 32;
+
+}  // namespace kahuna::access

@@ -1,0 +1,45 @@
+// One request about users and roles.
+#pragma once
+
+#include "kahuna/access/users.h"
+#include "runtime/error.h"
+#include "runtime/ids.h"
+
+namespace kahuna::access {
+
+inline constexpr uint8_t kWishKind = 70;  // among the kinds of requests
+
+struct Wish {
+  // The numbers travel.
+  enum class What : uint8_t {
+    kList = 0,
+    kAddUser = 1,  // `secret`: a password hash (secrets.h), or empty
+    kDeleteUser = 2,
+    kSetPassword = 3,  // `secret`: as with kAddUser
+    kGrantRole = 4,    // `item`: the role
+    kRevokeRole = 5,
+    kAddToken = 6,  // `item`: its label; `secret`: its digest
+    kDeleteToken = 7,
+    kAddRole = 8,
+    kDeleteRole = 9,
+    kGrantRight = 10,  // `item`: the prefix
+    kRevokeRight = 11,
+    kCompare = 12  // between nodes, about `revision` (kahuna/node/gate/directory.h)
+  };
+  What what = What::kList;
+  std::string name;  // of the user or role
+  std::string item, secret;
+  Right right = Right::kNone;
+  Revision revision;
+};
+
+std::string encode(const Wish& wish);
+Result<Wish> decode_wish(std::string_view bytes);
+
+// As the command line says it, without secrets.
+std::string describe(const Wish& wish);
+
+// The users after the change. kInvalid says why it cannot be made.
+Result<Users> fulfil(Users users, const Wish& wish);
+
+}  // namespace kahuna::access

@@ -1,0 +1,135 @@
+#include "kahuna/cli/security.h"
+
+#include <unistd.h>
+
+#include "kahuna/cli/settings.h"
+#include "kahuna/console/encoding.h"
+#include "kahuna/console/files.h"
+
+namespace kahuna::cli {
+namespace {
+
+constexpr size_t kPemBytesMax = size_t{1} << 20, kSecretFileBytesMax = 4 * access::kSecretBytesMax;
+
+Result<> check_pair(const TlsFiles& files, const std::string& flag) {
+  if (files.certificate.empty() == files.key.empty()) return {};
+  return fail(ErrorCode::kInvalid, flag + "-cert and " + flag + "-key go together: name both");
+}
+
+Result<std::string> read_pem_file(const std::string& path) {
+  if (path.empty()) return "";
+  ASSIGN_OR_RETURN(std::string text, console::read_text_file(path, kPemBytesMax));
+  if (text.empty()) return fail(ErrorCode::kInvalid, path + " is empty; it must be in PEM format");
+  return text;
+}
+
+Result<std::string> read_secret_text(const std::string& path, const std::string& prompt) {
+  if (path != "-") return console::read_text_file(path, kSecretFileBytesMax);
+  if (isatty(STDIN_FILENO) == 0) {
+    ASSIGN_OR_RETURN(const std::string bytes, console::read_standard_input(kSecretFileBytesMax));
+    return console::decode_text(bytes);
+  }
+  const char* typed = getpass((prompt + ": ").c_str());
+  return typed ? typed : "";
+}
+
+Result<std::string> find_secret(const ClientSecurity::Settings& settings) {
+  if (!settings.token_file.empty()) {
+    if (!settings.user.empty())
+      return fail(ErrorCode::kInvalid, "a token names its user: leave out --user and KAHUNA_USER");
+    return read_secret(settings.token_file, "Token");
+  }
+  if (settings.user.empty()) {
+    if (!settings.password_file.empty())
+      return fail(ErrorCode::kInvalid, "--password-file needs --user");
+    return environment("KAHUNA_TOKEN").value_or("");
+  }
+  const std::string prompt = "Password of " + settings.user;
+  if (!settings.password_file.empty()) return read_secret(settings.password_file, prompt);
+  if (const char* password = std::getenv("KAHUNA_PASSWORD"); password && *password) return password;
+  if (isatty(STDIN_FILENO) != 0) return read_secret("-", prompt);
+  return fail(ErrorCode::kInvalid,
+              "--user needs a password: name --password-file, or set KAHUNA_PASSWORD");
+}
+
+}  // namespace
+
+Result<tls::Pem> read_pem(const TlsFiles& files) {
+  tls::Pem pem;
+  ASSIGN_OR_RETURN(pem.certificate, read_pem_file(files.certificate));
+  ASSIGN_OR_RETURN(pem.key, read_pem_file(files.key));
+  ASSIGN_OR_RETURN(pem.authorities, read_pem_file(files.authorities));
+  return pem;
+}
+
+Result<tls::Context> make_context(const TlsFiles& files, const tls::Pem& pem) {
+  Result<tls::Context> context = tls::Context::create(pem);
+  if (context) return context;
+  std::string paths;
+  for (const std::string& path : {files.certificate, files.key, files.authorities})
+    if (!path.empty()) paths += (paths.empty() ? "" : ", ") + path;
+  return fail(ErrorCode::kInvalid, paths + ": " + context.error().text);
+}
+
+Result<std::string> read_secret(const std::string& path, const std::string& prompt) {
+  ASSIGN_OR_RETURN(std::string text, read_secret_text(path, prompt));
+  while (text.ends_with('\n')) text.pop_back();
+  if (!text.empty() && text.size() <= access::kSecretBytesMax && !text.contains('\n')) return text;
+  return fail(ErrorCode::kInvalid, (path == "-" ? "standard input" : path) +
+                                       ": a password or token is one line of 1 to " +
+                                       std::to_string(access::kSecretBytesMax) + " bytes");
+}
+
+ClientSecurity::Settings client_security_of_environment() {
+  const auto of = [](const char* name) { return environment(name).value_or(""); };
+  return {.files = {of("KAHUNA_TLS_CERT"), of("KAHUNA_TLS_KEY"), of("KAHUNA_TLS_CA")},
+          .user = of("KAHUNA_USER"),
+          .password_file = of("KAHUNA_PASSWORD_FILE"),
+          .token_file = of("KAHUNA_TOKEN_FILE")};
+}
+
+Result<ClientSecurity> load_client_security(const ClientSecurity::Settings& settings) {
+  RETURN_IF_ERROR(check_pair(settings.files, "--tls"));
+  if (!settings.user.empty() && !valid_name(settings.user))
+    return fail(
+        ErrorCode::kInvalid,
+        "--user takes a name alone; the password comes from --password-file or KAHUNA_PASSWORD");
+  ClientSecurity security{.settings = settings, .credentials = {.user = settings.user}};
+  if (settings.files != TlsFiles()) {
+    if (settings.files.authorities.empty())
+      return fail(
+          ErrorCode::kInvalid,
+          "--tls-cert needs --tls-ca: the certificate of the CA that has signed the servers'");
+    ASSIGN_OR_RETURN(const tls::Pem pem, read_pem(settings.files));
+    ASSIGN_OR_RETURN(tls::Context context, make_context(settings.files, pem));
+    security.tls = std::make_shared<tls::Context>(std::move(context));
+  }
+  ASSIGN_OR_RETURN(security.credentials.secret, find_secret(settings));
+  return security;
+}
+
+Result<ServerSecurity> check_server_security(ServerSecurity settings, bool is_alone) {
+  const TlsFiles& native = settings.native;
+  RETURN_IF_ERROR(check_pair(native, "--tls"));
+  RETURN_IF_ERROR(check_pair(settings.http, "--http-tls"));
+  RETURN_IF_ERROR(check_pair(settings.redis, "--redis-tls"));
+  if (native.certificate.empty() != native.authorities.empty())
+    return fail(ErrorCode::kInvalid,
+                "--tls-cert, --tls-key and --tls-ca go together: name all three, or none (also as "
+                "KAHUNA_TLS_CA)");
+  if (!settings.root_password_file.empty() && native.certificate.empty() && !is_alone)
+    return fail(ErrorCode::kInvalid,
+                "users need --tls-cert, --tls-key and --tls-ca in a cluster: without them any "
+                "client could claim to be a node");
+  for (TlsFiles* port : {&settings.http, &settings.redis}) {
+    if (port->certificate.empty()) *port = native;
+    port->authorities = native.authorities;
+  }
+  for (const std::string& name : parts_of(settings.without_tls)) {
+    RETURN_IF_ERROR(one_of("--without-tls", name, {"http", "redis"}));
+    (name == "http" ? settings.http : settings.redis) = {};
+  }
+  return settings;
+}
+
+}  // namespace kahuna::cli

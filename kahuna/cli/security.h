@@ -1,0 +1,47 @@
+// The settings about TLS and credentials, of servers and of verbs, and the files that they name.
+#pragma once
+
+#include <memory>
+#include <string>
+
+#include "kahuna/access/credentials.h"
+#include "net/codec/tls.h"
+
+namespace kahuna::cli {
+
+// Paths; empty: there is no such file.
+struct TlsFiles {
+  std::string certificate, key, authorities;
+  friend bool operator==(const TlsFiles&, const TlsFiles&) = default;
+};
+// Blocks.
+Result<tls::Pem> read_pem(const TlsFiles& files);
+// The errors name the files.
+Result<tls::Context> make_context(const TlsFiles& files, const tls::Pem& pem);
+
+// One line, without its end. The path "-" means standard input; at a terminal `prompt` asks for it, without echo.
+Result<std::string> read_secret(const std::string& path, const std::string& prompt);
+
+// Of a verb that asks a cluster.
+struct ClientSecurity {
+  struct Settings {
+    TlsFiles files;
+    std::string user, password_file, token_file;
+    friend bool operator==(const Settings&, const Settings&) = default;
+  };
+  Settings settings;
+  std::shared_ptr<const tls::Context> tls;
+  access::Credentials credentials;
+};
+ClientSecurity::Settings client_security_of_environment();
+Result<ClientSecurity> load_client_security(const ClientSecurity::Settings& settings);
+
+struct ServerSecurity {
+  TlsFiles native, http, redis;
+  std::string without_tls;  // ports, with commas
+  std::string root_password_file, audit_log;
+};
+// Afterwards each port has its own files, or none. `is_alone`: the node has no peers.
+Result<ServerSecurity> check_server_security(ServerSecurity settings, bool is_alone);
+
+}  // namespace kahuna::cli

@@ -1,0 +1,208 @@
+#include "kahuna/cli/verbs/users.h"
+
+#include <fmt/ranges.h>
+#include <unistd.h>
+
+#include <algorithm>
+#include <span>
+
+#include "kahuna/access/secrets.h"
+#include "kahuna/cli/settings.h"
+#include "kahuna/cli/text.h"
+#include "kahuna/cli/verbs.h"
+#include "kahuna/client/users.h"
+#include "kahuna/console/output.h"
+
+namespace kahuna::cli {
+namespace {
+
+// A verb whose first word chooses a wish.
+class WishVerb : public Verb {
+ public:
+  std::vector<Word> words() override {
+    std::vector<std::string_view> all;
+    for (const Form& form : forms()) all.push_back(form.usage);
+    return {{"what", fmt::format("{}", fmt::join(all, " | ")), &what_}};
+  }
+  Rest rest() override { return {"words", "as above", &words_}; }
+  bool is_about_keys() const override { return false; }
+
+  Result<> check() override {
+    std::vector<std::string> known;
+    for (const Form& form : forms()) known.emplace_back(form.usage.substr(0, form.usage.find(' ')));
+    RETURN_IF_ERROR(one_of(fmt::format("the word after '{}'", name()), what_, known));
+    const Form& form = forms()[std::ranges::find(known, what_) - known.begin()];
+    if (std::ranges::count(form.usage, ' ') != std::ssize(words_))
+      return fail(ErrorCode::kInvalid, fmt::format("write: kahuna {} {}", name(), form.usage));
+    wish_.what = form.what;
+    if (!words_.empty()) wish_.name = words_.front();
+    if (words_.size() > 1) wish_.item = words_.back();
+    return complete(wish_, words_);
+  }
+
+  int run(World& world, const ConnectOptions& connect) override {
+    if (wish_.what == What::kList) {
+      const auto all = ask<access::Users>(
+          world, connect, [](auto& client, auto done) { client::list_users(client, done); });
+      if (!all) return failed(all.error(), connect);
+      print_list(*all, connect.json);
+      return kSuccess;
+    }
+    const auto changed = ask<void>(world, connect, [&](auto& client, auto done) {
+      client::change_users(client, wish_, done);
+    });
+    if (!changed) return failed(changed.error(), connect);
+    print_done(connect.json);
+    return kSuccess;
+  }
+
+ protected:
+  using What = access::Wish::What;
+  struct Form {
+    std::string_view usage;
+    What what;
+  };
+  virtual std::span<const Form> forms() const = 0;
+  virtual Result<> complete(access::Wish& wish, const std::vector<std::string>& given) = 0;
+  virtual void print_list(const access::Users& all, bool json) const = 0;
+  virtual void print_done(bool json) const {
+    if (json) console::write("{\"done\":true}\n");
+  }
+
+ private:
+  std::string what_;
+  std::vector<std::string> words_;
+  access::Wish wish_;
+};
+
+class UserVerb final : public WishVerb {
+ public:
+  std::string_view name() const override { return "user"; }
+  std::string_view help() const override {
+    return "show or change users, their passwords, tokens and roles";
+  }
+  std::vector<Flag> flags() override {
+    return {{"--no-password", "add, password: the user presents a token or certificate only",
+             &no_password_}};
+  }
+  std::vector<Word> options() override {
+    return {{"--new-password-file", "add, password: the file with the password; '-' is stdin",
+             &password_file_, false}};
+  }
+
+ private:
+  std::span<const Form> forms() const override {
+    static constexpr Form kForms[] = {{"list", What::kList},
+                                      {"add NAME", What::kAddUser},
+                                      {"delete NAME", What::kDeleteUser},
+                                      {"password NAME", What::kSetPassword},
+                                      {"grant NAME ROLE", What::kGrantRole},
+                                      {"revoke NAME ROLE", What::kRevokeRole},
+                                      {"add-token NAME LABEL", What::kAddToken},
+                                      {"delete-token NAME LABEL", What::kDeleteToken}};
+    return kForms;
+  }
+
+  Result<> complete(access::Wish& wish, const std::vector<std::string>&) override {
+    const bool sets_password = wish.what == What::kAddUser || wish.what == What::kSetPassword;
+    const bool names_file = password_file_ != "-";
+    if (sets_password ? no_password_ && names_file : no_password_ || names_file)
+      return fail(ErrorCode::kInvalid,
+                  "only add and password take --no-password or --new-password-file, and not both");
+    if (wish.what == What::kAddToken) {
+      token_ = access::make_token();
+      wish.secret = access::digest_of_token(token_);
+    }
+    if (!sets_password || no_password_) return {};
+    ASSIGN_OR_RETURN(const std::string password, read_secret(password_file_, "New password"));
+    if (!names_file && isatty(STDIN_FILENO) != 0 &&
+        read_secret("-", "Once more").value_or("") != password)
+      return fail(ErrorCode::kInvalid, "the two passwords differ; nothing was changed");
+    wish.secret = access::hash_password(password);
+    return {};
+  }
+
+  void print_list(const access::Users& all, bool json) const override {
+    std::vector<std::vector<std::string>> rows{{"USER", "PASSWORD", "ROLES", "TOKENS"}};
+    std::vector<std::string> objects;
+    for (const auto& [who, user] : all.users) {
+      std::string roles, tokens;
+      const auto add = [json](std::string& list, const std::string& item) {
+        list += (list.empty() ? "" : ",") + (json ? json_string(item) : item);
+      };
+      for (const std::string& role : user.roles) add(roles, role);
+      for (const auto& [label, digest] : user.tokens) add(tokens, label);
+      rows.push_back({who, user.password_hash.empty() ? "no" : "yes", roles, tokens});
+      objects.push_back(fmt::format(R"({{"name":{},"password":{},"roles":[{}],"tokens":[{}]}})",
+                                    json_string(who), !user.password_hash.empty(), roles, tokens));
+    }
+    console::write(json ? fmt::format("{{\"users\":[{}]}}\n", fmt::join(objects, ","))
+                        : table(rows));
+  }
+
+  void print_done(bool json) const override {
+    if (token_.empty()) return WishVerb::print_done(json);
+    console::write(json ? fmt::format("{{\"done\":true,\"token\":\"{}\"}}\n", token_)
+                        : token_ + "\n");
+  }
+
+  std::string password_file_ = "-", token_;
+  bool no_password_ = false;
+};
+
+class RoleVerb final : public WishVerb {
+ public:
+  std::string_view name() const override { return "role"; }
+  std::string_view help() const override {
+    return "show or change roles: rights on keys, locks and sequences, by prefix";
+  }
+
+ private:
+  std::span<const Form> forms() const override {
+    static constexpr Form kForms[] = {{"list", What::kList},
+                                      {"add NAME", What::kAddRole},
+                                      {"delete NAME", What::kDeleteRole},
+                                      {"grant NAME read|write|admin PREFIX", What::kGrantRight},
+                                      {"revoke NAME PREFIX", What::kRevokeRight}};
+    return kForms;
+  }
+
+  Result<> complete(access::Wish& wish, const std::vector<std::string>& given) override {
+    if (wish.what != What::kGrantRight) return {};
+    RETURN_IF_ERROR(one_of("the right", given[1],
+                           {access::kRightNames.begin() + 1, access::kRightNames.end()}));
+    wish.right = access::Right(std::ranges::find(access::kRightNames, given[1]) -
+                               access::kRightNames.begin());
+    return {};
+  }
+
+  void print_list(const access::Users& all, bool json) const override {
+    std::vector<std::vector<std::string>> rows{{"ROLE", "RIGHT", "PREFIX"}};
+    std::vector<std::string> objects;
+    for (const auto& [role, grants] : all.roles) {
+      std::vector<std::string> its;
+      if (grants.empty()) rows.push_back({role, "", ""});
+      for (const auto& [prefix, right] : grants) {
+        rows.push_back({role, access::name_of(right), json_string(prefix)});
+        its.push_back(fmt::format(R"({{"right":"{}",{}}})", access::name_of(right),
+                                  json_bytes("prefix", prefix)));
+      }
+      objects.push_back(
+          fmt::format(R"({{"name":{},"grants":[{}]}})", json_string(role), fmt::join(its, ",")));
+    }
+    console::write(json ? fmt::format("{{\"roles\":[{}]}}\n", fmt::join(objects, ","))
+                        : table(rows));
+  }
+};
+
+}  // namespace
+
+std::shared_ptr<Verb> user_verb() {
+  return std::make_shared<UserVerb>();
+}
+
+std::shared_ptr<Verb> role_verb() {
+  return std::make_shared<RoleVerb>();
+}
+
+}  // namespace kahuna::cli

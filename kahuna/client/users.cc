@@ -1,0 +1,38 @@
+#include "kahuna/client/users.h"
+
+namespace kahuna::client {
+namespace {
+
+// Of changes that arrive together one succeeds, and the others are sent again.
+constexpr int kWishAttemptsMax = 64;
+
+void send_wish(Client& client, const std::string& body, int attempts,
+               Callback<void(Result<>)> done) {
+  client.ask(
+      {.kind = access::kWishKind, .writes = true, .body = body},
+      [&client, body, attempts, done = std::move(done)](Result<Reply> reply) mutable {
+        if (!reply) return done(fail(std::move(reply.error())));
+        if (reply->done) return done({});
+        if (attempts > 1) return send_wish(client, body, attempts - 1, std::move(done));
+        done(fail(ErrorCode::kOverloaded, "others change the users all the time; try again"));
+      });
+}
+
+}  // namespace
+
+void list_users(Client& client, Callback<void(Result<access::Users>)> done) {
+  client.ask({.kind = access::kWishKind, .body = access::encode(access::Wish())},
+             [done = std::move(done)](Result<Reply> reply) mutable {
+               if (!reply) return done(fail(std::move(reply.error())));
+               std::optional<access::Users> users = access::decode_users(reply->body);
+               if (!users)
+                 return done(fail(ErrorCode::kVersion, "the server's answer is not understood"));
+               done(*std::move(users));
+             });
+}
+
+void change_users(Client& client, const access::Wish& wish, Callback<void(Result<>)> done) {
+  send_wish(client, access::encode(wish), kWishAttemptsMax, std::move(done));
+}
+
+}  // namespace kahuna::client

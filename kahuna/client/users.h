@@ -1,0 +1,15 @@
+// Users and roles (docs/security.md). Both calls need the right admin on all keys.
+#pragma once
+
+#include "kahuna/access/wish.h"
+#include "kahuna/client/client.h"
+
+namespace kahuna::client {
+
+// Without their secrets.
+void list_users(Client& client, Callback<void(Result<access::Users>)> done);
+
+// Every connected node goes by the change when `done` runs. kahuna/access/secrets.h makes the wish's secret.
+void change_users(Client& client, const access::Wish& wish, Callback<void(Result<>)> done);
+
+}  // namespace kahuna::client

@@ -1,0 +1,88 @@
+#include "kahuna/gateway/http/admission.h"
+
+#include <algorithm>
+#include <utility>
+
+#include "kahuna/gateway/grpc/frames.h"
+#include "kahuna/gateway/rest/people.h"
+#include "kahuna/gateway/rest/reader.h"
+#include "kahuna/gateway/rest/writer.h"
+
+namespace kahuna::gateway::http {
+namespace {
+
+// A header that is not understood counts as a wrong token.
+access::Credentials credentials_in(std::string_view header) {
+  const auto has_scheme = [header](std::string_view scheme) {
+    return std::ranges::equal(header.substr(0, scheme.size()), scheme, {},
+                              [](char c) { return c | ' '; });
+  };
+  const std::string_view value = header.substr(header.rfind(' ') + 1);
+  if (has_scheme("bearer ")) return {.secret = std::string(value)};
+  const std::string both = has_scheme("basic ") ? rest::from_base64(value).value_or("") : "";
+  const size_t colon = both.find(':');
+  if (colon == std::string::npos) return {.secret = std::string(header)};
+  return {both.substr(0, colon), both.substr(colon + 1)};
+}
+
+// A browser adds the password or certificate of the dashboard's user to requests that pages of other sites make.
+std::shared_ptr<node::Caller> caller_of(node::Gate& gate, const Head& head, bool is_grpc) {
+  const std::string_view site = head["sec-fetch-site"], door = is_grpc ? "grpc" : "http";
+  if (head.method != "GET" && (site == "cross-site" || site == "same-site"))
+    return std::make_shared<node::Caller>(gate, door, head.stream->peer(), Certified(),
+                                          access::Credentials());
+  return std::make_shared<node::Caller>(gate, door, head.stream->peer(), head.stream->certified(),
+                                        credentials_in(head["authorization"]));
+}
+
+}  // namespace
+
+Admission::Admission(node::Gate& gate, const Head& head, bool is_grpc,
+                     std::shared_ptr<Answer> answer)
+    : caller(caller_of(gate, head, is_grpc)), answer_(std::move(answer)), is_grpc_(is_grpc) {}
+
+bool Admission::passes(const Result<>& judgement) {
+  if (!judgement) is_grpc_ ? refuse_call(judgement.error()) : refuse_request(judgement.error());
+  return judgement.has_value();
+}
+
+bool Admission::may_watch(Suspend s, std::string_view key, bool is_prefix) {
+  caller->prepare(s);
+  return passes(is_prefix ? caller->may_all(access::Right::kRead, key)
+                          : caller->may(access::Right::kRead, key));
+}
+
+void Admission::refuse_call(const Error& error) {
+  constexpr const char *kPermissionDenied = "7", *kUnavailable = "14", *kUnauthenticated = "16";
+  const char* status = error.code == ErrorCode::kDenied            ? kPermissionDenied
+                       : error.code == ErrorCode::kUnauthenticated ? kUnauthenticated
+                                                                   : kUnavailable;
+  begin(200, {{"content-type", "application/grpc"}});
+  end({{"grpc-status", status}, {"grpc-message", grpc::percent_encoded(error.text)}});
+}
+
+void Admission::refuse_request(const Error& error) {
+  if (has_begun_) {  // a stream of events
+    send("event: end\ndata: " + rest::Object().text("error", error.text).json() + "\n\n");
+    return end({});
+  }
+  if (error.code == ErrorCode::kDenied) return rest::refuse(*this, 403, error.text);
+  if (error.code != ErrorCode::kUnauthenticated)
+    return rest::refuse(*this, 503, error.text, {{"retry-after", "1"}});
+  rest::refuse(*this, 401, error.text,
+               {{"www-authenticate", R"(Basic realm="Kahuna", charset="UTF-8")"}});
+}
+
+void Admission::begin(int status, Headers headers) {
+  if (!std::exchange(has_begun_, true)) answer_->begin(status, std::move(headers));
+}
+
+void Admission::send(std::string_view bytes) {
+  if (!has_ended_) answer_->send(bytes);
+}
+
+void Admission::end(Headers trailers) {
+  if (!std::exchange(has_ended_, true)) answer_->end(std::move(trailers));
+}
+
+}  // namespace kahuna::gateway::http

@@ -1,0 +1,101 @@
+// The part of a connection that signs its client in and judges its commands, on a node that has users.
+#include <algorithm>
+
+#include "kahuna/access/secrets.h"
+#include "kahuna/gateway/redis/connection.h"
+#include "kahuna/gateway/redis/text.h"
+#include "kahuna/node/gate/caller.h"
+#include "kahuna/node/gate/gate.h"
+#include "runtime/probe.h"
+
+namespace kahuna::gateway::redis {
+namespace {
+
+// Of AUTH, and of HELLO with the option AUTH.
+std::optional<access::Credentials> credentials_in(const Command& command, Words words) {
+  const auto of = [](std::string_view user, std::string_view secret) {
+    // Clients that are given no user's name send this one.
+    const bool is_token = user == "default" && secret.starts_with(access::kTokenPrefix);
+    return access::Credentials{std::string(is_token ? "" : user), std::string(secret)};
+  };
+  if (command.name == "auth" && words.size() <= 3)
+    return of(words.size() == 3 ? words[1] : "default", words.back());
+  if (command.name != "hello") return std::nullopt;
+  for (size_t i = 2; i + 2 < words.size(); i += 2)
+    if (is_word(words[i], "auth")) return of(words[i + 1], words[i + 2]);
+  return std::nullopt;
+}
+
+Result<> judge_command(node::Caller& caller, const Command& command, Words words) {
+  if (command.control == Control::kQuit || command.control == Control::kReset) return {};
+  const bool only_tells =
+      command.name == "info" &&
+      std::ranges::none_of(words, [](std::string_view word) { return is_word(word, "keyspace"); });
+  if (command.search && !only_tells)
+    return caller.may_all(access::Right::kRead, searched_prefix(words));
+  const bool writes = command.writes && !MUTANT(redis_writes_judged_as_reads);
+  Result<> judgement = caller.may_enter();
+  each_key(command, words, [&](std::string_view key) {
+    if (judgement)
+      judgement = caller.may(writes ? access::Right::kWrite : access::Right::kRead, key);
+  });
+  return judgement;
+}
+
+}  // namespace
+
+std::shared_ptr<node::Caller> Connection::make_caller(access::Credentials credentials) const {
+  const Stream& stream = wire_.stream();
+  return std::make_shared<node::Caller>(house_.cluster.service.gate(), "redis", stream.peer(),
+                                        stream.certified(), std::move(credentials));
+}
+
+bool Connection::awaits_caller(const CountedPtr<Entry>& next) {
+  if (!house_.cluster.service.gate().has_users()) {
+    caller_.reset();
+    return false;
+  }
+  if (!caller_) caller_ = make_caller({});
+  if (is_preparing_ || caller_->is_ready()) return is_preparing_;
+  is_preparing_ = true;
+  caller_->prepare([this, next] {
+    if (!next->is_there()) return;  // the connection is gone
+    is_preparing_ = false;
+    wire_.request_flush();
+  });
+  return true;
+}
+
+bool Connection::signs_in(const CountedPtr<Entry>& entry) {
+  if (!caller_ || !entry->command) return false;
+  std::optional<access::Credentials> credentials = credentials_in(*entry->command, entry->words());
+  if (!credentials) return false;
+  if (queued_) {
+    queued_->is_void = true;
+    entry->reply(Reply::error("ERR AUTH inside MULTI is not allowed"));
+    return true;
+  }
+  const std::shared_ptr<node::Caller> caller = make_caller(*std::move(credentials));
+  caller->prepare([this, entry, caller] {
+    if (!entry->is_there()) return;
+    if (const Result<> entered = caller->may_enter(); !entered) {
+      const bool is_wrong = entered.error().code == ErrorCode::kUnauthenticated;
+      return entry->reply(is_wrong ? wrong_password() : reply_of(entered.error()));
+    }
+    const Reply reply =
+        entry->command->name == "auth" ? Reply::ok() : hello(entry->words(), client_);
+    if (reply.kind != Reply::Kind::kError) caller_ = caller;
+    entry->reply(reply);
+  });
+  return true;
+}
+
+void Connection::judge_rights(Entry& entry) const {
+  if (!caller_ || !entry.command) return;
+  const Result<> judgement = judge_command(*caller_, *entry.command, entry.words());
+  if (judgement) return;
+  entry.refusal = reply_of(judgement.error()).text;
+  entry.command = nullptr;
+}
+
+}  // namespace kahuna::gateway::redis

@@ -1,0 +1,144 @@
+#include "kahuna/main/protection.h"
+
+#include <fcntl.h>
+#include <unistd.h>
+
+#include <algorithm>
+#include <cstring>
+
+#include "kahuna/access/secrets.h"
+#include "kahuna/console/output.h"
+#include "kahuna/node/gate/gate.h"
+#include "net/sockets.h"
+
+namespace kahuna {
+namespace {
+
+bool is_on_loopback(const Address& address) {
+  const auto found = net::resolve_blocking(address, false);
+  return found && std::ranges::all_of(*found, [](const auto& each) {
+           const std::string host = net::to_address(each).host;
+           return host.starts_with("127.") || host == "::1";
+         });
+}
+
+// Opens the file each time, so that tools can rotate it by renaming it.
+Result<> append_to(const std::string& path, std::string_view text) {
+  const int file =
+      ::open(path.c_str(), O_WRONLY | O_APPEND | O_CREAT | O_CLOEXEC | O_NONBLOCK, 0600);
+  const bool written = file >= 0 && ::write(file, text.data(), text.size()) == std::ssize(text);
+  const int reason = errno;
+  if (file >= 0) ::close(file);
+  if (written) return {};
+  return fail(ErrorCode::kIo, "cannot write the audit log " + path + ": " + std::strerror(reason));
+}
+
+}  // namespace
+
+Protection::Protection(Host& host, const cli::ServerOptions& options, cli::Log& log)
+    : host_(host),
+      options_(options),
+      log_(log),
+      native_{"native", options.listen, options.security.native},
+      http_{"http", options.http, options.security.http},
+      redis_{"redis", options.redis, options.security.redis} {}
+
+Result<> Protection::open() {
+  const cli::ServerSecurity& settings = options_.security;
+  if (!settings.audit_log.empty()) RETURN_IF_ERROR(append_to(settings.audit_log, ""));
+  if (!settings.root_password_file.empty()) {
+    ASSIGN_OR_RETURN(const std::string password,
+                     cli::read_secret(settings.root_password_file, "Password of root"));
+    root_password_hash_ = access::hash_password(password);
+  }
+  for (Port* port : {&native_, &http_, &redis_}) {
+    if (!port->address) continue;
+    if (!port->files.certificate.empty()) {
+      port->context = std::make_shared<tls::Context>();
+      RETURN_IF_ERROR(adopt(*port, cli::read_pem(port->files)));
+      look_later(*port);
+    }
+    warn_if_open(*port);
+  }
+  return {};
+}
+
+node::Security Protection::of_node() {
+  return {native_.context, root_password_hash_,
+          [this](const node::AuditLine& line) { audit(line); }};
+}
+
+node::OpenFront Protection::around_http(node::OpenFront open) const {
+  const std::string text = "this port speaks TLS: use https://\n";
+  return node::with_tls(std::move(open), "http", http_.context,
+                        "HTTP/1.1 400 Bad Request\r\nconnection: close\r\ncontent-length: " +
+                            std::to_string(text.size()) + "\r\n\r\n" + text);
+}
+
+node::OpenFront Protection::around_redis(node::OpenFront open) const {
+  return node::with_tls(std::move(open), "redis", redis_.context,
+                        "-ERR this port speaks TLS: use rediss:// or --tls\r\n");
+}
+
+Result<> Protection::adopt(Port& port, const Result<tls::Pem>& pem) {
+  if (!pem) return fail(pem.error());
+  ASSIGN_OR_RETURN(tls::Context context, cli::make_context(port.files, *pem));
+  const std::string& path = port.files.certificate;
+  if (!context.is_valid_at(host_.clock->wall()))
+    return fail(ErrorCode::kInvalid,
+                path + " has expired, or is not valid yet; renew it, or set the clock");
+  if (&port == &native_ && (!context.subject().is_node || context.subject().name != options_.name))
+    return fail(ErrorCode::kInvalid,
+                path + " is not this node's certificate: its subject must have OU=" +
+                    std::string(tls::kNodeUnit) + " and CN=" + options_.name);
+  if (&port == &http_) context.offer_http();
+  *port.context = std::move(context);
+  port.pem = *pem;
+  return {};
+}
+
+void Protection::look_later(Port& port) {
+  host_.clock->call_at(host_.clock->now() + kLookInterval, [this, &port] {
+    const auto pem = std::make_shared<Result<tls::Pem>>();
+    host_.offload->run([pem, files = port.files] { *pem = cli::read_pem(files); },
+                       [this, &port, pem] {
+                         consider(port, *pem);
+                         look_later(port);
+                       });
+  });
+}
+
+void Protection::consider(Port& port, const Result<tls::Pem>& pem) {
+  const std::string before = std::exchange(port.trouble, {});
+  // An unchanged certificate that has expired gets its warning, too.
+  if (pem && *pem == port.pem && port.context->is_valid_at(host_.clock->wall())) return;
+  const Result<> adopted = adopt(port, pem);
+  if (adopted) return log_.info("tls-reloaded", {{"port", port.name}});
+  port.trouble = adopted.error().text;
+  if (port.trouble != before)
+    log_.warn("tls-not-reloaded", {{"port", port.name}, {"text", port.trouble}});
+}
+
+void Protection::warn_if_open(const Port& port) {
+  const bool has_users = !root_password_hash_.empty();
+  if ((port.context && has_users) || is_on_loopback(*port.address)) return;
+  const std::string lacks = port.context ? "users" : has_users ? "TLS" : "TLS and without users";
+  log_.warn("unprotected", {{"port", port.name},
+                            {"address", to_string(*port.address)},
+                            {"text", "other machines reach this port without " + lacks +
+                                         "; see docs/security.md"}});
+}
+
+void Protection::audit(const node::AuditLine& line) {
+  const std::string text = cli::log_line(host_.clock->wall(), cli::Level::kInfo, "audit",
+                                         {{"action", std::string(line.action)},
+                                          {"user", line.user},
+                                          {"door", std::string(line.door)},
+                                          {"from", line.from},
+                                          {"text", line.text}}) +
+                           "\n";
+  const std::string& path = options_.security.audit_log;
+  if (path.empty() || !append_to(path, text)) console::write_error(text);
+}
+
+}  // namespace kahuna

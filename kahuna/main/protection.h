@@ -1,0 +1,49 @@
+// A server's certificates, root password and audit log, from and to their files. Lives on the home loop.
+//
+//   P1 changed certificate files count for new connections within kLookInterval;
+//   P2 files that cannot be used leave the earlier certificates in place, and the log says why.
+#pragma once
+
+#include "kahuna/cli/log.h"
+#include "kahuna/cli/options.h"
+#include "kahuna/node/door.h"
+#include "kahuna/node/gate/security.h"
+
+namespace kahuna {
+
+class Protection {
+ public:
+  static constexpr Duration kLookInterval = Duration::seconds(1);
+
+  // All outlive it, and the loop does not run after it.
+  Protection(Host& host, const cli::ServerOptions& options, cli::Log& log);
+  // Reads the files; blocks. Warns of ports that other machines reach without TLS or users.
+  Result<> open();
+
+  node::Security of_node();
+  node::OpenFront around_http(node::OpenFront open) const;
+  node::OpenFront around_redis(node::OpenFront open) const;
+
+ private:
+  struct Port {
+    std::string name;
+    std::optional<Address> address;  // none: it is closed
+    cli::TlsFiles files;
+    tls::Pem pem;                           // in use
+    std::shared_ptr<tls::Context> context;  // null: no TLS
+    std::string trouble;                    // as last logged
+  };
+  Result<> adopt(Port& port, const Result<tls::Pem>& pem);
+  void look_later(Port& port);
+  void consider(Port& port, const Result<tls::Pem>& pem);
+  void warn_if_open(const Port& port);
+  void audit(const node::AuditLine& line);
+
+  Host& host_;
+  const cli::ServerOptions& options_;
+  cli::Log& log_;
+  Port native_, http_, redis_;
+  std::string root_password_hash_;
+};
+
+}  // namespace kahuna

@@ -1,0 +1,87 @@
+// A client as the gate sees it: its credentials, the user that they name, and that user's rights.
+//
+//   C1 every judgement goes by the present users, so a change reaches connections that are open;
+//   C2 wrong credentials are refused. They never fall back to the certificate or to the anonymous role;
+//   C3 every refusal for credentials or rights goes to the audit log.
+//
+// A door calls prepare() before it asks for judgements, unless is_ready(). Lives on the home loop.
+#pragma once
+
+#include <memory>
+#include <optional>
+
+#include "kahuna/access/credentials.h"
+#include "kahuna/access/users.h"
+#include "runtime/fiber.h"
+#include "runtime/ids.h"
+
+namespace kahuna::node {
+
+class Gate;
+
+class Caller : public std::enable_shared_from_this<Caller> {
+ public:
+  using Right = access::Right;
+
+  // `door` is a literal. Owned by a shared_ptr.
+  Caller(Gate& gate, std::string_view door, const Address& from, Certified certified,
+         access::Credentials credentials);
+
+  // False: a password is to be checked, or the users are to be confirmed.
+  bool is_ready();
+  // `done` may run at once.
+  void prepare(Callback<void()> done);
+  void prepare(Suspend s);
+
+  // Judgements. Errors: kUnauthenticated, kDenied; kUnavailable and kOverloaded when the node cannot tell now.
+
+  // The caller is a user, or the anonymous role has some right. That is enough to see a node's status. The last known
+  // users count, because operators need the status most when there is no majority.
+  Result<> may_enter();
+  // `key` as partitions name it: locks and sequences have their prefixes (kahuna/partition/position.h).
+  Result<> may(Right right, std::string_view key);
+  Result<> may_all(Right right, std::string_view prefix);
+  // On one prefix at least.
+  Result<> may_somewhere(Right right);
+  // Needs admin on all keys. The audit log names `action` also when it is allowed.
+  Result<> may_administer(const std::string& action);
+
+  // For judgements of other files, after may_somewhere(): the right alone, and the refusal for lacking it.
+  bool has(Right right, std::string_view name) const {
+    return access::right_on(grants_, name) >= right;
+  }
+  std::unexpected<Error> lacks(Right right, const std::string& object);
+
+  // After a judgement. Empty: anonymous.
+  const std::string& user() const { return user_; }
+  const Certified& certified() const { return certified_; }
+  void note(std::string_view action, std::string text) const;
+
+ private:
+  bool claims_root() const;
+  // Empty: the user does not exist, or has no password.
+  std::string_view stored_hash() const;
+  bool is_password_due();
+  void check_password(Callback<void()> done);
+  Result<std::string> find_user() const;
+  Result<> identify();
+  Result<> identify_now();
+  Result<> may_use(Right right, std::string_view name, bool is_prefix);
+  std::unexpected<Error> refuse(Error error);
+
+  Gate& gate_;
+  const std::string_view door_;
+  const std::string from_;
+  const Certified certified_;
+  const access::Credentials credentials_;
+
+  std::optional<std::string> checked_hash_;  // the password was compared with it
+  Result<bool> matches_ = false;
+  Time checked_at_;
+
+  std::optional<Revision> identified_;  // the users from which user_ and grants_ come
+  std::string user_;
+  access::Grants grants_;
+};
+
+}  // namespace kahuna::node

@@ -1,0 +1,29 @@
+// The options of a node about TLS, users and the audit log.
+#pragma once
+
+#include <functional>
+#include <memory>
+#include <string>
+
+namespace kahuna::tls {
+class Context;
+}
+
+namespace kahuna::node {
+
+struct AuditLine {
+  std::string_view action;  // docs/security.md lists them
+  std::string user;         // empty: not known
+  std::string_view door;
+  std::string from, text;
+};
+
+struct Security {
+  // Of the native port and of connections to other nodes. Null: no TLS.
+  std::shared_ptr<const tls::Context> tls;
+  // Turns users on (kahuna/access/secrets.h makes it).
+  std::string root_password_hash;
+  std::function<void(const AuditLine&)> on_audit;  // may be empty
+};
+
+}  // namespace kahuna::node

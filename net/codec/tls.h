@@ -1,0 +1,78 @@
+// TLS over any host's streams. OpenSSL sees buffers only, so the same code runs in the simulator.
+//
+//   T1 a secured stream keeps the contract of Stream. It takes and delivers no bytes before its handshake has ended;
+//   T2 a certificate that does not verify ends the connection. A server also accepts a client without any;
+//   T3 a connection keeps the certificates with which it began.
+#pragma once
+
+#include <functional>
+#include <memory>
+#include <optional>
+#include <string>
+
+#include "runtime/host.h"
+
+struct ssl_ctx_st;  // NOLINT(readability-identifier-naming)
+
+namespace kahuna::tls {
+
+// The organisational unit (OU) in the certificates of nodes. Their common name (CN) is the node's name.
+inline constexpr std::string_view kNodeUnit = "kahuna-node";
+inline constexpr Duration kHandshakePatience = Duration::seconds(10);
+
+// Texts in PEM format.
+struct Pem {
+  std::string certificate;  // intermediate certificates may follow; a client may have none
+  std::string key;          // not encrypted
+  std::string
+      authorities;  // empty: a server asks for no certificates, and a client trusts no server
+  friend bool operator==(const Pem&, const Pem&) = default;
+};
+
+// The certificates of one side. Assign another context to it, on its loop, to replace them.
+class Context {
+ public:
+  // kInvalid says which text is wrong.
+  static Result<Context> create(const Pem& pem);
+  // A server offers HTTP/2 and HTTP/1.1 (ALPN).
+  void offer_http();
+  const Certified& subject() const { return subject_; }
+  bool is_valid_at(WallTime time) const;
+  ssl_ctx_st* native() const { return native_.get(); }
+
+ private:
+  std::shared_ptr<ssl_ctx_st> native_;
+  Certified subject_;
+};
+
+struct Serving {
+  std::string plain_refusal;  // sent without TLS to a client that speaks none
+  std::function<void(const Address& from, const std::string& why)> on_refused;  // may be empty
+};
+
+// `serving` outlives the stream.
+std::unique_ptr<Stream> as_server(const Host& host, std::unique_ptr<Stream> stream,
+                                  const Context& context, const Serving& serving);
+// The server's certificate must list `server`, a host name or IP address. None: it must be a node's certificate.
+std::unique_ptr<Stream> as_client(const Host& host, std::unique_ptr<Stream> stream,
+                                  const Context& context, const std::optional<std::string>& server);
+
+// A host whose listeners speak TLS, and whose connections lead to nodes only. It outlives its streams.
+class SecuredHost final : private Network {
+ public:
+  SecuredHost(const Host& plain, std::shared_ptr<const Context> context, Serving serving);
+  SecuredHost(const SecuredHost&) = delete;
+  Host& host() { return secured_; }
+
+ private:
+  Result<std::unique_ptr<Listener>> listen(
+      const Address& address, Callback<void(std::unique_ptr<Stream>)> on_accept) override;
+  void connect(const Address& address, Duration timeout,
+               Callback<void(Result<std::unique_ptr<Stream>>)> done) override;
+
+  Host plain_, secured_;
+  const std::shared_ptr<const Context> context_;
+  const Serving serving_;
+};
+
+}  // namespace kahuna::tls

@@ -1,0 +1,103 @@
+#!/usr/bin/env python3
+"""certificates.py KAHUNA: wrong certificates and settings are refused with the cause, and right ones are replaced under load."""
+import http.client
+import json
+import signal
+import ssl
+import unittest
+
+from secured import PASSWORD, Connection, Secured, certificate_of, free_ports, issue, read, until, write
+
+
+class Certificates(Secured):
+    def test_clients_without_tls_are_told(self):
+        self.assertIn("--tls-ca", self.kahuna(None, "status", KAHUNA_TLS_CA="").stdout)
+        plain = http.client.HTTPConnection(self.web[0])
+        plain.request("GET", "/")
+        self.assertIn(b"https://", plain.getresponse().read())
+        client = Connection(self.resp[0])
+        with client.socket:
+            self.assertIn("rediss://", client.send(["PING"]))
+
+    def test_foreign_certificates_are_refused(self):
+        issue("foreign", "/CN=foreign", None)
+        issue("false", "/CN=root", "foreign")
+        self.assertIn("unknown ca", self.kahuna("false", "status").stdout)
+        self.assertRegex(read("audit"), "action=bad-tls .*certificate is not accepted")
+        self.assertIn("certificate is not accepted", self.kahuna("root", "status", KAHUNA_TLS_CA="foreign.pem").stdout)
+        by_name = self.native[0].replace("127.0.0.1", "localhost")
+        self.assertIn("hostname mismatch", self.kahuna("root", "status", KAHUNA_ENDPOINTS=by_name).stdout)
+
+    def test_wrong_settings_stop_the_server(self):
+        listen = "127.0.0.1:%d" % free_ports(1)[0]
+        for words, text in [("--tls-cert n1.pem --tls-key n1.key --tls-ca ca.pem", "and CN=wrong"),
+                            ("--tls-cert n1.pem --tls-key n2.key --tls-ca ca.pem", "another certificate"),
+                            ("--tls-cert n1.key --tls-key n1.key --tls-ca ca.pem", "PEM format"),
+                            ("--tls-cert n1.pem --tls-key n1.key --tls-ca missing", "missing"),
+                            ("--tls-cert n1.pem --tls-key n1.key", "all three"), ("--without-tls native", "one of http"),
+                            ("--root-password-file password --join wait", "users need --tls-cert")]:
+            self.assertEqual(self.start("wrong", "--listen", listen, *words.split()).wait(60), 2)
+            self.assertIn(text, read("wrong.log"))
+
+    def test_an_open_port_is_named_in_the_log(self):
+        # No machine has this address (RFC 5737), so the server warns and then fails to listen.
+        self.start("open", "--listen", "127.0.0.1:%d" % free_ports(1)[0], "--http", "192.0.2.1:8081").wait(60)
+        self.assertRegex(read("open.log"), "event=unprotected port=http .*without TLS and without users")
+        self.assertNotIn("port=native", read("open.log"))
+
+    def test_each_port_has_its_own_settings(self):
+        issue("lone", "/OU=kahuna-node/CN=lone")
+        issue("site", "/CN=site")
+        native, web, resp = free_ports(3)
+        self.start("lone", *certificate_of("lone"), *f"""--listen 127.0.0.1:{native} --http 127.0.0.1:{web} --tls-ca ca.pem
+                   --redis 127.0.0.1:{resp} --http-tls-cert site.pem --http-tls-key site.key --without-tls redis
+                   --root-password-file password""".split())
+        until("it serves", lambda: "event=serving" in read("lone.log"))
+        self.assertEqual(ssl.get_server_certificate(("127.0.0.1", web)), read("site.pem"))
+        client = Connection(f"127.0.0.1:{resp}")
+        with client.socket:
+            self.assertEqual(client.send(["AUTH", "root", PASSWORD]), "+OK")
+
+    def test_users_outlast_a_restart_without_the_password_file(self):
+        self.add_user("ada", "read", "app/")
+        self.nodes[2].terminate()
+        self.assertEqual(self.nodes[2].wait(60), 0)
+        self.nodes[2] = self.start_member(2)
+        until("it serves", lambda: "event=serving" in read("n2.log"))
+        self.assertEqual([self.open(user, "GET", "/v1/keys/app/k", node=2).status for user in ("ada", None)], [404, 401])
+
+    def test_replacing_all_certificates_and_their_ca_fails_no_request(self):
+        issue("ca2", "/CN=ca2", None)
+        write("both.pem", read("ca.pem") + read("ca2.pem"))
+        doors = {"native": self.native, "http": self.web, "grpc": self.web, "redis": self.resp}
+        loads = [self.launch(None, *f"""bench --json --workload put --duration 600 --warmup 0 --connections 6 --rate 200
+                             --protocol {door} --prefix load-{door} --endpoints {",".join(ports)} --user root
+                             --password-file password --tls-ca both.pem""".split()) for door, ports in doors.items()]
+        for load in loads:
+            self.addCleanup(load.kill)
+        until("all loads run", lambda: all(len(self.root("list", f"load-{door}").split()) > 20 for door in doors))
+
+        def presents_its_file(node):
+            return all(ssl.get_server_certificate(tuple(ports[node].split(":"))) == read(f"n{node}.pem") for ports in doors.values())
+        write("n0.key", "half a file")
+        until("the node complains", lambda: "event=tls-not-reloaded" in read("n0.log"))
+        self.assertTrue(presents_its_file(0))
+        write("trusted.pem", read("both.pem"))
+        for node in range(3):
+            issue(f"n{node}", f"/OU=kahuna-node/CN=n{node}", "ca2")
+        until("all ports have new certificates", lambda: all(map(presents_its_file, range(3))))
+        write("trusted.pem", read("ca2.pem"))
+        until("the old CA counts no more", lambda: self.kahuna("root", "status").stdout.count("unknown ca") == 3)
+        for ending in "pem", "key":
+            write(f"ca.{ending}", read(f"ca2.{ending}"))
+        issue("root", "/CN=root")
+        self.root("put", "after", "1")
+        for load in loads:
+            load.send_signal(signal.SIGINT)
+            told = json.loads(load.communicate(timeout=120)[0])
+            self.assertEqual((told["failed"], told["unknown"]), (0, 0), told)
+            self.assertGreater(told["operations"], 20)
+
+
+if __name__ == "__main__":
+    unittest.main()

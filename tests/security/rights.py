@@ -1,0 +1,235 @@
+#!/usr/bin/env python3
+"""rights.py KAHUNA: each request is refused and audited without its right, and passes with it."""
+import base64
+import contextlib
+import json
+import shlex
+import unittest
+
+from secured import PASSWORD, Secured, basic, issue, read, until
+
+REFUSED = 6  # exit status
+# For each right: a user that has it, and a user that just misses it.
+USERS = {"read": ("reader", "stranger"), "write": ("writer", "reader"), "admin": ("keeper", "writer"),
+         "all": ("root", "keeper")}
+
+# Behind " < " stands the standard input.
+VERBS = {
+    "write": ["put app/k 1", "put app/k 1 --ttl 1h", "put app/k 1 --ephemeral", "add app/n 1", "extend app/k 1h",
+              "persist app/k", "delete app/n", "lock app/l --owner me", "renew app/l --owner me", "unlock app/l --owner me",
+              "seq create app/s", "seq next app/s", "lease grant 1m", "txn < \nput app/k 2\n", "txn < \n\ndel app/n\n",
+              "run - < set `app/k` 3", "run - < if false then edelete `app/k` end", "run - < next `app/s`"],
+    "read": ["get app/k", "get app/k --revision 0", "exists app/k", "history app/k", "scan app", "scan app --count",
+             "list app/", "locks app/", "seq get app/s", "seq list app/",  "txn < \nget app/k\n",
+             "watch app/k --count 1 --from w2", "watch app/ --prefix --count 1 --from w2", "run - < get `app/k`",
+             "run - < get by bucket app", 'run - < scan by prefix "app/"'],
+    "admin": ["unlock app/l --force", "seq alter app/s --max 9999", "seq delete app/s"],
+    "all": ["list", "list app", "locks", "list __kahuna:", "hold h", "txn < \nput app/k 1\nput other 1\n", "move-leader 1 n1",
+            'txn < value("other") = "1"\n\nget app/k\n',
+            "scrub --node n0", "members promote n1", "user list", "role list", "role add new", "user add new --no-password"],
+}
+ROUTES = {
+    "write": "kv/try-set kv/try-extend kv/try-delete kv/try-set-many kv/try-delete-many kv/try-execute-tx-script "
+             "kv/try-acquire-exclusive-lock kv/try-acquire-prefix-lock kv/try-acquire-range-lock locks/try-lock "
+             "locks/try-extend locks/try-unlock sequences/create sequences/next sequences/reserve",
+    "read": "kv/try-get kv/try-exists kv/try-get-many kv/try-exists-many kv/get-by-bucket kv/scan-all-by-prefix "
+            "kv/get-by-range kv/watch kv/commit-tx-session kv/rollback-tx-session locks/get-info sequences/get",
+    "admin": "sequences/update sequences/delete",
+    "all": "kv/snapshot-hold/acquire kv/snapshot-hold/renew kv/snapshot-hold/release kv/history-holds",
+}
+# Each route takes its own fields from this body.
+BODY = {**dict.fromkeys(["key", "resource", "name", "prefix", "prefixKey", "scopeValue", "recordAnchorKey"], "app/r"),
+        "items": [{"key": "app/r"}], "value": "MQ==", "owner": "bWU=", "expiresMs": 60000, "count": 1, "holderId": "h",
+        "holdId": "h", "coordinatorKey": "c", "script": base64.b64encode(b"set `app/r` 1").decode()}
+
+
+class Rights(Secured):
+    @classmethod
+    def setUpClass(cls):
+        super().setUpClass()
+        for name, right in ("reader", "read"), ("writer", "write"), ("keeper", "admin"):
+            cls.add_user(name, right, "app/")
+        cls.add_user("stranger", "admin", "else/")
+
+    @contextlib.contextmanager
+    def audited(self, text):
+        before = len(read("audit"))
+        yield
+        until(text, lambda: text in read("audit")[before:] or "left-out" in read("audit")[before:])
+
+    def check(self, right, what, is_refused):
+        allowed, user = USERS[right]
+        with self.subTest(what):
+            with self.audited(f"action=denied user={user} "):
+                self.assertTrue(is_refused(user), user)
+            self.assertFalse(is_refused(allowed))
+
+    def verb_is_refused(self, user, line):
+        words, _, given = line.partition(" < ")
+        done = self.kahuna(user, *shlex.split(words), given=given)
+        self.assertIn(done.returncode, (0, 1, REFUSED), done)
+        return done.returncode == REFUSED and "lacks the right" in done.stderr
+
+    def route_is_refused(self, *request):
+        response = self.open(*request)
+        self.assertIn(response.status, (200, 403))
+        return response.status == 403 and b"lacks the right" in response.read()
+
+    def test_verbs(self):
+        for right, lines in VERBS.items():
+            for line in lines:
+                self.check(right, line, lambda user: self.verb_is_refused(user, line))
+
+    def test_keys_of_a_lease_decide_about_it(self):
+        lease = self.root("lease", "grant", "1h")
+        self.assertFalse(self.verb_is_refused("writer", f"put app/leased 1 --lease {lease}"))
+        for line in "lease show", "lease renew", "lease revoke", "put else/k 1 --lease":
+            self.assertTrue(self.verb_is_refused("stranger", f"{line} {lease}"), line)
+        for line in "lease show", "lease renew", "lease revoke":
+            self.assertEqual(self.kahuna("writer", *line.split(), lease).returncode, 0)
+
+    def test_rest(self):
+        for right, routes in ROUTES.items():
+            for route in routes.split():
+                self.check(right, route, lambda user: self.route_is_refused(user, "POST", f"/v1/{route}", BODY))
+        for right, method, path in [("write", "PUT", "/app/p"), ("read", "GET", "/app/p"), ("read", "GET", "?prefix=app/"),
+                                    ("all", "GET", "?prefix=app"), ("write", "DELETE", "/app/p")]:
+            self.check(right, method + path, lambda user: self.route_is_refused(user, method, "/v1/keys" + path))
+        self.assertTrue(self.route_is_refused("stranger", "GET", "/v1/keys?prefix=app/&watch"))
+        self.assertEqual(self.open("root", "POST", "/v1/kv/try-set", BODY, {"sec-fetch-site": "cross-site"}).status, 401)
+
+    def test_a_range_hides_the_key_that_is_named_like_its_bucket(self):
+        self.root("put", "app", "hidden")
+        for user, sees in ("root", True), ("reader", False):
+            page = json.load(self.open(user, "POST", "/v1/kv/get-by-range", {"prefix": "app", "limit": 100}))
+            self.assertEqual("app" in [item["key"] for item in page["items"]], sees)
+
+    def test_a_session_serves_its_own_user(self):
+        def ask(user, route, node, **fields):
+            return json.load(self.open(user, "POST", f"/v1/kv/{route}", {"coordinatorKey": "c", **fields}, node=node))
+        session = ask("writer", "start-tx-session", 0, timeout=200000)["transactionId"]
+        self.assertEqual(ask("writer", "try-set", 1, transactionId=session, key="app/t", value="MQ==", operationIdLow=1)["type"], 0)
+        for node in 0, 1:
+            for route in "commit-tx-session", "rollback-tx-session":
+                ask("stranger", route, node, transactionId=session)
+        self.assertEqual(self.kahuna("root", "get", "app/t").returncode, 1)
+        ask("writer", "commit-tx-session", 1, transactionId=session)
+        self.assertEqual(self.root("get", "app/t"), "1")
+
+    def test_grpc(self):
+        def get(key):
+            return b"\x22%c%s\x28" % (len(key), key) + b"\xff" * 9 + b"\x01\x30\x01"
+        self.root("put", "app/g", "shown", "else/g", "hidden")
+        for user, expected in ("reader", 0), ("stranger", 7), (None, 16):
+            status, body = self.grpc(user, "KeyValuer/TryGetKeyValue", get(b"app/g"))
+            self.assertEqual((status, b"shown" in body), (expected, expected == 0))
+        batch = [b"\x08\x05\x10%c\x2a%c%s" % (i, len(each), each) for i, each in enumerate([get(b"else/g"), get(b"app/g")])]
+        status, body = self.grpc("reader", "KeyValuer/BatchClientKeyValueRequests", *batch)
+        self.assertEqual((status, b"shown" in body, b"hidden" in body), (0, True, False))
+        self.assertEqual(self.grpc(None, "Cluster/GetMembership", b"")[0], 16)
+        self.assertEqual(self.grpc(None, "grpc.health.v1.Health/Check", b"")[0], 0)
+        with self.audited("user=stranger door=grpc"):
+            self.grpc("stranger", "KeyValuer/Watch", b"\x10\x01\x22\x05app/g\x38\x01")
+
+    def test_redis(self):
+        clients = {user: self.redis(user) for user in ("root", "keeper", "writer", "reader", "stranger")}
+        commands = [("read", "SCAN 0 MATCH app/*"), ("read", "KEYS app/*"), ("write", "EVAL x 1 app/c"), ("all", "SCAN 0"),
+                    ("all", "SCAN 0 MATCH app/* MATCH *"), ("all", "KEYS app*"), ("all", "DBSIZE"), ("all", "INFO keyspace"),
+                    ("all", "MSET app/c 1 other 1")]
+        for name, arity, flags, first, *_ in clients["root"].send(["COMMAND"]):
+            if first == 1:
+                commands.append(("write" if "+write" in flags else "read", name["bulk"] + " app/c" * (abs(arity) - 1)))
+        self.assertGreater(len(commands), 45)
+        for right, line in commands:
+            self.check(right, line, lambda user: str(clients[user].send(line.split())).startswith("-NOPERM"))
+        writer = clients["writer"]
+        writer.socket.sendall(b"SET app/1 1\r\nSET no 1\r\nSET app/2 1\r\nMULTI\r\nSET no 1\r\nEXEC\r\n")
+        self.assertEqual([writer.reply().split()[0] for _ in range(6)], ["+OK", "-NOPERM", "+OK", "+OK", "-NOPERM", "-EXECABORT"])
+        self.assertEqual(clients["root"].send(["EXISTS", "no"]), 0)
+
+    def test_credentials(self):
+        self.root("user", "add", "ada", given="first\n")
+        self.root("user", "grant", "ada", "writer")
+        token = self.root("user", "add-token", "ada", "ci")
+        client = self.redis()
+        for line, reply in [("GET app/a", "-NOAUTH"), ("HELLO 3", "-NOAUTH"), ("AUTH ada wrong", "-WRONGPASS"),
+                            ("HELLO 3 AUTH ada wrong", "-WRONGPASS"), (f"AUTH {token}", "+OK"), ("SET app/a 1", "+OK"),
+                            ("RESET", "+RESET"), ("PING", "-NOAUTH"), ("HELLO 3 SETNAME a AUTH ada first", "proto"),
+                            ("SET app/a 1", "+OK")]:
+            self.assertIn(reply, str(client.send(line.split())), line)
+
+        def statuses():
+            return [self.kahuna(None, "get", "app/a", KAHUNA_USER="ada", KAHUNA_PASSWORD="first").returncode,
+                    self.kahuna(None, "shell", given="exists app/a\n", KAHUNA_TOKEN=token).returncode,
+                    self.open(None, "GET", "/v1/keys/app/a", None, basic("ada", "first")).status,
+                    self.open(None, "GET", "/v1/keys/app/a", None, {"authorization": f"Bearer {token}"}).status]
+        self.assertEqual(statuses(), [0, 0, 200, 200])
+        self.assertIn({"name": "ada", "password": True, "roles": ["writer"], "tokens": ["ci"]},
+                      json.loads(self.root("user", "list", "--json"))["users"])
+        with self.audited("action=users-changed user=root"):
+            self.root("user", "password", "ada", given="second")
+        self.root("user", "delete-token", "ada", "ci")
+        until("the old secrets are refused", lambda: statuses() == [REFUSED, REFUSED, 401, 401])
+        self.assertIn("-NOAUTH", client.send(["GET", "app/a"]))
+        for secret in token, "first", "second":
+            self.assertNotIn(secret, read("audit").replace("last second", ""))
+
+    def test_wrong_credentials_never_fall_back(self):
+        self.assertEqual(self.open(None, "GET", "/metrics", None, basic("root", PASSWORD)).status, 200)
+        for headers in (basic("root", "x"), basic("nobody\nforged", PASSWORD), basic("reader", ""), {"authorization": "Basic !"}):
+            with self.audited("action=unauthenticated"):
+                self.assertEqual(self.open("root", "GET", "/metrics", None, headers).status, 401)
+        self.assertNotIn("\nforged", read("audit"))
+        issue("unknown", "/CN=unknown")
+        for user in "unknown", "n1", None:
+            self.assertEqual(self.kahuna(user, "status").returncode, REFUSED)
+
+    def test_operators_and_the_anonymous_role(self):
+        for path in "/", "/metrics", "/dashboard/summary", "/v1/cluster/membership":
+            refusal, page = (self.open(user, "GET", path, None, {"accept": "text/html"}) for user in (None, "reader"))
+            self.assertEqual((refusal.status, refusal.headers["www-authenticate"][:5], page.status), (401, "Basic", 200))
+        for path in "/livez", "/readyz", "/":
+            self.assertEqual(self.open(None, "GET", path).status, 200)
+        self.root("role", "add", "anonymous")
+        self.addCleanup(self.root, "role", "delete", "anonymous")
+        self.root("role", "grant", "anonymous", "read", "open/")
+        until("strangers read", lambda: self.open(None, "GET", "/v1/keys/open/k").status == 404)
+        self.assertEqual(self.open(None, "PUT", "/v1/keys/open/k").status, 401)
+        self.assertEqual(self.open(None, "GET", "/v1/keys/app/k").status, 401)
+
+    def test_a_revoked_right_ends_watches_and_queued_commands(self):
+        self.add_user("guest", "read", "w/")
+        self.root("put", "w/k", "before")
+        watch = self.enterContext(self.launch("guest", "watch", "w/k", "--from", "w2", "--count", "2", KAHUNA_ENDPOINTS=self.native[0]))
+        self.addCleanup(watch.kill)
+        self.assertIn("before", watch.stdout.readline())
+        streams = [self.open("guest", "POST", "/v1/kv/watch", {"scopeValue": "w/k"}),
+                   self.open("guest", "GET", "/v1/keys/w/k?watch", None, {"last-event-id": "w2"})]
+        client = self.redis("guest")
+        self.assertEqual([client.send(["MULTI"]), client.send(["GET", "w/k"])], ["+OK", "+QUEUED"])
+        self.root("role", "revoke", "guest", "w/")
+        until("all nodes know", lambda: all(self.open("guest", "GET", "/v1/keys/w/k", node=n).status == 403 for n in range(3)))
+        self.root("put", "w/k", "hidden")
+        self.assertEqual((watch.stdout.read(), watch.wait()), ("", REFUSED))
+        for text in (stream.read() for stream in streams):
+            self.assertIn(b"lacks the right", text)
+            self.assertNotIn(base64.b64encode(b"hidden"), text)
+        self.assertIn("-NOPERM", client.send(["EXEC"]))
+
+    def test_changes_at_once_all_count(self):
+        for process in [self.launch("root", "role", "add", f"many{i}") for i in range(8)]:
+            self.assertEqual(process.communicate(), ("", ""))
+        self.assertEqual(self.root("role", "list").count("many"), 8)
+
+    def test_wrong_changes_say_why(self):
+        for line, text in [("user add reader --no-password", "exists already"), ("user delete root", "built in"),
+                           ("user grant reader none", "no role"), ("user add a/b --no-password", "is no name"),
+                           ("user add empty", "one line of 1 to"), ("role grant reader own a", "one of read"),
+                           ("role grant reader read", "write: kahuna role grant"), ("role revoke reader app", "no grant"),
+                           ("role grant reader read " + "p" * 1025, "at most 1024"), ("get __kahuna:users", "reserved")]:
+            done = self.kahuna("root", *line.split())
+            self.assertEqual((done.returncode, text in done.stderr), (2, True), done)
+
+
+if __name__ == "__main__":
+    unittest.main()
