@@ -86,10 +86,10 @@ TEST(Roster, RefusesWhatWouldBreakIt) {
   Roster last = *after(*after(three(), "remove n1 0"), "remove n2 0");
   EXPECT_EQ(refused(last, "remove n3 0"), ErrorCode::kInvalid);
   Roster full = three();
-  for (int n = 4; n <= 9; ++n)
+  for (int n = 4; n <= 25; ++n)
     full = *after(full, "join " + std::to_string(n) + " n" + std::to_string(n) + " host" +
                             std::to_string(n) + ":2073 voter");
-  EXPECT_EQ(refused(full, "join 10 n10 host10:2073 voter"), ErrorCode::kInvalid);
+  EXPECT_EQ(refused(full, "join 26 n26 host26:2073 voter"), ErrorCode::kInvalid);
 }
 
 TEST(Roster, ForgetsThoseWhoWereRemovedLongAgo) {
