@@ -108,12 +108,8 @@ class Reader {
     return bad("the string does not end");
   }
 
-  // At the character behind the backslash; leaves at_ on the escape's last character.
-  Result<std::string> escape() {
-    static constexpr std::string_view kNames = "\"\\/bfnrt", kMeanings = "\"\\/\b\f\n\r\t";
-    if (const size_t i = kNames.find(text_[at_]); i != std::string_view::npos) {
-      return std::string(1, kMeanings[i]);
-    }
+  // At the 'u' of an escape; leaves at_ on its last digit.
+  Result<uint32_t> code_unit() {
     if (text_[at_] != 'u' || at_ + 4 >= text_.size()) return bad("unknown escape");
     uint32_t code = 0;
     for (int i = 0; i < 4; ++i) {
@@ -125,10 +121,28 @@ class Reader {
       if (digit == 16) return bad("expected four hexadecimal digits");
       code = code << 4 | digit;
     }
+    return code;
+  }
+
+  // At the character behind the backslash; leaves at_ on the escape's last character.
+  Result<std::string> escape() {
+    static constexpr std::string_view kNames = "\"\\/bfnrt", kMeanings = "\"\\/\b\f\n\r\t";
+    if (const size_t i = kNames.find(text_[at_]); i != std::string_view::npos) {
+      return std::string(1, kMeanings[i]);
+    }
+    ASSIGN_OR_RETURN(uint32_t code, code_unit());
     const auto byte = [](uint32_t b) { return static_cast<char>(b); };
     if (code < 0x80) return std::string{byte(code)};
     if (code < 0x800) return std::string{byte(0xc0 | code >> 6), byte(0x80 | (code & 0x3f))};
-    // Surrogate pairs are not joined: a status has none.
+    if (code >= 0xd800 && code < 0xe000) {
+      if (code >= 0xdc00 || text_.substr(at_ + 1, 2) != "\\u") return bad("half a surrogate pair");
+      at_ += 2;
+      ASSIGN_OR_RETURN(const uint32_t low, code_unit());
+      if (low < 0xdc00 || low >= 0xe000) return bad("half a surrogate pair");
+      code = 0x10000 + ((code & 0x3ff) << 10 | (low & 0x3ff));
+      return std::string{byte(0xf0 | code >> 18), byte(0x80 | (code >> 12 & 0x3f)),
+                         byte(0x80 | (code >> 6 & 0x3f)), byte(0x80 | (code & 0x3f))};
+    }
     return std::string{byte(0xe0 | code >> 12), byte(0x80 | (code >> 6 & 0x3f)),
                        byte(0x80 | (code & 0x3f))};
   }

@@ -135,6 +135,7 @@ struct ServerOptions {
   size_t partitions = 16;
   size_t replicas = 3;  // 0: one on every node
   std::string zone;
+  std::string backup_dir;  // empty: no backups over HTTP
   placement::Policy placement;
   size_t loops = 1;              // event loops, each with a thread
   std::string engine = "rocks";  // rocks | memory

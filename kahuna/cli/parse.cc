@@ -156,6 +156,8 @@ Result<> declare_server(CLI::App& app, RawServer& raw, bool called, int argc, ch
   settings.add("partitions", raw.partitions, "user partitions of a cluster founded now, 1..16384");
   settings.add("replicas", raw.replicas,
                "replicas of each partition of a cluster founded now, 1..9; 0: one on every node");
+  settings.add("backup-dir", raw.backup_dir,
+               "directory for the backups that clients ask for over REST or gRPC");
   settings.add("zone", raw.zone,
                "this node's rack or site; the replicas of a partition spread over zones");
   settings.add("balance", raw.balance, "on | off: replicas and leaders move to even out the nodes");

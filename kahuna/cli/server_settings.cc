@@ -51,6 +51,9 @@ Result<ServerOptions> check_server(const RawServer& raw) {
         "--data is missing: the directory that this node owns, for example --data /var/lib/kahuna");
   }
   options.data = raw.data;
+  if (!raw.backup_dir.empty() && (raw.http.empty() || raw.backup_dir == "-"))
+    return fail(ErrorCode::kInvalid, "--backup-dir names a directory, and needs --http");
+  options.backup_dir = raw.backup_dir;
   for (const std::string& part : parts_of(raw.founders)) {
     const size_t equals = part.find('=');
     if (equals == std::string::npos || equals == 0) {

@@ -16,6 +16,7 @@
 #include "kahuna/client/limits.h"
 #include "kahuna/engine/memory_engine.h"
 #include "kahuna/engine/rocks_engine.h"
+#include "kahuna/gateway/backups/site.h"
 #include "kahuna/gateway/http/root.h"
 #include "kahuna/gateway/http/server.h"
 #include "kahuna/gateway/native/native.h"
@@ -81,9 +82,12 @@ node::Options node_options(const cli::ServerOptions& options, const cli::Adverti
   result.placement = options.placement;
   result.sessions_max = descriptors.clients;
   const gateway::http::Limits limits = port_limits(options, descriptors);
+  const gateway::http::MakeSite site = gateway::backups::in_front_of(
+      gateway::http::make_root,
+      {options.backup_dir, options.name, options.listen, options.partitions});
   if (options.http)
-    result.fronts.push_back(protection.around_http(
-        gateway::http::open_http(*options.http, gateway::http::make_root, limits)));
+    result.fronts.push_back(
+        protection.around_http(gateway::http::open_http(*options.http, site, limits)));
   if (options.redis)
     result.fronts.push_back(
         protection.around_redis(gateway::redis::open_redis(*options.redis, limits)));
@@ -340,6 +344,7 @@ int run_server(const cli::ServerOptions& options) {
   net::LoopOptions loop_options;
   loop_options.io = options.io == "uring" ? net::IoBackend::kUring : net::IoBackend::kEpoll;
   loop_options.data_dir = options.data;
+  if (!options.backup_dir.empty()) ++loop_options.offload_threads;  // a restore keeps one for long
   std::vector<std::unique_ptr<net::Loop>> loops;
   for (size_t i = 0; i < options.loops; ++i) {
     Result<std::unique_ptr<net::Loop>> loop = net::Loop::create(loop_options);

@@ -4,6 +4,7 @@
 #include <memory>
 #include <utility>
 
+#include "kahuna/partition/dump.h"
 #include "kahuna/partition/commands/commands.h"
 #include "kahuna/partition/scan.h"
 #include "runtime/probe.h"
@@ -165,6 +166,8 @@ void lock_in_pieces(Service& service, Request request, PositionRange left,
 PositionRange reach_of(const Request& request) {
   const partition::CommandKind kind = request.kind();
   if (is_scan(kind)) return reach_of_scan(request);
+  if (kind == partition::kDump)
+    if (const auto ask = partition::decode_dump_ask(request.command.body)) return {ask->from, {}};
   if (kind == partition::kTxnLock || kind == partition::kTxnUnlock)
     if (const auto lock = Body<txn::Lock>::read(request.command.body)) {
       if ((*lock)->piece()) return {text_of((*lock)->piece()), {}};

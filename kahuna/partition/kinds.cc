@@ -4,6 +4,7 @@
 #include <array>
 
 #include "kahuna/partition/commands/commands.h"
+#include "kahuna/partition/dump.h"
 #include "kahuna/partition/lock.h"
 #include "kahuna/partition/position.h"
 #include "kahuna/partition/reshape.h"
@@ -262,6 +263,12 @@ constexpr std::array kKinds{
     of_reshapes(kAbsorb, "absorb"),
     of_reshapes(kContent, "content", read_content),
     of_reshapes(kReplicas, "replicas", read_replicas),
+    Kind{.number = kDump,
+         .name = "backup",
+         .level = kReshapeLevel,
+         .read = read_dump,
+         .is_durable = true,
+         .judges_itself = true},
 };
 
 // The positions that a query is about, where intents may lie.

@@ -1,5 +1,6 @@
 #include <vector>
 
+#include "sim/workloads/backups.h"
 #include "sim/workloads/counters.h"
 #include "sim/workloads/ephemerals.h"
 #include "sim/workloads/family.h"
@@ -22,6 +23,7 @@ std::span<const Family* const> families() {
                                     ephemerals_family(), sequences_family(), watches_family()};
     each.insert(each.end(), transaction_families().begin(), transaction_families().end());
     each.insert(each.end(), script_families().begin(), script_families().end());
+    each.push_back(backups_family());
     return each;
   }();
   return all;

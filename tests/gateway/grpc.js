@@ -56,7 +56,7 @@ function differences(wanted, got, partly, where) {
 
 function open(grpc, loader, address) {
   const options = { keepCase: true, longs: String, enums: String, bytes: String, includeDirs: [protos] };
-  const files = ['keyvalues', 'locks', 'sequences', 'cluster', 'health'].map((name) => `${name}.proto`);
+  const files = ['keyvalues', 'locks', 'sequences', 'cluster', 'backups', 'health'].map((name) => `${name}.proto`);
   const services = grpc.loadPackageDefinition(loader.loadSync(files, options));
   const clients = {};
   return (name) => {
@@ -201,6 +201,17 @@ async function more(grpc, client, address) {
   assert.equal(await status(address, path, Buffer.alloc(5 << 20)), grpc.status.RESOURCE_EXHAUSTED);
   assert.equal(await status(address, '/KeyValuer/TryCommitMutations', Buffer.alloc(0)), grpc.status.UNIMPLEMENTED);
 
+  const backups = client('Backups');
+  const full = await call(backups, 'TakeCoordinatedBackup', {});
+  const next = await call(backups, 'TakeIncrementalBackup', { ParentBackupId: full.BackupId });
+  const LeafBackupId = next.BackupId;
+  assert.deepEqual([full.Type, next.Type, next.ParentBackupId], ['Full', 'Incremental', full.BackupId]);
+  for (const method of ['ListBackups', 'GetBackupChain', 'ValidateChain'])
+    assert.deepEqual((await call(backups, method, { LeafBackupId })).Backups, [full, next]);
+  assert.equal((await call(backups, 'Restore', { LeafBackupId, TargetDir: 'again' })).LastAppliedPhysicalMs, next.SnapshotPhysical);
+  assert.ok((await call(backups, 'RunBackupGarbageCollection', {})).Applied);
+  await failure(call(backups, 'GetBackupChain', { LeafBackupId: 'none' }), grpc.status.NOT_FOUND);
+
   const health = client('grpc.health.v1.Health');
   assert.equal((await call(health, 'Check', { service: 'Locker' })).status, 'SERVING');
   await failure(call(health, 'Check', { service: 'none' }), grpc.status.NOT_FOUND);
@@ -212,7 +223,7 @@ async function main() {
   const [listen, http] = [`127.0.0.1:${await freePort(0)}`, `127.0.0.1:${await freePort(1)}`];
   const log = fs.openSync(path.join(data, 'log'), 'w');
   const words = ['server', '--name', 'n1', '--listen', listen, '--http', http, '--data', path.join(data, 'n1'), '--founders', `n1=${listen}`];
-  const server = spawn(program, words, { stdio: ['ignore', log, log] });
+  const server = spawn(program, [...words, '--backup-dir', path.join(data, 'backups')], { stdio: ['ignore', log, log] });
   try {
     const client = open(grpc, loader, http);
     const until = Date.now() + 60_000;

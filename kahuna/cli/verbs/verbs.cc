@@ -1,3 +1,5 @@
+#include "kahuna/cli/data/verbs.h"
+
 #include "kahuna/cli/verbs/add.h"
 #include "kahuna/cli/verbs/drain.h"
 #include "kahuna/cli/verbs/history.h"
@@ -20,11 +22,12 @@
 namespace kahuna::cli {
 
 std::vector<std::shared_ptr<Verb>> make_verbs() {
-  return {add_verb(),        extend_verb(), persist_verb(), list_verb(),  history_verb(),
-          hold_verb(),       lease_verb(),  lock_verb(),    elect_verb(), renew_verb(),
-          unlock_verb(),     locks_verb(),  seq_verb(),     watch_verb(), txn_verb(),
-          script_verb(),     shell_verb(),  split_verb(),   merge_verb(), drain_verb(),
-          partitions_verb(), user_verb(),   role_verb()};
+  return {add_verb(),        extend_verb(), persist_verb(), list_verb(),   history_verb(),
+          hold_verb(),       lease_verb(),  lock_verb(),    elect_verb(),  renew_verb(),
+          unlock_verb(),     locks_verb(),  seq_verb(),     watch_verb(),  txn_verb(),
+          script_verb(),     shell_verb(),  split_verb(),   merge_verb(),  drain_verb(),
+          partitions_verb(), user_verb(),   role_verb(),    backup_verb(), restore_verb(),
+          recover_verb(),    export_verb(), import_verb(),  doctor_verb()};
 }
 
 }  // namespace kahuna::cli

@@ -27,10 +27,6 @@ std::optional<std::string> body_of(std::string_view query) {
   return body + "}";
 }
 
-bool is_of_backups(std::string_view path) {
-  return path == "/v1/backups" || path.starts_with("/v1/backups/") || path == "/v1/restore";
-}
-
 class Rest final : public http::Site {
  public:
   Rest(Fibers& fibers, std::shared_ptr<original::Operations> operations, node::Service& service)
@@ -50,15 +46,6 @@ class Rest final : public http::Site {
 
  private:
   void take(const http::Head& head, std::string body, const Sent& answer) {
-    if (is_of_backups(head.path)) {
-      const std::string text = Object()
-                                   .text("title", "Service Unavailable")
-                                   .number("status", 503)
-                                   .text("detail", "this server has no backups over REST yet")
-                                   .text("outcome", "NotConfigured")
-                                   .json();
-      return respond(*answer, 503, text, {{"x-kahuna-backup-outcome", "NotConfigured"}});
-    }
     if (head.path == kKeysPath || head.path.starts_with(std::string(kKeysPath) + "/"))
       return take_keys(head, std::move(body), answer);
     if (head.path == "/v1/openapi.json") return respond(*answer, 200, openapi());

@@ -1,0 +1,3 @@
+# Backup files and the directories of stopped nodes. May include: node and below, net's loop.
+kahuna_library(kahuna_backup DEPENDS kahuna_node kahuna_partition kahuna_journal kahuna_engine kahuna_raft kahuna_net
+               kahuna_runtime kahuna_schemas flatbuffers::flatbuffers fmt::fmt)

@@ -1,0 +1,150 @@
+#include "kahuna/backup/recover.h"
+
+#include <algorithm>
+
+#include "kahuna/backup/survivor.h"
+#include "kahuna/node/oracle.h"
+#include "kahuna/partition/transactions.h"
+
+namespace kahuna::backup {
+namespace {
+
+using Replica = Survivor::Replica;
+// Each replica counts from its position up to the next one. Null: that range is lost.
+using Owners = std::map<std::string, Replica*>;
+
+// R1.
+Owners choose_owners(std::deque<Survivor>& survivors) {
+  const auto progress = [](const Replica* of) {
+    return std::pair(of->state.applied().term, of->state.applied().index);
+  };
+  std::map<PartitionId, Replica*> latest;
+  for (Survivor& survivor : survivors)
+    for (Replica& replica : survivor.replicas())
+      if (Replica*& best = latest[replica.state.descriptor().id];
+          !best || progress(best) < progress(&replica))
+        best = &replica;
+  Owners owners{{"", nullptr}};
+  for (const auto& [id, replica] : latest) {
+    owners.emplace(replica->state.descriptor().start, nullptr);
+    owners.emplace(replica->state.descriptor().end, nullptr);
+  }
+  for (const auto& [id, replica] : latest) {
+    const partition::Descriptor& its = replica->state.descriptor();
+    for (auto each = owners.find(its.start); each != owners.end() && its.contains(each->first);
+         ++each)
+      if (!each->second || each->second->state.descriptor().generation < its.generation)
+        each->second = replica;
+  }
+  return owners;
+}
+
+// 0: no survivor knows of a commit.
+Timestamp commit_of(const partition::Intent& intent, const Owners& owners) {
+  const Replica* anchor =
+      std::prev(owners.upper_bound(partition::position_of(intent.anchor)))->second;
+  if (!anchor) return {};
+  if (const partition::Reply* reply = anchor->state.executed(intent.id))
+    return reply->outcome == partition::Outcome::kDone ? reply->version : Timestamp();
+  const auto* record = anchor->state.transactions().record(partition::name_of(intent.id));
+  return record && record->verdict == partition::Verdict::kCommitted ? record->commit : Timestamp();
+}
+
+Result<> commit_intent(Replica& replica, const std::string& position,
+                       const partition::Intent& intent, Timestamp commit) {
+  using partition::Keeps;
+  ASSIGN_OR_RETURN(const auto seen, replica.state.seen(position, kLatest));
+  ASSIGN_OR_RETURN(const auto found, replica.state.record_at(position));
+  if (!found && (intent.deletes || intent.keeps == Keeps::kValue)) return {};
+  partition::RecordRow record{.tombstone = intent.deletes,
+                              .revision = seen.revision.next(),
+                              .version = commit,
+                              .value = intent.value};
+  record.created = found ? found->created : partition::Origin{commit, record.revision};
+  if (found && intent.keeps != Keeps::kNothing) record.fields = found->fields;
+  if (intent.keeps == Keeps::kValue) {
+    record.revision = seen.revision;
+    record.value = found->value;
+    record.fields.deadline = {};
+  }
+  const uint64_t ttl_ms = intent.deletes ? partition::Limits().forget_after_ms : intent.ttl_ms;
+  if (ttl_ms > 0) record.fields.deadline = LogTime(replica.state.log_time().value() + ttl_ms);
+  engine::WriteBatch batch;
+  put_record(batch, position, record, replica.state.applied().index.next());
+  return replica.store->write(batch);
+}
+
+// R2.
+Result<> settle_range(Replica& replica, const partition::Descriptor& range, const Owners& owners,
+                      Recovery& recovery) {
+  for (const auto& [position, intent] : replica.state.transactions().intents()) {
+    if (!range.contains(position)) continue;
+    // An intent from after the commit belongs to a repetition of its transaction.
+    const Timestamp commit = commit_of(intent, owners);
+    const bool is_committed = commit > intent.version;
+    ++(is_committed ? recovery.committed_intents : recovery.dropped_intents);
+    if (is_committed) RETURN_IF_ERROR(commit_intent(replica, position, intent, commit));
+  }
+  return {};
+}
+
+// Returns the latest time that the replica knows.
+Result<Timestamp> copy_range(Replica& replica, const partition::Descriptor& range,
+                             NewCluster& cluster) {
+  Timestamp latest = replica.state.last_version();
+  if (const auto window = replica.state.get(node::kTimelineKey); window && *window)
+    latest = std::max(latest, node::read_timestamp((*window)->value));
+  partition::DumpAsk ask{.from = range.start};
+  do {
+    ASSIGN_OR_RETURN(const auto page, partition::dump_page(replica.state, ask, kLatest));
+    ASSIGN_OR_RETURN(auto records, page.records());
+    std::erase_if(records, [&](const auto& each) { return !range.contains(each.first); });
+    for (const auto& [position, record] : records) latest = std::max(latest, record.version);
+    RETURN_IF_ERROR(cluster.add(page, records, /*late_ms=*/0));
+    ask.from = page.next;
+  } while (!ask.from.empty() && range.contains(ask.from));
+  return latest;
+}
+
+}  // namespace
+
+Result<Recovery> recover(const std::vector<std::string>& directories, const Target& target,
+                         bool accepts_loss) {
+  NewCluster cluster(target);
+  RETURN_IF_ERROR(cluster.begin());
+  Recovery recovery;
+  std::deque<Survivor> survivors;
+  for (const std::string& directory : directories) {
+    const std::string scratch = cluster.scratch() + "/" + std::to_string(survivors.size());
+    if (const auto opened = survivors.emplace_back().open(directory, scratch); !opened)
+      return fail(opened.error().code, directory + ": " + opened.error().text);
+    if (survivors.back().cluster() != survivors.front().cluster())
+      return fail(ErrorCode::kInvalid,
+                  directory + " and " + directories.front() + " belong to different clusters");
+    recovery.damaged_logs += survivors.back().damaged_logs();
+  }
+  const Owners owners = choose_owners(survivors);
+  const auto end_of = [&](const std::string& start) {
+    const auto next = owners.upper_bound(start);
+    return next == owners.end() ? std::string() : next->first;
+  };
+  for (const auto& [start, replica] : owners)
+    if (!replica) recovery.lost.push_back({start, end_of(start)});
+  if (!recovery.lost.empty() && !accepts_loss) return recovery;
+  Timestamp at = kTimelineBegins;
+  for (const auto& [start, replica] : owners) {
+    if (!replica) continue;
+    const partition::Descriptor range{.start = start, .end = end_of(start)};
+    RETURN_IF_ERROR(settle_range(*replica, range, owners, recovery));
+    ASSIGN_OR_RETURN(const Timestamp latest, copy_range(*replica, range, cluster));
+    at = std::max(at, latest);
+  }
+  for (Survivor& survivor : survivors) {
+    survivor.close_store();
+    RETURN_IF_ERROR(survivor.retire());  // R3
+  }
+  ASSIGN_OR_RETURN(recovery.founded, cluster.finish(Timestamp((at.value() | 1) + 1)));
+  return recovery;
+}
+
+}  // namespace kahuna::backup

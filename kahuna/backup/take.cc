@@ -1,0 +1,149 @@
+#include "kahuna/backup/take.h"
+
+#include <algorithm>
+#include <ranges>
+#include <set>
+
+#include "kahuna/backup/catalog.h"
+#include "kahuna/node/request.h"
+#include "kahuna/txn/timeline.h"
+#include "schemas/body.h"
+#include "schemas/keys_generated.h"
+
+namespace kahuna::backup {
+namespace {
+
+// The hold of a killed backup ends by itself.
+constexpr Duration kHoldTime = Duration::seconds(600), kHoldRenewal = Duration::seconds(60);
+// A limited backup asks for small pages, since a node serves nobody else while it reads one.
+constexpr uint64_t kPagesPerSecond = 256, kPageBytesMin = 16 << 10;
+
+// An empty summary: the backup is a full one.
+Result<Summary> choose_parent(const TakeOptions& options, ClusterId cluster) {
+  RETURN_IF_ERROR(sweep(options.directory, /*removes=*/true));
+  if (options.full) return Summary();
+  ASSIGN_OR_RETURN(const Catalog catalog, read_catalog(options.directory));
+  std::string id = options.parent;
+  for (const Stored& each : catalog)
+    if (options.parent.empty() && each.summary.cluster == cluster) id = each.id;
+  const Result<Catalog> chain = chain_of(catalog, id);
+  if (!chain && !options.parent.empty()) return fail(chain.error());
+  if (!chain || chain->size() >= kChainMax || chain->back().summary.cluster != cluster)
+    return Summary();
+  return chain->back().summary;
+}
+
+class Taking {
+ public:
+  Taking(Host& host, const Ask& ask, const TakeOptions& options)
+      : host_(host), ask_(ask), options_(options) {}
+
+  Result<Summary> run(Suspend s) {
+    RETURN_IF_ERROR(prepare(s));
+    began_ = host_.clock->now();
+    ASSIGN_OR_RETURN(const txn::Reply now, ask_(s, {.kind = uint8_t(node::kTimestampRequest)}));
+    summary_.at = now.version;
+    RETURN_IF_ERROR(hold(s, summary_, kHoldTime));
+    Result<Summary> written = write(s);
+    // A hold that cannot be released now expires.
+    if (!written || written->keeps_history == 0) (void)hold(s, summary_, {});
+    if (written && parent_.keeps_history != 0) (void)hold(s, parent_, {});
+    return written;
+  }
+
+ private:
+  Result<> prepare(Suspend s) {
+    ASSIGN_OR_RETURN(const txn::Reply first, read(s, {}, kLatest));
+    ASSIGN_OR_RETURN(const partition::DumpPage meta, partition::decode_dump_page(first.body));
+    summary_.cluster = meta.cluster;
+    if (options_.directory == "-") return {};
+    ASSIGN_OR_RETURN(
+        lock_, off_loop(s, host_, [path = options_.directory] { return lock_directory(path); }));
+    const auto choose = [options = options_, cluster = meta.cluster] {
+      return choose_parent(options, cluster);
+    };
+    ASSIGN_OR_RETURN(parent_, off_loop(s, host_, choose));
+    summary_.since = parent_.at;
+    return {};
+  }
+
+  Result<txn::Reply> read(Suspend s, const partition::DumpAsk& page, Timestamp at) {
+    return ask_(s, {.kind = uint8_t(partition::kDump),
+                    .key = partition::dump_key(page),
+                    .body = partition::encode_dump_ask(page),
+                    .at = at});
+  }
+
+  Result<txn::Reply> hold(Suspend s, const Summary& backup, Duration time) {
+    held_ = host_.clock->now();
+    const std::string body = make_body([&](auto& builder) {
+      return keys::CreateHold(builder, backup.at.value(), static_cast<uint64_t>(time.millis()));
+    });
+    return ask_(s, {.kind = uint8_t(node::kHoldRequest),
+                    .writes = true,
+                    .key = "backup-" + backup.id(),
+                    .body = body});
+  }
+
+  Result<Summary> write(Suspend s) {
+    const std::string path =
+        options_.directory == "-" ? "-" : path_of(options_.directory, summary_.id());
+    RETURN_IF_ERROR(off_loop(
+        s, host_, [out = out_, path, first = summary_] { return out->begin(path, first); }));
+    summary_.has_history = parent_.keeps_history;
+    partition::DumpAsk next{.since = parent_.at, .history = parent_.keeps_history != 0};
+    if (options_.bytes_per_second > 0)
+      next.bytes = static_cast<uint32_t>(std::clamp<uint64_t>(
+          options_.bytes_per_second / kPagesPerSecond, kPageBytesMin, next.bytes));
+    do {
+      RETURN_IF_ERROR(copy_page(s, next));
+      if (host_.clock->now() - held_ > kHoldRenewal) RETURN_IF_ERROR(hold(s, summary_, kHoldTime));
+    } while (!next.from.empty());
+    summary_.partitions = partitions_.size() - 1;  // without meta
+    if (options_.keep_history > Duration()) {
+      RETURN_IF_ERROR(hold(s, summary_, options_.keep_history));
+      summary_.keeps_history = 1;
+    }
+    return off_loop(s, host_, [out = out_, last = summary_] { return out->finish(last); });
+  }
+
+  Result<> copy_page(Suspend s, partition::DumpAsk& next) {
+    ASSIGN_OR_RETURN(txn::Reply reply, read(s, next, summary_.at));
+    ASSIGN_OR_RETURN(const partition::DumpPage page, partition::decode_dump_page(reply.body));
+    ASSIGN_OR_RETURN(const auto records, page.records());
+    summary_.records += records.size();
+    if (!page.has_history) summary_.has_history = 0;
+    partitions_.insert(page.partition);
+    next.from = page.next;
+    next.below = page.below;
+    const uint64_t read_ms = txn::millis_of(summary_.at) +
+                             static_cast<uint64_t>((host_.clock->now() - began_).millis()) + 1;
+    RETURN_IF_ERROR(off_loop(s, host_, [out = out_, body = std::move(reply.body), read_ms] {
+      return out->add(body, read_ms);
+    }));
+    if (options_.bytes_per_second == 0) return {};
+    // After a stall the backup catches up only a little.
+    due_ = std::max(due_, host_.clock->now() - Duration::millis(50)) +
+           engine::time_to_read(std::max(page.read_bytes, page.rows.size()),
+                                options_.bytes_per_second);
+    s.sleep_until(due_);
+    return {};
+  }
+
+  Host& host_;
+  const Ask& ask_;
+  const TakeOptions& options_;
+  OpenFile lock_;
+  const std::shared_ptr<ArchiveWriter> out_ = std::make_shared<ArchiveWriter>();
+  Summary summary_, parent_;
+  std::set<PartitionId> partitions_;
+  Time began_, held_, due_;
+};
+
+}  // namespace
+
+Result<Summary> take(Suspend s, Host& host, const Ask& ask, const TakeOptions& options) {
+  return Taking(host, ask, options).run(s);
+}
+
+}  // namespace kahuna::backup

@@ -1,0 +1,34 @@
+// Takes a backup of a running cluster: one timestamp, a hold on it, and a walk through all positions.
+#pragma once
+
+#include "kahuna/backup/archive.h"
+#include "kahuna/txn/asks.h"
+#include "runtime/fiber.h"
+
+namespace kahuna::backup {
+
+// A longer chain gets a new full backup.
+inline constexpr size_t kChainMax = 100;
+
+struct TakeOptions {
+  std::string directory;  // "-": a full backup to standard output
+  bool full = false;
+  std::string parent = {};        // an id; empty: the cluster's newest backup there
+  uint64_t bytes_per_second = 0;  // that the cluster reads; 0: no limit
+  Duration keep_history = {};
+};
+
+// Asks the cluster, and waits out changes of leaders.
+using Ask = std::function<Result<txn::Reply>(Suspend, txn::Request)>;
+
+Result<Summary> take(Suspend s, Host& host, const Ask& ask, const TakeOptions& options);
+
+// Runs `work` on the host's Offload. It must own all that it touches.
+template <class Work>
+auto off_loop(Suspend s, Host& host, Work work) {
+  const auto result = std::make_shared<std::optional<decltype(work())>>();
+  offload(s, *host.offload, [result, work = std::move(work)] { result->emplace(work()); });
+  return std::move(**result);
+}
+
+}  // namespace kahuna::backup

@@ -1,0 +1,152 @@
+// `kahuna backup`, `backup list` and `backup check`.
+#include <unistd.h>
+
+#include "kahuna/backup/catalog.h"
+#include "kahuna/backup/take.h"
+#include "kahuna/cli/data/direct.h"
+#include "kahuna/cli/data/verbs.h"
+#include "kahuna/cli/settings.h"
+#include "kahuna/cli/times.h"
+#include "kahuna/cli/verbs/verb.h"
+#include "kahuna/console/output.h"
+#include "kahuna/placement/survey.h"
+
+namespace kahuna::cli {
+namespace {
+
+std::string kind_of(const backup::Summary& summary) {
+  return summary.since ? "incremental" : "full";
+}
+
+std::string json_of(const backup::Stored& stored) {
+  if (!stored.flaw.empty())
+    return fmt::format(R"({{"id":{},"flaw":{}}})", json_string(stored.id),
+                       json_string(stored.flaw));
+  const backup::Summary& its = stored.summary;
+  return fmt::format(
+      R"({{"id":"{}","kind":"{}","parent":"{}","earliest":"{}","records":{},"bytes":{}{}}})",
+      stored.id, kind_of(its), its.parent_id(), time_text(its.earliest()), its.records, its.bytes,
+      version_members(its.at));
+}
+
+class Backup final : public Verb {
+ public:
+  std::string_view name() const override { return "backup"; }
+  std::string_view help() const override {
+    return "save one moment of the whole cluster; or list or check saved ones";
+  }
+  bool is_about_keys() const override { return false; }
+  std::vector<Word> words() override {
+    return {{"target", "a directory, or - for standard output; or the word list or check",
+             &take_.directory},
+            {"path", "after list or check: a directory, a file, or - for standard input", &path_,
+             false}};
+  }
+  std::vector<Flag> flags() override {
+    return {
+        {"--full", "save everything, even if the directory has an earlier backup", &take_.full}};
+  }
+  std::vector<Word> options() override {
+    return {
+        {"--mib-per-second", "read the cluster at this rate at most; 0: no limit", &rate_, false},
+        {"--keep-history",
+         "keep all versions for the next backup, up to 7d; every moment between the two can then "
+         "be restored",
+         &history_, false}};
+  }
+  Result<> check() override {
+    if (inspects() == path_.empty() || take_.directory.empty())
+      return fail(
+          ErrorCode::kInvalid,
+          "write 'backup DIRECTORY', 'backup -', 'backup list PATH' or 'backup check PATH'");
+    uint64_t mib = 0;
+    RETURN_IF_ERROR(assign(mib, console::Setting::kNumber, rate_, "--mib-per-second"));
+    if (mib > 65'536) return fail(ErrorCode::kInvalid, "--mib-per-second must be 0..65536");
+    take_.bytes_per_second = mib << 20;
+    if (streams() && isatty(STDOUT_FILENO) != 0)
+      return fail(ErrorCode::kInvalid, "a backup is binary; send it to a file or a pipe");
+    if (history_.empty()) return {};
+    if (streams())
+      return fail(ErrorCode::kInvalid,
+                  "--keep-history needs a directory, since a stream is always a full backup");
+    ASSIGN_OR_RETURN(take_.keep_history, read_duration("--keep-history", history_));
+    if (take_.keep_history < Duration::seconds(1) ||
+        take_.keep_history > Duration::seconds(7 * 86'400))
+      return fail(ErrorCode::kInvalid, "--keep-history must be 1s to 7d");
+    return {};
+  }
+
+  int run(World& world, const ConnectOptions& connect) override {
+    return inspects() ? inspect(connect) : take(world, connect);
+  }
+
+ private:
+  bool inspects() const { return take_.directory == "list" || take_.directory == "check"; }
+  bool streams() const { return take_.directory == "-"; }
+
+  int take(World& world, ConnectOptions connect) const {
+    const auto client = make_client(world, connect);
+    const backup::Ask ask = [&](Suspend s, txn::Request request) {
+      return await<Result<txn::Reply>>(
+          s, [&](auto done) { client->ask(std::move(request), std::move(done)); });
+    };
+    const auto taken =
+        in_fiber(world, [&](Suspend s) { return backup::take(s, world.host(), ask, take_); });
+    if (!taken) {
+      connect.json = connect.json && !streams();
+      return failed_with_files(taken.error(), connect);
+    }
+    const std::string line = connect.json
+                                 ? json_of({taken->id(), {}, *taken})
+                                 : fmt::format("{} backup {} of {}: {} records, {}",
+                                               kind_of(*taken), taken->id(), time_text(taken->at),
+                                               taken->records, placement::bytes_text(taken->bytes));
+    (streams() ? console::write_error : console::write)(line + "\n");
+    return kSuccess;
+  }
+
+  Result<backup::Catalog> read() const {
+    if (!backup::is_directory(path_)) {
+      ASSIGN_OR_RETURN(const backup::Summary summary, backup::read_archive(path_));
+      return backup::Catalog{{summary.id(), path_, summary}};
+    }
+    ASSIGN_OR_RETURN(backup::Catalog catalog, backup::read_catalog(path_));
+    if (catalog.empty()) return fail(ErrorCode::kNotFound, path_ + " holds no finished backup");
+    if (take_.directory == "check") backup::verify(catalog);
+    return catalog;
+  }
+
+  int inspect(const ConnectOptions& connect) const {
+    const Result<backup::Catalog> catalog = read();
+    if (!catalog) return failed_with_files(catalog.error(), connect);
+    std::vector<std::vector<std::string>> rows{
+        {"ID", "KIND", "MOMENTS", "RECORDS", "SIZE", "NOTE"}};
+    std::string json;
+    bool is_sound = true;
+    for (const backup::Stored& each : *catalog) {
+      const backup::Summary& its = each.summary;
+      json += (json.empty() ? "" : ",") + json_of(each);
+      is_sound = is_sound && each.flaw.empty();
+      const std::string from = its.has_history != 0 ? time_text(its.since) + " to " : "";
+      if (each.flaw.empty())
+        rows.push_back({each.id, kind_of(its), from + time_text(its.at),
+                        std::to_string(its.records), placement::bytes_text(its.bytes),
+                        take_.directory == "check" ? "ok" : ""});
+      else
+        rows.push_back({each.id, "unusable", "", "", "", each.flaw});
+    }
+    console::write(connect.json ? "{\"backups\":[" + json + "]}\n" : table(rows));
+    return is_sound ? kSuccess : kNegative;
+  }
+
+  backup::TakeOptions take_;
+  std::string path_, rate_ = "0", history_;
+};
+
+}  // namespace
+
+std::shared_ptr<Verb> backup_verb() {
+  return std::make_shared<Backup>();
+}
+
+}  // namespace kahuna::cli

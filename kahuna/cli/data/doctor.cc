@@ -1,0 +1,61 @@
+#include "kahuna/cli/data/doctor.h"
+
+#include <array>
+
+#include "kahuna/cli/data/verbs.h"
+#include "kahuna/cli/settings.h"
+#include "kahuna/cli/text.h"
+#include "kahuna/cli/verbs/verb.h"
+#include "kahuna/console/output.h"
+
+namespace kahuna::cli {
+namespace {
+
+class Doctor final : public Verb {
+ public:
+  std::string_view name() const override { return "doctor"; }
+  std::string_view help() const override {
+    return "check this machine and the cluster, and say how to mend each fault";
+  }
+  bool is_about_keys() const override { return false; }
+  std::vector<Word> words() override {
+    return {{"part", "machine | cluster; without it, both", &part_, false}};
+  }
+  std::vector<Word> options() override {
+    return {
+        {"--data", "check the disk of this directory, with a few synced writes", &data_, false}};
+  }
+  Result<> check() override {
+    return part_.empty() ? Result<>() : one_of("the part", part_, {"machine", "cluster"});
+  }
+
+  int run(World& world, const ConnectOptions& connect) override {
+    Findings findings;
+    if (part_ != "cluster") examine_machine(data_, findings);
+    if (part_ != "machine") examine_cluster(world, connect, findings);
+    std::vector<std::vector<std::string>> rows;
+    std::string json;
+    bool is_healthy = true;
+    for (const auto& [level, check, text, advice] : findings.all) {
+      const char* word = std::array{"ok", "warning", "problem"}[size_t(level)];
+      is_healthy = is_healthy && level != Findings::Level::kProblem;
+      rows.push_back({word, check, advice.empty() ? text : text + "; " + advice});
+      json +=
+          fmt::format(R"({}{{"level":"{}","check":"{}","text":{},"advice":{}}})",
+                      json.empty() ? "" : ",", word, check, json_string(text), json_string(advice));
+    }
+    console::write(connect.json ? "{\"findings\":[" + json + "]}\n" : table(rows));
+    return is_healthy ? kSuccess : kNegative;
+  }
+
+ private:
+  std::string part_, data_;
+};
+
+}  // namespace
+
+std::shared_ptr<Verb> doctor_verb() {
+  return std::make_shared<Doctor>();
+}
+
+}  // namespace kahuna::cli

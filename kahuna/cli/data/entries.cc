@@ -1,0 +1,231 @@
+#include "kahuna/cli/data/entries.h"
+
+#include <fmt/format.h>
+
+#include <algorithm>
+#include <charconv>
+#include <map>
+#include <unordered_map>
+
+#include "kahuna/cli/json.h"
+#include "kahuna/cli/text.h"
+#include "kahuna/console/setting.h"
+#include "kahuna/partition/state_machine.h"
+
+namespace kahuna::cli {
+namespace {
+
+using NamedFields = std::map<std::string, std::string>;
+constexpr uint64_t kEntryTtlMsMax = uint64_t{100} * 365 * 86'400'000;
+
+std::unexpected<Error> unfit(std::string why) {
+  return fail(ErrorCode::kInvalid, std::move(why));
+}
+
+Result<std::string> from_base64(std::string_view text) {
+  constexpr std::string_view kDigits =
+      "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789+/";
+  std::string bytes;
+  uint32_t bits = 0, count = 0;
+  for (const char digit : text.substr(0, text.find('='))) {
+    bits = bits << 6 | (kDigits.find(digit) & 63);
+    count += 6;
+    if (count >= 8) bytes.push_back(static_cast<char>(bits >> (count -= 8)));
+  }
+  if (base64(bytes) != text) return unfit("a field is not base64 with padding");
+  return bytes;
+}
+
+Result<std::string> bytes_named(NamedFields& fields, const std::string& name) {
+  const bool is_encoded = fields.contains(name + "_base64");
+  if (is_encoded == fields.contains(name))
+    return unfit(fmt::format("give either '{0}' or '{0}_base64'", name));
+  if (is_encoded) return from_base64(fields[name + "_base64"]);
+  const std::string_view encoding = console::trimmed(fields["encoding"]);
+  if (encoding == "base64") return from_base64(console::trimmed(fields[name]));
+  if (!encoding.empty()) return unfit("'encoding' must be empty or base64");
+  return std::move(fields[name]);
+}
+
+Result<KeyEntry> entry_of(NamedFields fields) {
+  KeyEntry entry;
+  ASSIGN_OR_RETURN(entry.key, bytes_named(fields, "key"));
+  ASSIGN_OR_RETURN(entry.value, bytes_named(fields, "value"));
+  RETURN_IF_ERROR(partition::validate_key(entry.key));
+  if (entry.value.size() > partition::kValueBytesMax) return unfit("the value exceeds 1 MiB");
+  if (fields.contains("ttl"))
+    return unfit("'ttl' has no unit; call it 'ttl_ms', and give milliseconds");
+  const std::string_view ttl = console::trimmed(fields["ttl_ms"]);
+  if (ttl.empty()) return entry;
+  const auto [end, error] = std::from_chars(ttl.begin(), ttl.end(), entry.ttl_ms);
+  if (error != std::errc() || end != ttl.end() || entry.ttl_ms > kEntryTtlMsMax)
+    return unfit("'ttl_ms' is " + json_string(ttl.substr(0, 40)) +
+                 "; write milliseconds as digits only, up to 100 years");
+  return entry;
+}
+
+// Empty: the field does not concern an import.
+std::string known_name(std::string_view written) {
+  std::string name(console::trimmed(written));
+  for (char& c : name) c = c == ' ' || c == '-' ? '_' : static_cast<char>(std::tolower(uint8_t(c)));
+  if (name == "ttlms") return "ttl_ms";
+  for (const char* known : {"key", "value", "key_base64", "value_base64", "ttl_ms", "encoding"})
+    if (name == known) return name;
+  return name.starts_with("ttl") ? "ttl" : "";
+}
+
+class EntryReader {
+ public:
+  explicit EntryReader(std::string_view text) : rest_(text) {
+    const size_t first = text.find_first_not_of(" \t\n");
+    is_json_ = first != std::string_view::npos && (text[first] == '{' || text[first] == '[');
+  }
+  bool has_more() const { return !rest_.empty(); }
+  size_t line() const { return line_; }
+  // No fields: the line is empty or a header.
+  Result<NamedFields> next() { return is_json_ ? next_object() : next_row(); }
+
+ private:
+  std::string_view take(size_t bytes) {
+    const std::string_view taken = rest_.substr(0, bytes);
+    line_ += static_cast<size_t>(std::ranges::count(taken, '\n'));
+    rest_.remove_prefix(taken.size());
+    return taken;
+  }
+
+  Result<NamedFields> next_object() {
+    const std::string_view text = console::trimmed(take(rest_.find('\n')));
+    take(1);
+    NamedFields fields;
+    if (text.empty()) return fields;
+    Result<Json> object = parse_json(text);
+    if (!object || object->kind != Json::Kind::kObject)
+      return unfit((object ? "" : object.error().text + "; ") +
+                   "each line must be one JSON object, as 'jq -c' prints it");
+    for (size_t i = 0; i < object->names.size(); ++i) {
+      const std::string name = known_name(object->names[i]);
+      Json& item = object->items[i];
+      if (name.empty() || item.kind == Json::Kind::kNull) continue;
+      if (item.kind == Json::Kind::kArray || item.kind == Json::Kind::kObject)
+        return unfit("'" + name + "' must be a string or a number");
+      if (!fields.emplace(name, std::move(item.text)).second)
+        return unfit("'" + name + "' stands twice");
+    }
+    if (fields.empty()) return unfit("the object has no 'key'");
+    return fields;
+  }
+
+  Result<std::string> next_cell() {
+    const std::string ends{separator_, '\n'};
+    if (!rest_.starts_with('"')) return std::string(take(rest_.find_first_of(ends)));
+    std::string cell;
+    while (rest_.starts_with('"')) {
+      const size_t quote = rest_.find('"', 1);
+      if (quote == std::string_view::npos) return unfit("a quote is never closed");
+      cell += take(quote + 1).substr(1);
+    }
+    cell.pop_back();
+    if (has_more() && !ends.contains(rest_[0]))
+      return unfit("text follows a closing quote; write a quote inside a cell as \"\"");
+    return cell;
+  }
+
+  Result<NamedFields> next_row() {
+    if (columns_.empty()) {
+      const size_t found = rest_.find_first_of(",;\t|\n");
+      if (found != std::string_view::npos && rest_[found] != '\n') separator_ = rest_[found];
+    }
+    std::vector<std::string> cells;
+    do {
+      ASSIGN_OR_RETURN(cells.emplace_back(), next_cell());
+    } while (take(1).starts_with(separator_));
+    NamedFields fields;
+    if (std::ranges::all_of(cells, [](const auto& cell) { return console::trimmed(cell).empty(); }))
+      return fields;
+    if (columns_.empty()) {
+      if (cells[0] != "sep=") RETURN_IF_ERROR(take_header(cells));
+      return fields;
+    }
+    while (cells.size() > columns_.size() && cells.back().empty()) cells.pop_back();
+    if (cells.size() > columns_.size())
+      return unfit(fmt::format(
+          "the row has more cells than the header; put cells with '{}' in quotes", separator_));
+    for (size_t i = 0; i < cells.size(); ++i) fields[columns_[i]] = std::move(cells[i]);
+    return fields;
+  }
+
+  Result<> take_header(const std::vector<std::string>& cells) {
+    const auto has = [&](const std::string& name) {
+      return std::ranges::count(columns_, name) > 0;
+    };
+    for (const std::string& cell : cells) {
+      const std::string name = known_name(cell);
+      if (!name.empty() && has(name)) return unfit("the column '" + name + "' stands twice");
+      if (!name.empty() && console::trimmed(cell) != cell)
+        return unfit("the header has blanks around '" + name +
+                     "'; remove them in all rows, since blanks count in keys and values");
+      columns_.push_back(name);
+    }
+    if ((has("key") || has("key_base64")) && (has("value") || has("value_base64"))) return {};
+    return unfit(
+        "the first line must be a JSON object, or a CSV header with the columns key and value");
+  }
+
+  std::string_view rest_;
+  size_t line_ = 1;
+  bool is_json_ = false;
+  char separator_ = ',';
+  std::vector<std::string> columns_;
+};
+
+// Whether the text survives as a cell, and no spreadsheet takes it for a formula.
+bool is_plain_cell(std::string_view text) {
+  const bool is_formula =
+      !text.empty() && std::string_view("=+-@\t").contains(text[0]) &&
+      text.find_first_not_of("0123456789.", text[0] == '-' ? 1 : 0) != std::string_view::npos;
+  return !is_formula && is_utf8(text) &&
+         std::ranges::none_of(text, [](uint8_t c) { return c < ' ' && c != '\n' && c != '\t'; });
+}
+
+std::string csv_cell(const std::string& text) {
+  if (text.find_first_of(",;\"\n\t") == std::string::npos) return text;
+  std::string cell = "\"";
+  for (const char c : text) cell.append(c == '"' ? 2 : 1, c);
+  return cell + '"';
+}
+
+}  // namespace
+
+std::string csv_line(const KeyEntry& entry) {
+  const std::string ttl = entry.ttl_ms > 0 ? std::to_string(entry.ttl_ms) : "";
+  if (is_plain_cell(entry.key) && is_plain_cell(entry.value) &&
+      !console::trimmed(entry.key).empty())
+    return fmt::format("{},{},{},\n", csv_cell(entry.key), csv_cell(entry.value), ttl);
+  return fmt::format("{},{},{},base64\n", base64(entry.key), base64(entry.value), ttl);
+}
+
+std::string json_line(const KeyEntry& entry) {
+  return fmt::format("{{{},{}{}}}\n", json_bytes("key", entry.key),
+                     json_bytes("value", entry.value),
+                     entry.ttl_ms > 0 ? ",\"ttl_ms\":" + std::to_string(entry.ttl_ms) : "");
+}
+
+Result<std::vector<KeyEntry>> read_entries(std::string_view text) {
+  std::vector<KeyEntry> entries;
+  for (EntryReader reader(text); reader.has_more();) {
+    const size_t line = reader.line();
+    Result<NamedFields> fields = reader.next();
+    if (fields && fields->empty()) continue;
+    Result<KeyEntry> entry = fields ? entry_of(*std::move(fields)) : fail(fields.error());
+    if (!entry) return unfit(fmt::format("line {}: {}", line, entry.error().text));
+    entries.emplace_back(*std::move(entry)).line = line;
+  }
+  std::unordered_map<std::string_view, size_t> lines;
+  for (const KeyEntry& entry : entries)
+    if (const auto [first, is_new] = lines.emplace(entry.key, entry.line); !is_new)
+      return unfit(fmt::format("line {}: its key is on line {} too; keep one of them", entry.line,
+                               first->second));
+  return entries;
+}
+
+}  // namespace kahuna::cli

@@ -1,0 +1,26 @@
+// Keys and values as JSON Lines and as CSV (RFC 4180). docs/backup.md describes both.
+#pragma once
+
+#include <string>
+#include <string_view>
+#include <vector>
+
+#include "runtime/error.h"
+
+namespace kahuna::cli {
+
+struct KeyEntry {
+  std::string key, value;
+  uint64_t ttl_ms = 0;  // 0: the key does not expire
+  size_t line = 0;      // of the text that it was read from
+};
+
+inline constexpr std::string_view kCsvHeader = "key,value,ttl_ms,encoding\n";
+std::string csv_line(const KeyEntry& entry);
+std::string json_line(const KeyEntry& entry);
+
+// Reads either format from decoded text (console/encoding.h). The keys are distinct and within the
+// cluster's limits. kInvalid names the line.
+Result<std::vector<KeyEntry>> read_entries(std::string_view text);
+
+}  // namespace kahuna::cli

@@ -1,0 +1,147 @@
+// `kahuna export` and `kahuna import`.
+#include "kahuna/cli/data/direct.h"
+#include "kahuna/cli/data/entries.h"
+#include "kahuna/cli/data/verbs.h"
+#include "kahuna/cli/settings.h"
+#include "kahuna/cli/times.h"
+#include "kahuna/cli/verbs/verb.h"
+#include "kahuna/console/files.h"
+#include "kahuna/console/output.h"
+
+namespace kahuna::cli {
+namespace {
+
+constexpr size_t kKeysAtOnce = 128, kImportBytesMax = size_t{1} << 30, kImportBytesAtOnce = 4 << 20;
+
+class Export final : public Verb {
+ public:
+  std::string_view name() const override { return "export"; }
+  std::string_view help() const override {
+    return "print keys and values of one moment as JSON Lines or CSV";
+  }
+  bool is_about_keys() const override { return false; }
+  std::vector<Word> words() override {
+    return {{"prefix", "the keys begin with this; without it, every key", &prefix_, false}};
+  }
+  std::vector<Word> options() override {
+    return {{"--format", "jsonl | csv", &format_, false},
+            {"--as-of", "the keys of then: 10m (ago), 2026-12-21T08:30:00Z, or a version", &as_of_,
+             false}};
+  }
+  Result<> check() override { return one_of("--format", format_, {"jsonl", "csv"}); }
+
+  int run(World& world, const ConnectOptions& connect) override {
+    const Result<> done = print_all(world, *make_client(world, connect));
+    return done ? kSuccess
+                : failed({done.error().code, "the export is incomplete: " + done.error().text},
+                         connect);
+  }
+
+ private:
+  Result<> print_all(World& world, client::Client& client) const {
+    client::ListOptions how{.limit = kKeysAtOnce};
+    ASSIGN_OR_RETURN(how.at, resolve(world, client, as_of_));
+    if (format_ == "csv") console::write(kCsvHeader);
+    do {
+      ASSIGN_OR_RETURN(const auto page,
+                       ask<client::Listing>(world, client, [&](auto& asked, auto done) {
+                         client::list(asked, prefix_, how, done);
+                       }));
+      const auto read = [&](size_t i, auto done) {
+        client::read(client, page.items[i].key, {.at = page.at}, done);
+      };
+      ASSIGN_OR_RETURN(auto found,
+                       ask_each<std::optional<client::Found>>(world, page.items.size(), read));
+      for (size_t i = 0; i < found.size(); ++i) {
+        if (!found[i]) continue;
+        const KeyEntry entry{page.items[i].key, std::move(found[i]->value.value),
+                             static_cast<uint64_t>(found[i]->ttl.value_or(Duration()).millis())};
+        console::write(format_ == "csv" ? csv_line(entry) : json_line(entry));
+      }
+      how.from = page.next;
+      how.at = page.at;
+    } while (!how.from.empty());
+    return {};
+  }
+
+  std::string prefix_, format_ = "jsonl", as_of_;
+};
+
+class Import final : public Verb {
+ public:
+  std::string_view name() const override { return "import"; }
+  std::string_view help() const override {
+    return "write the keys and values of a file of JSON Lines or CSV";
+  }
+  bool is_about_keys() const override { return false; }
+  std::vector<Word> words() override {
+    return {{"file", "up to 1 GiB; - reads standard input", &path_}};
+  }
+  std::vector<Flag> flags() override {
+    return {{"--nx", "leave keys that have a value as they are", &if_absent_},
+            {"--dry-run", "write nothing, and print the entries as JSON Lines", &is_dry_}};
+  }
+
+  int run(World& world, const ConnectOptions& connect) override {
+    const auto entries = read();
+    if (!entries)
+      return failed({ErrorCode::kInvalid, "nothing was imported: " + entries.error().text},
+                    connect);
+    if (is_dry_) {
+      for (const KeyEntry& entry : *entries) console::write(json_line(entry));
+      return kSuccess;
+    }
+    const Result<size_t> written = write(world, *make_client(world, connect), *entries);
+    if (!written) return failed(written.error(), connect);
+    if (connect.json)
+      console::print("{{\"written\":{},\"skipped\":{}}}\n", *written, entries->size() - *written);
+    else
+      console::print("{} written, {} skipped\n", *written, entries->size() - *written);
+    return kSuccess;
+  }
+
+ private:
+  Result<std::vector<KeyEntry>> read() const {
+    ASSIGN_OR_RETURN(std::string text, path_ == "-" ? console::read_standard_input(kImportBytesMax)
+                                                    : console::read_file(path_, kImportBytesMax));
+    ASSIGN_OR_RETURN(text, console::decode_text(text));
+    return read_entries(text);
+  }
+
+  Result<size_t> write(World& world, client::Client& client, std::span<const KeyEntry> left) const {
+    size_t written = 0;
+    while (!left.empty()) {
+      size_t count = 0;
+      for (size_t bytes = 0;
+           count < std::min(left.size(), kKeysAtOnce) && bytes < kImportBytesAtOnce; ++count)
+        bytes += left[count].value.size();
+      const auto replies = ask_each<client::WriteReply>(world, count, [&](size_t i, auto done) {
+        client::PutOptions how{.conditions = {.if_absent = if_absent_}};
+        if (left[i].ttl_ms > 0) how.ttl = Duration::millis(static_cast<int64_t>(left[i].ttl_ms));
+        client::put(client, left[i].key, left[i].value, std::move(how), done);
+      });
+      if (!replies)
+        return fail(
+            replies.error().code,
+            fmt::format("the import stopped in lines {} to {}, and all earlier lines are done: {}",
+                        left[0].line, left[count - 1].line, replies.error().text));
+      for (const client::WriteReply& reply : *replies) written += reply.done ? 1 : 0;
+      left = left.subspan(count);
+    }
+    return written;
+  }
+
+  std::string path_;
+  bool if_absent_ = false, is_dry_ = false;
+};
+
+}  // namespace
+
+std::shared_ptr<Verb> export_verb() {
+  return std::make_shared<Export>();
+}
+std::shared_ptr<Verb> import_verb() {
+  return std::make_shared<Import>();
+}
+
+}  // namespace kahuna::cli

@@ -1,0 +1,211 @@
+// `kahuna restore` and `kahuna recover`: both write the directories of a new cluster.
+#include "kahuna/backup/restore.h"
+
+#include "kahuna/backup/recover.h"
+#include "kahuna/cli/data/direct.h"
+#include "kahuna/cli/data/verbs.h"
+#include "kahuna/cli/settings.h"
+#include "kahuna/cli/times.h"
+#include "kahuna/cli/verbs/verb.h"
+#include "kahuna/console/output.h"
+
+namespace kahuna::cli {
+namespace {
+
+class Founder : public Verb {
+ public:
+  bool is_about_keys() const override { return false; }
+  std::vector<Word> options() override {
+    return {
+        {"--data", "an empty directory for the new node; several founders get one each inside it",
+         &target_.directory},
+        {"--founders", "the new cluster's nodes: NAME=HOST:PORT,…", &founders_, false},
+        {"--partitions", "of the new cluster, 1..16384", &partitions_, false},
+        {"--skip-tokens",
+         "fencing tokens to skip, since the old cluster may have issued later ones", &tokens_,
+         false}};
+  }
+  Result<> check() override {
+    if (target_.directory.empty()) return fail(ErrorCode::kInvalid, "--data names no directory");
+    RETURN_IF_ERROR(
+        assign(target_.partitions, console::Setting::kNumber, partitions_, "--partitions"));
+    if (target_.partitions < 1 || target_.partitions > 16'384)
+      return fail(ErrorCode::kInvalid, "--partitions must be 1..16384");
+    RETURN_IF_ERROR(
+        assign(target_.skipped_tokens, console::Setting::kNumber, tokens_, "--skip-tokens"));
+    if (target_.skipped_tokens > 1'000'000'000'000)
+      return fail(ErrorCode::kInvalid, "--skip-tokens must be 0..1000000000000");
+    for (const std::string& part : parts_of(founders_)) RETURN_IF_ERROR(add_founder(part));
+    if (target_.founders.empty() || target_.founders.size() > 9)
+      return fail(ErrorCode::kInvalid, "--founders names 1 to 9 nodes; more can join later");
+    return {};
+  }
+
+ protected:
+  const backup::Target& target() const { return target_; }
+  static std::string members_of(const backup::Founded& founded) {
+    return fmt::format(R"("cluster":"{}","records":{}{})", founded.cluster.value(), founded.records,
+                       version_members(founded.at));
+  }
+  void print_starts(const backup::Founded& founded) const {
+    console::print(
+        "start the new cluster{}:\n",
+        target_.founders.size() > 1 ? ", after you have moved each directory to its machine" : "");
+    for (const auto& [name, address] : target_.founders)
+      console::print("  kahuna server --name {} --listen {} --data {} --founders {}\n", name,
+                     to_string(address), shell_word(target_.home_of(name)), shell_word(founders_));
+    if (founded.has_users)
+      console::print("it has users: add --root-password-file and the flags for TLS\n");
+  }
+
+ private:
+  Result<> add_founder(const std::string& part) {
+    const size_t equals = part.find('=');
+    const std::string name(console::trimmed(std::string_view(part).substr(0, equals)));
+    if (equals == std::string::npos || name == "." || name == "..")
+      return fail(ErrorCode::kInvalid, "--founders has '" + part + "'; write NAME=HOST:PORT,…");
+    RETURN_IF_ERROR(check_name("--founders", name));
+    ASSIGN_OR_RETURN(const Address address, read_address("--founders", part.substr(equals + 1)));
+    for (const auto& [other_name, other] : target_.founders)
+      if (other_name == name || other == address)
+        return fail(ErrorCode::kInvalid,
+                    "--founders repeats the name or address of '" + part + "'");
+    target_.founders.emplace_back(name, address);
+    return {};
+  }
+
+  backup::Target target_;
+  std::string founders_ = "n1=127.0.0.1:2073", partitions_ = "16", tokens_ = "0";
+};
+
+class Restore final : public Founder {
+ public:
+  std::string_view name() const override { return "restore"; }
+  std::string_view help() const override {
+    return "make the data directories of a new cluster from a backup";
+  }
+  std::vector<Word> words() override {
+    return {{"source", "a directory of backups, a file, or - for standard input", &source_.path}};
+  }
+  std::vector<Word> options() override {
+    std::vector<Word> all = Founder::options();
+    all.push_back(
+        {"--backup", "an id of 'kahuna backup list'; without it, the newest", &source_.id, false});
+    all.push_back({"--as-of",
+                   "a moment that a backup covers: 2026-12-21T08:30:00Z, 10m (ago), or a version",
+                   &as_of_, false});
+    return all;
+  }
+
+  int run(World& world, const ConnectOptions& connect) override {
+    if (!as_of_.empty()) {
+      const Result<Moment> moment = read_moment("--as-of", as_of_);
+      if (!moment) return failed(moment.error(), connect);
+      const int64_t ms = world.host().clock->wall().nanos() / 1'000'000 -
+                         moment->ago.value_or(Duration()).millis();
+      source_.moment =
+          moment->ago ? client::timestamp_of(uint64_t(std::max<int64_t>(ms, 0))) : moment->at;
+      source_.moment = std::max(source_.moment, Timestamp(1));
+    }
+    const auto founded = backup::restore(source_, target());
+    if (!founded) return failed_with_files(founded.error(), connect);
+    if (connect.json) {
+      console::print("{{{}}}\n", members_of(*founded));
+    } else {
+      console::print("restored {} records as of {}\n", founded->records, time_text(founded->at));
+      print_starts(*founded);
+    }
+    return kSuccess;
+  }
+
+ private:
+  backup::Source source_;
+  std::string as_of_;
+};
+
+// The hash of a bucket, and perhaps a key inside it.
+std::string boundary_text(std::string_view position) {
+  if (position.empty()) return "the end";
+  const std::string_view space = partition::space_start(position);
+  std::string text;
+  for (const char byte : space.substr(partition::user_positions().size()))
+    text += fmt::format("{:02x}", uint8_t(byte));
+  text.resize(16, '0');
+  return space == position ? text : text + " " + json_string(position.substr(space.size()));
+}
+
+class Recover final : public Founder {
+ public:
+  std::string_view name() const override { return "recover"; }
+  std::string_view help() const override {
+    return "make a new cluster from the stopped survivors, when a majority is gone for good";
+  }
+  std::vector<Word> words() override { return {}; }
+  Rest rest() override {
+    return {"survivors", "the data directories of all nodes that are left", &survivors_};
+  }
+  std::vector<Flag> flags() override {
+    return {{"--new-cluster", "required: the old cluster ends, and its latest writes may be lost",
+             &confirmed_},
+            {"--accept-loss", "go on even if no survivor has some ranges of keys", &accepts_loss_}};
+  }
+  Result<> check() override {
+    if (survivors_.empty() || survivors_.size() > 25)
+      return fail(ErrorCode::kInvalid,
+                  "name the data directories of the 1 to 25 nodes that are left");
+    if (!confirmed_)
+      return fail(ErrorCode::kInvalid,
+                  "this ends the old cluster for good, and may lose its latest writes; add "
+                  "--new-cluster if the other nodes cannot come back");
+    return Founder::check();
+  }
+
+  int run(World&, const ConnectOptions& connect) override {
+    const auto done = backup::recover(survivors_, target(), accepts_loss_);
+    if (!done) return failed_with_files(done.error(), connect);
+    std::string lost;
+    for (const auto& [start, end] : done->lost) {
+      const std::string text =
+          start.empty() ? "the users, and keys before " + boundary_text(end)
+                        : "keys from " + boundary_text(start) + " to " + boundary_text(end);
+      lost += (lost.empty() ? "" : ",") + json_string(text);
+      if (!connect.json) console::print("lost: {}\n", text);
+    }
+    if (connect.json)
+      console::print(
+          "{{\"lost\":[{}],\"committed_intents\":{},\"dropped_intents\":{},\"damaged_logs\":{}{}}}"
+          "\n",
+          lost, done->committed_intents, done->dropped_intents, done->damaged_logs,
+          done->founded ? "," + members_of(*done->founded) : "");
+    if (!done->founded) {
+      console::print_error(
+          "kahuna: no survivor has these ranges; name more survivors, restore a backup, or add "
+          "--accept-loss\n");
+      return kNegative;
+    }
+    if (connect.json) return kSuccess;
+    console::print(
+        "recovered {} records; writes that reached no survivor are lost\nwrites of unfinished "
+        "transactions: {} committed, {} dropped\n",
+        done->founded->records, done->committed_intents, done->dropped_intents);
+    if (done->damaged_logs > 0)
+      console::print("{} logs were read only up to a damaged entry\n", done->damaged_logs);
+    print_starts(*done->founded);
+    return kSuccess;
+  }
+
+ private:
+  std::vector<std::string> survivors_;
+  bool confirmed_ = false, accepts_loss_ = false;
+};
+
+}  // namespace
+
+std::shared_ptr<Verb> restore_verb() {
+  return std::make_shared<Restore>();
+}
+std::shared_ptr<Verb> recover_verb() {
+  return std::make_shared<Recover>();
+}
+
+}  // namespace kahuna::cli

@@ -1,0 +1,62 @@
+// The backup operations of the first Kahuna, on one directory of this node. One runs at a time, beside
+// listings. Lives on the home loop.
+#pragma once
+
+#include "kahuna/backup/catalog.h"
+#include "kahuna/backup/new_cluster.h"
+#include "kahuna/gateway/requests.h"
+
+namespace kahuna::gateway::backups {
+
+enum class Action : uint8_t {
+  kFull,
+  kIncremental,
+  kCoordinated,
+  kList,
+  kChain,
+  kValidate,
+  kRestore,
+  kCollect
+};
+
+struct Order {
+  Action action;
+  std::string id = {};  // of the parent, or of the chain's last backup
+  std::string target = {};
+  int64_t time_ms = 0;
+  bool is_dry = false;
+};
+
+struct Outcome {
+  backup::Catalog backups = {};
+  std::string target = {};
+  backup::Founded founded = {};
+  backup::Leftovers leftovers = {};
+};
+
+struct Settings {
+  std::string directory;  // empty: every order is refused with kClosed
+  // A restored directory is for a node of this name and address.
+  std::string name;
+  Address address;
+  size_t partitions = 0;
+};
+
+class Desk {
+ public:
+  Desk(Host& host, Fibers& fibers, node::Service& service, Settings settings)
+      : requests_(host, fibers, service, "backups", Duration::seconds(15)),
+        settings_(std::move(settings)) {}
+
+  const Settings& settings() const { return settings_; }
+  Result<Outcome> carry_out(Suspend s, const Order& order);
+
+ private:
+  Result<Outcome> take(Suspend s, const Order& order);
+
+  Requests requests_;
+  const Settings settings_;
+  bool is_busy_ = false;
+};
+
+}  // namespace kahuna::gateway::backups

@@ -1,0 +1,135 @@
+#include "kahuna/gateway/backups/replies.h"
+
+#include <array>
+#include <ctime>
+
+#include "kahuna/gateway/grpc/message.h"
+#include "kahuna/gateway/rest/writer.h"
+#include "kahuna/txn/timeline.h"
+
+namespace kahuna::gateway::backups {
+namespace {
+
+// Writes each field in both encodings.
+struct Both {
+  rest::Object json;
+  grpc::Writer protobuf;
+
+  // An empty text is null in JSON.
+  Both& text(std::string_view name, grpc::Number field, std::string_view value) {
+    json.raw(name, value.empty() ? "null" : rest::quoted(value));
+    protobuf.text(field, value);
+    return *this;
+  }
+  Both& number(std::string_view name, grpc::Number field, uint64_t value) {
+    json.number(name, value);
+    protobuf.number(field, static_cast<int64_t>(value));
+    return *this;
+  }
+  Both& truth(std::string_view name, grpc::Number field, bool value) {
+    json.truth(name, value);
+    protobuf.number(field, value);
+    return *this;
+  }
+  // Returns the list's JSON.
+  std::string list(std::string_view name, grpc::Number field, const std::vector<Encoded>& items) {
+    std::vector<std::string> texts;
+    for (const Encoded& item : items) {
+      texts.push_back(item.json);
+      protobuf.message(field, item.protobuf);
+    }
+    std::string all = rest::list_of(texts);
+    json.raw(name, all);
+    return all;
+  }
+  Encoded take() { return {json.json(), protobuf.take()}; }
+};
+
+std::string utc_text(uint64_t ms) {
+  const auto seconds = static_cast<std::time_t>(ms / 1000);
+  std::tm parts = {};
+  std::array<char, 32> text = {};
+  std::strftime(text.data(), text.size(), "%FT%T.", gmtime_r(&seconds, &parts));
+  return text.data() + std::to_string(1000 + ms % 1000).substr(1) + "Z";
+}
+
+Encoded info_of(const backup::Stored& stored, Action action, const std::string& node) {
+  const backup::Summary& its = stored.summary;
+  const std::string_view kind = its.since ? "Incremental" : "Full";
+  const bool is_substitute = action == Action::kIncremental && !its.since;
+  const uint64_t ms = txn::millis_of(its.at);
+  Both out;
+  out.protobuf.number(6, stored.flaw.empty()).number(16, stored.flaw.empty());
+  return out.text("backupId", 1, stored.id)
+      .text("type", 2, kind)
+      .text("createdAtUtc", 3, utc_text(ms))
+      .text("parentBackupId", 4, its.parent_id())
+      .number("partitionCount", 5, its.partitions)
+      .number("clusterSnapshotNode", 7, 0)
+      .number("clusterSnapshotPhysical", 8, ms)
+      .number("clusterSnapshotCounter", 9, its.at.value() & 0xffff)
+      .text("requestedKind", 10, is_substitute ? "Incremental" : kind)
+      .text("actualKind", 11, kind)
+      .text("substitutionReason", 12,
+            is_substitute ? "this cluster has no chain that can grow" : "")
+      .number("formatVersion", 13, 1)
+      .truth("isInvalid", 14, !stored.flaw.empty())
+      .text("invalidReason", 15, stored.flaw)
+      .number("minRecoverablePhysicalMs", 17, txn::millis_of(its.earliest()))
+      .number("maxRecoverablePhysicalMs", 18, ms)
+      .text("clusterId", 19, std::to_string(its.cluster.value()))
+      .text("coordinatorNode", 20, node)
+      .truth("isIncomplete", 21, false)
+      .take();
+}
+
+}  // namespace
+
+Encoded encode(const Order& order, const Outcome& outcome, const Settings& settings) {
+  std::vector<Encoded> items;
+  for (const backup::Stored& each : outcome.backups)
+    items.push_back(info_of(each, order.action, settings.name));
+  if (order.action <= Action::kCoordinated) return items.front();
+  Both out;
+  if (order.action == Action::kCollect) {
+    for (const std::string& name : outcome.leftovers.names)
+      items.push_back(Both()
+                          .text("name", 1, name)
+                          .truth("isDirectory", 2, false)
+                          .text("reason", 3, "the backup was interrupted")
+                          .take());
+    out.list("retentionDeletions", 3, {});
+    out.list("orphanReclamations", 4, items);
+    return out.truth("applied", 1, !order.is_dry)
+        .number("bytesReclaimed", 2, outcome.leftovers.bytes)
+        .take();
+  }
+  if (order.action != Action::kRestore) return {out.list("backups", 1, items), out.protobuf.take()};
+  out.list("chain", 5, items);
+  out.json.number("outcome", 0);
+  out.protobuf.text(6, "Ok");
+  return out.text("targetDir", 1, outcome.target)
+      .number("partitionsRestored", 2, settings.partitions)
+      .number("entriesApplied", 3, outcome.founded.records)
+      .number("lastAppliedPhysicalMs", 4, txn::millis_of(outcome.founded.at))
+      .number("minRecoverablePhysicalMs", 7, txn::millis_of(outcome.backups.front().summary.at))
+      .number("maxRecoverablePhysicalMs", 8, txn::millis_of(outcome.backups.back().summary.at))
+      .take();
+}
+
+Refusal refusal_of(ErrorCode code) {
+  switch (code) {
+    case ErrorCode::kClosed: return {"NotConfigured", "Service Unavailable", 503, 14};
+    case ErrorCode::kUnavailable:
+    case ErrorCode::kOverloaded: return {"RetryableLeadershipLoss", "Service Unavailable", 503, 14};
+    case ErrorCode::kNotFound: return {"ParentMissing", "Not Found", 404, 5};
+    case ErrorCode::kInUse: return {"TargetConflict", "Conflict", 409, 6};
+    case ErrorCode::kDenied: return {"TargetConflict", "Forbidden", 403, 7};
+    case ErrorCode::kInvalid: return {"TargetOutsideCoverage", "Unprocessable Entity", 422, 9};
+    case ErrorCode::kDamaged:
+    case ErrorCode::kVersion: return {"CorruptArtifact", "Unprocessable Entity", 422, 9};
+    default: return {"IoError", "Internal Server Error", 500, 13};
+  }
+}
+
+}  // namespace kahuna::gateway::backups

@@ -1,0 +1,20 @@
+// The replies about backups, in JSON and in protobuf (grpc/proto/backups.proto).
+#pragma once
+
+#include "kahuna/gateway/backups/desk.h"
+
+namespace kahuna::gateway::backups {
+
+struct Encoded {
+  std::string json, protobuf;
+};
+Encoded encode(const Order& order, const Outcome& outcome, const Settings& settings);
+
+struct Refusal {
+  std::string outcome, title;
+  int status;
+  uint8_t grpc_code;
+};
+Refusal refusal_of(ErrorCode code);
+
+}  // namespace kahuna::gateway::backups

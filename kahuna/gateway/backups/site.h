@@ -1,0 +1,12 @@
+// /v1/backups, /v1/restore and the gRPC service Backups. They use real files, so only a real server has them.
+#pragma once
+
+#include "kahuna/gateway/backups/desk.h"
+#include "kahuna/gateway/http/server.h"
+
+namespace kahuna::gateway::backups {
+
+// Passes all other requests on to the site of `others`.
+http::MakeSite in_front_of(http::MakeSite others, Settings settings);
+
+}  // namespace kahuna::gateway::backups

@@ -1,0 +1,204 @@
+#include "kahuna/partition/dump.h"
+
+#include <algorithm>
+
+#include "kahuna/partition/state.h"
+#include "runtime/probe.h"
+#include "schemas/body.h"
+#include "schemas/dump_generated.h"
+#include "schemas/meta_generated.h"
+#include "schemas/tables.h"
+
+namespace kahuna::partition {
+namespace {
+
+// An explicit instantiation may name a private member.
+auto& inside_of(StateMachine& machine);
+template <auto kMember>
+struct Inside {
+  friend auto& inside_of(StateMachine& machine) { return *(machine.*kMember); }
+};
+template struct Inside<&StateMachine::state_>;
+
+// kahuna/node/gate/directory.cc and kahuna/node/registry.cc
+constexpr std::string_view kDumpedUsersKey = "__kahuna:users",
+                           kDumpedFoundingKey = "__kahuna:founding";
+// The work for a record beside its bytes, so that a page of small records takes no longer than others.
+constexpr size_t kDumpedRecordBytes = 64;
+
+PositionRange dumped_range(const Descriptor& descriptor, const DumpAsk& ask) {
+  if (descriptor.id != PartitionId(0)) return {ask.from, descriptor.end};
+  PositionRange users{position_of(kDumpedUsersKey), position_of(kDumpedUsersKey)};
+  users.end.back() = '\x02';
+  return users;
+}
+
+class DumpedRows {
+ public:
+  void add(std::string_view position, const Head& head) {
+    make_record_row(position, head.version, Index(), 0, row_);
+    make_record_value(
+        {!head.alive, head.revision, head.version, head.fields, head.created, head.value},
+        kReshapeLevel, value_);
+    batch_.put(row_, value_);
+  }
+  std::string_view bytes() const { return batch_.bytes(); }
+
+ private:
+  engine::WriteBatch batch_;
+  std::string row_, value_;
+};
+
+// Adds the earlier versions to a page of changes. The page may end sooner then, even inside a position.
+Result<> add_history(DumpPage& page, const DumpAsk& ask,
+                     const std::function<Result<Head>(const std::string&, Timestamp)>& head_at) {
+  ASSIGN_OR_RETURN(const DumpPage::Records newest, page.records());
+  DumpedRows rows;
+  for (const auto& [view, record] : newest) {
+    const std::string position(view);
+    Timestamp below = ask.below && position == ask.from ? ask.below : record.version.next();
+    while (below > ask.since || below > record.version) {
+      if (rows.bytes().size() >= ask.bytes) {
+        page.next = position;
+        page.below = below;
+        break;
+      }
+      ASSIGN_OR_RETURN(const Head head, head_at(position, below.prev()));
+      if (head.revision.value() < 0 ||
+          (head.version <= ask.since && head.version != record.version))
+        break;
+      rows.add(position, head);
+      below = head.version;
+      if (MUTANT(backup_history_has_the_newest_only)) break;
+    }
+    if (page.below) break;
+  }
+  page.rows = rows.bytes();
+  return {};
+}
+
+std::string encode_dump_page(const DumpPage& page) {
+  return make_body([&](auto& builder) {
+    const auto from = bytes_in(builder, page.from);
+    const auto next = bytes_in(builder, page.next);
+    const auto rows = bytes_in(builder, page.rows);
+    return dump::CreatePage(builder, from, next, page.below.value(), rows, page.is_whole,
+                            page.has_history, page.log_time.value(), page.first_token.value(),
+                            page.ephemeral_begins, page.partition.value(), page.cluster.value(),
+                            page.read_bytes);
+  });
+}
+
+}  // namespace
+
+std::string encode_dump_ask(const DumpAsk& ask) {
+  return make_body([&](auto& builder) {
+    return dump::CreateAsk(builder, bytes_in(builder, ask.from), ask.below.value(),
+                           ask.since.value(), ask.history, ask.bytes);
+  });
+}
+
+std::optional<DumpAsk> decode_dump_ask(std::string_view body) {
+  const auto table = Body<dump::Ask>::read(body);
+  if (!table) return std::nullopt;
+  const dump::Ask& ask = **table;
+  if (view_of(ask.from()).size() > 8 * kKeyBytesMax) return std::nullopt;
+  return DumpAsk{text_of(ask.from()), Timestamp(ask.below()), Timestamp(ask.since()), ask.history(),
+                 std::clamp(ask.bytes(), 1u, kDumpBytesMax)};
+}
+
+std::string dump_key(const DumpAsk& ask) {
+  const std::string key = key_of(ask.from);
+  return validate_key(key) ? key : "backup";
+}
+
+Result<DumpPage> decode_dump_page(std::string_view body) {
+  const auto table = Body<dump::Page>::read(body);
+  if (!table) return fail(ErrorCode::kDamaged, "a page of records is malformed");
+  const dump::Page& page = **table;
+  return DumpPage{.from = text_of(page.from()),
+                  .next = text_of(page.next()),
+                  .below = Timestamp(page.below()),
+                  .rows = text_of(page.rows()),
+                  .is_whole = page.is_whole(),
+                  .has_history = page.has_history(),
+                  .log_time = LogTime(page.log_time_ms()),
+                  .first_token = Revision(page.first_token()),
+                  .ephemeral_begins = page.ephemeral_begins(),
+                  .partition = PartitionId(page.partition()),
+                  .cluster = ClusterId(page.cluster()),
+                  .read_bytes = page.read_bytes()};
+}
+
+Result<DumpPage::Records> DumpPage::records() const {
+  Records found;
+  bool is_sound = true;
+  const bool is_read = engine::WriteBatch::for_each_in(rows, [&](const auto& each) {
+    const std::string_view position = position_in_record_row(each.row);
+    const auto record = read_record_row(each.row, each.value);
+    is_sound = is_sound && record && position.ends_with('\x01');
+    if (is_sound) found.emplace_back(position, *record);
+  });
+  if (!is_read || !is_sound) return fail(ErrorCode::kDamaged, "a record is malformed");
+  return found;
+}
+
+Result<DumpPage> dump_page(StateMachine& machine, const DumpAsk& ask, Timestamp at) {
+  auto& state = inside_of(machine);
+  DumpPage page{.from = ask.from,
+                .next = state.descriptor.end,
+                .is_whole = !ask.since || state.purged > ask.since,
+                .log_time = state.log_time,
+                .first_token = state.first_token,
+                .ephemeral_begins = state.ephemeral_begins,
+                .partition = state.descriptor.id};
+  DumpedRows rows;
+  const auto take = [&](std::string_view position, const Head& head) {
+    if (page.read_bytes >= ask.bytes) {
+      page.next = position;
+      return false;
+    }
+    page.read_bytes += kDumpedRecordBytes + position.size() + head.value.size();
+    const bool is_wanted =
+        page.is_whole || head.version > ask.since || (head.alive && head.fields.deadline);
+    if (is_wanted && head.revision.value() >= 0) rows.add(position, head);
+    return true;
+  };
+  RETURN_IF_ERROR(visit_records(state.engine, state.heads,
+                                {.range = dumped_range(state.descriptor, ask), .at = at}, take));
+  page.rows = rows.bytes();
+  if (!ask.history || page.is_whole) return page;
+  RETURN_IF_ERROR(add_history(page, ask, [&](const std::string& position, Timestamp then) {
+    return state.head_at(position, then);
+  }));
+  // After the rows, since another loop may have dropped versions meanwhile.
+  page.has_history = std::max(state.horizon, state.engine.kept().horizon) <= ask.since;
+  return page;
+}
+
+Result<Answer> read_dump(StateMachine& state, const Query& query) {
+  const std::optional<DumpAsk> ask = decode_dump_ask(query.body);
+  if (!ask) return fail(ErrorCode::kInvalid, "the request's body is not understood");
+  if (!state.descriptor().contains(ask->from))
+    return fail(ErrorCode::kWrongPartition, "the position belongs to another partition");
+  ASSIGN_OR_RETURN(DumpPage page, dump_page(state, *ask, query.at));
+  Answer answer;
+  const PositionRange range{page.from, page.below ? page.next + '\0' : page.next};
+  const auto* intent = state.transactions().in_the_way(range, query.at);
+  if (intent && !MUTANT(backup_passes_over_intents)) {
+    answer.obstacle =
+        std::make_unique<Obstacle>(Obstacle{whose(intent->first, intent->second), query});
+    return answer;
+  }
+  if (page.partition == PartitionId(0)) {
+    ASSIGN_OR_RETURN(const auto record, state.get(kDumpedFoundingKey));
+    const auto founding = record ? Body<meta::Founding>::read(record->value) : std::nullopt;
+    if (!founding) return fail(ErrorCode::kUnavailable, "the cluster is still being founded");
+    page.cluster = ClusterId((*founding)->cluster());
+  }
+  page.log_time = std::max(page.log_time, query.now);
+  answer.body = encode_dump_page(page);
+  return answer;
+}
+
+}  // namespace kahuna::partition

@@ -1,0 +1,224 @@
+// Clients write pairs of keys in transactions, and take chains of backups in small pages. The state
+// that a chain gives for a moment must hold all pairs that were written by then, and no half of one.
+#include "sim/workloads/backups.h"
+
+#include <fmt/core.h>
+
+#include <algorithm>
+#include <charconv>
+#include <map>
+
+#include "kahuna/client/keys.h"
+#include "kahuna/client/transactions.h"
+#include "kahuna/partition/dump.h"
+#include "sim/workload.h"
+
+namespace kahuna::sim {
+namespace {
+
+constexpr uint64_t kSavedPairs = 6;
+constexpr std::string_view kSavedPrefix = "saved-";
+
+// "saved-l/3" and "saved-r/3" are a pair.
+std::string saved_twin(std::string key) {
+  char& side = key[kSavedPrefix.size()];
+  side = side == 'l' ? 'r' : 'l';
+  return key;
+}
+
+// kWrite writes a key and its twin; kScan is a backup, and its page's `after` is the moment that it shows.
+class BackupsPlayer final : public Player {
+ public:
+  explicit BackupsPlayer(Issuer& issuer) : issuer_(issuer) {}
+
+  void issue(uint64_t arrival) override {
+    RandomStream& draws = issuer_.draws();
+    const std::string key = fmt::format("{}l/{}", kSavedPrefix, draws.below(kSavedPairs));
+    if (!walking_.expired() || draws.chance(3, 4)) return write(key, arrival);
+    const auto walk = std::make_shared<Walk>();
+    walking_ = walk;
+    if (draws.chance(3, 4)) {
+      walk->ask.since = saved_at_;
+      walk->newest = walk->midway = saved_;
+      walk->ask.history = walk->has_history = draws.chance(1, 2);
+    }
+    walk->ask.bytes = draws.chance(1, 3) ? 100 : 4000;
+    walk->number = issuer_.begin(operation(key, arrival, Function::kScan));
+    client::now(issuer_.client(), std::nullopt, [this, walk](Result<Timestamp> now) {
+      if (!now) return give_up(walk->number, now.error());
+      walk->at = *now;
+      next_page(walk);
+    });
+  }
+
+  void read(std::string_view key, Issuer::Done done) override {
+    const OperationNumber number =
+        issuer_.begin(operation(std::string(key), kNoArrival, Function::kRead));
+    issuer_.client().get(
+        key, std::nullopt,
+        [this, number, done = std::move(done)](Result<std::optional<client::Value>> found) mutable {
+          if (!found) return issuer_.fail(number, found.error(), done);
+          issuer_.end(number, {.done = found->has_value()}, done);
+        });
+  }
+
+ private:
+  using Versions = std::map<std::string, Timestamp>;
+  struct Walk {
+    OperationNumber number = 0;
+    partition::DumpAsk ask;
+    Timestamp at;
+    bool has_history = false;
+    Versions newest, midway;
+    Timestamp middle() const { return Timestamp((ask.since.value() + at.value()) / 4 * 2); }
+  };
+
+  Operation operation(const std::string& key, uint64_t arrival, Function function) {
+    Operation op;
+    op.family = backups_family();
+    op.arrival = arrival;
+    op.function = function;
+    op.writes = function == Function::kWrite;
+    op.key = issuer_.state().history.name(key);
+    return op;
+  }
+  void give_up(OperationNumber number, const Error& error) {
+    Issuer::Done none;
+    issuer_.fail(number, error, none);
+  }
+
+  void write(const std::string& key, uint64_t arrival) {
+    const OperationNumber number = issuer_.begin(operation(key, arrival, Function::kWrite));
+    client::Plan plan;
+    for (const std::string& each : {key, saved_twin(key)})
+      plan.then.push_back({.what = client::Step::What::kPut, .key = each, .value = "here"});
+    client::carry_out(issuer_.host(), issuer_.client(), std::move(plan), std::nullopt,
+                      [this, number](Result<client::PlanReply> reply) {
+                        if (!reply) return give_up(number, reply.error());
+                        Issuer::Done none;
+                        issuer_.end(number, {.done = true, .version = version_of(reply->version)},
+                                    none);
+                      });
+  }
+
+  void next_page(const std::shared_ptr<Walk>& walk) {
+    issuer_.client().ask({.kind = uint8_t(partition::kDump),
+                          .key = partition::dump_key(walk->ask),
+                          .body = partition::encode_dump_ask(walk->ask),
+                          .at = walk->at},
+                         [this, walk](Result<client::Reply> reply) {
+                           if (!reply) return give_up(walk->number, reply.error());
+                           take(*walk, partition::decode_dump_page(reply->body).value());
+                           walk->ask.from.empty() ? finish(*walk) : next_page(walk);
+                         });
+  }
+
+  static void take(Walk& walk, const partition::DumpPage& page) {
+    const partition::DumpPage::Records records = page.records().value();
+    for (const auto& [position, record] : records) {
+      const std::string key = partition::key_of(position);
+      if (!key.starts_with(kSavedPrefix)) continue;
+      walk.newest[key] = std::max(walk.newest[key], record.version);
+      if (record.version <= walk.middle())
+        walk.midway[key] = std::max(walk.midway[key], record.version);
+    }
+    walk.has_history = walk.has_history && page.has_history;
+    walk.ask.from = page.next;
+    walk.ask.below = page.below;
+  }
+
+  void finish(const Walk& walk) {
+    saved_ = walk.newest;
+    saved_at_ = walk.at;
+    SeenPage seen{.after = std::to_string((walk.has_history ? walk.middle() : walk.at).value())};
+    for (const auto& [key, version] : walk.has_history ? walk.midway : walk.newest)
+      seen.items.push_back(
+          {.key = issuer_.state().history.name(key), .version = version_of(version)});
+    Issuer::Done none;
+    issuer_.end(walk.number, std::move(seen), none);
+  }
+
+  Issuer& issuer_;
+  std::weak_ptr<Walk> walking_;
+  Versions saved_;  // by the last backup
+  Timestamp saved_at_;
+};
+
+using SavedWrites =
+    std::map<std::string, std::map<uint64_t, OperationNumber>>;  // by key and version
+
+// Empty: the backup is right.
+std::string flaw_of_backup(const History& history, const SeenPage& page,
+                           const SavedWrites& writes) {
+  uint64_t moment = 0;
+  std::from_chars(page.after.data(), page.after.data() + page.after.size(), moment);
+  std::map<std::string, uint64_t> seen;
+  for (const SeenItem& item : page.items) seen[history.text(item.key)] = item.version;
+  for (const SeenItem& item : page.items) {
+    const std::string& key = history.text(item.key);
+    if (item.version > moment) return "holds a later write of " + key;
+    if (key.size() <= kSavedPrefix.size() || seen[saved_twin(key)] != item.version)
+      return "holds half of a transaction on " + key;
+  }
+  for (const auto& [key, versions] : writes)
+    if (const auto missed = versions.upper_bound(seen[key]);
+        missed != versions.end() && missed->first <= moment)
+      return "lacks a write\n  " + history.describe(missed->second);
+  return {};
+}
+
+class Backups final : public Family {
+ public:
+  std::string_view name() const override { return "backups"; }
+  // A backup reads the keys of all families, which is too slow for runs that do not ask for it.
+  uint32_t draw_share(Spec&) const override { return 0; }
+  bool keeps_versions() const override { return false; }
+  std::unique_ptr<Player> play(Issuer& issuer) const override {
+    return std::make_unique<BackupsPlayer>(issuer);
+  }
+  std::string_view function_of(const Operation& operation) const override {
+    if (operation.function == Function::kWrite) return "write-pair";
+    return operation.function == Function::kScan ? "back-up" : "read-pair";
+  }
+  bool has_function(std::string_view name, Operation& operation) const override {
+    for (const Function function : {Function::kWrite, Function::kScan, Function::kRead}) {
+      operation.function = function;
+      operation.writes = function == Function::kWrite;
+      if (function_of(operation) == name) return true;
+    }
+    operation = Operation();
+    return false;
+  }
+  Judgement judge(const History& history) const override {
+    Judgement judgement;
+    SavedWrites writes;
+    std::vector<OperationNumber> backups;
+    for (OperationNumber i = 0; i < history.operations().size(); ++i) {
+      const Operation& op = history.operations()[i];
+      if (op.family != this || !op.is_ok()) continue;
+      ++judgement.checked;
+      if (op.writes && op.reply.version != kNoStamp)
+        writes[history.text(op.key)][op.reply.version] = i;
+      if (op.function == Function::kScan && op.page < history.pages().size()) backups.push_back(i);
+    }
+    for (const OperationNumber number : backups) {
+      const std::string flaw =
+          flaw_of_backup(history, history.pages()[history.operations()[number].page], writes);
+      if (flaw.empty()) continue;
+      judgement.finding = Finding::kViolation;
+      judgement.kind = "backup";
+      judgement.text = "a backup " + flaw + "\n  " + history.describe(number);
+      break;
+    }
+    return judgement;
+  }
+};
+
+}  // namespace
+
+const Family* backups_family() {
+  static const Backups family;
+  return &family;
+}
+
+}  // namespace kahuna::sim

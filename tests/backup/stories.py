@@ -1,0 +1,268 @@
+#!/usr/bin/env python3
+"""Backups, restores, exports, the doctor and recovery, on real servers.
+
+    stories.py KAHUNA
+"""
+import concurrent.futures
+import http.client
+import json
+import os
+import pathlib
+import shutil
+import subprocess
+import sys
+import tempfile
+import threading
+import time
+
+sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[1]))
+from nodes import free_ports
+
+PROGRAM = os.path.abspath(sys.argv[1])
+
+
+def run(*words, status=0, feed=b""):
+    """Standard output; after a failure, standard error too."""
+    done = subprocess.run([PROGRAM, *words], input=feed, capture_output=True, timeout=200)
+    assert status in (None, done.returncode), (words, done.returncode, done.stdout[:2000], done.stderr)
+    return done.stdout + (done.stderr if done.returncode else b"")
+
+
+def until(holds):
+    end = time.time() + 60
+    while not holds():
+        assert time.time() < end, "it never came to pass"
+        time.sleep(0.05)
+
+
+class Nodes:
+    """The servers run inside a `with`."""
+
+    def __init__(self, data, count=1, flags=(), login=()):
+        self.data, self.flags, self.servers = data, flags, {}
+        self.addresses = {f"n{i + 1}": f"127.0.0.1:{port}" for i, port in enumerate(free_ports(count))}
+        self.founders = ",".join(f"{name}={address}" for name, address in self.addresses.items())
+        self.target = ["--data", data, "--founders", self.founders, "--partitions", "3"]
+        self.connect = ["--endpoints", ",".join(self.addresses.values()), "--timeout", "60", *login]
+
+    def words(self, name):
+        home = f"{self.data}/{name}" if len(self.addresses) > 1 else self.data
+        return ["server", "--name", name, "--listen", self.addresses[name], "--data", home, "--founders", self.founders,
+                "--partitions", "4", "--log-level", "warn", *self.flags]
+
+    def start(self, name):
+        self.servers[name] = subprocess.Popen([PROGRAM, *self.words(name)])
+
+    def kill(self, name):
+        self.servers[name].kill()
+        self.servers[name].wait()
+
+    def __enter__(self):
+        for name in self.addresses:
+            self.start(name)
+        return self
+
+    def __exit__(self, *_):
+        for name in self.servers:
+            self.kill(name)
+
+    def __call__(self, *words, **how):
+        return run(*words, *self.connect, **how)
+
+    def json(self, *words, **how):
+        return json.loads(self(*words, "--json", **how))
+
+    def content(self, *words):
+        """Values, revisions and versions."""
+        return self("export", "k", *words), self.json("list", "k", *words)["items"]
+
+
+def fill(nodes):
+    entries = [{"key": f"k{i % 7}/{i}", "value": f"{i} " * 500} for i in range(900)]
+    entries += [{"key": "k-large", "value": "x" * 2**20}, {"key_base64": "awD/", "value_base64": "AP8NCg=="},
+                {"key": "k-odd/quotes", "value": '"a",\n;😀'}, {"key": "k-odd/formula", "value": "=1+1"},
+                {"key": "k-odd/empty", "value": ""}]
+    assert nodes.json("import", "-", feed="\r\n".join(map(json.dumps, entries)).encode("utf-8-sig"))["written"] == len(entries)
+    assert sorted(map(json.loads, nodes("export").splitlines()), key=str) == sorted(entries, key=str)
+
+
+def exports(nodes):
+    table = nodes("export", "--format", "csv")
+    assert b"=1+1" not in table and run("import", "-", "--dry-run", feed=table) == nodes("export")
+    assert nodes.json("import", "-", "--nx", feed="Value;Key\r\nnew;k0/0".encode("utf-16")) == {"written": 0, "skipped": 1}
+    for wrong in (b'b,"2', b"b,2,3,4", b"a,2", b"b,2,1.5", b"__kahuna:users,2", b"b"):
+        assert b"line 3" in nodes("import", "-", feed=b"key,value,ttl_ms\na,1\n" + wrong, status=2)
+    nodes("get", "a", status=1)
+
+
+def back_up_under_writes(nodes):
+    ended = threading.Event()
+
+    def write():
+        nodes("split", "k1/500")
+        while not ended.wait(0.05):
+            nodes("txn", feed=b"\nput k-left %d\nput k-right 1\n" % time.time_ns())
+
+    with concurrent.futures.ThreadPoolExecutor() as pool:
+        writer = pool.submit(write)
+        try:
+            began = time.monotonic()
+            taken = nodes.json("backup", "saved", "--mib-per-second", "4", "--keep-history", "1h")
+            assert time.monotonic() - began > 0.5
+            return taken
+        finally:
+            ended.set()
+            writer.result()
+
+
+def restores(old):
+    lease = old.json("lease", "grant", "1h")["lease"]
+    old("put", "leased", "1", "--lease", lease)
+    old("put", "mortal", "1", "--ttl", "1h")
+    old("seq", "create", "orders")
+    number = int(old("seq", "next", "orders"))
+    token = old.json("lock", "door", "--ttl", "1h", "--owner", "ada")["token"]
+    fleeting = old.json("lock", "fleeting", "--ephemeral")["token"]
+    first = back_up_under_writes(old)
+    old("put", "k0/0", "midway")
+    middle = old("hold", "middle").decode().strip()
+    old("put", "k0/0", "last")
+    old("delete", "k1/1")
+    old("put", "brief", "1", "--ttl", "1s")
+    second = old.json("backup", "saved")
+    assert second["parent"] == first["id"] and second["bytes"] < first["bytes"] / 10, second
+    assert run("backup", "check", "saved").count(b" ok") == 2
+
+    new = Nodes("new", 3)
+    run("restore", "saved", *new.target, "--skip-tokens", "100")
+    with new:
+        assert new.content() == old.content()
+        assert 3_000_000 < new.json("get", "mortal")["ttl_ms"] < 3_660_000
+        assert int(new("seq", "next", "orders")) > number
+        new("unlock", "door", "--owner", "ada")
+        assert new.json("lock", "door")["token"] == token + 101
+        assert new.json("lock", "fleeting", "--ephemeral")["token"] > fleeting
+        new("get", "leased")
+        new("lease", "revoke", lease)
+        until(lambda: not new("list", "leased") and not new("list", "brief"))
+        assert int(new.json("put", "later", "1")["version"]) > int(second["version"])
+    assert b"empty directory" in run("restore", "saved", *new.target, status=1)
+
+    for moment, choice in ((first["version"], ["--backup", first["id"]]), (middle, ["--as-of", middle])):
+        then = Nodes(moment)
+        run("restore", "saved", *then.target, *choice)
+        with then:
+            assert then.content() == old.content("--as-of", moment) != old.content()
+    uncovered = old("hold", "middle").decode().strip()
+    time.sleep(0.01)
+    old("backup", "saved")
+    assert b"--keep-history" in run("restore", "saved", "--data", "never", "--as-of", uncovered, status=2)
+    assert b"incremental" in run("restore", f"saved/{second['id']}.backup", "--data", "never", status=2)
+    os.remove(f"saved/{first['id']}.backup")
+    assert first["id"].encode() in run("backup", "check", "saved", status=1)
+    run("restore", "saved", "--data", "never", status=1)
+    assert old.json("backup", "saved")["kind"] == "full"
+
+
+def damage(old):
+    whole = old("backup", "-")
+    flipped = [whole[:at] + bytes([whole[at] ^ 1]) + whole[at + 1:] for at in (3, 9, 50, 113, len(whole) // 2, len(whole) - 1)]
+    for wrong in (b"", whole[:-96], whole[:-1], whole + b"x", *flipped):
+        run("backup", "check", "-", feed=wrong, status=1)
+    new = Nodes("streamed")
+    assert b"damaged" in run("restore", "-", *new.target, feed=whole[:-1], status=1)
+    assert b"unfinished-restore" in run(*new.words("n1"), status=1)
+    run("restore", "-", *new.target, feed=whole)
+    with new:
+        assert new.content() == old.content()
+
+
+def recovery(old):
+    until(lambda: b"problem" not in old("doctor", "cluster", status=None))
+    assert b"in use" in run("recover", "--new-cluster", "old/n1", "--data", "never", status=1)
+    # From here on every acknowledged write is in the log of n1.
+    old.kill("n3")
+    child = old.json("split", "k-odd/")["partition"]
+    old("split", "k-odd/g")
+    old("txn", feed=b"\n" + b"".join(b"put k%d/last 1\n" % i for i in range(7)) + b"put k-odd/z %d\n" % child)
+    content = old.content()
+    old.kill("n2")
+    assert b"Lost quorum" in old("doctor", status=1)
+    old.kill("n1")
+    new = Nodes("recovered")
+    run("recover", "old/n1", *new.target, status=2)
+    assert json.loads(run("recover", "--new-cluster", "old/n3", "old/n1", *new.target, "--json"))["lost"] == []
+    assert b"removed" in run(*old.words("n1"), status=1)
+    with new:
+        assert new.content() == content
+        new("put", "goes", "on")
+
+
+def loss():
+    with Nodes("thin", 2) as old:
+        old("put", *[word for i in range(40) for word in (f"k{i}", "1")])
+        old("partitions", "move", "2", "n2")
+        hosted = lambda: [node["status"]["partitions"] for node in old.json("status") if node["status"]["name"] == "n1"][0]
+        until(lambda: all(each["id"] != 2 for each in hosted()))
+        old.servers["n1"].terminate()
+        old.servers["n1"].wait()
+    new = Nodes("rest")
+    assert b"lost: keys from 4" in run("recover", "--new-cluster", "thin/n1", *new.target, status=1)
+    run("recover", "--new-cluster", "thin/n1", *new.target, "--accept-loss")
+    with new:
+        assert 20 < len(new("list").split()) < 40
+
+
+def routes():
+    pathlib.Path("password").write_text("a long password")
+    (port,) = free_ports(1)
+    nodes = Nodes("door", flags=["--http", f"127.0.0.1:{port}", "--backup-dir", "served", "--root-password-file", "password"],
+                  login=["--user", "root", "--password-file", "password"])
+
+    def call(path, body=None, status=200, login="Basic cm9vdDphIGxvbmcgcGFzc3dvcmQ="):
+        connection = http.client.HTTPConnection("127.0.0.1", port, timeout=100)
+        connection.request("GET" if body is None else "POST", "/v1/" + path, body and json.dumps(body) or None, {"authorization": login})
+        answer = connection.getresponse()
+        assert answer.status == status, (path, answer.status, answer.read())
+        return json.load(answer)
+
+    with nodes:
+        nodes("user", "add", "ada", "--no-password")
+        token = nodes.json("user", "add-token", "ada", "laptop")["token"]
+        pathlib.Path("token").write_text(token)
+        call("backups/full", {}, 403, "Bearer " + token)
+        run("backup", "-", *nodes.connect[:4], "--token-file", "token", status=6)
+        full = call("backups/full", {})
+        nodes("put", "k", "1")
+        leaf = {"leafBackupId": call("backups/incremental", {"parentBackupId": full["backupId"]})["backupId"]}
+        chain = call(f"backups/{leaf['leafBackupId']}/chain")
+        assert [each["type"] for each in chain] == ["Full", "Incremental"]
+        assert chain == call("backups") == call("backups/validate-chain", leaf)
+        assert call("backups/incremental", {"parentBackupId": "../x"}, 404)["outcome"] == "ParentMissing"
+        pathlib.Path("served/x.backup.partial").write_text("cut")
+        assert [call(f"backups/gc?dryRun={dry}", {})["bytesReclaimed"] for dry in ("true", "false", "true")] == [3, 3, 0]
+        call("restore", {**leaf, "targetDir": "../out"}, 403)
+        nodes.data = call("restore", {**leaf, "targetDir": "again"})["targetDir"]
+        call("restore", {**leaf, "targetDir": "again"}, 409)
+    with nodes:
+        assert nodes("get", "k") == b"1\n" and b"laptop" in nodes("user", "list")
+
+
+def main():
+    place = tempfile.mkdtemp(prefix="kahuna-backup-")
+    os.chdir(place)
+    try:
+        with Nodes("old", 3) as old:
+            for story in (fill, exports, restores, damage, recovery):
+                print(story.__name__, flush=True)
+                story(old)
+        for story in (routes, loss):
+            print(story.__name__, flush=True)
+            story()
+        assert b"No such file" in run("doctor", "machine", "--data", "absent", status=1)
+    finally:
+        shutil.rmtree(place)
+
+
+if __name__ == "__main__":
+    main()
