@@ -65,9 +65,19 @@ std::string with_plain_line_ends(std::string text) {
   return out;
 }
 
+// The length of the run of ASCII at the front that needs no check and no escape.
+size_t plain_bytes(std::string_view text) {
+  size_t count = 0;
+  for (const char c : text) {
+    if (c < ' ' || c > '~' || c == '"' || c == '\\') break;
+    ++count;
+  }
+  return count;
+}
+
 Result<> check_utf8(std::string_view text) {
   for (size_t at = 0; at < text.size();) {
-    const size_t bytes = character_bytes(text.substr(at));
+    const size_t bytes = std::max(plain_bytes(text.substr(at)), character_bytes(text.substr(at)));
     if (bytes != 0 && text[at] != '\0') {
       at += bytes;
       continue;
@@ -105,7 +115,7 @@ size_t character_bytes(std::string_view text) {
 
 bool is_utf8(std::string_view text) {
   while (!text.empty()) {
-    const size_t bytes = character_bytes(text);
+    const size_t bytes = std::max(plain_bytes(text), character_bytes(text));
     if (bytes == 0) return false;
     text.remove_prefix(bytes);
   }
@@ -136,7 +146,7 @@ std::string printable(std::string_view text) {
 std::string json_string(std::string_view text) {
   std::string out = "\"";
   while (!text.empty()) {
-    const size_t bytes = character_bytes(text);
+    const size_t bytes = std::max(plain_bytes(text), character_bytes(text));
     if (bytes == 0) {
       out += "\xef\xbf\xbd";
       text.remove_prefix(1);

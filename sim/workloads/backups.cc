@@ -19,7 +19,7 @@ namespace {
 constexpr uint64_t kSavedPairs = 6;
 constexpr std::string_view kSavedPrefix = "saved-";
 
-// "saved-l/3" and "saved-r/3" are a pair.
+// "saved-l3" and "saved-r3" are a pair. They often lie in different partitions.
 std::string saved_twin(std::string key) {
   char& side = key[kSavedPrefix.size()];
   side = side == 'l' ? 'r' : 'l';
@@ -33,7 +33,7 @@ class BackupsPlayer final : public Player {
 
   void issue(uint64_t arrival) override {
     RandomStream& draws = issuer_.draws();
-    const std::string key = fmt::format("{}l/{}", kSavedPrefix, draws.below(kSavedPairs));
+    const std::string key = fmt::format("{}l{}", kSavedPrefix, draws.below(kSavedPairs));
     if (!walking_.expired() || draws.chance(3, 4)) return write(key, arrival);
     const auto walk = std::make_shared<Walk>();
     walking_ = walk;

@@ -126,6 +126,7 @@ def restores(old):
     first = back_up_under_writes(old)
     old("put", "k0/0", "midway")
     middle = old("hold", "middle").decode().strip()
+    time.sleep(0.01)  # a time in the millisecond of a backup names that backup
     old("put", "k0/0", "last")
     old("delete", "k1/1")
     old("put", "brief", "1", "--ttl", "1s")
@@ -182,9 +183,9 @@ def recovery(old):
     assert b"in use" in run("recover", "--new-cluster", "old/n1", "--data", "never", status=1)
     # From here on every acknowledged write is in the log of n1.
     old.kill("n3")
-    child = old.json("split", "k-odd/")["partition"]
+    old("split", "k-odd/")
     old("split", "k-odd/g")
-    old("txn", feed=b"\n" + b"".join(b"put k%d/last 1\n" % i for i in range(7)) + b"put k-odd/z %d\n" % child)
+    old("txn", feed=b"\n" + b"".join(b"put k%d/last 1\n" % i for i in range(7)) + b"put k-odd/z 1\n")
     content = old.content()
     old.kill("n2")
     assert b"Lost quorum" in old("doctor", status=1)
@@ -196,6 +197,30 @@ def recovery(old):
     with new:
         assert new.content() == content
         new("put", "goes", "on")
+    with new:
+        assert new("get", "goes") == b"on\n" and new.content() == content
+
+
+def crash_in_transactions():
+    with Nodes("busy", flags=["--engine", "memory", "--loops", "2"]) as old:
+        shells = []
+        try:
+            for writer in range(4):
+                script = pathlib.Path(f"script-{writer}")
+                script.write_text("".join(f"begin {' '.join(f'set `k{j}/{writer}` {i}' for j in range(6))} commit end\n" for i in range(3000)))
+                with script.open() as lines:
+                    shells.append(subprocess.Popen([PROGRAM, "shell", *old.connect], stdin=lines, stdout=subprocess.DEVNULL))
+            until(lambda: len(old("list").split()) == 24)
+            old.kill("n1")
+        finally:
+            for shell in shells:
+                shell.kill()
+                shell.wait()
+    new = Nodes("settled")
+    run("recover", "--new-cluster", "busy", *new.target)
+    with new:
+        found = [json.loads(line) for line in new("export").splitlines()]
+        assert len(found) == 24 and len({(each["key"][-1], each["value"]) for each in found}) == 4, found
 
 
 def loss():
@@ -256,7 +281,7 @@ def main():
             for story in (fill, exports, restores, damage, recovery):
                 print(story.__name__, flush=True)
                 story(old)
-        for story in (routes, loss):
+        for story in (routes, crash_in_transactions, loss):
             print(story.__name__, flush=True)
             story()
         assert b"No such file" in run("doctor", "machine", "--data", "absent", status=1)

@@ -34,7 +34,7 @@ Result<std::vector<T>> ask_each(World& world, size_t count, Start start) {
         error = result.error();
       if (--left == 0) world.stop();
     });
-  while (left > 0) world.run();
+  while (left > 0) world.run();  // NOLINT(bugprone-infinite-loop)
   if (error) return fail(*error);
   return results;
 }

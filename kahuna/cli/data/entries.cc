@@ -55,8 +55,9 @@ Result<KeyEntry> entry_of(NamedFields fields) {
   if (entry.value.size() > partition::kValueBytesMax) return unfit("the value exceeds 1 MiB");
   if (fields.contains("ttl"))
     return unfit("'ttl' has no unit; call it 'ttl_ms', and give milliseconds");
-  const std::string_view ttl = console::trimmed(fields["ttl_ms"]);
+  std::string_view ttl = console::trimmed(fields["ttl_ms"]);
   if (ttl.empty()) return entry;
+  if (ttl.ends_with(".0")) ttl.remove_suffix(2);  // as data frames write a column with gaps
   const auto [end, error] = std::from_chars(ttl.begin(), ttl.end(), entry.ttl_ms);
   if (error != std::errc() || end != ttl.end() || entry.ttl_ms > kEntryTtlMsMax)
     return unfit("'ttl_ms' is " + json_string(ttl.substr(0, 40)) +
