@@ -48,6 +48,10 @@ if(TARGET kahuna)
   add_test(NAME redis_clients COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/redis_clients/run.py $<TARGET_FILE:kahuna>
            ${CMAKE_CURRENT_BINARY_DIR}/redis-clients)
   set_tests_properties(redis_clients PROPERTIES LABELS "release-only;gateway" TIMEOUT 900 SKIP_RETURN_CODE 77)
+  foreach(language python typescript)
+    add_test(NAME clients_${language} COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/clients/run.py $<TARGET_FILE:kahuna> ${language})
+    set_tests_properties(clients_${language} PROPERTIES LABELS release-only TIMEOUT 900)
+  endforeach()
   find_program(NODE node)
   if(NODE)
     add_test(NAME grpc COMMAND ${NODE} ${CMAKE_CURRENT_SOURCE_DIR}/gateway/grpc.js $<TARGET_FILE:kahuna>

@@ -1,0 +1,121 @@
+#!/usr/bin/env python3
+"""Writes the message types of both clients from schemas/*.fbs. With --check, only compares."""
+
+import re
+import sys
+from collections.abc import Iterator
+from pathlib import Path
+from typing import NamedTuple
+
+HERE = Path(__file__).resolve().parent
+NOTICE = "Generated from schemas/*.fbs by clients/generate.py. Do not edit."
+# A table comes after the tables that it contains. Fields with other tables are left out.
+TABLES = {
+    "wire": "Hello Request Item Response",
+    "keys": "Put Extend Read Range List Listed Listing",
+    "counters": "Add Added",
+    "locks": "Acquire Granted Owner",
+    "sequences": "Sequence Alter Next Values",
+    "txn": "Condition Step Transaction Results",
+    "watch": "Watch Event Events",
+    "scripts": "Parameter Run Value Ran",
+}
+# Scalars have the letters of Python's `struct`.
+SHAPES = {
+    "bool": "?",
+    "ubyte": "B",
+    "uint": "I",
+    "long": "q",
+    "ulong": "Q",
+    "string": "bytes",
+    "[ubyte]": "bytes",
+    "[Position]": "pairs",
+}
+ABSENT_IS_NOT_EMPTY = {("Parameter", "value")}
+FIELD = re.compile(r"(\w+):\s*(\S+)(?: = (\S+))? \(id: (\d+)\)")
+
+
+class Field(NamedTuple):
+    name: str
+    slot: int
+    shape: str  # a value of SHAPES, or the table that a vector holds
+    default: str  # as in the schema; may be empty
+
+
+def tables() -> Iterator[tuple[str, list[Field]]]:
+    for file, names in TABLES.items():
+        text = re.sub(r"//.*", "", (HERE.parent / f"schemas/{file}.fbs").read_text("utf-8"))
+        shapes = SHAPES | {name: "B" for name in re.findall(r"enum (\w+) : ubyte", text)}
+        bodies = dict(re.findall(r"table (\w+) \{(.*?)\}", text, re.S))
+        for table in names.split():
+            fields = []
+            for name, kind, default, slot in FIELD.findall(bodies[table]):
+                if (table, name) in ABSENT_IS_NOT_EMPTY:
+                    default = "null"
+                if kind in shapes:
+                    fields.append(Field(name, int(slot), shapes[kind], default))
+            shapes[f"[{table}]"] = table
+            yield table, fields
+
+
+def python() -> Iterator[str]:
+    yield f'"""{NOTICE}"""\n'
+    yield "from dataclasses import dataclass\n\nfrom ._tables import Table"
+    types = {shape: ("int", "0") for shape in "BIqQ"} | {
+        "?": ("bool", "False"),
+        "bytes": ("bytes", 'b""'),
+        "pairs": ("tuple[tuple[int, int], ...]", "()"),
+    }
+    for table, fields in tables():
+        yield f"\n\n@dataclass\nclass {table}(Table):"
+        layout = ""
+        for name, slot, shape, default in fields:
+            name = "from_" if name == "from" else name
+            kind, zero = types.get(shape, (f"tuple[{shape}, ...]", "()"))
+            if default == "null":
+                kind, default = f"{kind} | None", "None"
+            yield f"    {name}: {kind} = {default or zero}"
+            layout += f"        ({name!r}, {slot}, {repr(shape) if shape in types else shape}),\n"
+        yield f"    LAYOUT = (\n{layout}    )".replace("'", '"')
+
+
+def typescript() -> Iterator[str]:
+    yield f"// {NOTICE}\nimport {{ EMPTY, Table }} from './tables';"
+    types = {
+        "?": ("boolean", "false"),
+        "B": ("number", "0"),
+        "I": ("number", "0"),
+        "q": ("bigint", "0n"),
+        "Q": ("bigint", "0n"),
+        "bytes": ("Buffer", "EMPTY"),
+        "pairs": ("[bigint, bigint][]", "[]"),
+    }
+    for table, fields in tables():
+        yield f"\nexport interface {table} {{"
+        layout = ""
+        for name, slot, shape, default in fields:
+            name = re.sub(r"_(.)", lambda match: match[1].upper(), name)
+            kind, zero = types.get(shape, (f"{shape}[]", "[]"))
+            if default == "null":
+                kind, zero = f"{kind} | undefined", "undefined"
+            elif default:
+                zero = default + ("n" if kind == "bigint" else "")
+            yield f"  {name}: {kind};"
+            layout += f"  [{name!r}, {slot}, {repr(shape) if shape in types else shape}, {zero}],\n"
+        yield f"}}\nexport const {table} = new Table<{table}>([\n{layout}]);"
+
+
+def main() -> None:
+    if sys.argv[1:] not in ([], ["--check"]):
+        sys.exit("usage: clients/generate.py [--check]")
+    outputs = {"python/src/kahuna/_schema.py": python, "typescript/src/schema.ts": typescript}
+    for path, lines in outputs.items():
+        text = "\n".join(lines()) + "\n"
+        if not sys.argv[1:]:
+            (HERE / path).write_text(text)
+        elif (HERE / path).read_text() != text:
+            sys.exit(f"clients/{path} does not match schemas/; run clients/generate.py")
+
+
+if __name__ == "__main__":
+    main()

@@ -1,0 +1,97 @@
+"""A connection to a node. It carries one request at a time, for one thread at a time."""
+
+import re
+import socket
+import ssl
+from collections.abc import Callable
+from time import monotonic
+
+from ._errors import InvalidRequest
+from ._protocol import PROTOCOL, Frame, make_frame, take_frame
+from ._schema import Hello, Request, Response
+from ._values import to_text
+
+SILENCE_S = 1.0  # a node is pinged after this much silence, and given up after as much again
+
+
+def parse_endpoint(endpoint: str) -> tuple[str, int]:
+    match = re.fullmatch(r"(?:\[([\w:.%]+)\]|([\w.-]+)):(\d{1,5})", endpoint)
+    if not match or not 0 < int(match[3]) < 65536:
+        raise InvalidRequest(f"the endpoint {endpoint!r} is not HOST:PORT, such as 127.0.0.1:2073")
+    return match[1] or match[2], int(match[3])
+
+
+def _left(deadline: float) -> float:
+    left = deadline - monotonic()
+    if left <= 0:
+        raise TimeoutError("no answer in time")
+    return left
+
+
+class Connection:
+    """After an OSError or struct.error from any method, the owner must close the connection."""
+
+    def __init__(self, endpoint: str, tls: ssl.SSLContext | None, deadline: float) -> None:
+        self.endpoint = endpoint
+        self._received = bytearray()
+        host, port = parse_endpoint(endpoint)
+        self._socket = socket.create_connection((host, port), _left(deadline))
+        self._socket.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
+        if tls:
+            self._socket = tls.wrap_socket(self._socket, server_hostname=host)
+
+    def close(self) -> None:
+        self._socket.close()
+
+    def is_usable(self) -> bool:
+        """False if the node has closed this idle connection."""
+        self._socket.setblocking(False)
+        try:
+            data = self._socket.recv(4096)
+        except OSError as error:
+            return isinstance(error, (BlockingIOError, ssl.SSLWantReadError))
+        self._received += data
+        return bool(data)
+
+    def greet(self, hello: Hello, deadline: float) -> Hello:
+        self._send(Frame.HELLO, hello.encode(), deadline)
+        try:
+            answer = Hello.decode(self._receive(Frame.HELLO, deadline, lambda: False))
+        except (ConnectionResetError, TimeoutError) as error:
+            raise type(error)(f"{error} (is it the --listen port? does it need TLS?)") from None
+        if answer.refused or answer.protocol != PROTOCOL:
+            raise ConnectionError(to_text(answer.refused) or "the node needs a newer client")
+        return answer
+
+    def ask(self, request: Request, deadline: float, stopped: Callable[[], bool]) -> Response:
+        self._send(Frame.REQUEST, request.encode(), deadline)
+        response = Response.decode(self._receive(Frame.RESPONSE, deadline, stopped))
+        if response.id != request.id:
+            raise ConnectionError("the node answered another request")
+        return response
+
+    def _send(self, kind: Frame, payload: bytes, deadline: float) -> None:
+        self._socket.settimeout(_left(deadline))
+        self._socket.sendall(make_frame(kind, payload))
+
+    def _receive(self, kind: Frame, deadline: float, stopped: Callable[[], bool]) -> bytes:
+        pinged = False
+        while True:
+            while frame := take_frame(self._received):
+                if frame[0] == kind:
+                    return frame[1]
+            if stopped():
+                raise ConnectionAbortedError("closed while it waited")
+            self._socket.settimeout(min(SILENCE_S, _left(deadline)))
+            try:
+                data = self._socket.recv(1 << 16)
+            except TimeoutError:
+                if pinged:
+                    raise TimeoutError("the node gives no sign of life") from None
+                self._send(Frame.PING, b"", deadline)
+                pinged = True
+                continue
+            if not data:
+                raise ConnectionResetError("the node closed the connection")
+            self._received += data
+            pinged = False

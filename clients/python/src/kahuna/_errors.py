@@ -1,0 +1,53 @@
+"""Errors. A request that raises any of them but UnknownOutcome has changed nothing."""
+
+
+class KahunaError(Exception):
+    """The base of all errors of this package."""
+
+
+class UnknownOutcome(KahunaError):
+    """The write may have happened, or may yet happen, at most once. Do not repeat it blindly."""
+
+
+class Unavailable(KahunaError):
+    """No node served the request in time. It is safe to repeat."""
+
+
+class InvalidRequest(KahunaError, ValueError):
+    """An argument is wrong or beyond a limit."""
+
+
+class AccessDenied(KahunaError):
+    """The credentials are missing or wrong, or the user lacks a right."""
+
+
+class Closed(KahunaError):
+    """The client or the watch was closed."""
+
+
+class ConditionFailed(KahunaError):
+    """The condition of a put or delete does not hold."""
+
+
+class NotFound(KahunaError):
+    """The sequence does not exist."""
+
+
+class Conflict(KahunaError):
+    """A transaction or script could not commit before its timeout."""
+
+
+class ScriptError(KahunaError):
+    """The script is malformed, threw an error or rolled back."""
+
+
+class LockBusy(KahunaError):
+    """The lock could not be acquired within `wait`."""
+
+
+class LockLost(KahunaError):
+    """The hold ended before its release. Another owner may have the lock."""
+
+
+class Compacted(KahunaError):
+    """The cluster no longer keeps all events that the watch needs."""

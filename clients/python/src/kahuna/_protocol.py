@@ -1,0 +1,110 @@
+"""The numbers and the frame of the native protocol."""
+
+import struct
+from enum import IntEnum
+
+PROTOCOL = 1
+LEVEL = 4
+FRESH = 2**64 - 2  # as `at` of a read: the node picks a new timestamp
+PAYLOAD_BYTES_MAX = 8 << 20
+_MAGIC = b"KHN1"
+_HEADER = struct.Struct("<IIHH4s")  # length, checksum, kind, flags, magic
+
+
+class Frame(IntEnum):
+    HELLO = 1
+    REQUEST = 2
+    RESPONSE = 3
+    PING = 5
+
+
+class Kind(IntEnum):
+    """Requests, as in kahuna/partition/kinds.cc."""
+
+    SET = 1
+    DELETE = 2
+    GET = 3
+    TIMESTAMP = 10
+    LIST = 12
+    WATCH = 13
+    SCRIPT = 14
+    ADD = 16
+    PUT = 17
+    EXTEND = 18
+    READ = 20
+    RANGE = 22
+    LOCK = 31
+    RENEW = 32
+    UNLOCK = 33
+    SEQUENCE_CREATE = 35
+    SEQUENCE_ALTER = 36
+    SEQUENCE_NEXT = 37
+    SEQUENCE_DELETE = 38
+    COMMIT = 42
+
+
+READS = {Kind.GET, Kind.TIMESTAMP, Kind.LIST, Kind.WATCH, Kind.READ, Kind.RANGE}
+
+
+class Outcome(IntEnum):
+    DONE = 1
+    FOUND = 4
+
+
+class Code(IntEnum):
+    """Errors, as in runtime/error.h."""
+
+    INVALID = 1
+    TOO_LARGE = 2
+    NOT_LEADER = 3
+    UNAVAILABLE = 4
+    OVERLOADED = 5
+    TIMEOUT = 6
+    UNKNOWN = 7
+    TOO_OLD = 8
+    WRONG_PARTITION = 9
+    NO_SPACE = 13
+    CLOSED = 16
+    UNAUTHENTICATED = 20
+    DENIED = 21
+
+
+def _crc_of_byte(crc: int) -> int:
+    for _ in range(8):
+        crc = crc >> 1 ^ (0x82F63B78 if crc & 1 else 0)
+    return crc
+
+
+_CRC_TABLE = [_crc_of_byte(byte) for byte in range(256)]
+
+
+def _checksum(frame: bytearray) -> int:
+    """CRC-32C of all but the checksum field."""
+    crc, table = 0xFFFFFFFF, _CRC_TABLE
+    for byte in frame[:4] + frame[8:]:
+        crc = table[crc & 255 ^ byte] ^ crc >> 8
+    return crc ^ 0xFFFFFFFF
+
+
+def make_frame(kind: Frame, payload: bytes) -> bytearray:
+    frame = bytearray(_HEADER.pack(len(payload), 0, kind, 0, _MAGIC))
+    frame += payload + bytes(-len(payload) % 8)
+    struct.pack_into("<I", frame, 4, _checksum(frame))
+    return frame
+
+
+def take_frame(received: bytearray) -> tuple[int, bytes] | None:
+    """Removes the first frame if it is complete, and returns its kind and payload."""
+    if len(received) < _HEADER.size:
+        return None
+    length, checksum, kind, flags, magic = _HEADER.unpack_from(received)
+    if magic != _MAGIC or flags or length > PAYLOAD_BYTES_MAX:
+        raise ConnectionError("this port speaks another protocol; use the node's --listen address")
+    size = _HEADER.size + length + -length % 8
+    if len(received) < size:
+        return None
+    frame = received[:size]
+    del received[:size]
+    if _checksum(frame) != checksum:
+        raise ConnectionError("a frame has a wrong checksum")
+    return kind, bytes(frame[_HEADER.size : _HEADER.size + length])

@@ -1,0 +1,541 @@
+"""Generated from schemas/*.fbs by clients/generate.py. Do not edit."""
+
+from dataclasses import dataclass
+
+from ._tables import Table
+
+
+@dataclass
+class Hello(Table):
+    protocol: int = 0
+    role: int = 0
+    cluster: int = 0
+    node: int = 0
+    boot: int = 0
+    level: int = 0
+    watermark: int = 0
+    name: bytes = b""
+    refused: bytes = b""
+    address: bytes = b""
+    founded: bool = False
+    boot_nonce: int = 0
+    refused_code: int = 0
+    roster_revision: int = -1
+    hears_members: bool = False
+    wall_us: int = 0
+    user: bytes = b""
+    secret: bytes = b""
+    LAYOUT = (
+        ("protocol", 0, "I"),
+        ("role", 1, "B"),
+        ("cluster", 2, "Q"),
+        ("node", 3, "Q"),
+        ("boot", 4, "Q"),
+        ("level", 5, "Q"),
+        ("watermark", 6, "Q"),
+        ("name", 7, "bytes"),
+        ("refused", 8, "bytes"),
+        ("address", 9, "bytes"),
+        ("founded", 11, "?"),
+        ("boot_nonce", 12, "Q"),
+        ("refused_code", 13, "B"),
+        ("roster_revision", 14, "q"),
+        ("hears_members", 16, "?"),
+        ("wall_us", 17, "Q"),
+        ("user", 18, "bytes"),
+        ("secret", 19, "bytes"),
+    )
+
+
+@dataclass
+class Request(Table):
+    id: int = 0
+    kind: int = 0
+    key: bytes = b""
+    value: bytes = b""
+    client: int = 0
+    sequence: int = 0
+    birth: int = 0
+    watermark: int = 0
+    flags: int = 0
+    compare_value: bytes = b""
+    compare_revision: int = 0
+    limit: int = 0
+    cursor: bytes = b""
+    timeout_us: int = 0
+    forwarded: bool = False
+    partition: int = 0
+    body: bytes = b""
+    heard: int = 0
+    at: int = 0
+    age: int = 0
+    again: bool = False
+    LAYOUT = (
+        ("id", 0, "Q"),
+        ("kind", 1, "B"),
+        ("key", 2, "bytes"),
+        ("value", 3, "bytes"),
+        ("client", 4, "Q"),
+        ("sequence", 5, "Q"),
+        ("birth", 6, "Q"),
+        ("watermark", 7, "Q"),
+        ("flags", 8, "B"),
+        ("compare_value", 9, "bytes"),
+        ("compare_revision", 10, "q"),
+        ("limit", 11, "I"),
+        ("cursor", 12, "bytes"),
+        ("timeout_us", 13, "Q"),
+        ("forwarded", 14, "?"),
+        ("partition", 15, "Q"),
+        ("body", 16, "bytes"),
+        ("heard", 17, "Q"),
+        ("at", 18, "Q"),
+        ("age", 19, "Q"),
+        ("again", 20, "?"),
+    )
+
+
+@dataclass
+class Item(Table):
+    key: bytes = b""
+    value: bytes = b""
+    revision: int = 0
+    stamp: int = 0
+    version: int = 0
+    ttl_ms: int = 0
+    LAYOUT = (
+        ("key", 0, "bytes"),
+        ("value", 1, "bytes"),
+        ("revision", 2, "q"),
+        ("stamp", 3, "Q"),
+        ("version", 4, "Q"),
+        ("ttl_ms", 5, "Q"),
+    )
+
+
+@dataclass
+class Response(Table):
+    id: int = 0
+    error: int = 0
+    text: bytes = b""
+    outcome: int = 0
+    revision: int = -1
+    value: bytes = b""
+    stamp: int = 0
+    watermark: int = 0
+    replayed: bool = False
+    items: tuple[Item, ...] = ()
+    cursor: bytes = b""
+    status: bytes = b""
+    body: bytes = b""
+    version: int = 0
+    at: int = 0
+    provisional: bool = False
+    LAYOUT = (
+        ("id", 0, "Q"),
+        ("error", 1, "B"),
+        ("text", 2, "bytes"),
+        ("outcome", 3, "B"),
+        ("revision", 4, "q"),
+        ("value", 5, "bytes"),
+        ("stamp", 6, "Q"),
+        ("watermark", 7, "Q"),
+        ("replayed", 8, "?"),
+        ("items", 10, Item),
+        ("cursor", 11, "bytes"),
+        ("status", 12, "bytes"),
+        ("body", 13, "bytes"),
+        ("version", 14, "Q"),
+        ("at", 15, "Q"),
+        ("provisional", 16, "?"),
+    )
+
+
+@dataclass
+class Put(Table):
+    ttl_ms: int = 0
+    keep_ttl: bool = False
+    lease: int = 0
+    place: int = 0
+    attached: int = 0
+    LAYOUT = (
+        ("ttl_ms", 0, "Q"),
+        ("keep_ttl", 1, "?"),
+        ("lease", 2, "Q"),
+        ("place", 3, "Q"),
+        ("attached", 4, "Q"),
+    )
+
+
+@dataclass
+class Extend(Table):
+    ttl_ms: int = 0
+    LAYOUT = (
+        ("ttl_ms", 0, "Q"),
+    )
+
+
+@dataclass
+class Read(Table):
+    revision: int = -1
+    LAYOUT = (
+        ("revision", 0, "q"),
+    )
+
+
+@dataclass
+class Range(Table):
+    from_: bytes = b""
+    to: bytes = b""
+    descending: bool = False
+    only: int = 0
+    start: bytes = b""
+    end: bytes = b""
+    LAYOUT = (
+        ("from_", 0, "bytes"),
+        ("to", 1, "bytes"),
+        ("descending", 2, "?"),
+        ("only", 3, "B"),
+        ("start", 4, "bytes"),
+        ("end", 5, "bytes"),
+    )
+
+
+@dataclass
+class List(Table):
+    prefix: bytes = b""
+    from_: bytes = b""
+    folders: bool = False
+    LAYOUT = (
+        ("prefix", 0, "bytes"),
+        ("from_", 1, "bytes"),
+        ("folders", 2, "?"),
+    )
+
+
+@dataclass
+class Listed(Table):
+    key: bytes = b""
+    folder: bool = False
+    revision: int = 0
+    version: int = 0
+    LAYOUT = (
+        ("key", 0, "bytes"),
+        ("folder", 1, "?"),
+        ("revision", 2, "q"),
+        ("version", 3, "Q"),
+    )
+
+
+@dataclass
+class Listing(Table):
+    items: tuple[Listed, ...] = ()
+    next: bytes = b""
+    end: bytes = b""
+    LAYOUT = (
+        ("items", 0, Listed),
+        ("next", 1, "bytes"),
+        ("end", 2, "bytes"),
+    )
+
+
+@dataclass
+class Add(Table):
+    amount: int = 0
+    LAYOUT = (
+        ("amount", 0, "q"),
+    )
+
+
+@dataclass
+class Added(Table):
+    value: int = 0
+    LAYOUT = (
+        ("value", 0, "q"),
+    )
+
+
+@dataclass
+class Acquire(Table):
+    owner: bytes = b""
+    ttl_ms: int = 0
+    shared: bool = False
+    about: bytes = b""
+    wait_ms: int = 0
+    attempt: int = 0
+    LAYOUT = (
+        ("owner", 0, "bytes"),
+        ("ttl_ms", 1, "Q"),
+        ("shared", 2, "?"),
+        ("about", 3, "bytes"),
+        ("wait_ms", 4, "Q"),
+        ("attempt", 5, "B"),
+    )
+
+
+@dataclass
+class Granted(Table):
+    left_ms: int = 0
+    shared: bool = False
+    LAYOUT = (
+        ("left_ms", 0, "Q"),
+        ("shared", 1, "?"),
+    )
+
+
+@dataclass
+class Owner(Table):
+    owner: bytes = b""
+    ttl_ms: int = 0
+    LAYOUT = (
+        ("owner", 0, "bytes"),
+        ("ttl_ms", 1, "Q"),
+    )
+
+
+@dataclass
+class Sequence(Table):
+    increment: int = 0
+    min: int = 0
+    max: int = 0
+    cycle: bool = False
+    gapless: bool = False
+    next: int = 0
+    exhausted: bool = False
+    LAYOUT = (
+        ("increment", 0, "q"),
+        ("min", 1, "q"),
+        ("max", 2, "q"),
+        ("cycle", 3, "?"),
+        ("gapless", 4, "?"),
+        ("next", 5, "q"),
+        ("exhausted", 6, "?"),
+    )
+
+
+@dataclass
+class Alter(Table):
+    increment: int | None = None
+    min: int | None = None
+    max: int | None = None
+    cycle: bool | None = None
+    gapless: bool | None = None
+    next: int | None = None
+    exhausted: bool | None = None
+    if_revision: int | None = None
+    LAYOUT = (
+        ("increment", 0, "q"),
+        ("min", 1, "q"),
+        ("max", 2, "q"),
+        ("cycle", 3, "?"),
+        ("gapless", 4, "?"),
+        ("next", 5, "q"),
+        ("exhausted", 6, "?"),
+        ("if_revision", 7, "q"),
+    )
+
+
+@dataclass
+class Next(Table):
+    count: int = 0
+    idempotency: bytes = b""
+    as_many: bool = False
+    LAYOUT = (
+        ("count", 0, "Q"),
+        ("idempotency", 1, "bytes"),
+        ("as_many", 2, "?"),
+    )
+
+
+@dataclass
+class Values(Table):
+    first: int = 0
+    last: int = 0
+    count: int = 0
+    created: int = -1
+    LAYOUT = (
+        ("first", 0, "q"),
+        ("last", 1, "q"),
+        ("count", 2, "Q"),
+        ("created", 3, "q"),
+    )
+
+
+@dataclass
+class Condition(Table):
+    key: bytes = b""
+    of: int = 0
+    relation: int = 0
+    number: int = 0
+    value: bytes = b""
+    LAYOUT = (
+        ("key", 0, "bytes"),
+        ("of", 1, "B"),
+        ("relation", 2, "B"),
+        ("number", 3, "q"),
+        ("value", 4, "bytes"),
+    )
+
+
+@dataclass
+class Step(Table):
+    what: int = 0
+    key: bytes = b""
+    value: bytes = b""
+    ttl_ms: int = 0
+    LAYOUT = (
+        ("what", 0, "B"),
+        ("key", 1, "bytes"),
+        ("value", 2, "bytes"),
+        ("ttl_ms", 3, "Q"),
+    )
+
+
+@dataclass
+class Transaction(Table):
+    age: int = 0
+    conditions: tuple[Condition, ...] = ()
+    then: tuple[Step, ...] = ()
+    otherwise: tuple[Step, ...] = ()
+    session: int = 0
+    note: bytes = b""
+    is_last_word: bool = False
+    LAYOUT = (
+        ("age", 0, "Q"),
+        ("conditions", 3, Condition),
+        ("then", 4, Step),
+        ("otherwise", 5, Step),
+        ("session", 6, "Q"),
+        ("note", 7, "bytes"),
+        ("is_last_word", 8, "?"),
+    )
+
+
+@dataclass
+class Results(Table):
+    held: bool = False
+    LAYOUT = (
+        ("held", 0, "?"),
+    )
+
+
+@dataclass
+class Watch(Table):
+    prefix: bool = False
+    positions: tuple[tuple[int, int], ...] = ()
+    from_: int = 0
+    wait_ms: int = 0
+    parts: tuple[tuple[int, int], ...] = ()
+    id: int = 0
+    LAYOUT = (
+        ("prefix", 0, "?"),
+        ("positions", 1, "pairs"),
+        ("from_", 2, "Q"),
+        ("wait_ms", 3, "Q"),
+        ("parts", 4, "pairs"),
+        ("id", 5, "Q"),
+    )
+
+
+@dataclass
+class Event(Table):
+    what: int = 0
+    key: bytes = b""
+    value: bytes = b""
+    revision: int = 0
+    version: int = 0
+    partition: int = 0
+    index: int = 0
+    LAYOUT = (
+        ("what", 0, "B"),
+        ("key", 1, "bytes"),
+        ("value", 2, "bytes"),
+        ("revision", 3, "q"),
+        ("version", 4, "Q"),
+        ("partition", 5, "Q"),
+        ("index", 6, "Q"),
+    )
+
+
+@dataclass
+class Events(Table):
+    events: tuple[Event, ...] = ()
+    positions: tuple[tuple[int, int], ...] = ()
+    compacted: bool = False
+    from_: int = 0
+    needs: tuple[tuple[int, int], ...] = ()
+    LAYOUT = (
+        ("events", 0, Event),
+        ("positions", 1, "pairs"),
+        ("compacted", 2, "?"),
+        ("from_", 3, "Q"),
+        ("needs", 4, "pairs"),
+    )
+
+
+@dataclass
+class Parameter(Table):
+    name: bytes = b""
+    value: bytes | None = None
+    LAYOUT = (
+        ("name", 0, "bytes"),
+        ("value", 1, "bytes"),
+    )
+
+
+@dataclass
+class Run(Table):
+    text: bytes = b""
+    hash: bytes = b""
+    parameters: tuple[Parameter, ...] = ()
+    only_compiles: bool = False
+    impatient: bool = False
+    LAYOUT = (
+        ("text", 0, "bytes"),
+        ("hash", 1, "bytes"),
+        ("parameters", 2, Parameter),
+        ("only_compiles", 3, "?"),
+        ("impatient", 4, "?"),
+    )
+
+
+@dataclass
+class Value(Table):
+    key: bytes = b""
+    value: bytes = b""
+    revision: int = -1
+    expires_ms: int = 0
+    modified_ms: int = 0
+    has_value: bool = False
+    LAYOUT = (
+        ("key", 0, "bytes"),
+        ("value", 1, "bytes"),
+        ("revision", 2, "q"),
+        ("expires_ms", 3, "Q"),
+        ("modified_ms", 4, "Q"),
+        ("has_value", 5, "?"),
+    )
+
+
+@dataclass
+class Ran(Table):
+    kind: int = 0
+    reason: bytes = b""
+    values: tuple[Value, ...] = ()
+    hash: bytes = b""
+    conflict: bool = False
+    age: int = 0
+    text: bytes = b""
+    timed_out: bool = False
+    forgotten: bool = False
+    LAYOUT = (
+        ("kind", 0, "B"),
+        ("reason", 1, "bytes"),
+        ("values", 2, Value),
+        ("hash", 3, "bytes"),
+        ("conflict", 4, "?"),
+        ("age", 5, "Q"),
+        ("text", 7, "bytes"),
+        ("timed_out", 8, "?"),
+        ("forgotten", 6, "?"),
+    )

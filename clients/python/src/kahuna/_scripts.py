@@ -1,0 +1,67 @@
+"""Scripts, which a node runs as one transaction."""
+
+from collections.abc import Mapping
+from dataclasses import dataclass
+
+from ._dispatcher import Dispatcher, attempts
+from ._errors import Conflict, ScriptError
+from ._protocol import Kind
+from ._schema import Parameter, Ran, Request, Run
+from ._values import Entry, to_bytes, to_text
+
+# ScriptOutcome::Kind of kahuna/client/scripts.h
+_STATUSES = {
+    0: "set",
+    1: "not-set",
+    2: "extended",
+    3: "get",
+    4: "deleted",
+    10: "exists",
+    103: "not-found",
+}
+_FAILURES = {99, 100, 102}
+
+
+@dataclass(frozen=True)
+class ScriptResult:
+    """The value that a script returned, or else the result of its last command."""
+
+    status: str
+    """get (also after `return`), set, not-set, extended, deleted, exists or not-found."""
+    entries: tuple[Entry | None, ...]
+    """None stands for a result without a value. A computed value has an empty key."""
+    forgotten: bool
+    """The script ran, but its first answer was lost and was too large to be kept."""
+
+    @property
+    def text(self) -> str | None:
+        """The first value, decoded as UTF-8."""
+        first = self.entries[0] if self.entries else None
+        return first.text if first else None
+
+
+def run_script(
+    dispatcher: Dispatcher, text: str, parameters: Mapping[str, str | bytes | int], timeout: float
+) -> ScriptResult:
+    named = tuple(
+        Parameter(
+            to_bytes("@" + name.removeprefix("@")),
+            to_bytes(str(value).lower() if isinstance(value, int) else value),
+        )
+        for name, value in parameters.items()
+    )
+    body, ran = Run(text=to_bytes(text), parameters=named).encode(), Ran()
+    for left in attempts(timeout):
+        request = Request(kind=Kind.SCRIPT, body=body, age=ran.age)
+        ran = Ran.decode(dispatcher.ask(request, waits=left).body)
+        if not ran.conflict:
+            break
+    if ran.conflict or ran.timed_out:
+        raise Conflict(to_text(ran.reason))
+    if ran.kind in _FAILURES:
+        raise ScriptError(to_text(ran.reason))
+    entries = tuple(
+        Entry(to_text(each.key), each.value, each.revision) if each.has_value else None
+        for each in ran.values
+    )
+    return ScriptResult(_STATUSES.get(ran.kind, str(ran.kind)), entries, ran.forgotten)

@@ -1,0 +1,103 @@
+"""The subset of FlatBuffers that Kahuna's messages use."""
+
+import struct
+from typing import Any, ClassVar, TypeVar
+
+from ._errors import InvalidRequest
+
+T = TypeVar("T", bound="Table")
+
+
+class Table:
+    """A message. Its subclasses are dataclasses with the defaults of the schema."""
+
+    # Name, slot and shape: a letter of `struct`, "bytes", "pairs", or the table in a vector.
+    LAYOUT: ClassVar[tuple[tuple[str, int, "str | type[Table]"], ...]]
+
+    def encode(self) -> bytes:
+        out = bytearray(4)
+        _link(out, 0, _write_table(out, self))
+        return bytes(out)
+
+    @classmethod
+    def decode(cls: type[T], data: bytes) -> T:
+        """Raises struct.error if an offset points outside of `data`."""
+        return _read_table(cls, data, _follow(data, 0))
+
+
+def _link(out: bytearray, at: int, target: int) -> None:
+    struct.pack_into("<I", out, at, target - at)
+
+
+def _begin(out: bytearray) -> int:
+    """Pads so that the bytes after a 4-byte header are 8-aligned. Returns the header's offset."""
+    out += bytes((4 - len(out)) % 8)
+    return len(out)
+
+
+def _write_table(out: bytearray, table: Table) -> int:
+    present = [f for f in table.LAYOUT if getattr(table, f[0]) != getattr(type(table), f[0])]
+    # Every field gets 8 bytes, which aligns all types.
+    offsets = [0] * (max((slot for _, slot, _ in present), default=-1) + 1)
+    for index, (_, slot, _) in enumerate(present):
+        offsets[slot] = 4 + 8 * index
+    vtable = _begin(out)
+    out += struct.pack(f"<HH{len(offsets)}H", 4 + 2 * len(offsets), 4 + 8 * len(present), *offsets)
+    start = _begin(out)
+    out += struct.pack("<i", start - vtable) + bytes(8 * len(present))
+    for name, slot, shape in present:
+        value, at = getattr(table, name), start + offsets[slot]
+        if isinstance(shape, str) and len(shape) == 1:
+            try:
+                struct.pack_into("<" + shape, out, at, value)
+            except struct.error:
+                kind = "a signed" if shape == "q" else "an unsigned"
+                raise InvalidRequest(f"{name} is {value!r}; pass {kind} 64-bit integer") from None
+        else:
+            _link(out, at, _write_vector(out, shape, value))
+    return start
+
+
+def _write_vector(out: bytearray, shape: str | type[Table], items: Any) -> int:
+    start = _begin(out)
+    out += struct.pack("<I", len(items))
+    if shape == "bytes":
+        out += items + b"\0"  # strings need the terminator
+    elif shape == "pairs":
+        out += b"".join(struct.pack("<QQ", *pair) for pair in items)
+    else:
+        out += bytes(4 * len(items))
+        for index, item in enumerate(items):
+            _link(out, start + 4 + 4 * index, _write_table(out, item))
+    return start
+
+
+def _number(letter: str, data: bytes, at: int) -> int:
+    number: int = struct.unpack_from("<" + letter, data, at)[0]
+    return number
+
+
+def _follow(data: bytes, at: int) -> int:
+    return at + _number("I", data, at)
+
+
+def _read_table(kind: type[T], data: bytes, start: int) -> T:
+    vtable = start - _number("i", data, start)
+    offsets = struct.unpack_from(f"<{_number('H', data, vtable) // 2 - 2}H", data, vtable + 4)
+    table = kind()
+    for name, slot, shape in kind.LAYOUT:
+        if slot < len(offsets) and offsets[slot]:
+            setattr(table, name, _read_field(shape, data, start + offsets[slot]))
+    return table
+
+
+def _read_field(shape: str | type[Table], data: bytes, at: int) -> object:
+    if isinstance(shape, str) and len(shape) == 1:
+        return _number(shape, data, at)
+    first = _follow(data, at) + 4
+    count = _number("I", data, first - 4)
+    if not isinstance(shape, str):
+        return tuple(_read_table(shape, data, _follow(data, first + 4 * i)) for i in range(count))
+    if shape == "pairs":
+        return tuple(struct.unpack_from("<QQ", data, first + 16 * i) for i in range(count))
+    return struct.unpack_from(f"{count}s", data, first)[0]

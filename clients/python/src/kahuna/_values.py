@@ -1,0 +1,44 @@
+"""Converts between the caller's values and those of the protocol."""
+
+from dataclasses import dataclass
+
+from ._errors import InvalidRequest
+
+SECONDS_MAX = 100 * 365 * 86400
+
+
+def to_bytes(value: str | bytes) -> bytes:
+    if isinstance(value, str):
+        return value.encode("utf-8", "surrogateescape")
+    if isinstance(value, (bytes, bytearray, memoryview)):
+        return bytes(value)
+    raise InvalidRequest(f"keys and values are str or bytes; convert the {type(value).__name__}")
+
+
+def to_text(data: bytes) -> str:
+    """The inverse of to_bytes, also for bytes that are not UTF-8."""
+    return data.decode("utf-8", "surrogateescape")
+
+
+def seconds(name: str, value: float, least: float = 0.001, most: float = SECONDS_MAX) -> float:
+    if not isinstance(value, (int, float)) or not least <= value <= most:
+        raise InvalidRequest(f"{name} is {value!r}; pass {least} to {most} seconds")
+    return value
+
+
+def ttl_ms(ttl: float | None) -> int:
+    return 0 if ttl is None else round(seconds("ttl", ttl) * 1000)
+
+
+@dataclass(frozen=True)
+class Entry:
+    """A key with its value. Revisions count the key's writes from 0; -1 means not stored."""
+
+    key: str
+    value: bytes
+    revision: int
+
+    @property
+    def text(self) -> str:
+        """The value, decoded as UTF-8."""
+        return self.value.decode()

@@ -1,0 +1,120 @@
+// A connection to a node, shared by all requests. Only waiting requests keep the process alive.
+import * as net from 'node:net';
+import * as tls from 'node:tls';
+import { InvalidRequest } from './errors';
+import { Frame, FrameReader, makeFrame, PROTOCOL } from './protocol';
+import { Hello, Request, Response } from './schema';
+import { EMPTY } from './tables';
+
+const LOOK_MS = 500;
+const SILENT_LOOKS_TO_PING = 2;
+const SILENT_LOOKS_MAX = 5;
+
+export class NoAnswer extends Error {}
+
+export function parseEndpoint(endpoint: string): { host: string; port: number } {
+  const match = /^(?:\[([\w:.%]+)\]|([\w.-]+)):(\d{1,5})$/.exec(endpoint);
+  const host = match?.[1] ?? match?.[2];
+  const port = Number(match?.[3]);
+  if (host && port > 0 && port < 65536) return { host, port };
+  throw new InvalidRequest(`the endpoint '${endpoint}' is not HOST:PORT, such as 127.0.0.1:2073`);
+}
+
+type Waiters<T> = Map<unknown, (result: T | Error) => void>;
+
+export class Connection {
+  /** Set once the connection has ended. */
+  failure?: Error;
+  private hello?: Hello;
+  private readonly socket: net.Socket;
+  private readonly reader = new FrameReader();
+  private readonly greetings: Waiters<Hello> = new Map();
+  private readonly requests: Waiters<Response> = new Map();
+  private readonly timer = setInterval(() => this.look(), LOOK_MS).unref();
+  private silentLooks = 0;
+
+  constructor(endpoint: string, secureContext: tls.SecureContext | undefined, hello: Buffer) {
+    const address = parseEndpoint(endpoint);
+    const servername = net.isIP(address.host) ? undefined : address.host;
+    const greet = () => this.socket.setNoDelay().write(makeFrame(Frame.Hello, hello));
+    this.socket = secureContext
+      ? tls.connect({ ...address, servername, secureContext }, greet)
+      : net.connect(address, greet);
+    this.socket.unref();
+    this.socket.on('data', (chunk: Buffer) => this.receive(chunk));
+    this.socket.on('error', (error: NodeJS.ErrnoException) =>
+      this.close(new Error(error.message || error.code)),
+    );
+    this.socket.on('close', () => this.lose('the node closed the connection'));
+  }
+
+  async greeted(timeoutMs: number, signal?: AbortSignal): Promise<Hello> {
+    return this.hello ?? this.wait(this.greetings, Symbol(), timeoutMs, signal);
+  }
+
+  ask(request: Partial<Request>, timeoutMs: number, signal?: AbortSignal): Promise<Response> {
+    this.socket.write(makeFrame(Frame.Request, Request.encode(request)));
+    return this.wait(this.requests, request.id, timeoutMs, signal);
+  }
+
+  close(reason: Error): void {
+    this.failure ??= reason;
+    clearInterval(this.timer);
+    this.socket.destroy();
+    for (const settle of [...this.greetings.values(), ...this.requests.values()]) settle(reason);
+  }
+
+  private wait<T>(
+    waiters: Waiters<T>,
+    id: unknown,
+    timeoutMs: number,
+    signal?: AbortSignal,
+  ): Promise<T> {
+    return new Promise((resolve, reject) => {
+      const settle = (result: T | Error) => {
+        waiters.delete(id);
+        clearTimeout(timer);
+        signal?.removeEventListener('abort', giveUp);
+        if (result instanceof Error) reject(result);
+        else resolve(result);
+      };
+      const giveUp = () => settle(new NoAnswer('no answer in time'));
+      const timer = setTimeout(giveUp, timeoutMs);
+      signal?.addEventListener('abort', giveUp);
+      waiters.set(id, settle);
+    });
+  }
+
+  private receive(chunk: Buffer): void {
+    this.silentLooks = 0;
+    try {
+      for (const [kind, payload] of this.reader.feed(chunk)) {
+        if (kind === Frame.Hello) this.accept(Hello.decode(payload));
+        if (kind !== Frame.Response) continue;
+        const response = Response.decode(payload);
+        this.requests.get(response.id)?.(response);
+      }
+    } catch (error) {
+      this.close(new Error((error as Error).message));
+    }
+  }
+
+  private accept(hello: Hello): void {
+    if (hello.refused.length > 0 || hello.protocol !== PROTOCOL)
+      throw new Error(hello.refused.toString() || 'the node needs a newer client');
+    this.hello = hello;
+    for (const settle of this.greetings.values()) settle(hello);
+  }
+
+  private lose(reason: string): void {
+    const advice = this.hello ? '' : ' (is it the --listen port? does it need TLS?)';
+    this.close(new Error(reason + advice));
+  }
+
+  private look(): void {
+    if (this.hello && this.requests.size === 0) return;
+    if (++this.silentLooks >= SILENT_LOOKS_MAX) this.lose('the node gives no sign of life');
+    else if (this.hello && this.silentLooks === SILENT_LOOKS_TO_PING)
+      this.socket.write(makeFrame(Frame.Ping, EMPTY));
+  }
+}

@@ -1,0 +1,186 @@
+// Sends a request to one node after another until it has an answer.
+//
+// 1. All attempts of a write carry one operation id, so the cluster executes it at most once.
+// 2. Once an attempt may have been executed, the write ends with its result or UnknownOutcome.
+import { randomBytes, randomInt } from 'node:crypto';
+import { setTimeout as sleep } from 'node:timers/promises';
+import type { SecureContext } from 'node:tls';
+import { Connection, NoAnswer } from './connection';
+import {
+  AccessDenied,
+  Closed,
+  InvalidRequest,
+  KahunaError,
+  Unavailable,
+  UnknownOutcome,
+} from './errors';
+import { Code, Kind, LEVEL, PAYLOAD_BYTES_MAX, PROTOCOL, READS } from './protocol';
+import { Hello, Request, Response } from './schema';
+
+const ATTEMPT_MS = 3000;
+const PAUSE_MS_MIN = 2;
+const PAUSE_MS_MAX = 200;
+const REQUEST_BYTES_MAX = PAYLOAD_BYTES_MAX - 1024;
+
+export type Question = Partial<Request> & { kind: Kind };
+
+interface Patience {
+  timeoutMs?: number;
+  /** The node may hold the request for so long, on top of the timeout. */
+  waitsMs?: number;
+  signal?: AbortSignal;
+}
+
+/** Yields the milliseconds that are left, with growing pauses, until the timeout is over. */
+export async function* attempts(timeoutMs: number): AsyncGenerator<number> {
+  const deadline = performance.now() + timeoutMs;
+  for (let pause = PAUSE_MS_MIN; timeoutMs > 0; pause = Math.min(2 * pause, PAUSE_MS_MAX)) {
+    yield timeoutMs;
+    const jittered = (pause * (1 + Math.random())) / 2;
+    await sleep(Math.max(0, Math.min(jittered, deadline - performance.now())));
+    timeoutMs = deadline - performance.now();
+  }
+}
+
+export class Dispatcher {
+  endpoint: string;
+  private readonly connections = new Map<string, Connection>();
+  private readonly client = randomBytes(8).readBigUInt64LE() | 1n;
+  private sequence = 0n;
+  private cluster = 0n;
+  private watermark = 0n;
+  private heard = 0n;
+  private closed = false;
+
+  constructor(
+    private readonly endpoints: string[],
+    readonly timeoutMs: number,
+    private readonly tls: SecureContext | undefined,
+    private readonly credentials: Pick<Hello, 'user' | 'secret'>,
+  ) {
+    this.endpoint = endpoints[randomInt(endpoints.length)]!;
+  }
+
+  close(): void {
+    this.closed = true;
+    for (const each of this.connections.values()) each.close(new Closed('the client was closed'));
+  }
+
+  async ask(question: Question, patience: Patience = {}): Promise<Response> {
+    const request = { ...question };
+    const parts = [request.key, request.value, request.compareValue, request.body];
+    const size = parts.reduce((sum, part) => sum + (part?.length ?? 0), 0);
+    if (size > REQUEST_BYTES_MAX)
+      throw new InvalidRequest(`the request has ${size} bytes; the limit is ${REQUEST_BYTES_MAX}`);
+    try {
+      return await this.retry(request, patience);
+    } catch (error) {
+      if (!request.again) throw error;
+      throw new UnknownOutcome(
+        `${(error as Error).message}; the write may have happened or may yet`,
+      );
+    }
+  }
+
+  private async retry(request: Question, patience: Patience): Promise<Response> {
+    const { timeoutMs = this.timeoutMs, waitsMs = 0, signal } = patience;
+    const reasons = new Map<string, string>();
+    for await (const left of attempts(timeoutMs + waitsMs)) {
+      if (this.closed) throw new Closed('the client was closed');
+      if (signal?.aborted) throw new Closed('the call was aborted');
+      const endpoint = this.endpoint;
+      // Later attempts get more time, so that a slow request can finish.
+      const spentMs = timeoutMs + waitsMs - left;
+      const allowedMs = Math.min(left, ATTEMPT_MS + waitsMs + spentMs);
+      let response: Response | undefined;
+      try {
+        response = await this.attempt(endpoint, request, allowedMs, signal);
+      } catch (error) {
+        // An earlier reason says more than a timeout.
+        if (!(error instanceof NoAnswer && reasons.has(endpoint)))
+          reasons.set(endpoint, (error as Error).message);
+      }
+      if (response) {
+        if (!response.error) return response;
+        reasons.set(endpoint, response.text.toString());
+        judge(request, response);
+      }
+      if (this.endpoint === endpoint && !signal?.aborted)
+        this.endpoint = this.endpoints[this.endpoints.indexOf(endpoint) + 1] ?? this.endpoints[0]!;
+    }
+    const told = [...reasons].map(([endpoint, reason]) => `; ${endpoint}: ${reason}`).join('');
+    throw new Unavailable(`no node served the request in time${told}`);
+  }
+
+  private async attempt(
+    endpoint: string,
+    request: Question,
+    timeoutMs: number,
+    signal?: AbortSignal,
+  ): Promise<Response> {
+    const deadline = performance.now() + timeoutMs;
+    const connection = this.connect(endpoint);
+    const hello = await connection.greeted(timeoutMs, signal);
+    this.cluster ||= hello.cluster;
+    if (hello.cluster && hello.cluster !== this.cluster)
+      connection.close(new Error('the node is of another cluster; check the endpoints'));
+    if (connection.failure) throw connection.failure;
+    if (signal?.aborted) throw new NoAnswer('aborted');
+    this.hear(hello.watermark, 0n);
+    const left = Math.max(1, deadline - performance.now());
+    this.stamp(request, left);
+    try {
+      const response = await connection.ask(request, left, signal);
+      this.hear(response.watermark, response.at);
+      for (const each of [response, ...response.items]) this.hear(each.stamp, each.version);
+      return response;
+    } catch (error) {
+      request.again = !READS.has(request.kind);
+      throw error;
+    }
+  }
+
+  private stamp(request: Question, leftMs: number): void {
+    request.id = ++this.sequence;
+    request.watermark = this.watermark;
+    request.heard = this.heard;
+    // An eighth of the time is kept for the answer's way back.
+    request.timeoutUs = BigInt(Math.ceil(leftMs * 875));
+    if (READS.has(request.kind) || request.client) return;
+    request.client = this.client;
+    request.sequence = request.id;
+    request.birth = this.watermark;
+  }
+
+  private connect(endpoint: string): Connection {
+    let connection = this.connections.get(endpoint);
+    if (!connection || connection.failure) {
+      const hello = { protocol: PROTOCOL, level: LEVEL, cluster: this.cluster };
+      connection = new Connection(
+        endpoint,
+        this.tls,
+        Hello.encode({ ...hello, ...this.credentials }),
+      );
+      this.connections.set(endpoint, connection);
+    }
+    return connection;
+  }
+
+  private hear(watermark: bigint, version: bigint): void {
+    if (watermark > this.watermark) this.watermark = watermark;
+    if (version > this.heard) this.heard = version;
+  }
+}
+
+/** Prepares `request` for another attempt, or throws the refusal if it is final. */
+function judge(request: Question, refusal: Response): void {
+  const code = refusal.error;
+  const text = refusal.text.toString() || `error ${code}`;
+  // A newer code may mean anything.
+  if (code === Code.Unknown || code > Code.Denied) request.again = !READS.has(request.kind);
+  if (code === Code.Invalid || code === Code.TooLarge) throw new InvalidRequest(text);
+  if (code === Code.Unauthenticated || code === Code.Denied) throw new AccessDenied(text);
+  if (!(code in Code) || (code === Code.TooOld && request.again)) throw new KahunaError(text);
+  // No attempt was executed, so a new operation id is safe.
+  if (code === Code.TooOld) request.client = 0n;
+}

@@ -1,0 +1,66 @@
+// Errors. A request that throws any of them but UnknownOutcome has changed nothing.
+
+/** The base of all errors of this package. */
+export class KahunaError extends Error {
+  override readonly name: string = 'KahunaError';
+}
+
+/** The write may have happened, or may yet happen, at most once. Do not repeat it blindly. */
+export class UnknownOutcome extends KahunaError {
+  override readonly name = 'UnknownOutcome';
+}
+
+/** No node served the request in time. It is safe to repeat. */
+export class Unavailable extends KahunaError {
+  override readonly name = 'Unavailable';
+}
+
+/** An argument is wrong or beyond a limit. */
+export class InvalidRequest extends KahunaError {
+  override readonly name = 'InvalidRequest';
+}
+
+/** The credentials are missing or wrong, or the user lacks a right. */
+export class AccessDenied extends KahunaError {
+  override readonly name = 'AccessDenied';
+}
+
+/** The client was closed, or the call was aborted. */
+export class Closed extends KahunaError {
+  override readonly name = 'Closed';
+}
+
+/** The condition of a put or delete does not hold. */
+export class ConditionFailed extends KahunaError {
+  override readonly name = 'ConditionFailed';
+}
+
+/** The sequence does not exist. */
+export class NotFound extends KahunaError {
+  override readonly name = 'NotFound';
+}
+
+/** A transaction or script could not commit before its timeout. */
+export class Conflict extends KahunaError {
+  override readonly name = 'Conflict';
+}
+
+/** The script is malformed, threw an error or rolled back. */
+export class ScriptError extends KahunaError {
+  override readonly name = 'ScriptError';
+}
+
+/** The lock could not be acquired within `waitMs`. */
+export class LockBusy extends KahunaError {
+  override readonly name = 'LockBusy';
+}
+
+/** The hold ended before its release. Another owner may have the lock. */
+export class LockLost extends KahunaError {
+  override readonly name = 'LockLost';
+}
+
+/** The cluster no longer keeps all events that the watch needs. */
+export class Compacted extends KahunaError {
+  override readonly name = 'Compacted';
+}

@@ -1,0 +1,507 @@
+// Generated from schemas/*.fbs by clients/generate.py. Do not edit.
+import { EMPTY, Table } from './tables';
+
+export interface Hello {
+  protocol: number;
+  role: number;
+  cluster: bigint;
+  node: bigint;
+  boot: bigint;
+  level: bigint;
+  watermark: bigint;
+  name: Buffer;
+  refused: Buffer;
+  address: Buffer;
+  founded: boolean;
+  bootNonce: bigint;
+  refusedCode: number;
+  rosterRevision: bigint;
+  hearsMembers: boolean;
+  wallUs: bigint;
+  user: Buffer;
+  secret: Buffer;
+}
+export const Hello = new Table<Hello>([
+  ['protocol', 0, 'I', 0],
+  ['role', 1, 'B', 0],
+  ['cluster', 2, 'Q', 0n],
+  ['node', 3, 'Q', 0n],
+  ['boot', 4, 'Q', 0n],
+  ['level', 5, 'Q', 0n],
+  ['watermark', 6, 'Q', 0n],
+  ['name', 7, 'bytes', EMPTY],
+  ['refused', 8, 'bytes', EMPTY],
+  ['address', 9, 'bytes', EMPTY],
+  ['founded', 11, '?', false],
+  ['bootNonce', 12, 'Q', 0n],
+  ['refusedCode', 13, 'B', 0],
+  ['rosterRevision', 14, 'q', -1n],
+  ['hearsMembers', 16, '?', false],
+  ['wallUs', 17, 'Q', 0n],
+  ['user', 18, 'bytes', EMPTY],
+  ['secret', 19, 'bytes', EMPTY],
+]);
+
+export interface Request {
+  id: bigint;
+  kind: number;
+  key: Buffer;
+  value: Buffer;
+  client: bigint;
+  sequence: bigint;
+  birth: bigint;
+  watermark: bigint;
+  flags: number;
+  compareValue: Buffer;
+  compareRevision: bigint;
+  limit: number;
+  cursor: Buffer;
+  timeoutUs: bigint;
+  forwarded: boolean;
+  partition: bigint;
+  body: Buffer;
+  heard: bigint;
+  at: bigint;
+  age: bigint;
+  again: boolean;
+}
+export const Request = new Table<Request>([
+  ['id', 0, 'Q', 0n],
+  ['kind', 1, 'B', 0],
+  ['key', 2, 'bytes', EMPTY],
+  ['value', 3, 'bytes', EMPTY],
+  ['client', 4, 'Q', 0n],
+  ['sequence', 5, 'Q', 0n],
+  ['birth', 6, 'Q', 0n],
+  ['watermark', 7, 'Q', 0n],
+  ['flags', 8, 'B', 0],
+  ['compareValue', 9, 'bytes', EMPTY],
+  ['compareRevision', 10, 'q', 0n],
+  ['limit', 11, 'I', 0],
+  ['cursor', 12, 'bytes', EMPTY],
+  ['timeoutUs', 13, 'Q', 0n],
+  ['forwarded', 14, '?', false],
+  ['partition', 15, 'Q', 0n],
+  ['body', 16, 'bytes', EMPTY],
+  ['heard', 17, 'Q', 0n],
+  ['at', 18, 'Q', 0n],
+  ['age', 19, 'Q', 0n],
+  ['again', 20, '?', false],
+]);
+
+export interface Item {
+  key: Buffer;
+  value: Buffer;
+  revision: bigint;
+  stamp: bigint;
+  version: bigint;
+  ttlMs: bigint;
+}
+export const Item = new Table<Item>([
+  ['key', 0, 'bytes', EMPTY],
+  ['value', 1, 'bytes', EMPTY],
+  ['revision', 2, 'q', 0n],
+  ['stamp', 3, 'Q', 0n],
+  ['version', 4, 'Q', 0n],
+  ['ttlMs', 5, 'Q', 0n],
+]);
+
+export interface Response {
+  id: bigint;
+  error: number;
+  text: Buffer;
+  outcome: number;
+  revision: bigint;
+  value: Buffer;
+  stamp: bigint;
+  watermark: bigint;
+  replayed: boolean;
+  items: Item[];
+  cursor: Buffer;
+  status: Buffer;
+  body: Buffer;
+  version: bigint;
+  at: bigint;
+  provisional: boolean;
+}
+export const Response = new Table<Response>([
+  ['id', 0, 'Q', 0n],
+  ['error', 1, 'B', 0],
+  ['text', 2, 'bytes', EMPTY],
+  ['outcome', 3, 'B', 0],
+  ['revision', 4, 'q', -1n],
+  ['value', 5, 'bytes', EMPTY],
+  ['stamp', 6, 'Q', 0n],
+  ['watermark', 7, 'Q', 0n],
+  ['replayed', 8, '?', false],
+  ['items', 10, Item, []],
+  ['cursor', 11, 'bytes', EMPTY],
+  ['status', 12, 'bytes', EMPTY],
+  ['body', 13, 'bytes', EMPTY],
+  ['version', 14, 'Q', 0n],
+  ['at', 15, 'Q', 0n],
+  ['provisional', 16, '?', false],
+]);
+
+export interface Put {
+  ttlMs: bigint;
+  keepTtl: boolean;
+  lease: bigint;
+  place: bigint;
+  attached: bigint;
+}
+export const Put = new Table<Put>([
+  ['ttlMs', 0, 'Q', 0n],
+  ['keepTtl', 1, '?', false],
+  ['lease', 2, 'Q', 0n],
+  ['place', 3, 'Q', 0n],
+  ['attached', 4, 'Q', 0n],
+]);
+
+export interface Extend {
+  ttlMs: bigint;
+}
+export const Extend = new Table<Extend>([
+  ['ttlMs', 0, 'Q', 0n],
+]);
+
+export interface Read {
+  revision: bigint;
+}
+export const Read = new Table<Read>([
+  ['revision', 0, 'q', -1n],
+]);
+
+export interface Range {
+  from: Buffer;
+  to: Buffer;
+  descending: boolean;
+  only: number;
+  start: Buffer;
+  end: Buffer;
+}
+export const Range = new Table<Range>([
+  ['from', 0, 'bytes', EMPTY],
+  ['to', 1, 'bytes', EMPTY],
+  ['descending', 2, '?', false],
+  ['only', 3, 'B', 0],
+  ['start', 4, 'bytes', EMPTY],
+  ['end', 5, 'bytes', EMPTY],
+]);
+
+export interface List {
+  prefix: Buffer;
+  from: Buffer;
+  folders: boolean;
+}
+export const List = new Table<List>([
+  ['prefix', 0, 'bytes', EMPTY],
+  ['from', 1, 'bytes', EMPTY],
+  ['folders', 2, '?', false],
+]);
+
+export interface Listed {
+  key: Buffer;
+  folder: boolean;
+  revision: bigint;
+  version: bigint;
+}
+export const Listed = new Table<Listed>([
+  ['key', 0, 'bytes', EMPTY],
+  ['folder', 1, '?', false],
+  ['revision', 2, 'q', 0n],
+  ['version', 3, 'Q', 0n],
+]);
+
+export interface Listing {
+  items: Listed[];
+  next: Buffer;
+  end: Buffer;
+}
+export const Listing = new Table<Listing>([
+  ['items', 0, Listed, []],
+  ['next', 1, 'bytes', EMPTY],
+  ['end', 2, 'bytes', EMPTY],
+]);
+
+export interface Add {
+  amount: bigint;
+}
+export const Add = new Table<Add>([
+  ['amount', 0, 'q', 0n],
+]);
+
+export interface Added {
+  value: bigint;
+}
+export const Added = new Table<Added>([
+  ['value', 0, 'q', 0n],
+]);
+
+export interface Acquire {
+  owner: Buffer;
+  ttlMs: bigint;
+  shared: boolean;
+  about: Buffer;
+  waitMs: bigint;
+  attempt: number;
+}
+export const Acquire = new Table<Acquire>([
+  ['owner', 0, 'bytes', EMPTY],
+  ['ttlMs', 1, 'Q', 0n],
+  ['shared', 2, '?', false],
+  ['about', 3, 'bytes', EMPTY],
+  ['waitMs', 4, 'Q', 0n],
+  ['attempt', 5, 'B', 0],
+]);
+
+export interface Granted {
+  leftMs: bigint;
+  shared: boolean;
+}
+export const Granted = new Table<Granted>([
+  ['leftMs', 0, 'Q', 0n],
+  ['shared', 1, '?', false],
+]);
+
+export interface Owner {
+  owner: Buffer;
+  ttlMs: bigint;
+}
+export const Owner = new Table<Owner>([
+  ['owner', 0, 'bytes', EMPTY],
+  ['ttlMs', 1, 'Q', 0n],
+]);
+
+export interface Sequence {
+  increment: bigint;
+  min: bigint;
+  max: bigint;
+  cycle: boolean;
+  gapless: boolean;
+  next: bigint;
+  exhausted: boolean;
+}
+export const Sequence = new Table<Sequence>([
+  ['increment', 0, 'q', 0n],
+  ['min', 1, 'q', 0n],
+  ['max', 2, 'q', 0n],
+  ['cycle', 3, '?', false],
+  ['gapless', 4, '?', false],
+  ['next', 5, 'q', 0n],
+  ['exhausted', 6, '?', false],
+]);
+
+export interface Alter {
+  increment: bigint | undefined;
+  min: bigint | undefined;
+  max: bigint | undefined;
+  cycle: boolean | undefined;
+  gapless: boolean | undefined;
+  next: bigint | undefined;
+  exhausted: boolean | undefined;
+  ifRevision: bigint | undefined;
+}
+export const Alter = new Table<Alter>([
+  ['increment', 0, 'q', undefined],
+  ['min', 1, 'q', undefined],
+  ['max', 2, 'q', undefined],
+  ['cycle', 3, '?', undefined],
+  ['gapless', 4, '?', undefined],
+  ['next', 5, 'q', undefined],
+  ['exhausted', 6, '?', undefined],
+  ['ifRevision', 7, 'q', undefined],
+]);
+
+export interface Next {
+  count: bigint;
+  idempotency: Buffer;
+  asMany: boolean;
+}
+export const Next = new Table<Next>([
+  ['count', 0, 'Q', 0n],
+  ['idempotency', 1, 'bytes', EMPTY],
+  ['asMany', 2, '?', false],
+]);
+
+export interface Values {
+  first: bigint;
+  last: bigint;
+  count: bigint;
+  created: bigint;
+}
+export const Values = new Table<Values>([
+  ['first', 0, 'q', 0n],
+  ['last', 1, 'q', 0n],
+  ['count', 2, 'Q', 0n],
+  ['created', 3, 'q', -1n],
+]);
+
+export interface Condition {
+  key: Buffer;
+  of: number;
+  relation: number;
+  number: bigint;
+  value: Buffer;
+}
+export const Condition = new Table<Condition>([
+  ['key', 0, 'bytes', EMPTY],
+  ['of', 1, 'B', 0],
+  ['relation', 2, 'B', 0],
+  ['number', 3, 'q', 0n],
+  ['value', 4, 'bytes', EMPTY],
+]);
+
+export interface Step {
+  what: number;
+  key: Buffer;
+  value: Buffer;
+  ttlMs: bigint;
+}
+export const Step = new Table<Step>([
+  ['what', 0, 'B', 0],
+  ['key', 1, 'bytes', EMPTY],
+  ['value', 2, 'bytes', EMPTY],
+  ['ttlMs', 3, 'Q', 0n],
+]);
+
+export interface Transaction {
+  age: bigint;
+  conditions: Condition[];
+  then: Step[];
+  otherwise: Step[];
+  session: bigint;
+  note: Buffer;
+  isLastWord: boolean;
+}
+export const Transaction = new Table<Transaction>([
+  ['age', 0, 'Q', 0n],
+  ['conditions', 3, Condition, []],
+  ['then', 4, Step, []],
+  ['otherwise', 5, Step, []],
+  ['session', 6, 'Q', 0n],
+  ['note', 7, 'bytes', EMPTY],
+  ['isLastWord', 8, '?', false],
+]);
+
+export interface Results {
+  held: boolean;
+}
+export const Results = new Table<Results>([
+  ['held', 0, '?', false],
+]);
+
+export interface Watch {
+  prefix: boolean;
+  positions: [bigint, bigint][];
+  from: bigint;
+  waitMs: bigint;
+  parts: [bigint, bigint][];
+  id: bigint;
+}
+export const Watch = new Table<Watch>([
+  ['prefix', 0, '?', false],
+  ['positions', 1, 'pairs', []],
+  ['from', 2, 'Q', 0n],
+  ['waitMs', 3, 'Q', 0n],
+  ['parts', 4, 'pairs', []],
+  ['id', 5, 'Q', 0n],
+]);
+
+export interface Event {
+  what: number;
+  key: Buffer;
+  value: Buffer;
+  revision: bigint;
+  version: bigint;
+  partition: bigint;
+  index: bigint;
+}
+export const Event = new Table<Event>([
+  ['what', 0, 'B', 0],
+  ['key', 1, 'bytes', EMPTY],
+  ['value', 2, 'bytes', EMPTY],
+  ['revision', 3, 'q', 0n],
+  ['version', 4, 'Q', 0n],
+  ['partition', 5, 'Q', 0n],
+  ['index', 6, 'Q', 0n],
+]);
+
+export interface Events {
+  events: Event[];
+  positions: [bigint, bigint][];
+  compacted: boolean;
+  from: bigint;
+  needs: [bigint, bigint][];
+}
+export const Events = new Table<Events>([
+  ['events', 0, Event, []],
+  ['positions', 1, 'pairs', []],
+  ['compacted', 2, '?', false],
+  ['from', 3, 'Q', 0n],
+  ['needs', 4, 'pairs', []],
+]);
+
+export interface Parameter {
+  name: Buffer;
+  value: Buffer | undefined;
+}
+export const Parameter = new Table<Parameter>([
+  ['name', 0, 'bytes', EMPTY],
+  ['value', 1, 'bytes', undefined],
+]);
+
+export interface Run {
+  text: Buffer;
+  hash: Buffer;
+  parameters: Parameter[];
+  onlyCompiles: boolean;
+  impatient: boolean;
+}
+export const Run = new Table<Run>([
+  ['text', 0, 'bytes', EMPTY],
+  ['hash', 1, 'bytes', EMPTY],
+  ['parameters', 2, Parameter, []],
+  ['onlyCompiles', 3, '?', false],
+  ['impatient', 4, '?', false],
+]);
+
+export interface Value {
+  key: Buffer;
+  value: Buffer;
+  revision: bigint;
+  expiresMs: bigint;
+  modifiedMs: bigint;
+  hasValue: boolean;
+}
+export const Value = new Table<Value>([
+  ['key', 0, 'bytes', EMPTY],
+  ['value', 1, 'bytes', EMPTY],
+  ['revision', 2, 'q', -1n],
+  ['expiresMs', 3, 'Q', 0n],
+  ['modifiedMs', 4, 'Q', 0n],
+  ['hasValue', 5, '?', false],
+]);
+
+export interface Ran {
+  kind: number;
+  reason: Buffer;
+  values: Value[];
+  hash: Buffer;
+  conflict: boolean;
+  age: bigint;
+  text: Buffer;
+  timedOut: boolean;
+  forgotten: boolean;
+}
+export const Ran = new Table<Ran>([
+  ['kind', 0, 'B', 0],
+  ['reason', 1, 'bytes', EMPTY],
+  ['values', 2, Value, []],
+  ['hash', 3, 'bytes', EMPTY],
+  ['conflict', 4, '?', false],
+  ['age', 5, 'Q', 0n],
+  ['text', 7, 'bytes', EMPTY],
+  ['timedOut', 8, '?', false],
+  ['forgotten', 6, '?', false],
+]);

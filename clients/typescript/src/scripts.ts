@@ -1,0 +1,59 @@
+// Scripts, which a node runs as one transaction.
+import { attempts, Dispatcher } from './dispatcher';
+import { Conflict, ScriptError } from './errors';
+import { Kind } from './protocol';
+import { Ran, Run } from './schema';
+import { Entry, toBytes, Value } from './values';
+
+// ScriptOutcome::Kind of kahuna/client/scripts.h
+const STATUSES: Record<number, string> = {
+  0: 'set',
+  1: 'not-set',
+  2: 'extended',
+  3: 'get',
+  4: 'deleted',
+  10: 'exists',
+  103: 'not-found',
+};
+const FAILURES = [99, 100, 102];
+
+export type ScriptParameters = Record<string, Value | number | bigint>;
+
+/** The value that a script returned, or else the result of its last command. */
+export interface ScriptResult {
+  /** get (also after `return`), set, not-set, extended, deleted, exists or not-found. */
+  status: string;
+  /** Undefined stands for a result without a value. A computed value has an empty key. */
+  entries: (Entry | undefined)[];
+  /** The first value, decoded as UTF-8. */
+  text: string | undefined;
+  /** The script ran, but its first answer was lost and was too large to be kept. */
+  forgotten: boolean;
+}
+
+/** @internal */
+export async function runScript(
+  dispatcher: Dispatcher,
+  text: string,
+  named: ScriptParameters,
+  timeoutMs: number,
+): Promise<ScriptResult> {
+  const parameters = Object.entries(named).map(([name, value]) => ({
+    name: toBytes(name.startsWith('@') ? name : `@${name}`),
+    value: toBytes(typeof value === 'number' || typeof value === 'bigint' ? `${value}` : value),
+  }));
+  const body = Run.encode({ text: toBytes(text), parameters });
+  let ran: Ran | undefined;
+  for await (const waitsMs of attempts(timeoutMs)) {
+    const response = await dispatcher.ask({ kind: Kind.Script, body, age: ran?.age }, { waitsMs });
+    ran = Ran.decode(response.body);
+    if (!ran.conflict) break;
+  }
+  if (!ran || ran.conflict || ran.timedOut) throw new Conflict(ran?.reason.toString());
+  if (FAILURES.includes(ran.kind)) throw new ScriptError(ran.reason.toString());
+  const entries = ran.values.map((each) =>
+    each.hasValue ? new Entry(each.key.toString(), each.value, each.revision) : undefined,
+  );
+  const status = STATUSES[ran.kind] ?? String(ran.kind);
+  return { status, entries, text: entries[0]?.text, forgotten: ran.forgotten };
+}

@@ -1,0 +1,64 @@
+// Converts between the caller's values and those of the protocol.
+import { InvalidRequest } from './errors';
+
+/** A string is stored as UTF-8. */
+export type Value = string | Uint8Array;
+/** A signed 64-bit integer. A `number` must be a safe integer. */
+export type Integer = number | bigint;
+
+/** A key with its value. */
+export class Entry {
+  constructor(
+    readonly key: string,
+    readonly value: Uint8Array,
+    /** Counts the key's writes from 0; -1 means not stored. */
+    readonly revision: bigint,
+  ) {}
+
+  /** The value, decoded as UTF-8. */
+  get text(): string {
+    return Buffer.from(this.value).toString();
+  }
+}
+
+const MS_MAX = 100 * 365 * 86_400_000;
+
+/** @internal Copies the value, so that a retry sends the same bytes. */
+export function toBytes(value: Value): Buffer {
+  if (typeof value === 'string' || value instanceof Uint8Array) return Buffer.from(value);
+  throw new InvalidRequest(
+    `keys and values are strings or Uint8Array; convert the ${typeof value}`,
+  );
+}
+
+/** @internal */
+export function integer(name: string, value: Integer, least = -(2n ** 63n)): bigint {
+  const exact = typeof value === 'bigint' || Number.isSafeInteger(value);
+  if (exact && value >= least && value < 2n ** 63n) return BigInt(value);
+  throw new InvalidRequest(`${name} is ${value}; pass an exact integer from ${least} to 2^63 - 1`);
+}
+
+/** @internal */
+export function version(name: string, value: bigint): bigint {
+  if (typeof value === 'bigint' && value > 1n && value < 2n ** 64n) return value;
+  throw new InvalidRequest(`${name} is ${value}; pass a version from now()`);
+}
+
+/** @internal */
+export function millis(name: string, value: number, least = 1, most = MS_MAX): number {
+  if (typeof value === 'number' && value >= least && value <= most) return Math.ceil(value);
+  throw new InvalidRequest(`${name} is ${value}; pass ${least} to ${most} milliseconds`);
+}
+
+/** @internal */
+export function ttl(ttlMs: number | null | undefined): bigint {
+  return ttlMs === undefined || ttlMs === null ? 0n : BigInt(millis('ttlMs', ttlMs));
+}
+
+/** @internal Refuses unknown options, because a misspelt condition must not be ignored. */
+export function checkOptions<T extends object>(options: T, ...known: (keyof T)[]): void {
+  const advice = `pass an object with any of ${known.join(', ')}`;
+  if (typeof options !== 'object' || !options) throw new InvalidRequest(`as options, ${advice}`);
+  const unknown = Object.keys(options).find((name) => !known.includes(name as keyof T));
+  if (unknown) throw new InvalidRequest(`there is no option '${unknown}'; ${advice}`);
+}

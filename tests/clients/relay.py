@@ -1,0 +1,55 @@
+"""Stands between a client and a node, and loses the first answer to every write by closing the connection.
+
+The key of a write can ask for more: "mute" loses all answers, "forgotten" refuses the retry as too old, and "stale" refuses
+the first operation id as too old without passing it on.
+"""
+import contextlib
+import pathlib
+import socket
+import socketserver
+import sys
+import threading
+
+sys.path.append(str(pathlib.Path(__file__).resolve().parents[2] / "clients/python/src"))
+from kahuna._protocol import Code, Frame, make_frame, take_frame  # noqa: E402
+from kahuna._schema import Request, Response  # noqa: E402
+
+
+def frames(connection):
+    received = bytearray()
+    while data := connection.recv(1 << 16):
+        received += data
+        while frame := take_frame(received):
+            yield frame
+
+
+class Line(socketserver.BaseRequestHandler):
+    def handle(self):
+        with contextlib.suppress(OSError, StopIteration), socket.create_connection(self.server.node) as node:
+            answers = frames(node)
+            for kind, payload in frames(self.request):
+                request = Request.decode(payload) if kind == Frame.REQUEST else Request()
+                operation = request.client, request.sequence, request.birth
+                if request.client and self.is_too_old(request.key, operation):
+                    answer = Frame.RESPONSE, Response(id=request.id, error=Code.TOO_OLD).encode()
+                else:
+                    node.sendall(make_frame(kind, payload))
+                    answer = next(answers)
+                if request.client and not Response.decode(answer[1]).error:
+                    if operation not in self.server.lost or request.key == b"mute":
+                        return self.server.lost.add(operation)
+                self.request.sendall(make_frame(*answer))
+
+    def is_too_old(self, key, operation):
+        if key == b"stale":
+            self.server.stale = self.server.stale or operation
+        return operation == self.server.stale or (key == b"forgotten" and operation in self.server.lost)
+
+
+class Relay(socketserver.ThreadingTCPServer):
+    daemon_threads = True
+
+    def __init__(self, port):
+        super().__init__(("127.0.0.1", 0), Line)
+        self.node, self.lost, self.stale = ("127.0.0.1", port), set(), None
+        threading.Thread(target=self.serve_forever, daemon=True).start()

@@ -1,0 +1,127 @@
+#!/usr/bin/env python3
+"""run.py KAHUNA python|typescript: checks the types of a client, and installs it from its archive and from a git URL.
+
+The copy from git runs the examples of the READMEs. The other copy runs the client's tests, against three nodes and against
+a node with TLS and users.
+"""
+import contextlib
+import json
+import os
+import pathlib
+import re
+import shutil
+import subprocess
+import sys
+import tempfile
+
+HERE = pathlib.Path(__file__).resolve().parent
+ROOT = HERE.parent.parent
+sys.path += [str(HERE.parent), str(HERE.parent / "security")]
+from nodes import Cluster, free_ports  # noqa: E402
+from relay import Relay  # noqa: E402
+from secured import PASSWORD, PROGRAM, issue, read, write  # noqa: E402
+
+PYTHON = "/usr/bin/python3"  # ./dev installs pip and setuptools for Debian's Python
+os.environ.update(npm_config_audit="false", npm_config_fund="false", npm_config_prefer_offline="true",
+                  npm_config_update_notifier="false", PIP_ROOT_USER_ACTION="ignore")
+
+
+def run(*words, cwd=None, **variables):
+    done = subprocess.run(words, cwd=cwd, env=os.environ | variables, stdout=subprocess.PIPE, text=True, timeout=500)
+    if done.returncode:
+        sys.exit(f"{done.stdout}\nfailed: {' '.join(map(str, words))}")
+    return done.stdout
+
+
+def make_repository():
+    """Commits the clients as they are in the working tree. Returns the URL."""
+    shutil.copytree(ROOT / "clients", "repo/clients", ignore=shutil.ignore_patterns("node_modules", "dist", "build", "*.tgz"))
+    for name in ("package.json", ".gitignore"):
+        shutil.copy(ROOT / name, "repo")
+    for words in (["init", "-q"], ["add", "."], ["commit", "-qm", "clients", "--no-gpg-sign"]):
+        run("git", "-c", "user.name=test", "-c", "user.email=test@example.invalid", *words, cwd="repo")
+    return "git+" + pathlib.Path("repo").resolve().as_uri()
+
+
+def write_examples(language, ending):
+    """Returns the first example of each README as a file, with the output that its comments promise."""
+    examples = {}
+    for number, page in enumerate([ROOT / "README.md", ROOT / "clients" / language / "README.md"]):
+        code = re.search(f"```{language}\n(.*?)```", read(page), re.S)[1]
+        write(f"from-git/example{number}{ending}", code)
+        examples[f"from-git/example{number}{ending}"] = re.findall(r"(?:#|//) prints (.*)", code)
+    return examples
+
+
+def install_python(url):
+    """Returns the command of each example with its output, and the command of the tests."""
+    pip, offline = [PYTHON, "-m", "pip", "-q"], ["--no-index", "--no-build-isolation", "--no-cache-dir"]
+    run(*pip, "wheel", *offline, "repo/clients/python")
+    run(*pip, "install", *offline, "--target", "from-archive", *pathlib.Path().glob("*.whl"))
+    run(*pip, "install", *offline, "--target", "from-git", f"{url}#subdirectory=clients/python")
+    assert os.path.exists("from-archive/kahuna/py.typed")
+    examples = write_examples("python", ".py")
+    run("mypy", "--strict", "--python-version", "3.10", "from-git/kahuna", ROOT / "clients/generate.py", *examples)
+    tests = shutil.copy(HERE / "python_test.py", "from-archive")
+    return {(sys.executable, name): output for name, output in examples.items()}, [sys.executable, tests]
+
+
+def install_typescript(url):
+    package = pathlib.Path("repo/clients/typescript").resolve()
+    outer, inner = (json.loads(read(folder / "package.json")) for folder in (ROOT, package))
+    for field in ("name", "version", "engines", "devDependencies"):
+        assert outer[field] == inner[field], f"the two package.json files differ in {field}"
+    run("npm", "ci", "--ignore-scripts", cwd=package)
+    run("npm", "pack", "--loglevel=warn", cwd=package)
+    for folder, source in (("from-archive", *package.glob("*.tgz")), ("from-git", url)):
+        os.mkdir(folder)
+        write(f"{folder}/package.json", "{}")
+        run("npm", "install", source, cwd=folder)
+    examples = write_examples("typescript", ".mts")
+    run(package / "node_modules/.bin/tsc", "--strict", "--skipDefaultLibCheck", "--module", "node16", "--target", "es2022",
+        *examples)
+    tests = shutil.copy(HERE / "typescript_test.mjs", "from-archive")
+    return {("node", name.replace(".mts", ".mjs")): output for name, output in examples.items()}, ["node", tests]
+
+
+@contextlib.contextmanager
+def secured_node():
+    """The user ada may write below shop/."""
+    issue("ca", "/CN=ca", None)
+    issue("other-ca", "/CN=other", None)
+    issue("n1", "/OU=kahuna-node/CN=n1")
+    issue("ada", "/CN=ada")
+    write("password", PASSWORD)
+    address = f"127.0.0.1:{free_ports(1)[0]}"
+    words = f"server --name n1 --data data --partitions 1 --listen {address} --tls-cert n1.pem --tls-key n1.key --tls-ca ca.pem"
+    with subprocess.Popen([PROGRAM, *words.split(), "--root-password-file", "password"], stderr=subprocess.DEVNULL) as node:
+        try:
+            as_root = f" --endpoints {address} --tls-ca ca.pem --user root --password-file password --timeout 60"
+            for words in ("role add shop", "role grant shop write shop/", "user add ada --no-password", "user grant ada shop"):
+                run(PROGRAM, *(words + as_root).split())
+            write("token", run(PROGRAM, *("user add-token ada test" + as_root).split()))
+            yield address
+        finally:
+            node.kill()
+
+
+def try_client(examples, tests):
+    with Cluster(PROGRAM) as cluster, secured_node() as secured:
+        pids = {f"127.0.0.1:{port}": node.pid for port, node in zip(cluster.peers, cluster.nodes)}
+        os.environ["KAHUNA_ENDPOINTS"] = ",".join(pids)
+        for command, promised in examples.items():
+            printed = run(*command).splitlines()
+            assert promised and printed == promised, (command, printed, promised)
+        relay = Relay(cluster.peers[0])
+        world = {"program": PROGRAM, "pids": pids, "secured": secured, "http": f"127.0.0.1:{cluster.ports[0]}",
+                 "lossy": "%s:%d" % relay.server_address}
+        print(run(*tests, WORLD=json.dumps(world)))
+        assert len(relay.lost) >= 10, "the relay has lost too few answers"
+        assert sum(node.poll() is None for node in cluster.nodes) == 2, "the tests must kill one node"
+
+
+if __name__ == "__main__":
+    install = {"python": install_python, "typescript": install_typescript}[sys.argv[1]]
+    run(sys.executable, ROOT / "clients/generate.py", "--check")
+    with tempfile.TemporaryDirectory(prefix="kahuna-clients-") as place, contextlib.chdir(place):
+        try_client(*install(make_repository()))

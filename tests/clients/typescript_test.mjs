@@ -1,0 +1,289 @@
+// The installed TypeScript client against the nodes that run.py starts. The tests run in order.
+import { deepEqual as same, fail, ok, rejects, throws } from 'node:assert/strict';
+import { spawnSync } from 'node:child_process';
+import { randomBytes } from 'node:crypto';
+import { once } from 'node:events';
+import { readFileSync as read } from 'node:fs';
+import { test } from 'node:test';
+import * as kahuna from 'kahuna-client';
+
+const world = JSON.parse(process.env.WORLD);
+const connect = (options) => new kahuna.Client({ timeoutMs: 60_000, ...options });
+const db = connect();
+const cli = (...words) => spawnSync(world.program, [...words, '--timeout', '60']).stdout.toString();
+const upTo = (length) => Array.from({ length }, (_, i) => i + 1);
+const sorted = (numbers) => numbers.map(Number).sort((a, b) => a - b);
+const text = async (key, options) => (await db.get(key, options))?.text;
+const lost = (lock) => lock.signal.aborted || once(lock.signal, 'abort');
+const ignore = (kind) => (error) => ok(error instanceof kind, error);
+
+async function take(items, count) {
+  const taken = [];
+  for await (const item of items) if (taken.push(item) === count) break;
+  return taken;
+}
+
+async function together(count, work) {
+  const [turns, results] = [upTo(count), []];
+  await Promise.all(
+    upTo(4).map(async () => {
+      while (turns.length) results.push(await work(turns.shift()));
+    }),
+  );
+  return results;
+}
+
+const increment =
+  (...keys) =>
+  async (txn) => {
+    const counts = await Promise.all(
+      keys.map(async (key) => Number((await txn.get(key))?.text ?? 0)),
+    );
+    same(new Set(counts).size, 1); // even an attempt that fails sees one snapshot
+    for (const key of keys) txn.put(key, `${counts[0] + 1}`);
+    return counts[0] + 1;
+  };
+
+async function frozen(pids, body) {
+  for (const pid of pids) process.kill(pid, 'SIGSTOP');
+  try {
+    return await body();
+  } finally {
+    for (const pid of pids) process.kill(pid, 'SIGCONT');
+  }
+}
+
+await test('keys and conditions', async () => {
+  same(await db.get('é'), undefined);
+  await rejects(db.put('é', '', { ifExists: true }), kahuna.ConditionFailed);
+  same(await db.put('é', '', { ifAbsent: true }), 0n);
+  const at = await db.now();
+  same(await db.put('é', 'ü', { ifValue: '' }), 1n);
+  same([cli('get', 'é').trim(), await text('é', { at })], ['ü', '']);
+  for (const condition of [{ ifAbsent: true }, { ifRevision: 0 }, { ifValue: '' }])
+    await rejects(db.put('é', 'x', condition), kahuna.ConditionFailed);
+  await rejects(db.delete('é', { ifRevision: 0 }), kahuna.ConditionFailed);
+  same([await db.extend('é', null), await db.delete('é', { ifRevision: 1 })], [true, true]);
+  same([await db.extend('é', 1), await db.delete('é')], [false, false]);
+  const largest = randomBytes(1 << 20);
+  await db.put('large', largest);
+  ok(largest.equals((await db.get('large')).value));
+  same(await db.add('huge', 2n ** 63n - 1n), 2n ** 63n - 1n);
+});
+
+await test('pages show one moment', async () => {
+  const names = upTo(1100).map((i) => `page/${1000 + i}`);
+  await db.transaction((txn) => names.forEach((name) => txn.put(name, name)));
+  const [keys, entries] = [db.keys('page/'), db.scan('page')];
+  same([(await keys.next()).value, (await entries.next()).value.key], [names[0], names[0]]);
+  await db.delete(names.at(-1));
+  same(await take(keys), names.slice(1));
+  same(
+    (await take(entries)).map((entry) => entry.text),
+    names.slice(1),
+  );
+});
+
+await test('bad input is refused', async () => {
+  for (const call of [
+    () => db.put('', 'x'),
+    () => db.put('k', 1),
+    () => db.put('k', '', { ttlMs: 0 }),
+    () => db.put('k', '', { ttl: 5 }),
+    () => db.put('k', Buffer.alloc(2 ** 20 + 1)),
+    () => db.put('k', Buffer.alloc(9 << 20)),
+    () => db.add('k', 2 ** 53),
+    () => db.watch('k', { after: 'w1.x' }),
+    () => db.lock('k', { ttlMs: NaN }),
+    async () => (await db.transaction((txn) => txn)).put('k', ''),
+  ])
+    await rejects(call, kahuna.InvalidRequest);
+  for (const options of [
+    '127.0.0.1:1',
+    { endpoints: [] },
+    { user: 'a' },
+    { tls: { ca: 'ca.pem' } },
+  ])
+    throws(() => new kahuna.Client(options), kahuna.InvalidRequest);
+  await rejects(connect({ endpoints: world.http, timeoutMs: 200 }).add('k'), kahuna.Unavailable);
+});
+
+await test('sequences', async () => {
+  const ids = db.sequence('ids');
+  await rejects(ids.next(), kahuna.NotFound);
+  ok(await ids.create({ start: 10, increment: -2, gapless: true }));
+  same([await ids.create(), await ids.reserve(3)], [false, { first: 10n, last: 6n }]);
+  for (const _ of upTo(2)) same(await ids.next({ idempotencyKey: 'a' }), 4n);
+  await ids.alter({ next: 0 });
+  same([await ids.next(), await ids.delete(), await ids.delete()], [0n, true, false]);
+});
+
+await test('transactions lose no update', async () => {
+  same(sorted(await together(20, () => db.transaction(increment('a/n', 'b/n', 'c/n')))), upTo(20));
+});
+
+await test('a transaction retries when a key that it only read changes', async () => {
+  let runs = 0;
+  const overtakenUntil = (last) => async (txn) => {
+    await txn.get('guard/k');
+    if (++runs < last) await db.add('guard/k');
+    txn.put('guarded', `${runs}`);
+    txn.delete('gone');
+    return [(await txn.get('guarded')).text, await txn.get('gone')];
+  };
+  same(await db.transaction(overtakenUntil(3)), ['3', undefined]);
+  await rejects(db.transaction(overtakenUntil(Infinity), { timeoutMs: 100 }), kahuna.Conflict);
+  await rejects(
+    db.transaction((txn) => [txn.delete('guarded'), 1n / 0n]),
+    RangeError,
+  );
+  same(await text('guarded'), '3');
+});
+
+await test('scripts', async () => {
+  const script = 'let n = add @a 1\nadd @b to_int(@by)\nreturn n';
+  const results = await together(8, () => db.run(script, { a: 'a/s', '@b': 'b/s', by: 2 }));
+  same([sorted(results.map((result) => result.text)), await text('b/s')], [upTo(8), '16']);
+  same((await db.run('return @x', { x: '' })).text, '');
+  await rejects(db.run('set unwritten 1\nthrow "sold out"'), /ScriptError.*sold out/);
+  same((await db.run('get unwritten')).status, 'not-found');
+});
+
+await test('a watch resumes after a token or version', async () => {
+  const watchAfter = (after) => db.watch('w/', { prefix: true, after });
+  const [before, watch] = [await db.now(), await watchAfter()];
+  await db.put('w/a', '1');
+  await db.delete('w/a');
+  await db.put('w/a', '2', { ttlMs: 50 });
+  const events = await take(watch, 4);
+  same(events.map((event) => event.type).join(), 'put,delete,put,expire');
+  same((await take(await watchAfter(events[1].token), 1))[0].text, '2');
+  same((await take(await watchAfter(before), 1))[0].text, '1');
+  await db.transaction(increment('w/b', 'w/c'));
+  const [half] = await take(watch, 1);
+  const again = await take(await watchAfter(half.token), 2);
+  same(again.map((event) => event.key).sort(), ['w/b', 'w/c']);
+});
+
+await test('close ends a watch', async () => {
+  const client = connect();
+  for (const close of [(watch) => watch.close(), () => client.close()]) {
+    const watch = await client.watch('quiet');
+    const events = take(watch);
+    await client.now();
+    close(watch);
+    same(await events, []);
+  }
+  await rejects(client.put('k', ''), kahuna.Closed);
+});
+
+await test('locks exclude and tokens rise', async () => {
+  const [tokens, ttlMs] = [[], 60_000];
+  const hold = async (lock) => {
+    tokens.push(Number(lock.token));
+    same([await db.add('inside'), await db.add('inside', -1)], [1n, 0n]);
+  };
+  await together(12, () => db.withLock('turns', hold, { ttlMs }));
+  same(tokens, sorted([...new Set(tokens)]));
+  await rejects(
+    db.withLock('turns', () => 1n / 0n),
+    RangeError,
+  );
+  const readers = await together(2, () => db.lock('turns', { ttlMs, shared: true, waitMs: 0 }));
+  await rejects(db.lock('turns', { waitMs: 0 }), kahuna.LockBusy);
+  await rejects(db.lock('turns', { signal: AbortSignal.timeout(100) }), { name: 'TimeoutError' });
+  for (const reader of readers) await reader.release();
+});
+
+await test('a lock outlives its ttl', async () => {
+  // A busy machine may rightly lose a short hold.
+  for (const ttlMs of [500, 2000, 8000, 32_000]) {
+    const lock = await db.lock('kept', { ttlMs });
+    const rival = db.withLock('kept', () => ok(!lock.held), { waitMs: 2 * ttlMs });
+    await rival.catch(ignore(kahuna.LockBusy));
+    if (await lock.release().then(() => true, ignore(kahuna.LockLost))) return;
+  }
+  fail('the lock was not renewed');
+});
+
+await test('the holder learns of a forced unlock', async () => {
+  const force = () => cli('unlock', 'forced', '--force');
+  const lock = await db.lock('forced', { ttlMs: 1000 });
+  force();
+  await lost(lock);
+  await rejects(lock.release(), kahuna.LockLost);
+  await rejects(db.withLock('forced', force, { ttlMs: 600_000 }), /LockLost.*by force/);
+});
+
+await test('lost answers repeat no write', async () => {
+  const lossy = connect({ endpoints: world.lossy });
+  same([await lossy.put('once', '0', { ifAbsent: true }), await lossy.add('once')], [0n, 1n]);
+  same(await lossy.transaction(increment('once')), 2);
+  same((await lossy.run('let n = add once 1\nreturn n')).text, '3');
+  same(await lossy.transaction(increment('a/once', 'b/once', 'c/once')), 1);
+  same([await text('once'), await text('b/once'), await lossy.delete('once')], ['3', '1', true]);
+  ok(await lossy.sequence('once').create({ gapless: true }));
+  same([await lossy.sequence('once').next(), await db.sequence('once').next()], [1n, 2n]);
+  await lossy.withLock('once', (lock) => lock.check(), { ttlMs: 60_000, waitMs: 0 });
+  same(await lossy.add('stale'), 1n);
+  await rejects(lossy.add('forgotten'), kahuna.UnknownOutcome);
+  same(await text('forgotten'), '1');
+});
+
+await test('a write without any answer is unknown', async () => {
+  await rejects(async () => {
+    // A busy machine may not even send it in time.
+    for (const timeoutMs of [300, 3000, 30_000])
+      await connect({ endpoints: world.lossy, timeoutMs })
+        .add('mute')
+        .catch(ignore(kahuna.Unavailable));
+  }, kahuna.UnknownOutcome);
+  ok((await db.add('mute', 0)) <= 1n);
+});
+
+await test('TLS and credentials', async () => {
+  const add = async (options, key = 'shop/n') => {
+    const client = connect({ endpoints: world.secured, ...options });
+    await client.get(key); // unlike that of a write, its refusal is certain even after a retry
+    return client.add(key);
+  };
+  const [tls, token] = [{ ca: read('ca.pem') }, read('token', 'utf8')];
+  same(await add({ tls, user: 'root', password: read('password', 'utf8') }), 1n);
+  same(await add({ tls, token }), 2n);
+  same(await add({ tls: { ...tls, cert: read('ada.pem'), key: read('ada.key') } }), 3n);
+  await rejects(add({ tls, token }, 'salaries'), /AccessDenied.*lacks the right/);
+  await rejects(add({ tls, user: 'root', password: 'wrong' }), kahuna.AccessDenied);
+  await rejects(add({ tls }), kahuna.AccessDenied);
+  const endpoints = world.secured.replace('127.0.0.1', 'localhost');
+  for (const wrong of [{}, { tls: { ca: read('other-ca.pem') } }, { tls, endpoints }])
+    await rejects(add({ token, timeoutMs: 200, ...wrong }), kahuna.Unavailable);
+});
+
+await test('the holder learns of a silent cluster', async () => {
+  const lock = await db.lock('silent', { ttlMs: 500 });
+  await frozen(Object.values(world.pids), () => lost(lock));
+  throws(() => lock.check(), kahuna.LockLost);
+});
+
+await test('the client leaves a frozen node', async () => {
+  await db.add('frozen');
+  same(await frozen([world.pids[db.endpoint]], () => db.add('frozen')), 2n);
+  same(await db.add('frozen'), 3n);
+});
+
+await test('work goes on when the node in use is killed', async () => {
+  const lock = await db.lock('survivor', { ttlMs: 120_000 });
+  const seen = take(await db.watch('killed'), 40);
+  const results = await together(40, async (turn) => {
+    if (turn === 20) process.kill(world.pids[db.endpoint], 'SIGKILL');
+    return [await db.add('killed'), await db.transaction(increment('a/killed', 'b/killed'))];
+  });
+  for (const i of [0, 1]) same(sorted(results.map((result) => result[i])), upTo(40));
+  same(
+    (await seen).map((event) => Number(event.text)),
+    upTo(40),
+  );
+  await lock.release();
+});
+
+db.close();
