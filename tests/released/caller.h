@@ -8,6 +8,7 @@
 
 #include "kahuna/client/client.h"
 #include "kahuna/client/counters.h"
+#include "kahuna/client/partitions.h"
 #include "net/loop.h"
 
 namespace kahuna::testing {
@@ -33,6 +34,9 @@ class Caller {
   Result<client::AddReply> add(std::string_view key, int64_t amount) {
     return wait<client::AddReply>(
         [&](auto done) { client::add(*client_, key, amount, std::nullopt, std::move(done)); });
+  }
+  Result<PartitionId> split_at(std::string_view key) {
+    return wait<PartitionId>([&](auto done) { client::split_at(*client_, key, std::move(done)); });
   }
 
  private:

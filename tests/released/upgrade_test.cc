@@ -91,20 +91,29 @@ class Upgrade : public ::testing::TestWithParam<std::string> {
            await_numbers((node + 2) % 3, "base", last);
   }
   Result<client::AddReply> add() { return caller_->add("upgrades", 1); }
+  static bool is_of_level_two() {
+    return std::ranges::count(releases_without_counters(), GetParam()) > 0;
+  }
   // Some server is of the release: additions are refused, unless the release knows them.
   void expect_old_level() {
     const Result<client::AddReply> added = add();
-    const std::vector<std::string> without = releases_without_counters();
-    if (std::find(without.begin(), without.end(), GetParam()) == without.end()) {
+    if (!is_of_level_two()) {
       EXPECT_TRUE(added) << added.error().text;
     } else {
       ASSERT_FALSE(added);
       EXPECT_EQ(added.error().code, ErrorCode::kVersion) << added.error().text;
+      const Result<PartitionId> split = caller_->split_at("upgrades");
+      ASSERT_FALSE(split);
+      EXPECT_EQ(split.error().code, ErrorCode::kVersion) << split.error().text;
     }
   }
   void expect_new_level_and_no_failure() {
     Result<client::AddReply> added = add();
     EXPECT_TRUE(await([&] { return added || (added = add()); })) << added.error().text;
+    // A split needs level 4.
+    Result<PartitionId> split = caller_->split_at("upgrades");
+    EXPECT_TRUE(await([&] { return split || (split = caller_->split_at("upgrades")); }))
+        << split.error().text;
     load_->run_for(500_ms);
     expect_right(cluster_, *load_);
     EXPECT_EQ(load_->failures() + load_->unknown(), 0u);
@@ -140,6 +149,38 @@ TEST_P(Upgrade, ThatIsHalfDoneServesTheEarlierRelease) {
   load_->run_for(1_s);
   ASSERT_TRUE(start(0, kahuna_binary(), 1)) << cluster_.log(0);
   ASSERT_TRUE(replace(2, 0)) << cluster_.log(2);
+  expect_new_level_and_no_failure();
+}
+
+TEST_P(Upgrade, ThatIsHalfDoneCanBeTakenBack) {
+  for (const size_t node : {0, 1}) ASSERT_TRUE(replace(node, 2)) << cluster_.log(node);
+  for (const size_t node : {0, 1})
+    ASSERT_TRUE(stop(node) && start(node, release_.binary(), 2)) << cluster_.log(node);
+  load_->run_for(500_ms);
+  expect_right(cluster_, *load_);
+  EXPECT_EQ(load_->failures() + load_->unknown(), 0u);
+}
+
+// After SIGTERM the store has the newer formats. After SIGKILL only the log may have them.
+TEST_P(Upgrade, ThatIsDoneRefusesADowngradeAndLosesNothing) {
+  if (!is_of_level_two()) GTEST_SKIP() << "this release may know the present level";
+  for (const size_t node : {0, 1, 2})
+    ASSERT_TRUE(replace(node, (node + 1) % 3)) << cluster_.log(node);
+  ASSERT_TRUE(await([&] { return add().has_value(); }));
+  for (const auto& [node, signal] : {std::pair{1, SIGTERM}, {2, SIGKILL}}) {
+    const auto ended = [&] { return !cluster_.process(node).running(); };
+    ASSERT_TRUE(await_numbers(node, "applied", settled(0, "commit")));
+    cluster_.signal(node, signal);
+    ASSERT_TRUE(await(ended));
+    cluster_.set_binary(release_.binary());
+    cluster_.start(node);
+    ASSERT_TRUE(await(ended)) << cluster_.log(node);
+    EXPECT_EQ(cluster_.process(node).wait(Duration()), 1) << cluster_.log(node);
+    EXPECT_TRUE(cluster_.log(node).contains("needs a newer version")) << cluster_.log(node);
+    ASSERT_TRUE(start(node, kahuna_binary(), 0)) << cluster_.log(node);
+  }
+  // Now the majority needs both directories that the release has opened.
+  ASSERT_TRUE(stop(0));
   expect_new_level_and_no_failure();
 }
 
