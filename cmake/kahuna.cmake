@@ -1,20 +1,25 @@
 # One function per kind of target, so that every folder's CMakeLists.txt only names what it may use.
 
 find_package(Boost 1.81 CONFIG REQUIRED COMPONENTS context)
-find_package(RocksDB CONFIG REQUIRED)
 find_package(FlatBuffers 2.0 CONFIG REQUIRED)
-find_package(GTest REQUIRED)
-find_package(rapidcheck CONFIG REQUIRED)
-find_package(benchmark REQUIRED)
-find_package(fmt REQUIRED)
 find_package(Threads REQUIRED)
 find_package(OpenSSL REQUIRED COMPONENTS Crypto SSL)
 find_package(PkgConfig REQUIRED)
 pkg_check_modules(uring REQUIRED IMPORTED_TARGET liburing)
-pkg_check_modules(edit REQUIRED IMPORTED_TARGET libedit)
-pkg_check_modules(nghttp2 REQUIRED IMPORTED_TARGET libnghttp2)
 find_library(ISAL_LIBRARY isal REQUIRED)
 find_library(XXHASH_LIBRARY xxhash REQUIRED)
+if(NOT KAHUNA_CLIENT_ONLY)
+  find_package(RocksDB CONFIG REQUIRED)
+  find_package(fmt REQUIRED)
+  pkg_check_modules(edit REQUIRED IMPORTED_TARGET libedit)
+  pkg_check_modules(nghttp2 REQUIRED IMPORTED_TARGET libnghttp2)
+  pkg_check_modules(systemd REQUIRED IMPORTED_TARGET libsystemd)
+endif()
+if(PROJECT_IS_TOP_LEVEL)
+  find_package(GTest REQUIRED)
+  find_package(rapidcheck CONFIG REQUIRED)
+  find_package(benchmark REQUIRED)
+endif()
 
 find_program(CCACHE ccache)
 if(CCACHE AND NOT CMAKE_CXX_COMPILER_LAUNCHER)
@@ -64,13 +69,15 @@ endif()
 file(WRITE ${PROJECT_BINARY_DIR}/precompiled.cc "")
 add_library(kahuna_precompiled OBJECT ${PROJECT_BINARY_DIR}/precompiled.cc)
 target_precompile_headers(kahuna_precompiled PRIVATE ${PROJECT_SOURCE_DIR}/cmake/precompiled.h)
-add_library(kahuna_precompiled_tests OBJECT ${PROJECT_BINARY_DIR}/precompiled.cc)
-target_precompile_headers(kahuna_precompiled_tests PRIVATE ${PROJECT_SOURCE_DIR}/cmake/precompiled_tests.h)
-target_link_libraries(kahuna_precompiled_tests PRIVATE GTest::gtest rapidcheck rapidcheck_gtest)
-# Tests spend their time in the product; optimising them takes the compiler longer than it saves. What
-# GoogleTest's macros expand to is warned of when they come precompiled.
-set(KAHUNA_TEST_OPTIONS -O0 -Wno-dangling-else)
-target_compile_options(kahuna_precompiled_tests PRIVATE ${KAHUNA_TEST_OPTIONS})
+if(PROJECT_IS_TOP_LEVEL)
+  add_library(kahuna_precompiled_tests OBJECT ${PROJECT_BINARY_DIR}/precompiled.cc)
+  target_precompile_headers(kahuna_precompiled_tests PRIVATE ${PROJECT_SOURCE_DIR}/cmake/precompiled_tests.h)
+  target_link_libraries(kahuna_precompiled_tests PRIVATE GTest::gtest rapidcheck rapidcheck_gtest)
+  # Tests spend their time in the product; optimising them takes the compiler longer than it saves. What
+  # GoogleTest's macros expand to is warned of when they come precompiled.
+  set(KAHUNA_TEST_OPTIONS -O0 -Wno-dangling-else)
+  target_compile_options(kahuna_precompiled_tests PRIVATE ${KAHUNA_TEST_OPTIONS})
+endif()
 
 # kahuna_compile_together(target [ALONE a.cc …]): the compiler reads some eight sources of a folder as one unit, since
 # their common headers cost it more than they do. The first word of a file's name picks its unit, so a new file seldom

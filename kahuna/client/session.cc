@@ -80,7 +80,9 @@ void Session::connected(Result<std::unique_ptr<Stream>> stream) {
   if (Result<> sent = connection_->send(codec::FrameKind::kHello, hello); !sent) {
     return lose(sent.error());
   }
-  greeting_timer_ = host_.clock->call_at(host_.clock->now() + options_.connect_timeout, [this] {
+  // Handshakes queue up when many clients connect at once. Giving up early would add to the queue.
+  const Duration patience = options_.connect_timeout * (options_.tls ? 3 : 1);
+  greeting_timer_ = host_.clock->call_at(host_.clock->now() + patience, [this] {
     greeting_timer_ = 0;
     SOMETIMES(client_greeting_unanswered);
     lose(Error(ErrorCode::kTimeout, to_string(address_) + " accepted but did not answer"));

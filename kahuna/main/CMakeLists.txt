@@ -5,6 +5,7 @@ if(sources)
   target_include_directories(kahuna PRIVATE ${PROJECT_SOURCE_DIR})
   target_link_libraries(kahuna PRIVATE kahuna_cli kahuna_console kahuna_sim kahuna_gateway kahuna_node kahuna_client kahuna_net kahuna_engine
     kahuna_journal kahuna_partition kahuna_raft kahuna_access kahuna_schemas kahuna_codec kahuna_runtime fmt::fmt Threads::Threads)
+  target_link_libraries(kahuna PRIVATE PkgConfig::systemd)
   # RocksDB's three hidden sources of threads and entropy are replaced by our own symbols (engine/).
   target_link_options(kahuna PRIVATE -rdynamic)
   target_precompile_headers(kahuna REUSE_FROM kahuna_precompiled)

@@ -1,5 +1,6 @@
 #include "kahuna/main/server.h"
 
+#include <systemd/sd-daemon.h>
 #include <unistd.h>
 
 #include <algorithm>
@@ -161,6 +162,12 @@ void start_again() {
   execv("/proc/self/exe", pointers.data());
 }
 
+// Sends lines of sd_notify(3). It does nothing unless systemd has set NOTIFY_SOCKET. The variable
+// stays set for start_again().
+void tell_systemd(const char* lines) {
+  sd_notify(0, lines);
+}
+
 class Server {
  public:
   Server(LoopWorld& world, std::span<const std::unique_ptr<net::Loop>> others,
@@ -244,6 +251,7 @@ class Server {
     });
     LoopThreads threads(others_);
     threads.start(*node_);
+    tell_systemd("STATUS=recovering, or waiting for other nodes");
     await_boot();
     world_.run();
     world_.host().clock->cancel(boot_timer_);
@@ -275,6 +283,7 @@ class Server {
       return world_.stop();
     }
     stopping_ = true;
+    tell_systemd("STOPPING=1\nSTATUS=handing partitions over");
     log_.info("stopping", {{"signal", std::to_string(number)}});
     node_->shut_down([this] { world_.stop(); });
   }
@@ -283,6 +292,7 @@ class Server {
   void await_boot() {
     if (stopping_) return;
     if (node_->booted()) {
+      tell_systemd("READY=1\nSTATUS=running");
       return log_.info("serving", {{"name", options_.name},
                                    {"address", to_string(node_->address())},
                                    {"node", std::to_string(node_->id().value())}});

@@ -1,11 +1,26 @@
 #include <gtest/gtest.h>
 
 #include "kahuna/gateway/redis/server.h"
+#include "kahuna/node/gate/gate.h"
 #include "tests/gateway/http_world.h"
 #include "tests/node/txn_node.h"
 
 namespace kahuna::gateway::redis {
 namespace {
+
+struct EmptyMeta final : node::Meta {
+  partition::StateMachine* state() const override { return nullptr; }
+  void failed(const Error&) override {}
+  bool leads() const override { return false; }
+  void visit_unapplied(const std::function<void(const raft::Entry&)>&) const override {}
+  Result<> propose(partition::Command, node::Partitions::Written) override { return {}; }
+  Watermark watermark() const override { return {}; }
+};
+
+// No password is checked without users.
+struct UnusedOffload final : Offload {
+  void run(Callback<void()>, Callback<void()>) override { ADD_FAILURE(); }
+};
 
 struct RedisPatience : ::testing::Test {
   static constexpr std::string_view kLate =
@@ -26,6 +41,11 @@ struct RedisPatience : ::testing::Test {
   const Address address{"node", 2074};
   testing::MemoryHost host;
   node_test::TxnNode behind;
+  EmptyMeta meta;
+  UnusedOffload offload;
+  Host of_gate{.clock = &host, .offload = &offload};
+  const node::Security no_users{};
+  node::Gate gate{of_gate, no_users, meta, behind.service(), {}};
   Fibers fibers{host, host};
   std::unique_ptr<node::Front> front =
       *open_redis(address, {.memory_bytes_max = 1'000})(host.host(), fibers, behind.service());

@@ -24,7 +24,7 @@ VERBS = {
              "watch app/k --count 1 --from w2", "watch app/ --prefix --count 1 --from w2", "run - < get `app/k`",
              "run - < get by bucket app", 'run - < scan by prefix "app/"'],
     "admin": ["unlock app/l --force", "seq alter app/s --max 9999", "seq delete app/s"],
-    "all": ["list", "list app", "locks", "list __kahuna:", "hold h", "txn < \nput app/k 1\nput other 1\n", "move-leader 1 n1",
+    "all": ["list", "list app", "locks", "list __kahuna:", "hold h", "txn < \nput app/k 1\nput other 1\n", "move-leader 1 n1", "split app/k", "merge 2", "drain n1", "partitions",
             'txn < value("other") = "1"\n\nget app/k\n',
             "scrub --node n0", "members promote n1", "user list", "role list", "role add new", "user add new --no-password"],
 }
@@ -185,7 +185,7 @@ class Rights(Secured):
             self.assertEqual(self.kahuna(user, "status").returncode, REFUSED)
 
     def test_operators_and_the_anonymous_role(self):
-        for path in "/", "/metrics", "/dashboard/summary", "/v1/cluster/membership":
+        for path in "/", "/metrics", "/dashboard/summary", "/v1/cluster/membership", "/v1/cluster/placement":
             refusal, page = (self.open(user, "GET", path, None, {"accept": "text/html"}) for user in (None, "reader"))
             self.assertEqual((refusal.status, refusal.headers["www-authenticate"][:5], page.status), (401, "Basic", 200))
         for path in "/livez", "/readyz", "/":

@@ -211,6 +211,17 @@ class Guarded final : public Operations {
     return admission_->passes(admission_->caller->may_enter()) ? its_->find_routing(space)
                                                                : Routing();
   }
+  // Boundaries of partitions show names of keys.
+  Result<placement::Survey> survey(Suspend s) override {
+    const Result<> judgement = caller(s).may_all(Right::kRead, "");
+    if (!admission_->passes(judgement)) return fail(judgement.error());
+    return its_->survey(s);
+  }
+  Result<> wish(Suspend s, const std::string& wish) override {
+    const Result<> judgement = caller(s).may_administer(access::shown(wish));
+    if (!admission_->passes(judgement)) return fail(judgement.error());
+    return its_->wish(s, wish);
+  }
   std::string status(Suspend s) override {
     return admission_->passes(caller(s).may_enter()) ? its_->status(s) : "{}";
   }

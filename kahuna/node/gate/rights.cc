@@ -182,7 +182,9 @@ Result<> judge_rights(Caller& caller, const Request& request) {
   if (kind == kStatusRequest || kind == kTimestampRequest || (kind == kScrubRequest && key.empty()))
     return caller.may_enter();
   if (kind == kScriptRequest) return caller.may_somewhere(access::Right::kRead);
-  if (kind == kHoldRequest) return caller.may_all(access::Right::kRead, "");
+  if (kind == kWishRequest) return caller.may_administer(access::shown(key));
+  if (kind == kHoldRequest || kind == kSurveyRequest)
+    return caller.may_all(access::Right::kRead, "");
   if (kind == kListRequest) return rights::on_listing(caller, request);
   if (kind == kWatchRequest) return rights::on_watch(caller, request);
   if (kind == kMembersRequest) return rights::on_members(caller, request);

@@ -1,0 +1,20 @@
+# CPack runs this script on the staged files. It adds those that `cmake --install` must not put on a machine.
+set(staged ${CPACK_TEMPORARY_DIRECTORY})
+file(COPY ${CMAKE_CURRENT_LIST_DIR}/kahuna.service DESTINATION ${staged}/program/lib/systemd/system)
+file(COPY ${CMAKE_CURRENT_LIST_DIR}/kahuna.toml DESTINATION ${staged}/program/etc/kahuna)
+
+string(TIMESTAMP date "%a, %d %b %Y %H:%M:%S +0000" UTC)
+foreach(doc program/usr/share/doc/kahuna library/usr/share/doc/libkahuna-dev)
+  file(WRITE ${staged}/${doc}/changelog "kahuna (${CPACK_DEBIAN_PACKAGE_VERSION}) bookworm; urgency=medium
+
+  * Built from the source tree, whose git log lists the changes.
+
+ -- ${CPACK_DEBIAN_PACKAGE_MAINTAINER}  ${date}\n")
+  execute_process(COMMAND gzip -9n ${staged}/${doc}/changelog COMMAND_ERROR_IS_FATAL ANY)
+endforeach()
+
+# CPACK_STRIP_FILES leaves static libraries alone, and debug information is most of their size.
+file(GLOB_RECURSE archives ${staged}/library/*.a)
+execute_process(COMMAND strip --strip-debug --remove-section=.comment ${archives} COMMAND_ERROR_IS_FATAL ANY)
+# The builder's umask must not reach the package.
+execute_process(COMMAND chmod -R u=rwX,go=rX ${staged} COMMAND_ERROR_IS_FATAL ANY)

@@ -1,0 +1,113 @@
+# Three nodes in the current namespace. Set `image` to your copy of the image first (docs/install.md).
+
+# Gives each node a lasting name. Founders must find each other before any of them is ready.
+apiVersion: v1
+kind: Service
+metadata:
+  name: kahuna-nodes
+spec:
+  clusterIP: None
+  publishNotReadyAddresses: true
+  selector: {app.kubernetes.io/name: kahuna}
+  ports:
+    - {name: native, port: 2073}
+---
+# Leads clients to the nodes that are ready.
+apiVersion: v1
+kind: Service
+metadata:
+  name: kahuna
+spec:
+  selector: {app.kubernetes.io/name: kahuna}
+  ports:
+    - {name: native, port: 2073}
+    - {name: http, port: 8081}
+---
+apiVersion: policy/v1
+kind: PodDisruptionBudget
+metadata:
+  name: kahuna
+spec:
+  maxUnavailable: 1
+  selector:
+    matchLabels: {app.kubernetes.io/name: kahuna}
+---
+apiVersion: apps/v1
+kind: StatefulSet
+metadata:
+  name: kahuna
+spec:
+  serviceName: kahuna-nodes
+  replicas: 3
+  # No node becomes ready alone. Updates still replace one pod at a time.
+  podManagementPolicy: Parallel
+  minReadySeconds: 10
+  selector:
+    matchLabels: {app.kubernetes.io/name: kahuna}
+  template:
+    metadata:
+      labels: {app.kubernetes.io/name: kahuna}
+    spec:
+      # Service links would add KAHUNA_* variables, the prefix of the server's settings.
+      enableServiceLinks: false
+      automountServiceAccountToken: false
+      terminationGracePeriodSeconds: 90
+      nodeSelector: {kubernetes.io/arch: amd64}
+      securityContext:
+        runAsNonRoot: true
+        fsGroup: 10001
+        fsGroupChangePolicy: OnRootMismatch
+        seccompProfile: {type: RuntimeDefault}
+      affinity:
+        podAntiAffinity:
+          preferredDuringSchedulingIgnoredDuringExecution:
+            - weight: 100
+              podAffinityTerm:
+                topologyKey: kubernetes.io/hostname
+                labelSelector:
+                  matchLabels: {app.kubernetes.io/name: kahuna}
+      containers:
+        - name: kahuna
+          image: kahuna:local
+          args: [server]
+          env:
+            - name: KAHUNA_NAME
+              valueFrom:
+                fieldRef: {fieldPath: metadata.name}
+            - name: NAMESPACE
+              valueFrom:
+                fieldRef: {fieldPath: metadata.namespace}
+            - name: DOMAIN
+              value: kahuna-nodes.$(NAMESPACE).svc
+            - name: KAHUNA_FOUNDERS
+              value: kahuna-0=kahuna-0.$(DOMAIN):2073,kahuna-1=kahuna-1.$(DOMAIN):2073,kahuna-2=kahuna-2.$(DOMAIN):2073
+          ports:
+            - {name: native, containerPort: 2073}
+            - {name: http, containerPort: 8081}
+          startupProbe:
+            httpGet: {path: /livez, port: http}
+            periodSeconds: 5
+            failureThreshold: 360
+          livenessProbe:
+            httpGet: {path: /livez, port: http}
+            timeoutSeconds: 5
+            failureThreshold: 6
+          readinessProbe:
+            httpGet: {path: /readyz, port: http}
+            periodSeconds: 5
+            timeoutSeconds: 5
+          resources:
+            requests: {cpu: 500m, memory: 1Gi}
+          securityContext:
+            allowPrivilegeEscalation: false
+            readOnlyRootFilesystem: true
+            capabilities: {drop: [ALL]}
+          volumeMounts:
+            - {name: data, mountPath: /var/lib/kahuna}
+  volumeClaimTemplates:
+    - metadata:
+        name: data
+      spec:
+        accessModes: [ReadWriteOnce]
+        resources:
+          requests: {storage: 10Gi}

@@ -1,0 +1,49 @@
+#!/usr/bin/python3 -B
+"""Installs the library, builds and runs the examples against it, and configures the project that uses FetchContent."""
+import re
+import shutil
+
+from steps import BUILD, PLACE, SOURCE, free_ports, run, start, until_success
+
+
+def check_installed():
+    # The installation must work in another place than the one that it was made for.
+    run("cmake", "--install", BUILD, "--component", "library", "--prefix", PLACE / "first")
+    prefix, built = (PLACE / "first").rename(PLACE / "moved prefix"), PLACE / "examples"
+    run("cmake", "-GNinja", "-S", prefix / "share/doc/libkahuna-dev/examples", "-B", built, f"-DCMAKE_PREFIX_PATH={prefix}")
+    assert f"{SOURCE}/" not in (built / "build.ninja").read_text()
+    run("ninja", "-C", built, "-j2")
+
+    assert run(built / "state_machine") == "".join(f"replica {i}: words outlive leaders\n" for i in (1, 2, 3))
+    assert run(built / "protocol") == "100 seeds pass\n"
+    assert re.fullmatch(r"seed \d+ fails: paid 20, booked 2[1-9]\n", run(built / "protocol", "--no-deduplication", status=1))
+    address = f"127.0.0.1:{free_ports(1)[0]}"
+    for number in (1, 2):
+        assert run(built / "embedded_node", PLACE / "data", address) == f"start number {number}\n"
+    start(BUILD / "bin/kahuna", "server", "--name", "embedded", "--data", PLACE / "data", "--listen", address)
+    until_success(BUILD / "bin/kahuna", "get", "starts", "--endpoints", address)
+    assert re.fullmatch(r"fencing token \d+\nhello from C\+\+\n", run(built / "client", address))
+    run(built / "embedded_node", PLACE / "other", address, status=1)  # the port is taken
+
+
+def check_fetched():
+    # A repository of its own has the changes that are not committed yet, too.
+    repository, built = PLACE / "repository", PLACE / "fetched"
+    for folder in ("cmake", "schemas", "runtime", "net", "kahuna", "sim"):
+        shutil.copytree(SOURCE / folder, repository / folder)
+    shutil.copy(SOURCE / "CMakeLists.txt", repository)
+    for words in ("init -b main", "add .", "-c user.name=test -c user.email=test@example.org commit --no-gpg-sign -m all"):
+        run("git", *words.split(), cwd=repository)
+    configure = ["cmake", "-GNinja", "-S", SOURCE / "examples/fetch", "-B", built, f"-DKAHUNA_REPOSITORY=file://{repository}",
+                 "-DKAHUNA_COMMIT=main", "-DCMAKE_DISABLE_FIND_PACKAGE_GTest=ON"]
+    run(*configure, "-DCMAKE_DISABLE_FIND_PACKAGE_RocksDB=ON")
+    commands = run("ninja", "-C", built, "-t", "commands")
+    libraries = set(re.findall(r"libkahuna_(\w+)\.a", commands))
+    assert "client" in libraries and not libraries & {"engine", "journal", "node", "gateway", "sim", "cli"}, libraries
+    assert "-lkahuna" not in commands, "the client links a library that KAHUNA_CLIENT_ONLY leaves out"
+    run(*configure, "-DCMAKE_DISABLE_FIND_PACKAGE_RocksDB=OFF", "-DKAHUNA_CLIENT_ONLY=OFF")
+    assert "libkahuna_sim.a" in run("ninja", "-C", built, "-t", "commands", "kahuna_sim")
+
+
+check_installed()
+check_fetched()
