@@ -1,4 +1,4 @@
-// The inside of a StateMachine. Included by state_machine.cc and state_reshape.cc only.
+// The inside of a StateMachine. Included by state_machine.cc, state_reshape.cc and commands/dump.cc only.
 #pragma once
 
 #include <deque>

@@ -210,6 +210,8 @@ struct Reshaped {
   std::vector<std::string> ephemeral = {};  // split: the half that both sides take over
 };
 
+struct DumpAsk;
+struct DumpPage;
 struct ListRequest;
 struct ListPage;
 
@@ -360,6 +362,7 @@ class StateMachine {
  private:
   struct State;
   class Applying;
+  friend Result<DumpPage> dump_page(StateMachine& machine, const DumpAsk& ask, Timestamp at);
   explicit StateMachine(std::unique_ptr<State> state);
   std::unique_ptr<State> state_;
 };

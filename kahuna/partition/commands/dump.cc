@@ -12,14 +12,6 @@
 namespace kahuna::partition {
 namespace {
 
-// An explicit instantiation may name a private member.
-auto& inside_of(StateMachine& machine);
-template <auto kMember>
-struct Inside {
-  friend auto& inside_of(StateMachine& machine) { return *(machine.*kMember); }
-};
-template struct Inside<&StateMachine::state_>;
-
 // kahuna/node/gate/directory.cc and kahuna/node/registry.cc
 constexpr std::string_view kDumpedUsersKey = "__kahuna:users",
                            kDumpedFoundingKey = "__kahuna:founding";
@@ -144,7 +136,7 @@ Result<DumpPage::Records> DumpPage::records() const {
 }
 
 Result<DumpPage> dump_page(StateMachine& machine, const DumpAsk& ask, Timestamp at) {
-  auto& state = inside_of(machine);
+  auto& state = *machine.state_;
   DumpPage page{.from = ask.from,
                 .next = state.descriptor.end,
                 .is_whole = !ask.since || state.purged > ask.since,
