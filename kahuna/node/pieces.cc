@@ -4,8 +4,8 @@
 #include <memory>
 #include <utility>
 
-#include "kahuna/partition/dump.h"
 #include "kahuna/partition/commands/commands.h"
+#include "kahuna/partition/dump.h"
 #include "kahuna/partition/scan.h"
 #include "runtime/probe.h"
 #include "schemas/body.h"

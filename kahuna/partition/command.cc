@@ -2,6 +2,7 @@
 
 #include "kahuna/partition/kinds.h"
 #include "kahuna/partition/position.h"
+#include "kahuna/partition/reshape.h"
 #include "runtime/check.h"
 #include "schemas/command_generated.h"
 #include "schemas/tables.h"
@@ -31,7 +32,12 @@ Result<> validate_view(const CommandView& command, SemanticLevel level) {
   };
   // Of a transaction several values are in the body.
   const size_t values_max = kind->judges_itself ? 2 * kValueBytesMax : kValueBytesMax;
-  if (command.value.size() + command.body.size() > values_max) return too_large("value");
+  // The options of a put take the room of an absent comparand, so that the largest value may expire too.
+  constexpr size_t kOptionsBytesMax = 1024;
+  const bool body_is_free = level >= kReshapeLevel && command.kind == kPut && !command.if_value &&
+                            command.body.size() <= kOptionsBytesMax;
+  if (command.value.size() + (body_is_free ? 0 : command.body.size()) > values_max)
+    return too_large("value");
   if (command.if_value && command.if_value->size() > kValueBytesMax) return too_large("if_value");
   if (kind->validate) RETURN_IF_ERROR(kind->validate(command));
   const bool has_id = command.operation.client != 0 && command.operation.sequence != 0;

@@ -3,6 +3,9 @@
 #include <gtest/gtest.h>
 #include <rapidcheck/gtest.h>
 
+#include "kahuna/partition/kinds.h"
+#include "schemas/body.h"
+#include "schemas/keys_generated.h"
 #include "tests/partition/replica.h"
 
 namespace kahuna::partition {
@@ -89,6 +92,16 @@ ErrorCode refusal(const Command& command) {
   EXPECT_FALSE(valid.has_value());
   EXPECT_FALSE(decoded.has_value());
   return valid.error().code;
+}
+
+TEST(CommandValidation, TakesTheLargestValueWithATimeToLive) {
+  Command put = set_command("k", std::string(kValueBytesMax, 'v'), 1);
+  put.kind = kPut;
+  put.body = make_body([](auto& builder) { return keys::CreatePut(builder, 1000); });
+  EXPECT_TRUE(validate(put).has_value());
+  EXPECT_FALSE(read_command(encode(put).view(), SemanticLevel(3))) << "as older replicas judge it";
+  put.value += 'v';
+  EXPECT_EQ(refusal(put), ErrorCode::kTooLarge);
 }
 
 TEST(CommandValidation, NamesEachLimit) {
