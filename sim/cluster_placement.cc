@@ -39,6 +39,11 @@ bool Cluster::is_as_wanted(PartitionId id, const std::vector<NodeId>& named) con
     if ((slot.lost || slot.frozen) && (named.empty() || is_named(slot)) &&
         !members.votes({slot.id, 1}))
       return true;
+  // A machine that has lost its directory has another id than the member that it was.
+  const auto is_lost = [&](NodeId node) {
+    return std::ranges::count(slots_, node, &Slot::id) == 0;
+  };
+  if (std::ranges::any_of(slots_, &Slot::lost) && std::ranges::any_of(named, is_lost)) return true;
   size_t found = 0;
   for (const Slot& slot : slots_) {
     if (slot.vacant) continue;

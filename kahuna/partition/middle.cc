@@ -25,8 +25,11 @@ std::string half_way(std::string_view low, std::string_view high) {
   return std::min(text, std::string(high));
 }
 
+// Before the key to which the record at that position belongs.
 std::string boundary_at(std::string_view position) {
-  const std::string_view before = position.substr(0, position.size() - 2);
+  size_t end = space_start(position).size();
+  while (end + 1 < position.size() && (position[end] != '\0' || position[end + 1] == '\xff')) ++end;
+  const std::string_view before = position.substr(0, end);
   return std::string(is_boundary(before) ? before : space_start(position));
 }
 

@@ -106,9 +106,12 @@ std::string next_space_start(std::string_view boundary) {
 
 bool is_boundary(std::string_view position) {
   if (position.size() < kPrefixBytes || !position.starts_with(user_positions())) return false;
-  // Leases lie under a first byte 00. The end of a position inside a boundary would part the versions of a key.
+  // Leases lie under a first byte 00. Any other 00 that is no escape ends a key, and the key's versions and a
+  // sequence's idempotency records follow there.
   const std::string_view key = position.substr(kPrefixBytes);
-  return !key.starts_with('\0') && key.find(std::string_view("\x00\x01", 2)) == std::string_view::npos;
+  for (size_t i = 0; i < key.size(); ++i)
+    if (key[i] == '\0' && (i == 0 || i + 1 == key.size() || key[i + 1] != '\xff')) return false;
+  return true;
 }
 
 std::string boundary_before(std::string_view key) {

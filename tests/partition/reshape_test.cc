@@ -140,6 +140,13 @@ TEST_F(Reshapes, MiddleOfOneBucketHalvesItsKeys) {
   EXPECT_LE(at, boundary_before("users/1102"));
 }
 
+TEST(Boundaries, KeepASequenceWithItsIdempotencyRecords) {
+  const std::string sequence = boundary_before("__kahuna:~seq:shop/orders");
+  EXPECT_TRUE(is_boundary(sequence));
+  EXPECT_FALSE(is_boundary(sequence + std::string("\0\3word", 6)));
+  EXPECT_TRUE(is_boundary(boundary_before(std::string("a/b\0c", 5))));
+}
+
 TEST(MiddleOfLoad, KeepsBucketsWholeAndLeavesAHotKeyAlone) {
   std::vector<std::string> keys(20, "hot/key");
   keys.emplace_back("hot/other");

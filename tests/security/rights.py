@@ -24,7 +24,7 @@ VERBS = {
              "watch app/k --count 1 --from w2", "watch app/ --prefix --count 1 --from w2", "run - < get `app/k`",
              "run - < get by bucket app", 'run - < scan by prefix "app/"'],
     "admin": ["unlock app/l --force", "seq alter app/s --max 9999", "seq delete app/s"],
-    "all": ["list", "list app", "locks", "list __kahuna:", "hold h", "txn < \nput app/k 1\nput other 1\n", "move-leader 1 n1", "split app/k", "merge 2", "drain n1", "partitions",
+    "all": ["list", "list app", "locks", "list __kahuna:", "hold h", "txn < \nput app/k 1\nput other 1\n", "move-leader 1 n1", "split app/k", "drain n1 --undo", "partitions replicas 3", "partitions",
             'txn < value("other") = "1"\n\nget app/k\n',
             "scrub --node n0", "members promote n1", "user list", "role list", "role add new", "user add new --no-password"],
 }
@@ -74,6 +74,9 @@ class Rights(Secured):
         response = self.open(*request)
         self.assertIn(response.status, (200, 403))
         return response.status == 403 and b"lacks the right" in response.read()
+
+    def test_placement_needs_the_right_to_read_all(self):
+        self.check("all", "placement", lambda user: self.route_is_refused(user, "GET", "/v1/cluster/placement"))
 
     def test_verbs(self):
         for right, lines in VERBS.items():
@@ -185,7 +188,7 @@ class Rights(Secured):
             self.assertEqual(self.kahuna(user, "status").returncode, REFUSED)
 
     def test_operators_and_the_anonymous_role(self):
-        for path in "/", "/metrics", "/dashboard/summary", "/v1/cluster/membership", "/v1/cluster/placement":
+        for path in "/", "/metrics", "/dashboard/summary", "/v1/cluster/membership":
             refusal, page = (self.open(user, "GET", path, None, {"accept": "text/html"}) for user in (None, "reader"))
             self.assertEqual((refusal.status, refusal.headers["www-authenticate"][:5], page.status), (401, "Basic", 200))
         for path in "/livez", "/readyz", "/":

@@ -73,8 +73,8 @@ TEST(Runner, RefusesAClusterThatCannotBe) {
     return report ? "" : report.error().text;
   };
   for (const char* scenario : {"", "H-R4"}) {
-    EXPECT_EQ(refusal(scenario, "nodes", "0"), "nodes must be 1..9, not 0");
-    EXPECT_EQ(refusal(scenario, "nodes", "10"), "nodes must be 1..9, not 10");
+    EXPECT_EQ(refusal(scenario, "nodes", "0"), "nodes must be 1..25, not 0");
+    EXPECT_EQ(refusal(scenario, "nodes", "26"), "nodes must be 1..25, not 26");
     EXPECT_EQ(refusal(scenario, "groups", "0"), "groups must be 1..16384, not 0");
     EXPECT_EQ(refusal(scenario, "groups", "16385"), "groups must be 1..16384, not 16385");
     EXPECT_EQ(refusal(scenario, "loops", "65"), "loops must be 1..64, not 65");
