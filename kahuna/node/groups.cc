@@ -559,6 +559,9 @@ bool Groups::apply_one(Group& group, const raft::Entry& entry) {
       answers_.back().reply.body = refused_body(reply->body, entry.payload.view());
     group.writes.pop_front();
   }
+  // Such an entry announces a split (begin_reshape).
+  if (entry.kind == raft::EntryKind::kNoop && entry.level >= partition::kReshapeLevel)
+    save_first(group);
   reshaped(group, generation, was_frozen);
   tell_applied(group, entry);
   return true;

@@ -109,6 +109,7 @@ struct Groups::Group {
     Token token = 0;
     bool saves = true;  // the state is being saved first
     Index at = {};      // of its entry, once it is proposed
+    bool waits = false;  // for the other replicas to save their states
   };
   std::optional<Reshaping> reshaping;
   std::optional<partition::Reshaped> unborn;  // a split that the engine does not have yet

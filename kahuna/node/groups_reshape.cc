@@ -13,6 +13,10 @@ namespace kahuna::node {
 
 namespace {
 
+// With more unsaved entries, all replicas save their states so long before a split.
+constexpr size_t kUnsavedAtASplitMax = 256;
+constexpr Duration kSplitNotice = Duration::millis(250);
+
 // None: the entry is no split.
 PartitionId child_in(const raft::Entry* entry) {
   if (!entry || entry->kind != raft::EntryKind::kCommand) return {};
@@ -55,6 +59,24 @@ Result<> Groups::begin_reshape(Group& group, const partition::Command& command, 
     return fail(ErrorCode::kUnavailable, "the partition is being split or merged already");
   group.reshaping = {command, token};
   save_first(group);
+  if (command.kind != partition::kSplit || group.state.unsaved_entries() <= kUnsavedAtASplitMax)
+    return {};
+  // The child needs a majority, so its first answer would wait for the followers' engines.
+  SOMETIMES(split_is_announced);
+  const auto announce = [this, &group] {
+    (void)group.replica.propose(host_.clock->now(), raft::EntryKind::kNoop, {},
+                                partition::kReshapeLevel);
+    touch(group);
+  };
+  announce();
+  group.reshaping->waits = true;
+  host_.clock->call_at(host_.clock->now() + kSplitNotice, guarded([this, &group, token, announce] {
+                         if (stopped_ || !group.reshaping || group.reshaping->token != token)
+                           return;
+                         group.reshaping->waits = false;
+                         announce();
+                         save_first(group);
+                       }));
   return {};
 }
 
@@ -191,7 +213,8 @@ void Groups::reshape_saved(Group& group) {
   }
   if (leads && group.state.is_frozen()) tell_frozen(group);
   const bool saves_again = std::ranges::find(save_first_, &group) != save_first_.end();
-  if (group.reshaping && group.reshaping->saves && !saves_again) go_on_reshaping(group);
+  if (group.reshaping && group.reshaping->saves && !group.reshaping->waits && !saves_again)
+    go_on_reshaping(group);
 }
 
 // --- news for the home loop ---
