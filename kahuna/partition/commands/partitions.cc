@@ -1,4 +1,5 @@
 // Splits and merges (partition/reshape.h). They change the state machine itself: state_reshape.cc.
+#include "kahuna/partition/change.h"
 #include "kahuna/partition/commands/commands.h"
 #include "kahuna/partition/position.h"
 #include "kahuna/partition/reshape.h"
