@@ -64,6 +64,15 @@ void Replica::settle_configuration(Time now) {
   if (MUTANT(configuration_from_commit)) adopt_configuration(now);
   if (configuration().joint()) {
     if (!can_serve() || has_told()) return;
+    // A new voter may have given up its state for a snapshot since it was promoted. Until one of the new voters
+    // has a state, only the outgoing ones can lead.
+    const auto can_lead = [this](ReplicaId voter) {
+      const Progress& peer = progress_[slot_of(voter)];
+      return voter == self_ || (peer.has_state() && peer.match() >= configurations_.index());
+    };
+    if (std::ranges::none_of(configuration().voters, can_lead) &&
+        !MUTANT(members_step_into_the_stateless))
+      return;
     SOMETIMES(raft_leaves_joint);
     append_configuration(now, configuration().left());
     if (members_.votes(self_slot_)) return;
