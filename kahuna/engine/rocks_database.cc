@@ -8,6 +8,7 @@
 #include <chrono>
 #include <utility>
 
+#include "kahuna/engine/rocks_names.h"
 #include "kahuna/engine/rocks_reads.h"
 #include "kahuna/engine/rocks_writes.h"
 #include "runtime/check.h"
@@ -56,7 +57,8 @@ RocksDatabase::RocksDatabase(RocksOptions options, std::string path, RandomStrea
     : options_(std::move(options)), path_(std::move(path)) {
   if (!options_.simulated) {
     machine_env_ = rocksdb::NewCompositeEnv(
-        with_quotas_as_full_disks(with_persistent_reads(rocksdb::FileSystem::Default())));
+        with_ordered_names(
+            with_quotas_as_full_disks(with_persistent_reads(rocksdb::FileSystem::Default()))));
     return;
   }
   entropy_.emplace(random);

@@ -107,6 +107,9 @@ rocksdb::Options rocks_settings(const RocksOptions& options, rocksdb::Env* env,
   o.stats_persist_period_sec = 0;
   o.db_host_id = "";
   o.paranoid_checks = true;
+  // Each change of the set of tables writes a new manifest. An append that a power loss or a write
+  // error tears would look like damage to the whole store.
+  o.max_manifest_file_size = 1;
 
   // One writer; every memtable reaches the disk only by flushes.
   o.allow_concurrent_memtable_write = false;

@@ -1,5 +1,6 @@
 #include "kahuna/engine/rocks_sim_env.h"
 
+#include "kahuna/engine/rocks_names.h"
 #include "kahuna/engine/rocks_reads.h"
 #include "kahuna/engine/rocks_sim_files.h"
 #include "runtime/check.h"
@@ -10,7 +11,8 @@ using rocksdb::EnvOptions;
 using rocksdb::Status;
 
 RocksSimEnv::RocksSimEnv(SyncFileSystem& files, Callback<void()> on_queued)
-    : Env(with_persistent_reads(make_rocks_files(files)), std::make_shared<RocksSimClock>(files)),
+    : Env(with_ordered_names(with_persistent_reads(make_rocks_files(files))),
+          std::make_shared<RocksSimClock>(files)),
       files_(files),
       on_queued_(std::move(on_queued)),
       legacy_(rocksdb::NewCompositeEnv(GetFileSystem())) {}

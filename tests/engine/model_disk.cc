@@ -99,6 +99,11 @@ Result<> ModelDisk::append(Inode& inode, ByteView bytes, uint64_t offset) {
     --pass_appends;
   } else if (fail_appends > 0) {
     --fail_appends;
+    if (tears && !bytes.empty()) {
+      write(inode, bytes, offset);
+      inode.bytes[offset + bytes.size() - 1] ^= 1;
+      return fail(ErrorCode::kIo, "the write failed");
+    }
     write(inode, bytes.first(bytes.size() / 2), offset);
     return fail(ErrorCode::kNoSpace, "the disk is full");
   }
@@ -189,6 +194,9 @@ Result<> ModelDisk::rename(std::string_view from, std::string_view to) {
   auto at = names_.find(from);
   if (at == names_.end()) return missing(from);
   trace.add(as_bytes(to));
+  for (const auto& [name, file] : names_)
+    hasty_renames +=
+        to.ends_with("CURRENT") && name.contains("MANIFEST") && !durable_names_.contains(name);
   InodeRef inode = at->second;
   names_.erase(at);
   names_.insert_or_assign(std::string(to), inode);

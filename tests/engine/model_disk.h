@@ -34,6 +34,8 @@ class ModelDisk final : public Disk, public SyncFileSystem {
   int fail_syncs = 0;           // so many syncs fail, from now
   int pass_appends = 0;         // so many appends or writes succeed before
   int fail_appends = 0;         // ... so many fail with kNoSpace, half done
+  bool tears = false;           // such a failure is kIo, and leaves a wrong last byte
+  int hasty_renames = 0;        // to CURRENT, while the name of a manifest was not durable
   Hash128 trace;                // of every change
   std::map<std::string, std::string> contents() const;
   void damage(const std::string& path, size_t offset);

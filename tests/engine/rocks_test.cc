@@ -138,6 +138,30 @@ TEST(RocksSimulated, AFailedFlushStartsNoThread) {
   }
 }
 
+TEST(RocksSimulated, OpensAfterAnyWriteOfAFlushWasTorn) {
+  int torn = 0;
+  for (bool fails = true; fails; ++torn) {
+    Machine machine(Kind::kRocksSimulated);
+    machine.open();
+    WriteBatch first, second;
+    first.put(" a", "kept");
+    second.put(" b", "perhaps");
+    ASSERT_TRUE(machine.engine().write(first) && machine.flush() && machine.engine().write(second));
+    machine.disk().tears = true;
+    machine.disk().pass_appends = torn;
+    machine.disk().fail_appends = 1;
+    fails = !machine.flush();
+    machine.disk().fail_appends = 0;
+    machine.close();
+    machine.open();
+    std::string value;
+    ASSERT_TRUE(machine.engine().get(" a", value));
+    EXPECT_EQ(value, "kept");
+    EXPECT_EQ(machine.disk().hasty_renames, 0);
+  }
+  EXPECT_GT(torn, 2);
+}
+
 // A small file system of its own under a directory; mounted() is false when this process may not.
 class SmallDisk {
  public:
