@@ -167,9 +167,9 @@ void BM_ClusterIdle(benchmark::State& state) {
                   {"time", "2000s"},     {"loops", "1"},
                   {"engine", "memory"},  {"raft-pace-percent", "100"},
                   {"net.place", "rack"}, {"groups", std::to_string(state.range(0))}};
-  run_cluster(state, std::move(options), 1);
+  run_cluster(state, std::move(options), 10);
 }
-BENCHMARK(BM_ClusterIdle)->Arg(1)->Arg(16)->Unit(benchmark::kMillisecond);
+BENCHMARK(BM_ClusterIdle)->Iterations(10)->Arg(1)->Arg(16)->Unit(benchmark::kMillisecond);
 
 // Five nodes, three partitions, a thousand operations a second, faults as drawn by ten seeds.
 // Enough clients to keep the rate up unless faults keep it down.
@@ -178,8 +178,9 @@ void BM_ClusterLoaded(benchmark::State& state) {
   options.faults = "on";
   options.pins = {
       {"nodes", "5"},       {"groups", "3"},           {"rate", "1000"},    {"time", "20s"},
-      {"loops", "1"},       {"clients", "5"},          {"processes", "40"}, {"net.place", "rack"},
-      {"engine", "memory"}, {"value-bytes-max", "200"}};
+      {"loops", "1"},       {"clients", "8"},          {"processes", "16"}, {"net.place", "rack"},
+      {"engine", "memory"}, {"value-bytes-max", "200"}, {"lulls", "off"},   {"in-flight-max", "64"}};
+  options.workload = "register";
   run_cluster(state, std::move(options), 10);
 }
 BENCHMARK(BM_ClusterLoaded)->Iterations(10)->Unit(benchmark::kMillisecond);
