@@ -15,6 +15,8 @@ namespace kahuna::node {
 
 // Of a group: reads that may go on once more has been applied.
 constexpr size_t kReadsWaitingMax = 65'536;
+// The loop stands still while it collects a partition's unsaved entries, so a hot one is saved in steps.
+constexpr size_t kSaveStepEntries = 1024;
 
 // `list` was worked off; its memory serves the next one.
 template <class T>
@@ -513,6 +515,7 @@ void Groups::apply(Group& group, std::vector<raft::Entry>& entries) {
     if (std::find(applied_.begin(), applied_.end(), &group) == applied_.end())
       applied_.push_back(&group);
     if (!std::exchange(group.unsaved, true)) unsaved_.push_back(&group);
+    if (group.state.unsaved_entries() >= kSaveStepEntries && !states_due()) save_first(group);
   }
   if (next == entries.size()) return;
   SOMETIMES(apply_waits_for_the_engine);
