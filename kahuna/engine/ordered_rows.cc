@@ -30,12 +30,24 @@ void OrderedRows::put(std::string_view row, std::string_view value) {
     drop_superseded(position);
 }
 
+constexpr uint64_t kRowsJudgedAgain = 8;
+
+static std::string first_row_at(std::string_view position, Timestamp version) {
+  std::string row(position);
+  for (int shift = 56; shift >= 0; shift -= 8) row.push_back(char(~version.value() >> shift));
+  return row;
+}
+
 void OrderedRows::drop_superseded(std::string_view position) {
   Superseded superseded(kept_);
+  uint64_t kept = 0;
   for (auto at = sorted_.lower_bound(position);
        at != sorted_.end() && record_position(at->first) == position;) {
     if (!superseded.may_drop(at->first, at->second)) {
-      ++at;
+      // The rows from here down to the horizon were judged when they were newer.
+      const bool skips = ++kept == kept_.revisions + kRowsJudgedAgain &&
+                         record_version(at->first) > kept_.horizon;
+      at = skips ? sorted_.lower_bound(first_row_at(position, kept_.horizon)) : std::next(at);
       continue;
     }
     bytes_ -= at->first.size() + at->second.size();

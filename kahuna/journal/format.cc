@@ -60,9 +60,7 @@ uint32_t journal_seed(uint64_t journal) {
 }
 
 bool all_zero(ByteView bytes) {
-  for (size_t i = 0; i < bytes.size(); i += 8)
-    if (get_pod<uint64_t>(bytes.data() + i) != 0) return false;
-  return true;
+  return std::memcmp(bytes.data(), zero_bytes().first(bytes.size()).data(), bytes.size()) == 0;
 }
 
 }  // namespace
