@@ -2,6 +2,7 @@
 
 #include <rocksdb/convenience.h>
 #include <rocksdb/listener.h>
+#include <rocksdb/rate_limiter.h>
 #include <rocksdb/sst_file_reader.h>
 
 #include <algorithm>
@@ -19,6 +20,9 @@ namespace {
 
 // Longer than this nobody sleeps on what a listener has said meanwhile.
 constexpr auto kListenMax = std::chrono::milliseconds(5);
+// Backlogs from which on the jobs hurry.
+constexpr uint64_t kBehindMemtables = 2, kBehindBytes = uint64_t{2} << 30;
+constexpr int kBehindTables = 12;  // in level 0
 
 }  // namespace
 
@@ -80,6 +84,7 @@ Result<> RocksDatabase::open() {
   rocksdb::Options settings = rocks_settings(options_, env_.get(), hints_, needed_);
   if (machine_env_) settings.env = machine_env_.get();
   settings.listeners.push_back(std::make_shared<Listener>(*this));
+  limiter_ = settings.rate_limiter;
   rocksdb::DB* db = nullptr;
   rocksdb::Status status = rocksdb::DB::Open(settings, path_, &db);
   // A file that others name is missing, or the name is damaged.
@@ -179,6 +184,18 @@ Result<> RocksDatabase::verify_manifest() {
   }
   if (status.IsPathNotFound()) return fail(ErrorCode::kDamaged, "engine: " + status.ToString());
   return fail(error_of(status));
+}
+
+void RocksDatabase::pace() {
+  if (!limiter_) return;
+  using Properties = rocksdb::DB::Properties;
+  uint64_t bytes = 0;
+  std::string tables;
+  CHECK(db_->GetIntProperty(Properties::kEstimatePendingCompactionBytes, &bytes));
+  CHECK(db_->GetProperty(Properties::kNumFilesAtLevelPrefix + "0", &tables));
+  const bool is_behind = memtables_waiting() >= kBehindMemtables || bytes >= kBehindBytes ||
+                         std::stoi(tables) >= kBehindTables;
+  limiter_->SetBytesPerSecond(is_behind ? kHurriedBytesPerSecond : kCalmBytesPerSecond);
 }
 
 bool RocksDatabase::run_one() {

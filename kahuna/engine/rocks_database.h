@@ -51,6 +51,8 @@ class RocksDatabase {
   Result<> verify(const Table& table);
   // The same for the list of tables. Blocking.
   Result<> verify_manifest();
+  // Sets the rate of flushes and compactions by their backlog.
+  void pace();
 
   // How many are full and not flushed yet.
   uint64_t memtables_waiting();
@@ -85,6 +87,7 @@ class RocksDatabase {
 
   std::mutex mutex_;  // the listener is called on RocksDB's threads
   std::condition_variable listened_;
+  std::shared_ptr<rocksdb::RateLimiter> limiter_;  // null in the simulator
   std::optional<Error> job_error_;  // of a flush, or of the manifest, since start_flush()
   bool was_full_ = false;           // since a flush succeeded
 };

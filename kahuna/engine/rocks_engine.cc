@@ -243,6 +243,7 @@ Result<> RocksEngine::load_marks() {
 
 // On any thread.
 Result<> write_to(RocksDatabase& database, const WriteBatch& batch, rocksdb::WriteBatch& scratch) {
+  database.pace();
   if (database.memtables_waiting() >= kMemtablesWaitingMax)
     return fail(ErrorCode::kOverloaded, "engine: memtables wait to be flushed");
   RocksScope scope(database.entropy());

@@ -85,7 +85,6 @@ class RemovalSpotterFactory final : public rocksdb::TablePropertiesCollectorFact
 };
 
 constexpr uint64_t kBytesPerSync = uint64_t{512} << 10;
-constexpr int64_t kBackgroundBytesPerSecond = int64_t{128} << 20;  // by flushes and compactions
 constexpr int64_t kRefillMicros = 10'000;
 
 class NoLog final : public rocksdb::Logger {
@@ -146,7 +145,7 @@ rocksdb::Options rocks_settings(const RocksOptions& options, rocksdb::Env* env,
   // for all that is on its way there.
   o.bytes_per_sync = kBytesPerSync;
   if (!env)
-    o.rate_limiter.reset(rocksdb::NewGenericRateLimiter(kBackgroundBytesPerSecond, kRefillMicros));
+    o.rate_limiter.reset(rocksdb::NewGenericRateLimiter(kHurriedBytesPerSecond, kRefillMicros));
 
   rocksdb::BlockBasedTableOptions table;
   table.block_cache = make_block_cache(options.block_cache_bytes, env ? 0 : 4);

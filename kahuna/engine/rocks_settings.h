@@ -12,6 +12,11 @@
 
 namespace kahuna::engine {
 
+// Of flushes and compactions together. They hurry only when they fall behind, since the journal's
+// syncs wait for their writes.
+inline constexpr int64_t kCalmBytesPerSecond = int64_t{32} << 20;
+inline constexpr int64_t kHurriedBytesPerSecond = int64_t{128} << 20;
+
 // Our own bound on full memtables. RocksDB's is higher, since beyond it a flush is not begun any
 // more unless somebody waits for it.
 inline constexpr int kMemtablesWaitingMax = 3;
