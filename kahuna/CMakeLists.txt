@@ -1,5 +1,6 @@
 add_subdirectory(raft)
 add_subdirectory(journal)
+add_subdirectory(keyspace)
 add_subdirectory(partition)
 add_subdirectory(placement)
 add_subdirectory(txn)

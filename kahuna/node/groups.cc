@@ -3,6 +3,7 @@
 #include <algorithm>
 
 #include "kahuna/node/groups_group.h"
+#include "kahuna/partition/keyspaces.h"
 #include "kahuna/partition/kinds.h"
 #include "kahuna/partition/reshape.h"
 #include "kahuna/partition/rows.h"
@@ -241,6 +242,8 @@ Result<> Groups::read(PartitionId id, Token token, Timestamp at, const partition
   if (group->reads.size() >= kReadsWaitingMax)
     return fail(ErrorCode::kOverloaded,
                 "too many reads wait until this node has applied what was written");
+  if (query && query->kind == partition::kKeyspaceAwait && await_revision(*group, token, *query))
+    return {};
   if (query && query->kind != partition::kReplicas && query->kind != partition::kListPart)
     group->load.note(query->key);
   // A read of a transaction that is judged again at its commit need not be confirmed now.
@@ -642,6 +645,7 @@ void Groups::round_part_done() {
 }
 
 void Groups::release_reads(Group& group) {
+  if (!group.awaited.empty()) release_awaited(group);
   if (group.reads.empty()) return;
   std::vector<Group::WaitingRead> waiting;
   waiting.swap(group.reads);

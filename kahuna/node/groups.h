@@ -285,6 +285,10 @@ class Groups final : private SnapshotStreams::Hooks {
   void work_soon();
   void work();
 
+  // Reads that wait for a keyspace's revision (groups_await.cc). False: it is an ordinary read.
+  bool await_revision(Group& group, Token token, const partition::Query& query);
+  void release_awaited(Group& group);
+
   // Transactions (groups_transactions.cc).
   void tend_soon();
   void tend();

@@ -54,6 +54,14 @@ struct Groups::Group {
     Token token;
   };
   std::vector<WaitingRead> reads;              // confirmed, waiting for the state to catch up
+  struct Awaited {
+    Token token;
+    std::string key;  // of the keyspace
+    int64_t revision;
+    TimerId timer;
+    Index looked_at = {};
+  };
+  std::vector<Awaited> awaited;                // leader (groups_await.cc)
   std::deque<raft::Persist> stalled_persists;  // refused by the journal for now, in order
   std::vector<raft::Entry> stalled_entries;    // committed while too much was unsaved, in order
   Index applied;                               // in the state machine

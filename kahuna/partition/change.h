@@ -9,6 +9,7 @@
 #include "kahuna/partition/command.h"
 #include "kahuna/partition/head_cache.h"
 #include "kahuna/partition/kinds.h"
+#include "kahuna/partition/scan.h"
 #include "kahuna/partition/state_machine.h"
 #include "kahuna/partition/transactions.h"
 
@@ -27,6 +28,9 @@ class Change {
   virtual Watermark floor() const = 0;
   // The newest record of a position of this partition; never null. Valid until the next call.
   virtual Result<const Head*> newest(std::string_view position) = 0;
+  // The newest records of a range of this partition, tombstones included. The visitor makes no other call.
+  virtual Result<> visit(const PositionRange& range, const RecordVisitor& visitor) = 0;
+  virtual Term term() const = 0;  // of the entry
   // Writes one revision above `found`, the newest record of that position, and returns it. The
   // bytes of `value` lie in the entry's payload, and are not copied; put_copy() copies them.
   virtual Revision put(std::string_view position, const Head& found, std::string_view value,

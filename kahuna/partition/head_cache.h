@@ -68,7 +68,7 @@ class HeadCache {
       s.replaced_saving = std::exchange(s.replaced, kNone);
       const std::string_view position = s.position;
       visit(position, s.head);
-      Timestamp next = s.head.version;
+      const Head* next = &s.head;
       uint32_t newer = 1;
       // What came before the key was forgotten goes with it.
       bool forgotten = s.head.revision.value() < 0;
@@ -76,8 +76,10 @@ class HeadCache {
            at = saving_replaced_[at].older, ++newer) {
         const Head& head = saving_replaced_[at].head;
         forgotten = head.revision.value() < 0;
-        if (forgotten || newer < revisions || head.version != next) visit(position, head);
-        next = head.version;
+        // Two writes of one entry would share a row, which belongs to the later one.
+        const bool has_row = newer < revisions && head.index != next->index;
+        if (forgotten || has_row || head.version != next->version) visit(position, head);
+        next = &head;
       }
     }
   }

@@ -5,6 +5,7 @@
 
 #include "kahuna/partition/commands/commands.h"
 #include "kahuna/partition/dump.h"
+#include "kahuna/partition/keyspaces.h"
 #include "kahuna/partition/lock.h"
 #include "kahuna/partition/position.h"
 #include "kahuna/partition/reshape.h"
@@ -37,6 +38,19 @@ constexpr Kind of_reshapes(CommandKind number, std::string_view name,
           .judges_itself = true,
           .is_of_nodes = true,
           .names_a_partition = true};
+}
+
+constexpr Kind of_keyspaces(CommandKind number, std::string_view name) {
+  const bool writes = number == kKeyspaceWrite;
+  return {.number = number,
+          .name = name,
+          .level = kKeyspaceLevel,
+          .validate = writes ? validate_keyspace : nullptr,
+          .apply = writes ? apply_keyspace : nullptr,
+          .read = writes ? nullptr : read_keyspace,
+          .names = keyspace::kNamePrefix,
+          .is_durable = true,
+          .judges_itself = true};
 }
 
 constexpr std::array kKinds{
@@ -263,6 +277,9 @@ constexpr std::array kKinds{
     of_reshapes(kAbsorb, "absorb"),
     of_reshapes(kContent, "content", read_content),
     of_reshapes(kReplicas, "replicas", read_replicas),
+    of_keyspaces(kKeyspaceWrite, "keyspace-write"),
+    of_keyspaces(kKeyspaceRead, "keyspace-read"),
+    of_keyspaces(kKeyspaceAwait, "keyspace-await"),
     Kind{.number = kDump,
          .name = "backup",
          .level = kReshapeLevel,
@@ -309,9 +326,12 @@ Result<Answer> read(StateMachine& state, const Query& query) {
 }
 
 const Kind* find_kind(CommandKind number) {
-  const auto* found = std::find_if(kKinds.begin(), kKinds.end(),
-                                   [number](const Kind& kind) { return kind.number == number; });
-  return found == kKinds.end() ? nullptr : found;
+  static constexpr auto kByNumber = [] {
+    std::array<const Kind*, 256> table{};
+    for (const Kind& kind : kKinds) table[uint8_t(kind.number)] = &kind;
+    return table;
+  }();
+  return kByNumber[uint8_t(number)];
 }
 
 }  // namespace kahuna::partition

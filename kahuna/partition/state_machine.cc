@@ -44,6 +44,10 @@ class StateMachine::Applying final : public Change {
   }
   Watermark floor() const override { return state_.floor; }
   Result<const Head*> newest(std::string_view at) override { return state_.head(at); }
+  Result<> visit(const PositionRange& range, const RecordVisitor& visitor) override {
+    return visit_records(state_.engine, state_.heads, {.range = range}, visitor);
+  }
+  Term term() const override { return entry_.term; }
   Revision put(std::string_view at, const Head& found, std::string_view value,
                const Fields& fields) override {
     return write(at, found,

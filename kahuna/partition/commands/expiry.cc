@@ -5,6 +5,7 @@
 
 #include "kahuna/partition/change.h"
 #include "kahuna/partition/commands/commands.h"
+#include "kahuna/partition/keyspaces.h"
 #include "kahuna/partition/lease.h"
 #include "kahuna/partition/lock.h"
 #include "runtime/probe.h"
@@ -66,6 +67,7 @@ Result<> validate_expire(const CommandView& command) {
 Result<Reply> apply_expire(const CommandView& command, Change& change) {
   const auto body = Body<keys::Expire>::read(command.body);
   if (!(*body)->positions()) return Reply();
+  size_t keyspace_work = 0;
   for (const keys::Position* each : *(*body)->positions()) {
     if (!each->bytes()) continue;
     const std::string position(reinterpret_cast<const char*>(each->bytes()->data()),
@@ -89,6 +91,10 @@ Result<Reply> apply_expire(const CommandView& command, Change& change) {
       const Timestamp horizon((*body)->horizon());
       if (found->version <= horizon || MUTANT(deleted_keys_forgotten_under_snapshots))
         change.forget(position, *found, horizon);
+      continue;
+    }
+    if (found->fields.type == kKeyspaceType) {
+      RETURN_IF_ERROR(expire_in_keyspace(change, position, keyspace_work));
       continue;
     }
     if (found->fields.type == kLeaseType) {

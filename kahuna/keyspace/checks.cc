@@ -1,0 +1,117 @@
+// Judges a request by itself, before a keyspace is looked at.
+#include <algorithm>
+#include <set>
+
+#include "kahuna/keyspace/messages.h"
+
+namespace kahuna::keyspace {
+namespace {
+
+bool has_writes(const Step& step) {
+  if (step.what != Step::What::kTxn) return step.what != Step::What::kRange;
+  return std::ranges::any_of(step.then, has_writes) ||
+         std::ranges::any_of(step.otherwise, has_writes);
+}
+
+struct Extent {
+  size_t steps = 0, bytes = 0;
+};
+
+Refusal check_plain(const Step& step) {
+  const bool has_branches = !step.then.empty() || !step.otherwise.empty();
+  if (step.what > Step::What::kTxn || step.selection.order > Field::kLease || has_branches)
+    return Refusal::kMalformed;
+  if (step.keys.key.empty()) return Refusal::kEmptyKey;
+  if (step.what != Step::What::kPut) return Refusal::kNone;
+  if (!step.keys.end.empty()) return Refusal::kMalformed;
+  if (step.keeps_value && !step.value.empty()) return Refusal::kValueProvided;
+  if (step.keeps_lease && step.lease != 0) return Refusal::kLeaseProvided;
+  return step.keys.key.size() > kKeyBytesMax ? Refusal::kTooLarge : Refusal::kNone;
+}
+
+// `room`: the longest list that the transactions around this step leave it.
+Refusal check_step(const Step& step, size_t room, size_t depth, Extent& extent) {
+  extent.steps += 1 + step.compares.size();
+  extent.bytes += step.keys.key.size() + step.keys.end.size() + step.value.size();
+  if (extent.steps > kStepsMax || depth > kDepthMax) return Refusal::kTooManySteps;
+  if (step.what != Step::What::kTxn) return check_plain(step);
+  const size_t longest = std::max({step.compares.size(), step.then.size(), step.otherwise.size()});
+  if (longest > room) return Refusal::kTooManySteps;
+  for (const Compare& each : step.compares) {
+    if (each.keys.key.empty()) return Refusal::kEmptyKey;
+    if (each.field == Field::kKey || each.field > Field::kLease ||
+        each.relation > Compare::Relation::kNotEqual)
+      return Refusal::kMalformed;
+    extent.bytes += each.keys.key.size() + each.keys.end.size() + each.value.size();
+  }
+  for (const auto* branch : {&step.then, &step.otherwise})
+    for (const Step& inner : *branch)
+      if (const Refusal refusal = check_step(inner, room - longest, depth + 1, extent);
+          refusal != Refusal::kNone)
+        return refusal;
+  return Refusal::kNone;
+}
+
+struct Footprint {
+  std::set<std::string_view> puts;
+  std::vector<const Keys*> ranges;  // that are put or deleted
+
+  bool is_put_in(const Footprint& other) const {
+    return std::ranges::any_of(other.ranges, [this](const Keys* keys) {
+      const auto first = puts.lower_bound(keys->key);
+      return first != puts.end() && keys->contains(*first);
+    });
+  }
+  void add(Footprint& other) {
+    puts.merge(other.puts);
+    ranges.insert(ranges.end(), other.ranges.begin(), other.ranges.end());
+  }
+};
+
+// None: some path through the step puts a key and changes it a second time.
+std::optional<Footprint> footprint_of(const Step& step) {
+  if (step.what == Step::What::kPut) return Footprint{{step.keys.key}, {&step.keys}};
+  if (step.what == Step::What::kDelete) return Footprint{{}, {&step.keys}};
+  Footprint either;
+  for (const auto* branch : {&step.then, &step.otherwise}) {
+    Footprint earlier;
+    for (const Step& inner : *branch) {
+      auto next = footprint_of(inner);
+      if (!next || next->is_put_in(earlier) || earlier.is_put_in(*next)) return std::nullopt;
+      earlier.add(*next);
+    }
+    either.add(earlier);
+  }
+  return either;
+}
+
+}  // namespace
+
+uint8_t kind_of(const Ask& ask) {
+  if (ask.what == Ask::What::kStep) return has_writes(ask.step) ? kWriteKind : kReadKind;
+  if (ask.what == Ask::What::kAwaitEvents) return kAwaitKind;
+  return ask.what < Ask::What::kStatus ? kWriteKind : kReadKind;
+}
+
+Refusal check(const Ask& ask) {
+  using enum Ask::What;
+  if (ask.what > kAwaitEvents || (ask.what != kGrant && ask.seconds < 0))
+    return Refusal::kMalformed;
+  if (ask.seconds > kSecondsMax) return Refusal::kTooManySeconds;
+  if (ask.leases.size() > kRenewalsMax || (ask.what == kCreate && ask.revision > kFirstRevisionMax))
+    return Refusal::kTooLarge;
+  const bool names_a_lease =
+      ask.what == kGrant || ask.what == kRevoke || ask.what == kShowLease || ask.what == kLeaseKeys;
+  if (names_a_lease && (ask.leases.size() != 1 || (ask.what == kGrant && ask.leases[0] == 0)))
+    return Refusal::kMalformed;
+  if (ask.what != kStep) return Refusal::kNone;
+  Extent extent;
+  if (const Refusal refusal = check_step(ask.step, kBranchStepsMax, 0, extent);
+      refusal != Refusal::kNone)
+    return refusal;
+  if (extent.bytes > kAskBytesMax) return Refusal::kTooLarge;
+  return ask.step.what != Step::What::kTxn || footprint_of(ask.step) ? Refusal::kNone
+                                                                     : Refusal::kDuplicateKey;
+}
+
+}  // namespace kahuna::keyspace

@@ -1,0 +1,191 @@
+#include "kahuna/keyspace/editor.h"
+
+#include <algorithm>
+#include <utility>
+
+#include "runtime/probe.h"
+
+namespace kahuna::keyspace {
+namespace {
+
+// A step of a sweep holds up the partition's other entries.
+constexpr size_t kSweptRecords = 512, kSweptBytes = 2 << 20;
+
+}  // namespace
+
+// The deadlines 0 and 1 have other meanings in a partition.
+LogTime Editor::after_ms(int64_t millis) const {
+  return LogTime(std::max<uint64_t>(records_.now().value() + millis, 2));
+}
+
+void Editor::save(Term term) {
+  if (root_.status.id == 0) return;
+  if (std::exchange(root_.log_term, term.value()) != term.value()) ++root_.status.term;
+  if (stored_bytes(root_) != stored_bytes(saved_)) records_.put("", stored_bytes(root_));
+}
+
+Refusal Editor::create(uint64_t id, int64_t revision, int64_t history_seconds) {
+  if (root_.status.id != 0) return exists() ? Refusal::kKeyspaceExists : Refusal::kBeingDestroyed;
+  root_.status = {.id = id >> 1 | 1,
+                  .revision = std::max<int64_t>(revision, 1),
+                  .compacted = revision > 1 ? revision : -1,
+                  .term = 1};
+  root_.swept = first_place_of(root_.status.revision + 1);
+  set_history(history_seconds);
+  return Refusal::kNone;
+}
+
+void Editor::destroy() {
+  root_.is_destroyed = 1;
+  records_.remove(name(Shelf::kTicks));
+  records_.put(name(Shelf::kSweep), name(Shelf::kAttached), after_ms(0));
+}
+
+// --- keys ---
+
+void Editor::commit(const std::vector<Pair>& changes) {
+  if (changes.empty()) return;
+  Place place = first_place_of(++root_.status.revision);
+  for (const Pair& pair : changes)
+    write_change(pair, place++,
+                 &pair == &changes.back() || MUTANT(keyspace_tells_one_event_a_revision));
+}
+
+void Editor::write_change(const Pair& pair, Place place, bool is_last) {
+  const Mark old = newest(pair.key);
+  Mark mark{place,
+            old.earlier,
+            pair.created,
+            pair.version,
+            pair.lease,
+            old.number + 1,
+            uint32_t(pair.value.size()),
+            old.value_bytes,
+            uint16_t(pair.key.size()),
+            is_last};
+  for (uint32_t level = 0, stride = 1; level < mark.earlier.size() && old.number % stride == 0;
+       ++level, stride *= Mark::kStride)
+    mark.earlier[level] = old.place;
+  const std::string key = key_part(pair.key);
+  std::string change;
+  change.reserve(sizeof mark + pair.key.size() + pair.value.size());
+  change.append(stored_bytes(mark)).append(pair.key).append(pair.value);
+  records_.add_once(name(Shelf::kChange, number_part(place)), change);
+  records_.put(name(Shelf::kKey, key), stored_bytes(mark));
+  root_.status.bytes += int64_t(change.size());
+  root_.status.keys += int(pair.version > 0) - int(old.version > 0);
+  if (old.lease == pair.lease) return;
+  if (old.lease != 0 && !(pair.version > 0 && MUTANT(keyspace_keeps_keys_attached)))
+    records_.remove(name(Shelf::kAttached, number_part(old.lease) + key));
+  if (pair.lease != 0) records_.put(name(Shelf::kAttached, number_part(pair.lease) + key), {});
+}
+
+// --- leases ---
+
+bool Editor::is_lease_id_taken(int64_t id) {
+  return records_.get(name(Shelf::kLease, number_part(id))).has_value();
+}
+
+Lease Editor::prolong(int64_t id, int64_t seconds) {
+  records_.put(name(Shelf::kLease, number_part(id)), stored_bytes(LeaseRecord{seconds}),
+               after_ms(seconds * 1000));
+  return {id, seconds, seconds};
+}
+
+size_t Editor::end_lease(int64_t id) {
+  std::vector<Pair> deletions;
+  for (std::string& key : keys_of(id, {}, kChangesMax)) deletions.push_back({std::move(key)});
+  if (MUTANT(keyspace_lease_leaves_a_key) && !deletions.empty()) deletions.pop_back();
+  commit(deletions);
+  if (deletions.size() == kChangesMax)
+    prolong(id, 0);
+  else
+    records_.remove(name(Shelf::kLease, number_part(id)));
+  return deletions.size();
+}
+
+// --- history ---
+
+void Editor::set_history(int64_t seconds) {
+  if (std::exchange(root_.status.history_seconds, seconds) == seconds) return;
+  seconds == 0 ? records_.remove(name(Shelf::kTicks)) : tick({});
+}
+
+void Editor::tick(Ticks ticks) {
+  if (ticks.front() > 1) compact(ticks.front());
+  std::shift_left(ticks.begin(), ticks.end(), 1);
+  ticks.back() = root_.status.revision;
+  records_.put(name(Shelf::kTicks), stored_bytes(ticks),
+               after_ms(root_.status.history_seconds * 1000 / std::ssize(ticks)));
+}
+
+Refusal Editor::compact(int64_t revision) {
+  if (revision <= root_.status.compacted) return Refusal::kCompacted;
+  if (revision > root_.status.revision) return Refusal::kFutureRevision;
+  root_.status.compacted = revision;
+  if (!records_.get(name(Shelf::kSweep))) records_.put(name(Shelf::kSweep), {}, after_ms(0));
+  return Refusal::kNone;
+}
+
+// A change below the compact revision makes the key's change before it needless. A deletion there is needless itself.
+size_t Editor::sweep_history() {
+  const auto drop = [this](Place place, size_t bytes) {
+    records_.remove_once(name(Shelf::kChange, number_part(place)));
+    root_.status.bytes -= int64_t(sizeof(Mark) + bytes);
+  };
+  size_t swept = 0;
+  for (size_t bytes = 0; revision_at(root_.swept) < root_.status.compacted; ++swept) {
+    if (swept == kSweptRecords || bytes > kSweptBytes) {
+      records_.put(name(Shelf::kSweep), {}, after_ms(0));
+      return swept;
+    }
+    Mark mark;
+    const std::string key = pair_at(root_.swept, &mark).key;
+    root_.swept = mark.next_place();
+    bytes += key.size() + mark.value_bytes;
+    if (mark.version != 1) drop(mark.earlier[0], key.size() + mark.earlier_value_bytes);
+    if (mark.version != 0) continue;
+    drop(mark.place, key.size());
+    if (newest(key).place == mark.place || MUTANT(keyspace_sweeps_reborn_keys))
+      records_.remove(name(Shelf::kKey, key_part(key)));
+  }
+  records_.remove(name(Shelf::kSweep));
+  return swept;
+}
+
+size_t Editor::sweep_everything(const std::string& from) {
+  std::vector<std::string> names;
+  size_t bytes = 0;
+  records_.visit(from, name(Shelf::kSweep), [&](std::string_view found, std::string_view value) {
+    names.emplace_back(found);
+    bytes += value.size();
+    return names.size() < kSweptRecords && bytes < kSweptBytes;
+  });
+  for (const std::string& each : names) records_.remove(each);
+  if (names.empty()) {
+    records_.remove(name(Shelf::kSweep));
+    records_.remove("");
+    root_ = {};
+  } else {
+    records_.put(name(Shelf::kSweep), names.back(), after_ms(0));
+  }
+  return names.size();
+}
+
+void Editor::on_deadline(std::string_view record, size_t& work) {
+  const auto stored = records_.get(record);
+  if (!stored || record.size() < kShelfBytes) return records_.report_damage();
+  const auto shelf = Shelf(record[kShelfBytes - 1]);
+  if (work >= kChangesMax / 4)
+    records_.put(record, stored->bytes, after_ms(0));
+  else if (shelf == Shelf::kSweep)
+    work += exists() ? sweep_history() : sweep_everything(stored->bytes);
+  else if (!exists())
+    records_.remove(record);
+  else if (shelf == Shelf::kLease)
+    work += end_lease(int64_t(number_in(record.substr(kShelfBytes))));
+  else
+    tick(stored_as<Ticks>(stored->bytes, records_));
+}
+
+}  // namespace kahuna::keyspace

@@ -1,0 +1,41 @@
+// Changes the records of a keyspace. Lives while one log entry is applied.
+#pragma once
+
+#include "kahuna/keyspace/view.h"
+
+namespace kahuna::keyspace {
+
+class Editor : public View {
+ public:
+  explicit Editor(MutableRecords& records) : View(records), records_(records), saved_(root_) {}
+  // Last: writes the root if it has changed.
+  void save(Term term);
+
+  Refusal create(uint64_t id, int64_t revision, int64_t history_seconds);
+  void destroy();
+  void set_history(int64_t seconds);
+  // Makes them the next revision, unless there are none.
+  void commit(const std::vector<Pair>& changes);
+  Refusal compact(int64_t revision);
+
+  // The lease lasts so long from now on.
+  Lease prolong(int64_t id, int64_t seconds);
+  // Returns the number of keys that it has deleted. Keys beyond kChangesMax go in later revisions.
+  size_t end_lease(int64_t id);
+  bool is_lease_id_taken(int64_t id);
+
+  // As in machine.h.
+  void on_deadline(std::string_view record, size_t& work);
+
+ private:
+  void write_change(const Pair& pair, Place place, bool is_last);
+  void tick(Ticks ticks);
+  size_t sweep_history();
+  size_t sweep_everything(const std::string& from);
+  LogTime after_ms(int64_t millis) const;
+
+  MutableRecords& records_;
+  const Root saved_;
+};
+
+}  // namespace kahuna::keyspace

@@ -1,0 +1,103 @@
+#include "kahuna/keyspace/machine.h"
+
+#include <algorithm>
+
+#include "kahuna/keyspace/editor.h"
+#include "kahuna/keyspace/evaluation.h"
+#include "runtime/check.h"
+#include "runtime/probe.h"
+
+namespace kahuna::keyspace {
+namespace {
+
+Lease granted(const Ask& ask) {
+  const int64_t seconds = std::max(ask.seconds, kLeaseSecondsMin);
+  return {ask.leases[0], seconds, seconds};
+}
+
+Lease renew(Editor& editor, int64_t id) {
+  const Lease lease = editor.lease(id);
+  if (lease.granted_seconds == 0 || MUTANT(keyspace_forgets_renewals)) return lease;
+  return editor.prolong(id, lease.granted_seconds);
+}
+
+Refusal edit(Editor& editor, const Ask& ask, Reply& reply) {
+  if (!editor.exists()) return Refusal::kNoKeyspace;
+  switch (ask.what) {
+    case Ask::What::kStep: {
+      Evaluation evaluation(editor, editor.root().status.revision);
+      evaluation.run(ask, reply);
+      editor.commit(evaluation.changes());
+      return reply.refusal;
+    }
+    case Ask::What::kCompact: return editor.compact(ask.revision);
+    case Ask::What::kGrant:
+      if (editor.is_lease_id_taken(ask.leases[0])) return Refusal::kLeaseExists;
+      reply.leases = {editor.prolong(ask.leases[0], granted(ask).granted_seconds)};
+      break;
+    case Ask::What::kRenew:
+      for (const int64_t id : ask.leases) reply.leases.push_back(renew(editor, id));
+      break;
+    case Ask::What::kRevoke:
+      if (editor.lease(ask.leases[0]).granted_seconds == 0) return Refusal::kLeaseNotFound;
+      editor.end_lease(ask.leases[0]);
+      break;
+    case Ask::What::kSetHistory: editor.set_history(ask.seconds); break;
+    case Ask::What::kDestroy: editor.destroy(); break;
+    default: UNREACHABLE("a read is executed");
+  }
+  return Refusal::kNone;
+}
+
+}  // namespace
+
+Reply read(Records& records, const Ask& ask) {
+  View view(records);
+  if (!view.exists()) return {Refusal::kNoKeyspace};
+  Reply reply{.status = view.root().status};
+  switch (ask.what) {
+    case Ask::What::kStep: Evaluation(view, reply.status.revision).run(ask, reply); break;
+    case Ask::What::kShowLease: reply.leases = {view.lease(ask.leases[0])}; break;
+    case Ask::What::kLeaseKeys: view.read_lease_keys(ask, reply); break;
+    case Ask::What::kListLeases: view.read_leases(ask, reply); break;
+    case Ask::What::kEvents:
+    case Ask::What::kAwaitEvents: view.read_events(ask, reply); break;
+    default: CHECK(ask.what == Ask::What::kStatus);
+  }
+  return reply;
+}
+
+Reply execute(MutableRecords& records, const Ask& ask, Term term, uint64_t nonce,
+              Receipt& receipt) {
+  Editor editor(records);
+  const int64_t before = editor.root().status.revision;
+  Reply reply;
+  reply.refusal = ask.what == Ask::What::kCreate ? editor.create(nonce, ask.revision, ask.seconds)
+                                                 : edit(editor, ask, reply);
+  editor.save(term);
+  reply.status = editor.root().status;
+  receipt = {reply.status.id, before, reply.status.revision, uint64_t(reply.refusal)};
+  return reply;
+}
+
+Reply repeat(Records& records, const Ask& ask, const Receipt& receipt) {
+  View view(records);
+  Reply reply{Refusal(receipt.refusal), view.root().status};
+  if (!MUTANT(keyspace_repeats_the_newest_revision)) reply.status.revision = receipt.after;
+  if (reply.refusal != Refusal::kNone) return reply;
+  if (ask.what == Ask::What::kGrant) reply.leases = {granted(ask)};
+  if (ask.what != Ask::What::kStep) return reply;
+  const bool is_kept = view.exists() && reply.status.id == receipt.keyspace &&
+                       receipt.before >= reply.status.compacted;
+  if (is_kept) Evaluation(view, receipt.before, /*is_repeat=*/true).run(ask, reply);
+  if (!is_kept || reply.refusal != Refusal::kNone) reply.refusal = Refusal::kReplyLost;
+  return reply;
+}
+
+void on_deadline(MutableRecords& records, std::string_view name, Term term, size_t& work) {
+  Editor editor(records);
+  editor.on_deadline(name, work);
+  editor.save(term);
+}
+
+}  // namespace kahuna::keyspace

@@ -1,0 +1,31 @@
+// The state machine of a keyspace: pure functions of a request and the records.
+//
+//   M1 a command that changes keys takes the next revision, and any other command takes none;
+//   M2 every revision from the compact one on can be read, and its events too;
+//   M3 a key's lease exists, or is deleting its keys;
+//   M4 a repeated command changes nothing, and gets the reply of its first execution.
+#pragma once
+
+#include "kahuna/keyspace/messages.h"
+#include "kahuna/keyspace/records.h"
+
+namespace kahuna::keyspace {
+
+// All that the partition must remember of an executed command.
+struct Receipt {
+  uint64_t keyspace = 0;
+  int64_t before = 0, after = 0;  // revisions
+  uint64_t refusal = 0;
+};
+
+// `ask` has passed check(), here and below, and is of the function's kind.
+Reply read(Records& records, const Ask& ask);
+// `nonce` differs from command to command.
+Reply execute(MutableRecords& records, const Ask& ask, Term term, uint64_t nonce, Receipt& receipt);
+// Not for kRenew, which is executed again.
+Reply repeat(Records& records, const Ask& ask, const Receipt& receipt);
+// The record's deadline has passed. It is removed, or gets a later one. `work` counts the keys of all such calls for one
+// entry, and too much of it puts the rest off.
+void on_deadline(MutableRecords& records, std::string_view name, Term term, size_t& work);
+
+}  // namespace kahuna::keyspace

@@ -1,0 +1,94 @@
+#include "kahuna/keyspace/pages.h"
+
+#include <algorithm>
+#include <iterator>
+
+namespace kahuna::keyspace {
+
+int compare(Field field, const Pair& a, const Pair& b) {
+  const auto by = [&](int64_t Pair::*number) {
+    return int(a.*number > b.*number) - int(a.*number < b.*number);
+  };
+  switch (field) {
+    case Field::kKey: return a.key.compare(b.key);
+    case Field::kValue: return a.value.compare(b.value);
+    case Field::kVersion: return by(&Pair::version);
+    case Field::kCreated: return by(&Pair::created);
+    case Field::kModified: return by(&Pair::modified);
+    case Field::kLease: break;
+  }
+  return by(&Pair::lease);
+}
+
+void arrange(const Selection& selection, std::vector<Pair>& pairs) {
+  if (selection.order != Field::kKey || selection.descending)
+    std::ranges::stable_sort(pairs, [&](const Pair& a, const Pair& b) {
+      const int order = compare(selection.order, a, b);
+      return selection.descending ? order > 0 : order < 0;
+    });
+  if (selection.limit > 0 && std::ssize(pairs) > selection.limit) pairs.resize(selection.limit);
+}
+
+void conclude(const Selection& selection, StepReply& reply) {
+  reply.more = !selection.count_only && reply.selected > std::ssize(reply.pairs);
+  if (selection.keys_only)
+    for (Pair& pair : reply.pairs) pair.value.clear();
+}
+
+Pages::Pages(Ask ask) : ask_(std::move(ask)), selection_(ask_.step.selection) {}
+
+void Pages::begin_anew() {
+  whole_.reset();
+  bytes_ = 0;
+  ask_.cursor.clear();
+  ask_.step.selection = selection_;
+}
+
+void Pages::join(Reply page) {
+  const auto weigh = [](const Pair& pair) {
+    return sizeof pair + pair.key.size() + pair.value.size();
+  };
+  for (const Pair& pair : page.step.pairs) bytes_ += weigh(pair);
+  for (const Event& event : page.events)
+    bytes_ += weigh(event.pair) + (event.previous ? weigh(*event.previous) : 0);
+  ask_.cursor = std::exchange(page.cursor, {});
+  if (!whole_) {
+    whole_ = std::move(page);
+    return;
+  }
+  std::ranges::move(page.step.pairs, std::back_inserter(whole_->step.pairs));
+  std::ranges::move(page.leases, std::back_inserter(whole_->leases));
+  std::ranges::move(page.events, std::back_inserter(whole_->events));
+  whole_->step.count += page.step.count;
+  whole_->step.selected += page.step.selected;
+  whole_->through = page.through;
+}
+
+std::optional<Reply> Pages::add(Reply page) {
+  const bool is_range = ask_.what == Ask::What::kStep && ask_.step.what == Step::What::kRange;
+  // A client that reads the newest revision must not hear of a compaction.
+  const bool is_overtaken =
+      is_range && page.refusal == Refusal::kCompacted && selection_.revision <= 0;
+  if (whole_ && (is_overtaken || page.status.id != whole_->status.id)) {
+    begin_anew();
+    return std::nullopt;
+  }
+  if (page.refusal != Refusal::kNone) return page;
+  join(std::move(page));
+  if (bytes_ > kJoinedBytesMax) return Reply{Refusal::kTooLarge, whole_->status};
+  if (!is_range) return ask_.cursor.empty() ? std::move(whole_) : std::nullopt;
+  if (ask_.cursor.empty()) {
+    arrange(selection_, whole_->step.pairs);
+    conclude(selection_, whole_->step);
+    return std::move(whole_);
+  }
+  Selection& next = ask_.step.selection;
+  if (next.revision <= 0) next.revision = whole_->status.revision;
+  if (selection_.limit > 0 && selection_.order == Field::kKey && !selection_.descending) {
+    next.limit = selection_.limit - std::ssize(whole_->step.pairs);
+    next.count_only |= next.limit == 0;
+  }
+  return std::nullopt;
+}
+
+}  // namespace kahuna::keyspace

@@ -1,0 +1,153 @@
+#include "kahuna/keyspace/view.h"
+
+#include <algorithm>
+
+#include "kahuna/keyspace/pages.h"
+#include "runtime/probe.h"
+
+namespace kahuna::keyspace {
+
+View::View(Records& records) : records_(records) {
+  if (const auto stored = records.get("")) root_ = stored_as<Root>(stored->bytes, records);
+}
+
+std::string View::name(Shelf shelf, std::string_view rest) const {
+  std::string name = number_part(root_.status.id);
+  name.append(1, char(shelf)).append(rest);
+  return name;
+}
+
+Mark View::newest(std::string_view key) {
+  const auto stored =
+      key.size() > kKeyBytesMax ? std::nullopt : records_.get(name(Shelf::kKey, key_part(key)));
+  return stored ? stored_as<Mark>(stored->bytes, records_) : Mark();
+}
+
+Mark View::as_of(Mark mark, int64_t revision) {
+  while (revision_at(mark.place) > revision) {
+    Place next = mark.earlier[0];
+    for (const Place far : mark.earlier)
+      if (revision_at(far) > revision) next = far;
+    const auto stored = next ? records_.get(name(Shelf::kChange, number_part(next))) : std::nullopt;
+    if (!stored) return {};  // the key is younger, or a sweep has taken its deletion
+    mark = stored_as<Mark>(stored->bytes, records_);
+  }
+  return mark;
+}
+
+Pair View::pair_at(Place place, Mark* mark) {
+  std::string bytes =
+      records_.get(name(Shelf::kChange, number_part(place))).value_or(Stored()).bytes;
+  const auto found = stored_as<Mark>(bytes, records_);
+  if (mark) *mark = found;
+  if (bytes.size() != sizeof found + found.key_bytes + found.value_bytes)
+    return records_.report_damage(), Pair();
+  Pair pair = found.pair(bytes.substr(sizeof found, found.key_bytes));
+  pair.value = std::move(bytes.erase(0, sizeof found + found.key_bytes));
+  return pair;
+}
+
+View::Scan View::scan(const Keys& keys, int64_t revision, size_t most) {
+  Scan scan;
+  if (keys.end.empty()) {
+    scan.entries.push_back({keys.key, newest(keys.key)});
+  } else if (keys.is_open() || keys.key < keys.end) {
+    const std::string end =
+        keys.is_open() ? behind(name(Shelf::kKey)) : name(Shelf::kKey, key_part(keys.end));
+    records_.visit(name(Shelf::kKey, key_part(keys.key)), end,
+                   [&](std::string_view found, std::string_view bytes) {
+                     const auto mark = stored_as<Mark>(bytes, records_);
+                     if (mark.version == 0 && revision_at(mark.place) <= revision) return true;
+                     std::string key = key_in(found.substr(kShelfBytes));
+                     if (scan.entries.size() == most)
+                       scan.next = std::move(key);
+                     else
+                       scan.entries.push_back({std::move(key), mark});
+                     return scan.next.empty();
+                   });
+  }
+  if (!MUTANT(keyspace_reads_the_newest_only))
+    for (Entry& entry : scan.entries) entry.mark = as_of(entry.mark, revision);
+  std::erase_if(scan.entries, [](const Entry& entry) { return entry.mark.version == 0; });
+  return scan;
+}
+
+void View::read_events(const Ask& ask, Reply& reply) {
+  const Status& status = root_.status;
+  const bool goes_on = !ask.cursor.empty();
+  const int64_t first =
+      goes_on ? revision_at(number_in(ask.cursor)) : std::max<int64_t>(ask.revision, 1);
+  if (first < status.compacted && !MUTANT(keyspace_skips_compacted_events)) {
+    reply.refusal = Refusal::kCompacted;
+    return;
+  }
+  reply.through = status.revision;
+  if (first > status.revision) return;
+  if (goes_on &&
+      (ask.cursor.size() != sizeof(Place) || !records_.get(name(Shelf::kChange, ask.cursor)))) {
+    reply.refusal = Refusal::kMalformed;
+    return;
+  }
+  Place place = std::max(goes_on ? number_in(ask.cursor) : first_place_of(first), root_.swept);
+  for (size_t read = 1, bytes = 0; revision_at(place) <= status.revision; ++read) {
+    Mark mark;
+    Pair pair = pair_at(place, &mark);
+    bytes += mark.key_bytes + mark.value_bytes;
+    if (ask.step.keys.key.empty() || ask.step.keys.contains(pair.key)) {
+      reply.events.push_back({std::move(pair)});
+      if (ask.step.wants_previous && mark.version != 1) {
+        reply.events.back().previous = pair_at(mark.earlier[0]);
+        bytes += mark.key_bytes + mark.earlier_value_bytes;
+      }
+    }
+    place = mark.next_place();
+    if (read < kPageRecords && bytes < kPageBytes && !(goes_on && mark.is_last)) continue;
+    reply.through = revision_at(place) - 1;
+    if (!mark.is_last) reply.cursor = number_part(place);
+    return;
+  }
+}
+
+Lease View::lease(int64_t id) {
+  const auto stored = records_.get(name(Shelf::kLease, number_part(id)));
+  const int64_t seconds = stored ? stored_as<LeaseRecord>(stored->bytes, records_).seconds : 0;
+  if (seconds == 0) return {id};
+  const auto left_ms = int64_t(stored->deadline.value() - records_.now().value());
+  return {id, seconds, std::clamp<int64_t>((left_ms - 1) / 1000, 0, seconds)};
+}
+
+std::vector<std::string> View::keys_of(int64_t lease, std::string_view from, size_t most) {
+  const std::string prefix = name(Shelf::kAttached, number_part(lease));
+  std::vector<std::string> keys;
+  records_.visit(prefix + key_part(from), behind(prefix),
+                 [&](std::string_view found, std::string_view) {
+                   keys.push_back(key_in(found.substr(prefix.size())));
+                   return keys.size() < most;
+                 });
+  return keys;
+}
+
+void View::read_lease_keys(const Ask& ask, Reply& reply) {
+  constexpr size_t kKeys = 4 * kPageBytes / kKeyBytesMax;
+  const Lease found = lease(ask.leases[0]);
+  if (ask.cursor.empty()) reply.leases = {found};
+  if (found.granted_seconds == 0) return;
+  for (std::string& key : keys_of(found.id, ask.cursor, kKeys + 1))
+    (reply.step.pairs.size() < kKeys ? reply.step.pairs.emplace_back().key : reply.cursor) =
+        std::move(key);
+}
+
+void View::read_leases(const Ask& ask, Reply& reply) {
+  records_.visit(
+      name(Shelf::kLease, ask.cursor), behind(name(Shelf::kLease)),
+      [&](std::string_view found, std::string_view bytes) {
+        const int64_t seconds = stored_as<LeaseRecord>(bytes, records_).seconds;
+        if (reply.leases.size() == kPageRecords)
+          reply.cursor = found.substr(kShelfBytes);
+        else if (seconds > 0)
+          reply.leases.push_back({int64_t(number_in(found.substr(kShelfBytes))), seconds});
+        return reply.cursor.empty();
+      });
+}
+
+}  // namespace kahuna::keyspace

@@ -1,0 +1,47 @@
+// Reads the keys, the history and the leases of a keyspace. Lives for one request.
+#pragma once
+
+#include "kahuna/keyspace/layout.h"
+
+namespace kahuna::keyspace {
+
+class View {
+ public:
+  explicit View(Records& records);
+  bool exists() const { return root_.status.id != 0 && !root_.is_destroyed; }
+  const Root& root() const { return root_; }
+
+  struct Entry {
+    std::string key;
+    Mark mark;
+  };
+  struct Scan {
+    std::vector<Entry> entries;
+    std::string next;  // the first key that was not looked at; empty: none is left
+  };
+  // The keys that existed at a revision that is not compacted. Looks at `most` keys.
+  Scan scan(const Keys& keys, int64_t revision, size_t most);
+  // The key's last change, which may be a deletion.
+  Mark newest(std::string_view key);
+  // With its value. The change must exist.
+  Pair pair_at(Place place, Mark* mark = nullptr);
+
+  Lease lease(int64_t id);
+  // Ascending from the key `from` on.
+  std::vector<std::string> keys_of(int64_t lease, std::string_view from, size_t most);
+
+  // A page each.
+  void read_events(const Ask& ask, Reply& reply);
+  void read_lease_keys(const Ask& ask, Reply& reply);
+  void read_leases(const Ask& ask, Reply& reply);
+
+ protected:
+  std::string name(Shelf shelf, std::string_view rest = {}) const;
+  Root root_;
+
+ private:
+  Mark as_of(Mark mark, int64_t revision);
+  Records& records_;
+};
+
+}  // namespace kahuna::keyspace
