@@ -105,7 +105,8 @@ void Evaluation::page(const Ask& ask, Reply& reply) {
   const int64_t revision = revision_of(ask.step.selection);
   if (is_refused()) return;
   const Keys& keys = ask.step.keys;
-  View::Scan scan = view_.scan({std::max(keys.key, ask.cursor), keys.end}, revision, kPageRecords);
+  const size_t most = FAULT_POINT(keyspace_range_page_is_short) ? 2 : kPageRecords;
+  View::Scan scan = view_.scan({std::max(keys.key, ask.cursor), keys.end}, revision, most);
   reply.cursor = select(ask.step.selection, scan.entries, kPageBytes, reply.step);
   if (reply.cursor.empty()) reply.cursor = std::move(scan.next);
   reply.step.revision = revision_;

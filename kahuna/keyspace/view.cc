@@ -89,6 +89,7 @@ void View::read_events(const Ask& ask, Reply& reply) {
     return;
   }
   Place place = std::max(goes_on ? number_in(ask.cursor) : first_place_of(first), root_.swept);
+  const size_t most = FAULT_POINT(keyspace_event_page_is_short) ? 2 : kPageRecords;
   for (size_t read = 1, bytes = 0; revision_at(place) <= status.revision; ++read) {
     Mark mark;
     Pair pair = pair_at(place, &mark);
@@ -101,7 +102,7 @@ void View::read_events(const Ask& ask, Reply& reply) {
       }
     }
     place = mark.next_place();
-    if (read < kPageRecords && bytes < kPageBytes && !(goes_on && mark.is_last)) continue;
+    if (read < most && bytes < kPageBytes && !(goes_on && mark.is_last)) continue;
     reply.through = revision_at(place) - 1;
     if (!mark.is_last) reply.cursor = number_part(place);
     return;

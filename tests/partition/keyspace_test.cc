@@ -1,0 +1,223 @@
+#include <gtest/gtest.h>
+
+#include <map>
+
+#include "kahuna/keyspace/pages.h"
+#include "kahuna/partition/keyspaces.h"
+#include "kahuna/partition/middle.h"
+#include "runtime/random.h"
+#include "tests/partition/replica.h"
+
+namespace kahuna::keyspace {
+namespace {
+
+using enum Ask::What;
+const Keys kEveryKey{std::string(1, 0), std::string(1, 0)};
+
+Step put(std::string key, std::string value = "v", int64_t lease = 0) {
+  return {.what = Step::What::kPut,
+          .keys = {std::move(key)},
+          .value = std::move(value),
+          .lease = lease,
+          .wants_previous = true};
+}
+Step erase(Keys keys) {
+  return {.what = Step::What::kDelete, .keys = std::move(keys)};
+}
+Step range(Keys keys, Selection selection = {}) {
+  return {.keys = std::move(keys), .selection = selection};
+}
+Step txn(std::vector<Step> then, std::vector<Step> otherwise = {}) {
+  return {.what = Step::What::kTxn, .then = std::move(then), .otherwise = std::move(otherwise)};
+}
+
+struct Keyspace : testing::Test {
+  Keyspace() { ask({kCreate}); }
+
+  Reply page(const Ask& asked) {
+    const auto kind = partition::CommandKind(kind_of(asked));
+    if (kind != partition::kKeyspaceWrite)
+      return *decode_reply(
+          partition::read(replica.machine(), {.kind = kind, .key = key, .body = encode(asked)})
+              .value()
+              .body);
+    return *decode_reply(
+        stage({.kind = kind, .operation = {7, ++sequence}, .key = key, .body = encode(asked)})
+            .body);
+  }
+  partition::Reply stage(const partition::Command& command) {
+    return replica.stage(command, LogTime(now_ms), partition::kKeyspaceLevel);
+  }
+  Reply ask(Ask asked) {
+    for (Pages pages(std::move(asked));;)
+      if (auto whole = pages.add(page(pages.ask()))) return *whole;
+  }
+  Reply run(Step step) { return ask({.step = std::move(step)}); }
+  // Does a leader's part in expiry.
+  void pass(uint64_t millis) {
+    for (now_ms += millis;; ++now_ms) {
+      replica.write();
+      const auto mortals = replica.machine().first_mortal({}, 500).value();
+      std::vector<std::string> due;
+      for (const auto& mortal : mortals)
+        if (mortal.deadline.value() < now_ms) due.push_back(mortal.position);
+      if (due.empty()) return;
+      stage({.kind = partition::kExpire, .body = partition::expiry_of(due, kLatest)});
+    }
+  }
+  void fill(size_t keys, int64_t lease = 0) {
+    for (size_t i = 0; i < keys; ++i) run(put(std::to_string(100'000 + i), "v", lease));
+  }
+  size_t records() {
+    size_t count = 0;
+    CHECK(replica.machine().visit({}, [&](auto, const auto&) { return ++count > 0; }).has_value());
+    return count;
+  }
+
+  partition::TestReplica replica;
+  std::string key = std::string(kNamePrefix) + "one";
+  uint64_t sequence = 0, now_ms = 10;
+};
+
+TEST_F(Keyspace, ShowsEveryKeptRevisionAndItsEventsAcrossCompactionsAndRestarts) {
+  using State = std::map<std::string, Pair>;
+  const std::vector<std::string> names{{"\0", 1}, "a",    {"a\0", 2}, {"a\0\2", 3},
+                                       "a/b",     "\xff", "\xff\xff"};
+  std::vector<State> states(2);  // by revision
+  RandomStream random(1, "keyspace");
+  int64_t oldest = 1;
+  for (int round = 0; round < 1500; ++round) {
+    State next = states.back();
+    const int64_t revision = std::ssize(states);
+    const Keys keys{names[random.below(names.size())], names[random.below(names.size())]};
+    if (random.chance(1, 5)) {
+      EXPECT_EQ(run(erase(keys)).step.count, int64_t(std::erase_if(next, [&](const auto& each) {
+                  return keys.contains(each.first);
+                })));
+    } else {
+      Pair& pair = next[keys.key];
+      pair = {keys.key, std::to_string(round), pair.version ? pair.created : revision, revision,
+              pair.version + 1};
+      ASSERT_EQ(run(put(pair.key, pair.value)).status.revision, revision);
+    }
+    if (next != states.back()) states.push_back(next);
+    const auto then = int64_t(random.between(oldest, states.size() - 1));
+    if (random.chance(1, 40)) ask({.what = kCompact, .revision = oldest = then});
+    if (random.chance(1, 20)) pass(400'000), replica.reopen();
+    State found;
+    for (const Pair& pair : run(range(kEveryKey, {then})).step.pairs) found[pair.key] = pair;
+    ASSERT_TRUE(found == states[then]) << round;
+    for (const Event& event : ask({kEvents, {.wants_previous = true}, then + 1}).events) {
+      ASSERT_TRUE(event.previous.value_or(Pair()) ==
+                  std::exchange(found[event.pair.key], event.pair));
+      if (event.pair.version == 0) found.erase(event.pair.key);
+    }
+    ASSERT_TRUE(found == next) << round;
+  }
+  EXPECT_EQ(run(range(kEveryKey, {oldest - 1})).refusal, Refusal::kCompacted);
+}
+
+TEST_F(Keyspace, FindsOldValuesOfAHotKey) {
+  for (int revision = 2; revision < 9000; ++revision) run(put("k", std::to_string(revision)));
+  for (int revision = 2; revision < 9000; revision += 63)
+    ASSERT_EQ(run(range({"k"}, {revision})).step.pairs.at(0).value, std::to_string(revision));
+}
+
+TEST_F(Keyspace, AnswersARepeatedCommandAsAtFirst) {
+  run(put("k", "first"));
+  const Step step = txn({put("k", "second"), range(kEveryKey)});
+  const uint64_t id = sequence;
+  run(step);
+  run(put("k", "third"));
+  sequence = id;
+  const Reply again = run(step);
+  EXPECT_EQ(again.status.revision, 3);
+  EXPECT_EQ(again.step.replies.at(0).pairs.at(0).value, "first");
+  EXPECT_EQ(again.step.replies.at(1).pairs.at(0).value, "second");
+  sequence = 100;
+  EXPECT_EQ(ask({.what = kCompact, .revision = 4}).status.revision, 4);
+  sequence = id;
+  EXPECT_EQ(run(step).refusal, Refusal::kReplyLost);
+}
+
+TEST_F(Keyspace, RefusesATransactionWhole) {
+  EXPECT_EQ(run(txn({put("a"), put("b", "v", 5)})).refusal, Refusal::kLeaseNotFound);
+  EXPECT_EQ(run(txn({}, {put("a"), txn({erase(kEveryKey)})})).refusal, Refusal::kDuplicateKey);
+  EXPECT_EQ(run(put(std::string(kKeyBytesMax + 1, 'k'))).refusal, Refusal::kTooLarge);
+  EXPECT_EQ(run(txn({txn({put("a")}, {put("a")})})).status.revision, 2);
+}
+
+TEST_F(Keyspace, JoinsPagesOfOneRevision) {
+  fill(2 * kPageRecords + 1);
+  const StepReply youngest =
+      run(range(kEveryKey, {.limit = 1, .order = Field::kCreated, .descending = true})).step;
+  EXPECT_EQ(youngest.pairs.at(0).created, youngest.revision);
+  Pages pages({.step = range(kEveryKey, {.limit = kPageRecords + 1})});
+  ASSERT_FALSE(pages.add(page(pages.ask())));
+  const int64_t deleted_at = run(erase(kEveryKey)).status.revision;
+  ASSERT_FALSE(pages.add(page(pages.ask())));
+  const StepReply whole = pages.add(page(pages.ask())).value().step;
+  EXPECT_EQ(whole.pairs.size(), kPageRecords + 1);
+  EXPECT_EQ(whole.count, int64_t(2 * kPageRecords + 1));
+  EXPECT_TRUE(whole.more);
+  EXPECT_EQ(ask({.what = kEvents, .revision = deleted_at}).events.size(), 2 * kPageRecords + 1);
+}
+
+TEST_F(Keyspace, KeepsTheRevisionsOfLeasesThatEndInOneEntry) {
+  for (const int64_t lease : {1, -1, 2}) {
+    ask({.what = kGrant, .leases = {lease}, .seconds = 5});
+    run(put(std::to_string(lease), "v", lease));
+  }
+  pass(5000);
+  EXPECT_EQ(ask({.what = kRenew, .leases = {2}}).status.keys, 3);
+  pass(1);
+  replica.reopen();
+  EXPECT_EQ(ask({kStatus}).status.revision, 6);
+  EXPECT_EQ(ask({kListLeases}).leases.size(), 1u);
+}
+
+TEST_F(Keyspace, EndsAHugeLeaseInSeveralRevisions) {
+  ask({.what = kGrant, .leases = {1}, .seconds = 5});
+  fill(kChangesMax + 1, 1);
+  replica.write();
+  EXPECT_EQ(ask({.what = kLeaseKeys, .leases = {1}}).step.pairs.size(), kChangesMax + 1);
+  EXPECT_EQ(run(erase(kEveryKey)).refusal, Refusal::kTooLarge);
+  EXPECT_EQ(ask({.what = kRevoke, .leases = {1}}).status.keys, 1);
+  EXPECT_EQ(run(put("late", "v", 1)).refusal, Refusal::kLeaseNotFound);
+  pass(1);
+  EXPECT_EQ(ask({kStatus}).status.keys, 0);
+}
+
+TEST_F(Keyspace, FreesOldHistoryByItself) {
+  fill(700);
+  run(erase(kEveryKey));
+  run(put("k"));
+  ask({.what = kSetHistory, .seconds = 4});
+  for (int tick = 0; tick < 4; ++tick, pass(1001)) EXPECT_EQ(ask({kStatus}).status.compacted, -1);
+  EXPECT_EQ(records(), 4u);  // the root, the ticks, the key and its change
+  EXPECT_LT(ask({kStatus}).status.bytes, 100);
+}
+
+TEST_F(Keyspace, LeavesNothingAndSparesItsNeighbourWhenDestroyed) {
+  const std::string first = std::exchange(key, key + "2");
+  ask({kCreate});
+  ask({.what = kGrant, .leases = {1}, .seconds = 5});
+  fill(700, 1);
+  const uint64_t id = ask({kDestroy}).status.id;
+  EXPECT_EQ(run(put("k")).refusal, Refusal::kNoKeyspace);
+  EXPECT_EQ(ask({kCreate}).refusal, Refusal::kBeingDestroyed);
+  pass(1);
+  EXPECT_EQ(records(), 1u);
+  EXPECT_NE(ask({kCreate}).status.id, id);
+  key = first;
+  EXPECT_EQ(run(put("k")).status.revision, 2);
+}
+
+TEST_F(Keyspace, HasNoBoundaryInside) {
+  fill(100);
+  replica.write();
+  EXPECT_EQ(partition::middle_of_bytes(replica.engine(), partition::whole_space()).value(), "");
+}
+
+}  // namespace
+}  // namespace kahuna::keyspace
