@@ -4,6 +4,8 @@
 #include <openssl/evp.h>
 #include <openssl/rand.h>
 
+#include <memory>
+
 #include "runtime/check.h"
 #include "runtime/digest.h"
 
@@ -33,6 +35,27 @@ std::string derive(std::string_view hash, std::string_view password) {
   return key;
 }
 
+// Sealed bytes are: the nonce, the tag, the text.
+constexpr size_t kNonceBytes = 12, kTagBytes = 16, kTextAt = kNonceBytes + kTagBytes;
+
+// Encrypts or decrypts the text in place. False: the tag is wrong.
+bool run_cipher(std::string_view secret, std::string& sealed, bool encrypts) {
+  const std::unique_ptr<EVP_CIPHER_CTX, decltype(&EVP_CIPHER_CTX_free)> owned(EVP_CIPHER_CTX_new(),
+                                                                              EVP_CIPHER_CTX_free);
+  EVP_CIPHER_CTX* cipher = owned.get();
+  const std::string key = sha256(secret);
+  auto* nonce = reinterpret_cast<unsigned char*>(sealed.data());
+  unsigned char *tag = nonce + kNonceBytes, *text = nonce + kTextAt;
+  int bytes = 0;
+  CHECK_EQ(EVP_CipherInit_ex(cipher, EVP_aes_256_gcm(), nullptr,
+                             reinterpret_cast<const unsigned char*>(key.data()), nonce, encrypts),
+           1);
+  CHECK_EQ(EVP_CipherUpdate(cipher, text, &bytes, text, int(sealed.size() - kTextAt)), 1);
+  if (!encrypts) CHECK_EQ(EVP_CIPHER_CTX_ctrl(cipher, EVP_CTRL_GCM_SET_TAG, kTagBytes, tag), 1);
+  if (EVP_CipherFinal_ex(cipher, text + bytes, &bytes) != 1) return false;
+  return !encrypts || EVP_CIPHER_CTX_ctrl(cipher, EVP_CTRL_GCM_GET_TAG, kTagBytes, tag) == 1;
+}
+
 }  // namespace
 
 std::string hash_password(std::string_view password, int cost) {
@@ -60,6 +83,18 @@ std::string make_token() {
 
 std::string digest_of_token(std::string_view token) {
   return sha256(token);
+}
+
+std::string seal(std::string_view secret, std::string_view text) {
+  std::string sealed = random_bytes(kTextAt).append(text);
+  CHECK(run_cipher(secret, sealed, /*encrypts=*/true));
+  return sealed;
+}
+
+std::optional<std::string> unseal(std::string_view secret, std::string_view sealed) {
+  std::string bytes(sealed);
+  if (bytes.size() < kTextAt || !run_cipher(secret, bytes, /*encrypts=*/false)) return std::nullopt;
+  return bytes.substr(kTextAt);
 }
 
 }  // namespace kahuna::access

@@ -1,6 +1,7 @@
 // Passwords and tokens. A cluster stores only their hashes.
 #pragma once
 
+#include <optional>
 #include <string>
 #include <string_view>
 
@@ -20,5 +21,10 @@ bool is_password_hash(std::string_view text);
 std::string make_token();
 std::string digest_of_token(std::string_view token);
 inline constexpr size_t kDigestBytes = 32;
+
+// AES-256-GCM with a random nonce. `secret` is as strong as a token.
+std::string seal(std::string_view secret, std::string_view text);
+// None: the bytes were not sealed with this secret.
+std::optional<std::string> unseal(std::string_view secret, std::string_view sealed);
 
 }  // namespace kahuna::access

@@ -27,6 +27,9 @@ namespace kahuna::cli {
 namespace {
 
 constexpr uint16_t kPortStep = 10, kUsualPort = 2073, kHttpPort = 8081, kRedisPort = 2074;
+constexpr uint16_t kEtcdPort = 2379;
+// Between the nodes' ports of one keyspace. So many keyspaces can have consecutive ports.
+constexpr size_t kKeyspacePortStep = 1000;
 constexpr size_t kFoundersMax = 9;  // further nodes join
 constexpr Duration kCheckInterval = Duration::millis(100);
 constexpr Duration kStopPatience = Duration::seconds(10);
@@ -107,7 +110,7 @@ bool is_free(uint16_t port) {
 struct Child {
   std::string name;
   Address address;
-  std::optional<Address> http, redis;  // none: another process has its port
+  std::optional<Address> http, redis, etcd;  // none: another process has its port
   std::string log;
   pid_t pid = 0;  // 0: not running
 };
@@ -124,6 +127,7 @@ class LocalCluster {
                            .http = door_address(i, kHttpPort, 2, "HTTP"),
                            .redis = door_address(i, kRedisPort, 1, "Redis' protocol"),
                            .log = options_.data + "/" + name + ".log"});
+      if (options_.etcd) children_.back().etcd = door_address(i, kEtcdPort, 3, "etcd's protocol");
     }
   }
 
@@ -178,6 +182,9 @@ class LocalCluster {
                                             "--io",         options_.io};
     if (child.http) words.insert(words.end(), {"--http", to_string(*child.http)});
     if (child.redis) words.insert(words.end(), {"--redis", to_string(*child.redis)});
+    if (child.etcd)
+      words.insert(words.end(), {"--etcd", to_string(*child.etcd), "--etcd-port-offset",
+                                 std::to_string((&child - children_.data()) * kKeyspacePortStep)});
     std::vector<char*> arguments;
     for (const std::string& word : words) arguments.push_back(const_cast<char*>(word.c_str()));
     arguments.push_back(nullptr);
@@ -282,17 +289,21 @@ class LocalCluster {
     for (const Child& child : children_) {
       endpoints += (endpoints.empty() ? "" : ",") + to_string(child.address);
     }
-    std::string http, redis;
+    std::string http, redis, etcd;
     for (const Child& child : children_) {
       if (child.http) http += (http.empty() ? "http://" : " http://") + to_string(*child.http);
+      if (child.etcd) etcd += (etcd.empty() ? "http://" : ",http://") + to_string(*child.etcd);
       if (child.redis) redis += (redis.empty() ? "redis://" : " redis://") + to_string(*child.redis);
     }
     if (json_) {
-      console::print("{{\"ready\":true,\"endpoints\":{},\"http\":{},\"redis\":{}}}\n",
-                     json_string(endpoints), json_string(http), json_string(redis));
+      console::print("{{\"ready\":true,\"endpoints\":{},\"http\":{},\"redis\":{}{}}}\n",
+                     json_string(endpoints), json_string(http), json_string(redis),
+                     options_.etcd ? ",\"etcd\":" + json_string(etcd) : "");
     } else {
       if (!http.empty()) console::print("HTTP: {}\n", http);
       if (!redis.empty()) console::print("Redis: {}\n", redis);
+      if (!etcd.empty())
+        console::print("etcd:\n  export ETCDCTL_ENDPOINTS={}\n  etcdctl put greeting aloha\n", etcd);
       const bool usual = plan_.base_port == kUsualPort;
       const std::string where = usual ? "" : "  export KAHUNA_ENDPOINTS=" + endpoints + "\n";
       console::print(

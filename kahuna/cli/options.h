@@ -120,6 +120,16 @@ struct LocalOptions {
   std::optional<uint16_t> base_port;  // 2073, or what the directory holds
   size_t loops = 1;                   // event loops of each node
   std::string engine = "rocks", io = "uring";
+  bool etcd = false;
+};
+
+struct EtcdOptions {
+  std::optional<Address> listen;  // none: nothing speaks etcd's protocol
+  std::string scheme;             // of `advertise`; empty: --etcd-advertise is not given
+  Address advertise;
+  uint16_t port_offset = 0;
+  int64_t history_seconds = 0;
+  Duration progress_interval;
 };
 
 struct ServerOptions {
@@ -157,6 +167,7 @@ struct ServerOptions {
   uint32_t revisions = 16;
   std::string log_level = "info";
   ServerSecurity security;
+  EtcdOptions etcd;
 };
 
 // A verb of verbs/verb.h, which has its own words.

@@ -113,7 +113,9 @@ void declare_security(ServerSettings& settings, ServerSecurity& raw) {
   file("http-tls-key", raw.http.key, "its private key");
   file("redis-tls-cert", raw.redis.certificate, "another certificate for the port of --redis");
   file("redis-tls-key", raw.redis.key, "its private key");
-  settings.add("without-tls", raw.without_tls, "http, redis or http,redis: ports that stay without TLS");
+  file("etcd-tls-cert", raw.etcd.certificate, "another certificate for the ports of --etcd");
+  file("etcd-tls-key", raw.etcd.key, "its private key");
+  settings.add("without-tls", raw.without_tls, "any of http,redis,etcd: ports that stay without TLS");
   file("root-password-file", raw.root_password_file, "file with the password of the user root; turns users on");
   file("audit-log", raw.audit_log, "file to which the audit log is appended (none: stderr)");
 }
@@ -141,6 +143,15 @@ Result<> declare_server(CLI::App& app, RawServer& raw, bool called, int argc, ch
                "--founders, or --listen); may change at a restart");
   settings.add("http", raw.http, "HOST:PORT for clients that speak HTTP (none: there is no such port)");
   settings.add("redis", raw.redis, "HOST:PORT for Redis clients (none: there is no such port)");
+  settings.add("etcd", raw.etcd, "HOST:PORT for etcd's clients (none: there is no such port)");
+  settings.add("etcd-advertise", raw.etcd_advertise,
+               "URL by which etcd's clients reach this node (none: that of --etcd)");
+  settings.add("etcd-history", raw.etcd_history,
+               "seconds of history that the keyspace 'default' keeps; 0: all, until a client compacts it");
+  settings.add("etcd-progress-ms", raw.etcd_progress_ms,
+               "milliseconds between progress notifications to an idle watch");
+  settings.add("etcd-port-offset", raw.etcd_port_offset,
+               "is added to the ports of keyspaces, for several nodes on one host");
   settings.add("http-patience-ms", raw.http_patience_ms,
                "milliseconds for the headers of a request over HTTP, and for each 4 KiB of its body "
                "or of a Redis command");
@@ -597,6 +608,7 @@ class Parser {
     app->add_option("--loops", local_.loops, "event loops of each node")->capture_default_str();
     app->add_option("--base-port", local_.base_port,
                     "port of the first node; 10 more for each further one (default: 2073)");
+    app->add_flag("--etcd", local_.etcd, "serve etcd's clients too, from port 2379 on");
     app->add_option("--engine", local_.engine, "rocks | memory")->capture_default_str();
     app->add_option("--io", local_.io, "uring | epoll")->capture_default_str();
     app->add_flag("--json", connect_.json, "print JSON when the cluster is ready");

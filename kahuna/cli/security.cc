@@ -113,6 +113,7 @@ Result<ServerSecurity> check_server_security(ServerSecurity settings, bool is_al
   RETURN_IF_ERROR(check_pair(native, "--tls"));
   RETURN_IF_ERROR(check_pair(settings.http, "--http-tls"));
   RETURN_IF_ERROR(check_pair(settings.redis, "--redis-tls"));
+  RETURN_IF_ERROR(check_pair(settings.etcd, "--etcd-tls"));
   if (native.certificate.empty() != native.authorities.empty())
     return fail(ErrorCode::kInvalid,
                 "--tls-cert, --tls-key and --tls-ca go together: name all three, or none (also as "
@@ -121,13 +122,13 @@ Result<ServerSecurity> check_server_security(ServerSecurity settings, bool is_al
     return fail(ErrorCode::kInvalid,
                 "users need --tls-cert, --tls-key and --tls-ca in a cluster: without them any "
                 "client could claim to be a node");
-  for (TlsFiles* port : {&settings.http, &settings.redis}) {
+  for (TlsFiles* port : {&settings.http, &settings.redis, &settings.etcd}) {
     if (port->certificate.empty()) *port = native;
     port->authorities = native.authorities;
   }
   for (const std::string& name : parts_of(settings.without_tls)) {
-    RETURN_IF_ERROR(one_of("--without-tls", name, {"http", "redis"}));
-    (name == "http" ? settings.http : settings.redis) = {};
+    RETURN_IF_ERROR(one_of("--without-tls", name, {"http", "redis", "etcd"}));
+    (name == "http" ? settings.http : name == "redis" ? settings.redis : settings.etcd) = {};
   }
   return settings;
 }

@@ -37,7 +37,7 @@ ClientSecurity::Settings client_security_of_environment();
 Result<ClientSecurity> load_client_security(const ClientSecurity::Settings& settings);
 
 struct ServerSecurity {
-  TlsFiles native, http, redis;
+  TlsFiles native, http, redis, etcd;
   std::string without_tls;  // ports, with commas
   std::string root_password_file, audit_log;
 };

@@ -4,6 +4,8 @@
 
 #include "kahuna/cli/advertise.h"
 #include "kahuna/cli/settings.h"
+#include "kahuna/keyspace/messages.h"
+#include "runtime/address.h"
 
 namespace kahuna::cli {
 namespace {
@@ -29,6 +31,33 @@ Result<> check_placement(const RawServer& raw, ServerOptions& options) {
   return {};
 }
 
+Result<EtcdOptions> check_etcd(const RawServer& raw) {
+  if (raw.etcd_history > uint64_t(keyspace::kSecondsMax))
+    return fail(ErrorCode::kInvalid, "--etcd-history must be 0..9000000000");
+  if (raw.etcd_progress_ms < 10 || raw.etcd_progress_ms > 86'400'000)
+    return fail(ErrorCode::kInvalid, "--etcd-progress-ms must be 10..86400000");
+  if (raw.etcd_port_offset >= UINT16_MAX)
+    return fail(ErrorCode::kInvalid, "--etcd-port-offset must be 0..65534");
+  EtcdOptions etcd{.port_offset = uint16_t(raw.etcd_port_offset),
+                   .history_seconds = int64_t(raw.etcd_history),
+                   .progress_interval = Duration::millis(int64_t(raw.etcd_progress_ms))};
+  if (!raw.etcd.empty()) {
+    ASSIGN_OR_RETURN(etcd.listen, read_address("--etcd", raw.etcd, Port::kAny));
+  }
+  std::string_view url = raw.etcd_advertise;
+  if (url.empty()) return etcd;
+  if (!etcd.listen || !(url.starts_with("http://") || url.starts_with("https://")))
+    return fail(ErrorCode::kInvalid,
+                "--etcd-advertise is http://HOST:PORT or https://HOST:PORT, and needs --etcd");
+  etcd.scheme = url.substr(0, url.find(':'));
+  url.remove_prefix(url.find("//") + 2);
+  if (url.ends_with('/')) url.remove_suffix(1);
+  ASSIGN_OR_RETURN(etcd.advertise, read_address("--etcd-advertise", url));
+  if (is_wildcard(etcd.advertise.host))
+    return fail(ErrorCode::kInvalid, "--etcd-advertise must name a host that clients can reach");
+  return etcd;
+}
+
 }  // namespace
 
 Result<ServerOptions> check_server(const RawServer& raw) {
@@ -45,6 +74,7 @@ Result<ServerOptions> check_server(const RawServer& raw) {
   if (!raw.redis.empty()) {
     ASSIGN_OR_RETURN(options.redis, read_address("--redis", raw.redis, Port::kAny));
   }
+  ASSIGN_OR_RETURN(options.etcd, check_etcd(raw));
   if (raw.data.empty()) {
     return fail(
         ErrorCode::kInvalid,

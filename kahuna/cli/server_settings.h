@@ -27,6 +27,8 @@ struct RawServer {
            snapshot_mib_per_second = 16, scrub_mib_per_second = 16, scrub_interval_s = 86'400,
            retention_s = 600, revisions = 16;
   ServerSecurity security;
+  std::string etcd, etcd_advertise;
+  uint64_t etcd_history = 3600, etcd_progress_ms = 600'000, etcd_port_offset = 0;
 };
 
 // kInvalid says which setting to change, and to what.

@@ -33,6 +33,12 @@ Result<> append_to(const std::string& path, std::string_view text) {
   return fail(ErrorCode::kIo, "cannot write the audit log " + path + ": " + std::strerror(reason));
 }
 
+std::string plain_http_refusal() {
+  const std::string text = "this port speaks TLS: use https://\n";
+  return "HTTP/1.1 400 Bad Request\r\nconnection: close\r\ncontent-length: " +
+         std::to_string(text.size()) + "\r\n\r\n" + text;
+}
+
 }  // namespace
 
 Protection::Protection(Host& host, const cli::ServerOptions& options, cli::Log& log)
@@ -41,7 +47,8 @@ Protection::Protection(Host& host, const cli::ServerOptions& options, cli::Log& 
       log_(log),
       native_{"native", options.listen, options.security.native},
       http_{"http", options.http, options.security.http},
-      redis_{"redis", options.redis, options.security.redis} {}
+      redis_{"redis", options.redis, options.security.redis},
+      etcd_{"etcd", options.etcd.listen, options.security.etcd} {}
 
 Result<> Protection::open() {
   const cli::ServerSecurity& settings = options_.security;
@@ -51,7 +58,7 @@ Result<> Protection::open() {
                      cli::read_secret(settings.root_password_file, "Password of root"));
     root_password_hash_ = access::hash_password(password);
   }
-  for (Port* port : {&native_, &http_, &redis_}) {
+  for (Port* port : {&native_, &http_, &redis_, &etcd_}) {
     if (!port->address) continue;
     if (!port->files.certificate.empty()) {
       port->context = std::make_shared<tls::Context>();
@@ -69,10 +76,11 @@ node::Security Protection::of_node() {
 }
 
 node::OpenFront Protection::around_http(node::OpenFront open) const {
-  const std::string text = "this port speaks TLS: use https://\n";
-  return node::with_tls(std::move(open), "http", http_.context,
-                        "HTTP/1.1 400 Bad Request\r\nconnection: close\r\ncontent-length: " +
-                            std::to_string(text.size()) + "\r\n\r\n" + text);
+  return node::with_tls(std::move(open), "http", http_.context, plain_http_refusal());
+}
+
+node::OpenFront Protection::around_etcd(node::OpenFront open) const {
+  return node::with_tls(std::move(open), "etcd", etcd_.context, plain_http_refusal());
 }
 
 node::OpenFront Protection::around_redis(node::OpenFront open) const {
@@ -91,7 +99,7 @@ Result<> Protection::adopt(Port& port, const Result<tls::Pem>& pem) {
     return fail(ErrorCode::kInvalid,
                 path + " is not this node's certificate: its subject must have OU=" +
                     std::string(tls::kNodeUnit) + " and CN=" + options_.name);
-  if (&port == &http_) context.offer_http();
+  if (&port == &http_ || &port == &etcd_) context.offer_http();
   *port.context = std::move(context);
   port.pem = *pem;
   return {};

@@ -23,6 +23,7 @@ class Protection {
   node::Security of_node();
   node::OpenFront around_http(node::OpenFront open) const;
   node::OpenFront around_redis(node::OpenFront open) const;
+  node::OpenFront around_etcd(node::OpenFront open) const;
 
  private:
   struct Port {
@@ -42,7 +43,7 @@ class Protection {
   Host& host_;
   const cli::ServerOptions& options_;
   cli::Log& log_;
-  Port native_, http_, redis_;
+  Port native_, http_, redis_, etcd_;
   std::string root_password_hash_;
 };
 

@@ -18,6 +18,7 @@
 #include "kahuna/engine/memory_engine.h"
 #include "kahuna/engine/rocks_engine.h"
 #include "kahuna/gateway/backups/site.h"
+#include "kahuna/gateway/etcd/front.h"
 #include "kahuna/gateway/http/root.h"
 #include "kahuna/gateway/http/server.h"
 #include "kahuna/gateway/native/native.h"
@@ -55,7 +56,8 @@ cli::Machine this_machine() {
 // Each port for clients may have as many connections as the others.
 gateway::http::Limits port_limits(const cli::ServerOptions& options,
                                   const Descriptors& descriptors) {
-  const size_t ports = size_t{1} + options.http.has_value() + options.redis.has_value();
+  const size_t ports = size_t{1} + options.http.has_value() + options.redis.has_value() +
+                       options.etcd.listen.has_value();
   gateway::http::Limits limits;
   limits.connections_max = descriptors.clients / ports;
   limits.refused_max = std::min(limits.refused_max, limits.connections_max / 8);
@@ -63,8 +65,28 @@ gateway::http::Limits port_limits(const cli::ServerOptions& options,
   return limits;
 }
 
+node::OpenFront etcd_front(const cli::ServerOptions& options,
+                           const gateway::http::Limits& limits, cli::Log& log) {
+  const cli::EtcdOptions& given = options.etcd;
+  gateway::etcd::Options etcd{.listen = *given.listen,
+                              .scheme = given.scheme,
+                              .advertise = given.advertise,
+                              .port_offset = given.port_offset,
+                              .history_seconds = given.history_seconds,
+                              .progress_interval = given.progress_interval,
+                              .limits = limits};
+  etcd.on_port_trouble = [&log](const std::string& text) {
+    log.warn("keyspace-port", {{"text", text}});
+  };
+  if (etcd.scheme.empty()) {
+    etcd.scheme = options.security.etcd.certificate.empty() ? "http" : "https";
+    etcd.advertise.host = etcd.listen.host;
+  }
+  return gateway::etcd::front(std::move(etcd));
+}
+
 node::Options node_options(const cli::ServerOptions& options, const cli::Advertised& advertised,
-                           const Descriptors& descriptors, Protection& protection) {
+                           const Descriptors& descriptors, Protection& protection, cli::Log& log) {
   node::Options result;
   result.security = protection.of_node();
   result.open_door = gateway::open_native;
@@ -92,6 +114,9 @@ node::Options node_options(const cli::ServerOptions& options, const cli::Adverti
   if (options.redis)
     result.fronts.push_back(
         protection.around_redis(gateway::redis::open_redis(*options.redis, limits)));
+  if (options.etcd.listen)
+    result.fronts.push_back(
+        protection.around_etcd(etcd_front(options, limits, log)));
   result.sessions_max -= result.fronts.size() * (limits.connections_max + limits.refused_max);
   result.sessions_spare = descriptors.nodes;
   // Some segments are always there, and some more while others are emptied.
@@ -203,7 +228,7 @@ class Server {
     if (!advertised_.warning.empty()) log_.warn("address", {{"text", advertised_.warning}});
     world_.on_signal([this](int number) { on_signal(number); });
     started_ = world_.host().clock->now();
-    node::Options options = node_options(options_, advertised_, descriptors_, protection_);
+    node::Options options = node_options(options_, advertised_, descriptors_, protection_, log_);
     options.on_disk_full = [this](std::string_view why) {
       if (why.empty())
         log_.info("disk-has-room", {{"text", "the disk has room again: this node takes writes"}});

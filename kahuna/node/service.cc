@@ -2,6 +2,7 @@
 
 #include <algorithm>
 
+#include "kahuna/keyspace/messages.h"
 #include "kahuna/node/gate/gate.h"
 #include "kahuna/node/pieces.h"
 #include "kahuna/node/roster.h"
@@ -18,6 +19,8 @@
 
 namespace kahuna::node {
 namespace {
+
+constexpr partition::CommandKind kAwaitRevision{keyspace::kAwaitKind};
 
 using partition::CommandKind;
 
@@ -222,6 +225,8 @@ void Service::ask(Request& request, Origin origin) {
   if (request.kind() == kListRequest || request.kind() == kWatchRequest)
     return list(request, std::move(origin));
   if (request.kind() == kScriptRequest) return run_script(request, std::move(origin));
+  if (request.kind() == kDoorRequest && request.forwarded && !command.key.empty())
+    return origin.answer({.answer = Answer::kDone, .value = gate_->notices[command.key]});
   if (request.kind() == kDoorRequest && request.forwarded && answer_door_)
     return answer_door_(std::move(request), [origin = std::move(origin)](Response&& response) {
       origin.answer(std::move(response));
@@ -479,7 +484,8 @@ void Service::fulfil(Token token, const Request& request) {
 void Service::close(Callback<void()> idle) {
   closed_ = true;
   for (Token token : pending_.tokens())
-    if (const Pending* pending = pending_.find(token); pending && pending->kind == kWatchRequest)
+    if (const Pending* pending = pending_.find(token);
+        pending && (pending->kind == kWatchRequest || pending->kind == kAwaitRevision))
       finish(token, {.error = stopping()});
   idle_ = std::move(idle);
   consider_idle();
@@ -693,7 +699,8 @@ void Service::on_node_down(NodeId node) {
 void Service::on_leaders() {
   for (Token token : pending_.tokens()) {
     const Pending* pending = pending_.find(token);
-    if (!pending || pending->kind != partition::kLock || !pending->forwarded_to) continue;
+    if (!pending || !pending->forwarded_to) continue;
+    if (pending->kind != partition::kLock && pending->kind != kAwaitRevision) continue;
     const PartitionId partition = pending->partition;
     NodeId leader = partitions_.leader_of(partition);
     if (!leader) leader = hints_.confirmed(partition);

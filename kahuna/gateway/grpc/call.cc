@@ -22,7 +22,7 @@ class Call final : public http::Exchange {
   }
   void on_closing() override { handler_->on_closing(); }
   std::optional<size_t> kept_bytes() const override {
-    const size_t bytes = reader_.kept_bytes();
+    const size_t bytes = reader_.kept_bytes() + handler_->kept_bytes();
     return bytes > 0 && timer_ == 0 ? std::optional(bytes) : std::nullopt;
   }
 

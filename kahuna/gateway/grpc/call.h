@@ -17,6 +17,8 @@ class Handler {
   virtual void on_half_close() = 0;
   // Messages wait as long as it is.
   virtual bool is_full() const { return false; }
+  // Of messages that wait for the half-close.
+  virtual size_t kept_bytes() const { return 0; }
   // The node stops: calls that go on for ever should end.
   virtual void on_closing() {}
 };

@@ -19,12 +19,18 @@ namespace kahuna::gateway::grpc {
 enum class Code : uint8_t {
   kOk = 0,
   kCancelled = 1,
+  kUnknown = 2,
   kInvalidArgument = 3,
   kDeadlineExceeded = 4,
   kNotFound = 5,
+  kPermissionDenied = 7,
   kResourceExhausted = 8,
+  kFailedPrecondition = 9,
+  kOutOfRange = 11,
   kUnimplemented = 12,
-  kInternal = 13
+  kInternal = 13,
+  kUnavailable = 14,
+  kUnauthenticated = 16
 };
 
 class Line : public std::enable_shared_from_this<Line> {

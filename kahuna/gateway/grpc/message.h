@@ -34,6 +34,7 @@ class Fields {
   bool flag(Number number) const { return at(number).number != 0; }
   std::string text(Number number) const { return std::string(bytes(number)); }
   std::string_view bytes(Number number) const { return at(number).bytes; }
+  bool has_message(Number number) const { return at(number).kind == Kind::kBytes; }
   std::optional<std::string> optional_text(Number number) const {
     return at(number).kind == Kind::kBytes ? std::optional(text(number)) : std::nullopt;
   }

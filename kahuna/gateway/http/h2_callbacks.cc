@@ -49,6 +49,7 @@ nghttp2_session* H2Callbacks::make_session(H2Carrier& carrier) {
   nghttp2_option_set_stream_reset_rate_limit(options, UINT64_MAX, 0);
   // Closed streams are kept for the tree of priorities alone, which no client of ours uses.
   nghttp2_option_set_no_closed_streams(options, 1);
+  nghttp2_option_set_no_http_messaging(options, !carrier.house_.limits.checks_http2_headers);
   CHECK_EQ(nghttp2_session_server_new2(&session, callbacks, &carrier, options), 0);
   nghttp2_option_del(options);
   nghttp2_session_callbacks_del(callbacks);

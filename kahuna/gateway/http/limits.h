@@ -47,6 +47,8 @@ struct Limits {
   // second. A client may cancel all of its requests, twice.
   size_t resets_max = 2'000;
   size_t resets_per_second = 100;
+  // False: the site gets requests whose headers break the rules of HTTP, and must trust none of them.
+  bool checks_http2_headers = true;
 };
 
 // The memory that the connections of one port hold for requests and answers under way.

@@ -16,35 +16,71 @@ constexpr Duration kIdleMin = Duration::seconds(5);
 // No method of HTTP/1.1 begins so.
 constexpr std::string_view kHttp2 = "PRI ";
 
-class Server final : public node::Front {
- public:
-  Server(Host& host, const Speak& speak, Limits limits)
-      : host_(host), limits_(limits), port_{limits_, load_, speak(limits_, load_)} {}
+Speak speak_http(std::unique_ptr<Site> site) {
+  return [site = std::shared_ptr<Site>(std::move(site))](const Limits& its, Load& load) {
+    return [site, house = House{*site, its, load}](Wire& wire, std::string_view first,
+                                                   bool is_refused) -> std::unique_ptr<Carrier> {
+      if (first.size() < kHttp2.size() && kHttp2.starts_with(first)) return nullptr;
+      if (first.starts_with(kHttp2)) return std::make_unique<H2Carrier>(wire, house, is_refused);
+      return std::make_unique<H1Carrier>(wire, house, is_refused);
+    };
+  };
+}
 
-  Result<> listen(const Address& address) {
-    ASSIGN_OR_RETURN(listener_,
-                     host_.network->listen(address, [this](std::unique_ptr<Stream> stream) {
-                       accept(std::move(stream));
+class Server final : public Ports {
+ public:
+  Server(Host& host, Limits limits) : host_(host), limits_(limits) {}
+
+  Result<> listen(const Address& address, const Speak& speak) {
+    auto port = std::make_shared<const Port>(Port{limits_, load_, speak(limits_, load_)});
+    ASSIGN_OR_RETURN(auto listener,
+                     host_.network->listen(address, [this, port](std::unique_ptr<Stream> stream) {
+                       accept(port, std::move(stream));
                      }));
-    address_ = listener_->address();
+    const Address bound = listener->address();
+    if (ports_.empty()) address_ = bound;
+    ports_[bound.port] = {std::move(port), std::move(listener)};
     return {};
   }
   Address address() const override { return address_; }
 
+  Result<> open(const Address& address, std::unique_ptr<Site> site) override {
+    if (ports_.size() > limits_.connections_max / 2)
+      return fail(ErrorCode::kOverloaded, "too many ports are open; raise the limit of open files");
+    return listen(address, speak_http(std::move(site)));
+  }
+
+  void shut(uint16_t port) override {
+    const auto ended = ports_.extract(port);
+    for (auto& [id, client] : connections_)
+      if (ended && client.port == ended.mapped().port) client.connection->close();
+  }
+
   void close(Callback<void()> done) override {
-    listener_.reset();
+    for (auto& [number, opened] : ports_) opened.listener.reset();
     closed_ = std::move(done);
-    for (auto& [id, connection] : connections_) connection->close();
+    for (auto& [id, client] : connections_) client.connection->close();
     tell_closed();
   }
 
  private:
-  void accept(std::unique_ptr<Stream> stream) {
-    const bool is_refused = connections_.size() >= limits_.connections_max && !make_room();
-    if (connections_.size() >= limits_.connections_max + limits_.refused_max) return;  // closes it
+  struct Opened {
+    std::shared_ptr<const Port> port;
+    std::unique_ptr<Listener> listener;
+  };
+  struct Client {
+    std::shared_ptr<const Port> port;
+    std::unique_ptr<Connection> connection;
+  };
+
+  void accept(const std::shared_ptr<const Port>& port, std::unique_ptr<Stream> stream) {
+    // Each further port takes the descriptor of a connection.
+    const size_t most = limits_.connections_max - (ports_.size() - 1);
+    const bool is_refused = connections_.size() >= most && !make_room();
+    if (connections_.size() >= most + limits_.refused_max) return;  // closes it
     const uint64_t id = next_++;
-    connections_.emplace(id, std::make_unique<Connection>(host_, std::move(stream), port_,
-                                                          is_refused, [this, id] { drop(id); }));
+    connections_[id] = {port, std::make_unique<Connection>(host_, std::move(stream), *port,
+                                                           is_refused, [this, id] { drop(id); })};
   }
 
   bool make_room() {
@@ -52,11 +88,11 @@ class Server final : public node::Front {
     if (now < room_at_) return false;
     auto oldest = connections_.end();
     for (auto it = connections_.begin(); it != connections_.end(); ++it) {
-      const bool is_older =
-          oldest == connections_.end() || it->second->heard() < oldest->second->heard();
-      if (it->second->is_idle() && is_older) oldest = it;
+      const bool is_older = oldest == connections_.end() ||
+                            it->second.connection->heard() < oldest->second.connection->heard();
+      if (it->second.connection->is_idle() && is_older) oldest = it;
     }
-    const Time since = oldest == connections_.end() ? now : oldest->second->heard();
+    const Time since = oldest == connections_.end() ? now : oldest->second.connection->heard();
     if (since + kIdleMin > now) {
       room_at_ = since + kIdleMin;
       return false;
@@ -83,12 +119,11 @@ class Server final : public node::Front {
   Host& host_;
   const Limits limits_;
   Load load_;
-  const Port port_;
-  std::map<uint64_t, std::unique_ptr<Connection>> connections_;
+  std::map<uint16_t, Opened> ports_;
+  std::map<uint64_t, Client> connections_;
   uint64_t next_ = 1;
   Time room_at_;  // no connection can make room before
   Address address_;
-  std::unique_ptr<Listener> listener_;
   Callback<void()> closed_;
   std::shared_ptr<char> alive_ = std::make_shared<char>();
 };
@@ -97,23 +132,18 @@ class Server final : public node::Front {
 
 Result<std::unique_ptr<node::Front>> serve(Host& host, const Address& listen, const Speak& speak,
                                            Limits limits) {
-  auto server = std::make_unique<Server>(host, speak, limits);
-  RETURN_IF_ERROR(server->listen(listen));
+  auto server = std::make_unique<Server>(host, limits);
+  RETURN_IF_ERROR(server->listen(listen, speak));
   return server;
 }
 
 Result<std::unique_ptr<node::Front>> serve_http(Host& host, const Address& listen,
                                                 std::unique_ptr<Site> site, Limits limits) {
-  const auto speak = [site = std::shared_ptr<Site>(std::move(site))](const Limits& its,
-                                                                     Load& load) {
-    return [site, house = House{*site, its, load}](Wire& wire, std::string_view first,
-                                                   bool is_refused) -> std::unique_ptr<Carrier> {
-      if (first.size() < kHttp2.size() && kHttp2.starts_with(first)) return nullptr;
-      if (first.starts_with(kHttp2)) return std::make_unique<H2Carrier>(wire, house, is_refused);
-      return std::make_unique<H1Carrier>(wire, house, is_refused);
-    };
-  };
-  return serve(host, listen, speak, limits);
+  return serve(host, listen, speak_http(std::move(site)), limits);
+}
+
+std::unique_ptr<Ports> make_ports(Host& host, Limits limits) {
+  return std::make_unique<Server>(host, limits);
 }
 
 node::OpenFront open_http(Address listen, MakeSite make_site, Limits limits) {

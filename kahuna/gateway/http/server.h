@@ -27,6 +27,15 @@ node::OpenFront open_http(Address listen, MakeSite make_site, Limits limits = {}
 Result<std::unique_ptr<node::Front>> serve_http(Host& host, const Address& listen,
                                                 std::unique_ptr<Site> site, Limits limits = {});
 
+// Ports that come and go, and share one set of limits. address() is that of the first.
+class Ports : public node::Front {
+ public:
+  virtual Result<> open(const Address& listen, std::unique_ptr<Site> site) = 0;
+  // Its connections end after their requests.
+  virtual void shut(uint16_t port) = 0;
+};
+std::unique_ptr<Ports> make_ports(Host& host, Limits limits);
+
 // A port for another protocol, whose connections begin, wait and end as those of HTTP do (P3). `speak` is called
 // once; what it is given outlives all connections.
 using Speak = std::function<MakeCarrier(const Limits& limits, Load& load)>;

@@ -2,6 +2,7 @@
 
 #include <algorithm>
 
+#include "kahuna/keyspace/directory.h"
 #include "kahuna/node/gate/gate.h"
 #include "kahuna/partition/position.h"
 #include "runtime/probe.h"
@@ -121,6 +122,10 @@ Result<> Caller::identify() {
   user_ = *std::move(found);
   grants_ =
       claims_root() ? access::Grants{{"", Right::kAdmin}} : directory.users().grants_of(user_);
+  keyspace_grants_.clear();
+  for (auto at = grants_.lower_bound(std::string(keyspace::kNamePrefix));
+       at != grants_.end() && at->first.starts_with(keyspace::kNamePrefix);)
+    keyspace_grants_.insert(grants_.extract(at++));
   if (!identified_ && !user_.empty()) {
     const char* means = credentials_.empty()        ? "certificate"
                         : credentials_.user.empty() ? "token"
@@ -189,6 +194,18 @@ Result<> Caller::may_administer(const std::string& action) {
   if (!has(Right::kAdmin, "")) return lacks(Right::kAdmin, "all keys, for: " + action);
   note("admin", action);
   return {};
+}
+
+Result<access::Grants> Caller::grants_in(std::string_view name) {
+  if (!claims_root() && !gate_.directory.is_current()) return fail(Directory::not_current());
+  RETURN_IF_ERROR(identify());
+  if (has(Right::kAdmin, "")) return access::Grants{{"", Right::kAdmin}};
+  const std::string scope = keyspace::grant_scope(name);
+  access::Grants inside;
+  for (auto at = keyspace_grants_.lower_bound(scope);
+       at != keyspace_grants_.end() && at->first.starts_with(scope); ++at)
+    inside.emplace(at->first.substr(scope.size()), at->second);
+  return inside;
 }
 
 std::unexpected<Error> Caller::lacks(Right right, const std::string& object) {

@@ -45,6 +45,8 @@ class Caller : public std::enable_shared_from_this<Caller> {
   Result<> may_somewhere(Right right);
   // Needs admin on all keys. The audit log names `action` also when it is allowed.
   Result<> may_administer(const std::string& action);
+  // The rights in a keyspace, by the prefixes of its keys. Of the other grants only admin on all keys counts there.
+  Result<access::Grants> grants_in(std::string_view name);
 
   // For judgements of other files, after may_somewhere(): the right alone, and the refusal for lacking it.
   bool has(Right right, std::string_view name) const {
@@ -81,7 +83,7 @@ class Caller : public std::enable_shared_from_this<Caller> {
 
   std::optional<Revision> identified_;  // the users from which user_ and grants_ come
   std::string user_;
-  access::Grants grants_;
+  access::Grants grants_, keyspace_grants_;
 };
 
 }  // namespace kahuna::node

@@ -44,6 +44,8 @@ class Gate {
   Audit audit;
   Passwords passwords;
   Directory directory;
+  // Texts that front doors leave for the doors of other nodes. A kDoorRequest with a key reads one.
+  std::map<std::string, std::string> notices;
 
  private:
   Host& host_;

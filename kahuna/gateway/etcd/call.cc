@@ -1,0 +1,117 @@
+#include "kahuna/gateway/etcd/call.h"
+
+#include <algorithm>
+
+#include "kahuna/gateway/etcd/methods.h"
+
+namespace kahuna::gateway::etcd {
+namespace {
+
+bool prefix_covers(const std::string& prefix, const keyspace::Keys& keys) {
+  if (!keys.key.starts_with(prefix)) return false;
+  const keyspace::Keys granted = keys_under(prefix);
+  return granted.is_open() || (!keys.is_open() && keys.end <= granted.end);
+}
+
+}  // namespace
+
+Call::Call(House& its_house, const Method& its_method, std::shared_ptr<grpc::Line> line)
+    : house(its_house), method(its_method), line_(std::move(line)) {
+  node::Meter::Operation*& operation = house.counted[&method];
+  if (!operation) {
+    operation = &house.service.meter().operation("etcd", method.name);
+    operation->may_last = method.span != Span::kShort;
+  }
+  begun_ = house.service.meter().begin(*operation);
+}
+
+void Call::ask(Ask ask) {
+  this->ask(std::move(ask),
+            [](Call& call, const Reply& done) { call.reply(done.status.revision); });
+}
+
+bool Call::accepts(const Result<Reply>& reply) {
+  space->note(reply);
+  if (is_served(reply)) return true;
+  if (is_refused(reply, Refusal::kNoKeyspace))
+    space->look_together([self = shared_from_this()](const Result<Reply>& status) {
+      if (!is_served(status)) self->fail(failure_of(status));
+      if (self->is_open()) self->method.run(*self);
+    });
+  else
+    fail(failure_of(reply));
+  return false;
+}
+
+// --- rights ---
+
+Outcome<> Call::judge(Right right, const keyspace::Keys* keys) const {
+  if (!caller) return {};
+  const Result<access::Grants> grants = caller->grants_in(space->name);
+  if (!grants && grants.error().code == ErrorCode::kUnauthenticated && !token.empty())
+    return std::unexpected(Failure{Code::kUnauthenticated, "etcdserver: invalid auth token"});
+  if (!grants) return std::unexpected(failure_of(grants.error()));
+  if (right == Right::kNone || house.directory.keyspace_of(caller->user()) == space->name)
+    return {};
+  for (const auto& [prefix, granted] : *grants)
+    if (granted >= right && (!keys || prefix_covers(prefix, *keys))) return {};
+  const std::string object =
+      !keys ? "any key"
+            : (keys->end.empty() ? "the key " : "a range from ") + access::shown(keys->key);
+  return std::unexpected(failure_of(
+      caller->lacks(right, object + " of the keyspace " + access::shown(space->name)).error()));
+}
+
+bool Call::passes(const Outcome<>& judgement) {
+  if (!judgement) fail(judgement.error());
+  return judgement.has_value();
+}
+
+bool Call::may(const Step& step) {
+  if (!caller) return true;
+  if (step.what != Step::What::kTxn)
+    return may(step.what == Step::What::kRange ? Right::kRead : Right::kWrite, step.keys);
+  const auto may_compare = [this](const keyspace::Compare& each) {
+    return may(Right::kRead, each.keys);
+  };
+  const auto may_take = [this](const Step& inner) { return may(inner); };
+  return std::ranges::all_of(step.compares, may_compare) &&
+         std::ranges::all_of(step.then, may_take) && std::ranges::all_of(step.otherwise, may_take);
+}
+
+// --- answers ---
+
+void Call::finish() {
+  count(node::Ending::kOk);
+  line_->finish(Code::kOk);
+}
+
+void Call::reply(int64_t revision, std::string_view fields) {
+  send(space->header(revision).append(fields));
+  finish();
+}
+
+void Call::reply_without_term(std::string_view fields) {
+  std::string message;
+  add_header(message, {space->cluster_id(), house.self.value()});
+  send(message.append(fields));
+  finish();
+}
+
+void Call::fail(const Failure& failure) {
+  count(failure.text == kTimedOut.text ? node::Ending::kUnknown
+        : is_passing(failure)          ? node::Ending::kUnavailable
+                                       : node::Ending::kRefused);
+  // A connection of HTTP/1.1 must read the rest of this request before the next.
+  line_->answer().resume_body();
+  const bool lacks_leader =
+      needs_leader && space->is_leaderless() && failure.text == kLeaderChanged.text;
+  line_->finish(failure.code, lacks_leader ? kNoLeader.text : failure.text);
+}
+
+void Call::end() {
+  if (method.span != Span::kShort) count(node::Ending::kOk);
+  if (on_end) house.later({}, std::move(on_end));
+}
+
+}  // namespace kahuna::gateway::etcd

@@ -1,0 +1,74 @@
+// One call of a client, as its method sees it: the request, the keyspace, the user's rights and the way back.
+//
+// It may outlive its connection. Then is_open() is false, and answers are dropped.
+#pragma once
+
+#include "kahuna/gateway/etcd/house.h"
+
+namespace kahuna::gateway::etcd {
+
+using access::Right;
+
+// A stream adds no message while its client has not taken so much. Long answers are cut to about this size.
+inline constexpr size_t kChunkBytes = 1 << 20;
+
+class Call : public std::enable_shared_from_this<Call> {
+ public:
+  Call(House& its_house, const Method& its_method, std::shared_ptr<grpc::Line> line);
+
+  // Runs `then(call, reply)` if the keyspace serves the request, and fails the call otherwise.
+  // When the keyspace "default" is missing, it is created and the method runs again.
+  template <std::invocable<Call&, Reply&> Then>
+  void ask(Ask ask, Then then) {
+    house.keyspaces.ask(
+        space->name, std::move(ask),
+        [self = shared_from_this(), then = std::move(then)](Result<Reply> reply) mutable {
+          if (self->accepts(reply)) then(*self, *reply);
+        });
+  }
+  // Likewise, and answers with the header alone.
+  void ask(Ask ask);
+
+  // By the present users. Null for `keys` means any key of the keyspace.
+  Outcome<> judge(Right right, const keyspace::Keys* keys) const;
+  // False: the call has failed for that reason.
+  bool passes(const Outcome<>& judgement);
+  bool may(Right right, const keyspace::Keys& keys) { return passes(judge(right, &keys)); }
+  bool may(const Step& step);
+
+  void send(std::string_view message) { line_->send(message); }
+  void finish();
+  // Sends the header and `fields`, and finishes.
+  void reply(int64_t revision, std::string_view fields = {});
+  // For a call that has not heard from the leader. Patroni leaves a node that names an outdated term.
+  void reply_without_term(std::string_view fields);
+  void fail(const Failure& failure);
+  // The exchange is over, with an answer or without.
+  void end();
+  bool is_open() const { return line_->is_open(); }
+  bool is_full(size_t bytes = kChunkBytes) const { return line_->unsent_bytes() >= bytes; }
+
+  House& house;
+  const Method& method;
+  std::string request;     // of a method that takes one message
+  Space* space = nullptr;  // set before the method runs
+  uint16_t port = 0;       // Entrance::port
+  bool needs_leader = false;
+  Callback<void()> on_end;  // runs a turn after end(), and must not own the call
+
+  // These are set only on a node with users.
+  Address from;
+  Certified certified;
+  std::string token;
+  std::shared_ptr<node::Caller> caller;
+
+ private:
+  bool accepts(const Result<Reply>& reply);
+  void count(node::Ending ending) { std::exchange(begun_, {}).end(ending); }
+
+  const std::shared_ptr<grpc::Line> line_;
+  node::Meter::Begun begun_;
+};
+using CallPtr = std::shared_ptr<Call>;
+
+}  // namespace kahuna::gateway::etcd

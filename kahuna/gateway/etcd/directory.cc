@@ -1,0 +1,67 @@
+#include "kahuna/gateway/etcd/directory.h"
+
+#include <charconv>
+
+#include "kahuna/access/secrets.h"
+#include "kahuna/gateway/etcd/house.h"
+#include "kahuna/node/gate/gate.h"
+
+namespace kahuna::gateway::etcd {
+
+void Directory::follow(std::function<void()> on_look) {
+  on_look_ = std::move(on_look);
+  read();
+}
+
+std::string_view Directory::keyspace_of(const std::string& user) const {
+  const auto found = owners_.find(user);
+  return found == owners_.end() ? std::string_view() : found->second;
+}
+
+void Directory::ask(Ask ask, void (Directory::*then)(const Reply&)) {
+  auto done = [this, then](const Result<Reply>& reply) {
+    if (house_.is_closing) return;
+    if (is_served(reply) || is_refused(reply, Refusal::kKeyspaceExists))
+      return (this->*then)(*reply);
+    if (!is_refused(reply, Refusal::kNoKeyspace))
+      return house_.later(kRetryPause * 5, [this] { read(); });
+    this->ask({.what = Ask::What::kCreate, .seconds = keyspace::kDirectoryHistorySeconds},
+              &Directory::read);
+  };
+  house_.keyspaces.ask(keyspace::kDirectoryName, std::move(ask), done, kPollPatience);
+}
+
+void Directory::read(const Reply&) {
+  ask({.step = {.keys = keys_under("")}}, &Directory::adopt);
+}
+
+void Directory::adopt(const Reply& reply) {
+  status_ = reply.status;
+  ports_.clear();
+  owners_.clear();
+  secret_.clear();
+  for (const keyspace::Pair& pair : reply.step.pairs) {
+    const std::string_view item = std::string_view(pair.key).substr(pair.key.find('/') + 1);
+    uint16_t port = 0;
+    std::from_chars(item.begin(), item.end(), port);
+    if (pair.key == keyspace::kSecretEntry) secret_ = pair.value;
+    if (pair.key.starts_with(keyspace::kUserEntry)) owners_.emplace(item, pair.value);
+    if (pair.key.starts_with(keyspace::kPortEntry) && port != 0) ports_[port] = pair.value;
+  }
+  await_change(reply);
+}
+
+void Directory::await_change(const Reply& reply) {
+  if (reply.status.id != status_.id || reply.status.revision > status_.revision) return read();
+  on_look_();
+  if (!secret_.empty() || !house_.service.gate().has_users())
+    return ask({.what = Ask::What::kAwaitEvents, .revision = status_.revision + 1},
+               &Directory::await_change);
+  const keyspace::Keys entry{std::string(keyspace::kSecretEntry)};
+  ask({.step = {.what = Step::What::kTxn,
+                .compares = {{.keys = entry}},
+                .then = {{Step::What::kPut, entry, access::make_token()}}}},
+      &Directory::read);
+}
+
+}  // namespace kahuna::gateway::etcd

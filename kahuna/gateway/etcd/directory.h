@@ -1,0 +1,41 @@
+// This node's copy of the directory of keyspaces (kahuna/keyspace/directory.h).
+#pragma once
+
+#include <functional>
+#include <map>
+#include <string>
+
+#include "kahuna/gateway/etcd/protobuf.h"
+#include "kahuna/keyspace/directory.h"
+
+namespace kahuna::gateway::etcd {
+
+class House;
+
+class Directory {
+ public:
+  explicit Directory(House& house) : house_(house) {}
+  // `on_look` runs after each change, and every few seconds without one.
+  void follow(std::function<void()> on_look);
+
+  const std::map<uint16_t, std::string>& ports() const { return ports_; }
+  // Empty: the user owns none.
+  std::string_view keyspace_of(const std::string& user) const;
+  // Empty until a node with users has read the directory.
+  const std::string& secret() const { return secret_; }
+
+ private:
+  void ask(Ask ask, void (Directory::*then)(const Reply&));
+  void read(const Reply& = {});
+  void adopt(const Reply& reply);
+  void await_change(const Reply& reply);
+
+  House& house_;
+  std::function<void()> on_look_;
+  keyspace::Status status_;  // of the copy
+  std::map<uint16_t, std::string> ports_;
+  std::map<std::string, std::string> owners_;
+  std::string secret_;
+};
+
+}  // namespace kahuna::gateway::etcd

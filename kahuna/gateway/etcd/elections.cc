@@ -1,0 +1,118 @@
+// The service Election, except for Campaign (locks.cc). The oldest key under NAME/ leads.
+#include <algorithm>
+
+#include "kahuna/gateway/etcd/methods.h"
+
+namespace kahuna::gateway::etcd {
+namespace {
+
+// Changes the leader's key if that is still the key of its campaign.
+void act_as_leader(Call& call, Step::What what) {
+  const Fields fields(call.request), leader(fields.bytes(1));
+  if (!fields.has_message(1))
+    return call.fail({Code::kUnknown, "\"leader\" field must be provided"});
+  const keyspace::Keys own{leader.text(2)};
+  // The revision 0 would match an absent key.
+  const int64_t created = std::max<int64_t>(leader.number(3), 1);
+  Step step{.what = Step::What::kTxn,
+            .compares = {{.keys = own, .field = keyspace::Field::kCreated, .number = created}},
+            .then = {{what, own, fields.text(2), leader.number(4)}}};
+  if (!call.may(step)) return;
+  call.ask({.step = std::move(step)}, [what](Call& self, const Reply& reply) {
+    if (!reply.step.succeeded && what == Step::What::kPut)
+      return self.fail({Code::kUnknown, "election: not leader"});
+    self.reply(reply.status.revision);
+  });
+}
+
+keyspace::Keys candidates_of(const Call& call) {
+  return keys_under(Fields(call.request).text(1) + "/");
+}
+
+void send_leader(Call& call, int64_t revision, const keyspace::Pair& leader) {
+  std::string message = call.space->header(revision);
+  add_pair(message, 2, leader);
+  call.send(message);
+}
+
+// Keeps a copy of all candidates, and sends the leader after each revision that changes it.
+class Observation final : public Watcher {
+ public:
+  // `told`: the leader that the client has heard of.
+  Observation(Call& call, keyspace::Pair told)
+      : call_(call.shared_from_this()), told_(std::move(told)) {}
+
+  static void begin(Call& call, const keyspace::Pair& told) {
+    if (!call.may(Right::kRead, candidates_of(call))) return;
+    call.ask({.step = {.keys = candidates_of(call)}}, [told](Call& self, const Reply& reply) {
+      Hub& hub = self.space->hub;
+      if (hub.size() >= Hub::kWatchersMax) self.fail(kTooManyRequests);
+      if (!self.is_open()) return;
+      const auto observation = std::make_shared<Observation>(self, told);
+      for (const keyspace::Pair& pair : reply.step.pairs) observation->candidates_[pair.key] = pair;
+      observation->tell(reply.status.revision);
+      hub.add(observation, candidates_of(self), reply.status.revision + 1, reply.status);
+      self.on_end = [&hub, weak = std::weak_ptr(observation)] {
+        if (const auto still = weak.lock()) hub.remove(*still);
+      };
+    });
+  }
+
+  void take(Events events, int64_t) override {
+    if (!call_->may(Right::kRead, candidates_of(*call_))) return;
+    for (size_t i = 0; i < events.size(); ++i) {
+      const keyspace::Pair& pair = events[i]->pair;
+      if (pair.version == 0)
+        candidates_.erase(pair.key);
+      else
+        candidates_[pair.key] = pair;
+      if (i + 1 == events.size() || events[i + 1]->pair.modified != pair.modified)
+        tell(pair.modified);
+    }
+  }
+  bool is_full() const override { return call_->is_full(); }
+  void on_lost(int64_t compacted) override {
+    if (compacted == 0) return call_->fail(failure_of(Refusal::kNoKeyspace));
+    call_->house.later({}, [call = call_, told = told_] { begin(*call, told); });
+  }
+
+ private:
+  void tell(int64_t revision) {
+    const auto oldest = std::ranges::min_element(
+        candidates_, {}, [](const auto& each) { return each.second.created; });
+    if (oldest == candidates_.end() || oldest->second == told_) return;
+    told_ = oldest->second;
+    send_leader(*call_, revision, told_);
+  }
+
+  const CallPtr call_;
+  keyspace::Pair told_;
+  std::map<std::string, keyspace::Pair> candidates_;
+};
+
+}  // namespace
+
+void proclaim(Call& call) {
+  act_as_leader(call, Step::What::kPut);
+}
+
+void resign(Call& call) {
+  act_as_leader(call, Step::What::kDelete);
+}
+
+void show_leader(Call& call) {
+  Step step{.keys = candidates_of(call),
+            .selection = {.limit = 1, .order = keyspace::Field::kCreated}};
+  if (!call.may(step)) return;
+  call.ask({.step = std::move(step)}, [](Call& self, const Reply& reply) {
+    if (reply.step.pairs.empty()) return self.fail({Code::kUnknown, "election: no leader"});
+    send_leader(self, reply.status.revision, reply.step.pairs[0]);
+    self.finish();
+  });
+}
+
+void observe(Call& call) {
+  Observation::begin(call, {});
+}
+
+}  // namespace kahuna::gateway::etcd

@@ -1,0 +1,56 @@
+#include "kahuna/gateway/etcd/failures.h"
+
+namespace kahuna::gateway::etcd {
+
+Failure failure_of(keyspace::Refusal refusal) {
+  const auto told = [](const std::string& text, Code code = Code::kInvalidArgument) {
+    return Failure{code, "etcdserver: " + text};
+  };
+  using enum keyspace::Refusal;
+  switch (refusal) {
+    case kEmptyKey: return told("key is not provided");
+    case kKeyNotFound: return told("key not found");
+    case kValueProvided: return told("value is provided");
+    case kLeaseProvided: return told("lease is provided");
+    case kTooManySteps: return told("too many operations in txn request");
+    case kDuplicateKey: return told("duplicate key given in txn request");
+    case kTooLarge: return told("request is too large");
+    case kCompacted: return told("mvcc: required revision has been compacted", Code::kOutOfRange);
+    case kFutureRevision:
+      return told("mvcc: required revision is a future revision", Code::kOutOfRange);
+    case kTooManySeconds: return told("too large lease TTL", Code::kOutOfRange);
+    case kLeaseNotFound: return told("requested lease not found", Code::kNotFound);
+    case kLeaseExists: return told("lease already exists", Code::kFailedPrecondition);
+    case kReplyLost: return kTimedOut;
+    case kBeingDestroyed:
+      return {Code::kUnavailable, "kahuna: the keyspace is being deleted; try again"};
+    case kNoKeyspace:
+      return {Code::kFailedPrecondition,
+              "kahuna: the keyspace was deleted; see: kahuna keyspace list"};
+    default:
+      return {Code::kInvalidArgument,
+              "kahuna: the request is malformed, or has an unknown enum value"};
+  }
+}
+
+Failure failure_of(const Error& error) {
+  if (did_it_happen(error.code) == Happened::kUnknown) return kTimedOut;
+  switch (error.code) {
+    case ErrorCode::kOverloaded: return kTooManyRequests;
+    case ErrorCode::kNoSpace:
+      return {Code::kResourceExhausted, "etcdserver: mvcc: database space exceeded"};
+    case ErrorCode::kTooLarge: return failure_of(keyspace::Refusal::kTooLarge);
+    case ErrorCode::kDenied: return {Code::kPermissionDenied, "etcdserver: permission denied"};
+    case ErrorCode::kUnauthenticated:
+      return {Code::kInvalidArgument, "etcdserver: user name is empty"};
+    case ErrorCode::kInvalid:
+    case ErrorCode::kVersion: return {Code::kFailedPrecondition, "kahuna: " + error.text};
+    default: return kLeaderChanged;
+  }
+}
+
+Failure failure_of(const Result<keyspace::Reply>& reply) {
+  return reply ? failure_of(reply->refusal) : failure_of(reply.error());
+}
+
+}  // namespace kahuna::gateway::etcd

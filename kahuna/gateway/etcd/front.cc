@@ -1,0 +1,83 @@
+#include "kahuna/gateway/etcd/front.h"
+
+#include <set>
+
+#include "kahuna/gateway/etcd/house.h"
+#include "kahuna/gateway/etcd/members.h"
+#include "kahuna/gateway/etcd/site.h"
+#include "kahuna/gateway/http/server.h"
+
+namespace kahuna::gateway::etcd {
+namespace {
+
+http::Limits fitted_for_etcd(http::Limits limits) {
+  // Each waiting lock holds a stream, and the Go client ends every watch stream with a reset.
+  limits.streams_max = limits.resets_per_second = 16'384;
+  limits.resets_max = 2 * limits.streams_max;
+  // The Go client 3.5.0 sends a malformed :authority.
+  limits.checks_http2_headers = false;
+  return limits;
+}
+
+class EtcdFront final : public node::Front {
+ public:
+  EtcdFront(Host& host, node::Service& service, const Options& options)
+      : house_(host, service, options),
+        ports_(http::make_ports(host, fitted_for_etcd(options.limits))) {}
+
+  Result<> open() {
+    RETURN_IF_ERROR(ports_->open(house_.options.listen, make_site(house_, {})));
+    announce(house_, address());
+    house_.start([this] { follow_directory(); });
+    return {};
+  }
+  Address address() const override { return ports_->address(); }
+  void close(Callback<void()> done) override {
+    house_.is_closing = true;
+    ports_->close(std::move(done));
+  }
+
+ private:
+  void follow_directory() {
+    const auto& wanted = house_.directory.ports();
+    std::erase_if(troubled_, [&](uint16_t port) { return !wanted.contains(port); });
+    std::erase_if(opened_, [&](const auto& each) {
+      if (wanted.contains(each.first) && wanted.at(each.first) == each.second) return false;
+      ports_->shut(each.first + house_.options.port_offset);
+      return true;
+    });
+    for (const auto& [port, name] : wanted) {
+      if (opened_.contains(port)) continue;
+      if (const Result<> opened = open_port({name, port}))
+        opened_[port] = name;
+      else if (troubled_.insert(port).second && house_.options.on_port_trouble)
+        house_.options.on_port_trouble("the keyspace '" + name +
+                                       "' has no port on this node: " + opened.error().text);
+    }
+  }
+
+  Result<> open_port(const Entrance& entrance) {
+    const int port = entrance.port + house_.options.port_offset;
+    if (port > UINT16_MAX)
+      return fail(ErrorCode::kInvalid, "its port plus --etcd-port-offset exceeds 65535");
+    return ports_->open({address().host, uint16_t(port)}, make_site(house_, entrance));
+  }
+
+  House house_;
+  const std::unique_ptr<http::Ports> ports_;
+  std::map<uint16_t, std::string> opened_;  // by the port without its offset
+  std::set<uint16_t> troubled_;
+};
+
+}  // namespace
+
+node::OpenFront front(Options options) {
+  return [options = std::move(options)](
+             Host& host, Fibers&, node::Service& service) -> Result<std::unique_ptr<node::Front>> {
+    auto made = std::make_unique<EtcdFront>(host, service, options);
+    RETURN_IF_ERROR(made->open());
+    return made;
+  };
+}
+
+}  // namespace kahuna::gateway::etcd

@@ -1,0 +1,28 @@
+// The front door for etcd's clients: gRPC and JSON on one port, and a further port for each keyspace that has one.
+#pragma once
+
+#include <functional>
+#include <string>
+
+#include "kahuna/gateway/http/limits.h"
+#include "kahuna/node/door.h"
+
+namespace kahuna::gateway::etcd {
+
+struct Options {
+  Address listen;
+  // The member list names this scheme and address. An empty host and the port 0 stand for those of `listen`.
+  std::string scheme = "http";
+  Address advertise;
+  uint16_t port_offset = 0;        // is added to the ports of keyspaces
+  int64_t history_seconds = 3600;  // of the keyspace "default"; 0: all
+  Duration progress_interval = Duration::seconds(600);
+  http::Limits limits;  // of all ports together
+  // The port of a keyspace cannot be opened. May be empty.
+  std::function<void(const std::string& text)> on_port_trouble;
+};
+
+// For node::Options::fronts, once a node.
+node::OpenFront front(Options options);
+
+}  // namespace kahuna::gateway::etcd

@@ -1,0 +1,54 @@
+// The parts that all ports and calls of the door share. It outlives the connections, and lives on the home loop.
+#pragma once
+
+#include <map>
+
+#include "kahuna/gateway/etcd/directory.h"
+#include "kahuna/gateway/etcd/front.h"
+#include "kahuna/gateway/etcd/space.h"
+#include "kahuna/node/alarm.h"
+#include "kahuna/node/gate/caller.h"
+
+namespace kahuna::gateway::etcd {
+
+struct Method;  // methods.h
+
+// The door behaves like this release of etcd. Clients choose features by it.
+inline constexpr std::string_view kEtcdVersion = "3.6.8", kEtcdSeries = "3.6.0";
+// Between two attempts of a request that the door repeats.
+inline constexpr Duration kRetryPause = Duration::millis(50);
+
+class House {
+ public:
+  House(Host& its_host, node::Service& its_service, Options its_options);
+  // Asks nothing before this call. `on_directory` is that of Directory::follow().
+  void start(std::function<void()> on_directory);
+
+  // Its address stays.
+  Space& space(std::string_view name);
+  Time now() const { return host.clock->now(); }
+  // Both drop the task when the house ends first. A deferred task must own no call.
+  void later(Duration pause, Callback<void()> task);
+  void defer(Callback<void()> task) { host.scheduler->defer(alarm_.guarded(std::move(task))); }
+
+  Host& host;
+  node::Service& service;
+  const Options options;
+  node::Keyspaces keyspaces;
+  Directory directory{*this};
+  NodeId self;  // none until the node serves
+  ClusterId cluster;
+  bool is_closing = false;
+  std::map<NodeId, std::string> notices;  // the last that each member's door has told
+  std::map<std::string, std::shared_ptr<node::Caller>> callers;  // by address and token
+  std::map<const Method*, node::Meter::Operation*> counted;
+
+ private:
+  void run_due_tasks();
+
+  std::map<std::string, Space, std::less<>> spaces_;
+  std::multimap<Time, Callback<void()>> tasks_;
+  node::Alarm alarm_;
+};
+
+}  // namespace kahuna::gateway::etcd

@@ -1,0 +1,139 @@
+#include "kahuna/gateway/etcd/json_call.h"
+
+#include "kahuna/gateway/etcd/json.h"
+#include "kahuna/gateway/rest/writer.h"
+
+namespace kahuna::gateway::etcd {
+namespace {
+
+constexpr size_t kJsonBytesMax = 2 * kRequestBytesMax;
+
+int http_status_of(Code code) {
+  switch (code) {
+    case Code::kInvalidArgument:
+    case Code::kFailedPrecondition:
+    case Code::kOutOfRange: return 400;
+    case Code::kUnauthenticated: return 401;
+    case Code::kPermissionDenied: return 403;
+    case Code::kNotFound: return 404;
+    case Code::kResourceExhausted: return 429;
+    case Code::kCancelled: return 499;
+    case Code::kUnimplemented: return 501;
+    case Code::kUnavailable: return 503;
+    case Code::kDeadlineExceeded: return 504;
+    default: return 500;
+  }
+}
+
+class JsonAnswer final : public http::Answer {
+ public:
+  JsonAnswer(const Method& method, std::shared_ptr<http::Answer> answer)
+      : method_(method), answer_(std::move(answer)) {}
+
+  // The status waits for the first message or error.
+  void begin(int, http::Headers) override {}
+  void send(std::string_view frame) override {
+    const std::string json = json_of(frame.substr(grpc::frame_head(0).size()), method_.reply);
+    if (method_.span != Span::kStream) return respond_json(*answer_, 200, json);
+    begin_stream(200);
+    answer_->send("{\"result\":" + json + "}\n");
+  }
+  void end(http::Headers trailers) override {
+    const auto code = Code(std::stoi(trailers.front().value));
+    const std::string& text = trailers.back().value;
+    const int status = code == Code::kOk ? 200 : http_status_of(code);
+    if (method_.span != Span::kStream) {
+      if (code != Code::kOk) respond_json(*answer_, status, json_of({code, text}));
+      return;
+    }
+    begin_stream(status);
+    rest::Object error;
+    error.number("code", code)
+        .number("grpc_code", code)
+        .number("http_code", status)
+        .text("message", text);
+    if (code != Code::kOk) answer_->send("{\"error\":" + error.json() + "}\n");
+    answer_->end();
+  }
+  size_t unsent_bytes() const override { return answer_->unsent_bytes(); }
+  bool is_there() const override { return answer_->is_there(); }
+  void pause_body() override { answer_->pause_body(); }
+  void resume_body() override { answer_->resume_body(); }
+
+ private:
+  void begin_stream(int status) {
+    if (!std::exchange(has_begun_, true))
+      answer_->begin(status, {{"content-type", "application/json"}});
+  }
+
+  const Method& method_;
+  const std::shared_ptr<http::Answer> answer_;
+  bool has_begun_ = false;
+};
+
+class JsonRequest final : public http::Exchange {
+ public:
+  JsonRequest(CallPtr call, std::unique_ptr<http::Exchange> frames)
+      : call_(std::move(call)), frames_(std::move(frames)) {}
+
+  void on_body(ByteView bytes) override {
+    for (std::string_view rest = as_text(bytes); !rest.empty() && call_->is_open();) {
+      const auto object = splitter_.next(rest);
+      if ((object ? *object : splitter_.kept()).size() > kJsonBytesMax)
+        return call_->fail(failure_of(Refusal::kTooLarge));
+      if (object) pass_on(*object);
+    }
+  }
+  void on_end() override {
+    has_ended_ = true;
+    if (!call_->is_open()) return;
+    if (!splitter_.kept().empty()) pass_on(splitter_.kept());
+    if (!has_object_ && !call_->method.converse) pass_on("{}");
+    frames_->on_end();
+  }
+  void on_closing() override { frames_->on_closing(); }
+  std::optional<size_t> kept_bytes() const override {
+    const size_t bytes = splitter_.kept().size() + call_->request.size();
+    return has_ended_ || (bytes == 0 && call_->method.converse) ? std::nullopt
+                                                                : std::optional(bytes);
+  }
+
+ private:
+  void pass_on(std::string_view object) {
+    has_object_ = true;
+    const Result<std::string> message = protobuf_of(object, call_->method.request);
+    if (!message) return call_->fail({Code::kInvalidArgument, "kahuna: " + message.error().text});
+    frames_->on_body(as_bytes(grpc::frame_head(message->size()) + *message));
+  }
+
+  const CallPtr call_;
+  const std::unique_ptr<http::Exchange> frames_;
+  JsonSplitter splitter_;
+  bool has_object_ = false, has_ended_ = false;
+};
+
+}  // namespace
+
+std::shared_ptr<http::Answer> answer_in_json(const Method& method,
+                                             std::shared_ptr<http::Answer> answer) {
+  return std::make_shared<JsonAnswer>(method, std::move(answer));
+}
+
+std::unique_ptr<http::Exchange> request_in_json(CallPtr call,
+                                                std::unique_ptr<http::Exchange> frames) {
+  return std::make_unique<JsonRequest>(std::move(call), std::move(frames));
+}
+
+void respond_json(http::Answer& answer, int status, std::string_view json) {
+  answer.respond(status, {{"content-type", "application/json"}}, json);
+}
+
+std::string json_of(const Failure& failure) {
+  return rest::Object()
+      .text("error", failure.text)
+      .number("code", failure.code)
+      .text("message", failure.text)
+      .json();
+}
+
+}  // namespace kahuna::gateway::etcd

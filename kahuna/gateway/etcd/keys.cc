@@ -1,0 +1,75 @@
+// The service KV.
+#include "kahuna/gateway/etcd/methods.h"
+
+namespace kahuna::gateway::etcd {
+namespace {
+
+// None: the call has failed.
+std::optional<Ask> allowed_step(Call& call, Step::What what) {
+  Outcome<Step> step = read_step(what, call.request);
+  if (!step) call.fail(step.error());
+  if (!step || !call.may(*step)) return std::nullopt;
+  return Ask{.step = *std::move(step)};
+}
+
+void take_step(Call& call, Step::What what) {
+  std::optional<Ask> ask = allowed_step(call, what);
+  if (!ask) return;
+  Outline outline(ask->step);
+  call.ask(*std::move(ask), [outline = std::move(outline)](Call& self, const Reply& reply) {
+    std::string message = self.space->header(reply.status.revision);
+    add_step_reply(message, outline, reply.step);
+    self.send(message);
+    self.finish();
+  });
+}
+
+// Only the last chunk has the header, `more` and `count`.
+void send_chunks(Call& call, Reply reply, size_t next) {
+  constexpr Duration kChunkPause = Duration::millis(2);
+  if (!call.is_open()) return;
+  if (!call.is_full()) {
+    auto& pairs = reply.step.pairs;
+    std::string chunk;
+    while (next < pairs.size() && chunk.size() < kChunkBytes)
+      add_pair(chunk, 2, std::exchange(pairs[next++], {}));
+    if (next == pairs.size())
+      chunk += call.space->header(reply.status.revision) +
+               Writer().number(3, reply.step.more).number(4, reply.step.count).take();
+    call.send(Writer().message(1, chunk).take());
+    if (next == pairs.size()) return call.finish();
+  }
+  call.house.later(kChunkPause, [self = call.shared_from_this(), reply = std::move(reply),
+                                 next]() mutable { send_chunks(*self, std::move(reply), next); });
+}
+
+}  // namespace
+
+void range(Call& call) {
+  take_step(call, Step::What::kRange);
+}
+
+void stream_range(Call& call) {
+  if (std::optional<Ask> ask = allowed_step(call, Step::What::kRange))
+    call.ask(*std::move(ask),
+             [](Call& self, Reply& reply) { send_chunks(self, std::move(reply), 0); });
+}
+
+void put(Call& call) {
+  take_step(call, Step::What::kPut);
+}
+
+void delete_range(Call& call) {
+  take_step(call, Step::What::kDelete);
+}
+
+void transact(Call& call) {
+  take_step(call, Step::What::kTxn);
+}
+
+void compact(Call& call) {
+  if (call.may(Right::kWrite, keys_under("")))
+    call.ask({.what = Ask::What::kCompact, .revision = Fields(call.request).number(1)});
+}
+
+}  // namespace kahuna::gateway::etcd

@@ -1,0 +1,106 @@
+// The service Lease.
+#include <algorithm>
+
+#include "kahuna/gateway/etcd/methods.h"
+
+namespace kahuna::gateway::etcd {
+namespace {
+
+std::string granted_fields(const keyspace::Lease& lease) {
+  return Writer().number(2, lease.id).number(3, lease.granted_seconds).take();
+}
+
+bool may_use_attached(Call& call, Right right, const Reply& reply) {
+  return std::ranges::all_of(
+      reply.step.pairs, [&](const keyspace::Pair& pair) { return call.may(right, {pair.key}); });
+}
+
+// One batch of renewals is under way at a time, so the answers keep the order of the requests.
+class KeepAlive final : public grpc::Handler, public std::enable_shared_from_this<KeepAlive> {
+ public:
+  explicit KeepAlive(CallPtr call) : call_(std::move(call)) {}
+
+  void on_message(grpc::Message message) override {
+    waiting_.push_back(Fields(message.bytes).number(1));
+    go_on();
+  }
+  void on_half_close() override {
+    has_ended_ = true;
+    go_on();
+  }
+  bool is_full() const override {
+    return waiting_.size() == keyspace::kRenewalsMax || call_->is_full();
+  }
+
+ private:
+  void go_on() {
+    if (is_renewing_ || !call_->is_open()) return;
+    if (waiting_.empty()) return has_ended_ ? call_->finish() : void();
+    is_renewing_ = true;
+    call_->space->renew(std::exchange(waiting_, {}),
+                        [self = shared_from_this()](const Result<Reply>& reply, auto leases) {
+                          self->tell(reply, leases);
+                        });
+  }
+
+  void tell(const Result<Reply>& reply, std::span<const keyspace::Lease> leases) {
+    if (!is_served(reply)) return call_->fail(failure_of(reply));
+    for (const keyspace::Lease& lease : leases)
+      call_->send(call_->space->header(reply->status.revision) + granted_fields(lease));
+    is_renewing_ = false;
+    go_on();
+  }
+
+  const CallPtr call_;
+  std::vector<int64_t> waiting_;
+  bool is_renewing_ = false, has_ended_ = false;
+};
+
+}  // namespace
+
+void grant_lease(Call& call) {
+  const Fields fields(call.request);
+  call.ask({.what = Ask::What::kGrant, .leases = {fields.number(2)}, .seconds = fields.number(1)},
+           [](Call& self, const Reply& reply) {
+             self.reply(reply.status.revision, granted_fields(reply.leases.at(0)));
+           });
+}
+
+void revoke_lease(Call& call) {
+  const int64_t id = Fields(call.request).number(1);
+  if (!call.caller) return call.ask({.what = Ask::What::kRevoke, .leases = {id}});
+  call.ask({.what = Ask::What::kLeaseKeys, .leases = {id}}, [id](Call& self, const Reply& reply) {
+    if (may_use_attached(self, Right::kWrite, reply))
+      self.ask({.what = Ask::What::kRevoke, .leases = {id}});
+  });
+}
+
+void show_lease(Call& call) {
+  const Fields fields(call.request);
+  const auto what = fields.flag(2) ? Ask::What::kLeaseKeys : Ask::What::kShowLease;
+  call.ask({.what = what, .leases = {fields.number(1)}}, [](Call& self, const Reply& reply) {
+    if (!may_use_attached(self, Right::kRead, reply)) return;
+    const keyspace::Lease& lease = reply.leases.at(0);
+    Writer out;
+    out.number(2, lease.id).number(3, lease.left_seconds).number(4, lease.granted_seconds);
+    for (const keyspace::Pair& pair : reply.step.pairs) out.text(5, pair.key);
+    self.reply(reply.status.revision, out.take());
+  });
+}
+
+// The id of a lease is enough to renew it, so only a reader of all keys may list the ids.
+void list_leases(Call& call) {
+  if (!call.may(Right::kRead, keys_under(""))) return;
+  call.ask({.what = Ask::What::kListLeases}, [](Call& self, const Reply& reply) {
+    Writer out;
+    for (const keyspace::Lease& lease : reply.leases)
+      out.message(2, Writer().number(1, lease.id).take());
+    self.reply(reply.status.revision, out.take());
+  });
+}
+
+std::shared_ptr<grpc::Handler> keep_alive(CallPtr call) {
+  return std::make_shared<KeepAlive>(std::move(call));
+}
+
+}  // namespace kahuna::gateway::etcd

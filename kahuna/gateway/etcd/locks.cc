@@ -1,0 +1,156 @@
+// Lock and Campaign. Each contender puts the key NAME/LEASE, and the oldest key holds the lock.
+// The Go client's package `concurrency` uses the same keys, so both kinds of contenders exclude each other.
+#include <charconv>
+
+#include "kahuna/gateway/etcd/methods.h"
+#include "runtime/probe.h"
+
+namespace kahuna::gateway::etcd {
+namespace {
+
+constexpr int64_t kOwnLeaseSeconds = 60;
+
+enum class Prize : uint8_t { kLock, kLeadership };
+
+class Contender final : public std::enable_shared_from_this<Contender> {
+ public:
+  Contender(Call& call, int64_t lease, Prize prize)
+      : call_(call.shared_from_this()),
+        name_(Fields(call.request).text(1)),
+        lease_(lease),
+        prize_(prize) {
+    char digits[20];
+    own_.key =
+        name_ + "/" + std::string(digits, std::to_chars(digits, std::end(digits), lease, 16).ptr);
+  }
+
+  // A repeated call keeps its place, and its put stops the earlier call from withdrawing the key.
+  void enter() {
+    Step step{.what = Step::What::kPut,
+              .keys = own_,
+              .value = Fields(call_->request).text(3),
+              .lease = lease_,
+              .wants_previous = true};
+    call_->ask({.step = std::move(step)}, [self = shared_from_this()](Call&, const Reply& reply) {
+      self->is_creator_ = reply.step.pairs.empty();
+      self->created_ = self->is_creator_ ? reply.status.revision : reply.step.pairs[0].created;
+      self->look();
+    });
+  }
+
+ private:
+  // Waits for the deletion of the key in front.
+  struct Wait final : Watcher {
+    explicit Wait(std::shared_ptr<Contender> its_contender) : contender(std::move(its_contender)) {}
+    void take(Events events, int64_t) override {
+      for (const SharedEvent* event : events)
+        if (event->pair.version == 0) return end();
+    }
+    void on_lost(int64_t) override { end(); }
+    void end() {
+      const auto woken = std::exchange(contender, nullptr);
+      if (!woken) return;
+      woken->look_after({});
+      woken->call_->space->hub.remove(*this);
+    }
+    std::shared_ptr<Contender> contender;
+  };
+
+  void look_after(Duration pause) {
+    call_->house.later(pause, [self = shared_from_this()] { self->look(); });
+  }
+
+  void look() {
+    if (!call_->is_open()) return withdraw();
+    const Step in_front{.keys = keys_under(name_ + "/"),
+                        .selection = {.limit = 1,
+                                      .order = keyspace::Field::kCreated,
+                                      .descending = true,
+                                      .keys_only = true,
+                                      .created_max = created_ - 1}};
+    Step step{.what = Step::What::kTxn,
+              .compares = {{.keys = own_, .field = keyspace::Field::kCreated, .number = created_}},
+              .then = {in_front}};
+    if (MUTANT(etcd_lock_outlives_its_key)) step.compares.clear();
+    call_->space->ask(
+        {.step = std::move(step)},
+        [self = shared_from_this()](const Result<Reply>& reply) { self->on_look(reply); },
+        kPollPatience);
+  }
+
+  void on_look(const Result<Reply>& reply) {
+    if (!reply) return look_after(kRetryPause);
+    Hub& hub = call_->space->hub;
+    if (!is_served(reply))
+      call_->fail(failure_of(reply));
+    else if (!reply->step.succeeded)
+      call_->fail({Code::kUnknown, "mutex: session is expired"});
+    else if (hub.size() >= Hub::kWatchersMax)
+      call_->fail(kTooManyRequests);
+    if (!call_->is_open()) return withdraw();
+    const auto& in_front = reply->step.replies.at(0).pairs;
+    if (in_front.empty() || (call_->on_end && MUTANT(etcd_lock_waits_once)))
+      return grant(reply->status.revision);
+    const auto wait = std::make_shared<Wait>(shared_from_this());
+    hub.add(wait, {in_front[0].key}, reply->status.revision + 1, reply->status);
+    call_->on_end = [weak = std::weak_ptr(wait)] {
+      if (const auto still = weak.lock()) still->end();
+    };
+  }
+
+  void grant(int64_t revision) {
+    const std::string held = prize_ == Prize::kLock ? own_.key
+                                                    : Writer()
+                                                          .text(1, name_)
+                                                          .text(2, own_.key)
+                                                          .number(3, created_)
+                                                          .number(4, lease_)
+                                                          .take();
+    call_->reply(revision, Writer().message(2, held).take());
+  }
+
+  // The key stays if another call has put it, because that call may hold the lock. If this fails, the lease ends the key.
+  void withdraw() {
+    if (!is_creator_) return;
+    Step step{.what = Step::What::kTxn,
+              .compares = {{.keys = own_, .field = keyspace::Field::kModified, .number = created_}},
+              .then = {{Step::What::kDelete, own_}}};
+    call_->space->ask({.step = std::move(step)}, [](const Result<Reply>&) {});
+  }
+
+  const CallPtr call_;
+  const std::string name_;
+  const int64_t lease_;
+  keyspace::Keys own_;
+  int64_t created_ = 0;
+  bool is_creator_ = false;
+  const Prize prize_;
+};
+
+void contend(Call& call, Prize prize) {
+  const Fields fields(call.request);
+  if (!call.may(Right::kWrite, keys_under(fields.text(1) + "/"))) return;
+  if (const int64_t lease = fields.number(2))
+    return std::make_shared<Contender>(call, lease, prize)->enter();
+  call.ask({.what = Ask::What::kGrant, .leases = {0}, .seconds = kOwnLeaseSeconds},
+           [prize](Call& self, const Reply& reply) {
+             std::make_shared<Contender>(self, reply.leases.at(0).id, prize)->enter();
+           });
+}
+
+}  // namespace
+
+void lock(Call& call) {
+  contend(call, Prize::kLock);
+}
+
+void campaign(Call& call) {
+  contend(call, Prize::kLeadership);
+}
+
+void unlock(Call& call) {
+  Step step{Step::What::kDelete, {Fields(call.request).text(1)}};
+  if (call.may(step)) call.ask({.step = std::move(step)});
+}
+
+}  // namespace kahuna::gateway::etcd

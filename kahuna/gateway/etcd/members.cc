@@ -1,0 +1,167 @@
+#include "kahuna/gateway/etcd/members.h"
+
+#include <sstream>
+
+#include "kahuna/node/gate/gate.h"
+#include "kahuna/node/status.h"
+#include "runtime/address.h"
+
+namespace kahuna::gateway::etcd {
+namespace {
+
+constexpr const char* kNoticeName = "etcd";
+// Without a quorum or with a silent member, the door answers from its last knowledge after this time.
+constexpr Duration kLookPatience = Duration::seconds(1), kNoticePatience = Duration::millis(300);
+
+// A notice is "SCHEME HOST PORT OFFSET". Empty: that member has no such port.
+std::string url_in(const std::string& notice, const Address& of_node, uint16_t keyspace_port) {
+  std::string scheme;
+  Address address;
+  int offset = 0;
+  if (!(std::istringstream(notice) >> scheme >> address.host >> address.port >> offset) ||
+      keyspace_port + offset > UINT16_MAX)
+    return {};
+  if (is_wildcard(address.host)) address.host = of_node.host;
+  if (keyspace_port != 0) address.port = keyspace_port + offset;
+  return scheme + "://" + to_string(address);
+}
+
+void with_roster(Call& call, void (*then)(Call&, const node::Roster&)) {
+  call.house.service.collect_status(
+      [weak = call.weak_from_this(), then](const node::NodeStatus& status) {
+        node::Roster roster = status.roster;
+        std::erase_if(roster.members,
+                      [](const auto& each) { return each.state == node::MemberState::kRemoved; });
+        if (const CallPtr self = weak.lock()) then(*self, roster);
+      });
+}
+
+void tell_members(Call& call, const node::Roster& roster, bool knows_term) {
+  Writer all;
+  for (const node::RosterMember& member : roster.members)
+    all.message(2, Writer()
+                       .number(1, int64_t(member.node.value()))
+                       .text(2, member.name)
+                       .text(3, "kahuna://" + to_string(member.address))
+                       .text(4, url_in(call.house.notices[member.node], member.address, call.port))
+                       .number(5, member.state != node::MemberState::kVoter)
+                       .take());
+  knows_term ? call.reply(0, all.take()) : call.reply_without_term(all.take());
+}
+
+void collect_notices(Call& call, const node::Roster& roster) {
+  struct Collection {
+    CallPtr call;
+    node::Roster roster;
+    size_t left = 1;
+    bool knows_term = false;
+    void count_down() {
+      if (--left == 0) tell_members(*call, roster, knows_term);
+    }
+  };
+  const auto all = std::make_shared<Collection>(Collection{call.shared_from_this(), roster});
+  House& house = call.house;
+  house.notices[house.self] = house.service.gate().notices[kNoticeName];
+  for (const node::RosterMember& member : roster.members) {
+    if (member.node == house.self) continue;
+    ++all->left;
+    node::Request request{
+        .command = {.kind = node::kDoorRequest, .key = kNoticeName},
+        .timeout = house.notices.contains(member.node) ? kNoticePatience : kLookPatience,
+        .forwarded = true};
+    house.service.ask_by_way_of(member.node, std::move(request),
+                                [all, id = member.node](node::Response&& response) {
+                                  if (response.ok())
+                                    all->call->house.notices[id] = std::move(response.value);
+                                  all->count_down();
+                                });
+  }
+  const auto on_status = [all](const Result<Reply>& status) {
+    all->knows_term = is_served(status);
+    all->count_down();
+  };
+  call.space->look(on_status, kLookPatience);
+}
+
+void tell_status(Call& call, bool has_leader) {
+  const keyspace::Status& known = call.space->known();
+  const auto route = call.house.service.route_of(call.space->partition());
+  const int64_t bytes = std::max<int64_t>(known.bytes, 1);  // etcdctl divides by it
+  call.reply(known.revision,
+             Writer()
+                 .text(2, kEtcdVersion)
+                 .number(3, bytes)
+                 .number(4, has_leader && route ? int64_t(route->leader.value()) : 0)
+                 .number(5, known.revision)
+                 .number(6, int64_t(known.term))
+                 .number(7, known.revision)
+                 .text(8, has_leader ? "" : kNoLeader.text)
+                 .number(9, bytes)
+                 .text(11, kEtcdSeries)
+                 .message(13, {})
+                 .take());
+}
+
+void move_to_member(Call& call, const node::Roster& roster) {
+  const node::RosterMember* target =
+      node::find_member(roster, NodeId(Fields(call.request).number(1)));
+  if (!target) return call.fail({Code::kFailedPrecondition, "etcdserver: bad leader transferee"});
+  // Other keyspaces and native keys share the partition.
+  if (call.caller)
+    if (const Result<> may =
+            call.caller->may_administer("move-leader " + access::shown(target->name));
+        !may)
+      return call.fail(failure_of(may.error()));
+  node::Request request{.command = {.kind = node::kMoveLeaderRequest, .key = target->name},
+                        .partition = call.space->partition()};
+  call.house.service.ask(
+      std::move(request), [self = call.shared_from_this()](node::Response&& response) {
+        response.ok() ? self->reply_without_term({}) : self->fail(failure_of(response.error));
+      });
+}
+
+}  // namespace
+
+void announce(House& house, const Address& listens) {
+  const Options& options = house.options;
+  const Address& told = options.advertise;
+  house.service.gate().notices[kNoticeName] =
+      options.scheme + " " + (told.host.empty() ? listens.host : told.host) + " " +
+      std::to_string(told.port != 0 ? told.port : listens.port) + " " +
+      std::to_string(options.port_offset);
+}
+
+void list_members(Call& call) {
+  with_roster(call, collect_notices);
+}
+
+void show_status(Call& call) {
+  auto done = [self = call.shared_from_this()](const Result<Reply>& status) {
+    status && !is_served(status) ? self->fail(failure_of(status))
+                                 : tell_status(*self, status.has_value());
+  };
+  call.space->look(std::move(done), kLookPatience);
+}
+
+void move_leader(Call& call) {
+  with_roster(call, move_to_member);
+}
+
+void answer_alarm(Call& call) {
+  constexpr uint64_t kActivate = 1, kLastValue = 2;
+  const Fields fields(call.request);
+  const auto action = uint64_t(fields.number(1)), type = uint64_t(fields.number(3));
+  if (action > kLastValue || type > kLastValue) return call.fail(failure_of(Refusal::kMalformed));
+  if (action == kActivate)
+    return call.fail({Code::kUnimplemented, "kahuna: there are no alarms; use: kahuna doctor"});
+  call.send({});
+  call.finish();
+}
+
+// The engine frees space by itself.
+void defragment(Call& call) {
+  call.send({});
+  call.finish();
+}
+
+}  // namespace kahuna::gateway::etcd

@@ -1,0 +1,17 @@
+// The methods about the cluster: its members, their addresses, and the leader of a keyspace.
+#pragma once
+
+#include "kahuna/gateway/etcd/call.h"
+
+namespace kahuna::gateway::etcd {
+
+// Lets the doors of other nodes learn the address of this one.
+void announce(House& house, const Address& listens);
+
+void list_members(Call& call);
+void show_status(Call& call);
+void move_leader(Call& call);
+void answer_alarm(Call& call);
+void defragment(Call& call);
+
+}  // namespace kahuna::gateway::etcd

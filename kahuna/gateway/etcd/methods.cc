@@ -1,0 +1,94 @@
+#include "kahuna/gateway/etcd/methods.h"
+
+#include "kahuna/gateway/etcd/members.h"
+#include "kahuna/gateway/etcd/tokens.h"
+
+namespace kahuna::gateway::etcd {
+namespace {
+
+constexpr Right kAnybody = Right::kNone, kReaders = Right::kRead, kWriters = Right::kWrite;
+
+constexpr Method kMethods[] = {
+    {"range", "/etcdserverpb.KV/Range", "kv/range", "Range", "RangeReply", kReaders, range},
+    {"put", "/etcdserverpb.KV/Put", "kv/put", "Put", "PutReply", kWriters, put},
+    {"txn", "/etcdserverpb.KV/Txn", "kv/txn", "Txn", "TxnReply", kReaders, transact},
+    {"delete-range", "/etcdserverpb.KV/DeleteRange", "kv/deleterange", "Delete", "DeleteReply",
+     kWriters, delete_range},
+    {"range-stream", "/etcdserverpb.KV/RangeStream", {}, {}, {}, kReaders, stream_range},
+    {"compact", "/etcdserverpb.KV/Compact", "kv/compaction", "Compact", "Done", kWriters, compact},
+    {"watch", "/etcdserverpb.Watch/Watch", "watch", "Watch", "WatchReply", kReaders, nullptr,
+     Span::kStream, watch},
+
+    {"lease-grant", "/etcdserverpb.Lease/LeaseGrant", "lease/grant", "Grant", "LeaseReply",
+     kWriters, grant_lease},
+    {"lease-revoke", "/etcdserverpb.Lease/LeaseRevoke", "lease/revoke", "Lease", "Done", kWriters,
+     revoke_lease},
+    {"lease-keep-alive", "/etcdserverpb.Lease/LeaseKeepAlive", "lease/keepalive", "Lease",
+     "LeaseReply", kWriters, nullptr, Span::kStream, keep_alive},
+    {"lease-show", "/etcdserverpb.Lease/LeaseTimeToLive", "lease/timetolive", "Lease", "LeaseReply",
+     kReaders, show_lease},
+    {"lease-list", "/etcdserverpb.Lease/LeaseLeases", "lease/leases", "Empty", "Leases", kReaders,
+     list_leases},
+
+    {"lock", "/v3lockpb.Lock/Lock", "lock/lock", "Lock", "LockReply", kWriters, lock, Span::kWaits},
+    {"unlock", "/v3lockpb.Lock/Unlock", "lock/unlock", "Unlock", "Done", kWriters, unlock},
+    {"campaign", "/v3electionpb.Election/Campaign", "election/campaign", "Campaign",
+     "CampaignReply", kWriters, campaign, Span::kWaits},
+    {"proclaim", "/v3electionpb.Election/Proclaim", "election/proclaim", "AsLeader", "Done",
+     kWriters, proclaim},
+    {"resign", "/v3electionpb.Election/Resign", "election/resign", "AsLeader", "Done", kWriters,
+     resign},
+    {"leader", "/v3electionpb.Election/Leader", "election/leader", "Election", "Leader", kReaders,
+     show_leader},
+    {"observe", "/v3electionpb.Election/Observe", "election/observe", "Election", "Leader",
+     kReaders, observe, Span::kStream},
+
+    // Patroni lists the members before it authenticates.
+    {"member-list", "/etcdserverpb.Cluster/MemberList", "cluster/member/list", "Empty", "Members",
+     kAnybody, list_members},
+    {"status", "/etcdserverpb.Maintenance/Status", "maintenance/status", "Empty", "Status",
+     kReaders, show_status},
+    {"alarm", "/etcdserverpb.Maintenance/Alarm", "maintenance/alarm", "Alarm", "Done", kAnybody,
+     answer_alarm},
+    {"defragment", "/etcdserverpb.Maintenance/Defragment", "maintenance/defragment", "Empty",
+     "Done", kWriters, defragment},
+    {"move-leader", "/etcdserverpb.Maintenance/MoveLeader", "maintenance/transfer-leadership",
+     "MoveLeader", "Done", kWriters, move_leader},
+    {"authenticate", "/etcdserverpb.Auth/Authenticate", "auth/authenticate", "Password", "Token",
+     kAnybody, authenticate},
+    {"auth-status", "/etcdserverpb.Auth/AuthStatus", "auth/status", "Empty", "AuthStatus", kAnybody,
+     show_auth_status}};
+
+constexpr Method instead(std::string_view grpc_prefix, std::string_view json_prefix,
+                         std::string_view advice) {
+  return {.name = "refused", .grpc_path = grpc_prefix, .json_path = json_prefix, .advice = advice};
+}
+
+constexpr Method kRefusedMethods[] = {
+    instead("/etcdserverpb.Maintenance/Snapshot", "maintenance/snapshot", "use: kahuna backup"),
+    instead("/etcdserverpb.Maintenance/Hash", "maintenance/hash", "use: kahuna scrub"),
+    instead("/etcdserverpb.Maintenance/Downgrade", "maintenance/downgrade",
+            "use: kahuna backup, and see docs/upgrades.md"),
+    instead("/etcdserverpb.Cluster/Member", "cluster/member/", "use: kahuna members"),
+    instead("/etcdserverpb.Auth/User", "auth/user/", "use: kahuna user"),
+    instead("/etcdserverpb.Auth/Role", "auth/role/", "use: kahuna role"),
+    instead("/etcdserverpb.Auth/", "auth/", "use: kahuna user, on nodes with --root-password-file"),
+    instead("/", {}, "see docs/etcd.md")};
+
+}  // namespace
+
+const Method* find_method(std::string_view path, bool is_grpc) {
+  if (!is_grpc) {
+    if (!path.starts_with("/v3/") && !path.starts_with("/v3beta/")) return nullptr;
+    path.remove_prefix(path.find('/', 1) + 1);
+    if (path.starts_with("kv/lease/")) path.remove_prefix(path.find('/') + 1);
+  }
+  const auto its = is_grpc ? &Method::grpc_path : &Method::json_path;
+  for (const Method& method : kMethods)
+    if (path == method.*its && !path.empty()) return &method;
+  for (const Method& method : kRefusedMethods)
+    if (path.starts_with(method.*its) && !(method.*its).empty()) return &method;
+  return nullptr;
+}
+
+}  // namespace kahuna::gateway::etcd

@@ -1,0 +1,56 @@
+// The methods of etcd's services. methods.cc has the table.
+#pragma once
+
+#include "kahuna/gateway/etcd/call.h"
+#include "kahuna/gateway/grpc/call.h"
+
+namespace kahuna::gateway::etcd {
+
+// A call that is not short ends when the node stops.
+enum class Span : uint8_t { kShort, kWaits, kStream };
+
+struct Method {
+  std::string_view name;                               // in metrics
+  std::string_view grpc_path, json_path;               // the latter below /v3/
+  std::string_view request = "Empty", reply = "Done";  // shapes.h
+  Right right = Right::kNone;  // on some key of the keyspace; the method judges its own keys
+  // A method takes one message, or a stream of them, or is refused with advice.
+  void (*run)(Call&) = nullptr;
+  Span span = Span::kShort;
+  std::shared_ptr<grpc::Handler> (*converse)(CallPtr) = nullptr;
+  std::string_view advice = {};
+};
+
+// Null: there is none.
+const Method* find_method(std::string_view path, bool is_grpc);
+
+// keys.cc
+void range(Call& call);
+void stream_range(Call& call);
+void put(Call& call);
+void delete_range(Call& call);
+void transact(Call& call);
+void compact(Call& call);
+
+// watches.cc
+std::shared_ptr<grpc::Handler> watch(CallPtr call);
+
+// leases.cc
+void grant_lease(Call& call);
+void revoke_lease(Call& call);
+void show_lease(Call& call);
+void list_leases(Call& call);
+std::shared_ptr<grpc::Handler> keep_alive(CallPtr call);
+
+// locks.cc
+void lock(Call& call);
+void unlock(Call& call);
+void campaign(Call& call);
+
+// elections.cc
+void proclaim(Call& call);
+void resign(Call& call);
+void show_leader(Call& call);
+void observe(Call& call);
+
+}  // namespace kahuna::gateway::etcd

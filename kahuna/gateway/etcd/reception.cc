@@ -1,0 +1,99 @@
+#include "kahuna/gateway/etcd/reception.h"
+
+#include "kahuna/gateway/etcd/tokens.h"
+#include "kahuna/node/gate/gate.h"
+
+namespace kahuna::gateway::etcd {
+namespace {
+
+constexpr Duration kReviewInterval = Duration::seconds(1);
+
+class Reception final : public grpc::Handler, public std::enable_shared_from_this<Reception> {
+ public:
+  explicit Reception(CallPtr call)
+      : call_(std::move(call)), house_(call_->house), deadline_(house_.now() + Space::kPatience) {}
+  ~Reception() override { call_->end(); }
+
+  void identify() {
+    const bool has_users = house_.service.gate().has_users();
+    if (!house_.self || (has_users && house_.directory.secret().empty())) {
+      if (house_.now() >= deadline_) return call_->fail(kNoLeader);
+      return house_.later(kRetryPause, while_open(&Reception::identify));
+    }
+    if (!has_users || call_->method.run == authenticate) return admit();
+    call_->caller = caller_of(*call_);
+    call_->caller->prepare(while_open(&Reception::admit));
+  }
+
+  void on_message(grpc::Message message) override {
+    if (message.is_cut || message.bytes.size() > kRequestBytesMax)
+      return call_->fail(failure_of(Refusal::kTooLarge));
+    if (!Fields(message.bytes).is_valid()) return call_->fail(failure_of(Refusal::kMalformed));
+    if (stream_) return stream_->on_message(std::move(message));
+    if (++messages_ == 1) call_->request = std::move(message.bytes);
+  }
+  void on_half_close() override {
+    if (stream_) return stream_->on_half_close();
+    if (messages_ != 1)
+      return call_->fail({Code::kInvalidArgument, "kahuna: this method takes one request"});
+    call_->method.run(*call_);
+  }
+  bool is_full() const override {
+    return call_->is_open() && (!is_admitted_ || (stream_ && stream_->is_full()));
+  }
+  size_t kept_bytes() const override { return call_->request.size(); }
+  void on_closing() override {
+    if (call_->method.span != Span::kShort) call_->fail(kStopped);
+  }
+
+ private:
+  Callback<void()> while_open(void (Reception::*step)()) {
+    return [weak = weak_from_this(), step] {
+      if (const auto self = weak.lock(); self && self->call_->is_open()) (*self.*step)();
+    };
+  }
+
+  void admit() {
+    // The judgement finds the user.
+    if (call_->caller && call_->port == 0 && call_->judge(Right::kNone, nullptr))
+      if (const auto name = house_.directory.keyspace_of(call_->caller->user()); !name.empty())
+        call_->space = &house_.space(name);
+    if (house_.is_closing) on_closing();
+    if (call_->needs_leader) call_->space->suspect();
+    review();
+    is_admitted_ = call_->is_open();
+    if (is_admitted_ && call_->method.converse) stream_ = call_->method.converse(call_);
+  }
+
+  void review() {
+    const Method& method = call_->method;
+    if (call_->needs_leader && call_->space->is_leaderless()) return call_->fail(kNoLeader);
+    if (method.right != Right::kNone && !call_->passes(call_->judge(method.right, nullptr))) return;
+    if (method.span != Span::kShort && (call_->caller || call_->needs_leader))
+      house_.later(kReviewInterval, while_open(&Reception::prepare_review));
+  }
+  void prepare_review() {
+    if (call_->needs_leader) call_->space->suspect();
+    call_->caller ? call_->caller->prepare(while_open(&Reception::review)) : review();
+  }
+
+  const CallPtr call_;
+  House& house_;
+  const Time deadline_;
+  std::shared_ptr<grpc::Handler> stream_;
+  size_t messages_ = 0;
+  bool is_admitted_ = false;
+};
+
+}  // namespace
+
+std::shared_ptr<grpc::Handler> receive(CallPtr call) {
+  auto reception = std::make_shared<Reception>(call);
+  if (const std::string_view advice = call->method.advice; advice.empty())
+    reception->identify();
+  else
+    call->fail({Code::kUnimplemented, "kahuna: this method is not served; " + std::string(advice)});
+  return reception;
+}
+
+}  // namespace kahuna::gateway::etcd

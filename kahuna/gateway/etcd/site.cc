@@ -1,0 +1,97 @@
+#include "kahuna/gateway/etcd/site.h"
+
+#include "kahuna/gateway/etcd/json_call.h"
+#include "kahuna/gateway/etcd/reception.h"
+#include "kahuna/gateway/etcd/tokens.h"
+#include "kahuna/gateway/grpc/site.h"
+#include "kahuna/gateway/http/admission.h"
+#include "kahuna/gateway/operators/site.h"
+#include "kahuna/gateway/rest/writer.h"
+#include "kahuna/node/gate/gate.h"
+
+namespace kahuna::gateway::etcd {
+namespace {
+
+class EtcdSite final : public http::Site {
+ public:
+  EtcdSite(House& house, const Entrance& entrance)
+      : house_(house),
+        space_(house.space(entrance.port != 0 ? entrance.keyspace : keyspace::kDefaultName)),
+        port_(entrance.port),
+        operators_(operators::make_site(house.service)) {}
+
+  std::unique_ptr<http::Exchange> open(http::Head head,
+                                       std::shared_ptr<http::Answer> answer) override {
+    const bool is_grpc = head.version == 20 && grpc::is_grpc(head);
+    const Method* method = find_method(head.path, is_grpc);
+    if (method && head.method == "POST")
+      return open_call(*method, head, is_grpc, std::move(answer));
+    if (head.path == "/metrics" || head.path == "/livez" || head.path == "/readyz") {
+      if (node::Gate& gate = house_.service.gate(); gate.has_users())
+        answer = head.admission = std::make_shared<http::Admission>(gate, head, false, answer);
+      return operators_->open(std::move(head), std::move(answer));
+    }
+    auto on_whole = [this, method](const http::Head& its, const std::string&,
+                                   const std::shared_ptr<http::Answer>& back) {
+      if (!method) return show_page(its.path, back);
+      back->respond(405, {{"allow", "POST"}, {"content-type", "application/json"}},
+                    json_of({Code::kUnimplemented, "kahuna: this path is for POST"}));
+    };
+    return http::collect(std::move(head), std::move(answer), kRequestBytesMax, on_whole);
+  }
+
+ private:
+  std::unique_ptr<http::Exchange> open_call(const Method& method, const http::Head& head,
+                                            bool is_grpc, std::shared_ptr<http::Answer> answer) {
+    Clock& clock = *house_.host.clock;
+    auto line = std::make_shared<grpc::Line>(
+        clock, is_grpc ? std::move(answer) : answer_in_json(method, std::move(answer)));
+    // A short call ends by the door's own patience, and needs no timer.
+    if (method.span != Span::kShort)
+      if (const auto timeout = grpc::parse_timeout(head["grpc-timeout"]))
+        line->finish_at(clock.now() + *timeout);
+    auto call = std::make_shared<Call>(house_, method, line);
+    call->space = &space_;
+    call->port = port_;
+    call->needs_leader = head[is_grpc ? "hasleader" : "grpc-metadata-hasleader"] == "true";
+    read_credentials(*call, head);
+    auto frames = grpc::make_call(clock, std::move(line), receive(call));
+    return is_grpc ? std::move(frames) : request_in_json(std::move(call), std::move(frames));
+  }
+
+  void show_page(std::string_view path, const std::shared_ptr<http::Answer>& answer) {
+    if (path == "/version")
+      return respond_json(*answer, 200,
+                          rest::Object()
+                              .text("etcdserver", kEtcdVersion)
+                              .text("etcdcluster", kEtcdSeries)
+                              .text("storage", kEtcdSeries)
+                              .json());
+    if (path != "/health")
+      return respond_json(
+          *answer, 404,
+          json_of(
+              {Code::kNotFound, "kahuna: there is no such path; this port serves etcd's API v3"}));
+    const auto tell = [answer](const Result<Reply>& reply) {
+      respond_json(*answer, reply ? 200 : 503,
+                   rest::Object()
+                       .text("health", reply ? "true" : "false")
+                       .text("reason", reply ? "" : "RAFT NO LEADER")
+                       .json());
+    };
+    space_.ask({.what = Ask::What::kStatus}, tell, kPollPatience);
+  }
+
+  House& house_;
+  Space& space_;
+  const uint16_t port_;
+  const std::unique_ptr<http::Site> operators_;
+};
+
+}  // namespace
+
+std::unique_ptr<http::Site> make_site(House& house, const Entrance& entrance) {
+  return std::make_unique<EtcdSite>(house, entrance);
+}
+
+}  // namespace kahuna::gateway::etcd

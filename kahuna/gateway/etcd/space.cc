@@ -1,0 +1,143 @@
+#include "kahuna/gateway/etcd/space.h"
+
+#include "kahuna/gateway/etcd/house.h"
+
+namespace kahuna::gateway::etcd {
+namespace {
+
+// A renewal or a probe may be repeated, so it does not wait long for a leader that may be dead.
+constexpr Duration kShortPatience = Duration::seconds(1);
+constexpr Duration kLeaderlessAfter = Duration::seconds(3);
+
+}  // namespace
+
+void Space::ask(Ask ask, Done done, Duration patience) {
+  auto noted = [this, done = std::move(done)](Result<Reply> reply) mutable {
+    note(reply);
+    done(std::move(reply));
+  };
+  house_.keyspaces.ask(name, std::move(ask), std::move(noted), patience);
+}
+
+void Space::note(const Result<Reply>& reply) {
+  if (!reply) return note_silence();
+  const keyspace::Status& status = reply->status;
+  if (status.id != 0 || reply->refusal == Refusal::kNoKeyspace) silent_since_.reset();
+  if (status.id == 0) return;
+  const uint64_t term = status.id == known_.id ? known_.term : 0;
+  if (status.id != known_.id || status.revision >= known_.revision) known_ = status;
+  known_.term = std::max(term, status.term);
+  if (std::exchange(has_set_history_, true) || name != keyspace::kDefaultName) return;
+  if (const int64_t seconds = house_.options.history_seconds; seconds != status.history_seconds)
+    ask({.what = Ask::What::kSetHistory, .seconds = seconds},
+        [this](const Result<Reply>& set) { has_set_history_ = set.has_value(); });
+}
+
+void Space::suspect() {
+  if (!house_.service.leader_of(partition())) note_silence();
+}
+
+void Space::note_silence() {
+  if (!silent_since_) silent_since_ = house_.now();
+  if (!std::exchange(is_probing_, true)) house_.later(kRetryPause, [this] { probe(); });
+}
+
+void Space::probe() {
+  is_probing_ = silent_since_ && !house_.is_closing;
+  if (!is_probing_) return;
+  const auto again = [this](const Result<Reply>&) {
+    house_.later(kRetryPause, [this] { probe(); });
+  };
+  ask({.what = Ask::What::kStatus}, again, kShortPatience);
+}
+
+bool Space::is_leaderless() const {
+  return silent_since_ && house_.now() - *silent_since_ >= kLeaderlessAfter;
+}
+
+void Space::look(Done done, Duration patience) {
+  look_until(house_.now() + patience, std::move(done));
+}
+
+void Space::look_until(Time deadline, Done done) {
+  auto on_status = [this, deadline, done = std::move(done)](Result<Reply> status) mutable {
+    if (!is_refused(status, Refusal::kNoKeyspace) || name != keyspace::kDefaultName)
+      return done(std::move(status));
+    auto on_created = [this, deadline, done = std::move(done)](Result<Reply> created) mutable {
+      if (is_refused(created, Refusal::kKeyspaceExists)) created->refusal = Refusal::kNone;
+      if (!is_refused(created, Refusal::kBeingDestroyed) || house_.now() >= deadline)
+        return done(std::move(created));
+      house_.later(kRetryPause, [this, deadline, done = std::move(done)]() mutable {
+        look_until(deadline, std::move(done));
+      });
+    };
+    ask({.what = Ask::What::kCreate, .seconds = house_.options.history_seconds},
+        std::move(on_created));
+  };
+  ask({.what = Ask::What::kStatus}, std::move(on_status), deadline - house_.now());
+}
+
+void Space::look_together(Shared done) {
+  lookers_.push_back(std::move(done));
+  if (lookers_.size() > 1) return;
+  house_.defer([this] {
+    look([lookers = std::exchange(lookers_, {})](const Result<Reply>& reply) mutable {
+      for (Shared& each : lookers) each(reply);
+    });
+  });
+}
+
+void Space::renew(std::span<const int64_t> leases, Renewed done) {
+  if (renewals_.empty())
+    house_.defer([this] {
+      for (Renewals& each : std::exchange(renewals_, {}))
+        send_renewals(std::move(each), house_.now() + kPatience);
+    });
+  if (renewals_.empty() || renewals_.back().leases.size() + leases.size() > keyspace::kRenewalsMax)
+    renewals_.emplace_back();
+  Renewals& last = renewals_.back();
+  last.leases.insert(last.leases.end(), leases.begin(), leases.end());
+  last.callers.emplace_back(leases.size(), std::move(done));
+}
+
+void Space::send_renewals(Renewals renewals, Time deadline) {
+  Ask renewal{.what = Ask::What::kRenew, .leases = renewals.leases};
+  // The patience grows, so that a slow leader can answer too.
+  const Duration patience = std::max(kShortPatience, house_.now() + kPatience - deadline);
+  auto done = [this, deadline, renewals = std::move(renewals)](Result<Reply> reply) mutable {
+    if (!reply && house_.now() < deadline && !house_.is_closing)
+      return house_.later(kRetryPause, [this, deadline, renewals = std::move(renewals)]() mutable {
+        send_renewals(std::move(renewals), deadline);
+      });
+    if (!reply) reply.error().code = ErrorCode::kUnknown;  // any attempt may have renewed them
+    if (is_refused(reply, Refusal::kNoKeyspace)) {
+      reply = Reply();
+      for (const int64_t id : renewals.leases) reply->leases.push_back({id});
+    }
+    size_t first = 0;
+    for (auto& [count, renewed] : renewals.callers) {
+      renewed(reply, is_served(reply) ? std::span(reply->leases).subspan(first, count)
+                                      : std::span<keyspace::Lease>());
+      first += count;
+    }
+  };
+  ask(std::move(renewal), std::move(done), patience);
+}
+
+PartitionId Space::partition() const {
+  return house_.service.partition_of(std::string(keyspace::kNamePrefix) + name);
+}
+
+uint64_t Space::cluster_id() const {
+  return house_.cluster.value() ^ known_.id;
+}
+
+std::string Space::header(int64_t revision) const {
+  constexpr size_t kUsualBytes = 480;
+  std::string message;
+  message.reserve(kUsualBytes);
+  add_header(message, {cluster_id(), house_.self.value(), revision, known_.term});
+  return message;
+}
+
+}  // namespace kahuna::gateway::etcd

@@ -1,0 +1,68 @@
+// One keyspace as this door knows it. It joins the requests that the calls of one turn can share.
+#pragma once
+
+#include <span>
+
+#include "kahuna/gateway/etcd/hub.h"
+#include "kahuna/node/keyspaces.h"
+
+namespace kahuna::gateway::etcd {
+
+// A leader answers a waiting read within 2 s.
+inline constexpr Duration kPollPatience = Duration::seconds(3);
+
+class Space {
+ public:
+  using Done = node::Keyspaces::Done;
+  using Shared = Callback<void(const Result<Reply>&)>;
+  // `leases` are the caller's part of a served reply.
+  using Renewed = Callback<void(const Result<Reply>&, std::span<const keyspace::Lease> leases)>;
+  static constexpr Duration kPatience = node::Keyspaces::kPatience;
+
+  Space(House& house, std::string_view its_name)
+      : name(its_name), hub(house, *this), house_(house) {}
+
+  // As node::Keyspaces::ask().
+  void ask(Ask ask, Done done, Duration patience = kPatience);
+  // Reads the status. The keyspace "default" is created if it is missing.
+  void look(Done done, Duration patience = kPatience);
+  // Likewise, with one request at the end of the turn.
+  void look_together(Shared done);
+  // Up to keyspace::kRenewalsMax leases.
+  void renew(std::span<const int64_t> leases, Renewed done);
+
+  // Learns from any reply of this keyspace.
+  void note(const Result<Reply>& reply);
+  const keyspace::Status& known() const { return known_; }
+  // No leader has answered for longer than an election takes.
+  bool is_leaderless() const;
+  // Begins to find that out, if this node knows of no leader.
+  void suspect();
+  PartitionId partition() const;
+  // Clients compare terms within one cluster id, and a restored or recreated keyspace may have a lower term.
+  uint64_t cluster_id() const;
+  // A message with the header alone.
+  std::string header(int64_t revision) const;
+
+  const std::string name;
+  Hub hub;
+
+ private:
+  struct Renewals {
+    std::vector<int64_t> leases;
+    std::vector<std::pair<size_t, Renewed>> callers;  // each with its number of leases
+  };
+  void look_until(Time deadline, Done done);
+  void send_renewals(Renewals renewals, Time deadline);
+  void note_silence();
+  void probe();
+
+  House& house_;
+  keyspace::Status known_;
+  std::vector<Shared> lookers_;
+  std::vector<Renewals> renewals_;
+  std::optional<Time> silent_since_;
+  bool is_probing_ = false, has_set_history_ = false;
+};
+
+}  // namespace kahuna::gateway::etcd

@@ -1,0 +1,78 @@
+#include "kahuna/gateway/etcd/tokens.h"
+
+#include "kahuna/access/secrets.h"
+#include "kahuna/gateway/rest/reader.h"
+#include "kahuna/node/gate/gate.h"
+
+namespace kahuna::gateway::etcd {
+namespace {
+
+constexpr size_t kCallersMax = 4096, kTokenBytesMax = 2048;
+
+std::shared_ptr<node::Caller> make_caller(const Call& call, access::Credentials credentials) {
+  return std::make_shared<node::Caller>(call.house.service.gate(), "etcd", call.from,
+                                        call.certified, std::move(credentials));
+}
+
+// A text that is not sealed may be a token of `kahuna user add-token`.
+access::Credentials credentials_of(const Call& call) {
+  const auto both =
+      access::unseal(call.house.directory.secret(), rest::from_base64(call.token).value_or(""));
+  if (!both) return {.secret = call.token};
+  const size_t colon = both->find(':');
+  return {both->substr(0, colon), both->substr(colon + 1)};
+}
+
+}  // namespace
+
+void read_credentials(Call& call, const http::Head& head) {
+  // A node that is starting may yet learn of users.
+  if (call.house.self && !call.house.service.gate().has_users()) return;
+  call.from = head.stream->peer();
+  // A browser adds its user's certificate to requests that pages of other sites make.
+  if (head["origin"].empty()) call.certified = head.stream->certified();
+  const std::string_view token = head["token"].empty() ? head["authorization"] : head["token"];
+  call.token = token.substr(token.rfind(' ') + 1, kTokenBytesMax);
+}
+
+std::shared_ptr<node::Caller> caller_of(const Call& call) {
+  if (call.token.empty()) return make_caller(call, {});
+  auto& callers = call.house.callers;
+  if (callers.size() >= kCallersMax) callers.clear();
+  auto& caller = callers[call.from.host + " " + call.token];
+  if (!caller) caller = make_caller(call, credentials_of(call));
+  return caller;
+}
+
+void authenticate(Call& call) {
+  static const Failure kWrong{Code::kInvalidArgument,
+                              "etcdserver: authentication failed, invalid user ID or password"};
+  if (!call.house.service.gate().has_users())
+    return call.fail({Code::kFailedPrecondition, "etcdserver: authentication is not enabled"});
+  const Fields fields(call.request);
+  const access::Credentials credentials{fields.text(1), fields.text(2)};
+  if (credentials.user.empty()) return call.fail(kWrong);
+  call.caller = make_caller(call, credentials);
+  call.caller->prepare([weak = call.weak_from_this(), credentials] {
+    const CallPtr self = weak.lock();
+    if (!self) return;
+    if (const Result<> known = self->caller->may_enter(); !known)
+      return self->fail(
+          known.error().code == ErrorCode::kUnauthenticated ? kWrong : failure_of(known.error()));
+    const Directory& directory = self->house.directory;
+    if (const auto name = directory.keyspace_of(credentials.user); self->port == 0 && !name.empty())
+      self->space = &self->house.space(name);
+    const std::string sealed =
+        access::seal(directory.secret(), credentials.user + ":" + credentials.secret);
+    self->reply_without_term(Writer().text(2, rest::to_base64(sealed)).take());
+  });
+}
+
+void show_auth_status(Call& call) {
+  node::Gate& gate = call.house.service.gate();
+  // The users' record has the revision -1 before its first change, where etcd has 1.
+  call.reply_without_term(
+      Writer().number(2, gate.has_users()).number(3, gate.directory.revision().value() + 2).take());
+}
+
+}  // namespace kahuna::gateway::etcd

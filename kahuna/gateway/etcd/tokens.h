@@ -1,0 +1,16 @@
+// Finds the user of a call. A token holds a user's name and password, sealed with the cluster's secret.
+// So every node accepts it, a new password ends it, and the secret in a backup cannot make one.
+#pragma once
+
+#include "kahuna/gateway/etcd/call.h"
+
+namespace kahuna::gateway::etcd {
+
+void read_credentials(Call& call, const http::Head& head);
+// Once the directory has its secret.
+std::shared_ptr<node::Caller> caller_of(const Call& call);
+
+void authenticate(Call& call);
+void show_auth_status(Call& call);
+
+}  // namespace kahuna::gateway::etcd

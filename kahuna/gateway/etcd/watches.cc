@@ -1,0 +1,212 @@
+// The service Watch: one stream with many watches. Its requests are served in order.
+#include <algorithm>
+
+#include "kahuna/gateway/etcd/methods.h"
+
+namespace kahuna::gateway::etcd {
+namespace {
+
+constexpr int64_t kNoWatch = -1;
+constexpr size_t kQueuedRequestsMax = 1024;
+// A request for progress waits so long for the stream's watches to reach the present revision.
+constexpr Duration kProgressPatience = Duration::seconds(1), kProgressPause = Duration::millis(5);
+
+// The Go client compares these texts to decide whether it logs in again.
+std::string cancel_reason_of(const Failure& failure) {
+  const std::string code = failure.code == Code::kPermissionDenied  ? "PermissionDenied"
+                           : failure.code == Code::kUnauthenticated ? "Unauthenticated"
+                                                                    : "InvalidArgument";
+  return "rpc error: code = " + code + " desc = " + failure.text;
+}
+
+class WatchStream final : public grpc::Handler, public std::enable_shared_from_this<WatchStream> {
+ public:
+  explicit WatchStream(CallPtr call)
+      : call_(std::move(call)),
+        space_(*call_->space),
+        hub_(space_.hub),
+        idle_alarm_(*call_->house.host.clock, [this] { notify_idle_watches(); }),
+        progress_alarm_(*call_->house.host.clock, [this] { answer_progress(); }) {}
+  ~WatchStream() override {
+    for (const auto& [id, watch] : watches_) hub_.remove(*watch);
+  }
+
+  void on_message(grpc::Message message) override {
+    Outcome<WatchRequest> request = read_watch_request(message.bytes);
+    if (!request) return call_->fail(request.error());
+    if (request->what == WatchRequest::What::kUnknown) return;
+    if (request->what == WatchRequest::What::kCancel && !is_looking_) return cancel(request->id);
+    queued_bytes_ += message.bytes.size();
+    queued_.push_back(*std::move(request));
+    look();
+  }
+  void on_half_close() override {}
+  // Watches that catch up keep the call full, and must not starve the requests.
+  bool is_full() const override {
+    return queued_.size() >= kQueuedRequestsMax || queued_bytes_ >= kChunkBytes ||
+           call_->is_full(16 * kChunkBytes);
+  }
+
+ private:
+  struct Watch final : Watcher {
+    Watch(WatchStream& its_stream, WatchRequest its_request)
+        : stream(its_stream), request(std::move(its_request)) {}
+    void take(Events events, int64_t through) override { stream.tell(*this, events, through); }
+    bool is_full() const override { return stream.call_->is_full(); }
+    void on_lost(int64_t compacted) override { stream.tell_lost(request.id, compacted); }
+
+    WatchStream& stream;
+    const WatchRequest request;
+    bool is_idle = true;  // since the last round of notifications
+  };
+
+  // A watch from "now" and a request for progress need a revision that is read after they came.
+  void look() {
+    if (queued_.empty() || std::exchange(is_looking_, true)) return;
+    queued_bytes_ = 0;
+    space_.look_together([weak = weak_from_this(), requests = std::exchange(queued_, {})](
+                             const Result<Reply>& reply) mutable {
+      if (const auto self = weak.lock()) self->serve(requests, reply);
+    });
+  }
+
+  void serve(std::vector<WatchRequest>& requests, const Result<Reply>& reply) {
+    if (!is_served(reply))
+      return call_->fail(reply || !is_passing(failure_of(reply)) ? failure_of(reply)
+                                                                 : kLeaderChanged);
+    for (WatchRequest& request : requests) {
+      if (request.what == WatchRequest::What::kCreate)
+        create(std::move(request), reply->status);
+      else if (request.what == WatchRequest::What::kCancel)
+        cancel(request.id);
+      else
+        await_progress(reply->status.revision);
+    }
+    is_looking_ = false;
+    look();
+  }
+
+  // Empty: the user may read the keys. When the node cannot tell, the stream ends so that the client resumes elsewhere.
+  std::string denial_of(const keyspace::Keys& keys) {
+    const Outcome<> may = call_->judge(Right::kRead, &keys);
+    if (!may && is_passing(may.error())) call_->fail(kLeaderChanged);
+    return may ? "" : cancel_reason_of(may.error());
+  }
+
+  std::string objection_to(const WatchRequest& request) {
+    const keyspace::Keys& keys = request.keys;
+    if (request.start < 0) return failure_of(Refusal::kCompacted).text;
+    if (std::max(keys.key.size(), keys.end.size()) > keyspace::kKeyBytesMax + 1)
+      return failure_of(Refusal::kTooLarge).text;
+    if (!keys.end.empty() && !keys.is_open() && keys.end <= keys.key)
+      return "mvcc: watcher range is empty";
+    if (request.id != 0 && watches_.contains(request.id))
+      return "mvcc: duplicate watch ID provided on the WatchStream";
+    return hub_.size() >= Hub::kWatchersMax ? kTooManyRequests.text : denial_of(keys);
+  }
+
+  void create(WatchRequest request, const keyspace::Status& status) {
+    if (const std::string reason = objection_to(request); !reason.empty())
+      return send(kNoWatch, status.revision,
+                  Writer().number(3, true).number(4, true).text(6, reason).take());
+    if (request.id == 0) {
+      while (watches_.contains(next_id_)) ++next_id_;
+      request.id = next_id_++;
+    }
+    if (request.start == 0) request.start = status.revision + 1;
+    if (request.wants_progress) idle_alarm_.within(call_->house.options.progress_interval);
+    send(request.id, status.revision, Writer().number(3, true).take());
+    const auto watch = watches_[request.id] = std::make_shared<Watch>(*this, request);
+    hub_.add(watch, std::move(request.keys), request.start, status);
+  }
+
+  void cancel(int64_t id, std::string_view reason = {}) {
+    const auto ended = watches_.extract(id);
+    if (!ended) return;
+    hub_.remove(*ended.mapped());
+    send(id, space_.known().revision, Writer().number(4, true).text(6, reason).take());
+  }
+
+  void tell(Watch& watch, Events events, int64_t through) {
+    const WatchRequest& request = watch.request;
+    if (const std::string reason = denial_of(request.keys); !reason.empty())
+      return cancel(request.id, reason);
+    std::string fields;
+    int64_t last = 0;
+    for (const SharedEvent* event : events) {
+      if (event->pair.version == 0 ? request.skips_deletions : request.skips_puts) continue;
+      const std::string_view encoded = event->encoded(request.wants_previous);
+      const bool is_inside = event->pair.modified == last;
+      if (!fields.empty() && fields.size() + encoded.size() > kChunkBytes &&
+          (!is_inside || request.takes_fragments))
+        send(request.id, last, std::exchange(fields, {}) + Writer().number(7, is_inside).take());
+      fields += encoded;
+      last = event->pair.modified;
+    }
+    if (fields.empty()) return;
+    watch.is_idle = false;
+    send(request.id, through, fields);
+  }
+
+  void tell_lost(int64_t id, int64_t compacted) {
+    if (compacted == 0) return call_->fail(failure_of(Refusal::kNoKeyspace));
+    watches_.erase(id);
+    send(id, 0, Writer().number(4, true).number(5, compacted).take());
+  }
+
+  void await_progress(int64_t revision) {
+    const auto starts_later = [&](const auto& each) {
+      return each.second->request.start > revision + 1;
+    };
+    if (std::ranges::any_of(watches_, starts_later)) return;
+    if (progress_wanted_.size() < kQueuedRequestsMax)
+      progress_wanted_.emplace_back(revision, call_->house.now() + kProgressPatience);
+    answer_progress();
+  }
+
+  // A client resumes all watches of the stream behind the revision that this answer names.
+  void answer_progress() {
+    const bool is_level =
+        !watches_.empty() && std::ranges::all_of(watches_, [this](const auto& each) {
+          return hub_.is_level(*each.second);
+        });
+    std::erase_if(progress_wanted_, [&](const auto& wanted) {
+      const bool is_reached = is_level && hub_.through() >= wanted.first;
+      if (is_reached) send(kNoWatch, hub_.through());
+      return is_reached || watches_.empty() || call_->house.now() >= wanted.second;
+    });
+    if (!progress_wanted_.empty()) progress_alarm_.within(kProgressPause);
+  }
+
+  void notify_idle_watches() {
+    for (const auto& [id, watch] : watches_) {
+      if (!watch->request.wants_progress) continue;
+      idle_alarm_.within(call_->house.options.progress_interval);
+      if (std::exchange(watch->is_idle, true) && hub_.is_level(*watch) && !call_->is_full())
+        send(id, hub_.through());
+    }
+  }
+
+  void send(int64_t id, int64_t revision, std::string_view fields = {}) {
+    call_->send(space_.header(revision).append(Writer().number(2, id).take()).append(fields));
+  }
+
+  const CallPtr call_;
+  Space& space_;
+  Hub& hub_;
+  std::map<int64_t, std::shared_ptr<Watch>> watches_;
+  int64_t next_id_ = 0;
+  std::vector<WatchRequest> queued_;
+  size_t queued_bytes_ = 0;
+  bool is_looking_ = false;
+  std::vector<std::pair<int64_t, Time>> progress_wanted_;  // revisions, each with its deadline
+  node::Alarm idle_alarm_, progress_alarm_;
+};
+
+}  // namespace
+
+std::shared_ptr<grpc::Handler> watch(CallPtr call) {
+  return std::make_shared<WatchStream>(std::move(call));
+}
+
+}  // namespace kahuna::gateway::etcd
