@@ -10,6 +10,7 @@
 #include "kahuna/cli/json.h"
 #include "kahuna/cli/text.h"
 #include "kahuna/console/setting.h"
+#include "kahuna/keyspace/messages.h"
 #include "kahuna/partition/state_machine.h"
 
 namespace kahuna::cli {
@@ -47,28 +48,46 @@ Result<std::string> bytes_named(NamedFields& fields, const std::string& name) {
   return std::move(fields[name]);
 }
 
-Result<KeyEntry> entry_of(NamedFields fields) {
+// Checks the entry against the limits of a keyspace, and reads its lease.
+Result<> fit_for_keyspace(KeyEntry& entry, std::string_view lease) {
+  if (entry.key.empty() || entry.key.size() > keyspace::kKeyBytesMax)
+    return unfit("a key has 1 to 8192 bytes");
+  if (entry.key.size() + entry.value.size() > keyspace::kAskBytesMax)
+    return unfit("key and value exceed 1.5 MiB");
+  if (lease.empty()) return {};
+  const auto [end, error] = std::from_chars(lease.begin(), lease.end(), entry.lease, 16);
+  if (error != std::errc() || end != lease.end())
+    return unfit("'lease' must be a hexadecimal id, as etcdctl prints it");
+  return {};
+}
+
+Result<KeyEntry> entry_of(NamedFields fields, bool for_keyspace) {
   KeyEntry entry;
   ASSIGN_OR_RETURN(entry.key, bytes_named(fields, "key"));
   ASSIGN_OR_RETURN(entry.value, bytes_named(fields, "value"));
-  RETURN_IF_ERROR(partition::validate_key(entry.key));
-  if (entry.value.size() > partition::kValueBytesMax) return unfit("the value exceeds 1 MiB");
+  RETURN_IF_ERROR(for_keyspace ? fit_for_keyspace(entry, console::trimmed(fields["lease"]))
+                               : partition::validate_key(entry.key));
+  if (!for_keyspace && entry.value.size() > partition::kValueBytesMax)
+    return unfit("the value exceeds 1 MiB");
   if (fields.contains("ttl"))
     return unfit("'ttl' has no unit; call it 'ttl_ms', and give milliseconds");
   std::string_view ttl = console::trimmed(fields["ttl_ms"]);
+  if (ttl.empty() && entry.lease != 0) return unfit("an entry with a 'lease' needs 'ttl_ms'");
   if (ttl.empty()) return entry;
   if (ttl.ends_with(".0")) ttl.remove_suffix(2);  // as data frames write a column with gaps
   const auto [end, error] = std::from_chars(ttl.begin(), ttl.end(), entry.ttl_ms);
-  if (error != std::errc() || end != ttl.end() || entry.ttl_ms > kEntryTtlMsMax)
+  if (error != std::errc() || end != ttl.end() ||
+      entry.ttl_ms > (for_keyspace ? uint64_t{keyspace::kSecondsMax} * 1000 : kEntryTtlMsMax))
     return unfit("'ttl_ms' is " + json_string(ttl.substr(0, 40)) +
                  "; write milliseconds as digits only, up to 100 years");
   return entry;
 }
 
 // Empty: the field does not concern an import.
-std::string known_name(std::string_view written) {
+std::string known_name(std::string_view written, bool for_keyspace) {
   std::string name(console::trimmed(written));
   for (char& c : name) c = c == ' ' || c == '-' ? '_' : static_cast<char>(std::tolower(uint8_t(c)));
+  if (name == "lease" && for_keyspace) return name;
   if (name == "ttlms") return "ttl_ms";
   for (const char* known : {"key", "value", "key_base64", "value_base64", "ttl_ms", "encoding"})
     if (name == known) return name;
@@ -77,7 +96,7 @@ std::string known_name(std::string_view written) {
 
 class EntryReader {
  public:
-  explicit EntryReader(std::string_view text) : rest_(text) {
+  EntryReader(std::string_view text, bool for_keyspace) : rest_(text), for_keyspace_(for_keyspace) {
     const size_t first = text.find_first_not_of(" \t\n");
     is_json_ = first != std::string_view::npos && (text[first] == '{' || text[first] == '[');
   }
@@ -104,7 +123,7 @@ class EntryReader {
       return unfit((object ? "" : object.error().text + "; ") +
                    "each line must be one JSON object, as 'jq -c' prints it");
     for (size_t i = 0; i < object->names.size(); ++i) {
-      const std::string name = known_name(object->names[i]);
+      const std::string name = known_name(object->names[i], for_keyspace_);
       Json& item = object->items[i];
       if (name.empty() || item.kind == Json::Kind::kNull) continue;
       if (item.kind == Json::Kind::kArray || item.kind == Json::Kind::kObject)
@@ -160,7 +179,7 @@ class EntryReader {
       return std::ranges::count(columns_, name) > 0;
     };
     for (const std::string& cell : cells) {
-      const std::string name = known_name(cell);
+      const std::string name = known_name(cell, for_keyspace_);
       if (!name.empty() && has(name)) return unfit("the column '" + name + "' stands twice");
       if (!name.empty() && console::trimmed(cell) != cell)
         return unfit("the header has blanks around '" + name +
@@ -173,6 +192,7 @@ class EntryReader {
   }
 
   std::string_view rest_;
+  const bool for_keyspace_;
   size_t line_ = 1;
   bool is_json_ = false;
   char separator_ = ',';
@@ -206,18 +226,26 @@ std::string csv_line(const KeyEntry& entry) {
 }
 
 std::string json_line(const KeyEntry& entry) {
-  return fmt::format("{{{},{}{}}}\n", json_bytes("key", entry.key),
+  return fmt::format("{{{},{}{}{}}}\n", json_bytes("key", entry.key),
                      json_bytes("value", entry.value),
-                     entry.ttl_ms > 0 ? ",\"ttl_ms\":" + std::to_string(entry.ttl_ms) : "");
+                     entry.ttl_ms > 0 ? ",\"ttl_ms\":" + std::to_string(entry.ttl_ms) : "",
+                     entry.lease != 0 ? fmt::format(",\"lease\":\"{:x}\"", entry.lease) : "");
 }
 
-Result<std::vector<KeyEntry>> read_entries(std::string_view text) {
+Error stopped_in(std::span<const KeyEntry> entries, const Error& cause) {
+  return {cause.code,
+          fmt::format("the import stopped in lines {} to {}, and all earlier lines are done: {}",
+                      entries.front().line, entries.back().line, cause.text)};
+}
+
+Result<std::vector<KeyEntry>> read_entries(std::string_view text, bool for_keyspace) {
   std::vector<KeyEntry> entries;
-  for (EntryReader reader(text); reader.has_more();) {
+  for (EntryReader reader(text, for_keyspace); reader.has_more();) {
     const size_t line = reader.line();
     Result<NamedFields> fields = reader.next();
     if (fields && fields->empty()) continue;
-    Result<KeyEntry> entry = fields ? entry_of(*std::move(fields)) : fail(fields.error());
+    Result<KeyEntry> entry =
+        fields ? entry_of(*std::move(fields), for_keyspace) : fail(fields.error());
     if (!entry) return unfit(fmt::format("line {}: {}", line, entry.error().text));
     entries.emplace_back(*std::move(entry)).line = line;
   }

@@ -1,6 +1,7 @@
 // Keys and values as JSON Lines and as CSV (RFC 4180). docs/backup.md describes both.
 #pragma once
 
+#include <span>
 #include <string>
 #include <string_view>
 #include <vector>
@@ -13,6 +14,7 @@ struct KeyEntry {
   std::string key, value;
   uint64_t ttl_ms = 0;  // 0: the key does not expire
   size_t line = 0;      // of the text that it was read from
+  int64_t lease = 0;    // in a keyspace
 };
 
 inline constexpr std::string_view kCsvHeader = "key,value,ttl_ms,encoding\n";
@@ -21,6 +23,9 @@ std::string json_line(const KeyEntry& entry);
 
 // Reads either format from decoded text (console/encoding.h). The keys are distinct and within the
 // cluster's limits. kInvalid names the line.
-Result<std::vector<KeyEntry>> read_entries(std::string_view text);
+Result<std::vector<KeyEntry>> read_entries(std::string_view text, bool for_keyspace = false);
+
+// The error of an import that has failed at these entries.
+Error stopped_in(std::span<const KeyEntry> entries, const Error& cause);
 
 }  // namespace kahuna::cli

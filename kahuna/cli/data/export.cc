@@ -1,6 +1,6 @@
 // `kahuna export` and `kahuna import`.
 #include "kahuna/cli/data/direct.h"
-#include "kahuna/cli/data/entries.h"
+#include "kahuna/cli/data/keyspace_files.h"
 #include "kahuna/cli/data/verbs.h"
 #include "kahuna/cli/settings.h"
 #include "kahuna/cli/times.h"
@@ -26,18 +26,40 @@ class Export final : public Verb {
   std::vector<Word> options() override {
     return {{"--format", "jsonl | csv", &format_, false},
             {"--as-of", "the keys of then: 10m (ago), 2026-12-21T08:30:00Z, or a version", &as_of_,
-             false}};
+             false},
+            {"--keyspace", "the keys of this keyspace of etcd's clients", &keyspace_, false},
+            {"--revision", "with --keyspace: the keys at this revision", &revision_text_, false}};
   }
-  Result<> check() override { return one_of("--format", format_, {"jsonl", "csv"}); }
+  Result<> check() override {
+    if (!(keyspace_.empty() ? revision_text_ : as_of_).empty())
+      return fail(ErrorCode::kInvalid,
+                  "--revision is for a --keyspace, and --as-of for all other keys");
+    if (!keyspace_.empty()) RETURN_IF_ERROR(check_keyspace_name("--keyspace", keyspace_));
+    ASSIGN_OR_RETURN(revision_, read_bounded("--revision", revision_text_, INT64_MAX));
+    return one_of("--format", format_, {"jsonl", "csv"});
+  }
 
   int run(World& world, const ConnectOptions& connect) override {
+    if (!keyspace_.empty()) {
+      KeyspaceClient client(world, connect);
+      const Result<> done =
+          export_keyspace(client, keyspace_, prefix_, revision_, format_ == "csv");
+      return done ? kSuccess : failed_with_files(incomplete(done.error()), connect);
+    }
     const Result<> done = print_all(world, *make_client(world, connect));
-    return done ? kSuccess
-                : failed({done.error().code, "the export is incomplete: " + done.error().text},
-                         connect);
+    if (!done) return failed(incomplete(done.error()), connect);
+    if (prefix_.empty()) {
+      KeyspaceClient client(world, connect);
+      warn_of_keyspaces(client);
+    }
+    return kSuccess;
   }
 
  private:
+  static Error incomplete(const Error& cause) {
+    return {cause.code, "the export is incomplete: " + cause.text};
+  }
+
   Result<> print_all(World& world, client::Client& client) const {
     client::ListOptions how{.limit = kKeysAtOnce};
     ASSIGN_OR_RETURN(how.at, resolve(world, client, as_of_));
@@ -64,7 +86,8 @@ class Export final : public Verb {
     return {};
   }
 
-  std::string prefix_, format_ = "jsonl", as_of_;
+  std::string prefix_, format_ = "jsonl", as_of_, keyspace_, revision_text_;
+  int64_t revision_ = 0;
 };
 
 class Import final : public Verb {
@@ -81,6 +104,14 @@ class Import final : public Verb {
     return {{"--nx", "leave keys that have a value as they are", &if_absent_},
             {"--dry-run", "write nothing, and print the entries as JSON Lines", &is_dry_}};
   }
+  std::vector<Word> options() override {
+    return {{"--keyspace",
+             "write to this keyspace of etcd's clients; it is created if it is missing", &keyspace_,
+             false}};
+  }
+  Result<> check() override {
+    return keyspace_.empty() ? Result<>() : check_keyspace_name("--keyspace", keyspace_);
+  }
 
   int run(World& world, const ConnectOptions& connect) override {
     const auto entries = read();
@@ -91,7 +122,7 @@ class Import final : public Verb {
       for (const KeyEntry& entry : *entries) console::write(json_line(entry));
       return kSuccess;
     }
-    const Result<size_t> written = write(world, *make_client(world, connect), *entries);
+    const Result<size_t> written = write(world, connect, *entries);
     if (!written) return failed(written.error(), connect);
     if (connect.json)
       console::print("{{\"written\":{},\"skipped\":{}}}\n", *written, entries->size() - *written);
@@ -101,11 +132,22 @@ class Import final : public Verb {
   }
 
  private:
-  Result<std::vector<KeyEntry>> read() const {
+  Result<std::vector<KeyEntry>> read() {
     ASSIGN_OR_RETURN(std::string text, path_ == "-" ? console::read_standard_input(kImportBytesMax)
                                                     : console::read_file(path_, kImportBytesMax));
     ASSIGN_OR_RETURN(text, console::decode_text(text));
-    return read_entries(text);
+    ASSIGN_OR_RETURN(revision_, take_revision_line(text));
+    if (revision_ != 0 && keyspace_.empty())
+      return fail(ErrorCode::kInvalid,
+                  "the file holds a keyspace; name its target with --keyspace");
+    return read_entries(text, !keyspace_.empty());
+  }
+
+  Result<size_t> write(World& world, const ConnectOptions& connect,
+                       std::span<const KeyEntry> entries) const {
+    if (keyspace_.empty()) return write(world, *make_client(world, connect), entries);
+    KeyspaceClient client(world, connect);
+    return import_keyspace(client, keyspace_, revision_, entries, if_absent_);
   }
 
   Result<size_t> write(World& world, client::Client& client, std::span<const KeyEntry> left) const {
@@ -120,18 +162,15 @@ class Import final : public Verb {
         if (left[i].ttl_ms > 0) how.ttl = Duration::millis(static_cast<int64_t>(left[i].ttl_ms));
         client::put(client, left[i].key, left[i].value, std::move(how), done);
       });
-      if (!replies)
-        return fail(
-            replies.error().code,
-            fmt::format("the import stopped in lines {} to {}, and all earlier lines are done: {}",
-                        left[0].line, left[count - 1].line, replies.error().text));
+      if (!replies) return fail(stopped_in(left.first(count), replies.error()));
       for (const client::WriteReply& reply : *replies) written += reply.done ? 1 : 0;
       left = left.subspan(count);
     }
     return written;
   }
 
-  std::string path_;
+  std::string path_, keyspace_;
+  int64_t revision_ = 0;  // at which the file was exported
   bool if_absent_ = false, is_dry_ = false;
 };
 

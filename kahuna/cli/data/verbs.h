@@ -11,6 +11,7 @@ std::shared_ptr<Verb> restore_verb();
 std::shared_ptr<Verb> recover_verb();
 std::shared_ptr<Verb> export_verb();
 std::shared_ptr<Verb> import_verb();
+std::shared_ptr<Verb> keyspace_verb();
 std::shared_ptr<Verb> doctor_verb();
 
 }  // namespace kahuna::cli

@@ -7,6 +7,7 @@
 #include <span>
 
 #include "kahuna/access/secrets.h"
+#include "kahuna/cli/data/keyspaces.h"
 #include "kahuna/cli/settings.h"
 #include "kahuna/cli/text.h"
 #include "kahuna/cli/verbs.h"
@@ -156,6 +157,10 @@ class RoleVerb final : public WishVerb {
   std::string_view help() const override {
     return "show or change roles: rights on keys, locks and sequences, by prefix";
   }
+  std::vector<Word> options() override {
+    return {{"--keyspace", "grant, revoke: the prefix is in this keyspace of etcd's clients",
+             &keyspace_, false}};
+  }
 
  private:
   std::span<const Form> forms() const override {
@@ -168,6 +173,12 @@ class RoleVerb final : public WishVerb {
   }
 
   Result<> complete(access::Wish& wish, const std::vector<std::string>& given) override {
+    if (!keyspace_.empty()) {
+      if (wish.what != What::kGrantRight && wish.what != What::kRevokeRight)
+        return fail(ErrorCode::kInvalid, "only grant and revoke take --keyspace");
+      RETURN_IF_ERROR(check_keyspace_name("--keyspace", keyspace_));
+      wish.item.insert(0, keyspace::grant_scope(keyspace_));
+    }
     if (wish.what != What::kGrantRight) return {};
     RETURN_IF_ERROR(one_of("the right", given[1],
                            {access::kRightNames.begin() + 1, access::kRightNames.end()}));
@@ -182,10 +193,14 @@ class RoleVerb final : public WishVerb {
     for (const auto& [role, grants] : all.roles) {
       std::vector<std::string> its;
       if (grants.empty()) rows.push_back({role, "", ""});
-      for (const auto& [prefix, right] : grants) {
-        rows.push_back({role, access::name_of(right), json_string(prefix)});
-        its.push_back(fmt::format(R"({{"right":"{}",{}}})", access::name_of(right),
-                                  json_bytes("prefix", prefix)));
+      for (const auto& [stored, right] : grants) {
+        const auto [space, prefix] = keyspace::split_grant(stored);
+        rows.push_back({role, access::name_of(right),
+                        json_string(prefix) +
+                            (space.empty() ? "" : " in the keyspace " + json_string(space))});
+        its.push_back(fmt::format(R"({{"right":"{}",{}{}}})", access::name_of(right),
+                                  json_bytes("prefix", prefix),
+                                  space.empty() ? "" : "," + json_bytes("keyspace", space)));
       }
       objects.push_back(
           fmt::format(R"({{"name":{},"grants":[{}]}})", json_string(role), fmt::join(its, ",")));
@@ -193,6 +208,8 @@ class RoleVerb final : public WishVerb {
     console::write(json ? fmt::format("{{\"roles\":[{}]}}\n", fmt::join(objects, ","))
                         : table(rows));
   }
+
+  std::string keyspace_;
 };
 
 }  // namespace

@@ -118,13 +118,16 @@ void Hub::poll() {
 void Hub::on_poll(Result<Reply> reply) {
   if (!reply) return;
   if (reply->status.id != id_) return confirm_keyspace();
-  if (reply->refusal == Refusal::kCompacted) {
-    const int64_t compacted = reply->status.compacted;
+  if (!is_served(reply)) {
+    // The next revision is compacted, or too large to be read for all keys. Each watcher tries by itself.
+    const keyspace::Status& status = reply->status;
+    const int64_t skipped =
+        reply->refusal == Refusal::kCompacted ? status.compacted - 1 : status.revision;
     for (const WatcherPtr& watcher : all())
-      if (watcher->is_live_ && watcher->next_ < compacted) fall_behind(watcher);
-    return skip_to(compacted - 1);
+      if (watcher->is_live_ && watcher->next_ <= skipped) fall_behind(watcher);
+    return skip_to(std::max(skipped, through_));
   }
-  if (!is_served(reply) || reply->through <= through_) return;
+  if (reply->through <= through_) return;
   std::vector<SharedEvent> events = shared_events(*reply);
   spread(events, reply->through);
   through_ = reply->through;

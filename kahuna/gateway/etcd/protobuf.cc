@@ -200,11 +200,4 @@ void add_event(std::string& message, const keyspace::Event& event, bool with_pre
   if (with_previous && event.previous) add_pair(message, 3, *event.previous);
 }
 
-keyspace::Keys keys_under(const std::string& prefix) {
-  const std::string zero(1, '\0');
-  std::string end = prefix.substr(0, prefix.find_last_not_of('\xff') + 1);
-  if (!end.empty()) ++end.back();
-  return {prefix.empty() ? zero : prefix, end.empty() ? zero : end};
-}
-
 }  // namespace kahuna::gateway::etcd

@@ -4,12 +4,14 @@
 
 #include "kahuna/gateway/etcd/failures.h"
 #include "kahuna/gateway/grpc/message.h"
+#include "kahuna/keyspace/prefixes.h"
 
 namespace kahuna::gateway::etcd {
 
 using grpc::Fields;
 using grpc::Writer;
 using keyspace::Ask;
+using keyspace::keys_under;
 using keyspace::Refusal;
 using keyspace::Reply;
 using keyspace::Step;
@@ -46,8 +48,5 @@ void add_header(std::string& message, const Header& header);
 void add_pair(std::string& message, grpc::Number number, const keyspace::Pair& pair);
 void add_step_reply(std::string& message, const Outline& outline, const keyspace::StepReply& reply);
 void add_event(std::string& message, const keyspace::Event& event, bool with_previous);
-
-// All keys that begin with `prefix`.
-keyspace::Keys keys_under(const std::string& prefix);
 
 }  // namespace kahuna::gateway::etcd

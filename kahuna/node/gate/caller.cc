@@ -2,7 +2,7 @@
 
 #include <algorithm>
 
-#include "kahuna/keyspace/directory.h"
+#include "kahuna/keyspace/prefixes.h"
 #include "kahuna/node/gate/gate.h"
 #include "kahuna/partition/position.h"
 #include "runtime/probe.h"

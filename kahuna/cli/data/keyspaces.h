@@ -1,0 +1,40 @@
+// Asks the keyspaces of etcd's clients through the native port, in direct style. It needs the right admin on all keys.
+#pragma once
+
+#include "kahuna/cli/verbs.h"
+#include "kahuna/keyspace/directory.h"
+#include "kahuna/keyspace/prefixes.h"
+
+namespace kahuna::cli {
+
+// `where` opens the text of the error.
+Result<> check_keyspace_name(const std::string& where, const std::string& name);
+// An empty text means 0.
+Result<int64_t> read_bounded(const std::string& where, const std::string& text, int64_t most);
+
+class KeyspaceClient {
+ public:
+  using Ask = keyspace::Ask;
+  using Reply = keyspace::Reply;
+  using Refusal = keyspace::Refusal;
+  static constexpr int64_t kUsualHistorySeconds = 3600;
+
+  KeyspaceClient(World& world, const ConnectOptions& connect)
+      : world_(world), client_(make_client(world, connect)) {}
+
+  // Returns one page. Any refusal but `expected` is an error: kNotFound without the keyspace, else mostly kInvalid.
+  Result<Reply> ask(std::string_view name, const Ask& request, Refusal expected = Refusal::kNone);
+  // Hands over the pairs under `prefix`, page by page, all at one revision. `revision` 0 means the newest.
+  Result<> read(std::string_view name, const std::string& prefix, int64_t revision,
+                Callback<Result<>(Reply&)> on_page);
+  // False: it exists already.
+  Result<bool> create(std::string_view name, int64_t revision, int64_t history_seconds);
+  // In order, without the directory. Some may have been deleted a moment ago.
+  Result<std::vector<std::string>> names();
+
+ private:
+  World& world_;
+  const std::shared_ptr<client::Client> client_;
+};
+
+}  // namespace kahuna::cli
