@@ -71,7 +71,8 @@ void Editor::write_change(const Pair& pair, Place place, bool is_last) {
   change.reserve(sizeof mark + pair.key.size() + pair.value.size());
   change.append(stored_bytes(mark)).append(pair.key).append(pair.value);
   records_.add_once(name(Shelf::kChange, number_part(place)), change);
-  records_.put(name(Shelf::kKey, key), stored_bytes(mark));
+  records_.put(name(mark.shelf(), key), stored_bytes(mark));
+  if (old.place != 0 && old.shelf() != mark.shelf()) records_.remove(name(old.shelf(), key));
   root_.status.bytes += int64_t(change.size());
   root_.status.keys += int(pair.version > 0) - int(old.version > 0);
   if (old.lease == pair.lease) return;
@@ -146,8 +147,9 @@ size_t Editor::sweep_history() {
     if (mark.version != 1) drop(mark.earlier[0], key.size() + mark.earlier_value_bytes);
     if (mark.version != 0) continue;
     drop(mark.place, key.size());
-    if (newest(key).place == mark.place || MUTANT(keyspace_sweeps_reborn_keys))
-      records_.remove(name(Shelf::kKey, key_part(key)));
+    const Mark last = newest(key);
+    if (last.place == mark.place || MUTANT(keyspace_sweeps_reborn_keys))
+      records_.remove(name(last.shelf(), key_part(key)));
   }
   records_.remove(name(Shelf::kSweep));
   return swept;

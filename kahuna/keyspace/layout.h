@@ -21,6 +21,17 @@ constexpr int64_t revision_at(Place place) {
 }
 static_assert(kChangesMax <= 1 << 16);
 
+enum class Shelf : char {
+  kAttached = 'a',
+  kChange = 'c',
+  kDeleted = 'd',
+  kKey = 'k',
+  kLease = 'l',
+  kSweep = 's',
+  kTicks = 't'
+};
+inline constexpr size_t kShelfBytes = 8 + 1;  // the keyspace's id, and the shelf
+
 struct Root {
   Status status;
   uint64_t log_term = 0;  // of the last writer
@@ -40,6 +51,7 @@ struct Mark {
   uint16_t key_bytes = 0;
   uint16_t is_last = 0;  // of its revision
 
+  Shelf shelf() const { return version > 0 ? Shelf::kKey : Shelf::kDeleted; }
   Place next_place() const { return is_last ? first_place_of(revision_at(place) + 1) : place + 1; }
   Pair pair(std::string key) const {
     return {std::move(key), {}, created, revision_at(place), version, lease};
@@ -55,16 +67,6 @@ using Ticks = std::array<int64_t, 4>;
 
 static_assert(sizeof(Root) == 80 && sizeof(Mark) == 72 &&
               std::endian::native == std::endian::little);
-
-enum class Shelf : char {
-  kAttached = 'a',
-  kChange = 'c',
-  kKey = 'k',
-  kLease = 'l',
-  kSweep = 's',
-  kTicks = 't'
-};
-inline constexpr size_t kShelfBytes = 8 + 1;  // the keyspace's id, and the shelf
 
 template <class T>
 requires std::has_unique_object_representations_v<T> std::string_view stored_bytes(const T& value) {

@@ -17,10 +17,33 @@ std::string View::name(Shelf shelf, std::string_view rest) const {
   return name;
 }
 
+void View::visit_marks(Shelf shelf, const Keys& keys, const MarkVisitor& visitor) {
+  const auto take = [&](std::string_view found, std::string_view bytes) {
+    return visitor(found.substr(kShelfBytes), stored_as<Mark>(bytes, records_));
+  };
+  const std::string first = name(shelf, key_part(keys.key));
+  if (keys.is_open() || keys.key < keys.end)
+    records_.visit(first, keys.is_open() ? behind(name(shelf)) : name(shelf, key_part(keys.end)),
+                   take);
+  else if (keys.end.empty() && keys.key.size() <= kKeyBytesMax)
+    if (const auto stored = records_.get(first)) take(first, stored->bytes);
+}
+
 Mark View::newest(std::string_view key) {
-  const auto stored =
-      key.size() > kKeyBytesMax ? std::nullopt : records_.get(name(Shelf::kKey, key_part(key)));
-  return stored ? stored_as<Mark>(stored->bytes, records_) : Mark();
+  for (const Shelf shelf : {Shelf::kKey, Shelf::kDeleted})
+    if (const auto stored = records_.get(name(shelf, key_part(key))))
+      return stored_as<Mark>(stored->bytes, records_);
+  return {};
+}
+
+bool View::is_unchanged_since(const Keys& keys, int64_t revision) {
+  bool is_unchanged = true;
+  size_t read = 0;
+  for (const Shelf shelf : {Shelf::kKey, Shelf::kDeleted})
+    visit_marks(shelf, keys, [&](std::string_view, const Mark& mark) {
+      return is_unchanged &= revision_at(mark.place) < revision && ++read < kPageRecords;
+    });
+  return is_unchanged;
 }
 
 Mark View::as_of(Mark mark, int64_t revision) {
@@ -49,23 +72,22 @@ Pair View::pair_at(Place place, Mark* mark) {
 
 View::Scan View::scan(const Keys& keys, int64_t revision, size_t most) {
   Scan scan;
-  if (keys.end.empty()) {
-    scan.entries.push_back({keys.key, newest(keys.key)});
-  } else if (keys.is_open() || keys.key < keys.end) {
-    const std::string end =
-        keys.is_open() ? behind(name(Shelf::kKey)) : name(Shelf::kKey, key_part(keys.end));
-    records_.visit(name(Shelf::kKey, key_part(keys.key)), end,
-                   [&](std::string_view found, std::string_view bytes) {
-                     const auto mark = stored_as<Mark>(bytes, records_);
-                     if (mark.version == 0 && revision_at(mark.place) <= revision) return true;
-                     std::string key = key_in(found.substr(kShelfBytes));
-                     if (scan.entries.size() == most)
-                       scan.next = std::move(key);
-                     else
-                       scan.entries.push_back({std::move(key), mark});
-                     return scan.next.empty();
-                   });
-  }
+  const auto take = [&](Shelf shelf, const Keys& within) {
+    const size_t before = scan.entries.size();
+    visit_marks(shelf, within, [&](std::string_view part, const Mark& mark) {
+      if (mark.version > 0 || revision_at(mark.place) > revision)
+        scan.entries.push_back({key_in(part), mark});
+      return scan.entries.size() - before <= most;
+    });
+    std::ranges::inplace_merge(scan.entries, scan.entries.begin() + ptrdiff_t(before), {},
+                               &Entry::key);
+    if (scan.entries.size() <= most) return;
+    scan.next = std::move(scan.entries[most].key);
+    scan.entries.resize(most);
+  };
+  take(Shelf::kKey, keys);
+  if (revision < root_.status.revision && scan.next != keys.key)
+    take(Shelf::kDeleted, {keys.key, scan.next.empty() ? keys.end : scan.next});
   if (!MUTANT(keyspace_reads_the_newest_only))
     for (Entry& entry : scan.entries) entry.mark = as_of(entry.mark, revision);
   std::erase_if(scan.entries, [](const Entry& entry) { return entry.mark.version == 0; });
@@ -83,6 +105,8 @@ void View::read_events(const Ask& ask, Reply& reply) {
   }
   reply.through = status.revision;
   if (first > status.revision) return;
+  // The watch of a quiet key resumes far back in the history.
+  if (!goes_on && !ask.step.keys.key.empty() && is_unchanged_since(ask.step.keys, first)) return;
   if (goes_on &&
       (ask.cursor.size() != sizeof(Place) || !records_.get(name(Shelf::kChange, ask.cursor)))) {
     reply.refusal = Refusal::kMalformed;

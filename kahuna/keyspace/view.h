@@ -40,6 +40,10 @@ class View {
   Root root_;
 
  private:
+  using MarkVisitor = std::function<bool(std::string_view key_part, const Mark& mark)>;
+  void visit_marks(Shelf shelf, const Keys& keys, const MarkVisitor& visitor);
+  // False also when the range has too many keys to tell.
+  bool is_unchanged_since(const Keys& keys, int64_t revision);
   Mark as_of(Mark mark, int64_t revision);
   Records& records_;
 };

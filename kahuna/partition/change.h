@@ -28,7 +28,7 @@ class Change {
   virtual Watermark floor() const = 0;
   // The newest record of a position of this partition; never null. Valid until the next call.
   virtual Result<const Head*> newest(std::string_view position) = 0;
-  // The newest records of a range of this partition, tombstones included. The visitor makes no other call.
+  // The living records of a range of this partition. The visitor makes no other call.
   virtual Result<> visit(const PositionRange& range, const RecordVisitor& visitor) = 0;
   virtual Term term() const = 0;  // of the entry
   // Writes one revision above `found`, the newest record of that position, and returns it. The

@@ -9,6 +9,7 @@
 #include <vector>
 
 #include "kahuna/partition/derived.h"
+#include "kahuna/partition/gaps.h"
 #include "kahuna/partition/head_cache.h"
 #include "kahuna/partition/operation_table.h"
 #include "kahuna/partition/reshape.h"
@@ -51,6 +52,7 @@ struct StateMachine::State {
   bool ephemeral_whole = false;  // ... and so are its parts here
   std::vector<std::string> ephemeral_parts, ephemeral_taken;
   Derived derived;
+  Gaps gaps;
   Transactions transactions;
   Timestamp purged;              // as in the header
   std::vector<Changed> changed;  // by the last entry

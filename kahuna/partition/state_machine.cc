@@ -45,7 +45,7 @@ class StateMachine::Applying final : public Change {
   Watermark floor() const override { return state_.floor; }
   Result<const Head*> newest(std::string_view at) override { return state_.head(at); }
   Result<> visit(const PositionRange& range, const RecordVisitor& visitor) override {
-    return visit_records(state_.engine, state_.heads, {.range = range}, visitor);
+    return state_.gaps.visit(state_.engine, state_.heads, range, visitor);
   }
   Term term() const override { return entry_.term; }
   Revision put(std::string_view at, const Head& found, std::string_view value,
@@ -168,6 +168,7 @@ class StateMachine::Applying final : public Change {
     // Records of the first release do not say when their key was created.
     const bool goes_on = found.alive && state_.level > kFirstSemanticLevel;
     if (head.alive) head.created = goes_on ? found.created : Origin{head.version, revision};
+    if (head.alive && !found.alive) state_.gaps.cut(at);
     state_.derived.on_write(at, found, head);
     state_.changed.push_back({.position = std::string(at),
                               .before = found.fields.deadline,
@@ -675,10 +676,10 @@ Result<> StateMachine::visit(
     const PositionRange& range,
     const std::function<bool(std::string_view position, const Record& record)>& visit) {
   State& state = *state_;
-  return visit_records(state.engine, state.heads, {.range = range},
-                       [&](std::string_view position, const Head& head) {
-                         return !head.alive || visit(position, state.told(head));
-                       });
+  return state.gaps.visit(state.engine, state.heads, range,
+                          [&](std::string_view position, const Head& head) {
+                            return visit(position, state.told(head));
+                          });
 }
 
 Result<ScanPage> StateMachine::scan(const ScanRequest& request) {

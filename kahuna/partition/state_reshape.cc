@@ -156,6 +156,7 @@ void StateMachine::State::absorb(const reshape::Content& content, const Descript
 // Rows keep their log indexes. This engine may have held the same rows before, and a lower index would sort behind
 // the removed ones (E7 of engine.h).
 void StateMachine::State::absorb_records(std::string_view rows, LogTime their_time) {
+  gaps.clear();
   const auto convert = [&](LogTime deadline) {
     if (deadline <= kLeaseEnded || MUTANT(deadlines_copied_as_they_are)) return deadline;
     // A millisecond more, since both clocks round down.

@@ -1,6 +1,7 @@
 #include <gtest/gtest.h>
 
 #include <map>
+#include <set>
 
 #include "kahuna/keyspace/pages.h"
 #include "kahuna/partition/keyspaces.h"
@@ -115,6 +116,33 @@ TEST_F(Keyspace, ShowsEveryKeptRevisionAndItsEventsAcrossCompactionsAndRestarts)
     ASSERT_TRUE(found == next) << round;
   }
   EXPECT_EQ(run(range(kEveryKey, {oldest - 1})).refusal, Refusal::kCompacted);
+}
+
+TEST_F(Keyspace, FindsFewLivingKeysAmongManyDeletedOnes) {
+  RandomStream random(2, "holders");
+  const auto draw = [&] { return std::to_string(random.below(5000)); };
+  std::deque<std::string> living;
+  for (int round = 0; round < 2000; ++round) {
+    run(put(living.emplace_back(draw())));
+    if (living.size() > 3) {
+      const std::string oldest = living.front();
+      run(erase({oldest}));
+      std::erase(living, oldest);
+    }
+    if (round % 50 == 0) replica.write();
+    const Keys keys = round % 3 == 0 ? kEveryKey : Keys{draw(), draw()};
+    std::set<std::string> expected(living.begin(), living.end());
+    std::erase_if(expected, [&](const std::string& each) { return !keys.contains(each); });
+    ASSERT_EQ(run(range(keys)).step.count, std::ssize(expected)) << round;
+  }
+}
+
+TEST_F(Keyspace, TellsAQuietKeysWatchInOnePageThatNothingHappened) {
+  run(put("quiet"));
+  fill(kPageRecords + 9);
+  const Reply reply = page({kEvents, range({"quiet"}), 3});
+  EXPECT_EQ(reply.through, reply.status.revision);
+  EXPECT_EQ(page({kEvents, range({"quiet"}), 2}).events.size(), 1u);
 }
 
 TEST_F(Keyspace, FindsOldValuesOfAHotKey) {

@@ -78,7 +78,7 @@ class ChangingRecords final : public PlacedRecords<keyspace::MutableRecords> {
   }
   void visit(std::string_view from, std::string_view to, const Visitor& visitor) override {
     note(change_.visit({bound(from), bound(to)}, [&](std::string_view at, const Head& head) {
-      return !head.alive || visitor(name_at(at), head.value);
+      return visitor(name_at(at), head.value);
     }));
   }
   void put(std::string_view name, std::string_view bytes, LogTime deadline) override {
