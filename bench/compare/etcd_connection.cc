@@ -80,6 +80,14 @@ std::string txn_request(std::string_view first, std::string_view second, std::st
   }
   return message;
 }
+std::string watch_request(std::string_view key) {
+  std::string message;
+  protozero::pbf_writer(message).add_message(1, range_request(key));
+  return message;
+}
+bool has_event(std::string_view watch_response) {
+  return protozero::pbf_reader(watch_response.data(), watch_response.size()).next(11);
+}
 int64_t lease_id(std::string_view response) {
   protozero::pbf_reader reader(response.data(), response.size());
   return reader.next(2) ? reader.get_int64() : 0;
@@ -206,6 +214,17 @@ void EtcdConnection::flush() {
       die("send", std::strerror(errno));
     }
   }
+}
+
+std::optional<std::string> EtcdConnection::take_message() {
+  if (received_.size() < kFramePrefixBytes) return std::nullopt;
+  size_t size = 0;
+  for (size_t i = 1; i < kFramePrefixBytes; ++i)
+    size = size << 8 | static_cast<uint8_t>(received_[i]);
+  if (received_.size() < kFramePrefixBytes + size) return std::nullopt;
+  std::string message = received_.substr(kFramePrefixBytes, size);
+  received_.erase(0, kFramePrefixBytes + size);
+  return message;
 }
 
 bool EtcdConnection::on_readable() {

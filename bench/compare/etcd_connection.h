@@ -6,6 +6,7 @@
 #include <nghttp2/nghttp2.h>
 
 #include <cstdint>
+#include <optional>
 #include <string>
 #include <string_view>
 
@@ -22,6 +23,8 @@ std::string lock_request(std::string_view name, int64_t lease);
 std::string unlock_request(std::string_view key);
 // Writes both keys if neither is under a lease.
 std::string txn_request(std::string_view first, std::string_view second, std::string_view value);
+std::string watch_request(std::string_view key);
+bool has_event(std::string_view watch_response);
 int64_t lease_id(std::string_view response);
 std::string locked_key(std::string_view response);
 
@@ -39,6 +42,8 @@ class EtcdConnection {
   bool on_readable();
   int grpc_status() const { return grpc_status_; }  // -1: none was sent
   std::string_view response() const { return response_; }
+  // The next whole message that on_readable() has read from a stream.
+  std::optional<std::string> take_message();
 
  private:
   struct Callbacks;  // nghttp2's, which come back here

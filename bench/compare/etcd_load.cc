@@ -1,8 +1,11 @@
 // etcd_load: a closed loop of puts or linearizable gets against etcd's gRPC API, one call in flight
 // per connection; prints one JSON line with the keys of `kahuna bench --json`.
 //
-//   etcd_load --ports 23790,23791,23792 --workload put|get|lock|txn-once --connections C --value-size B --keys K
-//             --duration S --warmup S
+//   etcd_load --ports 23790,23791,23792 --workload put|get|lock|txn-once|watch --connections C
+//             --value-size B --keys K --duration S --warmup S --fill on|off
+//
+// `watch`: all connections watch one key, and an operation lasts from a put until all have its
+// event. `--fill off`: the keys for `get` exist already.
 #include <fmt/format.h>
 #include <sys/epoll.h>
 #include <sys/resource.h>
@@ -24,7 +27,7 @@ namespace {
 
 struct Settings {
   std::vector<uint16_t> ports;
-  bool puts = true, locks = false, txns = false;
+  bool puts = true, locks = false, txns = false, watches = false, fills = true;
   size_t connections = 64, value_bytes = 128;
   uint64_t keys = 10'000;
   double duration_s = 5, warmup_s = 1;
@@ -59,7 +62,8 @@ class Load {
   ~Load() { ::close(epoll_); }
 
   int run() {
-    if (!settings_.puts && !settings_.locks) fill();
+    if (settings_.watches) return run_watches();
+    if (settings_.fills && !settings_.puts && !settings_.locks) fill();
     const Time start = now();
     begin_ = start + seconds(settings_.warmup_s);
     const Time end = begin_ + seconds(settings_.duration_s);
@@ -74,6 +78,9 @@ class Load {
       }
     }
     print(cpu_seconds() - cpu_before);
+    // Abandoned calls would burden the next measurement. A waiting lock may never be answered.
+    ending_ = true;
+    while (in_flight_ > 0 && !settings_.locks) turn();
     return failed_ == 0 ? 0 : 1;
   }
 
@@ -87,6 +94,54 @@ class Load {
   static Duration seconds(double s) { return Duration::nanos(static_cast<int64_t>(s * 1e9)); }
   static std::string key(uint64_t number) { return fmt::format("bench-{:08}", number); }
 
+  int run_watches() {
+    constexpr std::string_view kKey = "bench-watched";
+    std::vector<std::unique_ptr<EtcdConnection>> writers;
+    for (const uint16_t port : settings_.ports)
+      writers.push_back(std::make_unique<EtcdConnection>(port));
+    for (Worker& worker : workers_)
+      worker.connection->call("/etcdserverpb.Watch/Watch", watch_request(kKey));
+    if (!await_watchers(false)) return 1;
+    begin_ = now() + seconds(settings_.warmup_s);
+    const Time end = begin_ + seconds(settings_.duration_s);
+    double cpu_before = cpu_seconds();
+    for (size_t i = 0; now() < end || latencies_.count() == 0; ++i) {
+      EtcdConnection& writer = *writers[i % writers.size()];
+      const Time started = now();
+      writer.call("/etcdserverpb.KV/Put", put_request(kKey, value_));
+      if (!await_watchers(true)) return 1;
+      if (started >= begin_) {
+        latencies_.add(now() - started);
+      } else {
+        cpu_before = cpu_seconds();
+      }
+      while (!writer.on_readable()) ::usleep(100);
+      if (writer.grpc_status() != 0) ++failed_;
+      ::usleep(20'000);  // the servers finish the work of this event
+    }
+    print(cpu_seconds() - cpu_before);
+    return failed_ == 0 ? 0 : 1;
+  }
+
+  // Waits for a message on each connection: an event, or else the watch's confirmation.
+  bool await_watchers(bool event) {
+    for (size_t arrived = 0; arrived < workers_.size();) {
+      epoll_event ready[64];
+      const int count = epoll_wait(epoll_, ready, 64, 30'000);
+      if (count == 0) {
+        fmt::print(stderr, "etcd_load: only {} watchers got a message in 30 s\n", arrived);
+        return false;
+      }
+      for (int i = 0; i < count; ++i) {
+        EtcdConnection& connection = *workers_[ready[i].data.u64].connection;
+        if (connection.on_readable()) ++failed_;
+        while (const auto message = connection.take_message())
+          ++(has_event(*message) == event ? arrived : failed_);
+      }
+    }
+    return true;
+  }
+
   void fill() {
     filling_ = true;
     in_flight_ = 0;
@@ -96,7 +151,7 @@ class Load {
   }
 
   void next(Worker& worker) {
-    if (filling_ && filled_ >= settings_.keys) return;
+    if (ending_ || (filling_ && filled_ >= settings_.keys)) return;
     if (settings_.locks) return lock(worker);
     const std::string name = key(filling_ ? filled_++ : random_.below(settings_.keys));
     ++in_flight_;
@@ -169,10 +224,11 @@ class Load {
         "\"operations\":{},\"failed\":{},\"ops_per_second\":{:.1f},\"client_cpu_seconds\":{:.3f},"
         "\"latency_us\":{{\"mean\":{:.3f},\"p50\":{:.3f},\"p90\":{:.3f},\"p99\":{:.3f},"
         "\"p99.9\":{:.3f}}}}}\n",
-        settings_.locks  ? "lock"
-        : settings_.txns ? "txn-once"
-        : settings_.puts ? "put"
-                         : "get",
+        settings_.watches ? "watch"
+        : settings_.locks ? "lock"
+        : settings_.txns  ? "txn-once"
+        : settings_.puts  ? "put"
+                          : "get",
         settings_.connections, settings_.value_bytes, settings_.keys, settings_.duration_s,
         latencies_.count(), failed_, static_cast<double>(latencies_.count()) / settings_.duration_s,
         cpu, static_cast<double>(latencies_.mean().nanos()) / 1e3, micros(50, 100), micros(90, 100),
@@ -188,13 +244,13 @@ class Load {
   Time begin_ = Time::max();
   size_t in_flight_ = 0;
   uint64_t filled_ = 0, failed_ = 0;
-  bool filling_ = false;
+  bool filling_ = false, ending_ = false;
 };
 
 int run(int argc, char** argv) {
   std::map<std::string, std::string> given = {
       {"--ports", "2379"}, {"--workload", "put"}, {"--connections", "64"}, {"--value-size", "128"},
-      {"--keys", "10000"}, {"--duration", "5"},   {"--warmup", "1"}};
+      {"--keys", "10000"}, {"--duration", "5"},   {"--warmup", "1"},       {"--fill", "on"}};
   for (int i = 1; i + 1 < argc; i += 2) {
     if (!given.contains(argv[i])) {
       fmt::print(stderr, "etcd_load: no such option '{}'\n", argv[i]);
@@ -212,6 +268,8 @@ int run(int argc, char** argv) {
     }
     p = end;
   }
+  settings.watches = given["--workload"] == "watch";
+  settings.fills = given["--fill"] != "off";
   settings.locks = given["--workload"] == "lock";
   settings.txns = given["--workload"] == "txn-once";
   settings.puts = settings.txns || given["--workload"] == "put";
