@@ -81,13 +81,15 @@ class Cluster:
             self.kill(node)
         shutil.rmtree(self.place, ignore_errors=True)
 
-    def start(self, node):
+    def words(self, node):
         founders = ",".join(f"n{i + 1}=127.0.0.1:{port}" for i, port in enumerate(self.peers))
-        words = [self.program, "server", "--name", f"n{node + 1}", "--listen", f"127.0.0.1:{self.peers[node]}",
-                 f"--{self.door}", f"127.0.0.1:{self.ports[node]}", "--data", f"{self.place}/n{node + 1}",
-                 "--founders", founders]
+        return [self.program, "server", "--name", f"n{node + 1}", "--listen", f"127.0.0.1:{self.peers[node]}",
+                f"--{self.door}", f"127.0.0.1:{self.ports[node]}", "--data", f"{self.place}/n{node + 1}",
+                "--founders", founders]
+
+    def start(self, node):
         with open(f"{self.place}/n{node + 1}.log", "a") as log:
-            self.nodes[node] = subprocess.Popen(words, stdout=log, stderr=log)
+            self.nodes[node] = subprocess.Popen(self.words(node), stdout=log, stderr=log)
 
     def kill(self, node):
         if self.nodes[node] and self.nodes[node].poll() is None:

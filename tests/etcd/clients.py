@@ -1,0 +1,175 @@
+#!/usr/bin/env python3
+"""clients.py KAHUNA [-k NAME]: released programs that use etcd. Needs Go 1.26, Patroni and PostgreSQL."""
+import collections
+import contextlib
+import functools
+import http.server
+import os
+import re
+import shutil
+import subprocess
+import sys
+import threading
+import time
+import unittest
+
+import recorded
+from caller import Process, decode, encode
+from postgres import Postgres
+from servers import HERE, Case, Guarded, Kahuna, leader, only_kahuna, until
+
+OUTPUT = HERE.parents[1] / "build/etcd-clients"
+
+
+@functools.cache
+def compiled(module, package, verb="test -c -vet=off"):
+    program = OUTPUT / f"{module}-{os.path.basename(package).strip('.') or 'client'}"
+    # Without optimization, Kubernetes compiles much sooner.
+    subprocess.run(["go", *verb.split(), "-gcflags=all=-N -l -dwarf=false", "-ldflags=-s -w", "-buildvcs=false", "-o", program,
+                    package], cwd=HERE / module, check=True)
+    return program
+
+
+def go_test(name, keyspace, module="go"):
+    done = subprocess.run([compiled(module, "."), "-test.v", "-test.timeout=2m", f"-test.run=^Test{name}$"], text=True,
+                          env={"ENDPOINTS": " ".join(keyspace.addresses)}, stdout=subprocess.PIPE, stderr=subprocess.STDOUT)
+    assert done.returncode == 0 and "--- PASS" in done.stdout, done.stdout[:4000]
+
+
+class GrpcReplay(recorded.Replay):
+    def bridge(self, rpc):
+        return Process([compiled("go", "./bridge", "build"), self.keyspace.addresses[0], rpc])
+
+    def ask(self, rpc, request):
+        with self.bridge(rpc) as call:
+            call.tell(encode(request))
+            return decode(call.line())
+
+    def begin(self, line):
+        call = self.stack.enter_context(self.bridge(line["stream"]))
+        requests = iter(line["send"])
+        for reply in line["replies"]:
+            if "events" not in reply and "compact_revision" not in reply:
+                call.tell(encode(next(requests)))
+            yield decode(call.line())
+
+
+class Go(Case):
+    def test_mutex(self):
+        go_test("Mutex", self.k)
+
+    def test_election(self):
+        go_test("Election", self.k)
+
+    def test_fragments(self):
+        go_test("Fragments", self.k)
+
+    def test_many_streams_on_a_connection(self):
+        go_test("ManyStreams", self.k)
+
+    @only_kahuna
+    def test_members_replace_the_endpoints(self):
+        go_test("Sync", self.k)
+
+    @only_kahuna
+    def test_users(self):
+        with Guarded() as cluster:
+            cluster.add_user("app", "write", "app/")
+            go_test("Users", cluster.default)
+
+    def test_32_stm_loses_no_increment(self):
+        go_test("STM", self.k)
+
+    @only_kahuna
+    def test_33_a_lock_waits_longer_than_history_is_kept(self):
+        go_test("LongWait", self.cluster.keyspace("--history", 1))
+
+    def test_40_client_3_5_0_connects(self):
+        go_test("Connects", self.k, "go350")
+
+    def test_42_answers_of_etcd_by_grpc(self):
+        recorded.check(self, GrpcReplay)
+
+
+class Etcdctl(Case):
+    def test_31_the_next_candidate_follows_a_dead_leader(self):
+        began, first = time.monotonic(), self.spawn("elect", "e", "one")
+        self.assertEqual(first.lines(2)[1], "one")
+        observer, second = self.spawn("elect", "-l", "e"), self.spawn("elect", "e", "two")
+        self.assertEqual(observer.lines(2)[1], "one")
+        first.kill()
+        second.line(patience=120)
+        self.assertGreaterEqual(time.monotonic() - began, 60)
+        self.assertEqual([second.line(), observer.lines(2)[1]], ["two", "two"])
+
+    def test_38_check_perf_passes(self):
+        self.assertEqual(self.k.ctl("check", "perf").split()[-1], "PASS")
+        self.assertEqual(self.k.pairs(), [])
+
+
+class Patroni(Case):
+    def primary(self):
+        return (self.reader.get("/service/demo/leader") or {}).get("value")
+
+    def insert(self, servers, rows):
+        until("a living server leads", lambda: self.primary() in servers)
+        until("it takes a row", lambda: time.sleep(0.5) or "INSERT" in servers[self.primary()].sql(
+            "create table if not exists t (n int); insert into t values (1)"))
+        for server in servers.values():
+            until("all have the rows", lambda: time.sleep(0.5) or server.sql("select count(*) from t") == str(rows))
+        self.assertEqual([name for name in servers if servers[name].sql("select pg_is_in_recovery()") == "f"], [self.primary()])
+
+    def test_40_postgresql_outlives_both_leaders(self):
+        self.reader = self.k
+        with contextlib.ExitStack() as stack:
+            servers = {name: stack.enter_context(Postgres(name, self.k, self.cluster.spare_ports)) for name in ("a", "b", "c")}
+            self.insert(servers, 1)
+            servers.pop(self.primary()).kill()
+            self.insert(servers, 2)
+            held, victim = self.k.get("/service/demo/leader"), leader(self.k)
+            self.reader = self.k.at(victim + 1)
+            with self.cluster.without(victim, self.k):
+                time.sleep(25)  # longer than Patroni's lease
+                self.insert(servers, 3)
+                self.assertEqual(self.reader.get("/service/demo/leader"), held)
+                self.assertNotIn("demot", servers[self.primary()].log().lower())
+                servers.pop(self.primary()).kill()
+                self.insert(servers, 4)
+
+
+@only_kahuna
+class Kubernetes(unittest.TestCase):
+    def test_41_storage_tests(self):
+        program = compiled("go", "k8s.io/apiserver/pkg/storage/etcd3")
+        # By the milliseconds between notices of progress that a test wants.
+        clusters = {"/0": self.enterContext(Kahuna()), "/1000": self.enterContext(Kahuna("--etcd-progress-ms", "1000"))}
+        made = []
+
+        class Keyspaces(http.server.BaseHTTPRequestHandler):
+            def do_POST(self):
+                made.append(clusters[self.path].keyspace())
+                self.send_response_only(200)
+                self.end_headers()
+                self.wfile.write(" ".join(f"http://{address}" for address in made[-1].addresses).encode())
+
+        server = self.enterContext(http.server.HTTPServer(("127.0.0.1", 0), Keyspaces))
+        threading.Thread(target=server.serve_forever).start()
+        self.addCleanup(server.shutdown)
+        log = OUTPUT / "kubernetes.log"
+        with log.open("w") as file:
+            done = subprocess.run([program, "-test.v", "-test.timeout=20m", "-test.run=" + os.getenv("KUBERNETES_TESTS", "")],
+                                  env={"KEYSPACES": f"http://127.0.0.1:{server.server_port}"}, stdout=file, stderr=file)
+        results = re.findall(r"^ *--- (PASS|FAIL|SKIP): (\S+)", log.read_text(errors="replace"), re.M)
+        counts = collections.Counter(("/" in name, result) for result, name in results)
+        print(f"\n{len(made)} keyspaces; output in {log}")
+        for nested, kind in enumerate(("tests", "subtests")):
+            print(f"{kind}: {counts[nested, 'PASS']} passed, {counts[nested, 'FAIL']} failed, {counts[nested, 'SKIP']} skipped")
+        self.assertFalse(any(cluster.ended() for cluster in clusters.values()))
+        self.assertEqual(done.returncode, 0, [name for result, name in results if result == "FAIL"])
+        self.assertTrue(made)
+
+
+if __name__ == "__main__":
+    if not shutil.which("go"):
+        sys.exit("clients.py: install Go 1.26 or later, and put it on the PATH")
+    unittest.main(verbosity=2)
