@@ -25,7 +25,8 @@ bool names_field(std::string_view written, std::string_view name) {
   size_t at = 0;
   for (size_t i = 0; i < name.size(); ++i) {
     const char wanted = name[i] == '_' ? char(name[++i] - 'a' + 'A') : name[i];
-    if (at == written.size() || written[at++] != wanted) return false;
+    if (at == written.size() || written[at] != wanted) return false;
+    ++at;
   }
   return at == written.size();
 }

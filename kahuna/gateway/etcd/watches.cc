@@ -57,7 +57,8 @@ class WatchStream final : public grpc::Handler, public std::enable_shared_from_t
 
     WatchStream& stream;
     const WatchRequest request;
-    bool is_idle = true;  // since the last round of notifications
+    int64_t compacted = 0;  // at its creation; etcd tells no previous pair at that revision
+    bool is_idle = true;    // since the last round of notifications
   };
 
   // A watch from "now" and a request for progress need a revision that is read after they came.
@@ -117,6 +118,7 @@ class WatchStream final : public grpc::Handler, public std::enable_shared_from_t
     if (request.wants_progress) idle_alarm_.within(call_->house.options.progress_interval);
     send(request.id, status.revision, Writer().number(3, true).take());
     const auto watch = watches_[request.id] = std::make_shared<Watch>(*this, request);
+    watch->compacted = status.compacted;
     hub_.add(watch, std::move(request.keys), request.start, status);
   }
 
@@ -135,7 +137,8 @@ class WatchStream final : public grpc::Handler, public std::enable_shared_from_t
     int64_t last = 0;
     for (const SharedEvent* event : events) {
       if (event->pair.version == 0 ? request.skips_deletions : request.skips_puts) continue;
-      const std::string_view encoded = event->encoded(request.wants_previous);
+      const std::string_view encoded =
+          event->encoded(request.wants_previous && event->pair.modified > watch.compacted);
       const bool is_inside = event->pair.modified == last;
       if (!fields.empty() && fields.size() + encoded.size() > kChunkBytes &&
           (!is_inside || request.takes_fragments))
