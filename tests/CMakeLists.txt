@@ -52,7 +52,7 @@ if(TARGET kahuna)
   add_test(NAME redis_clients COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/redis_clients/run.py $<TARGET_FILE:kahuna>
            ${CMAKE_CURRENT_BINARY_DIR}/redis-clients)
   set_tests_properties(redis_clients PROPERTIES LABELS "release-only;gateway" TIMEOUT 900 SKIP_RETURN_CODE 77)
-  foreach(story recorded statements failures keyspaces)
+  foreach(story recorded statements failures keyspaces edges)
     add_test(NAME etcd_${story} COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/etcd/${story}.py $<TARGET_FILE:kahuna>)
     set_tests_properties(etcd_${story} PROPERTIES LABELS "release-only;etcd" TIMEOUT 600)
   endforeach()

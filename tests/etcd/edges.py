@@ -1,0 +1,139 @@
+#!/usr/bin/env python3
+"""edges.py KAHUNA [-k NAME]: clients that are slow or leave, nodes that stop, and settings that change under clients."""
+import http.client
+import json
+import socket
+import subprocess
+import unittest
+
+from caller import ALL, PATIENCE, Caller, Refused, b64, decode, encode, events, put
+from servers import PASSWORD, PROGRAM, Case, Guarded, context, leader, until
+
+
+class Edges(Case):
+    def send(self, path, headers=None, **request):
+        connection = http.client.HTTPConnection(self.k.addresses[0], timeout=PATIENCE)
+        self.addCleanup(connection.close)
+        connection.request("POST", f"/v3/{path}", encode(request), headers or {})
+        return connection
+
+    def test_a_slow_watcher_misses_nothing_and_delays_nobody(self):
+        node = self.k.at(0)
+        with node.watch(**ALL, prev_kv=True) as slow, node.watch(key="last") as quick:
+            revisions = [node.put("large", "x" * 400_000) for _ in range(30)] + [node.put("last")]
+            self.assertEqual(events(quick, 1)[0]["kv"]["mod_revision"], revisions[-1])
+            self.assertEqual([event["kv"]["mod_revision"] for event in events(slow, 31)], revisions)
+
+    def test_a_contender_that_leaves_takes_its_key_along(self):
+        held = self.k("lock/lock", name=b64("l"), lease=self.k.grant(600))["key"]
+        waiter = self.send("lock/lock", name=b64("l"), lease=self.k.grant(600))
+        until("it waits", lambda: len(self.k.pairs()) == 2)
+        waiter.close()
+        until("its key is gone", lambda: [pair["key"] for pair in self.k.pairs()] == [held])
+
+    def test_a_repeated_lock_outlives_the_first_call(self):
+        held, lease = self.k("lock/lock", name=b64("l"), lease=self.k.grant(600))["key"], self.k.grant(600)
+        first = self.send("lock/lock", name=b64("l"), lease=lease)
+        until("the first waits", lambda: self.k.revision() == 3)
+        second = self.send("lock/lock", name=b64("l"), lease=lease)
+        until("the second waits", lambda: self.k.revision() == 4)
+        first.close()
+        self.k("lock/unlock", key=held)
+        self.assertEqual(self.k.get(decode(second.getresponse().read())["key"])["create_revision"], 3)
+
+    def test_only_watches_that_ask_for_a_leader_end_without_one(self):
+        strict = self.send("watch", {"Grpc-Metadata-hasleader": "true"}, create_request=ALL).getresponse()
+        self.assertTrue(decode(strict.readline())["result"]["created"])
+        with self.k.at(0).watch(**ALL) as patient:
+            for node in 1, 2:
+                self.cluster.kill(node)
+            try:
+                self.assertEqual(decode(strict.readline())["error"]["message"], "etcdserver: no leader")
+                self.assertNotIn("leader", self.k.at(0)("maintenance/status"))
+            finally:
+                for node in 1, 2:
+                    self.cluster.start(node)
+                until("all serve", self.k.serves)
+            self.assertEqual(self.k.put("k"), events(patient, 1)[0]["kv"]["mod_revision"])
+
+    def test_a_node_that_stops_sends_its_watchers_elsewhere(self):
+        node = leader(self.k)
+        with self.k.at(node).watch(**ALL) as watch:
+            self.cluster.nodes[node].terminate()
+            self.assertEqual(next(watch)["error"]["message"], "etcdserver: server stopped")
+        self.assertEqual(self.cluster.nodes[node].wait(PATIENCE), 0)
+        self.cluster.start(node)
+        until("all serve", self.k.serves)
+
+    def test_the_default_keyspace_begins_anew_after_its_deletion(self):
+        default = self.cluster.default
+        default.put("old")
+        with default.watch(**ALL) as watch:
+            self.cluster.run("keyspace", "delete", "default")
+            self.assertEqual([default.put("new") for _ in range(3)], [2, 3, 4])
+            self.assertIn("was deleted", next(watch)["error"]["message"])
+
+    def test_a_keyspace_moves_to_a_port_once_that_is_free(self):
+        self.k.put("k")
+        port = next(self.cluster.spare_ports)
+        with socket.create_server(("127.0.0.1", port)):
+            self.cluster.run("keyspace", "alter", self.k.name, "--port", port, "--history=0")
+            until("the old port is closed", lambda: not self.k.at(0).serves())
+        moved = Caller([f"127.0.0.1:{port}"])
+        until("the new port is open", moved.serves)
+        self.assertEqual((moved.revision(), self.cluster.listing()[self.k.name]["history_s"]), (2, 0))
+
+    def test_files_of_keyspaces(self):
+        self.k("kv/txn", success=[put("a"), put("b")])
+        text = self.cluster.run("export", "--keyspace", self.k.name)
+        self.assertIn("--keyspace", self.cluster.run("import", "-", given=text, fails=True))
+        self.k("kv/txn", success=[put("a", "new"), {"request_delete_range": {"key": "b"}}])
+        words = "import", "-", "--nx", "--keyspace", self.k.name
+        self.assertIn("line 4", self.cluster.run(*words, given=text + '{"key":"c","value":"","lease":"x"}', fails=True))
+        self.assertEqual(self.cluster.run(*words, given="\ufeff" + text.strip().replace("\n", "\r\n")), "1 written, 1 skipped\n")
+        self.assertEqual([pair["value"] for pair in self.k.pairs()], ["new", "v"])
+        plain = subprocess.run([PROGRAM, "export", f"--endpoints=127.0.0.1:{self.cluster.peers[0]}", f"--timeout={PATIENCE}"],
+                               capture_output=True, text=True, check=True)
+        self.assertIn("leaves out the keyspaces", plain.stderr)
+
+
+class Rights(Case):
+    make_cluster = Guarded
+
+    def signed_in(self, user):
+        made = Caller(self.k.addresses, tls=context())
+        made.token = made("auth/authenticate", name=user, password=PASSWORD)["token"]
+        return made
+
+    def test_grants_stay_on_their_side(self):
+        run = self.cluster.run
+        self.cluster.add_user("ana", "admin", "", self.k.name[:-1])
+        self.assertIn({"name": "ana", "grants": [{"right": "admin", "prefix": "", "keyspace": self.k.name[:-1]}]},
+                      json.loads(run("role", "list", "--json"))["roles"])
+        for words in ["get", "k"], ["lease", "grant", "5s"], ["keyspace", "list"]:
+            self.assertIn("lacks the right", run(*words, "--user=ana", "--password-file=password", fails=True))
+        run("role", "grant", "ana", "write", "")
+        ana = Caller(self.k.addresses, tls=context(), token=run("user", "add-token", "ana", "t").strip())
+        self.assertRaisesRegex(Refused, "permission denied", ana.get, "k")
+        run("role", "grant", "ana", "read", "k", "--keyspace", self.k.name)
+        self.assertIsNone(ana.get("k", range_end="l"))
+        self.assertRaisesRegex(Refused, "permission denied", ana.get, "k", range_end="\0")
+        self.assertRaisesRegex(Refused, "permission denied", ana, "kv/txn", success=[put("k")])
+
+    def test_changes_reach_watches_and_tokens(self):
+        self.cluster.add_user("kai", "read", "a", self.k.name)
+        self.cluster.run("role", "grant", "kai", "read", "b", "--keyspace", self.k.name)
+        kai = self.signed_in("kai").at(1)
+        damaged = Caller(kai.addresses, tls=context(), token=kai.token[:20] + kai.token[20:36][::-1] + kai.token[36:])
+        self.assertRaisesRegex(Refused, "invalid auth token", damaged.get, "a")
+        with kai.watch(key="a") as revoked, kai.watch(key="b") as other:
+            self.cluster.run("role", "revoke", "kai", "a", "--keyspace", self.k.name)
+            self.k.put("a")
+            self.assertIn("permission denied", next(revoked)["cancel_reason"])
+            self.cluster.run("user", "password", "kai", given="another-password")
+            self.assertEqual(next(other)["error"]["message"], "etcdserver: invalid auth token")
+        self.assertRaisesRegex(Refused, "invalid auth token", kai.get, "b")
+
+
+if __name__ == "__main__":
+    unittest.main()
