@@ -1,5 +1,6 @@
 #include "kahuna/cli/data/keyspace_files.h"
 
+#include <algorithm>
 #include <map>
 
 #include "kahuna/cli/json.h"
