@@ -17,5 +17,5 @@ add_custom_command(OUTPUT ${probe_names}
 target_sources(kahuna_sim PRIVATE ${probe_names})
 set_source_files_properties(command_campaign.cc PROPERTIES OBJECT_DEPENDS ${probe_names}
   COMPILE_OPTIONS -I${PROJECT_BINARY_DIR})
-file(GLOB scenarios CONFIGURE_DEPENDS scenarios/*.cc workloads/*.cc)
+file(GLOB scenarios CONFIGURE_DEPENDS scenarios/*.cc workloads/*.cc etcd/*.cc)
 target_sources(kahuna_sim PRIVATE ${scenarios})

@@ -4,6 +4,7 @@
 
 #include "kahuna/engine/memory_engine.h"
 #include "kahuna/engine/rocks_engine.h"
+#include "kahuna/gateway/etcd/front.h"
 #include "kahuna/gateway/http/root.h"
 #include "kahuna/gateway/http/server.h"
 #include "kahuna/gateway/native/native.h"
@@ -241,6 +242,10 @@ node::Options Cluster::node_options(size_t node) {
             ? gateway::redis::open_redis({host, kRedisPort}, limits)
             : gateway::http::open_http({host, kHttpPort}, gateway::http::make_root, limits));
   }
+  if (const auto& etcd = workload_.workload.etcd)
+    o.fronts.push_back(gateway::etcd::front({.listen = {slots_[node].address.host, kEtcdPort},
+                                             .history_seconds = etcd->history_seconds,
+                                             .progress_interval = etcd->progress_interval}));
   if (workload_.authority) o.security = workload_.authority->of_node(slots_[node].name, slots_[node].address.host);
   for (node::OpenFront& front : o.fronts) front = node::with_tls(front, "front", o.security.tls);
   o.name = slots_[node].name;

@@ -223,7 +223,7 @@ What is not pinned is drawn from the seed:
   --faults on|off|LIST                kinds of faults that may happen
   --engine rocks|memory               the store of each node
   --workload LIST                     register, set, get, delete, exists, scan, cas, counters,
-                                      backups, ephemerals, expiry, leases, listings, locks, sequences, snapshots, watches;
+                                      backups, ephemerals, etcd, expiry, leases, listings, locks, sequences, snapshots, watches;
                                       transactions: append, append-si, bank, counter, inserts, scripts, skew
   --spec KEY=VALUE,...                any other choice; --show-spec prints them all
 

@@ -16,6 +16,7 @@
 
 #include <cstdint>
 #include <map>
+#include <memory>
 #include <string>
 #include <string_view>
 #include <vector>
@@ -91,6 +92,9 @@ struct Step {
 inline constexpr uint32_t kNoTransaction = UINT32_MAX;
 
 class Family;
+namespace etcd {
+struct Transcript;
+}
 
 struct Operation {
   // Null: registers, and `function` says what it does. Otherwise it does what its family says
@@ -166,6 +170,10 @@ class History {
   void distrust_clocks() { clocks_are_sound_ = false; }
   bool clocks_are_sound() const { return clocks_are_sound_; }
 
+  // The whole requests and replies of the workload `etcd`, or null. History files lack them.
+  etcd::Transcript* transcript() const { return transcript_.get(); }
+  void attach(std::shared_ptr<etcd::Transcript> transcript) { transcript_ = std::move(transcript); }
+
   struct Counts {
     uint64_t invoked = 0, ok = 0, fail = 0, info = 0, writes_done = 0;
   };
@@ -184,6 +192,7 @@ class History {
   std::vector<Operation> operations_;
   std::vector<SeenPage> pages_;
   std::vector<std::vector<Step>> transactions_;
+  std::shared_ptr<etcd::Transcript> transcript_;
   EventNumber events_ = 0;
   uint32_t processes_ = 0;
   Counts counts_;

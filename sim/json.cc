@@ -22,7 +22,7 @@ bool is_digit(char c) {
 
 class JsonReader {
  public:
-  explicit JsonReader(std::string_view text) : text_(text) {}
+  JsonReader(std::string_view text, int depth_max) : text_(text), depth_max_(depth_max) {}
   bool whole(Json& value) {
     if (!read(value, 0)) return false;
     skip();
@@ -30,8 +30,6 @@ class JsonReader {
   }
 
  private:
-  static constexpr int kDepthMax = 8;
-
   void skip() {
     while (at_ < text_.size() && (text_[at_] == ' ' || text_[at_] == '\t' || text_[at_] == '\r'))
       ++at_;
@@ -51,7 +49,7 @@ class JsonReader {
 
   // These fill a new value, and return false when it is not JSON.
   bool read(Json& value, int depth) {
-    if (depth > kDepthMax) return false;
+    if (depth > depth_max_) return false;
     skip();
     if (at_ >= text_.size()) return false;
     switch (text_[at_]) {
@@ -162,14 +160,15 @@ class JsonReader {
   }
 
   std::string_view text_;
+  const int depth_max_;
   size_t at_ = 0;
 };
 
 }  // namespace
 
-std::optional<Json> parse_json(std::string_view text) {
+std::optional<Json> parse_json(std::string_view text, int levels_max) {
   std::optional<Json> value(std::in_place);
-  if (!JsonReader(text).whole(*value)) value.reset();
+  if (!JsonReader(text, levels_max).whole(*value)) value.reset();
   return value;
 }
 

@@ -41,8 +41,8 @@ struct JsonField {
   Json value;
 };
 
-// nullopt: `text` is not one JSON value, or one with more than 8 levels.
-std::optional<Json> parse_json(std::string_view text);
+// nullopt: `text` is not one JSON value, or one with more levels.
+std::optional<Json> parse_json(std::string_view text, int levels_max = 8);
 
 // Adds `text` in quotes, in ASCII: each byte outside of it becomes \u00XX, so that any bytes
 // survive.

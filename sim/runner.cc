@@ -14,6 +14,7 @@
 #include "sim/checker.h"
 #include "sim/checker_values.h"
 #include "sim/cluster.h"
+#include "sim/etcd/workload.h"
 #include "sim/fault_plan.h"
 #include "sim/runner_liveness.h"
 #include "sim/scenario.h"
@@ -142,6 +143,7 @@ class Run {
     state_.workload = draw_workload(spec_);
     if (!options_.workload.empty())
       RETURN_IF_ERROR(restrict_workload(state_.workload, options_.workload));
+    etcd::prepare(spec_, state_);
     cluster_options_ = draw_cluster(spec_);
     if (faults == "off")
       cluster_options_.rots = cluster_options_.crashes_installing =
@@ -161,7 +163,7 @@ class Run {
     if (is_large && !cluster_options_.reshapes.on)
       return fail(ErrorCode::kInvalid,
                   fmt::format("more than {} nodes need reshapes=on", raft::kVotersMax));
-    if (is_large) cluster_options_.older_programs = 0;
+    if (is_large || state_.workload.etcd) cluster_options_.older_programs = 0;
     if (faults == "off") cluster_options_.reshapes.crashes = 0;
     // Leases rest on the bound; without them clocks may do what they like.
     FaultLimits limits;
@@ -182,6 +184,7 @@ class Run {
     state_.true_time = [](void* world) {
       return Time::from_nanos(static_cast<World*>(world)->now().nanos());
     };
+    state_.fastest_clock = [](void* world) { return static_cast<World*>(world)->fastest_clock(); };
     state_.true_time_context = world_.get();
     cluster_ = std::make_unique<Cluster>(*world_, cluster_options_, state_);
     if (options_.record) recorder_ = std::make_unique<Recorder>(*world_, *cluster_);
@@ -361,7 +364,8 @@ class Run {
       if (judgement.finding == Finding::kViolation)
         return verdict(Verdict::kFail, judgement.kind, judgement.text);
       if (judgement.finding == Finding::kUndecided)
-        return verdict(Verdict::kUnknown, "undecided", std::string(family->name()));
+        return verdict(Verdict::kUnknown, judgement.kind == "vacuous" ? "vacuous" : "undecided",
+                       std::string(family->name()));
     }
     if (registers.finding == Finding::kUndecided)
       return verdict(Verdict::kUnknown, "undecided", registers.text);

@@ -52,11 +52,17 @@ struct OperationMix {
 // doors. With kMixed each client host has another.
 enum class Door : uint8_t { kNative, kHttp, kGrpc, kMixed, kRedis };
 // Where nodes listen, in runs that have such a door.
-inline constexpr uint16_t kHttpPort = 8081, kRedisPort = 6379;
+inline constexpr uint16_t kHttpPort = 8081, kRedisPort = 6379, kEtcdPort = 2379;
+
+struct EtcdDoor {
+  int64_t history_seconds = 0;  // 0: no automatic compaction
+  Duration progress_interval;
+};
 
 struct Workload {
   OperationMix mix;              // of registers
   Door door = Door::kNative;
+  std::optional<EtcdDoor> etcd;  // only in runs with that workload
   bool secure = false;  // nodes have TLS and users, and the clients are root
   std::vector<uint32_t> shares;  // of families(), beside the mix
   uint64_t total() const {
@@ -108,6 +114,7 @@ struct WorkloadState {
   // The last ones that some client was told, for all to read at.
   std::vector<Timestamp> times;
   Time (*true_time)(void*) = nullptr;
+  Duration (*fastest_clock)(void*) = nullptr;  // World::fastest_clock(), with the same context
   void* true_time_context = nullptr;
   bool stopped = false;
 

@@ -47,6 +47,7 @@ class ClientDriver::Impl final : public Issuer {
     host_.clock->cancel(arrival_);
     host_.clock->cancel(replacement_);
     arrival_ = replacement_ = 0;
+    for (const auto& player : players_) player->stop();
   }
 
   void know(std::vector<Address> endpoints) { endpoints_ = std::move(endpoints); }
@@ -203,6 +204,8 @@ class ClientDriver::Impl final : public Issuer {
     return *ephemeral_client_;
   }
   Host& host() override { return host_; }
+  const std::vector<Address>& endpoints() const override { return endpoints_; }
+  const client::Options& client_options() const override { return options_; }
   RandomStream& draws() override { return draws_; }
   WorkloadState& state() override { return state_; }
   ValueId fresh_value(uint64_t of_this_host) const override {

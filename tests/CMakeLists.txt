@@ -19,6 +19,8 @@ endforeach()
 # The transaction protocol, in a random model.
 add_test(NAME txn_model COMMAND python3 ${CMAKE_CURRENT_SOURCE_DIR}/txn/model.py 1 100)
 set_tests_properties(txn_model PROPERTIES LABELS txn TIMEOUT 300 FAIL_REGULAR_EXPRESSION "[1-9][0-9]* violations")
+add_test(NAME keyspace_model COMMAND python3 -B ${CMAKE_CURRENT_SOURCE_DIR}/txn/keyspace_model.py)
+set_tests_properties(keyspace_model PROPERTIES LABELS txn TIMEOUT 300)
 
 # What runs the binary itself. These need the whole product, and a build fast enough to be worth it.
 if(TARGET kahuna)
@@ -91,6 +93,9 @@ if(TARGET kahuna)
     add_test(NAME sim_rocks_scenario_${scenario} COMMAND kahuna sim --scenario ${scenario} --seeds 1..8 --jobs 2)
     set_tests_properties(sim_rocks_scenario_${scenario} PROPERTIES LABELS "release-only;sim" TIMEOUT 600 RUN_SERIAL ON)
   endforeach()
+  add_test(NAME sim_etcd COMMAND kahuna sim --workload etcd --seeds 1..40 --jobs 1)
+  add_test(NAME sim_etcd_twins COMMAND kahuna sim --workload etcd --twin --seeds 1..4 --jobs 1 --spec reshapes=on)
+  set_tests_properties(sim_etcd sim_etcd_twins PROPERTIES LABELS "release-only;sim" TIMEOUT 600)
   add_test(NAME sim_twins COMMAND kahuna sim --twin --seeds 1..60)
   set_tests_properties(sim_twins PROPERTIES LABELS "release-only;sim" TIMEOUT 1500)
 endif()

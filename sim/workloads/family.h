@@ -34,6 +34,9 @@ class Issuer {
   // One whose keys are ephemeral.
   virtual client::Client& ephemeral_client() = 0;
   virtual Host& host() = 0;
+  // For connections of a family's own: the native addresses of all nodes, and the client's settings.
+  virtual const std::vector<Address>& endpoints() const = 0;
+  virtual const client::Options& client_options() const = 0;
   // Of the operation being issued.
   virtual RandomStream& draws() = 0;
   virtual WorkloadState& state() = 0;
@@ -60,6 +63,8 @@ class Player {
   virtual void read(std::string_view key, Issuer::Done done) = 0;
   // The client library is about to be replaced: nothing that was built upon it may stay.
   virtual void let_go() {}
+  // The first phase is over: an operation that ends must not begin another.
+  virtual void stop() {}
 };
 
 class Family {

@@ -1,0 +1,105 @@
+#include "sim/etcd/caller.h"
+
+#include <algorithm>
+
+#include "sim/etcd/model.h"
+#include "sim/etcd/wire.h"
+#include "sim/etcd/workload.h"
+#include "sim/workload.h"
+
+namespace kahuna::sim::etcd {
+
+Operation operation_of(const Request& request, uint64_t arrival, History& history) {
+  const Rpc rpc = request.rpc;
+  const bool reads = rpc == Rpc::kTimeToLive || rpc == Rpc::kLeader ||
+                     (rpc == Rpc::kStep && request.step.what == Step::What::kRange);
+  return {.family = family(),
+          .writes = !reads,
+          .argument = request.lease,
+          .function = reads ? Function::kRead : Function::kWrite,
+          .arrival = arrival,
+          .key = history.name(std::string(keyspace::kNamePrefix) + "default")};
+}
+
+Caller::Caller(Issuer& issuer, Duration patience, RandomStream random)
+    : issuer_(issuer),
+      transcript_(*issuer.state().history.transcript()),
+      patience_(patience),
+      random_(random) {}
+
+Moment Caller::moment() {
+  const WorkloadState& state = issuer_.state();
+  return {++transcript_.moments, state.fastest_clock(state.true_time_context)};
+}
+
+void Caller::after(Duration wait, std::function<void()> task) {
+  Clock& clock = *issuer_.host().clock;
+  clock.call_at(clock.now() + wait, [alive = std::weak_ptr(alive_), task = std::move(task)] {
+    if (!alive.expired()) task();
+  });
+}
+
+void Caller::post(Connection::Post post) {
+  std::erase_if(connections_, [](const auto& each) { return each->is_closed(); });
+  const std::vector<Address>& nodes = issuer_.endpoints();
+  const Address address{nodes[node_.value_or(random_.below(nodes.size())) % nodes.size()].host,
+                        kEtcdPort};
+  for (const auto& each : connections_)
+    if (each->is_idle() && each->address() == address) return each->post(std::move(post));
+  connections_.push_back(
+      std::make_unique<Connection>(issuer_.host(), address, issuer_.client_options().tls));
+  connections_.back()->post(std::move(post));
+}
+
+void Caller::call(Request request, uint64_t arrival, Done done) {
+  if (is_stopped_) return;
+  const OperationNumber number =
+      issuer_.begin(operation_of(request, arrival, issuer_.state().history));
+  Call& call = transcript_.calls.emplace_back(number, std::move(request), Answer(), moment());
+  auto on_end = [this, &call, done = std::move(done)](Connection::End how, std::string_view body) {
+    end(call, how, body);
+    if (done) done(call);
+  };
+  post({"/v3/" + std::string(path_of(call.request)),
+        body_of(call.request),
+        patience_,
+        {},
+        std::move(on_end)});
+}
+
+void Caller::end(Call& call, Connection::End how, std::string_view body) {
+  Answer& answer = call.answer;
+  const Request& request = call.request;
+  call.ended = moment();
+  if (how == Connection::End::kAnswered) answer = answer_in(body, request);
+  if (how == Connection::End::kNotSent) answer.outcome = Outcome::kFailed;
+  revision_ = std::max(revision_, answer.revision);
+  if (call.is_ok() && (request.rpc == Rpc::kLock || request.rpc == Rpc::kCampaign))
+    transcript_.claims.push_back({request.name, request.lease, call.begun, call.ended});
+  Issuer::Done none;
+  if (call.is_ok())
+    return issuer_.end(call.operation,
+                       {has_written(request.step, answer.step), answer.revision, answer.step.count},
+                       none);
+  const ErrorCode code = answer.outcome == Outcome::kRefused  ? ErrorCode::kInvalid
+                         : answer.outcome == Outcome::kFailed ? ErrorCode::kUnavailable
+                                                              : ErrorCode::kUnknown;
+  issuer_.fail(call.operation, {code, answer.error}, none);
+}
+
+void Caller::watch(Watch watch, Duration span, std::function<bool(const Notice&)> on_notice,
+                   std::function<void()> on_end) {
+  Watch& kept = transcript_.watches.emplace_back(std::move(watch));
+  auto on_line = [this, &kept, on_notice = std::move(on_notice)](std::string_view line) {
+    auto notice = notice_in(line);
+    if (!notice) return false;
+    notice->at = moment();
+    revision_ = std::max(revision_, notice->revision);
+    const Notice& last = kept.notices.emplace_back(*std::move(notice));
+    return on_notice(last) && last.what != Notice::What::kCompacted;
+  };
+  post({"/v3/watch", body_of(kept), span, std::move(on_line),
+        [on_end = std::move(on_end)](Connection::End, std::string_view) { on_end(); }});
+}
+
+}  // namespace kahuna::sim::etcd

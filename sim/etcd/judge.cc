@@ -1,0 +1,239 @@
+#include "sim/etcd/judge.h"
+
+#include <fmt/core.h>
+
+#include <algorithm>
+
+#include "kahuna/console/encoding.h"
+#include "sim/etcd/causes.h"
+#include "sim/etcd/wire.h"
+
+namespace kahuna::sim::etcd {
+namespace {
+
+std::string line_of(const Call& call) {
+  const Answer& answer = call.answer;
+  return fmt::format("\n  #{} {} {} -> {} [{}..{} ms]", call.operation, path_of(call.request),
+                     readable_body_of(call.request),
+                     call.is_ok() ? fmt::format("r{} {}", answer.revision, text_of(answer.step))
+                                  : console::printable(answer.error),
+                     call.begun.clock.nanos() / 1'000'000, call.ended.clock.nanos() / 1'000'000);
+}
+
+std::vector<Pair> keys_with_lease(const State& state, int64_t lease) {
+  std::vector<Pair> keys;
+  for (const auto& [key, pair] : state)
+    if (pair.lease == lease) keys.push_back({key});
+  return keys;
+}
+
+class Judge {
+ public:
+  explicit Judge(const Transcript& transcript) : past_(transcript) {}
+
+  Judgement run() {
+    const Transcript& transcript = past_.transcript;
+    for (const Call& call : transcript.calls) check_order(call);
+    for (const Watch& watch : transcript.watches) check_watch(watch);
+    for (const Call& call : transcript.calls) check_answer(call);
+    for (const Call& call : transcript.calls) check_lease(call);
+    check_leased_keys();
+    for (const Claim& claim : transcript.claims) check_claim(claim);
+    if (const auto revision = first_revision_without_cause(past_))
+      reject("revision", fmt::format("no request and no due lease explains revision {}\n  {}",
+                                     *revision, text_of(past_.changes.at(*revision))));
+    if (judgement_.finding == Finding::kOk && !(has_checked_write_ && has_checked_event_))
+      judgement_ = {Finding::kUndecided, "vacuous", "no write or no event could be checked"};
+    judgement_.checked = transcript.calls.size();
+    return judgement_;
+  }
+
+ private:
+  void reject(const char* kind, std::string text) {
+    if (judgement_.finding == Finding::kOk)
+      judgement_ = {Finding::kViolation, kind, std::move(text)};
+  }
+
+  // --- replies ---
+
+  void check_order(const Call& call) {
+    const auto basis = Chronicle::basis_of(call);
+    if (!basis) return;
+    const int64_t revision = call.answer.revision, known = past_.at_least(call.begun);
+    if (*basis < revision && past_.writers.at(revision) != &call)
+      reject("revision",
+             "two writes share a revision" + line_of(*past_.writers.at(revision)) + line_of(call));
+    if (*basis < known)
+      reject("revision", fmt::format("a request misses revision {}, which was known before it{}",
+                                     known, line_of(call)));
+  }
+
+  void check_answer(const Call& call) {
+    const Request& request = call.request;
+    if (call.answer.outcome == Outcome::kMalformed)
+      reject("reply", "etcd gives no such answer" + line_of(call));
+    if (call.answer.outcome == Outcome::kRefused && !is_refusal_right(call))
+      reject("reply", "a refusal has no reason" + line_of(call));
+    const auto state = past_.states.find(Chronicle::basis_of(call).value_or(call.answer.revision));
+    if (!call.is_ok() || state == past_.states.end()) return;
+    const auto expect = [&](const std::vector<Pair>& pairs) {
+      if (pairs != call.answer.step.pairs)
+        reject("reply", "a reply has the wrong keys" + line_of(call) + "\n  not " + text_of(pairs));
+    };
+    switch (request.rpc) {
+      case Rpc::kStep: return check_step(call, state->first);
+      case Rpc::kTimeToLive:
+      case Rpc::kRevoke: return expect(keys_with_lease(state->second, request.lease));
+      case Rpc::kLeader: return expect(first_contender(request.name, state->first));
+      case Rpc::kUnlock:
+      case Rpc::kResign:
+        if (state->second.contains(contender(request.name, request.lease)))
+          reject("lock", "a key outlives its release" + line_of(call));
+        break;
+      default: break;
+    }
+  }
+
+  void check_step(const Call& call, int64_t basis) {
+    const Effect effect = effect_of(call.request.step, past_.states, basis);
+    const auto is_unreadable = [&](int64_t revision) {
+      return revision > basis || revision < past_.compacted_at_least(call.begun);
+    };
+    if (effect.lacks_key || std::ranges::any_of(effect.revisions, is_unreadable))
+      reject("reply", "a request should have been refused" + line_of(call));
+    if (!effect.lacks_state && text_of(effect.reply) != text_of(call.answer.step))
+      reject("reply", "a reply differs from the state at its revision" + line_of(call) +
+                          "\n  not " + text_of(effect.reply));
+    if (basis == call.answer.revision) return;
+    has_checked_write_ = true;
+    if (const auto& told = past_.changes.at(basis + 1); told != effect.changes)
+      reject("watch", "the events of a revision differ from its write" + line_of(call) + "\n  " +
+                          text_of(told));
+  }
+
+  bool is_refusal_right(const Call& call) const {
+    const Request& request = call.request;
+    const Refusal refusal = call.answer.refusal;
+    if (request.rpc == Rpc::kCompact)
+      return refusal == Refusal::kCompacted
+                 ? request.revision <= past_.compacted_at_most(call.ended)
+                 : request.revision > past_.at_least(call.begun);
+    if (request.rpc != Rpc::kStep) return says_gone(call);
+    return past_.at_some_revision(call.begun, call.ended, [&](int64_t basis) {
+      const Effect effect = effect_of(request.step, past_.states, basis);
+      if (refusal == Refusal::kKeyNotFound) return effect.lacks_key;
+      if (refusal == Refusal::kLeaseNotFound)
+        return std::ranges::any_of(effect.leases, [&](int64_t lease) {
+          return past_.leases.at(lease).may_have_ended(call.ended);
+        });
+      return std::ranges::any_of(effect.revisions, [&](int64_t revision) {
+        return refusal == Refusal::kCompacted ? revision < past_.compacted_at_most(call.ended)
+                                              : revision > basis;
+      });
+    });
+  }
+
+  // --- watches ---
+
+  void check_watch(const Watch& watch) {
+    int64_t next = watch.start;
+    for (const Notice& notice : watch.notices) {
+      if (const std::string flaw = flaw_of(watch, notice, next); !flaw.empty())
+        return reject("watch",
+                      fmt::format("a watch {}\n  {} at {} ms", flaw, readable_body_of(watch),
+                                  notice.at.clock.nanos() / 1'000'000));
+      next = Watch::next_after(notice, next);
+      has_checked_event_ |= !notice.events.empty();
+    }
+  }
+
+  // Empty: the notice is right for a watch that owes the revisions from `next` on.
+  std::string flaw_of(const Watch& watch, const Notice& notice, int64_t next) const {
+    if ((notice.what == Notice::What::kCreated) != (&notice == watch.notices.data()))
+      return "is not created first and once";
+    if (notice.what == Notice::What::kCreated) return {};
+    if (notice.what == Notice::What::kCompacted &&
+        (notice.revision <= next || notice.revision > past_.compacted_at_most(notice.at)))
+      return fmt::format("at revision {} ends for a compaction at {}", next, notice.revision);
+    auto event = notice.events.begin();
+    for (const int64_t end = Watch::next_after(notice, next); next < end; ++next) {
+      std::vector<Pair> told;
+      for (; event != notice.events.end() && event->pair.modified == next; ++event) {
+        told.push_back(event->pair);
+        if (!is_previous_right(watch, *event)) return "has a wrong prev_kv for " + text_of(told);
+      }
+      if (event != notice.events.end() && event->pair.modified < next) break;
+      std::vector<Pair> owed = past_.changes.contains(next) ? past_.changes.at(next) : told;
+      std::erase_if(owed, [&](const Pair& pair) { return !watch.shows(pair); });
+      if (told.empty() && (!owed.empty() || (watch.shows_everything() && next > 1)))
+        return fmt::format("leaves out revision {}", next);
+      if (told != owed) return "shows " + text_of(told) + " for " + text_of(owed);
+    }
+    if (event == notice.events.end()) return {};
+    return fmt::format("shows revision {} again or out of order", event->pair.modified);
+  }
+
+  bool is_previous_right(const Watch& watch, const Event& event) const {
+    if (!watch.wants_previous || event.pair.version == 1) return !event.previous;
+    // As in etcd, a watch that begins at the compact revision lacks the pairs before it.
+    if (!event.previous && event.pair.modified == watch.start)
+      return watch.start <= past_.compacted_at_most(watch.notices[0].at);
+    const auto state = past_.states.find(event.pair.modified - 1);
+    if (state == past_.states.end()) return event.previous.has_value();
+    const auto found = state->second.find(event.pair.key);
+    return found != state->second.end() && found->second == event.previous;
+  }
+
+  // --- leases and locks ---
+
+  void check_lease(const Call& call) {
+    const auto lease = past_.leases.find(call.request.lease);
+    if (lease == past_.leases.end()) return;
+    const LeaseLife& life = lease->second;
+    if (says_gone(call) && !life.may_have_ended(call.ended))
+      reject("lease",
+             fmt::format("a lease ends {} ms early{}",
+                         (life.promised - call.ended.clock).nanos() / 1'000'000, line_of(call)));
+    if (call.answer.seconds > 0 && life.gone < call.begun)
+      reject("lease", "a lease lives again" + line_of(call));
+  }
+
+  void check_leased_keys() {
+    for (const auto& [revision, state] : past_.states) {
+      for (const auto& [key, pair] : state) {
+        const auto lease = past_.leases.find(pair.lease);
+        if (lease != past_.leases.end() && revision >= past_.at_most(lease->second.gone))
+          return reject("lease", fmt::format("a key outlives its lease at revision {}\n  {}",
+                                             revision, text_of(std::vector{pair})));
+      }
+    }
+  }
+
+  std::vector<Pair> first_contender(const std::string& name, int64_t revision) const {
+    return effect_of(oldest_contender(name), past_.states, revision).reply.pairs;
+  }
+
+  // The oldest key stays the oldest until it is deleted. So two such claims cannot hold at one revision.
+  void check_claim(const Claim& claim) {
+    const std::string key = contender(claim.name, claim.lease);
+    const bool is_right = past_.at_some_revision(claim.begun, claim.ended, [&](int64_t revision) {
+      const std::vector<Pair> first = first_contender(claim.name, revision);
+      return !first.empty() && first[0].key == key;
+    });
+    if (!is_right)
+      reject("lock", fmt::format("{} is granted, but is the oldest key at no revision of {}..{}",
+                                 key, past_.at_least(claim.begun), past_.at_most(claim.ended)));
+  }
+
+  const Chronicle past_;
+  Judgement judgement_;
+  bool has_checked_write_ = false, has_checked_event_ = false;
+};
+
+}  // namespace
+
+Judgement judge(const Transcript& transcript) {
+  return Judge(transcript).run();
+}
+
+}  // namespace kahuna::sim::etcd

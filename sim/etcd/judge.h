@@ -1,0 +1,12 @@
+// Judges the transcript of a keyspace. docs/simulation.md lists the rules.
+#pragma once
+
+#include "sim/checker.h"
+#include "sim/etcd/transcript.h"
+
+namespace kahuna::sim::etcd {
+
+// kUndecided, of the kind "vacuous": no write could be compared with the model, or no watch has shown an event.
+Judgement judge(const Transcript& transcript);
+
+}  // namespace kahuna::sim::etcd

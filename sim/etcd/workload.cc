@@ -1,0 +1,179 @@
+#include "sim/etcd/workload.h"
+
+#include <algorithm>
+#include <utility>
+
+#include "sim/etcd/draws.h"
+#include "sim/etcd/judge.h"
+#include "sim/etcd/recipes.h"
+#include "sim/workload.h"
+
+namespace kahuna::sim::etcd {
+namespace {
+
+// The last word of a run: every node that answers must be sound, and all keys with leases must have gone.
+class Examination {
+ public:
+  Examination(Issuer& issuer, Issuer::Done done)
+      : issuer_(issuer),
+        done_(std::move(done)),
+        number_(issuer.begin(operation_of({}, kNoArrival, issuer.state().history))) {
+    for (size_t node = 0; node < issuer.endpoints().size(); ++node) {
+      Caller& caller = callers_.emplace_back(issuer, Duration::seconds(12), RandomStream());
+      caller.stay_with(node);
+      examine(caller, [this, &caller](Health health) { on_examined(caller, health); });
+    }
+  }
+
+ private:
+  void on_examined(Caller& caller, Health health) {
+    if (health == Health::kSound) sound_ = &caller;
+    is_stuck_ |= health == Health::kStuck;
+    if (++examined_ < callers_.size()) return;
+    if (is_stuck_) return issuer_.fail(number_, {ErrorCode::kTimeout, "a node is stuck"}, done_);
+    if (!sound_) return issuer_.fail(number_, {ErrorCode::kUnavailable, "no node answers"}, done_);
+    sound_->call({.step = {.keys = all_keys()}}, kNoArrival, [this](const Call& list) {
+      if (list.is_ok() && std::ranges::none_of(list.answer.step.pairs, &Pair::lease))
+        return issuer_.end(number_, Reply{.done = true}, done_);
+      sound_->after(Duration::seconds(2), [this] {
+        issuer_.fail(number_, {ErrorCode::kInUse, "a lease has not expired"}, done_);
+      });
+    });
+  }
+
+  Issuer& issuer_;
+  Issuer::Done done_;
+  const OperationNumber number_;
+  std::deque<Caller> callers_;
+  Caller* sound_ = nullptr;
+  size_t examined_ = 0;
+  bool is_stuck_ = false;
+};
+
+class EtcdPlayer final : public Player {
+ public:
+  explicit EtcdPlayer(Issuer& issuer) : issuer_(issuer) {}
+
+  void issue(uint64_t arrival) override {
+    RandomStream& random = issuer_.draws();
+    if (!caller_) connect(random);
+    const ValueId fresh = issuer_.fresh_value(arrival);
+    Draws draws(random, std::to_string(fresh), observer_->revision(), leases_);
+    const uint64_t percent = random.below(100);
+    if (percent < 68) return caller_->call({.step = draws.step()}, arrival);
+    if (percent < 70)
+      return caller_->call({.rpc = Rpc::kCompact, .revision = draws.revision()}, arrival);
+    if (percent < 73) return begin_watch(draws.watch(), arrival);
+    if (percent < 80) return begin_competing(arrival);
+    if (percent < 84 || leases_.empty())
+      return grant({.rpc = Rpc::kGrant,
+                    .lease = random.chance(1, 2) ? fresh : 0,
+                    .seconds = int64_t(random.between(1, 4))},
+                   arrival);
+    const Rpc rpc = percent < 94 ? Rpc::kKeepAlive : percent < 98 ? Rpc::kTimeToLive : Rpc::kRevoke;
+    caller_->call({.rpc = rpc, .lease = draws.lease()}, arrival, [this](const Call& call) {
+      if (call.request.rpc == Rpc::kKeepAlive && call.is_ok() && call.answer.seconds == 0)
+        std::erase(leases_, call.request.lease);
+    });
+  }
+
+  void read(std::string_view, Issuer::Done done) override {
+    examination_.emplace(issuer_, std::move(done));
+  }
+
+  void let_go() override {
+    caller_.reset();
+    competitors_ = 0;
+  }
+  void stop() override {
+    if (caller_) caller_->stop();
+    if (observer_) observer_->stop();
+  }
+
+ private:
+  static constexpr size_t kLeasesMax = 2, kCompetitorsMax = 2;
+
+  void connect(RandomStream& random) {
+    const Duration patience = issuer_.client_options().timeout;
+    caller_.emplace(issuer_, patience, random.split("nodes"));
+    if (observer_) return;
+    observer_.emplace(issuer_, patience, random.split("observer"));
+    follow(*observer_, {.keys = all_keys(), .start = 1, .wants_previous = random.chance(1, 2)},
+           UINT64_MAX, random.split("spans"));
+  }
+
+  // A list comes first, since a plan keeps only the arrivals that have an operation.
+  void begin_watch(Watch watch, uint64_t arrival) {
+    caller_->call({.step = {.keys = watch.keys}}, arrival);
+    follow(*caller_, std::move(watch), /*connections=*/2, issuer_.draws());
+  }
+
+  void begin_competing(uint64_t arrival) {
+    if (competitors_ == kCompetitorsMax) return;
+    ++competitors_;
+    compete(*caller_, arrival, issuer_.draws(), [this] { --competitors_; });
+  }
+
+  void grant(Request request, uint64_t arrival) {
+    caller_->call(std::move(request), arrival, [this](const Call& call) {
+      if (call.is_ok()) leases_.push_back(call.answer.lease);
+      if (leases_.size() > kLeasesMax) leases_.erase(leases_.begin());
+    });
+  }
+
+  Issuer& issuer_;
+  std::optional<Caller> caller_;
+  std::optional<Caller> observer_;  // watches all keys for the whole run
+  std::optional<Examination> examination_;
+  std::vector<int64_t> leases_;  // the last that were granted; they may have ended
+  size_t competitors_ = 0;
+};
+
+class EtcdFamily final : public Family {
+ public:
+  std::string_view name() const override { return "etcd"; }
+  // Only a run that names it has the door.
+  uint32_t draw_share(Spec&) const override { return 0; }
+  bool keeps_versions() const override { return false; }
+  std::unique_ptr<Player> play(Issuer& issuer) const override {
+    return std::make_unique<EtcdPlayer>(issuer);
+  }
+  std::string_view function_of(const Operation& operation) const override {
+    return operation.writes ? "etcd-write" : "etcd-read";
+  }
+  bool has_function(std::string_view name, Operation& operation) const override {
+    if (name != "etcd-write" && name != "etcd-read") return false;
+    operation.writes = name == "etcd-write";
+    operation.function = operation.writes ? Function::kWrite : Function::kRead;
+    return true;
+  }
+  Judgement judge(const History& history) const override {
+    if (history.transcript()) return etcd::judge(*history.transcript());
+    if (std::ranges::count(history.operations(), this, &Operation::family) == 0) return {};
+    return {Finding::kUndecided, "", "a history file lacks the requests and replies of etcd"};
+  }
+};
+
+}  // namespace
+
+const Family* family() {
+  static const EtcdFamily family;
+  return &family;
+}
+
+void prepare(Spec& spec, WorkloadState& state) {
+  constexpr uint64_t kRateMin = 10,
+                     kRateMax = 30;  // a request costs several of the client library's
+  constexpr uint64_t kValueBytes = 8000;
+  Workload& workload = state.workload;
+  if (workload.shares[std::ranges::find(families(), family()) - families().begin()] == 0) return;
+  workload.etcd = {
+      int64_t(spec.pick("etcd-history-seconds", {{0, 30}, {4, 40}, {12, 20}, {3600, 10}})),
+      spec.duration_log("etcd-progress", Duration::millis(200), Duration::seconds(5))};
+  if (!spec.pinned("rate")) workload.rate = std::clamp(workload.rate, kRateMin, kRateMax);
+  // Nodes take no larger request than two values.
+  workload.value_bytes_max = std::max(workload.value_bytes_max, kValueBytes);
+  state.history.attach(std::make_shared<Transcript>(workload.etcd->history_seconds));
+}
+
+}  // namespace kahuna::sim::etcd

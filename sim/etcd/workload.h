@@ -1,0 +1,12 @@
+// The workload `etcd`: clients of the keyspace `default`, through the nodes' doors for etcd. See README.md.
+#pragma once
+
+#include "sim/workloads/family.h"
+
+namespace kahuna::sim::etcd {
+
+const Family* family();
+// Draws the door's settings and gives the history a transcript. Does nothing in runs without this family.
+void prepare(Spec& spec, WorkloadState& state);
+
+}  // namespace kahuna::sim::etcd
