@@ -140,7 +140,13 @@ class Patroni(Case):
 @only_kahuna
 class Kubernetes(unittest.TestCase):
     def test_41_storage_tests(self):
-        program = compiled("go", "k8s.io/apiserver/pkg/storage/etcd3")
+        self.check("etcd3")
+
+    def test_41_watch_cache_tests(self):
+        self.check("cacher")
+
+    def check(self, package):
+        program = compiled("go", f"k8s.io/apiserver/pkg/storage/{package}")
         # By the milliseconds between notices of progress that a test wants.
         clusters = {"/0": self.enterContext(Kahuna()), "/1000": self.enterContext(Kahuna("--etcd-progress-ms", "1000"))}
         made = []
@@ -155,7 +161,7 @@ class Kubernetes(unittest.TestCase):
         server = self.enterContext(http.server.HTTPServer(("127.0.0.1", 0), Keyspaces))
         threading.Thread(target=server.serve_forever).start()
         self.addCleanup(server.shutdown)
-        log = OUTPUT / "kubernetes.log"
+        log = OUTPUT / f"kubernetes-{package}.log"
         with log.open("w") as file:
             done = subprocess.run([program, "-test.v", "-test.timeout=20m", "-test.run=" + os.getenv("KUBERNETES_TESTS", "")],
                                   env={"KEYSPACES": f"http://127.0.0.1:{server.server_port}"}, stdout=file, stderr=file)

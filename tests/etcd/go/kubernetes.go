@@ -2,5 +2,8 @@
 
 package client
 
-// This import makes `go mod tidy` keep the modules that Kubernetes' tests need.
-import _ "k8s.io/apiserver/pkg/storage/etcd3"
+// These imports make `go mod tidy` keep the modules that Kubernetes' tests need.
+import (
+	_ "k8s.io/apiserver/pkg/storage/cacher"
+	_ "k8s.io/apiserver/pkg/storage/etcd3"
+)

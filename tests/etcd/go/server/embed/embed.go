@@ -21,6 +21,7 @@ type Config struct {
 	ListenPeerUrls, AdvertisePeerUrls     []url.URL
 	ListenClientUrls, AdvertiseClientUrls []url.URL
 	UnsafeNoFsync                         bool
+	QuotaBackendBytes                     int64
 	ZapLoggerBuilder                      any
 	ClientTLSInfo                         plain
 }
