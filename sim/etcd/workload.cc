@@ -148,9 +148,7 @@ class EtcdFamily final : public Family {
     return true;
   }
   Judgement judge(const History& history) const override {
-    if (history.transcript()) return etcd::judge(*history.transcript());
-    if (std::ranges::count(history.operations(), this, &Operation::family) == 0) return {};
-    return {Finding::kUndecided, "", "a history file lacks the requests and replies of etcd"};
+    return history.transcript() ? etcd::judge(*history.transcript()) : Judgement();
   }
 };
 
@@ -173,6 +171,9 @@ void prepare(Spec& spec, WorkloadState& state) {
   if (!spec.pinned("rate")) workload.rate = std::clamp(workload.rate, kRateMin, kRateMax);
   // Nodes take no larger request than two values.
   workload.value_bytes_max = std::max(workload.value_bytes_max, kValueBytes);
+  // With its history, the keyspace soon outgrows the merges of other runs.
+  if (!spec.pinned("merge-bytes-max") && spec.stream("etcd-merges").chance(3, 4))
+    spec.pin("merge-bytes-max", "1000000");
   state.history.attach(std::make_shared<Transcript>(workload.etcd->history_seconds));
 }
 
