@@ -192,6 +192,7 @@ TEST_F(EtcdJudge, RejectsACompactionThatIsEarlyOrIgnored) {
   transcript.history_seconds = 4;
   clock = Duration::seconds(5);
   Call& read = call(get("a", 1), {Outcome::kRefused, Refusal::kCompacted});
+  call(get("b"), ok(2));  // bounds the revision of the refusal
   watch({"a"}, 1).notices.push_back({Notice::What::kCompacted, 2, {}, now()});
   passes();
   transcript.history_seconds = 6;
