@@ -341,6 +341,8 @@ void SnapshotStreams::on_reply(const SnapshotReply& reply) {
       stream.wanted.applied = std::max(stream.wanted.applied, reply.position.index);
       hooks_.was_committed(reply.group, reply.position);
       put_off(stream);
+      // The receiver may need another stream first, which must get its share of the bandwidth.
+      std::rotate(found, found + 1, streams_.end());
       break;
     case SnapshotAnswer::kHave:
       if (Index goal = saved_index(reply.group); goal > stream.position.index) {
