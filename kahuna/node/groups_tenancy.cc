@@ -55,7 +55,8 @@ Result<> Groups::add(const partition::Descriptor& descriptor, bool alone, Durati
   // Only founders have the state in which a founded group begins.
   const bool comes = !marked && (founder == founders_.end() || descriptor.generation != 1);
   const bool gone = !marked && nothing && before > raft::kFoundingBase.index;
-  if (alone && (state_lost || gone || (comes && id == kMetaPartition && !install)))
+  // A newcomer may be the last member before its first state has come. The removed members still serve, and send it.
+  if (alone && (state_lost || gone))
     return fail(lost_for_good(id, std::max(recovered.applied, before)));
   if (gone && !MUTANT(lost_state_counts_as_held)) return fail(promises_lost(id, before));
   recovered.stateless |= install || (comes && !(is_known && MUTANT(comes_with_the_founding_state)));
