@@ -2,7 +2,7 @@
 file(GLOB sources CONFIGURE_DEPENDS *_bench.cc)
 foreach(source ${sources})
   get_filename_component(name ${source} NAME_WE)
-  kahuna_bench(${name} SOURCES ${source} DEPENDS kahuna_sim kahuna_node kahuna_client kahuna_net kahuna_engine
+  kahuna_bench(${name} SOURCES ${source} DEPENDS ${KAHUNA_ALLOCATOR} kahuna_sim kahuna_node kahuna_client kahuna_net kahuna_engine
     kahuna_journal kahuna_partition kahuna_raft kahuna_codec kahuna_schemas kahuna_runtime)
 endforeach()
 add_subdirectory(compare)

@@ -63,13 +63,13 @@ bool is_exempt(void* const* frames, int count) {
   return false;
 }
 
-// Whether that code of librocksdb itself made the call; asked often, from few places.
+// Whether code of librocksdb or of the allocator made the call; asked often, from few places.
 bool is_known_exempt(void* caller) {
   constexpr size_t kSlots = 64;
   static thread_local void* known[kSlots] = {};
   void*& slot = known[reinterpret_cast<uintptr_t>(caller) / 4 % kSlots];
   if (slot == caller) return true;
-  if (!lies_in(caller, "librocksdb")) return false;
+  if (!lies_in(caller, "librocksdb") && !lies_in(caller, "libmimalloc")) return false;
   slot = caller;
   return true;
 }

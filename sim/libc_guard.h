@@ -5,8 +5,8 @@
 // for shared libraries too). Outside of a guard they go straight through to libc, one branch later:
 // a server in the same binary is not affected. Calls made by librocksdb are let through: its own
 // bookkeeping clocks cannot reach our events, since a simulated engine runs on its own Env. libnghttp2
-// and libssl are told the world's time. What no symbol reaches is not caught: rdtsc, rdrand, system calls made by
-// hand, calls inside libc.
+// and libssl are told the world's time. The allocator's calls are let through, since no result depends on an
+// address. The guard does not see rdtsc, rdrand, system calls made by hand, or calls inside libc.
 //
 // Not in sanitizer builds, which have interceptors of their own.
 #pragma once

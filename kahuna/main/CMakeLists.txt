@@ -3,6 +3,7 @@ file(GLOB sources CONFIGURE_DEPENDS *.cc)
 if(sources)
   add_executable(kahuna ${sources})
   target_include_directories(kahuna PRIVATE ${PROJECT_SOURCE_DIR})
+  target_link_libraries(kahuna PRIVATE ${KAHUNA_ALLOCATOR})
   target_link_libraries(kahuna PRIVATE kahuna_cli kahuna_console kahuna_sim kahuna_gateway kahuna_node kahuna_client kahuna_net kahuna_engine
     kahuna_journal kahuna_partition kahuna_raft kahuna_access kahuna_schemas kahuna_codec kahuna_runtime fmt::fmt Threads::Threads)
   target_link_libraries(kahuna PRIVATE PkgConfig::systemd)

@@ -21,6 +21,12 @@ std::string hash_prefix(uint64_t hash) {
   return prefix;
 }
 
+void append_escaped(std::string& position, std::string_view key) {
+  for (size_t zero; (zero = key.find('\0')) != key.npos; key.remove_prefix(zero + 1))
+    position.append(key.substr(0, zero + 1)).push_back('\xff');
+  position.append(key);
+}
+
 uint64_t hash_of_space(std::string_view space) {
   return hash64(as_bytes(space));
 }
@@ -37,10 +43,7 @@ std::string position_of(std::string_view key) {
                              ? std::string{kTenant, kMetaMode}
                              : hash_prefix(hash_of_space(space_of(key)));
   position.reserve(position.size() + key.size() + 2);
-  for (char c : key) {
-    position.push_back(c);
-    if (c == '\x00') position.push_back('\xff');
-  }
+  append_escaped(position, key);
   position.push_back('\x00');
   position.push_back('\x01');
   return position;
@@ -52,6 +55,7 @@ std::string key_of(std::string_view position) {
   if (position.size() < prefix + 2 || position[1] > kHashMode) return {};
   std::string_view body = position.substr(prefix, position.size() - prefix - 2);
   if (!position.ends_with(std::string_view("\x00\x01", 2))) return {};
+  if (!body.contains('\0')) return std::string(body);
   std::string key;
   key.reserve(body.size());
   for (size_t i = 0; i < body.size(); ++i) {
@@ -70,10 +74,7 @@ PositionRange positions_of_space(std::string_view space) {
 
 std::string position_in(std::string_view space, std::string_view key) {
   std::string position = hash_prefix(hash_of_space(space));
-  for (char c : key) {
-    position.push_back(c);
-    if (c == '\x00') position.push_back('\xff');
-  }
+  append_escaped(position, key);
   return position;
 }
 
