@@ -225,8 +225,11 @@ void Service::ask(Request& request, Origin origin) {
   if (request.kind() == kListRequest || request.kind() == kWatchRequest)
     return list(request, std::move(origin));
   if (request.kind() == kScriptRequest) return run_script(request, std::move(origin));
-  if (request.kind() == kDoorRequest && request.forwarded && !command.key.empty())
-    return origin.answer({.answer = Answer::kDone, .value = gate_->notices[command.key]});
+  if (request.kind() == kDoorRequest && request.forwarded && !command.key.empty()) {
+    const auto notice = gate_->notices.find(command.key);
+    return origin.answer(
+        {.answer = Answer::kDone, .value = notice == gate_->notices.end() ? "" : notice->second});
+  }
   if (request.kind() == kDoorRequest && request.forwarded && answer_door_)
     return answer_door_(std::move(request), [origin = std::move(origin)](Response&& response) {
       origin.answer(std::move(response));
