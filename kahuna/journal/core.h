@@ -26,9 +26,8 @@
 
 namespace kahuna::journal {
 
-// Freed segments kept for reuse; more are removed. A flush of the engine frees about six at once, and
-// a new segment is written twice: first with zeros.
-inline constexpr size_t kFreeKept = 8;
+// Freed segments kept for reuse; more are removed.
+inline constexpr size_t kFreeKept = 4;
 
 class SegmentImage;
 struct Recovery;
