@@ -3,7 +3,6 @@
 
 #include <array>
 #include <bit>
-#include <cstring>
 #include <type_traits>
 
 #include "kahuna/keyspace/messages.h"
@@ -79,7 +78,7 @@ T stored_as(std::string_view bytes, Records& records) {
   if (bytes.size() < sizeof value)
     records.report_damage();
   else
-    std::memcpy(&value, bytes.data(), sizeof value);
+    bytes.copy(reinterpret_cast<char*>(&value), sizeof value);
   return value;
 }
 

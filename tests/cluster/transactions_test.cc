@@ -321,6 +321,8 @@ TEST_F(Transactions, OthersWaitForWhatIsLocked) {
     put(s, "locked", "old");
     EXPECT_EQ(text_of(first.get(s, "locked")), "old");
     EXPECT_TRUE(first.lock(s, "locked").has_value());
+    // Within one millisecond, a draw decides which transaction is older.
+    s.sleep_until(loop_->host().clock->now() + 5_ms);
   });
   run({[&](Suspend s) {
          Transaction second(*client_, {.locks = true, .timeout = 60_s});
