@@ -387,6 +387,8 @@ void Service::issue_timestamp(Request& request, Origin origin) {
   hooks_.issue_timestamp(heard_.version, [this, token](Result<Timestamp> issued) {
     if (!pending_.find(token)) return;
     if (!issued) return finish(token, {.error = std::move(issued.error())});
+    // Otherwise the writes after a `hold` of that time would get earlier versions for a while.
+    hear(Heard{.version = *issued});
     finish(token, {.answer = Answer::kDone, .version = *issued});
   });
 }

@@ -126,6 +126,7 @@ def restores(old):
     first = back_up_under_writes(old)
     old("put", "k0/0", "midway")
     middle = old("hold", "middle").decode().strip()
+    old("get", "k0/0", "--as-of", middle)  # later writes of this partition get later versions
     time.sleep(0.01)  # a time in the millisecond of a backup names that backup
     old("put", "k0/0", "last")
     old("delete", "k1/1")

@@ -76,7 +76,9 @@ class ServiceTest : public testing::Test, protected Partitions, protected Servic
   }
   bool is_time_fresh() const override { return true; }
   void freshen_time(Callback<void()>) override {}
-  void issue_timestamp(Timestamp, Callback<void(Result<Timestamp>)>) override {}
+  void issue_timestamp(Timestamp, Callback<void(Result<Timestamp>)> done) override {
+    done(kIssued);
+  }
   void ask_timestamp(Callback<void(Timestamp)> done, Time) override {
     asks_time_ = std::move(done);
   }
@@ -92,6 +94,7 @@ class ServiceTest : public testing::Test, protected Partitions, protected Servic
   void list(Request&&, Callback<void(Response&&)>) override {}
   void run_script(Request&&, Callback<void(Response&&)>) override {}
 
+  static constexpr Timestamp kIssued{kTimelineBegins.value() + 500};
   partition::Map map_{partition::founding_descriptors(1)};
   ManualHost turns_;
   Options options_;
@@ -139,6 +142,12 @@ TEST_F(ServiceTest, AClientsVersionCountsOnceTheClusterHasConfirmedIt) {
   EXPECT_EQ(error_, ErrorCode::kOk);
   ASSERT_EQ(proposed_.size(), 1u);
   EXPECT_EQ(proposed_[0].heard, later);
+}
+
+TEST_F(ServiceTest, AWriteComesAfterATimeThatThisNodeHasIssued) {
+  ask(kTimestampRequest, 0, 0);
+  set(0, 0);
+  EXPECT_EQ(proposed_.at(0).heard, kIssued);
 }
 
 TEST_F(ServiceTest, ARequestWaitsAMomentForTheFirstLeaderOfAChild) {
