@@ -501,7 +501,8 @@ Result<Reply> StateMachine::apply(const raft::Entry& entry) {
   state.unsaved_bytes += entry.payload.size();
   // Values that are not parts of the entry.
   for (const Changed& change : state.changed)
-    if (!(change.holder.data() == entry.payload.data())) state.unsaved_bytes += change.value.size();
+    if (change.holder.view().data() != entry.payload.view().data())
+      state.unsaved_bytes += change.value.size();
   return reply;
 }
 
