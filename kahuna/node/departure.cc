@@ -18,16 +18,20 @@ void Departure::ask() {
 
 void Departure::heard(PartitionId as_founded) {
   if (const uint64_t place = as_founded.value(); place < founded_.size())
-    heard(founded_[place].start, founded_[place].end);
+    heard({founded_[place].start, founded_[place].end, 1});
 }
 
-void Departure::heard(std::string start, std::string end) {
+void Departure::heard(Word word) {
   if (!begun_ || ended_) return;
-  later_.emplace(std::move(start), std::move(end));
+  later_.insert(std::move(word));
   bool is_all = false;
-  for (; !later_.empty() && later_.begin()->first <= covered_; later_.erase(later_.begin())) {
-    is_all |= later_.begin()->second.empty();
-    covered_ = std::max(covered_, later_.begin()->second);
+  for (; !later_.empty() && later_.begin()->start <= covered_; later_.erase(later_.begin())) {
+    const Word& next = *later_.begin();
+    if (next.generation != 0 && next.generation < generation_) continue;
+    is_all |= next.end.empty();
+    if (next.end <= covered_) continue;
+    covered_ = next.end;
+    generation_ = next.next_generation;
   }
   if (!is_all && !MUTANT(departs_at_the_first_word)) return;
   ended_ = true;

@@ -9,6 +9,9 @@
 //   has left meanwhile, that costs what its crash would, until the leader hears of the removal.)
 //   That it still leads is confirmed after it was asked, once a term: one that others have replaced
 //   knows an earlier configuration, to which the node may have been added since.
+//
+//   A range may be merged into its left neighbour, which has the node, and be split off again. So
+//   each leader names the generation of its right neighbour, and an older word does not count there.
 #pragma once
 
 #include <memory>
@@ -38,7 +41,12 @@ class Departure {
   void begin(size_t founded);
   bool begun() const { return begun_; }
   void heard(PartitionId as_founded);
-  void heard(std::string start, std::string end);  // positions; an empty end has no bound
+  struct Word {
+    std::string start, end;  // positions; an empty end has no bound
+    uint64_t generation = 0, next_generation = 0;  // 0: not told
+    friend auto operator<=>(const Word&, const Word&) = default;
+  };
+  void heard(Word word);
 
  private:
   void ask();
@@ -48,7 +56,8 @@ class Departure {
   bool begun_ = false, ended_ = false;
   std::vector<partition::Descriptor> founded_;
   std::string covered_;  // all positions before it can do without this node
-  std::set<std::pair<std::string, std::string>> later_;  // ... as can these
+  uint64_t generation_ = 0;  // the least that counts at covered_
+  std::set<Word> later_;
   TimerId timer_ = 0;
 };
 

@@ -84,6 +84,9 @@ bool Groups::move_members(Group& group) {
 
 bool Groups::does_without(const Group& group, NodeId node) const {
   const raft::Replica& replica = group.replica;
+  // This node's map must know the group's children (departure.h).
+  const auto& recorded = placement_of(group.id).recorded;
+  if (group.state.descriptor().generation > (recorded ? recorded->generation : 1)) return false;
   // A split before the change must be applied: its child still has the node.
   return replica.can_serve() && replica.settled() && !replica.configuration().contains({node, 1}) &&
          group.applied >= replica.status().configuration_index;

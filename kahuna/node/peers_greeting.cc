@@ -145,7 +145,8 @@ bool Peers::on_batch(NodeId from, const wire::PeerBatch& batch, ByteView bytes) 
       if (batch.gone())
         for (uint64_t id : *batch.gone()) departure_.heard(PartitionId(id));
       for (const wire::Span* span : all(batch.gone_spans()))
-        departure_.heard(text_of(span->start()), text_of(span->end()));
+        departure_.heard({text_of(span->start()), text_of(span->end()), span->generation(),
+                          span->next_generation()});
       shards_.receive(from, batch, bytes);
     }
   }

@@ -82,6 +82,15 @@ void Peers::on_leaving(NodeId node) {
   shards_.find_without(node, [this, node](const auto& gone) { tell_gone(node, gone); });
 }
 
+// None: the map does not know the right neighbour yet.
+static std::optional<uint64_t> generation_behind(const partition::Map& map,
+                                                 const partition::Descriptor& partition) {
+  if (partition.generation == 1 || partition.end.empty()) return 0;
+  const partition::Descriptor* next = map.learned(map.owner_of(partition.end).id);
+  if (!next || !next->contains(partition.end)) return std::nullopt;
+  return next->generation;
+}
+
 // Once a turn, for there may be thousands.
 void Peers::tell_gone(NodeId node, const partition::Descriptor& partition) {
   auto [at, first] = gone_.try_emplace(node);
@@ -91,7 +100,9 @@ void Peers::tell_gone(NodeId node, const partition::Descriptor& partition) {
     const auto found = gone_.extract(node);
     Dialer* dialer = dialer_of(node);
     if (found.empty() || !dialer || !dialer->up()) return;
-    dialer->outbox.set_gone(found.mapped());
+    for (const partition::Descriptor& gone : found.mapped())
+      if (const auto next = generation_behind(*service_.map(), gone))
+        dialer->outbox.add_gone(gone, *next);
     flush(*dialer);
   });
 }

@@ -146,8 +146,8 @@ void PeerBatchBuilder::set_leaving() {
   leaving_ = true;
 }
 
-void PeerBatchBuilder::set_gone(const std::vector<partition::Descriptor>& partitions) {
-  gone_.insert(gone_.end(), partitions.begin(), partitions.end());
+void PeerBatchBuilder::add_gone(const partition::Descriptor& partition, uint64_t next_generation) {
+  gone_.emplace_back(partition, next_generation);
 }
 
 void PeerBatchBuilder::set_moved(std::vector<RosterMember> members) {
@@ -177,13 +177,13 @@ ByteView PeerBatchBuilder::finish(NodeId from, NodeId to, Heard heard) {
   if (!roster_.empty()) roster = present_bytes_in(b, roster_);
   std::vector<uint64_t> as_founded;
   std::vector<flatbuffers::Offset<wire::Span>> spans;
-  for (const partition::Descriptor& each : gone_) {
+  for (const auto& [each, next_generation] : gone_) {
     if (each.generation == 1) {
       as_founded.push_back(each.id.value());
       continue;
     }
     const auto start = bytes_in(b, each.start), end = bytes_in(b, each.end);
-    spans.push_back(wire::CreateSpan(b, start, end));
+    spans.push_back(wire::CreateSpan(b, start, end, each.generation, next_generation));
   }
   if (!as_founded.empty()) gone = b.CreateVector(as_founded);
   flatbuffers::Offset<flatbuffers::Vector<flatbuffers::Offset<wire::Span>>> gone_spans;

@@ -63,7 +63,7 @@ class PeerBatchBuilder {
   void set_roster(std::string encoded);
   void set_roster_revision(Revision revision);
   void set_leaving();
-  void set_gone(const std::vector<partition::Descriptor>& partitions);
+  void add_gone(const partition::Descriptor& partition, uint64_t next_generation);
   void set_moved(std::vector<RosterMember> members);
   bool empty() const;
   size_t bytes() const { return builder_.GetSize(); }
@@ -82,7 +82,7 @@ class PeerBatchBuilder {
   std::string roster_;
   Revision roster_revision_;
   bool leaving_ = false;
-  std::vector<partition::Descriptor> gone_;
+  std::vector<std::pair<partition::Descriptor, uint64_t>> gone_;
   std::vector<RosterMember> moved_;
 };
 
