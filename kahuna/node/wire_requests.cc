@@ -66,6 +66,8 @@ void read_request(const wire::Request& r, Request& request) {
   request.at = r.at() != 0 ? Timestamp(r.at()) : kLatest;
   request.age = Timestamp(r.age());
   request.again = r.again();
+  // The node may have marked the door's previous request.
+  request.own = request.regroups = request.was_held = false;
   request.caller.reset();
 }
 

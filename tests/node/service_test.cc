@@ -144,6 +144,35 @@ TEST_F(ServiceTest, AClientsVersionCountsOnceTheClusterHasConfirmedIt) {
   EXPECT_EQ(proposed_[0].heard, later);
 }
 
+// A door reads all its requests into one object.
+TEST_F(ServiceTest, EveryRequestOfADoorWaitsForTheLeaderOfANewPartition) {
+  partition::Descriptor reshaped = *map_.find(service_.partition_of("k"));
+  ++reshaped.generation;
+  ASSERT_TRUE(map_.learn(reshaped));
+  service_.on_map();
+  leader_ = {};
+  Request reused;
+  flatbuffers::FlatBufferBuilder builder;
+  for (uint64_t id = 1; id <= 3; ++id) {
+    const ByteView sent = encode(request(CommandKind::kSet), id, {}, builder);
+    read_request(*flatbuffers::GetRoot<wire::Request>(sent.data()), reused);
+    service_.ask(std::move(reused), make_counted<Client>(*this), id);
+    EXPECT_EQ(error_, ErrorCode::kOk) << id;
+  }
+  EXPECT_EQ(service_.in_flight(), 3u);
+}
+
+// A change of users marks the door's object as a request of the node.
+TEST_F(ServiceTest, AClientDoesNotInheritTheRightsOfTheNode) {
+  Request reused{.own = true};
+  flatbuffers::FlatBufferBuilder builder;
+  const ByteView sent = encode(request(kUsersRecordRequest), 1, {}, builder);
+  read_request(*flatbuffers::GetRoot<wire::Request>(sent.data()), reused);
+  service_.ask(std::move(reused), make_counted<Client>(*this), 1);
+  EXPECT_NE(error_, ErrorCode::kOk);
+  EXPECT_EQ(service_.in_flight(), 0u);
+}
+
 TEST_F(ServiceTest, AWriteComesAfterATimeThatThisNodeHasIssued) {
   ask(kTimestampRequest, 0, 0);
   set(0, 0);
