@@ -55,7 +55,9 @@ class Payload {
 
   size_t size() const { return block_ ? block_->size : 0; }
   bool empty() const { return size() == 0; }
-  const std::byte* data() const { return reinterpret_cast<const std::byte*>(block_ + 1); }
+  const std::byte* data() const {
+    return block_ ? reinterpret_cast<const std::byte*>(block_ + 1) : nullptr;
+  }
   ByteView view() const { return block_ ? ByteView(data(), size()) : ByteView(); }
   std::string_view text() const { return as_text(view()); }
 
