@@ -283,6 +283,7 @@ class Groups final : private SnapshotStreams::Hooks {
   void arm_expiry(Group& group);
   void expire(Group& group);
   void work_soon();
+  void postpone_work();
   void work();
 
   // Reads that wait for a keyspace's revision (groups_await.cc). False: it is an ordinary read.

@@ -9,6 +9,7 @@ namespace {
 
 constexpr Duration kPace = Duration::millis(2);          // of steps in the background
 constexpr Duration kExpiryRetry = Duration::millis(50);  // after a refusal
+constexpr Duration kBirthPause = Duration::millis(25);
 constexpr size_t kRecordsPerStep = 2'000, kGroupsPerStep = 64;
 
 }  // namespace
@@ -55,6 +56,12 @@ void Groups::expire(Group& group) {
 void Groups::work_soon() {
   if (!work_timer_)
     work_timer_ = host_.clock->call_at(host_.clock->now() + kPace, guarded([this] { work(); }));
+}
+
+// The walks that follow a split would take the processor from the child's election.
+void Groups::postpone_work() {
+  if (work_timer_) return;
+  work_timer_ = host_.clock->call_at(host_.clock->now() + kBirthPause, guarded([this] { work(); }));
 }
 
 void Groups::work() {

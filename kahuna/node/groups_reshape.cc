@@ -184,6 +184,7 @@ void Groups::reshaped(Group& group, uint64_t generation_before, bool was_frozen)
   tell_described(descriptor);
   if (const partition::Reshaped* done = group.state.reshaped(); done && done->is_split) {
     group.unborn = *done;
+    postpone_work();
     tell_described(done->right);
   }
   // The half that was left is taken over with the new range.

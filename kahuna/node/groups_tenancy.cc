@@ -120,6 +120,7 @@ void Groups::bear(Birth birth) {
     return touch(group);
   }
   if (group.replica.status().last.index > birth.split.index) SOMETIMES(child_is_born_again);
+  postpone_work();
   restore(group, {birth.split.index, raft::kFoundingBase.term});
   if (stopped_) return;
   events_.born(child, birth.parent);

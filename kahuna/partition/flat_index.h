@@ -41,10 +41,14 @@ class FlatIndex {
     return longest;
   }
 
+  void reserve(size_t slots) {
+    while (8 * slots > 5 * cells_.size()) grow();
+  }
+
   // The caller knows that no equal slot is in it.
   void insert(uint64_t hash, uint32_t slot) {
     CHECK_NE(slot, kNone);
-    if (8 * (size_ + 1) > 5 * cells_.size()) grow();
+    reserve(size_ + 1);
     place({uint32_t(hash), slot});
     ++size_;
   }

@@ -25,6 +25,16 @@ void OperationTable::append(OperationRow row) {
   index_.insert(row_hash, number);
 }
 
+void OperationTable::assign(std::deque<OperationRow> rows) {
+  CHECK_LT(rows.size(), kNumbers);
+  rows_ = std::move(rows);
+  first_ = 0;
+  index_ = {};
+  index_.reserve(rows_.size());
+  uint32_t number = 0;
+  for (const OperationRow& row : rows_) index_.insert(hash(row.client, row.sequence), number++);
+}
+
 void OperationTable::evict_oldest() {
   CHECK(!rows_.empty());
   index_.erase(hash(rows_.front().client, rows_.front().sequence), first_);

@@ -29,6 +29,8 @@ class OperationTable {
   const Reply* find(uint64_t client, uint64_t sequence) const;
   // Newest; evicts nothing.
   void append(OperationRow row);
+  // Replaces all records.
+  void assign(std::deque<OperationRow> rows);
   size_t size() const { return rows_.size(); }
   const OperationRow& oldest() const { return rows_.front(); }
   // 0 = the oldest.

@@ -342,7 +342,7 @@ std::pair<LogTime, std::string_view> read_mortal_row(std::string_view row) {
 }
 
 std::optional<Watermark> read_operations_row(std::string_view row, std::string_view value,
-                                             std::vector<OperationRow>& operations) {
+                                             std::deque<OperationRow>& operations) {
   if (row.size() != kOperationsRow || value.size() <= 1) return std::nullopt;
   const bool is_second = value[0] == kOperationsFormat;
   if (!is_second && value[0] != kFormat) return std::nullopt;
@@ -426,7 +426,7 @@ std::optional<InstallRow> read_install_value(std::string_view value) {
 
 bool is_well_formed(std::string_view row, std::string_view value) {
   if (row.empty()) return false;
-  std::vector<OperationRow> operations;
+  std::deque<OperationRow> operations;
   switch (engine::RowKind(static_cast<uint8_t>(row[0]))) {
     case engine::RowKind::kRecord: return read_record_row(row, value).has_value();
     case engine::RowKind::kIntent: return is_intent_value(value);

@@ -49,6 +49,7 @@
 #pragma once
 
 #include <cstdint>
+#include <deque>
 #include <optional>
 #include <string>
 #include <string_view>
@@ -151,7 +152,7 @@ std::string_view space_in_row(std::string_view row);
 std::pair<LogTime, std::string_view> read_mortal_row(std::string_view row);
 // Appends the records of one row to `operations`; the row's stamp, or nullopt.
 std::optional<Watermark> read_operations_row(std::string_view row, std::string_view value,
-                                             std::vector<OperationRow>& operations);
+                                             std::deque<OperationRow>& operations);
 std::optional<StateRow> read_state_value(std::string_view value);
 std::optional<Descriptor> read_descriptor_value(PartitionId id, std::string_view value);
 std::optional<InstallRow> read_install_value(std::string_view value);

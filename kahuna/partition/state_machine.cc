@@ -269,7 +269,7 @@ Result<> StateMachine::State::load() {
 }
 
 Result<> StateMachine::State::load_operations() {
-  std::vector<OperationRow> records;
+  std::deque<OperationRow> records;
   bool malformed = false;
   auto [from, to] = operations_rows_of(descriptor.id);
   RETURN_IF_ERROR(engine.scan(from, to, [&](std::string_view found_row, std::string_view found) {
@@ -280,13 +280,14 @@ Result<> StateMachine::State::load_operations() {
   }));
   if (malformed) return damaged("operations", descriptor);
   Watermark before;
-  for (OperationRow& record : records) {
+  for (const OperationRow& record : records) {
     if (record.stamp > last || record.stamp <= before) {
       if (!MUTANT(stamp_ignores_last)) return damaged("operations", descriptor);
     }
     before = record.stamp;
-    if (record.stamp > floor) operations.append(record);
   }
+  while (!records.empty() && records.front().stamp <= floor) records.pop_front();
+  operations.assign(std::move(records));
   return {};
 }
 

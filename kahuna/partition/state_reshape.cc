@@ -53,6 +53,7 @@ void StateMachine::State::split(const Descriptor& child, Index index) {
 void StateMachine::State::write_child(const Descriptor& child, Index index) {
   if (operations.size() > 0 && !MUTANT(operations_left_behind)) {
     begin_operations_value(level, value);
+    value.reserve(operations.size() * sizeof(OperationRow));
     for (size_t i = 0; i < operations.size(); ++i) append_operation(operations[i], level, value);
     make_operations_row(child.id, operations[operations.size() - 1].stamp, row);
     split_rows.put(row, std::exchange(value, {}));

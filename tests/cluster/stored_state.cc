@@ -44,7 +44,7 @@ class Rows {
     return add_row(row, value);
   }
   bool add_operations(std::string_view row, std::string_view value) {
-    std::vector<partition::OperationRow> operations;
+    std::deque<partition::OperationRow> operations;
     CHECK(partition::read_operations_row(row, value, operations).has_value());
     for (const partition::OperationRow& operation : operations) {
       std::string one;
