@@ -128,31 +128,47 @@ Refusal Editor::compact(int64_t revision) {
   return Refusal::kNone;
 }
 
+// Reads one step's changes in one scan, and moves `swept` behind them. Only deletions come with their keys.
+std::vector<std::pair<Mark, std::string>> Editor::take_compacted() {
+  std::vector<std::pair<Mark, std::string>> changes;
+  if (revision_at(root_.swept) >= root_.status.compacted) return changes;
+  size_t bytes = 0;
+  const auto take = [&](std::string_view, std::string_view change) {
+    const auto mark = stored_as<Mark>(change, records_);
+    if (mark.place != root_.swept ||
+        change.size() != sizeof mark + mark.key_bytes + mark.value_bytes)
+      return records_.report_damage(), false;
+    changes.emplace_back(mark, change.substr(sizeof mark, mark.version == 0 ? mark.key_bytes : 0));
+    root_.swept = mark.next_place();
+    bytes += mark.key_bytes + mark.value_bytes;
+    return changes.size() < kSweptRecords && bytes <= kSweptBytes;
+  };
+  records_.visit(name(Shelf::kChange, number_part(root_.swept)),
+                 name(Shelf::kChange, number_part(first_place_of(root_.status.compacted))), take);
+  if (changes.empty()) records_.report_damage();
+  return changes;
+}
+
 // A change below the compact revision makes the key's change before it needless. A deletion there is needless itself.
 size_t Editor::sweep_history() {
   const auto drop = [this](Place place, size_t bytes) {
     records_.remove_once(name(Shelf::kChange, number_part(place)));
     root_.status.bytes -= int64_t(sizeof(Mark) + bytes);
   };
-  size_t swept = 0;
-  for (size_t bytes = 0; revision_at(root_.swept) < root_.status.compacted; ++swept) {
-    if (swept == kSweptRecords || bytes > kSweptBytes) {
-      records_.put(name(Shelf::kSweep), {}, after_ms(0));
-      return swept;
-    }
-    Mark mark;
-    const std::string key = pair_at(root_.swept, &mark).key;
-    root_.swept = mark.next_place();
-    bytes += key.size() + mark.value_bytes;
-    if (mark.version != 1) drop(mark.earlier[0], key.size() + mark.earlier_value_bytes);
+  const auto changes = take_compacted();
+  for (const auto& [mark, key] : changes) {
+    if (mark.version != 1) drop(mark.earlier[0], mark.key_bytes + mark.earlier_value_bytes);
     if (mark.version != 0) continue;
     drop(mark.place, key.size());
     const Mark last = newest(key);
     if (last.place == mark.place || MUTANT(keyspace_sweeps_reborn_keys))
       records_.remove(name(last.shelf(), key_part(key)));
   }
-  records_.remove(name(Shelf::kSweep));
-  return swept;
+  if (revision_at(root_.swept) < root_.status.compacted)
+    records_.put(name(Shelf::kSweep), {}, after_ms(0));
+  else
+    records_.remove(name(Shelf::kSweep));
+  return changes.size();
 }
 
 size_t Editor::sweep_everything(const std::string& from) {

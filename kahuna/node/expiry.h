@@ -21,6 +21,8 @@ class Expiry {
  public:
   static constexpr size_t kNamedMax = 500, kNamedBytesMax = 64 * 1024;  // at a time
   static constexpr size_t kKnownMax = 256;
+  static constexpr size_t kRestEntries = 200;
+  static constexpr Duration kRestMax = Duration::millis(40);
   static constexpr uint64_t kLookAgainMs = uint64_t{24} * 60 * 60 * 1000;
 
   // The partition is led here from now on, or no more.
@@ -49,7 +51,16 @@ class Expiry {
   void named(Index entry) { named_ = entry; }
   void applied(Index entry) {
     if (entry >= named_) named_ = {};
+    if (entry >= rests_to_) rests_until_ = {};
   }
+  // Before applied(): writes have waited behind the entry. After a large step, the next one lets kRestEntries pass, or
+  // kRestMax. A step removes more than twice as many records, so the steps keep up with the writes.
+  void held_up_writes(Index entry, size_t changes, Time now) {
+    if (entry != named_ || changes < kNamedMax) return;
+    rests_to_ = Index(entry.value() + kRestEntries);
+    rests_until_ = now + kRestMax;
+  }
+  Time rests_until() const { return rests_until_; }
 
  private:
   void add(partition::Mortal mortal);
@@ -62,6 +73,8 @@ class Expiry {
   bool loads_ = false;
   LogTime began_;  // to look at all of them
   Index named_;    // the entry that names some, until it is applied
+  Index rests_to_;
+  Time rests_until_;
 };
 
 }  // namespace kahuna::node

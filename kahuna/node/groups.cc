@@ -548,6 +548,8 @@ bool Groups::apply_one(Group& group, const raft::Entry& entry) {
   events_.add(group.id, entry.index, group.state);
   if (group.replica.role() == raft::Role::kLeader) {
     for (const auto& change : group.state.changed()) group.expiry.changed(entry.index, change);
+    if (!group.writes.empty() && group.writes.back().at.index > entry.index)
+      group.expiry.held_up_writes(entry.index, group.state.changed().size(), host_.clock->now());
     group.expiry.applied(entry.index);
     if (!group.state.transactions().empty()) tend_soon();
     open_ephemeral(group, entry.index);

@@ -29,6 +29,7 @@ void Groups::arm_expiry(Group& group) {
   constexpr uint64_t kFar = uint64_t{1} << 40;  // 35 years
   group.expires_at =
       host_.clock->now() + Duration::millis(static_cast<int64_t>(std::min(left, kFar)));
+  group.expires_at = std::max(group.expires_at, group.expiry.rests_until());
 }
 
 void Groups::expire(Group& group) {

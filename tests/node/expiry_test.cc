@@ -95,5 +95,25 @@ TEST_F(ExpiryTest, GetsPastLeasesThatHaveEnded) {
   EXPECT_FALSE(replica_.get("k").has_value());
 }
 
+TEST(ExpiryPace, ALargeStepLetsTheWritesOfClientsPass) {
+  const Time now = Time() + Duration::seconds(1);
+  Expiry expiry;
+  expiry.named(Index(7));
+  expiry.held_up_writes(Index(7), Expiry::kNamedMax, now);
+  expiry.applied(Index(6 + Expiry::kRestEntries));
+  EXPECT_EQ(expiry.rests_until(), now + Expiry::kRestMax);
+  expiry.applied(Index(7 + Expiry::kRestEntries));
+  EXPECT_LT(expiry.rests_until(), now);
+}
+
+TEST(ExpiryPace, SmallStepsAndEntriesOfClientsDelayNothing) {
+  const Time now = Time() + Duration::seconds(1);
+  Expiry expiry;
+  expiry.named(Index(7));
+  expiry.held_up_writes(Index(6), Expiry::kNamedMax, now);
+  expiry.held_up_writes(Index(7), 3, now);
+  EXPECT_LT(expiry.rests_until(), now);
+}
+
 }  // namespace
 }  // namespace kahuna::node
