@@ -76,7 +76,9 @@ std::string Cluster::draw_busy_key(RandomStream& dice) const {
 bool Cluster::can_spare_a_node() const {
   if (!reshapes()) return true;
   return !options_.reshapes.thin && std::ranges::all_of(lineage_.living(), [&](PartitionId id) {
-    return lineage_.life(id).members.voters.size() >= kSafeVoters;
+    const raft::Configuration& members = lineage_.life(id).members;
+    return members.voters.size() >= kSafeVoters &&
+           (members.outgoing.empty() || members.outgoing.size() >= kSafeVoters);
   });
 }
 

@@ -189,6 +189,7 @@ class TransactionsPlayer final : public Player {
     fibers_->spawn(
         "transaction", [this, number, arrival, dice, random = issuer_.draws()](Suspend s) mutable {
           const bool planned = dice == 0 && (!shape_.ephemeral || is_near_era(era_of(arrival)));
+          if (planned || dice == 1) issuer_.state().history.set_plain(number);
           if (planned) return plan(s, number, arrival, random);
           if (dice == 1) return plain(s, number, arrival, random);
           transact(s, number, arrival, random, dice < 6);
@@ -245,6 +246,7 @@ class TransactionsPlayer final : public Player {
       options.isolation = client::Isolation::kSnapshot;
     const uint64_t era = era_of(arrival);
     const bool near = is_near_era(era) && (shape_.ephemeral || random.chance(1, 2));
+    if (near) issuer_.state().history.set_plain(number);
     if (near) options.bucket = bucket_of(shape_.name, era);
     options.locks = !near && random.chance(1, 4);
     const ValueId value = issuer_.fresh_value(arrival);
