@@ -63,6 +63,11 @@ bool Groups::move_members(Group& group) {
     return false;
   group.woken_to_move.reset();
   auto step = next_step(group.replica, placement_of(group.id).wanted, now, patience);
+  // Meta does not hear a removed node, so it records a child only under another leader. Until then the parent cannot move,
+  // and an old replica of the parent may keep a learner of the child from its state.
+  if (!step && !placements_.contains(group.id))
+    if (const ReplicaId heir = heir_of(group.replica, unplaced_.wanted, now, patience))
+      step = MemberStep{.successor = heir};
   if (!step || (step->successor && group.begins_ephemeral && !group.ephemeral)) return false;
   if (step->successor && group.ephemeral) {
     if (!group.leaving)
@@ -77,6 +82,7 @@ bool Groups::move_members(Group& group) {
     touch(group);
     return true;
   }
+  if (step->voters.empty()) return false;
   if (!group.replica.change(now, std::move(step->voters), std::move(step->learners))) return false;
   touch(group);
   return true;

@@ -51,6 +51,10 @@ class Way {
     return step;
   }
 
+  ReplicaId heir() const {
+    return has(wanted_.voters, self_) ? ReplicaId() : successor(wanted_.voters);
+  }
+
  private:
   bool answers(ReplicaId replica) const {
     if (replica == self_) return true;
@@ -145,6 +149,11 @@ std::optional<MemberStep> next_step(const raft::Replica& leader, const Wanted& w
                                     Duration patience) {
   if (!leader.can_serve() || !leader.settled() || wanted.voters.empty()) return std::nullopt;
   return Way(leader, wanted, now, patience).next();
+}
+
+ReplicaId heir_of(const raft::Replica& leader, const Wanted& wanted, Time now, Duration patience) {
+  if (!leader.can_serve() || !leader.settled()) return {};
+  return Way(leader, wanted, now, patience).heir();
 }
 
 void Membership::open(Roster roster) {

@@ -41,6 +41,8 @@ bool is_there(const raft::Replica& leader, const Wanted& wanted);
 // nullopt: it is there, or it must wait. Who was not heard within `patience` is taken for dead.
 std::optional<MemberStep> next_step(const raft::Replica& leader, const Wanted& wanted, Time now,
                                     Duration patience);
+// A wanted voter that can take over from an unwanted leader now, or none.
+ReplicaId heir_of(const raft::Replica& leader, const Wanted& wanted, Time now, Duration patience);
 
 class Membership {
  public:
