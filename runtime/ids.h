@@ -48,13 +48,14 @@ using LogTime = Id<struct LogTimeTag>;
 //   3  kinds of commands with a body (kahuna/partition/kinds.h), whose replies are remembered with
 //      theirs; versions are timestamps; records have further fields (kahuna/partition/rows.h);
 //   4  partitions split, merge and move (kahuna/partition/reshape.h);
-//   5  keyspaces for the clients of etcd (kahuna/partition/keyspaces.h).
+//   5  keyspaces for the clients of etcd (kahuna/partition/keyspaces.h);
+//   6  state that outlives a leader, a restart or a restore (docs/upgrades.md).
 // A cluster is at one level (kahuna/node/registry.h), which rises when all its members know the next.
 using SemanticLevel = Id<struct SemanticLevelTag>;
 // Of the first release: whoever is a member of any cluster knows it.
 inline constexpr SemanticLevel kFirstSemanticLevel{2};
 // The highest that this program knows.
-inline constexpr SemanticLevel kCurrentSemanticLevel{5};
+inline constexpr SemanticLevel kCurrentSemanticLevel{6};
 
 // Revision of one key: -1 = never written, 0 = first write; a delete consumes one.
 class Revision {
