@@ -117,6 +117,7 @@ Result<> Core::append(PartitionId id, const raft::Persist& persist, Callback<voi
   if (commit > group.queued.commit) {
     group.queued.commit = commit;
     group.state_due = true;
+    if (write) queue_state(group);  // behind the entries that it covers
   }
   waiters_.push_back({begin, queue_end_, std::move(done)});
   if (write) {
@@ -128,13 +129,13 @@ Result<> Core::append(PartitionId id, const raft::Persist& persist, Callback<voi
   return {};
 }
 
-// What a commit index may say that lies before these entries in the journal, which a crash may end
-// between the two: the entries that they are to replace would seem committed.
+// The highest commit index for a state record that precedes these entries. A crash may end the
+// journal between the two. A higher index would then cover replaced or missing entries.
 uint64_t Core::vouched(const GroupIndex& group, const raft::Persist& persist) const {
   if (persist.entries.empty()) return UINT64_MAX;
   const uint64_t cut = std::max(persist.entries[0].index, persist.restored.next()).value();
-  if (cut > group.queued_last) return UINT64_MAX;
-  SOMETIMES(journal_notes_a_commit_later);
+  if (cut > group.queued_last && MUTANT(commit_noted_before_its_entries)) return UINT64_MAX;
+  if (persist.commit.value() >= cut) SOMETIMES(journal_notes_a_commit_later);
   return cut - 1;
 }
 
@@ -277,10 +278,17 @@ size_t Core::next_chunk() const {
   if (queue_.size() <= options_.batch_bytes_max) return queue_.size();
   SOMETIMES(journal_splits_queue);
   size_t chunk = 0;
+  bool follows_state = false;
   while (chunk < queue_.size()) {
     auto record = parse_record(ByteView(queue_).subspan(chunk));
     CHECK(record.has_value());
-    if (chunk > 0 && chunk + record->bytes > options_.batch_bytes_max) break;
+    // A base entry stays with the state record that releases the log before it. Without the
+    // entry, that record would leave a log that seems lost.
+    const bool is_base = record->head.type == static_cast<uint8_t>(RecordType::kEntry) &&
+                         record->head.kind == static_cast<uint8_t>(raft::EntryKind::kBase) &&
+                         follows_state;
+    if (chunk > 0 && chunk + record->bytes > options_.batch_bytes_max && !is_base) break;
+    follows_state = record->head.type == static_cast<uint8_t>(RecordType::kState);
     chunk += record->bytes;
   }
   return chunk;

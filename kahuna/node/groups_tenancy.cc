@@ -54,7 +54,11 @@ Result<> Groups::add(const partition::Descriptor& descriptor, bool alone, Durati
   const auto founder = std::ranges::find(founders_, self_, &ReplicaId::node);
   // Only founders have the state in which a founded group begins.
   const bool comes = !marked && (founder == founders_.end() || descriptor.generation != 1);
-  const bool gone = !marked && nothing && before > raft::kFoundingBase.index;
+  // Entries leave a journal only by a release. A commit index alone proves no loss: earlier
+  // versions wrote it ahead of a log's first entries, and a crash could come between the two.
+  const bool had_entries =
+      found.released > raft::kFoundingBase.index || MUTANT(commit_noted_before_its_entries);
+  const bool gone = !marked && nothing && had_entries && before > raft::kFoundingBase.index;
   // A newcomer may be the last member before its first state has come. The removed members still serve, and send it.
   if (alone && (state_lost || gone))
     return fail(lost_for_good(id, std::max(recovered.applied, before)));

@@ -94,6 +94,49 @@ TEST(Journal, CommitAloneWritesNothingAndCompletesInOrder) {
   EXPECT_EQ(order, "abc");
 }
 
+// Wherever a batch ends, a crash leaves no commit index and no release beyond the end of the log.
+TEST(Journal, NotesNothingBeyondTheEndOfALog) {
+  int cut_short = 0;
+  for (size_t padding = 7000; padding < 8200; padding += 24) {
+    for (const bool is_base : {false, true}) {
+      Harness h(1);
+      open_ready(h);
+      const auto append = [&](uint64_t group, raft::Entry entry, size_t bytes, uint64_t commit) {
+        raft::Persist persist;
+        persist.hard_state = {Term(1), {}};
+        entry.payload = Payload(std::string(bytes, 'x'));
+        persist.entries.push_back(std::move(entry));
+        persist.commit = Index(commit);
+        ASSERT_TRUE(h.journal->append(PartitionId(group), persist, [] {}));
+      };
+      const uint64_t batches = h.journal->statistics().batches;
+      append(2, {Index(2), Term(1)}, padding, 1);
+      if (is_base)
+        append(1, {.index = Index(9), .term = Term(1), .kind = raft::EntryKind::kBase}, 0, 0);
+      else
+        append(1, {Index(2), Term(1)}, 100, 2);
+      while (h.journal->statistics().batches == batches) {
+        h.machine->turn();
+        if (h.journal->statistics().batches == batches) {
+          ASSERT_TRUE(h.machine->complete_one());
+        }
+      }
+      h.crash();
+      Machine machine(h.disk, RandomStream(1, "read"));
+      ASSERT_TRUE(machine.run([&](Suspend s) {
+        auto read = journal::Journal::read(s, machine.host(), h.options);
+        ASSERT_TRUE(read.has_value()) << read.error().text;
+        const journal::RecoveredGroup& group = (*read)[PartitionId(1)];
+        if (!group.entries.empty()) return;
+        cut_short += group.hard_state.term == Term(1) ? 1 : 0;
+        EXPECT_LE(group.commit.value(), 1U) << padding;
+        EXPECT_LE(group.released.value(), 1U) << padding;
+      }));
+    }
+  }
+  EXPECT_GT(cut_short, 0);
+}
+
 // A commit index is about the entries of its own append: without them it would vouch for what they
 // were to replace.
 TEST(Journal, NotesNoCommitBeforeTheEntriesThatItIsAbout) {

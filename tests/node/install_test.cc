@@ -26,6 +26,7 @@ class StoredJournal final : public journal::Journal {
   journal::RecoveredGroup recovered() const { return group_; }
   // Term, vote, and how far it was released are left.
   void lose_entries() { release({}, last()); }
+  void keep_only_commit() { group_.entries.clear(); }
 
   std::map<PartitionId, journal::RecoveredGroup> take_recovered() override { return {}; }
   Result<> append(PartitionId, const raft::Persist& persist, Callback<void()> done) override {
@@ -95,6 +96,10 @@ class InstallTest : public testing::Test {
     void lose_state_and_entries() {
       lose_state();
       journal_.lose_entries();
+    }
+    void lose_what_follows_the_commit_index() {
+      lose_state();
+      journal_.keep_only_commit();
     }
     void flush() {
       bool done = false;
@@ -378,6 +383,16 @@ TEST_F(InstallTest, WhoHasLostStateAndEntriesDoesNotStart) {
   auto started = one.try_start();
   ASSERT_FALSE(started.has_value());
   EXPECT_EQ(started.error().code, ErrorCode::kDamaged);
+  one.stop();
+}
+
+// Earlier versions wrote a commit index ahead of a log's first entries, and a crash could come
+// between the two.
+TEST_F(InstallTest, CommitIndexWithoutEntriesIsNoLoss) {
+  write(1, 2);
+  Node& one = follower();
+  one.lose_what_follows_the_commit_index();
+  EXPECT_TRUE(one.try_start().has_value());
   one.stop();
 }
 
