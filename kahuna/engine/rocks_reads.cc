@@ -1,6 +1,8 @@
 #include "kahuna/engine/rocks_reads.h"
 
+#include <algorithm>
 #include <array>
+#include <cstring>
 #include <string>
 #include <utility>
 
@@ -20,13 +22,50 @@ bool failed(const IOStatus& status) {
   return status.IsIOError() && !status.IsPathNotFound() && !status.IsNoSpace();
 }
 
-template <class Read>
-IOStatus persistent(const Read& read) {
-  IOStatus status = read();
-  for (int i = 1; i < kReadAttempts && failed(status); ++i) status = read();
+// A failed read is repeated in this many parts.
+constexpr size_t kRereadParts = 16;
+
+// Reads `n` bytes from `offset` of `file` by `read(offset, n, result, scratch)`.
+//
+// One read may take several transfers, and reports no progress when one of them fails. Passing errors
+// at different places would add up to damage if it were repeated whole. So it is divided, down to
+// the smallest read that the file allows.
+template <class File, class Read>
+IOStatus persistent(const File& file, uint64_t offset, size_t n, Slice* result, char* scratch,
+                    const Read& read) {
+  IOStatus status = read(offset, n, result, scratch);
   if (!failed(status)) return status;
-  SOMETIMES(engine_finds_unreadable_bytes);
-  return IOStatus::Corruption("cannot be read: " + status.ToString());
+  const size_t unit = file.use_direct_io() ? file.GetRequiredBufferAlignment() : 1;
+  if (n <= unit || MUTANT(read_repeated_whole)) {
+    for (int i = 1; i < kReadAttempts && failed(status); ++i)
+      status = read(offset, n, result, scratch);
+    if (!failed(status)) return status;
+    SOMETIMES(engine_finds_unreadable_bytes);
+    return IOStatus::Corruption("cannot be read: " + status.ToString());
+  }
+  SOMETIMES(engine_reads_again_in_parts);
+  const size_t step = (n + kRereadParts * unit - 1) / (kRereadParts * unit) * unit;
+  size_t done = 0;
+  for (bool has_more = true; has_more && done < n;) {
+    const size_t wanted = std::min(step, n - done);
+    Slice part;
+    status = persistent(file, offset + done, wanted, &part, scratch + done, read);
+    if (!status.ok()) return status;
+    std::memmove(scratch + done, part.data(), part.size());
+    done += part.size();
+    has_more = part.size() == wanted;
+  }
+  *result = Slice(scratch, done);
+  return status;
+}
+
+IOStatus read_persistently(const rocksdb::FSRandomAccessFile& file, uint64_t offset, size_t n,
+                           const IOOptions& options, Slice* result, char* scratch,
+                           IODebugContext* debug) {
+  return persistent(file, offset, n, result, scratch,
+                    [&](uint64_t at, size_t bytes, Slice* got, char* into) {
+                      return file.Read(at, bytes, options, got, into, debug);
+                    });
 }
 
 // Where a failed sequential read leaves the file is not said, so from then on it is read by
@@ -47,8 +86,7 @@ class SequentialFile final : public rocksdb::FSSequentialFileOwnerWrapper {
       if (failed(status)) status = base_->NewRandomAccessFile(name_, how_, &by_position_, debug);
     }
     if (by_position_)
-      status = persistent(
-          [&] { return by_position_->Read(offset_, n, options, result, scratch, debug); });
+      status = read_persistently(*by_position_, offset_, n, options, result, scratch, debug);
     if (status.ok()) offset_ += result->size();
     return status;
   }
@@ -58,10 +96,10 @@ class SequentialFile final : public rocksdb::FSSequentialFileOwnerWrapper {
   }
   IOStatus PositionedRead(uint64_t offset, size_t n, const IOOptions& options, Slice* result,
                           char* scratch, IODebugContext* debug) override {
-    return persistent([&] {
-      return FSSequentialFileOwnerWrapper::PositionedRead(offset, n, options, result, scratch,
-                                                          debug);
-    });
+    return persistent(*this, offset, n, result, scratch,
+                      [&](uint64_t at, size_t bytes, Slice* got, char* into) {
+                        return target()->PositionedRead(at, bytes, options, got, into, debug);
+                      });
   }
 
  private:
@@ -77,9 +115,7 @@ class RandomAccessFile final : public rocksdb::FSRandomAccessFileOwnerWrapper {
   using FSRandomAccessFileOwnerWrapper::FSRandomAccessFileOwnerWrapper;
   IOStatus Read(uint64_t offset, size_t n, const IOOptions& options, Slice* result, char* scratch,
                 IODebugContext* debug) const override {
-    return persistent([&] {
-      return FSRandomAccessFileOwnerWrapper::Read(offset, n, options, result, scratch, debug);
-    });
+    return read_persistently(*target(), offset, n, options, result, scratch, debug);
   }
   IOStatus MultiRead(rocksdb::FSReadRequest* requests, size_t count, const IOOptions& options,
                      IODebugContext* debug) override {

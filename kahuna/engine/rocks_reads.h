@@ -8,7 +8,7 @@
 
 namespace kahuna::engine {
 
-// Attempts at one read before it counts as damage.
+// Attempts at the smallest part of a read before it counts as damage.
 inline constexpr int kReadAttempts = 4;
 
 std::shared_ptr<rocksdb::FileSystem> with_persistent_reads(
