@@ -7,6 +7,7 @@
 
 #include "kahuna/client/scripts.h"
 #include "runtime/check.h"
+#include "runtime/probe.h"
 #include "sim/checker_key.h"
 #include "sim/workloads/family.h"
 
@@ -97,7 +98,8 @@ class Liveness {
     std::set<std::string> keys;
     const auto add = [&](NameId key) {
       const std::string& text = workload_.history.text(key);
-      if (is_served(text)) keys.insert(text);
+      if (is_served(MUTANT(names_located_as_keys) ? text : family->stored_key(text)))
+        keys.insert(text);
     };
     for (const Operation& op : workload_.history.operations()) {
       if (op.family != family) continue;

@@ -159,6 +159,24 @@ void sync_fails(Stage& s) {
   s.settle();
 }
 
+// Most reads take several transfers, and many transfers fail once or twice. No byte is lost, so no
+// node may give up its store.
+void reads_fail_in_passing(Stage& s) {
+  constexpr PerMillion kFails = 150'000, kIsShort = 600'000;
+  s.settle();
+  s.writes_go_on("the stores have tables", 100);
+  const size_t node = s.random().below(s.nodes());
+  const DiskProfile before = s.disk(node).profile();
+  s.disk(node).profile().read_error = kFails;
+  s.disk(node).profile().short_transfer = kIsShort;
+  s.writes_go_on("clients are served while the store is read back", 100);
+  s.restart(node);
+  s.settle();
+  s.disk(node).profile() = before;
+  s.prove("reads failed", s.disk(node).counters().read_errors > 0);
+  s.must("no byte counts as unreadable", s.probe("engine_finds_unreadable_bytes") == 0);
+}
+
 constexpr Scenario kDiskScenarios[] = {
     {"H-R27", "power is lost everywhere after log was released: what was flushed is there",
      "rate=1000,segment-bytes=131072,save-entries=16,flush-bytes=4096,flush-interval=200ms",
@@ -193,6 +211,11 @@ constexpr Scenario kDiskScenarios[] = {
      "batching", idle_groups_pin},
     {"T-32", "nodes restart with other numbers of event loops, and lose power on the way",
      "groups=8,loops=3,loops-vary=on", "batching", loops_change},
+    {"T-30-passing", "reads of a store fail now and then, at different places: that is no damage",
+     "engine=rocks,rate=200,keys=40,value-bytes-max=1000,flush-interval=200ms,save-entries=1,"
+     "segment-bytes=1048576,"
+     "scrub-interval-ms=300,scrub-bytes-per-second=67108864",
+     "", reads_fail_in_passing},
     {"H-R28-sync", "a sync fails on the leader: it stops and never tries again", "rate=300",
      "delay", sync_fails},
 };

@@ -105,6 +105,57 @@ void copies_around_a_lost_entry(Stage& s) {
   s.settle(group);
 }
 
+// A founder receives nothing until the others have committed entries in all partitions. Power then
+// fails between the batches that hold the first entries of its logs, again and again.
+void dies_before_its_first_entries(Stage& s) {
+  constexpr uint64_t kGroups = 24;
+  constexpr size_t kLate = 2;
+  constexpr int kRounds = 20;
+  const auto has_empty_log = [&] {
+    for (uint64_t group = 1; group <= kGroups; ++group)
+      if (s.last(kLate, group) <= raft::kFoundingBase.index.value()) return true;
+    return false;
+  };
+  s.deafen(kLate);
+  s.until("the others have committed entries in all partitions", [&] {
+    for (uint64_t group = 1; group <= kGroups; ++group)
+      if (s.commit(0, group) <= raft::kFoundingBase.index.value()) return false;
+    return s.hosts(kLate);
+  });
+  int died = 0;
+  for (int round = 0; round < kRounds && has_empty_log() && s.going(); ++round) {
+    s.crash_between_batches(kLate);
+    s.deafen(kLate, false);
+    if (!s.happens([&] { return !s.up(kLate); }, Duration::seconds(10))) break;
+    ++died;
+    s.deafen(kLate);
+    s.start(kLate);
+    s.must("it is back", [&] { return s.hosts(kLate, kGroups); });
+  }
+  s.spare(kLate);
+  s.deafen(kLate, false);
+  s.prove("it lost power between two batches while it had empty logs", died > 0);
+  s.settle();
+}
+
+// The only node loses the last entry of one partition, which stops for good. The other partitions
+// must serve the locks and sequences that they store, wherever keys of these names would lie.
+void one_partition_stops(Stage& s) {
+  constexpr uint64_t kGroups = 3;
+  const uint64_t group = 1 + s.random().below(kGroups);
+  s.writes_go_on("clients use all locks and sequences", 100);
+  for (int round = 0; round < 20 && s.whole(0, group) && s.going(); ++round) {
+    s.run(Duration::millis(100));
+    const raft::Status before = s.status(0, group);
+    if (before.durable != before.last.index) continue;
+    s.crash(0, CrashKind::kProcess);
+    s.lose_entry(0, group, before.last);
+    s.start(0);
+    s.must("it is back", [&] { return s.hosts(0, group); });
+  }
+  s.prove("the partition has lost an entry", !s.whole(0, group));
+}
+
 constexpr Scenario kJournalScenarios[] = {
     {"J-1",
      "power fails between two batches of an append that replaces what a deposed leader wrote",
@@ -115,6 +166,13 @@ constexpr Scenario kJournalScenarios[] = {
      "16,flush-bytes=4096,flush-interval=200ms,log-keep-bytes=8000,log-keep-entries=1000000,"
      "log-keep-total-bytes=1073741824,operation-records-max=1000,quiesce=off",
      "batching", copies_around_a_lost_entry},
+    {"J-3", "power fails between a commit index and the first entries of a log: the node returns",
+     "groups=24,loops=1,journal-batch-bytes=512,quiesce=off,flush-interval=1000s,flush-bytes="
+     "100000000",
+     "batching", dies_before_its_first_entries, true},
+    {"J-4", "a lone node loses an entry of one partition: the others serve locks and sequences",
+     "nodes=1,groups=3,locks=60,sequences=60,flush-interval=1000s,flush-bytes=100000000", "",
+     one_partition_stops},
 };
 
 }  // namespace

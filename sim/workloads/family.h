@@ -79,6 +79,8 @@ class Family {
   virtual std::string_view function_of(const Operation& operation) const = 0;
   virtual bool has_function(std::string_view name, Operation& operation) const = 0;
   virtual Judgement judge(const History& history) const = 0;
+  // The key that decides the partition of what the history calls `name`.
+  virtual std::string stored_key(std::string_view name) const { return std::string(name); }
   // Each revision of its keys has one version, and later ones have no lower one.
   virtual bool keeps_versions() const { return true; }
 };

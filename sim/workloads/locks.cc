@@ -10,6 +10,7 @@
 #include <vector>
 
 #include "kahuna/client/locks.h"
+#include "kahuna/partition/position.h"
 #include "runtime/probe.h"
 #include "sim/workload.h"
 
@@ -176,6 +177,9 @@ class Locks final : public Family {
   }
   std::unique_ptr<Player> play(Issuer& issuer) const override {
     return std::make_unique<LocksPlayer>(issuer);
+  }
+  std::string stored_key(std::string_view name) const override {
+    return std::string(partition::kLockPrefix).append(name);
   }
   std::string_view function_of(const Operation& operation) const override {
     switch (operation.function) {

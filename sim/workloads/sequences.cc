@@ -10,6 +10,7 @@
 #include <vector>
 
 #include "kahuna/client/sequences.h"
+#include "kahuna/partition/position.h"
 #include "runtime/probe.h"
 #include "sim/workload.h"
 
@@ -92,6 +93,9 @@ class Sequences final : public Family {
   }
   std::unique_ptr<Player> play(Issuer& issuer) const override {
     return std::make_unique<SequencesPlayer>(issuer);
+  }
+  std::string stored_key(std::string_view name) const override {
+    return std::string(partition::kSequencePrefix).append(name);
   }
   std::string_view function_of(const Operation& operation) const override {
     return operation.function == Function::kWrite ? "next" : "create";
