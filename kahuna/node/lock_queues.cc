@@ -11,6 +11,11 @@ namespace kahuna::node {
 
 using partition::LockAttempt;
 
+// A client that is still there asks again.
+static Response connection_closed() {
+  return {.error = {ErrorCode::kUnavailable, "the waiter's connection has closed"}};
+}
+
 LockQueues::~LockQueues() {
   for (auto& [lock, queue] : queues_)
     for (auto& waiter : queue.waiters) host_.clock->cancel(waiter->timer);
@@ -34,8 +39,42 @@ uint64_t LockQueues::place_for(Queue& queue, const std::string& owner) {
   return number;
 }
 
+Request LockQueues::withdrawal_of(const Request& waiting) {
+  Request request;
+  request.command.kind = kWithdrawRequest;
+  request.command.key = waiting.command.key;
+  request.command.body = waiting.command.body;
+  request.command.operation = waiting.command.operation;
+  request.ephemeral = waiting.ephemeral;
+  request.timeout = Duration::seconds(1);
+  request.own = true;
+  return request;
+}
+
+// Of two copies of a request, the earlier one is withdrawn.
+void LockQueues::withdraw(const std::string& lock, const partition::Command& command) {
+  const auto found = queues_.find(lock);
+  if (found == queues_.end()) return;
+  auto& waiters = found->second.waiters;
+  const auto gone = std::ranges::find_if(waiters, [&](const auto& waiter) {
+    const partition::Command& its = waiter->request.command;
+    return !waiter->withdrawn && its.operation.client == command.operation.client &&
+           its.operation.sequence == command.operation.sequence && its.body == command.body;
+  });
+  if (gone == waiters.end()) return;
+  SOMETIMES(waiter_is_withdrawn);
+  (*gone)->withdrawn = true;
+  if (!(*gone)->under_way)
+    answer(lock, found->second, static_cast<size_t>(gone - waiters.begin()), connection_closed());
+}
+
 void LockQueues::add(Request&& request, CountedPtr<Service::Asker> asker, Done done) {
   const std::string lock = id_of(request.command.key, request.ephemeral);
+  if (request.kind() == kWithdrawRequest) {
+    withdraw(lock, request.command);
+    return done({.answer = Answer::kDone});
+  }
+  if (!asker->is_there()) return done(connection_closed());
   Queue& queue = queues_[lock];
   auto waiter = std::make_unique<Waiter>();
   waiter->owner = partition::lock_owner(request.command.body);
@@ -119,6 +158,8 @@ void LockQueues::on_answer(const std::string& lock, uint64_t number, Response&& 
   if (response.ok() && response.answer == Answer::kWaits) {
     if (waiter->given_up)
       response = {.error = {ErrorCode::kInvalid, "its owner has given up waiting for the lock"}};
+    else if (waiter->is_gone())
+      response = connection_closed();
   }
   if (response.ok() && response.answer == Answer::kWaits) {
     const bool missed = waiter->seen != queue.freed;
@@ -160,7 +201,7 @@ void LockQueues::offer(const std::string& lock) {
   Queue& queue = found->second;
   for (size_t at = 0; at < queue.waiters.size();) {
     const Waiter& waiter = *queue.waiters[at];
-    if (waiter.under_way || waiter.asker->is_there()) {
+    if (waiter.under_way || !waiter.is_gone()) {
       ++at;
       continue;
     }
@@ -169,7 +210,7 @@ void LockQueues::offer(const std::string& lock) {
     const std::unique_ptr<Waiter> gone = std::move(queue.waiters[at]);
     queue.waiters.erase(queue.waiters.begin() + static_cast<ptrdiff_t>(at));
     queue.left.push_back({gone->owner, gone->number, host_.clock->now() + kPlaceKept});
-    gone->done(Response{.error = {ErrorCode::kClosed, "the client has gone"}});
+    gone->done(connection_closed());
   }
   // Asking may end in an answer at once, which changes the queue.
   std::vector<uint64_t> next;

@@ -6,7 +6,9 @@
 //      one write;
 //   W2 every answer is one that the partition remembers: a copy of the request that comes later gets
 //      nothing;
-//   W3 a client that asks again soon keeps its place. After a change of leaders the places are taken anew.
+//   W3 a client that asks again soon keeps its place. After a change of leaders the places are taken anew;
+//   W4 a request whose connection has closed is not proposed again. Its withdrawal releases no hold, because
+//      the client may have asked again over another connection.
 //
 // Lives on the home loop.
 #pragma once
@@ -24,6 +26,10 @@
 
 namespace kahuna::node {
 
+// From the node that lost a waiter's connection to the lock's leader. Key, body and operation are the waiter's.
+inline constexpr partition::CommandKind kWithdrawRequest{77};
+inline constexpr SemanticLevel kWithdrawLevel{6};
+
 class LockQueues {
  public:
   static constexpr Duration kPlaceKept = Duration::seconds(10);
@@ -40,6 +46,9 @@ class LockQueues {
     return ephemeral ? kEphemeralMark + lock : lock;
   }
 
+  static Request withdrawal_of(const Request& waiting);
+
+  // A request that waits, or a withdrawal.
   void add(Request&& request, CountedPtr<Service::Asker> asker, Done done);
   // Its owner, if it names one, waits no more.
   void on_unlock(const std::string& lock, const std::string& body);
@@ -61,9 +70,12 @@ class LockQueues {
     bool shared = false;
     bool under_way = false;  // proposed, and not answered
     bool given_up = false;   // its owner has unlocked meanwhile
+    bool withdrawn = false;
     bool last = false;       // its time is over: the next answer is its last
     uint64_t seen = 0;       // Queue::freed when it was proposed
     TimerId timer = 0;
+
+    bool is_gone() const { return withdrawn || !asker->is_there(); }
   };
   struct Left {
     std::string owner;
@@ -77,6 +89,7 @@ class LockQueues {
   };
   using Queues = std::map<std::string, Queue, std::less<>>;
 
+  void withdraw(const std::string& lock, const partition::Command& command);
   uint64_t place_for(Queue& queue, const std::string& owner);
   void attempt(const std::string& lock, Queue& queue, Waiter& waiter);
   // Whether a waiter that is not next holds the lock already: so nothing is written for those who queue.

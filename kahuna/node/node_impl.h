@@ -190,6 +190,8 @@ class NodeImpl final : public Node,
 
   // --- Service::Hooks ---
   Result<> forward(NodeId to, Token token, const Request& request) override {
+    if (request.kind() == kWithdrawRequest && peers_.level() < kWithdrawLevel)
+      return fail(ErrorCode::kVersion, "some members do not know withdrawals yet");
     return peers_.forward(to, token, request);
   }
   std::string address_of(NodeId node) const override;

@@ -4,6 +4,7 @@
 
 #include "kahuna/keyspace/messages.h"
 #include "kahuna/node/gate/gate.h"
+#include "kahuna/node/lock_queues.h"
 #include "kahuna/node/pieces.h"
 #include "kahuna/node/roster.h"
 #include "kahuna/node/status.h"
@@ -240,6 +241,11 @@ void Service::ask(Request& request, Origin origin) {
     });
   if (request.kind() == kUsersRecordRequest && (request.own || request.forwarded))
     return is_open() ? change_meta(request, std::move(origin)) : refuse(origin, Directory::not_current());
+  if (request.kind() == kWithdrawRequest && (request.own || request.forwarded) && is_open()) {
+    const PartitionId id = partition_of(command.key, request.ephemeral);
+    if (is_served_here(request, id, origin)) ask_part(request, id, std::move(origin));
+    return;
+  }
   if (request.kind() == kScrubRequest)
     return origin.answer(Response{.status = hooks_.scrub(command.key)});
   if (auto sound = judge(request); !sound) return refuse(origin, std::move(sound.error()));

@@ -1,5 +1,6 @@
 #include "kahuna/gateway/native/native.h"
 
+#include "kahuna/gateway/native/lock_waits.h"
 #include "kahuna/node/gate/gate.h"
 #include "kahuna/node/gate/rights.h"
 #include "kahuna/node/service.h"
@@ -18,9 +19,11 @@ struct Asked {
 
 // What all connections of a door use, one after the other.
 struct Shared {
+  Host& host;
   node::Service& service;
   flatbuffers::FlatBufferBuilder builder{1024};
   std::vector<std::unique_ptr<node::Request>> spare;  // so that their strings keep their memory
+  std::shared_ptr<char> alive = std::make_shared<char>();
 };
 constexpr size_t kSpareMax = 64;
 
@@ -32,6 +35,7 @@ class Line final : public node::Service::Asker {
 
   void answer(uint64_t id, node::Response&& response) override {
     if (!connection_) return;
+    lock_waits_.on_answer(id);
     const ByteView bytes = encode(response, id, shared_.service.watermark(), shared_.builder);
     // A client that does not even read the answers to its writes must not fill our memory.
     if (!connection_->send(codec::FrameKind::kResponse, bytes)) close_();
@@ -41,13 +45,25 @@ class Line final : public node::Service::Asker {
   }
   bool is_there() const override { return connection_ != nullptr; }
   bool is_counted() const override { return !forwards_; }
-  void cut() { connection_ = nullptr; }
+  void on_request(uint64_t id, const node::Request& request) {
+    lock_waits_.on_request(id, request);
+  }
+  void cut() {
+    connection_ = nullptr;
+    if (lock_waits_.empty()) return;
+    // In a turn of its own, because the node may be ending.
+    shared_.host.scheduler->post([waits = std::move(lock_waits_), &service = shared_.service,
+                                  alive = std::weak_ptr(shared_.alive)]() mutable {
+      if (!alive.expired()) waits.withdraw_all(service);
+    });
+  }
 
  private:
   Shared& shared_;
   codec::FrameConnection* connection_;  // null once it is gone
   const bool forwards_;
   Callback<void()> close_;
+  LockWaits lock_waits_;
 };
 
 // One client.
@@ -108,6 +124,7 @@ class Session final : public node::Door::Session {
       asked.request = std::make_unique<node::Request>();
     }
     read_request(*request, *asked.request);
+    line_->on_request(asked.id, *asked.request);
     if (auto taken = client_.tell(std::move(asked)); !taken) {
       SOMETIMES(mailbox_of_a_client_is_full);
       line_->answer(request->id(), node::Response{.error = std::move(taken.error())});
@@ -124,8 +141,8 @@ class Session final : public node::Door::Session {
 
 class NativeDoor final : public node::Door {
  public:
-  NativeDoor(Fibers& fibers, node::Service& service)
-      : shared_{service}, actors_(fibers, [](const std::string&, const Error&) {
+  NativeDoor(Host& host, Fibers& fibers, node::Service& service)
+      : shared_{host, service}, actors_(fibers, [](const std::string&, const Error&) {
           UNREACHABLE("what is wrong with a client's request is its answer, and no failure");
         }) {}
 
@@ -143,8 +160,8 @@ class NativeDoor final : public node::Door {
 
 }  // namespace
 
-std::unique_ptr<node::Door> open_native(Host&, Fibers& fibers, node::Service& service) {
-  return std::make_unique<NativeDoor>(fibers, service);
+std::unique_ptr<node::Door> open_native(Host& host, Fibers& fibers, node::Service& service) {
+  return std::make_unique<NativeDoor>(host, fibers, service);
 }
 
 }  // namespace kahuna::gateway

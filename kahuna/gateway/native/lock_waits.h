@@ -1,0 +1,38 @@
+// The lock requests of one connection that have no answer yet. When the connection closes, their
+// leaders are asked to take them out of the queues.
+//
+// Lives on the home loop.
+#pragma once
+
+#include <cstdint>
+#include <map>
+#include <utility>
+
+#include "kahuna/node/lock_queues.h"
+#include "kahuna/partition/kinds.h"
+
+namespace kahuna::gateway {
+
+class LockWaits {
+ public:
+  void on_request(uint64_t id, const node::Request& request) {
+    if (request.kind() != partition::kLock) return;
+    if (partition::lock_wait_ms(request.command.body) == 0) return;
+    withdrawals_.insert_or_assign(id, node::LockQueues::withdrawal_of(request));
+  }
+  void on_answer(uint64_t id) {
+    if (!withdrawals_.empty()) withdrawals_.erase(id);
+  }
+  bool empty() const { return withdrawals_.empty(); }
+
+  // A withdrawal that fails is not repeated: a change of leaders empties the queue anyway.
+  void withdraw_all(node::Service& service) {
+    for (auto& [id, withdrawal] : std::exchange(withdrawals_, {}))
+      service.ask(std::move(withdrawal), [](node::Response&&) {});
+  }
+
+ private:
+  std::map<uint64_t, node::Request> withdrawals_;  // by the client's id of the request
+};
+
+}  // namespace kahuna::gateway
