@@ -4,8 +4,10 @@ import json
 import os
 import pathlib
 import signal
+import socket
 import ssl
 import subprocess
+import threading
 import unittest
 from concurrent.futures import ThreadPoolExecutor
 from itertools import islice
@@ -203,6 +205,50 @@ class ClientTest(unittest.TestCase):
                 os._exit(0)
         os.waitpid(child, 0)
         self.assertEqual(db.add("forked"), 3)
+
+    def test_forked_child_leaves_the_lock_of_its_parent(self):
+        with db.lock("forks", ttl=60) as lock:
+            if not (child := os.fork()):
+                try:
+                    held = lock.held
+                    self.assertRaises(kahuna.LockLost, lock.check)
+                    lock.__exit__(None, None, None)
+                    db.close()
+                    os._exit(int(held))
+                finally:
+                    os._exit(2)
+            self.assertEqual(os.waitpid(child, 0)[1], 0)
+            self.assertRaises(kahuna.LockBusy, db.lock("forks", wait=0).acquire)
+            lock.check()
+
+    def test_forked_child_keeps_no_socket_of_its_parent(self):
+        with socket.create_server(("127.0.0.1", 0)) as node:
+            client = kahuna.Client(f"127.0.0.1:{node.getsockname()[1]}", timeout=60)
+
+            def wait():
+                with contextlib.suppress(kahuna.KahunaError):
+                    client.lock("forks").acquire()
+
+            waiter = threading.Thread(target=wait)
+            waiter.start()
+            connection, _ = node.accept()
+            connection.recv(1)
+            hold, release = os.pipe()
+            if not (child := os.fork()):
+                os.close(release)
+                os.read(hold, 1)
+                os._exit(0)
+            client.close()
+            waiter.join()
+            try:
+                connection.settimeout(60)
+                while connection.recv(4096):  # a copy in the child would keep it open
+                    pass
+            finally:
+                connection.close()
+                os.close(release)
+                os.close(hold)
+                os.waitpid(child, 0)
 
     def test_tls_and_credentials(self):
         def add(key, endpoint=WORLD["secured"], timeout=60, **options):

@@ -1,10 +1,12 @@
 """A connection to a node. It carries one request at a time, for one thread at a time."""
 
+import os
 import re
 import socket
 import ssl
 from collections.abc import Callable
 from time import monotonic
+from weakref import WeakSet
 
 from ._errors import InvalidRequest
 from ._protocol import PROTOCOL, Frame, make_frame, take_frame
@@ -12,6 +14,17 @@ from ._schema import Hello, Request, Response
 from ._values import to_text
 
 SILENCE_S = 1.0  # a node is pinged after this much silence, and given up after as much again
+_CONNECTIONS: "WeakSet[Connection]" = WeakSet()
+
+
+def _close_inherited() -> None:
+    """A forked child's copy of a socket would keep a dead parent in the queue of a lock."""
+    for connection in list(_CONNECTIONS):
+        connection.close()
+
+
+if hasattr(os, "register_at_fork"):
+    os.register_at_fork(after_in_child=_close_inherited)
 
 
 def parse_endpoint(endpoint: str) -> tuple[str, int]:
@@ -36,6 +49,7 @@ class Connection:
         self._received = bytearray()
         host, port = parse_endpoint(endpoint)
         self._socket = socket.create_connection((host, port), _left(deadline))
+        _CONNECTIONS.add(self)
         self._socket.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
         if tls:
             self._socket = tls.wrap_socket(self._socket, server_hostname=host)

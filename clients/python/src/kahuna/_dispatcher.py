@@ -65,6 +65,8 @@ class Dispatcher:
         self._pid = os.getpid()
 
     def close(self) -> None:
+        if self._pid != os.getpid():
+            self._enter_process()
         with self._mutex:
             self._closed = True
             self._drop_idle()

@@ -26,7 +26,10 @@ _TAKEN = "it expired or was unlocked by force"
 
 
 class Lock:
-    """One hold of a lock, from Client.lock(). It is neither reentrant nor reusable."""
+    """One hold of a lock, from Client.lock(). It is neither reentrant nor reusable.
+
+    It belongs to the process that acquired it. A forked child neither holds nor releases it.
+    """
 
     name: str
     token: int
@@ -51,7 +54,7 @@ class Lock:
         self._key = b"__kahuna:~lock:" + to_bytes(name)
         self._owner = b""
         self._safe_until = -math.inf
-        self._acquired = False
+        self._holder_pid: int | None = None
         self._released = threading.Event()
         self._mutex = threading.Lock()
         self._loss: LockLost | None = None
@@ -70,10 +73,12 @@ class Lock:
     @property
     def held(self) -> bool:
         """Whether the hold lasts, by this machine's clock and the latest renewal."""
-        return not (self._loss or self._released.is_set()) and monotonic() < self._safe_until
+        return self._holder_pid == os.getpid() and self._lasts()
 
     def check(self) -> None:
         """Raises LockLost unless the lock is held."""
+        if self._holder_pid not in (None, os.getpid()):
+            raise LockLost(f"the lock {self.name!r} belongs to the process that forked this one")
         if not self.held:
             raise self._loss or LockLost(f"the lock {self.name!r} is not held")
 
@@ -93,7 +98,7 @@ class Lock:
                 with suppress(KahunaError):
                     self._ask(Kind.UNLOCK, WITHDRAW_S)
             raise
-        self._acquired = True
+        self._holder_pid = os.getpid()
         threading.Thread(target=self._keep, name=f"kahuna lock {self.name}", daemon=True).start()
 
     def release(self) -> None:
@@ -101,8 +106,10 @@ class Lock:
 
         If the cluster cannot be reached, the lock expires after its ttl, and nothing is raised.
         """
+        if self._holder_pid != os.getpid():
+            return
         with self._mutex:
-            if not self._acquired or self._released.is_set():
+            if self._released.is_set():
                 return
             reason = None if self.held else _TOO_LATE
             self._released.set()
@@ -136,7 +143,10 @@ class Lock:
             if not self._ask(Kind.RENEW, self._dispatcher.timeout):
                 return False
         self._safe_until = sent + lasts * SAFE_SHARE
-        return self.held
+        return self._lasts()
+
+    def _lasts(self) -> bool:
+        return not (self._loss or self._released.is_set()) and monotonic() < self._safe_until
 
     def _ask(self, kind: Kind, timeout: float) -> bool:
         body = Owner(owner=self._owner, ttl_ms=ttl_ms(self._ttl) if kind == Kind.RENEW else 0)
