@@ -38,6 +38,9 @@ void Session::on_signal(Callback<void(int)> task) {
 }
 
 void Session::begin() {
+  // One turn updates the loop's clock, which stood still at the prompt or during a program.
+  world_.stop();
+  world_.run();
   interrupted_ = false;
   if (signals_ == Signals::kEndTheWaiting) on_signal([this](int) { close(); });
 }
