@@ -17,12 +17,37 @@ namespace {
 
 std::atomic<bool> installed{false};
 std::atomic<rlim_t> given_limit{0};  // of descriptors; 0: not raised
+std::atomic<sighandler_t> given_pipe_action{SIG_DFL}, given_size_action{SIG_DFL};
 
 }  // namespace
 
 void ignore_write_signals() {
-  signal(SIGPIPE, SIG_IGN);
-  signal(SIGXFSZ, SIG_IGN);
+  given_pipe_action = signal(SIGPIPE, SIG_IGN);
+  given_size_action = signal(SIGXFSZ, SIG_IGN);
+}
+
+void restore_write_signals() {
+  signal(SIGPIPE, given_pipe_action);
+  signal(SIGXFSZ, given_size_action);
+}
+
+bool is_ignored(int signal) {
+  struct sigaction action = {};
+  return sigaction(signal, nullptr, &action) == 0 && action.sa_handler == SIG_IGN;
+}
+
+void keep_child_statuses() {
+  signal(SIGCHLD, SIG_DFL);
+}
+
+void reset_signals_for_daemon() {
+  for (const int number : {SIGINT, SIGTERM})
+    if (is_ignored(number)) signal(number, SIG_DFL);
+  // These may be pending since before exec(), and wait for TerminationSignals.
+  sigset_t others = {};
+  sigfillset(&others);
+  for (const int number : {SIGINT, SIGTERM, SIGHUP}) sigdelset(&others, number);
+  pthread_sigmask(SIG_UNBLOCK, &others, nullptr);
 }
 
 uint64_t raise_descriptor_limit() {
@@ -91,9 +116,10 @@ Result<std::unique_ptr<TerminationSignals>> TerminationSignals::create(
   state->listener = std::make_shared<State::Listener>();
   state->listener->on_signal = std::move(on_signal);
   sigemptyset(&state->signals);
-  sigaddset(&state->signals, SIGINT);
+  // The kernel queues a blocked signal even if it is ignored.
+  if (!is_ignored(SIGINT)) sigaddset(&state->signals, SIGINT);
   sigaddset(&state->signals, SIGTERM);
-  if (hangup) sigaddset(&state->signals, SIGHUP);
+  if (hangup && !is_ignored(SIGHUP)) sigaddset(&state->signals, SIGHUP);
   const int error = pthread_sigmask(SIG_BLOCK, &state->signals, &state->before);
   if (error != 0) {
     installed.store(false);

@@ -12,6 +12,15 @@ namespace kahuna::net {
 // Writing to a closed socket or pipe, or beyond the limit on the size of files, is an error and not a
 // signal.
 void ignore_write_signals();
+// As they were before: for a program that this one starts.
+void restore_write_signals();
+
+bool is_ignored(int signal);
+// An ignored SIGCHLD is inherited, and makes the kernel discard the exit statuses of children.
+void keep_child_statuses();
+// SIGINT and SIGTERM stop a daemon, even if its parent ignored them. Other signals are unblocked. An
+// ignored SIGHUP stays ignored, as nohup intends.
+void reset_signals_for_daemon();
 
 // Raises the limit of open descriptors to the hard limit; returns the limit in force.
 uint64_t raise_descriptor_limit();
@@ -23,7 +32,7 @@ void restore_descriptor_limit();
 class TerminationSignals {
  public:
   // `on_signal(number)` runs on `loop` for each signal, also for SIGHUP if `hangup`: when a terminal is
-  // closed. The loop must outlive this.
+  // closed. SIGINT and SIGHUP stay ignored if they are. The loop must outlive this.
   static Result<std::unique_ptr<TerminationSignals>> create(Loop& loop,
                                                             Callback<void(int)> on_signal,
                                                             bool hangup = false);

@@ -16,6 +16,7 @@ class Client;
 namespace kahuna::cli {
 
 struct ConnectOptions;
+class Job;  // job.h
 
 class World {
  public:
@@ -31,16 +32,9 @@ class World {
   // A client for several verbs, one after the other. Null: each makes its own.
   virtual std::shared_ptr<client::Client> shared_client(const ConnectOptions&) { return nullptr; }
 
-  class Program {
-   public:
-    virtual ~Program() = default;  // waits until it has ended
-    virtual void signal(int number) = 0;
-  };
-  // Runs a program, with additions to the environment ("NAME=value"). `ended` runs on the loop, with the
-  // status that a shell would give. kNotFound: there is no such program.
-  virtual Result<std::unique_ptr<Program>> start(std::vector<std::string> command,
-                                                 std::vector<std::string> environment,
-                                                 Callback<void(int)> ended) = 0;
+  // Runs `task` in a supervisor process with a world of its own, and returns the task's status.
+  // That process outlives signals to this one, which it passes on to its program (net/job.h).
+  virtual Result<int> run_job(Callback<int(World&, Job&)> task) = 0;
 };
 
 }  // namespace kahuna::cli

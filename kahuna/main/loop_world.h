@@ -19,15 +19,14 @@ class LoopWorld final : public cli::World {
   void run() override { loop_->run(); }
   void stop() override { loop_->stop(); }
   void on_signal(Callback<void(int)> task) override;
-  Result<std::unique_ptr<Program>> start(std::vector<std::string> command,
-                                         std::vector<std::string> environment,
-                                         Callback<void(int)> ended) override;
+  Result<int> run_job(Callback<int(World&, cli::Job&)> task) override;
   // After run(): see net::TerminationSignals::wait().
   int wait_for_signal(Duration wait) { return signals_ ? signals_->wait(wait) : 0; }
   net::Loop& loop() { return *loop_; }
 
  private:
   std::unique_ptr<net::Loop> loop_;
+  Callback<void(int)> on_signal_;
   std::unique_ptr<net::TerminationSignals> signals_;
 };
 

@@ -48,6 +48,7 @@ int dispatch(const cli::Invocation& invocation) {
         } else if constexpr (std::is_same_v<Options, cli::CompletionOptions>) {
           return cli::print_bash_completion();
         } else {
+          if constexpr (std::is_same_v<Options, cli::LocalOptions>) net::reset_signals_for_daemon();
           // A few sockets are served as well by epoll, which starts faster.
           constexpr bool kBusy = std::is_same_v<Options, cli::BenchOptions>;
           return in_world(
@@ -76,5 +77,6 @@ int main(int argc, char** argv) {
   if (const char* name = std::getenv("KAHUNA_MUTANT")) kahuna::set_active_mutant(name);
 #endif
   kahuna::console::open_missing_descriptors();
+  kahuna::net::keep_child_statuses();
   return kahuna::console::finish(kahuna::run(argc, argv));
 }

@@ -367,6 +367,7 @@ class Server {
 
 int run_server(const cli::ServerOptions& options) {
   net::ignore_write_signals();
+  net::reset_signals_for_daemon();
   const Result<Descriptors> descriptors = share_descriptors(
       net::raise_descriptor_limit(), options.loops,
       options.joins ? std::max<size_t>(options.join.size(), 2) : options.founders.size() - 1);

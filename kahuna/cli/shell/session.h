@@ -30,10 +30,8 @@ class Session final : public World {
   void stop() override { world_.stop(); }
   void on_signal(Callback<void(int)> task) override;
   std::shared_ptr<client::Client> shared_client(const ConnectOptions& connect) override;
-  Result<std::unique_ptr<Program>> start(std::vector<std::string> command,
-                                         std::vector<std::string> environment,
-                                         Callback<void(int)> ended) override {
-    return world_.start(std::move(command), std::move(environment), std::move(ended));
+  Result<int> run_job(Callback<int(World&, Job&)> task) override {
+    return world_.run_job(std::move(task));
   }
 
   // Around each statement.

@@ -2,7 +2,6 @@
 #include "kahuna/cli/verbs/lock.h"
 
 #include <fmt/format.h>
-#include <signal.h>
 #include <unistd.h>
 
 #include <array>
@@ -11,119 +10,18 @@
 #include "kahuna/cli/text.h"
 #include "kahuna/cli/times.h"
 #include "kahuna/cli/verbs.h"
+#include "kahuna/cli/verbs/lock_holder.h"
 #include "kahuna/client/locks.h"
 #include "kahuna/console/output.h"
 
 namespace kahuna::cli {
 namespace {
 
-constexpr int kNotFoundStatus = 127, kNotRunStatus = 126;  // as shells have it
-
 std::string host_name() {
   std::array<char, 256> name = {};
   if (gethostname(name.data(), name.size() - 1) != 0) return "unknown host";
   return name.data();
 }
-
-// One run of the verb.
-class Holder {
- public:
-  Holder(World& world, const ConnectOptions& connect, const std::string& name,
-         const client::LockOptions& options, const std::vector<std::string>& command)
-      : world_(world),
-        connect_(connect),
-        name_(name),
-        command_(command),
-        client_(make_client(world, connect)),
-        lock_(world.host(), *client_, name, options,
-              [this](const std::string& why) { lose(why); }) {}
-
-  int run() {
-    world_.on_signal([this](int number) { on_signal(number); });
-    lock_.take([this](Result<bool> taken) { on_taken(std::move(taken)); });
-    while (!status_) world_.run();
-    program_.reset();
-    return *status_;
-  }
-
- private:
-  void end(int status) {
-    if (!status_) status_ = status;
-    world_.stop();
-  }
-
-  void on_taken(Result<bool> taken) {
-    if (stopped_by_ != 0) return;
-    if (!taken) return end(failed(taken.error(), connect_));
-    if (!*taken) {
-      if (connect_.json) console::print("{{\"taken\":false}}\n");
-      console::print_error("kahuna: others hold the lock; 'kahuna locks' shows them\n");
-      return end(kNegative);
-    }
-    if (command_.empty()) return tell();
-    auto program = world_.start(command_,
-                                {fmt::format("KAHUNA_FENCING_TOKEN={}", lock_.token().value()),
-                                 "KAHUNA_LOCK=" + name_, "KAHUNA_LOCK_OWNER=" + lock_.owner()},
-                                [this](int status) { on_ended(status); });
-    if (program) {
-      program_ = std::move(*program);
-      return;
-    }
-    console::print_error("kahuna: {}\n", program.error().text);
-    release(program.error().code == ErrorCode::kNotFound ? kNotFoundStatus : kNotRunStatus);
-  }
-
-  // The lock stays until its time is over.
-  void tell() {
-    if (connect_.json)
-      console::print("{{\"taken\":true,{},\"token\":{}}}\n", json_bytes("owner", lock_.owner()),
-                     lock_.token().value());
-    else
-      console::print("{} {}\n", lock_.owner(), lock_.token().value());
-    end(kSuccess);
-  }
-
-  void on_ended(int status) {
-    world_.host().clock->cancel(killer_);
-    if (lost_) return end(status == 0 ? kUnavailable : status);
-    release(status);
-  }
-
-  void release(int status) {
-    lock_.release([this, status](const Result<bool>& released) {
-      if (!released)
-        console::print_error("kahuna: the lock is free when its time is over: {}\n",
-                             released.error().text);
-      end(status);
-    });
-  }
-
-  // The program has a tenth of the lock's time to end.
-  void lose(const std::string& why) {
-    lost_ = true;
-    console::print_error("kahuna: the lock is lost, and its program is stopped: {}\n", why);
-    if (!program_) return;
-    program_->signal(SIGTERM);
-    killer_ = world_.host().clock->call_at(lock_.ends(), [this] { program_->signal(SIGKILL); });
-  }
-
-  void on_signal(int number) {
-    if (program_) return program_->signal(number);
-    if (std::exchange(stopped_by_, number) == 0) release(128 + number);
-  }
-
-  World& world_;
-  const ConnectOptions& connect_;
-  const std::string name_;
-  const std::vector<std::string>& command_;
-  std::shared_ptr<client::Client> client_;
-  client::Lock lock_;
-  std::unique_ptr<World::Program> program_;
-  std::optional<int> status_;
-  TimerId killer_ = 0;
-  int stopped_by_ = 0;
-  bool lost_ = false;
-};
 
 class LockVerb : public Verb {
  public:
@@ -136,7 +34,7 @@ class LockVerb : public Verb {
     return {"command", "a program and its arguments, behind --; see docs/locks.md", &command_};
   }
   std::vector<Flag> flags() override {
-    return {{"--shared", "together with others that share it", &shared_}};
+    return {{"--shared", "together with others that share it", &shared_}, release_flag()};
   }
   std::vector<Word> options() override {
     return {{"--ttl", "others may have the lock so long after this program was last heard of",
@@ -160,19 +58,27 @@ class LockVerb : public Verb {
       ASSIGN_OR_RETURN(options_.wait, read_duration("--wait", wait_));
     }
     options_.shared = shared_;
+    if (releases_on_exit_ && command_.empty())
+      return fail(ErrorCode::kInvalid, "--release-on-exit needs a program: add -- COMMAND");
     return {};
   }
 
   int run(World& world, const ConnectOptions& connect) override {
     if (options_.about.empty()) options_.about = host_name();
-    return Holder(world, connect, name_, options_, command_).run();
+    return hold_lock(world, connect, {name_, options_, command_, releases_on_exit_});
   }
 
  protected:
+  Flag release_flag() {
+    return {"--release-on-exit",
+            "release when the program exits, although processes that it started still run",
+            &releases_on_exit_};
+  }
+
   std::string name_, ttl_ = "10s", wait_;
   std::vector<std::string> command_;
   client::LockOptions options_;
-  bool shared_ = false;
+  bool shared_ = false, releases_on_exit_ = false;
 };
 
 class Elect final : public LockVerb {
@@ -182,7 +88,7 @@ class Elect final : public LockVerb {
     return "run a program while leading an election; without one, print who leads";
   }
   std::vector<Word> words() override { return {{"name", "the election's name", &name_}}; }
-  std::vector<Flag> flags() override { return {}; }
+  std::vector<Flag> flags() override { return {release_flag()}; }
   std::vector<Word> options() override {
     return {
         {"--ttl", "another may lead so long after this program was last heard of", &ttl_, false},
