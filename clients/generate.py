@@ -16,7 +16,7 @@ TABLES = {
     "counters": "Add Added",
     "locks": "Acquire Granted Owner",
     "sequences": "Sequence Alter Next Values",
-    "txn": "Condition Step Transaction Results",
+    "txn": "Condition Step Transaction Results Key Confirm",
     "watch": "Watch Event Events",
     "scripts": "Parameter Run Value Ran",
 }

@@ -224,7 +224,7 @@ What is not pinned is drawn from the seed:
   --engine rocks|memory               the store of each node
   --workload LIST                     register, set, get, delete, exists, scan, cas, counters,
                                       backups, ephemerals, etcd, expiry, leases, listings, locks, sequences, snapshots, watches;
-                                      transactions: append, append-si, bank, counter, inserts, scripts, skew
+                                      transactions: append, append-si, bank, counter, inserts, order, scripts, skew
   --spec KEY=VALUE,...                any other choice; --show-spec prints them all
 
 Looking closer:

@@ -28,8 +28,7 @@ class Builder {
     if (options_.unseen_are_last) collect_unseen();
     for (NameId key = 0; key < unseen_.size(); ++key) order_appends(key);
     for (uint32_t t = 0; t < count_; ++t)
-      if (order_.transactions()[t].took_effect && (options_.places_snapshots || !is_snapshot(t)))
-        place_reads(t);
+      if (order_.transactions()[t].took_effect) place_reads(t);
     if (options_.real_time) order_by_time();
     graph_.close();
     return std::move(graph_);
@@ -43,12 +42,6 @@ class Builder {
     std::vector<uint32_t> transactions;
     Node from = 0, up_to = 0;  // the helper nodes of number 0
   };
-
-  bool is_snapshot(uint32_t t) const {
-    return !history_.operations()[order_.transactions()[t].operation].is_plain &&
-           std::ranges::none_of(order_.accesses(t),
-                                [](const Access& each) { return each.appends; });
-  }
 
   void collect_unseen() {
     for (uint32_t t = 0; t < count_; ++t) {
@@ -123,7 +116,7 @@ class Builder {
       const auto [number, first, took_effect] = order_.transactions()[t];
       if (!took_effect) continue;
       const Operation& op = history_.operations()[number];
-      if (options_.times_plain_operations || !op.is_plain) events[op.invoked] = {t, false};
+      events[op.invoked] = {t, false};
       if (op.is_ok()) events[op.completed] = {t, true};
     }
     Node ended = kNone, ending = kNone;  // ending: nothing has begun since it was made

@@ -20,8 +20,6 @@ struct DependencyOptions {
   // do not: a later update may have taken their place.
   bool unseen_are_last = true;
   bool real_time = true;
-  bool times_plain_operations = true;  // they come after all transactions that had ended
-  bool places_snapshots = true;        // transactions that take a timestamp and only read
 };
 // Between all transactions that took effect.
 DependencyGraph dependencies_of(const History& history, const VersionOrder& order,

@@ -104,7 +104,6 @@ struct Operation {
   // nor function.
   uint32_t transaction = kNoTransaction;
   bool writes = false;
-  bool is_plain = false;  // a transaction that takes no timestamp (I4 of isolation.h)
   int64_t argument = 0;
   Function function = Function::kRead;
   Completion completion = Completion::kOpen;
@@ -157,7 +156,6 @@ class History {
   // All that it has done or may have done so far: if it takes effect, all of these did. May be called
   // again until it completes; a step that was refused is left out then.
   void set_steps(OperationNumber number, std::vector<Step> steps);
-  void set_plain(OperationNumber number) { operations_[number].is_plain = true; }
   // It took effect, and `seen` is what its reads were told. complete_error() ends the others.
   void complete_transaction(OperationNumber number, Time now);
 

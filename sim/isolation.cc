@@ -116,7 +116,7 @@ class Judge {
       return (each.levels & bit(level_)) != 0;
     });
     const size_t tangles = CycleSearch(graph, last->rules).tangles();
-    if (tangles == 0 || is_plain_write_in_snapshot(last->rules)) return judgement_;
+    if (tangles == 0) return judgement_;
     for (const CycleClass& each : kClasses) {
       if ((each.levels & bit(level_)) == 0) continue;
       CycleSearch search(graph, each.rules);
@@ -128,19 +128,6 @@ class Judge {
   }
 
  private:
-  // I4.
-  bool is_plain_write_in_snapshot(WayRules rules) const {
-    const auto is_sound_without = [&](bool DependencyOptions::*option) {
-      DependencyOptions fewer = dependencies_;
-      fewer.*option = false;
-      const DependencyGraph graph = dependencies_of(history_, order_, fewer);
-      return CycleSearch(graph, rules).tangles() == 0;
-    };
-    return std::ranges::any_of(history_.operations(), &Operation::is_plain) &&
-           is_sound_without(&DependencyOptions::times_plain_operations) &&
-           is_sound_without(&DependencyOptions::places_snapshots);
-  }
-
   // Updates may get lost where only reads of what took effect are promised.
   Judgement permitted() {
     if (judgement_.kind != kLostUpdate || level_ != Isolation::kReadCommitted) return judgement_;

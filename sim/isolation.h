@@ -11,10 +11,7 @@
 //      explains all that they read. At the other levels, appends that no read shows may hide an
 //      anomaly;
 //   I3 kUndecided: one value was appended to a key twice, or updates of a key got lost where the
-//      level permits it, so that reads do not tell the order;
-//   I4 a plain write takes no timestamp, so a snapshot that is being read may show it without an earlier write to another
-//      partition. A cycle is permitted if it needs both the real time of a plain operation and the reads of such a snapshot.
-//      I2 holds for histories without plain operations, as all history files are.
+//      level permits it, so that reads do not tell the order.
 #pragma once
 
 #include <optional>

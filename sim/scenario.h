@@ -312,7 +312,7 @@ inline constexpr std::string_view kScenarioSpec =
     "journal-batch-bytes=4194304,copy-forward-segments=3,"
     "answer-bytes-max=16777216,vacancies=0,flushes-take-time=off,older-programs=0,counters=0,"
     "secure=off,door=native,locks=0,sequences=0,ephemerals=0,watches=0,"
-    "bank=0,append=0,skew=0,counter=0,inserts=0,append-si=0,scripts=0,"
+    "bank=0,append=0,skew=0,counter=0,inserts=0,order=0,append-si=0,scripts=0,"
     "reshapes=off,fault.reshape=off,replicas=0,thin-partitions=on,zones=0,balances=off,"
     "split-bytes=0,split-rate=0,merge-bytes=0,merge-bytes-max=240000,crash-reshaping=0,"
     "crash-flushing=off,deposed-lose-state=off,restarts-elsewhere=off";
@@ -332,6 +332,7 @@ std::span<const Scenario> access_scenarios();
 std::span<const Scenario> election_scenarios();
 std::span<const Scenario> log_scenarios();
 std::span<const Scenario> read_scenarios();
+std::span<const Scenario> order_scenarios();
 std::span<const Scenario> disk_scenarios();
 std::span<const Scenario> damage_scenarios();
 std::span<const Scenario> snapshot_scenarios();

@@ -66,7 +66,8 @@ Reply reply(const wire::Response& response) {
                .body = text_of(response.body()),
                .version = Timestamp(response.version()),
                .page = page(response),
-               .at = Timestamp(response.at())};
+               .at = Timestamp(response.at()),
+               .uncertain = response.uncertain()};
 }
 
 }  // namespace

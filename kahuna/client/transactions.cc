@@ -42,9 +42,9 @@ struct Run : std::enable_shared_from_this<Run> {
         done(std::move(d)),
         patience(h, c, options.timeout) {}
 
-  void begin(Timestamp age) {
+  void begin(Timestamp age, txn::Restart restart) {
     options.timeout = std::max(patience.left(), Duration::millis(1));
-    attempt.emplace(client, options, age);
+    attempt.emplace(client, options, age, std::move(restart));
     body(*attempt, [self = shared_from_this()](Result<> ended) {
       if (!ended) self->attempt->give_up();
       if (!ended && self->attempt->is_overtaken()) return self->again();
@@ -60,7 +60,7 @@ struct Run : std::enable_shared_from_this<Run> {
     const auto next = patience.next();
     if (!next) return finish(fail(patience.over()));
     host.clock->call_at(*next, [self = shared_from_this(), alive = client.alive()] {
-      if (!alive.expired()) self->begin(self->attempt->age());
+      if (!alive.expired()) self->begin(self->attempt->age(), self->attempt->restart());
     });
   }
   void finish(Result<Committed> result) {
@@ -74,15 +74,16 @@ struct Run : std::enable_shared_from_this<Run> {
 void run(Host& host, Client& client, TransactionOptions options, TransactionBody body,
          Callback<void(Result<Committed>)> done) {
   std::make_shared<Run>(host, client, std::move(options), std::move(body), std::move(done))
-      ->begin({});
+      ->begin({}, {});
 }
 
 Result<Committed> run(Suspend s, Host& host, Client& client, TransactionOptions options,
                       const std::function<Result<>(Suspend s, Transaction&)>& body) {
   Patience patience(host, client, options.timeout);
+  txn::Restart restart;
   for (Timestamp age;;) {
     options.timeout = std::max(patience.left(), Duration::millis(1));
-    Transaction attempt(client, options, age);
+    Transaction attempt(client, options, age, std::move(restart));
     Result<> ended = body(s, attempt);
     if (!ended) attempt.give_up();
     if (!ended && !attempt.is_overtaken()) return fail(std::move(ended.error()));
@@ -93,6 +94,7 @@ Result<Committed> run(Suspend s, Host& host, Client& client, TransactionOptions 
     const auto again = patience.next();
     if (!again) return fail(patience.over());
     age = attempt.age();
+    restart = attempt.restart();
     s.sleep_until(*again);
   }
 }

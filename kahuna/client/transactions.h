@@ -11,9 +11,8 @@
 //      (serializable), or has at least read at one and written at another, where nobody else has written the
 //      same keys in between (snapshot);
 //   T3 the error kUnknown means that it may have been committed. All others mean that it was not;
-//   T4 one that names its bucket, one that reads nothing, and a Plan stand among others as a plain write does:
-//      in the order of time with all of their partition, and behind all that their client has seen elsewhere.
-//      After now() of keys.h they stand behind everything that had ended by then.
+//   T4 serializable transactions, Plans and plain writes have one order, which is that of real time. For that a
+//      transaction that only reads may have to begin again, too (docs/guarantees.md).
 //
 // The client outlives its transactions. If it goes while one runs, `done` is dropped.
 #pragma once

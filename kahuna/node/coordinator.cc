@@ -3,7 +3,7 @@
 #include <algorithm>
 #include <utility>
 
-#include "kahuna/node/await_until.h"
+#include "kahuna/node/read_confirmation.h"
 #include "kahuna/partition/kinds.h"
 #include "kahuna/partition/position.h"
 #include "kahuna/partition/steps.h"
@@ -58,6 +58,7 @@ struct Coordinator::Work {
   uint64_t session = 0;
   bool is_last_word = false;  // its end is remembered although it writes nothing
   bool is_impatient = false;  // it waits for no locks (request.h)
+  bool is_uncertain = false;  // a read of resolve() was
   std::vector<CheckedRead> reads;
   std::vector<Write> writes;
   std::optional<Body<txn::Transaction>> steps;  // if it is known beforehand
@@ -108,6 +109,9 @@ void Coordinator::ask(Request&& request, Done done) {
   auto asked = std::make_shared<Asked>(Asked{std::move(request), std::move(done)});
   fibers_.spawn("transaction", [this, asked](Suspend s) {
     Request& its = asked->request;
+    if (its.kind() == partition::kTxnConfirm)
+      return asked->done(
+          serve_confirm(s, new_check(its.age, host_.clock->now() + its.timeout), timestamps_, its));
     asked->done(its.kind() == partition::kCommit ? run(s, its) : read_near(s, its));
   });
 }
@@ -147,23 +151,21 @@ Response Coordinator::run(Suspend s, Request& request) {
   const auto refuse = [](Error error) { return Response{.error = std::move(error)}; };
   if (auto understood = read(request, work); !understood) return refuse(understood.error());
   if (work.steps) {
-    if (auto resolved = resolve(s, work); !resolved) return refuse(resolved.error());
     // A plan that might have written is remembered, whatever it did: a retry finds the outcome of its first run.
-    if (partition::only_reads(request.command.body))
-      return {.answer = Answer::kDone, .version = work.heard, .body = std::move(work.results)};
+    if (partition::only_reads(request.command.body)) return read_plan(s, work);
+    if (auto resolved = resolve(s, work, {}); !resolved) return refuse(resolved.error());
   } else if (work.writes.empty() && !work.is_last_word) {
     return check_alone(s, work);
   }
-  const std::optional<Timestamp> early =
-      MUTANT(commit_time_taken_early) ? timestamp(s, work.deadline) : std::nullopt;
+  const Result<Timestamp> early =
+      MUTANT(commit_time_taken_early) ? timestamps_.next(s, work.deadline) : Timestamp();
   Timestamp commit;  // 0: it is to be aborted
   if (auto begun = begin(s, work); !begun) return refuse(begun.error());
   // False: somebody has written what it read or writes.
   Result<bool> sound = prepare(s, work);
   if (sound && *sound) {
-    const auto now = early ? early : timestamp(s, work.deadline);
-    sound = now ? check(s, work, *now)
-                : fail(ErrorCode::kTimeout, "the cluster's clock did not answer in time");
+    const auto now = early && *early ? early : timestamps_.next(s, work.deadline);
+    sound = now ? check(s, work, *now) : fail(now.error());
     if (sound && *sound) {
       SOMETIMES(reads_hold_at_the_commit_time);
       commit = *now;
@@ -196,8 +198,8 @@ Response Coordinator::run(Suspend s, Request& request) {
 
 // A transaction that has read at several times, and writes nothing.
 Response Coordinator::check_alone(Suspend s, Work& work) {
-  const auto now = timestamp(s, work.deadline);
-  if (!now) return {.error = {ErrorCode::kTimeout, "the cluster's clock did not answer in time"}};
+  const auto now = timestamps_.next(s, work.deadline);
+  if (!now) return {.error = now.error()};
   const Result<bool> holds = check(s, work, *now);
   if (!holds) return {.error = holds.error()};
   return {.answer = *holds ? Answer::kDone : Answer::kNotSet, .version = *now};
@@ -215,8 +217,8 @@ Response Coordinator::read_near(Suspend s, const Request& request) {
   if (earlier.size() > kEarlierReadsMax || std::ranges::any_of(earlier, is_of_meta))
     return {.error = {ErrorCode::kInvalid, "the transaction is not understood"}};
   const Time deadline = host_.clock->now() + request.timeout;
-  const auto now = timestamp(s, deadline);
-  if (!now) return {.error = {ErrorCode::kTimeout, "the cluster's clock did not answer in time"}};
+  const auto now = timestamps_.next(s, deadline);
+  if (!now) return {.error = now.error()};
   const auto holds =
       check_reads(s, {messages_, map_, {}, request.age, *now, deadline}, std::move(earlier));
   if (!holds) return {.error = holds.error()};
@@ -236,8 +238,8 @@ Result<> Coordinator::begin(Suspend s, Work& work) {
   // A transaction in one bucket knows revisions, and no times.
   const auto is_blind = [](const Work::Write& write) { return !write.at || write.at == kLatest; };
   if (work.age && std::none_of(work.writes.begin(), work.writes.end(), is_blind)) return {};
-  const auto now = timestamp(s, work.deadline);
-  if (!now) return fail(ErrorCode::kTimeout, "the cluster's clock did not answer in time");
+  const auto now = timestamps_.next(s, work.deadline);
+  if (!now) return fail(now.error());
   if (!work.age) work.age = *now;
   for (Work::Write& write : work.writes)
     if (is_blind(write)) write.at = *now;
@@ -245,18 +247,32 @@ Result<> Coordinator::begin(Suspend s, Work& work) {
   return {};
 }
 
-std::optional<Timestamp> Coordinator::timestamp(Suspend s, Time deadline) {
-  return await_until<Timestamp>(s, *host_.clock, deadline, [&](Callback<void(Timestamp)> done) {
-    timestamps_.ask(std::move(done), deadline);
-  });
+ReadCheck Coordinator::new_check(Timestamp age, Time deadline) {
+  return {messages_, map_, {client_, ++sequence_, {}}, age, {}, deadline};
 }
 
 // --- known beforehand ---
 
-Result<> Coordinator::resolve(Suspend s, Work& work) {
+Response Coordinator::read_plan(Suspend s, Work& work) {
+  Timestamp certain;  // all its reads are certain there
+  for (uint32_t attempt = 1;; ++attempt) {
+    work.reads.clear();
+    work.is_uncertain = false;
+    if (auto resolved = resolve(s, work, certain); !resolved) return {.error = resolved.error()};
+    if (certain || !work.is_uncertain || work.reads.size() == 1) break;
+    const auto confirmed =
+        confirm_reads(s, new_check(work.age, work.deadline), timestamps_, work.reads, attempt);
+    if (!confirmed) return {.error = confirmed.error()};
+    if (confirmed->holds) break;
+    certain = confirmed->next;
+  }
+  return {.answer = Answer::kDone, .version = work.heard, .body = std::move(work.results)};
+}
+
+Result<> Coordinator::resolve(Suspend s, Work& work, Timestamp at) {
   const txn::Transaction& transaction = **work.steps;
-  const auto now = timestamp(s, work.deadline);
-  if (!now) return fail(ErrorCode::kTimeout, "the cluster's clock did not answer in time");
+  const auto now = at ? at : timestamps_.next(s, work.deadline);
+  if (!now) return fail(now.error());
   std::map<std::string, Response> found;
   for (const auto* condition : all(transaction.conditions())) found[text_of(condition->key())];
   for (const auto* steps : {transaction.then(), transaction.otherwise()})
@@ -281,6 +297,7 @@ Result<> Coordinator::resolve(Suspend s, Work& work) {
   for (auto& [key, response] : found) {
     response = std::move(responses[next++]);
     if (!response.ok()) return fail(std::move(response.error));
+    work.is_uncertain |= response.uncertain;
     partition::Head& head = heads[key];
     head.alive = response.answer == Answer::kFound;
     if (!head.alive) continue;

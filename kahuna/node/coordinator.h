@@ -23,6 +23,7 @@
 #include "kahuna/node/settler.h"
 #include "kahuna/node/timestamps.h"
 #include "kahuna/node/txn_messages.h"
+#include "kahuna/partition/kinds.h"
 #include "kahuna/partition/map.h"
 
 namespace kahuna::node {
@@ -45,7 +46,12 @@ class Coordinator {
         client_(host.random("coordinator").next() | 1),
         bytes_max_(bytes_max) {}
 
-  // A `commit`, or a `txn-read` whose earlier reads lie in several partitions. `request.timeout` says how long it may take.
+  // A `commit`, a `txn-confirm`, or a `txn-read` whose earlier reads lie in several partitions.
+  static bool serves(partition::CommandKind kind) {
+    return kind == partition::kCommit || kind == partition::kTxnConfirm ||
+           kind == partition::kTxnRead;
+  }
+  // `request.timeout` says how long it may take.
   void ask(Request&& request, Done done);
   // An intent or a record that was left (txn::Intent; without a key: a record).
   void see_to(std::string_view left);
@@ -55,13 +61,16 @@ class Coordinator {
   Response run(Suspend s, Request& request);
   Result<> read(const Request& request, Work& work);
   // Of a transaction that is known beforehand: reads what it needs, and makes it one that reads and writes.
-  Result<> resolve(Suspend s, Work& work);
+  // `at` 0: at a new timestamp.
+  Result<> resolve(Suspend s, Work& work, Timestamp at);
+  // ... and that writes nothing.
+  Response read_plan(Suspend s, Work& work);
   Result<> begin(Suspend s, Work& work);
   Response check_alone(Suspend s, Work& work);
   Response read_near(Suspend s, const Request& request);
   Result<bool> prepare(Suspend s, Work& work);
   Result<bool> check(Suspend s, Work& work, Timestamp commit);
-  std::optional<Timestamp> timestamp(Suspend s, Time deadline);
+  ReadCheck new_check(Timestamp age, Time deadline);
   void tidy(Suspend s, const TxnRef& txn);
 
   Host& host_;

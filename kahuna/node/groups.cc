@@ -202,8 +202,10 @@ Result<> Groups::propose(PartitionId id, const partition::Command& command, Toke
     return begin_reshape(*group, command, token);
   if (group->state.is_frozen() && command.kind != partition::kUnfreeze) return fail(being_merged());
   if (!command.key.empty()) group->load.note(command.key);
-  if (!is_timely(*group)) return hold(*group, *proposed, token);
+  if (!is_timely(*group)) return hold(group->held, *proposed, token);
   if (!group->held.empty()) become_timely(*group);
+  const bool has_barriers = !group->barriers.empty() || !group->barred.empty();
+  if (has_barriers && waits_at_barrier(*group, *proposed, token)) return {};
   return propose_now(*group, *proposed, token);
 }
 
@@ -220,6 +222,7 @@ Result<> Groups::propose_now(Group& group, const partition::Command& command, To
   group.stages.proposed(at.index, host_.clock->now());
   group.stages.received(command.received, counters_.stages);
   group.last_writes.proposed(proposed, at.index);
+  if (!group.barriers.empty()) group.barriers.proposed(proposed);
   touch(group);
   return {};
 }
@@ -551,6 +554,7 @@ bool Groups::apply_one(Group& group, const raft::Entry& entry) {
     if (!group.writes.empty() && group.writes.back().at.index > entry.index)
       group.expiry.held_up_writes(entry.index, group.state.changed().size(), host_.clock->now());
     group.expiry.applied(entry.index);
+    note_versions(group, group.state.descriptor().generation != generation);
     if (!group.state.transactions().empty()) tend_soon();
     open_ephemeral(group, entry.index);
   } else {

@@ -165,6 +165,8 @@ class Groups final : private SnapshotStreams::Hooks {
   EventLog& events() { return events_; }
   // After what was read: whether all versions are there that count then.
   Result<> has_versions(PartitionId id, Timestamp at) const;
+  // ... and whether the answer may show a write that was applied after `at` was issued.
+  bool is_uncertain(PartitionId id, const partition::Answer& answer, Timestamp at);
   // The log time by which the leader of that partition would stamp a command.
   LogTime now(PartitionId id);
   // An answer of Hooks::ask_timestamp().
@@ -221,6 +223,11 @@ class Groups final : private SnapshotStreams::Hooks {
  private:
   struct Group;
   struct Install;
+  // A command that waits before it is proposed.
+  struct Held {
+    partition::Command command;
+    Token token;
+  };
 
   // Members (groups_members.cc). Who is in force where the state ends, if there is one.
   raft::Configuration configuration_of(const partition::StateMachine& state, bool stateless) const;
@@ -261,7 +268,8 @@ class Groups final : private SnapshotStreams::Hooks {
   // Whether what it proposes gets versions above all snapshots that were served.
   bool is_timely(Group& group);
   void become_timely(Group& group);
-  Result<> hold(Group& group, const partition::Command& command, Token token);
+  Result<> hold(std::vector<Held>& queue, const partition::Command& command, Token token);
+  std::vector<Held> take_held(std::vector<Held>& queue);
   Result<> propose_now(Group& group, const partition::Command& command, Token token);
   void fail_held(Group& group);
   Result<> begin_snapshot(Group& group, Token token, Timestamp at, const partition::Query* query);
@@ -269,6 +277,16 @@ class Groups final : private SnapshotStreams::Hooks {
   static Index needed_by(const Group& group, Token token, Index index);
   void end_read(Group& group, Token token, Result<> granted);
   void fail_snapshots(Group& group);
+
+  // The order of read-only transactions and plain writes (groups_order.cc).
+  void note_versions(Group& group, bool was_reshaped);  // after an entry was applied
+  void mark_soon(Group& group);
+  void request_mark_soon();
+  void mark_versions(Timestamp issued);
+  Result<> serve_barrier(Group& group, const partition::Query& query);
+  // True: the command is proposed later.
+  bool waits_at_barrier(Group& group, const partition::Command& command, Token token);
+  void propose_barred(Group& group);
 
   // Ephemeral halves (groups_ephemeral.cc).
   void open_ephemeral(Group& group, Index applied);
@@ -507,7 +525,10 @@ class Groups final : private SnapshotStreams::Hooks {
   Timestamp horizon_;        // none: no snapshots are read
   uint64_t questions_ = 0;   // for timestamps
   uint64_t question_of_turn_ = 0;
-  size_t held_bytes_ = 0;    // of commands that wait for one
+  std::vector<Group*> unmarked_;  // with versions for which no timestamp was requested yet
+  std::vector<Group*> marking_;   // ... that wait for the answer to mark_question_
+  uint64_t mark_question_ = 0;
+  size_t held_bytes_ = 0;  // of commands that wait for one
   TimerId work_timer_ = 0;
   TimerId tend_timer_ = 0;
   bool save_derived_ = false;  // rows that follow from records are to be saved

@@ -40,6 +40,11 @@ void Groups::expire(Group& group) {
     group.expires_at = host_.clock->now() + kExpiryRetry;
     return;
   }
+  if (!group.barriers.empty()) {  // an expiry would remove them
+    group.barriers.delay(host_.clock->now());
+    group.expires_at = host_.clock->now() + kPace;
+    return;
+  }
   partition::Command command = group.expiry.name(now, engine_.kept().horizon);
   if (auto accepted = propose_now(group, command, next_own_token_--); accepted) {
     group.expiry.named(group.writes.back().at.index);

@@ -6,10 +6,12 @@
 #include <string>
 #include <vector>
 
+#include "kahuna/node/certain_versions.h"
 #include "kahuna/node/expiry.h"
 #include "kahuna/node/groups.h"
 #include "kahuna/node/last_writes.h"
 #include "kahuna/node/load.h"
+#include "kahuna/node/read_barriers.h"
 #include "kahuna/node/stages.h"
 
 namespace kahuna::node {
@@ -70,14 +72,14 @@ struct Groups::Group {
   // Leader (groups_versions.cc). The question for a timestamp that was asked after the election; 0:
   // none yet.
   uint64_t question = 0;
-  bool timely = false;           // ... was answered
-  SemanticLevel log_level;       // the highest in the log when it was elected
-  struct Held {
-    partition::Command command;
-    Token token;
-  };
-  std::deque<Held> held;         // proposed before that, in order
-  Expiry expiry;                 // leader
+  bool timely = false;      // ... was answered
+  SemanticLevel log_level;  // the highest in the log when it was elected
+  std::vector<Held> held;   // proposed before that, in order
+  CertainVersions certain;  // leader (groups_order.cc), as are the next three
+  bool unmarked = false;    // in unmarked_
+  ReadBarriers barriers;
+  std::vector<Held> barred;  // writes that wait behind them, in order
+  Expiry expiry;             // leader
   Time expires_at = Time::max();
   // Leader (groups_ephemeral.cc): null until it is asked for in this term.
   std::unique_ptr<Ephemeral> ephemeral;

@@ -1,5 +1,6 @@
 // Which versions the commands of a leader get, and when a snapshot may be read (G7, G8).
 #include <algorithm>
+#include <utility>
 
 #include "kahuna/node/groups_group.h"
 #include "kahuna/node/meta.h"
@@ -39,6 +40,9 @@ void Groups::begin_to_lead(Group& group) {
   group.question = 0;
   group.timely = false;
   group.log_level = {};
+  group.certain = {};
+  group.barriers = {};
+  mark_soon(group);
   group.expiry.begin();
   tend_soon();
   const raft::Replica& replica = group.replica;
@@ -79,6 +83,7 @@ void Groups::on_timestamp(uint64_t question, Timestamp timestamp) {
   // The answer may come in the turn of the question, and whoever asks later in it needs another one.
   if (question == question_of_turn_) question_of_turn_ = 0;
   heard_.version = std::max(heard_.version, timestamp);
+  if (question == mark_question_) mark_versions(timestamp);
   for (auto& group : groups_) {
     if (group->timely || group->question == 0 || group->question > question) continue;
     if (group->replica.role() != raft::Role::kLeader) continue;
@@ -89,17 +94,14 @@ void Groups::on_timestamp(uint64_t question, Timestamp timestamp) {
 }
 
 void Groups::become_timely(Group& group) {
-  std::deque<Group::Held> held;
-  held.swap(group.held);
-  if (!held.empty()) SOMETIMES(writes_wait_for_a_timestamp);
-  for (Group::Held& each : held) {
-    held_bytes_ -= bytes_of(each.command);
+  if (!group.held.empty()) SOMETIMES(writes_wait_for_a_timestamp);
+  for (const Held& each : take_held(group.held)) {
     auto accepted = propose_now(group, each.command, each.token);
     if (!accepted) hooks_.on_write(each.token, fail(std::move(accepted.error())));
   }
 }
 
-Result<> Groups::hold(Group& group, const partition::Command& command, Token token) {
+Result<> Groups::hold(std::vector<Held>& queue, const partition::Command& command, Token token) {
   const size_t bytes = bytes_of(command);
   if (held_bytes_ + bytes > kHeldBytesMax)
     return fail(
@@ -107,18 +109,20 @@ Result<> Groups::hold(Group& group, const partition::Command& command, Token tok
         "too many writes wait for the partition's new leader to hear from the leader of the "
         "meta partition");
   held_bytes_ += bytes;
-  group.held.push_back({command, token});
+  queue.push_back({command, token});
   return {};
 }
 
+std::vector<Groups::Held> Groups::take_held(std::vector<Held>& queue) {
+  for (const Held& each : queue) held_bytes_ -= bytes_of(each.command);
+  return std::exchange(queue, {});
+}
+
 void Groups::fail_held(Group& group) {
-  std::deque<Group::Held> held;
-  held.swap(group.held);
-  for (const Group::Held& each : held) {
-    held_bytes_ -= bytes_of(each.command);
-    hooks_.on_write(each.token, fail(ErrorCode::kNotLeader,
-                                     "leadership was lost before the write was proposed"));
-  }
+  for (std::vector<Held>* queue : {&group.held, &group.barred})
+    for (const Held& each : take_held(*queue))
+      hooks_.on_write(each.token, fail(ErrorCode::kNotLeader,
+                                       "leadership was lost before the write was proposed"));
 }
 
 // --- snapshots ---
@@ -144,6 +148,7 @@ Result<> Groups::begin_snapshot(Group& group, Token token, Timestamp at,
                 "the partition has not written anything since the upgrade; try again in a moment");
   }
   if (!MUTANT(snapshot_not_heard)) heard_.version = std::max(heard_.version, at);
+  if (query && query->kind == partition::kTxnBarrier) RETURN_IF_ERROR(serve_barrier(group, *query));
   const Index last = group.replica.status().last.index;
   group.snapshots[token] = MUTANT(snapshot_waits_for_commits_only) ? Index()
                            : query ? group.last_writes.before(*query, last)

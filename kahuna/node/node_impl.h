@@ -219,7 +219,7 @@ class NodeImpl final : public Node,
       return blocks_.next(std::move(request), std::move(done));
     if (request.kind() == partition::kTxnLock || request.kind() == partition::kTxnUnlock)
       return txn_locks_.ask(std::move(request), std::move(done));
-    if (request.kind() == partition::kCommit || request.kind() == partition::kTxnRead)
+    if (Coordinator::serves(request.kind()))
       return coordinator_.ask(std::move(request), std::move(done));
     lock_queues_.add(std::move(request), std::move(asker), std::move(done));
   }

@@ -18,6 +18,8 @@ namespace {
 
 using partition::PositionRange;
 
+constexpr uint32_t kPageAttemptsMax = 12;
+
 std::optional<Body<keys::Range>> bounds_of(const Request& scan) {
   if (scan.kind() != partition::kRange) return std::nullopt;
   return Body<keys::Range>::read(scan.command.body);
@@ -42,6 +44,11 @@ PositionRange reach_of_scan(const Request& request) {
   return {partition::positions_of_space(scan.bucket).start, {}};
 }
 
+bool is_in_transaction(const Request& scan) {
+  const auto bounds = bounds_of(scan);
+  return bounds && (*bounds)->in_transaction();
+}
+
 struct ScanInPieces : std::enable_shared_from_this<ScanInPieces> {
   ScanInPieces(Service& its_service, Request asked, Callback<void(Response&&)> told)
       : service(its_service), request(std::move(asked)), done(std::move(told)) {
@@ -61,6 +68,10 @@ struct ScanInPieces : std::enable_shared_from_this<ScanInPieces> {
   uint8_t only = 0;
   partition::ScanPage page;
   size_t bytes = 0;
+  bool uncertain = false;
+  std::optional<Route> route;  // of the first piece
+  uint32_t attempt = 1;
+  PositionRange certain;  // at `at`
 
   bool is_full() const { return page.items.size() >= limit || bytes > partition::kScanBytesMax; }
 
@@ -89,7 +100,8 @@ struct ScanInPieces : std::enable_shared_from_this<ScanInPieces> {
                   .own = true};
     piece.command.body = make_body([&](auto& builder) {
       const auto start = bytes_in(builder, range.start), end = bytes_in(builder, range.end);
-      return keys::CreateRange(builder, 0, 0, descending, only, start, end);
+      return keys::CreateRange(builder, 0, 0, descending, only, start, end,
+                               /*in_transaction=*/true);
     });
     service.ask(std::move(piece), [self = shared_from_this()](Response&& response) {
       self->take(std::move(response));
@@ -102,10 +114,12 @@ struct ScanInPieces : std::enable_shared_from_this<ScanInPieces> {
     if (!piece.page || !counted)
       return done({.error = {ErrorCode::kVersion, "a node's page is not understood"}});
     if (at == kFresh) at = piece.at;
+    if (!route) route = std::move(piece.route);
     if (is_full() && !piece.page->items.empty()) {
       page.cursor = page.items.back().key;
       return finish();
     }
+    uncertain |= piece.uncertain;
     for (partition::ScanItem& item : piece.page->items) {
       bytes += item.key.size() + item.record.value.size();
       page.items.push_back(std::move(item));
@@ -116,9 +130,54 @@ struct ScanInPieces : std::enable_shared_from_this<ScanInPieces> {
     page.cursor.empty() && goes_on ? ask() : finish();
   }
 
+  // The positions that the page shows.
+  PositionRange shown() const {
+    PositionRange range = reach_of(request);
+    if (page.cursor.empty()) return range;
+    const std::string last = partition::position_in(request.command.key, page.cursor);
+    if (descending) return {last, std::move(range.end)};
+    return {std::move(range.start), last + std::string("\0\2", 2)};
+  }
+
   void finish() {
+    if (!uncertain || request.at < kFresh || is_in_transaction(request)) return answer();
+    uncertain = false;
+    const PositionRange range = shown();
+    if ((certain.start <= range.start && range.end <= certain.end) || MUTANT(pages_not_confirmed))
+      return answer();
+    Request confirm{.command = {.kind = partition::kTxnConfirm, .key = request.command.key + "/"},
+                    .timeout = request.timeout,
+                    .own = true};
+    confirm.command.body = make_body([&](auto& builder) {
+      const auto from = bytes_in(builder, range.start), to = bytes_in(builder, range.end);
+      const std::vector reads{txn::CreateRead(builder, from, to)};
+      return txn::CreateConfirm(builder, at.value(), builder.CreateVector(reads), 0, attempt);
+    });
+    service.ask(std::move(confirm), [self = shared_from_this(), range](Response&& response) {
+      self->on_confirmed(range, std::move(response));
+    });
+  }
+
+  void on_confirmed(const PositionRange& range, Response&& response) {
+    if (!response.ok()) return done({.error = std::move(response.error)});
+    if (response.answer == Answer::kDone) return answer();
+    if (++attempt > kPageAttemptsMax)
+      return done({.error = {ErrorCode::kOverloaded,
+                             "the bucket changed during each attempt to read it; try again"}});
+    at = response.version ? response.version : kFresh;
+    certain = response.version ? range : PositionRange();
+    left = reach_of(request);
+    page = {};
+    bytes = 0;
+    ask();
+  }
+
+  void answer() {
     SOMETIMES(scan_joins_several_partitions);
-    Response response{.answer = Answer::kFound, .at = request.at == kLatest ? Timestamp() : at};
+    Response response{.answer = Answer::kFound,
+                      .at = request.at == kLatest ? Timestamp() : at,
+                      .uncertain = uncertain,
+                      .route = std::move(route)};
     if (request.kind() == partition::kRange)
       response.body =
           make_body([&](auto& builder) { return keys::CreateCounted(builder, page.count); });
@@ -180,6 +239,13 @@ PositionRange reach_of(const Request& request) {
       !MUTANT(ephemeral_key_routed_by_itself))
     position.resize(partition::space_start(position).size());
   return {std::move(position), {}};
+}
+
+bool goes_in_pieces(const Request& request, const PositionRange& reach,
+                    const partition::Descriptor& owner) {
+  if (reach.end.empty()) return false;
+  return !owner.covers(reach) ||
+         (request.at == kFresh && is_scan(request.kind()) && !is_in_transaction(request));
 }
 
 void ask_in_pieces(Service& service, Request request, Callback<void(Response&&)> done) {

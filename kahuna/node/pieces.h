@@ -2,7 +2,8 @@
 // the node asks one partition after the other and joins their answers.
 //
 //   P1 all pieces of a page are read at one timestamp;
-//   P2 each piece is cut by the map of its own turn, and is a request like any other. Its error ends the whole request.
+//   P2 each piece is cut by the map of its own turn, and is a request like any other. Its error ends the whole request;
+//   P3 a page whose timestamp the node chooses is a read-only transaction, and is confirmed like one (read_confirmation.h).
 //
 // Runs on the home loop.
 #pragma once
@@ -18,6 +19,10 @@ inline bool is_scan(partition::CommandKind kind) {
 
 // The positions by which a request with a key is routed. Without an end: `start` alone.
 partition::PositionRange reach_of(const Request& request);
+
+// Whether ask_in_pieces() serves the request. `owner` has the start of its reach.
+bool goes_in_pieces(const Request& request, const partition::PositionRange& reach,
+                    const partition::Descriptor& owner);
 
 // The reach of `request` has an end. `done` runs once, unless the node ends.
 void ask_in_pieces(Service& service, Request request, Callback<void(Response&&)> done);

@@ -67,14 +67,7 @@ Result<bool> check_sum(Suspend s, const ReadCheck& check, CheckedRead read) {
 
 // Leaves the parts in `reads` that their partitions have refused.
 Result<bool> check_once(Suspend s, const ReadCheck& check, std::vector<CheckedRead>& reads) {
-  std::map<PartitionId, std::vector<CheckedRead>> parts;
-  for (CheckedRead& read : std::exchange(reads, {})) {
-    do {
-      auto [partition, part] = first_part(check.map, read);
-      read.from = part.to;
-      parts[partition].push_back(std::move(part));
-    } while (read.from < read.to);
-  }
+  const auto parts = by_partition(check.map, std::exchange(reads, {}));
   std::vector<Request> requests;
   for (const auto& [partition, its] : parts)
     requests.push_back(check_request(check, partition, its));
@@ -92,6 +85,19 @@ Result<bool> check_once(Suspend s, const ReadCheck& check, std::vector<CheckedRe
 }
 
 }  // namespace
+
+std::map<PartitionId, std::vector<CheckedRead>> by_partition(const partition::Map& map,
+                                                             std::vector<CheckedRead> reads) {
+  std::map<PartitionId, std::vector<CheckedRead>> parts;
+  for (CheckedRead& read : reads) {
+    do {
+      auto [partition, part] = first_part(map, read);
+      read.from = part.to;
+      parts[partition].push_back(std::move(part));
+    } while (read.from < read.to);
+  }
+  return parts;
+}
 
 Result<bool> check_reads(Suspend s, const ReadCheck& check, std::vector<CheckedRead> reads) {
   for (const CheckedRead& read : reads)

@@ -2,6 +2,7 @@
 // Runs in a fiber of the home loop.
 #pragma once
 
+#include <map>
 #include <optional>
 #include <string>
 #include <vector>
@@ -27,6 +28,10 @@ struct ReadCheck {
   Timestamp age, at;
   Time deadline;
 };
+
+// The parts of the reads by partition.
+std::map<PartitionId, std::vector<CheckedRead>> by_partition(const partition::Map& map,
+                                                             std::vector<CheckedRead> reads);
 
 Result<bool> check_reads(Suspend s, const ReadCheck& check, std::vector<CheckedRead> reads);
 

@@ -78,6 +78,7 @@ struct Response {
   Timestamp at;       // of a read at a time: which one
   bool replayed = false;
   bool provisional = false;  // does not count once the request was sent again
+  bool uncertain = false;    // of a read at a time (certain_versions.h)
   std::string value;
   std::optional<partition::ScanPage> page;
   std::string body;

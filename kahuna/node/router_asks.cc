@@ -17,7 +17,8 @@ Result<txn::Reply> reply_of(Response&& response) {
                    .value = std::move(response.value),
                    .body = std::move(response.body),
                    .version = response.version,
-                   .at = response.at};
+                   .at = response.at,
+                   .uncertain = response.uncertain};
   if (!response.page) return reply;
   reply.page.cursor = std::move(response.page->cursor);
   for (partition::ScanItem& item : response.page->items)

@@ -21,7 +21,7 @@ Outcome aborted(std::string reason) {
 
 class Run {
  public:
-  Run(Suspend s, const ScriptRunner& runner, const ScriptCall& call)
+  Run(Suspend s, const ScriptRunner& runner, const ScriptCall& call, txn::Restart restart)
       : s_(s),
         runner_(runner),
         call_(call),
@@ -30,7 +30,7 @@ class Run {
                  {.one_partition = call.in_one_partition,
                   .locks = call.settings.locks && !call.in_one_partition,
                   .timeout = runner.deadline - runner.host.clock->now()},
-                 call.age) {
+                 call.age, std::move(restart)) {
     if (!call.in_one_partition || call.is_ephemeral) return;
     // What it reads needs no time, but its place among the transactions of other partitions does. So the clock
     // is asked meanwhile.
@@ -53,8 +53,8 @@ class Run {
                            .take_turns = runner_.take_turns,
                            .heard = runner_.heard});
     if (call_.program.is_single && has_one_key()) return run_directly(store);
-    script::Workspace workspace(store, runner_.memory, call_.settings.snapshot_ms);
-    script::Machine machine(call_.program, call_.parameters, workspace, runner_.memory);
+    script::Workspace workspace(store, memory_, call_.settings.snapshot_ms);
+    script::Machine machine(call_.program, call_.parameters, workspace, memory_);
     Result<Outcome> ended = machine.run();
     if (!ended) return failed(std::move(ended.error()));
     std::vector<Write> writes;
@@ -82,6 +82,8 @@ class Run {
         }
     return finish(*std::move(ended), std::move(writes));
   }
+
+  const txn::Restart& restart() const { return attempt_.restart(); }
 
  private:
   struct Answered {
@@ -112,7 +114,7 @@ class Run {
 
   Response run_directly(ScriptStore& store) {
     ScriptDirect direct(s_, runner_.durable, runner_.ephemeral, store);
-    script::Machine machine(call_.program, call_.parameters, direct, runner_.memory);
+    script::Machine machine(call_.program, call_.parameters, direct, memory_);
     auto outcome = machine.run();
     if (direct.is_locked())
       return provisional({.outcome = aborted("Transaction aborted: another one has locked the key"),
@@ -249,13 +251,20 @@ class Run {
   const ScriptCall& call_;
   const bool may_write_;
   txn::Attempt attempt_;
+  script::Memory memory_{runner_.memory.bytes_max(), &runner_.memory};  // of this run
   std::shared_ptr<Answered> time_;
 };
 
 }  // namespace
 
 Response run_script(Suspend s, const ScriptRunner& runner, const ScriptCall& call) {
-  return Run(s, runner, call).run();
+  // A run that has only read and was not confirmed has had no effect, and its client expects no conflict.
+  for (txn::Restart restart;;) {
+    Run run(s, runner, call, std::move(restart));
+    Response response = run.run();
+    restart = run.restart();
+    if (restart.failures == 0) return response;
+  }
 }
 
 }  // namespace kahuna::node

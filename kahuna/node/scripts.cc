@@ -385,10 +385,8 @@ Response Scripts::carry_out(Suspend s, const Asked& asked) {
   Timestamp at;
   if (asked.program->has_prefix && asked.settings.snapshot_ms == 0) {
     // Listings and the reads beside them are of one time.
-    const auto now = await_until<Timestamp>(s, *world_.host.clock, asked.deadline, [&](auto done) {
-      world_.timestamps.ask(std::move(done), asked.deadline);
-    });
-    if (!now) return refused({ErrorCode::kTimeout, "the cluster's clock did not answer in time"});
+    const auto now = world_.timestamps.next(s, asked.deadline);
+    if (!now) return refused(now.error());
     at = *now;
   }
   script::Memory memory(script::kMemoryMax, &memory_);

@@ -269,7 +269,7 @@ void Service::route(Request& request, Origin origin) {
   } else {
     const partition::PositionRange reach = reach_of(request);
     owner = &map_->owner_of(reach.start);
-    if (!reach.end.empty() && !owner->covers(reach)) {
+    if (goes_in_pieces(request, reach, *owner)) {
       if (closed_ && !request.own) return refuse(origin, stopping());
       const Token token = add(request, owner->id, std::move(origin));
       return ask_in_pieces(*this, std::move(request), [this, token](Response&& response) {
@@ -512,7 +512,8 @@ Error Service::stopping() const {
 
 void Service::serve(Request& request, PartitionId id, Origin origin) {
   partition::Command& command = request.command;
-  if (command.kind == partition::kTxnLock || command.kind == partition::kTxnUnlock)
+  if (command.kind == partition::kTxnLock || command.kind == partition::kTxnUnlock ||
+      command.kind == partition::kTxnConfirm)
     return ask_part(request, id, std::move(origin));
   if (command.kind == partition::kTxnRead && !is_near(request, id)) {
     if (!request.ephemeral) return ask_part(request, id, std::move(origin));
@@ -796,6 +797,7 @@ void Service::on_read(Token token, Result<ReadAnswer> found) {
                   {.error = std::move(found.error()), .route = route_of(pending->partition)});
   Response response;
   response.at = pending->at;
+  response.uncertain = found->uncertain;
   response.body = std::move(found->body);
   if (is_scan(pending->kind)) {
     response.answer = Answer::kFound;

@@ -264,6 +264,8 @@ void Shard::on_read(Token token, Result<> granted) {
   if (answer)
     if (auto whole = groups_->has_versions(request.partition, request.query.at); !whole)
       answer = fail(std::move(whole.error()));
+  if (answer && request.query.at != kLatest)
+    answer->uncertain = groups_->is_uncertain(request.partition, *answer, request.query.at);
   home_.on_read(token, std::move(answer));
 }
 

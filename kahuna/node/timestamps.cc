@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <utility>
 
+#include "kahuna/node/await_until.h"
 #include "runtime/probe.h"
 
 namespace kahuna::node {
@@ -10,6 +11,13 @@ namespace kahuna::node {
 void Timestamps::ask(Done done, Time until) {
   waiting_.push_back({std::move(done), until});
   if (!timer_ && asked_.size() < kQuestionsMax) attempt();
+}
+
+Result<Timestamp> Timestamps::next(Suspend s, Time deadline) {
+  const auto issued = await_until<Timestamp>(s, *host_.clock, deadline,
+                                             [&](Done done) { ask(std::move(done), deadline); });
+  if (!issued) return fail(ErrorCode::kTimeout, "the cluster's clock did not answer in time");
+  return *issued;
 }
 
 void Timestamps::keep_fresh() {

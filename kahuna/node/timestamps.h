@@ -16,6 +16,7 @@
 #include <vector>
 
 #include "kahuna/node/service.h"
+#include "runtime/fiber.h"
 
 namespace kahuna::node {
 
@@ -47,6 +48,8 @@ class Timestamps {
 
   // `done` runs once, never inside this call, unless the node ends or nobody has answered until then.
   void ask(Done done, Time until = Time::max());
+  // The same in a fiber. kTimeout: the deadline came first.
+  Result<Timestamp> next(Suspend s, Time deadline);
   // Something is written here, in a cluster whose versions are timestamps.
   void keep_fresh();
   // Whether a write need not wait; otherwise freshen() runs `done` when it need not any more.

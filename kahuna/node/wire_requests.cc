@@ -103,6 +103,7 @@ Response to_response(const wire::Response& r) {
   response.at = Timestamp(r.at());
   response.replayed = r.replayed();
   response.provisional = r.provisional();
+  response.uncertain = r.uncertain();
   response.value = view_of(r.value());
   response.body = view_of(r.body());
   if (const wire::Route* route = r.route(); route && route->start())
@@ -153,7 +154,7 @@ ByteView encode(const Response& r, uint64_t id, Watermark watermark,
   b.Finish(wire::CreateResponse(
       b, id, static_cast<uint8_t>(r.error.code), text, static_cast<wire::Outcome>(r.answer),
       r.revision.value(), value, r.stamp.value(), watermark.value(), r.replayed, route, items,
-      cursor, status, body, r.version.value(), r.at.value(), r.provisional));
+      cursor, status, body, r.version.value(), r.at.value(), r.provisional, r.uncertain));
   if (b.GetSize() <= codec::kFrameBytesMax || !r.ok()) return bytes_of(b);
   return encode(Response{.error = {ErrorCode::kTooLarge,
                                    "the answer is longer than an answer may be; ask for less"}},

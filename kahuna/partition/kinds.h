@@ -48,6 +48,8 @@ struct Answer {
   std::string body;
   std::optional<Reply> reply;          // of a command to an ephemeral half (node/ephemeral.h)
   std::unique_ptr<Obstacle> obstacle;  // then there is nothing else
+  Timestamp version;                   // of `read`: of the record, or of the key's deletion
+  bool uncertain = false;              // set by the leader (node/certain_versions.h)
 };
 
 struct Kind {
@@ -85,7 +87,9 @@ inline constexpr CommandKind kPut{17}, kExpire{19}, kRange{22}, kListPart{23}, k
     kLeaseDrop{29}, kLeaseForget{30}, kLock{31}, kUnlock{33}, kLockShow{34}, kSequenceNext{37},
     kSequenceGet{39}, kEphemeralBegin{40}, kEphemeralPart{41}, kCommit{42}, kPrepare{43},
     kDecide{44}, kSettle{45}, kTxnForget{46}, kTxnShow{47}, kTxnCheck{48}, kTxnLock{49},
-    kTxnUnlock{50}, kTxnRead{51};
+    kTxnUnlock{50}, kTxnRead{51}, kTxnConfirm{60}, kTxnBarrier{61};
+// From this level on leaders mark uncertain reads.
+inline constexpr SemanticLevel kConfirmLevel{6};
 
 // The body of an expiry: what lies there goes, or, of a deleted key, is forgotten if it was gone at that
 // horizon. Without positions the command changes nothing.

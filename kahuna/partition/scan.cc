@@ -1,5 +1,6 @@
 #include "kahuna/partition/scan.h"
 
+#include <algorithm>
 #include <map>
 #include <utility>
 
@@ -83,6 +84,8 @@ class PageBuilder {
       return false;
     }
     ++looked_at_;
+    if (head.version.value() % 2 == 1 && (head.alive || !MUTANT(deletions_are_certain)))
+      page_.drawn = std::max(page_.drawn, head.version);
     last_key_ = key_of(position);
     // Nested buckets share the prefix only when their hashes collide.
     const bool inside =

@@ -154,6 +154,7 @@ struct ScanPage {
   std::vector<ScanItem> items;
   std::string cursor;  // pass back to go on; empty = complete
   uint64_t count = 0;  // of keys found, also when they are not in `items`
+  Timestamp drawn;     // the highest odd version that was looked at, of deleted keys too
 };
 struct ScanRequest {
   enum class Only : uint8_t { kAll, kKeys, kCount };

@@ -76,6 +76,8 @@ struct Reply {
   Timestamp version;
   Page page;
   Timestamp at;  // of a read at a time: which one
+  // The read may show a write that was applied after `at` was issued.
+  bool uncertain = false;
 };
 
 class Asks {

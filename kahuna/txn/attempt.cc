@@ -15,8 +15,8 @@ namespace kahuna::txn {
 namespace {
 
 constexpr uint8_t kRead = 20, kRange = 22, kCommit = 42, kLock = 49, kUnlock = 50, kReadNear = 51,
-                  kTimestamp = 10;     // kahuna/partition/kinds.cc
-constexpr size_t kNearReadsMax = 256;  // each names those before it
+                  kConfirm = 60, kTimestamp = 10;  // kahuna/partition/kinds.cc
+constexpr size_t kNearReadsMax = 256;              // each names those before it
 constexpr int64_t kAnyRevision = -2;
 constexpr uint32_t kPageMax = 1000;
 constexpr Duration kTimeoutMax = Duration::seconds(300);
@@ -64,15 +64,24 @@ struct Attempt::State : std::enable_shared_from_this<State> {
   std::vector<std::string> locked;             // keys in what it has locked
   std::map<Range, std::string> locked_ranges;  // each with a key of its bucket
   std::string first_read;
+  bool has_snapshot = false;  // a read at a time was sent
+  // A read that takes a new timestamp is under way. Only then do others wait, and its answer always releases them.
   bool asks_time = false;
-  std::vector<Callback<void()>> waiting;  // for `at`
+  std::vector<Callback<void()>> waiting;
+  uint64_t locks_taken = 0;
+  Restart restart, next;      // from the attempt before, and for the next one
+  bool is_uncertain = false;  // a read may show a write that was applied after `at` was issued
   std::map<Range, Read> reads;
   std::map<std::string, Write, std::less<>> writes;
   std::string anchor;  // the first key written
   size_t bytes = 0;    // written
 
-  State(Asks& a, TransactionOptions o, Timestamp its_age)
-      : asks(a), options(std::move(o)), age(its_age) {}
+  State(Asks& a, TransactionOptions o, Timestamp its_age, Restart its_restart)
+      : asks(a),
+        options(std::move(o)),
+        age(its_age),
+        at(its_restart.at),
+        restart(std::move(its_restart)) {}
   // Nobody waits for an answer: what is not put down ends by itself.
   void release() {
     for (const std::string& key : std::exchange(locked, {}))
@@ -119,18 +128,27 @@ struct Attempt::State : std::enable_shared_from_this<State> {
                  return done(overtaken_by_others());
                }
                self->locked.push_back(key);
-               // Later reads are as new as the lock.
-               if (self->at) self->read_at_several_times = true;
-               self->at = {};
+               self->on_locked();
                done({});
              });
   }
+  // Later reads are as new as the lock.
+  void on_locked() {
+    read_at_several_times |= has_snapshot;
+    at = {};
+    restart.certain.clear();
+    ++locks_taken;
+  }
 
   // A key that was read before keeps its time; another version of it means that somebody was faster.
-  Result<> note(Range range, Read read) {
+  Result<> note(Range range, Read read, bool uncertain) {
+    is_uncertain |= uncertain && !restart.certain.contains(range);
     const auto [before, is_new] = reads.try_emplace(std::move(range), read);
     if (MUTANT(lock_moves_the_first_read)) before->second = read;
-    if (is_new || before->second.version == read.version) return {};
+    const Read& first = before->second;
+    const bool is_same =
+        !options.checks_at_commit || (first.revision == read.revision && first.sum == read.sum);
+    if (is_new || (first.version == read.version && is_same)) return {};
     overtaken = true;
     return overtaken_by_others();
   }
@@ -154,24 +172,26 @@ struct Attempt::State : std::enable_shared_from_this<State> {
            done = std::move(done)]() mutable { self->ask(std::move(request), std::move(done)); });
       return;
     }
-    request.at = at ? at : kFresh;
+    const bool takes_time = !at;
+    request.at = takes_time ? kFresh : at;
     request.age = age;
     request.timeout = options.timeout;
-    asks_time = true;
-    asks.ask(std::move(request),
-             [self = shared_from_this(), done = std::move(done)](Result<Reply> reply) mutable {
-               if (!self->at) self->begin(reply ? reply->at : Timestamp());
-               if (reply && !reply->at) return done(strange());
-               done(std::move(reply));
-             });
+    has_snapshot = true;
+    asks_time |= takes_time || MUTANT(every_read_claims_the_time);
+    asks.ask(std::move(request), [self = shared_from_this(), takes_time, locks = locks_taken,
+                                  done = std::move(done)](Result<Reply> reply) mutable {
+      if (takes_time) self->begin(reply ? reply->at : Timestamp(), locks);
+      if (reply && !reply->at) return done(strange());
+      done(std::move(reply));
+    });
   }
   // Many begin at one moment; their ages differ all the same.
   void grow_old(Timestamp now) {
     constexpr uint64_t kTie = 0xffff;
     if (!age && now) age = Timestamp((now.value() & ~kTie) | (asks.draw() & kTie));
   }
-  void begin(Timestamp now) {
-    at = now;
+  void begin(Timestamp now, uint64_t locks_before) {
+    if (locks_before == locks_taken) at = now;  // otherwise it may be older than a lock
     grow_old(now);
     asks_time = false;
     for (Callback<void()>& each : std::exchange(waiting, {})) each();
@@ -210,14 +230,16 @@ struct Attempt::State : std::enable_shared_from_this<State> {
   }
   // The newest value of a key, or nothing at all, while all that was read before is as it was.
   void ask_near(const std::string& key, bool checks_only, Callback<void(Result<Reply>)> done) {
-    if (reads.size() >= kNearReadsMax && !checks_only)
+    const bool names_earlier = checks_only || !options.checks_at_commit;
+    if (reads.size() >= kNearReadsMax && !checks_only && names_earlier)
       return done(fail(ErrorCode::kTooLarge,
                        "a transaction that keeps to one bucket reads it " +
                            std::to_string(kNearReadsMax) +
                            " times at most; without naming a bucket it may read more"));
     Request request{.kind = kReadNear, .key = key, .timeout = options.timeout, .age = age};
-    request.body = make_body(
-        [&](auto& builder) { return CreateNear(builder, put_reads(builder), checks_only); });
+    request.body = make_body([&](auto& builder) {
+      return CreateNear(builder, names_earlier ? put_reads(builder) : 0, checks_only);
+    });
     request.limit = checks_only ? 1 : 0;  // its leader confirms that it leads
     asks.ask(std::move(request),
              [self = shared_from_this(), done = std::move(done)](Result<Reply> reply) mutable {
@@ -227,6 +249,30 @@ struct Attempt::State : std::enable_shared_from_this<State> {
                if ((*checked)->holds()) return done(std::move(reply));
                self->overtaken = true;
                done(overtaken_by_others());
+             });
+  }
+
+  // One key alone is linearizable, whenever its version was applied.
+  bool needs_confirmation() const {
+    return is_uncertain && options.isolation == Isolation::kSerializable &&
+           (reads.size() > 1 || (!reads.empty() && !reads.begin()->first.second.empty())) &&
+           !MUTANT(readers_not_confirmed);
+  }
+  void confirm(Callback<void(Result<std::optional<Committed>>)> done) {
+    Request request{.kind = kConfirm, .key = first_read, .timeout = options.timeout, .age = age};
+    request.body = make_body([&](auto& builder) {
+      return CreateConfirm(builder, reads.begin()->second.at.value(), put_reads(builder), 0,
+                           options.runs_once ? 0 : restart.failures + 1);
+    });
+    asks.ask(std::move(request),
+             [self = shared_from_this(), done = std::move(done)](Result<Reply> reply) mutable {
+               self->release();
+               if (!reply) return done(fail(std::move(reply.error())));
+               if (reply->done) return done(Committed{.version = self->reads.begin()->second.at});
+               self->next = {.failures = self->restart.failures + 1, .at = reply->version};
+               if (reply->version)
+                 for (const auto& read : self->reads) self->next.certain.insert(read.first);
+               done(std::nullopt);
              });
   }
 
@@ -254,13 +300,16 @@ struct Attempt::State : std::enable_shared_from_this<State> {
   }
 };
 
-Attempt::Attempt(Asks& asks, TransactionOptions options, Timestamp age)
-    : state_(std::make_shared<State>(asks, std::move(options), age)) {}
+Attempt::Attempt(Asks& asks, TransactionOptions options, Timestamp age, Restart restart)
+    : state_(std::make_shared<State>(asks, std::move(options), age, std::move(restart))) {}
 Attempt::~Attempt() = default;
 Attempt::Attempt(Attempt&&) noexcept = default;
 
 Timestamp Attempt::age() const {
   return state_->age;
+}
+const Restart& Attempt::restart() const {
+  return state_->next;
 }
 void Attempt::give_up() {
   state_->release();
@@ -303,7 +352,7 @@ void Attempt::State::look(const std::string& key, Callback<void(Result<Seen>)> d
     if (!reply) return done(fail(std::move(reply.error())));
     Read read{reply->at, reply->version};
     if (self->is_near()) read = {kLatest, {}, reply->done ? reply->revision.value() : -1, {}};
-    if (auto noted = self->note({partition::position_of(key), {}}, read); !noted)
+    if (auto noted = self->note({partition::position_of(key), {}}, read, reply->uncertain); !noted)
       return done(fail(std::move(noted.error())));
     uint64_t ttl_ms = 0;
     if (self->is_near()) {
@@ -335,6 +384,7 @@ struct Scan {
   std::map<std::string, Item> found;
   Timestamp at;  // of its first page; the others are read at the same time
   size_t bytes = 0;
+  bool uncertain = false;
   Callback<void(Result<std::vector<Item>>)> done;
 
   bool covers(const std::string& key) const {
@@ -366,7 +416,7 @@ void Attempt::scan(std::string_view bucket, ScanOptions options,
       request.body = make_body([&](auto& builder) {
         const auto from = bytes_in(builder, scan->options.from),
                    to = bytes_in(builder, scan->options.to);
-        return keys::CreateRange(builder, from, to);
+        return keys::CreateRange(builder, from, to, false, 0, 0, 0, /*in_transaction=*/true);
       });
       auto on_reply = [state, scan, wanted](Result<Reply> reply) {
         if (!reply) return scan->done(fail(std::move(reply.error())));
@@ -381,6 +431,7 @@ void Attempt::scan(std::string_view bucket, ScanOptions options,
                                              std::to_string(scan->options.bytes >> 20) + " MiB"));
         scan->cursor = reply->page.cursor;
         if (!scan->at) scan->at = reply->at;
+        scan->uncertain |= reply->uncertain;
         if (state->first_read.empty()) state->first_read = scan->bucket + "/";
         if (scan->cursor.empty() || (wanted > 0 && scan->found.size() >= wanted))
           return finish(state, scan);
@@ -411,7 +462,9 @@ void Attempt::scan(std::string_view bucket, ScanOptions options,
           sum = partition::add_to_sum(sum, key, item.value.revision.value());
         read = {kLatest, {}, kAnyRevision, sum};
       }
-      if (range.first < range.second) (void)state.note(std::move(range), read);
+      if (range.first < range.second)
+        if (auto noted = state.note(std::move(range), read, scan.uncertain); !noted)
+          return scan.done(fail(std::move(noted.error())));
       for (const auto& [key, write] : state.writes) {
         if (!scan.covers(key) || (!whole && key > last)) continue;
         scan.found.erase(key);
@@ -424,7 +477,10 @@ void Attempt::scan(std::string_view bucket, ScanOptions options,
       }
       if (!state.is_near()) return scan.done(std::move(items));
       // Its pages may be of several times, and what was read before of another.
-      state.ask_near(scan.bucket + "/", true, [its_scan, items](Result<Reply> reply) {
+      state.ask_near(scan.bucket + "/", true, [its_state, its_scan, items](Result<Reply> reply) {
+        // With checks_at_commit only the limits of a check count here.
+        if (its_state->options.checks_at_commit && std::exchange(its_state->overtaken, false))
+          return its_scan->done(items);
         reply ? its_scan->done(items) : its_scan->done(fail(std::move(reply.error())));
       });
     }
@@ -444,8 +500,7 @@ void Attempt::lock(std::string_view key, LockMode how, Callback<void(Result<>)> 
 
 void Attempt::took_lock(uint64_t session) {
   state_->session = session;
-  if (state_->at) state_->read_at_several_times = true;
-  state_->at = {};
+  state_->on_locked();
 }
 
 void Attempt::lock_bucket(std::string_view bucket, std::string_view from, std::string_view to,
@@ -484,7 +539,7 @@ void Attempt::expect(std::string_view name, Revision revision) {
 void Attempt::commit(CommitAs how, Callback<void(Result<std::optional<Committed>>)> done) {
   State& state = *state_;
   // All that it has read was there at one time.
-  const bool checked = state.read_at_several_times;
+  const bool checked = state.read_at_several_times && !state.reads.empty();
   for (const auto& [key, write] : state.writes)
     if (auto sound = state.judge(key); !sound) return done(fail(std::move(sound.error())));
   if (how.takes_place && state.writes.empty() && state.is_near() && !state.reads.empty()) {
@@ -504,6 +559,7 @@ void Attempt::commit(CommitAs how, Callback<void(Result<std::optional<Committed>
                             if (its->overtaken) return done(std::nullopt);
                             done(fail(std::move(reply.error())));
                           });
+  if (only_reads && !checked && state.needs_confirmation()) return state.confirm(std::move(done));
   if (only_reads && (!checked || MUTANT(reads_of_several_times))) {
     state.release();
     return done(Committed{.version = state.at});

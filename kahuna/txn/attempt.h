@@ -5,8 +5,10 @@
 #include <functional>
 #include <memory>
 #include <optional>
+#include <set>
 #include <string>
 #include <string_view>
+#include <utility>
 #include <vector>
 
 #include "kahuna/txn/asks.h"
@@ -33,6 +35,10 @@ struct TransactionOptions {
   size_t keys_max = 4096;              // written, and as many reads
   size_t bytes_max = size_t{2} << 20;  // of keys and values written
   int priority = 0;                    // accepted for programs that name one; it changes nothing
+  // In one bucket or partition: a read does not check the earlier ones, so only commit() finds a conflict.
+  bool checks_at_commit = false;
+  // No attempt follows this one, so a failed commit prepares no Restart.
+  bool runs_once = false;
 };
 
 struct Committed {
@@ -53,11 +59,18 @@ struct CommitAs {
   bool takes_place = false;
 };
 
+// What a read-only attempt that could not be confirmed leaves to the next one (kahuna/node/read_confirmation.h).
+struct Restart {
+  uint32_t failures = 0;
+  Timestamp at;  // 0: the next attempt takes a new timestamp
+  std::set<std::pair<std::string, std::string>> certain;  // reads that need no confirmation at `at`
+};
+
 // One attempt at a transaction: what it has read, and what it is to write.
 class Attempt {
  public:
   // `age`: that of the first attempt. `asks` outlives it, or is told nothing more.
-  Attempt(Asks& asks, TransactionOptions options, Timestamp age = {});
+  Attempt(Asks& asks, TransactionOptions options, Timestamp age = {}, Restart restart = {});
   ~Attempt();
   Attempt(Attempt&&) noexcept;
 
@@ -102,7 +115,7 @@ class Attempt {
   // It is not committed unless the key or lock `name` has that revision still.
   void expect(std::string_view name, Revision revision);
 
-  // Nothing in the answer: somebody else has changed what it read or writes; begin anew, with age().
+  // Nothing in the answer: somebody else has changed what it read or writes; begin anew, with age() and restart().
   // Afterwards it may not be used further.
   void commit(Callback<void(Result<std::optional<Committed>>)> done) {
     commit({}, std::move(done));
@@ -111,6 +124,8 @@ class Attempt {
   // Puts down its locks, which end after 15 seconds otherwise. One without locks may just be let go.
   void give_up();
   Timestamp age() const;
+  // For the next attempt. With it, writers cannot starve a transaction that only reads.
+  const Restart& restart() const;
   // A read has shown that it cannot be committed any more.
   bool is_overtaken() const;
 

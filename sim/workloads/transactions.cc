@@ -7,6 +7,7 @@
 //   skew      reads two keys and appends to one of them;
 //   counter   reads the one key that all want, and appends to it;
 //   inserts   scans a bucket, and makes a key there, or appends to one elsewhere;
+//   order     reads four keys, with pauses, among many plain writes;
 //   append-si as append, with snapshot isolation.
 //
 //   in-memory as append, of ephemeral keys: for runs in which no node goes (--faults off --spec heal-all=on).
@@ -21,6 +22,7 @@
 #include <array>
 #include <map>
 
+#include "kahuna/client/keys.h"
 #include "kahuna/client/transactions.h"
 #include "runtime/fiber.h"
 #include "runtime/probe.h"
@@ -35,7 +37,7 @@ using client::Transaction;
 
 constexpr uint64_t kArrivalsPerEra =
     150;  // then other keys take their turn, so that lists stay short
-constexpr uint64_t kAccounts = 4, kPairs = 2, kSlots = 12;
+constexpr uint64_t kAccounts = 4, kPairs = 2, kSlots = 12, kOrderPauseMillis = 20;
 
 // One attempt of a transaction, and all that it has done.
 class Attempt {
@@ -168,11 +170,22 @@ Result<> inserts(Suspend s, Attempt& attempt) {
   return {};
 }
 
+Result<> order(Suspend s, Attempt& attempt) {
+  const uint64_t first = attempt.random.below(kAccounts);
+  for (uint64_t i = 0; i < kAccounts; ++i) {
+    RETURN_IF_ERROR(attempt.read(s, key_of("order", attempt.era, (first + i) % kAccounts)));
+    const auto pause = static_cast<int64_t>(attempt.random.below(kOrderPauseMillis));
+    s.sleep_until(s.fibers().clock().now() + Duration::millis(pause));
+  }
+  return {};
+}
+
 struct Shape {
   std::string_view name;
   Body body;
   Isolation level = Isolation::kStrictSerializable;
   bool ephemeral = false;
+  uint64_t plain_tenths = 0;  // of its operations are plain writes, beside the usual ones
 };
 
 class TransactionsPlayer final : public Player {
@@ -185,11 +198,18 @@ class TransactionsPlayer final : public Player {
 
   void issue(uint64_t arrival) override {
     const OperationNumber number = begin(arrival);
-    const uint64_t dice = issuer_.draws().below(10);
+    const bool is_plain =
+        shape_.plain_tenths > 0 && issuer_.draws().chance(shape_.plain_tenths, 10);
+    const uint64_t dice = is_plain ? 1 : issuer_.draws().below(10);
     fibers_->spawn(
         "transaction", [this, number, arrival, dice, random = issuer_.draws()](Suspend s) mutable {
           const bool planned = dice == 0 && (!shape_.ephemeral || is_near_era(era_of(arrival)));
-          if (planned || dice == 1) issuer_.state().history.set_plain(number);
+          // Only after now() does a snapshot order a plain write with those of other clients.
+          if ((planned || dice == 1) && reads_snapshots()) {
+            const auto now = await<Result<Timestamp>>(
+                s, [&](auto done) { client::now(its_client(), std::nullopt, std::move(done)); });
+            if (!now) return end(number, fail(now.error()));
+          }
           if (planned) return plan(s, number, arrival, random);
           if (dice == 1) return plain(s, number, arrival, random);
           transact(s, number, arrival, random, dice < 6);
@@ -227,6 +247,7 @@ class TransactionsPlayer final : public Player {
     const uint64_t era = arrival / kArrivalsPerEra;
     return shape_.ephemeral ? era | 1 : era;
   }
+  bool reads_snapshots() const { return shape_.level != Isolation::kStrictSerializable; }
   client::Client& its_client() {
     return shape_.ephemeral ? issuer_.ephemeral_client() : issuer_.client();
   }
@@ -242,11 +263,10 @@ class TransactionsPlayer final : public Player {
   void transact(Suspend s, OperationNumber number, uint64_t arrival, RandomStream& random,
                 bool retries) {
     client::TransactionOptions options;
-    if (shape_.level != Isolation::kStrictSerializable)
-      options.isolation = client::Isolation::kSnapshot;
+    if (reads_snapshots()) options.isolation = client::Isolation::kSnapshot;
     const uint64_t era = era_of(arrival);
-    const bool near = is_near_era(era) && (shape_.ephemeral || random.chance(1, 2));
-    if (near) issuer_.state().history.set_plain(number);
+    const bool near =
+        is_near_era(era) && !reads_snapshots() && (shape_.ephemeral || random.chance(1, 2));
     if (near) options.bucket = bucket_of(shape_.name, era);
     options.locks = !near && random.chance(1, 4);
     const ValueId value = issuer_.fresh_value(arrival);
@@ -377,14 +397,15 @@ std::span<const Family* const> transaction_families() {
       Shape{"counter", counter},
       Shape{"inserts", inserts},
       Shape{"append-si", append_si, Isolation::kStrongSnapshot},
+      Shape{.name = "order", .body = order, .plain_tenths = 6},
       Shape{.name = "in-memory", .body = in_memory, .ephemeral = true}};
-  static const std::array<TransactionFamily, kShapes.size()> families{
-      TransactionFamily(kShapes[0]), TransactionFamily(kShapes[1]), TransactionFamily(kShapes[2]),
-      TransactionFamily(kShapes[3]), TransactionFamily(kShapes[4]), TransactionFamily(kShapes[5]),
-      TransactionFamily(kShapes[6])};
-  static const std::array<const Family*, kShapes.size()> all{
-      &families[0], &families[1], &families[2], &families[3],
-      &families[4], &families[5], &families[6]};
+  static const std::vector<TransactionFamily> families(kShapes.begin(), kShapes.end());
+  static const std::vector<const Family*> all = [] {
+    std::vector<const Family*> each;
+    each.reserve(families.size());
+    for (const TransactionFamily& family : families) each.push_back(&family);
+    return each;
+  }();
   return all;
 }
 

@@ -112,6 +112,20 @@ class ClientTest(unittest.TestCase):
             db.transaction(lambda txn: (txn.get("guard/k"), db.add("guard/k"), txn.delete("guarded")), timeout=0.1)
         self.assertEqual(db.get("guarded").text, "3")
 
+    def test_reader_of_a_key_that_changes_in_each_attempt_ends(self):
+        def body(txn):
+            attempts.append((txn.get("hot/k").text, txn.get("cold/k")))
+            db.add("hot/k")
+
+        attempts = []
+        for _ in range(100):  # only a recent write is uncertain
+            attempts.clear()
+            count = db.add("hot/k")
+            db.transaction(body)
+            if len(attempts) > 1:
+                break
+        self.assertEqual(attempts[:2], [(str(count), None), (str(count + 1), None)])
+
     def test_scripts(self):
         script = "let n = add @a 1\nadd @b to_int(@by)\nreturn n"
         counts = together(lambda _: int(db.run(script, {"a": "a/s", "@b": "b/s", "by": 2}).text), 8)

@@ -122,6 +122,20 @@ await test('transactions lose no update', async () => {
   same(sorted(await together(20, () => db.transaction(increment('a/n', 'b/n', 'c/n')))), upTo(20));
 });
 
+await test('a reader of a key that changes in each attempt ends', async () => {
+  let [attempts, count] = [[], 0n];
+  // Only a recent write is uncertain.
+  for (let tries = 0; tries < 100 && attempts.length < 2; tries++) {
+    [attempts, count] = [[], await db.add('hot/k')];
+    await db.transaction(async (txn) => {
+      attempts.push((await txn.get('hot/k')).text);
+      await txn.get('cold/k');
+      await db.add('hot/k');
+    });
+  }
+  same(attempts.slice(0, 2), [`${count}`, `${count + 1n}`]);
+});
+
 await test('a transaction retries when a key that it only read changes', async () => {
   let runs = 0;
   const overtakenUntil = (last) => async (txn) => {

@@ -15,6 +15,7 @@
 #include "kahuna/node/obstacles.h"
 #include "kahuna/node/script_turn.h"
 #include "kahuna/node/scripts.h"
+#include "kahuna/node/status.h"
 #include "kahuna/node/txn_locks.h"
 #include "kahuna/partition/reshape.h"
 #include "tests/node/manual_host.h"
@@ -49,6 +50,8 @@ class TxnNode final : private node::Partitions, private node::Service::Hooks {
   }
 
   node::Service& service() { return service_; }
+  Host& host() { return host_.host(); }
+  Fibers& fibers() { return fibers_; }
 
   // --- clients ---
   Told ask(Request request) {
@@ -156,6 +159,7 @@ class TxnNode final : private node::Partitions, private node::Service::Hooks {
   // Sees each command that is proposed, before it is applied; false: it is not, and leadership is lost before
   // anybody knows.
   std::function<bool(const partition::Command&)> on_command;
+  bool reads_are_uncertain = false;  // those of snapshots
   // Called before each read.
   std::function<void(const node::ReadRequest&)> on_read;
 
@@ -206,7 +210,9 @@ class TxnNode final : private node::Partitions, private node::Service::Hooks {
       if (request.script)
         return reader.done(plan_in_turn(*request.script, replicas_.at(request.partition)->machine(),
                                         host_.host(), log_time()));
-      reader.done(read_applied(replicas_.at(request.partition)->machine(), request));
+      auto answer = read_applied(replicas_.at(request.partition)->machine(), request);
+      if (answer) answer->uncertain = reads_are_uncertain && request.query.at != kLatest;
+      reader.done(std::move(answer));
     });
     return {};
   }
@@ -225,7 +231,7 @@ class TxnNode final : private node::Partitions, private node::Service::Hooks {
   Result<> forward(NodeId, node::Token, const Request&) override { return {}; }
   std::string address_of(NodeId) const override { return ""; }
   NodeId node_named(std::string_view) const override { return {}; }
-  void collect_status(Callback<void(const node::NodeStatus&)>) override {}
+  void collect_status(Callback<void(const node::NodeStatus&)> done) override { done({}); }
   std::string scrub(std::string_view) override { return "{}"; }
   Result<std::optional<partition::Command>> meta_command(const Request&) override {
     return std::nullopt;
@@ -241,7 +247,7 @@ class TxnNode final : private node::Partitions, private node::Service::Hooks {
   void watch(Request&&, Callback<void(Response&&)>) override {}
   void ask_part(Request&& request, CountedPtr<node::Service::Asker>,
                 Callback<void(Response&&)> done) override {
-    if (request.kind() == partition::kCommit || request.kind() == partition::kTxnRead)
+    if (node::Coordinator::serves(request.kind()))
       return coordinator_.ask(std::move(request), std::move(done));
     locks_.ask(std::move(request), std::move(done));
   }

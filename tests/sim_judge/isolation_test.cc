@@ -58,35 +58,6 @@ TEST(Isolation, AcceptsOverlappingTransactionsInEitherOrder) {
   expect_everywhere(h.history, "");
 }
 
-TEST(Isolation, OnlyAPlainWriteMayOvertakeAnotherAndOnlyInASnapshot) {
-  HistoryBuilder h;
-  const auto reader = h.begin({h.see("x", {}), h.see("y", {2})});
-  h.transact({h.append("x", 1)});
-  const auto later = h.begin({h.append("y", 2)});
-  h.commit(later);
-  h.commit(reader);
-  h.transact({h.see("x", {1})});
-  EXPECT_EQ(found(h.history, kStrict), "G-single-realtime");
-  h.history.set_plain(later);
-  EXPECT_EQ(found(h.history, kStrict), "");
-  h.history.set_plain(reader);
-  EXPECT_EQ(found(h.history, kStrict), "G-single-realtime");
-}
-
-TEST(Isolation, NoReaderMayMissAPlainWriteThatHadEnded) {
-  for (const bool reads_plainly : {false, true}) {
-    HistoryBuilder h;
-    const auto writer = h.begin({h.append("x", 1)});
-    h.history.set_plain(writer);
-    h.commit(writer);
-    const auto reader = h.begin({h.see("x", {})});
-    if (reads_plainly) h.history.set_plain(reader);
-    h.commit(reader);
-    h.transact({h.see("x", {1})});
-    EXPECT_EQ(found(h.history, kStrict), "G-single-realtime");
-  }
-}
-
 TEST(Isolation, AcceptsAnyOrderOfAppendsThatNobodyReads) {
   HistoryBuilder h;
   const auto first = h.begin({h.append("x", 1), h.append("y", 1)});

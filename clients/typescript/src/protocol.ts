@@ -35,6 +35,7 @@ export enum Kind {
   SequenceNext = 37,
   SequenceDelete = 38,
   Commit = 42,
+  Confirm = 60,
 }
 
 export enum Outcome {
@@ -66,6 +67,7 @@ export const READS = new Set([
   Kind.Watch,
   Kind.Read,
   Kind.Range,
+  Kind.Confirm,
 ]);
 
 const CRC_TABLE = Int32Array.from({ length: 256 }, (_, crc) => {

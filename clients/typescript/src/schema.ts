@@ -123,6 +123,7 @@ export interface Response {
   version: bigint;
   at: bigint;
   provisional: boolean;
+  uncertain: boolean;
 }
 export const Response = new Table<Response>([
   ['id', 0, 'Q', 0n],
@@ -141,6 +142,7 @@ export const Response = new Table<Response>([
   ['version', 14, 'Q', 0n],
   ['at', 15, 'Q', 0n],
   ['provisional', 16, '?', false],
+  ['uncertain', 17, '?', false],
 ]);
 
 export interface Put {
@@ -179,6 +181,7 @@ export interface Range {
   only: number;
   start: Buffer;
   end: Buffer;
+  inTransaction: boolean;
 }
 export const Range = new Table<Range>([
   ['from', 0, 'bytes', EMPTY],
@@ -187,6 +190,7 @@ export const Range = new Table<Range>([
   ['only', 3, 'B', 0],
   ['start', 4, 'bytes', EMPTY],
   ['end', 5, 'bytes', EMPTY],
+  ['inTransaction', 6, '?', false],
 ]);
 
 export interface List {
@@ -389,6 +393,24 @@ export interface Results {
 }
 export const Results = new Table<Results>([
   ['held', 0, '?', false],
+]);
+
+export interface Key {
+  bytes: Buffer;
+}
+export const Key = new Table<Key>([
+  ['bytes', 0, 'bytes', EMPTY],
+]);
+
+export interface Confirm {
+  at: bigint;
+  keys: Key[];
+  attempt: number;
+}
+export const Confirm = new Table<Confirm>([
+  ['at', 0, 'Q', 0n],
+  ['keys', 2, Key, []],
+  ['attempt', 3, 'I', 0],
 ]);
 
 export interface Watch {

@@ -4,7 +4,9 @@
 #include <utility>
 
 #include "kahuna/gateway/original/parts.h"
+#include "kahuna/gateway/original/session_asks.h"
 #include "kahuna/partition/kinds.h"
+#include "kahuna/txn/attempt.h"
 #include "schemas/body.h"
 #include "schemas/keys_generated.h"
 #include "schemas/tables.h"
@@ -24,6 +26,7 @@ struct Wanted {
   size_t count = SIZE_MAX;
   Timestamp at = kLatest;  // kFresh: a new snapshot, which the answer tells
   bool ephemeral = false;
+  bool with_own = false;  // the key with the bucket's name is read at the same snapshot afterwards
 };
 struct Found {
   std::vector<Entry> entries;
@@ -40,11 +43,34 @@ Entry entry_of(const Asking& asking, partition::ScanItem&& item, bool ephemeral)
           .ephemeral = ephemeral};
 }
 
+// All pages are one read-only transaction.
+Result<Found> find_now(Asking& asking, Suspend s, const Wanted& wanted, const Span& span) {
+  SessionAsks asks(asking, asking.next_operation(), /*ephemeral=*/false);
+  const Time deadline = asking.deadline();
+  for (txn::Restart restart; asking.host.clock->now() < deadline;) {
+    txn::Attempt attempt(asks, {}, {}, std::move(restart));
+    const size_t limit = wanted.count == SIZE_MAX ? 0 : wanted.count;
+    auto items = attempt.scan(
+        s, wanted.bucket, {.from = span.from, .to = span.to, .limit = limit, .bytes = kBytesMax});
+    if (!items) return fail(std::move(items.error()));
+    if (wanted.with_own) RETURN_IF_ERROR(attempt.look(s, wanted.bucket));
+    ASSIGN_OR_RETURN(const auto committed, attempt.commit(s));
+    restart = attempt.restart();
+    if (!committed) continue;
+    Found found{.at = committed->version};
+    for (txn::Item& item : *items)
+      found.entries.push_back(listed_entry(asking, std::move(item), /*ephemeral=*/false));
+    return found;
+  }
+  return fail(ErrorCode::kTimeout, "the bucket changed during each attempt to read it");
+}
+
 // All pages show one snapshot, but for those of ephemeral keys.
 Result<Found> find(Asking& asking, Suspend s, const Wanted& wanted) {
   Found found{.at = wanted.at};
   const Span span = inside(wanted.bucket, wanted.span);
   if (span.is_empty()) return found;
+  if (wanted.at == kFresh) return find_now(asking, s, wanted, span);
   size_t bytes = 0;
   for (std::string cursor; found.entries.size() < wanted.count;) {
     Request request;
@@ -61,7 +87,6 @@ Result<Found> find(Asking& asking, Suspend s, const Wanted& wanted) {
     request.ephemeral = wanted.ephemeral;
     Response response = asking.ask(s, std::move(request));
     if (!response.ok()) return fail(std::move(response.error));
-    if (found.at == kFresh) found.at = response.at;
     if (!response.page) break;
     for (partition::ScanItem& item : response.page->items) {
       bytes += item.key.size() + item.record.value.size();
@@ -82,6 +107,15 @@ Page failed(const Error& error) {
 constexpr std::string_view kCursorMark = "k1";
 
 }  // namespace
+
+Entry listed_entry(const Asking& asking, txn::Item item, bool ephemeral) {
+  return {.key = std::move(item.key),
+          .value = std::move(item.value.value),
+          .revision = item.value.revision.value(),
+          .expires = asking.expiry(static_cast<uint64_t>(item.ttl.millis())),
+          .modified = moment_of(item.value.version),
+          .ephemeral = ephemeral};
+}
 
 // The mark, and all in hexadecimal digits.
 std::string write_cursor(const Cursor& cursor) {
@@ -163,11 +197,11 @@ Page list_range(Asking& asking, Suspend s, const Range& range) {
   if (wanted.span.is_empty()) return {};
   Page page;
   // A prefix without its '/' names a key of its own, too, which comes before those of the bucket.
-  const bool has_own = !range.bounds.prefix.ends_with('/') && bucket >= wanted.span.from &&
-                       (wanted.span.to.empty() || bucket < wanted.span.to);
+  wanted.with_own = !range.bounds.prefix.ends_with('/') && bucket >= wanted.span.from &&
+                    (wanted.span.to.empty() || bucket < wanted.span.to);
   auto found = find(asking, s, wanted);
   if (!found) return failed(found.error());
-  if (has_own) {
+  if (wanted.with_own) {
     const bool is_past = found->at < kFresh;
     std::vector<Entry> own = read_keys(asking, s,
                                        {{.key = bucket,

@@ -6,6 +6,7 @@
 #include <vector>
 
 #include "kahuna/gateway/original/asking.h"
+#include "kahuna/txn/asks.h"
 
 namespace kahuna::gateway::original {
 
@@ -18,6 +19,7 @@ std::vector<Entry> read_keys(Asking& asking, Suspend s, const std::vector<Read>&
                              bool only_asks);
 Entry extend_key(Asking& asking, Suspend s, const Key& key, int64_t expires_ms);
 
+Entry listed_entry(const Asking& asking, txn::Item item, bool ephemeral);
 Page list_bucket(Asking& asking, Suspend s, const Read& bucket);
 Page list_range(Asking& asking, Suspend s, const Range& range);
 Page list_prefix(Asking& asking, Suspend s, const Read& prefix);

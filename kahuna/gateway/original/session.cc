@@ -31,24 +31,19 @@ Session::Session(Asking& asking, const Moment& id, const Begin& begin, Duration 
       options_(begin),
       number_(number_of(id)),
       locks_until_(asking.host.clock->now() + timeout),
-      durable_asks_(asking, operation_of(id, begin.coordinator_key), /*ephemeral=*/false),
-      ephemeral_asks_(asking, operation_of(id, begin.coordinator_key), /*ephemeral=*/true),
-      durable_(std::in_place, durable_asks_, txn::TransactionOptions{.timeout = lasts}) {}
+      durable_asks_(asking, operation_of(id, begin.coordinator_key), /*ephemeral=*/false, until),
+      ephemeral_asks_(asking, operation_of(id, begin.coordinator_key), /*ephemeral=*/true, until),
+      durable_(std::in_place, durable_asks_,
+               txn::TransactionOptions{.timeout = lasts, .runs_once = true}) {}
 
-void Session::enter(Suspend s) {
-  while (busy_) {
-    waiting_.push_back(s.waker());
-    s.park();
-  }
-  busy_ = true;
-}
-
-void Session::leave() {
-  busy_ = false;
-  if (waiting_.empty()) return;
-  Callback<void()> next = std::move(waiting_.front());
-  waiting_.pop_front();
-  next();
+template <class Key, class Answer, class Ask>
+Result<Answer> Session::repeatable(bool ephemeral, std::map<Key, Answer>& first, const Key& key,
+                                   Ask ask) {
+  if (!ephemeral || !options_.is_optimistic) return ask();
+  if (const auto known = first.find(key); known != first.end()) return known->second;
+  Result<Answer> answer = ask();
+  if (answer) first.emplace(key, *answer);
+  return answer;
 }
 
 txn::Attempt& Session::attempt_for(const Name& name) {
@@ -58,7 +53,8 @@ txn::Attempt& Session::attempt_for(const Name& name) {
     return *durable_;
   }
   return ephemeral_
-      .try_emplace(bucket_in(key), ephemeral_asks_, txn::TransactionOptions{.one_partition = true})
+      .try_emplace(bucket_in(key), ephemeral_asks_,
+                   txn::TransactionOptions{.one_partition = true, .checks_at_commit = true})
       .first->second;
 }
 
@@ -71,7 +67,8 @@ Type Session::type_of_failure(const Error& error, const Name& name) {
 
 Result<Entry> Session::look(Suspend s, const Name& name) {
   if (const auto own = writes_.find(name); own != writes_.end()) return own->second.shown;
-  auto seen = attempt_for(name).look(s, name.second);
+  auto seen = repeatable(name.first, first_reads_, name.second,
+                         [&] { return attempt_for(name).look(s, name.second); });
   if (!seen) return fail(std::move(seen.error()));
   Entry entry{.key = name.second, .type = Type::kDoesNotExist, .ephemeral = name.first};
   entry.revision = seen->value.revision.value();
@@ -184,18 +181,14 @@ Result<std::map<std::string, Entry>> Session::scan(Suspend s, const std::string&
                                                    const Span& span, bool ephemeral) {
   const Span its = inside(bucket, span);
   if (its.is_empty()) return std::map<std::string, Entry>();
-  ASSIGN_OR_RETURN(
-      std::vector<txn::Item> items,
-      attempt_for({ephemeral, bucket + "/"}).scan(s, bucket, {.from = its.from, .to = its.to}));
+  auto items = repeatable(ephemeral, first_scans_, {bucket, its.from, its.to}, [&] {
+    return attempt_for({ephemeral, bucket + "/"}).scan(s, bucket, {.from = its.from, .to = its.to});
+  });
+  if (!items) return fail(std::move(items.error()));
   std::map<std::string, Entry> found;
-  for (txn::Item& item : items) {
-    Entry entry{.key = item.key,
-                .value = std::move(item.value.value),
-                .revision = item.value.revision.value(),
-                .expires = asking_.expiry(static_cast<uint64_t>(item.ttl.millis())),
-                .modified = moment_of(item.value.version),
-                .ephemeral = ephemeral};
-    found.emplace(std::move(item.key), std::move(entry));
+  for (txn::Item& item : *items) {
+    std::string key = item.key;
+    found.emplace(std::move(key), listed_entry(asking_, std::move(item), ephemeral));
   }
   for (const auto& [name, write] : writes_) {
     const auto& [is_ephemeral, key] = name;

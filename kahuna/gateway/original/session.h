@@ -2,19 +2,21 @@
 // requests one after the other.
 //
 // Writes stay here until the end. Ephemeral keys that lie in one bucket, without persistent ones beside them, are
-// validated as those are; others are written behind the commit, and what was read there may have changed.
+// validated and written in one step. Other ephemeral keys are validated before the commit and written behind it, so they may
+// change in between.
 #pragma once
 
-#include <deque>
 #include <map>
 #include <memory>
 #include <optional>
 #include <string>
+#include <tuple>
 #include <utility>
 
 #include "kahuna/gateway/original/parts.h"
 #include "kahuna/gateway/original/session_asks.h"
 #include "kahuna/txn/attempt.h"
+#include "runtime/sync.h"
 
 namespace kahuna::gateway::original {
 
@@ -41,8 +43,7 @@ class Session {
   const std::string& user() const { return options_.user; }
 
   // Its requests take turns. A session that has ended remembers its end alone.
-  void enter(Suspend s);
-  void leave();
+  Mutex turn;
 
   const Time until;
   std::optional<End> end;
@@ -65,6 +66,8 @@ class Session {
   };
   static std::optional<Area> area_of(const LockKeys& lock);
   txn::Attempt& attempt_for(const Name& name);
+  template <class Key, class Answer, class Ask>
+  Result<Answer> repeatable(bool ephemeral, std::map<Key, Answer>& first, const Key& key, Ask ask);
   Result<Entry> look(Suspend s, const Name& name);
   // Whether nobody else has locked it.
   bool may_write(Suspend s, const Name& name);
@@ -73,6 +76,7 @@ class Session {
   Result<std::map<std::string, Entry>> scan(Suspend s, const std::string& bucket, const Span& span,
                                             bool ephemeral);
   void free_locks(Suspend s);
+  bool ephemeral_reads_hold(Suspend s);
   void forget();
   Type type_of_failure(const Error& error, const Name& name);
   static void put(txn::Attempt& attempt, const std::string& key, const Write& write);
@@ -91,8 +95,9 @@ class Session {
   std::map<std::string, std::string>
       locked_;             // positions, and a key by which their partition is found
   bool has_read_ = false;  // persistent keys
-  bool busy_ = false;
-  std::deque<Callback<void()>> waiting_;
+  // Ephemeral keys have no snapshots, so an optimistic session repeats its first answers: by key, and by bucket and bounds.
+  std::map<std::string, txn::Attempt::Seen> first_reads_;
+  std::map<std::tuple<std::string, std::string, std::string>, std::vector<txn::Item>> first_scans_;
 };
 
 }  // namespace kahuna::gateway::original

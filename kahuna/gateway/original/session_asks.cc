@@ -1,17 +1,20 @@
 #include "kahuna/gateway/original/session_asks.h"
 
+#include <algorithm>
 #include <utility>
 
 #include "kahuna/node/router_asks.h"
+#include "kahuna/partition/kinds.h"
 
 namespace kahuna::gateway::original {
 
-constexpr uint8_t kCommit = 42;  // kahuna/partition/kinds.cc
-
 void SessionAsks::ask(txn::Request request, Callback<void(Result<txn::Reply>)> done) {
+  const auto kind = partition::CommandKind(request.kind);
   // Nobody waits for a lock at the end either.
-  if (request.kind == kCommit && !passes_locks_) request.age = node::kImpatient;
-  const Time deadline = asking_.host.clock->now() + Asking::kPatience;
+  if (kind == partition::kCommit && !passes_locks_) request.age = node::kImpatient;
+  Time deadline = asking_.deadline();
+  if (kind != partition::kCommit && kind != partition::kTxnUnlock)
+    deadline = std::min(deadline, until_);
   node::RouterAsks(
       asking_.router, random_, operation_, [this] { return asking_.next_operation(); },
       asking_.service.heard().version, deadline, ephemeral_)

@@ -8,11 +8,12 @@ namespace kahuna::gateway::original {
 
 class SessionAsks final : public txn::Asks {
  public:
-  // `asking` outlives it.
-  SessionAsks(Asking& asking, OperationId operation, bool ephemeral)
+  // `asking` outlives it. Only the commit and the release of locks go on after `until`.
+  SessionAsks(Asking& asking, OperationId operation, bool ephemeral, Time until = Time::max())
       : asking_(asking),
         operation_(operation),
         ephemeral_(ephemeral),
+        until_(until),
         random_(asking.host.random("session", operation.sequence)) {}
   void ask(txn::Request request, Callback<void(Result<txn::Reply>)> done) override;
   uint64_t draw() override { return random_.next(); }
@@ -23,6 +24,7 @@ class SessionAsks final : public txn::Asks {
   Asking& asking_;
   const OperationId operation_;
   const bool ephemeral_;
+  const Time until_;
   RandomStream random_;
   bool passes_locks_ = false;
 };

@@ -4,7 +4,6 @@
 #include "kahuna/gateway/original/orphans.h"
 #include "kahuna/gateway/original/session.h"
 #include "kahuna/gateway/original/session_id.h"
-#include "kahuna/node/await_until.h"
 #include "kahuna/node/txn_locks.h"
 #include "kahuna/partition/position.h"
 #include "schemas/body.h"
@@ -129,11 +128,13 @@ void Session::forget() {
   durable_.reset();
   ephemeral_.clear();
   writes_.clear();
+  first_reads_.clear();
+  first_scans_.clear();
   answered.clear();
 }
 
 void Session::expire() {
-  if (end || busy_ || asking_.host.clock->now() < until) return;
+  if (end || turn.locked() || asking_.host.clock->now() < until) return;
   end = End{.type = Type::kAborted, .anchor = anchor_};
   locked_.clear();  // they have ended with their time
   forget();
@@ -174,6 +175,7 @@ End Session::settle(Suspend s, const std::string& anchor) {
     if (!name.first) put(*durable_, name.second, write);
   // Ephemeral keys of one bucket alone: they are validated, and all of it happens at once.
   const bool is_ephemeral = !has_read_ && anchor.empty() && ephemeral_.size() == 1;
+  if (!is_ephemeral && !ephemeral_reads_hold(s)) return outcome(Type::kAborted);
   txn::Attempt& attempt = is_ephemeral ? ephemeral_.begin()->second : *durable_;
   if (is_ephemeral) {
     attempt.took_lock(number_);
@@ -194,6 +196,13 @@ End Session::settle(Suspend s, const std::string& anchor) {
   if (!*committed || (*committed)->note == kGivenUp) return outcome(Type::kAborted);
   if (!is_ephemeral && writes_ephemeral) write_behind(s);
   return outcome(Type::kCommitted, (*committed)->version);
+}
+
+bool Session::ephemeral_reads_hold(Suspend s) {
+  return std::ranges::all_of(ephemeral_, [s](auto& bucket) {
+    const auto checked = bucket.second.commit(s);
+    return checked && checked->has_value();
+  });
 }
 
 // Each bucket at once. A node that dies meanwhile takes with it what is left.

@@ -23,13 +23,16 @@ std::pair<uint64_t, uint64_t> operation_of(const Within& within) {
 class Sessions::Turn {
  public:
   Turn(Suspend s, Sessions& sessions, const Within& within, Session& session)
-      : sessions_(sessions), id_(within.session), session_(session) {
-    session_.enter(s);
-  }
+      : sessions_(sessions),
+        id_(within.session),
+        session_(session),
+        has_come_(session.turn.lock_until(s, sessions.asking_.deadline())) {}
   ~Turn() {
-    session_.leave();
+    if (has_come_) session_.turn.unlock();
     sessions_.note_end(id_, session_);
   }
+  // False: earlier requests of the session took all the time of this one.
+  explicit operator bool() const { return has_come_; }
   Turn(const Turn&) = delete;
   Turn& operator=(const Turn&) = delete;
 
@@ -37,6 +40,7 @@ class Sessions::Turn {
   Sessions& sessions_;
   const Moment id_;
   Session& session_;
+  const bool has_come_;
 };
 
 Sessions::Sessions(Asking& asking) : asking_(asking) {}
@@ -106,6 +110,7 @@ Reply Sessions::carry_out(Suspend s, const Within& within, Work work) {
   const Shared session = find(within);
   if (!session) return Reply{.type = Type::kAborted};
   const Turn turn(s, *this, within, *session);
+  if (!turn) return Reply{.type = Type::kRetry};
   if (session->end) return Reply{.type = Type::kAborted};
   if (asking_.host.clock->now() > session->until) {
     session->give_up(s, Type::kAborted);
@@ -138,6 +143,7 @@ End Sessions::commit(Suspend s, const Within& within, const std::string& anchor)
   const Shared session = find(within);
   if (!session) return {.type = Type::kErrored};  // this node does not know what became of it
   const Turn turn(s, *this, within, *session);
+  if (!turn) return {.type = Type::kRetry};
   if (session->end) return *session->end;
   if (asking_.host.clock->now() <= session->until) return session->commit(s, anchor);
   session->give_up(s, Type::kAborted);
@@ -149,6 +155,7 @@ End Sessions::roll_back(Suspend s, const Within& within, const std::string& anch
   // With an anchor it may have been committed.
   if (!session) return {.type = anchor.empty() ? Type::kRolledBack : Type::kErrored};
   const Turn turn(s, *this, within, *session);
+  if (!turn) return {.type = Type::kRetry};
   const bool may_be_committed = session->end && (session->end->type == Type::kCommitted ||
                                                  session->end->type == Type::kErrored);
   if (may_be_committed) return *session->end;
@@ -167,6 +174,7 @@ Type Sessions::unlock(Suspend s, const LockKeys& lock) {
   const Shared session = find(lock.within);
   if (!session) return Type::kAborted;
   const Turn turn(s, *this, lock.within, *session);
+  if (!turn) return Type::kRetry;
   return session->end ? Type::kAborted : session->unlock(s, lock);
 }
 

@@ -5,7 +5,8 @@
 //      unless that was kRetry;
 //   I3 what a session has read is as it was when it is committed, or it is not committed. Locks only save it from
 //      beginning anew;
-//   I4 its locks are free before the answer leaves that ends it, or that says kAborted.
+//   I4 its locks are free before the answer leaves that ends it, or that says kAborted;
+//   I5 every wait of a request has a deadline, that for its turn too.
 //
 // Lives on the home loop.
 #pragma once

@@ -39,6 +39,7 @@ class Run {
     if (writes && to_read_.size() <= kTurnKeysMax && !turn.take(s_, to_read_, deadline_))
       return overtaken();
     Timestamp age;
+    txn::Restart restart;
     Duration pause = kPauseMin;
     for (size_t number = 1;; ++number, pause = std::min(pause * 2, kPauseMax)) {
       node::RouterAsks asks(
@@ -49,7 +50,7 @@ class Run {
                                             .timeout = left(),
                                             .keys_max = kKeysMax,
                                             .bytes_max = kWrittenBytesMax};
-      txn::Attempt attempt(asks, options, age);
+      txn::Attempt attempt(asks, options, age, std::move(restart));
       Result<Replies> replies = try_once(attempt);
       // The router says kTooOld only of a commit that has never run, such as after a merge.
       if (!replies && !attempt.is_overtaken() && replies.error().code != ErrorCode::kTooOld)
@@ -58,6 +59,7 @@ class Run {
       SOMETIMES(redis_transaction_is_overtaken);
       // A transaction that reads nothing has no age yet.
       age = attempt.age() ? attempt.age() : began_;
+      restart = attempt.restart();
       const auto half = static_cast<uint64_t>(pause.nanos() / 2);
       const Time again = cluster_.host.clock->now() +
                          Duration::nanos(static_cast<int64_t>(half + random_.below(half + 1)));

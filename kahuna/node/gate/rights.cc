@@ -112,6 +112,15 @@ Result<> on_near_read(Caller& caller, const Request& request) {
   return on_key<Right::kRead>(caller, request);
 }
 
+Result<> on_confirm(Caller& caller, const Request& request) {
+  ASSIGN_OR_RETURN(const auto confirm, body_of<txn::Confirm>(request));
+  for (const txn::Read* read : all(confirm->reads()))
+    RETURN_IF_ERROR(on_positions(caller, Right::kRead, *read));
+  for (const txn::Key* key : all(confirm->keys()))
+    RETURN_IF_ERROR(caller.may(Right::kRead, view_of(key->bytes())));
+  return caller.may_somewhere(Right::kRead);
+}
+
 Result<> on_transaction_lock(Caller& caller, const Request& request) {
   ASSIGN_OR_RETURN(const auto lock, body_of<txn::Lock>(request));
   // Only front doors take such locks. The answer names the holder's client id, with which others could act for it.
@@ -164,6 +173,7 @@ const std::map<std::string_view, Rule> kRules{{"get", on_key<Right::kRead>},
                                               {"sequence-delete", on_key<Right::kAdmin>},
                                               {"commit", on_commit},
                                               {"txn-read", on_near_read},
+                                              {"txn-confirm", on_confirm},
                                               {"txn-lock", on_transaction_lock},
                                               {"txn-unlock", somewhere<Right::kRead>}};
 

@@ -92,6 +92,7 @@ Result<Reply> apply_txn_forget(const CommandView& command, Change& change);
 Result<Answer> read_transaction(StateMachine& state, const Query& query);
 Result<Answer> read_near(StateMachine& state, const Query& query);
 Result<Answer> read_check(StateMachine& state, const Query& query);
+Result<Answer> read_barrier(StateMachine& state, const Query& query);
 
 // partitions.cc
 Result<> validate_reshape(const CommandView& command);

@@ -661,6 +661,20 @@ Result<Answer> read_near(StateMachine& state, const Query& query) {
   return answer;
 }
 
+// The barrier itself is in the leader's memory (node/read_barriers.h).
+Result<Answer> read_barrier(StateMachine& state, const Query& query) {
+  const auto body = Body<txn::Barrier>::read(query.body);
+  if (!body) return malformed();
+  for (const txn::Read* read : all((*body)->reads()))
+    if (!has_read(state.descriptor(), *read))
+      return fail(ErrorCode::kWrongPartition, "the keys belong to another partition");
+  Answer answer;
+  answer.body = make_body([&](auto& builder) {
+    return txn::CreateBarrier(builder, nullptr, 0, false, state.applied().index.value());
+  });
+  return answer;
+}
+
 Result<Answer> read_check(StateMachine& state, const Query& query) {
   const auto body = Body<txn::Check>::read(query.body);
   if (!body || !(*body)->id()) return malformed();

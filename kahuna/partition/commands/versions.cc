@@ -24,9 +24,12 @@ Result<Answer> read_version(StateMachine& state, const Query& query) {
   const Revision revision((*body)->revision());
   if (revision.value() < 0) {
     ASSIGN_OR_RETURN(Answer newest, read_key(state, query));
-    if (!newest.record) {
+    if (newest.record) {
+      newest.version = newest.record->version;
+    } else {
       ASSIGN_OR_RETURN(const auto seen, state.seen(position_of(query.key), query.at));
       newest.revision = seen.revision;
+      newest.version = seen.version;
     }
     return newest;
   }

@@ -41,9 +41,10 @@ class Kind(IntEnum):
     SEQUENCE_NEXT = 37
     SEQUENCE_DELETE = 38
     COMMIT = 42
+    CONFIRM = 60
 
 
-READS = {Kind.GET, Kind.TIMESTAMP, Kind.LIST, Kind.WATCH, Kind.READ, Kind.RANGE}
+READS = {Kind.GET, Kind.TIMESTAMP, Kind.LIST, Kind.WATCH, Kind.READ, Kind.RANGE, Kind.CONFIRM}
 
 
 class Outcome(IntEnum):

@@ -131,6 +131,7 @@ class Response(Table):
     version: int = 0
     at: int = 0
     provisional: bool = False
+    uncertain: bool = False
     LAYOUT = (
         ("id", 0, "Q"),
         ("error", 1, "B"),
@@ -148,6 +149,7 @@ class Response(Table):
         ("version", 14, "Q"),
         ("at", 15, "Q"),
         ("provisional", 16, "?"),
+        ("uncertain", 17, "?"),
     )
 
 
@@ -191,6 +193,7 @@ class Range(Table):
     only: int = 0
     start: bytes = b""
     end: bytes = b""
+    in_transaction: bool = False
     LAYOUT = (
         ("from_", 0, "bytes"),
         ("to", 1, "bytes"),
@@ -198,6 +201,7 @@ class Range(Table):
         ("only", 3, "B"),
         ("start", 4, "bytes"),
         ("end", 5, "bytes"),
+        ("in_transaction", 6, "?"),
     )
 
 
@@ -416,6 +420,26 @@ class Results(Table):
     held: bool = False
     LAYOUT = (
         ("held", 0, "?"),
+    )
+
+
+@dataclass
+class Key(Table):
+    bytes: bytes = b""
+    LAYOUT = (
+        ("bytes", 0, "bytes"),
+    )
+
+
+@dataclass
+class Confirm(Table):
+    at: int = 0
+    keys: tuple[Key, ...] = ()
+    attempt: int = 0
+    LAYOUT = (
+        ("at", 0, "Q"),
+        ("keys", 2, Key),
+        ("attempt", 3, "I"),
     )
 
 

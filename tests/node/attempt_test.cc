@@ -1,0 +1,92 @@
+// An attempt, as the C++ client and scripts use it.
+#include "kahuna/txn/attempt.h"
+
+#include <gtest/gtest.h>
+#include <rapidcheck/gtest.h>
+
+#include "kahuna/node/router_asks.h"
+#include "tests/node/txn_node.h"
+
+namespace kahuna::node_test {
+namespace {
+
+struct AttemptWorld {
+  void read_both(txn::Attempt& attempt) {
+    for (const std::string& key : {first, second}) {
+      attempt.get(key, [](const auto& found) { EXPECT_TRUE(found); });
+      node.advance(10_ms);
+    }
+  }
+  bool commits(txn::Attempt& attempt) {
+    bool committed = false;
+    attempt.commit([&](const auto& outcome) { committed = outcome && *outcome; });
+    node.advance(1_s);
+    return committed;
+  }
+
+  TxnNode node;
+  node::Router router{node.host(), node.service()};
+  node::RouterAsks asks{router,
+                        node.host().random("asks"),
+                        TxnNode::next_id(),
+                        TxnNode::next_id,
+                        Timestamp(),
+                        node.host().clock->now() + 60_s,
+                        /*ephemeral=*/false};
+  const std::string first = node.key_in(1), second = node.key_in(2);
+};
+
+RC_GTEST_PROP(Attempt, OverlappingReadsAndLocksAllEnd,
+              (bool locks, const std::vector<uint8_t>& calls)) {
+  AttemptWorld world;
+  txn::Attempt attempt(world.asks, {.locks = locks});
+  size_t open = 0;
+  const auto done = [&](const auto& result) { open -= result ? 1 : 0; };
+  for (const uint8_t call : calls) {
+    const std::string key = world.node.key_in(call / 8 % 4 + 1);
+    open += call % 8 < 6 ? 1 : 0;
+    switch (call % 8) {
+      case 0: attempt.lock(key, txn::LockMode::kExclusive, done); break;
+      case 1: attempt.lock_bucket("b", "", "", txn::LockMode::kShared, done); break;
+      case 2: attempt.scan("b", {}, done); break;
+      case 6: attempt.put(key, "value"); break;
+      case 7: world.node.advance(1_ms); break;
+      default: attempt.get(key, done);
+    }
+  }
+  world.node.advance(1_s);
+  RC_ASSERT(open == 0u);
+  RC_ASSERT(world.commits(attempt));
+}
+
+TEST(Attempt, AnUncertainReaderBeginsAgainOnceAfterAChange) {
+  AttemptWorld world;
+  world.node.reads_are_uncertain = true;
+  txn::Attempt unchanged(world.asks, {}), overtaken(world.asks, {});
+  world.read_both(unchanged);
+  EXPECT_TRUE(world.commits(unchanged));
+
+  world.read_both(overtaken);
+  world.node.write_now(world.first, "new", /*ephemeral=*/false);
+  EXPECT_FALSE(world.commits(overtaken));
+  txn::Attempt again(world.asks, {}, overtaken.age(), overtaken.restart());
+  world.read_both(again);
+  world.node.write_now(world.first, "newer", /*ephemeral=*/false);
+  EXPECT_TRUE(world.commits(again));
+}
+
+TEST(Attempt, CertainReadersAndSnapshotsEndWithoutARequest) {
+  for (const bool is_snapshot : {false, true}) {
+    AttemptWorld world;
+    world.node.reads_are_uncertain = is_snapshot;
+    txn::Attempt attempt(world.asks, {.isolation = is_snapshot ? txn::Isolation::kSnapshot
+                                                               : txn::Isolation::kSerializable});
+    world.read_both(attempt);
+    world.node.write_now(world.first, "new", /*ephemeral=*/false);
+    world.node.on_read = [](const node::ReadRequest&) { ADD_FAILURE(); };
+    EXPECT_TRUE(world.commits(attempt));
+  }
+}
+
+}  // namespace
+}  // namespace kahuna::node_test
