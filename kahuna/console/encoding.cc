@@ -13,22 +13,6 @@ constexpr std::string_view kUtf8Mark = "\xef\xbb\xbf", kUtf16Little = "\xff\xfe"
                            kUtf16Big = "\xfe\xff";
 constexpr std::string_view kUtf32Little("\xff\xfe\0\0", 4), kUtf32Big("\0\0\xfe\xff", 4);
 
-void append_character(std::string& out, uint32_t code) {
-  const auto byte = [&](uint32_t b) { out += static_cast<char>(b); };
-  if (code < 0x80) return byte(code);
-  if (code < 0x800) {
-    byte(0xc0 | code >> 6);
-  } else if (code < 0x10000) {
-    byte(0xe0 | code >> 12);
-    byte(0x80 | (code >> 6 & 0x3f));
-  } else {
-    byte(0xf0 | code >> 18);
-    byte(0x80 | (code >> 12 & 0x3f));
-    byte(0x80 | (code >> 6 & 0x3f));
-  }
-  byte(0x80 | (code & 0x3f));
-}
-
 Result<std::string> from_utf16(std::string_view bytes, bool little) {
   const auto damaged = [] {
     return fail(ErrorCode::kInvalid, "the text is damaged UTF-16; save it as UTF-8");
@@ -113,6 +97,36 @@ size_t character_bytes(std::string_view text) {
   return bytes;
 }
 
+void append_character(std::string& out, uint32_t code) {
+  const auto byte = [&](uint32_t b) { out += static_cast<char>(b); };
+  if (code < 0x80) return byte(code);
+  if (code < 0x800) {
+    byte(0xc0 | code >> 6);
+  } else if (code < 0x10000) {
+    byte(0xe0 | code >> 12);
+    byte(0x80 | (code >> 6 & 0x3f));
+  } else {
+    byte(0xf0 | code >> 18);
+    byte(0x80 | (code >> 12 & 0x3f));
+    byte(0x80 | (code >> 6 & 0x3f));
+  }
+  byte(0x80 | (code & 0x3f));
+}
+
+bool Character::is_control() const {
+  return code < 0x20 || (code >= 0x7f && code < 0xa0) || (code >= 0x2028 && code <= 0x202e) ||
+         (code >= 0x2066 && code <= 0x2069);
+}
+
+Character first_character(std::string_view text) {
+  const size_t bytes = character_bytes(text);
+  uint32_t code = static_cast<uint8_t>(text[0]);
+  if (bytes <= 1) return {.code = code, .is_valid = bytes == 1};
+  code &= 0x7fU >> bytes;
+  for (const char c : text.substr(1, bytes - 1)) code = code << 6 | (c & 0x3f);
+  return {.code = code, .bytes = bytes};
+}
+
 bool is_utf8(std::string_view text) {
   while (!text.empty()) {
     const size_t bytes = std::max(plain_bytes(text), character_bytes(text));
@@ -126,19 +140,16 @@ std::string printable(std::string_view text) {
   constexpr std::string_view kDigits = "0123456789abcdef";
   std::string shown;
   while (!text.empty()) {
-    const size_t bytes = character_bytes(text);
-    const auto first = static_cast<uint8_t>(text[0]);
-    const bool is_control = (first < 0x20 && first != '\n' && first != '\t') || first == 0x7f ||
-                            (bytes == 2 && first == 0xc2 && static_cast<uint8_t>(text[1]) < 0xa0);
-    if (bytes > 0 && !is_control) {
-      shown += text.substr(0, bytes);
+    const Character first = first_character(text);
+    if (first.is_valid && (!first.is_control() || first.code == '\n' || first.code == '\t')) {
+      shown += text.substr(0, first.bytes);
     } else {
-      for (const char c : text.substr(0, std::max<size_t>(bytes, 1))) {
+      for (const char c : text.substr(0, first.bytes)) {
         const auto byte = static_cast<uint8_t>(c);
         shown += {'\\', 'x', kDigits[byte / 16], kDigits[byte % 16]};
       }
     }
-    text.remove_prefix(std::max<size_t>(bytes, 1));
+    text.remove_prefix(first.bytes);
   }
   return shown;
 }
@@ -158,8 +169,8 @@ std::string json_string(std::string_view text) {
       out += c;
     } else if (c == '\n') {
       out += "\\n";
-    } else if (static_cast<uint8_t>(c) < 0x20 || c == 0x7f) {
-      out += fmt::format("\\u{:04x}", static_cast<unsigned>(c));
+    } else if (const Character first = first_character(text); first.is_control()) {
+      out += fmt::format("\\u{:04x}", first.code);
     } else {
       out += text.substr(0, bytes);
     }

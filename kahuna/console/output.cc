@@ -48,7 +48,11 @@ void open_missing_descriptors() {
 
 void protect_terminals() {
   protects_output = ::isatty(STDOUT_FILENO) == 1;
-  protects_errors = ::isatty(STDERR_FILENO) == 1;
+  protects_errors = true;
+}
+
+bool writes_to_terminal() {
+  return protects_output;
 }
 
 void write(std::string_view bytes) {

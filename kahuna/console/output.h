@@ -5,7 +5,7 @@
 //      the exit status is kOutputLost.
 //   O2 a message to standard error that cannot be written is dropped.
 //
-// Use from one thread.
+// Use from one thread at a time.
 #pragma once
 
 #include <fmt/format.h>
@@ -22,9 +22,11 @@ inline constexpr int kOutputLost = 5;
 // and reads or receives what is meant for a person. Call before anything is opened.
 void open_missing_descriptors();
 
-// From now on, what goes to a terminal is printable() (encoding.h): keys and values of other people
-// cannot change its state. Files and pipes get all bytes as they are.
+// From now on, messages and all output to a terminal are printable() (encoding.h), so stored bytes
+// cannot change a terminal's state or spoil a log. Results in files and pipes keep all bytes.
 void protect_terminals();
+// Whether protect_terminals() has found a terminal on standard output.
+bool writes_to_terminal();
 
 // Results. Buffered as stdio does; see flush().
 void write(std::string_view bytes);

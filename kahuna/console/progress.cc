@@ -14,7 +14,7 @@
 namespace kahuna::console {
 namespace {
 
-bool shown = false;
+bool is_showing = false;
 
 size_t columns() {
   winsize size{};
@@ -39,7 +39,7 @@ bool shows_progress() {
 
 void show_progress(std::string_view text) {
   if (!shows_progress()) return;
-  shown = true;
+  is_showing = true;
   flush();  // what came before is seen before
   const std::string line = "\r\033[K" + std::string(text.substr(0, columns()));
   std::fwrite(line.data(), 1, line.size(), stderr);
@@ -47,8 +47,8 @@ void show_progress(std::string_view text) {
 }
 
 void hide_progress() {
-  if (!shown) return;
-  shown = false;
+  if (!is_showing) return;
+  is_showing = false;
   if (shows_progress()) std::fputs("\r\033[K", stderr);
 }
 

@@ -11,6 +11,14 @@ constexpr std::string_view kBlanks[] = {" ",  "\t",       "\r",           "\n", 
 constexpr std::string_view kQuotes[] = {
     "\"", "'", "`", "\xe2\x80\x9c", "\xe2\x80\x9d", "\xe2\x80\x98", "\xe2\x80\x99"};
 
+// s3://bucket, host:/path, user@host:path or C:\path. A time of day, as in 08:30/x, is a local name.
+bool is_remote(std::string_view path) {
+  const size_t colon = path.find(':');
+  if (colon == std::string_view::npos || colon > path.find('/')) return false;
+  const std::string_view rest = path.substr(colon + 1);
+  return rest.starts_with('/') || rest.starts_with('\\') || path.find('@') < colon;
+}
+
 }  // namespace
 
 std::string_view trimmed(std::string_view text) {
@@ -50,6 +58,10 @@ Result<std::string> clean_setting(std::string_view typed, Setting kind) {
     return refuse("begins with '~', which nothing replaced; write the whole path");
   if (kind == Setting::kPath && text.starts_with('$'))
     return refuse("begins with a variable, which nothing replaced; write the whole path");
+  if (kind == Setting::kPath && is_remote(text))
+    return refuse(
+        "is a URL or a path on another machine; name a local path, or mount it, or use a pipe. A "
+        "local path of that name begins with ./");
   return text;
 }
 

@@ -18,7 +18,8 @@ enum class Setting : uint8_t { kNumber, kText, kPath };
 
 // The setting, trimmed. kInvalid, with a text that begins with the setting in quotes, for what
 // cannot be meant: quotes that no shell took away, control characters; in a text or path, a dash at
-// the front, as when the value was left out; in a path, a '~' or '$' that no shell replaced.
+// the front, as when the value was left out; in a path, a '~' or '$' that no shell replaced,
+// or the form of a URL or of a path on another host.
 Result<std::string> clean_setting(std::string_view typed, Setting kind);
 
 }  // namespace kahuna::console

@@ -78,5 +78,6 @@ int main(int argc, char** argv) {
 #endif
   kahuna::console::open_missing_descriptors();
   kahuna::net::keep_child_statuses();
+  kahuna::console::protect_terminals();
   return kahuna::console::finish(kahuna::run(argc, argv));
 }
