@@ -69,8 +69,8 @@ class Operators final : public http::Site {
   }
 
   void take(const http::Head& head, const Sent& answer) {
-    if (head.method != "GET") {
-      answer->respond(405, {{"allow", "GET"}, {"content-type", std::string(kText)}},
+    if (head.method != "GET" && head.method != "HEAD") {
+      answer->respond(405, {{"allow", "GET, HEAD"}, {"content-type", std::string(kText)}},
                       "this page is for GET\n");
       return;
     }

@@ -16,6 +16,7 @@ std::string_view openapi() {
         "summary": "Lists keys, or shows their changes as server-sent events",
         "parameters": [
           {"name": "prefix", "in": "query", "required": true, "schema": {"type": "string"}, "description": "what the keys begin with"},
+          {"name": "limit", "in": "query", "schema": {"type": "integer", "minimum": 1}, "description": "list only so many keys"},
           {"name": "watch", "in": "query", "allowEmptyValue": true, "schema": {"type": "string"}, "description": "send events: put, delete and expire"},
           {"name": "ephemeral", "in": "query", "allowEmptyValue": true, "schema": {"type": "string"}, "description": "keys that live in memory"}
         ],
@@ -143,7 +144,7 @@ std::string_view openapi() {
   "components": {
     "headers": {"Revision": {"description": "the key's revision, in quotes", "schema": {"type": "string"}}},
     "schemas": {
-      "Keys": {"type": "object", "properties": {"keys": {"type": "array", "items": {"type": "object", "properties": {"key": {"type": "string"}, "value": {"type": "string", "contentEncoding": "base64"}, "revision": {"type": "integer"}}}}}},
+      "Keys": {"type": "object", "properties": {"keys": {"type": "array", "items": {"type": "object", "properties": {"key": {"type": "string"}, "key_base64": {"type": "string", "contentEncoding": "base64", "description": "the exact key, if it is not UTF-8"}, "value": {"type": "string", "contentEncoding": "base64"}, "revision": {"type": "integer"}}}}}},
       "Time": {"type": "object", "properties": {"n": {"type": "integer"}, "l": {"type": "integer", "description": "milliseconds since 1970"}, "c": {"type": "integer"}}},
       "Error": {"type": "object", "properties": {"status": {"type": "integer"}, "error": {"type": "string"}}}
     },

@@ -3,8 +3,10 @@
 #include <charconv>
 #include <utility>
 
+#include "kahuna/gateway/rest/parameters.h"
 #include "kahuna/gateway/rest/reader.h"
 #include "kahuna/gateway/rest/writer.h"
+#include "runtime/duration_text.h"
 
 namespace kahuna::gateway::rest {
 namespace {
@@ -25,23 +27,20 @@ std::optional<int64_t> read_etag(std::string_view text) {
   return revision;
 }
 
-// "30s", "500ms", "5m", "2h", "7d", or seconds.
-std::optional<int64_t> read_ttl(std::string_view text) {
-  constexpr int64_t kMost = 36'500;  // days
-  int64_t number = 0;
-  const auto [stop, error] = std::from_chars(text.data(), text.data() + text.size(), number);
-  if (error != std::errc() || number <= 0) return std::nullopt;
-  const std::string_view unit = text.substr(static_cast<size_t>(stop - text.data()));
-  constexpr int64_t kSecond = 1000, kDay = 86'400 * kSecond;
-  const int64_t factor = unit == "ms"                  ? 1
-                         : unit.empty() || unit == "s" ? kSecond
-                         : unit == "m"                 ? 60 * kSecond
-                         : unit == "h"                 ? 3600 * kSecond
-                         : unit == "d"                 ? kDay
-                                                       : 0;
-  if (factor == 0 || number > kMost * kDay / factor) return std::nullopt;
-  return number * factor;
+// Whether the header, a list of ETags or *, names that revision. Nothing: it is empty.
+std::optional<bool> names_revision(std::string_view list, int64_t revision) {
+  if (list == "*") return true;
+  std::optional<bool> found;
+  while (!list.empty()) {
+    const std::string_view tag = list.substr(0, list.find_first_of(", \t"));
+    list.remove_prefix(std::min(list.size(), tag.size() + 1));
+    if (!tag.empty()) found = found.value_or(false) || read_etag(tag) == revision;
+  }
+  return found;
 }
+
+constexpr std::string_view kIfMatchForm = "If-Match must be * or one revision, such as \"3\"",
+                           kIfNoneMatchForm = "If-None-Match must be * when a key is written";
 
 void refuse_type(http::Answer& answer, Type type) {
   switch (type) {
@@ -60,6 +59,16 @@ void refuse_type(http::Answer& answer, Type type) {
   }
 }
 
+void not_as_wanted(http::Answer& answer, const Entry& entry) {
+  const std::string text =
+      entry.revision < 0
+          ? "there is no such key"
+          : "the key is at revision " + std::to_string(entry.revision) + ", or was deleted there";
+  http::Headers headers;
+  if (entry.revision >= 0) headers.push_back({"etag", etag_of(entry.revision)});
+  refuse(answer, 412, text, std::move(headers));
+}
+
 void get(Suspend s, original::Operations& operations, const Asked& asked) {
   original::Read read{.key = asked.key, .ephemeral = asked.query.contains("ephemeral")};
   if (const auto revision = asked.query.find("revision"); revision != asked.query.end()) {
@@ -72,22 +81,20 @@ void get(Suspend s, original::Operations& operations, const Asked& asked) {
   if (entry.type != Type::kGot) return refuse_type(*asked.answer, entry.type);
   http::Headers headers{{"etag", etag_of(entry.revision)}};
   if (entry.expires) headers.push_back({"x-kahuna-expires-ms", std::to_string(entry.expires.ms)});
-  const std::string_view known = asked.head["if-none-match"];
-  if (!known.empty() && read_etag(known) == entry.revision)
-    return asked.answer->respond(304, std::move(headers), "");
+  if (const auto match = header_of(asked.head, "if-match")) {
+    const std::optional<bool> holds = names_revision(*match, entry.revision);
+    if (!holds) return refuse(*asked.answer, 400, kIfMatchForm);
+    if (!*holds) return not_as_wanted(*asked.answer, entry);
+  }
+  if (names_revision(header_of(asked.head, "if-none-match").value_or(""), entry.revision) == true) {
+    // No Content-Length: it would have to be that of the value (RFC 9110, 8.6).
+    asked.answer->begin(304, std::move(headers));
+    return asked.answer->end();
+  }
   headers.push_back({"content-type", "application/octet-stream"});
   asked.answer->respond(200, std::move(headers), entry.value.value_or(""));
 }
 
-void not_as_wanted(http::Answer& answer, const Entry& entry) {
-  const std::string text =
-      entry.revision < 0
-          ? "there is no such key"
-          : "the key is at revision " + std::to_string(entry.revision) + ", or was deleted there";
-  http::Headers headers;
-  if (entry.revision >= 0) headers.push_back({"etag", etag_of(entry.revision)});
-  refuse(answer, 412, text, std::move(headers));
-}
 void written(http::Answer& answer, const Entry& entry) {
   respond(answer, 200, Object().number("revision", entry.revision).json() + "\n",
           {{"etag", etag_of(entry.revision)}});
@@ -96,24 +103,25 @@ void written(http::Answer& answer, const Entry& entry) {
 void put(Suspend s, original::Operations& operations, const Asked& asked) {
   original::Set set{
       .key = asked.key, .value = asked.body, .ephemeral = asked.query.contains("ephemeral")};
-  const std::string_view match = asked.head["if-match"], none = asked.head["if-none-match"];
+  const auto match = header_of(asked.head, "if-match"),
+             none = header_of(asked.head, "if-none-match");
   if (match == "*") {
     set.flags |= original::kIfExists;
-  } else if (!match.empty()) {
-    const auto revision = read_etag(match);
-    if (!revision)
-      return refuse(*asked.answer, 400, "If-Match must be * or a revision, such as \"3\"");
+  } else if (match) {
+    const auto revision = read_etag(*match);
+    if (!revision) return refuse(*asked.answer, 400, kIfMatchForm);
     set.flags |= original::kIfRevision;
     set.compare_revision = *revision;
   }
-  if (!none.empty() && none != "*")
-    return refuse(*asked.answer, 400, "If-None-Match must be * when a key is written");
-  if (!none.empty()) set.flags |= original::kIfAbsent;
+  if (none && none != "*") return refuse(*asked.answer, 400, kIfNoneMatchForm);
+  if (header_of(asked.head, "content-encoding").value_or("identity") != "identity")
+    return refuse(*asked.answer, 415, "Content-Encoding is not supported: send the value itself");
+  if (none) set.flags |= original::kIfAbsent;
   if (const auto ttl = asked.query.find("ttl"); ttl != asked.query.end()) {
-    const auto ms = read_ttl(ttl->second);
-    if (!ms)
+    const Duration time = parse_duration(ttl->second).value_or(Duration());
+    if (time == Duration() || time > Duration::seconds(int64_t{36'500} * 86'400))
       return refuse(*asked.answer, 400, "'ttl' must be a time such as 30s, 500ms, 5m, 2h or 7d");
-    set.expires_ms = *ms;
+    set.expires_ms = time.millis();
   }
   const Entry entry = operations.set(s, set);
   if (entry.type == Type::kNotSet) return not_as_wanted(*asked.answer, entry);
@@ -123,11 +131,13 @@ void put(Suspend s, original::Operations& operations, const Asked& asked) {
 
 void remove(Suspend s, original::Operations& operations, const Asked& asked) {
   original::Key key{.key = asked.key, .ephemeral = asked.query.contains("ephemeral")};
-  const std::string_view match = asked.head["if-match"];
-  if (!match.empty() && match != "*") {
-    key.if_revision = read_etag(match);
-    if (!key.if_revision)
-      return refuse(*asked.answer, 400, "If-Match must be * or a revision, such as \"3\"");
+  if (const auto match = header_of(asked.head, "if-match"); match && match != "*") {
+    key.if_revision = read_etag(*match);
+    if (!key.if_revision) return refuse(*asked.answer, 400, kIfMatchForm);
+  }
+  if (const auto none = header_of(asked.head, "if-none-match")) {
+    if (none != "*") return refuse(*asked.answer, 400, kIfNoneMatchForm);
+    key.if_revision = -1;  // no key with a value has it, so the answer is 412 or 404
   }
   const Entry entry = operations.remove(s, key);
   if (entry.type == Type::kNotSet) return not_as_wanted(*asked.answer, entry);
@@ -151,7 +161,7 @@ void list(Suspend s, original::Operations& operations, const Asked& asked) {
   std::vector<std::string> keys;
   for (const Entry& entry : page.items)
     keys.push_back(Object()
-                       .text("key", entry.key)
+                       .key(entry.key)
                        .bytes("value", entry.value)
                        .number("revision", entry.revision)
                        .json());
@@ -189,7 +199,7 @@ std::optional<Query> read_query(std::string_view text) {
     const auto value =
         decoded(part.substr(std::min(equals + 1, part.size())), /*plus_is_blank=*/true);
     if (!name || !value) return std::nullopt;
-    if (!name->empty()) query.emplace(*name, *value);
+    if (!name->empty() && query.emplace(*name, *value).first->second != *value) return std::nullopt;
   }
   return query;
 }

@@ -16,7 +16,7 @@ inline constexpr std::string_view kKeysPath = "/v1/keys";
 
 // The part of an address behind the ?, decoded. A name without = has the value "".
 using Query = std::map<std::string, std::string>;
-// Nothing: it is not encoded as addresses are.
+// Nothing: it is not encoded as addresses are, or a parameter has two different values.
 std::optional<std::string> decoded(std::string_view text, bool plus_is_blank);
 std::optional<Query> read_query(std::string_view text);
 

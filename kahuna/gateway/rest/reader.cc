@@ -71,6 +71,7 @@ struct Reader::Document {
 };
 
 Result<Reader> Reader::parse(std::string_view text) {
+  if (text.starts_with("\xef\xbb\xbf")) text.remove_prefix(3);  // a byte-order mark
   auto document = std::make_shared<Document>();
   json::stream_parser parser;
   json::error_code error;

@@ -5,12 +5,16 @@
 
 #include "kahuna/gateway/original/guarded.h"
 #include "kahuna/gateway/rest/call.h"
+#include "kahuna/gateway/rest/parameters.h"
 #include "kahuna/gateway/rest/people.h"
 
 namespace kahuna::gateway::rest {
 namespace {
 
 constexpr size_t kBodyBytesMax = size_t{16} << 20;  // many keys at once
+
+constexpr std::string_view kBadAddress =
+    "the address has a % without two hexadecimal digits (write % as %25), or a parameter twice";
 
 using Sent = std::shared_ptr<http::Answer>;
 
@@ -49,10 +53,11 @@ class Rest final : public http::Site {
     if (head.path == kKeysPath || head.path.starts_with(std::string(kKeysPath) + "/"))
       return take_keys(head, std::move(body), answer);
     if (head.path == "/v1/openapi.json") return respond(*answer, 200, openapi());
-    const auto found = routes_.find(head.path);
+    const std::string_view path = head.path;
+    const auto found = routes_.find(path.substr(0, path.size() - (path.ends_with('/') ? 1 : 0)));
     if (found == routes_.end()) return refuse(*answer, 404, "there is no such route");
     const Route& route = *found->second;
-    if (head.method != route.method)
+    if ((head.method == "HEAD" ? "GET" : head.method) != route.method)
       return refuse(*answer, 405, "this route is for " + std::string(route.method),
                     {{"allow", std::string(route.method)}});
     const std::string_view type = head["content-type"];
@@ -62,7 +67,7 @@ class Rest final : public http::Site {
     if (body.empty() && takes_no_body(route.path)) body = "{}";
     if (!has_body) {
       auto fields = body_of(head.query);
-      if (!fields) return refuse(*answer, 400, "the address is not encoded as addresses are");
+      if (!fields) return refuse(*answer, 400, kBadAddress);
       body = *std::move(fields);
     }
     auto reader = Reader::parse(body);
@@ -84,10 +89,12 @@ class Rest final : public http::Site {
     const auto key =
         decoded(path.substr(std::min(path.size(), kKeysPath.size() + 1)), /*plus_is_blank=*/false);
     auto query = read_query(head.query);
-    if (!key || !query) return refuse(*answer, 400, "the address is not encoded as addresses are");
-    const bool watches = head.method == "GET" && query->contains("watch");
+    if (!key || !query) return refuse(*answer, 400, kBadAddress);
     auto asked =
         std::make_shared<Asked>(Asked{head, std::move(body), answer, *key, *std::move(query)});
+    if (const Result<> checked = check_parameters(*asked); !checked)
+      return refuse(*answer, 400, checked.error().text);
+    const bool watches = asked->query.contains("watch") && head.method == "GET";
     fibers_.spawn(watches ? "watch by http" : "rest", [this, asked, watches](Suspend s) {
       watches ? answer_watch(s, service_, *asked)
               : answer_keys(s, *original::guarded(operations_, asked->head.admission), *asked);

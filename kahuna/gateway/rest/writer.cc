@@ -35,9 +35,10 @@ std::string quoted(std::string_view text) {
     } else if (c == '"' || c == '\\') {
       out += '\\';
       out += c;
-    } else if (static_cast<uint8_t>(c) < 0x20) {
+    } else if (const auto last = static_cast<uint8_t>(text[length - 1]);
+               last < 0x20 || last == 0x7f || (c == '\xc2' && last < 0xa0)) {  // C0, DEL and C1
       std::array<char, 8> escape = {};
-      std::snprintf(escape.data(), escape.size(), "\\u%04x", static_cast<unsigned>(c));
+      std::snprintf(escape.data(), escape.size(), "\\u%04x", static_cast<unsigned>(last));
       out += escape.data();
     } else {
       out += text.substr(0, length);
@@ -57,6 +58,12 @@ std::string list_of(const std::vector<std::string>& items) {
   return out + "]";
 }
 
+Object& Object::key(std::string_view value) {
+  text("key", value);
+  for (std::string_view rest = value; !rest.empty(); rest.remove_prefix(length_of(rest)))
+    if (length_of(rest) == 0) return bytes("key_base64", std::string(value));
+  return *this;
+}
 Object& Object::bytes(std::string_view name, const std::optional<std::string>& value) {
   return value ? raw(name, "\"" + to_base64(*value) + "\"") : null(name);
 }

@@ -26,6 +26,8 @@ class Object {
       return raw(name, std::to_string(value));
   }
   Object& text(std::string_view name, std::string_view value) { return raw(name, quoted(value)); }
+  // "key", and beside it "key_base64" if the key is not UTF-8.
+  Object& key(std::string_view value);
   Object& truth(std::string_view name, bool value) { return raw(name, value ? "true" : "false"); }
   Object& null(std::string_view name) { return raw(name, "null"); }
   // In base64; nothing: null.

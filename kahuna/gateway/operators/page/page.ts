@@ -264,8 +264,8 @@ async function look(): Promise<void> {
 function readable(data: Uint8Array): string {
   const kMost = 2000, part = data.subarray(0, kMost), rest = data.length > kMost ? ` … (${bytes(data.length)})` : "";
   try {
-    const text = new TextDecoder("utf-8", { fatal: true }).decode(part, { stream: data.length > kMost });
-    if (!/[\u0000-\u0008\u000e-\u001f]/.test(text)) return text + rest;
+    const text = new TextDecoder("utf-8", { fatal: true, ignoreBOM: true }).decode(part, { stream: data.length > kMost });
+    if (!/[\u0000-\u0008\u000e-\u001f\u007f-\u009f\u202a-\u202e\u2066-\u2069]/.test(text)) return text + rest;
   } catch {
     // It is no text.
   }
@@ -274,6 +274,63 @@ function readable(data: Uint8Array): string {
 }
 function decoded(base64: string): Uint8Array {
   return Uint8Array.from(atob(base64), (c) => c.charCodeAt(0));
+}
+// Control characters, and characters that the eye would miss. kahuna/console/names.h describes the quoted form.
+const kUnclear = /[\p{Cc}\p{Default_Ignorable_Code_Point}\u0300-\u036f\u2800\ufff0-\ufffd]|[^\P{Z} ]/u;
+const kEscapes: Record<string, string> = { "\n": "n", "\t": "t", "\r": "r", '"': '"', "\\": "\\" };
+function hex(value: number, digits: number): string {
+  return value.toString(16).padStart(digits, "0");
+}
+// The character at the front; "" if the first byte is not UTF-8.
+function firstCharacter(data: Uint8Array): string {
+  const length = data[0] < 0xc0 ? 1 : data[0] < 0xe0 ? 2 : data[0] < 0xf0 ? 3 : 4;
+  try {
+    return textOf(data.subarray(0, length));
+  } catch {
+    return "";
+  }
+}
+// A name as it is, or in quotes with escapes, so that no two names look the same.
+function shown(data: Uint8Array): string {
+  let plain = "", quoted = "", isClear = true;
+  for (let at = 0; at < data.length;) {
+    const character = firstCharacter(data.subarray(at)), code = character.codePointAt(0) ?? data[at];
+    const length = Math.max(1, new TextEncoder().encode(character).length);
+    const isUnclear = !character || kUnclear.test(character);
+    if (character in kEscapes) quoted += "\\" + kEscapes[character];
+    else if (!isUnclear) quoted += character;
+    else quoted += length === 1 ? `\\x${hex(code, 2)}` : length < 4 ? `\\u${hex(code, 4)}` : `\\U${hex(code, 8)}`;
+    isClear &&= !isUnclear;
+    plain += character;
+    at += length;
+  }
+  return isClear && !/^[" ]| $/.test(plain) ? plain : `"${quoted}"`;
+}
+// The inverse of shown(), so that a name from a list can be looked up.
+function bytesOf(typed: string): Uint8Array {
+  const utf8 = (text: string): number[] => [...new TextEncoder().encode(text)];
+  if (!/^".*"$/.test(typed)) return Uint8Array.from(utf8(typed));
+  const parts = typed.slice(1, -1).match(/\\x[0-9a-f]{2}|\\u[0-9a-f]{4}|\\U00(?:0[0-9a-f]|10)[0-9a-f]{4}|\\?[^]/gu) ?? [];
+  return Uint8Array.from(parts.flatMap((part) => {
+    if (part[0] !== "\\") return utf8(part);
+    const code = parseInt(part.slice(2), 16);
+    if (part.length > 3) return part[1] === "x" ? [code] : utf8(String.fromCodePoint(code));
+    return utf8(Object.keys(kEscapes).find((each) => kEscapes[each] === part[1]) ?? part);
+  }));
+}
+function textOf(name: Uint8Array): string {
+  return new TextDecoder("utf-8", { fatal: true, ignoreBOM: true }).decode(name);
+}
+function inAddress(name: Uint8Array): string {
+  return [...name].map((byte) => `%${hex(byte, 2)}`).join("");
+}
+// JSON.parse rounds above 2^53, so longer whole numbers become texts first.
+type Whole = number | string;
+async function exactly<Answer>(answer: Response): Promise<Answer> {
+  const text = await answer.text();
+  if (!answer.ok) throw new Error(text);
+  return JSON.parse(text.replace(/"[^"\\]*(?:\\.[^"\\]*)*"|-?[\d.eE+-]+/g,
+    (token) => (/^-?\d{16,}$/.test(token) ? `"${token}"` : token))) as Answer;
 }
 function table(head: string[], rows: HTMLTableRowElement[]): HTMLTableElement {
   const its = document.createElement("table"), top = its.createTHead().insertRow();
@@ -286,9 +343,7 @@ function table(head: string[], rows: HTMLTableRowElement[]): HTMLTableElement {
   return its;
 }
 async function ask<Answer>(path: string, body: object): Promise<Answer> {
-  const answer = await fetch(path, { method: "POST", headers: { "content-type": "application/json" }, body: JSON.stringify(body) });
-  if (!answer.ok) throw new Error(await answer.text());
-  return (await answer.json()) as Answer;
+  return exactly(await fetch(path, { method: "POST", headers: { "content-type": "application/json" }, body: JSON.stringify(body) }));
 }
 function moment(time: { l?: number } | number | undefined): string {
   const ms = typeof time === "number" ? time : (time?.l ?? 0);
@@ -296,19 +351,22 @@ function moment(time: { l?: number } | number | undefined): string {
 }
 
 type Found = HTMLElement | string;
-const finders: Record<string, (name: string) => Promise<Found>> = {
+const finders: Record<string, (name: Uint8Array) => Promise<Found>> = {
   async keys(name) {
-    const answer = await fetch(`/v1/keys?prefix=${encodeURIComponent(name)}&limit=100`);
-    if (!answer.ok) throw new Error(await answer.text());
-    const { keys } = (await answer.json()) as { keys: { key: string; value: string; revision: number }[] };
+    const { keys } = await exactly<{ keys: { key: string; key_base64?: string; value: string; revision: Whole }[] }>(
+      await fetch(`/v1/keys?prefix=${inAddress(name)}&limit=100`));
     if (keys.length === 0) return "No key begins so.";
     const found = table(["Key", "Revision", "Value"],
-      keys.map((each) => row(cell(each.key), cell(String(each.revision)), cell(readable(decoded(each.value)), "value"))));
+      keys.map((each) => row(
+        cell(shown(each.key_base64 ? decoded(each.key_base64) : new TextEncoder().encode(each.key)), "value"),
+        cell(String(each.revision)), cell(readable(decoded(each.value)), "value"))));
     if (keys.length === 100) found.createCaption().textContent = "The first 100 keys";
     return found;
   },
   async key(name) {
-    const answer = await fetch(`/v1/keys/${name.split("/").map(encodeURIComponent).join("/")}`);
+    // A browser takes these names for steps in a path.
+    if (["", ".", ".."].includes(shown(name))) return finders.keys(name);
+    const answer = await fetch(`/v1/keys/${inAddress(name)}`);
     if (answer.status === 404) return "There is no such key.";
     if (!answer.ok) throw new Error(await answer.text());
     const expires = Number(answer.headers.get("x-kahuna-expires-ms") ?? 0);
@@ -316,15 +374,15 @@ const finders: Record<string, (name: string) => Promise<Found>> = {
       cell(moment(expires)), cell(readable(new Uint8Array(await answer.arrayBuffer())), "value"))]);
   },
   async lock(name) {
-    const lock = await ask<{ type: number; owner: string | null; expires: { l?: number }; fencingToken: number }>(
-      "/v1/locks/get-info", { resource: name, durability: 1 });
+    const lock = await ask<{ type: number; owner: string | null; expires: { l?: number }; fencingToken: Whole }>(
+      "/v1/locks/get-info", { resource: textOf(name), durability: 1 });
     if (lock.type !== 4) return "Nobody holds this lock.";
     return table(["Owner", "Until", "Token"],
-      [row(cell(readable(decoded(lock.owner ?? "")), "value"), cell(moment(lock.expires)), cell(String(lock.fencingToken)))]);
+      [row(cell(shown(decoded(lock.owner ?? "")), "value"), cell(moment(lock.expires)), cell(String(lock.fencingToken)))]);
   },
   async sequence(name) {
-    const answer = await ask<{ type: number; sequence?: { currentValue: number; increment: number; maxValue: number | null } }>(
-      "/v1/sequences/get", { name });
+    const answer = await ask<{ type: number; sequence?: { currentValue: Whole; increment: Whole; maxValue: Whole | null } }>(
+      "/v1/sequences/get", { name: textOf(name) });
     if (answer.type !== 0 || !answer.sequence) return "There is no such sequence.";
     const { currentValue, increment, maxValue } = answer.sequence;
     return table(["Last value", "Increment", "Highest value"],
@@ -336,7 +394,7 @@ element("look").addEventListener("submit", (event) => {
   event.preventDefault();
   const kind = (element("kind") as HTMLSelectElement).value, name = (element("name") as HTMLInputElement).value;
   element("found").textContent = "…";
-  finders[kind](name).then((found) => element("found").replaceChildren(found),
+  finders[kind](bytesOf(name)).then((found) => element("found").replaceChildren(found),
     (error) => (element("found").textContent = String(error instanceof Error ? error.message : error)));
 });
 void look();
