@@ -54,13 +54,12 @@ Dispatcher::Dispatcher(const Host& host, Options options)
       options_(std::move(options)),
       random_(host.random("client", options_.entity)),
       alive_(std::make_shared<bool>(true)) {
-  CHECK(!options_.endpoints.empty());
   CHECK_LE(options_.in_flight_max, kSlotsMax);
   // The instant keeps a client that is created later on a restarted host apart from the earlier
   // one.
   client_id_ = random_.split("id", static_cast<uint64_t>(host_.clock->now().nanos())).next();
   for (const Address& endpoint : options_.endpoints) find_or_add_node(endpoint);
-  home_ = random_.below(sessions_.size());
+  if (!sessions_.empty()) home_ = random_.below(sessions_.size());
 }
 
 Dispatcher::~Dispatcher() {
@@ -81,6 +80,10 @@ Operation* Dispatcher::admit(wire::RequestKind kind, std::string_view key,
                              std::optional<Duration> timeout, Completion done, size_t extra_bytes) {
   if (closed_) {
     reject(std::move(done), Error(ErrorCode::kClosed, "the client was closed"));
+    return nullptr;
+  }
+  if (options_.endpoints.empty()) {
+    reject(std::move(done), Error(ErrorCode::kInvalid, "Options::endpoints names no node"));
     return nullptr;
   }
   const size_t bytes = key.size() + extra_bytes;
@@ -192,6 +195,13 @@ void Dispatcher::exists(std::string_view key, std::optional<Duration> timeout,
 
 void Dispatcher::scan(std::string_view bucket, std::string_view cursor, uint32_t limit,
                       std::optional<Duration> timeout, Callback<void(Result<Page>)> done) {
+  bucket = bucket_meant(bucket, cursor);
+  if (cursor.empty() && bucket.ends_with('/'))
+    done = [=, this, shorter = std::string(bucket.substr(0, bucket.size() - 1)),
+            done = std::move(done)](Result<Page> page) mutable {
+      if (!page || !page->items.empty() || !page->cursor.empty()) return done(std::move(page));
+      scan(shorter, "", limit, timeout, std::move(done));
+    };
   Operation* operation =
       admit(wire::RequestKind::Scan, bucket, timeout, std::move(done), cursor.size());
   if (!operation) return;
@@ -201,6 +211,8 @@ void Dispatcher::scan(std::string_view bucket, std::string_view cursor, uint32_t
 }
 
 void Dispatcher::ask(Request request, Callback<void(Result<Reply>)> done) {
+  if (request.kind == kInvalidCall && !request.value.empty())
+    return reject(std::move(done), Error(ErrorCode::kInvalid, std::move(request.value)));
   Operation* operation = admit(wire::RequestKind(request.kind), request.key, request.timeout,
                                std::move(done), request.value.size() + request.body.size());
   if (!operation) return;
@@ -511,7 +523,9 @@ void Dispatcher::on_response(Session& session, const wire::Response& response) {
   // A version heard of counts as much as the node's watermark: what we write next must lie above
   // it.
   advance(response.stamp());
-  heard_ = std::max({heard_, Timestamp(response.version()), Timestamp(response.at())});
+  // A listing of ephemeral keys has no snapshot, and names kLatest, which is no time.
+  for (const Timestamp each : {Timestamp(response.version()), Timestamp(response.at())})
+    if (each != kLatest) heard_ = std::max(heard_, each);
   if (response.items()) {
     for (const wire::Item* item : *response.items()) {
       advance(item->stamp());

@@ -19,6 +19,9 @@ uint64_t millis_of(std::optional<Duration> ttl) {
   return ttl ? static_cast<uint64_t>(std::max<int64_t>(ttl->nanos() / 1'000'000, 1)) : 0;
 }
 
+constexpr const char* kTtlNotPositive =
+    "the ttl must be above zero; pass none for a key that stays";
+
 Callback<void(Result<Reply>)> as_write(Callback<void(Result<WriteReply>)> done) {
   return [done = std::move(done)](Result<Reply> reply) mutable {
     if (!reply) return done(fail(std::move(reply.error())));
@@ -56,6 +59,10 @@ void put(Client& client, std::string_view key, std::string_view value, PutOption
          Callback<void(Result<WriteReply>)> done) {
   if (!options.ttl && !options.keep_ttl)
     return client.set(key, value, std::move(options.conditions), std::move(done));
+  if (options.ttl && (*options.ttl <= Duration() || options.keep_ttl))
+    return client.ask(
+        invalid_call(options.keep_ttl ? "ttl and keep_ttl exclude each other" : kTtlNotPositive),
+        as_write(std::move(done)));
   Request request{.kind = kPut,
                   .writes = true,
                   .key = std::string(key),
@@ -70,6 +77,8 @@ void put(Client& client, std::string_view key, std::string_view value, PutOption
 
 void extend(Client& client, std::string_view key, std::optional<Duration> ttl,
             std::optional<Duration> timeout, Callback<void(Result<WriteReply>)> done) {
+  if (ttl && *ttl <= Duration())
+    return client.ask(invalid_call(kTtlNotPositive), as_write(std::move(done)));
   Request request{.kind = kExtend, .writes = true, .key = std::string(key), .timeout = timeout};
   request.body =
       make_body([&](auto& builder) { return keys::CreateExtend(builder, millis_of(ttl)); });
@@ -92,7 +101,9 @@ void read(Client& client, std::string_view key, ReadOptions options,
                   .key = std::string(key),
                   .timeout = options.timeout,
                   .at = options.at};
-  if (!newest)
+  if (options.revision && options.revision->value() < 0)
+    request = invalid_call("the revision to read must be 0 or more");
+  else if (!newest)
     request.body = make_body([&](auto& builder) {
       return keys::CreateRead(builder, options.revision.value_or(Revision()).value());
     });
@@ -124,6 +135,14 @@ void history(Client& client, std::string_view key, std::optional<Revision> from,
 
 void range(Client& client, std::string_view bucket, RangeOptions options,
            Callback<void(Result<Range>)> done) {
+  const std::string known = std::max({options.cursor, options.from, options.to});
+  bucket = bucket_meant(bucket, known);
+  if (known.empty() && bucket.ends_with('/'))
+    done = [&client, options, shorter = std::string(bucket.substr(0, bucket.size() - 1)),
+            done = std::move(done)](Result<Range> found) mutable {
+      if (!found || found->count > 0 || !found->page.cursor.empty()) return done(std::move(found));
+      range(client, shorter, std::move(options), std::move(done));
+    };
   Request request{.kind = kRange,
                   .key = std::string(bucket),
                   .timeout = options.timeout,

@@ -61,7 +61,11 @@ class Removal : public std::enable_shared_from_this<Removal> {
     list(client_, prefix_, how_, [self = shared_from_this()](Result<Listing> page) {
       if (!page) return self->done_(fail(std::move(page.error())));
       self->how_.from = page->next;
-      self->how_.at = page->at;
+      if (!self->began_) self->began_ = page->at;
+      // Each page is read at the present, so the removal needs no snapshot that could expire.
+      if (*self->began_ > kTimelineBegins)
+        std::erase_if(page->items,
+                      [&](const Listed& item) { return item.version > *self->began_; });
       self->remove(std::move(page->items));
     });
   }
@@ -89,6 +93,7 @@ class Removal : public std::enable_shared_from_this<Removal> {
   const std::string prefix_;
   Callback<void(Result<uint64_t>)> done_;
   ListOptions how_;
+  std::optional<Timestamp> began_;  // the moment of the first page; later writes stay
   uint64_t removed_ = 0;
 };
 

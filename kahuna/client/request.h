@@ -11,6 +11,21 @@ inline std::unexpected<Error> strange() {
   return fail(ErrorCode::kVersion, "the server's answer is not understood");
 }
 
+// Client::ask() sends no request of this kind: it fails with kInvalid, and Request::value is the reason.
+// So a call refuses its arguments without running its callback inside the call.
+inline constexpr uint8_t kInvalidCall = 0;
+inline Request invalid_call(std::string reason) {
+  return {.kind = kInvalidCall, .value = std::move(reason)};
+}
+
+// The bucket "a/" means "a", unless it has keys such as "a//1". `key` is a cursor or bound in the
+// bucket that is meant; if it is empty, this returns `bucket`.
+inline std::string_view bucket_meant(std::string_view bucket, std::string_view key) {
+  while (!key.empty() && bucket.ends_with('/') && !key.starts_with(std::string(bucket) + "/"))
+    bucket.remove_suffix(1);
+  return bucket;
+}
+
 // Finishes `builder` (cleared first) with the request of the present attempt; valid until its next
 // use. `id` is echoed by the server; `time_left` is what the server is given.
 ByteView encode_request(flatbuffers::FlatBufferBuilder& builder, const Operation& operation,

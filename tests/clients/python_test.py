@@ -1,4 +1,5 @@
 """The installed Python client against the nodes that run.py starts."""
+import asyncio
 import contextlib
 import json
 import os
@@ -78,9 +79,17 @@ class ClientTest(unittest.TestCase):
                      lambda: db.put("k", bytes(2**20 + 1)), lambda: db.put("k", bytes(9 << 20)), lambda: db.add("k", 2**63),
                      lambda: db.put("k", "", if_revision="1"), lambda: db.watch("k", after="w1.x"),
                      lambda: db.lock("k", ttl=float("nan")), lambda: kahuna.Client([]), lambda: kahuna.Client(user="ada"),
-                     lambda: kahuna.Client("http://127.0.0.1:1"), lambda: db.transaction(lambda txn: txn).put("k", "")):
+                     lambda: db.put("k", "", if_absent="false"), lambda: db.put("k", "", ttl=True), lambda: db.get("k", at=0),
+                     lambda: db.put("k", "", ttl=1, keep_ttl=True), lambda: db.put("k", "", if_revision=True),
+                     lambda: db.put("\ud800", ""), lambda: db.transaction(asyncio.sleep), lambda: kahuna.Client(("host", 1)),
+                     lambda: kahuna.Client("https://127.0.0.1:1"), lambda: db.transaction(lambda txn: txn).put("k", "")):
             self.assertRaises(kahuna.InvalidRequest, call)
         self.assertRaises(kahuna.Unavailable, kahuna.Client(WORLD["http"], timeout=0.2).put, "k", "")
+
+    def test_pasted_input_is_read(self):
+        with kahuna.Client(f"\ufeff http://{db.endpoint}/,\r\n", timeout=60) as pasted:
+            pasted.run("\ufeffset `fruit/apple` 1\r\nset `odd//1` 1\r\nset `odd/2` 1\r\n")
+        self.assertEqual([[entry.key for entry in db.scan(name)] for name in ("fruit/", "odd/")], [["fruit/apple"], ["odd//1"]])
 
     def test_sequences(self):
         ids = db.sequence("ids")

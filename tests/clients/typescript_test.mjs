@@ -93,6 +93,12 @@ await test('bad input is refused', async () => {
     () => db.put('k', Buffer.alloc(2 ** 20 + 1)),
     () => db.put('k', Buffer.alloc(9 << 20)),
     () => db.add('k', 2 ** 53),
+    () => db.put('k', '', { ifAbsent: 'false' }),
+    () => db.put('k', '', new Map([['ttlMs', 5]])),
+    () => db.put('k', '', { ttlMs: 5, keepTtl: true }),
+    () => db.put('\ud800', ''),
+    () => db.extend('k'),
+    () => db.run('return @n', { n: 2 ** 53 }),
     () => db.watch('k', { after: 'w1.x' }),
     () => db.lock('k', { ttlMs: NaN }),
     async () => (await db.transaction((txn) => txn)).put('k', ''),
@@ -101,11 +107,22 @@ await test('bad input is refused', async () => {
   for (const options of [
     '127.0.0.1:1',
     { endpoints: [] },
+    { endpoints: 'https://127.0.0.1:1' },
     { user: 'a' },
     { tls: { ca: 'ca.pem' } },
   ])
     throws(() => new kahuna.Client(options), kahuna.InvalidRequest);
   await rejects(connect({ endpoints: world.http, timeoutMs: 200 }).add('k'), kahuna.Unavailable);
+});
+
+await test('pasted input is read, and any key comes back as it is', async () => {
+  const pasted = connect({ endpoints: `\ufeff http://${db.endpoint}/,\r\n` });
+  await pasted.run('\ufeffset `fruit/apple` 1\r\n');
+  pasted.close();
+  for (const key of ['fruit/\udcfe', 'fruit/\udcffé']) await db.put(key, '');
+  const keys = (await take(db.scan('fruit/'), 9)).map((entry) => entry.key);
+  same(keys, ['fruit/apple', 'fruit/\udcfe', 'fruit/\udcffé']);
+  same(await take(db.keys('fruit/'), 9), keys);
 });
 
 await test('sequences', async () => {

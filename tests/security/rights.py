@@ -24,7 +24,7 @@ VERBS = {
              "watch app/k --count 1 --from w2", "watch app/ --prefix --count 1 --from w2", "run - < get `app/k`",
              "run - < get by bucket app", 'run - < scan by prefix "app/"'],
     "admin": ["unlock app/l --force", "seq alter app/s --max 9999", "seq delete app/s"],
-    "all": ["list", "list app", "locks", "list __kahuna:", "hold h", "txn < \nput app/k 1\nput other 1\n", "move-leader 1 n1", "split app/k", "drain n1 --undo", "partitions replicas 3", "partitions",
+    "all": ["list", "list app", "locks", "list __kahuna:", "hold h", "hold reader-1 --ttl 11m", "txn < \nput app/k 1\nput other 1\n", "move-leader 1 n1", "split app/k", "drain n1 --undo", "partitions replicas 3", "partitions",
             'txn < value("other") = "1"\n\nget app/k\n',
             "scrub --node n0", "members promote n1", "user list", "role list", "role add new", "user add new --no-password"],
 }
@@ -82,6 +82,9 @@ class Rights(Secured):
         for right, lines in VERBS.items():
             for line in lines:
                 self.check(right, line, lambda user: self.verb_is_refused(user, line))
+
+    def test_any_reader_may_hold_the_snapshot_of_its_listing(self):
+        self.assertEqual(self.kahuna("reader", "hold", "reader-1", "--ttl", "10m").returncode, 0)
 
     def test_keys_of_a_lease_decide_about_it(self):
         lease = self.root("lease", "grant", "1h")

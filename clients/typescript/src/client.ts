@@ -1,13 +1,13 @@
 // The client: operations on keys, and the way to all other features.
 import type { Dispatcher, Question } from './dispatcher';
-import { ConditionFailed } from './errors';
+import { ConditionFailed, InvalidRequest } from './errors';
+import { listKeys, scanBucket } from './listings';
 import { Lock, LockOptions } from './locks';
 import { ClientOptions, dispatcherFor, TIMEOUT_MS_MAX } from './options';
 import { Kind, Outcome } from './protocol';
 import * as schema from './schema';
 import { runScript, ScriptParameters, ScriptResult } from './scripts';
 import { Sequence } from './sequences';
-import { EMPTY } from './tables';
 import { Transaction } from './transactions';
 import {
   checkOptions,
@@ -22,7 +22,6 @@ import {
 } from './values';
 import { Watch, WatchOptions } from './watches';
 
-const PAGE_KEYS = 1000;
 const [IF_EXISTS, IF_ABSENT, IF_VALUE, IF_REVISION] = [1, 2, 4, 8];
 
 export interface ReadOptions {
@@ -84,6 +83,10 @@ export class Client {
   async put(key: string, value: Value, options: PutOptions = {}): Promise<bigint> {
     checkOptions(options, 'ttlMs', 'keepTtl', 'ifAbsent', 'ifExists', 'ifValue', 'ifRevision');
     const expiry = { ttlMs: ttl(options.ttlMs), keepTtl: options.keepTtl };
+    if (expiry.ttlMs && expiry.keepTtl)
+      throw new InvalidRequest('ttlMs and keepTtl exclude each other');
+    if (options.ifAbsent && options.ifExists)
+      throw new InvalidRequest('ifAbsent and ifExists exclude each other');
     const body = expiry.ttlMs || expiry.keepTtl ? schema.Put.encode(expiry) : undefined;
     const request = {
       kind: body ? Kind.Put : Kind.Set,
@@ -110,6 +113,8 @@ export class Client {
 
   /** Lets the key expire in `ttlMs`, or never. Returns false if there is no such key. */
   async extend(key: string, ttlMs: number | null): Promise<boolean> {
+    if (ttlMs === undefined)
+      throw new InvalidRequest('ttlMs is undefined; pass milliseconds, or null for never');
     const body = schema.Extend.encode({ ttlMs: ttl(ttlMs) });
     const response = await this.#dispatcher.ask({ kind: Kind.Extend, key: toBytes(key), body });
     return response.outcome === Outcome.Done;
@@ -118,27 +123,16 @@ export class Client {
   /** Yields all keys that begin with `prefix`, in order, as of one moment. */
   async *keys(prefix = '', options: ReadOptions = {}): AsyncGenerator<string, void> {
     const at = versionOf(options) ?? (await this.now());
-    let from = EMPTY;
-    do {
-      const body = schema.List.encode({ prefix: toBytes(prefix), from });
-      const response = await this.#dispatcher.ask({ kind: Kind.List, limit: PAGE_KEYS, at, body });
-      const listing = schema.Listing.decode(response.body);
-      for (const item of listing.items) yield item.key.toString();
-      from = listing.next;
-    } while (from.length > 0);
+    yield* listKeys(this.#dispatcher, toBytes(prefix), at);
   }
 
-  /** Yields the entries directly in a bucket ("a" holds "a/b"), in order, as of one moment. */
+  /**
+   * Yields the entries directly in a bucket, in order, as of one moment.
+   * The buckets "a" and "a/" hold "a/b", but not "a/b/c".
+   */
   async *scan(bucket: string, options: ReadOptions = {}): AsyncGenerator<Entry, void> {
     const at = versionOf(options) ?? (await this.now());
-    const request = { kind: Kind.Range, key: toBytes(bucket), body: schema.Range.encode({}), at };
-    let cursor = EMPTY;
-    do {
-      const page = await this.#dispatcher.ask({ ...request, limit: PAGE_KEYS, cursor });
-      for (const item of page.items)
-        yield new Entry(item.key.toString(), item.value, item.revision);
-      cursor = page.cursor;
-    } while (cursor.length > 0);
+    yield* scanBucket(this.#dispatcher, toBytes(bucket), at);
   }
 
   /** Acquires a lock, which renews itself until its release(). Throws LockBusy after `waitMs`. */
@@ -213,9 +207,8 @@ export class Client {
       request.compareRevision = integer('ifRevision', options.ifRevision);
     }
     const response = await this.#dispatcher.ask(request);
-    if (request.flags && response.outcome !== Outcome.Done)
-      throw new ConditionFailed(`the condition on '${request.key}' does not hold`);
-    return response;
+    if (!request.flags || response.outcome === Outcome.Done) return response;
+    throw new ConditionFailed(`the condition on ${JSON.stringify(`${request.key}`)} does not hold`);
   }
 }
 

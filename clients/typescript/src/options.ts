@@ -6,6 +6,7 @@ import { InvalidRequest } from './errors';
 import { checkOptions, millis, toBytes, Value } from './values';
 
 const LOCAL_ENDPOINTS = '127.0.0.1:2073,127.0.0.1:2083,127.0.0.1:2093';
+const AROUND_ADDRESS = /^(https?|tcp|kahuna):\/\/|\/$/g;
 export const TIMEOUT_MS_MAX = 300_000;
 
 /** The contents of PEM files. */
@@ -44,13 +45,24 @@ function secureContext(tls: TlsOptions): SecureContext {
   return createSecureContext({ ca: pem('ca'), cert: pem('cert'), key: pem('key') });
 }
 
+/** Returns HOST:PORT of each address or URL, once. */
+function readEndpoints(listed: string, hasTls: boolean): string[] {
+  if (listed.includes('@'))
+    throw new InvalidRequest('an endpoint holds no credentials; pass user and password');
+  if (listed.includes('https://') && !hasTls)
+    throw new InvalidRequest('an endpoint with https:// asks for TLS; pass tls');
+  const parts = listed.split(',').map((each) => each.trim());
+  const nodes = parts.filter(Boolean).map((each) => each.replace(AROUND_ADDRESS, ''));
+  (nodes.length > 0 ? nodes : ['']).forEach(parseEndpoint);
+  return [...new Set(nodes)];
+}
+
 /** @internal */
 export function dispatcherFor(options: ClientOptions): Dispatcher {
   checkOptions(options, 'endpoints', 'timeoutMs', 'tls', 'user', 'password', 'token');
   const { timeoutMs = 10_000, tls, user = '', password = '', token = '' } = options;
-  const listed = String(options.endpoints ?? (process.env.KAHUNA_ENDPOINTS || LOCAL_ENDPOINTS));
-  const endpoints = [...new Set(listed.split(',').map((each) => each.trim()))];
-  endpoints.forEach(parseEndpoint);
+  const listed = options.endpoints ?? (process.env.KAHUNA_ENDPOINTS?.trim() || LOCAL_ENDPOINTS);
+  const endpoints = readEndpoints(String(listed), Boolean(tls));
   if (!user !== !password || (user && token))
     throw new InvalidRequest('pass either a user with a password, or a token');
   return new Dispatcher(

@@ -19,6 +19,7 @@ export enum Kind {
   Delete = 2,
   Get = 3,
   Timestamp = 10,
+  Hold = 11,
   List = 12,
   Watch = 13,
   Script = 14,

@@ -228,6 +228,17 @@ export const Listing = new Table<Listing>([
   ['end', 2, 'bytes', EMPTY],
 ]);
 
+export interface Hold {
+  at: bigint;
+  ttlMs: bigint;
+  renews: boolean;
+}
+export const Hold = new Table<Hold>([
+  ['at', 0, 'Q', 0n],
+  ['ttlMs', 1, 'Q', 0n],
+  ['renews', 2, '?', false],
+]);
+
 export interface Add {
   amount: bigint;
 }

@@ -1,9 +1,9 @@
 // Scripts, which a node runs as one transaction.
 import { attempts, Dispatcher } from './dispatcher';
-import { Conflict, ScriptError } from './errors';
+import { Conflict, InvalidRequest, ScriptError } from './errors';
 import { Kind } from './protocol';
 import { Ran, Run } from './schema';
-import { Entry, toBytes, Value } from './values';
+import { Entry, isRecord, toBytes, toText, Value } from './values';
 
 // ScriptOutcome::Kind of kahuna/client/scripts.h
 const STATUSES: Record<number, string> = {
@@ -31,6 +31,12 @@ export interface ScriptResult {
   forgotten: boolean;
 }
 
+function parameterBytes(name: string, value: ScriptParameters[string]): Buffer {
+  if (typeof value === 'number' && !(Math.abs(value) <= Number.MAX_SAFE_INTEGER))
+    throw new InvalidRequest(`${name} is ${value}, which is not exact; pass a bigint or a string`);
+  return toBytes(typeof value === 'number' || typeof value === 'bigint' ? `${value}` : value);
+}
+
 /** @internal */
 export async function runScript(
   dispatcher: Dispatcher,
@@ -38,11 +44,13 @@ export async function runScript(
   named: ScriptParameters,
   timeoutMs: number,
 ): Promise<ScriptResult> {
+  if (!isRecord(named)) throw new InvalidRequest('pass the parameters as an object');
   const parameters = Object.entries(named).map(([name, value]) => ({
     name: toBytes(name.startsWith('@') ? name : `@${name}`),
-    value: toBytes(typeof value === 'number' || typeof value === 'bigint' ? `${value}` : value),
+    value: parameterBytes(name, value),
   }));
-  const body = Run.encode({ text: toBytes(text), parameters });
+  const source = typeof text === 'string' ? text.replace(/^\ufeff/, '') : text;
+  const body = Run.encode({ text: toBytes(source), parameters });
   let ran: Ran | undefined;
   for await (const waitsMs of attempts(timeoutMs)) {
     const response = await dispatcher.ask({ kind: Kind.Script, body, age: ran?.age }, { waitsMs });
@@ -52,7 +60,7 @@ export async function runScript(
   if (!ran || ran.conflict || ran.timedOut) throw new Conflict(ran?.reason.toString());
   if (FAILURES.includes(ran.kind)) throw new ScriptError(ran.reason.toString());
   const entries = ran.values.map((each) =>
-    each.hasValue ? new Entry(each.key.toString(), each.value, each.revision) : undefined,
+    each.hasValue ? new Entry(toText(each.key), each.value, each.revision) : undefined,
   );
   const status = STATUSES[ran.kind] ?? String(ran.kind);
   return { status, entries, text: entries[0]?.text, forgotten: ran.forgotten };

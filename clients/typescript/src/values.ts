@@ -22,9 +22,36 @@ export class Entry {
 }
 
 const MS_MAX = 100 * 365 * 86_400_000;
+const LONE_SURROGATE = /\p{Surrogate}/u;
+const FLAGS = ['keepTtl', 'ifAbsent', 'ifExists', 'shared', 'prefix', 'cycle', 'gapless'];
+
+function characterBytes(character: string): Buffer {
+  if (!LONE_SURROGATE.test(character)) return Buffer.from(character);
+  const code = character.charCodeAt(0);
+  if (code >= 0xdc80 && code <= 0xdcff) return Buffer.of(code - 0xdc00);
+  throw new InvalidRequest('the text has half a surrogate pair, which UTF-8 cannot hold');
+}
+
+/** @internal The inverse of toBytes. A byte that is not UTF-8 becomes U+DC80 to U+DCFF. */
+export function toText(bytes: Buffer): string {
+  const decoded = bytes.toString();
+  if (!decoded.includes('\ufffd')) return decoded;
+  let text = '';
+  for (let at = 0; at < bytes.length; ) {
+    const first = bytes[at]!;
+    const length = first < 0xc0 ? 1 : first < 0xe0 ? 2 : first < 0xf0 ? 3 : 4;
+    const part = bytes.subarray(at, at + length);
+    const isValid = Buffer.from(part.toString()).equals(part);
+    text += isValid ? part.toString() : String.fromCharCode(0xdc00 + first);
+    at += isValid ? part.length : 1;
+  }
+  return text;
+}
 
 /** @internal Copies the value, so that a retry sends the same bytes. */
 export function toBytes(value: Value): Buffer {
+  if (typeof value === 'string' && LONE_SURROGATE.test(value))
+    return Buffer.concat([...value].map(characterBytes));
   if (typeof value === 'string' || value instanceof Uint8Array) return Buffer.from(value);
   throw new InvalidRequest(
     `keys and values are strings or Uint8Array; convert the ${typeof value}`,
@@ -58,7 +85,16 @@ export function ttl(ttlMs: number | null | undefined): bigint {
 /** @internal Refuses unknown options, because a misspelt condition must not be ignored. */
 export function checkOptions<T extends object>(options: T, ...known: (keyof T)[]): void {
   const advice = `pass an object with any of ${known.join(', ')}`;
-  if (typeof options !== 'object' || !options) throw new InvalidRequest(`as options, ${advice}`);
+  if (!isRecord(options)) throw new InvalidRequest(`as options, ${advice}`);
   const unknown = Object.keys(options).find((name) => !known.includes(name as keyof T));
   if (unknown) throw new InvalidRequest(`there is no option '${unknown}'; ${advice}`);
+  // A text such as 'false' would count as true.
+  for (const [name, value] of Object.entries(options))
+    if (FLAGS.includes(name) && ![true, false, 1, 0, undefined, null].includes(value))
+      throw new InvalidRequest(`${name} is ${JSON.stringify(String(value))}; pass true or false`);
+}
+
+/** @internal False for a Map, an array or a Promise, whose content Object.keys() would miss. */
+export function isRecord(value: unknown): boolean {
+  return Object.prototype.toString.call(value) === '[object Object]';
 }

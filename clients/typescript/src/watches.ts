@@ -3,7 +3,7 @@ import type { Dispatcher } from './dispatcher';
 import { Closed, Compacted, InvalidRequest, Unavailable } from './errors';
 import { Kind } from './protocol';
 import * as schema from './schema';
-import { checkOptions, Entry, toBytes, version } from './values';
+import { checkOptions, Entry, toBytes, toText, version } from './values';
 
 const WAIT_MS = 15_000; // of one request
 const TYPES = ['put', 'delete', 'expire'] as const;
@@ -92,7 +92,7 @@ export class Watch implements AsyncIterableIterator<WatchEvent> {
       // Only the last event of a log entry moves past that entry.
       const ends = events[i + 1]?.partition !== partition || events[i + 1]?.index !== index;
       if (index) this.#positions.set(partition, ends ? index : index - 1n);
-      const entry = new Entry(key.toString(), value, revision);
+      const entry = new Entry(toText(key), value, revision);
       this.#events.push(Object.assign(entry, { type: TYPES[what]!, token: this.#token() }));
     });
     for (const [partition, index] of positions) if (index) this.#positions.set(partition, index);

@@ -140,6 +140,16 @@ Result<> on_members(Caller& caller, const Request& request) {
   return {};
 }
 
+// Any reader may keep its own listing alive (kahuna/client/snapshot_hold.h). Such a hold has a random
+// name and a short life.
+Result<> on_hold(Caller& caller, const Request& request) {
+  constexpr uint64_t kReaderHoldMsMax = 600'000;
+  ASSIGN_OR_RETURN(const auto hold, body_of<keys::Hold>(request));
+  if (request.command.key.starts_with("reader-") && hold->ttl_ms() <= kReaderHoldMsMax)
+    return caller.may_somewhere(Right::kRead);
+  return caller.may_all(Right::kRead, "");
+}
+
 Result<> on_users(Caller& caller, const Request& request) {
   ASSIGN_OR_RETURN(const access::Wish wish, access::decode_wish(request.command.body));
   return caller.may_administer(access::describe(wish));
@@ -193,8 +203,8 @@ Result<> judge_rights(Caller& caller, const Request& request) {
     return caller.may_enter();
   if (kind == kScriptRequest) return caller.may_somewhere(access::Right::kRead);
   if (kind == kWishRequest) return caller.may_administer(access::shown(key));
-  if (kind == kHoldRequest || kind == kSurveyRequest)
-    return caller.may_all(access::Right::kRead, "");
+  if (kind == kHoldRequest) return rights::on_hold(caller, request);
+  if (kind == kSurveyRequest) return caller.may_all(access::Right::kRead, "");
   if (kind == kListRequest) return rights::on_listing(caller, request);
   if (kind == kWatchRequest) return rights::on_watch(caller, request);
   if (kind == kMembersRequest) return rights::on_members(caller, request);

@@ -1,26 +1,27 @@
 """The client: its settings, operations on keys, and the way to all other features."""
 
+import inspect
 import os
 import ssl
 from collections.abc import Callable, Iterable, Iterator, Mapping
 from typing import TypeVar
 
 from . import _schema
-from ._connection import parse_endpoint
+from ._connection import read_endpoints
 from ._dispatcher import Dispatcher
 from ._errors import ConditionFailed, InvalidRequest, LockLost
+from ._listings import list_keys, scan_bucket
 from ._locks import Lock
 from ._protocol import Kind, Outcome
 from ._schema import Request
 from ._scripts import ScriptResult, run_script
 from ._sequences import Sequence
 from ._transactions import Transaction, run_transaction
-from ._values import Entry, seconds, to_bytes, to_text, ttl_ms
+from ._values import Entry, check_flags, seconds, to_bytes, to_text, ttl_ms, version
 from ._watches import Watch
 
 T = TypeVar("T")
 LOCAL_ENDPOINTS = "127.0.0.1:2073,127.0.0.1:2083,127.0.0.1:2093"
-PAGE_KEYS = 1000
 TIMEOUT_S_MAX = 300
 _IF_EXISTS, _IF_ABSENT, _IF_VALUE, _IF_REVISION = 1, 2, 4, 8
 
@@ -47,16 +48,14 @@ class Client:
         token: str = "",
     ) -> None:
         if endpoints is None:
-            endpoints = os.environ.get("KAHUNA_ENDPOINTS") or LOCAL_ENDPOINTS
-        if isinstance(endpoints, str):
-            endpoints = endpoints.split(",")
-        nodes = list(dict.fromkeys(each.strip() for each in endpoints))
-        for node in nodes or [""]:
-            parse_endpoint(node)
+            endpoints = os.environ.get("KAHUNA_ENDPOINTS", "").strip() or LOCAL_ENDPOINTS
+        nodes = read_endpoints(endpoints, has_tls=tls is not None)
         if bool(user) != bool(password) or (user and token):
             raise InvalidRequest("pass either a user with a password, or a token")
         if tls is not None and not isinstance(tls, ssl.SSLContext):
             raise InvalidRequest("tls takes a context: ssl.create_default_context(cafile=...)")
+        if not all(isinstance(each, (str, bytes)) for each in (user, password or token)):
+            raise InvalidRequest("user, password and token are texts; is a variable unset?")
         credentials = to_bytes(user), to_bytes(password or token.strip("\ufeff \r\n"))
         timeout = seconds("timeout", timeout, most=TIMEOUT_S_MAX)
         self._dispatcher = Dispatcher(nodes, timeout, tls, credentials)
@@ -84,7 +83,7 @@ class Client:
         """Reads the key, now or `at` a version. Returns None if there is no such key."""
         request = Request(kind=Kind.GET, key=to_bytes(key))
         if at is not None:
-            request.kind, request.at, request.body = Kind.READ, at, _schema.Read().encode()
+            request.kind, request.at, request.body = Kind.READ, version(at), _schema.Read().encode()
         response = self._dispatcher.ask(request)
         found = response.outcome == Outcome.FOUND
         return Entry(key, response.value, response.revision) if found else None
@@ -105,6 +104,11 @@ class Client:
 
         Raises ConditionFailed unless all `if_` arguments hold.
         """
+        check_flags(keep_ttl=keep_ttl, if_absent=if_absent, if_exists=if_exists)
+        if ttl is not None and keep_ttl:
+            raise InvalidRequest("ttl and keep_ttl exclude each other")
+        if if_absent and if_exists:
+            raise InvalidRequest("if_absent and if_exists exclude each other")
         request = Request(kind=Kind.SET, key=to_bytes(key), value=to_bytes(value))
         if ttl is not None or keep_ttl:
             request.kind, request.body = Kind.PUT, _schema.Put(ttl_ms(ttl), keep_ttl).encode()
@@ -131,26 +135,14 @@ class Client:
 
     def keys(self, prefix: str = "", *, at: int | None = None) -> Iterator[str]:
         """Yields all keys that begin with `prefix`, in order, as of one moment."""
-        page, at = _schema.List(to_bytes(prefix)), at or self.now()
-        while True:
-            request = Request(kind=Kind.LIST, limit=PAGE_KEYS, at=at, body=page.encode())
-            listing = _schema.Listing.decode(self._dispatcher.ask(request).body)
-            yield from (to_text(item.key) for item in listing.items)
-            if not listing.next:
-                return
-            page.from_ = listing.next
+        yield from list_keys(self._dispatcher, to_bytes(prefix), self._snapshot(at))
 
     def scan(self, bucket: str, *, at: int | None = None) -> Iterator[Entry]:
-        """Yields the entries directly in a bucket ("a" holds "a/b"), in order, as of one moment."""
-        key, body, cursor, at = to_bytes(bucket), _schema.Range().encode(), b"", at or self.now()
-        while True:
-            page = self._dispatcher.ask(
-                Request(kind=Kind.RANGE, key=key, cursor=cursor, limit=PAGE_KEYS, at=at, body=body)
-            )
-            yield from (Entry(to_text(item.key), item.value, item.revision) for item in page.items)
-            if not page.cursor:
-                return
-            cursor = page.cursor
+        """Yields the entries directly in a bucket, in order, as of one moment.
+
+        The buckets "a" and "a/" hold "a/b", but not "a/b/c".
+        """
+        yield from scan_bucket(self._dispatcher, to_bytes(bucket), self._snapshot(at))
 
     def lock(
         self,
@@ -169,6 +161,7 @@ class Client:
             shared: hold it together with other shared holders.
             on_lost: called once if the hold ends early, usually from the renewing thread.
         """
+        check_flags(shared=shared)
         return Lock(self._dispatcher, name, ttl=ttl, wait=wait, shared=shared, on_lost=on_lost)
 
     def sequence(self, name: str) -> Sequence:
@@ -181,6 +174,8 @@ class Client:
         After a conflict `body` runs again, until `timeout` seconds are over: then Conflict is
         raised. An exception from `body` discards its writes.
         """
+        if inspect.iscoroutinefunction(body) or inspect.isgeneratorfunction(body):
+            raise InvalidRequest("the body would never run: pass a function without async or yield")
         return run_transaction(self._dispatcher, body, self._timeout(timeout))
 
     def run(
@@ -198,7 +193,11 @@ class Client:
 
     def watch(self, key: str, *, prefix: bool = False, after: str | int | None = None) -> Watch:
         """Reports changes from this call on, or `after` an event's token or a version."""
+        check_flags(prefix=prefix)
         return Watch(self._dispatcher, key, prefix, after)
+
+    def _snapshot(self, at: int | None) -> int:
+        return self.now() if at is None else version(at)
 
     def _timeout(self, timeout: float | None) -> float:
         if timeout is None:

@@ -25,6 +25,7 @@ class Kind(IntEnum):
     DELETE = 2
     GET = 3
     TIMESTAMP = 10
+    HOLD = 11
     LIST = 12
     WATCH = 13
     SCRIPT = 14

@@ -244,6 +244,18 @@ class Listing(Table):
 
 
 @dataclass
+class Hold(Table):
+    at: int = 0
+    ttl_ms: int = 0
+    renews: bool = False
+    LAYOUT = (
+        ("at", 0, "Q"),
+        ("ttl_ms", 1, "Q"),
+        ("renews", 2, "?"),
+    )
+
+
+@dataclass
 class Add(Table):
     amount: int = 0
     LAYOUT = (

@@ -50,7 +50,8 @@ def run_script(
         )
         for name, value in parameters.items()
     )
-    body, ran = Run(text=to_bytes(text), parameters=named).encode(), Ran()
+    source = to_bytes(text).removeprefix(b"\xef\xbb\xbf")  # a byte-order mark
+    body, ran = Run(text=source, parameters=named).encode(), Ran()
     for left in attempts(timeout):
         request = Request(kind=Kind.SCRIPT, body=body, age=ran.age)
         ran = Ran.decode(dispatcher.ask(request, waits=left).body)

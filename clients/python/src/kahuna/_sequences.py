@@ -4,7 +4,7 @@ from . import _schema
 from ._dispatcher import Dispatcher
 from ._errors import NotFound
 from ._protocol import Kind, Outcome
-from ._values import to_bytes
+from ._values import check_flags, to_bytes
 
 
 class Sequence:
@@ -25,6 +25,7 @@ class Sequence:
         gapless: bool = False,
     ) -> bool:
         """Returns False if it exists. Unless it is `gapless`, a failover may skip numbers."""
+        check_flags(cycle=cycle, gapless=gapless)
         if min is None:
             min = start if increment > 0 else -(2**63)
         if max is None:
@@ -43,6 +44,7 @@ class Sequence:
         gapless: bool | None = None,
     ) -> None:
         """Changes the given settings. Raises NotFound."""
+        check_flags(cycle=cycle, gapless=gapless)
         body = _schema.Alter(increment, min, max, cycle, gapless, next)
         self._use(Kind.SEQUENCE_ALTER, body.encode())
 

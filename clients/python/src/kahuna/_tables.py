@@ -48,6 +48,8 @@ def _write_table(out: bytearray, table: Table) -> int:
     for name, slot, shape in present:
         value, at = getattr(table, name), start + offsets[slot]
         if isinstance(shape, str) and len(shape) == 1:
+            if isinstance(value, bool) and shape in "qQ":
+                raise InvalidRequest(f"{name} is {value}; pass an integer")
             try:
                 struct.pack_into("<" + shape, out, at, value)
             except struct.error:

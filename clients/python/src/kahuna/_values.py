@@ -9,7 +9,10 @@ SECONDS_MAX = 100 * 365 * 86400
 
 def to_bytes(value: str | bytes) -> bytes:
     if isinstance(value, str):
-        return value.encode("utf-8", "surrogateescape")
+        try:
+            return value.encode("utf-8", "surrogateescape")
+        except UnicodeEncodeError as error:
+            raise InvalidRequest(f"the text has half a surrogate pair at {error.start}") from None
     if isinstance(value, (bytes, bytearray, memoryview)):
         return bytes(value)
     raise InvalidRequest(f"keys and values are str or bytes; convert the {type(value).__name__}")
@@ -21,9 +24,22 @@ def to_text(data: bytes) -> str:
 
 
 def seconds(name: str, value: float, least: float = 0.001, most: float = SECONDS_MAX) -> float:
-    if not isinstance(value, (int, float)) or not least <= value <= most:
+    if isinstance(value, bool) or not isinstance(value, (int, float)) or not least <= value <= most:
         raise InvalidRequest(f"{name} is {value!r}; pass {least} to {most} seconds")
     return value
+
+
+def check_flags(**flags: object) -> None:
+    """Refuses a text such as "false", which Python would take for true."""
+    for name, value in flags.items():
+        if value not in (True, False, None):
+            raise InvalidRequest(f"{name} is {value!r}; pass True or False")
+
+
+def version(at: int) -> int:
+    if not isinstance(at, int) or at <= 1:
+        raise InvalidRequest(f"at is {at!r}; pass a version from now()")
+    return at
 
 
 def ttl_ms(ttl: float | None) -> int:
