@@ -6,6 +6,7 @@
 #include <map>
 #include <set>
 
+#include "kahuna/console/names.h"
 #include "runtime/check.h"
 
 namespace kahuna::sim {
@@ -159,7 +160,9 @@ class KeySolver {
 
  private:
   const Operation& op(OperationNumber n) const { return history_.operations()[n]; }
-  std::string title() const { return fmt::format("key {}: ", history_.text(key_.key)); }
+  std::string title() const {
+    return fmt::format("key {}: ", console::shown(history_.text(key_.key)));
+  }
   std::string line(OperationNumber n) const { return "\n  " + history_.describe(n); }
   bool reject(std::string text) {
     violation_.finding = Finding::kViolation;

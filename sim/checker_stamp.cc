@@ -117,6 +117,7 @@ Judgement check_stamps(const History& history) {
     const Operation& op = history.operations()[i];
     if (!op.is_ok()) continue;
     if (op.function == Function::kScan) {
+      if (op.page >= history.pages().size()) continue;  // files lack the pages of families
       for (const SeenItem& item : history.pages()[op.page].items)
         add(item.key, item.revision, item.version, i);
     } else if (!op.family || op.family->keeps_versions()) {

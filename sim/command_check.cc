@@ -42,25 +42,6 @@ struct CheckOptions {
   bool json = false, help = false;
 };
 
-// In quotes. UTF-8 stays as it is.
-std::string quoted(std::string_view text) {
-  std::string out = "\"";
-  while (!text.empty()) {
-    const size_t bytes = console::character_bytes(text);
-    const auto byte = static_cast<unsigned char>(text[0]);
-    if (text[0] == '"' || text[0] == '\\')
-      (out += '\\') += text[0];
-    else if (text[0] == '\n')
-      out += "\\n";
-    else if (bytes == 0 || byte < 0x20 || byte == 0x7f)
-      out += fmt::format("\\u{:04x}", byte);
-    else
-      out += text.substr(0, bytes);
-    text.remove_prefix(std::max<size_t>(bytes, 1));
-  }
-  return out + '"';
-}
-
 std::unexpected<Error> usage(std::string text) {
   return fail(ErrorCode::kInvalid, std::move(text) + "; see kahuna check --help");
 }
@@ -109,9 +90,25 @@ int refuse(const Error& error, bool json) {
   if (json)
     console::print(R"({{"error":"{}","text":{}}})"
                    "\n",
-                   name_of(error.code), quoted(error.text));
+                   name_of(error.code), console::json_string(error.text));
   console::print_error("kahuna check: {}\n", error.text);
   return kExitUsage;
+}
+
+// Whether an operation stands behind the completion of another one, but began before it by "time".
+bool times_contradict_lines(const History& history) {
+  std::vector<std::pair<EventNumber, Time>> ends;
+  for (const Operation& op : history.operations())
+    if (op.completed != 0) ends.emplace_back(op.completed, op.completed_at);
+  std::ranges::sort(ends);
+  auto next = ends.begin();
+  Time latest;
+  for (const Operation& op : history.operations()) {
+    for (; next != ends.end() && next->first < op.invoked; ++next)
+      latest = std::max(latest, next->second);
+    if (op.invoked_at < latest) return true;
+  }
+  return false;
 }
 
 const char* words_for(Finding finding) {
@@ -146,7 +143,8 @@ void print_json(const HistoryJudgement& judgement, Isolation level) {
     if (each->finding == Finding::kOk) continue;
     const bool is_open = each->finding == Finding::kUndecided;
     found += fmt::format(R"({}{{"kind":{},"text":{}}})", found.empty() ? "" : ",",
-                         quoted(is_open ? "undecided" : each->kind), quoted(each->text));
+                         console::json_string(is_open ? "undecided" : each->kind),
+                         console::json_string(each->text));
   }
   console::print(
       R"({{"verdict":"{}","operations":{},"transactions":{},"not_judged":{},"isolation":"{}","found":[{}]}})"
@@ -228,6 +226,11 @@ int run_check_command(int argc, char** argv) {
   const auto history = read_history(options->file);
   if (!history) return refuse(history.error(), json);
   const HistoryJudgement judgement = judge_history(*history, options->level);
+  if (judgement.finding() == Finding::kViolation && times_contradict_lines(*history))
+    console::print_error(
+        "kahuna check: warning: the order of the lines counts, and the field \"time\" gives "
+        "another "
+        "one; sort the lines if they come from several files\n");
   if (options->json)
     print_json(judgement, options->level);
   else

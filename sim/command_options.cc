@@ -44,6 +44,7 @@ class Parser {
     inline_value_.reset();
     auto cleaned = console::clean_setting(typed, kind);
     if (!cleaned) return usage(fmt::format("--{}: {}", name_, cleaned.error().text));
+    if (cleaned->empty()) return usage(fmt::format("--{}: the value is empty", name_));
     return cleaned;
   }
   Result<> path(std::string& into) {

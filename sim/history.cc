@@ -4,6 +4,7 @@
 
 #include <algorithm>
 
+#include "kahuna/console/names.h"
 #include "runtime/check.h"
 #include "sim/steps.h"
 #include "sim/workloads/family.h"
@@ -159,7 +160,7 @@ std::string History::describe(OperationNumber number) const {
                        op.completed);
   }
   const SeenPage* page = op.function == Function::kScan && op.is_ok() ? &pages_[op.page] : nullptr;
-  std::string what = fmt::format("{} {}", verb(op.function), names_[op.key]);
+  std::string what = fmt::format("{} {}", verb(op.function), console::shown(names_[op.key]));
   if (op.function == Function::kWrite) what += "=" + value_text(op.value);
   return fmt::format(
       "#{} p{} {}{} -> {} [events {}..{}, {:.6f}s..{}]", number, op.process, what,

@@ -4,8 +4,10 @@
 #include <algorithm>
 #include <optional>
 
+#include "kahuna/console/setting.h"
 #include "runtime/check.h"
 #include "sim/history.h"
+#include "sim/history_fields.h"
 #include "sim/json.h"
 #include "sim/steps.h"
 #include "sim/workloads/family.h"
@@ -144,6 +146,9 @@ ValueId value_of(const Json* json) {
 int64_t number_of(const Json* json, int64_t otherwise) {
   return json && json->kind == Json::kNumber ? json->number : otherwise;
 }
+std::string key_text(const Json& key) {
+  return key.kind == Json::kText ? key.text : std::to_string(key.number);
+}
 bool flag_of(const Json* json) {
   return json && json->kind == Json::kBool && json->flag;
 }
@@ -199,8 +204,8 @@ WriteConditions conditions_of(const Json& json) {
   c.if_exists = flag_of(json.find("if_exists"));
   c.compare_value = json.find("if_value") != nullptr;
   c.value = value_of(json.find("if_value"));
-  c.compare_revision = json.find("if_revision") != nullptr;
   c.revision = number_of(json.find("if_revision"), kNoRevision);
+  c.compare_revision = c.revision != kNoRevision;
   return c;
 }
 
@@ -253,7 +258,7 @@ Result<History> History::from_json_lines(std::string_view text) {
   size_t line_number = 0;
   while (!text.empty()) {
     size_t end = text.find('\n');
-    std::string_view line = text.substr(0, end);
+    const std::string_view line = console::trimmed(text.substr(0, end));
     text.remove_prefix(end == std::string_view::npos ? text.size() : end + 1);
     ++line_number;
     if (line.empty()) continue;
@@ -261,15 +266,18 @@ Result<History> History::from_json_lines(std::string_view text) {
       return fail(ErrorCode::kInvalid, fmt::format("history line {}: {}", line_number, why));
     };
     auto json = parse_json(line);
-    if (!json || json->kind != Json::kObject) return bad("not a JSON object");
+    if (!json || json->kind != Json::kObject)
+      return bad("not a JSON object; write one object a line, as 'jq -c' prints it");
     const Json* type = json->find("type");
     const Json* key = json->find("key");
     const Json* f = json->find("f");
     const Json* value = json->find("value");
     if (const Json* who = json->find("process"); who && who->text == kNemesis) continue;
-    if (!type || !f || (!key && f->text != kTransaction)) return bad("needs type, f and key");
+    if (!type || !f || ((!key || key->kind == Json::kNull) && f->text != kTransaction))
+      return bad("needs type, f and key");
     const std::optional<Operation> named = operation_named(f->text);
     if (!named) return bad("unknown f");
+    if (const Result<> fits = check_fields(*json, *named); !fits) return bad(fits.error().text);
     const Function function = named->function;
     int64_t process = number_of(json->find("process"), 0);
     Time time = Time::from_nanos(number_of(json->find("time"), 0));
@@ -287,7 +295,7 @@ Result<History> History::from_json_lines(std::string_view text) {
         history.set_steps(open[process], std::move(*steps));
         continue;
       }
-      op.key = history.name(key->text);
+      op.key = history.name(key_text(*key));
       if (op.family)
         op.argument = number_of(value, 0);
       else if (op.function == Function::kWrite)
@@ -304,6 +312,11 @@ Result<History> History::from_json_lines(std::string_view text) {
     if (asked.function != function || asked.family != named->family ||
         asked.is_transaction() != named->is_transaction())
       return bad("f differs from invoke's");
+    if (asked.is_register() && key_text(*key) != history.text(asked.key))
+      return bad("key differs from invoke's");
+    if (asked.is_register() && function == Function::kWrite && value_of(value) != kNothing &&
+        value_of(value) != asked.value)
+      return bad("value differs from invoke's");
     if (asked.is_transaction()) {
       auto steps = steps_of(history, value);
       if (steps)

@@ -4,7 +4,8 @@
 
 #include <algorithm>
 #include <charconv>
-#include <cstdlib>
+
+#include "kahuna/console/encoding.h"
 
 namespace kahuna::sim {
 
@@ -69,14 +70,15 @@ class JsonReader {
   bool read_number(Json& value) {
     const bool negative = take('-');
     const size_t start = at_;
+    bool overflows = false;
     for (; at_ < text_.size() && is_digit(text_[at_]); ++at_) {
       const auto digit = static_cast<uint64_t>(text_[at_] - '0');
-      if (__builtin_mul_overflow(value.magnitude, 10, &value.magnitude) ||
-          __builtin_add_overflow(value.magnitude, digit, &value.magnitude))
-        value.magnitude = UINT64_MAX;
+      overflows = overflows || __builtin_mul_overflow(value.magnitude, 10, &value.magnitude) ||
+                  __builtin_add_overflow(value.magnitude, digit, &value.magnitude);
     }
     if (at_ == start) return false;
-    value.kind = Json::kNumber;
+    value.kind = overflows ? Json::kFraction : Json::kNumber;
+    value.is_negative = negative && value.magnitude != 0;
     value.number = static_cast<int64_t>(negative ? 0 - value.magnitude : value.magnitude);
     const size_t end = std::min(text_.find_first_not_of("0123456789.eE+-", at_), text_.size());
     if (end != at_) value.kind = Json::kFraction;
@@ -94,19 +96,41 @@ class JsonReader {
         continue;
       }
       if (++at_ >= text_.size()) return false;
-      if (text_[at_] != 'u') {
-        constexpr std::string_view kNames = "nrtbf", kBytes = "\n\r\t\b\f";
-        const size_t named = kNames.find(text_[at_]);
-        value.text += named == std::string_view::npos ? text_[at_] : kBytes[named];
-        continue;
-      }
-      if (at_ + 4 >= text_.size()) return false;
-      std::string hex(text_.substr(at_ + 1, 4));
-      value.text += static_cast<char>(std::strtoul(hex.c_str(), nullptr, 16));
-      at_ += 4;
+      constexpr std::string_view kNames = "nrtbf\"\\/", kBytes = "\n\r\t\b\f\"\\/";
+      if (const size_t named = kNames.find(text_[at_]); named != std::string_view::npos)
+        value.text += kBytes[named];
+      else if (!read_code_point(value.text))
+        return false;
     }
     if (at_ >= text_.size()) return false;
     ++at_;
+    return true;
+  }
+
+  // Both begin at the 'u' of an escape, and end on its last digit.
+  std::optional<uint32_t> read_code_unit() {
+    if (at_ + 4 >= text_.size() || text_[at_] != 'u') return std::nullopt;
+    const char* digits = text_.data() + at_ + 1;
+    uint32_t unit = 0;
+    at_ += 4;
+    if (std::from_chars(digits, digits + 4, unit, 16).ptr != digits + 4) return std::nullopt;
+    return unit;
+  }
+  bool read_code_point(std::string& out) {
+    std::optional<uint32_t> code = read_code_unit();
+    if (!code) return false;
+    if (*code >= 0xdc80 && *code <= 0xdcff) {
+      out += static_cast<char>(*code);
+      return true;
+    }
+    if (*code >= 0xd800 && *code < 0xe000) {
+      if (*code >= 0xdc00 || text_.substr(at_ + 1, 1) != "\\") return false;
+      at_ += 2;
+      const uint32_t low = read_code_unit().value_or(0);
+      if (low < 0xdc00 || low >= 0xe000) return false;
+      code = 0x10000 + ((*code & 0x3ff) << 10 | (low & 0x3ff));
+    }
+    console::append_character(out, *code);
     return true;
   }
 
@@ -174,14 +198,17 @@ std::optional<Json> parse_json(std::string_view text, int levels_max) {
 
 void add_json_text(std::string& out, std::string_view text) {
   out += '"';
-  for (char c : text) {
-    unsigned char byte = static_cast<unsigned char>(c);
-    if (c == '"' || c == '\\')
-      (out += '\\') += c;
-    else if (byte < 0x20 || byte >= 0x7f)
-      out += fmt::format("\\u{:04x}", byte);
+  while (!text.empty()) {
+    const auto [code, bytes, is_valid] = console::first_character(text);
+    if (code == '"' || code == '\\')
+      (out += '\\') += text[0];
+    else if (code > 0xffff)
+      out += fmt::format("\\u{:04x}\\u{:04x}", 0xd7c0 + (code >> 10), 0xdc00 + (code & 0x3ff));
+    else if (code < 0x20 || code >= 0x7f)
+      out += fmt::format("\\u{:04x}", is_valid ? code : 0xdc00 + code);
     else
-      out += c;
+      out += text[0];
+    text.remove_prefix(bytes);
   }
   out += '"';
 }

@@ -1,5 +1,5 @@
-// JSON as history files use it. Numbers are whole: those with a fraction or an exponent are
-// kFraction.
+// JSON as history files use it. Numbers are whole: those with a fraction, an exponent or more than
+// 64 bits are kFraction. Texts are UTF-8; the escapes \udc80 to \udcff stand for single bytes, as in Python.
 #pragma once
 
 #include <cstdint>
@@ -24,14 +24,15 @@ struct Json {
     kList,
     kObject
   } kind = kNull;
-  bool flag = false;
+  bool flag = false, is_negative = false;
   int64_t number = 0;
-  uint64_t magnitude = 0;  // the number when it is not negative; UINT64_MAX: that, or more
+  uint64_t magnitude = 0;  // the number without its sign
   std::string text;
   std::vector<int64_t> numbers;
   std::vector<Json> list;
   std::vector<JsonField> fields;
 
+  bool is_int64() const { return kind == kNumber && (number < 0) == is_negative; }
   // Of an object; null: it has none of that name.
   const Json* find(std::string_view name) const;
 };
@@ -44,8 +45,7 @@ struct JsonField {
 // nullopt: `text` is not one JSON value, or one with more levels.
 std::optional<Json> parse_json(std::string_view text, int levels_max = 8);
 
-// Adds `text` in quotes, in ASCII: each byte outside of it becomes \u00XX, so that any bytes
-// survive.
+// Adds `text` in quotes, in ASCII: parse_json() reads the same bytes back.
 void add_json_text(std::string& out, std::string_view text);
 
 }  // namespace kahuna::sim

@@ -4,6 +4,7 @@
 
 #include <algorithm>
 
+#include "kahuna/console/names.h"
 #include "sim/json.h"
 
 namespace kahuna::sim {
@@ -46,7 +47,7 @@ std::optional<std::vector<ValueId>> values_of(const Json& json) {
   if (json.kind != Json::kList) return std::nullopt;
   std::vector<ValueId> values;
   for (const Json& element : json.list) {
-    if (element.kind != Json::kNumber && element.text != "garbage") return std::nullopt;
+    if (!element.is_int64() && element.text != "garbage") return std::nullopt;
     values.push_back(element.kind == Json::kNumber ? element.number : kGarbage);
   }
   return values;
@@ -60,14 +61,14 @@ Result<Step> step_of(History& history, const Json& json) {
   if (function != "append" && function != "r")
     return wrong(R"(it is neither ["append", key, value] nor ["r", key, list])");
   const Json& key = json.list[1];
-  if (key.kind != Json::kText && key.kind != Json::kNumber)
+  if (key.kind != Json::kText && !key.is_int64())
     return wrong("its key is neither a text nor a whole number");
   Step step;
   step.key = history.name(key.kind == Json::kText ? key.text : std::to_string(key.number));
   const Json none;
   const Json& value = json.list.size() == 3 ? json.list[2] : none;
   if (function == "append") {
-    if (value.kind != Json::kNumber || value.number < 0)
+    if (!value.is_int64() || value.number < 0)
       return wrong("it appends no number from 0 to 9223372036854775807");
     step.appends = true;
     step.value = value.number;
@@ -103,9 +104,9 @@ std::string steps_text(const History& history, const Operation& transaction,
     left_out = false;
     if (!text.empty()) text += ", ";
     if (step.appends)
-      text += fmt::format("append {} {}", history.text(step.key), step.value);
+      text += fmt::format("append {} {}", console::shown(history.text(step.key)), step.value);
     else
-      text += fmt::format("read {} {}", history.text(step.key),
+      text += fmt::format("read {} {}", console::shown(history.text(step.key)),
                           is_answered(transaction, step) ? list_text(step, spots) : "?");
   }
   return text.empty() ? "nothing" : text;
