@@ -23,7 +23,8 @@ std::string log_line(WallTime time, Level level, std::string_view event, Log::Fi
                                  fmt::gmtime(static_cast<std::time_t>(millis / 1000)),
                                  millis % 1000, kNames[static_cast<size_t>(level)], event);
   for (const auto& [key, value] : fields) {
-    const bool plain = !value.empty() && value.find_first_of(" \t\n\r\"=\\") == std::string::npos;
+    const bool plain =
+        value.find_first_of(" \"=\\") == std::string::npos && console::shown(value) == value;
     line += fmt::format(" {}={}", key, plain ? value : json_string(value));
   }
   return line;

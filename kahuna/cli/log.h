@@ -29,7 +29,7 @@ class Log {
   Level level_;
 };
 
-// A log line without its newline; values with blanks, quotes or '=' are quoted as JSON strings.
+// A log line without its newline; values with blanks, quotes, '=' or control characters are quoted as JSON strings.
 std::string log_line(WallTime time, Level level, std::string_view event, Log::Fields fields);
 
 }  // namespace kahuna::cli

@@ -41,7 +41,8 @@ int print_all(World& world, const ConnectOptions& connect, const std::vector<std
         console::print("{}{{{},{}}}", comma, json_bytes("key", keys[i]),
                        error_members(result.error()));
       else
-        console::print_error("kahuna: {}: {}\n", keys[i], result.error().text);
+        console::print_error("kahuna: {}: {}\n", console::shown(keys[i]),
+                             one_message(result.error().text));
       continue;
     }
     const auto [text, json, good] = show(*result);
@@ -49,7 +50,7 @@ int print_all(World& world, const ConnectOptions& connect, const std::vector<std
     if (connect.json)
       console::print("{}{{{},{}}}", comma, json_bytes("key", keys[i]), json);
     else if (text)
-      console::print("{}\t{}\n", keys[i], *text);
+      console::print("{}\t{}\n", console::listed(keys[i]), console::listed_value(*text));
   }
   if (connect.json) console::print("]}}\n");
   return status;

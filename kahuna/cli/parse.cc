@@ -2,8 +2,11 @@
 
 #include <CLI/CLI.hpp>
 #include <algorithm>
+#include <map>
+#include <set>
 #include <sstream>
 
+#include "kahuna/cli/arguments.h"
 #include "kahuna/cli/config.h"
 #include "kahuna/cli/server_settings.h"
 #include "kahuna/cli/settings.h"
@@ -28,21 +31,41 @@ constexpr const char* kExitStatuses =
 constexpr const char* kAsOfHelp =
     "what was there then: 10m (ago), 2026-12-21T08:30:00Z, or a version as --json prints it";
 
-using console::Setting;
+using Words = std::vector<std::string>;
 
-// Has the option's value cleaned as that of a variable or file is.
-CLI::Option* setting(CLI::Option* option, Setting kind = Setting::kText) {
-  return option->transform(CLI::Validator(
-      [kind](std::string& text) {
-        Result<std::string> clean = console::clean_setting(text, kind);
-        if (!clean) return clean.error().text;
-        text = std::move(*clean);
-        return std::string();
-      },
-      ""));
+// The type's name is the only record of it: --help shows it, and make_strict() reads it.
+CLI::Option* typed(CLI::Option* option, Takes takes) {
+  return option->type_name(std::string(name_of(takes)));
 }
+
+// Applies clean_argument() to every argument of the verb. Verb::Word::takes states the defaults.
+void make_strict(CLI::App& verb) {
+  for (CLI::Option* option : verb.get_options()) {
+    if (option->get_items_expected_max() == 0) continue;
+    option->transform(CLI::Validator(
+        [takes = takes_named(option->get_type_name())](std::string& text) {
+          Result<std::string> clean = clean_argument(text, takes);
+          if (!clean) return clean.error().text;
+          text = std::move(*clean);
+          return std::string();
+        },
+        ""));
+  }
+}
+
+// A setting of the server that counts time says its unit in its name.
 template <class T>
-constexpr Setting kKindOf = std::is_same_v<T, std::string> ? Setting::kText : Setting::kNumber;
+Takes takes_of(std::string_view flag) {
+  if (std::is_same_v<T, std::string>) return Takes::kText;
+  if (flag.ends_with("-ms") || flag.contains("-ms-")) return Takes::kMillis;
+  return flag.ends_with("-s") ? Takes::kSeconds : Takes::kCount;
+}
+
+std::string variable_of(const std::string& flag) {
+  std::string variable = "KAHUNA_" + flag;
+  for (char& c : variable) c = c == '-' ? '_' : static_cast<char>(std::toupper(c));
+  return variable;
+}
 
 // The environment takes the place of an option's default before the command line is read: CLI11
 // would read it afterwards, and for the verbs that are not called as well, whose options share what
@@ -62,25 +85,36 @@ class ServerSettings {
       : app_(app), called_(called), path_(path), config_(config) {}
 
   template <class T>
-  void add(const std::string& flag, T& target, const std::string& help, Setting kind = kKindOf<T>) {
-    std::string key = flag, variable = "KAHUNA_" + flag;
+  void add(const std::string& flag, T& target, const std::string& help,
+           std::optional<Takes> named = std::nullopt) {
+    const Takes takes = named.value_or(takes_of<T>(flag));
+    const std::string variable = variable_of(flag);
+    std::string key = flag;
     std::replace(key.begin(), key.end(), '-', '_');
-    for (char& c : variable) c = c == '-' ? '_' : static_cast<char>(std::toupper(c));
     keys_.push_back(key);
     if (const auto found = config_.find(key); found != config_.end() && outcome_) {
-      outcome_ = assign(target, kind, found->second.text,
-                        path_ + ": line " + std::to_string(found->second.line));
+      outcome_ = take(target, takes, found->second.text,
+                      path_ + ": line " + std::to_string(found->second.line));
     }
     if (const auto value = environment(variable); value && called_ && outcome_) {
-      outcome_ = assign(target, kind, *value, variable);
+      outcome_ = take(target, takes, *value, variable);
     }
     show_environment(
-        setting(app_.add_option("--" + flag, target, help), kind)->capture_default_str(), variable);
+        typed(app_.add_option("--" + flag, target, help), takes)->capture_default_str(), variable);
   }
   const std::vector<std::string>& keys() const { return keys_; }
   const Result<>& outcome() const { return outcome_; }
 
  private:
+  template <class T>
+  static Result<> take(T& target, Takes takes, const std::string& text, const std::string& where) {
+    // Templates of configuration files write "" for a text that is not set.
+    const bool is_none = std::is_same_v<T, std::string> && text.empty();
+    const Result<std::string> clean = is_none ? text : clean_argument(text, takes);
+    if (!clean) return fail(ErrorCode::kInvalid, where + ": " + clean.error().text);
+    return assign(target, console::Setting::kNumber, *clean, where);
+  }
+
   CLI::App& app_;
   const bool called_;
   const std::string& path_;
@@ -90,20 +124,20 @@ class ServerSettings {
 };
 
 // "" without a file.
-Result<std::string> config_path(int argc, char** argv) {
+Result<std::string> config_path(const Words& words) {
   std::string path = environment("KAHUNA_CONFIG").value_or(""), where = "KAHUNA_CONFIG";
-  for (int i = 2; i < argc; ++i) {
-    const std::string_view word = argv[i];
-    if (word == "--config" && i + 1 < argc) path = argv[i + 1], where = word;
+  for (size_t i = 2; i < words.size(); ++i) {
+    const std::string_view word = words[i];
+    if (word == "--config" && i + 1 < words.size()) path = words[i + 1], where = word;
     if (word.starts_with("--config=")) path = word.substr(9), where = "--config";
   }
-  RETURN_IF_ERROR(assign(path, Setting::kPath, path, where));
+  RETURN_IF_ERROR(assign(path, console::Setting::kPath, path, where));
   return path;
 }
 
 void declare_security(ServerSettings& settings, ServerSecurity& raw) {
   const auto file = [&](const std::string& flag, std::string& path, const std::string& help) {
-    settings.add(flag, path, help, Setting::kPath);
+    settings.add(flag, path, help, Takes::kPath);
   };
   file("tls-cert", raw.native.certificate,
        "this node's certificate (PEM), with OU=kahuna-node and its name as CN; turns TLS on for all ports");
@@ -115,25 +149,29 @@ void declare_security(ServerSettings& settings, ServerSecurity& raw) {
   file("redis-tls-key", raw.redis.key, "its private key");
   file("etcd-tls-cert", raw.etcd.certificate, "another certificate for the ports of --etcd");
   file("etcd-tls-key", raw.etcd.key, "its private key");
-  settings.add("without-tls", raw.without_tls, "any of http,redis,etcd: ports that stay without TLS");
+  settings.add("without-tls", raw.without_tls,
+               "any of http,redis,etcd: ports that stay without TLS", Takes::kTextOrNone);
   file("root-password-file", raw.root_password_file, "file with the password of the user root; turns users on");
   file("audit-log", raw.audit_log, "file to which the audit log is appended (none: stderr)");
 }
 
-// `called`: it is the server that is to be run.
-Result<> declare_server(CLI::App& app, RawServer& raw, bool called, int argc, char** argv) {
+// `called`: it is the server that is to be run. `configured` gets the variables that the file replaces.
+Result<> declare_server(CLI::App& app, RawServer& raw, bool called, const Words& words,
+                        std::set<std::string>& configured) {
   std::string path;
   if (called) {
-    ASSIGN_OR_RETURN(path, config_path(argc, argv));
+    ASSIGN_OR_RETURN(path, config_path(words));
   }
   Config config;
   if (!path.empty()) {
     ASSIGN_OR_RETURN(config, load_config(path));
   }
   show_environment(
-      app.add_option(
-          "--config", raw.config,
-          "TOML file with these settings ('-' becomes '_'); flags and environment override it"),
+      typed(
+          app.add_option(
+              "--config", raw.config,
+              "TOML file with these settings ('-' becomes '_'); flags and environment override it"),
+          Takes::kPath),
       "KAHUNA_CONFIG");
   ServerSettings settings(app, called, path, config);
   settings.add("name", raw.name, "this node's name, unique in the cluster");
@@ -141,13 +179,19 @@ Result<> declare_server(CLI::App& app, RawServer& raw, bool called, int argc, ch
   settings.add("advertise", raw.advertise,
                "HOST:PORT by which clients and other nodes reach this one (none: its own in "
                "--founders, or --listen); may change at a restart");
-  settings.add("http", raw.http, "HOST:PORT for clients that speak HTTP (none: there is no such port)");
-  settings.add("redis", raw.redis, "HOST:PORT for Redis clients (none: there is no such port)");
-  settings.add("etcd", raw.etcd, "HOST:PORT for etcd's clients (none: there is no such port)");
+  settings.add("http", raw.http,
+               "HOST:PORT for clients that speak HTTP (none: there is no such port)",
+               Takes::kTextOrNone);
+  settings.add("redis", raw.redis, "HOST:PORT for Redis clients (none: there is no such port)",
+               Takes::kTextOrNone);
+  settings.add("etcd", raw.etcd, "HOST:PORT for etcd's clients (none: there is no such port)",
+               Takes::kTextOrNone);
   settings.add("etcd-advertise", raw.etcd_advertise,
                "URL by which etcd's clients reach this node (none: that of --etcd)");
-  settings.add("etcd-history", raw.etcd_history,
-               "seconds of history that the keyspace 'default' keeps; 0: all, until a client compacts it");
+  settings.add(
+      "etcd-history", raw.etcd_history,
+      "seconds of history that the keyspace 'default' keeps; 0: all, until a client compacts it",
+      Takes::kSeconds);
   settings.add("etcd-progress-ms", raw.etcd_progress_ms,
                "milliseconds between progress notifications to an idle watch");
   settings.add("etcd-port-offset", raw.etcd_port_offset,
@@ -156,7 +200,7 @@ Result<> declare_server(CLI::App& app, RawServer& raw, bool called, int argc, ch
                "milliseconds for the headers of a request over HTTP, and for each 4 KiB of its body "
                "or of a Redis command");
   settings.add("data", raw.data, "directory that this node owns; created when missing",
-               Setting::kPath);
+               Takes::kPath);
   settings.add("founders", raw.founders,
                "NAME=HOST:PORT,… of the nodes that found the cluster, the same on each (none: this "
                "node alone); later only places to look for them");
@@ -168,9 +212,10 @@ Result<> declare_server(CLI::App& app, RawServer& raw, bool called, int argc, ch
   settings.add("replicas", raw.replicas,
                "replicas of each partition of a cluster founded now, 1..9; 0: one on every node");
   settings.add("backup-dir", raw.backup_dir,
-               "directory for the backups that clients ask for over REST or gRPC");
+               "directory for the backups that clients ask for over REST or gRPC", Takes::kPath);
   settings.add("zone", raw.zone,
-               "this node's rack or site; the replicas of a partition spread over zones");
+               "this node's rack or site; the replicas of a partition spread over zones",
+               Takes::kTextOrNone);
   settings.add("balance", raw.balance, "on | off: replicas and leaders move to even out the nodes");
   settings.add("split-mib", raw.split_mib, "MiB above which a partition is split; 0: never");
   settings.add("split-requests-per-second", raw.split_requests_per_second,
@@ -223,12 +268,13 @@ Result<> declare_server(CLI::App& app, RawServer& raw, bool called, int argc, ch
   declare_security(settings, raw.security);
   settings.add("log-level", raw.log_level, "error | warn | info, to stderr");
   RETURN_IF_ERROR(refuse_unknown_keys(path, config, settings.keys()));
+  for (const auto& [key, value] : config) configured.insert(variable_of(key));
   return settings.outcome();
 }
 
 struct RawConnect {
   std::string endpoints = environment("KAHUNA_ENDPOINTS").value_or(kLocalEndpoints);
-  double timeout_s = 5;
+  std::string timeout = "5";
   bool json = false;
   bool ephemeral = false;
   ClientSecurity::Settings security = client_security_of_environment();
@@ -237,7 +283,7 @@ struct RawConnect {
 
 RawConnect raw_of(const ConnectOptions& options) {
   RawConnect raw{.endpoints = "",
-                 .timeout_s = static_cast<double>(options.timeout.nanos()) / 1e9,
+                 .timeout = std::to_string(options.timeout.millis()) + "ms",
                  .json = options.json,
                  .ephemeral = options.ephemeral,
                  .security = options.security.settings,
@@ -248,27 +294,27 @@ RawConnect raw_of(const ConnectOptions& options) {
 }
 
 void declare_security(CLI::App& app, ClientSecurity::Settings& raw) {
-  const auto add = [&](const char* flag, const char* variable, std::string& target, const char* help) {
-    show_environment(setting(app.add_option(flag, target, help), Setting::kPath)->group("Security"), variable);
+  const auto add = [&](const char* flag, const char* variable, std::string& target,
+                       const char* help, Takes takes = Takes::kPath) {
+    show_environment(typed(app.add_option(flag, target, help), takes)->group("Security"), variable);
   };
   add("--tls-ca", "KAHUNA_TLS_CA", raw.files.authorities, "certificate of the CA to trust; turns TLS on");
   add("--tls-cert", "KAHUNA_TLS_CERT", raw.files.certificate, "certificate whose CN names the user");
   add("--tls-key", "KAHUNA_TLS_KEY", raw.files.key, "its private key");
-  add("--user", "KAHUNA_USER", raw.user, "name of the user");
+  add("--user", "KAHUNA_USER", raw.user, "name of the user", Takes::kText);
   add("--password-file", "KAHUNA_PASSWORD_FILE", raw.password_file,
-      "file with the password (none: KAHUNA_PASSWORD, or the terminal)");
-  add("--token-file", "KAHUNA_TOKEN_FILE", raw.token_file, "file with a token (none: KAHUNA_TOKEN)");
+      "file with the password (none: KAHUNA_PASSWORD, or the terminal)", Takes::kPathOrStream);
+  add("--token-file", "KAHUNA_TOKEN_FILE", raw.token_file, "file with a token (none: KAHUNA_TOKEN)",
+      Takes::kPathOrStream);
 }
 
 // `keys`: the verb is about keys or locks.
 void declare_connect(CLI::App& app, RawConnect& raw, bool keys = true) {
-  show_environment(
-      setting(app.add_option("--endpoints", raw.endpoints, "HOST:PORT,… of some nodes"))
-          ->capture_default_str(),
-      "KAHUNA_ENDPOINTS");
-  setting(app.add_option("--timeout", raw.timeout_s,
-                         "seconds for the whole operation, retries included"),
-          Setting::kNumber)
+  show_environment(app.add_option("--endpoints", raw.endpoints, "HOST:PORT,… of some nodes")
+                       ->capture_default_str(),
+                   "KAHUNA_ENDPOINTS");
+  app.add_option("--timeout", raw.timeout,
+                 "for the whole operation, retries included: seconds, or 500ms, 2m")
       ->capture_default_str();
   app.add_flag("--json", raw.json, "print JSON");
   if (keys)
@@ -283,14 +329,15 @@ Result<ConnectOptions> check_connect(const RawConnect& raw, bool named) {
   ConnectOptions options;
   const std::string where =
       named || !environment("KAHUNA_ENDPOINTS") ? "--endpoints" : "KAHUNA_ENDPOINTS";
-  ASSIGN_OR_RETURN(options.endpoints, read_addresses(where, raw.endpoints));
+  ASSIGN_OR_RETURN(options.endpoints,
+                   read_endpoints(where, raw.endpoints, !raw.security.files.authorities.empty()));
   if (options.endpoints.empty()) {
     return fail(ErrorCode::kInvalid, where + " names nobody; write HOST:PORT,HOST:PORT,…");
   }
-  if (!(raw.timeout_s > 0 && raw.timeout_s <= 3600)) {
+  ASSIGN_OR_RETURN(options.timeout, read_duration("--timeout", raw.timeout));
+  if (options.timeout <= Duration() || options.timeout > Duration::seconds(3600)) {
     return fail(ErrorCode::kInvalid, "--timeout must be above 0 and at most 3600 seconds");
   }
-  options.timeout = Duration::nanos(static_cast<int64_t>(raw.timeout_s * 1e9));
   options.json = raw.json;
   options.ephemeral = raw.ephemeral;
   const bool is_loaded = raw.loaded && raw.loaded->settings == raw.security;
@@ -300,7 +347,7 @@ Result<ConnectOptions> check_connect(const RawConnect& raw, bool named) {
 
 struct RawBench {
   std::string workload = "mixed";
-  double duration_s = 10, warmup_s = 1;
+  std::string duration = "10", warmup = "1";
 };
 
 Result<> check_bench(const RawBench& raw, BenchOptions& options) {
@@ -317,7 +364,9 @@ Result<> check_bench(const RawBench& raw, BenchOptions& options) {
                 "--stages goes with --protocol native and any workload but watch; under other "
                 "load, read kahuna_write_stage_seconds from /metrics");
   options.workload = static_cast<Workload>(named - kWorkloadNames.begin());
-  if (!(raw.duration_s > 0 && raw.duration_s <= 86'400) || !(raw.warmup_s >= 0)) {
+  ASSIGN_OR_RETURN(options.duration, read_duration("--duration", raw.duration));
+  ASSIGN_OR_RETURN(options.warmup, read_duration("--warmup", raw.warmup));
+  if (options.duration <= Duration() || options.duration > Duration::seconds(86'400)) {
     return fail(ErrorCode::kInvalid, "--duration must be above 0 and at most 86400 seconds");
   }
   if (options.connections < 1 || options.connections > 10'000 || options.pipeline < 1 ||
@@ -329,8 +378,6 @@ Result<> check_bench(const RawBench& raw, BenchOptions& options) {
   if (options.value_bytes > client::kValueBytesMax) {
     return fail(ErrorCode::kInvalid, "--value-size must be at most 1048576 bytes");
   }
-  options.duration = Duration::nanos(static_cast<int64_t>(raw.duration_s * 1e9));
-  options.warmup = Duration::nanos(static_cast<int64_t>(raw.warmup_s * 1e9));
   return {};
 }
 
@@ -345,37 +392,44 @@ void take_mark_off(std::string& word) {
   if (is_bracketed(word) && word.ends_with(kWholeMark)) word.pop_back();
 }
 
-// The words of the command line, with those that begin with a single dash as data where only data
-// can be meant: no verb that takes keys and values has short options but -h. CLI11 would take
-// "-hello" for help.
-std::vector<std::string> with_dashes_as_data(const CLI::App& verb, int argc, char** argv) {
-  std::vector<std::string> options = {argv[0], argv[1]}, data;
-  int i = 2;
-  for (; i < argc && std::string_view(argv[i]) != "--"; ++i) {
-    const std::string word = argv[i];
-    if (word != "-h" && !word.starts_with("--")) {
-      data.push_back(word);
-      continue;
-    }
-    options.push_back(word);
-    const CLI::Option* option = verb.get_option_no_throw(word);
-    if (option && option->get_items_expected_min() > 0 && i + 1 < argc)
-      options.emplace_back(argv[++i]);
-  }
-  for (++i; i < argc; ++i) data.emplace_back(argv[i]);
+// The command line as CLI11 must get it: the options, and behind "--" the words that it would
+// misread, such as "-hello", which it takes for a request for help.
+Result<Words> with_dashes_as_data(const CLI::App& verb, const Words& typed_words) {
+  const Grammar grammar{.takes_value = [&](const std::string& name) -> std::optional<bool> {
+                          const CLI::Option* option = verb.get_option_no_throw(name);
+                          if (!option) return std::nullopt;
+                          return option->get_items_expected_min() > 0;
+                        },
+                        .required_words = verb.get_options([](const CLI::Option* each) {
+                                                return each->get_positional() &&
+                                                       each->get_required();
+                                              })
+                                              .size()};
+  ASSIGN_OR_RETURN(Arguments sorted,
+                   sort_arguments(grammar, Words(typed_words.begin() + 2, typed_words.end())));
+  Words all = {typed_words[0], typed_words[1]}, &data = sorted.words;
+  all.insert(all.end(), sorted.options.begin(), sorted.options.end());
   const bool takes_several =
       !verb.get_options([](const CLI::Option* each) {
              return each->get_positional() && each->get_items_expected_max() > 1;
            }).empty();
   const auto misread = [&](const std::string& word) {
-    return word.starts_with('-') || (takes_several && is_bracketed(word));
+    return word.starts_with('-') || word == "++";
   };
-  if (std::none_of(data.begin(), data.end(), misread)) return {argv, argv + argc};
+  if (std::any_of(data.begin(), data.end(), misread)) all.emplace_back("--");
   for (std::string& word : data)
     if (takes_several && is_bracketed(word)) word += kWholeMark;
-  options.emplace_back("--");
-  options.insert(options.end(), data.begin(), data.end());
-  return options;
+  all.insert(all.end(), data.begin(), data.end());
+  return all;
+}
+
+// Adds a word behind the verb. Verb::Word::takes states the defaults.
+template <class T>
+CLI::Option* add_word(CLI::App& verb, const std::string& name, T& target, const std::string& help,
+                      bool required = true, std::optional<Takes> takes = std::nullopt) {
+  const bool may_be_empty = required || std::is_same_v<T, Words>;
+  return typed(verb.add_option(name, target, help)->required(required),
+               takes.value_or(may_be_empty ? Takes::kBytes : Takes::kKey));
 }
 
 class Parser {
@@ -389,9 +443,7 @@ class Parser {
   }
 
   std::vector<VerbInfo> list() {
-    std::string program = "kahuna";
-    char* words[] = {program.data(), nullptr};
-    (void)declare_all(1, words);
+    (void)declare_all({"kahuna"});
     std::vector<VerbInfo> all;
     for (const CLI::App* verb : app_.get_subcommands(nullptr)) {
       VerbInfo info{.name = verb->get_name(), .help = verb->get_description()};
@@ -402,23 +454,21 @@ class Parser {
     return all;
   }
 
-  std::expected<Invocation, int> run(int argc, char** argv) {
-    json_ = connect_.json ||
-            std::any_of(argv, std::find(argv, argv + argc, std::string_view("--")),
-                        [](const char* word) { return std::string_view(word) == "--json"; });
-    const Result<> declared = declare_all(argc, argv);
+  std::expected<Invocation, int> run(const Words& typed_words) {
+    const auto data = std::find(typed_words.begin(), typed_words.end(), "--");
+    json_ = connect_.json || std::find(typed_words.begin(), data, "--json") != data;
+    const Result<> declared = declare_all(typed_words);
     if (!declared) return std::unexpected(refuse(declared.error()));
+    const Result<Words> words = prepare(typed_words);
+    if (!words) return std::unexpected(refuse(words.error()));
     try {
-      const std::vector<std::string> words = words_of(argc, argv);
-      std::vector<const char*> pointers;
-      for (const std::string& word : words) pointers.push_back(word.c_str());
-      app_.parse(static_cast<int>(pointers.size()), pointers.data());
+      app_.parse(Words(words->rbegin(), words->rend() - 1));
     } catch (const CLI::ParseError& error) {
       std::ostringstream out, err;
       const int status = app_.exit(error, out, err);
       console::write(out.str());
       if (status == 0) return std::unexpected(kSuccess);
-      const std::string guess = suggestion(argc, argv);
+      const std::string guess = suggestion(typed_words);
       if (json_) print_json_error({ErrorCode::kInvalid, error.what() + ("\n" + guess)});
       console::write_error(err.str() + guess);
       return std::unexpected(kUsage);
@@ -440,14 +490,14 @@ class Parser {
   }
 
  private:
-  Result<> declare_all(int argc, char** argv) {
+  Result<> declare_all(const Words& words) {
     declare_keys();
     for (const auto& verb : verbs_) declare(*verb);
     declare_bench();
     declare_local();
     CLI::App* server = app_.add_subcommand("server", "run one node of a cluster");
-    const bool serves = argc > 1 && std::string_view(argv[1]) == "server";
-    RETURN_IF_ERROR(declare_server(*server, server_, serves, argc, argv));
+    const bool serves = words.size() > 1 && words[1] == "server";
+    RETURN_IF_ERROR(declare_server(*server, server_, serves, words, configured_));
     app_.add_subcommand("check", "judge a history file; see kahuna check --help");
     app_.add_subcommand("sim", "run the simulator; see kahuna sim --help");
     app_.add_subcommand("version", "print the version");
@@ -459,16 +509,27 @@ class Parser {
 
   int refuse(const Error& error) const {
     if (json_) print_json_error(error);
-    console::print_error("kahuna: {}\n", error.text);
+    console::print_error("kahuna: {}\n", one_message(error.text));
     return error.code == ErrorCode::kIo ? kUnavailable : kUsage;
   }
 
-  std::vector<std::string> words_of(int argc, char** argv) const {
-    const std::string called = argc > 1 ? argv[1] : "";
-    for (const char* name : {"put", "get", "delete", "exists", "scan"})
-      if (called == name) return with_dashes_as_data(*app_.get_subcommand(called), argc, argv);
-    if (find(called)) return with_dashes_as_data(*app_.get_subcommand(called), argc, argv);
-    return {argv, argv + argc};
+  Result<Words> prepare(const Words& words) {
+    for (CLI::App* verb : app_.get_subcommands([](CLI::App*) { return true; })) {
+      if (words.size() < 2 || verb->get_name() != words[1]) continue;
+      make_strict(*verb);
+      return with_dashes_as_data(*verb, words);
+    }
+    return words;
+  }
+
+  // Of the settings that have a variable, and that neither a flag nor the file gives.
+  Result<> refuse_misspelt_variables(const CLI::App& called) const {
+    for (const CLI::Option* option : called.get_options()) {
+      if (option->count() > 0 || !option->get_option_text().contains("(Env:")) continue;
+      const std::string variable = variable_of(option->get_lnames().front());
+      if (!configured_.contains(variable)) RETURN_IF_ERROR(refuse_misspelt_variable(variable));
+    }
+    return {};
   }
 
   std::shared_ptr<Verb> find(std::string_view name) const {
@@ -480,12 +541,13 @@ class Parser {
   void declare(Verb& verb) {
     CLI::App* app = app_.add_subcommand(std::string(verb.name()), std::string(verb.help()));
     for (const Verb::Word& word : verb.words())
-      app->add_option(word.name, *word.target, word.help)->required(word.required);
+      add_word(*app, word.name, *word.target, word.help, word.required, word.takes);
     if (const Verb::Rest rest = verb.rest(); rest.target)
-      app->add_option(rest.name, *rest.target, rest.help);
+      add_word(*app, rest.name, *rest.target, rest.help, false);
     for (const Verb::Flag& flag : verb.flags()) app->add_flag(flag.name, *flag.target, flag.help);
     for (const Verb::Word& option : verb.options())
-      app->add_option(option.name, *option.target, option.help)
+      typed(app->add_option(option.name, *option.target, option.help),
+            option.takes.value_or(Takes::kText))
           ->capture_default_str()
           ->required(option.required);
     declare_connect(*app, connect_, verb.is_about_keys());
@@ -493,43 +555,46 @@ class Parser {
 
   CLI::App* keyed(const char* verb, const char* help, std::string& key) {
     CLI::App* app = app_.add_subcommand(verb, help);
-    app->add_option("key", key, "the key")->required();
+    add_word(*app, "key", key, "the key");
     declare_connect(*app, connect_);
     return app;
   }
 
   void declare_keys() {
     CLI::App* put = keyed("put", "write a key", put_.key);
-    put->add_option("value", put_.value, "the value; '-' reads it from stdin")->required();
-    put->add_option("more", put_.more, "further keys and values, in turn");
+    add_word(*put, "value", put_.value, "the value; '-' reads it from stdin");
+    add_word(*put, "more", put_.more, "further keys and values, in turn", false);
     put->add_flag("--nx", put_.if_absent, "only when the key has no value");
     put->add_flag("--xx", put_.if_exists, "only when the key has a value");
-    put->add_option("--if-value", put_.if_value, "only when the value is this");
+    typed(put->add_option("--if-value", put_.if_value, "only when the value is this"),
+          Takes::kBytes);
     put->add_option("--if-revision", put_.if_revision,
                     "only when the key's revision is this (-1: never written)");
     put->add_option("--ttl", put_.ttl, "the key expires so long after this: 500ms, 30s, 10m, 2h, 7d");
     put->add_option("--lease", put_.lease, "the key goes when this lease ends ('kahuna lease grant')");
     put->add_flag("--keep-ttl", put_.keep_ttl, "the key expires when it would have before");
     CLI::App* get = keyed("get", "print the value of a key", get_.key);
-    get->add_option("more", get_.more, "further keys; each is printed before its value then");
+    add_word(*get, "more", get_.more, "further keys; each is printed before its value then", false);
     get->add_flag("--raw", get_.raw, "print the exact bytes, without a line end after them");
     get->add_option("--as-of", get_.as_of, kAsOfHelp);
     get->add_option("--revision", get_.revision, "the value that had this revision");
     CLI::App* remove = keyed("delete", "delete a key", delete_.key);
-    remove->add_option("more", delete_.more, "further keys");
+    add_word(*remove, "more", delete_.more, "further keys", false);
     remove->add_flag("--prefix", delete_.prefix, "delete all keys that begin so");
-    remove->add_option("--if-value", delete_.if_value, "only when the value is this");
+    remove->add_flag("--all", deletes_all_, "confirms --prefix '', which deletes every key");
+    typed(remove->add_option("--if-value", delete_.if_value, "only when the value is this"),
+          Takes::kBytes);
     remove->add_option("--if-revision", delete_.if_revision, "only when the key's revision is this");
-    keyed("exists", "tell whether a key has a value", exists_.key)
-        ->add_option("more", exists_.more, "further keys");
+    add_word(*keyed("exists", "tell whether a key has a value", exists_.key), "more", exists_.more,
+             "further keys", false);
     CLI::App* scan = app_.add_subcommand("scan", "list the keys of one bucket, in order");
-    scan->add_option("bucket", scan_.bucket,
-                     "what the keys have before their last '/': foo, or foo/, lists foo/1")
-        ->required();
+    add_word(*scan, "bucket", scan_.bucket,
+             "what the keys have before their last '/': foo, or foo/, lists foo/1");
     scan->add_option("--limit", scan_.limit, "keys at most; 0 = all")->capture_default_str();
-    scan->add_option("--cursor", scan_.cursor, "go on where an earlier scan stopped");
-    scan->add_option("--from", scan_.from, "the first key that counts");
-    scan->add_option("--to", scan_.to, "the first key that counts no more");
+    typed(scan->add_option("--cursor", scan_.cursor, "go on where an earlier scan stopped"),
+          Takes::kBytes);
+    typed(scan->add_option("--from", scan_.from, "the first key that counts"), Takes::kBytes);
+    typed(scan->add_option("--to", scan_.to, "the first key that counts no more"), Takes::kBytes);
     scan->add_flag("--reverse", scan_.reverse, "in descending order");
     scan->add_flag("--keys-only", scan_.keys_only, "print no values");
     scan->add_flag("--count", scan_.count, "print how many there are, and nothing else");
@@ -584,9 +649,11 @@ class Parser {
         ->capture_default_str();
     app->add_option("--value-size", bench_.value_bytes, "bytes per value")->capture_default_str();
     app->add_option("--keys", bench_.keys, "distinct keys")->capture_default_str();
-    app->add_option("--prefix", bench_.prefix, "what the keys start with")->capture_default_str();
-    app->add_option("--duration", raw_bench_.duration_s, "seconds measured")->capture_default_str();
-    app->add_option("--warmup", raw_bench_.warmup_s, "seconds before that")->capture_default_str();
+    typed(app->add_option("--prefix", bench_.prefix, "what the keys start with"), Takes::kBytes)
+        ->capture_default_str();
+    app->add_option("--duration", raw_bench_.duration, "time measured: seconds, or 2m")
+        ->capture_default_str();
+    app->add_option("--warmup", raw_bench_.warmup, "time before that")->capture_default_str();
     app->add_flag("--stages", bench_.stages,
                   "also print when writes reached each stage inside the servers");
     app->add_option(
@@ -601,7 +668,8 @@ class Parser {
     CLI::App* app =
         app_.add_subcommand("local", "run a cluster on this machine, in the foreground");
     app->add_option("--nodes", local_.nodes, "nodes (default: 3, or what DIR holds)");
-    app->add_option("--data", local_.data, "directory; reused when it is there")
+    typed(app->add_option("--data", local_.data, "directory; reused when it is there"),
+          Takes::kPath)
         ->capture_default_str();
     app->add_option("--partitions", local_.partitions,
                     "user partitions of a new cluster (default: 16)");
@@ -615,20 +683,29 @@ class Parser {
   }
 
   // A line, or "".
-  std::string suggestion(int argc, char** argv) const {
-    if (argc < 2 || argv[1][0] == '-') return "";
+  std::string suggestion(const Words& words) const {
+    if (words.size() < 2 || words[1].starts_with('-')) return "";
+    // The names that users of other stores know.
+    static const std::map<std::string, std::string> kSynonyms{
+        {"set", "put"},   {"del", "delete"}, {"rm", "delete"},     {"ls", "list"},
+        {"keys", "list"}, {"incr", "add"},   {"expire", "extend"}, {"snapshot", "backup"}};
     std::vector<std::string> verbs;
     for (const CLI::App* verb : app_.get_subcommands(nullptr)) {
-      if (verb->get_name() == argv[1]) return "";
+      if (verb->get_name() == words[1]) return "";
       verbs.push_back(verb->get_name());
     }
-    const std::string guess = nearest(argv[1], verbs);
+    const std::string guess =
+        kSynonyms.contains(words[1]) ? kSynonyms.at(words[1]) : nearest(words[1], verbs);
     return guess.empty() ? "" : "Did you mean 'kahuna " + guess + "'?\n";
   }
 
   Result<Invocation> collect() {
     Invocation invocation;
     const CLI::App* called = app_.get_subcommands().front();
+    RETURN_IF_ERROR(refuse_misspelt_variables(*called));
+    if (put_.if_revision.value_or(0) < -1 || delete_.if_revision.value_or(0) < -1)
+      return fail(ErrorCode::kInvalid,
+                  "--if-revision is 0 or more, or -1 for a key that was never written");
     if (const CLI::Option* endpoints = called->get_option_no_throw("--endpoints")) {
       ASSIGN_OR_RETURN(invocation.connect, check_connect(connect_, endpoints->count() > 0));
     }
@@ -638,9 +715,11 @@ class Parser {
       invocation.verb = VerbOptions{other};
     } else if (verb == "put") {
       if (!put_.ttl.empty()) RETURN_IF_ERROR(check_ttl(put_));
+      if (put_.if_absent && put_.if_exists)
+        return fail(ErrorCode::kInvalid, "--nx and --xx exclude each other");
       if (put_.more.size() % 2 != 0)
         return fail(ErrorCode::kInvalid,
-                    "'" + put_.more.back() + "' has no value: write a value after each key");
+                    shell_word(put_.more.back()) + " has no value: write a value after each key");
       if (!put_.more.empty() && !put_.lease.empty())
         return fail(ErrorCode::kInvalid, "--lease goes with one key at a time");
       if (!put_.lease.empty() && (!put_.ttl.empty() || put_.keep_ttl))
@@ -666,6 +745,12 @@ class Parser {
         return fail(ErrorCode::kInvalid, "conditions go with one key at a time");
       if (delete_.prefix && !delete_.more.empty())
         return fail(ErrorCode::kInvalid, "--prefix takes one prefix at a time");
+      if (deletes_all_ != (delete_.prefix && delete_.key.empty()))
+        return fail(
+            ErrorCode::kInvalid,
+            deletes_all_
+                ? "--all goes with --prefix '' only"
+                : "the prefix is empty (is a variable unset?); add --all to delete every key");
       invocation.verb = delete_;
     } else if (verb == "exists") {
       invocation.verb = exists_;
@@ -696,7 +781,7 @@ class Parser {
       }
       invocation.verb = members_;
     } else if (verb == "move-leader") {
-      if (!assign(move_leader_.partition, Setting::kNumber, partition_, ""))
+      if (!assign(move_leader_.partition, console::Setting::kNumber, partition_, ""))
         return fail(ErrorCode::kInvalid,
                     "'" + partition_ +
                         "' is not a partition: write its number, as 'kahuna status --json' has it "
@@ -753,6 +838,7 @@ class Parser {
   bool json_ = false;  // asked for, as far as can be told before the command line is understood
   RawConnect connect_;
   PutOptions put_;
+  bool deletes_all_ = false;
   GetOptions get_;
   DeleteOptions delete_;
   ExistsOptions exists_;
@@ -765,13 +851,19 @@ class Parser {
   BenchOptions bench_;
   LocalOptions local_;
   RawServer server_;
+  std::set<std::string> configured_;
   std::string shell_;
 };
 
 }  // namespace
 
 std::expected<Invocation, int> parse(int argc, char** argv, const ConnectOptions* usual) {
-  return Parser(usual).run(argc, argv);
+  return parse(Words(argv, argv + argc), usual);
+}
+
+std::expected<Invocation, int> parse(const std::vector<std::string>& words,
+                                     const ConnectOptions* usual) {
+  return Parser(usual).run(words);
 }
 
 std::vector<std::string> names_of(const std::vector<VerbInfo>& verbs) {

@@ -13,6 +13,9 @@ namespace kahuna::cli {
 // On help or an error it has printed what there is to say; the error is the exit status.
 // `usual`: takes the place of the defaults, as in a shell with flags of its own.
 std::expected<Invocation, int> parse(int argc, char** argv, const ConnectOptions* usual = nullptr);
+// The same for words that may hold zero bytes. The first is the program's name.
+std::expected<Invocation, int> parse(const std::vector<std::string>& words,
+                                     const ConnectOptions* usual);
 
 struct VerbInfo {
   std::string name, help;

@@ -4,6 +4,7 @@
 
 #include <algorithm>
 
+#include "kahuna/cli/pager.h"
 #include "kahuna/cli/text.h"
 #include "kahuna/cli/times.h"
 #include "kahuna/cli/verbs.h"
@@ -76,18 +77,21 @@ class Scan {
   }
 
   void show(const client::Range& range) {
+    std::string text;
     for (const client::Item& item : range.page.items) {
       if (connect_.json)
-        console::print("{}{}", first_ ? "" : ",", to_json(item));
+        text += (first_ ? "" : ",") + to_json(item);
       else if (options_.keys_only)
-        console::print("{}\n", item.key);
+        text += console::listed(item.key) + "\n";
       else
-        console::print("{}\t{}\n", item.key, item.value.value);
+        text += console::listed(item.key) + "\t" + console::listed_value(item.value.value) + "\n";
       first_ = false;
     }
     count_ += range.count;
     left_ -= std::min<uint64_t>(left_, range.count);
     how_.cursor = range.page.cursor;
+    if (!how_.cursor.empty() && left_ > 0) pager_.keep(how_.at);
+    pager_.write(text);
   }
 
   std::string to_json(const client::Item& item) const {
@@ -127,6 +131,7 @@ class Scan {
   const ConnectOptions& connect_;
   const ScanOptions& options_;
   const std::shared_ptr<client::Client> client_;
+  Pager pager_{world_, *client_};
   client::RangeOptions how_;
   uint64_t left_ = 0, count_ = 0;
   bool first_ = true;

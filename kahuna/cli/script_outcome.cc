@@ -89,8 +89,9 @@ void print_outcome(const client::ScriptOutcome& outcome, Form form) {
   const bool is_list = outcome.items.size() > 1;
   for (const Item& item : outcome.items) {
     if (!item.value) continue;
-    if (form == Form::kTold && is_list && item.key) console::write(*item.key + "\t");
-    console::write(*item.value + "\n");
+    if (form == Form::kTold && is_list && item.key)
+      console::write(console::listed(*item.key) + "\t");
+    console::write((is_list ? console::listed_value(*item.value) : *item.value) + "\n");
   }
   // As the verb `exists` has it.
   if (outcome.kind == Kind::kExists) console::write("yes\n");

@@ -101,6 +101,10 @@ Result<ServerOptions> check_server(const RawServer& raw) {
     }
     options.founders.emplace_back(name, std::move(address));
   }
+  // A list of unset variables, such as "$A,$B", must not found a cluster of one.
+  if ((!raw.founders.empty() && options.founders.empty()) ||
+      (!raw.join.empty() && parts_of(raw.join).empty()))
+    return fail(ErrorCode::kInvalid, "--founders or --join has commas only, and names no node");
   options.joins = !raw.join.empty();
   if (options.joins && !raw.founders.empty())
     return fail(ErrorCode::kInvalid,

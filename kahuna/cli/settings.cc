@@ -50,6 +50,23 @@ Result<std::vector<Address>> read_addresses(const std::string& where, std::strin
   return addresses;
 }
 
+Result<std::vector<Address>> read_endpoints(const std::string& where, std::string_view list,
+                                            bool has_tls) {
+  std::vector<Address> addresses;
+  for (const std::string& part : parts_of(list)) {
+    if (part.contains('@'))
+      return fail(ErrorCode::kInvalid, where + ": an endpoint holds no credentials; use --user");
+    if (part.starts_with("https://") && !has_tls)
+      return fail(ErrorCode::kInvalid, where + ": '" + part + "' asks for TLS; add --tls-ca");
+    std::string_view text = part;
+    for (const std::string_view scheme : {"http://", "https://", "tcp://", "kahuna://"})
+      if (part.starts_with(scheme)) text.remove_prefix(scheme.size());
+    if (text.ends_with('/')) text.remove_suffix(1);
+    ASSIGN_OR_RETURN(addresses.emplace_back(), read_address(where, text));
+  }
+  return addresses;
+}
+
 Result<> check_name(const std::string& where, const std::string& name) {
   if (valid_name(name)) return {};
   return fail(ErrorCode::kInvalid,

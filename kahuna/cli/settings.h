@@ -26,6 +26,10 @@ Result<Address> read_address(const std::string& where, std::string_view text,
                              Port port = Port::kNamed);
 Result<std::vector<Address>> read_addresses(const std::string& where, std::string_view list);
 
+// The nodes that a client asks: addresses, or URLs without a path. https:// needs `has_tls`.
+Result<std::vector<Address>> read_endpoints(const std::string& where, std::string_view list,
+                                            bool has_tls);
+
 Result<> check_name(const std::string& where, const std::string& name);
 Result<> one_of(const std::string& where, const std::string& value,
                 const std::vector<std::string>& allowed);

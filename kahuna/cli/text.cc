@@ -3,29 +3,27 @@
 #include <fmt/format.h>
 
 #include <algorithm>
+#include <utility>
 
 #include "kahuna/console/output.h"
 #include "kahuna/console/setting.h"
 
 namespace kahuna::cli {
-namespace {
 
 size_t edit_distance(std::string_view a, std::string_view b) {
-  std::vector<size_t> row(b.size() + 1);
+  std::vector<size_t> row(b.size() + 1), above = row, before = row;
   for (size_t j = 0; j <= b.size(); ++j) row[j] = j;
   for (size_t i = 1; i <= a.size(); ++i) {
-    size_t diagonal = row[0];
+    before = std::exchange(above, row);
     row[0] = i;
     for (size_t j = 1; j <= b.size(); ++j) {
-      const size_t replaced = diagonal + (a[i - 1] == b[j - 1] ? 0 : 1);
-      diagonal = row[j];
-      row[j] = std::min({row[j] + 1, row[j - 1] + 1, replaced});
+      row[j] = std::min({above[j] + 1, row[j - 1] + 1, above[j - 1] + (a[i - 1] != b[j - 1])});
+      if (i > 1 && j > 1 && a[i - 1] == b[j - 2] && a[i - 2] == b[j - 1])
+        row[j] = std::min(row[j], before[j - 2] + 1);
     }
   }
   return row[b.size()];
 }
-
-}  // namespace
 
 std::string json_bytes(std::string_view name, std::string_view bytes) {
   if (is_utf8(bytes)) return fmt::format("\"{}\":{}", name, json_string(bytes));
@@ -81,9 +79,7 @@ std::string micros(Duration duration) {
 }
 
 std::string shell_word(std::string_view text) {
-  const bool plain = is_utf8(text) && std::none_of(text.begin(), text.end(), [](char c) {
-                       return c == '\'' || static_cast<uint8_t>(c) < 0x20 || c == 0x7f;
-                     });
+  const bool plain = !text.contains('\'') && console::shown(fmt::format("'{}'", text))[0] == '\'';
   if (plain) return fmt::format("'{}'", text);
   std::string out = "$'";
   for (const char c : text) {
@@ -97,6 +93,15 @@ std::string shell_word(std::string_view text) {
   return out + "'";
 }
 
+std::string one_message(std::string_view text) {
+  std::string out;
+  for (size_t i = 0; i < text.size(); ++i) {
+    const bool forges = text[i] == '\n' && !text.substr(i + 1).starts_with("  ");
+    out += forges ? "\\n" : text.substr(i, 1);
+  }
+  return out;
+}
+
 std::string error_members(const Error& error) {
   return fmt::format("\"error\":\"{}\",\"text\":{}", name_of(error.code),
                      json_string(console::trimmed(error.text)));
@@ -108,7 +113,7 @@ void print_json_error(const Error& error) {
 
 void report_error(const Error& error, bool json) {
   if (json) print_json_error(error);
-  console::print_error("kahuna: {}: {}\n", name_of(error.code), error.text);
+  console::print_error("kahuna: {}: {}\n", name_of(error.code), one_message(error.text));
 }
 
 }  // namespace kahuna::cli

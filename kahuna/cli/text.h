@@ -6,6 +6,7 @@
 #include <vector>
 
 #include "kahuna/console/encoding.h"
+#include "kahuna/console/names.h"
 #include "runtime/error.h"
 #include "runtime/time.h"
 
@@ -18,6 +19,8 @@ std::string json_bytes(std::string_view name, std::string_view bytes);
 using console::is_utf8;
 using console::base64;
 
+// Insertions, deletions, replacements and swaps of neighbours that turn `a` into `b`.
+size_t edit_distance(std::string_view a, std::string_view b);
 // The candidate with the smallest edit distance to `word`, or "" when none is near.
 std::string nearest(std::string_view word, const std::vector<std::string>& candidates);
 
@@ -31,6 +34,9 @@ std::string micros(Duration duration);
 
 // `text` as one word for a shell, quoted. (No shell passes on zero bytes.)
 std::string shell_word(std::string_view text);
+
+// Escapes each line end that no indented line follows, so a key in `text` cannot forge a message.
+std::string one_message(std::string_view text);
 
 // "error":…,"text":…, the members that tell of an error.
 std::string error_members(const Error& error);

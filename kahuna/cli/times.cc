@@ -2,33 +2,18 @@
 
 #include <fmt/format.h>
 
-#include <array>
 #include <charconv>
 #include <chrono>
-#include <cmath>
+
+#include "kahuna/console/setting.h"
+#include "runtime/duration_text.h"
 
 namespace kahuna::cli {
 namespace {
 
-constexpr double kSecondsMax = 100.0 * 366 * 86'400;
-
-std::optional<Duration> duration_of(std::string_view text) {
-  static constexpr std::array<std::pair<std::string_view, double>, 6> kUnits{
-      {{"ms", 0.001}, {"s", 1}, {"m", 60}, {"h", 3600}, {"d", 86'400}, {"", 1}}};
-  double number = 0;
-  const auto [end, error] = std::from_chars(text.data(), text.data() + text.size(), number);
-  if (error != std::errc() || !std::isfinite(number)) return std::nullopt;
-  const std::string_view unit = text.substr(static_cast<size_t>(end - text.data()));
-  for (const auto& [name, seconds] : kUnits)
-    if (unit == name && number >= 0 && number * seconds <= kSecondsMax)
-      return Duration::nanos(static_cast<int64_t>(std::llround(number * seconds * 1e3)) *
-                             1'000'000);
-  return std::nullopt;
-}
-
 // Exactly `digits` of them.
 std::optional<int> number_at(std::string_view& text, size_t digits) {
-  if (text.size() < digits) return std::nullopt;
+  if (text.size() < digits || text.starts_with('-')) return std::nullopt;
   const std::string_view part = text.substr(0, digits);
   int number = 0;
   const auto [end, error] = std::from_chars(part.data(), part.data() + part.size(), number);
@@ -75,6 +60,8 @@ std::optional<int64_t> date_of(std::string_view text) {
     }
     seconds += *hour * 3600 + *minute * 60 + second;
   }
+  (void)take(text, " ");
+  if (text == "UTC") text = "Z";
   if (take(text, "Zz") || text.empty())
     return text.empty() ? std::optional(seconds * 1000 + millis) : std::nullopt;
   const bool ahead = text[0] == '+';
@@ -82,7 +69,7 @@ std::optional<int64_t> date_of(std::string_view text) {
   const auto hours = number_at(text, 2);
   (void)take(text, ":");
   const auto minutes = text.empty() ? std::optional(0) : number_at(text, 2);
-  if (!hours || !minutes || !text.empty()) return std::nullopt;
+  if (!hours || !minutes || *hours > 14 || *minutes > 59 || !text.empty()) return std::nullopt;
   const int64_t offset = *hours * 3600 + *minutes * 60;
   return (seconds - (ahead ? offset : -offset)) * 1000 + millis;
 }
@@ -90,10 +77,10 @@ std::optional<int64_t> date_of(std::string_view text) {
 }  // namespace
 
 Result<Duration> read_duration(std::string_view name, std::string_view text) {
-  if (const auto duration = duration_of(text)) return *duration;
+  if (const auto duration = parse_duration(console::trimmed(text))) return *duration;
   return fail(ErrorCode::kInvalid,
-              fmt::format("{}: '{}' is not a length of time; write 500ms, 30s, 10m, 2h or 7d (100 "
-                          "years at most)",
+              fmt::format("{}: '{}' is not a length of time; write 500ms, 30s, 10m, 2h or 7d (1ms "
+                          "to 100 years)",
                           name, text));
 }
 
@@ -103,7 +90,8 @@ Result<Moment> read_moment(std::string_view name, std::string_view text) {
   const bool is_number = error == std::errc() && end == text.data() + text.size();
   if (is_number && Timestamp(number) > kTimelineBegins) return Moment{.at = Timestamp(number)};
   if (!is_number) {
-    if (const auto ago = duration_of(text)) return Moment{.ago = ago};
+    if (text.ends_with(" ago")) text.remove_suffix(4);
+    if (const auto ago = parse_duration(text)) return Moment{.ago = ago};
     if (const auto millis = date_of(text); millis && *millis >= 0)
       return Moment{.at = client::timestamp_of(static_cast<uint64_t>(*millis))};
   }

@@ -64,6 +64,9 @@ Result<Condition> read_condition(std::string_view line) {
   reader.skip_blanks();
   if (condition.key.empty() || !reader.take(")")) return wrong(std::string(kForm));
   reader.skip_blanks();
+  if (reader.take("<=") || reader.take(">=") || reader.take("<>") || reader.take("=>") ||
+      reader.take("=<") || reader.take("===") || reader.take("!==") || reader.take("=~"))
+    return wrong("a condition compares with =, !=, < or >");
   if (reader.take("!=")) {
     condition.relation = Condition::Relation::kNotEqual;
   } else if (reader.take("==") || reader.take("=")) {
@@ -100,6 +103,8 @@ Result<Step> read_step(std::string_view line) {
   const bool puts = verb == "put" || verb == "set";
   if (puts && words.size() == 5 && words[3] == "--ttl") {
     ASSIGN_OR_RETURN(step.ttl, read_duration("--ttl", words[4]));
+    if (step.ttl == Duration())
+      return wrong("--ttl must be 1ms or more; leave it out for a key that stays");
     words.resize(3);
   }
   if (puts) {

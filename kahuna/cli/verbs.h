@@ -33,10 +33,18 @@ int report_write(const client::WriteReply& reply, bool json, std::string_view do
 // Reports the error of a request to the cluster, with what to try next; its exit status.
 int failed(const Error& error, const ConnectOptions& connect);
 
+// Runs one turn of the loop. Its clock stands still while a verb waits for standard input or output,
+// and a timeout that counted from there could be over before its request is sent.
+inline void catch_up(World& world) {
+  world.stop();
+  world.run();
+}
+
 // Runs `start(client, done)`, which must call done(result) once, to its end.
 template <class T, class Start>
 Result<T> ask(World& world, client::Client& client, Start start) {
   std::optional<Result<T>> answer;
+  catch_up(world);
   start(client, [&](Result<T> result) {
     answer.emplace(std::move(result));
     world.stop();
@@ -56,6 +64,7 @@ inline client::Options client_options(const ConnectOptions& connect, uint64_t en
 
 // One for a whole verb: it keeps its connections, and what it learned of leaders.
 inline std::shared_ptr<client::Client> make_client(World& world, const ConnectOptions& connect) {
+  catch_up(world);
   if (auto shared = world.shared_client(connect)) return shared;
   return client::Client::create(world.host(), client_options(connect));
 }

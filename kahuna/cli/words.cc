@@ -1,8 +1,10 @@
 #include "kahuna/cli/words.h"
 
-#include <cstdint>
-#include <optional>
+#include <cctype>
+#include <charconv>
 #include <utility>
+
+#include "kahuna/console/encoding.h"
 
 namespace kahuna::cli {
 namespace {
@@ -11,13 +13,6 @@ constexpr std::string_view kBlank = " \t\r";
 
 std::unexpected<Error> bad_words(std::string text) {
   return fail(ErrorCode::kInvalid, std::move(text));
-}
-
-std::optional<uint8_t> digit_of(char c) {
-  if (c >= '0' && c <= '9') return static_cast<uint8_t>(c - '0');
-  if (c >= 'a' && c <= 'f') return static_cast<uint8_t>(c - 'a' + 10);
-  if (c >= 'A' && c <= 'F') return static_cast<uint8_t>(c - 'A' + 10);
-  return std::nullopt;
 }
 
 }  // namespace
@@ -88,16 +83,43 @@ Result<> WordReader::escape(std::string& word) {
   if (rest_.empty()) return bad_words("nothing follows the last \\");
   const char c = rest_[0];
   rest_.remove_prefix(1);
+  constexpr std::string_view kNames = "abfnrtv0", kBytes("\a\b\f\n\r\t\v\0", 8);
+  if (c == 'u' || c == 'U') return code_point(c == 'u' ? 4 : 8, word);
   if (c == 'x') {
-    const auto high = rest_.size() < 2 ? std::nullopt : digit_of(rest_[0]);
-    const auto low = rest_.size() < 2 ? std::nullopt : digit_of(rest_[1]);
-    if (!high || !low) return bad_words("\\x is followed by two hexadecimal digits");
-    word.push_back(static_cast<char>(*high << 4 | *low));
-    rest_.remove_prefix(2);
+    ASSIGN_OR_RETURN(const uint32_t byte, hexadecimal(2));
+    word.push_back(static_cast<char>(byte));
+  } else if (kNames.contains(c)) {
+    word.push_back(kBytes[kNames.find(c)]);
+  } else if (std::isalnum(static_cast<uint8_t>(c)) != 0) {
+    return bad_words(std::string("\\") + c +
+                     " is no escape; write a backslash as \\\\, or use '…'");
   } else {
-    word.push_back(c == 'n' ? '\n' : c == 't' ? '\t' : c == 'r' ? '\r' : c == '0' ? '\0' : c);
+    word.push_back(c);
   }
   return {};
+}
+
+// JSON writes a code point above U+FFFF as two surrogates.
+Result<> WordReader::code_point(size_t digits, std::string& word) {
+  ASSIGN_OR_RETURN(uint32_t code, hexadecimal(digits));
+  if (code >> 10 == 0xd800 >> 10 && take("\\u")) {
+    ASSIGN_OR_RETURN(const uint32_t low, hexadecimal(4));
+    if (low >> 10 == 0xdc00 >> 10) code = 0x10000 + ((code & 0x3ff) << 10 | (low & 0x3ff));
+  }
+  if ((code >= 0xd800 && code < 0xe000) || code > 0x10ffff)
+    return bad_words("an escape with \\u or \\U names no character; write single bytes with \\x");
+  console::append_character(word, code);
+  return {};
+}
+
+Result<uint32_t> WordReader::hexadecimal(size_t digits) {
+  const std::string_view part = rest_.substr(0, digits);
+  uint32_t number = 0;
+  if (part.size() < digits ||
+      std::from_chars(part.begin(), part.end(), number, 16).ptr != part.end())
+    return bad_words("\\x is followed by two hexadecimal digits, \\u by four, and \\U by eight");
+  rest_.remove_prefix(digits);
+  return number;
 }
 
 }  // namespace kahuna::cli

@@ -1,9 +1,10 @@
 // Words of a line, as people type them in files and at a prompt: parted by blanks, in quotes where
 // they hold some.
 //
-//   put "two words" 'as "it" is: \n' one\ word "\t\x41"
+//   put "two words" 'as "it" is: \n' one\ word "\t\x41\u00e9"
 #pragma once
 
+#include <cstdint>
 #include <string>
 #include <string_view>
 
@@ -28,6 +29,8 @@ class WordReader {
   Result<> literal(char quote, std::string& word);
   Result<> quoted(std::string& word);
   Result<> escape(std::string& word);
+  Result<> code_point(size_t digits, std::string& word);
+  Result<uint32_t> hexadecimal(size_t digits);
 
   std::string_view rest_;
 };

@@ -161,7 +161,7 @@ TEST(Parse, HelpNamesTheVariables) {
   const std::string help = ::testing::internal::GetCapturedStdout();
   for (const char* words :
        {"--endpoints TEXT=127.0.0.1:2073,127.0.0.1:2083,127.0.0.1:2093 (Env:KAHUNA_ENDPOINTS)",
-        "--config TEXT (Env:KAHUNA_CONFIG)", "--heartbeat-ms UINT=100 (Env:KAHUNA_HEARTBEAT_MS)"})
+        "--config PATH (Env:KAHUNA_CONFIG)", "--heartbeat-ms MS=100 (Env:KAHUNA_HEARTBEAT_MS)"})
     EXPECT_NE(help.find(words), std::string::npos) << words;
 }
 

@@ -29,6 +29,18 @@ std::string json_of(const backup::Stored& stored) {
       version_members(its.at));
 }
 
+// Whether the word is more likely a command, or the address of a node, than a new directory.
+bool is_command_word(std::string word) {
+  constexpr std::string_view kCommands =
+      " verify validate inspect show info status ls create take save start run now full "
+      "incremental restore delete remove rm prune gc help ";
+  const Result<Address> address = parse_address(word);
+  if (address && address->port >= 1024 && !word.contains('/')) return true;
+  for (char& c : word) c = static_cast<char>(std::tolower(static_cast<uint8_t>(c)));
+  return kCommands.contains(" " + word + " ") || edit_distance(word, "list") <= 1 ||
+         edit_distance(word, "check") <= 1;
+}
+
 class Backup final : public Verb {
  public:
   std::string_view name() const override { return "backup"; }
@@ -38,9 +50,9 @@ class Backup final : public Verb {
   bool is_about_keys() const override { return false; }
   std::vector<Word> words() override {
     return {{"target", "a directory, or - for standard output; or the word list or check",
-             &take_.directory},
+             &take_.directory, true, Takes::kPathOrStream},
             {"path", "after list or check: a directory, a file, or - for standard input", &path_,
-             false}};
+             false, Takes::kPathOrStream}};
   }
   std::vector<Flag> flags() override {
     return {
@@ -59,6 +71,13 @@ class Backup final : public Verb {
       return fail(
           ErrorCode::kInvalid,
           "write 'backup DIRECTORY', 'backup -', 'backup list PATH' or 'backup check PATH'");
+    if (!inspects() && is_command_word(take_.directory) && !backup::is_directory(take_.directory))
+      return fail(ErrorCode::kInvalid,
+                  fmt::format("'backup {0}' is no command: write 'backup DIRECTORY', 'backup list "
+                              "PATH' or 'backup check PATH'. A directory of that name is ./{0}",
+                              take_.directory));
+    if (inspects() && (take_.full || !history_.empty()))
+      return fail(ErrorCode::kInvalid, "--full and --keep-history go with 'backup DIRECTORY'");
     uint64_t mib = 0;
     RETURN_IF_ERROR(assign(mib, console::Setting::kNumber, rate_, "--mib-per-second"));
     if (mib > 65'536) return fail(ErrorCode::kInvalid, "--mib-per-second must be 0..65536");

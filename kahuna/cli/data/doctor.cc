@@ -22,8 +22,8 @@ class Doctor final : public Verb {
     return {{"part", "machine | cluster; without it, both", &part_, false}};
   }
   std::vector<Word> options() override {
-    return {
-        {"--data", "check the disk of this directory, with a few synced writes", &data_, false}};
+    return {{"--data", "check the disk of this directory, with a few synced writes", &data_, false,
+             Takes::kPath}};
   }
   Result<> check() override {
     return part_.empty() ? Result<>() : one_of("the part", part_, {"machine", "cluster"});

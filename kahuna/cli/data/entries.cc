@@ -70,7 +70,10 @@ Result<KeyEntry> entry_of(NamedFields fields, bool for_keyspace) {
   if (!for_keyspace && entry.value.size() > partition::kValueBytesMax)
     return unfit("the value exceeds 1 MiB");
   if (fields.contains("ttl"))
-    return unfit("'ttl' has no unit; call it 'ttl_ms', and give milliseconds");
+    return unfit(
+        "a field such as 'ttl' or 'expires' has no unit; call it 'ttl_ms' and give milliseconds, "
+        "or "
+        "remove it");
   std::string_view ttl = console::trimmed(fields["ttl_ms"]);
   if (ttl.empty() && entry.lease != 0) return unfit("an entry with a 'lease' needs 'ttl_ms'");
   if (ttl.empty()) return entry;
@@ -91,7 +94,10 @@ std::string known_name(std::string_view written, bool for_keyspace) {
   if (name == "ttlms") return "ttl_ms";
   for (const char* known : {"key", "value", "key_base64", "value_base64", "ttl_ms", "encoding"})
     if (name == known) return name;
-  return name.starts_with("ttl") ? "ttl" : "";
+  // An import that ignored one of these would write keys that never expire.
+  for (const char* expiry : {"ttl", "tll", "expir", "time_to_live"})
+    if (name.starts_with(expiry)) return "ttl";
+  return "";
 }
 
 class EntryReader {
@@ -204,8 +210,7 @@ bool is_plain_cell(std::string_view text) {
   const bool is_formula =
       !text.empty() && std::string_view("=+-@\t").contains(text[0]) &&
       text.find_first_not_of("0123456789.", text[0] == '-' ? 1 : 0) != std::string_view::npos;
-  return !is_formula && is_utf8(text) &&
-         std::ranges::none_of(text, [](uint8_t c) { return c < ' ' && c != '\n' && c != '\t'; });
+  return !is_formula && console::printable(text) == text;
 }
 
 std::string csv_cell(const std::string& text) {

@@ -2,6 +2,7 @@
 #include "kahuna/cli/data/direct.h"
 #include "kahuna/cli/data/keyspace_files.h"
 #include "kahuna/cli/data/verbs.h"
+#include "kahuna/cli/pager.h"
 #include "kahuna/cli/settings.h"
 #include "kahuna/cli/times.h"
 #include "kahuna/cli/verbs/verb.h"
@@ -21,7 +22,8 @@ class Export final : public Verb {
   }
   bool is_about_keys() const override { return false; }
   std::vector<Word> words() override {
-    return {{"prefix", "the keys begin with this; without it, every key", &prefix_, false}};
+    return {{"prefix", "the keys begin with this; without it, every key", &prefix_, false,
+             Takes::kBytes}};
   }
   std::vector<Word> options() override {
     return {{"--format", "jsonl | csv", &format_, false},
@@ -64,22 +66,26 @@ class Export final : public Verb {
     client::ListOptions how{.limit = kKeysAtOnce};
     ASSIGN_OR_RETURN(how.at, resolve(world, client, as_of_));
     if (format_ == "csv") console::write(kCsvHeader);
+    Pager pager(world, client);
     do {
       ASSIGN_OR_RETURN(const auto page,
                        ask<client::Listing>(world, client, [&](auto& asked, auto done) {
                          client::list(asked, prefix_, how, done);
                        }));
+      if (!page.next.empty()) pager.keep(page.at);
       const auto read = [&](size_t i, auto done) {
         client::read(client, page.items[i].key, {.at = page.at}, done);
       };
       ASSIGN_OR_RETURN(auto found,
                        ask_each<std::optional<client::Found>>(world, page.items.size(), read));
+      std::string text;
       for (size_t i = 0; i < found.size(); ++i) {
         if (!found[i]) continue;
         const KeyEntry entry{page.items[i].key, std::move(found[i]->value.value),
                              static_cast<uint64_t>(found[i]->ttl.value_or(Duration()).millis())};
-        console::write(format_ == "csv" ? csv_line(entry) : json_line(entry));
+        text += format_ == "csv" ? csv_line(entry) : json_line(entry);
       }
+      pager.write(text);
       how.from = page.next;
       how.at = page.at;
     } while (!how.from.empty());
@@ -98,7 +104,7 @@ class Import final : public Verb {
   }
   bool is_about_keys() const override { return false; }
   std::vector<Word> words() override {
-    return {{"file", "up to 1 GiB; - reads standard input", &path_}};
+    return {{"file", "up to 1 GiB; - reads standard input", &path_, true, Takes::kPathOrStream}};
   }
   std::vector<Flag> flags() override {
     return {{"--nx", "leave keys that have a value as they are", &if_absent_},

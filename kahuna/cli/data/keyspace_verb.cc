@@ -30,7 +30,7 @@ class KeyspaceVerb final : public Verb {
             {"--for-user", "create, alter: this user owns it, and gets it on the port of --etcd",
              &user_, false},
             {"--history", "create, alter: seconds of history to keep; 3600 at first; 0: all",
-             &history_text_, false},
+             &history_text_, false, Takes::kSeconds},
             {"--revision", "create: its first revision, for data that comes from an etcd",
              &revision_text_, false}};
   }

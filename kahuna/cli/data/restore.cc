@@ -18,7 +18,7 @@ class Founder : public Verb {
   std::vector<Word> options() override {
     return {
         {"--data", "an empty directory for the new node; several founders get one each inside it",
-         &target_.directory},
+         &target_.directory, true, Takes::kPath},
         {"--founders", "the new cluster's nodes: NAME=HOST:PORT,…", &founders_, false},
         {"--partitions", "of the new cluster, 1..16384", &partitions_, false},
         {"--skip-tokens",
@@ -85,7 +85,8 @@ class Restore final : public Founder {
     return "make the data directories of a new cluster from a backup";
   }
   std::vector<Word> words() override {
-    return {{"source", "a directory of backups, a file, or - for standard input", &source_.path}};
+    return {{"source", "a directory of backups, a file, or - for standard input", &source_.path,
+             true, Takes::kPathOrStream}};
   }
   std::vector<Word> options() override {
     std::vector<Word> all = Founder::options();

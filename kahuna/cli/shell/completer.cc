@@ -5,7 +5,7 @@
 
 #include "kahuna/cli/shell/help.h"
 #include "kahuna/cli/words.h"
-#include "kahuna/console/encoding.h"
+#include "kahuna/console/names.h"
 #include "kahuna/script/functions.h"
 #include "kahuna/script/text.h"
 
@@ -70,8 +70,8 @@ void Completer::add_flags(std::string_view verb, std::string_view typed, Complet
 void Completer::add_keys(std::string_view typed, char quote, Completion& found) const {
   for (const std::string& key : keys_(std::string(typed))) {
     // Keys that need escapes are left for people to type.
-    const bool is_plain = console::is_utf8(key) && console::printable(key) == key &&
-                          key.find_first_of("'\"`\\\n\t") == std::string::npos;
+    const bool is_plain =
+        console::shown(key) == key && key.find_first_of("'\"`\\\n\t") == std::string::npos;
     if (!is_plain || !key.starts_with(typed)) continue;
     const bool is_folder = key.ends_with('/');
     const char its = quote != '\0' ? quote : is_name(key) ? '\0' : '\'';

@@ -90,7 +90,7 @@ int Runner::run_script(const Statement& statement) {
   }
   const Form form = place_ == Place::kPrompt ? Form::kTold : Form::kPlain;
   print_outcome(*outcome, connect.json ? Form::kJson : form);
-  const std::string reason = reason_of(*outcome);
+  const std::string reason = one_message(reason_of(*outcome));
   if (!reason.empty()) {
     const std::string advice =
         reason.starts_with(kSyntaxError) ? advice_for(statement.text) : std::string();
@@ -141,11 +141,7 @@ int Runner::run_verb_of(const Statement& statement) {
   if (is_outside(verb)) return refuse("'kahuna " + verb + "' does not run inside of the shell");
   if (verb == "version") verb = "--version";
 
-  std::vector<char*> pointers;
-  for (std::string& word : *words) pointers.push_back(word.data());
-  pointers.push_back(nullptr);
-  const auto invocation =
-      parse(static_cast<int>(words->size()), pointers.data(), &session_.connect());
+  const auto invocation = parse(*words, &session_.connect());
   const int status =
       !invocation
           ? invocation.error()
@@ -180,9 +176,7 @@ int Runner::run_own(const Statement& statement) {
                                    [&](const VerbInfo& verb) { return verb.name == word; });
   if (is_verb) {
     if (!found.empty()) console::print("\nThe verb, as ':{}' or with flags:\n", word);
-    std::string program = "kahuna", verb = word, flag = "--help";
-    char* all[] = {program.data(), verb.data(), flag.data(), nullptr};
-    (void)parse(3, all, &session_.connect());
+    (void)parse({"kahuna", word, "--help"}, &session_.connect());
   } else if (found.empty()) {
     console::print_error("kahuna: there is no help on '{}'; 'help' lists what there is\n", word);
     return kNegative;

@@ -17,18 +17,12 @@ class Add final : public Verb {
   }
   std::vector<Word> words() override {
     return {{"key", "the key; without a value it counts as 0", &key_},
-            {"amount", "a whole number, below 0 to subtract", &text_}};
+            {"amount", "a whole number, below 0 to subtract", &text_, true, Takes::kInteger}};
   }
 
   Result<> check() override {
-    const std::string digits = text_.substr(text_.starts_with('+') ? 1 : 0);
-    const auto [end, error] =
-        std::from_chars(digits.data(), digits.data() + digits.size(), amount_);
-    if (error == std::errc() && end == digits.data() + digits.size()) return {};
-    return fail(ErrorCode::kInvalid,
-                "'" + text_ +
-                    "' is not a whole number of 64 bits: write the amount in digits, such as 1 or "
-                    "-25");
+    std::from_chars(text_.data(), text_.data() + text_.size(), amount_);
+    return {};
   }
 
   int run(World& world, const ConnectOptions& connect) override {

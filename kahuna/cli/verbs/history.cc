@@ -49,7 +49,7 @@ class History final : public Verb {
         const bool is_timed = value.version > kTimelineBegins;
         console::print("{}\t{}\t{}\n", value.revision.value(),
                        is_timed ? time_text(value.version) : "-",
-                       version.alive ? value.value : "(deleted)");
+                       version.alive ? console::listed_value(value.value) : "(deleted)");
       }
     }
     if (connect.json) console::print("]}}\n");

@@ -28,18 +28,29 @@ class Hold final : public Verb {
   }
   Result<> check() override {
     if (!as_of_.empty()) RETURN_IF_ERROR(read_moment("--as-of", as_of_));
+    if (release_ && !as_of_.empty())
+      return fail(ErrorCode::kInvalid, "--release ends a hold by its name; leave out --as-of");
     ASSIGN_OR_RETURN(ttl_, read_duration("--ttl", ttl_text_));
     if (ttl_ >= Duration::millis(1)) return {};
     return fail(ErrorCode::kInvalid, "--ttl must be 1ms or more; --release ends a hold");
   }
 
   int run(World& world, const ConnectOptions& connect) override {
+    if (connect.ephemeral)
+      return failed({ErrorCode::kInvalid, "ephemeral keys have no snapshots to hold"}, connect);
     const auto client = make_client(world, connect);
     Timestamp at;
     if (!release_) {
       const auto since = resolve(world, *client, as_of_.empty() ? "0s" : as_of_);
       if (!since) return failed(since.error(), connect);
       at = *since;
+    }
+    if (!as_of_.empty()) {
+      // A hold would be recorded even for a time that is gone or has not come. A read is refused.
+      const auto readable = ask<client::Listing>(world, *client, [&](auto& asked, auto done) {
+        client::list(asked, "", {.at = at, .limit = 1}, done);
+      });
+      if (!readable) return failed(readable.error(), connect);
     }
     const auto reply = ask<client::WriteReply>(world, *client, [&](auto& asked, auto done) {
       client::hold(asked, name_, at, release_ ? Duration() : ttl_, false, std::nullopt, done);

@@ -24,7 +24,7 @@ class Lease final : public Verb {
   std::vector<Word> words() override {
     return {{"what", "grant | renew | revoke | show", &what_},
             {"argument", "grant: for how long (30s, 10m); otherwise the lease, as grant printed it",
-             &argument_}};
+             &argument_, true, Takes::kText}};
   }
   Result<> check() override {
     RETURN_IF_ERROR(one_of("the word after 'lease'", what_, {"grant", "renew", "revoke", "show"}));
@@ -109,7 +109,7 @@ class Lease final : public Verb {
     const client::LeaseInfo& info = **found;
     if (!connect.json) {
       console::print("{} left of {}\n", short_duration(info.left), short_duration(info.granted));
-      for (const std::string& key : info.keys) console::print("{}\n", key);
+      for (const std::string& key : info.keys) console::print("{}\n", console::listed(key));
       if (info.more) console::print_error("kahuna: it has more keys\n");
       return kSuccess;
     }

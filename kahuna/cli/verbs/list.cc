@@ -4,6 +4,7 @@
 
 #include <algorithm>
 
+#include "kahuna/cli/pager.h"
 #include "kahuna/cli/settings.h"
 #include "kahuna/cli/text.h"
 #include "kahuna/cli/times.h"
@@ -24,7 +25,8 @@ class List final : public Verb {
     return "print the names of all keys that begin so, in order, as they were at one time";
   }
   std::vector<Word> words() override {
-    return {{"prefix", "what the keys begin with; without it, every key", &prefix_, false}};
+    return {{"prefix", "what the keys begin with; without it, every key", &prefix_, false,
+             Takes::kBytes}};
   }
   std::vector<Flag> flags() override {
     return {{"--folders", "one level: what has another '/' behind the prefix is shown as a folder",
@@ -33,7 +35,7 @@ class List final : public Verb {
   std::vector<Word> options() override {
     return {{"--limit", "names at most; 0 = all", &limit_text_, false},
             {"--from", "begin with this name; an earlier listing prints where it stopped", &from_,
-             false},
+             false, Takes::kBytes},
             {"--as-of", "the keys of then: 10m (ago), 2026-12-21T08:30:00Z, or a version", &as_of_,
              false}};
   }
@@ -49,6 +51,7 @@ class List final : public Verb {
     client::ListOptions how{.folders = folders_, .from = from_, .at = *at};
     uint64_t left = limit_ == 0 ? UINT64_MAX : limit_;
     bool first = true;
+    Pager pager(world, *client);
     if (connect.json) console::print("{{\"items\":[");
     do {
       how.limit = static_cast<uint32_t>(std::min<uint64_t>(left, kPageLimit));
@@ -60,15 +63,18 @@ class List final : public Verb {
         report_error(error, false);
         return status_of(error.code);
       }
+      std::string text;
       for (const client::Listed& item : page->items) {
         if (connect.json)
-          console::print("{}{}", std::exchange(first, false) ? "" : ",", to_json(item));
+          text += (std::exchange(first, false) ? "" : ",") + to_json(item);
         else
-          console::print("{}\n", item.key);
+          text += console::listed(item.key) + "\n";
       }
       left -= page->items.size();
       how.from = page->next;
       how.at = page->at;
+      if (!how.from.empty() && left > 0 && !connect.ephemeral) pager.keep(how.at);
+      pager.write(text);
     } while (!how.from.empty() && left > 0);
     if (connect.json)
       console::print("],{}{}}}\n", json_bytes("next", how.from), version_members(how.at));

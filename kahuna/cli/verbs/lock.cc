@@ -44,9 +44,9 @@ class LockVerb : public Verb {
             {"--owner",
              "who holds it: asking again by the same name gives the same token (default: "
              "a name that nobody else has)",
-             &options_.owner, false},
+             &options_.owner, false, Takes::kKey},
             {"--as", "what 'kahuna locks' shows of the holder (default: the host's name)",
-             &options_.about, false}};
+             &options_.about, false, Takes::kKey}};
   }
   Result<> check() override {
     if (name_.empty()) return fail(ErrorCode::kInvalid, "the lock's name is empty");
@@ -94,7 +94,7 @@ class Elect final : public LockVerb {
         {"--ttl", "another may lead so long after this program was last heard of", &ttl_, false},
         {"--wait", "give up after so long (default: wait without limit)", &wait_, false},
         {"--as", "the candidate's name, which others see when it leads (default: the host's)",
-         &options_.about, false}};
+         &options_.about, false, Takes::kKey}};
   }
 
   int run(World& world, const ConnectOptions& connect) override {
@@ -104,7 +104,7 @@ class Elect final : public LockVerb {
     if (!found) return failed(found.error(), connect);
     if (found->holders.empty()) {
       if (connect.json) console::print("{{\"found\":false,\"waiting\":{}}}\n", found->waiting);
-      if (!connect.json) console::print_error("kahuna: nobody leads '{}'\n", name_);
+      if (!connect.json) console::print_error("kahuna: nobody leads {}\n", shell_word(name_));
       return kNegative;
     }
     const client::LockHolder& leader = found->holders.front();
@@ -113,7 +113,7 @@ class Elect final : public LockVerb {
                      json_bytes("leader", leader.about), leader.token.value(),
                      leader.left.nanos() / 1'000'000, found->waiting);
     else
-      console::print("{}\n", leader.about);
+      console::print("{}\n", console::listed(leader.about));
     return kSuccess;
   }
 };

@@ -81,7 +81,7 @@ class Holder {
       console::print("{{\"taken\":true,{},\"token\":{}}}\n", json_bytes("owner", lock_.owner()),
                      lock_.token().value());
     else
-      console::print("{} {}\n", lock_.owner(), lock_.token().value());
+      console::print("{} {}\n", console::listed(lock_.owner()), lock_.token().value());
     end(kSuccess);
   }
 

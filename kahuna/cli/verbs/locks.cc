@@ -27,7 +27,7 @@ class Renew final : public Verb {
   std::string_view help() const override { return "keep a lock that 'kahuna lock' has printed"; }
   std::vector<Word> words() override { return {{"name", "the lock's name", &name_}}; }
   std::vector<Word> options() override {
-    return {{"--owner", "as 'kahuna lock' printed it", &owner_},
+    return {{"--owner", "as 'kahuna lock' printed it", &owner_, true, Takes::kKey},
             {"--ttl", "others may have the lock so long after this", &ttl_text_, false}};
   }
   Result<> check() override {
@@ -58,7 +58,7 @@ class Unlock final : public Verb {
   std::string_view help() const override { return "put down a lock"; }
   std::vector<Word> words() override { return {{"name", "the lock's name", &name_}}; }
   std::vector<Word> options() override {
-    return {{"--owner", "as 'kahuna lock' printed it", &owner_, false}};
+    return {{"--owner", "as 'kahuna lock' printed it", &owner_, false, Takes::kKey}};
   }
   std::vector<Flag> flags() override {
     return {{"--force", "whoever holds it; the holder learns it when it renews", &force_}};
@@ -90,8 +90,8 @@ class Locks final : public Verb {
     return "print who holds which locks, and how many wait";
   }
   std::vector<Word> words() override {
-    return {
-        {"prefix", "what the locks' names begin with; without it, every lock", &prefix_, false}};
+    return {{"prefix", "what the locks' names begin with; without it, every lock", &prefix_, false,
+             Takes::kBytes}};
   }
 
   int run(World& world, const ConnectOptions& connect) override {
@@ -124,9 +124,10 @@ class Locks final : public Verb {
  private:
   static void print(const client::LockInfo& lock) {
     for (const client::LockHolder& holder : lock.holders)
-      console::print("{}  {} by {} ({}), token {}, {} left{}\n", lock.name,
-                     holder.shared ? "shared" : "held", holder.about, holder.owner,
-                     holder.token.value(), short_duration(holder.left),
+      console::print("{}  {} by {} ({}), token {}, {} left{}\n", console::listed(lock.name),
+                     holder.shared ? "shared" : "held", console::listed(holder.about),
+                     console::listed(holder.owner), holder.token.value(),
+                     short_duration(holder.left),
                      lock.waiting == 0 ? "" : fmt::format(", {} waiting", lock.waiting));
   }
   static std::string to_json(const client::LockInfo& lock) {

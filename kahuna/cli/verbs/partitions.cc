@@ -71,8 +71,7 @@ std::string start_cell(const Survey::Partition& partition) {
   if (!partition.id) return "(meta)";
   std::string cell = fmt::format("{:016x}", partition.start_hash);
   if (partition.start_key.empty()) return cell;
-  return cell + " " +
-         console::printable(json_string(partition.start_key.substr(0, kKeyBytesShown))) +
+  return cell + " " + console::in_quotes(partition.start_key.substr(0, kKeyBytesShown)) +
          (partition.start_key.size() > kKeyBytesShown ? "..." : "");
 }
 
@@ -125,7 +124,10 @@ class PartitionsVerb final : public Verb {
       return fail(ErrorCode::kInvalid, "'partitions list' takes no further word");
     if (what_ == "replicas") RETURN_IF_ERROR(check_replicas());
     if (what_ == "move") RETURN_IF_ERROR(check_move());
-    return wait_.check();
+    RETURN_IF_ERROR(wait_.check());
+    if (what_ != "move" && wait_.asks_for_a_wait())
+      return fail(ErrorCode::kInvalid, "--wait goes with 'partitions move' only");
+    return {};
   }
 
   int run(World& world, const ConnectOptions& connect) override {

@@ -16,9 +16,9 @@ namespace kahuna::cli {
 Result<PartitionId> read_partition(const std::string& text) {
   uint64_t id = 0;
   if (!text.empty() && assign(id, console::Setting::kNumber, text, "")) return PartitionId(id);
-  return fail(ErrorCode::kInvalid,
-              "'" + console::printable(text) +
-                  "' is not a partition: write its number, as 'kahuna partitions' lists it");
+  return fail(
+      ErrorCode::kInvalid,
+      "'" + text + "' is not a partition: write its number, as 'kahuna partitions' lists it");
 }
 
 Result<Survey> survey_partitions(World& world, client::Client& client) {

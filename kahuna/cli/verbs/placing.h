@@ -23,13 +23,15 @@ class MoveWait {
     return {"--wait", "how long to wait for a move or a drain; 0s: not at all", &text_, false};
   }
   Result<> check();
+  bool asks_for_a_wait() const { return text_ != kUsual && patience_ > Duration(); }
   // Waits until no partition `is_left`, and prints the outcome. Returns the exit status.
   int run(World& world, client::Client& client, const ConnectOptions& connect,
           const std::function<Result<bool>(const Survey::Partition&)>& is_left,
           const std::string& done) const;
 
  private:
-  std::string text_ = "1h";
+  static constexpr const char* kUsual = "1h";
+  std::string text_ = kUsual;
   Duration patience_;
 };
 

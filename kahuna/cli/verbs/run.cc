@@ -21,7 +21,7 @@ class Run final : public Verb {
     return "run a script next to the data, as one transaction, and print what it returns";
   }
   std::vector<Word> words() override {
-    return {{"file", "the script; - reads it from stdin", &file_}};
+    return {{"file", "the script; - reads it from stdin", &file_, true, Takes::kPathOrStream}};
   }
   Rest rest() override {
     return {"parameters", "NAME=VALUE: the value of the script's @NAME", &parameters_};
@@ -34,7 +34,6 @@ class Run final : public Verb {
   bool is_about_keys() const override { return false; }
 
   int run(World& world, const ConnectOptions& connect) override {
-    console::protect_terminals();
     const auto text = read_script(file_);
     if (!text) return refused(text.error(), connect);
     const auto parameters = read_parameters(parameters_, *text);
@@ -51,7 +50,7 @@ class Run final : public Verb {
     // A missing key has no message, as with `kahuna get`.
     const std::string reason = reason_of(*outcome);
     if (!reason.empty() && outcome->kind != client::ScriptOutcome::Kind::kDoesNotExist)
-      console::print_error("kahuna: {}: {}\n", name_of_file(), reason);
+      console::print_error("kahuna: {}: {}\n", name_of_file(), one_message(reason));
     return status_of(*outcome);
   }
 

@@ -22,7 +22,7 @@ class Seq final : public Verb {
   std::string_view help() const override { return "numbers that are given out once each"; }
   std::vector<Word> words() override {
     return {{"what", "create | next | reserve | get | list | alter | delete", &what_},
-            {"name", "the sequence; list: what the names begin with", &name_, false},
+            {"name", "the sequence; list: what the names begin with", &name_, false, Takes::kBytes},
             {"count", "reserve: how many numbers", &count_text_, false}};
   }
   std::vector<Flag> flags() override {
@@ -45,7 +45,7 @@ class Seq final : public Verb {
         {"--idempotency-key",
          "next, reserve: the same numbers again for who repeats it within "
          "ten minutes",
-         &idempotency_, false}};
+         &idempotency_, false, Takes::kKey}};
   }
 
   Result<> check() override {
@@ -195,7 +195,7 @@ class Seq final : public Verb {
           console::print("{}{{{}}}", std::exchange(first, false) ? "" : ",",
                          json_bytes("name", each));
         else
-          console::print("{}\n", each);
+          console::print("{}\n", console::listed(each));
       }
       from = page->next;
     } while (!from.empty());

@@ -27,7 +27,6 @@ class Shell final : public Verb {
   bool is_about_keys() const override { return false; }
 
   int run(World& world, const ConnectOptions& connect) override {
-    console::protect_terminals();
     console::reserve_standard_input(
         "the shell reads its statements from standard input: write the value itself, in quotes, or "
         "name a file");

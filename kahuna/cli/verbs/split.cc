@@ -40,7 +40,7 @@ class SplitVerb final : public Verb {
       console::print("partition {} has the second half of partition {}\n", child->value(),
                      partition_);
     else
-      console::print("partition {} begins at {}\n", child->value(), console::printable(key_));
+      console::print("partition {} begins at {}\n", child->value(), console::listed(key_));
     return kSuccess;
   }
 

@@ -28,12 +28,16 @@ class Txn final : public Verb {
     return {{"file",
              "conditions, steps, and steps for else, an empty line after each part; without a file "
              "they are read from stdin",
-             &file_, false}};
+             &file_, false, Takes::kPathOrStream}};
   }
 
   int run(World& world, const ConnectOptions& connect) override {
     const auto plan = read();
-    if (!plan) return failed(plan.error(), connect);
+    if (!plan) {
+      const bool is_unreadable = status_of(plan.error().code) != kUsage;
+      return failed({is_unreadable ? ErrorCode::kInvalid : plan.error().code, plan.error().text},
+                    connect);
+    }
     const auto client = make_client(world, connect);
     const auto reply = ask<client::PlanReply>(world, *client, [&](auto& its, auto done) {
       client::carry_out(world.host(), its, *plan, connect.timeout, std::move(done));
@@ -66,8 +70,8 @@ class Txn final : public Verb {
       if (steps[i].what == Step::What::kPut) console::write("OK\n");
       if (steps[i].what == Step::What::kDelete) console::print("{}\n", found.done ? 1 : 0);
       if (steps[i].what == Step::What::kGet && found.done) {
-        console::write(steps[i].key + "\n");
-        console::write(found.value.value + "\n");
+        console::write(console::listed(steps[i].key) + "\n");
+        console::write(console::listed_value(found.value.value) + "\n");
       }
     }
   }

@@ -88,7 +88,7 @@ class UserVerb final : public WishVerb {
   }
   std::vector<Word> options() override {
     return {{"--new-password-file", "add, password: the file with the password; '-' is stdin",
-             &password_file_, false}};
+             &password_file_, false, Takes::kPathOrStream}};
   }
 
  private:
@@ -196,7 +196,7 @@ class RoleVerb final : public WishVerb {
       for (const auto& [stored, right] : grants) {
         const auto [space, prefix] = keyspace::split_grant(stored);
         rows.push_back({role, access::name_of(right),
-                        json_string(prefix) +
+                        console::in_quotes(prefix) +
                             (space.empty() ? "" : " in the keyspace " + json_string(space))});
         its.push_back(fmt::format(R"({{"right":"{}",{}{}}})", access::name_of(right),
                                   json_bytes("prefix", prefix),

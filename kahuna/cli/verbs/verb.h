@@ -4,10 +4,12 @@
 #pragma once
 
 #include <memory>
+#include <optional>
 #include <string>
 #include <string_view>
 #include <vector>
 
+#include "kahuna/cli/arguments.h"
 #include "kahuna/cli/options.h"
 #include "kahuna/cli/world.h"
 #include "runtime/error.h"
@@ -21,6 +23,9 @@ class Verb {
     std::string name, help;
     std::string* target;
     bool required = true;
+    // Without it, an option takes kText, a required word kBytes, and an optional word kKey. So an
+    // empty target always means that an option or an optional word was left out.
+    std::optional<Takes> takes;
   };
   // Words behind those, as many as are given. Without a target the verb takes none.
   struct Rest {

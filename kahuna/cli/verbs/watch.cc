@@ -42,6 +42,10 @@ class Watch final : public Verb {
             {"--count", "end after so many events; 0 = never", &count_text_, false}};
   }
   Result<> check() override {
+    uint64_t number = 0;
+    if (assign(number, console::Setting::kNumber, options_.from, "") && number >= 1'000'000'000 &&
+        Timestamp(number) <= kTimelineBegins)
+      return fail(ErrorCode::kInvalid, "--from takes a token or a version, and no Unix time");
     return assign(count_, console::Setting::kNumber, count_text_, "--count");
   }
 
@@ -79,8 +83,9 @@ class Watch final : public Verb {
                      name_of(event.what), json_bytes("key", event.key), value,
                      event.revision.value(), version_members(event.version), event.token);
     } else {
-      console::print("{}\t{}{}{}\n", name_of(event.what), event.key,
-                     event.what == Event::What::kPut ? "\t" : "", event.value);
+      console::print("{}\t{}{}{}\n", name_of(event.what), console::listed(event.key),
+                     event.what == Event::What::kPut ? "\t" : "",
+                     console::listed_value(event.value));
     }
   }
   static void print_mark(const std::string& token, bool json) {

@@ -1,0 +1,53 @@
+// The rules for the arguments of every verb. parse.cc applies them to each option that a verb
+// declares, so an option is strict unless its declaration names a wider type.
+#pragma once
+
+#include <cstdint>
+#include <functional>
+#include <optional>
+#include <string>
+#include <string_view>
+#include <vector>
+
+#include "runtime/error.h"
+
+namespace kahuna::cli {
+
+// The type of an argument. Types above kKey lose the white space at their ends (console/setting.h).
+enum class Takes : uint8_t {
+  kText,          // not empty
+  kTextOrNone,    // an empty text turns the setting off
+  kInteger,       // decimal, 64 bits
+  kCount,         // the same, 0 or more
+  kMillis,        // a count of milliseconds, or a duration with a unit
+  kSeconds,       // a count of seconds, or a duration with a unit
+  kPath,          // on this machine
+  kPathOrStream,  // ... or "-"
+  kKey,           // exact bytes, not empty
+  kBytes          // exact bytes
+};
+
+// The name that --help shows for the type. `takes_named` is the inverse; other names are kText.
+std::string_view name_of(Takes takes);
+Takes takes_named(std::string_view name);
+
+// Returns the argument in its canonical form. kInvalid gives the reason, without the option's name.
+Result<std::string> clean_argument(std::string_view typed, Takes takes);
+
+struct Grammar {
+  // Nothing: the verb has no such option. Otherwise whether "--name" takes a value.
+  std::function<std::optional<bool>(const std::string& name)> takes_value;
+  size_t required_words = 0;
+};
+struct Arguments {
+  std::vector<std::string> options;  // each value follows its option as a separate element
+  std::vector<std::string> words;    // all others; only -h is a short option
+};
+// Sorts the arguments behind a verb. kInvalid for an option whose value was left out, for a flag
+// with a value that is no boolean, and for an option with a wrong dash where it would pass as data.
+Result<Arguments> sort_arguments(const Grammar& grammar, const std::vector<std::string>& typed);
+
+// kInvalid if the environment lacks `variable` and has a misspelling of it.
+Result<> refuse_misspelt_variable(const std::string& variable);
+
+}  // namespace kahuna::cli

@@ -1,0 +1,212 @@
+#!/usr/bin/env python3
+"""stories.py KAHUNA: a real node refuses requests that cannot be meant, shows any name, and outlasts slow readers."""
+import base64
+import http.client
+import json
+import os
+import pathlib
+import pty
+import shutil
+import signal
+import subprocess
+import sys
+import tempfile
+import time
+import unittest
+import urllib.parse
+
+HERE = pathlib.Path(__file__).resolve().parent
+sys.path[:0] = [str(HERE.parent), str(HERE.parent.parent / "clients/python/src")]
+import kahuna  # noqa: E402
+from nodes import free_ports  # noqa: E402
+
+PROGRAM = os.path.abspath(sys.argv.pop(1))
+NATIVE, HTTP = (f"127.0.0.1:{port}" for port in free_ports(2))
+RETENTION_S = 10
+os.environ["KAHUNA_ENDPOINTS"] = NATIVE
+NAMES = [b"n/a", b"n/a ", b"n/a\n", b"n/a\\n", b"n/a\x1b[2J", b"n/a\xc2\x9b", b"n/a\xe2\x80\x8b", b"n/a\xfe", b"n/a\xff"]
+SHOWN = ["n/a", r'"n/a\n"', r'"n/a\x1b[2J"', '"n/a "', r"n/a\n", r'"n/a\u009b"', r'"n/a\u200b"', r'"n/a\xfe"', r'"n/a\xff"']
+
+TYPESCRIPT_READER = b"""
+const client = new (require('./clients/typescript/src').Client)({ timeoutMs: 60000 });
+(async () => { for await (const { key } of client.scan('slow')) await new Promise((done) => process.stdout.write(key + '\\n', done)); })();
+"""
+
+
+def command(*words: str | bytes) -> list[str | bytes]:
+    return [PROGRAM, words[0], "--timeout", "60", *words[1:]]
+
+
+def cli(*words: str | bytes, given: bytes = b"") -> bytes:
+    return subprocess.run(command(*words), input=given, stdout=subprocess.PIPE, check=True).stdout
+
+
+def on_terminal(*words: str | bytes) -> list[str]:
+    ours, theirs = pty.openpty()
+    subprocess.run(command(*words), stdout=theirs, check=True)
+    os.write(theirs, b"end")
+    shown = b""
+    while not shown.endswith(b"end"):
+        shown += os.read(ours, 1 << 16)
+    os.close(ours)
+    os.close(theirs)
+    return shown.decode().split("\r\n")[:-1]
+
+
+def rest(method: str, path: str, *headers: tuple[str, str], body: bytes = b"") -> tuple[int, bytes, http.client.HTTPMessage]:
+    connection = http.client.HTTPConnection(HTTP, timeout=60)
+    connection.putrequest(method, path)
+    for header in (*headers, ("content-length", str(len(body)))):
+        connection.putheader(*header)
+    connection.endheaders(body)
+    response = connection.getresponse()
+    answer = response.status, response.read(), response.headers
+    connection.close()
+    return answer
+
+
+def dashboard(kind: str, name: str) -> list[list[str]]:
+    found: list[list[str]] = json.loads(subprocess.check_output(["node", HERE / "dashboard.mjs", f"http://{HTTP}", kind, name]))
+    return found
+
+
+def setUpModule() -> None:
+    place = unittest.enterModuleContext(tempfile.TemporaryDirectory(prefix="kahuna-input-"))
+    words = f"server --data {place} --listen {NATIVE} --http {HTTP} --partitions 2 --retention-s {RETENTION_S} --flush-mib 1"
+    node = unittest.enterModuleContext(subprocess.Popen([PROGRAM, *words.split()], stderr=subprocess.DEVNULL))
+    unittest.addModuleCleanup(node.kill)
+    for name in NAMES:
+        cli("put", name, name)
+
+
+class Rest(unittest.TestCase):
+    def test_a_write_with_a_parameter_or_header_that_it_cannot_honour_changes_nothing(self) -> None:
+        cli("put", "kept", "old")
+        for query in ("cas=0", "revision=7", "tll=5", "ttl=", "ttl=1&ttl=2", "ephemeral=maybe", "watch", "prefix=k"):
+            for method in ("PUT", "DELETE"):
+                self.assertEqual(rest(method, f"/v1/keys/kept?{query}")[0], 400, (method, query))
+        for headers in ([("if-match", "")], [("if-none-match", "")], [("if-match", '"0"'), ("if-match", '"7"')],
+                        [("if-none-match", '"0"')], [("content-range", "bytes 0-1/3")],
+                        [("if-unmodified-since", "Mon, 21 Dec 2026 08:30:00 GMT")]):
+            for method in ("PUT", "DELETE"):
+                self.assertEqual(rest(method, "/v1/keys/kept", *headers)[0], 400, (method, headers))
+        self.assertEqual(rest("PUT", "/v1/keys/kept", ("content-encoding", "gzip"))[0], 415)
+        self.assertEqual([rest("DELETE", f"/v1/keys/{key}", ("if-none-match", "*"))[0] for key in ("kept", "no")], [412, 404])
+        self.assertEqual(cli("get", "kept"), b"old\n")
+
+    def test_switches_and_times(self) -> None:
+        self.assertEqual(rest("PUT", "/v1/keys/durable?ephemeral=False&ttl=1h30m", body=b"d")[0], 200)
+        self.assertEqual(rest("PUT", "/v1/keys/durable?ephemeral=true", body=b"e")[0], 200)
+        self.assertEqual([cli("get", "durable"), cli("get", "durable", "--ephemeral")], [b"d\n", b"e\n"])
+        self.assertGreater(json.loads(cli("get", "durable", "--json"))["ttl_ms"], 3_600_000)
+        self.assertEqual(rest("GET", "/v1/keys/durable?watch=false&_=1")[1], b"d")
+        for path in ("/durable?limit=1", "?prefix=d&revision=0", "?prefix=d&watch&limit=1", "/durable?watch&ephemeral"):
+            self.assertEqual(rest("GET", "/v1/keys" + path)[0], 400, path)
+
+    def test_conditional_reads_and_head(self) -> None:
+        cli("put", "cached", "value")
+        for tags in ('"0"', 'W/"7", "0"', "*"):
+            status, _, headers = rest("GET", "/v1/keys/cached", ("if-none-match", tags))
+            self.assertEqual((status, headers["content-length"]), (304, None))
+        self.assertEqual([rest("GET", "/v1/keys/cached", ("if-match", tag))[0] for tag in ('"0"', '"1"', "")], [200, 412, 400])
+        for path in ("/livez", "/v1/cluster/health/"):
+            self.assertEqual(rest("HEAD", path)[:2], (200, b""))
+
+
+class Names(unittest.TestCase):
+    def test_every_listing_quotes_the_same_way(self) -> None:
+        lease = cli("lease", "grant", "1h").strip()
+        for name in NAMES:
+            cli("lock", name, "--ttl", "1h", "--as", name)
+            cli("seq", "create", name)
+            cli("put", name, name, "--lease", lease)
+        self.assertEqual(on_terminal("list", "n/"), SHOWN)
+        self.assertEqual(on_terminal("seq", "list", "n/"), SHOWN)
+        self.assertEqual(sorted(on_terminal("lease", "show", lease)[1:]), sorted(SHOWN))
+        self.assertEqual([line.split("  held by")[0] for line in on_terminal("locks")], SHOWN)
+        for words in ([b"scan", b"n"], [b"get", *sorted(NAMES)]):
+            self.assertEqual([line.split("\t")[0] for line in on_terminal(*words)], SHOWN)
+        self.assertEqual(on_terminal("get", NAMES[4]), [r"n/a\x1b[2J"])
+
+    def test_a_pipe_gets_one_line_for_each_key_and_the_shell_reads_it_back(self) -> None:
+        lines = cli("list", "n/").splitlines()
+        self.assertEqual((len(set(lines)), lines[3], lines[-1]), (len(NAMES), b"n/a ", b"n/a\xff"))
+        self.assertEqual(cli("shell", given=b":get --raw " + lines[1]), b"n/a\n")
+
+    def test_rest_lists_exact_keys(self) -> None:
+        keys = json.loads(rest("GET", "/v1/keys?prefix=" + urllib.parse.quote("n/"))[1])["keys"]
+        self.assertEqual([base64.b64decode(each.get("key_base64", "")) or each["key"].encode() for each in keys], sorted(NAMES))
+
+    @unittest.skipUnless(shutil.which("node"), "needs Node.js")
+    def test_the_dashboard_shows_exact_names_and_numbers(self) -> None:
+        self.assertEqual([row[0] for row in dashboard("keys", "n/")], SHOWN)
+        self.assertEqual(dashboard("key", SHOWN[-1])[0][2], "0x" + NAMES[-1].hex())
+        cli("put", "x/../y", "dots")
+        self.assertEqual(dashboard("key", "x/../y")[0][2], "dots")
+        cli("seq", "create", "large", "--start", str(2**53 + 1), "--max", str(2**63 - 2), "--gapless")
+        cli("seq", "next", "large")
+        self.assertEqual(dashboard("sequence", "large"), [[str(2**53 + 1), "1", str(2**63 - 2)]])
+
+
+class SlowReaders(unittest.TestCase):
+    def test_listings_outlast_the_retention(self) -> None:
+        names = [f"slow/{i:04}" + "." * 200 for i in range(2500)]
+        cli("import", "-", given="".join(json.dumps({"key": name, "value": "v"}) + "\n" for name in names).encode())
+        db = self.enterContext(kahuna.Client(timeout=60))
+        readers = [command("list", "slow/"), command("export", "slow/"), command("scan", "slow", "--as-of", "0s")]
+        if shutil.which("node"):
+            bundle = ["esbuild", "--bundle", "--platform=node", "--log-level=error"]
+            script = self.enterContext(tempfile.NamedTemporaryFile(suffix=".cjs"))
+            subprocess.run(bundle, input=TYPESCRIPT_READER, stdout=script, cwd=HERE.parent.parent, check=True)
+            readers.append(["node", script.name])
+        # The oldest hold protects the others too, so each reader has its own turn.
+        for words in (*readers, None):
+            earlier = db.now()
+            time.sleep(0.2)
+            reader = subprocess.Popen(words, stdout=subprocess.PIPE) if words else None
+            lines = iter(self.enterContext(reader).stdout or ()) if reader else db.keys("slow/")
+            next(lines)
+            time.sleep(RETENTION_S + 2)
+            self.await_loss_of(db, earlier)
+            self.assertEqual(1 + sum(1 for _ in lines), len(names), words)
+
+    def test_a_deletion_outlasts_the_retention_and_spares_later_writes(self) -> None:
+        cli("import", "-", given=b"key,value\n" + b"".join(b"doomed/%04d,v\n" % i for i in range(5000)))
+        db = self.enterContext(kahuna.Client(timeout=60))
+        deletion = self.enterContext(subprocess.Popen(command("delete", "--prefix", "doomed/"), stdout=subprocess.DEVNULL))
+        while db.get("doomed/0000"):
+            pass
+        deletion.send_signal(signal.SIGSTOP)
+        try:
+            for key in ("doomed/4999", "doomed/new"):
+                db.put(key, "later")
+            self.await_loss_of(db, db.now())
+        finally:
+            deletion.send_signal(signal.SIGCONT)
+        self.assertEqual((deletion.wait(), list(db.keys("doomed/"))), (0, ["doomed/4999", "doomed/new"]))
+
+    def test_a_pause_in_a_pipe_counts_against_no_timeout(self) -> None:
+        cli("import", "-", given=b"key,value\n" + b"".join(b"paused/%04d,%s\n" % (i, b"v" * 999) for i in range(600)))
+        for line, last in (("$0 scan paused --timeout 10 | (sleep 11; wc -l)", b"600\n"),
+                           ("(echo get ready; sleep 11; echo :exists paused/0000) | $0 shell --keep-going --timeout 10", b"yes\n")):
+            self.assertEqual(subprocess.run(["sh", "-c", line, PROGRAM], capture_output=True).stdout, last)
+
+    def test_only_a_readable_time_is_held(self) -> None:
+        for when in ("2001-01-01", "2199-01-01"):
+            self.assertEqual(subprocess.run(command("hold", "h", "--as-of", when), capture_output=True).returncode, 2)
+
+    def test_ephemeral_keys_are_deleted_by_prefix(self) -> None:
+        cli("put", "brief/1", "v", "brief/2", "v", "--ephemeral")
+        self.assertEqual(cli("delete", "--prefix", "brief/", "--ephemeral"), b"2\n")
+
+    def await_loss_of(self, db: kahuna.Client, version: int) -> None:
+        with self.assertRaisesRegex(kahuna.InvalidRequest, "not kept"):
+            while True:
+                db.now()
+                db.put("flushes-the-store", bytes(1 << 18))
+                db.get("slow/", at=version)
+                time.sleep(0.2)
+
+
+if __name__ == "__main__":
+    unittest.main()
