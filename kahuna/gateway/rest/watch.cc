@@ -77,7 +77,7 @@ node::Response ask(Suspend s, node::Service& service, const std::string& key, bo
 
 std::string text_of(const watch::Event& event, const std::string& token) {
   Object data;
-  data.text("key", view_of(event.key()));
+  data.key(view_of(event.key()));
   if (event.what() == watch::What::Put) data.bytes("value", std::string(view_of(event.value())));
   data.number("revision", event.revision());
   return std::string("event: ") +
