@@ -30,6 +30,11 @@ constexpr size_t kBodyBytesFree = 1024;
 // Requests that have ended, of which only their deadlines are left.
 constexpr size_t kEndedKept = 65'536;
 
+Error starting() {
+  return {ErrorCode::kUnavailable,
+          "this node is still starting, or its cluster is being founded; try again in a moment"};
+}
+
 Error leaderless(PartitionId id) {
   return {ErrorCode::kUnavailable,
           "partition " + std::to_string(id.value()) +
@@ -197,6 +202,8 @@ void Service::ask(Request& request, Origin origin) {
   const partition::Command& command = request.command;
   // Snapshots are at even numbers, between the versions of writes. That of a write shows it.
   if (request.at != kLatest) request.at = Timestamp(request.at.value() + request.at.value() % 2);
+  // S8. Everything below may rely on the map, the replicas and the members.
+  if (!is_open() && request.kind() != kStatusRequest) return refuse(origin, starting());
   if (is_open()) {
     // What another node has heard is true, and may be news; the birth is a client's word all the
     // same.
@@ -211,10 +218,6 @@ void Service::ask(Request& request, Origin origin) {
     return hooks_.collect_status([origin = std::move(origin)](const NodeStatus& status) mutable {
       origin.answer(Response{.status = to_json(status)});
     });
-  if (!is_open() && (is_for_placer(request.kind()) ||
-                     (request.kind() >= kMoveLeaderRequest && request.kind() <= kScriptRequest)))
-    return refuse(origin, {ErrorCode::kUnavailable,
-                           "this node is still starting, or its cluster is being founded"});
   if (request.kind() == kMoveLeaderRequest) return move_leader(request, std::move(origin));
   if (request.kind() == kMembersRequest || request.kind() == kHoldRequest)
     return change_meta(request, std::move(origin));
@@ -240,8 +243,8 @@ void Service::ask(Request& request, Origin origin) {
       origin.answer(std::move(response));
     });
   if (request.kind() == kUsersRecordRequest && (request.own || request.forwarded))
-    return is_open() ? change_meta(request, std::move(origin)) : refuse(origin, Directory::not_current());
-  if (request.kind() == kWithdrawRequest && (request.own || request.forwarded) && is_open()) {
+    return change_meta(request, std::move(origin));
+  if (request.kind() == kWithdrawRequest && (request.own || request.forwarded)) {
     const PartitionId id = partition_of(command.key, request.ephemeral);
     if (is_served_here(request, id, origin)) ask_part(request, id, std::move(origin));
     return;
@@ -249,10 +252,6 @@ void Service::ask(Request& request, Origin origin) {
   if (request.kind() == kScrubRequest)
     return origin.answer(Response{.status = hooks_.scrub(command.key)});
   if (auto sound = judge(request); !sound) return refuse(origin, std::move(sound.error()));
-  if (!is_open())
-    return refuse(origin, {ErrorCode::kUnavailable,
-                           "this node is still starting, or its cluster is being founded; "
-                           "try again in a moment"});
   // What ends a transaction must not wait for those that are under way.
   const partition::Kind* kind = partition::find_kind(request.kind());
   if (in_flight() >= options_.requests_max && !request.own && !kind->is_of_nodes)
@@ -344,6 +343,7 @@ bool Service::is_served_here(Request& request, PartitionId id, Origin& origin) {
 }
 
 NodeId Service::leader_of(PartitionId partition) {
+  if (!is_open()) return {};
   const NodeId leader = partitions_.leader_of(partition);
   if (!leader) return hints_.guess(partition);
   hints_.forget(partition);
@@ -426,6 +426,7 @@ void Service::run_script(Request& request, Origin origin) {
 }
 
 void Service::ask_by_way_of(NodeId node, Request&& request, Callback<void(Response&&)> done) {
+  if (!is_open()) return done({.error = starting()});
   const Token token = add(request, kMetaPartition, Origin{make_counted<Once>(std::move(done)), 0});
   pending_.find(token)->forwarded_to = node;
   if (auto sent = hooks_.forward(node, token, request); !sent)
@@ -818,12 +819,13 @@ void Service::on_read(Token token, Result<ReadAnswer> found) {
 }
 
 PartitionId Service::partition_of(std::string_view key, bool ephemeral) const {
+  if (!is_open()) return kMetaPartition;
   const std::string position = partition::position_of(key);
   return map_->owner_of(ephemeral ? partition::space_start(position) : position).id;
 }
 
 std::optional<Route> Service::route_of(PartitionId partition) const {
-  if (partition == kMetaPartition) return std::nullopt;
+  if (!is_open() || partition == kMetaPartition) return std::nullopt;
   // In the map a parent stands for its unknown children. With that range its generation would hide them from a client.
   const partition::Descriptor* owner = map_->learned(partition);
   if (!owner) return std::nullopt;

@@ -9,7 +9,9 @@
 //      clients push, they come to half of what stamps may reach, and there all go on;
 //   S6 a client that does not take what it reads gets no more: above a mark of unsent answers its
 //      reads end with kOverloaded, before anything is read;
-//   S7 a request for the child of a split waits a moment for its first leader, so that its client does not back off.
+//   S7 a request for the child of a split waits a moment for its first leader, so that its client does not back off;
+//   S8 frontends may call any method at any time. Until open() every request but a status request
+//      ends with kUnavailable, every key lies in meta, and no partition has a leader or a route.
 //
 // Lives on the home loop. Knows no protocol: front doors turn theirs into requests (request.h).
 #pragma once
@@ -160,7 +162,7 @@ class Service {
     hear(heard.stamp);
     heard_.version = std::max(heard_.version, heard.version);
   }
-  PartitionId partition_of(std::string_view key, bool ephemeral = false) const;  // once it is open
+  PartitionId partition_of(std::string_view key, bool ephemeral = false) const;
   // The node to ask: the leader as the replica here knows it, or else a guess. None: there is no leader at the moment.
   NodeId leader_of(PartitionId partition);
   // Hints learn from the answers to requests that others have sent to leader_of().

@@ -100,7 +100,6 @@ void Directory::release() {
 void Directory::ask(Request&& request, Answered done) {
   const Result<access::Wish> wish = access::decode_wish(request.command.body);
   if (!wish) return done({.error = wish.error()});
-  if (!service_.is_open()) return done({.error = not_current()});
   if (wish->what == access::Wish::What::kList) return list(std::move(done));
   if (wish->what == access::Wish::What::kCompare)
     return await_revision(wish->revision, clock_.now() + kPatience, std::move(done));
