@@ -18,6 +18,10 @@ constexpr size_t kSmallBytesMax = size_t{16} << 10;
 constexpr std::string_view kNoMemory =
     "TRYAGAIN this node has as many requests as it has memory for";
 
+bool is_read(const Entry& entry) {
+  return entry.command && is_single_read(*entry.command, entry.words());
+}
+
 }  // namespace
 
 Connection::Connection(http::Wire& wire, House& house, bool is_refused)
@@ -55,8 +59,6 @@ void Connection::take(ByteView bytes) {
 
 void Connection::flush() {
   if (has_ended_) return;
-  for (const CountedPtr<Entry>& entry : std::exchange(put_off_, {}))
-    may_read(*entry) ? ask(entry) : put_off_.push_back(entry);
   go_on();
   reader_.keep();
   count_bytes();
@@ -158,14 +160,13 @@ void Connection::judge(Entry& entry) const {
 
 bool Connection::begin() {
   bool any = false;
-  while (next_ < entries_.size()) {
+  while (running_ == 0 && next_ < entries_.size()) {
     const CountedPtr<Entry> entry = entries_[next_];
-    const bool is_read =
-        entry->command && !queued_ && is_single_read(*entry->command, entry->words());
-    if (running_ > 0 && !(only_reads_ && is_read)) break;
-    if (is_read && !may_read(*entry)) break;  // flush() follows
+    if (is_read(*entry) && wire_.unsent_bytes() >= kUnreadBytesMax) {
+      SOMETIMES(redis_read_waits_for_its_client);
+      break;  // flush() follows
+    }
     if (awaits_caller(entry)) break;
-    only_reads_ = is_read;
     any = true;
     start(entry);
   }
@@ -182,19 +183,71 @@ void Connection::start(const CountedPtr<Entry>& entry) {
     if (queued_) queued_->is_void = true;
     return entry->reply(Reply::error(entry->refusal));
   }
+  if (refuses_while_starting(*entry)) return;
   if (command->control != Control::kNone) return control(entry);
   if (queued_) return queue(*entry);
   if (command->talk) return entry->reply(command->talk(entry->words(), client_));
   if (command->search) return run_search(house_, entry);
-  if (!house_.cluster.service.is_open())
-    return entry->reply(Reply::error("LOADING this node is still starting; try again in a moment"));
   if (house_.is_full()) {
     SOMETIMES(redis_command_refused_for_memory);
     return entry->reply(Reply::error(std::string(kNoMemory)));
   }
-  if (only_reads_) return ask(entry);
+  if (is_read(*entry)) return start_reads(entry);
   if (command->writes) return start_writes(entry);
   run_transaction(house_, entry);
+}
+
+// The service would refuse these commands, too. But clients of Redis know LOADING, and wait it out.
+bool Connection::refuses_while_starting(Entry& entry) {
+  if (house_.cluster.service.is_open() || MUTANT(redis_serves_while_starting)) return false;
+  const Command& command = *entry.command;
+  const bool uses_keys = queued_ ? command.control == Control::kExec
+                                 : command.run || command.control == Control::kWatch ||
+                                       (command.search && command.name != "info");
+  if (!uses_keys) return false;
+  queued_.reset();  // EXEC ends its transaction whatever the outcome
+  entry.reply(Reply::error("LOADING this node is still starting; try again in a moment"));
+  return true;
+}
+
+// Only the first read has begun. The others begin when a round has answered them.
+void Connection::start_reads(const CountedPtr<Entry>& first) {
+  const size_t begin = next_ - 1;
+  size_t end = next_;
+  for (; end < entries_.size() && end - begin < round_reads_max_; ++end) {
+    if (is_read(*entries_[end])) judge_rights(*entries_[end]);
+    if (!is_read(*entries_[end])) break;
+  }
+  if (end == next_) return ask(first);
+  read_round(house_.cluster, house_.seen, std::span(entries_).subspan(begin, end - begin),
+             [this, first](Outcomes outcomes) {
+               if (first->is_there()) end_round(std::move(outcomes));
+             });
+}
+
+void Connection::end_round(Outcomes outcomes) {
+  const size_t answered = static_cast<size_t>(
+      std::ranges::find_if(outcomes, [](const auto& each) { return !each; }) - outcomes.begin());
+  // A read that has failed is not tried again, so that no read waits for several timeouts.
+  for (size_t i = answered; i < outcomes.size(); ++i) {
+    if (!outcomes[i]) continue;
+    Entry& failed = *entries_[next_ - 1 + i];
+    failed.refusal = reply_of(outcomes[i]->error).text;
+    failed.command = nullptr;
+  }
+  // One partial round is usual. More mean busy keys or large values, where long rounds waste reads.
+  const bool is_partial = answered < outcomes.size();
+  if (!is_partial) round_reads_max_ = std::min(2 * round_reads_max_, kWaitingMax);
+  if (std::exchange(was_round_partial_, is_partial) && is_partial)
+    round_reads_max_ = std::max(2 * answered, kRoundReadsMin);
+  // In an outage each round takes a timeout, so the next one takes all reads.
+  if (!outcomes[answered - 1]->ok()) round_reads_max_ = kWaitingMax;
+  next_ += answered - 1;
+  running_ += answered - 1;
+  for (size_t i = 0; i < answered; ++i) {
+    Entry& entry = *entries_[first_];
+    on_reply(entry, *read_response(*entry.command, entry.words(), *outcomes[i]));
+  }
 }
 
 void Connection::start_writes(const CountedPtr<Entry>& first) {
@@ -225,8 +278,6 @@ void Connection::ask(const CountedPtr<Entry>& entry) {
   if (entry->command->writes) {
     entry->operation = house_.cluster.next_operation();
     request.command.operation = entry->operation;
-  } else {
-    ++asked_;
   }
   request.timeout = kPatience;
   entry->until = house_.cluster.deadline();
@@ -241,7 +292,6 @@ void Connection::ask_again(Entry& entry) {
   if (MUTANT(redis_asks_again_as_new)) entry.operation = house_.cluster.next_operation();
   request.command.operation = entry.operation;
   request.again = entry.is_doubtful;
-  if (!entry.command->writes) ++asked_;
   house_.cluster.router.ask(std::move(request), entry.until,
                             [entry = CountedPtr<Entry>(&entry)](node::Response&& response) {
                               entry->answer(0, std::move(response));
@@ -250,31 +300,9 @@ void Connection::ask_again(Entry& entry) {
 
 // --- replies ---
 
-// Replies that wait for the first one do not keep it from being read.
-bool Connection::has_room(const Entry& entry) const {
-  const bool is_first = &entry == entries_[first_].get();
-  return (is_first ? 0 : held_bytes_) + wire_.unsent_bytes() < kUnreadBytesMax;
-}
-
-bool Connection::may_read(const Entry& entry) const {
-  const size_t expected = (asked_ + 1) * read_bytes_ + held_bytes_ + wire_.unsent_bytes();
-  const bool is_first = &entry == entries_[first_].get();
-  return has_room(entry) && (is_first || expected < kUnreadBytesMax);
-}
-
 void Connection::on_response(Entry& entry, node::Response&& response) {
   const ErrorCode code = response.error.code;
-  if (!entry.command->writes) {
-    --asked_;
-    if (response.ok())
-      read_bytes_ = std::max(response.value.size(), read_bytes_ - read_bytes_ / 16);
-  }
   if (!response.ok()) {
-    if (code == ErrorCode::kOverloaded && !has_room(entry)) {
-      SOMETIMES(redis_read_waits_for_its_client);
-      put_off_.emplace_back(&entry);
-      return;
-    }
     if (!entry.is_retried) {
       // Of an operation that was never sent before it says that it was not executed.
       const bool is_too_old = code == ErrorCode::kTooOld;

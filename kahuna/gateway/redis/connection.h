@@ -1,7 +1,7 @@
 // One client: its commands in order, and their replies in the same order.
 //
-//   C1 a command begins when all ahead of it have taken effect. Reads that follow each other run at once, and writes
-//      that follow each other take few steps (pipeline.h);
+//   C1 a command begins when all ahead of it have taken effect. Reads that follow each other take few rounds
+//      (read_round.h), and writes that follow each other take few steps (pipeline.h);
 //   C2 a client that takes no replies is not read from, and none of its reads begins, until it does;
 //   C3 the connection is never closed because an outcome is unknown: clients would send the command again;
 //   C4 a command that is half sent must grow like the body of an HTTP request (http::Limits), or its connection ends.
@@ -37,9 +37,6 @@ class Connection final : public http::Carrier, private Sender {
  private:
   void on_response(Entry& entry, node::Response&& response) override;
   void on_reply(Entry& entry, const Reply& reply) override;
-  bool has_room(const Entry& entry) const override;
-  // ... and for those to the reads under way, as far as the last ones tell.
-  bool may_read(const Entry& entry) const;
 
   void go_on();
   // These say whether anything has happened.
@@ -49,6 +46,10 @@ class Connection final : public http::Carrier, private Sender {
   void add(Reader::Found found);
   void judge(Entry& entry) const;
   void start(const CountedPtr<Entry>& entry);
+  // The gate: true if the node does not serve yet, and the command has its refusal.
+  bool refuses_while_starting(Entry& entry);
+  void start_reads(const CountedPtr<Entry>& first);
+  void end_round(Outcomes outcomes);
   void start_writes(const CountedPtr<Entry>& first);
   void ask(const CountedPtr<Entry>& entry);
   void ask_again(Entry& entry);
@@ -89,10 +90,8 @@ class Connection final : public http::Carrier, private Sender {
   size_t next_ = 0;   // that has not begun
   size_t waiting_bytes_ = 0, held_bytes_ = 0;
   size_t running_ = 0;
-  bool only_reads_ = false;  // are running
-  Entries put_off_;          // reads that run again when there is room for their replies
-  size_t asked_ = 0;         // reads under way that are not put off
-  size_t read_bytes_ = 0;    // of the largest of the last replies to them
+  size_t round_reads_max_ = kWaitingMax;
+  bool was_round_partial_ = false;  // the last round left reads for the next
 
   std::unique_ptr<Queued> queued_;  // since MULTI; null outside
   WatchList watched_;               // null: nothing

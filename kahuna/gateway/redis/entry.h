@@ -19,8 +19,6 @@ class Sender {
   // Of its request to the service.
   virtual void on_response(Entry& entry, node::Response&& response) = 0;
   virtual void on_reply(Entry& entry, const Reply& reply) = 0;
-  // For the reply to one that reads.
-  virtual bool has_room(const Entry& entry) const = 0;
 };
 
 class Entry final : public node::Service::Asker {
@@ -56,7 +54,6 @@ class Entry final : public node::Service::Asker {
   void reply(const Reply& reply) {
     if (sender_) sender_->on_reply(*this, reply);
   }
-  bool takes_answers() const override { return !sender_ || sender_->has_room(*this); }
   bool is_there() const override { return sender_ != nullptr; }
 
   node::Meter::Begun begun;          // for the node's operators

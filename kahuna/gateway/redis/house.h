@@ -12,6 +12,7 @@
 #include "kahuna/gateway/redis/cluster.h"
 #include "kahuna/gateway/redis/commands.h"
 #include "kahuna/gateway/redis/lane.h"
+#include "kahuna/gateway/redis/read_round.h"
 #include "kahuna/gateway/redis/writer.h"
 
 namespace kahuna::gateway::redis {
@@ -48,6 +49,7 @@ struct House : std::enable_shared_from_this<House> {
   Lane lane{cluster};
   Commands commands;
   Cursors cursors;
+  SeenStates seen;
   const http::Limits& limits;
   http::Load& load;
   const Time began;

@@ -31,6 +31,11 @@ inline constexpr size_t kTogetherMax = 512, kReadsTogetherMax = 64;
 inline constexpr size_t kTogetherBytesMax = size_t{512} << 10;
 // ... and of several pipelines (lane.h).
 inline constexpr size_t kLaneMax = 2048, kLaneBytesMax = size_t{1} << 20;
+// A round of reads (read_round.h) keeps values of about so many bytes. It has so many reads at least,
+// if the client has sent them.
+inline constexpr size_t kRoundBytesMax = size_t{16} << 20, kRoundReadsMin = 4;
+// Keys whose last state a node remembers for these rounds, in 8 bytes each.
+inline constexpr size_t kSeenStates = size_t{1} << 19;
 // Commands between MULTI and EXEC. Together they have kRequestBytesMax at most.
 inline constexpr size_t kQueuedMax = 4096;
 

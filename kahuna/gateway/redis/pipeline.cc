@@ -6,7 +6,6 @@
 
 #include "kahuna/gateway/redis/pages.h"
 #include "kahuna/gateway/redis/request.h"
-#include "runtime/check.h"
 
 namespace kahuna::gateway::redis {
 namespace {
@@ -119,18 +118,33 @@ class Run {
   }
 
   void read(const Step& step) {
-    std::vector<node::Request> requests(step.end - step.begin);
-    for (size_t i = step.begin; i < step.end; ++i)
-      CHECK(make_request(*entries_[i]->command, entries_[i]->words(),
-                         requests[i - step.begin].command));
-    std::vector<node::Response> responses = house_.cluster.ask_all(s_, std::move(requests));
-    for (size_t i = step.begin; i < step.end; ++i) {
-      node::Response& response = responses[i - step.begin];
-      if (!response.ok() && response.error.code != ErrorCode::kInvalid) failure_ = response.error;
-      const std::optional<Reply> reply =
-          read_response(*entries_[i]->command, entries_[i]->words(), response);
-      entries_[i]->reply(*reply);
+    Entries left(entries_.begin() + static_cast<ptrdiff_t>(step.begin),
+                 entries_.begin() + static_cast<ptrdiff_t>(step.end));
+    while (!left.empty()) {
+      Outcomes outcomes = await_round(left);
+      const Entries reads = std::exchange(left, {});
+      for (size_t i = 0; i < reads.size(); ++i) {
+        if (!outcomes[i]) {
+          left.push_back(reads[i]);
+          continue;
+        }
+        node::Response& response = *outcomes[i];
+        if (!response.ok() && response.error.code != ErrorCode::kInvalid) failure_ = response.error;
+        reads[i]->reply(*read_response(*reads[i]->command, reads[i]->words(), response));
+      }
     }
+  }
+
+  Outcomes await_round(const Entries& reads) {
+    // It outlives a fiber that is cancelled.
+    const auto outcomes = std::make_shared<Outcomes>();
+    read_round(house_.cluster, house_.seen, reads,
+               [outcomes, wake = s_.waker()](Outcomes found) mutable {
+                 *outcomes = std::move(found);
+                 wake();
+               });
+    while (outcomes->empty()) s_.park();
+    return std::move(*outcomes);
   }
 
   void ask(const Step& step) {

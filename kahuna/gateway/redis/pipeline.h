@@ -1,7 +1,7 @@
 // Writes that follow each other on one connection, and reads between them. A client that sees the effect of one write
 // sees those of all ahead of it.
 //
-//   W1 commands that may be carried out at once take one step: reads, additions to one key, and writes that look at
+//   W1 commands that may be carried out at once take one step: reads (read_round.h), additions to one key, and writes that look at
 //      nothing and lie in one partition;
 //   W2 where that leaves many steps, all commands are tried as one transaction (lane.h). If others are faster, the steps
 //      are taken one after the other, which nobody can delay;

@@ -7,7 +7,7 @@
 
 namespace kahuna::gateway::redis {
 
-// A read that asks one key, and so may run beside others.
+// A read of one key, which may share a round with others (read_round.h).
 bool is_single_read(const Command& command, Words words);
 
 // False: it needs a transaction.

@@ -22,6 +22,7 @@ House::House(Host& host, Fibers& fibers, node::Service& service, const http::Lim
     : cluster(host, fibers, service),
       commands(*host.clock),
       cursors(first_cursor(host)),
+      seen(host.random("redis reads").next()),
       limits(its_limits),
       load(its_load),
       began(host.clock->now()) {}
