@@ -43,6 +43,19 @@ groups:
         annotations:
           summary: "{{ $labels.instance }} is not connected to {{ $labels.peer }}"
           description: "Check the network between the two nodes."
+      - alert: KahunaPeerRelayed
+        expr: kahuna_peer_relayed == 1
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} reaches {{ $labels.peer }} only through a third node"
+          description: "Requests are served, and take longer. Check the network between the two nodes."
+      - alert: KahunaCertificateExpires
+        expr: kahuna_certificate_expiry_timestamp_seconds - time() < 21 * 86400
+        labels: {severity: warning}
+        annotations:
+          summary: "A certificate ({{ $labels.kind }}) of the {{ $labels.port }} port of {{ $labels.instance }} expires within 21 days"
+          description: "Overwrite its files. Once it has expired, clients and nodes cannot connect."
       - alert: KahunaDiskSlow
         expr: histogram_quantile(0.99, rate(kahuna_journal_sync_seconds_bucket[5m])) > 0.1
         for: 10m

@@ -7,6 +7,7 @@
 #include <cstring>
 
 #include "kahuna/access/secrets.h"
+#include "kahuna/cli/expiry_text.h"
 #include "kahuna/console/output.h"
 #include "kahuna/node/gate/gate.h"
 #include "net/sockets.h"
@@ -63,6 +64,7 @@ Result<> Protection::open() {
     if (!port->files.certificate.empty()) {
       port->context = std::make_shared<tls::Context>();
       RETURN_IF_ERROR(adopt(*port, cli::read_pem(port->files)));
+      warn_of_expiry(*port);
       look_later(*port);
     }
     warn_if_open(*port);
@@ -102,6 +104,7 @@ Result<> Protection::adopt(Port& port, const Result<tls::Pem>& pem) {
   if (&port == &http_ || &port == &etcd_) context.offer_http();
   *port.context = std::move(context);
   port.pem = *pem;
+  port.next_warning = {};
   return {};
 }
 
@@ -111,6 +114,7 @@ void Protection::look_later(Port& port) {
     host_.offload->run([pem, files = port.files] { *pem = cli::read_pem(files); },
                        [this, &port, pem] {
                          consider(port, *pem);
+                         warn_of_expiry(port);
                          look_later(port);
                        });
   });
@@ -125,6 +129,19 @@ void Protection::consider(Port& port, const Result<tls::Pem>& pem) {
   port.trouble = adopted.error().text;
   if (port.trouble != before)
     log_.warn("tls-not-reloaded", {{"port", port.name}, {"text", port.trouble}});
+}
+
+void Protection::warn_of_expiry(Port& port) {
+  const Time now = host_.clock->now();
+  if (now < port.next_warning) return;
+  for (const tls::Expiry& expiry : port.context->expiries()) {
+    if (!cli::is_near(expiry, host_.clock->wall())) continue;
+    port.next_warning = now + Duration::seconds(int64_t{24} * 3600);
+    log_.warn("certificate-expires",
+              {{"port", port.name},
+               {"text", cli::expiry_text(port.files.certificate, expiry, host_.clock->wall()) +
+                            "; renew it, see docs/security.md"}});
+  }
 }
 
 void Protection::warn_if_open(const Port& port) {

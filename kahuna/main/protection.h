@@ -1,7 +1,8 @@
 // A server's certificates, root password and audit log, from and to their files. Lives on the home loop.
 //
 //   P1 changed certificate files count for new connections within kLookInterval;
-//   P2 files that cannot be used leave the earlier certificates in place, and the log says why.
+//   P2 files that cannot be used leave the earlier certificates in place, and the log says why;
+//   P3 the log warns once a day of a certificate that expires within tls::kExpiryWarning.
 #pragma once
 
 #include "kahuna/cli/log.h"
@@ -33,10 +34,12 @@ class Protection {
     tls::Pem pem;                           // in use
     std::shared_ptr<tls::Context> context;  // null: no TLS
     std::string trouble;                    // as last logged
+    Time next_warning;                      // P3
   };
   Result<> adopt(Port& port, const Result<tls::Pem>& pem);
   void look_later(Port& port);
   void consider(Port& port, const Result<tls::Pem>& pem);
+  void warn_of_expiry(Port& port);
   void warn_if_open(const Port& port);
   void audit(const node::AuditLine& line);
 

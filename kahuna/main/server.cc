@@ -264,6 +264,14 @@ class Server {
     options.on_moved = [this](std::string_view text) {
       log_.info("member-moved", {{"text", std::string(text)}});
     };
+    options.on_relayed = [this](std::string_view peer, std::string_view relay) {
+      if (relay.empty()) return log_.info("link-restored", {{"peer", std::string(peer)}});
+      log_.warn("link-cut", {{"peer", std::string(peer)},
+                             {"relay", std::string(relay)},
+                             {"text",
+                              "this node reaches the peer only through the relay; check "
+                              "the network between the two"}});
+    };
     options.on_cut_off = [this](std::string_view why) {
       if (why.empty())
         log_.info("reconnected", {{"text", "this node reaches a majority of the members again"}});

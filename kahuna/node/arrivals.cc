@@ -76,6 +76,8 @@ void Arrivals::on_frame(codec::FrameConnection& connection, codec::FrameKind kin
   session.heard = host_.clock->now();
   if (session.is_peer()) hooks_.on_node_heard(session.node);
   if (!session.greeted && kind == codec::FrameKind::kHello) return greet(session, id, payload);
+  if (!session.greeted && kind == codec::FrameKind::kRelay)
+    hooks_.on_relay_request(connection, payload);
   if (!session.greeted || !take(session, kind, payload)) sessions_.erase(id);
 }
 

@@ -40,6 +40,9 @@ class Arrivals final : public codec::FrameConnection::Owner {
     virtual bool on_news(const wire::PeerBatch& batch) = 0;
     // Its last connection is gone, in that boot; or it was started again.
     virtual void on_node_gone(NodeId node, std::optional<uint64_t> boot) = 0;
+    // A kRelay frame came in place of a greeting. The connection is closed next, unless its stream
+    // was released.
+    virtual void on_relay_request(codec::FrameConnection& connection, ByteView payload) = 0;
     // Of a client: what it has heard of (Service).
     virtual void hear(const Hello& hello) = 0;
   };

@@ -5,6 +5,9 @@
 // A peer has two: one for what replicas say to each other, and one for requests that its clients
 // asked of this node and the peer is to answer. So however much clients ask for, no vote or
 // heartbeat waits behind it. The second is dropped when the first is.
+//
+// When the peer stays unreachable at all its addresses, the dialer asks another node to relay the
+// connection (relays.h). It returns to the direct link once that works again (link_check.h).
 #pragma once
 
 #include <memory>
@@ -12,6 +15,7 @@
 #include <string>
 
 #include "kahuna/node/latencies.h"
+#include "kahuna/node/link_check.h"
 #include "kahuna/node/send_bound.h"
 #include "kahuna/node/wire.h"
 #include "net/codec/frame.h"
@@ -36,11 +40,17 @@ class Dialer final : public codec::FrameConnection::Owner {
     virtual void on_response(Dialer& dialer, ByteView payload) = 0;
     virtual void on_heard(Dialer& dialer) = 0;  // a frame came, of any kind
     virtual void on_down(Dialer& dialer) = 0;   // was up; reconnecting by itself
+    // The dialers of the nodes that may relay this one's connection.
+    virtual std::vector<const Dialer*> relays_for(const Dialer& dialer) const = 0;
+    // Adds TLS between the two ends of a relayed stream, if the cluster uses it.
+    virtual std::unique_ptr<Stream> secure(std::unique_ptr<Stream> stream) = 0;
   };
   static constexpr Duration kBackOffMin = Duration::millis(20);
   static constexpr Duration kBackOffMax = Duration::seconds(1);
   static constexpr Duration kConnectTimeout = Duration::seconds(1);
   static constexpr Duration kGreetTimeout = Duration::seconds(2);
+  // A shorter outage is a restart or a reset, and needs no relay.
+  static constexpr Duration kRelayAfter = Duration::seconds(1);
 
   // `addresses`: where the peer may be, the likeliest first; they are tried in turn, for it may
   // have moved. `patience`: for requests; what cannot leave within it is refused.
@@ -54,7 +64,9 @@ class Dialer final : public codec::FrameConnection::Owner {
   // When the likeliest place has changed, it connects there anew.
   void look_at(std::vector<Address> addresses);
   bool up() const { return up_; }
-  // Why it is not, as far as it was tried, for people.
+  // The node that relays the connection, or is asked to; "": the connection is direct.
+  const std::string& relay() const { return relay_; }
+  // Why it is not up, as far as it was tried, for people.
   const std::string& trouble() const { return trouble_; }
   // Of pings: about one a second while the connection is in use.
   const Latencies& round_trips() const { return round_trips_; }
@@ -80,6 +92,13 @@ class Dialer final : public codec::FrameConnection::Owner {
  private:
   bool admits();
   void connect();
+  void connect_to(const Address& address);
+  // False: no relay is due, or none is available.
+  bool connect_by_relay();
+  // Sends the first frame of a new connection, and awaits its answer.
+  void begin(std::unique_ptr<Stream> stream, codec::FrameKind kind, const std::string& payload);
+  void greet(std::unique_ptr<Stream> stream);
+  void check_direct_link();
   void retry_later();
   void look_elsewhere();
   void drop(std::string why);
@@ -94,6 +113,11 @@ class Dialer final : public codec::FrameConnection::Owner {
   codec::Liveness liveness_;  // while up
   Latencies round_trips_;
   bool up_ = false;
+  Time down_since_;
+  std::string relay_;
+  bool awaits_relay_ = false;          // the relay has not answered yet
+  size_t relay_attempts_ = 0;          // relays take turns
+  std::unique_ptr<LinkCheck> direct_;  // while up through a relay
   std::string trouble_;
   std::optional<SendBound> bound_;  // of requests
   Duration back_off_ = kBackOffMin;

@@ -151,7 +151,7 @@ Result<std::unique_ptr<Identity>> Identity::load(Suspend s, Host& host, const st
     if (file.error().code != ErrorCode::kNotFound) return fail(std::move(file.error()));
     ASSIGN_OR_RETURN(std::vector<std::string> names, list(s, disk, ""));
     for (const std::string& found : names) {
-      if (found != "lock" && found != "identity.tmp")
+      if (found != "lock" && found != "identity.tmp" && found != "lost+found")
         return fail(ErrorCode::kDamaged, "data directory " + disk.native_path("") + " holds '" +
                                              found +
                                              "' but no identity file; use an empty directory, or "

@@ -193,6 +193,9 @@ NodeStatus NodeImpl::status() {
   status.in_flight = service_.in_flight();
   status.sessions = peers_.sessions();
   status.peers = peers_.status();
+  for (const auto& [port, secured] : gate_.secured_ports())
+    for (const tls::Expiry& expiry : secured.context().expiries())
+      status.certificates.push_back({std::string(port), expiry.is_of_issuer, expiry.unix_seconds});
   status.writes_sent = service_.meter().writes_sent();
   for (const Meter::Operation& operation : service_.meter().operations()) {
     auto its = std::ranges::find(status.requests, operation.protocol, &NodeStatus::Requests::protocol);

@@ -118,6 +118,10 @@ struct Options {
   std::function<void(std::string_view text)> on_placement;
   // A member has come back at another address. May be empty.
   std::function<void(std::string_view text)> on_moved;
+  // A peer that this node cannot reach directly is dialed through a third node (relays.h).
+  bool uses_relays = true;
+  // This node reaches `peer` through `relay` now; "": directly again. May be empty.
+  std::function<void(std::string_view peer, std::string_view relay)> on_relayed;
   // This node reaches too few members to serve with them, and why; "": it reaches enough again. May
   // be empty.
   std::function<void(std::string_view why)> on_cut_off;

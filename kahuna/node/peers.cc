@@ -3,6 +3,7 @@
 
 #include <algorithm>
 
+#include "kahuna/node/gate/gate.h"
 #include "kahuna/node/wire_requests.h"
 #include "runtime/probe.h"
 
@@ -17,6 +18,7 @@ Peers::Peers(Host& host, Hooks& hooks, const Options& options,
       shards_(shards),
       service_(service),
       arrivals_(host, *this, options),
+      relays_(service.gate().plain_host()),
       registry_(host, meta, *this),
       signs_(*host.clock, *this),
       membership_(meta, *this),
@@ -109,7 +111,7 @@ std::vector<NodeId> Peers::connected() const {
 std::vector<NodeStatus::Peer> Peers::status() const {
   std::vector<NodeStatus::Peer> all;
   for (const auto& d : dialers_)
-    all.push_back({d->name(), d->address(), d->up(), d->round_trips()});
+    all.push_back({d->name(), d->address(), d->up(), d->round_trips(), d->up() ? d->relay() : ""});
   return all;
 }
 

@@ -3,7 +3,7 @@
 //
 // peers.cc: connections. peers_greeting.cc: who is listened to. peers_founding.cc: how a cluster
 // begins, and how a node comes to one. peers_members.cc: what follows when the roster changes.
-// peers_places.cc: where the members are.
+// peers_places.cc: where the members are. peers_relays.cc: connections through a third node.
 #pragma once
 
 #include <map>
@@ -20,6 +20,7 @@
 #include "kahuna/node/membership.h"
 #include "kahuna/node/partition_map.h"
 #include "kahuna/node/registry.h"
+#include "kahuna/node/relays.h"
 #include "kahuna/node/service.h"
 #include "kahuna/node/shards.h"
 #include "kahuna/node/signs_of_life.h"
@@ -114,6 +115,7 @@ class Peers final : public Arrivals::Hooks,
   bool on_news(const wire::PeerBatch& batch) override;
   void on_node_gone(NodeId node, std::optional<uint64_t> boot) override;
   void hear(const Hello& hello) override;
+  void on_relay_request(codec::FrameConnection& connection, ByteView payload) override;
 
   // Dialer::Hooks
   Hello greeting(const Dialer& dialer) const override;
@@ -124,6 +126,8 @@ class Peers final : public Arrivals::Hooks,
     if (dialer.node) signs_.heard(dialer.node);
   }
   void on_down(Dialer& dialer) override;
+  std::vector<const Dialer*> relays_for(const Dialer& dialer) const override;
+  std::unique_ptr<Stream> secure(std::unique_ptr<Stream> stream) override;
 
   // Registry::Hooks
   Result<std::optional<partition::Command>> record_moved() override;
@@ -156,9 +160,14 @@ class Peers final : public Arrivals::Hooks,
   void flush(Dialer& dialer);
   bool is_dialed(const RosterMember& member) const;
   void sync_dialers();
+  // Logs when a peer is reached through another relay than before, or directly again.
+  void log_route(const Dialer& dialer);
 
   // Founding and joining (peers_founding.cc).
   void consider_founding();
+  // This founder's directory is empty, and the cluster that sent `refusal` exists without it.
+  void join_existing_cluster(const Hello& refusal);
+  std::string join_request() const;
   void adopt_founding(Founding founding, std::optional<Roster> roster);
   void on_offer(const wire::PeerBatch& batch);
   void offer_founding(Dialer& dialer);
@@ -196,12 +205,14 @@ class Peers final : public Arrivals::Hooks,
   std::shared_ptr<char> alive_ = std::make_shared<char>();
 
   Arrivals arrivals_;
+  Relays relays_;
   Registry registry_;
   SignsOfLife signs_;
   Membership membership_;
   Departure departure_;
   Whereabouts whereabouts_;
   std::map<NodeId, Address> last_places_;  // of members, as people were told
+  std::map<NodeId, std::string> routes_;   // the relay of each peer, as last logged
   std::map<NodeId, Duration> clocks_;      // how far the others' are ahead of this one's
   Address listening_;                      // port 0: not yet
   flatbuffers::FlatBufferBuilder builder_{1024};
@@ -213,6 +224,7 @@ class Peers final : public Arrivals::Hooks,
   std::map<NodeId, std::vector<partition::Descriptor>> gone_;  // to be told to those who leave
   std::optional<Time> unreached_since_;                        // too few members are reached
   bool cut_off_ = false;                                       // ... which was told
+  bool cluster_exists_ = false;                                // a founded peer has answered
   bool founding_now_ = false;                                  // found() was asked for
 };
 

@@ -5,6 +5,15 @@
 #include "runtime/probe.h"
 
 namespace kahuna::node {
+namespace {
+
+Error lost_directory(ErrorCode code, const std::string& name) {
+  return {code, "the data directory is new, and the cluster has a member '" + name +
+                    "' with another one; if that directory is lost, run 'kahuna members remove " +
+                    name + "', then start this node again; otherwise fix --data or --name"};
+}
+
+}  // namespace
 
 // --- founding: the first listed founder mints, when it has met all the others unfounded ---
 
@@ -16,6 +25,7 @@ void Peers::begin_founding() {
 
 void Peers::consider_founding() {
   if (is_founded() || founding_now_ || options_.joins) return;
+  if (cluster_exists_ && !MUTANT(first_founder_founds_again)) return;
   if (options_.founders.front().name != options_.name) return;
   Founding founding;
   founding.level = options_.limits.level_max;
@@ -42,7 +52,9 @@ void Peers::consider_founding() {
 
 std::string Peers::asked() const {
   if (!identity_ || is_founded()) return "";
-  if (joiner_) return joiner_->outcomes();
+  if (joiner_)
+    return (options_.joins ? "" : "the cluster exists, and this node asks to join it: ") +
+           joiner_->outcomes();
   std::string all;
   for (const auto& d : dialers_)
     all += (all.empty() ? "" : "; ") + d->name() + " at " + to_string(d->address()) + ": " +
@@ -86,18 +98,15 @@ void Peers::on_offer(const wire::PeerBatch& batch) {
     if (!told) return;
     roster = std::move(*told);
   }
+  const RosterMember* self = roster ? find_member(*roster, identity_->node()) : nullptr;
   if (!options_.joins) {
     const bool listed = std::any_of(founding->members.begin(), founding->members.end(),
                                     [&](const FoundingMember& m) {
                                       return m.node == identity_->node() && m.name == options_.name;
                                     });
-    if (!listed)
-      return hooks_.stop({ErrorCode::kWrongCluster,
-                          "this cluster was founded without this data directory; a node whose "
-                          "directory was lost cannot rejoin under its old name"});
-    return adopt_founding(std::move(*founding), std::move(roster));
+    if (listed) return adopt_founding(std::move(*founding), std::move(roster));
+    if (!self) return hooks_.stop(lost_directory(ErrorCode::kWrongCluster, options_.name));
   }
-  const RosterMember* self = roster ? find_member(*roster, identity_->node()) : nullptr;
   if (!self) return;
   if (self->state == MemberState::kRemoved) return hooks_.stop(was_removed(options_.name));
   SOMETIMES(node_joins);
@@ -106,16 +115,30 @@ void Peers::on_offer(const wire::PeerBatch& batch) {
 
 // --- joining ---
 
+std::string Peers::join_request() const {
+  return "join " + std::to_string(identity_->node().value()) + " " + options_.name + " " +
+         to_string(advertised()) + " voter";
+}
+
 void Peers::begin_joining() {
   if (options_.join.empty()) return;  // somebody will ask for it
-  ClusterId cluster;
-  std::string wish;
-  if (is_founded())
-    cluster = identity_->founding()->cluster;
-  else
-    wish = "join " + std::to_string(identity_->node().value()) + " " + options_.name + " " +
-           to_string(advertised()) + " voter";
-  joiner_ = std::make_unique<Joiner>(host_, *this, options_.join, cluster, std::move(wish));
+  const ClusterId cluster = is_founded() ? identity_->founding()->cluster : ClusterId();
+  joiner_ = std::make_unique<Joiner>(host_, *this, options_.join, cluster,
+                                     is_founded() ? "" : join_request());
+}
+
+// The node never removes its predecessor: a volume that failed to mount looks empty, too.
+void Peers::join_existing_cluster(const Hello& refusal) {
+  cluster_exists_ = true;
+  if (joiner_ || founding_now_) return;
+  if (std::ranges::count(refusal.members, options_.name, &HelloMember::name) > 0 ||
+      MUTANT(lost_founder_stays_out))
+    return hooks_.stop(lost_directory(ErrorCode::kRemoved, options_.name));
+  SOMETIMES(founder_joins_as_a_new_member);
+  std::vector<Address> others;
+  for (const Founder& founder : options_.founders)
+    if (founder.name != options_.name) others.push_back(founder.address);
+  joiner_ = std::make_unique<Joiner>(host_, *this, std::move(others), ClusterId(), join_request());
 }
 
 }  // namespace kahuna::node

@@ -160,8 +160,10 @@ bool Peers::on_batch(NodeId from, const wire::PeerBatch& batch, ByteView bytes) 
 
 Result<> Peers::on_greeted(Dialer& dialer, const Hello& hello) {
   RETURN_IF_ERROR(judge(hello));
+  // An answer through a relay does not prove the dialer's address.
+  const Dialer* direct = dialer.relay().empty() ? &dialer : nullptr;
   if (hello.role != wire::Role::Node || hello.name != dialer.name()) {
-    note_address(hello, &dialer);
+    note_address(hello, direct);
     return fail(ErrorCode::kWrongCluster, "the node at " + to_string(dialer.address()) + " is '" +
                                               hello.name + "', not '" + dialer.name() + "'");
   }
@@ -172,8 +174,10 @@ Result<> Peers::on_greeted(Dialer& dialer, const Hello& hello) {
   dialer.level = hello.level;
   dialer.roster = hello.roster_revision;
   service_.hear(hello.watermark);
-  note_address(hello, &dialer);
+  note_address(hello, direct);
   if (dialer.for_requests()) return {};
+  log_route(dialer);
+  cluster_exists_ |= hello.founded;
   registry_.heard(hello.node, hello.boots, hello.level);
   // The dialer counts as up only after this returns.
   soon([this, name = dialer.name(), founded = hello.founded] {
@@ -190,6 +194,8 @@ Result<> Peers::on_greeted(Dialer& dialer, const Hello& hello) {
 
 void Peers::on_refused(Dialer& dialer, const Hello& hello) {
   if (dialer.for_requests()) return;
+  if (hello.refused_code == ErrorCode::kRemoved && !is_founded())
+    return join_existing_cluster(hello);
   // The others remember what this directory has forgotten, or know of its removal.
   const bool knows = hello.roster_revision >= roster().revision;
   if (hello.refused_code == ErrorCode::kRolledBack ||

@@ -38,6 +38,15 @@ std::string members_json(const NodeStatus& status) {
   return "[" + out + "]";
 }
 
+std::string certificates_json(const NodeStatus& status) {
+  std::string out;
+  for (const NodeStatus::Certificate& each : status.certificates)
+    out += std::string(out.empty() ? "" : ",") + "{\"port\":\"" + each.port + "\",\"kind\":\"" +
+           (each.is_of_issuer ? "issuer" : "own") +
+           "\",\"expires_at\":" + std::to_string(each.expires_at) + "}";
+  return "[" + out + "]";
+}
+
 std::string partitions_json(const NodeStatus& status) {
   std::vector<std::pair<const ReplicaStatus*, size_t>> replicas;
   for (const LoopStatus& part : status.parts)
@@ -103,9 +112,11 @@ std::string to_json(const NodeStatus& status) {
   for (size_t i = 0; i < status.peers.size(); ++i) {
     const NodeStatus::Peer& p = status.peers[i];
     out += std::string(i ? "," : "") + "{\"name\":\"" + p.name + "\",\"address\":\"" +
-           to_string(p.address) + "\",\"connected\":" + (p.connected ? "true" : "false") + "}";
+           to_string(p.address) + "\",\"connected\":" + (p.connected ? "true" : "false") +
+           (p.relay.empty() ? "" : ",\"relay\":\"" + p.relay + "\"") + "}";
   }
-  out += "],\"members\":" + members_json(status) + ",\"partitions\":[" + partitions_json(status) +
+  out += "],\"certificates\":" + certificates_json(status);
+  out += ",\"members\":" + members_json(status) + ",\"partitions\":[" + partitions_json(status) +
          "],\"damaged\":[";
   bool first = true;
   journal::Statistics j;

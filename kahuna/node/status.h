@@ -19,6 +19,12 @@ struct NodeStatus {
     Address address;
     bool connected = false;
     Latencies round_trips;
+    std::string relay;  // the node that carries the connection; "": it is direct
+  };
+  struct Certificate {
+    std::string port;
+    bool is_of_issuer = false;
+    int64_t expires_at = 0;  // seconds since 1970
   };
   std::string name;
   NodeId node;
@@ -32,6 +38,7 @@ struct NodeStatus {
   Watermark watermark;
   size_t in_flight = 0, sessions = 0;
   std::vector<Peer> peers;
+  std::vector<Certificate> certificates;
   FineLatencies writes_sent;  // Stage::kSent
   struct Requests {
     std::string protocol;

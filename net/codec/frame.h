@@ -27,6 +27,7 @@ enum class FrameKind : uint16_t {
   kPeer = 4,      // schemas/wire.fbs PeerBatch, node to node
   kPing = 5,      // empty; by the side that dialed, once greeted (liveness.h)
   kPong = 6,      // empty; the answer, at once
+  kRelay = 7,     // first frame, node to node, and its empty answer (kahuna/node/relays.h)
 };
 
 inline constexpr size_t kFrameHeaderBytes = 16;
@@ -114,6 +115,8 @@ class FrameConnection final : public StreamHandler {
   // Back-pressure. Frames of the piece being delivered may still be reported after pause_reading().
   void pause_reading();
   void resume_reading();
+  // Gives up the stream, without on_disconnect. The caller sets its handler in this turn.
+  std::unique_ptr<Stream> release() { return std::move(stream_); }
   Address peer() const;
   Certified certified() const { return stream_ ? stream_->certified() : Certified(); }
 

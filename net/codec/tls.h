@@ -9,6 +9,7 @@
 #include <memory>
 #include <optional>
 #include <string>
+#include <vector>
 
 #include "runtime/host.h"
 
@@ -29,6 +30,15 @@ struct Pem {
   friend bool operator==(const Pem&, const Pem&) = default;
 };
 
+// A node and `kahuna doctor` warn of a certificate that expires within this time. Automatic renewal
+// usually comes 30 days before the end.
+inline constexpr Duration kExpiryWarning = Duration::seconds(int64_t{21} * 24 * 3600);
+
+struct Expiry {
+  bool is_of_issuer = false;  // of the first to expire among the intermediates and the CA
+  int64_t unix_seconds = 0;
+};
+
 // The certificates of one side. Assign another context to it, on its loop, to replace them.
 class Context {
  public:
@@ -38,11 +48,14 @@ class Context {
   void offer_http();
   const Certified& subject() const { return subject_; }
   bool is_valid_at(WallTime time) const;
+  // Of its own certificate, and of its issuers as far as the PEM texts hold them.
+  const std::vector<Expiry>& expiries() const { return expiries_; }
   ssl_ctx_st* native() const { return native_.get(); }
 
  private:
   std::shared_ptr<ssl_ctx_st> native_;
   Certified subject_;
+  std::vector<Expiry> expiries_;
 };
 
 struct Serving {
@@ -63,6 +76,7 @@ class SecuredHost final : private Network {
   SecuredHost(const Host& plain, std::shared_ptr<const Context> context, Serving serving);
   SecuredHost(const SecuredHost&) = delete;
   Host& host() { return secured_; }
+  const Context& context() const { return *context_; }
 
  private:
   Result<std::unique_ptr<Listener>> listen(

@@ -1,7 +1,10 @@
 #include <openssl/err.h>
 #include <openssl/pem.h>
+#include <openssl/x509v3.h>
 
 #include <algorithm>
+#include <ctime>
+#include <iterator>
 #include <vector>
 
 #include "net/codec/tls.h"
@@ -64,6 +67,36 @@ Result<> trust(SSL_CTX* context, const std::string& authorities) {
   return {};
 }
 
+int64_t end_of(const X509* certificate) {
+  std::tm end{};
+  ASN1_TIME_to_tm(X509_get0_notAfter(certificate), &end);
+  return timegm(&end);
+}
+
+// Follows the chain upwards. Other CAs of a bundle do not count, and of a renewed CA only the
+// certificate that lasts longest does.
+Result<std::vector<Expiry>> expiries_of(const Pem& pem) {
+  ASSIGN_OR_RETURN(auto all, read_certificates(pem.certificate, "the certificate"));
+  if (!pem.authorities.empty()) {
+    ASSIGN_OR_RETURN(auto authorities, read_certificates(pem.authorities, "the CA's certificate"));
+    std::ranges::move(authorities, std::back_inserter(all));
+  }
+  std::vector<Expiry> found{{.unix_seconds = end_of(all[0].get())}};
+  X509* current = all[0].get();
+  for (size_t depth = 1; depth < all.size(); ++depth) {
+    X509* issuer = nullptr;
+    for (const Certificate& each : all)
+      if (X509_check_issued(each.get(), current) == X509_V_OK &&
+          (!issuer || end_of(each.get()) > end_of(issuer)))
+        issuer = each.get();
+    if (!issuer || X509_check_issued(current, current) == X509_V_OK) break;
+    if (found.size() == 1) found.push_back({.is_of_issuer = true, .unix_seconds = end_of(issuer)});
+    found.back().unix_seconds = std::min(found.back().unix_seconds, end_of(issuer));
+    current = issuer;
+  }
+  return found;
+}
+
 int choose_http(SSL*, const unsigned char** chosen, unsigned char* size,
                 const unsigned char* offered, unsigned offered_size, void*) {
   static constexpr unsigned char kOurs[] = "\x02h2\x08http/1.1";
@@ -121,6 +154,9 @@ Result<Context> Context::create(const Pem& pem) {
   if (!pem.certificate.empty() || !pem.key.empty()) RETURN_IF_ERROR(use_certificate(native, pem));
   if (!pem.authorities.empty()) RETURN_IF_ERROR(trust(native, pem.authorities));
   context.subject_ = subject_of(SSL_CTX_get0_certificate(native));
+  if (!pem.certificate.empty()) {
+    ASSIGN_OR_RETURN(context.expiries_, expiries_of(pem));
+  }
   return context;
 }
 

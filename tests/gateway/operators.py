@@ -40,6 +40,7 @@ def metrics(port):
             name, kind = line.split()[2:]
             assert name not in kinds, f"{name} is there twice"
             kinds[name] = kind
+            found[name] = {}  # a node without TLS has no sample of a certificate
         elif not line.startswith("#"):
             match = SAMPLE.fullmatch(line)
             assert match, f"not a sample: {line}"

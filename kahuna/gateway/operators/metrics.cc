@@ -21,6 +21,14 @@ void tell_requests(Exposition& out, const node::Meter& meter) {
                                           {"outcome", node::kEndings[i]}});
 }
 
+void add_certificates(Exposition& out, const node::NodeStatus& status) {
+  out.family("kahuna_certificate_expiry_timestamp_seconds", Kind::kGauge,
+             "When the certificate of a port expires (own), or the first of its issuers (issuer).");
+  for (const node::NodeStatus::Certificate& each : status.certificates)
+    out.sample(each.expires_at,
+               {{"port", each.port}, {"kind", each.is_of_issuer ? "issuer" : "own"}});
+}
+
 void tell_partitions(Exposition& out, const node::NodeStatus& status) {
   size_t leader = 0, follower = 0, learner = 0, without = 0, damaged = 0;
   for (const node::LoopStatus& part : status.parts) {
@@ -106,6 +114,10 @@ std::string metrics_of(const node::NodeStatus& status, const node::Meter& meter)
   out.family("kahuna_peer_connected", Kind::kGauge, "1: this node is connected to that one.");
   for (const node::NodeStatus::Peer& peer : status.peers)
     out.sample(peer.connected ? 1 : 0, {{"peer", peer.name}});
+  out.family("kahuna_peer_relayed", Kind::kGauge,
+             "1: this node reaches that one only through a third node.");
+  for (const node::NodeStatus::Peer& peer : status.peers)
+    out.sample(peer.relay.empty() ? 0 : 1, {{"peer", peer.name}});
   out.family("kahuna_peer_round_trip_seconds", Kind::kHistogram,
              "From a ping to that node until its answer.");
   for (const node::NodeStatus::Peer& peer : status.peers)
@@ -115,6 +127,7 @@ std::string metrics_of(const node::NodeStatus& status, const node::Meter& meter)
   out.sample(status.sessions);
   out.family("kahuna_requests_in_flight", Kind::kGauge, "Requests that are not answered yet.");
   out.sample(status.in_flight);
+  add_certificates(out, status);
   tell_partitions(out, status);
   tell_writes(out, status);
   tell_requests(out, meter);

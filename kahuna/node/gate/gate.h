@@ -31,6 +31,10 @@ class Gate {
 
   // The host for the native port and for connections to other nodes.
   Host& native_host();
+  // The host without TLS, for connections that this node relays.
+  Host& plain_host() { return host_; }
+  // The ports that speak TLS, by name.
+  const std::map<std::string_view, tls::SecuredHost>& secured_ports() const { return hosts_; }
   // The host for another port. `door` is a literal.
   Host& secured_host(std::string_view door, std::shared_ptr<const tls::Context> context,
                      std::string plain_refusal);

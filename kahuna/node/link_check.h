@@ -1,0 +1,45 @@
+// Finds out when the direct link to a peer works again, while a relay carries the connection.
+//
+// It greets the peer as a client, because a node's greeting would close the relayed connection. A
+// completed connect alone proves nothing: a proxy or a firewall may still drop the data.
+//
+// Lives on the home loop.
+#pragma once
+
+#include <functional>
+#include <memory>
+#include <string>
+
+#include "net/codec/frame.h"
+#include "runtime/host.h"
+
+namespace kahuna::node {
+
+class LinkCheck final : private codec::FrameConnection::Owner {
+ public:
+  // Between attempts, and the timeout of each.
+  static constexpr Duration kInterval = Duration::seconds(2);
+
+  // `next_address` names the address for each attempt. `on_reached` runs when the node `name` has
+  // answered there, and may destroy this.
+  LinkCheck(Host& host, std::string name, std::function<Address()> next_address,
+            Callback<void()> on_reached);
+  ~LinkCheck() override { host_.clock->cancel(timer_); }
+
+ private:
+  void schedule();
+  void attempt();
+  void on_frame(codec::FrameConnection& connection, codec::FrameKind kind,
+                ByteView payload) override;
+  void on_disconnect(codec::FrameConnection&, Error) override { connection_.reset(); }
+
+  Host& host_;
+  const std::string name_;
+  const std::function<Address()> next_address_;
+  Callback<void()> on_reached_;
+  std::unique_ptr<codec::FrameConnection> connection_;
+  TimerId timer_ = 0;
+  std::shared_ptr<char> attempt_;  // expires with the attempt
+};
+
+}  // namespace kahuna::node
