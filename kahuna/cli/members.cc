@@ -5,6 +5,7 @@
 #include <set>
 
 #include "kahuna/cli/json.h"
+#include "kahuna/cli/roll_call.h"
 #include "kahuna/cli/text.h"
 #include "kahuna/cli/verbs.h"
 #include "kahuna/console/output.h"
@@ -148,12 +149,33 @@ Result<std::string> wish_to_add(World& world, client::Client& client,
          (options.learner ? " learner" : " voter");
 }
 
+// A removal cannot be undone. While one member is down, the name of a healthy one is most likely a
+// mistake, and its removal would leave partitions without a reserve.
+Result<> check_removal(World& world, client::Client& client, const ConnectOptions& connect,
+                       const std::string& name) {
+  // A dead node uses up the whole timeout, and its peers report it anyway.
+  client::Options brief = client_options(connect);
+  brief.timeout = std::min(connect.timeout, Duration::seconds(1));
+  RollCall call = call_roll(world, *client::Client::create(world.host(), brief), connect.endpoints);
+  if (call.members.empty()) call = call_roll(world, client, connect.endpoints);
+  if (call.members.empty()) return fail(ErrorCode::kUnavailable, "no node answers");
+  const auto member = std::ranges::find(call.members, name, &RollCall::Member::name);
+  const std::string down = call.voters_down();
+  if (member == call.members.end() || !member->votes || !member->is_up || down.empty()) return {};
+  return fail(ErrorCode::kInvalid,
+              fmt::format("'{0}' is up, and other members are down: {1}; start or remove those "
+                          "first, or add --force to remove '{0}' all the same",
+                          name, down));
+}
+
 // The wish about a member. Its node goes along: sent again because an answer was lost, the wish is
 // not about who has come in its place meanwhile. Without it (0) the leader goes by the name.
 Result<std::string> wish_about_member(World& world, client::Client& client,
                                       const ConnectOptions& connect,
                                       const MembersOptions& options) {
   ASSIGN_OR_RETURN(Roster roster, survey(world, client, connect, Ask::kUntilOneKnows));
+  if (options.what == "remove" && !options.force)
+    RETURN_IF_ERROR(check_removal(world, client, connect, options.name));
   std::string node = "0";
   for (const Roster::Member& m : roster.members)
     if (m.name == options.name && m.state != "removed") node = m.node;

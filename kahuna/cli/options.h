@@ -76,6 +76,7 @@ struct MembersOptions {
   std::string what;  // list | add | remove | promote
   std::string name;  // of the member; add: where the new node waits
   bool learner = false;
+  bool force = false;  // remove: also a member that is up while another is down
 };
 struct ScrubOptions {
   std::string node;  // "": all of them

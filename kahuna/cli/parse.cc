@@ -610,6 +610,8 @@ class Parser {
         "started with --join wait");
     members->add_flag("--learner", members_.learner,
                       "add: it holds everything and votes on nothing, until promoted");
+    members->add_flag("--force", members_.force,
+                      "remove: also a member that is up while another one is down");
     declare_connect(*members, connect_, /*keys=*/false);
     CLI::App* scrub = app_.add_subcommand(
         "scrub",
@@ -775,6 +777,8 @@ class Parser {
                               (members_.what == "add" ? " HOST:PORT" : " NAME"));
       if (members_.learner && members_.what != "add")
         return fail(ErrorCode::kInvalid, "--learner goes with 'members add' only");
+      if (members_.force && members_.what != "remove")
+        return fail(ErrorCode::kInvalid, "--force goes with 'members remove' only");
       if (members_.what == "add") {
         ASSIGN_OR_RETURN(const Address address, read_address("members add", members_.name));
         members_.name = to_string(address);

@@ -2,78 +2,14 @@
 #include <fmt/format.h>
 
 #include <algorithm>
-#include <map>
 
-#include "kahuna/cli/json.h"
+#include "kahuna/cli/roll_call.h"
 #include "kahuna/cli/text.h"
 #include "kahuna/cli/verbs.h"
 #include "kahuna/console/output.h"
 
 namespace kahuna::cli {
 namespace {
-
-struct NodeStatus {
-  Address address;
-  Result<std::string> json = fail(ErrorCode::kTimeout, "no answer in time");
-};
-
-// Asks the endpoints first, then whoever their greetings named.
-class RollCall {
- public:
-  RollCall(World& world, const ConnectOptions& connect) : world_(world) {
-    client_ = make_client(world, connect);
-    for (const Address& endpoint : connect.endpoints) ask(endpoint);
-  }
-  std::vector<NodeStatus> run() {
-    while (waiting_ > 0) world_.run();
-    leave_out_aliases();
-    std::sort(nodes_.begin(), nodes_.end(),
-              [](const auto& a, const auto& b) { return a.address < b.address; });
-    return std::move(nodes_);
-  }
-
- private:
-  // A node that answers at several addresses ("localhost") counts once, at the one that the cluster
-  // knows it by.
-  void leave_out_aliases() {
-    const std::vector<Address> known = client_->known_nodes();
-    std::map<std::string, Address> chosen;  // by the node's number
-    for (const NodeStatus& node : nodes_) {
-      const std::string number = number_of(node);
-      const bool listed = std::find(known.begin(), known.end(), node.address) != known.end();
-      if (listed || !chosen.contains(number)) chosen[number] = node.address;
-    }
-    std::erase_if(nodes_, [&](const NodeStatus& node) {
-      const std::string number = number_of(node);
-      return !number.empty() && chosen[number] != node.address;
-    });
-  }
-  // "" when it did not answer, or has none yet.
-  static std::string number_of(const NodeStatus& node) {
-    if (!node.json) return "";
-    const Result<Json> status = parse_json(*node.json);
-    return status && (*status)["node"].text != "0" ? (*status)["node"].text : "";
-  }
-
-  void ask(const Address& address) {
-    const bool asked = std::any_of(nodes_.begin(), nodes_.end(),
-                                   [&](const auto& node) { return node.address == address; });
-    if (asked) return;
-    const size_t index = nodes_.size();
-    nodes_.push_back(NodeStatus{.address = address});
-    ++waiting_;
-    client_->status(address, [this, index](Result<std::string> json) {
-      nodes_[index].json = std::move(json);
-      for (const Address& other : client_->known_nodes()) ask(other);
-      if (--waiting_ == 0) world_.stop();
-    });
-  }
-
-  World& world_;
-  std::shared_ptr<client::Client> client_;
-  std::vector<NodeStatus> nodes_;
-  size_t waiting_ = 0;
-};
 
 // What is out of the ordinary there.
 std::string note_of(const Json& status, const std::string& address, size_t leaderless) {
@@ -94,61 +30,87 @@ std::string note_of(const Json& status, const std::string& address, size_t leade
   if (note.empty() && leaderless > 0)
     add(fmt::format("{} {} without a leader", leaderless,
                     leaderless == 1 ? "partition" : "partitions"));
+  for (const Json& peer : status["peers"].items)
+    if (!peer["relay"].text.empty())
+      add("reaches " + peer["name"].text + " only through " + peer["relay"].text);
   if (status["drained"].is_true()) add("drained: takes no replicas");
   return note;
 }
 
-std::vector<std::string> row_of(const NodeStatus& node) {
+std::vector<std::string> row_of(const RollCall& call, const RollCall::Node& node) {
   const std::string address = to_string(node.address);
-  if (!node.json) {
-    return {"?", address, "unreachable", "", "", "", "", node.json.error().text};
+  const RollCall::Member* member = call.member_at(node);
+  const std::string name = member ? member->name : "?";
+  if (!node.text) {
+    const std::string more = member && member->is_up ? "; other nodes reach it" : "";
+    return {name, address, "unreachable", "", "", "", "", node.text.error().text + more};
   }
-  const Result<Json> status = parse_json(*node.json);
-  if (!status) return {"?", address, "unreadable", "", "", "", "", status.error().text};
+  const Json& status = node.status;
+  if (status.kind != Json::Kind::kObject)
+    return {name, address, "unreadable", "", "", "", "", "its status is no JSON object"};
   size_t leads = 0, leaderless = 0;
-  for (const Json& partition : (*status)["partitions"].items) {
+  for (const Json& partition : status["partitions"].items) {
     leads += partition["role"].text == "leader";
     leaderless += partition["leader"].text.empty() && !partition["passing"].is_true();
   }
   size_t peers = 0;
-  for (const Json& peer : (*status)["peers"].items) peers += peer["connected"].is_true();
-  const size_t hosted = (*status)["partitions"].items.size();
-  return {(*status)["name"].text,
+  for (const Json& peer : status["peers"].items) peers += peer["connected"].is_true();
+  const size_t hosted = status["partitions"].items.size();
+  return {status["name"].text,
           address,
-          (*status)["serving"].is_true() ? "serving" : "starting",
+          status["serving"].is_true() ? "serving" : "starting",
           fmt::format("{} of {}", leads, hosted),
-          fmt::format("{} of {}", peers, (*status)["peers"].items.size()),
-          (*status)["loops"].text,
-          (*status)["boot"].text,
-          note_of(*status, address, leaderless)};
+          fmt::format("{} of {}", peers, status["peers"].items.size()),
+          status["loops"].text,
+          status["boot"].text,
+          note_of(status, address, leaderless)};
+}
+
+std::string json_of(const RollCall& call, const RollCall::Node& node) {
+  const std::string address = json_string(to_string(node.address));
+  if (node.text) return fmt::format(R"({{"address":{},"status":{}}})", address, *node.text);
+  const RollCall::Member* member = call.member_at(node);
+  return fmt::format(R"({{"address":{},{}"error":"{}","text":{}}})", address,
+                     member ? "\"name\":" + json_string(member->name) + "," : "",
+                     name_of(node.text.error().code), json_string(node.text.error().text));
+}
+
+// Why the cluster cannot serve all keys; "": it can.
+std::string outage_of(const RollCall& call) {
+  const auto serves = [](const RollCall::Node& node) { return node.status["serving"].is_true(); };
+  if (std::ranges::none_of(call.nodes, serves)) return "no node that answers serves requests";
+  const size_t stopped = call.without_quorum();
+  if (stopped == 0) return "";
+  const std::string down = call.voters_down();
+  return fmt::format(
+      "{} of {} partitions have no quorum; {}; see 'Lost quorum' in docs/operations.md", stopped,
+      std::max(stopped, call.partitions()),
+      down.empty() ? "the nodes do not reach each other" : "down: " + down);
 }
 
 }  // namespace
 
 int run_verb(World& world, const ConnectOptions& connect, const StatusOptions&) {
-  const std::vector<NodeStatus> nodes = RollCall(world, connect).run();
-  for (const NodeStatus& node : nodes)
-    if (!node.json && status_of(node.json.error().code) == kRefused)
-      return failed(node.json.error(), connect);
-  size_t reached = 0;
+  const RollCall call = call_roll(world, *make_client(world, connect), connect.endpoints);
+  for (const RollCall::Node& node : call.nodes)
+    if (!node.text && status_of(node.text.error().code) == kRefused)
+      return failed(node.text.error(), connect);
   std::vector<std::vector<std::string>> rows = {
       {"NAME", "ADDRESS", "STATE", "LEADS", "PEERS", "LOOPS", "BOOT", "NOTE"}};
   std::string json;
-  for (const NodeStatus& node : nodes) {
-    reached += node.json.has_value();
-    rows.push_back(row_of(node));
-    json += fmt::format(
-        "{}{{\"address\":{},{}}}", json.empty() ? "" : ",", json_string(to_string(node.address)),
-        node.json ? "\"status\":" + *node.json
-                  : fmt::format("\"error\":\"{}\",\"text\":{}", name_of(node.json.error().code),
-                                json_string(node.json.error().text)));
+  for (const RollCall::Node& node : call.nodes) {
+    rows.push_back(row_of(call, node));
+    json += (json.empty() ? "" : ",") + json_of(call, node);
   }
   if (connect.json) {
     console::print("[{}]\n", json);
   } else {
     console::print("{}", table(rows));
   }
-  return reached > 0 ? kSuccess : kUnavailable;
+  const std::string outage = outage_of(call);
+  if (outage.empty()) return kSuccess;
+  console::print_error("kahuna: {}\n", outage);
+  return kUnavailable;
 }
 
 }  // namespace kahuna::cli

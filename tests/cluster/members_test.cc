@@ -179,8 +179,10 @@ TEST_F(MembersByHand, ThoseWhoWaitAreLetInALearnerIsPromotedAndTheFounderGoes) {
               "the node at " + n2.address +
                   " waits to be let into a cluster: 'kahuna members add " + n2.address +
                   "', asked of a node of that, lets it in");
-  expect_said(n2.run({"status"}), 0,
-              "waits to be let into a cluster: kahuna members add " + n2.address);
+  const Ran status = n2.run({"status"});
+  expect_said(status, 3, "no node that answers serves requests");
+  EXPECT_TRUE(
+      status.out.contains("waits to be let into a cluster: kahuna members add " + n2.address));
   const std::string nobody = "127.0.0.1:" + std::to_string(ports[2]);
   expect_said(founder.run({"members", "add", nobody, "--timeout", "0.3"}), 3,
               "no node answers at " + nobody + ": start it there with --join wait");

@@ -4,6 +4,7 @@ import http.client
 import json
 import signal
 import ssl
+import time
 import unittest
 
 from secured import PASSWORD, Connection, Secured, certificate_of, free_ports, issue, read, until, write
@@ -65,6 +66,43 @@ class Certificates(Secured):
         self.nodes[2] = self.start_member(2)
         until("it serves", lambda: "event=serving" in read("n2.log"))
         self.assertEqual([self.open(user, "GET", "/v1/keys/app/k", node=2).status for user in ("ada", None)], [404, 401])
+
+    def test_a_certificate_near_its_end_shows_in_the_log_doctor_and_metrics(self):
+        issue("ending-ca", "/CN=ending-ca", None, days=5)
+        issue("lasting-ca", "/CN=lasting-ca", None, days=400000)
+        write("bundle.pem", read("ending-ca.pem") + read("lasting-ca.pem"))
+        native, web = ("127.0.0.1:%d" % port for port in free_ports(2))
+
+        def warnings():
+            done = self.kahuna(None, "doctor", "cluster", "--json", KAHUNA_ENDPOINTS=native, KAHUNA_TLS_CA="bundle.pem")
+            found = [each for each in json.loads(done.stdout)["findings"] if each["check"] == "certificate"]
+            return [each["text"] for each in found if each["level"] != "ok"] if found else None
+
+        def days_left(kind):
+            connection = http.client.HTTPSConnection(web, context=ssl.create_default_context(cafile="bundle.pem"))
+            self.addCleanup(connection.close)
+            connection.request("GET", "/metrics")
+            name = 'kahuna_certificate_expiry_timestamp_seconds{port="http",kind="%s"} ' % kind
+            return round((int(connection.getresponse().read().decode().split(name)[1].split()[0]) - time.time()) / 86400)
+
+        def renew(ca, days):
+            issue("solo", "/OU=kahuna-node/CN=solo", ca, days=days)
+            until("both ports have it", lambda: all(
+                ssl.get_server_certificate(tuple(port.split(":"))) == read("solo.pem") for port in (native, web)))
+
+        issue("solo", "/OU=kahuna-node/CN=solo", "lasting-ca", days=90)
+        self.start("solo", "--listen", native, "--http", web, "--tls-ca", "bundle.pem", *certificate_of("solo"))
+        until("it serves", lambda: "event=serving" in read("solo.log"))
+        self.assertEqual((warnings(), days_left("own"), days_left("issuer")), ([], 90, 400000))
+        self.assertNotIn("certificate-expires", read("solo.log"))
+        renew("lasting-ca", 3)
+        self.assertRegex("|".join(warnings()), r"^the certificate of solo \(http, native\) expires at \S+Z, in [23] days$")
+        self.assertEqual(days_left("own"), 3)
+        self.assertIn('event=certificate-expires port=native text="the certificate of solo.pem expires', read("solo.log"))
+        renew("ending-ca", 90)
+        self.assertRegex("|".join(warnings()), r"^the certificate of the CA of solo .*, in 4 days$")
+        self.assertEqual((days_left("own"), days_left("issuer")), (90, 5))
+        self.assertIn("the certificate of the CA of solo.pem expires", read("solo.log"))
 
     def test_replacing_all_certificates_and_their_ca_fails_no_request(self):
         issue("ca2", "/CN=ca2", None)

@@ -20,12 +20,13 @@ PROGRAM = os.path.abspath(sys.argv.pop(1))
 PASSWORD = "a pass:word é"
 
 
-def issue(name, subject, ca="ca", hosts="IP:127.0.0.1"):
+def issue(name, subject, ca="ca", hosts="IP:127.0.0.1", days=30):
     """Writes NAME.pem and NAME.key; those of an authority if `ca` is None."""
     signed = ["-CA", f"{ca}.pem", "-CAkey", f"{ca}.key", "-addext", "basicConstraints=CA:FALSE",
               "-addext", f"subjectAltName={hosts}"] if ca else []
     subprocess.run(["openssl", "req", "-x509", "-newkey", "ec", "-pkeyopt", "ec_paramgen_curve:P-256", "-noenc", "-subj",
-                    subject, "-keyout", f"{name}.key", "-out", f"{name}.pem", *signed], check=True, capture_output=True)
+                    subject, "-days", str(days), "-keyout", f"{name}.key", "-out", f"{name}.pem", *signed], check=True,
+                   capture_output=True)
 
 
 def read(path):

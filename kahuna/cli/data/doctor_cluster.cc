@@ -3,9 +3,9 @@
 #include <map>
 #include <set>
 
-#include "kahuna/cli/data/direct.h"
 #include "kahuna/cli/data/doctor.h"
-#include "kahuna/cli/json.h"
+#include "kahuna/cli/expiry_text.h"
+#include "kahuna/cli/roll_call.h"
 #include "kahuna/client/keys.h"
 
 namespace kahuna::cli {
@@ -13,30 +13,43 @@ namespace {
 
 using Statuses = std::map<std::string, Json>;  // by the node's number
 
-// Asks the endpoints, then the members that they name.
-Statuses call_nodes(World& world, client::Client& client, std::vector<Address> next,
-                    Findings& findings) {
+// Reports the nodes that do not answer, and returns the others.
+Statuses examine_answers(const RollCall& call, Findings& findings) {
   Statuses nodes;
-  std::set<Address> asked(next.begin(), next.end());
-  while (!next.empty()) {
-    (void)ask_each<bool>(world, next.size(), [&](size_t i, auto done) {
-      client.status(next[i], [&, i, done](Result<std::string> text) {
-        const Result<Json> status = text ? parse_json(*text) : fail(text.error());
-        if (status)
-          nodes[(*status)["node"].text] = *status;
-        else
-          findings.fail_if(true, "node", to_string(next[i]) + ": " + status.error().text,
-                           status_of(status.error().code) == kRefused
-                               ? "give --user, --token-file or --tls-cert"
-                               : "start the node, or check --endpoints and the network");
-        done(true);
-      });
-    });
-    next.clear();
-    for (const Address& address : client.known_nodes())
-      if (asked.insert(address).second) next.push_back(address);
+  for (const RollCall::Node& node : call.nodes) {
+    if (node.status.kind == Json::Kind::kObject) {
+      nodes[node.status["node"].text] = node.status;
+      continue;
+    }
+    const Error error =
+        node.text ? Error(ErrorCode::kVersion, "its status is no JSON object") : node.text.error();
+    const RollCall::Member* member = call.member_at(node);
+    findings.fail_if(
+        true, "node",
+        (member ? member->name + " at " : "") + to_string(node.address) + ": " + error.text,
+        status_of(error.code) == kRefused ? "give --user, --token-file or --tls-cert"
+                                          : "start the node, or check --endpoints and the network");
   }
   return nodes;
+}
+
+void examine_expiry(const std::string& owner, const tls::Expiry& expiry, WallTime now,
+                    Findings& findings) {
+  findings.warn_if(is_near(expiry, now), "certificate", expiry_text(owner, expiry, now),
+                   "renew it, see docs/security.md");
+}
+
+// Ports that share a certificate share a finding.
+void examine_certificates(const Json& node, WallTime now, Findings& findings) {
+  std::map<std::pair<bool, int64_t>, std::string> ports;
+  for (const Json& each : node["certificates"].items) {
+    std::string& names = ports[{each["kind"].text == "issuer",
+                                std::strtoll(each["expires_at"].text.c_str(), nullptr, 10)}];
+    names += (names.empty() ? "" : ", ") + each["port"].text;
+  }
+  for (const auto& [expiry, names] : ports)
+    examine_expiry(node["name"].text + " (" + names + ")", {expiry.first, expiry.second}, now,
+                   findings);
 }
 
 void examine_node(const Json& node, const std::set<std::string>& up, Findings& findings) {
@@ -58,6 +71,12 @@ void examine_node(const Json& node, const std::set<std::string>& up, Findings& f
           true, "network",
           name + " does not reach " + peer["name"].text + " at " + peer["address"].text,
           "check firewalls, certificates and --advertise");
+  for (const Json& peer : node["peers"].items)
+    if (!peer["relay"].text.empty())
+      findings.warn_if(true, "network",
+                       name + " reaches " + peer["name"].text + " at " + peer["address"].text +
+                           " only through " + peer["relay"].text,
+                       "check firewalls and the network between the two");
 }
 
 // False: some partitions cannot serve.
@@ -116,7 +135,7 @@ void examine_time(World& world, client::Client& client, Findings& findings) {
 
 void examine_cluster(World& world, const ConnectOptions& connect, Findings& findings) {
   const auto client = make_client(world, connect);
-  const Statuses nodes = call_nodes(world, *client, connect.endpoints, findings);
+  const Statuses nodes = examine_answers(call_roll(world, *client, connect.endpoints), findings);
   std::set<std::string> up, clusters;
   for (const auto& [number, node] : nodes) {
     up.insert(node["name"].text);
@@ -126,6 +145,11 @@ void examine_cluster(World& world, const ConnectOptions& connect, Findings& find
     return findings.fail_if(true, "cluster", "the nodes belong to different clusters",
                             "correct --endpoints, or stop the nodes of an earlier cluster");
   for (const auto& [number, node] : nodes) examine_node(node, up, findings);
+  const WallTime now = world.host().clock->wall();
+  for (const auto& [number, node] : nodes) examine_certificates(node, now, findings);
+  if (connect.security.tls)
+    for (const tls::Expiry& expiry : connect.security.tls->expiries())
+      examine_expiry("this client", expiry, now, findings);
   if (!clusters.empty() && examine_partitions(nodes, up, findings))
     examine_time(world, *client, findings);
 }

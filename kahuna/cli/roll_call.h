@@ -1,0 +1,40 @@
+// The status of every node of a cluster, and what follows from all of them together.
+//
+// This machine may reach fewer nodes than the nodes reach each other. So a member also counts as up
+// when a node that answers is connected to it.
+#pragma once
+
+#include <string>
+#include <vector>
+
+#include "kahuna/cli/json.h"
+#include "kahuna/cli/verbs.h"
+
+namespace kahuna::cli {
+
+struct RollCall {
+  struct Node {
+    Address address;
+    Result<std::string> text = fail(ErrorCode::kTimeout, "no answer in time");
+    Json status = {};  // null: the node has not answered, or its answer is no JSON
+  };
+  struct Member {
+    std::string name, node, address;
+    bool votes = false, is_up = false;
+  };
+  std::vector<Node> nodes;      // by address
+  std::vector<Member> members;  // without removed ones
+
+  // The member that belongs at the node's address, whoever answers there; null: there is none.
+  const Member* member_at(const Node& node) const;
+  // The members that vote and are down, as "n2, n3".
+  std::string voters_down() const;
+  // The partitions of which no node reaches a majority of the voters.
+  size_t without_quorum() const;
+  size_t partitions() const;
+};
+
+// Asks the endpoints, then the nodes that their greetings name.
+RollCall call_roll(World& world, client::Client& client, const std::vector<Address>& endpoints);
+
+}  // namespace kahuna::cli
