@@ -115,6 +115,8 @@ struct ClusterOptions {
   bool restarts_elsewhere = false;
   // Some of those who come wait until somebody asks for them, and some of these learn at first.
   bool joins_wait = false;
+  // Nodes dial each other through a third one when a link is cut. Without it Raft meets the cut.
+  bool relays = false;
   // While the cluster is founded founders crash so many times, within so long; the first loses its
   // identity.
   size_t founding_crashes = 0;
@@ -157,8 +159,8 @@ class ClusterListener {
 
 // How the node that takes the place of a member comes: it asks by itself; it waits until somebody
 // asks for it, to vote; or to learn, until somebody asks that it vote; or nobody comes, until one
-// is asked to.
-enum class Coming : uint8_t { kAsks, kWaits, kLearns, kNobody };
+// is asked to. kAsFounder: it starts with the founders' settings, as a pod of a StatefulSet does.
+enum class Coming : uint8_t { kAsks, kWaits, kLearns, kNobody, kAsFounder };
 
 struct Violation {
   std::string kind;  // "raft", "apply", "convergence", "fatal", ...

@@ -146,7 +146,7 @@ void Cluster::comes(size_t node) {
   slot.joins = true;
   slot.learns = slot.coming == Coming::kLearns;
   slot.rises = false;
-  slot.added = slot.coming == Coming::kAsks;
+  slot.added = slot.coming == Coming::kAsks || slot.coming == Coming::kAsFounder;
   if (!slot.added) {
     SOMETIMES(sim_member_waits_to_be_added);
     world_.call_at(world_.now() + kAskAgain, [this, node] { ask_to_add(node); });

@@ -106,6 +106,7 @@ ClusterOptions draw_cluster(Spec& spec) {
   if (!rots || o.nodes < 3) o.rots = 0;
   o.joins_elsewhere = spec.flag("joins-elsewhere", 50, 100);
   o.joins_wait = spec.flag("joins-wait", 50, 100);
+  o.relays = spec.flag("relays", 60, 100);
   o.restarts_elsewhere = spec.flag("restarts-elsewhere", 15, 100);
   bool crashes = spec.flag("crash-installing", 40, 100);
   o.crashes_installing = spec.number("crash-installing-times", 1, 5);
@@ -250,7 +251,8 @@ node::Options Cluster::node_options(size_t node) {
   for (node::OpenFront& front : o.fronts) front = node::with_tls(front, "front", o.security.tls);
   o.name = slots_[node].name;
   o.listen = slots_[node].address;
-  o.joins = slots_[node].joins;
+  o.joins = slots_[node].joins && slots_[node].coming != Coming::kAsFounder;
+  o.uses_relays = options_.relays;
   for (size_t i = 0; i < slots_.size(); ++i) {
     if (!o.joins && i < founders())
       o.founders.push_back({slots_[i].name, {slots_[i].name, kPort}});

@@ -445,6 +445,8 @@ std::vector<Scenario> scenarios() {
                      addresses_scenarios(), learners_scenarios(), slow_scenarios(),
                      journal_scenarios(), upgrade_scenarios(), transaction_scenarios()})
     all.insert(all.end(), part.begin(), part.end());
+  for (auto part : {link_scenarios(), redis_scenarios()})
+    all.insert(all.end(), part.begin(), part.end());
   // H-R2 before H-R10.
   std::sort(all.begin(), all.end(), [](const Scenario& a, const Scenario& b) {
     auto key = [](std::string_view name) {

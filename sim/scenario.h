@@ -311,6 +311,7 @@ inline constexpr std::string_view kScenarioSpec =
     "net.place=rack,raft-pace-percent=100,lulls=off,in-flight-max=65536,founding-disturbed=off,"
     "journal-batch-bytes=4194304,copy-forward-segments=3,"
     "answer-bytes-max=16777216,vacancies=0,flushes-take-time=off,older-programs=0,counters=0,"
+    "relays=off,"
     "secure=off,door=native,locks=0,sequences=0,ephemerals=0,watches=0,"
     "bank=0,append=0,skew=0,counter=0,inserts=0,order=0,append-si=0,scripts=0,"
     "reshapes=off,fault.reshape=off,replicas=0,thin-partitions=on,zones=0,balances=off,"
@@ -342,6 +343,8 @@ std::span<const Scenario> time_scenarios();
 std::span<const Scenario> away_scenarios();
 std::span<const Scenario> members_scenarios();
 std::span<const Scenario> addresses_scenarios();
+std::span<const Scenario> link_scenarios();
+std::span<const Scenario> redis_scenarios();
 std::span<const Scenario> learners_scenarios();
 std::span<const Scenario> slow_scenarios();
 std::span<const Scenario> journal_scenarios();

@@ -18,6 +18,24 @@ void dead_member(Stage& s) {
   s.must("it makes a majority", [&] { return s.writes_done() > written + 20; });
 }
 
+// A founder loses its disk and is removed. It starts with the founders' settings again, and may lose
+// power right after the cluster has let it in. The first founder must not found a second cluster.
+void founder_returns_empty(Stage& s) {
+  s.settle();
+  const size_t lost = s.random().chance(1, 2) ? 0 : s.random().below(3);
+  const NodeId before = s.member(lost);
+  s.must_hit("the cluster lets it in", "node_was_let_in",
+             [&] { s.remove(lost, true, Coming::kAsFounder); });
+  if (s.random().chance(2, 3)) {
+    s.crash(lost);
+    s.start(lost);
+  }
+  s.settle_members();
+  s.must("it votes as a new member", s.member(lost) != before && s.votes(s.member(lost)));
+  s.crash(s.others(lost)[s.random().below(2)]);
+  s.writes_go_on("it makes a majority");
+}
+
 // All members are replaced, the one last that leads everything and that the idle client knows.
 // Nobody is left whom that client knew when it came.
 void all_members(Stage& s) {
@@ -532,6 +550,8 @@ constexpr Scenario kMembersScenarios[] = {
     {"M-2",
      "all members are replaced one after the other; a client that knew the founders is answered",
      "joins-elsewhere=on,judge-hurries=on", "drift", all_members},
+    {"M-30", "a founder loses its disk, and joins again with the founders' settings",
+     "joins-elsewhere=off", "drift", founder_returns_empty, false, "founder_joins_as_a_new_member"},
     {"M-3", "a node that joins crashes at every step of its way", "", "drift", crashing_joiner},
     {"H-K30", "members go and come, and whoever has to do with it is killed", "", "drift",
      killed_while_members_change},

@@ -1,0 +1,156 @@
+// What one Redis connection may rely on.
+#include <algorithm>
+#include <string>
+
+#include "sim/redis_connection.h"
+#include "sim/scenario.h"
+
+namespace kahuna::sim {
+namespace {
+
+// One client sets the keys in turn, sets them again, gives them an expiry, and deletes them. So the state of all keys
+// is a function of the number of its writes, and a pipeline's replies must fit rising numbers.
+class OrderCheck {
+ public:
+  static constexpr uint64_t kKeys = 6;
+
+  explicit OrderCheck(Stage& s) : s_(s), writer_(s, 0) {
+    s.as_client([this](Host&) { write(); });
+  }
+
+  // Also with a write at both ends, since reads between writes take another path.
+  void read_pipeline(RedisConnection& reader) {
+    std::vector<Read> reads(s_.random().between(2, 12));
+    std::vector<std::string> commands;
+    for (Read& read : reads) {
+      read = {.key = s_.random().below(kKeys), .is_of_ttl = s_.random().chance(1, 3)};
+      commands.push_back((read.is_of_ttl ? "TTL " : "GET ") + name_of(read.key));
+    }
+    const bool has_writes = s_.random().chance(1, 3);
+    if (has_writes) {
+      commands.insert(commands.begin(), "SET order 1");
+      commands.emplace_back("SET order 2");
+    }
+    uint64_t writes = acknowledged_;
+    const RedisConnection::Replies replies = reader.call(commands);
+    if (has_failed_ || replies.size() != commands.size()) return;
+    for (size_t i = 0; i < reads.size(); ++i) {
+      std::string reply = replies[i + (has_writes ? 1 : 0)];
+      if (reply.starts_with('-') && reply.size() > 2) continue;  // an error
+      if (reads[i].is_of_ttl && !reply.starts_with('-')) reply = "expires";
+      while (writes <= acknowledged_ + 1 && reply_after(writes, reads[i]) != reply) ++writes;
+      if (writes > acknowledged_ + 1)
+        return s_.must("read " + std::to_string(i) + " of a pipeline, which finds " + reply +
+                           ", takes effect after the reads ahead of it",
+                       false);
+    }
+    ++checked_;
+  }
+  size_t checked() const { return checked_; }
+
+ private:
+  struct Read {
+    uint64_t key = 0;
+    bool is_of_ttl = false;
+  };
+  static constexpr uint64_t kExpireLap = 2, kDeleteLap = 3, kLaps = 4;
+
+  static std::string name_of(uint64_t key) { return "order" + std::to_string(key); }
+  static uint64_t lap_of(uint64_t write) { return write / kKeys % kLaps; }
+  static std::string reply_after(uint64_t writes, const Read& read) {
+    const uint64_t last = read.key + (writes - 1 - read.key) / kKeys * kKeys;
+    if (writes <= read.key || lap_of(last) == kDeleteLap) return read.is_of_ttl ? "-2" : "nil";
+    const bool expires = lap_of(last) == kExpireLap;
+    if (read.is_of_ttl) return expires ? "expires" : "-1";
+    return std::to_string(expires ? last - kKeys : last);
+  }
+
+  void write() {
+    const std::string key = name_of(acknowledged_ % kKeys);
+    std::string command = "SET " + key + " " + std::to_string(acknowledged_);
+    if (lap_of(acknowledged_) == kExpireLap) command = "EXPIRE " + key + " 1000";
+    if (lap_of(acknowledged_) == kDeleteLap) command = "DEL " + key;
+    writer_.send({command}, [this](const RedisConnection::Replies& replies) {
+      has_failed_ = replies.empty() || replies[0].starts_with('-');
+      if (has_failed_) return;
+      ++acknowledged_;
+      write();
+    });
+  }
+
+  Stage& s_;
+  RedisConnection writer_;
+  uint64_t acknowledged_ = 0;
+  bool has_failed_ = false;  // a write of unknown outcome ends the check
+  size_t checked_ = 0;
+};
+
+// Writes to other keys of the same partitions must not make a pipeline's reads go one by one.
+void reads_of_quiet_keys_share_rounds(Stage& s, RedisConnection& reader) {
+  std::vector<std::string> writes, reads;
+  for (int i = 0; i < 200; ++i) {
+    writes.push_back("SET quiet" + std::to_string(i) + " 1");
+    reads.push_back("GET quiet" + std::to_string(i));
+  }
+  s.prove("the quiet keys are set", std::ranges::count(reader.call(writes), "OK") == 200);
+  const uint64_t before = s.probe("redis_reads_take_another_round");
+  s.prove("the quiet keys are read", std::ranges::count(reader.call(reads), "1") == 200);
+  s.must("200 reads take few rounds", s.probe("redis_reads_take_another_round") < before + 20);
+}
+
+// The reader's node loses its link to one leader for moments, while the writer goes on.
+void pipelined_reads(Stage& s) {
+  for (uint64_t group = 1; group <= 4; ++group) s.lead(group % 2 == 0 ? 0 : 2, group);
+  OrderCheck check(s);
+  RedisConnection reader(s, 1);
+  reads_of_quiet_keys_share_rounds(s, reader);
+  for (int i = 0; i < 150 && s.going(); ++i) {
+    if (i % 2 == 0) {
+      const size_t leader = s.random().chance(1, 2) ? 0 : 2;
+      const auto length = Duration::millis(static_cast<int64_t>(s.random().between(5, 80)));
+      s.cut(1, leader);
+      s.as_client([&](Host& host) {
+        host.clock->call_at(host.clock->now() + length, [&s] { s.soon([&s] { s.heal(); }); });
+      });
+    }
+    check.read_pipeline(reader);
+  }
+  s.run(Duration::millis(100));
+  s.prove("pipelines were checked", check.checked() >= 50);
+  s.prove("reads were repeated", s.probe("redis_reads_take_another_round") > 0);
+}
+
+// Two founders wait for the third.
+void commands_before_the_founding(Stage& s) {
+  s.crash(2);
+  s.run(Duration::seconds(20));
+  RedisConnection client(s, 0);
+  const std::vector<std::string> commands{"MULTI",   "SET a 1", "EXEC",  "WATCH a",  "SCAN 0",
+                                          "SET a 1", "SET b 2", "GET a", "MGET a b", "PING"};
+  const RedisConnection::Replies early = client.call(commands);
+  const auto is_loading = [](const std::string& reply) { return reply.starts_with("-LOADING"); };
+  s.must("the commands that use keys are refused with LOADING",
+         std::ranges::count_if(early, is_loading) == 7 && early.back() == "PONG");
+  s.start(2);
+  s.settle(kMeta);
+  s.settle();
+  s.must("the refused transaction has left nothing",
+         client.call({"GET a", "MULTI", "SET a 3", "EXEC"}) ==
+             RedisConnection::Replies{"nil", "OK", "QUEUED", "OK"});
+}
+
+constexpr Scenario kRedisScenarios[] = {
+    {"R-1", "pipelined reads of several leaders take effect in their order",
+     "groups=4,door=redis,rate=20,sessions-spare=0,disk.kind=fast,slow-disk-after-ms=0", "",
+     pipelined_reads},
+    {"R-2", "a Redis client sends a transaction to a node that does not serve yet",
+     "door=redis,rate=20,sessions-spare=0", "", commands_before_the_founding, true},
+};
+
+}  // namespace
+
+std::span<const Scenario> redis_scenarios() {
+  return kRedisScenarios;
+}
+
+}  // namespace kahuna::sim
