@@ -21,7 +21,7 @@ LogTime Editor::after_ms(int64_t millis) const {
 void Editor::save(Term term) {
   if (root_.status.id == 0) return;
   if (std::exchange(root_.log_term, term.value()) != term.value()) ++root_.status.term;
-  if (stored_bytes(root_) != stored_bytes(saved_)) records_.put("", stored_bytes(root_));
+  if (stored_bytes(root_) != stored_bytes(saved_)) records_.put("", stored_root());
 }
 
 Refusal Editor::create(uint64_t id, int64_t revision, int64_t history_seconds) {
@@ -39,6 +39,11 @@ void Editor::destroy() {
   root_.is_destroyed = 1;
   records_.remove(name(Shelf::kTicks));
   records_.put(name(Shelf::kSweep), name(Shelf::kAttached), after_ms(0));
+}
+
+void Editor::jump_to(int64_t revision) {
+  jumps_.push_back({std::exchange(root_.status.revision, revision), revision});
+  root_.swept = past_jumps(root_.swept);
 }
 
 // --- keys ---
@@ -139,7 +144,7 @@ std::vector<std::pair<Mark, std::string>> Editor::take_compacted() {
         change.size() != sizeof mark + mark.key_bytes + mark.value_bytes)
       return records_.report_damage(), false;
     changes.emplace_back(mark, change.substr(sizeof mark, mark.version == 0 ? mark.key_bytes : 0));
-    root_.swept = mark.next_place();
+    root_.swept = past_jumps(mark.next_place());
     bytes += mark.key_bytes + mark.value_bytes;
     return changes.size() < kSweptRecords && bytes <= kSweptBytes;
   };

@@ -13,6 +13,8 @@ class Editor : public View {
 
   Refusal create(uint64_t id, int64_t revision, int64_t history_seconds);
   void destroy();
+  // For a restore: goes on at that revision, which is above the present one.
+  void jump_to(int64_t revision);
   void set_history(int64_t seconds);
   // Makes them the next revision, unless there are none.
   void commit(const std::vector<Pair>& changes);

@@ -90,7 +90,8 @@ void Evaluation::change(Pair pair) {
 int64_t Evaluation::revision_of(const Selection& selection) {
   if (selection.revision <= 0) return revision_;
   if (selection.revision > revision_) refuse(Refusal::kFutureRevision);
-  if (selection.revision < view_.root().status.compacted) refuse(Refusal::kCompacted);
+  if (selection.revision < view_.root().status.compacted || view_.is_skipped(selection.revision))
+    refuse(Refusal::kCompacted);
   return selection.revision;
 }
 

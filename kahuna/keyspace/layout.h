@@ -38,6 +38,12 @@ struct Root {
   uint64_t is_destroyed = 0;
 };
 
+// A restore has skipped the revisions above `from` and below `to`. The revision `to` has the keys of `from`, and no
+// change. The root's record holds one behind the Root for each restore, the oldest first.
+struct Jump {
+  int64_t from = 0, to = 0;
+};
+
 // One change of a key.
 struct Mark {
   static constexpr uint32_t kStride = 64;

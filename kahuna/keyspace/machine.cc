@@ -49,7 +49,32 @@ Refusal edit(Editor& editor, const Ask& ask, Reply& reply) {
   return Refusal::kNone;
 }
 
+// Holds a root and nothing else.
+struct OnlyRoot final : MutableRecords {
+  explicit OnlyRoot(std::string_view root) : bytes(root) {}
+  LogTime now() const override { return {}; }
+  std::optional<Stored> get(std::string_view) override { return Stored{bytes, {}}; }
+  void visit(std::string_view, std::string_view, const Visitor&) override {}
+  void report_damage() override { is_damaged = true; }
+  void put(std::string_view, std::string_view root, LogTime) override { bytes = root; }
+  void remove(std::string_view) override {}
+  void add_once(std::string_view, std::string_view) override {}
+  void remove_once(std::string_view) override {}
+
+  std::string bytes;
+  bool is_damaged = false;
+};
+
 }  // namespace
+
+std::optional<std::string> restored_root(std::string_view root, int64_t floor, int64_t distance) {
+  OnlyRoot records(root);
+  Editor editor(records);
+  editor.jump_to(std::max(floor, editor.root().status.revision + distance));
+  editor.save(Term(editor.root().log_term));
+  if (records.is_damaged) return std::nullopt;
+  return records.bytes;
+}
 
 Reply read(Records& records, const Ask& ask) {
   View view(records);

@@ -27,5 +27,8 @@ Reply repeat(Records& records, const Ask& ask, const Receipt& receipt);
 // The record's deadline has passed. It is removed, or gets a later one. `work` counts the keys of all such calls for one
 // entry, and too much of it puts the rest off.
 void on_deadline(MutableRecords& records, std::string_view name, Term term, size_t& work);
+// For a restore: the root's record with a revision of at least `floor`, and at least `distance` above its own.
+// nullopt: the record is malformed.
+std::optional<std::string> restored_root(std::string_view root, int64_t floor, int64_t distance);
 
 }  // namespace kahuna::keyspace

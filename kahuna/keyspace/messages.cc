@@ -154,9 +154,10 @@ std::string encode(const Reply& reply) {
     return tables::CreateEvent(to, pair, event.previous ? pair_in(to, *event.previous) : 0);
   });
   const Status& s = reply.status;
-  return finished(b, tables::CreateReply(b, uint8_t(reply.refusal), s.id, s.revision, s.compacted,
-                                         s.term, s.keys, s.bytes, s.history_seconds, steps, leases,
-                                         events, reply.through, bytes_in(b, reply.cursor)));
+  return finished(
+      b, tables::CreateReply(b, uint8_t(reply.refusal), s.id, s.revision, s.compacted, s.term,
+                             s.keys, s.bytes, s.history_seconds, steps, leases, events,
+                             reply.through, bytes_in(b, reply.cursor), reply.restored));
 }
 
 std::optional<Reply> decode_reply(std::string_view body) {
@@ -167,7 +168,8 @@ std::optional<Reply> decode_reply(std::string_view body) {
               .status = {t.id(), t.revision(), t.compacted(), t.term(), t.keys(), t.bytes(),
                          t.history_seconds()},
               .through = t.through(),
-              .cursor = text_of(t.cursor())};
+              .cursor = text_of(t.cursor()),
+              .restored = t.restored()};
   uint32_t next = 0;
   if (!unflatten(t, next, reply.step, 0)) return std::nullopt;
   for (const tables::Lease* lease : all(t.leases()))

@@ -158,6 +158,8 @@ struct Reply {
   std::vector<Event> events;
   int64_t through = 0;
   std::string cursor;  // pages.h
+  // Of events that are refused as compacted: the revision at which the last restore went on; 0: there was none.
+  int64_t restored = 0;
 };
 
 uint8_t kind_of(const Ask& ask);

@@ -8,7 +8,30 @@
 namespace kahuna::keyspace {
 
 View::View(Records& records) : records_(records) {
-  if (const auto stored = records.get("")) root_ = stored_as<Root>(stored->bytes, records);
+  const auto stored = records.get("");
+  if (!stored) return;
+  const std::string_view bytes = stored->bytes;
+  root_ = stored_as<Root>(bytes, records);
+  for (size_t at = sizeof(Root); at < bytes.size(); at += sizeof(Jump))
+    jumps_.push_back(stored_as<Jump>(bytes.substr(at), records));
+}
+
+std::string View::stored_root() const {
+  std::string bytes(stored_bytes(root_));
+  for (const Jump& jump : jumps_) bytes += stored_bytes(jump);
+  return bytes;
+}
+
+bool View::is_skipped(int64_t revision) const {
+  return std::ranges::any_of(
+      jumps_, [&](const Jump& jump) { return jump.from < revision && revision < jump.to; });
+}
+
+Place View::past_jumps(Place place) const {
+  for (const Jump& jump : jumps_)
+    if (jump.from < revision_at(place) && revision_at(place) <= jump.to)
+      place = first_place_of(jump.to + 1);
+  return place;
 }
 
 std::string View::name(Shelf shelf, std::string_view rest) const {
@@ -99,8 +122,9 @@ void View::read_events(const Ask& ask, Reply& reply) {
   const bool goes_on = !ask.cursor.empty();
   const int64_t first =
       goes_on ? revision_at(number_in(ask.cursor)) : std::max<int64_t>(ask.revision, 1);
-  if (first < status.compacted && !MUTANT(keyspace_skips_compacted_events)) {
+  if ((first < status.compacted && !MUTANT(keyspace_skips_compacted_events)) || is_skipped(first)) {
     reply.refusal = Refusal::kCompacted;
+    reply.restored = jumps_.empty() ? 0 : jumps_.back().to;
     return;
   }
   reply.through = status.revision;
@@ -112,7 +136,8 @@ void View::read_events(const Ask& ask, Reply& reply) {
     reply.refusal = Refusal::kMalformed;
     return;
   }
-  Place place = std::max(goes_on ? number_in(ask.cursor) : first_place_of(first), root_.swept);
+  Place place =
+      past_jumps(std::max(goes_on ? number_in(ask.cursor) : first_place_of(first), root_.swept));
   const size_t most = FAULT_POINT(keyspace_event_page_is_short) ? 2 : kPageRecords;
   for (size_t read = 1, bytes = 0; revision_at(place) <= status.revision; ++read) {
     Mark mark;
@@ -125,7 +150,7 @@ void View::read_events(const Ask& ask, Reply& reply) {
         bytes += mark.key_bytes + mark.earlier_value_bytes;
       }
     }
-    place = mark.next_place();
+    place = past_jumps(mark.next_place());
     if (read < most && bytes < kPageBytes && !(goes_on && mark.is_last)) continue;
     reply.through = revision_at(place) - 1;
     if (!mark.is_last) reply.cursor = number_part(place);

@@ -11,6 +11,9 @@ class View {
   bool exists() const { return root_.status.id != 0 && !root_.is_destroyed; }
   const Root& root() const { return root_; }
 
+  // Whether a restore has skipped the revision.
+  bool is_skipped(int64_t revision) const;
+
   struct Entry {
     std::string key;
     Mark mark;
@@ -37,7 +40,11 @@ class View {
 
  protected:
   std::string name(Shelf shelf, std::string_view rest = {}) const;
+  // `place`, or the first place behind the jumps in which it lies.
+  Place past_jumps(Place place) const;
+  std::string stored_root() const;
   Root root_;
+  std::vector<Jump> jumps_;
 
  private:
   using MarkVisitor = std::function<bool(std::string_view key_part, const Mark& mark)>;

@@ -7,6 +7,7 @@
 #include "kahuna/node/script_turn.h"
 #include "kahuna/partition/kinds.h"
 #include "kahuna/partition/position.h"
+#include "kahuna/partition/restored.h"
 #include "kahuna/partition/rows.h"
 #include "runtime/check.h"
 #include "runtime/probe.h"
@@ -23,7 +24,7 @@ partition::Limits limits_of(uint64_t losses) {
   limits.operation_records_max = 16'384;
   limits.revisions = Ephemeral::kRevisions;
   limits.forget_after_ms = kForgetAfterMs;
-  limits.first_revision = Revision(static_cast<int64_t>(losses << 32));
+  limits.first_revision = partition::first_ephemeral_revision(losses);
   limits.revisions_never_go_back = true;
   return limits;
 }

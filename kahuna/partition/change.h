@@ -50,6 +50,8 @@ class Change {
 
   // Of the next write there. A lock that is not known begins above all that were forgotten.
   virtual Revision next_revision(std::string_view position, const Head& found) const = 0;
+  // Whether a restore or a recovery has made this cluster (restored.h).
+  virtual bool is_restored() const = 0;
   // --- transactions ---
   virtual Transactions& transactions() = 0;
   // What is remembered of an operation; null: nothing. Whether it may have been executed all the same.

@@ -17,6 +17,10 @@ Result<Reply> apply_keyspace(const CommandView& command, Change& change);
 Result<Answer> read_keyspace(StateMachine& state, const Query& query);
 // keyspace::on_deadline() for the record at that position.
 Result<> expire_in_keyspace(Change& change, std::string_view position, size_t& work);
+// For a record of kKeyspaceType: whether it is a root.
+bool is_keyspace_root(std::string_view position);
+// keyspace::restored_root() for a root that was written at `at` and is restored at `now`.
+Result<std::string> restored_keyspace_root(std::string_view root, Timestamp at, Timestamp now);
 // Whether the keyspace of that key lies here and has not reached the revision.
 bool is_keyspace_below(StateMachine& state, std::string_view key, int64_t revision);
 

@@ -13,6 +13,7 @@
 #include "kahuna/partition/head_cache.h"
 #include "kahuna/partition/operation_table.h"
 #include "kahuna/partition/reshape.h"
+#include "kahuna/partition/restored.h"
 #include "kahuna/partition/rows.h"
 #include "kahuna/partition/scan.h"
 #include "kahuna/partition/state_machine.h"

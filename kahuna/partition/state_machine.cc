@@ -84,6 +84,7 @@ class StateMachine::Applying final : public Change {
     if (found.revision.value() >= 0) return found.revision.next();
     return state_.limits.revisions_never_go_back || is_lock(at) ? state_.first_token : Revision(0);
   }
+  bool is_restored() const override { return state_.first_token.value() >= kTokenFloorMin; }
   Reply reshape(const CommandView& command) override {
     return state_.reshape(command, entry_.index, version());
   }
@@ -126,7 +127,8 @@ class StateMachine::Applying final : public Change {
   void begin_ephemeral(EphemeralBegin how) override {
     const bool goes_on = how == EphemeralBegin::kGoesOn ||
                          (how == EphemeralBegin::kTakesOver && state_.ephemeral_left);
-    if (!goes_on) ++state_.ephemeral_begins;
+    if (!goes_on)
+      state_.ephemeral_begins = count_after_ephemeral_loss(state_.ephemeral_begins, version());
     state_.ephemeral_taken = state_.ephemeral_parts;
     if (!MUTANT(left_half_stays)) state_.ephemeral_parts.clear();
     if (how != EphemeralBegin::kTakesOver || !goes_on) state_.ephemeral_taken.clear();

@@ -146,7 +146,8 @@ void StateMachine::State::absorb(const reshape::Content& content, const Descript
   first_token = std::max(first_token, theirs.first_token);
   // New ephemeral keys and locks begin above the revisions that both halves have given out.
   if (theirs.ephemeral_begins > 0)
-    ephemeral_begins = std::max(ephemeral_begins, theirs.ephemeral_begins) + 1;
+    ephemeral_begins =
+        count_after_ephemeral_loss(std::max(ephemeral_begins, theirs.ephemeral_begins), version);
 
   const Merges earlier = *decode_merges(view_of(content.merges()));
   merges.absorbed.push_back({.id = right.id, .start = right.start});

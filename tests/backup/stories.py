@@ -142,7 +142,7 @@ def restores(old):
         assert 3_000_000 < new.json("get", "mortal")["ttl_ms"] < 3_660_000
         assert int(new("seq", "next", "orders")) > number
         new("unlock", "door", "--owner", "ada")
-        assert new.json("lock", "door")["token"] == token + 101
+        assert new.json("lock", "door")["token"] > token + 100
         assert new.json("lock", "fleeting", "--ephemeral")["token"] > fleeting
         new("get", "leased")
         new("lease", "revoke", lease)
@@ -239,6 +239,45 @@ def loss():
         assert 20 < len(new("list").split()) < 40
 
 
+def nothing_repeats():
+    """One backup is restored twice, and the result is recovered."""
+    def tokens(nodes, other="unknown"):
+        taken = []
+        for name, kind in (("known", []), (other, []), ("known", ["--ephemeral"])):
+            taken.append(nodes.json("lock", name, "--owner", "ada", *kind)["token"])
+            nodes("unlock", name, "--owner", "ada", *kind)
+        return taken
+
+    def rise(nodes, before):
+        taken = tokens(nodes)
+        assert all(earlier < later < 2**53 for earlier, later in zip(before, taken)), (before, taken)
+        return taken
+
+    with Nodes("first") as old:
+        tokens(old, "known")
+        old("seq", "create", "invoices")
+        old("seq", "create", "short", "--max", "50")
+        old("seq", "create", "round", "--max", "50", "--cycle")
+        old("backup", "once")
+        taken, number = tokens(old), int(old("seq", "next", "invoices"))
+    new = Nodes("second")
+    warning = subprocess.run([PROGRAM, "restore", "once", *new.target], capture_output=True, check=True).stderr
+    assert b'again: "invoices", "short".' in warning, warning
+    for _ in range(3):  # each crash loses the ephemeral locks
+        with new:
+            taken = rise(new, taken)
+    new = Nodes("third")
+    said = json.loads(run("restore", "once", *new.target, "--skip-sequences", "5000", "--json"))
+    assert (said["repeating_sequences"], said["exhausted_sequences"]) == ([], ["short"]), said
+    with new:
+        taken = rise(new, taken)
+        assert int(new("seq", "next", "invoices")) == number + 5000
+    new = Nodes("fourth")
+    assert json.loads(run("recover", "--new-cluster", "third", *new.target, "--json"))["repeating_sequences"] == ["invoices"]
+    with new:
+        rise(new, taken)
+
+
 def routes():
     pathlib.Path("password").write_text("a long password")
     (port,) = free_ports(1)
@@ -282,7 +321,7 @@ def main():
             for story in (fill, exports, restores, damage, recovery):
                 print(story.__name__, flush=True)
                 story(old)
-        for story in (routes, crash_in_transactions, loss):
+        for story in (nothing_repeats, routes, crash_in_transactions, loss):
             print(story.__name__, flush=True)
             story()
         assert b"No such file" in run("doctor", "machine", "--data", "absent", status=1)

@@ -135,19 +135,29 @@ class Backup(Case):
         until("both serve", lambda: busy.serves() and self.k.serves())
 
         self.assertCountEqual(cluster.listing(), [busy.name, self.k.name])
-        revision = busy.revision()
+        floor, revision = busy.revision(), max(pair["mod_revision"] for pair in busy.pairs())
         self.assertIn(revision, range(earliest, latest))
+        self.assertIn(floor, range(latest + 1, 2**48))
+        for keys in ALL, {"key": "k0"}:  # a client of the old cluster resumes
+            with busy.watch(**keys, start_revision=latest + 1) as watch:
+                self.assertEqual(next(watch)["compact_revision"], floor)
         saved = busy_history[:revision - 1]
         self.assertEqual(history(busy, 2, revision), saved)
         self.assertCountEqual(busy.pairs(), {event["kv"]["key"]: event["kv"] for event in saved}.values())
-        self.assertEqual(busy.put("next"), revision + 1)
-        self.assertEqual((self.k.revision(), history(self.k, 4, 6)), (6, quiet_history))
+        self.assertEqual(busy.put("next"), floor + 1)
+        self.assertEqual(history(busy, revision, revision + 1)[1]["kv"]["key"], "next")
+        self.assertEqual(history(self.k, 4, 6), quiet_history)
         self.refuses("compacted", "get", "a", "--rev=2")
+        self.refuses("compacted", "get", "a", "--rev=7")
+        again = cluster.create()  # the old cluster may have had this name
+        until("it serves", again.serves)
+        self.assertGreater(again.revision(), latest)
+        quiet_floor = self.k.revision()
         told = self.k("lease/timetolive", ID=lease, keys=True)
         self.assertEqual((told["keys"], told["grantedTTL"]), (["b"], 600))
         self.assertIn(told["TTL"], range(300, 601))
         self.k("lease/revoke", ID=lease)
-        self.assertEqual((self.k.revision(), self.k.pairs()), (7, []))
+        self.assertEqual((self.k.revision(), self.k.pairs()), (quiet_floor + 1, []))
 
 
 @only_kahuna

@@ -6,6 +6,8 @@
 #include "kahuna/keyspace/pages.h"
 #include "kahuna/partition/keyspaces.h"
 #include "kahuna/partition/middle.h"
+#include "kahuna/partition/restored.h"
+#include "kahuna/partition/rows.h"
 #include "runtime/random.h"
 #include "tests/partition/replica.h"
 
@@ -69,6 +71,27 @@ struct Keyspace : testing::Test {
   void fill(size_t keys, int64_t lease = 0) {
     for (size_t i = 0; i < keys; ++i) run(put(std::to_string(100'000 + i), "v", lease));
   }
+  // Rewrites the root as a restore does. Returns the new revision.
+  int64_t restore(Timestamp now) {
+    replica.write();
+    const std::string position = partition::position_of(key);
+    const partition::Record root = *replica.machine().record_at(position).value();
+    const std::string restored =
+        partition::restored_keyspace_root(root.value, root.version, now).value();
+    std::string row, value;
+    partition::make_record_row(position, root.version, replica.next_index().prev(), 1, row);
+    partition::make_record_value({.revision = root.revision,
+                                  .version = root.version,
+                                  .fields = root.fields,
+                                  .created = root.created,
+                                  .value = restored},
+                                 partition::kKeyspaceLevel, value);
+    engine::WriteBatch batch;
+    batch.put(row, value);
+    CHECK(replica.engine().write(batch).has_value());
+    replica.reopen();
+    return ask({kStatus}).status.revision;
+  }
   size_t records() {
     size_t count = 0;
     CHECK(replica.machine().visit({}, [&](auto, const auto&) { return ++count > 0; }).has_value());
@@ -79,6 +102,44 @@ struct Keyspace : testing::Test {
   std::string key = std::string(kNamePrefix) + "one";
   uint64_t sequence = 0, now_ms = 10;
 };
+
+TEST_F(Keyspace, SkipsTheRevisionsOfEachRestoreAndKeepsItsHistory) {
+  const auto at = [](uint64_t millis) { return Timestamp((1'800'000'000'000 + millis) << 16); };
+  const auto revisions_from = [&](int64_t first) {
+    std::vector<int64_t> revisions;
+    for (const Event& event : ask({.what = kEvents, .revision = first}).events)
+      revisions.push_back(event.pair.modified);
+    return revisions;
+  };
+  using Revisions = std::vector<int64_t>;
+  run(put("k", "2"));
+  run(put("k", "3"));
+  const int64_t first = restore(at(0));
+  EXPECT_EQ(first, partition::revision_floor_at(at(0)) + 3);
+  EXPECT_EQ(run(put("k", "first")).status.revision, first + 1);
+  const int64_t second = restore(at(1'000)), third = restore(at(2'000));
+  EXPECT_GE(second, first + 128'000);
+  EXPECT_EQ(run(put("k", "third")).status.revision, third + 1);
+
+  EXPECT_EQ(revisions_from(1), (Revisions{2, 3, first + 1, third + 1}));
+  EXPECT_EQ(revisions_from(second), Revisions{third + 1});
+  EXPECT_EQ(run(range({"k"}, {2})).step.pairs.at(0).value, "2");
+  EXPECT_EQ(run(range({"k"}, {first})).step.pairs.at(0).value, "3");
+  for (const int64_t skipped : {int64_t{4}, first - 1, first + 2, third - 1}) {
+    EXPECT_EQ(run(range({"k"}, {skipped})).refusal, Refusal::kCompacted);
+    const Reply watched = ask({.what = kEvents, .revision = skipped});
+    EXPECT_EQ(watched.refusal, Refusal::kCompacted);
+    EXPECT_EQ(watched.restored, third);
+  }
+  const int64_t bytes = ask({kStatus}).status.bytes;
+  for (const int64_t revision : {int64_t{100}, first, second + 5, third + 1}) {
+    EXPECT_EQ(ask({.what = kCompact, .revision = revision}).refusal, Refusal::kNone);
+    pass(10);
+    EXPECT_EQ(revisions_from(third), revision > third ? Revisions() : Revisions{third + 1});
+  }
+  EXPECT_LT(ask({kStatus}).status.bytes, bytes);
+  EXPECT_EQ(run(range({"k"})).step.pairs.at(0).value, "third");
+}
 
 TEST_F(Keyspace, ShowsEveryKeptRevisionAndItsEventsAcrossCompactionsAndRestarts) {
   using State = std::map<std::string, Pair>;

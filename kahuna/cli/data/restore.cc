@@ -1,6 +1,8 @@
 // `kahuna restore` and `kahuna recover`: both write the directories of a new cluster.
 #include "kahuna/backup/restore.h"
 
+#include <algorithm>
+
 #include "kahuna/backup/recover.h"
 #include "kahuna/cli/data/direct.h"
 #include "kahuna/cli/data/verbs.h"
@@ -21,9 +23,11 @@ class Founder : public Verb {
          &target_.directory, true, Takes::kPath},
         {"--founders", "the new cluster's nodes: NAME=HOST:PORT,…", &founders_, false},
         {"--partitions", "of the new cluster, 1..16384", &partitions_, false},
-        {"--skip-tokens",
-         "fencing tokens to skip, since the old cluster may have issued later ones", &tokens_,
-         false}};
+        {"--skip-sequences",
+         "numbers that every sequence skips, since the old cluster may have issued later ones",
+         &numbers_, false},
+        {"--skip-tokens", "fencing tokens to skip at least; they jump ahead without it too",
+         &tokens_, false}};
   }
   Result<> check() override {
     if (target_.directory.empty()) return fail(ErrorCode::kInvalid, "--data names no directory");
@@ -35,6 +39,10 @@ class Founder : public Verb {
         assign(target_.skipped_tokens, console::Setting::kNumber, tokens_, "--skip-tokens"));
     if (target_.skipped_tokens > 1'000'000'000'000)
       return fail(ErrorCode::kInvalid, "--skip-tokens must be 0..1000000000000");
+    RETURN_IF_ERROR(
+        assign(target_.skipped_numbers, console::Setting::kNumber, numbers_, "--skip-sequences"));
+    if (target_.skipped_numbers > 1'000'000'000'000)
+      return fail(ErrorCode::kInvalid, "--skip-sequences must be 0..1000000000000");
     for (const std::string& part : parts_of(founders_)) RETURN_IF_ERROR(add_founder(part));
     if (target_.founders.empty() || target_.founders.size() > 9)
       return fail(ErrorCode::kInvalid, "--founders names 1 to 9 nodes; more can join later");
@@ -44,10 +52,31 @@ class Founder : public Verb {
  protected:
   const backup::Target& target() const { return target_; }
   static std::string members_of(const backup::Founded& founded) {
-    return fmt::format(R"("cluster":"{}","records":{}{})", founded.cluster.value(), founded.records,
-                       version_members(founded.at));
+    return fmt::format(
+        R"("cluster":"{}","records":{},"repeating_sequences":[{}],"exhausted_sequences":[{}]{})",
+        founded.cluster.value(), founded.records, names_of(founded.repeating_sequences, SIZE_MAX),
+        names_of(founded.exhausted_sequences, SIZE_MAX), version_members(founded.at));
   }
   void print_starts(const backup::Founded& founded) const {
+    constexpr size_t kNamesShown = 50;
+    console::print(
+        "fencing tokens and the revisions of etcd's keyspaces go on above those of the old "
+        "cluster; "
+        "the revisions of other keys may repeat\nrestart the clients of the old cluster\n");
+    if (founded.is_clock_behind)
+      console::print_error(
+          "kahuna: warning: this machine's clock is behind the data, so tokens and revisions may "
+          "repeat. Set the clock, and write the new cluster again\n");
+    if (!founded.repeating_sequences.empty())
+      console::print_error(
+          "kahuna: warning: these sequences may give out numbers again: {}. Move them ahead with "
+          "'kahuna seq alter', or write the new cluster again with --skip-sequences N\n",
+          names_of(founded.repeating_sequences, kNamesShown));
+    if (!founded.exhausted_sequences.empty())
+      console::print_error(
+          "kahuna: warning: --skip-sequences has used up these sequences: {}. Raise their bounds "
+          "with 'kahuna seq alter'\n",
+          names_of(founded.exhausted_sequences, kNamesShown));
     console::print(
         "start the new cluster{}:\n",
         target_.founders.size() > 1 ? ", after you have moved each directory to its machine" : "");
@@ -59,6 +88,14 @@ class Founder : public Verb {
   }
 
  private:
+  static std::string names_of(std::vector<std::string> names, size_t most) {
+    std::ranges::sort(names);
+    std::string text;
+    for (size_t i = 0; i < std::min(names.size(), most); ++i)
+      text += (i == 0 ? "" : ", ") + json_string(names[i]);
+    return names.size() > most ? fmt::format("{} and {} more", text, names.size() - most) : text;
+  }
+
   Result<> add_founder(const std::string& part) {
     const size_t equals = part.find('=');
     const std::string name(console::trimmed(std::string_view(part).substr(0, equals)));
@@ -75,7 +112,7 @@ class Founder : public Verb {
   }
 
   backup::Target target_;
-  std::string founders_ = "n1=127.0.0.1:2073", partitions_ = "16", tokens_ = "0";
+  std::string founders_ = "n1=127.0.0.1:2073", partitions_ = "16", tokens_ = "0", numbers_ = "0";
 };
 
 class Restore final : public Founder {

@@ -236,6 +236,9 @@ void Hub::catch_up(const WatcherPtr& watcher) {
           .step = {.keys = watcher->keys_, .wants_previous = true},
           .revision = watcher->next_};
   fetch(watcher, std::move(ask), [this, watcher](Reply& reply) {
+    // The watcher may have seen changes that a restore has undone.
+    if (reply.refusal == Refusal::kCompacted && watcher->next_ < reply.restored)
+      return lose(watcher, std::max(reply.status.compacted, reply.restored));
     if (reply.refusal == Refusal::kCompacted)
       return pass_compaction(watcher, reply.status.compacted);
     // A revision that is too large to be joined is as good as compacted: the client must list again.

@@ -3,6 +3,7 @@
 #include "kahuna/keyspace/machine.h"
 #include "kahuna/keyspace/view.h"
 #include "kahuna/partition/change.h"
+#include "kahuna/partition/restored.h"
 #include "runtime/probe.h"
 
 namespace kahuna::partition {
@@ -130,9 +131,12 @@ Result<> validate_keyspace(const CommandView& command) {
 }
 
 Result<Reply> apply_keyspace(const CommandView& command, Change& change) {
-  const auto ask = keyspace::decode_ask(command.body);
+  auto ask = keyspace::decode_ask(command.body);
   keyspace::Reply reply{refusal_of(ask, command.kind)};
   if (reply.refusal != keyspace::Refusal::kNone) return Reply{.body = keyspace::encode(reply)};
+  // The old cluster may have had a keyspace of this name that the backup lacks.
+  if (ask->what == keyspace::Ask::What::kCreate && change.is_restored())
+    ask->revision = std::max(ask->revision, revision_floor_at(change.version()));
   ChangingRecords records(change, change.position());
   const OperationId& id = command.operation;
   const bool is_once =
@@ -173,6 +177,18 @@ Result<> expire_in_keyspace(Change& change, std::string_view position, size_t& w
   ChangingRecords records(change, std::string(position.substr(0, end + 1)) + '\1');
   keyspace::on_deadline(records, records.name_at(position), change.term(), work);
   return records.outcome();
+}
+
+bool is_keyspace_root(std::string_view position) {
+  return position.find(kBehindRoot, space_start(position).size()) == std::string_view::npos;
+}
+
+Result<std::string> restored_keyspace_root(std::string_view root, Timestamp at, Timestamp now) {
+  // A keyspace that was created at a high revision lies above the floor.
+  const int64_t distance = std::max<int64_t>(revision_floor_at(now) - revision_floor_at(at), 2);
+  auto restored = keyspace::restored_root(root, revision_floor_at(now), distance);
+  if (!restored) return fail(ErrorCode::kDamaged, "the root of a keyspace is malformed");
+  return *std::move(restored);
 }
 
 bool is_keyspace_below(StateMachine& state, std::string_view key, int64_t revision) {
