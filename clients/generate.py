@@ -11,7 +11,7 @@ HERE = Path(__file__).resolve().parent
 NOTICE = "Generated from schemas/*.fbs by clients/generate.py. Do not edit."
 # A table comes after the tables that it contains. Fields with other tables are left out.
 TABLES = {
-    "wire": "Hello Request Item Response",
+    "wire": "Member Hello Request Item Response",
     "keys": "Put Extend Read Range List Listed Listing Hold",
     "counters": "Add Added",
     "locks": "Acquire Granted Owner",

@@ -85,6 +85,8 @@ if(TARGET kahuna)
   add_test(NAME backup COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/backup/stories.py $<TARGET_FILE:kahuna>)
   add_test(NAME backup_sim COMMAND kahuna sim --seeds 1..10 --workload register,backups --groups 4 --rate 100 --spec reshapes=on)
   set_tests_properties(backup backup_sim PROPERTIES LABELS "release-only;backup" TIMEOUT 600)
+  add_test(NAME watches COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/gateway/watches.py $<TARGET_FILE:kahuna>)
+  set_tests_properties(watches PROPERTIES LABELS "release-only;gateway" TIMEOUT 600)
   find_program(TSC tsc)
   if(TSC)
     add_test(NAME dashboard_types COMMAND ${TSC} --noEmit --strict --target es2021 --lib es2021,dom,dom.iterable

@@ -490,6 +490,7 @@ void Dispatcher::scatter(Session& session, const Error& reason) {
 
 void Dispatcher::on_session_ready(Session& session, const wire::Hello& hello) {
   if (closed_) return session.drop();
+  replaced_since_.reset();
   advance(hello.watermark());
   if (!cluster_) cluster_ = ClusterId(hello.cluster());
   learn_members(hello);
@@ -514,8 +515,26 @@ void Dispatcher::on_session_lost(Session& session, Session::State was, const Err
   // The operations that waited for it may have ended before: the next ones begin elsewhere.
   if (was != Session::State::kReady && home_ == session.index())
     home_ = (home_ + 1) % sessions_.size();
+  if (reason.code == ErrorCode::kWrongCluster) on_other_cluster(session, reason);
   scatter(session, reason);
   if (was == Session::State::kReady) stay_in_touch();
+}
+
+void Dispatcher::on_other_cluster(const Session& session, const Error& reason) {
+  // One endpoint may be wrong while our own nodes restart.
+  constexpr Duration kReplacedAfter = Duration::seconds(5);
+  if (std::ranges::any_of(sessions_, &Session::ready)) return;
+  const Time now = host_.clock->now();
+  if (!replaced_since_) replaced_since_ = now;
+  if (now - *replaced_since_ < kReplacedAfter) return;
+  for (const auto& operation : operations_) {
+    if (operation->state != Operation::State::kQueued || operation->node != session.index())
+      continue;
+    operation->last_error = reason;
+    operation->state = Operation::State::kPaused;
+    operation->deadline = now;
+    arm(*operation, now);
+  }
 }
 
 void Dispatcher::on_response(Session& session, const wire::Response& response) {
@@ -607,6 +626,9 @@ std::optional<Error> Dispatcher::on_due(Operation& operation) {
   if (now >= operation.deadline) {
     if (operation.state == Operation::State::kQueued && operation.node == home_)
       home_ = (home_ + 1) % sessions_.size();
+    if (operation.last_error && operation.last_error->code == ErrorCode::kWrongCluster)
+      return give_up(operation, ErrorCode::kWrongCluster,
+                     "no node of this client's cluster answers");
     ErrorCode code = ErrorCode::kTimeout;
     if (operation.last_error && may_retry(operation.last_error->code) == Retry::kLater) {
       code = operation.last_error->code;

@@ -92,6 +92,8 @@ class Dispatcher final : public Client, public Session::Owner {
   void arm(Operation& operation, Time due);
   void wake_at(Time due);
   void on_timer();
+  // The session has met another cluster. Ends its operations if no node of ours has answered for a while.
+  void on_other_cluster(const Session& session, const Error& reason);
   // The operation is due; returns its error when its time is up.
   std::optional<Error> on_due(Operation& operation);
 
@@ -104,6 +106,7 @@ class Dispatcher final : public Client, public Session::Owner {
   Watermark watermark_;
   Timestamp heard_;  // the highest version seen
   ClusterId cluster_;
+  std::optional<Time> replaced_since_;  // only nodes of another cluster have answered since then
   bool closed_ = false;
 
   std::vector<std::unique_ptr<Operation>> operations_;

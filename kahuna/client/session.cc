@@ -149,20 +149,22 @@ const wire::Hello* Session::verified_hello(ByteView payload) {
     return nullptr;
   }
   const auto& hello = *flatbuffers::GetRoot<wire::Hello>(payload.data());
-  if (hello.refused() && hello.refused()->size() > 0) {
+  const ClusterId expected = owner_.expected_cluster();
+  if (expected && hello.cluster() != 0 && hello.cluster() != expected.value()) {
     lose(Error(ErrorCode::kWrongCluster,
+               to_string(address_) +
+                   " belongs to another cluster; check the endpoints, or restart this client if "
+                   "the cluster was restored"));
+    return nullptr;
+  }
+  if (hello.refused() && hello.refused()->size() > 0) {
+    lose(Error(ErrorCode::kUnavailable,
                to_string(address_) + " refused us: " + hello.refused()->str()));
     return nullptr;
   }
   if (hello.protocol() != kProtocol || hello.role() != wire::Role::Node) {
     lose(Error(ErrorCode::kVersion, to_string(address_) + " speaks protocol " +
                                         std::to_string(hello.protocol()) + ", we speak 1"));
-    return nullptr;
-  }
-  const ClusterId expected = owner_.expected_cluster();
-  if (expected && hello.cluster() != 0 && hello.cluster() != expected.value()) {
-    lose(Error(ErrorCode::kWrongCluster,
-               to_string(address_) + " belongs to another cluster; check the endpoints"));
     return nullptr;
   }
   return &hello;

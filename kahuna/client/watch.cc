@@ -62,7 +62,7 @@ struct Watch::State : std::enable_shared_from_this<State> {
   Callback<void(Error)> ended;
   Positions positions;
   uint64_t from = 0;
-  bool has_begun = false;
+  bool has_begun = false, is_in_outage = false;
   bool alive = true;
 
   State(Client& c, std::string k, WatchOptions o,
@@ -92,13 +92,15 @@ struct Watch::State : std::enable_shared_from_this<State> {
   }
 
   void ask() {
-    Request request{.kind = kWatch, .key = key, .waits = options.idle};
-    request.body = make_body([this](auto& builder) {
+    // The first answer comes at once, so that an outage soon after does not count as a failure to begin.
+    const Duration wait = has_begun ? options.idle : Duration();
+    Request request{.kind = kWatch, .key = key, .waits = wait};
+    request.body = make_body([&](auto& builder) {
       std::vector<watch::Position> all;
       for (const auto& [partition, index] : positions) all.emplace_back(partition, index);
       const auto list = builder.CreateVectorOfStructs(all);
       return watch::CreateWatch(builder, options.prefix, list, from,
-                                static_cast<uint64_t>(options.idle.nanos() / 1'000'000));
+                                static_cast<uint64_t>(wait.nanos() / 1'000'000));
     });
     client.ask(std::move(request), [self = weak_from_this()](Result<Reply> reply) {
       const auto state = self.lock();
@@ -112,17 +114,28 @@ struct Watch::State : std::enable_shared_from_this<State> {
       // kClosed: the client itself was closed, and answers so at once for good.
       const bool passes =
           has_begun && code != ErrorCode::kClosed && may_retry(code) != Retry::kNever;
-      return passes ? ask() : ended(std::move(reply.error()));
+      if (!passes) return ended(std::move(reply.error()));
+      if (!std::exchange(is_in_outage, true) && options.on_outage) options.on_outage(reply.error());
+      if (alive) ask();
+      return;
     }
     const auto body = Body<watch::Events>::read(reply->body);
     if (!body) return ended({ErrorCode::kVersion, "the server's answer is not understood"});
+    if ((*body)->other_cluster())
+      return ended({ErrorCode::kTooOld,
+                    "compacted: the watch began in another cluster, or before this one was "
+                    "restored; list the keys, and watch from the version of that list on"});
     if ((*body)->compacted())
       return ended(
           {ErrorCode::kTooOld,
            "compacted: not all that happened since then is kept any more; list the keys, and "
            "watch from the version of that list on"});
     has_begun = true;
+    is_in_outage = false;
     from = (*body)->from();
+    // The first position names the cluster, and belongs in every token.
+    if (const auto* list = (*body)->positions(); list && list->size() > 0)
+      if (list->Get(0)->partition() == 0) positions[0] = list->Get(0)->index();
     std::vector<Event> events;
     if ((*body)->events()) read_events(*(*body)->events(), events);
     if ((*body)->positions())

@@ -4,6 +4,7 @@
 #pragma once
 
 #include <cstdint>
+#include <functional>
 #include <map>
 #include <memory>
 #include <string>
@@ -29,12 +30,15 @@ struct WatchOptions {
   std::string from;
   bool tokens = true;                     // each event has one
   Duration idle = Duration::seconds(15);  // `seen` runs so often even if nothing happens
+  // No node has served the watch within the client's timeout. The watch keeps trying. Runs once for each outage.
+  std::function<void(const Error&)> on_outage = {};
 };
 
 class Watch {
  public:
   // `seen(events, token)` runs with what has happened. `ended` runs once: kTooOld when the servers do not
-  // keep what is asked for, kInvalid for a wrong token, or the first request's error. Neither runs after
+  // keep what is asked for or the token is from before a restore, kWrongCluster when another cluster has taken the
+  // endpoints, kInvalid for a wrong token, or the first request's error. Neither runs after
   // this is destroyed, which both may do. `client` outlives it.
   Watch(Client& client, std::string key, WatchOptions options,
         Callback<void(const std::vector<Event>& events, const std::string& token)> seen,

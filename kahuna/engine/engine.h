@@ -51,6 +51,7 @@ enum class RowKind : uint8_t {
   kHorizon = 0x33,     // below which a state that was sent lacks versions; 0x33 · partition id
   kMerges = 0x34,      // whether it is frozen, and which partitions it has absorbed; 0x34 · partition id
   kInstall = 0x38,  // while a snapshot replaces a partition's rows; 0x38 · partition id
+  kEvents = 0x40,   // this node's events for watches; 0x40 · partition id, and perhaps a log index
 };
 // version, log index, ordinal: each inverted, big endian, so that newest sorts first (trap 10).
 inline constexpr size_t kVersionSuffixBytes = 8 + 8 + 4;

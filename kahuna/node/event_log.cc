@@ -27,6 +27,8 @@ EventLog::~EventLog() {
 
 void EventLog::begin(PartitionId partition, Index applied, Timestamp version) {
   Log& log = logs_[partition];
+  log.ended.reset();
+  if (applied <= log.last) return;
   if (MUTANT(events_of_a_former_state) && log.last) {
     log.last = applied;
     return;
@@ -37,24 +39,34 @@ void EventLog::begin(PartitionId partition, Index applied, Timestamp version) {
     watchers_.at(id).since.try_emplace(partition, Index());
     due_.insert(id);
   }
-  bytes_ -= log.bytes;
-  log = {.floor = applied, .floor_version = version, .last = applied};
+  log.gaps.push_back({std::exchange(log.last, applied), applied, version});
+  if (log.gaps.size() <= kGapsMax) return;
+  log.floor = std::max(log.floor, log.gaps.front().last);
+  log.floor_version = std::max(log.floor_version, log.gaps.front().version);
+  log.gaps.erase(log.gaps.begin());
+  trim(partition, log, log.bytes);
+}
+
+EventLog::Log EventLog::log_of_child(const partition::Descriptor& child, PartitionId parent,
+                                     Index index, Timestamp version) {
+  Log log{.floor = index, .last = index, .stored = index};
+  if (!MUTANT(child_is_watched_before_its_parent))
+    log.sources.push_back({index, child, parent, index, version});
+  return log;
 }
 
 void EventLog::born(const partition::Descriptor& child, PartitionId parent) {
   Log& log = logs_.at(child.id);
-  const Timestamp version = std::exchange(log.floor_version, {});
-  if (!MUTANT(child_is_watched_before_its_parent))
-    log.sources.push_back({log.last, child, parent, log.last, version});
+  log = log_of_child(child, parent, log.last, log.gaps.front().version);
 }
 
 void EventLog::end(PartitionId partition) {
   const Time now = clock_.now();
-  std::erase_if(logs_, [&](const auto& each) {
-    const bool goes = each.second.ended && *each.second.ended + kEndedKept < now;
-    if (goes) bytes_ -= each.second.bytes;
-    return goes;
-  });
+  for (auto& [id, log] : logs_) {
+    if (!log.ended || *log.ended + kEndedKept >= now) continue;
+    while (!log.sources.empty()) drop_source(log);
+    if (!log.events.empty()) trim(id, log, 0);
+  }
   if (const auto found = logs_.find(partition); found != logs_.end()) found->second.ended = now;
   due_.merge(watchers_of(partition));
   tell();
@@ -77,7 +89,13 @@ void EventLog::add(PartitionId partition, Index entry, const partition::StateMac
   const auto found = logs_.find(partition);
   if (found == logs_.end()) return;
   Log& log = found->second;
+  if (entry <= log.last) return;  // the engine had its events, and not its state
   log.last = entry;
+  // The batch that saves a split also saves the child's state, which needs its source.
+  if (const partition::Reshaped* split = state.reshaped(); split && split->is_split)
+    put_head_row(split->right.id,
+                 log_of_child(split->right, partition, split->index, state.last_version()),
+                 other_rows_);
   if (const partition::Reshaped* merge = state.reshaped();
       merge && !merge->is_split && !MUTANT(absorbed_events_not_told)) {
     log.sources.push_back(
@@ -92,12 +110,10 @@ void EventLog::add(PartitionId partition, Index entry, const partition::StateMac
     std::string key = partition::key_of(change.position);
     if (key.empty() || key.starts_with(partition::kReservedPrefix)) continue;
     const What what = change.alive ? What::kPut : same ? What::kExpire : What::kDelete;
-    const Timestamp before = log.events.empty() ? Timestamp() : log.events.back().highest;
-    log.events.push_back({entry, what, std::move(key), change.holder, change.value, change.revision,
-                          change.version, std::max(before, change.version)});
+    append(log, {entry, what, std::move(key), change.holder, change.value, change.revision,
+                 change.version});
     const Event& event = log.events.back();
-    log.bytes += event.bytes();
-    bytes_ += event.bytes();
+    log.unstored_bytes += event.bytes;
     if (watchers_.empty()) continue;
     if (const auto exact = keys_.find(event.key); exact != keys_.end())
       concern(exact->second, partition, entry);
@@ -108,6 +124,16 @@ void EventLog::add(PartitionId partition, Index entry, const partition::StateMac
     }
   }
   if (bytes_ > bytes_max_) make_room();
+}
+
+void EventLog::append(Log& log, Event&& event) {
+  constexpr size_t kBytesEach = 100;
+  event.highest =
+      std::max(event.version, log.events.empty() ? Timestamp() : log.events.back().highest);
+  event.bytes = kBytesEach + event.key.size() + event.holder.size();
+  log.bytes += event.bytes;
+  bytes_ += event.bytes;
+  log.events.push_back(std::move(event));
 }
 
 void EventLog::concern(const Ids& watchers, PartitionId partition, Index entry) {
@@ -128,16 +154,19 @@ void EventLog::make_room() {
   const auto largest = std::max_element(
       logs_.begin(), logs_.end(),
       [](const auto& a, const auto& b) { return a.second.bytes < b.second.bytes; });
-  Log& log = largest->second;
-  const size_t enough = log.bytes - log.bytes / 8;
-  while (!log.events.empty() && (log.bytes > enough || log.events.front().index == log.floor)) {
+  trim(largest->first, largest->second, largest->second.bytes - largest->second.bytes / 8);
+}
+
+void EventLog::trim(PartitionId partition, Log& log, size_t bytes) {
+  while (!log.events.empty() && (log.bytes > bytes || log.events.front().index <= log.floor)) {
     const Event& first = log.events.front();
     if (!MUTANT(dropped_events_not_noted)) log.floor = std::max(log.floor, first.index);
     log.floor_version = std::max(log.floor_version, first.version);
-    log.bytes -= first.bytes();
-    bytes_ -= first.bytes();
+    log.bytes -= first.bytes;
+    bytes_ -= first.bytes;
     log.events.pop_front();
   }
+  trimmed_.insert(partition);
 }
 
 void EventLog::tell() {
@@ -161,29 +190,31 @@ EventLog::Found EventLog::collect(WatchQuery& query) const {
     const Index before = query.positions[partition];
     const auto known = logs_.find(partition);
     if (known == logs_.end()) {
-      found.missing.emplace_back(partition.value(), watch::Lack::Absent);
+      found.missing.emplace_back(partition.value(), watch::Lack::Absent, false);
       continue;
     }
     const Log& log = known->second;
     const size_t needs = found.needs.size();
-    const bool is_kept = collect(query, partition, log, found);
+    const Kept kept = collect(query, partition, log, found);
+    const bool is_kept = kept == Kept::kAll || kept == Kept::kUpToGap;
     if (!is_kept) SOMETIMES(events_not_kept);
-    if (is_kept && !log.ended && part.is_led && !part.needed) continue;
+    if (kept == Kept::kAll && !log.ended && part.is_led && !part.needed) continue;
     found.may_wait = false;
     const bool is_of_use =
         query.positions[partition] > before || found.needs.size() > needs || found.is_full();
     if (is_kept && is_of_use) continue;
     // A replica without a leader may be cut off from those that go back further.
     const bool is_final = !is_kept && (part.is_led || part.needed);
-    found.missing.emplace_back(partition.value(), log.ended  ? watch::Lack::Absent
-                                                  : is_final ? watch::Lack::Dropped
-                                                             : watch::Lack::Behind);
+    const watch::Lack lack = is_final ? watch::Lack::Dropped : watch::Lack::Behind;
+    found.missing.emplace_back(partition.value(), log.ended ? watch::Lack::Absent : lack,
+                               kept == Kept::kInGap);
   }
   found.may_wait &= found.events.empty() && found.needs.empty() && found.missing.empty();
   return found;
 }
 
-bool EventLog::collect(WatchQuery& query, PartitionId partition, const Log& log, Found& found) {
+EventLog::Kept EventLog::collect(WatchQuery& query, PartitionId partition, const Log& log,
+                                 Found& found) {
   Index& position = query.positions[partition];
   const auto is_ahead = [&](const Source& source) {
     return source.index > position && matches(query, source);
@@ -199,12 +230,17 @@ bool EventLog::collect(WatchQuery& query, PartitionId partition, const Log& log,
   if (!query.prefix)
     for (const Source& source : log.sources | std::views::reverse) {
       if (!is_ahead(source) || (needed && source.index > needed)) continue;
-      if (is_in_the_way(source)) return true;
+      if (is_in_the_way(source)) return Kept::kAll;
       position = source.index;
     }
-  if (position ? position < log.floor : query.from < log.floor_version) return false;
-  const auto barrier = std::ranges::find_if(log.sources, is_in_the_way);
-  Index last = barrier == log.sources.end() ? log.last : barrier->index.prev();
+  if (position ? position < log.floor : query.from < log.floor_version) return Kept::kDropped;
+  const auto gap = std::ranges::find_if(
+      log.gaps, [&](const Gap& each) { return each.last > position && each.version > query.from; });
+  if (gap != log.gaps.end() && gap->after <= position) return Kept::kInGap;
+  Index last = gap == log.gaps.end() ? log.last : gap->after;
+  const auto barrier = std::ranges::find_if(
+      log.sources, [&](const Source& each) { return each.index <= last && is_in_the_way(each); });
+  if (barrier != log.sources.end()) last = barrier->index.prev();
   auto next = std::ranges::partition_point(log.events, [&](const Event& each) {
     return position ? each.index <= position : each.highest <= query.from;
   });
@@ -217,10 +253,11 @@ bool EventLog::collect(WatchQuery& query, PartitionId partition, const Log& log,
     position = next->index;
     if (!matches(query, *next)) continue;
     found.events.emplace_back(partition, &*next);
-    found.bytes += next->bytes();
+    found.bytes += next->bytes;
   }
   if (last >= log.floor) position = std::max(position, last);
-  return true;
+  if (gap == log.gaps.end()) return Kept::kAll;
+  return gap->after < log.floor ? Kept::kInGap : Kept::kUpToGap;
 }
 
 std::string EventLog::encode(const WatchQuery& query, const Found& found) {

@@ -1,12 +1,16 @@
-// What has happened to keys lately, in the memory of each replica, for clients that watch them. Any replica
-// can tell: entries have the same numbers everywhere.
+// The recent events of each replica's keys, for clients that watch them. Any replica can answer, because entries
+// have the same indexes everywhere. Watches read from memory, and the engine holds a copy for restarts.
 //
 //   V1 events of a partition are told in the order of its log, and all of an entry at once;
 //   V2 nothing is left out: who asks for more than is kept is told so;
 //   V3 a client that is slow costs no memory here. When it asks too late, what it missed is gone;
 //   V4 keys come to a partition at its birth and with a merge. A watcher passes such an entry only after it has all
 //      events of the keys' earlier owner. So the events of a key stay in order;
-//   V5 the events of a replica that has left are kept for a while.
+//   V5 the events of a replica that has left are kept for a while;
+//   V6 a replica that installs a snapshot keeps its earlier events, and notes the gap;
+//   V7 events reach the engine no later than the state of their entries, and the replay of the Raft log rebuilds the
+//      rest. Only a backlog may lag: a loop stores `bytes_max` at once and 1/kRefillSeconds of it a second, so that
+//      events cannot double the disk traffic of a busy loop. A crash turns a backlog into a gap.
 //
 // Lives on the loop of its partitions.
 #pragma once
@@ -21,6 +25,7 @@
 #include <unordered_map>
 #include <vector>
 
+#include "kahuna/engine/engine.h"
 #include "kahuna/partition/state_machine.h"
 #include "runtime/callback.h"
 #include "runtime/host.h"
@@ -49,14 +54,18 @@ class EventLog {
   static constexpr size_t kEventsAtOnce = 1'000, kBytesAtOnce = size_t{256} << 10;
   static constexpr size_t kSourcesMax = 1'024;                    // of a partition
   static constexpr Duration kEndedKept = Duration::seconds(600);  // at least, if there is room
+  static constexpr size_t kGapsMax = 64;                          // of a partition
+  static constexpr int64_t kRefillSeconds = 32;
   using Done = Callback<void(WatchAnswer)>;
 
-  EventLog(Clock& clock, size_t bytes_max) : clock_(clock), bytes_max_(bytes_max) {}
+  EventLog(Clock& clock, size_t bytes_max)
+      : clock_(clock), bytes_max_(bytes_max), budget_(bytes_max), refilled_(clock.now()) {}
   ~EventLog();
 
-  // From now on events of that partition are kept, behind that entry.
+  // The replica goes on from a state, behind the entry `applied`. Events that are here already stay.
   void begin(PartitionId partition, Index applied, Timestamp version);
-  // Follows begin(), if a split has made the replica.
+  bool has(PartitionId partition) const { return logs_.contains(partition); }
+  // Follows the first begin(), if a split has made the replica.
   void born(const partition::Descriptor& child, PartitionId parent);
   // The replica has left.
   void end(PartitionId partition);
@@ -70,6 +79,17 @@ class EventLog {
   // Answers it at once, if it waits.
   void hurry(uint64_t id);
 
+  // --- the copy in the engine (event_log_rows.cc) ---
+  // Precedes begin(). Rows that cannot be read become a gap.
+  void load(PartitionId partition, engine::Engine& engine);
+  // Adds the partition's new events to the batch that saves its state, if the budget allows (V7).
+  void collect_rows(PartitionId partition, engine::WriteBatch& batch);
+  // Follows for each batch: adds the rows that belong to no saved state.
+  void collect_other_rows(engine::WriteBatch& batch);
+  const std::set<PartitionId>& backlog() const { return backlog_; }
+  // The next collect_rows() of the partition ignores the budget. False: all its events are stored.
+  bool waive_budget(PartitionId partition);
+
  private:
   enum class What : uint8_t { kPut, kDelete, kExpire };  // as in the schema
   struct Event {
@@ -80,8 +100,8 @@ class EventLog {
     std::string_view value;
     Revision revision;
     Timestamp version;
-    Timestamp highest;  // of it and those before it: transactions settle at versions of before
-    size_t bytes() const { return 100 + key.size() + holder.size(); }
+    Timestamp highest = {};  // of it and those before it: transactions settle at versions of before
+    size_t bytes = 0;        // in memory, about
   };
   // Keys have come from another partition (V4).
   struct Source {
@@ -91,14 +111,25 @@ class EventLog {
     Index last;         // in the other log
     Timestamp version;  // no earlier event of these keys is above it
   };
+  // The events of the entries in (after, last] are missing (V6).
+  struct Gap {
+    Index after, last;
+    Timestamp version;  // none of them is above it
+  };
   struct Log {
     std::deque<Source> sources;
+    std::vector<Gap> gaps;  // ascending
     std::optional<Time> ended;
     std::deque<Event> events;
-    Index floor;              // what came later is all here
+    Index floor;              // what came later is all here, except for the gaps
     Timestamp floor_version;  // ... as is what has a higher version
     Index last;
     size_t bytes = 0;
+
+    Index stored;               // the engine has the events up to this entry
+    size_t unstored_bytes = 0;  // of the later events, dropped ones included
+    std::deque<Index> rows;     // the last entry of each event row, ascending
+    bool ignores_budget = false;
   };
   struct Watcher {
     WatchQuery query;
@@ -112,12 +143,22 @@ class EventLog {
   struct Found;
   // Moves the query's positions behind the events that it finds.
   Found collect(WatchQuery& query) const;
-  // False: some events are not kept.
-  static bool collect(WatchQuery& query, PartitionId partition, const Log& log, Found& found);
+  enum class Kept : uint8_t { kAll, kUpToGap, kInGap, kDropped };
+  static Kept collect(WatchQuery& query, PartitionId partition, const Log& log, Found& found);
   static bool matches(const WatchQuery& query, const Event& event);
   static bool matches(const WatchQuery& query, const Source& source);
   static std::string encode(const WatchQuery& query, const Found& found);
   static void drop_source(Log& log);
+  static Log log_of_child(const partition::Descriptor& child, PartitionId parent, Index index,
+                          Timestamp version);
+  void append(Log& log, Event&& event);
+  // Drops the oldest events, whole entries, until at most `bytes` are left and none lies below the floor.
+  void trim(PartitionId partition, Log& log, size_t bytes);
+  bool read_head_row(Log& log, std::string_view value);
+  bool read_event_row(Log& log, std::string_view value);
+  static void put_head_row(PartitionId partition, const Log& log, engine::WriteBatch& batch);
+  static void put_event_rows(PartitionId partition, Log& log, engine::WriteBatch& batch);
+  bool take_budget(size_t bytes);
   Ids watchers_of(PartitionId partition) const;
   void concern(const Ids& watchers, PartitionId partition, Index entry);
   void index(uint64_t id, const WatchQuery& query);
@@ -133,6 +174,12 @@ class EventLog {
   Names keys_;
   std::map<size_t, Names> prefixes_;  // by length
   Ids due_;
+
+  size_t budget_;  // bytes that may be stored now
+  Time refilled_;
+  std::set<PartitionId> backlog_;  // their states were saved without their events
+  std::set<PartitionId> trimmed_;  // their rows may hold dropped events
+  engine::WriteBatch other_rows_;  // for the next batch
 };
 
 }  // namespace kahuna::node

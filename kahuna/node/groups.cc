@@ -91,6 +91,7 @@ void Groups::start() {
     if (observer_ && !group->install && !group->replica.status().stateless)
       observer_->on_state(self_, group->id, group->state);
     touch(*group);
+    events_.load(group->id, engine_);
     if (!group->install && !group->replica.status().stateless)
       events_.begin(group->id, group->applied, group->state.last_version());
     if (!group->install && !group->state.is_derived()) work_soon();

@@ -163,6 +163,8 @@ class Groups final : private SnapshotStreams::Hooks {
   // destroyed.
   void serve_ephemeral(ReadRequest request, Callback<void(Result<ReadAnswer>)> done);
   EventLog& events() { return events_; }
+  // EventLog::watch(). A replica that applies nothing for now counts as one without a leader.
+  void watch(uint64_t id, WatchQuery query, EventLog::Done done);
   // After what was read: whether all versions are there that count then.
   Result<> has_versions(PartitionId id, Timestamp at) const;
   // ... and whether the answer may show a write that was applied after `at` was issued.
@@ -179,6 +181,8 @@ class Groups final : private SnapshotStreams::Hooks {
   void hand_over(Callback<void()> done);
   // Flushes the engine; `done` runs when the flush ended, well or not.
   void flush(Callback<void()> done);
+  // Before the content of a frozen partition is read. kUnavailable: its events are being flushed.
+  Result<> flush_before_merge(PartitionId id);
   // The engine's flushed marks may have moved at another's wish.
   void flushed();
 
@@ -337,6 +341,8 @@ class Groups final : private SnapshotStreams::Hooks {
   // The next batch has the state of that group, and begins as soon as it can.
   void save_first(Group& group);
   void collect_states();
+  void collect_events();
+  void flush_with_all_events();
   // It is being saved, or thrown away.
   void forget_unsaved(Group& group);
   void write_batch();

@@ -1,4 +1,4 @@
-// Reads that wait for the next revision of a keyspace.
+// Watches, and reads that wait for the next revision of a keyspace.
 //
 // Applied events are true on any replica, so they leave without a confirmation of leadership. Every other end of the wait
 // becomes an ordinary read, which a deposed leader refuses.
@@ -8,6 +8,13 @@
 namespace kahuna::node {
 
 constexpr Duration kAwaitPatience = Duration::seconds(2);
+
+void Groups::watch(uint64_t id, WatchQuery query, EventLog::Done done) {
+  for (auto& [partition, part] : query.parts)
+    if (const Group* group = find(partition); group && group->replica.role() != raft::Role::kLeader)
+      part.is_led &= !group->install && !disk_.is_full();
+  events_.watch(id, std::move(query), std::move(done));
+}
 
 bool Groups::await_revision(Group& group, Token token, const partition::Query& query) {
   const auto ask = keyspace::decode_ask(query.body);

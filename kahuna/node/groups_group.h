@@ -123,6 +123,7 @@ struct Groups::Group {
   };
   std::optional<Reshaping> reshaping;
   std::optional<partition::Reshaped> unborn;  // a split that the engine does not have yet
+  std::optional<Time> flushes_for_merge;      // leader of a frozen partition: since when
   bool unborn_saving = false;                 // ... it is in batch_
   Time young_until;  // the other replicas of a child are about to be born too, and are sent no state
   Load load;

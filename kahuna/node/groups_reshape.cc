@@ -137,6 +137,24 @@ bool Groups::awaits_child(const Group& group) const {
   return !recorded || (recorded->generation <= own.generation && recorded->contains(own.end));
 }
 
+// Nobody replays the log of an absorbed partition, so a crash of all replicas would lose its last events.
+Result<> Groups::flush_before_merge(PartitionId id) {
+  constexpr Duration kWaitMax = Duration::seconds(2);  // the partition serves nobody meanwhile
+  Group& group = *find(id);
+  if (!group.state.is_frozen() || MUTANT(merge_precedes_its_flush) || MUTANT(content_read_unsaved))
+    return {};
+  const auto mark = engine_.flushed().find(id);
+  if (mark != engine_.flushed().end() && mark->second.index >= group.applied) return {};
+  const Time now = host_.clock->now();
+  if (!group.flushes_for_merge) group.flushes_for_merge = now;
+  if (now - *group.flushes_for_merge >= kWaitMax) {
+    SOMETIMES(merge_outruns_its_flush);
+    return {};
+  }
+  if (!flushing_) start_flush();
+  return fail(ErrorCode::kUnavailable, "the partition is being flushed before its merge");
+}
+
 // --- applying ---
 
 bool Groups::may_reshape(Group& group, const partition::Descriptor& next) {
@@ -179,6 +197,7 @@ void Groups::reshaped(Group& group, uint64_t generation_before, bool was_frozen)
   const partition::Descriptor& descriptor = group.state.descriptor();
   const bool has_other_range = descriptor.generation != generation_before;
   if (!has_other_range && group.state.is_frozen() == was_frozen) return;
+  group.flushes_for_merge.reset();
   save_first(group);
   touch(group);
   tell_described(descriptor);

@@ -38,8 +38,26 @@ void Groups::save() {
   }
   if (saving_.empty() && states_due()) collect_states();
   flush_follows_ = flush_wanted_ && unsaved_before_flush_ == 0;
+  collect_events();
   collect_installs();
   write_batch();
+}
+
+void Groups::collect_events() {
+  for (const Group* group : saving_) events_.collect_rows(group->id, *batch_);
+  // These replicas give up their states, so no replay could rebuild their events.
+  for (const Group* group : installs_due_)
+    if (events_.waive_budget(group->id)) events_.collect_rows(group->id, *batch_);
+  events_.collect_other_rows(*batch_);
+}
+
+// For a loop that is not busy, or that stops.
+void Groups::flush_with_all_events() {
+  for (const PartitionId id : events_.backlog())
+    if (Group* group = find(id); !group->install && !std::exchange(group->unsaved, true))
+      unsaved_.push_back(group);
+  for (const Group* group : unsaved_) events_.waive_budget(group->id);
+  start_flush();
 }
 
 // Of the groups that have waited longest, as many as make a part of what is due at once: everybody
@@ -108,7 +126,8 @@ void Groups::on_saved(Result<> result) {
 
 void Groups::consider_flush() {
   if (flushing_ || flush_wanted_ || disk_.is_full(DiskWatch::Part::kEngine)) return;
-  bool unflushed = !unsaved_.empty() || batch_ || engine_.unflushed_bytes() > 0;
+  bool unflushed =
+      !unsaved_.empty() || batch_ || engine_.unflushed_bytes() > 0 || !events_.backlog().empty();
   if (unflushed_bytes_ >= options_.flush_bytes ||
       engine_.unflushed_bytes() >= options_.flush_bytes ||
       (unflushed && host_.clock->now() >= extra_flush_from_ && FAULT_POINT(engine_flushes_early))) {
@@ -117,7 +136,7 @@ void Groups::consider_flush() {
     flush_timer_ =
         host_.clock->call_at(host_.clock->now() + options_.flush_interval, guarded([this] {
                                flush_timer_ = 0;
-                               start_flush();
+                               flush_with_all_events();
                              }));
   }
 }
@@ -232,7 +251,7 @@ void Groups::flushed() {
 
 void Groups::flush(Callback<void()> done) {
   flush_waiters_.push_back(std::move(done));
-  start_flush();
+  flush_with_all_events();
 }
 
 }  // namespace kahuna::node

@@ -125,9 +125,10 @@ void Groups::bear(Birth birth) {
   }
   if (group.replica.status().last.index > birth.split.index) SOMETIMES(child_is_born_again);
   postpone_work();
+  const bool has_events = events_.has(child.id);
   restore(group, {birth.split.index, raft::kFoundingBase.term});
   if (stopped_) return;
-  events_.born(child, birth.parent);
+  if (!has_events) events_.born(child, birth.parent);
   recall_splits(group);
   if (!MUTANT(child_without_its_ephemeral_half))
     group.state.inherit_ephemeral(std::move(birth.split.ephemeral));

@@ -75,7 +75,7 @@ class NodeImpl final : public Node,
         txn_locks_(
             host_, [this](std::string_view position) { return map_.map().owner_of(position).id; },
             [this](PartitionId id) { return shards_.leader_of(id) == this->id(); }),
-        watches_(host_, service_, shards_, map_.map(), [this] { return peers_.connected(); }),
+        watches_(host_, service_, shards_, map_.map(), peers_, *this, identity_),
         scripts_({.host = host_,
                   .fibers = fibers_,
                   .service = service_,

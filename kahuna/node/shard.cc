@@ -250,6 +250,8 @@ void Shard::on_read(Token token, Result<> granted) {
       request.query.kind != partition::kContent && request.query.kind != partition::kReplicas &&
       !MUTANT(frozen_partition_reads))
     granted = fail(being_merged());
+  if (granted && request.query.kind == partition::kContent)
+    granted = groups_->flush_before_merge(request.partition);
   if (!granted) return home_.on_read(token, fail(std::move(granted.error())));
   if (request.ephemeral)
     return groups_->serve_ephemeral(std::move(request), [this, token](Result<ReadAnswer> answer) {

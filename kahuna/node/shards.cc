@@ -327,10 +327,10 @@ journal::ScrubReport Shards::scrub(Suspend suspend, size_t loop) {
 }
 
 void Shards::watch(size_t loop, uint64_t id, WatchQuery query, Callback<void(WatchAnswer)> done) {
-  if (loop == 0) return near_->groups()->events().watch(id, std::move(query), std::move(done));
+  if (loop == 0) return near_->groups()->watch(id, std::move(query), std::move(done));
   to(loop).calls.push_back(
       [id, query = std::move(query), done = std::move(done)](Shard& shard) mutable {
-        shard.groups()->events().watch(
+        shard.groups()->watch(
             id, std::move(query), [&shard, done = std::move(done)](WatchAnswer answer) mutable {
               shard.answer([done = std::move(done), answer = std::move(answer)]() mutable {
                 done(std::move(answer));

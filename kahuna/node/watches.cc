@@ -4,8 +4,12 @@
 #include <map>
 #include <utility>
 
+#include "kahuna/node/identity.h"
+#include "kahuna/node/oracle.h"
+#include "kahuna/node/peers.h"
 #include "kahuna/node/shards.h"
 #include "kahuna/partition/position.h"
+#include "kahuna/partition/restored.h"
 #include "runtime/probe.h"
 #include "schemas/body.h"
 #include "schemas/keys_generated.h"
@@ -18,6 +22,7 @@ namespace {
 
 // For a replica that need not wait for events. Then another one is asked.
 constexpr Duration kLegPatience = Duration::seconds(1);
+constexpr Duration kWatchReviewInterval = Duration::seconds(1);
 constexpr size_t kWatchRoundsMax = 4'096;
 constexpr size_t kWatchBytesMax = size_t{4} << 20;  // of answers that are joined
 
@@ -34,6 +39,15 @@ std::map<PartitionId, Index> position_map(const flatbuffers::Vector<const watch:
     for (const watch::Position* each : *list)
       positions[PartitionId(each->partition())] = Index(each->index());
   return positions;
+}
+
+Response compacted_response(bool is_foreign) {
+  return {.answer = Answer::kFound, .body = make_body([&](auto& builder) {
+                                      watch::EventsBuilder events(builder);
+                                      events.add_compacted(true);
+                                      events.add_other_cluster(is_foreign);
+                                      return events.Finish();
+                                    })};
 }
 
 Request leg_request(const WatchQuery& query, uint64_t round,
@@ -64,7 +78,7 @@ struct Watches::Asked {
   struct Search {
     NodeId node;  // none: this one
     std::set<NodeId> tried = {};
-    bool dropped = false, unheard = false;
+    bool dropped = false, has_gap = false, unheard = false;
   };
 
   WatchQuery query;  // without parts
@@ -72,7 +86,8 @@ struct Watches::Asked {
   Done done;
   bool begins = false;  // from now on: an error would make its client begin later, and miss events
   bool is_leg = false;  // of another node's round
-  Parts meant;          // by the last full round
+  bool knows_cluster = true;  // the request has named it
+  Parts meant;                // by the last full round
   std::map<PartitionId, Search> searches;
   std::vector<std::string> answers;  // that have events, in order
   size_t bytes = 0, rounds = 0;
@@ -84,14 +99,15 @@ struct Watches::Asked {
   bool is_full = false, is_hurried = false;
   TimerId timer = 0;
   std::vector<watch::Position> needs;
-  std::map<PartitionId, watch::Lack> missing;
+  std::map<PartitionId, watch::Missing> missing;
 
   // An empty body: the leg has failed.
   void take(Leg& leg, std::string body) {
     leg.is_answered = true;
     const auto read = Body<watch::Events>::read(body);
     if (!read || !(*read)->events() || !(*read)->needs() || !(*read)->missing()) {
-      for (const auto& [partition, needed] : leg.parts) missing[partition] = watch::Lack::Behind;
+      for (const auto& [partition, needed] : leg.parts)
+        missing[partition] = {partition.value(), watch::Lack::Behind, false};
       return;
     }
     const watch::Events& told = **read;
@@ -105,14 +121,15 @@ struct Watches::Asked {
     }
     for (const watch::Position* each : *told.needs()) needs.push_back(*each);
     for (const watch::Missing* each : *told.missing())
-      missing[PartitionId(each->partition())] = each->lack();
+      missing[PartitionId(each->partition())] = *each;
     if (told.events()->size() == 0) return;
     bytes += body.size();
     answers.push_back(std::move(body));
   }
 
   void answer() {
-    if (rounds == 1 && legs.size() == 1 && answers.size() == 1)
+    // The first answer to a client names the cluster, which no leg does.
+    if (rounds == 1 && legs.size() == 1 && answers.size() == 1 && knows_cluster)
       return done({.answer = Answer::kFound, .body = std::move(answers.front())});
     std::string joined = make_body([&](auto& builder) {
       std::vector<flatbuffers::Offset<watch::Event>> events;
@@ -127,7 +144,7 @@ struct Watches::Asked {
       }
       const auto positions = position_list(query.positions);
       std::vector<watch::Missing> lacks;
-      for (const auto& [partition, lack] : missing) lacks.emplace_back(partition.value(), lack);
+      for (const auto& [partition, lack] : missing) lacks.push_back(lack);
       return watch::CreateEventsDirect(builder, &events, &positions, /*compacted=*/false,
                                        query.from.value(), &needs, &lacks);
     });
@@ -136,14 +153,11 @@ struct Watches::Asked {
 
   // No node can tell of a partition.
   void give_up(bool for_good) {
-    if (for_good)
-      return done({.answer = Answer::kFound, .body = make_body([](auto& builder) {
-                                               return watch::CreateEvents(builder, 0, 0,
-                                                                          /*compacted=*/true);
-                                             })});
+    if (for_good) return done(compacted_response(/*is_foreign=*/false));
     if (begins || !answers.empty()) return answer();
     done({.error = {ErrorCode::kUnavailable,
-                    "no replica of a partition can tell its events at the moment; try again"}});
+                    "this node reaches no replica that has a leader and the watch's events; try "
+                    "again, or try another node"}});
   }
 };
 
@@ -180,9 +194,24 @@ void Watches::ask(Request&& request, Done done) {
     asked->round = wish.id();
     return ask_round(asked, position_map(wish.parts()), wait);
   }
-  if (asked->query.from || !asked->query.positions.empty()) return ask_all(asked);
+  const bool resumes = asked->query.from || !asked->query.positions.empty();
+  const Result<bool> foreign = resumes ? is_foreign(asked->query) : false;
+  if (!foreign) return asked->done({.error = foreign.error()});
+  if (*foreign) return asked->done(compacted_response(/*is_foreign=*/true));
+  const Index cluster(identity_->founding()->cluster.value());
+  asked->knows_cluster = !asked->query.positions.try_emplace(kMetaPartition, cluster).second;
+  if (resumes) return ask_all(asked);
   beginning_.push_back(std::move(asked));
   begin_next();
+}
+
+Result<bool> Watches::is_foreign(const WatchQuery& query) {
+  if (const auto named = query.positions.find(kMetaPartition); named != query.positions.end())
+    return named->second.value() != identity_->founding()->cluster.value();
+  // A version names no cluster, and neither does a token of an earlier release.
+  if (!meta_.state()) return false;
+  ASSIGN_OR_RETURN(const auto restored, meta_.read(partition::kRestoredKey));
+  return restored && query.from < read_timestamp(restored->value);
 }
 
 void Watches::begin_next() {
@@ -235,6 +264,55 @@ void Watches::on_map() {
   for (const Shared& asked : outdated) hurry(asked);
 }
 
+// --- nodes that are away ---
+
+void Watches::note_peers() {
+  if (auto connected = peers_.connected(); connected != connected_) {
+    connected_ = std::move(connected);
+    woken_.clear();
+  }
+  is_any_away_ = std::ranges::any_of(peers_.roster().members, [&](const RosterMember& member) {
+    return member.state != MemberState::kRemoved && member.node != identity_->node() &&
+           std::ranges::count(connected_, member.node) == 0;
+  });
+}
+
+bool Watches::is_led(PartitionId partition) {
+  const bool has_leader = static_cast<bool>(shards_.leader_of(partition));
+  // A quiet leader does not notice that it has lost its majority.
+  const bool is_in_doubt = is_any_away_ && woken_.insert(partition).second;
+  if (!has_leader || is_in_doubt) shards_.wake(partition);
+  return has_leader;
+}
+
+bool Watches::awaits_a_member() {
+  const Time now = host_.clock->now();
+  note_peers();
+  const bool is_away = is_any_away_;
+  // Clients retry within seconds, so after a longer pause this is another absence.
+  if (!is_away || now - std::exchange(awaited_last_, now) > EventLog::kEndedKept / 10)
+    awaits_since_.reset();
+  if (is_away && !awaits_since_) awaits_since_ = now;
+  return is_away && now - *awaits_since_ < EventLog::kEndedKept;
+}
+
+void Watches::review() {
+  note_peers();
+  if (!rounds_.empty()) review_.within(kWatchReviewInterval);
+  const auto is_in_vain = [&](const Asked::Leg& leg) {
+    if (!leg.waits || leg.is_answered) return false;
+    if (leg.node) return std::ranges::count(connected_, leg.node) == 0;
+    return std::ranges::any_of(leg.parts, [&](const auto& part) { return !is_led(part.first); });
+  };
+  std::vector<Shared> in_vain;
+  for (const auto& [round, asked] : rounds_)
+    if (std::ranges::any_of(asked->legs, is_in_vain)) in_vain.push_back(asked);
+  for (const Shared& asked : in_vain) {
+    SOMETIMES(watch_stops_waiting_in_vain);
+    hurry(asked);
+  }
+}
+
 // --- rounds ---
 
 void Watches::ask_all(const Shared& asked) {
@@ -262,6 +340,7 @@ void Watches::ask_round(const Shared& asked, const Parts& parts, Duration wait) 
   ++asked->rounds;
   if (!asked->is_leg) asked->round = next_++;
   rounds_[asked->round] = asked;
+  review_.within(kWatchReviewInterval);
   asked->left = asked->legs.size() + 1;  // a leg may answer at once
   for (size_t number = 0; number < asked->legs.size(); ++number)
     ask_leg(asked, number, asked->is_hurried ? Duration() : wait);
@@ -281,11 +360,8 @@ void Watches::ask_leg(const Shared& asked, size_t number, Duration wait) {
   }
   WatchQuery query = asked->query;
   query.wait = wait;
-  for (const auto& [partition, needed] : leg.parts) {
-    const bool is_led = static_cast<bool>(shards_.leader_of(partition));
-    if (!is_led) shards_.wake(partition);
-    query.parts[partition] = {needed, is_led};
-  }
+  for (const auto& [partition, needed] : leg.parts)
+    query.parts[partition] = {needed, is_led(partition)};
   shards_.watch(leg.loop, round, std::move(query), [this, round, number](WatchAnswer told) {
     on_leg(round, number, std::move(told.body));
   });
@@ -335,9 +411,11 @@ void Watches::end_round(const Shared& asked) {
       if (turn_elsewhere(*asked, partition)) continue;
       // A partition of the map that is absent everywhere was absorbed, and the map will say so.
       const Asked::Search& search = asked->searches[partition];
-      return asked->give_up(
-          !search.unheard &&
-          (needed ? static_cast<bool>(shards_.leader_of(kMetaPartition)) : search.dropped));
+      const bool is_nowhere =
+          needed ? static_cast<bool>(shards_.leader_of(kMetaPartition)) : search.has_gap;
+      return asked->give_up(!search.unheard &&
+                            (search.dropped || (is_nowhere && (MUTANT(watch_awaits_no_member) ||
+                                                               !awaits_a_member()))));
     }
   for (const watch::Position& each : asked->needs) {
     const PartitionId partition(each.partition());
@@ -357,13 +435,14 @@ void Watches::end_round(const Shared& asked) {
 
 bool Watches::turn_elsewhere(Asked& asked, PartitionId partition) {
   Asked::Search& search = asked.searches[partition];
-  const watch::Lack lack = asked.missing.at(partition);
-  search.dropped |= lack == watch::Lack::Dropped;
+  const watch::Missing& missing = asked.missing.at(partition);
+  const watch::Lack lack = missing.lack();
+  (missing.is_gap() ? search.has_gap : search.dropped) |= lack == watch::Lack::Dropped;
   search.unheard |= lack == watch::Lack::Behind;
   search.tried.insert(search.node);
   if (search.node && lack != watch::Lack::Dropped)
     service_.note_answer(partition, search.node, {.error = {ErrorCode::kNotLeader, {}}});
-  std::vector<NodeId> nodes = others_();
+  std::vector<NodeId> nodes = peers_.connected();
   nodes.insert(nodes.begin(), NodeId());
   const auto next =
       std::ranges::find_if(nodes, [&](NodeId node) { return !search.tried.contains(node); });

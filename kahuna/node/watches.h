@@ -6,36 +6,49 @@
 // owners of keys (V4 of event_log.h), and ask other nodes for partitions that were missing.
 //
 //   W1 positions only rise, and those of partitions that have ended stay. So a node with any map can go on with them;
-//   W2 an answer may be dropped as a whole, since the next request finds its events again.
+//   W2 an answer may be dropped as a whole, since the next request finds its events again;
+//   W3 a request waits only on replicas that know a leader, and on nodes that are connected;
+//   W4 a watch ends as compacted when a replica has dropped its events for room. If the replicas merely never had
+//      them, it waits up to EventLog::kEndedKept for members that are away;
+//   W5 a watch that began in another cluster, or before this cluster was restored, ends as compacted.
 //
 // Lives on the home loop.
 #pragma once
 
 #include <cstdint>
-#include <functional>
+#include <map>
 #include <memory>
+#include <optional>
+#include <set>
 #include <vector>
 
+#include "kahuna/node/alarm.h"
 #include "kahuna/node/event_log.h"
+#include "kahuna/node/meta.h"
 #include "kahuna/node/service.h"
 #include "kahuna/partition/map.h"
 
 namespace kahuna::node {
 
+class Identity;
+class Peers;
 class Shards;
 
 class Watches {
  public:
   using Done = Callback<void(Response&&)>;
 
-  // All outlive it. `others`: the nodes that this one is connected to.
+  // All outlive it.
   Watches(Host& host, Service& service, Shards& shards, const partition::Map& map,
-          std::function<std::vector<NodeId>()> others)
+          const Peers& peers, Meta& meta, const std::unique_ptr<Identity>& identity)
       : host_(host),
         service_(service),
         shards_(shards),
         map_(map),
-        others_(std::move(others)),
+        peers_(peers),
+        meta_(meta),
+        identity_(identity),
+        review_(*host.clock, [this] { review(); }),
         next_(host.random("watches").next() / 2 + 1) {}
   ~Watches();
 
@@ -61,12 +74,27 @@ class Watches {
   void end_round(const Shared& asked);
   // Chooses another node for a partition that was missing. False: all were asked.
   bool turn_elsewhere(Asked& asked, PartitionId partition);
+  // Ends the waits that break W3.
+  void review();
+  void note_peers();
+  // Whether the replica here knows a leader. Wakes the replica if that is in doubt.
+  bool is_led(PartitionId partition);
+  bool awaits_a_member();                            // W4
+  Result<bool> is_foreign(const WatchQuery& query);  // W5
 
   Host& host_;
   Service& service_;
   Shards& shards_;
   const partition::Map& map_;
-  const std::function<std::vector<NodeId>()> others_;
+  const Peers& peers_;
+  Meta& meta_;
+  const std::unique_ptr<Identity>& identity_;
+  Alarm review_;
+  std::vector<NodeId> connected_;     // at the last review
+  bool is_any_away_ = false;          // a member is not in `connected_`
+  std::set<PartitionId> woken_;       // since `connected_` changed
+  std::optional<Time> awaits_since_;  // a member, for W4
+  Time awaited_last_;
   uint64_t next_;  // begins at random, since other nodes know a round by its number
   std::map<uint64_t, Shared> rounds_;  // under way
   std::vector<std::shared_ptr<Asked>> beginning_;

@@ -53,7 +53,77 @@ void away_for_long(Stage& s) {
   s.writes_go_on("and makes a majority");
 }
 
+// The watches' checker refuses every "compacted" here.
+void watches_outlive_restarts(Stage& s) {
+  s.settle();
+  s.run(Duration::seconds(2));
+  for (size_t node = 0; node < s.nodes(); ++node) s.restart(node);
+  s.writes_go_on("after a rolling restart");
+  for (const bool is_crash : {true, false, true}) {
+    s.run(Duration::seconds(2));
+    s.withhold_answers();  // the tokens grow old
+    s.run(Duration::seconds(1));
+    for (size_t node = 0; node < s.nodes(); ++node) is_crash ? s.crash(node) : s.stop(node);
+    s.until("all are down", [&] { return !s.up(0) && !s.up(1) && !s.up(2); });
+    s.heal();
+    s.start(0);
+    s.start(1);
+    s.writes_go_on("after a restart of all nodes, of which one is late");
+    s.run(Duration::seconds(3));
+    s.start(2);
+  }
+  s.run(Duration::seconds(3));
+  s.must("no watch ends as compacted", s.probe("sim_watch_compacted") == 0);
+}
+
+// Each node in turn misses so much that it gets a snapshot, while the watchers hear nothing.
+void watches_cross_gaps(Stage& s) {
+  s.settle();
+  s.run(Duration::seconds(2));
+  for (size_t node = 0; node < s.nodes(); ++node) s.cut_clients(node, /*spared=*/1);
+  for (size_t node = 0; node < s.nodes(); ++node) {
+    s.crash(node);
+    s.writes_go_on("without one node", 100);
+    s.run(Duration::seconds(2));
+    s.must_hit("it gets a snapshot", "snapshot_installed", [&] { s.start(node); });
+    s.settle();
+  }
+  // This node alone has some of the events.
+  const size_t away = s.random().below(s.nodes());
+  s.crash(away);
+  s.heal();
+  s.run(Duration::seconds(10));
+  s.start(away);
+  s.run(Duration::seconds(10));
+  s.must("no watch ends as compacted", s.probe("sim_watch_compacted") == 0);
+}
+
+void watches_outlive_a_merge(Stage& s) {
+  for (int round = 0; round < 3 && s.going(); ++round) {
+    const uint64_t right = s.split("watched/1");
+    s.settle_partitions();
+    s.withhold_answers();
+    s.run(Duration::millis(300));
+    s.wish_until("merge " + std::to_string(right), [&] { return s.life(right).absorbed; });
+    s.run(Duration::millis(static_cast<int64_t>(s.random().below(500))));
+    for (size_t node = 0; node < s.nodes(); ++node) s.crash(node);
+    s.heal();
+    for (size_t node = 0; node < s.nodes(); ++node) s.start(node);
+    s.writes_go_on("after the power loss");
+    s.run(Duration::seconds(4));
+  }
+  s.must("no watch ends as compacted", s.probe("sim_watch_compacted") == 0);
+}
+
 constexpr Scenario kAwayScenarios[] = {
+    {"W-3", "power fails everywhere just after a merge of watched keys",
+     "reshapes=on,watches=800,event-bytes=67108864", "", watches_outlive_a_merge},
+    {"W-1", "watches outlive a rolling restart, and a stop or a power loss of all nodes",
+     "watches=800,event-bytes=67108864,flush-interval=500ms", "", watches_outlive_restarts, false,
+     "stored_events_are_loaded"},
+    {"W-2", "watches go on although every replica has a gap in its events, and one node is down",
+     "watches=400,event-bytes=67108864,log-keep-bytes=0,log-keep-entries=20,flush-interval=500ms",
+     "", watches_cross_gaps},
     {"H-R26", "a node is away for minutes: it is still a member, and catches up",
      "rate=50,log-keep-bytes=0,log-keep-entries=100,flush-interval=1s", "drift", away_for_long},
     {"H-R29-thread", "one thread of a live node hangs: what it led is led by others",

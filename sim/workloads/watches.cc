@@ -1,6 +1,6 @@
 // Clients write and delete keys while others watch them. A watch tells all that happens to a key, in order:
 // each write and each delete of one that is there has the next revision, so the revisions that a watch tells
-// leave none out.
+// leave none out. A watch ends as compacted only after something has destroyed events.
 #include "sim/workloads/watches.h"
 
 #include <fmt/core.h>
@@ -21,9 +21,23 @@ namespace {
 
 constexpr uint64_t kWatchedKeys = 4;
 constexpr Duration kWatchLagMax = Duration::seconds(1);  // without faults
+constexpr Duration kWatchRetention = Duration::seconds(600);
+
+// Whether some events may be gone from all nodes: for room, or with a disk or a member.
+bool may_have_lost_events() {
+  constexpr std::string_view kLosses[] = {
+      "events_dropped",     "events_exceed_the_budget",         "stored_events_are_unreadable",
+      "engine_set_up_anew", "replica_starts_with_a_faulty_log", "sim_engine_has_lost_a_state",
+      "sim_node_was_wiped", "sim_node_was_rolled_back",         "sim_dead_member_removed",
+      "node_was_removed",   "merge_outruns_its_flush"};
+  for (const ProbeSite* site = first_probe_site(); site; site = site->next)
+    if (site->hits > 0 && std::ranges::count(kLosses, site->name) > 0) return true;
+  return false;
+}
 
 // kWrite writes a key, kDelete deletes it. kExists is an event that a watch has told: `argument` is the
-// watch, the reply what was told. kRead waits until a new watch has told of a write.
+// watch, the reply what was told. kRead waits until a new watch has told of a write. With a watch as its
+// `argument`, kRead records that this watch has ended as compacted within the retention.
 class WatchesPlayer final : public Player {
  public:
   explicit WatchesPlayer(Issuer& issuer) : issuer_(issuer) {}
@@ -125,7 +139,9 @@ class WatchesPlayer final : public Player {
   // Another watch takes the place of the one there is: it goes on behind it, or begins anew.
   void begin(uint64_t arrival, bool goes_on) {
     client::WatchOptions options{.idle = Duration::seconds(2)};
-    if (goes_on && !token_.empty()) {
+    // A token that has not been served for a while is the kind that restarts may lose.
+    const bool is_old = now() - token_time_ > options.idle;
+    if ((goes_on || is_old) && !token_.empty()) {
       SOMETIMES(sim_watch_goes_on);
       options.from = token_;
       if (owed_) owed_->since = now();
@@ -133,6 +149,8 @@ class WatchesPlayer final : public Player {
       number_ = issuer_.fresh_value(arrival);
       const uint64_t key = issuer_.draws().below(3 * kWatchedKeys);
       watched_ = "watched/" + (key < kWatchedKeys ? std::to_string(key) : "");
+      token_.clear();
+      token_time_ = now();
       owed_.reset();
       told_.clear();
     }
@@ -140,15 +158,27 @@ class WatchesPlayer final : public Player {
     watch_.reset();
     auto seen = [this](const std::vector<client::Event>& events, const std::string& token) {
       token_ = token;
+      token_time_ = now();
       for (const client::Event& event : events) tell(event);
     };
     auto ended = [this](const Error& error) {
-      if (error.code == ErrorCode::kTooOld) SOMETIMES(sim_watch_compacted);
+      if (error.code != ErrorCode::kTooOld) return;
+      note_compacted();
       token_.clear();
     };
-    token_.clear();
     watch_ = std::make_unique<client::Watch>(issuer_.client(), watched_, std::move(options),
                                              std::move(seen), std::move(ended));
+  }
+
+  void note_compacted() {
+    SOMETIMES(sim_watch_compacted);
+    // The first release keeps events in memory only.
+    if (issuer_.state().workload.has_older_members || may_have_lost_events()) return;
+    if (now() - token_time_ > kWatchRetention) return;
+    Operation op = operation(watched_, kNoArrival, Function::kRead);
+    op.argument = number_;
+    Issuer::Done none;
+    issuer_.end(issuer_.begin(op), Reply(), none);
   }
 
   void tell(const client::Event& event) {
@@ -170,7 +200,7 @@ class WatchesPlayer final : public Player {
   std::string watched_, token_;
   std::map<std::string, Revision> told_;
   std::optional<Owed> owed_;
-  Time away_until_;
+  Time away_until_, token_time_;
   int64_t number_ = 0;
   std::shared_ptr<char> alive_ = std::make_shared<char>();
 };
@@ -189,7 +219,7 @@ class Watches final : public Family {
       case Function::kWrite: return "put-watched";
       case Function::kDelete: return "delete-watched";
       case Function::kExists: return "event";
-      default: return "watch";
+      default: return operation.argument != 0 ? "watch-compacted" : "watch";
     }
   }
   bool has_function(std::string_view name, Operation& operation) const override {
@@ -199,6 +229,8 @@ class Watches final : public Family {
       operation.writes = function == Function::kWrite || function == Function::kDelete;
       if (function_of(operation) == name) return true;
     }
+    operation.argument = 1;
+    if (function_of(operation) == name) return true;
     operation = Operation();
     return false;
   }
@@ -213,9 +245,10 @@ class Watches final : public Family {
       judgement.kind = "watch";
       judgement.text = fmt::format("key {}: {}", history.text(other->key), text);
       for (const Operation* op : {one, other})
-        judgement.text +=
-            "\n  " +
-            history.describe(static_cast<OperationNumber>(op - history.operations().data()));
+        if (op)
+          judgement.text +=
+              "\n  " +
+              history.describe(static_cast<OperationNumber>(op - history.operations().data()));
       return judgement;
     };
     for (const Operation& op : history.operations())
@@ -224,6 +257,8 @@ class Watches final : public Family {
     for (const Operation& op : history.operations()) {
       if (op.family != this) continue;
       ++judgement.checked;
+      if (op.function == Function::kRead && op.argument != 0)
+        return wrong("a watch ends as compacted within the retention", nullptr, &op);
       if (op.function != Function::kExists) continue;
       const Operation*& before = last[{op.argument, op.key}];
       if (before && op.reply.revision != before->reply.revision + 1)

@@ -8,6 +8,7 @@ import signal
 import socket
 import ssl
 import subprocess
+import tempfile
 import threading
 import unittest
 from concurrent.futures import ThreadPoolExecutor
@@ -159,6 +160,32 @@ class ClientTest(unittest.TestCase):
         self.assertEqual(next(db.watch("w/a", after=events[1].token)).text, "2")
         self.assertEqual(next(db.watch("w/a", after=before)).text, "1")
         self.assertEqual({event.key for event in islice(db.watch("w/", prefix=True, after=half.token), 2)}, {"w/b", "w/c"})
+
+    def test_a_watch_finds_the_other_members(self):
+        (only, pid), (other, _), _ = WORLD["pids"].items()
+        watch = kahuna.Client(only, timeout=60).watch("roams")
+        kahuna.Client(other, timeout=60).put("roams", "1")
+        with frozen(pid):
+            self.assertEqual(next(watch).text, "1")
+
+    def test_another_cluster_ends_a_watch(self):
+        @contextlib.contextmanager
+        def new_cluster():
+            words = [WORLD["program"], "server", "--listen", WORLD["spare"], "--partitions", "1", "--data"]
+            with tempfile.TemporaryDirectory() as data, subprocess.Popen([*words, data], stderr=subprocess.DEVNULL) as node:
+                try:
+                    yield kahuna.Client(WORLD["spare"], timeout=60)
+                finally:
+                    node.kill()
+
+        with new_cluster() as old:
+            watch = old.watch("k")
+            old.put("k", "1")
+            token = next(watch).token
+        with new_cluster() as new:
+            self.assertRaises(kahuna.WrongCluster, next, watch)
+            self.assertRaises(kahuna.WrongCluster, old.put, "k", "2")
+            self.assertRaisesRegex(kahuna.Compacted, "another cluster", new.watch, "k", after=token)
 
     def test_close_ends_a_watch(self):
         with ThreadPoolExecutor() as pool, kahuna.Client(timeout=60) as client:

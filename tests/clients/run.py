@@ -114,7 +114,7 @@ def try_client(examples, tests):
             assert promised and printed == promised, (command, printed, promised)
         relay = Relay(cluster.peers[0])
         world = {"program": PROGRAM, "pids": pids, "secured": secured, "http": f"127.0.0.1:{cluster.ports[0]}",
-                 "lossy": "%s:%d" % relay.server_address}
+                 "lossy": "%s:%d" % relay.server_address, "spare": f"127.0.0.1:{free_ports(1)[0]}"}
         print(run(*tests, WORLD=json.dumps(world)))
         assert len(relay.lost) >= 10, "the relay has lost too few answers"
         assert sum(node.poll() is None for node in cluster.nodes) == 2, "the tests must kill one node"

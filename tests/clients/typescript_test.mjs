@@ -1,9 +1,9 @@
 // The installed TypeScript client against the nodes that run.py starts. The tests run in order.
 import { deepEqual as same, fail, ok, rejects, throws } from 'node:assert/strict';
-import { spawnSync } from 'node:child_process';
+import { spawn, spawnSync } from 'node:child_process';
 import { randomBytes } from 'node:crypto';
 import { once } from 'node:events';
-import { readFileSync as read } from 'node:fs';
+import { mkdtempSync, readFileSync as read } from 'node:fs';
 import { test } from 'node:test';
 import * as kahuna from 'kahuna-client';
 
@@ -300,6 +300,36 @@ await test('the client leaves a frozen node', async () => {
   await db.add('frozen');
   same(await frozen([world.pids[db.endpoint]], () => db.add('frozen')), 2n);
   same(await db.add('frozen'), 3n);
+});
+
+await test('a watch finds the other members', async () => {
+  const [[only, pid], [other]] = Object.entries(world.pids);
+  const watch = await connect({ endpoints: only }).watch('roams');
+  await connect({ endpoints: other }).put('roams', '1');
+  same((await frozen([pid], () => take(watch, 1)))[0].text, '1');
+});
+
+await test('another cluster ends a watch', async () => {
+  async function withNewCluster(body) {
+    const words = ['server', '--listen', world.spare, '--partitions', '1', '--data'];
+    const node = spawn(world.program, [...words, mkdtempSync('spare-')], { stdio: 'ignore' });
+    try {
+      return await body(connect({ endpoints: world.spare }));
+    } finally {
+      node.kill('SIGKILL');
+      await once(node, 'exit');
+    }
+  }
+  const [old, watch, token] = await withNewCluster(async (old) => {
+    const watch = await old.watch('k');
+    await old.put('k', '1');
+    return [old, watch, (await watch.next()).value.token];
+  });
+  await withNewCluster(async (fresh) => {
+    await rejects(watch.next(), kahuna.WrongCluster);
+    await rejects(old.put('k', '2'), kahuna.WrongCluster);
+    await rejects(fresh.watch('k', { after: token }), /another cluster/);
+  });
 });
 
 await test('work goes on when the node in use is killed', async () => {

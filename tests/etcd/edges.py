@@ -41,7 +41,7 @@ class Edges(Case):
         self.k("lock/unlock", key=held)
         self.assertEqual(self.k.get(decode(second.getresponse().read())["key"])["create_revision"], 3)
 
-    def test_only_watches_that_ask_for_a_leader_end_without_one(self):
+    def test_watches_end_on_a_node_without_a_leader(self):
         strict = self.send("watch", {"Grpc-Metadata-hasleader": "true"}, create_request=ALL).getresponse()
         self.assertTrue(decode(strict.readline())["result"]["created"])
         with self.k.at(0).watch(**ALL) as patient:
@@ -50,11 +50,11 @@ class Edges(Case):
             try:
                 self.assertEqual(decode(strict.readline())["error"]["message"], "etcdserver: no leader")
                 self.assertNotIn("leader", self.k.at(0)("maintenance/status"))
+                self.assertEqual(next(patient)["error"]["message"], "etcdserver: leader changed")
             finally:
                 for node in 1, 2:
                     self.cluster.start(node)
                 until("all serve", self.k.serves)
-            self.assertEqual(self.k.put("k"), events(patient, 1)[0]["kv"]["mod_revision"])
 
     def test_a_node_that_stops_sends_its_watchers_elsewhere(self):
         node = leader(self.k)

@@ -57,6 +57,18 @@ class EventLogTest : public testing::Test {
     });
     return told;
   }
+  void save() {
+    engine::WriteBatch batch;
+    log_->collect_rows(kPartition, batch);
+    log_->collect_other_rows(batch);
+    ASSERT_TRUE(replica_.engine().write(batch).has_value());
+  }
+  void restart(size_t bytes_max) {
+    log_ = std::make_unique<EventLog>(host_, bytes_max);
+    log_->load(kPartition, replica_.engine());
+    log_->begin(kPartition, replica_.next_index().prev(), replica_.machine().last_version());
+  }
+  size_t stored_bytes() { return replica_.engine().approximate_bytes("\x40", "\x41"); }
   using Events = std::vector<std::string>;
 
   node_test::ManualHost host_;
@@ -114,9 +126,89 @@ TEST_F(EventLogTest, SaysWhenAnotherStateHasCome) {
   begin(1'000'000);
   const auto told = watch("k", false, put("k"));
   put("other");
-  log_->begin(kPartition, Index(1'000), {});
+  log_->begin(kPartition, Index(1'000), Timestamp(1'000));
   log_->tell();
   EXPECT_TRUE(told->compacted);
+}
+
+TEST_F(EventLogTest, KeepsItsEventsOverARestart) {
+  begin(10'000'000);
+  const Index first = put("k");
+  for (int i = 0; i < 3; ++i) put("large", std::string(200'000, 'x'));
+  put("k", "");
+  save();
+  apply(partition::delete_command("k", 0));
+  save();
+  restart(10'000'000);
+  put("k");
+  EXPECT_EQ(watch("k", false, first)->events, (Events{"Put k 1", "Delete k 2", "Put k 3"}));
+}
+
+// The first release writes no event rows, also when it runs on a directory that has some.
+TEST_F(EventLogTest, ServesBothSidesOfAStretchThatWasNotStored) {
+  begin(1'000'000);
+  const Index first = put("k");
+  const Index stored = put("k");
+  save();
+  const Index lost = put("k");
+  restart(1'000'000);
+  put("k");
+  save();
+  restart(1'000'000);
+  const auto before = watch("k", false, first);
+  EXPECT_EQ(before->events, Events{"Put k 1"});
+  EXPECT_EQ(before->position, stored);
+  EXPECT_TRUE(watch("k", false, stored)->compacted);
+  EXPECT_EQ(watch("k", false, lost)->events, Events{"Put k 3"});
+}
+
+TEST_F(EventLogTest, RemovesTheRowsOfDroppedEvents) {
+  begin(100'000);
+  const Index first = put("k");
+  for (int i = 0; i < 1'000; ++i) {
+    put("k", std::string(1'000, 'x'));
+    host_.advance(Duration::seconds(1));
+    save();
+  }
+  EXPECT_TRUE(log_->backlog().empty());
+  EXPECT_LT(stored_bytes(), 120'000U);
+  restart(100'000);
+  EXPECT_TRUE(watch("k", false, first)->compacted);
+  EXPECT_EQ(watch("k", false, Index(first.value() + 950))->events.size(), 50U);
+}
+
+TEST_F(EventLogTest, PutsOffTheEventsOfABusyLoop) {
+  begin(100'000);
+  Index token;
+  for (int i = 0; i < 1'000; ++i) {
+    const Index entry = put("k", std::string(1'000, 'x'));
+    if (i == 949) token = entry;
+    save();
+  }
+  EXPECT_TRUE(log_->backlog().contains(kPartition));
+  EXPECT_LT(stored_bytes(), 1'000U);
+  EXPECT_TRUE(log_->waive_budget(kPartition));
+  save();
+  EXPECT_TRUE(log_->backlog().empty());
+  restart(100'000);
+  EXPECT_EQ(watch("k", false, token)->events.size(), 50U);
+}
+
+TEST_F(EventLogTest, TakesMalformedRowsForAGap) {
+  begin(1'000'000);
+  const Index first = put("k");
+  put("k");
+  save();
+  engine::WriteBatch damage;
+  damage.put(replica_.rows().back().first, "damaged");
+  ASSERT_TRUE(replica_.engine().write(damage).has_value());
+  const Index last = put("k");
+  restart(1'000'000);
+  EXPECT_TRUE(watch("k", false, first)->compacted);
+  put("k");
+  save();
+  restart(1'000'000);
+  EXPECT_EQ(watch("k", false, last)->events, Events{"Put k 3"});
 }
 
 }  // namespace

@@ -20,6 +20,13 @@ export function parseEndpoint(endpoint: string): { host: string; port: number } 
   throw new InvalidRequest(`the endpoint '${endpoint}' is not HOST:PORT, such as 127.0.0.1:2073`);
 }
 
+/** The node belongs to another cluster than the client. */
+export class ForeignNode extends Error {
+  constructor() {
+    super('the node is of another cluster; check the endpoints');
+  }
+}
+
 type Waiters<T> = Map<unknown, (result: T | Error) => void>;
 
 export class Connection {
@@ -33,7 +40,12 @@ export class Connection {
   private readonly timer = setInterval(() => this.look(), LOOK_MS).unref();
   private silentLooks = 0;
 
-  constructor(endpoint: string, secureContext: tls.SecureContext | undefined, hello: Buffer) {
+  constructor(
+    endpoint: string,
+    secureContext: tls.SecureContext | undefined,
+    hello: Buffer,
+    private readonly cluster: bigint,
+  ) {
     const address = parseEndpoint(endpoint);
     const servername = net.isIP(address.host) ? undefined : address.host;
     const greet = () => this.socket.setNoDelay().write(makeFrame(Frame.Hello, hello));
@@ -95,11 +107,12 @@ export class Connection {
         this.requests.get(response.id)?.(response);
       }
     } catch (error) {
-      this.close(new Error((error as Error).message));
+      this.close(error instanceof ForeignNode ? error : new Error((error as Error).message));
     }
   }
 
   private accept(hello: Hello): void {
+    if (this.cluster && hello.cluster && hello.cluster !== this.cluster) throw new ForeignNode();
     if (hello.refused.length > 0 || hello.protocol !== PROTOCOL)
       throw new Error(hello.refused.toString() || 'the node needs a newer client');
     this.hello = hello;

@@ -2,10 +2,11 @@
 //
 // 1. All attempts of a write carry one operation id, so the cluster executes it at most once.
 // 2. Once an attempt may have been executed, the write ends with its result or UnknownOutcome.
+// 3. A watch has no timeout, so it also tries the other members when all endpoints have failed.
 import { randomBytes, randomInt } from 'node:crypto';
 import { setTimeout as sleep } from 'node:timers/promises';
 import type { SecureContext } from 'node:tls';
-import { Connection, NoAnswer } from './connection';
+import { Connection, ForeignNode, NoAnswer } from './connection';
 import {
   AccessDenied,
   Closed,
@@ -13,11 +14,13 @@ import {
   KahunaError,
   Unavailable,
   UnknownOutcome,
+  WrongCluster,
 } from './errors';
 import { Code, Kind, LEVEL, PAYLOAD_BYTES_MAX, PROTOCOL, READS } from './protocol';
 import { Hello, Request, Response } from './schema';
 
 const ATTEMPT_MS = 3000;
+const REPLACED_MS = 5000; // one endpoint may be wrong while our own nodes restart
 const PAUSE_MS_MIN = 2;
 const PAUSE_MS_MAX = 200;
 const REQUEST_BYTES_MAX = PAYLOAD_BYTES_MAX - 1024;
@@ -51,6 +54,12 @@ export class Dispatcher {
   private watermark = 0n;
   private heard = 0n;
   private closed = false;
+  /** The members that are no endpoints. */
+  private members: string[] = [];
+  /** The member that has served the last request of a watch. */
+  private watchedMember?: string;
+  /** Only another cluster has answered since then. */
+  private replacedSince?: number;
 
   constructor(
     private readonly endpoints: string[],
@@ -85,10 +94,13 @@ export class Dispatcher {
   private async retry(request: Question, patience: Patience): Promise<Response> {
     const { timeoutMs = this.timeoutMs, waitsMs = 0, signal } = patience;
     const reasons = new Map<string, string>();
+    const isWatch = request.kind === Kind.Watch;
+    let members = isWatch && this.watchedMember ? [this.watchedMember] : [];
     for await (const left of attempts(timeoutMs + waitsMs)) {
       if (this.closed) throw new Closed('the client was closed');
       if (signal?.aborted) throw new Closed('the call was aborted');
-      const endpoint = this.endpoint;
+      const endpoint = members.pop() ?? this.endpoint;
+      const isListed = this.endpoints.includes(endpoint);
       // Later attempts get more time, so that a slow request can finish.
       const spentMs = timeoutMs + waitsMs - left;
       const allowedMs = Math.min(left, ATTEMPT_MS + waitsMs + spentMs);
@@ -99,17 +111,31 @@ export class Dispatcher {
         // An earlier reason says more than a timeout.
         if (!(error instanceof NoAnswer && reasons.has(endpoint)))
           reasons.set(endpoint, (error as Error).message);
+        if (error instanceof ForeignNode && isListed) this.checkReplaced(endpoint);
       }
       if (response) {
+        this.replacedSince = undefined;
+        if (isWatch && !response.error) this.watchedMember = isListed ? undefined : endpoint;
         if (!response.error) return response;
         reasons.set(endpoint, response.text.toString());
         judge(request, response);
       }
       if (this.endpoint === endpoint && !signal?.aborted)
         this.endpoint = this.endpoints[this.endpoints.indexOf(endpoint) + 1] ?? this.endpoints[0]!;
+      if (isWatch && isListed && this.endpoints.every((each) => reasons.has(each)))
+        members = [...this.members];
     }
     const told = [...reasons].map(([endpoint, reason]) => `; ${endpoint}: ${reason}`).join('');
     throw new Unavailable(`no node served the request in time${told}`);
+  }
+
+  private checkReplaced(endpoint: string): void {
+    this.replacedSince ??= performance.now();
+    if (performance.now() - this.replacedSince >= REPLACED_MS)
+      throw new WrongCluster(
+        `${endpoint} is of another cluster, and no node of this client's cluster answers; ` +
+          'check the endpoints, or make a new client if the cluster was restored',
+      );
   }
 
   private async attempt(
@@ -122,9 +148,12 @@ export class Dispatcher {
     const connection = this.connect(endpoint);
     const hello = await connection.greeted(timeoutMs, signal);
     this.cluster ||= hello.cluster;
-    if (hello.cluster && hello.cluster !== this.cluster)
-      connection.close(new Error('the node is of another cluster; check the endpoints'));
+    if (hello.cluster && hello.cluster !== this.cluster) connection.close(new ForeignNode());
     if (connection.failure) throw connection.failure;
+    if (request.kind === Kind.Watch && hello.members.length > 0)
+      this.members = hello.members
+        .map(({ address }) => address.toString())
+        .filter((address) => !this.endpoints.includes(address));
     if (signal?.aborted) throw new NoAnswer('aborted');
     this.hear(hello.watermark, 0n);
     const left = Math.max(1, deadline - performance.now());
@@ -160,6 +189,7 @@ export class Dispatcher {
         endpoint,
         this.tls,
         Hello.encode({ ...hello, ...this.credentials }),
+        this.cluster,
       );
       this.connections.set(endpoint, connection);
     }

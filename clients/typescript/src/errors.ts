@@ -12,7 +12,12 @@ export class UnknownOutcome extends KahunaError {
 
 /** No node served the request in time. It is safe to repeat. */
 export class Unavailable extends KahunaError {
-  override readonly name = 'Unavailable';
+  override readonly name: string = 'Unavailable';
+}
+
+/** Another cluster has taken the endpoints, as after a restore. Make a new client. */
+export class WrongCluster extends Unavailable {
+  override readonly name = 'WrongCluster';
 }
 
 /** An argument is wrong or beyond a limit. */

@@ -1,6 +1,19 @@
 // Generated from schemas/*.fbs by clients/generate.py. Do not edit.
 import { EMPTY, Table } from './tables';
 
+export interface Member {
+  node: bigint;
+  name: Buffer;
+  address: Buffer;
+  boot: bigint;
+}
+export const Member = new Table<Member>([
+  ['node', 0, 'Q', 0n],
+  ['name', 1, 'bytes', EMPTY],
+  ['address', 2, 'bytes', EMPTY],
+  ['boot', 3, 'Q', 0n],
+]);
+
 export interface Hello {
   protocol: number;
   role: number;
@@ -12,6 +25,7 @@ export interface Hello {
   name: Buffer;
   refused: Buffer;
   address: Buffer;
+  members: Member[];
   founded: boolean;
   bootNonce: bigint;
   refusedCode: number;
@@ -32,6 +46,7 @@ export const Hello = new Table<Hello>([
   ['name', 7, 'bytes', EMPTY],
   ['refused', 8, 'bytes', EMPTY],
   ['address', 9, 'bytes', EMPTY],
+  ['members', 10, Member, []],
   ['founded', 11, '?', false],
   ['bootNonce', 12, 'Q', 0n],
   ['refusedCode', 13, 'B', 0],
@@ -466,6 +481,7 @@ export interface Events {
   compacted: boolean;
   from: bigint;
   needs: [bigint, bigint][];
+  otherCluster: boolean;
 }
 export const Events = new Table<Events>([
   ['events', 0, Event, []],
@@ -473,6 +489,7 @@ export const Events = new Table<Events>([
   ['compacted', 2, '?', false],
   ['from', 3, 'Q', 0n],
   ['needs', 4, 'pairs', []],
+  ['otherCluster', 6, '?', false],
 ]);
 
 export interface Parameter {

@@ -1,6 +1,6 @@
 // Watches. Each request names a position in every partition's log, so any node can continue.
 import type { Dispatcher } from './dispatcher';
-import { Closed, Compacted, InvalidRequest, Unavailable } from './errors';
+import { Closed, Compacted, InvalidRequest, Unavailable, WrongCluster } from './errors';
 import { Kind } from './protocol';
 import * as schema from './schema';
 import { checkOptions, Entry, toBytes, toText, version } from './values';
@@ -55,7 +55,7 @@ export class Watch implements AsyncIterableIterator<WatchEvent> {
     return this;
   }
 
-  /** Waits for the next event, also through an outage. Throws Compacted. */
+  /** Waits for the next event, also through an outage. Throws Compacted or WrongCluster. */
   async next(): Promise<IteratorResult<WatchEvent, undefined>> {
     while (!this.#closing.signal.aborted) {
       const value = this.#events.shift();
@@ -64,7 +64,7 @@ export class Watch implements AsyncIterableIterator<WatchEvent> {
         await (this.#fetching ??= this.#fetch(WAIT_MS).finally(() => (this.#fetching = undefined)));
       } catch (error) {
         if (error instanceof Closed) break;
-        if (!(error instanceof Unavailable)) throw error;
+        if (error instanceof WrongCluster || !(error instanceof Unavailable)) throw error;
       }
     }
     return { done: true, value: undefined };
@@ -84,10 +84,17 @@ export class Watch implements AsyncIterableIterator<WatchEvent> {
     });
     const request = { kind: Kind.Watch, key: this.#key, body };
     const response = await this.#dispatcher.ask(request, { waitsMs, signal: this.#closing.signal });
-    const { compacted, from, events, positions } = schema.Events.decode(response.body);
-    if (compacted)
-      throw new Compacted('the events are gone; read the keys at now(), and watch after that');
+    const answer = schema.Events.decode(response.body);
+    if (answer.compacted) {
+      const why = answer.otherCluster
+        ? 'the watch began in another cluster, or before this one was restored'
+        : 'the events are gone';
+      throw new Compacted(`${why}; read the keys at now(), and watch after that`);
+    }
+    const { from, events, positions } = answer;
     this.#version = from;
+    // The position of partition 0 names the cluster, and belongs in every token.
+    for (const [partition, index] of positions) if (!partition) this.#positions.set(0n, index);
     events.forEach(({ what, key, value, revision, partition, index }, i) => {
       // Only the last event of a log entry moves past that entry.
       const ends = events[i + 1]?.partition !== partition || events[i + 1]?.index !== index;

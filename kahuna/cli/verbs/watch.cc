@@ -58,6 +58,10 @@ class Watch final : public Verb {
       world.stop();
     };
     options_.tokens = connect.json;
+    options_.on_outage = [&](const Error& error) {
+      if (!connect.json)
+        console::print_error("kahuna: the watch waits for the cluster: {}\n", error.text);
+    };
     const client::Watch watch(
         *client, key_, options_,
         [&](const std::vector<Event>& events, const std::string& token) {

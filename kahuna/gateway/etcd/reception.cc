@@ -53,6 +53,10 @@ class Reception final : public grpc::Handler, public std::enable_shared_from_thi
     };
   }
 
+  bool waits_for_events() const {
+    return call_->method.converse == watch || call_->method.run == observe;
+  }
+
   void admit() {
     // The judgement finds the user.
     if (call_->caller && call_->port == 0 && call_->judge(Right::kNone, nullptr))
@@ -68,8 +72,11 @@ class Reception final : public grpc::Handler, public std::enable_shared_from_thi
   void review() {
     const Method& method = call_->method;
     if (call_->needs_leader && call_->space->is_leaderless()) return call_->fail(kNoLeader);
+    // After "no leader" the Go client closes its watches. After this failure it resumes them at another endpoint.
+    if (is_admitted_ && waits_for_events() && call_->space->is_cut_off())
+      return call_->fail(kLeaderChanged);
     if (method.right != Right::kNone && !call_->passes(call_->judge(method.right, nullptr))) return;
-    if (method.span != Span::kShort && (call_->caller || call_->needs_leader))
+    if (method.span != Span::kShort && (call_->caller || call_->needs_leader || waits_for_events()))
       house_.later(kReviewInterval, while_open(&Reception::prepare_review));
   }
   void prepare_review() {

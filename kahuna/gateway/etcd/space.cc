@@ -7,7 +7,7 @@ namespace {
 
 // A renewal or a probe may be repeated, so it does not wait long for a leader that may be dead.
 constexpr Duration kShortPatience = Duration::seconds(1);
-constexpr Duration kLeaderlessAfter = Duration::seconds(3);
+constexpr Duration kLeaderlessAfter = Duration::seconds(3), kCutOffAfter = Duration::seconds(10);
 
 }  // namespace
 
@@ -53,6 +53,10 @@ void Space::probe() {
 
 bool Space::is_leaderless() const {
   return silent_since_ && house_.now() - *silent_since_ >= kLeaderlessAfter;
+}
+
+bool Space::is_cut_off() const {
+  return silent_since_ && house_.now() - *silent_since_ >= kCutOffAfter;
 }
 
 void Space::look(Done done, Duration patience) {

@@ -36,6 +36,8 @@ class Space {
   const keyspace::Status& known() const { return known_; }
   // No leader has answered for longer than an election takes.
   bool is_leaderless() const;
+  // ... for so long that another node probably serves a stream better.
+  bool is_cut_off() const;
   // Begins to find that out, if this node knows of no leader.
   void suspect();
   PartitionId partition() const;

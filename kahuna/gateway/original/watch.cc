@@ -56,14 +56,18 @@ class Run {
 
   void run() {
     Clock& clock = s_.fibers().clock();
-    const Time opens_until = clock.now() + Asking::kPatience;
+    Time gives_up = clock.now() + Asking::kPatience;
     if (!is_allowed()) return;
     while (watcher_.is_there()) {
       const node::Response response = ask(is_opened_ ? kIdle : Duration::millis(1));
       if (!watcher_.is_there() || !is_allowed()) return;
       const auto events = Body<watch::Events>::read(response.body);
+      if (response.ok())
+        gives_up = Time::max();
+      else if (is_opened_)
+        gives_up = std::min(gives_up, clock.now() + kWatchOutageMax);
       if (!response.ok() && may_retry(response.error.code) != Retry::kNever &&
-          response.error.code != ErrorCode::kClosed && (is_opened_ || clock.now() < opens_until)) {
+          response.error.code != ErrorCode::kClosed && clock.now() < gives_up) {
         s_.sleep_until(clock.now() + kWatchPause);
         continue;
       }
@@ -146,7 +150,7 @@ class Run {
   void tell_opened() {
     Frame frame{.what = Frame::What::kOpened};
     for (const auto& [partition, index] : positions_)
-      frame.partitions.push_back(static_cast<int64_t>(partition));
+      if (partition != 0) frame.partitions.push_back(static_cast<int64_t>(partition));
     take(frame);
   }
 

@@ -2,7 +2,8 @@
 // each in its own way.
 //
 //   W1 the first frame says that the watch is opened, or why it is refused. All changes after it are told;
-//   W2 kLagged and kHistoryGone end a watch. After kLagged another node can go on with it;
+//   W2 kLagged and kHistoryGone end a watch. After kLagged, from a node that stops or is cut off, another node can go
+//      on with it;
 //   W3 a client that does not take its frames delays its own watch only.
 #pragma once
 
@@ -15,6 +16,9 @@
 #include "kahuna/gateway/original/operations.h"
 
 namespace kahuna::gateway::original {
+
+// A watch over HTTP or gRPC ends when its node has failed to serve it for so long. An election takes less.
+inline constexpr Duration kWatchOutageMax = Duration::seconds(5);
 
 struct Watch {
   enum class Scope : uint8_t { kKey = 0, kPrefix = 1, kRange = 2 };

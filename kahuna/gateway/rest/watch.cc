@@ -1,4 +1,7 @@
 // Events of keys as server-sent events: the node is asked again and again for what has happened since.
+#include "kahuna/gateway/original/watch.h"
+
+#include <algorithm>
 #include <array>
 #include <charconv>
 #include <map>
@@ -57,7 +60,7 @@ struct Place {
 };
 
 node::Response ask(Suspend s, node::Service& service, const std::string& key, bool is_prefix,
-                   const Place& place) {
+                   const Place& place, Duration wait) {
   node::Request request;
   request.command.kind = node::kWatchRequest;
   request.command.key = key;
@@ -66,7 +69,7 @@ node::Response ask(Suspend s, node::Service& service, const std::string& key, bo
     for (const auto& [partition, index] : place.positions) all.emplace_back(partition, index);
     const auto list = builder.CreateVectorOfStructs(all);
     return watch::CreateWatch(builder, is_prefix, list, place.from,
-                              static_cast<uint64_t>(kIdle.millis()));
+                              static_cast<uint64_t>(wait.millis()));
   });
   request.timeout = kIdle * 2;
   return await<node::Response>(s, [&](auto done) {
@@ -87,6 +90,36 @@ std::string text_of(const watch::Event& event, const std::string& token) {
          "\nid: " + token + "\ndata: " + data.json() + "\n\n";
 }
 
+// Moves `place` behind the events. An answer without events sends the id alone, which EventSource keeps too.
+void send_events(http::Answer& answer, const watch::Events& events, Place& place) {
+  place.from = events.from();
+  const auto list = all(events.events());
+  const auto take_positions = [&](bool of_the_cluster) {
+    if (!events.positions()) return;
+    for (const watch::Position* each : *events.positions())
+      if (each->index() > 0 && (each->partition() == 0) == of_the_cluster)
+        place.positions[each->partition()] = each->index();
+  };
+  take_positions(/*of_the_cluster=*/true);
+  for (size_t i = 0; i + 1 < list.size(); ++i) {
+    const watch::Event &event = *list[i], &next = *list[i + 1];
+    // Only the last event of a log entry moves past that entry.
+    const bool ends = next.partition() != event.partition() || next.index() != event.index();
+    place.positions[event.partition()] = event.index() - (ends ? 0 : 1);
+    answer.send(text_of(event, place.token()));
+  }
+  take_positions(/*of_the_cluster=*/false);
+  answer.send(list.empty() ? ": no change\nid: " + place.token() + "\n\n"
+                           : text_of(*list.back(), place.token()));
+}
+
+void end_watch(http::Answer& answer, bool has_begun, int status, const std::string& text) {
+  if (!has_begun && status == 503) return refuse(answer, status, text, {{"retry-after", "1"}});
+  if (!has_begun) return refuse(answer, status, text);
+  answer.send("event: end\ndata: " + Object().text("error", text).json() + "\n\n");
+  answer.end();
+}
+
 }  // namespace
 
 void answer_watch(Suspend s, node::Service& service, const Asked& asked) {
@@ -102,35 +135,31 @@ void answer_watch(Suspend s, node::Service& service, const Asked& asked) {
     return !asked.head.admission || asked.head.admission->may_watch(s, key, is_prefix);
   };
   if (!is_allowed()) return;
+  Time gives_up = clock.now() + original::kWatchOutageMax;
   for (bool has_begun = false; answer.is_there();) {
-    const node::Response response = ask(s, service, key, is_prefix, place);
+    const node::Response response =
+        ask(s, service, key, is_prefix, place, has_begun ? kIdle : Duration());
     if (!is_allowed()) return;
-    const auto events = Body<watch::Events>::read(response.body);
-    const bool may_pass = may_retry(response.error.code) != Retry::kNever;
-    if (!response.ok() && may_pass && response.error.code != ErrorCode::kClosed) {
+    if (!response.ok()) {
+      const bool may_pass = may_retry(response.error.code) != Retry::kNever;
+      gives_up = std::min(gives_up, clock.now() + original::kWatchOutageMax);
+      if (!may_pass || response.error.code == ErrorCode::kClosed || clock.now() >= gives_up)
+        return end_watch(answer, has_begun, may_pass ? 503 : 400, response.error.text);
       s.sleep_until(clock.now() + kPause);
       continue;
     }
-    if (!response.ok() || !events || (*events)->compacted()) {
-      const std::string text =
-          response.ok() ? "not all that has happened since is kept any more; read the keys anew"
-                        : response.error.text;
-      if (!has_begun) return refuse(answer, response.ok() ? 410 : 400, text);
-      answer.send("event: end\ndata: " + Object().text("error", text).json() + "\n\n");
-      return answer.end();
-    }
+    gives_up = Time::max();
+    const auto events = Body<watch::Events>::read(response.body);
+    if (!events || (*events)->compacted())
+      return end_watch(
+          answer, has_begun, 410,
+          events && (*events)->other_cluster()
+              ? "this id is from another cluster, or from before a restore; read the "
+                "keys again"
+              : "not all that has happened since is kept any more; read the keys anew");
     if (!std::exchange(has_begun, true))
       answer.begin(200, {{"content-type", "text/event-stream"}, {"cache-control", "no-store"}});
-    // All events of an answer carry the place before it, but for the last: nothing is missed after a break.
-    const Place before = place;
-    place.from = (*events)->from();
-    if ((*events)->positions())
-      for (const watch::Position* each : *(*events)->positions())
-        if (each->index() > 0) place.positions[each->partition()] = each->index();
-    const auto list = all((*events)->events());
-    for (const watch::Event* event : list)
-      answer.send(text_of(*event, (event == list.back() ? place : before).token()));
-    if (list.empty()) answer.send(": " + place.token() + "\n\n");
+    send_events(answer, **events, place);
     while (answer.is_there() && answer.unsent_bytes() > kUnsentMax)
       s.sleep_until(clock.now() + kPause);
   }

@@ -15,6 +15,7 @@ from ._errors import (
     ScriptError,
     Unavailable,
     UnknownOutcome,
+    WrongCluster,
 )
 from ._locks import Lock
 from ._scripts import ScriptResult
@@ -45,4 +46,5 @@ __all__ = [
     "Unavailable",
     "UnknownOutcome",
     "Watch",
+    "WrongCluster",
 ]

@@ -58,6 +58,13 @@ def _left(deadline: float) -> float:
     return left
 
 
+class ForeignNode(ConnectionError):
+    """The node belongs to another cluster than the client."""
+
+    def __init__(self) -> None:
+        super().__init__("the node is of another cluster; check the endpoints")
+
+
 class Connection:
     """After an OSError or struct.error from any method, the owner must close the connection."""
 
@@ -90,6 +97,8 @@ class Connection:
             answer = Hello.decode(self._receive(Frame.HELLO, deadline, lambda: False))
         except (ConnectionResetError, TimeoutError) as error:
             raise type(error)(f"{error} (is it the --listen port? does it need TLS?)") from None
+        if hello.cluster and answer.cluster not in (0, hello.cluster):
+            raise ForeignNode
         if answer.refused or answer.protocol != PROTOCOL:
             raise ConnectionError(to_text(answer.refused) or "the node needs a newer client")
         return answer

@@ -2,6 +2,7 @@
 
 1. All attempts of a write carry one operation id, so the cluster executes it at most once.
 2. Once an attempt may have been executed, the write ends with its result or UnknownOutcome.
+3. A watch has no timeout, so it also tries the other members when all endpoints have failed.
 """
 
 import os
@@ -12,13 +13,22 @@ import threading
 from collections.abc import Callable, Iterator
 from time import monotonic, sleep
 
-from ._connection import Connection
-from ._errors import AccessDenied, Closed, InvalidRequest, KahunaError, Unavailable, UnknownOutcome
-from ._protocol import LEVEL, PAYLOAD_BYTES_MAX, PROTOCOL, READS, Code
+from ._connection import Connection, ForeignNode
+from ._errors import (
+    AccessDenied,
+    Closed,
+    InvalidRequest,
+    KahunaError,
+    Unavailable,
+    UnknownOutcome,
+    WrongCluster,
+)
+from ._protocol import LEVEL, PAYLOAD_BYTES_MAX, PROTOCOL, READS, Code, Kind
 from ._schema import Hello, Request, Response
 from ._values import to_text
 
 ATTEMPT_S = 3.0
+REPLACED_S = 5.0  # one endpoint may be wrong while our own nodes restart
 PAUSE_S_MIN, PAUSE_S_MAX = 0.002, 0.2
 IDLE_CONNECTIONS_MAX = 16
 REQUEST_BYTES_MAX = PAYLOAD_BYTES_MAX - 1024
@@ -55,6 +65,9 @@ class Dispatcher:
         self._closed = False
         self._cluster = self._watermark = self._heard = self._sequence = 0
         self._idle: list[Connection] = []
+        self._members: list[str] = []  # that are no endpoints
+        self._watched_member: str | None = None  # it has served the last request of a watch
+        self._replaced_since: float | None = None  # only another cluster has answered since then
         self._enter_process()
 
     def _enter_process(self) -> None:
@@ -100,10 +113,12 @@ class Dispatcher:
         self, request: Request, timeout: float, patience: float, stopped: Callable[[], bool]
     ) -> Response:
         reasons: dict[str, str] = {}
+        is_watch, member = request.kind == Kind.WATCH, self._watched_member
+        members = [member] if is_watch and member else []
         for left in attempts(timeout):
             if stopped():
                 raise Closed("the client or watch was closed")
-            endpoint = self.endpoint
+            endpoint = members.pop() if members else self.endpoint
             # Later attempts get more time, so that a slow request can finish.
             allowed = min(left, patience + timeout - left)
             try:
@@ -112,15 +127,30 @@ class Dispatcher:
                 reasons.setdefault(endpoint, str(error))
             except (OSError, UnicodeError, struct.error) as error:
                 reasons[endpoint] = str(error)
+                if isinstance(error, ForeignNode) and endpoint in self._endpoints:
+                    self._check_replaced(endpoint)
             else:
+                self._replaced_since = None
                 if not response.error:
+                    if is_watch:
+                        self._watched_member = None if endpoint in self._endpoints else endpoint
                     return response
                 reasons[endpoint] = to_text(response.text)
                 _judge(request, response)
             if not stopped():
                 self._leave(endpoint)
+            if is_watch and endpoint in self._endpoints and reasons.keys() >= set(self._endpoints):
+                members = _RANDOM.sample(self._members, len(self._members))
         told = "".join(f"; {endpoint}: {reason}" for endpoint, reason in reasons.items())
         raise Unavailable(f"no node served the request in time{told}")
+
+    def _check_replaced(self, endpoint: str) -> None:
+        since = self._replaced_since = self._replaced_since or monotonic()
+        if monotonic() - since >= REPLACED_S:
+            raise WrongCluster(
+                f"{endpoint} is of another cluster, and no node of this client's cluster answers; "
+                "check the endpoints, or make a new client if the cluster was restored"
+            )
 
     def _attempt(
         self, endpoint: str, request: Request, patience: float, stopped: Callable[[], bool]
@@ -173,7 +203,10 @@ class Dispatcher:
             with self._mutex:
                 self._cluster = self._cluster or answer.cluster
                 if answer.cluster not in (0, self._cluster):
-                    raise ConnectionError("the node is of another cluster; check the endpoints")
+                    raise ForeignNode
+                if answer.members:
+                    addresses = (to_text(each.address) for each in answer.members)
+                    self._members = [each for each in addresses if each not in self._endpoints]
                 self._watermark = max(self._watermark, answer.watermark)
         except BaseException:
             connection.close()

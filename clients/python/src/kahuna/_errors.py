@@ -13,6 +13,10 @@ class Unavailable(KahunaError):
     """No node served the request in time. It is safe to repeat."""
 
 
+class WrongCluster(Unavailable):
+    """Another cluster has taken the endpoints, as after a restore. Make a new client."""
+
+
 class InvalidRequest(KahunaError, ValueError):
     """An argument is wrong or beyond a limit."""
 

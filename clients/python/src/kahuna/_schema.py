@@ -6,6 +6,20 @@ from ._tables import Table
 
 
 @dataclass
+class Member(Table):
+    node: int = 0
+    name: bytes = b""
+    address: bytes = b""
+    boot: int = 0
+    LAYOUT = (
+        ("node", 0, "Q"),
+        ("name", 1, "bytes"),
+        ("address", 2, "bytes"),
+        ("boot", 3, "Q"),
+    )
+
+
+@dataclass
 class Hello(Table):
     protocol: int = 0
     role: int = 0
@@ -17,6 +31,7 @@ class Hello(Table):
     name: bytes = b""
     refused: bytes = b""
     address: bytes = b""
+    members: tuple[Member, ...] = ()
     founded: bool = False
     boot_nonce: int = 0
     refused_code: int = 0
@@ -36,6 +51,7 @@ class Hello(Table):
         ("name", 7, "bytes"),
         ("refused", 8, "bytes"),
         ("address", 9, "bytes"),
+        ("members", 10, Member),
         ("founded", 11, "?"),
         ("boot_nonce", 12, "Q"),
         ("refused_code", 13, "B"),
@@ -500,12 +516,14 @@ class Events(Table):
     compacted: bool = False
     from_: int = 0
     needs: tuple[tuple[int, int], ...] = ()
+    other_cluster: bool = False
     LAYOUT = (
         ("events", 0, Event),
         ("positions", 1, "pairs"),
         ("compacted", 2, "?"),
         ("from_", 3, "Q"),
         ("needs", 4, "pairs"),
+        ("other_cluster", 6, "?"),
     )
 
 

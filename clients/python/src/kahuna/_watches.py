@@ -10,7 +10,7 @@ from typing import Literal
 
 from . import _schema
 from ._dispatcher import Dispatcher
-from ._errors import Closed, Compacted, InvalidRequest, Unavailable
+from ._errors import Closed, Compacted, InvalidRequest, Unavailable, WrongCluster
 from ._protocol import Kind
 from ._values import Entry, seconds, to_bytes, to_text
 
@@ -71,13 +71,18 @@ class Watch:
         self._closed.set()
 
     def poll(self, timeout: float | None) -> Event | None:
-        """Returns the next event, or None after `timeout` seconds or a close. Raises Compacted."""
+        """Returns the next event, or None after `timeout` seconds or a close.
+
+        Raises Compacted or WrongCluster when the watch is over.
+        """
         deadline = monotonic() + (math.inf if timeout is None else seconds("timeout", timeout, 0))
         while not self._events:
             try:
                 self._fetch(max(0, min(deadline - monotonic(), WAIT_S_MAX)))
             except Closed:
                 return None
+            except WrongCluster:
+                raise
             except Unavailable:
                 pass  # a watch outlasts an outage
             if monotonic() >= deadline:
@@ -91,8 +96,13 @@ class Watch:
         response = self._dispatcher.ask(request, waits=wait, stop=self._closed)
         answer = _schema.Events.decode(response.body)
         if answer.compacted:
-            raise Compacted("the events are gone; read the keys at now(), and watch after that")
+            why = "the events are gone"
+            if answer.other_cluster:
+                why = "the watch began in another cluster, or before this one was restored"
+            raise Compacted(f"{why}; read the keys at now(), and watch after that")
         self._version = answer.from_
+        # The position of partition 0 names the cluster, and belongs in every token.
+        self._positions.update(pair for pair in answer.positions if pair[0] == 0)
         last = {(each.partition, each.index): each for each in answer.events}
         for each in answer.events:
             if each.index:  # only the last event of a log entry moves past that entry
