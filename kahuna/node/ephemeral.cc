@@ -18,6 +18,10 @@ namespace {
 constexpr size_t kBytesEach = 250;  // of an entry, beside its key and value
 constexpr size_t kDroppedAtOnce = 64;
 constexpr uint64_t kForgetAfterMs = 60'000;
+// One of the rows that the next leader takes over; no engine::RowKind is this byte. It waits for
+// its level, because an older program would pass the row on without adding names to it.
+constexpr std::string_view kForgottenRow = "\xf0";
+constexpr SemanticLevel kForgottenRowLevel{6};
 
 partition::Limits limits_of(uint64_t losses) {
   partition::Limits limits;
@@ -37,8 +41,11 @@ bool takes_memory(partition::CommandKind kind) {
 }
 
 partition::StateMachine open(engine::Engine& engine, const partition::Descriptor& descriptor,
-                             uint64_t losses, uint64_t seed) {
-  auto state = partition::StateMachine::open(engine, descriptor, limits_of(losses), seed);
+                             uint64_t losses, partition::ForgottenNames& forgotten, uint64_t seed) {
+  partition::Limits limits = limits_of(losses);
+  limits.forgotten_names = &forgotten;
+  if (limits.first_revision > Revision(0)) forgotten.discard();
+  auto state = partition::StateMachine::open(engine, descriptor, limits, seed);
   CHECK(state.has_value());  // there is nothing to read
   return std::move(*state);
 }
@@ -64,7 +71,25 @@ void EphemeralMemory::remove(Uses::iterator it) {
   uses_.erase(it);
 }
 
+void EphemeralMemory::account(partition::ForgottenNames& names) {
+  auto table = std::ranges::find(tables_, &names, &Table::names);
+  if (table == tables_.end()) table = tables_.insert(table, {&names, 0});
+  bytes_ += names.bytes() - std::exchange(table->bytes, names.bytes());
+  if (table->bytes == 0) tables_.erase(table);
+}
+
+// The largest first, so that few partitions lose theirs.
+void EphemeralMemory::discard_tables() {
+  while (is_full() && !tables_.empty()) {
+    SOMETIMES(ephemeral_names_discarded);
+    partition::ForgottenNames& largest = *std::ranges::max(tables_, {}, &Table::bytes).names;
+    largest.discard();
+    account(largest);
+  }
+}
+
 bool EphemeralMemory::make_room() {
+  discard_tables();
   // Held locks that are met go to the front. When all were met, there is nothing else.
   for (size_t met = 0; is_full() && !only_locks_;) {
     std::map<Ephemeral*, std::vector<std::string>> next;
@@ -81,6 +106,7 @@ bool EphemeralMemory::make_room() {
     for (size_t stays = count - std::min(dropped, count); stays > 0; --stays, ++met)
       use(std::prev(uses_.end()));
     only_locks_ = met >= uses_.size();
+    discard_tables();
   }
   return !is_full();
 }
@@ -95,7 +121,8 @@ Ephemeral::Ephemeral(Host& host, EphemeralMemory& memory, const partition::Descr
       descriptor_(descriptor),
       level_(level),
       engine_(engine::make_volatile_engine(*host.scheduler)),
-      state_(open(*engine_, descriptor, losses, host.random("ephemeral").next())),
+      forgotten_(host.random("ephemeral names").next()),
+      state_(open(*engine_, descriptor, losses, forgotten_, host.random("ephemeral").next())),
       log_time_(std::move(log_time)),
       ended_(std::move(ended)) {
   engine_->keep({.horizon = kLatest, .revisions = kRevisions});
@@ -109,6 +136,8 @@ Ephemeral::Ephemeral(Host& host, EphemeralMemory& memory, const partition::Descr
 Ephemeral::~Ephemeral() {
   host_.clock->cancel(timer_);
   for (auto& [position, use] : uses_) memory_.remove(use);
+  forgotten_.discard();
+  memory_.account(forgotten_);
 }
 
 Result<ReadAnswer> Ephemeral::serve(const ReadRequest& request) {
@@ -181,6 +210,8 @@ void Ephemeral::note_changes() {
       uses_.emplace(use->position, use);
     }
   }
+  if (std::exchange(forgotten_bytes_, forgotten_.bytes()) != forgotten_.bytes())
+    memory_.account(forgotten_);
   for (std::string& lock : expiry_.take_ended()) ended_(std::move(lock));
 }
 
@@ -191,7 +222,7 @@ void Ephemeral::save() {
   state_.saved();
 }
 
-std::vector<std::string> Ephemeral::leave(size_t part_bytes) {
+std::vector<std::string> Ephemeral::leave(size_t part_bytes, SemanticLevel level) {
   size_t bytes = 0;
   std::vector<std::string> too_many;
   for (const EphemeralMemory::Use& use : memory_.uses()) {
@@ -209,6 +240,8 @@ std::vector<std::string> Ephemeral::leave(size_t part_bytes) {
     batch.put(row, value);
     return true;
   }));
+  if (forgotten_.is_complete() && level >= kForgottenRowLevel && !MUTANT(forgotten_names_not_left))
+    batch.put(kForgottenRow, forgotten_.encode());
   const uint64_t last = last_.value();
   std::string all(reinterpret_cast<const char*>(&last), sizeof last);
   all += batch.bytes();
@@ -230,8 +263,13 @@ void Ephemeral::take_over(const std::vector<std::string>& parts, uint64_t losses
   CHECK_GE(all.size(), sizeof last);
   all.copy(reinterpret_cast<char*>(&last), sizeof last);
   engine::WriteBatch batch;
+  bool has_names = false;
   // After a split the parts hold the keys of both sides, under the parent's id.
   const auto take = [&](const engine::WriteBatch::Operation& each) {
+    if (each.row == kForgottenRow) {
+      has_names = true;
+      return forgotten_.decode(each.value);
+    }
     const auto kind = engine::RowKind(each.row.front());
     if (kind == engine::RowKind::kState) descriptor_.id = partition::partition_in_row(each.row);
     const std::string_view position =
@@ -243,7 +281,8 @@ void Ephemeral::take_over(const std::vector<std::string>& parts, uint64_t losses
   engine::WriteBatch::for_each_in(std::string_view(all).substr(sizeof last), take);
   batch.set_applied({descriptor_.id, {Index(last), Term(1)}});
   CHECK(engine_->write(batch).has_value());
-  state_ = open(*engine_, descriptor_, losses, host_.random("ephemeral").next());
+  state_ = open(*engine_, descriptor_, losses, forgotten_, host_.random("ephemeral").next());
+  if (!has_names && state_.purged()) forgotten_.discard();
   CHECK(state_.visit({descriptor_.start, descriptor_.end},
                      [&](std::string_view position, const partition::Record& record) {
                        const auto use = memory_.add(
@@ -268,6 +307,7 @@ void Ephemeral::expire() {
 
 void Ephemeral::arm() {
   host_.clock->cancel(std::exchange(timer_, 0));
+  while (expiry_.loads()) CHECK(expiry_.load(state_).has_value());
   const LogTime next = expiry_.next(), now = log_time_();
   if (!next) return;
   const uint64_t left = next >= now ? next.value() - now.value() + 1 : 0;

@@ -3,7 +3,10 @@
 //
 //   E1 what is asked is served after leadership was confirmed, like a read;
 //   E2 the partition counts how often it has lost its ephemeral half, and each begins with revisions above
-//      all of the former ones; so do keys whose last trace was dropped;
+//      all of the former ones;
+//   E5 a forgotten name goes on above its last revision. A new name begins at 0 while the table of
+//      forgotten names is complete (partition/forgotten_names.h), and otherwise above all of them.
+//      A loss or a full memory discards the table;
 //   E4 a leader that gives its partition away leaves its half in the log, and serves nothing of it any more.
 //      The next one takes it over: locks that are held, and what was used last;
 //   E3 the halves of one loop share a bound of memory. The least recently used keys go first, but
@@ -24,6 +27,7 @@
 #include "kahuna/engine/memory_engine.h"
 #include "kahuna/node/expiry.h"
 #include "kahuna/node/reading.h"
+#include "kahuna/partition/forgotten_names.h"
 #include "runtime/host.h"
 
 namespace kahuna::node {
@@ -46,6 +50,8 @@ class EphemeralMemory {
   void use(Uses::iterator it) { uses_.splice(uses_.begin(), uses_, it); }
   void resize(Uses::iterator it, size_t bytes);
   void remove(Uses::iterator it);
+  // Counts the present size of a table of forgotten names. make_room() may discard the table.
+  void account(partition::ForgottenNames& names);
 
   // New keys find no room while only held locks are here.
   bool is_full() const { return bytes_ > bytes_max_; }
@@ -56,8 +62,15 @@ class EphemeralMemory {
   uint64_t dropped() const { return dropped_; }
 
  private:
+  struct Table {
+    partition::ForgottenNames* names;
+    size_t bytes;
+  };
+  void discard_tables();
+
   const size_t bytes_max_;
   Uses uses_;
+  std::vector<Table> tables_;  // those that take memory
   size_t bytes_ = 0;
   uint64_t dropped_ = 0;     // keys, since the start
   bool only_locks_ = false;  // as far as make_room() found, and nothing else has come since
@@ -82,8 +95,9 @@ class Ephemeral {
   bool empty() const { return uses_.empty(); }
   // Those that are held locks stay; the others are gone. How many.
   size_t drop(const std::vector<std::string>& positions);
-  // What the next leader takes over, in parts of about that size; at least one.
-  std::vector<std::string> leave(size_t part_bytes);
+  // What the next leader takes over, in parts of about that size; at least one. `level` is the
+  // cluster's present one.
+  std::vector<std::string> leave(size_t part_bytes, SemanticLevel level = kCurrentSemanticLevel);
 
  private:
   Result<partition::Reply> apply(const partition::Command& command);
@@ -100,6 +114,8 @@ class Ephemeral {
   partition::Descriptor descriptor_;  // with the id of the partition in which the half has begun
   const SemanticLevel level_;         // the cluster's
   std::unique_ptr<engine::Engine> engine_;
+  partition::ForgottenNames forgotten_;
+  size_t forgotten_bytes_ = 0;  // at the last call of EphemeralMemory::account()
   partition::StateMachine state_;
   Expiry expiry_;
   const std::function<LogTime()> log_time_;

@@ -95,7 +95,8 @@ void Groups::leave_ephemeral(Group& group, Callback<void()> then) {
     return then();
   group.begins_outdated = group.replica.status().last.index;
   group.leaving.emplace(Group::Leaving{
-      .parts = group.ephemeral->leave(std::min(kPartBytes, options_.value_bytes_max)),
+      .parts =
+          group.ephemeral->leave(std::min(kPartBytes, options_.value_bytes_max), level_of(group)),
       .then = std::move(then)});
   leave_next_part(group);
 }

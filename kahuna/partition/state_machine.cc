@@ -9,6 +9,7 @@
 #include "kahuna/partition/change.h"
 #include "kahuna/partition/command.h"
 #include "kahuna/partition/derived.h"
+#include "kahuna/partition/forgotten_names.h"
 #include "kahuna/partition/head_cache.h"
 #include "kahuna/partition/kinds.h"
 #include "kahuna/partition/list.h"
@@ -82,6 +83,8 @@ class StateMachine::Applying final : public Change {
   }
   Revision next_revision(std::string_view at, const Head& found) const override {
     if (found.revision.value() >= 0) return found.revision.next();
+    if (const ForgottenNames* names = state_.limits.forgotten_names; names && names->is_complete())
+      return names->next_revision(at);
     return state_.limits.revisions_never_go_back || is_lock(at) ? state_.first_token : Revision(0);
   }
   bool is_restored() const override { return state_.first_token.value() >= kTokenFloorMin; }
@@ -158,6 +161,8 @@ class StateMachine::Applying final : public Change {
     state_.purged = std::max(state_.purged, found.version);
     if ((is_lock(at) || state_.limits.revisions_never_go_back) && !MUTANT(tokens_begin_anew))
       state_.first_token = std::max(state_.first_token, found.revision.next());
+    if (ForgottenNames* names = state_.limits.forgotten_names)
+      names->add(at, found.revision.next());
     write(at, found, {});
   }
 

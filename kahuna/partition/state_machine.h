@@ -173,6 +173,8 @@ struct Version {
   Record record;
 };
 
+class ForgottenNames;
+
 struct Limits {
   // Must be the same on every replica of a partition: it decides when the floor rises.
   size_t operation_records_max = kOperationRecordsMax;
@@ -185,6 +187,8 @@ struct Limits {
   // begins above all that were forgotten, as locks always do.
   Revision first_revision{0};
   bool revisions_never_go_back = false;
+  // Of an ephemeral store; it outlives the state machine. Null: there is none.
+  ForgottenNames* forgotten_names = nullptr;
   // Entries and rows of a later level need a newer program. Lower than what this one knows: it
   // plays an older one.
   SemanticLevel level_max = kCurrentSemanticLevel;

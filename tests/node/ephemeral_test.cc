@@ -48,6 +48,15 @@ class EphemeralTest : public testing::Test {
     return answer && answer->record ? std::optional(answer->record->value) : std::nullopt;
   }
 
+  // Writes and deletes so many keys, and waits until their tombstones are gone.
+  void use_and_forget(const std::string& prefix, int count) {
+    for (int i = 0; i < count; ++i) {
+      ASSERT_GE(put(prefix + std::to_string(i), "v"), 0);
+      ASSERT_TRUE(ask(partition::delete_command(prefix + std::to_string(i), 0)));
+    }
+    host_.advance(Duration::seconds(61));
+  }
+
   node_test::ManualHost host_;
   std::unique_ptr<EphemeralMemory> memory_;
   std::unique_ptr<Ephemeral> half_;
@@ -98,6 +107,45 @@ TEST_F(EphemeralTest, GoesOnAtTheNextLeader) {
   EXPECT_EQ(put("k", "3"), (int64_t{2} << 32) + 2);
   host_.advance(Duration::seconds(6));
   EXPECT_EQ(ended_, std::vector<std::string>{std::string(partition::kLockPrefix) + "job"});
+}
+
+TEST_F(EphemeralTest, ANewNameBeginsAtZeroAndAForgottenOneGoesOn) {
+  begin(size_t{1} << 20);
+  use_and_forget("old", 1'000);
+  ASSERT_TRUE(half_->empty());
+  EXPECT_EQ(put("new", "v"), 0);
+  EXPECT_EQ(put("old7", "v"), 2);
+  begin(size_t{1} << 20, 0, half_->leave(1'000));
+  EXPECT_EQ(put("newer", "v"), 0);
+  EXPECT_EQ(put("old8", "v"), 2);
+  half_.reset();
+  EXPECT_EQ(memory_->bytes(), 0u);
+}
+
+TEST_F(EphemeralTest, ForgottenNamesGiveWayToLiveKeys) {
+  constexpr size_t kBytes = 200'000;
+  begin(kBytes);
+  ASSERT_EQ(put("live", "v"), 0);
+  for (int round = 0; round < 60; ++round) {
+    use_and_forget("old" + std::to_string(round) + "-", 100);
+    ASSERT_LE(memory_->bytes(), kBytes);
+  }
+  EXPECT_EQ(memory_->dropped(), 0u);
+  EXPECT_EQ(get("live"), "v");
+  EXPECT_GE(put("old0-0", "v"), 2);
+  begin(kBytes, 0, half_->leave(1'000));
+  EXPECT_GE(put("old0-1", "v"), 2);
+}
+
+// Below level 6 the parts are those of ec29909, which has no table of names.
+TEST_F(EphemeralTest, NoNameGoesBackAfterPartsOfTheEarlierFormat) {
+  begin(size_t{1} << 20);
+  ASSERT_EQ(put("kept", "v"), 0);
+  begin(size_t{1} << 20, 0, half_->leave(1'000, SemanticLevel(5)));
+  use_and_forget("old", 10);
+  EXPECT_EQ(put("new", "v"), 0) << "nothing was forgotten before the hand-over";
+  begin(size_t{1} << 20, 0, half_->leave(1'000, SemanticLevel(5)));
+  EXPECT_GE(put("old1", "v"), 2);
 }
 
 }  // namespace
