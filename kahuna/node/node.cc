@@ -190,6 +190,7 @@ NodeStatus NodeImpl::status() {
     for (RosterMember& m : status.roster.members) m.address = peers_.address_of(m);
   }
   status.watermark = service_.watermark();
+  status.level = peers_.level();
   status.in_flight = service_.in_flight();
   status.sessions = peers_.sessions();
   status.peers = peers_.status();

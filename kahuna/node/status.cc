@@ -106,6 +106,7 @@ std::string to_json(const NodeStatus& status) {
                     number(status.cluster.value()) + "\"";
   out += ",\"zone\":\"" + status.zone + "\",\"drained\":" + (status.drained ? "true" : "false") +
          ",\"cluster_partitions\":" + number(status.cluster_partitions);
+  out += ",\"level\":" + number(status.level.value());
   out += ",\"watermark\":" + number(status.watermark.value()) +
          ",\"in_flight\":" + number(status.in_flight) + ",\"sessions\":" + number(status.sessions) +
          ",\"peers\":[";

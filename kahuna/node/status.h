@@ -36,6 +36,7 @@ struct NodeStatus {
   ClusterId cluster;
   Roster roster;
   Watermark watermark;
+  SemanticLevel level;  // of the cluster, as far as this node knows
   size_t in_flight = 0, sessions = 0;
   std::vector<Peer> peers;
   std::vector<Certificate> certificates;

@@ -97,7 +97,7 @@ TEST_P(Directories, OpenWithAllThatWasWritten) {
 }
 
 INSTANTIATE_TEST_SUITE_P(Releases, Directories,
-                         ::testing::Combine(::testing::ValuesIn(releases()),
+                         ::testing::Combine(::testing::ValuesIn(recorded_releases()),
                                             ::testing::Values(std::string("stopped"), "crashed")),
                          [](const auto& info) {
                            return std::get<0>(info.param) + "_" + std::get<1>(info.param);

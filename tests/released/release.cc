@@ -25,11 +25,11 @@ Release::Release(const std::string& name) : folder_(kFolder + name) {
   fs::permissions(binary_, fs::perms::owner_all);
 }
 
-std::string Release::unpack(const std::string& archive) const {
+std::string Release::unpack(const std::string& archive, const std::string& top) const {
   const std::string to = place_.path() + "/" + archive;
   fs::create_directory(to);
   run("tar -I zstd -xSf '" + folder_ + "/" + archive + ".tar.zst' -C '" + to + "'");
-  return to + "/data";
+  return to + "/" + top;
 }
 
 std::vector<std::string> releases() {
@@ -42,6 +42,12 @@ std::vector<std::string> releases() {
 
 std::vector<std::string> releases_without_counters() {
   return {"7ba4d46"};
+}
+
+std::vector<std::string> recorded_releases() {
+  std::vector<std::string> names = releases();
+  std::erase(names, kReleaseWithFeatures);
+  return names;
 }
 
 }  // namespace kahuna::testing

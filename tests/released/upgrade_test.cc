@@ -94,6 +94,11 @@ class Upgrade : public ::testing::TestWithParam<std::string> {
   static bool is_of_level_two() {
     return std::ranges::count(releases_without_counters(), GetParam()) > 0;
   }
+  // The node has heard that all members run the new program.
+  bool await_new_level(size_t node) {
+    const std::string level = std::to_string(kCurrentSemanticLevel.value());
+    return await([&] { return cluster_.status(node)["level"].text == level; });
+  }
   // Some server is of the release: additions are refused, unless the release knows them.
   void expect_old_level() {
     const Result<client::AddReply> added = add();
@@ -108,6 +113,7 @@ class Upgrade : public ::testing::TestWithParam<std::string> {
     }
   }
   void expect_new_level_and_no_failure() {
+    EXPECT_TRUE(await_new_level(1)) << cluster_.log(1);
     Result<client::AddReply> added = add();
     EXPECT_TRUE(await([&] { return added || (added = add()); })) << added.error().text;
     // A split needs level 4.
@@ -163,9 +169,9 @@ TEST_P(Upgrade, ThatIsHalfDoneCanBeTakenBack) {
 
 // After SIGTERM the store has the newer formats. After SIGKILL only the log may have them.
 TEST_P(Upgrade, ThatIsDoneRefusesADowngradeAndLosesNothing) {
-  if (!is_of_level_two()) GTEST_SKIP() << "this release may know the present level";
   for (const size_t node : {0, 1, 2})
     ASSERT_TRUE(replace(node, (node + 1) % 3)) << cluster_.log(node);
+  for (const size_t node : {0, 1, 2}) ASSERT_TRUE(await_new_level(node)) << cluster_.log(node);
   ASSERT_TRUE(await([&] { return add().has_value(); }));
   for (const auto& [node, signal] : {std::pair{1, SIGTERM}, {2, SIGKILL}}) {
     const auto ended = [&] { return !cluster_.process(node).running(); };
@@ -185,6 +191,44 @@ TEST_P(Upgrade, ThatIsDoneRefusesADowngradeAndLosesNothing) {
 }
 
 INSTANTIATE_TEST_SUITE_P(Releases, Upgrade, ::testing::ValuesIn(releases()),
+                         [](const auto& info) { return info.param; });
+
+class UpgradeWithFeatures : public Upgrade {
+ protected:
+  cli::Json json(std::vector<std::string> arguments) const {
+    arguments.emplace_back("--json");
+    const Ran ran = cluster_.run(arguments);
+    EXPECT_EQ(ran.status, 0) << ran.err;
+    return cli::parse_json(ran.out).value_or(cli::Json());
+  }
+};
+
+// Both partitions go to each server in turn, so each version takes over from the other.
+TEST_P(UpgradeWithFeatures, KeepsTimesToLiveLocksAndEphemeralKeys) {
+  json({"put", "session", "s", "--ttl", "1h"});
+  json({"put", "page", "p", "--ephemeral"});
+  const std::string owner = json({"lock", "job", "--ttl", "1h"})["owner"].text;
+  uint64_t left_ms = 3'600'000, revision = 0;
+  for (const size_t node : {0, 1, 2}) {
+    ASSERT_TRUE(replace(node, (node + 1) % 3)) << cluster_.log(node);
+    for (const char* leader : {"n1", "n2", "n3"}) {
+      for (const char* partition : {"1", "2"})
+        ASSERT_TRUE(await([&] {
+          return cluster_.run({"move-leader", partition, leader}).status == 0;
+        }));
+      EXPECT_EQ(json({"put", "page", "p", "--ephemeral"})["revision"].text,
+                std::to_string(++revision));
+    }
+    const uint64_t now_left_ms = std::stoull(json({"get", "session"})["ttl_ms"].text);
+    EXPECT_LT(now_left_ms, left_ms);
+    left_ms = now_left_ms;
+  }
+  EXPECT_EQ(json({"locks"})["locks"].items.at(0)["holders"].items.at(0)["owner"].text, owner);
+  expect_new_level_and_no_failure();
+}
+
+INSTANTIATE_TEST_SUITE_P(Releases, UpgradeWithFeatures,
+                         ::testing::Values(std::string(kReleaseWithFeatures)),
                          [](const auto& info) { return info.param; });
 
 }  // namespace

@@ -1,0 +1,143 @@
+// The new program opens the directories and the backup of ec29909, and serves every feature in them
+// through the native, Redis and etcd frontends.
+#include <gtest/gtest.h>
+
+#include <csignal>
+#include <optional>
+
+#include "kahuna/cli/json.h"
+#include "tests/cluster/test_network.h"
+#include "tests/released/release.h"
+
+namespace kahuna::testing {
+namespace {
+
+using namespace literals;
+
+class Features : public ::testing::Test {
+ protected:
+  static constexpr int64_t kTenYearsMs = int64_t{3650} * 24 * 60 * 60 * 1000;
+
+  // The cluster has the default ports. No other process has them in a new network namespace.
+  void SetUp() override {
+    auto network = TestNetwork::namespaces(0);
+    if (!network) GTEST_SKIP() << network.error().text;
+    network_ = std::move(*network);
+  }
+  void TearDown() override {
+    if (!server_) return;
+    server_->signal(SIGTERM);
+    EXPECT_EQ(server_->wait(30_s), 0) << read_file(log_);
+  }
+  // Waits until the port of the second keyspace answers, which a node opens last.
+  bool start(const std::vector<std::string>& arguments) {
+    server_.emplace(arguments, log_);
+    for (int i = 0; i < 300 && !server_->wait(100_ms); ++i)
+      if (etcdctl(2400, {"get", "none"}, "200ms").empty()) return true;
+    return false;
+  }
+
+  static std::string output_of(const Ran& ran) {
+    if (ran.status == 0) return ran.out;
+    return "status " + std::to_string(ran.status) + ": " + ran.out + ran.err;
+  }
+  static std::string kahuna(std::vector<std::string> arguments) {
+    arguments.insert(arguments.end(), {"--endpoints", "127.0.0.1:2073", "--timeout", "20"});
+    return output_of(run_kahuna(arguments));
+  }
+  static std::string redis_cli(std::vector<std::string> arguments) {
+    arguments.insert(arguments.begin(), {"redis-cli", "-h", "127.0.0.1", "-p", "2074"});
+    return output_of(run_kahuna(arguments, "", "/usr/bin/env"));
+  }
+  static std::string etcdctl(int port, std::vector<std::string> arguments,
+                             const char* timeout = "20s") {
+    arguments.insert(arguments.begin(), {"ETCDCTL_API=3", "etcdctl", "--command-timeout", timeout,
+                                         "--endpoints", "127.0.0.1:" + std::to_string(port)});
+    return output_of(run_kahuna(arguments, "", "/usr/bin/env"));
+  }
+  static cli::Json json(std::vector<std::string> arguments) {
+    arguments.emplace_back("--json");
+    return cli::parse_json(kahuna(std::move(arguments))).value_or(cli::Json());
+  }
+  static int64_t number_in(const std::string& text) { return std::atoll(text.c_str()); }
+  static void expect_ten_years_left(int64_t left_ms) {
+    EXPECT_LT(left_ms, kTenYearsMs);
+    EXPECT_GT(left_ms, kTenYearsMs - 3'600'000);
+  }
+
+  static void expect_keys() {
+    EXPECT_EQ(kahuna({"get", "greeting"}), "hello, world\n");
+    EXPECT_EQ(kahuna({"get", "naïve/clé"}), "été\n");
+    EXPECT_EQ(kahuna({"get", "big", "--raw"}).size(), 900'000u);
+    EXPECT_EQ(kahuna({"add", "counter", "1"}), "31\n");
+    EXPECT_EQ(kahuna({"get", "seats/12"}) + kahuna({"get", "tickets/ada"}), "ada\n12\n");
+    // The bucket is split at cfg/k5.
+    EXPECT_EQ(kahuna({"scan", "cfg", "--count"}), "199\n");
+    EXPECT_EQ(kahuna({"get", "cfg/k100"}) + kahuna({"get", "cfg/k99"}), "v100\nv99\n");
+    EXPECT_EQ(kahuna({"exists", "cfg/k3"}), "status 1: no\n");
+  }
+  static void expect_deadlines() {
+    expect_ten_years_left(number_in(json({"get", "session/a"})["ttl_ms"].text));
+    const cli::Json locks = json({"locks"});
+    ASSERT_EQ(locks["locks"].items.size(), 1u);
+    const cli::Json& held = locks["locks"].items.front();
+    EXPECT_EQ(held["name"].text, "held");
+    expect_ten_years_left(number_in(held["holders"].items.at(0)["left_ms"].text));
+    const cli::Json worker = json({"get", "workers/7"});
+    EXPECT_EQ(worker["value"].text, "10.0.0.7");
+    expect_ten_years_left(number_in(json({"lease", "show", worker["lease"].text})["left_ms"].text));
+  }
+  static void expect_numbers_to_go_on() {
+    EXPECT_GT(number_in(kahuna({"seq", "next", "orders"})), 1002);
+    EXPECT_EQ(kahuna({"seq", "next", "invoices"}), "4\n");
+    EXPECT_GT(number_in(json({"lock", "free", "--ttl", "1s"})["token"].text), 2);
+  }
+  static void expect_redis_and_etcd() {
+    EXPECT_EQ(redis_cli({"hmget", "user:1", "name", "city"}), "ada\nparis\n");
+    expect_ten_years_left(number_in(redis_cli({"pttl", "cache:1"})));
+    EXPECT_EQ(etcdctl(2379, {"get", "/app/config"}), "/app/config\ntwo\n");
+    EXPECT_EQ(etcdctl(2400, {"get", "/service/leader"}), "/service/leader\npg1\n");
+    EXPECT_EQ(etcdctl(2400, {"get", "/service/leader", "--rev", "2"}), "/service/leader\npg0\n");
+  }
+  static void expect_everything() {
+    expect_keys();
+    expect_deadlines();
+    expect_numbers_to_go_on();
+    expect_redis_and_etcd();
+  }
+  void expect_directory_to_open(const std::string& archive) {
+    ASSERT_TRUE(start({"local", "--etcd", "--data", release_.unpack(archive)})) << read_file(log_);
+    expect_everything();
+    EXPECT_EQ(kahuna({"get", "price", "--revision", "0"}), "10\n");
+  }
+
+  std::unique_ptr<TestNetwork> network_;
+  const Release release_{kReleaseWithFeatures};
+  const TemporaryDirectory place_;
+  const std::string log_ = place_.path() + "/log";
+  std::optional<Process> server_;
+};
+
+TEST_F(Features, AreInTheDirectoryOfAStoppedCluster) {
+  expect_directory_to_open("stopped");
+}
+
+TEST_F(Features, AreInTheDirectoryOfACrashedCluster) {
+  expect_directory_to_open("crashed");
+}
+
+TEST_F(Features, AreInTheBackup) {
+  const std::string backup = release_.unpack("backup", "backup"), data = place_.path() + "/data";
+  const Ran checked = run_kahuna({"backup", "check", backup});
+  EXPECT_EQ(checked.status, 0) << checked.out << checked.err;
+  const Ran restored = run_kahuna({"restore", backup, "--data", data});
+  ASSERT_EQ(restored.status, 0) << restored.err;
+  ASSERT_TRUE(
+      start({"server", "--name", "n1", "--listen", "127.0.0.1:2073", "--data", data, "--founders",
+             "n1=127.0.0.1:2073", "--redis", "127.0.0.1:2074", "--etcd", "127.0.0.1:2379"}))
+      << read_file(log_);
+  expect_everything();
+}
+
+}  // namespace
+}  // namespace kahuna::testing
