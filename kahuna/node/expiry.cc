@@ -8,11 +8,6 @@
 #include "kahuna/partition/position.h"
 
 namespace kahuna::node {
-namespace {
-
-constexpr LogTime kAll{UINT64_MAX};
-
-}  // namespace
 
 void Expiry::add(partition::Mortal mortal) {
   if (mortal.deadline > known_.deadline) return;  // it will be read
@@ -31,10 +26,31 @@ void Expiry::add(partition::Mortal mortal) {
 void Expiry::changed(Index entry, const partition::StateMachine::Changed& change) {
   if (entry == named_ && partition::is_lock(change.position))
     ended_.push_back(partition::key_of(change.position));
+  if (change.alive && change.deadline > partition::kLeaseEnded)
+    live_from_ = std::min(live_from_, change.deadline);
   if (change.before == change.deadline) return;
-  if (change.before && change.before <= known_.deadline)
-    order_.erase({change.before, change.position});
+  const bool was_known = change.before && change.before <= known_.deadline;
+  if (was_known) order_.erase({change.before, change.position});
   if (change.deadline) add({change.deadline, change.position});
+  // Renewals and deletions can move every known deadline behind known_.
+  if (was_known && order_.empty() && known_.deadline != kAll) loads_ = true;
+}
+
+std::optional<LogTime> Expiry::first_live_deadline() const {
+  const LogTime first = order_.empty() ? known_.deadline : order_.begin()->deadline;
+  const LogTime bound = std::max(first, live_from_);
+  return bound == kAll ? std::nullopt : std::optional(bound);
+}
+
+Result<> Expiry::skip_tombstones(partition::StateMachine& state) {
+  for (auto it = order_.lower_bound({live_from_, {}}); it != order_.end(); ++it) {
+    live_from_ = it->deadline;
+    if (!state.descriptor().contains(it->position)) continue;  // a split has moved it
+    ASSIGN_OR_RETURN(const auto record, state.seen(it->position, kLatest));
+    if (record.alive) return {};
+  }
+  live_from_ = std::max(live_from_, known_.deadline);
+  return {};
 }
 
 Result<> Expiry::load(partition::StateMachine& state) {

@@ -6,6 +6,7 @@
 // The engine has all deadlines in order; the earliest of them are here.
 #pragma once
 
+#include <optional>
 #include <set>
 #include <string>
 #include <string_view>
@@ -35,6 +36,7 @@ class Expiry {
     known_ = {};
     loads_ = false;
     named_ = {};
+    live_from_ = {};
   }
 
   void changed(Index entry, const partition::StateMachine::Changed& change);
@@ -46,6 +48,13 @@ class Expiry {
 
   // The earliest deadline; 0: none, or some were named and that is not applied yet.
   LogTime next() const { return named_ || order_.empty() ? LogTime() : order_.begin()->deadline; }
+  // False only if no record of the partition has a deadline.
+  bool has_deadlines() const { return !order_.empty() || known_.deadline != kAll; }
+  // No live record has an earlier deadline; none: no live record has one. The bound may be that of
+  // a tombstone until skip_tombstones() has read the records.
+  std::optional<LogTime> first_live_deadline() const;
+  Result<> skip_tombstones(partition::StateMachine& state);
+
   // The command that names what is over; it is forgotten here.
   partition::Command name(LogTime now, Timestamp horizon);
   void named(Index entry) { named_ = entry; }
@@ -63,12 +72,15 @@ class Expiry {
   Time rests_until() const { return rests_until_; }
 
  private:
+  static constexpr LogTime kAll{UINT64_MAX};
+
   void add(partition::Mortal mortal);
 
   std::set<partition::Mortal> order_;
   // Those up to here were read, and are in order_ as far as their time is not over; it knows nothing of
   // later ones.
   partition::Mortal known_;
+  LogTime live_from_;  // all earlier deadlines are those of tombstones
   std::vector<std::string> ended_;
   bool loads_ = false;
   LogTime began_;  // to look at all of them

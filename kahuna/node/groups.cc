@@ -50,7 +50,8 @@ Groups::Groups(Host& host, Hooks& hooks, journal::Journal& journal, engine::Engi
       holdings_(std::move(holdings)),
       streams_(host, *this, engine, options),
       hand_overs_(
-          [this](Token token, Result<> moved) { hooks_.on_transfer(token, std::move(moved)); }),
+          [this](Token token, Result<> moved) { hooks_.on_transfer(token, std::move(moved)); },
+          [this](PartitionId id) { prepare_hand_over(*find(id)); }),
       disk_(
           *host.clock, [this](DiskWatch::Part part) { retry_full(part); },
           [this](std::string_view why) { hooks_.on_disk_full(why); }),
@@ -220,6 +221,7 @@ Result<> Groups::propose_now(Group& group, const partition::Command& command, To
                                          partition::encode(proposed, log_time(group)), level));
   CHECK(group.writes.empty() || group.writes.back().at.index < at.index);
   group.writes.push_back({at, token});
+  group.last_stamp = log_time(group);
   group.stages.proposed(at.index, host_.clock->now());
   group.stages.received(command.received, counters_.stages);
   group.last_writes.proposed(proposed, at.index);
@@ -313,6 +315,7 @@ void Groups::hand_over(Callback<void()> done) {
 
 void Groups::consider_handed_over() {
   if (!hand_over_timer_ || halves_leaving_ > 0 || hand_overs_.leaving() > 0) return;
+  if (!last_entries_are_durable()) return;
   host_.clock->cancel(std::exchange(hand_over_timer_, 0));
   host_.scheduler->post(std::exchange(handed_over_, {}));
 }

@@ -179,6 +179,9 @@ class Groups final : private SnapshotStreams::Hooks {
   // The node is about to stop: no replica here will begin to lead, and those that do hand over to
   // others, if there are any. `done` runs when they have, or when that has taken too long.
   void hand_over(Callback<void()> done);
+  // Meta's leader proposes the command of this function before it hands over or stops (oracle.h).
+  using CloseWindow = std::function<std::optional<partition::Command>()>;
+  void set_close_window(CloseWindow close) { close_window_ = std::move(close); }
   // Flushes the engine; `done` runs when the flush ended, well or not.
   void flush(Callback<void()> done);
   // Before the content of a frozen partition is read. kUnavailable: its events are being flushed.
@@ -319,6 +322,13 @@ class Groups final : private SnapshotStreams::Hooks {
   // Log time (groups_time.cc): the leader's, and the greatest stamp that a replica holds.
   LogTime log_time(Group& group);
   static LogTime last_log_time(const Group& group);
+
+  // Stamps (groups_stamps.cc). False: the log has refused one.
+  Time next_stamp_at(Group& group);
+  bool stamp_if_due(Group& group);
+  bool stamp(Group& group);
+  void prepare_hand_over(Group& group);
+  bool last_entries_are_durable();
 
   void touch(Group& group);
   void process();
@@ -507,6 +517,8 @@ class Groups final : private SnapshotStreams::Hooks {
   HandOvers hand_overs_;
   Callback<void()> handed_over_;  // to be told
   TimerId hand_over_timer_ = 0;
+  CloseWindow close_window_;
+  std::vector<std::pair<Group*, Index>> last_entries_;  // a stop waits until they are durable
 
   // Quiet followers, and campaigns (groups_quiet.cc).
   Time campaign_slot_;  // the next one begins then, or later

@@ -14,11 +14,12 @@ constexpr size_t kRecordsPerStep = 2'000, kGroupsPerStep = 64;
 
 }  // namespace
 
-// When the next key's time is over; deadline_of() heeds it.
+// Sets the time of the next expiry or stamp; deadline_of() reads it.
 void Groups::arm_expiry(Group& group) {
   group.expires_at = Time::max();
-  if (group.replica.role() != raft::Role::kLeader || group.install || group.state.is_frozen())
-    return;
+  if (group.replica.role() != raft::Role::kLeader || group.install) return;
+  group.expires_at = next_stamp_at(group);
+  if (group.state.is_frozen()) return;
   for (std::string& name : group.expiry.take_ended()) hooks_.on_ended(std::move(name));
   if (group.expiry.loads()) return work_soon();
   const LogTime next = group.expiry.next();
@@ -27,16 +28,22 @@ void Groups::arm_expiry(Group& group) {
   // It has passed when log time is greater.
   const uint64_t left = next >= now ? next.value() - now.value() + 1 : 0;
   constexpr uint64_t kFar = uint64_t{1} << 40;  // 35 years
-  group.expires_at =
+  const Time due =
       host_.clock->now() + Duration::millis(static_cast<int64_t>(std::min(left, kFar)));
-  group.expires_at = std::max(group.expires_at, group.expiry.rests_until());
+  group.expires_at = std::min(group.expires_at, std::max(due, group.expiry.rests_until()));
 }
 
 void Groups::expire(Group& group) {
+  const bool is_stamped = stamp_if_due(group);
   const LogTime next = group.expiry.next();
   const LogTime now = log_time(group);
-  if (!next || next >= now) return arm_expiry(group);
+  if (!next || next >= now || group.state.is_frozen()) {
+    arm_expiry(group);
+    if (!is_stamped) group.expires_at = host_.clock->now() + kExpiryRetry;
+    return;
+  }
   if (!group.timely) {
+    SOMETIMES(expiry_waits_for_a_timestamp);
     group.expires_at = host_.clock->now() + kExpiryRetry;
     return;
   }
@@ -74,6 +81,7 @@ void Groups::work() {
   work_timer_ = 0;
   if (stopped_) return;
   size_t loaded = 0;
+  bool has_walked = false;
   const auto has_state = [](const Group& group) {
     return !group.install && !group.replica.status().stateless;
   };
@@ -81,14 +89,16 @@ void Groups::work() {
     if (!has_state(*group)) continue;
     if (!group->state.is_derived()) {
       // What is being saved is neither in the engine nor known to be new.
-      if (!batch_) {
+      if (!std::exchange(has_walked, true) && !batch_) {
         if (auto looked = group->state.derive(kRecordsPerStep); !looked)
           return engine_failed(looked.error());
         if (!std::exchange(group->unsaved, true)) unsaved_.push_back(group.get());
         save_derived_ = true;
         consider_save();
       }
-      return work_soon();
+      // A long walk must not delay the deadlines of the other partitions.
+      work_soon();
+      continue;
     }
     if (!group->expiry.loads()) continue;
     if (auto read = group->expiry.load(group->state); !read) return engine_failed(read.error());

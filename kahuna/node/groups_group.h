@@ -69,6 +69,7 @@ struct Groups::Group {
   Index applied;                               // in the state machine
   bool unsaved = false;                        // in unsaved_
   partition::LogClock log_clock;               // runs in a term that it leads
+  LogTime last_stamp;                          // leader: the greatest in its log
   // Leader (groups_versions.cc). The question for a timestamp that was asked after the election; 0:
   // none yet.
   uint64_t question = 0;

@@ -72,12 +72,12 @@ bool Groups::move_members(Group& group) {
   if (step->successor && group.ephemeral) {
     if (!group.leaving)
       leave_ephemeral(group, [this, &group, to = step->successor] {
-        (void)group.replica.transfer(host_.clock->now(), to);
+        (void)hand_overs_.begin(group.replica, host_.clock->now(), to);
         touch(group);
       });
     return true;
   }
-  if (step->successor && group.replica.transfer(now, step->successor)) {
+  if (step->successor && hand_overs_.begin(group.replica, now, step->successor)) {
     SOMETIMES(members_leader_hands_over);
     touch(group);
     return true;

@@ -33,6 +33,7 @@ LogTime Groups::log_time(Group& group) {
     LogTime last = last_log_time(group);
     if (MUTANT(log_time_of_the_uptime)) last = LogTime(uint64_t(now.nanos() / 1'000'000));
     group.log_clock.start(group.replica.term(), last, now);
+    group.last_stamp = last;
     begin_to_lead(group);
   }
   return group.log_clock.at(now);

@@ -6,6 +6,11 @@
 
 namespace kahuna::node {
 
+Result<> HandOvers::begin(raft::Replica& replica, Time now, ReplicaId target) {
+  if (target != replica.leader()) prepare_(replica.group());
+  return replica.transfer(now, target);
+}
+
 Result<> HandOvers::ask(raft::Replica& replica, Time now, NodeId to, Token token) {
   const auto& voters = replica.configuration().voters;
   auto target =
@@ -14,7 +19,7 @@ Result<> HandOvers::ask(raft::Replica& replica, Time now, NodeId to, Token token
     return fail(ErrorCode::kInvalid, "that node has no replica of this partition that may lead");
   if (waiting_.contains(replica.group()))
     return fail(ErrorCode::kOverloaded, "leadership of this partition is on the move already");
-  RETURN_IF_ERROR(replica.transfer(now, *target));
+  RETURN_IF_ERROR(begin(replica, now, *target));
   waiting_[replica.group()] = {to, token};
   return {};
 }
@@ -29,7 +34,8 @@ void HandOvers::leave(raft::Replica& replica, Time now) {
   if (replica.role() != raft::Role::kLeader || !left_.insert(replica.group()).second) return;
   // Nobody to hand it to: the others are down, and elect when they are back.
   auto target = replica.successor(now);
-  if (!target || !replica.transfer(now, *target)) return;
+  if (!target) return prepare_(replica.group());
+  if (!begin(replica, now, *target)) return;
   SOMETIMES(node_hands_over_before_it_stops);
   leaving_.insert(replica.group());
 }

@@ -3,7 +3,9 @@
 // turn.
 //
 //   O1 every token is answered once: when another leads, or when it is clear that nobody was told;
-//   O2 after retire() no replica here begins to lead, and each that leads tries once to hand over.
+//   O2 after retire() no replica here begins to lead, and each that leads tries once to hand over;
+//   O3 every transfer of leadership begins here, and `prepare` runs right before it. It also runs
+//      for a leader that stops without a successor.
 #pragma once
 
 #include <functional>
@@ -20,7 +22,12 @@ using Token = uint64_t;
 class HandOvers {
  public:
   using Answer = std::function<void(Token, Result<>)>;
-  explicit HandOvers(Answer answer) : answer_(std::move(answer)) {}
+  using Prepare = std::function<void(PartitionId)>;
+  HandOvers(Answer answer, Prepare prepare)
+      : answer_(std::move(answer)), prepare_(std::move(prepare)) {}
+
+  // Replica::transfer(), for a caller that needs no answer.
+  Result<> begin(raft::Replica& replica, Time now, ReplicaId target);
 
   // Ends in the answer, unless an error is returned at once.
   Result<> ask(raft::Replica& replica, Time now, NodeId to, Token token);
@@ -40,6 +47,7 @@ class HandOvers {
     Token token;
   };
   Answer answer_;
+  Prepare prepare_;
   std::map<PartitionId, Waiting> waiting_;
   bool retiring_ = false;
   std::set<PartitionId> leaving_;

@@ -107,6 +107,9 @@ Result<> NodeImpl::start_groups(Suspend s) {
   gate_.directory.update();
   service_.open(map_.map(), identity_->node());
   RETURN_IF_ERROR(peers_.open(s));
+  shards_.on_loop(0, [this](Shard& home) {
+    home.groups()->set_close_window([this] { return oracle_.close_window(); });
+  });
   shards_.begin();
   peers_.begin();
   placing_->on_meta();

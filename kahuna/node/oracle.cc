@@ -57,39 +57,63 @@ void Oracle::take_confirmed(std::vector<Question>& asked) {
   --reading_;
   for (Question& question : asked) confirmed_.push_back(std::move(question));
   asked.clear();
-  answer();
+  answer(wall_());
   if (!waiting_.empty() && reading_ < kReadsMax) read();
 }
 
-void Oracle::answer() {
+void Oracle::answer(WallTime wall) {
   std::vector<Question> questions;
   questions.swap(confirmed_);
   for (Question& question : questions) {
-    const auto issued = timeline_.issue(host_.clock->now(), wall_(), question.above);
+    const auto issued = timeline_.issue(host_.clock->now(), wall, question.above);
     if (issued)
       question.done(*issued);
     else
       confirmed_.push_back(std::move(question));
   }
-  if (!confirmed_.empty() || timeline_.ends_soon()) record_window();
+  if (!confirmed_.empty() || timeline_.ends_soon()) record_window(wall);
 }
 
-void Oracle::record_window() {
-  if (recording_) return;
-  recording_ = true;
-  const Timestamp end = timeline_.next_end();
+partition::Command Oracle::window_command(Timestamp end) {
   partition::Command command;
   command.key = kTimelineKey;
   command.value = std::to_string(end.value());
-  if (!MUTANT(window_without_condition)) command.conditions.if_revision = revision_;
+  command.watermark = meta_.watermark();
   command.operation = {client_, ++sequence_, meta_.watermark()};
-  auto accepted = meta_.propose(std::move(command),
-                                [this, end](auto reply) { on_recorded(end, std::move(reply)); });
-  if (!accepted) on_recorded(end, fail(std::move(accepted.error())));
+  return command;
 }
 
-void Oracle::on_recorded(Timestamp end, const Result<partition::Reply>& reply) {
+// The write needs no condition: the applied window is this node's own, and every entry between the
+// two is of its term.
+std::optional<partition::Command> Oracle::close_window() {
+  if (MUTANT(hand_over_keeps_the_window)) return std::nullopt;
+  if (!recording_ && !timeline_.ends_after(wall_())) return std::nullopt;
+  const auto record = meta_.read(kTimelineKey);
+  if (!record || (*record ? (*record)->revision : Revision()) != revision_) return std::nullopt;
+  SOMETIMES(timeline_window_is_closed);
+  is_recording_void_ = recording_;
+  return window_command(timeline_.close());
+}
+
+void Oracle::record_window(WallTime wall) {
+  const bool is_short = is_handing_over_();
+  if (recording_ || (is_short && confirmed_.empty())) return;
+  if (is_short) SOMETIMES(timestamp_issued_during_a_hand_over);
+  recording_ = true;
+  const Timestamp end = is_short ? timeline_.least_end() : timeline_.next_end();
+  const auto made_for = is_short ? std::optional(wall) : std::nullopt;
+  partition::Command command = window_command(end);
+  if (!MUTANT(window_without_condition)) command.conditions.if_revision = revision_;
+  auto accepted = meta_.propose(std::move(command), [this, end, made_for](auto reply) {
+    on_recorded(end, made_for, std::move(reply));
+  });
+  if (!accepted) on_recorded(end, made_for, fail(std::move(accepted.error())));
+}
+
+void Oracle::on_recorded(Timestamp end, std::optional<WallTime> wall,
+                         const Result<partition::Reply>& reply) {
   recording_ = false;
+  const bool is_void = std::exchange(is_recording_void_, false);
   if (!waiting_.empty() && reading_ < kReadsMax) read();
   if (!reply) return fail_all(confirmed_, reply.error());
   if (reply->outcome != partition::Outcome::kDone) {
@@ -97,8 +121,8 @@ void Oracle::on_recorded(Timestamp end, const Result<partition::Reply>& reply) {
     return fail_all(confirmed_, {ErrorCode::kUnavailable, "another node issues timestamps by now"});
   }
   revision_ = reply->revision;
-  timeline_.recorded(end);
-  answer();
+  if (!is_void) timeline_.recorded(end);
+  answer(wall.value_or(wall_()));
 }
 
 void Oracle::fail_all(std::vector<Question>& questions, const Error& error) {

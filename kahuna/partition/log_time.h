@@ -10,7 +10,10 @@
 //      (I14);
 //   L3 while nobody leads, or a leader's clock stands still, log time stands still; wall clocks do
 //   not
-//      matter.
+//      matter;
+//   L4 while a live record has a deadline, the leader proposes a stamp within unstamped_ms_max() of
+//      the last one. So a crash of the leader loses at most that much log time;
+//   L5 a leader with deadlines proposes a stamp before it hands over or stops.
 //
 // A new leader goes on from the greatest stamp in its log, or of its state when the log has none,
 // which every acknowledged stamp is at or below; from its election on its own clock counts. Entries
@@ -18,10 +21,18 @@
 // it is.
 #pragma once
 
+#include <algorithm>
+#include <cstdint>
+
 #include "runtime/ids.h"
 #include "runtime/time.h"
 
 namespace kahuna::partition {
+
+// `left_ms`: from the last stamp to the nearest deadline.
+constexpr uint64_t unstamped_ms_max(uint64_t left_ms) {
+  return std::max<uint64_t>(1000, left_ms / 100);
+}
 
 // What a leader stamps by. A value; owned by who drives the replica.
 class LogClock {

@@ -6,8 +6,21 @@ namespace kahuna::txn {
 
 void Timeline::read(Time now, WallTime wall) {
   if (wall.nanos() < reading_) SOMETIMES(timeline_runs_slowly);
-  reading_ = std::max(reading_ + (now - read_at_).nanos() / 10 * 9, wall.nanos());
+  // A short window would otherwise be over before it is recorded.
+  const Duration passed = waits_ ? Duration() : now - read_at_;
+  reading_ = std::max(reading_ + passed.nanos() / 10 * 9, wall.nanos());
   read_at_ = now;
+  wall_ = wall;
+}
+
+// T3. A timeline that is ahead has lost a tenth of its time since begin(), and may use that again.
+uint64_t Timeline::window_millis() const {
+  if (MUTANT(leads_of_the_clock_add_up)) return kWindowMillis;
+  constexpr auto kLongest = static_cast<int64_t>(kWindowMillis);
+  const int64_t lead = static_cast<int64_t>(millis_of(wanted_)) - (wall_.nanos() / kNanosPerMilli);
+  const int64_t regained = (read_at_ - began_).millis() / 10;
+  return static_cast<uint64_t>(
+      std::clamp<int64_t>(std::max(kLongest - lead, regained), 1, kLongest));
 }
 
 std::optional<Timestamp> Timeline::issue(Time now, WallTime wall, Timestamp above) {
@@ -16,7 +29,8 @@ std::optional<Timestamp> Timeline::issue(Time now, WallTime wall, Timestamp abov
                              timestamp_of(static_cast<uint64_t>(reading_ / kNanosPerMilli)),
                              Timestamp((above.value() / 2 + 1) * 2)});
   wanted_ = next;
-  if (next >= end_ && !MUTANT(window_not_recorded)) return std::nullopt;
+  waits_ = next >= end_ && !MUTANT(window_not_recorded);
+  if (waits_) return std::nullopt;
   issued_ = next;
   return next;
 }

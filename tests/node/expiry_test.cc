@@ -95,6 +95,37 @@ TEST_F(ExpiryTest, GetsPastLeasesThatHaveEnded) {
   EXPECT_FALSE(replica_.get("k").has_value());
 }
 
+TEST_F(ExpiryTest, FindsLaterDeadlinesWhenAllKnownOnesAreRenewed) {
+  for (int i = 0; i < 1000; ++i) put("renewed" + std::to_string(i), 100, 1000);
+  put("abandoned", 200, 1000);
+  replica_.write();
+  expiry_.begin();
+  load();
+  for (int i = 0; i < 1000; ++i) put("renewed" + std::to_string(i), kDay, 1050);
+  expire(1201);
+  EXPECT_FALSE(replica_.get("abandoned").has_value());
+}
+
+TEST_F(ExpiryTest, TombstonesAreNoLiveDeadlines) {
+  expiry_.begin();
+  EXPECT_EQ(expiry_.first_live_deadline(), LogTime()) << "any may be near until they are loaded";
+  load();
+  EXPECT_FALSE(expiry_.has_deadlines());
+  put("deleted", 0, 1000);
+  apply(partition::delete_command("deleted", ++sequence_), 1000);
+  ASSERT_TRUE(expiry_.skip_tombstones(replica_.machine()));
+  EXPECT_TRUE(expiry_.has_deadlines());
+  EXPECT_EQ(expiry_.first_live_deadline(), std::nullopt);
+  put("late", 2 * kDay, 1000);
+  EXPECT_EQ(expiry_.first_live_deadline(), LogTime(1000 + 2 * kDay));
+  put("soon", 500, 1000);
+  ASSERT_TRUE(expiry_.skip_tombstones(replica_.machine()));
+  EXPECT_EQ(expiry_.first_live_deadline(), LogTime(1500));
+  expire(1501);
+  ASSERT_TRUE(expiry_.skip_tombstones(replica_.machine()));
+  EXPECT_EQ(expiry_.first_live_deadline(), LogTime(1000 + 2 * kDay));
+}
+
 TEST(ExpiryPace, ALargeStepLetsTheWritesOfClientsPass) {
   const Time now = Time() + Duration::seconds(1);
   Expiry expiry;

@@ -53,6 +53,47 @@ TEST(Timeline, IssuesNothingBeyondItsWindow) {
   EXPECT_FALSE(timeline.issue(after(4000), wall_at(kToday + 4000), {}).has_value());
 }
 
+TEST(Timeline, LeadsOfCrashedLeadersDoNotAddUp) {
+  Timestamp recorded;
+  for (int64_t millis = 0; millis < 5'000; millis += 5) {
+    Timeline timeline;
+    timeline.begin(recorded, after(millis));
+    const Timestamp issued = issue(timeline, after(millis), wall_at(kToday + millis));
+    ASSERT_LE(millis_of(issued), kToday + millis + Timeline::kWindowMillis);
+    recorded = timeline.next_end();
+  }
+}
+
+TEST(Timeline, AClosedWindowEndsRightAboveTheLastTimestamp) {
+  Timeline timeline;
+  timeline.begin({}, after(0));
+  const Timestamp last = issue(timeline, after(0), wall_at(kToday));
+  EXPECT_TRUE(timeline.ends_after(wall_at(kToday + 100)));
+  const Timestamp end = timeline.close();
+  EXPECT_EQ(end.value(), last.value() + 2);
+  EXPECT_FALSE(timeline.ends_after(wall_at(kToday + 100)));
+  EXPECT_FALSE(timeline.issue(after(0), wall_at(kToday), {}).has_value());
+}
+
+TEST(Timeline, FarAheadOfTheWallClockItsWindowsGrowAndSlowWritesSuffice) {
+  Timeline timeline;
+  timeline.begin(timestamp_of(kToday + 3'600'000), after(0));
+  EXPECT_FALSE(timeline.issue(after(0), wall_at(kToday), {}).has_value());
+  timeline.recorded(timeline.next_end());
+  EXPECT_TRUE(timeline.issue(after(500), wall_at(kToday + 500), {}).has_value());
+  const Timestamp later = issue(timeline, after(30'000), wall_at(kToday + 30'000));
+  EXPECT_EQ(millis_of(timeline.next_end()), millis_of(later) + Timeline::kWindowMillis);
+}
+
+TEST(Timeline, NeverRecordsAnEarlierEnd) {
+  Timeline timeline;
+  timeline.begin({}, after(0));
+  issue(timeline, after(0), wall_at(kToday));
+  const Timestamp end = timeline.next_end();
+  issue(timeline, after(10), wall_at(kToday - 60'000));
+  EXPECT_GE(timeline.next_end(), end);
+}
+
 // Whatever the clocks do, and however often another leader begins from what is on record.
 TEST(Timeline, RisesAcrossLeaders) {
   ASSERT_TRUE(rc::check([] {
@@ -63,6 +104,7 @@ TEST(Timeline, RisesAcrossLeaders) {
     for (int i = 0; i < 100; ++i) {
       now = now + Duration::millis(*rc::gen::inRange(0, 2000));
       if (*rc::gen::inRange(0, 8) == 0) {
+        if (*rc::gen::arbitrary<bool>()) recorded = timeline.close();
         timeline = Timeline();
         timeline.begin(recorded, now);
       }
