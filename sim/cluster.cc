@@ -49,6 +49,8 @@ class Cluster::Watcher final : public node::Observer {
     if (violation) cluster_.report("raft", *violation);
     if (auto wrong = cluster_.log_times_.on_step(node_, replica))
       cluster_.report("log-time", *wrong);
+    else
+      check_deadlines(replica);
     if (auto wrong = cluster_.learners_.on_step(slot.id, replica))
       cluster_.report("members", *wrong);
     if (cluster_.crashes_installing_ > 0 && replica.status().stateless)
@@ -63,6 +65,7 @@ class Cluster::Watcher final : public node::Observer {
       cluster_.report("apply", *violation);
     if (auto violation = cluster_.log_times_.applied(node_, group, entry, state.log_time()))
       cluster_.report("log-time", *violation);
+    cluster_.deadlines_.applied(group, entry.index, state);
     follow_lineage(group, entry, state);
   }
 
@@ -97,6 +100,23 @@ class Cluster::Watcher final : public node::Observer {
  private:
   void judge(const Lineage::Wrong& wrong) {
     if (wrong) cluster_.report("lineage", *wrong);
+  }
+
+  void check_deadlines(const raft::Replica& replica) {
+    const PartitionId id = replica.group();
+    if (replica.role() != raft::Role::kLeader || !cluster_.deadlines_.has_deadlines(id)) return;
+    const partition::StateMachine* state = cluster_.state(node_, id);
+    if (!state) return;
+    const Index applied = state->applied().index;
+    const Deadlines::Leader leader{
+        .term = replica.term(),
+        .applied = applied,
+        .time = cluster_.log_times_.reading(node_, id),
+        .is_handing_over = replica.transferring(),
+        .can_expire = applied == replica.status().last.index && state->is_derived() &&
+                      !state->is_frozen() && state->transactions().intents().empty()};
+    if (auto wrong = cluster_.deadlines_.on_step(node_, id, leader))
+      cluster_.report("deadline", *wrong);
   }
 
   void follow_lineage(PartitionId group, const raft::Entry& entry,

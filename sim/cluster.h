@@ -22,6 +22,7 @@
 #include "kahuna/raft/invariants.h"
 #include "sim/cluster_applies.h"
 #include "sim/cluster_damage.h"
+#include "sim/cluster_deadlines.h"
 #include "sim/cluster_learners.h"
 #include "sim/cluster_log_time.h"
 #include "sim/fault_atlas.h"
@@ -444,6 +445,7 @@ class Cluster final : public FaultTarget {
   raft::InvariantChecker invariants_;
   AppliedEntries applies_;
   LogTimes log_times_;
+  Deadlines deadlines_;
   Learners learners_;
   HoldPoint hold_point_;
   std::map<PartitionId, Term> led_;  // the latest term in which somebody was seen to lead

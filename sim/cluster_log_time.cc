@@ -65,6 +65,12 @@ void LogTimes::born(PartitionId child, PartitionId parent, Index index) {
   group.least_ahead = groups_[parent].least_ahead;
 }
 
+LogTimes::Reading LogTimes::reading(size_t node, PartitionId group) const {
+  const Leading& leading = groups_.at(group).leading.at(node);
+  const auto passed = static_cast<uint64_t>((clocks_(node).own - leading.since).millis());
+  return {LogTime(leading.greatest.value() + passed), leading.last_stamp};
+}
+
 void LogTimes::elected(size_t node, PartitionId group, Term term, LogTime greatest) {
   groups_[group].leading[node] = {term, greatest, clocks_(node).own};
 }
@@ -75,7 +81,8 @@ std::optional<std::string> LogTimes::appended(size_t node, PartitionId id,
   const auto stamp = stamp_of(entry);
   if (!stamp) return std::nullopt;
   const Clocks clocks = clocks_(node);
-  const Leading& leading = group.leading[node];
+  Leading& leading = group.leading[node];
+  leading.last_stamp = *stamp;
   const LogTime right(leading.greatest.value() +
                       static_cast<uint64_t>((clocks.own - leading.since).millis()));
   group.stamped[{entry.index, entry.term}] = {*stamp, clocks.fastest};

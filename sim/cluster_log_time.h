@@ -47,6 +47,12 @@ class LogTimes {
   // The parent has applied a split at `index` for the first time. The child goes on from its time.
   void born(PartitionId child, PartitionId parent, Index index);
 
+  // Of a node that on_step() has seen to lead: its log time now, and the last stamp in its log.
+  struct Reading {
+    LogTime now, last_stamp;
+  };
+  Reading reading(size_t node, PartitionId group) const;
+
   // What on_step() tells of a leader: it was elected, at this moment, with `greatest` in its log;
   // it has appended this.
   void elected(size_t node, PartitionId group, Term term, LogTime greatest);
@@ -59,6 +65,7 @@ class LogTimes {
     Time since;         // its own clock
     Index seen;         // of what it has appended
     bool over = false;  // it leads no more
+    LogTime last_stamp = greatest;
   };
   struct Stamp {
     LogTime time;

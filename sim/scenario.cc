@@ -441,6 +441,7 @@ std::vector<Scenario> scenarios() {
   for (auto part : {access_scenarios(), election_scenarios(), log_scenarios(), read_scenarios(), disk_scenarios(),
                     damage_scenarios(), snapshot_scenarios(), quiescence_scenarios(),
                     lease_scenarios(), time_scenarios(), away_scenarios(), members_scenarios(),
+                     deadline_scenarios(),
                      split_scenarios(), merge_scenarios(), balance_scenarios(),
                      addresses_scenarios(), learners_scenarios(), slow_scenarios(),
                      journal_scenarios(), upgrade_scenarios(), transaction_scenarios()})

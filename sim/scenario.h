@@ -340,6 +340,7 @@ std::span<const Scenario> snapshot_scenarios();
 std::span<const Scenario> quiescence_scenarios();
 std::span<const Scenario> lease_scenarios();
 std::span<const Scenario> time_scenarios();
+std::span<const Scenario> deadline_scenarios();
 std::span<const Scenario> away_scenarios();
 std::span<const Scenario> members_scenarios();
 std::span<const Scenario> addresses_scenarios();

@@ -261,10 +261,10 @@ constexpr std::string_view kLease =
     "262144";
 constexpr std::string_view kLeaseSlowly =
     "reads=lease,clock-drift-ppm-max=200000,rate=1000,processes=40,mix.get=60,quiesce=off,"
-    "snapshot-part-bytes=262144,raft-pace-percent=200";
+    "snapshot-part-bytes=262144,raft-pace-percent=200,expiry=0,leases=0";
 constexpr std::string_view kLeaseVaries =
     "reads=lease,clock-drift-ppm-max=200000,rate=1000,processes=40,mix.get=60,quiesce=off,"
-    "snapshot-part-bytes=262144,raft-pace-percent=200,timeouts-vary=on";
+    "snapshot-part-bytes=262144,raft-pace-percent=200,timeouts-vary=on,expiry=0,leases=0";
 constexpr std::string_view kLeaseJoint =
     "nodes=5,reads=lease,clock-drift-ppm-max=200000,rate=1000,processes=40,mix.get=60,timeout=2s";
 constexpr std::string_view kQuorum = "reads=quorum,rate=300,mix.get=60,clients=4";

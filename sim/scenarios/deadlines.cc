@@ -1,0 +1,302 @@
+// What a client sees of an idle cluster whose leaders change: times to live, the cluster's clock,
+// and the revisions of ephemeral names.
+#include <fmt/core.h>
+
+#include <algorithm>
+#include <array>
+#include <memory>
+#include <optional>
+
+#include "kahuna/client/keys.h"
+#include "kahuna/client/leases.h"
+#include "kahuna/client/locks.h"
+#include "sim/scenario.h"
+
+namespace kahuna::sim {
+namespace idle {
+namespace {
+
+using namespace literals;
+
+// The only client of the cluster. Each call runs the world until it has its answer.
+class User {
+ public:
+  explicit User(Stage& s) : s_(s) {
+    s.stop_clients();
+    s.settle(kMeta);
+    s.settle();
+    client::Options options{.timeout = 30_s, .entity = uint64_t{1} << 40};
+    for (size_t node = 0; node < s.nodes(); ++node) options.endpoints.push_back(s.address(node));
+    s.as_client([&](Host& host) {
+      durable_ = client::Client::create(host, options);
+      ++options.entity;
+      options.ephemeral = true;
+      ephemeral_ = client::Client::create(host, options);
+    });
+  }
+  ~User() {
+    s_.as_client([this](Host&) {
+      durable_.reset();
+      ephemeral_.reset();
+    });
+  }
+
+  int64_t put(bool ephemeral, const std::string& key, std::optional<Duration> ttl = {}) {
+    return call<client::WriteReply>(
+               [&](auto done) { client::put(of(ephemeral), key, "v", {.ttl = ttl}, done); })
+        .revision.value();
+  }
+  void remove_ephemeral(const std::string& key) {
+    call<client::WriteReply>([&](auto done) { ephemeral_->remove(key, {}, done); });
+  }
+  int64_t lock(bool ephemeral, const std::string& name, Duration ttl) {
+    return call<client::Grant>([&](auto done) {
+             client::acquire_lock(of(ephemeral), name, {.owner = "me", .ttl = ttl}, done);
+           })
+        .token.value();
+  }
+  Timestamp now() {
+    return call<Timestamp>([&](auto done) { client::now(*durable_, {}, done); });
+  }
+
+  // One question after the other, while the scenario goes on.
+  void ask_the_clock_for(Duration length) {
+    const bool asks = s_.now() < asks_until_;
+    asks_until_ = s_.now() + length;
+    if (!asks) s_.as_client([this](Host&) { ask_the_clock(); });
+  }
+
+  enum Mortal : uint8_t { kKey, kLease, kLock, kEphemeralKey };
+  static constexpr const char* kName = "idle/name";
+  void create(Mortal mortal, Duration ttl) {
+    if (mortal == kLock) lock(false, kName, ttl);
+    if (mortal == kKey || mortal == kEphemeralKey) put(mortal == kEphemeralKey, kName, ttl);
+    if (mortal != kLease) return;
+    call<bool>([&](auto done) {
+      client::grant_lease(*durable_, kLeaseId, ttl, {}, [done](Result<> granted) {
+        done(granted ? Result<bool>(true) : fail(granted.error()));
+      });
+    });
+  }
+  // Zero when it has ended.
+  Duration left(Mortal mortal) {
+    if (mortal == kLease) {
+      const auto lease = call<std::optional<client::LeaseInfo>>(
+          [&](auto done) { client::show_lease(*durable_, kLeaseId, {}, done); });
+      return lease ? lease->left : Duration();
+    }
+    if (mortal == kLock) {
+      const auto lock =
+          call<client::LockInfo>([&](auto done) { client::show_lock(*durable_, kName, done); });
+      return lock.holders.empty() ? Duration() : lock.holders.front().left;
+    }
+    const auto key = call<std::optional<client::Found>>(
+        [&](auto done) { client::read(of(mortal == kEphemeralKey), kName, {}, done); });
+    return key ? key->ttl.value_or(Duration()) : Duration();
+  }
+
+ private:
+  static constexpr uint64_t kLeaseId = 7;
+
+  void ask_the_clock() {
+    client::now(*durable_, {}, [this](const Result<Timestamp>&) {
+      if (s_.now() < asks_until_) ask_the_clock();
+    });
+  }
+  client::Client& of(bool ephemeral) { return ephemeral ? *ephemeral_ : *durable_; }
+
+  template <class T, class Start>
+  T call(Start start) {
+    if (!s_.going()) return {};
+    const auto answer = std::make_shared<std::optional<Result<T>>>();
+    s_.as_client([&](Host&) { start([answer](Result<T> got) { *answer = std::move(got); }); });
+    s_.must("the request is answered", [&] { return answer->has_value(); });
+    if (!*answer) return {};
+    if (!**answer) s_.must("the request succeeds: " + (*answer)->error().text, false);
+    return (*answer)->value_or(T());
+  }
+
+  Stage& s_;
+  std::unique_ptr<client::Client> durable_, ephemeral_;
+  TrueTime asks_until_;
+};
+
+void wait_up_to(Stage& s, Duration longest) {
+  s.run(Duration::millis(static_cast<int64_t>(s.random().below(longest.millis()))));
+}
+
+void hand_over_to_another(Stage& s, uint64_t group) {
+  s.lead(s.others(s.settle(group))[s.random().below(s.nodes() - 1)], group);
+}
+
+// Runs `change`, and returns how long no node led the partition until one leads again.
+Duration time_without_a_leader(Stage& s, const std::function<void()>& change) {
+  const TrueTime begin = s.now();
+  change();
+  s.must("a node leads again", [&] { return s.leader().has_value(); });
+  return s.now() - begin;
+}
+
+// Fails the run if `change` gives back more time than it returns, or takes any away.
+void must_keep_time(Stage& s, User& user, User::Mortal mortal,
+                    const std::function<Duration()>& change) {
+  const TrueTime asked = s.now();
+  const Duration before = user.left(mortal);
+  const TrueTime answered = s.now();
+  const Duration allowed = change();
+  const TrueTime asked_again = s.now();
+  const Duration after = user.left(mortal);
+  constexpr Duration kRounding = 5_ms;
+  const Duration passed = before - after;
+  s.must(
+      fmt::format("no time is lost early: {} of {}", to_string(passed), to_string(s.now() - asked)),
+      passed <= s.now() - asked + kRounding);
+  s.must(fmt::format("at most {} is added: {} of {} have counted", to_string(allowed),
+                     to_string(passed), to_string(asked_again - answered)),
+         passed + allowed + kRounding >= asked_again - answered);
+}
+
+// A planned change takes a few round trips and syncs, and those may be added.
+constexpr Duration kPlannedChange = 1_s;
+
+void planned_changes_add_no_time(Stage& s) {
+  User user(s);
+  const auto mortal = User::Mortal(s.random().below(4));
+  user.create(mortal, 36'000_s);
+  const auto after_a_while = [&](const std::function<void()>& change) {
+    must_keep_time(s, user, mortal, [&] {
+      s.run(5_s);
+      wait_up_to(s, 20_s);
+      change();
+      return kPlannedChange;
+    });
+  };
+  for (int round = 0; round < 2; ++round) {
+    after_a_while([&] { hand_over_to_another(s, 1); });
+    after_a_while([&] { s.restart(s.settle()); });
+  }
+  uint64_t child = 0;
+  after_a_while([&] { child = s.split("idle/a"); });
+  if (mortal == User::kEphemeralKey) return;  // it would prevent the merge
+  after_a_while([&] {
+    s.wish_until(fmt::format("merge {}", child), [&] { return s.life(child).absorbed; });
+  });
+}
+
+void crashes_add_little_time(Stage& s) {
+  User user(s);
+  const auto mortal = User::Mortal(s.random().below(3));
+  const Duration ttl = s.random().chance(1, 2) ? 100_s : 600_s;
+  user.create(mortal, ttl);
+  for (int round = 0; round < 5; ++round) {
+    must_keep_time(s, user, mortal, [&] {
+      s.settle();
+      wait_up_to(s, 15_s);
+      std::vector<size_t> crashed{s.settle()};
+      if (s.random().chance(1, 2)) crashed = {0, 1, 2};
+      return ttl / 100 + time_without_a_leader(s, [&] {
+               for (const size_t node : crashed) s.crash(node);
+               for (const size_t node : crashed) s.start(node);
+             });
+    });
+  }
+  s.run(user.left(mortal) + 500_ms);
+  s.must("it has ended on time", user.left(mortal) == Duration());
+  s.must(
+      "the partition falls silent without deadlines",
+      [&] { return s.status(s.leader().value_or(0)).quiet; }, 10_s);
+  const uint64_t last = s.last(s.settle());
+  s.run(1'000_s);
+  s.must("no stamps are written for a tombstone", s.last(s.settle()) == last);
+}
+
+void a_stop_of_the_only_node_adds_its_downtime(Stage& s) {
+  User user(s);
+  const auto mortal = User::Mortal(s.random().below(3));
+  user.create(mortal, 36'000_s);
+  for (int round = 0; round < 3; ++round) {
+    must_keep_time(s, user, mortal, [&] {
+      wait_up_to(s, 60_s);
+      return time_without_a_leader(s, [&] { s.restart(0); });
+    });
+  }
+}
+
+void the_clock_stays_near_the_wall_clock(Stage& s) {
+  User user(s);
+  const auto must_be_within = [&](Duration bound) {
+    const auto millis = static_cast<int64_t>(client::millis_of(user.now()));
+    WallTime latest = s.clock(0).wall(s.now());
+    for (size_t node = 1; node < s.nodes(); ++node)
+      latest = std::max(latest, s.clock(node).wall(s.now()));
+    const Duration lead = Duration::millis(millis - latest.nanos() / 1'000'000);
+    s.must(fmt::format("the clock is at most {} ahead: {}", to_string(bound), to_string(lead)),
+           lead <= bound);
+  };
+  for (int round = 0; round < 10; ++round) {
+    must_be_within(5_ms);
+    wait_up_to(s, 300_ms);
+    if (s.random().chance(1, 2)) user.ask_the_clock_for(100_ms);
+    if (s.random().chance(2, 3))
+      hand_over_to_another(s, kMeta);
+    else
+      s.restart(s.settle(kMeta));
+  }
+  for (int round = 0; round < 10; ++round) {
+    const size_t leader = s.settle(kMeta);
+    s.crash(leader);
+    s.start(leader);
+    must_be_within(3'005_ms);
+  }
+}
+
+void new_ephemeral_names_begin_at_zero(Stage& s) {
+  User user(s);
+  int used = 0;
+  const auto check_names = [&] {
+    s.run(70_s);  // tombstones last a minute
+    const std::string key = fmt::format("bucket{}/key", used), lock = fmt::format("lock{}", used);
+    s.must("a new key begins at 0", user.put(true, key) == 0);
+    s.must("a new lock begins at 0", user.lock(true, lock, 1_s) == 0);
+    user.remove_ephemeral(key);
+    s.must("a used key goes on", user.put(true, "again", 1_s) == used);
+    s.must("a used lock goes on", user.lock(true, "again", 1_s) == used);
+    ++used;
+    s.run(70_s);
+  };
+  check_names();
+  check_names();
+  hand_over_to_another(s, 1);
+  check_names();
+  s.restart(s.settle());
+  check_names();
+  s.split("bucket0/a");
+  check_names();
+  check_names();
+  for (size_t node = 0; node < s.nodes(); ++node) s.crash(node);
+  for (size_t node = 0; node < s.nodes(); ++node) s.start(node);
+  s.must("a used key goes on after a loss", user.put(true, "again") >= used);
+}
+
+// A slow disk would move leaders at times that the scenarios do not expect.
+constexpr Scenario kDeadlineScenarios[] = {
+    {"L-4", "hand-overs, restarts, a split and a merge add nothing to a time to live",
+     "reshapes=on,rate=1,slow-disk-after-ms=0", "", planned_changes_add_no_time},
+    {"L-5", "a crash adds the time without a leader and 1 % to a time to live in an idle partition",
+     "rate=1,expiry=0,leases=0,quiesce=late,slow-disk-after-ms=0", "", crashes_add_little_time},
+    {"L-6", "a restart of the only node adds its downtime to a time to live",
+     "nodes=1,rate=1,slow-disk-after-ms=0", "", a_stop_of_the_only_node_adds_its_downtime},
+    {"L-7", "hand-overs of meta do not move the cluster's clock, and crashes by one window at most",
+     "rate=1,slow-disk-after-ms=0", "", the_clock_stays_near_the_wall_clock},
+    {"L-8", "new ephemeral names begin at 0 after others were forgotten, under planned new leaders",
+     "reshapes=on,rate=1,slow-disk-after-ms=0", "", new_ephemeral_names_begin_at_zero},
+};
+
+}  // namespace
+}  // namespace idle
+
+std::span<const Scenario> deadline_scenarios() {
+  return idle::kDeadlineScenarios;
+}
+
+}  // namespace kahuna::sim
