@@ -23,9 +23,9 @@ uint64_t deadline_excuses() {
   thread_local std::vector<const ProbeSite*> sites;
   const ProbeSite* first = first_probe_site();
   for (const ProbeSite* site = first; site != searched; site = site->next)
-    if (const std::string_view name = site->name; name == "stamp_refused" ||
-                                                  name == "expiry_refused" ||
-                                                  name == "expiry_waits_for_a_timestamp")
+    if (const std::string_view name = site->name;
+        name == "stamp_refused" || name == "expiry_refused" ||
+        name == "expiry_waits_for_a_reader" || name == "expiry_waits_for_a_timestamp")
       sites.push_back(site);
   searched = first;
   uint64_t hits = 0;

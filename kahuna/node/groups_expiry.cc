@@ -48,6 +48,7 @@ void Groups::expire(Group& group) {
     return;
   }
   if (!group.barriers.empty()) {  // an expiry would remove them
+    SOMETIMES(expiry_waits_for_a_reader);
     group.barriers.delay(host_.clock->now());
     group.expires_at = host_.clock->now() + kPace;
     return;
