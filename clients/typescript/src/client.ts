@@ -4,7 +4,7 @@ import { ConditionFailed, InvalidRequest } from './errors';
 import { listKeys, scanBucket } from './listings';
 import { Lock, LockOptions } from './locks';
 import { ClientOptions, dispatcherFor, TIMEOUT_MS_MAX } from './options';
-import { Kind, Outcome } from './protocol';
+import { FRESH, Kind, Outcome } from './protocol';
 import * as schema from './schema';
 import { runScript, ScriptParameters, ScriptResult } from './scripts';
 import { Sequence } from './sequences';
@@ -131,8 +131,7 @@ export class Client {
    * The buckets "a" and "a/" hold "a/b", but not "a/b/c".
    */
   async *scan(bucket: string, options: ReadOptions = {}): AsyncGenerator<Entry, void> {
-    const at = versionOf(options) ?? (await this.now());
-    yield* scanBucket(this.#dispatcher, toBytes(bucket), at);
+    yield* scanBucket(this.#dispatcher, toBytes(bucket), versionOf(options) ?? FRESH);
   }
 
   /** Acquires a lock, which renews itself until its release(). Throws LockBusy after `waitMs`. */

@@ -77,7 +77,7 @@ export async function* listKeys(
   }
 }
 
-/** @internal */
+/** @internal With FRESH the node picks the snapshot, and the first page is strictly serializable. */
 export async function* scanBucket(
   dispatcher: Dispatcher,
   key: Buffer,
@@ -93,7 +93,8 @@ export async function* scanBucket(
       if (key.at(-1) === SLASH && cursor.length + page.cursor.length + page.items.length === 0)
         return yield* scanBucket(dispatcher, key.subarray(0, -1), at);
       cursor = page.cursor;
-      if (cursor.length > 0) await hold.keep(dispatcher, at);
+      request.at = page.at;
+      if (cursor.length > 0) await hold.keep(dispatcher, page.at);
       for (const item of page.items) yield new Entry(toText(item.key), item.value, item.revision);
     } while (cursor.length > 0);
   } finally {

@@ -2,6 +2,8 @@
 
 export const PROTOCOL = 1;
 export const LEVEL = 4n;
+/** As `at` of a read: the node picks a new timestamp. */
+export const FRESH = 2n ** 64n - 2n;
 export const PAYLOAD_BYTES_MAX = 8 << 20;
 const HEADER_BYTES = 16; // length, checksum, kind, flags, magic
 const MAGIC = 0x314e484b; // "KHN1"

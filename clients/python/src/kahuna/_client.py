@@ -12,7 +12,7 @@ from ._dispatcher import Dispatcher
 from ._errors import ConditionFailed, InvalidRequest, LockLost
 from ._listings import list_keys, scan_bucket
 from ._locks import Lock
-from ._protocol import Kind, Outcome
+from ._protocol import FRESH, Kind, Outcome
 from ._schema import Request
 from ._scripts import ScriptResult, run_script
 from ._sequences import Sequence
@@ -135,14 +135,17 @@ class Client:
 
     def keys(self, prefix: str = "", *, at: int | None = None) -> Iterator[str]:
         """Yields all keys that begin with `prefix`, in order, as of one moment."""
-        yield from list_keys(self._dispatcher, to_bytes(prefix), self._snapshot(at))
+        snapshot = self.now() if at is None else version(at)
+        yield from list_keys(self._dispatcher, to_bytes(prefix), snapshot)
 
     def scan(self, bucket: str, *, at: int | None = None) -> Iterator[Entry]:
         """Yields the entries directly in a bucket, in order, as of one moment.
 
         The buckets "a" and "a/" hold "a/b", but not "a/b/c".
         """
-        yield from scan_bucket(self._dispatcher, to_bytes(bucket), self._snapshot(at))
+        yield from scan_bucket(
+            self._dispatcher, to_bytes(bucket), FRESH if at is None else version(at)
+        )
 
     def lock(
         self,
@@ -195,9 +198,6 @@ class Client:
         """Reports changes from this call on, or `after` an event's token or a version."""
         check_flags(prefix=prefix)
         return Watch(self._dispatcher, key, prefix, after)
-
-    def _snapshot(self, at: int | None) -> int:
-        return self.now() if at is None else version(at)
 
     def _timeout(self, timeout: float | None) -> float:
         if timeout is None:

@@ -23,11 +23,10 @@ class _SnapshotHold:
     A failure is not raised: the next page reports a snapshot that is gone.
     """
 
-    def __init__(self, dispatcher: Dispatcher, at: int) -> None:
-        self._dispatcher, self._at = dispatcher, at
+    def __init__(self, dispatcher: Dispatcher) -> None:
+        self._dispatcher, self._at = dispatcher, 0
         self._name = b"reader-" + os.urandom(8).hex().encode()
         self._ended = threading.Event()
-        self._is_kept = False
 
     def __enter__(self) -> "_SnapshotHold":
         return self
@@ -36,9 +35,9 @@ class _SnapshotHold:
         # The garbage collector may run this inside of a request, so only the thread sends requests.
         self._ended.set()
 
-    def keep(self) -> None:
-        if not self._is_kept:
-            self._is_kept = True
+    def keep(self, at: int) -> None:
+        if not self._at:
+            self._at = at
             pause = self._hold(HOLD_MS)
             threading.Thread(target=self._renew, args=(pause,), daemon=True).start()
 
@@ -62,12 +61,12 @@ class _SnapshotHold:
 
 def list_keys(dispatcher: Dispatcher, prefix: bytes, at: int) -> Iterator[str]:
     page = _schema.List(prefix)
-    with _SnapshotHold(dispatcher, at) as hold:
+    with _SnapshotHold(dispatcher) as hold:
         while True:
             request = Request(kind=Kind.LIST, limit=PAGE_KEYS, at=at, body=page.encode())
             listing = _schema.Listing.decode(dispatcher.ask(request).body)
             if listing.next:
-                hold.keep()
+                hold.keep(at)
             yield from (to_text(item.key) for item in listing.items)
             if not listing.next:
                 return
@@ -75,8 +74,9 @@ def list_keys(dispatcher: Dispatcher, prefix: bytes, at: int) -> Iterator[str]:
 
 
 def scan_bucket(dispatcher: Dispatcher, bucket: bytes, at: int) -> Iterator[Entry]:
+    """With FRESH the node picks the snapshot, and the first page is strictly serializable."""
     body, cursor = _schema.Range().encode(), b""
-    with _SnapshotHold(dispatcher, at) as hold:
+    with _SnapshotHold(dispatcher) as hold:
         while True:
             request = Request(kind=Kind.RANGE, key=bucket, cursor=cursor, limit=PAGE_KEYS, at=at)
             request.body = body
@@ -85,8 +85,9 @@ def scan_bucket(dispatcher: Dispatcher, bucket: bytes, at: int) -> Iterator[Entr
             if bucket.endswith(b"/") and not (cursor or page.cursor or page.items):
                 bucket = bucket[:-1]
                 continue
+            at = page.at
             if page.cursor:
-                hold.keep()
+                hold.keep(at)
             yield from (Entry(to_text(item.key), item.value, item.revision) for item in page.items)
             if not page.cursor:
                 return
