@@ -71,8 +71,8 @@ class LockQueues {
     bool under_way = false;  // proposed, and not answered
     bool given_up = false;   // its owner has unlocked meanwhile
     bool withdrawn = false;
-    bool last = false;       // its time is over: the next answer is its last
-    uint64_t seen = 0;       // Queue::freed when it was proposed
+    bool last = false;  // its time is over: the next answer is its last
+    uint64_t seen = 0;  // Queue::freed when it was proposed
     TimerId timer = 0;
 
     bool is_gone() const { return withdrawn || !asker->is_there(); }

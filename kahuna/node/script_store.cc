@@ -87,7 +87,7 @@ Result<std::vector<ScriptStore::Listed>> ScriptStore::bucket(bool ephemeral,
   size_t taken = 0;
   if (is_of_attempt(ephemeral, past)) {
     ASSIGN_OR_RETURN(const std::vector<txn::Item> items,
-                     world_.attempt.scan(s_, bucket, {.bytes = bytes}));
+                     world_.attempt.scan(s_, bucket, {.bytes = bytes, .is_exact = true}));
     for (const txn::Item& item : items) found.push_back({item.key, seen(item.value, item.ttl)});
     return found;
   }

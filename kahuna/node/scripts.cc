@@ -187,7 +187,7 @@ Result<> Scripts::look_over(Asked& asked) const {
   };
   std::string ephemeral_anchor;
   for (const script::Command& command : asked.program->commands) {
-    ASSIGN_OR_RETURN(std::string key, script::resolve(command.key, asked.parameters, command.line));
+    ASSIGN_OR_RETURN(std::string key, script::key_of(command, asked.parameters));
     if (command.what == What::kPrefix || command.what == What::kNext) continue;
     std::vector<PartitionId>& partitions = command.ephemeral ? asked.ephemeral : asked.durable;
     if (command.what == What::kBucket) {
@@ -316,7 +316,7 @@ void Scripts::commit(const Shared& asked, partition::Answer plan, Timestamp now)
 bool Scripts::meets_locks(const Asked& asked, PartitionId home) const {
   if (!world_.txn_locks.has_any(home)) return false;
   const auto is_locked = [&](const script::Command& command) {
-    const auto key = script::resolve(command.key, asked.parameters, command.line);
+    const auto key = script::key_of(command, asked.parameters);
     return command.writes() && key &&
            !world_.txn_locks.passes(home, TxnLocks::ephemeral_write(*key));
   };

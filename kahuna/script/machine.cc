@@ -74,6 +74,12 @@ Result<std::string> resolve(const KeyName& key, const std::vector<Parameter>& pa
   return fail(ErrorCode::kInvalid, at_line("Undefined parameter: " + key.text, line));
 }
 
+Result<std::string> key_of(const Command& command, const std::vector<Parameter>& parameters) {
+  ASSIGN_OR_RETURN(std::string key, resolve(command.key, parameters, command.line));
+  if (command.what == Command::What::kBucket && key.ends_with('/')) key.pop_back();
+  return key;
+}
+
 Machine::Machine(const Program& program, const std::vector<Parameter>& parameters,
                  Commands& commands, Memory& memory)
     : program_(program),
@@ -428,7 +434,7 @@ Machine::Next Machine::call_own(const Instruction& at) {
 
 Result<Machine::Next> Machine::carry_out(const Instruction& at) {
   const Command& command = program_.commands[at.a];
-  auto key = resolve(command.key, parameters_, command.line);
+  auto key = key_of(command, parameters_);
   if (!key) return fail_with(std::move(key.error().text));
   if (command.key.is_parameter) around_.work += parameters_.size() / kNamesAStep;
   const std::span<const Value> values(stack_.data() + (stack_.size() - command.values),

@@ -141,5 +141,7 @@ class Machine {
 // The keys that a program names; "Undefined parameter: @x" if one is missing.
 Result<std::string> resolve(const KeyName& key, const std::vector<Parameter>& parameters,
                             uint32_t line);
+// The key, prefix or bucket of a command. The bucket "a/" means "a".
+Result<std::string> key_of(const Command& command, const std::vector<Parameter>& parameters);
 
 }  // namespace kahuna::script

@@ -398,6 +398,12 @@ struct Scan {
 
 void Attempt::scan(std::string_view bucket, ScanOptions options,
                    Callback<void(Result<std::vector<Item>>)> done) {
+  if (bucket.ends_with('/') && !options.is_exact)
+    done = [state = state_, options, shorter = std::string(bucket.substr(0, bucket.size() - 1)),
+            done = std::move(done)](Result<std::vector<Item>> items) mutable {
+      if (!items || !items->empty()) return done(std::move(items));
+      Attempt(std::move(state)).scan(shorter, std::move(options), std::move(done));
+    };
   auto scan = std::make_shared<Scan>(
       Scan{.bucket = std::string(bucket), .options = std::move(options), .done = std::move(done)});
   // Own deletions take their place in a page.

@@ -84,11 +84,12 @@ class Attempt {
   // A key that it has written itself is answered at once, inside the call.
   void get(std::string_view key, Callback<void(Result<std::optional<Value>>)> done);
   struct ScanOptions {
-    std::string from, to;  // keys of the bucket, [from, to); empty: no bound
-    size_t limit = 0;      // 0: all
-    size_t bytes = 0;      // of keys and values; more are kTooLarge. 0: whatever there is
+    std::string from, to;   // keys of the bucket, [from, to); empty: no bound
+    size_t limit = 0;       // 0: all
+    size_t bytes = 0;       // of keys and values; more are kTooLarge. 0: whatever there is
+    bool is_exact = false;  // the bucket "a/" never means "a"
   };
-  // Keys directly inside `bucket`, ascending.
+  // Keys directly inside `bucket`, ascending. The bucket "a/" means "a", unless it has keys such as "a//1".
   void scan(std::string_view bucket, ScanOptions options,
             Callback<void(Result<std::vector<Item>>)> done);
   // Others wait who want to write there, or to lock it: for a shared lock only writers and exclusive ones.
@@ -142,6 +143,7 @@ class Attempt {
 
  private:
   struct State;
+  explicit Attempt(std::shared_ptr<State> state) : state_(std::move(state)) {}
   std::shared_ptr<State> state_;
 };
 

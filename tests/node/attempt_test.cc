@@ -75,6 +75,16 @@ TEST(Attempt, AnUncertainReaderBeginsAgainOnceAfterAChange) {
   EXPECT_TRUE(world.commits(again));
 }
 
+TEST(Attempt, ABucketMayEndWithItsSlash) {
+  AttemptWorld world;
+  world.node.write_now("fruit/apple", "red", /*ephemeral=*/false);
+  txn::Attempt attempt(world.asks, {});
+  size_t found = 0;
+  attempt.scan("fruit/", {}, [&](const auto& items) { found = items ? items->size() : 0; });
+  world.node.advance(1_s);
+  EXPECT_EQ(found, 1u);
+}
+
 TEST(Attempt, CertainReadersAndSnapshotsEndWithoutARequest) {
   for (const bool is_snapshot : {false, true}) {
     AttemptWorld world;

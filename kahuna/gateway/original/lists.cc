@@ -51,7 +51,8 @@ Result<Found> find_now(Asking& asking, Suspend s, const Wanted& wanted, const Sp
     txn::Attempt attempt(asks, {}, {}, std::move(restart));
     const size_t limit = wanted.count == SIZE_MAX ? 0 : wanted.count;
     auto items = attempt.scan(
-        s, wanted.bucket, {.from = span.from, .to = span.to, .limit = limit, .bytes = kBytesMax});
+        s, wanted.bucket,
+        {.from = span.from, .to = span.to, .limit = limit, .bytes = kBytesMax, .is_exact = true});
     if (!items) return fail(std::move(items.error()));
     if (wanted.with_own) RETURN_IF_ERROR(attempt.look(s, wanted.bucket));
     ASSIGN_OR_RETURN(const auto committed, attempt.commit(s));

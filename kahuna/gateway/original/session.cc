@@ -182,7 +182,8 @@ Result<std::map<std::string, Entry>> Session::scan(Suspend s, const std::string&
   const Span its = inside(bucket, span);
   if (its.is_empty()) return std::map<std::string, Entry>();
   auto items = repeatable(ephemeral, first_scans_, {bucket, its.from, its.to}, [&] {
-    return attempt_for({ephemeral, bucket + "/"}).scan(s, bucket, {.from = its.from, .to = its.to});
+    return attempt_for({ephemeral, bucket + "/"})
+        .scan(s, bucket, {.from = its.from, .to = its.to, .is_exact = true});
   });
   if (!items) return fail(std::move(items.error()));
   std::map<std::string, Entry> found;

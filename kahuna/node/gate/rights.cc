@@ -220,7 +220,7 @@ Result<> judge_rights(Caller& caller, const script::Program& program,
                       const std::vector<script::Parameter>& parameters) {
   using enum script::Command::What;
   for (const script::Command& command : program.commands) {
-    ASSIGN_OR_RETURN(std::string name, script::resolve(command.key, parameters, command.line));
+    ASSIGN_OR_RETURN(std::string name, script::key_of(command, parameters));
     if (command.what == kNext) name.insert(0, partition::kSequencePrefix);
     if (command.what == kRequire) name.insert(0, partition::kLockPrefix);
     if (command.what == kBucket) name += '/';
