@@ -166,6 +166,8 @@ struct Attempt::State : std::enable_shared_from_this<State> {
 
   // Sends a read. The first one finds out what time it is, and others wait for it.
   void ask(Request request, Callback<void(Result<Reply>)> done) {
+    if (!at && !asks_time && !restart.certain.empty())
+      take_certain_time(request.of_a_bucket ? request.key + "/" : request.key);
     if (!at && asks_time) {
       waiting.push_back(
           [self = shared_from_this(), request = std::move(request),
@@ -183,6 +185,29 @@ struct Attempt::State : std::enable_shared_from_this<State> {
       if (takes_time) self->begin(reply ? reply->at : Timestamp(), locks);
       if (reply && !reply->at) return done(strange());
       done(std::move(reply));
+    });
+  }
+  // Nothing is unchanged since the time 0, so the answer names a timestamp at which the earlier attempt's reads are certain.
+  void take_certain_time(std::string key) {
+    Request request{.kind = kConfirm, .key = std::move(key), .timeout = options.timeout};
+    request.body = confirm_body({}, restart.certain, restart.failures);
+    asks_time = true;
+    asks.ask(std::move(request),
+             [self = shared_from_this(), locks = locks_taken](const Result<Reply>& reply) {
+               const Timestamp certain_at = reply ? reply->version : Timestamp();
+               if (!certain_at) self->restart.certain.clear();
+               self->begin(certain_at, locks);
+             });
+  }
+  static std::string confirm_body(Timestamp read_at, const std::set<Range>& ranges,
+                                  uint32_t attempt) {
+    return make_body([&](auto& builder) {
+      std::vector<flatbuffers::Offset<txn::Read>> all;
+      for (const Range& range : ranges) {
+        const auto from = bytes_in(builder, range.first), to = bytes_in(builder, range.second);
+        all.push_back(CreateRead(builder, from, to));
+      }
+      return CreateConfirm(builder, read_at.value(), builder.CreateVector(all), 0, attempt);
     });
   }
   // Many begin at one moment; their ages differ all the same.
@@ -259,22 +284,22 @@ struct Attempt::State : std::enable_shared_from_this<State> {
            !MUTANT(readers_not_confirmed);
   }
   void confirm(Callback<void(Result<std::optional<Committed>>)> done) {
+    Restart failed{.failures = restart.failures + 1};
+    for (const auto& read : reads) failed.certain.insert(read.first);
     Request request{.kind = kConfirm, .key = first_read, .timeout = options.timeout, .age = age};
-    request.body = make_body([&](auto& builder) {
-      return CreateConfirm(builder, reads.begin()->second.at.value(), put_reads(builder), 0,
-                           options.runs_once ? 0 : restart.failures + 1);
+    request.body =
+        confirm_body(at_first(), failed.certain, options.runs_once ? 0 : failed.failures);
+    asks.ask(std::move(request), [self = shared_from_this(), failed = std::move(failed),
+                                  done = std::move(done)](Result<Reply> reply) mutable {
+      self->release();
+      if (!reply) return done(fail(std::move(reply.error())));
+      if (reply->done) return done(Committed{.version = self->at_first()});
+      self->next = std::move(failed);
+      self->next.at = reply->version;
+      done(std::nullopt);
     });
-    asks.ask(std::move(request),
-             [self = shared_from_this(), done = std::move(done)](Result<Reply> reply) mutable {
-               self->release();
-               if (!reply) return done(fail(std::move(reply.error())));
-               if (reply->done) return done(Committed{.version = self->reads.begin()->second.at});
-               self->next = {.failures = self->restart.failures + 1, .at = reply->version};
-               if (reply->version)
-                 for (const auto& read : self->reads) self->next.certain.insert(read.first);
-               done(std::nullopt);
-             });
   }
+  Timestamp at_first() const { return reads.begin()->second.at; }
 
   // Reads of several times are no snapshot: so they must still hold at the end.
   bool validates_reads() const {

@@ -37,7 +37,7 @@ struct TransactionOptions {
   int priority = 0;                    // accepted for programs that name one; it changes nothing
   // In one bucket or partition: a read does not check the earlier ones, so only commit() finds a conflict.
   bool checks_at_commit = false;
-  // No attempt follows this one, so a failed commit prepares no Restart.
+  // No attempt follows at once, so a failed commit requests no timestamp for its Restart.
   bool runs_once = false;
 };
 
@@ -62,7 +62,7 @@ struct CommitAs {
 // What a read-only attempt that could not be confirmed leaves to the next one (kahuna/node/read_confirmation.h).
 struct Restart {
   uint32_t failures = 0;
-  Timestamp at;  // 0: the next attempt takes a new timestamp
+  Timestamp at;  // 0: the next attempt requests such a timestamp before its first read
   std::set<std::pair<std::string, std::string>> certain;  // reads that need no confirmation at `at`
 };
 

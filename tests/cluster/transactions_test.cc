@@ -145,7 +145,8 @@ TEST_F(Transactions, AllReadsShowOneInstant) {
   run([&](Suspend s) {
     put(s, "instant1", "old");
     put(s, "instant2", "old");
-    Transaction txn(*client_, {});
+    // A serializable one would begin again, since its first read is of a very recent write.
+    Transaction txn(*client_, {.isolation = client::Isolation::kSnapshot});
     EXPECT_EQ(text_of(txn.get(s, "instant1")), "old");
     put(s, "instant1", "new");
     put(s, "instant2", "new");

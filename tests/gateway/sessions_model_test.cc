@@ -306,6 +306,50 @@ TEST(SessionsModel, WritesAfterTwoReadsAndAfterALock) {
   }
 }
 
+// One client's sessions, on a node whose reads are all uncertain.
+struct OneClient : ::testing::Test {
+  void run(const std::function<void(Suspend)>& calls) {
+    node.reads_are_uncertain = true;
+    bool has_ended = false;
+    node.fibers().spawn("client", [&](Suspend s) {
+      calls(s);
+      has_ended = true;
+    });
+    node.advance(Duration::seconds(1));
+    EXPECT_TRUE(has_ended);
+  }
+  Within begin(Suspend s) {
+    Within within{.coordinator_key = "c", .operation_low = 1};
+    EXPECT_EQ(sessions.begin(s, {.coordinator_key = "c"}, within.session).type, Type::kSet);
+    return within;
+  }
+
+  node_test::TxnNode node;
+  Asking asking{node.host(), node.fibers(), node.service()};
+  Sessions sessions{asking};
+};
+
+TEST_F(OneClient, AReaderOfAKeyThatChangesInEachSessionIsAbortedOnce) {
+  run([&](Suspend s) {
+    for (const Type expected : {Type::kAborted, Type::kCommitted, Type::kCommitted}) {
+      const Within within = begin(s);
+      for (const char* key : {"hot", "cold"})
+        (void)sessions.read(s, {.key = key, .within = within}, false);
+      node.write_now("hot", "value", /*ephemeral=*/false);
+      EXPECT_EQ(sessions.commit(s, within, "").type, expected);
+    }
+  });
+}
+
+TEST_F(OneClient, AnotherWriteUnderTheSameOperationIdIsRefused) {
+  run([&](Suspend s) {
+    const Within within = begin(s);
+    EXPECT_EQ(sessions.set(s, {.key = "a", .value = "1", .within = within}).type, Type::kSet);
+    EXPECT_EQ(sessions.set(s, {.key = "a", .value = "1", .within = within}).type, Type::kSet);
+    EXPECT_EQ(sessions.set(s, {.key = "b", .value = "1", .within = within}).type, Type::kErrored);
+  });
+}
+
 TEST(Buckets, AnUncertainListingThatHasChangedIsReadAgain) {
   node_test::TxnNode node;
   Asking asking(node.host(), node.fibers(), node.service());

@@ -9,6 +9,8 @@
 namespace kahuna::gateway::original {
 namespace {
 
+const txn::TransactionOptions kOneAttempt{.runs_once = true};
+
 bool conditions_hold(const Set& set, const Entry& found) {
   const bool exists = found.type == Type::kGot;
   if ((set.flags & kIfExists) && !exists) return false;
@@ -24,17 +26,17 @@ std::string bucket_in(const std::string& key) {
 
 }  // namespace
 
-Session::Session(Asking& asking, const Moment& id, const Begin& begin, Duration timeout,
-                 Duration lasts)
+Session::Session(Asking& asking, FailedReaders& failed_readers, const Moment& id,
+                 const Begin& begin, Duration timeout, Duration lasts)
     : until(asking.host.clock->now() + lasts),
       asking_(asking),
+      failed_readers_(failed_readers),
       options_(begin),
       number_(number_of(id)),
       locks_until_(asking.host.clock->now() + timeout),
       durable_asks_(asking, operation_of(id, begin.coordinator_key), /*ephemeral=*/false, until),
       ephemeral_asks_(asking, operation_of(id, begin.coordinator_key), /*ephemeral=*/true, until),
-      durable_(std::in_place, durable_asks_,
-               txn::TransactionOptions{.timeout = lasts, .runs_once = true}) {}
+      durable_(std::in_place, durable_asks_, kOneAttempt) {}
 
 template <class Key, class Answer, class Ask>
 Result<Answer> Session::repeatable(bool ephemeral, std::map<Key, Answer>& first, const Key& key,
@@ -49,7 +51,11 @@ Result<Answer> Session::repeatable(bool ephemeral, std::map<Key, Answer>& first,
 txn::Attempt& Session::attempt_for(const Name& name) {
   const auto& [is_ephemeral, key] = name;
   if (!is_ephemeral) {
-    has_read_ = true;
+    if (!first_read_.empty()) return *durable_;
+    first_read_ = key;
+    if (locked_.empty())
+      durable_.emplace(durable_asks_, kOneAttempt, Timestamp(),
+                       failed_readers_.find(user(), key, asking_.host.clock->now()));
     return *durable_;
   }
   return ephemeral_

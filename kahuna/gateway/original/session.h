@@ -13,6 +13,7 @@
 #include <tuple>
 #include <utility>
 
+#include "kahuna/gateway/original/failed_readers.h"
 #include "kahuna/gateway/original/parts.h"
 #include "kahuna/gateway/original/session_asks.h"
 #include "kahuna/txn/attempt.h"
@@ -23,7 +24,8 @@ namespace kahuna::gateway::original {
 class Session {
  public:
   // `timeout`: of its locks; `lasts`: of itself.
-  Session(Asking& asking, const Moment& id, const Begin& begin, Duration timeout, Duration lasts);
+  Session(Asking& asking, FailedReaders& failed_readers, const Moment& id, const Begin& begin,
+          Duration timeout, Duration lasts);
 
   Entry set(Suspend s, const Set& set);
   Entry extend(Suspend s, const Key& key, int64_t expires_ms);
@@ -48,7 +50,11 @@ class Session {
   const Time until;
   std::optional<End> end;
   bool is_noted = false;  // that it has ended, by Sessions
-  std::map<std::pair<uint64_t, uint64_t>, std::vector<Entry>> answered;  // writes, by operation
+  struct Answered {
+    uint64_t digest = 0;  // of the request
+    std::vector<Entry> entries;
+  };
+  std::map<std::pair<uint64_t, uint64_t>, Answered> answered;  // writes, by operation
 
  private:
   using Name = std::pair<bool, std::string>;  // ephemeral, key
@@ -84,6 +90,7 @@ class Session {
   void write_behind(Suspend s);
 
   Asking& asking_;
+  FailedReaders& failed_readers_;
   const Begin options_;
   const uint64_t number_;  // of its locks
   const Time locks_until_;
@@ -93,8 +100,8 @@ class Session {
   std::map<Name, Write> writes_;
   std::string anchor_;  // the first persistent key that it writes
   std::map<std::string, std::string>
-      locked_;             // positions, and a key by which their partition is found
-  bool has_read_ = false;  // persistent keys
+      locked_;              // positions, and a key by which their partition is found
+  std::string first_read_;  // of its persistent keys; a bucket with its slash
   // Ephemeral keys have no snapshots, so an optimistic session repeats its first answers: by key, and by bucket and bounds.
   std::map<std::string, txn::Attempt::Seen> first_reads_;
   std::map<std::tuple<std::string, std::string, std::string>, std::vector<txn::Item>> first_scans_;

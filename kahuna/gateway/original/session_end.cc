@@ -174,7 +174,7 @@ End Session::settle(Suspend s, const std::string& anchor) {
   for (const auto& [name, write] : writes_)
     if (!name.first) put(*durable_, name.second, write);
   // Ephemeral keys of one bucket alone: they are validated, and all of it happens at once.
-  const bool is_ephemeral = !has_read_ && anchor.empty() && ephemeral_.size() == 1;
+  const bool is_ephemeral = first_read_.empty() && anchor.empty() && ephemeral_.size() == 1;
   if (!is_ephemeral && !ephemeral_reads_hold(s)) return outcome(Type::kAborted);
   txn::Attempt& attempt = is_ephemeral ? ephemeral_.begin()->second : *durable_;
   if (is_ephemeral) {
@@ -193,6 +193,8 @@ End Session::settle(Suspend s, const std::string& anchor) {
     return outcome(type_of(committed.error(), /*writes=*/true) == Type::kErrored ? Type::kErrored
                                                                                  : Type::kAborted);
   }
+  if (attempt.restart().failures > 0)
+    failed_readers_.add(user(), first_read_, attempt.restart(), asking_.host.clock->now());
   if (!*committed || (*committed)->note == kGivenUp) return outcome(Type::kAborted);
   if (!is_ephemeral && writes_ephemeral) write_behind(s);
   return outcome(Type::kCommitted, (*committed)->version);

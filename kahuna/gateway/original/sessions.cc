@@ -6,12 +6,18 @@
 
 #include "kahuna/gateway/original/session.h"
 #include "kahuna/gateway/original/session_id.h"
+#include "runtime/hash.h"
 
 namespace kahuna::gateway::original {
 namespace {
 
 auto key_of(const Moment& id) {
   return std::tuple(id.ms, id.counter, id.node);
+}
+
+constexpr uint64_t kSetDigest = 1, kExtendDigest = 2, kRemoveDigest = 3;
+uint64_t digest_of(std::string_view text, uint64_t before) {
+  return hash64(as_bytes(text), before);
 }
 
 std::pair<uint64_t, uint64_t> operation_of(const Within& within) {
@@ -134,8 +140,8 @@ End Sessions::begin(Suspend s, const Begin& begin, Moment& session) {
           : std::min(Duration::millis(std::min<int64_t>(begin.timeout_ms, 300'000)), kTimeoutMax);
   (void)own_number(s);
   session = next_id();
-  sessions_.emplace(key_of(session),
-                    std::make_shared<Session>(asking_, session, begin, timeout, timeout + kGoesOn));
+  sessions_.emplace(key_of(session), std::make_shared<Session>(asking_, failed_readers_, session,
+                                                               begin, timeout, timeout + kGoesOn));
   return {.type = Type::kSet};
 }
 
@@ -178,7 +184,7 @@ Type Sessions::unlock(Suspend s, const LockKeys& lock) {
   return session->end ? Type::kAborted : session->unlock(s, lock);
 }
 
-std::vector<Entry> Sessions::once(Suspend s, const Within& within,
+std::vector<Entry> Sessions::once(Suspend s, const Within& within, uint64_t digest,
                                   const std::function<std::vector<Entry>(Session&)>& work) {
   struct Written {
     Type type = Type::kGot;
@@ -187,7 +193,9 @@ std::vector<Entry> Sessions::once(Suspend s, const Within& within,
   Written written = carry_out<Written>(s, within, [&](Session& session) {
     const auto operation = operation_of(within);
     const auto before = session.answered.find(operation);
-    if (before != session.answered.end()) return Written{.entries = before->second};
+    if (before != session.answered.end())
+      return before->second.digest == digest ? Written{.entries = before->second.entries}
+                                             : Written{.type = Type::kErrored};
     Written now{.entries = work(session)};
     const auto is = [&](Type type) {
       return std::any_of(now.entries.begin(), now.entries.end(),
@@ -196,7 +204,7 @@ std::vector<Entry> Sessions::once(Suspend s, const Within& within,
     if (is(Type::kAborted)) now.type = Type::kAborted;
     if (within.operation_high != 0 || within.operation_low != 0)
       if (!is(Type::kRetry) && session.answered.size() < kOperationsMax)
-        session.answered.emplace(operation, now.entries);
+        session.answered.emplace(operation, Session::Answered{digest, now.entries});
     return now;
   });
   if (written.entries.empty()) written.entries.push_back({.type = written.type});
@@ -204,18 +212,21 @@ std::vector<Entry> Sessions::once(Suspend s, const Within& within,
 }
 
 Entry Sessions::set(Suspend s, const Set& set) {
-  return once(s, set.within, [&](Session& session) { return std::vector{session.set(s, set)}; })[0];
+  return once(s, set.within, digest_of(set.key, digest_of(set.value.value_or(""), kSetDigest)),
+              [&](Session& session) { return std::vector{session.set(s, set)}; })[0];
 }
 Entry Sessions::extend(Suspend s, const Key& key, int64_t expires_ms) {
-  return once(s, key.within,
+  return once(s, key.within, digest_of(key.key, kExtendDigest),
               [&](Session& session) { return std::vector{session.extend(s, key, expires_ms)}; })[0];
 }
 Entry Sessions::remove(Suspend s, const Key& key) {
-  return once(s, key.within,
+  return once(s, key.within, digest_of(key.key, kRemoveDigest),
               [&](Session& session) { return std::vector{session.remove(s, key)}; })[0];
 }
 std::vector<Entry> Sessions::remove_many(Suspend s, const std::vector<Key>& all) {
-  std::vector<Entry> entries = once(s, all[0].within, [&](Session& session) {
+  uint64_t digest = kRemoveDigest;
+  for (const Key& key : all) digest = digest_of(key.key, digest);
+  std::vector<Entry> entries = once(s, all[0].within, digest, [&](Session& session) {
     std::vector<Entry> removed;
     for (const Key& key : all) removed.push_back(session.remove(s, key));
     return removed;

@@ -17,6 +17,7 @@
 #include <memory>
 #include <tuple>
 
+#include "kahuna/gateway/original/failed_readers.h"
 #include "kahuna/gateway/original/parts.h"
 
 namespace kahuna::gateway::original {
@@ -64,8 +65,8 @@ class Sessions {
   Shared find(const Within& within) const;
   template <class Reply, class Work>
   Reply carry_out(Suspend s, const Within& within, Work work);
-  // A write: a repeated one gets the first one's answer.
-  std::vector<Entry> once(Suspend s, const Within& within,
+  // A write: a repeated one gets the first one's answer. Another write under its operation id is refused.
+  std::vector<Entry> once(Suspend s, const Within& within, uint64_t digest,
                           const std::function<std::vector<Entry>(Session&)>& work);
   Moment next_id();
   // A request's turn in its session; notes afterwards whether the session has ended.
@@ -74,6 +75,7 @@ class Sessions {
   void forget_old();
 
   Asking& asking_;
+  FailedReaders failed_readers_;
   using Id = std::tuple<int64_t, uint32_t, int32_t>;
   std::map<Id, Shared> sessions_;
   std::deque<std::pair<Id, Time>> ended_;
