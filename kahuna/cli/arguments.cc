@@ -110,7 +110,13 @@ Result<Arguments> sort_arguments(const Grammar& grammar, const std::vector<std::
     const std::string& word = *next++;
     const size_t equals = word.find('=');
     const std::string name = word.substr(0, equals);
-    if (word != "-h" && !word.starts_with("--")) {
+    const bool is_option = word == "-h" || word.starts_with("--");
+    if (grammar.runs_program && sorted.words.size() > grammar.required_words) {
+      if (is_option)
+        return bad_argument(word + " follows the program's name; write kahuna's options first, " +
+                            "then --, then the program");
+      sorted.words.push_back(word);
+    } else if (!is_option) {
       const std::string meant = option_behind_wrong_dash(grammar, word);
       if (!meant.empty() && sorted.words.size() >= grammar.required_words)
         return bad_argument("'" + word + "' is no option; write " + meant +
@@ -134,7 +140,10 @@ Result<Arguments> sort_arguments(const Grammar& grammar, const std::vector<std::
       sorted.options.insert(sorted.options.end(), {name, *next++});
     }
   }
-  if (next != typed.end()) sorted.words.insert(sorted.words.end(), next + 1, typed.end());
+  if (next == typed.end()) return sorted;
+  sorted.words.insert(sorted.words.end(), next + 1, typed.end());
+  if (grammar.runs_program && next + 1 == typed.end())
+    return bad_argument("no program follows -- (is a variable unset?)");
   return sorted;
 }
 

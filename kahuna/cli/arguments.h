@@ -38,13 +38,15 @@ struct Grammar {
   // Nothing: the verb has no such option. Otherwise whether "--name" takes a value.
   std::function<std::optional<bool>(const std::string& name)> takes_value;
   size_t required_words = 0;
+  bool runs_program = false;  // the words behind the required ones are a program and its arguments
 };
 struct Arguments {
   std::vector<std::string> options;  // each value follows its option as a separate element
   std::vector<std::string> words;    // all others; only -h is a short option
 };
 // Sorts the arguments behind a verb. kInvalid for an option whose value was left out, for a flag
-// with a value that is no boolean, and for an option with a wrong dash where it would pass as data.
+// with a value that is no boolean, for an option with a wrong dash where it would pass as data, and
+// for an option that may be meant for the verb or for its program.
 Result<Arguments> sort_arguments(const Grammar& grammar, const std::vector<std::string>& typed);
 
 // kInvalid if the environment lacks `variable` and has a misspelling of it.

@@ -404,7 +404,8 @@ Result<Words> with_dashes_as_data(const CLI::App& verb, const Words& typed_words
                                                 return each->get_positional() &&
                                                        each->get_required();
                                               })
-                                              .size()};
+                                              .size(),
+                        .runs_program = verb.get_name() == "lock" || verb.get_name() == "elect"};
   ASSIGN_OR_RETURN(Arguments sorted,
                    sort_arguments(grammar, Words(typed_words.begin() + 2, typed_words.end())));
   Words all = {typed_words[0], typed_words[1]}, &data = sorted.words;
@@ -722,6 +723,9 @@ class Parser {
       if (put_.more.size() % 2 != 0)
         return fail(ErrorCode::kInvalid,
                     shell_word(put_.more.back()) + " has no value: write a value after each key");
+      for (size_t value = 1; value < put_.more.size(); value += 2)
+        if (put_.more[value] == "-")
+          return fail(ErrorCode::kInvalid, "only the first value can be -, for standard input");
       if (!put_.more.empty() && !put_.lease.empty())
         return fail(ErrorCode::kInvalid, "--lease goes with one key at a time");
       if (!put_.lease.empty() && (!put_.ttl.empty() || put_.keep_ttl))

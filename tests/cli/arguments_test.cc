@@ -79,6 +79,17 @@ TEST(Arguments, AnOptionIsNotTakenForAValueOrForData) {
   EXPECT_FALSE(parse_words({"get", "k", "--ephemeral=False"})->connect.ephemeral);
 }
 
+TEST(Arguments, OnlyTheFirstValueComesFromStandardInput) {
+  expect_refusal({"put", "a", "1", "b", "-"}, "only the first value");
+}
+
+TEST(Arguments, AProgramUnderALockIsThereAndKeepsItsOptions) {
+  expect_refusal({"lock", "l", "--"}, "no program follows");
+  expect_refusal({"elect", "l", "job", "--wait", "5"}, "follows the program's name");
+  EXPECT_TRUE(parse_words({"lock", "l", "--wait", "5", "ls", "-l"}));
+  EXPECT_TRUE(parse_words({"lock", "l", "--", "job", "--wait", "5"}));
+}
+
 TEST(Arguments, NumbersAreDecimalAndFit) {
   EXPECT_EQ(options_from<PutOptions>({"put", "k", "v", "--if-revision", " 010\r"}).if_revision, 10);
   for (const char* bad : {"0x10", "1.5", "1e3", "9223372036854775808", "+-1", "1,000"})
