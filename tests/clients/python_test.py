@@ -78,7 +78,8 @@ class ClientTest(unittest.TestCase):
     def test_bad_input_is_refused(self):
         for call in (lambda: db.put("", "x"), lambda: db.put("k", 1), lambda: db.put("k", "", ttl=0),
                      lambda: db.put("k", bytes(2**20 + 1)), lambda: db.put("k", bytes(9 << 20)), lambda: db.add("k", 2**63),
-                     lambda: db.put("k", "", if_revision="1"), lambda: db.watch("k", after="w1.x"),
+                     lambda: db.put("k", "", if_revision="1"), lambda: db.put("k", "", if_revision=False),
+                     lambda: db.watch("k", after="w1.x"),
                      lambda: db.lock("k", ttl=float("nan")), lambda: kahuna.Client([]), lambda: kahuna.Client(user="ada"),
                      lambda: db.put("k", "", if_absent="false"), lambda: db.put("k", "", ttl=True), lambda: db.get("k", at=0),
                      lambda: db.put("k", "", ttl=1, keep_ttl=True), lambda: db.put("k", "", if_revision=True),

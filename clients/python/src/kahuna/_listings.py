@@ -27,6 +27,7 @@ class _SnapshotHold:
         self._dispatcher, self._at = dispatcher, 0
         self._name = b"reader-" + os.urandom(8).hex().encode()
         self._ended = threading.Event()
+        self._thread: threading.Thread | None = None
 
     def __enter__(self) -> "_SnapshotHold":
         return self
@@ -39,7 +40,14 @@ class _SnapshotHold:
         if not self._at:
             self._at = at
             pause = self._hold(HOLD_MS)
-            threading.Thread(target=self._renew, args=(pause,), daemon=True).start()
+            self._thread = threading.Thread(target=self._renew, args=(pause,), daemon=True)
+            self._thread.start()
+
+    def release(self) -> None:
+        """Waits for the release, which a program that ends next would otherwise cut off."""
+        self._ended.set()
+        if self._thread:
+            self._thread.join()
 
     def _renew(self, pause: float) -> None:
         with contextlib.suppress(Closed):
@@ -67,6 +75,8 @@ def list_keys(dispatcher: Dispatcher, prefix: bytes, at: int) -> Iterator[str]:
             listing = _schema.Listing.decode(dispatcher.ask(request).body)
             if listing.next:
                 hold.keep(at)
+            else:
+                hold.release()
             yield from (to_text(item.key) for item in listing.items)
             if not listing.next:
                 return
@@ -88,6 +98,8 @@ def scan_bucket(dispatcher: Dispatcher, bucket: bytes, at: int) -> Iterator[Entr
             at = page.at
             if page.cursor:
                 hold.keep(at)
+            else:
+                hold.release()
             yield from (Entry(to_text(item.key), item.value, item.revision) for item in page.items)
             if not page.cursor:
                 return

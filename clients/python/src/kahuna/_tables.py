@@ -36,6 +36,9 @@ def _begin(out: bytearray) -> int:
 
 
 def _write_table(out: bytearray, table: Table) -> int:
+    for name, _, shape in table.LAYOUT:
+        if shape in ("q", "Q") and isinstance(getattr(table, name), bool):
+            raise InvalidRequest(f"{name} is {getattr(table, name)}; pass an integer")
     present = [f for f in table.LAYOUT if getattr(table, f[0]) != getattr(type(table), f[0])]
     # Every field gets 8 bytes, which aligns all types.
     offsets = [0] * (max((slot for _, slot, _ in present), default=-1) + 1)
@@ -48,8 +51,6 @@ def _write_table(out: bytearray, table: Table) -> int:
     for name, slot, shape in present:
         value, at = getattr(table, name), start + offsets[slot]
         if isinstance(shape, str) and len(shape) == 1:
-            if isinstance(value, bool) and shape in "qQ":
-                raise InvalidRequest(f"{name} is {value}; pass an integer")
             try:
                 struct.pack_into("<" + shape, out, at, value)
             except struct.error:
