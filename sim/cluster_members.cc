@@ -67,6 +67,7 @@ void Cluster::remove_member(size_t node, bool dead) {
   CHECK(bool(slot.id) && !slot.leaving);
   members_changed_ = true;
   slot.leaving = true;
+  SOMETIMES(sim_member_removed);
   if (slot.learns) SOMETIMES(sim_learner_removed);
   if (dead) {
     SOMETIMES(sim_dead_member_removed);
