@@ -348,6 +348,7 @@ TEST_P(LoopTest, SleepsAtTheLimitOfDescriptors) {
   const int early = caller(port);
   while (accepted < 1) loop->turn(Duration::millis(10));
   const int refused = caller(port);
+  (void)loop->host().clock->now();  // UBSan's first check of a type needs a descriptor
   descriptors.take_all();
   char byte;
   while (recv(refused, &byte, 1, MSG_DONTWAIT) < 0 && errno == EAGAIN)

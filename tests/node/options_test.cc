@@ -7,12 +7,18 @@
 namespace kahuna::node {
 namespace {
 
+struct NoOffload final : Offload {
+  void run(Callback<void()>, Callback<void()>) override { ADD_FAILURE(); }
+};
+
 // The error of a node started with these options; its host has no disk.
 Error refusal(Options options) {
   node_test::ManualHost host;
   options.name = "n1";
   options.founders = {{"n1", {"127.0.0.1", 1}}};
   Error error(ErrorCode::kOk, "");
+  NoOffload offload;
+  host.host().offload = &offload;
   auto node = Node::start(host.host(), std::move(options), [&](Error e) { error = std::move(e); });
   host.settle();
   return error;
