@@ -5,6 +5,7 @@
 #include <rapidcheck/gtest.h>
 
 #include "kahuna/node/router_asks.h"
+#include "runtime/probe.h"
 #include "tests/node/txn_node.h"
 
 namespace kahuna::node_test {
@@ -58,6 +59,31 @@ RC_GTEST_PROP(Attempt, OverlappingReadsAndLocksAllEnd,
   RC_ASSERT(open == 0u);
   RC_ASSERT(world.commits(attempt));
 }
+
+bool read_after_reads_and_a_lock_ends() {
+  AttemptWorld world;
+  txn::Attempt attempt(world.asks, {});
+  world.read_both(attempt);
+  attempt.lock(world.first, txn::LockMode::kExclusive,
+               [](const auto& locked) { EXPECT_TRUE(locked); });
+  world.node.advance(10_ms);
+  bool has_ended = false;
+  attempt.get(world.node.key_in(3), [&](const auto&) { has_ended = true; });
+  world.node.advance(1_s);
+  return has_ended;
+}
+
+TEST(Attempt, AReadAfterALockTakesANewTimestamp) {
+  EXPECT_TRUE(read_after_reads_and_a_lock_ends());
+}
+
+#ifdef KAHUNA_MUTANTS
+TEST(Attempt, MutantWaitsForATimestampThatNoReadHasRequested) {
+  set_active_mutant("every_read_claims_the_time");
+  EXPECT_FALSE(read_after_reads_and_a_lock_ends());
+  set_active_mutant("");
+}
+#endif  // KAHUNA_MUTANTS
 
 TEST(Attempt, AnUncertainReaderBeginsAgainOnceAfterAChange) {
   AttemptWorld world;
