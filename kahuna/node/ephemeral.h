@@ -95,7 +95,7 @@ class Ephemeral {
   bool empty() const { return uses_.empty(); }
   // Those that are held locks stay; the others are gone. How many.
   size_t drop(const std::vector<std::string>& positions);
-  // What the next leader takes over, in parts of about that size; at least one. `level` is the
+  // The state for the next leader, in parts of about that size; at least one. `level` is the
   // cluster's present one.
   std::vector<std::string> leave(size_t part_bytes, SemanticLevel level = kCurrentSemanticLevel);
 

@@ -1,4 +1,4 @@
-// What a client sees of an idle cluster whose leaders change: times to live, the cluster's clock,
+// Scenarios of leader changes in an idle cluster. They check times to live, the cluster's clock,
 // and the revisions of ephemeral names.
 #include <fmt/core.h>
 

@@ -1,4 +1,4 @@
-// What one Redis connection may rely on.
+// Scenarios that check the guarantees of one Redis connection.
 #include <algorithm>
 #include <string>
 

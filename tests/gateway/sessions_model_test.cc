@@ -43,7 +43,7 @@ struct Modelled {
   bool is_alone = true;  // no other session was open, and nothing was written, since it began
   size_t began = 0;      // in the history of the store
   std::map<std::string, std::optional<std::string>> writes;
-  // What it was answered of keys that it had not written.
+  // The results of its reads of keys that it had not written.
   std::vector<std::function<bool(const Contents&)>> observations;
 
   bool holds_in(const Contents& contents) const {
