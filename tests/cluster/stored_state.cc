@@ -6,6 +6,8 @@
 #include <tuple>
 
 #include "kahuna/engine/rocks_engine.h"
+#include "kahuna/node/oracle.h"
+#include "kahuna/partition/position.h"
 #include "kahuna/partition/rows.h"
 #include "net/loop.h"
 #include "runtime/check.h"
@@ -39,11 +41,13 @@ class Rows {
     return true;
   }
   bool add_record(std::string_view row, std::string_view value) {
+    if (partition::position_in_record_row(row) == timeline_) return true;
     if (partition::position_in_record_row(row) == newest_) return true;
     newest_ = partition::position_in_record_row(row);
     return add_row(row, value);
   }
   bool add_operations(std::string_view row, std::string_view value) {
+    if (row.substr(1, 8).find_first_not_of('\0') == std::string_view::npos) return true;  // meta
     std::deque<partition::OperationRow> operations;
     CHECK(partition::read_operations_row(row, value, operations).has_value());
     for (const partition::OperationRow& operation : operations) {
@@ -66,6 +70,7 @@ class Rows {
   std::vector<std::tuple<std::string, Watermark, std::string>> operations_;  // by partition
   std::map<std::string, Watermark> floors_;
   std::string newest_;
+  const std::string timeline_ = partition::position_of(node::kTimelineKey);
 };
 
 }  // namespace
