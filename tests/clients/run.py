@@ -86,14 +86,14 @@ def install_typescript(url):
 
 @contextlib.contextmanager
 def secured_node():
-    """The user ada may write below shop/."""
+    """The user ada may write below shop/. Only the CN of the node's certificate says localhost, which must not count."""
     issue("ca", "/CN=ca", None)
     issue("other-ca", "/CN=other", None)
-    issue("n1", "/OU=kahuna-node/CN=n1")
+    issue("n1", "/OU=kahuna-node/CN=localhost")
     issue("ada", "/CN=ada")
     write("password", PASSWORD)
     address = f"127.0.0.1:{free_ports(1)[0]}"
-    words = f"server --name n1 --data data --partitions 1 --listen {address} --tls-cert n1.pem --tls-key n1.key --tls-ca ca.pem"
+    words = f"server --name localhost --data data --partitions 1 --listen {address} --tls-cert n1.pem --tls-key n1.key --tls-ca ca.pem"
     with subprocess.Popen([PROGRAM, *words.split(), "--root-password-file", "password"], stderr=subprocess.DEVNULL) as node:
         try:
             as_root = f" --endpoints {address} --tls-ca ca.pem --user root --password-file password --timeout 60"

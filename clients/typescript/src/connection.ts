@@ -20,6 +20,14 @@ export function parseEndpoint(endpoint: string): { host: string; port: number } 
   throw new InvalidRequest(`the endpoint '${endpoint}' is not HOST:PORT, such as 127.0.0.1:2073`);
 }
 
+/** Node matches the CN if there is no DNS name, so a user could pass for a host. */
+function checkServerIdentity(host: string, certificate: tls.PeerCertificate): Error | undefined {
+  return tls.checkServerIdentity(host, {
+    ...certificate,
+    subject: { ...certificate.subject, CN: '' },
+  });
+}
+
 /** The node belongs to another cluster than the client. */
 export class ForeignNode extends Error {
   constructor() {
@@ -50,7 +58,7 @@ export class Connection {
     const servername = net.isIP(address.host) ? undefined : address.host;
     const greet = () => this.socket.setNoDelay().write(makeFrame(Frame.Hello, hello));
     this.socket = secureContext
-      ? tls.connect({ ...address, servername, secureContext }, greet)
+      ? tls.connect({ ...address, servername, secureContext, checkServerIdentity }, greet)
       : net.connect(address, greet);
     this.socket.unref();
     this.socket.on('data', (chunk: Buffer) => this.receive(chunk));

@@ -1,5 +1,6 @@
 """A connection to a node. It carries one request at a time, for one thread at a time."""
 
+import ipaddress
 import os
 import re
 import socket
@@ -58,6 +59,16 @@ def _left(deadline: float) -> float:
     return left
 
 
+def _is_listed(host: str, verified: ssl.SSLSocket) -> bool:
+    """OpenSSL matches the CN if there is no DNS name, so a user could pass for a host."""
+    try:
+        ipaddress.ip_address(host)
+    except ValueError:
+        names = (verified.getpeercert() or {}).get("subjectAltName", ())
+        return any(name[0] == "DNS" for name in names)
+    return True
+
+
 class ForeignNode(ConnectionError):
     """The node belongs to another cluster than the client."""
 
@@ -77,6 +88,9 @@ class Connection:
         self._socket.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
         if tls:
             self._socket = tls.wrap_socket(self._socket, server_hostname=host)
+            if tls.check_hostname and not _is_listed(host, self._socket):
+                self.close()
+                raise ConnectionError(f"the server's certificate lacks the alternative name {host}")
 
     def close(self) -> None:
         self._socket.close()
