@@ -17,9 +17,9 @@ ENV KAHUNA_ENDPOINTS=127.0.0.1:2073
 VOLUME /var/lib/kahuna
 EXPOSE 2073 8081
 
-# The second try is for a node with TLS, whose certificate need not name this address.
-# Status 22 of curl means that the node has answered, and is not ready.
+# A port with TLS answers plain HTTP with 400, so only 200 and 503 are verdicts. Its certificate need not name this address.
+# KAHUNA_TLS_CERT puts https first, which keeps the plain attempt out of the audit log.
 HEALTHCHECK --interval=10s --timeout=10s --start-period=60s \
-    CMD ["sh", "-c", "for scheme in http https; do curl -fsSk -m 4 --noproxy '*' $scheme://$KAHUNA_HTTP/readyz && exit 0; [ $? != 22 ] || break; done; exit 1"]
+    CMD ["sh", "-c", "for scheme in ${KAHUNA_TLS_CERT:+https} http https; do answer=$(curl -sSk -m 3 --noproxy '*' -w ' %{http_code}' $scheme://$KAHUNA_HTTP/readyz); case $answer in *' 200') exit 0 ;; *' 503') break ;; esac; done; echo \"$answer\"; exit 1"]
 ENTRYPOINT ["kahuna"]
 CMD ["server"]
