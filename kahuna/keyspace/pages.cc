@@ -74,6 +74,7 @@ std::optional<Reply> Pages::add(Reply page) {
     return std::nullopt;
   }
   if (page.refusal != Refusal::kNone) return page;
+  if (ask_.what == Ask::What::kLeaseKeys && selection_.limit > 0) return page;
   join(std::move(page));
   if (bytes_ > kJoinedBytesMax) return Reply{Refusal::kTooLarge, whole_->status};
   if (!is_range) return ask_.cursor.empty() ? std::move(whole_) : std::nullopt;

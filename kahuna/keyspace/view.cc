@@ -178,12 +178,14 @@ std::vector<std::string> View::keys_of(int64_t lease, std::string_view from, siz
 }
 
 void View::read_lease_keys(const Ask& ask, Reply& reply) {
-  constexpr size_t kKeys = 4 * kPageBytes / kKeyBytesMax;
+  constexpr int64_t kKeysMax = 4 * kPageBytes / kKeyBytesMax;
+  const int64_t limit = ask.step.selection.limit;
+  const auto most = size_t(limit > 0 ? std::min(limit, kKeysMax) : kKeysMax);
   const Lease found = lease(ask.leases[0]);
   if (ask.cursor.empty()) reply.leases = {found};
   if (found.granted_seconds == 0) return;
-  for (std::string& key : keys_of(found.id, ask.cursor, kKeys + 1))
-    (reply.step.pairs.size() < kKeys ? reply.step.pairs.emplace_back().key : reply.cursor) =
+  for (std::string& key : keys_of(found.id, ask.cursor, most + 1))
+    (reply.step.pairs.size() < most ? reply.step.pairs.emplace_back().key : reply.cursor) =
         std::move(key);
 }
 

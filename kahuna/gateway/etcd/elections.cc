@@ -1,6 +1,7 @@
 // The service Election, except for Campaign (locks.cc). The oldest key under NAME/ leads.
 #include <algorithm>
 
+#include "kahuna/gateway/etcd/lease_rights.h"
 #include "kahuna/gateway/etcd/methods.h"
 
 namespace kahuna::gateway::etcd {
@@ -18,10 +19,12 @@ void act_as_leader(Call& call, Step::What what) {
             .compares = {{.keys = own, .field = keyspace::Field::kCreated, .number = created}},
             .then = {{what, own, fields.text(2), leader.number(4)}}};
   if (!call.may(step)) return;
-  call.ask({.step = std::move(step)}, [what](Call& self, const Reply& reply) {
-    if (!reply.step.succeeded && what == Step::What::kPut)
-      return self.fail({Code::kUnknown, "election: not leader"});
-    self.reply(reply.status.revision);
+  if_may_use_leases(call, leases_named_in(step), [what, step](Call& allowed) {
+    allowed.ask({.step = step}, [what](Call& self, const Reply& reply) {
+      if (!reply.step.succeeded && what == Step::What::kPut)
+        return self.fail({Code::kUnknown, "election: not leader"});
+      self.reply(reply.status.revision);
+    });
   });
 }
 

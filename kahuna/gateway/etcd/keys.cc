@@ -1,4 +1,5 @@
 // The service KV.
+#include "kahuna/gateway/etcd/lease_rights.h"
 #include "kahuna/gateway/etcd/methods.h"
 
 namespace kahuna::gateway::etcd {
@@ -12,15 +13,23 @@ std::optional<Ask> allowed_step(Call& call, Step::What what) {
   return Ask{.step = *std::move(step)};
 }
 
-void take_step(Call& call, Step::What what) {
-  std::optional<Ask> ask = allowed_step(call, what);
-  if (!ask) return;
-  Outline outline(ask->step);
-  call.ask(*std::move(ask), [outline = std::move(outline)](Call& self, const Reply& reply) {
+void run_step(Call& call, Ask ask) {
+  Outline outline(ask.step);
+  call.ask(std::move(ask), [outline = std::move(outline)](Call& self, const Reply& reply) {
     std::string message = self.space->header(reply.status.revision);
     add_step_reply(message, outline, reply.step);
     self.send(message);
     self.finish();
+  });
+}
+
+void take_step(Call& call, Step::What what) {
+  std::optional<Ask> ask = allowed_step(call, what);
+  if (!ask) return;
+  if (!call.caller) return run_step(call, *std::move(ask));
+  std::vector<int64_t> leases = leases_named_in(ask->step);
+  if_may_use_leases(call, std::move(leases), [ask = *std::move(ask)](Call& self) mutable {
+    run_step(self, std::move(ask));
   });
 }
 

@@ -1,6 +1,7 @@
 // The service Lease.
 #include <algorithm>
 
+#include "kahuna/gateway/etcd/lease_rights.h"
 #include "kahuna/gateway/etcd/methods.h"
 
 namespace kahuna::gateway::etcd {
@@ -10,9 +11,10 @@ std::string granted_fields(const keyspace::Lease& lease) {
   return Writer().number(2, lease.id).number(3, lease.granted_seconds).take();
 }
 
-bool may_use_attached(Call& call, Right right, const Reply& reply) {
-  return std::ranges::all_of(
-      reply.step.pairs, [&](const keyspace::Pair& pair) { return call.may(right, {pair.key}); });
+bool may_read_attached(Call& call, const Reply& reply) {
+  return std::ranges::all_of(reply.step.pairs, [&](const keyspace::Pair& pair) {
+    return call.may(Right::kRead, {pair.key});
+  });
 }
 
 // One batch of renewals is under way at a time, so the answers keep the order of the requests.
@@ -37,10 +39,11 @@ class KeepAlive final : public grpc::Handler, public std::enable_shared_from_thi
     if (is_renewing_ || !call_->is_open()) return;
     if (waiting_.empty()) return has_ended_ ? call_->finish() : void();
     is_renewing_ = true;
-    call_->space->renew(std::exchange(waiting_, {}),
-                        [self = shared_from_this()](const Result<Reply>& reply, auto leases) {
-                          self->tell(reply, leases);
-                        });
+    const std::vector<int64_t> ids = std::exchange(waiting_, {});
+    if_may_use_leases(*call_, ids, [self = shared_from_this(), ids](Call& call) {
+      call.space->renew(
+          ids, [self](const Result<Reply>& reply, auto leases) { self->tell(reply, leases); });
+    });
   }
 
   void tell(const Result<Reply>& reply, std::span<const keyspace::Lease> leases) {
@@ -68,18 +71,15 @@ void grant_lease(Call& call) {
 
 void revoke_lease(Call& call) {
   const int64_t id = Fields(call.request).number(1);
-  if (!call.caller) return call.ask({.what = Ask::What::kRevoke, .leases = {id}});
-  call.ask({.what = Ask::What::kLeaseKeys, .leases = {id}}, [id](Call& self, const Reply& reply) {
-    if (may_use_attached(self, Right::kWrite, reply))
-      self.ask({.what = Ask::What::kRevoke, .leases = {id}});
-  });
+  if_may_use_leases(call, {id},
+                    [id](Call& self) { self.ask({.what = Ask::What::kRevoke, .leases = {id}}); });
 }
 
 void show_lease(Call& call) {
   const Fields fields(call.request);
   const auto what = fields.flag(2) ? Ask::What::kLeaseKeys : Ask::What::kShowLease;
   call.ask({.what = what, .leases = {fields.number(1)}}, [](Call& self, const Reply& reply) {
-    if (!may_use_attached(self, Right::kRead, reply)) return;
+    if (!may_read_attached(self, reply)) return;
     const keyspace::Lease& lease = reply.leases.at(0);
     Writer out;
     out.number(2, lease.id).number(3, lease.left_seconds).number(4, lease.granted_seconds);
@@ -88,7 +88,7 @@ void show_lease(Call& call) {
   });
 }
 
-// The id of a lease is enough to renew it, so only a reader of all keys may list the ids.
+// The id is enough to use a lease without keys, so only a reader of all keys may list the ids.
 void list_leases(Call& call) {
   if (!call.may(Right::kRead, keys_under(""))) return;
   call.ask({.what = Ask::What::kListLeases}, [](Call& self, const Reply& reply) {

@@ -2,6 +2,7 @@
 // The Go client's package `concurrency` uses the same keys, so both kinds of contenders exclude each other.
 #include <charconv>
 
+#include "kahuna/gateway/etcd/lease_rights.h"
 #include "kahuna/gateway/etcd/methods.h"
 #include "runtime/probe.h"
 
@@ -131,7 +132,9 @@ void contend(Call& call, Prize prize) {
   const Fields fields(call.request);
   if (!call.may(Right::kWrite, keys_under(fields.text(1) + "/"))) return;
   if (const int64_t lease = fields.number(2))
-    return std::make_shared<Contender>(call, lease, prize)->enter();
+    return if_may_use_leases(call, {lease}, [lease, prize](Call& self) {
+      std::make_shared<Contender>(self, lease, prize)->enter();
+    });
   call.ask({.what = Ask::What::kGrant, .leases = {0}, .seconds = kOwnLeaseSeconds},
            [prize](Call& self, const Reply& reply) {
              std::make_shared<Contender>(self, reply.leases.at(0).id, prize)->enter();
