@@ -79,6 +79,8 @@ TEST(RedisReader, EndsAtWhatIsNoRequest) {
 TEST(RedisReader, RefusesBrowsers) {
   EXPECT_EQ(read_all("POST / HTTP/1.1\r\nHost: x\r\n\r\nSET a 1\r\n"),
             "!Protocol error: this port does not speak HTTP");
+  EXPECT_EQ(read_all("DEL /key HTTP/1.1\r\nHost: x\r\n\r\n"),
+            "!Protocol error: this port does not speak HTTP");
   EXPECT_EQ(read_all("GET / HTTP/1.1\r\nHost: x\r\n\r\n"),
             "[GET|/|HTTP/1.1]!Protocol error: this port does not speak HTTP");
 }

@@ -216,6 +216,10 @@ Result<> Reader::split(std::string_view line) {
     // A web page can make a browser send lines to any port, and these begin so.
     if (typed_.size() == 1 && (is_word(typed_[0], "post") || is_word(typed_[0], "host:")))
       return damaged("this port does not speak HTTP");
+    // A page may choose any method, such as DEL, once its own host name leads to this port. GET shows it nothing.
+    if (typed_.size() == 3 && typed_[1].starts_with('/') && typed_[2] == "HTTP/1.1" &&
+        !is_word(typed_[0], "get"))
+      return damaged("this port does not speak HTTP");
   }
 }
 
