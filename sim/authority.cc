@@ -103,7 +103,9 @@ std::shared_ptr<const tls::Context> Authority::context(const Certified& subject,
 
 node::Security Authority::of_node(const std::string& name, const std::string& host) {
   return {.tls = context({name, /*is_node=*/true}, host),
-          .root_password_hash = access::hash_password(kRootPassword, kPasswordCost),
+          .root_password_hash = name == without_password_file
+                                    ? ""
+                                    : access::hash_password(kRootPassword, kPasswordCost),
           .on_audit = [this](const node::AuditLine& line) { ++audited[line.action]; }};
 }
 

@@ -26,6 +26,7 @@ class Authority {
   node::Security of_node(const std::string& name, const std::string& host);
 
   std::map<std::string_view, uint64_t> audited;  // lines of all nodes, by action
+  std::string without_password_file;             // this node starts without root's password
 
  private:
   struct Keys;

@@ -13,6 +13,8 @@ x-node: &node
     nofile: 65536
   environment:
     KAHUNA_FOUNDERS: n1=n1:2073,n2=n2:2073,n3=n3:2073
+    # Keeps web pages from reaching the published ports under a host name of their own.
+    KAHUNA_HOST_WHITELIST: n1,n2,n3
 
 services:
   n1:

@@ -1,5 +1,7 @@
 #include "kahuna/access/wish.h"
 
+#include <algorithm>
+
 #include "kahuna/access/secrets.h"
 #include "runtime/host.h"
 #include "schemas/body.h"
@@ -77,6 +79,14 @@ Result<> change_role(Users& all, const Wish& wish) {
 
 }  // namespace
 
+Result<> check_user_name(std::string_view name) {
+  const auto is_forbidden = [](unsigned char c) { return c < ' ' || c == 0x7f || c == '/'; };
+  return require(!name.empty() && name.size() <= kUserNameBytesMax && !name.starts_with(' ') &&
+                     !name.ends_with(' ') && std::ranges::none_of(name, is_forbidden),
+                 shown(name) + " is no name: use 1.." + std::to_string(kUserNameBytesMax) +
+                     " bytes, without '/', control characters, or spaces at the ends");
+}
+
 std::string encode(const Wish& wish) {
   return make_body([&](auto& builder) {
     const auto name = builder.CreateString(wish.name), item = builder.CreateString(wish.item),
@@ -122,7 +132,7 @@ std::string describe(const Wish& wish) {
 Result<Users> fulfil(Users users, const Wish& wish) {
   RETURN_IF_ERROR(
       require(wish.what != What::kList && wish.what != What::kCompare, "the request is no change"));
-  RETURN_IF_ERROR(require_name(wish.name));
+  RETURN_IF_ERROR(check_user_name(wish.name));
   RETURN_IF_ERROR(wish.what < What::kAddRole ? change_user(users, wish) : change_role(users, wish));
   RETURN_IF_ERROR(require(encode(users).size() <= kRecordBytesMax,
                           "users, roles and tokens take 512 KiB at most; delete some first"));

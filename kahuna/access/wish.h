@@ -33,6 +33,10 @@ struct Wish {
   Revision revision;
 };
 
+inline constexpr size_t kUserNameBytesMax = 256;
+// Of a user or a role. kInvalid states the rule.
+Result<> check_user_name(std::string_view name);
+
 std::string encode(const Wish& wish);
 Result<Wish> decode_wish(std::string_view bytes);
 

@@ -102,6 +102,18 @@ class ServerSettings {
     show_environment(
         typed(app_.add_option("--" + flag, target, help), takes)->capture_default_str(), variable);
   }
+  // A flag without a value. The file and the environment say true or false.
+  void add_flag(const std::string& flag, bool& target, const std::string& help) {
+    const std::string variable = variable_of(flag);
+    std::string& key = keys_.emplace_back(flag);
+    std::replace(key.begin(), key.end(), '-', '_');
+    if (const auto found = config_.find(key); found != config_.end() && outcome_)
+      outcome_ = take_flag(target, found->second.text,
+                           path_ + ": line " + std::to_string(found->second.line));
+    if (const auto value = environment(variable); value && called_ && outcome_)
+      outcome_ = take_flag(target, *value, variable);
+    app_.add_flag("--" + flag, target, help)->option_text("(Env:" + variable + ")");
+  }
   const std::vector<std::string>& keys() const { return keys_; }
   const Result<>& outcome() const { return outcome_; }
 
@@ -113,6 +125,12 @@ class ServerSettings {
     const Result<std::string> clean = is_none ? text : clean_argument(text, takes);
     if (!clean) return fail(ErrorCode::kInvalid, where + ": " + clean.error().text);
     return assign(target, console::Setting::kNumber, *clean, where);
+  }
+
+  static Result<> take_flag(bool& target, std::string text, const std::string& where) {
+    for (char& c : text) c = static_cast<char>(std::tolower(static_cast<unsigned char>(c)));
+    target = text == "true" || text == "yes" || text == "on" || text == "1";
+    return one_of(where, text, {"true", "false", "yes", "no", "on", "off", "1", "0"});
   }
 
   CLI::App& app_;
@@ -151,6 +169,14 @@ void declare_security(ServerSettings& settings, ServerSecurity& raw) {
   file("etcd-tls-key", raw.etcd.key, "its private key");
   settings.add("without-tls", raw.without_tls,
                "any of http,redis,etcd: ports that stay without TLS", Takes::kTextOrNone);
+  settings.add_flag("client-cert-auth", raw.client_cert_auth,
+                    "ports with TLS serve only clients whose certificate --tls-ca has signed");
+  settings.add("cors", raw.cors,
+               "ORIGIN,… of other sites whose pages may use --http and --etcd, or '*' (none: no "
+               "other site)");
+  settings.add("host-whitelist", raw.host_whitelist,
+               "NAME,… that requests to --http and --etcd may have as Host, or '*' (none: local "
+               "names on loopback, any name elsewhere)");
   file("root-password-file", raw.root_password_file, "file with the password of the user root; turns users on");
   file("audit-log", raw.audit_log, "file to which the audit log is appended (none: stderr)");
 }

@@ -2,6 +2,10 @@
 
 #include <unistd.h>
 
+#include <algorithm>
+#include <cctype>
+
+#include "kahuna/access/wish.h"
 #include "kahuna/cli/settings.h"
 #include "kahuna/console/encoding.h"
 #include "kahuna/console/files.h"
@@ -52,6 +56,37 @@ Result<std::string> find_secret(const ClientSecurity::Settings& settings) {
               "--user needs a password: name --password-file, or set KAHUNA_PASSWORD");
 }
 
+Result<std::string> read_origin(std::string text) {
+  if (text == "*") return text;
+  std::ranges::transform(text, text.begin(), [](unsigned char c) { return std::tolower(c); });
+  if (text.ends_with('/')) text.pop_back();
+  const size_t scheme_end = text.find("://");
+  if (scheme_end == 0 || scheme_end == std::string::npos || scheme_end + 3 == text.size() ||
+      text.find_first_of("/*@?# ;", scheme_end + 3) != std::string::npos)
+    return fail(ErrorCode::kInvalid, "--cors has '" + text +
+                                         "'; write origins such as https://app.example.com or "
+                                         "http://localhost:3000, with commas, or '*'");
+  if ((text.starts_with("http:") && text.ends_with(":80")) ||
+      (text.starts_with("https:") && text.ends_with(":443")))
+    text.resize(text.rfind(':'));
+  return text;
+}
+
+Result<> read_allowed_lists(ServerSecurity& settings) {
+  for (const std::string& part : parts_of(settings.cors)) {
+    ASSIGN_OR_RETURN(settings.origins.emplace_back(), read_origin(part));
+  }
+  settings.hosts = parts_of(settings.host_whitelist);
+  for (const std::string& host : settings.hosts)
+    if (host != "*" && host.find_first_of("/*@?# ;") != std::string::npos)
+      return fail(ErrorCode::kInvalid,
+                  "--host-whitelist has '" + host +
+                      "'; write whole host names such as kahuna.example.com, with commas, or '*'");
+  if (settings.hosts.empty() && !settings.host_whitelist.empty())
+    return fail(ErrorCode::kInvalid, "--host-whitelist has commas only, and names no host");
+  return {};
+}
+
 }  // namespace
 
 Result<tls::Pem> read_pem(const TlsFiles& files) {
@@ -90,7 +125,10 @@ ClientSecurity::Settings client_security_of_environment() {
 
 Result<ClientSecurity> load_client_security(const ClientSecurity::Settings& settings) {
   RETURN_IF_ERROR(check_pair(settings.files, "--tls"));
-  if (!settings.user.empty() && !valid_name(settings.user))
+  // A name may hold a colon. Without a password, NAME:PASSWORD was probably meant.
+  const bool has_password = !settings.password_file.empty() || environment("KAHUNA_PASSWORD");
+  if (!settings.user.empty() &&
+      (!access::check_user_name(settings.user) || (settings.user.contains(':') && !has_password)))
     return fail(
         ErrorCode::kInvalid,
         "--user takes a name alone; the password comes from --password-file or KAHUNA_PASSWORD");
@@ -122,6 +160,11 @@ Result<ServerSecurity> check_server_security(ServerSecurity settings, bool is_al
     return fail(ErrorCode::kInvalid,
                 "users need --tls-cert, --tls-key and --tls-ca in a cluster: without them any "
                 "client could claim to be a node");
+  if (settings.client_cert_auth && native.authorities.empty())
+    return fail(ErrorCode::kInvalid,
+                "--client-cert-auth needs --tls-cert, --tls-key and --tls-ca, whose CAs sign the "
+                "certificates of clients");
+  RETURN_IF_ERROR(read_allowed_lists(settings));
   for (TlsFiles* port : {&settings.http, &settings.redis, &settings.etcd}) {
     if (port->certificate.empty()) *port = native;
     port->authorities = native.authorities;

@@ -3,6 +3,7 @@
 
 #include <memory>
 #include <string>
+#include <vector>
 
 #include "kahuna/access/credentials.h"
 #include "net/codec/tls.h"
@@ -40,6 +41,10 @@ struct ServerSecurity {
   TlsFiles native, http, redis, etcd;
   std::string without_tls;  // ports, with commas
   std::string root_password_file, audit_log;
+  bool client_cert_auth = false;
+  std::string cors, host_whitelist;  // with commas
+  // Those two lists, after check_server_security(). Origins are spelled as browsers send them.
+  std::vector<std::string> origins, hosts;
 };
 // Afterwards each port has its own files, or none. `is_alone`: the node has no peers.
 Result<ServerSecurity> check_server_security(ServerSecurity settings, bool is_alone);

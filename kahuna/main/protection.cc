@@ -4,12 +4,15 @@
 #include <unistd.h>
 
 #include <algorithm>
+#include <array>
+#include <climits>
 #include <cstring>
 
 #include "kahuna/access/secrets.h"
 #include "kahuna/cli/expiry_text.h"
 #include "kahuna/console/output.h"
 #include "kahuna/node/gate/gate.h"
+#include "net/codec/tls_checks.h"
 #include "net/sockets.h"
 
 namespace kahuna {
@@ -32,6 +35,12 @@ Result<> append_to(const std::string& path, std::string_view text) {
   if (file >= 0) ::close(file);
   if (written) return {};
   return fail(ErrorCode::kIo, "cannot write the audit log " + path + ": " + std::strerror(reason));
+}
+
+// A node both accepts and dials its peers.
+Result<> verify_for_both_sides(const tls::Context& own, const tls::Context& peer, WallTime now) {
+  RETURN_IF_ERROR(tls::verify_as(own, tls::Side::kServer, peer, now));
+  return tls::verify_as(own, tls::Side::kClient, peer, now);
 }
 
 std::string plain_http_refusal() {
@@ -77,6 +86,26 @@ node::Security Protection::of_node() {
           [this](const node::AuditLine& line) { audit(line); }};
 }
 
+gateway::http::AccessPolicy Protection::policy_of(const Port& port) const {
+  const cli::ServerSecurity& settings = options_.security;
+  std::array<char, HOST_NAME_MAX + 1> machine{};
+  ::gethostname(machine.data(), HOST_NAME_MAX);
+  return {.port_name = port.name,
+          .origins = settings.origins,
+          .hosts = settings.hosts,
+          .own_hosts = {machine.data(), port.address->host, options_.listen.host,
+                        options_.advertise.value_or(Address()).host, options_.etcd.advertise.host},
+          .is_plain_loopback = !port.context && is_on_loopback(*port.address),
+          .needs_certificate = port.context && settings.client_cert_auth};
+}
+
+gateway::http::MakeSite Protection::around(gateway::http::MakeSite make_site) const {
+  return [make_site = std::move(make_site), policy = policy_of(http_)](Host& host, Fibers& fibers,
+                                                                       node::Service& service) {
+    return gateway::http::with_policy(make_site(host, fibers, service), policy, service.gate());
+  };
+}
+
 node::OpenFront Protection::around_http(node::OpenFront open) const {
   return node::with_tls(std::move(open), "http", http_.context, plain_http_refusal());
 }
@@ -97,14 +126,51 @@ Result<> Protection::adopt(Port& port, const Result<tls::Pem>& pem) {
   if (!context.is_valid_at(host_.clock->wall()))
     return fail(ErrorCode::kInvalid,
                 path + " has expired, or is not valid yet; renew it, or set the clock");
-  if (&port == &native_ && (!context.subject().is_node || context.subject().name != options_.name))
+  // Ports that share the node's files take or refuse them together.
+  if (port.files == native_.files) RETURN_IF_ERROR(check_for_peers(port, context));
+  if (port.context->native() && !tls::is_usable_as(context, tls::Side::kServer))
     return fail(ErrorCode::kInvalid,
-                path + " is not this node's certificate: its subject must have OU=" +
-                    std::string(tls::kNodeUnit) + " and CN=" + options_.name);
+                path + " is not for servers; issue it with extendedKeyUsage=serverAuth");
   if (&port == &http_ || &port == &etcd_) context.offer_http();
+  // The probes of Kubernetes present no certificate, so the AccessPolicy asks for it on that port.
+  if (options_.security.client_cert_auth && &port != &http_) tls::require_peer_certificate(context);
+  port.passes_peers = verify_for_both_sides(context, context, host_.clock->wall()).has_value();
   *port.context = std::move(context);
   port.pem = *pem;
   port.next_warning = {};
+  return {};
+}
+
+// The node's own CAs stand in for those of its peers. Peers may trust others, so a certificate that
+// fails this check only gets a warning unless it would replace one that passes.
+Result<> Protection::check_for_peers(const Port& port, const tls::Context& context) {
+  const std::string& path = port.files.certificate;
+  if (!context.subject().is_node || context.subject().name != options_.name)
+    return fail(ErrorCode::kInvalid,
+                path + " is not this node's certificate: its subject must have OU=" +
+                    std::string(tls::kNodeUnit) + " and CN=" + options_.name);
+  const WallTime now = host_.clock->wall();
+  const tls::Context& earlier = *port.context;
+  const bool is_reload = earlier.native() != nullptr;
+  const Result<> verified = verify_for_both_sides(context, context, now);
+  if (verified) {
+    if (is_reload && &port == &native_ && !verify_for_both_sides(context, earlier, now))
+      log_.warn("tls-ca-replaced",
+                {{"text", path + " has a CA that this node did not trust before; peers refuse it "
+                                 "until their --tls-ca has that CA"}});
+    return {};
+  }
+  const bool has_usages = tls::is_usable_as(context, tls::Side::kServer) &&
+                          tls::is_usable_as(context, tls::Side::kClient);
+  const std::string text =
+      "peers would refuse " + path + " (" + verified.error().text + "); " +
+      (has_usages ? "add its CA to " + port.files.authorities +
+                        " on all nodes, and append its intermediate certificates to it"
+                  : "issue it with extendedKeyUsage=serverAuth,clientAuth");
+  const bool has_peers = options_.joins || options_.founders.size() > 1;
+  if (is_reload ? port.passes_peers : has_peers && !has_usages)
+    return fail(ErrorCode::kInvalid, text);
+  if (&port == &native_) log_.warn("tls-unfit", {{"text", text}});
   return {};
 }
 
@@ -146,8 +212,11 @@ void Protection::warn_of_expiry(Port& port) {
 
 void Protection::warn_if_open(const Port& port) {
   const bool has_users = !root_password_hash_.empty();
-  if ((port.context && has_users) || is_on_loopback(*port.address)) return;
-  const std::string lacks = port.context ? "users" : has_users ? "TLS" : "TLS and without users";
+  const bool knows_clients = has_users || options_.security.client_cert_auth;
+  if ((port.context && knows_clients) || is_on_loopback(*port.address)) return;
+  const std::string lacks = port.context ? "users or --client-cert-auth"
+                            : has_users  ? "TLS"
+                                         : "TLS and without users";
   log_.warn("unprotected", {{"port", port.name},
                             {"address", to_string(*port.address)},
                             {"text", "other machines reach this port without " + lacks +

@@ -1,12 +1,14 @@
 // A server's certificates, root password and audit log, from and to their files. Lives on the home loop.
 //
 //   P1 changed certificate files count for new connections within kLookInterval;
-//   P2 files that cannot be used leave the earlier certificates in place, and the log says why;
+//   P2 files that cannot be used, or that peers would refuse, leave the earlier certificates in place, and the log says why;
 //   P3 the log warns once a day of a certificate that expires within tls::kExpiryWarning.
 #pragma once
 
 #include "kahuna/cli/log.h"
 #include "kahuna/cli/options.h"
+#include "kahuna/gateway/http/access_policy.h"
+#include "kahuna/gateway/http/server.h"
 #include "kahuna/node/door.h"
 #include "kahuna/node/gate/security.h"
 
@@ -22,6 +24,8 @@ class Protection {
   Result<> open();
 
   node::Security of_node();
+  gateway::http::AccessPolicy of_etcd() const { return policy_of(etcd_); }
+  gateway::http::MakeSite around(gateway::http::MakeSite make_site) const;
   node::OpenFront around_http(node::OpenFront open) const;
   node::OpenFront around_redis(node::OpenFront open) const;
   node::OpenFront around_etcd(node::OpenFront open) const;
@@ -35,8 +39,11 @@ class Protection {
     std::shared_ptr<tls::Context> context;  // null: no TLS
     std::string trouble;                    // as last logged
     Time next_warning;                      // P3
+    bool passes_peers = false;              // its CAs accepted `context` when it was adopted
   };
   Result<> adopt(Port& port, const Result<tls::Pem>& pem);
+  Result<> check_for_peers(const Port& port, const tls::Context& context);
+  gateway::http::AccessPolicy policy_of(const Port& port) const;
   void look_later(Port& port);
   void consider(Port& port, const Result<tls::Pem>& pem);
   void warn_of_expiry(Port& port);

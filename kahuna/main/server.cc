@@ -66,7 +66,8 @@ gateway::http::Limits port_limits(const cli::ServerOptions& options,
 }
 
 node::OpenFront etcd_front(const cli::ServerOptions& options,
-                           const gateway::http::Limits& limits, cli::Log& log) {
+                           const gateway::http::Limits& limits, const Protection& protection,
+                           cli::Log& log) {
   const cli::EtcdOptions& given = options.etcd;
   gateway::etcd::Options etcd{.listen = *given.listen,
                               .scheme = given.scheme,
@@ -74,7 +75,8 @@ node::OpenFront etcd_front(const cli::ServerOptions& options,
                               .port_offset = given.port_offset,
                               .history_seconds = given.history_seconds,
                               .progress_interval = given.progress_interval,
-                              .limits = limits};
+                              .limits = limits,
+                              .policy = protection.of_etcd()};
   etcd.on_port_trouble = [&log](const std::string& text) {
     log.warn("keyspace-port", {{"text", text}});
   };
@@ -110,13 +112,13 @@ node::Options node_options(const cli::ServerOptions& options, const cli::Adverti
       {options.backup_dir, options.name, options.listen, options.partitions});
   if (options.http)
     result.fronts.push_back(
-        protection.around_http(gateway::http::open_http(*options.http, site, limits)));
+        protection.around_http(gateway::http::open_http(*options.http, protection.around(site), limits)));
   if (options.redis)
     result.fronts.push_back(
         protection.around_redis(gateway::redis::open_redis(*options.redis, limits)));
   if (options.etcd.listen)
     result.fronts.push_back(
-        protection.around_etcd(etcd_front(options, limits, log)));
+        protection.around_etcd(etcd_front(options, limits, protection, log)));
   result.sessions_max -= result.fronts.size() * (limits.connections_max + limits.refused_max);
   result.sessions_spare = descriptors.nodes;
   // Some segments are always there, and some more while others are emptied.

@@ -19,6 +19,9 @@ Result<> NodeImpl::boot(Suspend s) {
   ASSIGN_OR_RETURN(only_copy_, is_only_copy(s, *host_.disk));
   RETURN_IF_ERROR(open_engine(s));
   RETURN_IF_ERROR(open_journals(s));
+  // Without TLS only a single node can have users.
+  if ((options_.security.tls || is_only_member()) && !MUTANT(users_assumed_absent_at_start))
+    gate_.directory.doubt();
   ASSIGN_OR_RETURN(listener_, once_free(s, [this] {
                      return gate_.native_host().network->listen(
                          options_.listen, [this](std::unique_ptr<Stream> stream) {
@@ -105,6 +108,7 @@ Result<> NodeImpl::start_groups(Suspend s) {
   tenancy_.open(founding, identity_->node());
   horizon_.open(*engine_);
   gate_.directory.update();
+  if (!options_.security.tls) gate_.directory.trust_own_log();
   service_.open(map_.map(), identity_->node());
   RETURN_IF_ERROR(peers_.open(s));
   shards_.on_loop(0, [this](Shard& home) {

@@ -6,6 +6,7 @@
 #include <utility>
 
 #include "net/codec/tls.h"
+#include "net/codec/tls_checks.h"
 #include "net/codec/tls_openssl.h"
 #include "runtime/check.h"
 #include "runtime/probe.h"
@@ -88,6 +89,7 @@ class SecuredStream final : public Stream, private StreamHandler {
   }
   Address peer() const override { return plain_->peer(); }
   Certified certified() const override { return certified_; }
+  bool has_peer_certificate() const { return SSL_get0_peer_certificate(ssl_.get()) != nullptr; }
 
  private:
   enum class State : uint8_t { kHandshake, kOpen, kEnded };
@@ -188,6 +190,8 @@ class SecuredStream final : public Stream, private StreamHandler {
     if (const long verified = SSL_get_verify_result(ssl_.get()); verified != X509_V_OK)
       why = std::string("the peer's certificate is not accepted: ") +
             X509_verify_cert_error_string(verified);
+    if (!serving_ && why.ends_with("certificate required"))
+      why += "; the server has --client-cert-auth, so present a client certificate";
     refuse(why);
   }
 
@@ -242,6 +246,11 @@ std::unique_ptr<Stream> as_client(const Host& host, std::unique_ptr<Stream> stre
   auto secured = std::make_unique<SecuredStream>(host, std::move(stream), context);
   secured->connect(server);
   return secured;
+}
+
+bool has_peer_certificate(const Stream& stream) {
+  const auto* secured = dynamic_cast<const SecuredStream*>(&stream);
+  return secured ? secured->has_peer_certificate() : !stream.certified().name.empty();
 }
 
 SecuredHost::SecuredHost(const Host& plain, std::shared_ptr<const Context> context, Serving serving)

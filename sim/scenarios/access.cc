@@ -32,8 +32,10 @@ constexpr std::array kPrefixes{"own/", "own/a/", "own/b/", "owner/"};
 // Clients of a scenario, on the judge's machine. Each call runs the world until it has its answer.
 class Visit {
  public:
-  explicit Visit(Stage& s) : s_(s) {
+  // `absent`: that node crashes before the first user is made.
+  explicit Visit(Stage& s, std::optional<size_t> absent = {}) : s_(s) {
     s.settle(kMeta);
+    if (absent) s.crash(*absent);
     root = connect(Door::kNative, 0, {"root", Authority::kRootPassword});
     change({Wanted::kAddRole, "staff"});
     change(
@@ -270,6 +272,37 @@ void right_is_revoked_behind_a_node(Stage& s) {
   s.must("it has learned of the change", code == ErrorCode::kDenied);
 }
 
+// The node is down while the cluster gets its users, and comes back without root's password.
+void node_has_missed_the_users(Stage& s) {
+  s.stop_clients();  // they sign in as root
+  constexpr size_t kNode = 2;
+  Visit visit(s, kNode);
+  s.authority().without_password_file = "n3";
+  s.isolate(kNode);
+  s.start(kNode);
+  s.until("it runs again", [&] { return s.hosts(kNode); });
+  const auto scrub = [&] {
+    Client* client = visit.connect(Door::kNative, kNode, {});
+    return visit.call([&](Host&, auto done) { client->scrub(s.address(kNode), "another", done); });
+  };
+  s.must("a node that cannot tell lets no stranger in", scrub() == ErrorCode::kUnavailable);
+  s.heal();
+  for (const Door door : {Door::kHttp, Door::kGrpc, Door::kNative}) {
+    Client* client = visit.connect(door, kNode, {});
+    s.must("a stranger writes nothing", visit.call([&](Host&, auto done) {
+      client->set("stranger", "v", {}, done);
+    }) != ErrorCode::kOk);
+  }
+  ErrorCode code = scrub();
+  for (int tries = 0; tries < 30 && code == ErrorCode::kUnavailable; ++tries) {
+    s.run(Duration::seconds(1));
+    code = scrub();
+  }
+  s.must("it has learned of the users", code == ErrorCode::kUnauthenticated);
+  s.authority().without_password_file.clear();
+  s.restart(kNode);
+}
+
 // Greets a node and keeps its answer.
 struct Greeter final : codec::FrameConnection::Owner {
   void on_frame(codec::FrameConnection&, codec::FrameKind kind, ByteView payload) override {
@@ -365,6 +398,9 @@ constexpr Scenario kScenarios[] = {
      right_is_revoked_behind_a_node},
     {"A-5", "clients and nodes greet under the name of another node",
      "secure=on,rate=20,sessions-spare=0,operation-records-max=65536", "", names_are_forged},
+    {"A-6", "a node without root's password starts, and has missed the first users",
+     "secure=on,door=http,rate=20,sessions-spare=0,operation-records-max=65536", "",
+     node_has_missed_the_users},
 };
 
 }  // namespace

@@ -7,7 +7,7 @@ import subprocess
 import unittest
 
 from caller import ALL, PATIENCE, Caller, Process, Refused, b64, events, put
-from servers import PASSWORD, PROGRAM, Case, Guarded, context, leader, meanwhile, only_kahuna, reserve_ports, until
+from servers import PASSWORD, PROGRAM, Case, Guarded, context, issue, leader, meanwhile, only_kahuna, reserve_ports, until
 
 
 def values(keyspace, **more):
@@ -195,6 +195,38 @@ class Users(Case):
             self.assertEqual(next(replies)["cancel_reason"], "rpc error: code = PermissionDenied desc = etcdserver: permission denied")
         self.assertRaisesRegex(Refused, "permission denied", self.caller(self.cluster.default, "app").get, "app/k")
         self.assertEqual(self.k.revision(), revision)
+
+    def test_a_lease_is_closed_to_users_without_its_keys(self):
+        for name in "ada", "bob":
+            self.cluster.add_user(name, "write", f"{name}/", self.k.name)
+        ada, bob = self.caller(self.k, "ada"), self.caller(self.k, "bob")
+        own, mixed = ada.grant(600), ada.grant(600)
+        for lease in own, mixed:
+            ada("kv/txn", success=[put(f"ada/{lease}/{i}", lease=lease) for i in range(100)])
+        leader = bob("election/campaign", name=b64("bob/vote"))["leader"]
+        for path, request in (("kv/put", {"key": "bob/k", "lease": own}), ("lease/revoke", {"ID": own}),
+                              ("kv/txn", {"failure": [{"request_txn": {"success": [put("bob/k", lease=own)]}}]}),
+                              ("lock/lock", {"name": b64("bob/lock"), "lease": own}),
+                              ("election/campaign", {"name": b64("bob/other"), "lease": own}),
+                              ("election/proclaim", {"leader": leader | {"lease": own}})):
+            with self.subTest(path):
+                self.assertRaisesRegex(Refused, "7, 'etcdserver: permission denied", bob, path, **request)
+        for user, reply in (bob, "permission denied"), (ada, "'TTL': 600"):
+            with user.stream("lease/keepalive", {"ID": own}) as replies:
+                self.assertIn(reply, str(next(replies)))
+        ada.put("ada/more", lease=own)
+        ada("lease/revoke", ID=own)
+        self.k.put("last", lease=mixed)  # behind a hundred keys of ada
+        self.assertRaisesRegex(Refused, "permission denied", ada.put, "ada/more", lease=mixed)
+
+    def test_a_name_with_a_colon_signs_in_by_certificate_and_password(self):
+        name = "system:apiserver"
+        issue("named", f"/CN={name}", "trusted")
+        certified = Caller(self.k.addresses, tls=context("named"))
+        self.assertRaisesRegex(Refused, f"7, .*names '{name}', and there is no such user", certified.put, "k")
+        self.cluster.add_user(name, "write", "", self.k.name)
+        certified.put("k", "first")
+        self.assertEqual(self.caller(self.k, name).get("k")["value"], "first")
 
     def test_a_user_gets_its_own_keyspace(self):
         for name in "ana", "kai":

@@ -3,10 +3,12 @@
 import base64
 import contextlib
 import json
+import select
 import shlex
+import socket
 import unittest
 
-from secured import PASSWORD, Secured, basic, issue, read, until
+from secured import PASSWORD, Secured, basic, context, issue, read, until
 
 REFUSED = 6  # exit status
 # For each right: a user that has it, and a user that just misses it.
@@ -93,6 +95,57 @@ class Rights(Secured):
             self.assertTrue(self.verb_is_refused("stranger", f"{line} {lease}"), line)
         for line in "lease show", "lease renew", "lease revoke":
             self.assertEqual(self.kahuna("writer", *line.split(), lease).returncode, 0)
+
+    def test_a_lease_is_checked_beyond_its_first_page_of_keys(self):
+        lease = self.root("lease", "grant", "1h")
+        for first in range(0, 300, 20):  # a page has 256 KiB
+            puts = [self.launch("root", "put", f"app/{i:0>1000}", "1", "--lease", lease) for i in range(first, first + 20)]
+            self.assertEqual([put.communicate()[1] for put in puts], [""] * 20)
+        self.assertFalse(self.verb_is_refused("writer", f"put app/more 1 --lease {lease}"))
+        self.root("put", "last", "1", "--lease", lease)
+        self.assertTrue(self.verb_is_refused("writer", f"put app/more 1 --lease {lease}"))
+        self.root("lease", "revoke", lease)
+
+    def test_routes_name_no_key_outside_the_rights(self):
+        self.add_user("patient", "write", "people/ann")
+        self.root("split", "people/mallory")
+
+        def shown_to(user):
+            return [b"mallory" in self.open(user, "GET", "/v1/cluster/routing?keySpace=people").read(),
+                    b"mallory" in self.grpc(user, "Cluster/GetRoutingMetadata", b"\x0a\x06people")[1],
+                    any(b"mallory" in self.native_replies(user, node, "get", "people/ann") for node in range(3))]
+        until("root sees the boundary", lambda: shown_to("root") == [True] * 3)
+        self.assertEqual(shown_to("patient"), [False] * 3)
+        self.assertEqual(self.kahuna("patient", "put", "people/ann", "1").returncode, 0)
+
+    def native_replies(self, user, node, *words):
+        """The bytes that a node sends to the command line, which reaches it through a relay that adds TLS."""
+        received = b""
+        host, port = self.native[node].split(":")
+        with socket.create_server(("127.0.0.1", 0)) as listener:
+            command = self.launch(None, *words, KAHUNA_TLS_CA="", KAHUNA_ENDPOINTS="%s:%d" % listener.getsockname())
+            with command, listener.accept()[0] as near, \
+                    context(user).wrap_socket(socket.create_connection((host, port)), server_hostname=host) as far:
+                with contextlib.suppress(ConnectionError):
+                    while data := (source := select.select([near, far], [], [], 60)[0][0]).recv(1 << 16):
+                        received += data if source is far else b""
+                        (near if source is far else far).sendall(data)
+                command.kill()
+        return received
+
+    def test_names_that_certificates_carry(self):
+        self.root("user", "add", "system", given="other\n")
+        for name in "system:apiserver", "app@example.com", "Calico Node":
+            issue("named", f"/CN={name}")
+            self.assertIn(f"names '{name}', and there is no such user", self.kahuna("named", "get", "app/none").stderr)
+            self.root("user", "add", name, given=PASSWORD)
+            self.root("user", "grant", name, "reader")
+            self.assertEqual(self.kahuna("named", "get", "app/none").returncode, 1)
+            self.assertEqual(self.kahuna(None, "get", "app/none", KAHUNA_USER=name, KAHUNA_PASSWORD=PASSWORD).returncode, 1)
+            self.assertEqual(self.open(None, "GET", "/v1/keys/app/none", None, basic(name, PASSWORD)).status, 404)
+            self.assertEqual(self.redis().send(["AUTH", name, PASSWORD]), "+OK")
+        self.assertEqual(self.open(None, "GET", "/metrics", None, basic("system", "other")).status, 200)
+        self.assertIn("a name alone", self.kahuna(None, "status", KAHUNA_USER="ada:secret").stderr)
 
     def test_rest(self):
         for right, routes in ROUTES.items():

@@ -20,10 +20,11 @@ PROGRAM = os.path.abspath(sys.argv.pop(1))
 PASSWORD = "a pass:word é"
 
 
-def issue(name, subject, ca="ca", hosts="IP:127.0.0.1", days=30):
+def issue(name, subject, ca="ca", hosts="IP:127.0.0.1", days=30, usage=None):
     """Writes NAME.pem and NAME.key; those of an authority if `ca` is None."""
     signed = ["-CA", f"{ca}.pem", "-CAkey", f"{ca}.key", "-addext", "basicConstraints=CA:FALSE",
-              "-addext", f"subjectAltName={hosts}"] if ca else []
+              "-addext", f"subjectAltName={hosts}"] if ca else ["-addext", "keyUsage=critical,keyCertSign"]
+    signed += ["-addext", f"extendedKeyUsage={usage}"] if usage else []
     subprocess.run(["openssl", "req", "-x509", "-newkey", "ec", "-pkeyopt", "ec_paramgen_curve:P-256", "-noenc", "-subj",
                     subject, "-days", str(days), "-keyout", f"{name}.key", "-out", f"{name}.pem", *signed], check=True,
                    capture_output=True)

@@ -3,6 +3,7 @@
 
 #include <map>
 
+#include "kahuna/access/wish.h"
 #include "kahuna/cli/data/direct.h"
 #include "kahuna/cli/data/keyspaces.h"
 #include "kahuna/cli/data/verbs.h"
@@ -48,7 +49,7 @@ class KeyspaceVerb final : public Verb {
           ErrorCode::kInvalid,
           "write: kahuna keyspace list | create NAME [OPTIONS] | alter NAME OPTIONS | delete NAME");
     if (!name_.empty()) RETURN_IF_ERROR(check_keyspace_name("the keyspace's name", name_));
-    if (!user_.empty()) RETURN_IF_ERROR(check_name("--for-user", user_));
+    if (!user_.empty()) RETURN_IF_ERROR(access::check_user_name(user_));
     if (!user_.empty() && no_user_)
       return fail(ErrorCode::kInvalid, "give either --for-user or --no-user");
     if (name_ == keyspace::kDefaultName && !history_text_.empty())

@@ -124,7 +124,7 @@ class BackupSite final : public http::Site {
                                        std::shared_ptr<http::Answer> answer) override {
     const Route* route = route_of(head);
     if (!route) return others_->open(std::move(head), std::move(answer));
-    if (gate_.has_users())
+    if (gate_.may_have_users())
       answer = head.admission =
           std::make_shared<http::Admission>(gate_, head, grpc::is_grpc(head), answer);
     return http::collect(std::move(head), std::move(answer), kOrderBytesMax,

@@ -50,6 +50,10 @@ Outcome<> Call::judge(Right right, const keyspace::Keys* keys) const {
   const Result<access::Grants> grants = caller->grants_in(space->name);
   if (!grants && grants.error().code == ErrorCode::kUnauthenticated && !token.empty())
     return std::unexpected(Failure{Code::kUnauthenticated, "etcdserver: invalid auth token"});
+  // Without a token, only the certificate of an unknown user is refused here.
+  if (!grants && grants.error().code == ErrorCode::kUnauthenticated)
+    return std::unexpected(
+        Failure{Code::kPermissionDenied, "etcdserver: permission denied: " + grants.error().text});
   if (!grants) return std::unexpected(failure_of(grants.error()));
   if (right == Right::kNone || house.directory.keyspace_of(caller->user()) == space->name)
     return {};

@@ -4,6 +4,7 @@
 #include <functional>
 #include <string>
 
+#include "kahuna/gateway/http/access_policy.h"
 #include "kahuna/gateway/http/limits.h"
 #include "kahuna/node/door.h"
 
@@ -18,6 +19,7 @@ struct Options {
   int64_t history_seconds = 3600;  // of the keyspace "default"; 0: all
   Duration progress_interval = Duration::seconds(600);
   http::Limits limits;  // of all ports together
+  http::AccessPolicy policy;
   // The port of a keyspace cannot be opened. May be empty.
   std::function<void(const std::string& text)> on_port_trouble;
 };

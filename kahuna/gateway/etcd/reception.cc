@@ -15,8 +15,13 @@ class Reception final : public grpc::Handler, public std::enable_shared_from_thi
   ~Reception() override { call_->end(); }
 
   void identify() {
-    const bool has_users = house_.service.gate().has_users();
-    if (!house_.self || (has_users && house_.directory.secret().empty())) {
+    node::Gate& gate = house_.service.gate();
+    const bool has_users = gate.has_users();
+    const bool awaits_users =
+        !has_users && gate.may_have_users() &&
+        (call_->method.right != Right::kNone || call_->method.run == authenticate);
+    if (awaits_users) gate.directory.refresh();
+    if (!house_.self || awaits_users || (has_users && house_.directory.secret().empty())) {
       if (house_.now() >= deadline_) return call_->fail(kNoLeader);
       return house_.later(kRetryPause, while_open(&Reception::identify));
     }

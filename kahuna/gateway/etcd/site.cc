@@ -27,7 +27,7 @@ class EtcdSite final : public http::Site {
     if (method && head.method == "POST")
       return open_call(*method, head, is_grpc, std::move(answer));
     if (head.path == "/metrics" || head.path == "/livez" || head.path == "/readyz") {
-      if (node::Gate& gate = house_.service.gate(); gate.has_users())
+      if (node::Gate& gate = house_.service.gate(); gate.may_have_users())
         answer = head.admission = std::make_shared<http::Admission>(gate, head, false, answer);
       return operators_->open(std::move(head), std::move(answer));
     }
@@ -91,7 +91,8 @@ class EtcdSite final : public http::Site {
 }  // namespace
 
 std::unique_ptr<http::Site> make_site(House& house, const Entrance& entrance) {
-  return std::make_unique<EtcdSite>(house, entrance);
+  return http::with_policy(std::make_unique<EtcdSite>(house, entrance), house.options.policy,
+                           house.service.gate());
 }
 
 }  // namespace kahuna::gateway::etcd

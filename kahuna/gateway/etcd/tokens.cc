@@ -19,15 +19,22 @@ access::Credentials credentials_of(const Call& call) {
   const auto both =
       access::unseal(call.house.directory.secret(), rest::from_base64(call.token).value_or(""));
   if (!both) return {.secret = call.token};
-  const size_t colon = both->find(':');
-  return {both->substr(0, colon), both->substr(colon + 1)};
+  const size_t begin = both->starts_with('\n') ? 1 : 0;
+  const size_t end = both->find(begin == 1 ? '\n' : ':', begin);
+  return {both->substr(begin, end - begin), both->substr(end + 1)};
+}
+
+// USER:PASSWORD, as older nodes read it. A name with a colon stands between two line breaks instead.
+std::string token_text(const access::Credentials& credentials) {
+  const std::string& user = credentials.user;
+  return (user.contains(':') ? "\n" + user + "\n" : user + ":") + credentials.secret;
 }
 
 }  // namespace
 
 void read_credentials(Call& call, const http::Head& head) {
   // A node that is starting may yet learn of users.
-  if (call.house.self && !call.house.service.gate().has_users()) return;
+  if (call.house.self && !call.house.service.gate().may_have_users()) return;
   call.from = head.stream->peer();
   // A browser adds its user's certificate to requests that pages of other sites make.
   if (head["origin"].empty()) call.certified = head.stream->certified();
@@ -62,8 +69,7 @@ void authenticate(Call& call) {
     const Directory& directory = self->house.directory;
     if (const auto name = directory.keyspace_of(credentials.user); self->port == 0 && !name.empty())
       self->space = &self->house.space(name);
-    const std::string sealed =
-        access::seal(directory.secret(), credentials.user + ":" + credentials.secret);
+    const std::string sealed = access::seal(directory.secret(), token_text(credentials));
     self->reply_without_term(Writer().text(2, rest::to_base64(sealed)).take());
   });
 }

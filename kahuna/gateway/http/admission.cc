@@ -7,12 +7,13 @@
 #include "kahuna/gateway/rest/people.h"
 #include "kahuna/gateway/rest/reader.h"
 #include "kahuna/gateway/rest/writer.h"
+#include "kahuna/node/gate/gate.h"
 
 namespace kahuna::gateway::http {
 namespace {
 
 // A header that is not understood counts as a wrong token.
-access::Credentials credentials_in(std::string_view header) {
+access::Credentials credentials_in(std::string_view header, const access::Users& known) {
   const auto has_scheme = [header](std::string_view scheme) {
     return std::ranges::equal(header.substr(0, scheme.size()), scheme, {},
                               [](char c) { return c | ' '; });
@@ -20,19 +21,29 @@ access::Credentials credentials_in(std::string_view header) {
   const std::string_view value = header.substr(header.rfind(' ') + 1);
   if (has_scheme("bearer ")) return {.secret = std::string(value)};
   const std::string both = has_scheme("basic ") ? rest::from_base64(value).value_or("") : "";
-  const size_t colon = both.find(':');
+  size_t colon = both.find(':');
   if (colon == std::string::npos) return {.secret = std::string(header)};
+  // Names and passwords may both hold colons. The longest name of a user with a password counts.
+  for (size_t at = both.find(':', colon + 1); at <= access::kUserNameBytesMax;
+       at = both.find(':', at + 1)) {
+    const auto user = known.users.find(both.substr(0, at));
+    if (user != known.users.end() && !user->second.password_hash.empty()) colon = at;
+  }
   return {both.substr(0, colon), both.substr(colon + 1)};
 }
 
 // A browser adds the password or certificate of the dashboard's user to requests that pages of other sites make.
+// It never adds a token.
 std::shared_ptr<node::Caller> caller_of(node::Gate& gate, const Head& head, bool is_grpc) {
   const std::string_view site = head["sec-fetch-site"], door = is_grpc ? "grpc" : "http";
+  const access::Credentials credentials =
+      credentials_in(head["authorization"], gate.directory.users());
   if (head.method != "GET" && (site == "cross-site" || site == "same-site"))
-    return std::make_shared<node::Caller>(gate, door, head.stream->peer(), Certified(),
-                                          access::Credentials());
+    return std::make_shared<node::Caller>(
+        gate, door, head.stream->peer(), Certified(),
+        credentials.user.empty() ? credentials : access::Credentials());
   return std::make_shared<node::Caller>(gate, door, head.stream->peer(), head.stream->certified(),
-                                        credentials_in(head["authorization"]));
+                                        credentials);
 }
 
 }  // namespace

@@ -27,7 +27,7 @@ class Root final : public Site {
         operators_(operators::make_site(service)) {}
 
   std::unique_ptr<Exchange> open(Head head, std::shared_ptr<Answer> answer) override {
-    if (gate_.has_users())
+    if (gate_.may_have_users())
       answer = head.admission =
           std::make_shared<Admission>(gate_, head, grpc::is_grpc(head), answer);
     if (grpc::is_grpc(head)) return grpc_->open(std::move(head), std::move(answer));

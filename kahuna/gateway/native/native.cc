@@ -1,6 +1,7 @@
 #include "kahuna/gateway/native/native.h"
 
 #include "kahuna/gateway/native/lock_waits.h"
+#include "kahuna/node/gate/boundaries.h"
 #include "kahuna/node/gate/gate.h"
 #include "kahuna/node/gate/rights.h"
 #include "kahuna/node/service.h"
@@ -36,6 +37,7 @@ class Line final : public node::Service::Asker {
   void answer(uint64_t id, node::Response&& response) override {
     if (!connection_) return;
     lock_waits_.on_answer(id);
+    if (caller && response.route) node::hide_boundaries(*caller, response.route->partition);
     const ByteView bytes = encode(response, id, shared_.service.watermark(), shared_.builder);
     // A client that does not even read the answers to its writes must not fill our memory.
     if (!connection_->send(codec::FrameKind::kResponse, bytes)) close_();
@@ -58,6 +60,8 @@ class Line final : public node::Service::Asker {
     });
   }
 
+  std::shared_ptr<node::Caller> caller;  // null: no request has needed rights
+
  private:
   Shared& shared_;
   codec::FrameConnection* connection_;  // null once it is gone
@@ -73,7 +77,10 @@ class Client final : public Actor<Asked> {
       : shared_(shared), line_(std::move(line)), caller_(std::move(caller)) {}
 
   Result<> receive(Suspend s, Asked asked) override {
-    if (caller_ && shared_.service.gate().has_users()) {
+    const node::Gate& gate = shared_.service.gate();
+    // The service itself refuses requests before it opens.
+    if (caller_ && (shared_.service.is_open() ? gate.may_have_users() : gate.has_users())) {
+      if (!line_->caller) line_->caller = caller_;
       caller_->prepare(s);
       node::ask_as(caller_, shared_.service, std::move(*asked.request), line_, asked.id);
     } else {

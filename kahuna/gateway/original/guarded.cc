@@ -1,5 +1,7 @@
 #include "kahuna/gateway/original/guarded.h"
 
+#include <algorithm>
+
 #include "kahuna/gateway/original/history.h"
 #include "kahuna/gateway/original/parts.h"
 #include "kahuna/gateway/original/routing.h"
@@ -208,8 +210,14 @@ class Guarded final : public Operations {
   }
   // Both sites have prepared the caller before they ask this.
   Routing find_routing(const std::string& space) override {
-    return admission_->passes(admission_->caller->may_enter()) ? its_->find_routing(space)
-                                                               : Routing();
+    if (!admission_->passes(admission_->caller->may_enter())) return {};
+    Routing routing = its_->find_routing(space);
+    // Boundaries are names of keys, and each end is the next range's start. A client without ranges asks any node.
+    const auto is_hidden = [this](const Routing::Range& range) {
+      return range.start && !admission_->caller->may_see(*range.start);
+    };
+    if (std::ranges::any_of(routing.ranges, is_hidden)) routing.ranges.clear();
+    return routing;
   }
   // Boundaries of partitions show names of keys.
   Result<placement::Survey> survey(Suspend s) override {

@@ -43,8 +43,18 @@ std::string_view Caller::stored_hash() const {
   return found == users.end() ? std::string_view() : found->second.password_hash;
 }
 
+bool Caller::is_decidable() const {
+  if (!gate_.has_users()) return gate_.directory.is_complete();
+  return claims_root() || gate_.directory.is_current();
+}
+
+bool Caller::must_wait() {
+  const bool needs_users = gate_.has_users() ? !claims_root() : !gate_.directory.is_complete();
+  return needs_users && gate_.directory.refresh();
+}
+
 bool Caller::is_password_due() {
-  if (credentials_.user.empty()) return false;
+  if (credentials_.user.empty() || !gate_.has_users()) return false;
   const std::string_view hash = stored_hash();
   if (checked_hash_ == hash && (matches_ || gate_.now() < checked_at_ + kPasswordPause))
     return false;
@@ -56,11 +66,11 @@ bool Caller::is_password_due() {
 }
 
 bool Caller::is_ready() {
-  return (claims_root() || !gate_.directory.refresh()) && !is_password_due();
+  return !must_wait() && !is_password_due();
 }
 
 void Caller::prepare(Callback<void()> done) {
-  if (claims_root() || !gate_.directory.refresh()) return check_password(std::move(done));
+  if (!must_wait()) return check_password(std::move(done));
   gate_.directory.wait([self = shared_from_this(), done = std::move(done)]() mutable {
     self->check_password(std::move(done));
   });
@@ -106,13 +116,19 @@ Result<std::string> Caller::find_user() const {
   if (certified_.name.empty() || certified_.is_node) return "";
   if (claims_root() || gate_.directory.users().users.contains(certified_.name))
     return certified_.name;
-  return fail(
-      ErrorCode::kUnauthenticated,
-      "the certificate names " + access::shown(certified_.name) + ", and there is no such user");
+  return fail(ErrorCode::kUnauthenticated,
+              "the certificate names " + access::shown(certified_.name) +
+                  ", and there is no such user; 'kahuna user add' makes one");
 }
 
 Result<> Caller::identify() {
   const Directory& directory = gate_.directory;
+  if (!gate_.has_users()) {
+    identified_.reset();
+    user_.clear();
+    grants_ = {{"", Right::kAdmin}};
+    return {};
+  }
   if (identified_ == directory.revision() || (identified_ && MUTANT(connection_keeps_its_rights)))
     return {};
   user_.clear();
@@ -137,7 +153,7 @@ Result<> Caller::identify() {
 }
 
 Result<> Caller::identify_now() {
-  if (!claims_root() && !gate_.directory.is_current()) return fail(Directory::not_current());
+  if (!is_decidable()) return fail(Directory::not_current());
   return may_enter();
 }
 
@@ -182,6 +198,16 @@ Result<> Caller::may_use(Right right, std::string_view name, bool is_prefix) {
                           (name.empty() ? "s" : "s that begin with " + access::shown(name)));
 }
 
+bool Caller::may_see(std::string_view key) const {
+  if (key.starts_with(partition::kLockPrefix))
+    key.remove_prefix(partition::kLockPrefix.size());
+  else if (key.starts_with(partition::kSequencePrefix))
+    key.remove_prefix(partition::kSequencePrefix.size());
+  else if (key.starts_with(partition::kReservedPrefix))
+    key = {};
+  return is_decidable() && has(Right::kRead, key);
+}
+
 Result<> Caller::may_somewhere(Right right) {
   RETURN_IF_ERROR(identify_now());
   if (std::ranges::any_of(grants_, [right](const auto& grant) { return grant.second >= right; }))
@@ -192,12 +218,12 @@ Result<> Caller::may_somewhere(Right right) {
 Result<> Caller::may_administer(const std::string& action) {
   RETURN_IF_ERROR(identify_now());
   if (!has(Right::kAdmin, "")) return lacks(Right::kAdmin, "all keys, for: " + action);
-  note("admin", action);
+  if (gate_.has_users()) note("admin", action);
   return {};
 }
 
 Result<access::Grants> Caller::grants_in(std::string_view name) {
-  if (!claims_root() && !gate_.directory.is_current()) return fail(Directory::not_current());
+  if (!is_decidable()) return fail(Directory::not_current());
   RETURN_IF_ERROR(identify());
   if (has(Right::kAdmin, "")) return access::Grants{{"", Right::kAdmin}};
   const std::string scope = keyspace::grant_scope(name);
@@ -219,7 +245,7 @@ std::unexpected<Error> Caller::refuse(Error error) {
   if (error.code != ErrorCode::kOverloaded)
     gate_.audit.write_refusal({name_of(error.code), user_, door_, from_, error.text});
   // Later users may allow it.
-  if (!claims_root() && !gate_.directory.is_current()) return fail(Directory::not_current());
+  if (!is_decidable()) return fail(Directory::not_current());
   return fail(std::move(error));
 }
 

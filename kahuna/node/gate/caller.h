@@ -54,6 +54,11 @@ class Caller : public std::enable_shared_from_this<Caller> {
   }
   std::unexpected<Error> lacks(Right right, const std::string& object);
 
+  // Whether an answer may name that key, lock or sequence. After a judgement; writes nothing to the audit log.
+  bool may_see(std::string_view key) const;
+  // After a judgement, without those in keyspaces.
+  const access::Grants& grants() const { return grants_; }
+
   // After a judgement. Empty: anonymous.
   const std::string& user() const { return user_; }
   const Certified& certified() const { return certified_; }
@@ -61,6 +66,9 @@ class Caller : public std::enable_shared_from_this<Caller> {
 
  private:
   bool claims_root() const;
+  // The node knows enough of the users to decide about this caller.
+  bool is_decidable() const;
+  bool must_wait();
   // Empty: the user does not exist, or has no password.
   std::string_view stored_hash() const;
   bool is_password_due();

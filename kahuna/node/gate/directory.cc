@@ -55,6 +55,13 @@ std::string Directory::owner_of_token(std::string_view token) const {
   return found == token_owners_.end() ? "" : found->second;
 }
 
+void Directory::trust_own_log() {
+  is_complete_ = true;
+  meta_.visit_unapplied([this](const raft::Entry& entry) {
+    if (entry.payload.text().contains(kUsersKey)) is_complete_ = false;
+  });
+}
+
 // --- D1 ---
 
 Error Directory::not_current() {

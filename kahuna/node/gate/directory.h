@@ -2,7 +2,8 @@
 //
 //   D1 a replica may be behind. The node trusts it only for kTrust after it has asked the leader of meta and found that
 //      no later record exists. It asks only while clients come, so an idle cluster stays quiet;
-//   D2 a change is answered when every connected node goes by it, or after kPatience.
+//   D2 a change is answered when every connected node goes by it, or after kPatience;
+//   D3 a replica without users proves nothing after a start: the record may lie in the log, or on other nodes.
 //
 // Lives on the home loop.
 #pragma once
@@ -34,6 +35,12 @@ class Directory {
   // Empty: no user has that token.
   std::string owner_of_token(std::string_view token) const;
 
+  // D3. After doubt(), is_complete() is false until the leader confirms the record, or trust_own_log() finds none to come.
+  void doubt() { is_complete_ = false; }
+  // For a node that cannot have peers with users. Its replica of meta is open.
+  void trust_own_log();
+  bool is_complete() const { return is_complete_ || confirmed_; }
+
   bool is_current() const;
   // Asks the leader when that is due. True: a client should wait for the answer, with wait().
   bool refresh();
@@ -60,6 +67,7 @@ class Directory {
   const Connected connected_;
   access::Users users_;
   Revision revision_;
+  bool is_complete_ = true;
   std::map<std::string, std::string> token_owners_;  // by digest
   std::optional<Time> confirmed_;  // when the last question was asked that the leader has confirmed
   std::optional<Time> asking_since_;  // none: no question is open

@@ -26,6 +26,8 @@ class Gate {
     return !security_.root_password_hash.empty() || !directory.users().users.empty() ||
            !directory.users().roles.empty();
   }
+  // True also while a node that has started cannot tell yet. Then a Caller waits, and allows all if there are none.
+  bool may_have_users() const { return has_users() || !directory.is_complete(); }
   const std::string& root_password_hash() const { return security_.root_password_hash; }
   Time now() const { return host_.clock->now(); }
 

@@ -1,4 +1,5 @@
 // ask_as(), and the two judgements that wait for an answer: of leases and of watches.
+#include "kahuna/keyspace/prefixes.h"
 #include "kahuna/node/gate/rights.h"
 #include "kahuna/partition/kinds.h"
 #include "runtime/probe.h"
@@ -42,8 +43,9 @@ class JudgedWatch final : public Service::Asker {
   const Entering its_;
 };
 
-// A lease has no owner, so its keys decide. Reads them page by page, from that key on.
-void judge_lease(Entering its, access::Right right, bool all_pages, std::string_view from = {}) {
+// A lease has no owner, so its keys decide. Reads them page by page, from that key on, and skips the rest of a
+// granted prefix.
+void judge_lease(Entering its, access::Right right, std::string_view from = {}) {
   Request show;
   show.command.kind = partition::kLeaseShow;
   show.command.key = its.request.command.key;
@@ -51,8 +53,7 @@ void judge_lease(Entering its, access::Right right, bool all_pages, std::string_
       [&](auto& builder) { return leases::CreateShow(builder, bytes_in(builder, from)); });
   show.timeout = its.request.timeout;
   Service& service = its.service;
-  service.ask(std::move(show), [its = std::move(its), right,
-                                all_pages](Response&& response) mutable {
+  service.ask(std::move(show), [its = std::move(its), right](Response&& response) mutable {
     if (!response.ok()) return its.refuse(std::move(response.error));
     if (response.answer == Answer::kNotFound) return its.go_on();
     const auto page = Body<leases::Shown>::read(response.body);
@@ -62,8 +63,15 @@ void judge_lease(Entering its, access::Right right, bool all_pages, std::string_
         return its.refuse(
             its.caller->lacks(right, "a key of the lease " + access::shown(its.request.command.key))
                 .error());
-    if (!all_pages || !(*page)->next()) return its.go_on();
-    judge_lease(std::move(its), right, all_pages, view_of((*page)->next()));
+    if (!(*page)->next()) return its.go_on();
+    std::string next = text_of((*page)->next());
+    for (const auto& [prefix, granted] : its.caller->grants()) {
+      if (granted < right || !next.starts_with(prefix)) continue;
+      const keyspace::Keys covered = keyspace::keys_under(prefix);
+      if (covered.is_open()) return its.go_on();
+      next = covered.end;
+    }
+    judge_lease(std::move(its), right, next);
   });
 }
 
@@ -77,10 +85,8 @@ void ask_as(const std::shared_ptr<Caller>& caller, Service& service, Request&& r
   if (kind && kind->name.starts_with("lease-") && kind->name != "lease-grant" &&
       !MUTANT(keys_of_a_lease_not_judged)) {
     const auto right = kind->writes() ? access::Right::kWrite : access::Right::kRead;
-    // An attachment changes no other key. One page is enough to keep strangers' keys off the lease.
     if (!caller->has(right, ""))
-      return judge_lease({caller, service, std::move(request), std::move(asker), id}, right,
-                         kind->name != "lease-attach");
+      return judge_lease({caller, service, std::move(request), std::move(asker), id}, right);
   }
   if (request.kind() == kWatchRequest)
     asker = make_counted<JudgedWatch>(Entering{caller, service, request, asker, id});

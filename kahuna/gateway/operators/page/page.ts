@@ -343,7 +343,9 @@ function table(head: string[], rows: HTMLTableRowElement[]): HTMLTableElement {
   return its;
 }
 async function ask<Answer>(path: string, body: object): Promise<Answer> {
-  return exactly(await fetch(path, { method: "POST", headers: { "content-type": "application/json" }, body: JSON.stringify(body) }));
+  // The second header shows the node that this page is its own, also behind a proxy that changes Host.
+  const headers = { "content-type": "application/json", "kahuna-dashboard": "1" };
+  return exactly(await fetch(path, { method: "POST", headers, body: JSON.stringify(body) }));
 }
 function moment(time: { l?: number } | number | undefined): string {
   const ms = typeof time === "number" ? time : (time?.l ?? 0);
