@@ -136,6 +136,9 @@ void HeadCache::link_behind_newest(uint32_t slot) {
 }
 
 void HeadCache::evict() {
+  // One entry may write many more heads than the cache holds. Then all are pinned, and a search
+  // at each write would take longer than the writes.
+  if (used_ > kShieldsMax && unsaved_.size() + saving_.size() + 1 >= used_) return;
   // The newest stays: its caller is about to read it. A pinned oldest goes to its place's other
   // end, behind the newest, where it no longer shields the others.
   for (size_t shields = 0; used_ > limits_.entries || bytes_ > limits_.bytes;) {
