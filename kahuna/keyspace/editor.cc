@@ -51,9 +51,16 @@ void Editor::jump_to(int64_t revision) {
 void Editor::commit(const std::vector<Pair>& changes) {
   if (changes.empty()) return;
   Place place = first_place_of(++root_.status.revision);
-  for (const Pair& pair : changes)
-    write_change(pair, place++,
-                 &pair == &changes.back() || MUTANT(keyspace_tells_one_event_a_revision));
+  size_t sharers = 0;  // of `place`
+  for (size_t i = 0; i < changes.size(); ++i) {
+    const bool is_last = i + 1 == changes.size();
+    write_change(changes[i], place, is_last || MUTANT(keyspace_tells_one_event_a_revision));
+    if (!is_last && is_shared(place) && ++sharers < kSharersMax &&
+        changes[i].key < changes[i + 1].key)
+      continue;
+    ++place;
+    sharers = 0;
+  }
 }
 
 void Editor::write_change(const Pair& pair, Place place, bool is_last) {
@@ -75,7 +82,7 @@ void Editor::write_change(const Pair& pair, Place place, bool is_last) {
   std::string change;
   change.reserve(sizeof mark + pair.key.size() + pair.value.size());
   change.append(stored_bytes(mark)).append(pair.key).append(pair.value);
-  records_.add_once(name(Shelf::kChange, number_part(place)), change);
+  records_.add_once(change_name(place, pair.key), change);
   records_.put(name(mark.shelf(), key), stored_bytes(mark));
   if (old.place != 0 && old.shelf() != mark.shelf()) records_.remove(name(old.shelf(), key));
   root_.status.bytes += int64_t(change.size());
@@ -133,20 +140,22 @@ Refusal Editor::compact(int64_t revision) {
   return Refusal::kNone;
 }
 
-// Reads one step's changes in one scan, and moves `swept` behind them. Only deletions come with their keys.
+// Reads one step's changes in one scan, and moves `swept` behind them. A step takes a shared place whole.
 std::vector<std::pair<Mark, std::string>> Editor::take_compacted() {
   std::vector<std::pair<Mark, std::string>> changes;
   if (revision_at(root_.swept) >= root_.status.compacted) return changes;
   size_t bytes = 0;
   const auto take = [&](std::string_view, std::string_view change) {
     const auto mark = stored_as<Mark>(change, records_);
-    if (mark.place != root_.swept ||
+    const bool shares = !changes.empty() && changes.back().first.place == mark.place;
+    if (!shares && (changes.size() >= kSweptRecords || bytes > kSweptBytes)) return false;
+    if ((!shares && mark.place != root_.swept) ||
         change.size() != sizeof mark + mark.key_bytes + mark.value_bytes)
       return records_.report_damage(), false;
-    changes.emplace_back(mark, change.substr(sizeof mark, mark.version == 0 ? mark.key_bytes : 0));
+    changes.emplace_back(mark, change.substr(sizeof mark, mark.key_bytes));
     root_.swept = past_jumps(mark.next_place());
     bytes += mark.key_bytes + mark.value_bytes;
-    return changes.size() < kSweptRecords && bytes <= kSweptBytes;
+    return true;
   };
   records_.visit(name(Shelf::kChange, number_part(root_.swept)),
                  name(Shelf::kChange, number_part(first_place_of(root_.status.compacted))), take);
@@ -156,15 +165,15 @@ std::vector<std::pair<Mark, std::string>> Editor::take_compacted() {
 
 // A change below the compact revision makes the key's change before it needless. A deletion there is needless itself.
 size_t Editor::sweep_history() {
-  const auto drop = [this](Place place, size_t bytes) {
-    records_.remove_once(name(Shelf::kChange, number_part(place)));
-    root_.status.bytes -= int64_t(sizeof(Mark) + bytes);
+  const auto drop = [this](Place place, const std::string& key, size_t value_bytes) {
+    records_.remove_once(change_name(place, key));
+    root_.status.bytes -= int64_t(sizeof(Mark) + key.size() + value_bytes);
   };
   const auto changes = take_compacted();
   for (const auto& [mark, key] : changes) {
-    if (mark.version != 1) drop(mark.earlier[0], mark.key_bytes + mark.earlier_value_bytes);
+    if (mark.version != 1) drop(mark.earlier[0], key, mark.earlier_value_bytes);
     if (mark.version != 0) continue;
-    drop(mark.place, key.size());
+    drop(mark.place, key, 0);
     const Mark last = newest(key);
     if (last.place == mark.place || MUTANT(keyspace_sweeps_reborn_keys))
       records_.remove(name(last.shelf(), key_part(key)));

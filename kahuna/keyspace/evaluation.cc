@@ -44,12 +44,31 @@ StepReply Evaluation::run(const Step& step) {
   return reply;
 }
 
+void Evaluation::scan(const Keys& keys, int64_t revision, bool sees_changes,
+                      const std::invocable<Entries&> auto& take) {
+  // A step within the former limits takes one batch.
+  constexpr size_t kBatchKeys = kFormerStepLimits.keys_read;
+  for (size_t i = changed_.size(); sees_changes && i < changes_.size(); ++i)
+    changed_[changes_[i].key] = i;
+  Keys rest;
+  for (const Keys* left = &keys; !is_refused(); left = &rest) {
+    const size_t room = limits_.keys_read - keys_read_;
+    View::Scan batch = view_.scan(*left, revision, std::min(room, kBatchKeys));
+    const bool is_last = batch.next.empty();
+    keys_read_ += batch.entries.size();
+    if (sees_changes && !changed_.empty())
+      merge_changes({left->key, is_last ? keys.end : batch.next}, batch.entries);
+    if (keys_read_ > limits_.keys_read || (!is_last && room <= kBatchKeys))
+      return refuse(Refusal::kTooLarge);
+    if (!batch.entries.empty()) take(batch.entries);
+    if (is_last) return;
+    rest = {std::move(batch.next), keys.end};
+  }
+}
+
 bool Evaluation::holds(const Compare& asked) {
-  Entries entries = entries_of(asked.keys, revision_, MUTANT(keyspace_compares_after_steps));
-  if (is_refused() || (entries.empty() && asked.field == Field::kValue)) return false;
-  if (entries.empty()) entries.emplace_back();
   const Pair other{{}, asked.value, asked.number, asked.number, asked.number, asked.number};
-  return std::ranges::all_of(entries, [&](const View::Entry& entry) {
+  const auto holds_for = [&](const View::Entry& entry) {
     const int order = compare(
         asked.field, asked.field == Field::kValue ? whole(entry) : entry.mark.pair({}), other);
     switch (asked.relation) {
@@ -59,31 +78,42 @@ bool Evaluation::holds(const Compare& asked) {
       case Compare::Relation::kNotEqual: break;
     }
     return order != 0;
+  };
+  std::optional<bool> all_hold;  // none: the range is empty
+  scan(asked.keys, revision_, MUTANT(keyspace_compares_after_steps), [&](const Entries& entries) {
+    all_hold = all_hold.value_or(true) && std::ranges::all_of(entries, holds_for);
   });
+  return !is_refused() && (all_hold ? *all_hold : asked.field != Field::kValue && holds_for({}));
 }
 
 void Evaluation::put(const Step& step, StepReply& reply) {
-  const Entries found = entries_of(step.keys, revision_, /*sees_changes=*/false);
+  Entries found;
+  scan(step.keys, revision_, /*sees_changes=*/false, [&](Entries& one) { found.swap(one); });
   if (found.empty() && (step.keeps_value || step.keeps_lease)) return refuse(Refusal::kKeyNotFound);
   if (step.lease != 0 && !is_repeat_ && view_.lease(step.lease).granted_seconds == 0 &&
       !MUTANT(keyspace_takes_ended_leases))
     return refuse(Refusal::kLeaseNotFound);
   const Mark old = found.empty() ? Mark{.created = revision_ + 1} : found[0].mark;
   if (step.wants_previous && !found.empty()) reply.pairs.push_back(whole(found[0]));
-  change({step.keys.key, step.keeps_value ? value_of(old) : step.value, old.created, revision_ + 1,
-          old.version + 1, step.keeps_lease ? old.lease : step.lease});
+  change({step.keys.key, step.keeps_value ? value_of(found[0]) : step.value, old.created,
+          revision_ + 1, old.version + 1, step.keeps_lease ? old.lease : step.lease});
 }
 
 void Evaluation::remove(const Step& step, StepReply& reply) {
-  for (View::Entry& entry : entries_of(step.keys, revision_, /*sees_changes=*/true)) {
-    if (step.wants_previous) reply.pairs.push_back(whole(entry));
-    ++reply.count;
-    change({.key = std::move(entry.key), .modified = revision_ + 1});
-  }
+  scan(step.keys, revision_, /*sees_changes=*/true, [&](Entries& entries) {
+    for (View::Entry& entry : entries) {
+      if (step.wants_previous) reply.pairs.push_back(whole(entry));
+      ++reply.count;
+      change({.key = std::move(entry.key), .modified = revision_ + 1});
+    }
+  });
 }
 
 void Evaluation::change(Pair pair) {
-  if (changes_.size() == kChangesMax) return refuse(Refusal::kTooLarge);
+  changed_key_bytes_ += pair.key.size();
+  if (changes_.size() == limits_.changes ||
+      (changes_.size() >= kChangesMax && changed_key_bytes_ > limits_.changed_key_bytes))
+    return refuse(Refusal::kTooLarge);
   changes_.push_back(std::move(pair));
 }
 
@@ -97,8 +127,12 @@ int64_t Evaluation::revision_of(const Selection& selection) {
 
 void Evaluation::range(const Step& step, StepReply& reply) {
   const Selection& selection = step.selection;
-  select(selection, entries_of(step.keys, revision_of(selection), selection.revision <= 0),
-         SIZE_MAX, reply);
+  const size_t spent = bytes_read_;
+  scan(step.keys, revision_of(selection), selection.revision <= 0, [&](const Entries& entries) {
+    // select() counts the pairs that it keeps of earlier batches again.
+    if (selection.order != Field::kValue) bytes_read_ = spent;
+    select(selection, entries, SIZE_MAX, reply);
+  });
   conclude(selection, reply);
 }
 
@@ -107,9 +141,9 @@ void Evaluation::page(const Ask& ask, Reply& reply) {
   if (is_refused()) return;
   const Keys& keys = ask.step.keys;
   const size_t most = FAULT_POINT(keyspace_range_page_is_short) ? 2 : kPageRecords;
-  View::Scan scan = view_.scan({std::max(keys.key, ask.cursor), keys.end}, revision, most);
-  reply.cursor = select(ask.step.selection, scan.entries, kPageBytes, reply.step);
-  if (reply.cursor.empty()) reply.cursor = std::move(scan.next);
+  View::Scan found = view_.scan({std::max(keys.key, ask.cursor), keys.end}, revision, most);
+  reply.cursor = select(ask.step.selection, found.entries, kPageBytes, reply.step);
+  if (reply.cursor.empty()) reply.cursor = std::move(found.next);
   reply.step.revision = revision_;
 }
 
@@ -130,37 +164,29 @@ std::string Evaluation::select(const Selection& s, const Entries& entries, size_
     reply.pairs.push_back(by_value ? whole(*at) : at->mark.pair(at->key));
   }
   arrange(s, reply.pairs);
-  for (Pair& pair : reply.pairs)
-    if (!by_value && spend(kPairBytes + pair.key.size()) && !s.keys_only)
-      pair.value =
-          value_of(std::ranges::lower_bound(entries, pair.key, {}, &View::Entry::key)->mark);
+  for (Pair& pair : reply.pairs) {
+    if (by_value || !spend(kPairBytes + pair.key.size() + pair.value.size()) || s.keys_only)
+      continue;
+    if (pair.key >= entries.front().key)
+      pair.value = value_of(*std::ranges::lower_bound(entries, pair.key, {}, &View::Entry::key));
+  }
   return at == entries.end() ? std::string() : at->key;
 }
 
-Evaluation::Entries Evaluation::entries_of(const Keys& keys, int64_t revision, bool sees_changes) {
-  if (is_refused()) return {};
-  View::Scan scan = view_.scan(keys, revision, kTxnKeysReadMax - keys_read_);
-  Entries entries = std::move(scan.entries);
-  keys_read_ += entries.size();
-  if (sees_changes && !changes_.empty()) {
-    for (size_t i = changed_.size(); i < changes_.size(); ++i) {
-      const Pair& pair = changes_[i];
-      changed_[pair.key] = {.place = first_place_of(pair.modified) + i,
-                            .created = pair.created,
-                            .version = pair.version,
-                            .lease = pair.lease,
-                            .value_bytes = uint32_t(pair.value.size())};
-    }
-    std::erase_if(entries,
-                  [this](const View::Entry& entry) { return changed_.contains(entry.key); });
-    for (auto at = changed_.lower_bound(keys.key); at != changed_.end() && keys.contains(at->first);
-         ++at, ++keys_read_)
-      if (at->second.version > 0) entries.push_back({at->first, at->second});
-    std::ranges::sort(entries, {}, &View::Entry::key);
+void Evaluation::merge_changes(const Keys& keys, Entries& entries) {
+  std::erase_if(entries, [this](const View::Entry& entry) { return changed_.contains(entry.key); });
+  for (auto at = changed_.lower_bound(keys.key); at != changed_.end() && keys.contains(at->first);
+       ++at, ++keys_read_) {
+    const Pair& pair = changes_[at->second];
+    if (pair.version == 0) continue;
+    entries.push_back({pair.key,
+                       {.place = first_place_of(pair.modified),
+                        .created = pair.created,
+                        .version = pair.version,
+                        .lease = pair.lease,
+                        .value_bytes = uint32_t(pair.value.size())}});
   }
-  if (scan.next.empty() && keys_read_ <= kTxnKeysReadMax) return entries;
-  refuse(Refusal::kTooLarge);
-  return {};
+  std::ranges::sort(entries, {}, &View::Entry::key);
 }
 
 bool Evaluation::spend(size_t bytes) {
@@ -169,16 +195,17 @@ bool Evaluation::spend(size_t bytes) {
   return !is_refused();
 }
 
-std::string Evaluation::value_of(const Mark& mark) {
+std::string Evaluation::value_of(const View::Entry& entry) {
+  const Mark& mark = entry.mark;
   if (mark.value_bytes == 0 || !spend(mark.value_bytes)) return {};
-  const Place own = mark.place - first_place_of(revision_ + 1);
-  return own < changes_.size() ? changes_[own].value : view_.pair_at(mark.place).value;
+  if (revision_at(mark.place) > revision_) return changes_[changed_.at(entry.key)].value;
+  return view_.pair_at(mark.place, entry.key).value;
 }
 
 Pair Evaluation::whole(const View::Entry& entry) {
   spend(kPairBytes + entry.key.size());
   Pair pair = entry.mark.pair(entry.key);
-  pair.value = value_of(entry.mark);
+  pair.value = value_of(entry);
   return pair;
 }
 

@@ -18,7 +18,12 @@ constexpr Place first_place_of(int64_t revision) {
 constexpr int64_t revision_at(Place place) {
   return int64_t(place >> 16);
 }
-static_assert(kChangesMax <= 1 << 16);
+// The first kChangesMax changes of a revision have a place each. Later ones share places: up to so
+// many with ascending keys have one place, and the names of their records end with their keys.
+inline constexpr size_t kSharersMax = 256;
+constexpr bool is_shared(Place place) {
+  return place - first_place_of(revision_at(place)) >= kChangesMax;
+}
 
 enum class Shelf : char {
   kAttached = 'a',
@@ -57,6 +62,7 @@ struct Mark {
   uint16_t is_last = 0;  // of its revision
 
   Shelf shelf() const { return version > 0 ? Shelf::kKey : Shelf::kDeleted; }
+  // Of the last change at a place.
   Place next_place() const { return is_last ? first_place_of(revision_at(place) + 1) : place + 1; }
   Pair pair(std::string key) const {
     return {std::move(key), {}, created, revision_at(place), version, lease};

@@ -21,11 +21,11 @@ Lease renew(Editor& editor, int64_t id) {
   return editor.prolong(id, lease.granted_seconds);
 }
 
-Refusal edit(Editor& editor, const Ask& ask, Reply& reply) {
+Refusal edit(Editor& editor, const Ask& ask, SemanticLevel level, Reply& reply) {
   if (!editor.exists()) return Refusal::kNoKeyspace;
   switch (ask.what) {
     case Ask::What::kStep: {
-      Evaluation evaluation(editor, editor.root().status.revision);
+      Evaluation evaluation(editor, editor.root().status.revision, level);
       evaluation.run(ask, reply);
       editor.commit(evaluation.changes());
       return reply.refusal;
@@ -92,14 +92,14 @@ Reply read(Records& records, const Ask& ask) {
   return reply;
 }
 
-Reply execute(MutableRecords& records, const Ask& ask, Term term, uint64_t nonce,
-              Receipt& receipt) {
+Reply execute(MutableRecords& records, const Ask& ask, const LogEntry& entry, Receipt& receipt) {
   Editor editor(records);
   const int64_t before = editor.root().status.revision;
   Reply reply;
-  reply.refusal = ask.what == Ask::What::kCreate ? editor.create(nonce, ask.revision, ask.seconds)
-                                                 : edit(editor, ask, reply);
-  editor.save(term);
+  reply.refusal = ask.what == Ask::What::kCreate
+                      ? editor.create(entry.nonce, ask.revision, ask.seconds)
+                      : edit(editor, ask, entry.level, reply);
+  editor.save(entry.term);
   reply.status = editor.root().status;
   receipt = {reply.status.id, before, reply.status.revision, uint64_t(reply.refusal)};
   return reply;
@@ -114,7 +114,8 @@ Reply repeat(Records& records, const Ask& ask, const Receipt& receipt) {
   if (ask.what != Ask::What::kStep) return reply;
   const bool is_kept = view.exists() && reply.status.id == receipt.keyspace &&
                        receipt.before >= reply.status.compacted;
-  if (is_kept) Evaluation(view, receipt.before, /*is_repeat=*/true).run(ask, reply);
+  if (is_kept)
+    Evaluation(view, receipt.before, kCurrentSemanticLevel, /*is_repeat=*/true).run(ask, reply);
   if (!is_kept || reply.refusal != Refusal::kNone) reply.refusal = Refusal::kReplyLost;
   return reply;
 }

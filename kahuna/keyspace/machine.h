@@ -20,8 +20,13 @@ struct Receipt {
 
 // `ask` has passed check(), here and below, and is of the function's kind.
 Reply read(Records& records, const Ask& ask);
-// `nonce` differs from command to command.
-Reply execute(MutableRecords& records, const Ask& ask, Term term, uint64_t nonce, Receipt& receipt);
+// The log entry of a command.
+struct LogEntry {
+  Term term;
+  SemanticLevel level;  // decides the limits of a step
+  uint64_t nonce = 0;   // differs from command to command
+};
+Reply execute(MutableRecords& records, const Ask& ask, const LogEntry& entry, Receipt& receipt);
 // Not for kRenew, which is executed again.
 Reply repeat(Records& records, const Ask& ask, const Receipt& receipt);
 // The record's deadline has passed. It is removed, or gets a later one. `work` counts the keys of all such calls for one

@@ -18,10 +18,11 @@ inline constexpr uint8_t kWriteKind = 110, kReadKind = 111, kAwaitKind = 112;
 inline constexpr size_t kNameBytesMax = 64, kKeyBytesMax = 8 << 10;
 inline constexpr size_t kAskBytesMax = 3 << 19;  // of keys and values
 inline constexpr size_t kBranchStepsMax = 128, kStepsMax = 4096, kDepthMax = 32;
-inline constexpr size_t kChangesMax = 16'384;  // keys that one revision changes
+// Keys that one revision deletes for a lease, and that it changes below level 6 (evaluation.h).
+inline constexpr size_t kChangesMax = 16'384;
 inline constexpr size_t kRenewalsMax = 1024;
 // Of a transaction or a deletion, which is answered in one piece.
-inline constexpr size_t kTxnKeysReadMax = 65'536, kTxnReplyBytesMax = 6 << 20;
+inline constexpr size_t kTxnReplyBytesMax = 6 << 20;
 inline constexpr int64_t kLeaseSecondsMin = 2, kSecondsMax = 9'000'000'000;
 inline constexpr int64_t kFirstRevisionMax = int64_t{1} << 46;
 

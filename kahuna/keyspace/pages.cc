@@ -65,6 +65,29 @@ void Pages::join(Reply page) {
 }
 
 std::optional<Reply> Pages::add(Reply page) {
+  if (ask_.what == Ask::What::kStep && ask_.step.what == Step::What::kDelete)
+    return add_to_deletion(std::move(page));
+  std::optional<Reply> whole = add_to_read(std::move(page));
+  if (!whole || !deletion_) return whole;
+  if (whole->refusal != Refusal::kNone || whole->status.id != deletion_->status.id)
+    return Reply{Refusal::kReplyLost, whole->status};
+  deletion_->step.pairs = std::move(whole->step.pairs);
+  return std::move(deletion_);
+}
+
+std::optional<Reply> Pages::add_to_deletion(Reply page) {
+  if (page.refusal == Refusal::kTooLarge && std::exchange(ask_.step.wants_previous, false)) {
+    reads_previous_later_ = true;
+    return std::nullopt;
+  }
+  if (!reads_previous_later_ || page.step.count == 0) return page;
+  ask_.step.what = Step::What::kRange;
+  ask_.step.selection = selection_ = {.revision = page.status.revision - 1};
+  deletion_ = std::move(page);
+  return std::nullopt;
+}
+
+std::optional<Reply> Pages::add_to_read(Reply page) {
   const bool is_range = ask_.what == Ask::What::kStep && ask_.step.what == Step::What::kRange;
   // A client that reads the newest revision must not hear of a compaction.
   const bool is_overtaken =

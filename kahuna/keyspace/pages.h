@@ -2,6 +2,7 @@
 //
 // All pages of a range are read at the revision of the first. Pages of events are joined up to the end of a revision.
 // A request for the keys of a lease that has a limit gets its first page only. Older leaders ignore that limit.
+// A deletion whose previous pairs do not fit into its reply runs without them, and a range then reads them from the history.
 #pragma once
 
 #include <utility>
@@ -21,13 +22,19 @@ class Pages {
   const Ask& ask() const { return ask_; }
   // Takes the reply to ask(). Returns the whole reply with the last page.
   std::optional<Reply> add(Reply page);
+  // A write has happened, whatever becomes of the next page.
+  bool has_written() const { return deletion_.has_value(); }
 
  private:
+  std::optional<Reply> add_to_deletion(Reply page);
+  std::optional<Reply> add_to_read(Reply page);
   void join(Reply page);
   void begin_anew();
 
   Ask ask_;
-  const Selection selection_;  // as the client has asked
+  Selection selection_;  // of the whole range
+  bool reads_previous_later_ = false;
+  std::optional<Reply> deletion_;  // waits for its previous pairs
   std::optional<Reply> whole_;
   size_t bytes_ = 0;
 };

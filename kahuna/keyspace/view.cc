@@ -40,6 +40,24 @@ std::string View::name(Shelf shelf, std::string_view rest) const {
   return name;
 }
 
+std::string View::change_name(Place place, std::string_view key) const {
+  std::string found = name(Shelf::kChange, number_part(place));
+  if (is_shared(place)) found += key_part(key);
+  return found;
+}
+
+std::vector<std::string> View::keys_at(Place place, std::string_view from) {
+  const std::string prefix = name(Shelf::kChange, number_part(place));
+  std::vector<std::string> keys;
+  records_.visit(change_name(place, from), behind(prefix),
+                 [&](std::string_view found, std::string_view) {
+                   keys.push_back(key_in(found.substr(prefix.size())));
+                   return true;
+                 });
+  std::ranges::reverse(keys);
+  return keys;
+}
+
 void View::visit_marks(Shelf shelf, const Keys& keys, const MarkVisitor& visitor) {
   const auto take = [&](std::string_view found, std::string_view bytes) {
     return visitor(found.substr(kShelfBytes), stored_as<Mark>(bytes, records_));
@@ -69,21 +87,21 @@ bool View::is_unchanged_since(const Keys& keys, int64_t revision) {
   return is_unchanged;
 }
 
-Mark View::as_of(Mark mark, int64_t revision) {
+Mark View::as_of(const Entry& entry, int64_t revision) {
+  Mark mark = entry.mark;
   while (revision_at(mark.place) > revision) {
     Place next = mark.earlier[0];
     for (const Place far : mark.earlier)
       if (revision_at(far) > revision) next = far;
-    const auto stored = next ? records_.get(name(Shelf::kChange, number_part(next))) : std::nullopt;
+    const auto stored = next ? records_.get(change_name(next, entry.key)) : std::nullopt;
     if (!stored) return {};  // the key is younger, or a sweep has taken its deletion
     mark = stored_as<Mark>(stored->bytes, records_);
   }
   return mark;
 }
 
-Pair View::pair_at(Place place, Mark* mark) {
-  std::string bytes =
-      records_.get(name(Shelf::kChange, number_part(place))).value_or(Stored()).bytes;
+Pair View::pair_at(Place place, std::string_view key, Mark* mark) {
+  std::string bytes = records_.get(change_name(place, key)).value_or(Stored()).bytes;
   const auto found = stored_as<Mark>(bytes, records_);
   if (mark) *mark = found;
   if (bytes.size() != sizeof found + found.key_bytes + found.value_bytes)
@@ -112,7 +130,7 @@ View::Scan View::scan(const Keys& keys, int64_t revision, size_t most) {
   if (revision < root_.status.revision && scan.next != keys.key)
     take(Shelf::kDeleted, {keys.key, scan.next.empty() ? keys.end : scan.next});
   if (!MUTANT(keyspace_reads_the_newest_only))
-    for (Entry& entry : scan.entries) entry.mark = as_of(entry.mark, revision);
+    for (Entry& entry : scan.entries) entry.mark = as_of(entry, revision);
   std::erase_if(scan.entries, [](const Entry& entry) { return entry.mark.version == 0; });
   return scan;
 }
@@ -131,7 +149,11 @@ void View::read_events(const Ask& ask, Reply& reply) {
   if (first > status.revision) return;
   // The watch of a quiet key resumes far back in the history.
   if (!goes_on && !ask.step.keys.key.empty() && is_unchanged_since(ask.step.keys, first)) return;
-  if (goes_on &&
+  // A cursor is a place, and then the next key there if the place is shared and partly read.
+  std::vector<std::string> sharers;
+  if (ask.cursor.size() >= sizeof(Place) && is_shared(number_in(ask.cursor)))
+    sharers = keys_at(number_in(ask.cursor), ask.cursor.substr(sizeof(Place)));
+  if (goes_on && sharers.empty() &&
       (ask.cursor.size() != sizeof(Place) || !records_.get(name(Shelf::kChange, ask.cursor)))) {
     reply.refusal = Refusal::kMalformed;
     return;
@@ -141,19 +163,21 @@ void View::read_events(const Ask& ask, Reply& reply) {
   const size_t most = FAULT_POINT(keyspace_event_page_is_short) ? 2 : kPageRecords;
   for (size_t read = 1, bytes = 0; revision_at(place) <= status.revision; ++read) {
     Mark mark;
-    Pair pair = pair_at(place, &mark);
+    if (sharers.empty() && is_shared(place)) sharers = keys_at(place, {});
+    Pair pair = pair_at(place, sharers.empty() ? std::string_view() : sharers.back(), &mark);
+    if (!sharers.empty()) sharers.pop_back();
     bytes += mark.key_bytes + mark.value_bytes;
     if (ask.step.keys.key.empty() || ask.step.keys.contains(pair.key)) {
       reply.events.push_back({std::move(pair)});
       if (ask.step.wants_previous && mark.version != 1) {
-        reply.events.back().previous = pair_at(mark.earlier[0]);
+        reply.events.back().previous = pair_at(mark.earlier[0], reply.events.back().pair.key);
         bytes += mark.key_bytes + mark.earlier_value_bytes;
       }
     }
-    place = past_jumps(mark.next_place());
+    if (sharers.empty()) place = past_jumps(mark.next_place());
     if (read < most && bytes < kPageBytes && !(goes_on && mark.is_last)) continue;
     reply.through = revision_at(place) - 1;
-    if (!mark.is_last) reply.cursor = number_part(place);
+    if (!mark.is_last) reply.cursor = number_part(place) + (sharers.empty() ? "" : sharers.back());
     return;
   }
 }

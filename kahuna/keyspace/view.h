@@ -26,8 +26,8 @@ class View {
   Scan scan(const Keys& keys, int64_t revision, size_t most);
   // The key's last change, which may be a deletion.
   Mark newest(std::string_view key);
-  // With its value. The change must exist.
-  Pair pair_at(Place place, Mark* mark = nullptr);
+  // With its value. The change must exist. Only a shared place needs the key.
+  Pair pair_at(Place place, std::string_view key, Mark* mark = nullptr);
 
   Lease lease(int64_t id);
   // Ascending from the key `from` on.
@@ -40,6 +40,7 @@ class View {
 
  protected:
   std::string name(Shelf shelf, std::string_view rest = {}) const;
+  std::string change_name(Place place, std::string_view key) const;
   // `place`, or the first place behind the jumps in which it lies.
   Place past_jumps(Place place) const;
   std::string stored_root() const;
@@ -51,7 +52,9 @@ class View {
   void visit_marks(Shelf shelf, const Keys& keys, const MarkVisitor& visitor);
   // False also when the range has too many keys to tell.
   bool is_unchanged_since(const Keys& keys, int64_t revision);
-  Mark as_of(Mark mark, int64_t revision);
+  Mark as_of(const Entry& entry, int64_t revision);
+  // The keys of the changes at a shared place, from `from` on. The last comes first.
+  std::vector<std::string> keys_at(Place place, std::string_view from);
   Records& records_;
 };
 

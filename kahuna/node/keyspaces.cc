@@ -36,11 +36,13 @@ void Keyspaces::ask_page(std::unique_ptr<Asked> asked) {
 void Keyspaces::on_page(std::unique_ptr<Asked> asked, Response& response) {
   // The network may have doubled the request, so its first copy may have been executed.
   if (response.error.code == ErrorCode::kTooOld) response.error.code = ErrorCode::kUnknown;
+  if (!response.ok() && asked->pages.has_written()) response.error.code = ErrorCode::kUnknown;
   if (!response.ok()) return asked->done(fail(std::move(response.error)));
   auto page = keyspace::decode_reply(response.body);
-  if (!page || page->refusal == keyspace::Refusal::kReplyLost)
+  auto whole = page ? asked->pages.add(*std::move(page)) : std::nullopt;
+  if (!page || (whole && whole->refusal == keyspace::Refusal::kReplyLost))
     return asked->done(fail(ErrorCode::kUnknown, "the keyspace's reply was lost"));
-  if (auto whole = asked->pages.add(*std::move(page))) return asked->done(*std::move(whole));
+  if (whole) return asked->done(*std::move(whole));
   // In a later turn, since a node without peers would otherwise read all pages in this one.
   clock_.call_at(clock_.now(),
                  [this, alive = std::weak_ptr(alive_), asked = std::move(asked)]() mutable {

@@ -82,6 +82,9 @@ class Change {
   // A part of the one that ends.
   virtual void take_ephemeral(uint64_t number, bool is_last, std::string_view bytes) = 0;
 
+  // The rules under which this command is evaluated.
+  virtual SemanticLevel level() const = 0;
+
   const std::string& position() const { return position_; }  // of the command's key
   Timestamp version() const { return version_; }             // of what this command writes
   Watermark stamp() const { return stamp_; }                 // for exactly-once records

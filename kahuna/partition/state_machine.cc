@@ -49,6 +49,7 @@ class StateMachine::Applying final : public Change {
     return state_.gaps.visit(state_.engine, state_.heads, range, visitor);
   }
   Term term() const override { return entry_.term; }
+  SemanticLevel level() const override { return state_.level; }
   Revision put(std::string_view at, const Head& found, std::string_view value,
                const Fields& fields) override {
     return write(at, found,

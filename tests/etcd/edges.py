@@ -24,6 +24,21 @@ class Edges(Case):
             self.assertEqual(events(quick, 1)[0]["kv"]["mod_revision"], revisions[-1])
             self.assertEqual([event["kv"]["mod_revision"] for event in events(slow, 31)], revisions)
 
+    def test_a_large_prefix_is_read_in_a_transaction_and_deleted_at_one_revision(self):
+        names = [f"dir/{number:06}" for number in range(70_000)]
+        for first in range(0, len(names), 3500):
+            self.k("kv/txn", success=[{"request_txn": {"success": [put(name, "v" * 40) for name in names[at:at + 70]]}}
+                                      for at in range(first, first + 3500, 70)])
+        folder = {"key": "dir/", "range_end": "dir0"}
+        found = self.k("kv/txn", success=[{"request_range": {**folder, "limit": 1}}])["responses"][0]["response_range"]
+        self.assertEqual((found["count"], found["more"], found["kvs"][0]["key"]), (len(names), True, names[0]))
+        with self.k.watch(**folder) as watch:
+            deleted = self.k("kv/deleterange", **folder, prev_kv=True)
+            seen = [(event["kv"]["key"], event["kv"]["mod_revision"]) for event in events(watch, len(names))]
+        self.assertEqual((deleted["deleted"], self.k.pairs()), (len(names), []))
+        self.assertTrue([pair["key"] for pair in deleted["prev_kvs"]] == names)
+        self.assertTrue(seen == [(name, deleted["header"]["revision"]) for name in names])
+
     def test_a_contender_that_leaves_takes_its_key_along(self):
         held = self.k("lock/lock", name=b64("l"), lease=self.k.grant(600))["key"]
         waiter = self.send("lock/lock", name=b64("l"), lease=self.k.grant(600))

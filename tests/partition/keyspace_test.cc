@@ -3,6 +3,7 @@
 #include <map>
 #include <set>
 
+#include "kahuna/keyspace/evaluation.h"
 #include "kahuna/keyspace/pages.h"
 #include "kahuna/partition/keyspaces.h"
 #include "kahuna/partition/middle.h"
@@ -49,7 +50,7 @@ struct Keyspace : testing::Test {
             .body);
   }
   partition::Reply stage(const partition::Command& command) {
-    return replica.stage(command, LogTime(now_ms), partition::kKeyspaceLevel);
+    return replica.stage(command, LogTime(now_ms), level);
   }
   Reply ask(Ask asked) {
     for (Pages pages(std::move(asked));;)
@@ -101,6 +102,7 @@ struct Keyspace : testing::Test {
   partition::TestReplica replica;
   std::string key = std::string(kNamePrefix) + "one";
   uint64_t sequence = 0, now_ms = 10;
+  SemanticLevel level = partition::kKeyspaceLevel;
 };
 
 TEST_F(Keyspace, SkipsTheRevisionsOfEachRestoreAndKeepsItsHistory) {
@@ -275,6 +277,85 @@ TEST_F(Keyspace, EndsAHugeLeaseInSeveralRevisions) {
   EXPECT_EQ(run(put("late", "v", 1)).refusal, Refusal::kLeaseNotFound);
   pass(1);
   EXPECT_EQ(ask({kStatus}).status.keys, 0);
+}
+
+// The keys are written below the level of large steps, as the previous release wrote them.
+struct LargeKeyspace : Keyspace {
+  static constexpr int64_t kKeys = 70'000;
+  static std::string name(int64_t number) { return std::to_string(100'000 + number); }
+  LargeKeyspace() {
+    for (int64_t first = 0; first < kKeys; first += 100) {
+      std::vector<Step> puts;
+      for (int64_t i = first; i < first + 100; ++i) puts.push_back(put(name(i), value + name(i)));
+      filled = run(txn(std::move(puts))).status.revision;
+    }
+    replica.write();
+  }
+  const std::string value = std::string(30, 'v');
+  int64_t filled = 0;
+};
+
+TEST_F(LargeKeyspace, ReadsAndComparesLongRangesInATransaction) {
+  Step step = txn({put(name(kKeys), "own"), erase({name(0)}), range(kEveryKey, {.limit = 1}),
+                   range(kEveryKey, {.limit = 2, .descending = true}),
+                   range(kEveryKey, {.limit = 1, .order = Field::kCreated})});
+  EXPECT_EQ(run(step).refusal, Refusal::kTooLarge);
+  level = kLargeStepLevel;
+  step.compares = {{kEveryKey, Field::kModified, Compare::Relation::kLess, filled}};
+  EXPECT_FALSE(run(step).step.succeeded);  // only the last keys fail it
+  ++step.compares[0].number;
+  const std::vector<StepReply> replies = run(step).step.replies;
+  EXPECT_EQ(replies.at(2).count, kKeys);
+  EXPECT_TRUE(replies.at(2).more);
+  EXPECT_EQ(replies.at(2).pairs.at(0).value, value + name(1));
+  EXPECT_EQ(replies.at(3).pairs.at(0).value, "own");
+  EXPECT_EQ(replies.at(3).pairs.at(1).value, value + name(kKeys - 1));
+  EXPECT_EQ(replies.at(4).pairs.at(0).value, value + name(1));
+}
+
+TEST_F(LargeKeyspace, KeepsTheOrderAndTheHistoryOfALargeRevisionUntilItsCompaction) {
+  level = kLargeStepLevel;
+  const Step step = txn({erase({name(30'000), name(kKeys)}), put("z", "z"), put("a", "a"),
+                         erase({name(0), name(30'000)}), range(kEveryKey)});
+  const Reply done = run(step);
+  ASSERT_EQ(done.status.revision, filled + 1);
+  EXPECT_EQ(done.step.replies.at(4).pairs.at(0), (Pair{"a", "a", filled + 1, filled + 1, 1}));
+  --sequence;
+  EXPECT_EQ(run(step).step.replies.at(3).count, 30'000);
+  run(txn({put(name(5), "again"), put("z", "again")}));
+  replica.write();
+  replica.reopen();
+
+  std::vector<std::string> expected, found;
+  for (int64_t i = 0; i < kKeys; ++i) expected.push_back(name((i + 30'000) % kKeys));
+  expected.insert(expected.end() - 30'000, {"z", "a"});
+  for (const Event& event : ask({kEvents, {.wants_previous = true}, filled + 1}).events) {
+    found.push_back(event.pair.key);
+    ASSERT_EQ(event.pair.modified, filled + 1);
+    ASSERT_EQ(event.previous.value_or(Pair()).value,
+              event.pair.version == 0 ? value + event.pair.key : "");
+  }
+  EXPECT_TRUE(found == expected);
+  EXPECT_EQ(run(range(kEveryKey, {.revision = filled, .count_only = true})).step.count, kKeys);
+  EXPECT_EQ(run(range({name(5)}, {filled})).step.pairs.at(0).value, value + name(5));
+  EXPECT_EQ(run(range({"z"}, {filled + 1})).step.pairs.at(0).value, "z");
+
+  ask({.what = kCompact, .revision = run(put("last")).status.revision});
+  pass(1);
+  EXPECT_EQ(records(), 9u);  // the root, and four keys with a change each
+  EXPECT_LT(ask({kStatus}).status.bytes, 400);
+}
+
+TEST_F(LargeKeyspace, ReturnsMorePreviousPairsThanOneReplyHolds) {
+  Step step = erase(kEveryKey);
+  step.wants_previous = true;
+  EXPECT_EQ(run(step).refusal, Refusal::kTooLarge);
+  level = kLargeStepLevel;
+  const Reply done = run(step);
+  EXPECT_EQ(done.status.revision, filled + 1);
+  EXPECT_EQ(done.step.count, kKeys);
+  ASSERT_EQ(std::ssize(done.step.pairs), kKeys);
+  EXPECT_EQ(done.step.pairs.back().value, value + name(kKeys - 1));
 }
 
 TEST_F(Keyspace, FreesOldHistoryByItself) {

@@ -152,7 +152,7 @@ Result<Reply> apply_keyspace(const CommandView& command, Change& change) {
     if (is_once && change.is_too_old(id)) return Reply{.outcome = Outcome::kTooOld};
     keyspace::Receipt receipt;
     const uint64_t nonce = hash64(as_bytes(command.key), id.client + change.stamp().value());
-    reply = keyspace::execute(records, *ask, change.term(), nonce, receipt);
+    reply = keyspace::execute(records, *ask, {change.term(), change.level(), nonce}, receipt);
     if (is_once) change.remember({.body = std::string(keyspace::stored_bytes(receipt))});
   }
   RETURN_IF_ERROR(Result<>(records.outcome()));
