@@ -1,5 +1,6 @@
 #include "net/connection.h"
 
+#include <sys/socket.h>
 #include <unistd.h>
 
 #include <algorithm>
@@ -43,6 +44,10 @@ class ConnectionStream final : public Stream {
   }
   void resume_reading() override { connection_->resume(); }
   Address peer() const override { return connection_->peer_; }
+  void allow_half_close(Callback<void()> on_end) override {
+    connection_->on_input_end_ = std::move(on_end);
+  }
+  void end_writing() override { connection_->end_writing(); }
 
  private:
   CountedPtr<Connection> connection_;
@@ -75,6 +80,31 @@ void Connection::deliver_close(int number) {
     held_close_ = number;
     return;
   }
+  number == 0 && on_input_end_ ? end_input() : close(number);
+}
+
+void Connection::end_input() {
+  const CountedPtr<Connection> self(this);
+  input_ended_ = paused = true;
+  poller_.update(*this);
+  shut_down_soon();
+  std::exchange(on_input_end_, {})();
+}
+
+void Connection::end_writing() {
+  if (!std::exchange(output_ended_, true)) shut_down_soon();
+}
+
+void Connection::shut_down_soon() {
+  if (!output_ended_ || !out.empty()) return;
+  turn_.post([self = CountedPtr<Connection>(this)] {
+    if (self->state != State::kOpen) return;
+    if (self->input_ended_) return self->close(0);
+    ::shutdown(self->fd, SHUT_WR);
+  });
+}
+
+void Connection::close(int number) {
   const CountedPtr<Connection> self(this);
   poller_.close(*this);
   CHECK(handler_ != nullptr);
@@ -94,6 +124,7 @@ void Connection::sent(size_t bytes) {
   } else {
     out.erase(0, bytes);
   }
+  shut_down_soon();
   if (!starved_ || room_posted_ || out.size() > kUnsentBytesMax / 2) return;
   room_posted_ = true;
   turn_.post([self = CountedPtr<Connection>(this)] {
@@ -109,7 +140,7 @@ void Connection::offer_room() {
 }
 
 size_t Connection::write(ByteView bytes) {
-  if (state != State::kOpen) return bytes.size();
+  if (state != State::kOpen || output_ended_) return bytes.size();
   const size_t taken =
       std::min(bytes.size(), kUnsentBytesMax - std::min(out.size(), kUnsentBytesMax));
   if (taken < bytes.size()) starved_ = true;
@@ -124,7 +155,7 @@ size_t Connection::write(ByteView bytes) {
 }
 
 void Connection::resume() {
-  if (!std::exchange(paused, false) || state != State::kOpen) return;
+  if (input_ended_ || !std::exchange(paused, false) || state != State::kOpen) return;
   poller_.update(*this);
   if (held_.empty() && !held_close_) return;
   if (std::exchange(held_posted_, true)) return;
@@ -146,6 +177,7 @@ void Connection::deliver_held() {
 
 void Connection::release() {
   handler_ = nullptr;
+  on_input_end_.reset();
   if (state != State::kClosed) poller_.close(*this);
 }
 

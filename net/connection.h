@@ -9,6 +9,7 @@
 // 3. `out` holds what the kernel has not taken; the back end sends from it, in flush().
 // 4. A reset closes a paused connection at once; an orderly end of the peer's data does not, it is
 //    noticed after resume_reading().
+// 5. A half-closed connection counts as paused, so the back end reads no more from it.
 #pragma once
 
 #include <optional>
@@ -66,7 +67,7 @@ class Connection final : public PollTarget {
   // The kernel took `bytes` of `out`. Runs none of the owner's code: on_writable follows as a task.
   void sent(size_t bytes);
   // A task follows once the kernel has taken enough.
-  bool owes_room() const { return starved_; }
+  bool owes_task() const { return starved_ || output_ended_; }
 
   State state;
   bool paused = false;
@@ -86,6 +87,7 @@ class Connection final : public PollTarget {
     bool cancelling = false;  // uring: and so is its cancellation
     bool polling = false;     // uring: a poll for writability is in flight
     bool watching = false;    // uring: a poll for errors is in flight
+    bool hung_up = false;     // uring: a poll has reported the end of the peer's data
     bool sending = false;     // uring: a send is submitted and has not failed so far
   } back_end;
 
@@ -95,6 +97,11 @@ class Connection final : public PollTarget {
   void deliver_held();
   void offer_room();
   size_t write(ByteView bytes);
+  void end_input();
+  void end_writing();
+  // Shuts down the sending side if `out` is empty, and closes if the input has ended too.
+  void shut_down_soon();
+  void close(int number);
   void release();  // the Stream was destroyed
 
   Poller& poller_;
@@ -106,6 +113,8 @@ class Connection final : public PollTarget {
   bool held_posted_ = false;  // a task that delivers `held_` waits
   std::string held_;          // collected while paused
   std::optional<int> held_close_;
+  Callback<void()> on_input_end_;  // empty: the end of the peer's data closes the connection
+  bool input_ended_ = false, output_ended_ = false;
 };
 
 }  // namespace kahuna::net

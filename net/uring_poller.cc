@@ -301,7 +301,12 @@ void UringPoller::arm(Connection& connection) {
   auto& state = connection.back_end;
   const auto poll = [&](unsigned events, Tag tag) {
     io_uring_sqe* sqe = submission();
-    io_uring_prep_poll_add(sqe, connection.fd, events);
+    // io_uring reports POLLRDHUP unasked, so each single poll would end at once. A multishot poll
+    // waits for the next change.
+    if (state.hung_up)
+      io_uring_prep_poll_multishot(sqe, connection.fd, events);
+    else
+      io_uring_prep_poll_add(sqe, connection.fd, events);
     mark(sqe, tag, raw(connection));
     hold(connection);
   };
@@ -339,7 +344,7 @@ void UringPoller::send(Connection& connection) {
   connection.back_end.sending = true;
   sending_.emplace_back(&connection);
   // Nothing tells of a send that takes all, and there is more to send behind it.
-  must_not_wait_ |= connection.owes_room();
+  must_not_wait_ |= connection.owes_task();
 }
 
 void UringPoller::collect(Duration wait) {
@@ -488,17 +493,19 @@ void UringPoller::dispatch_poll(const Arrival& arrival) {
     return;
   }
   const CountedPtr<Connection> connection(from_raw<Connection>(arrival.target));
-  drop(*connection);
+  const bool goes_on = arrival.flags & IORING_CQE_F_MORE;
+  if (!goes_on) drop(*connection);
   auto& state = connection->back_end;
+  state.hung_up |= arrival.result > 0 && (arrival.result & POLLRDHUP);
   const bool broken = arrival.result < 0 || (arrival.result & (POLLERR | POLLHUP | POLLNVAL));
   if (arrival.tag == Tag::kWatch) {
-    state.watching = false;
+    state.watching = goes_on;
     if (connection->state != Connection::State::kOpen || !connection->paused) return;
     if (!broken) return list_for_arming(*connection);
     const int number = pending_error(connection->fd);
     return connection->deliver_close(number != 0 ? number : ECONNRESET);
   }
-  state.polling = false;
+  state.polling = goes_on;
   if (connection->state == Connection::State::kConnecting) {
     if (!connection->on_connected) return;
     Callback<void(int)> callback = std::move(connection->on_connected);

@@ -152,6 +152,13 @@ class Stream {
   virtual Address peer() const = 0;
   // The peer's certificate, from its first bytes on.
   virtual Certified certified() const { return {}; }
+  // From now on the end of the peer's data leaves the stream open for writing. `on_end` runs once,
+  // after the last on_data, and may destroy the stream. A peer that has closed both directions
+  // looks the same, until it answers a write with a reset.
+  virtual void allow_half_close(Callback<void()> /*on_end*/) {}
+  // After the last write(): sends all bytes that were taken, and then the end of the data.
+  // on_closed follows when the peer's data has ended too.
+  virtual void end_writing() {}
 };
 
 // Destroying it stops listening.

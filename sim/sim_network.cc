@@ -217,7 +217,7 @@ void SimNetwork::close_stream(uint64_t end, SimStream* stream) {
       // Closing with unread bytes is a reset, as with TCP.
       std::string nothing;
       transmit(end, Segment::Kind::kReset, nothing);
-    } else {
+    } else if (!stream->output_ended) {
       if (!side.out.empty()) send(end, Segment::Kind::kData, side.out);
       std::string nothing;
       send(end, Segment::Kind::kEnd, nothing);
@@ -225,6 +225,17 @@ void SimNetwork::close_stream(uint64_t end, SimStream* stream) {
   }
   drop_segments(side.waiting);
   maybe_free(end);
+}
+
+void SimNetwork::end_writing(uint64_t end) {
+  Connection* c = find(end);
+  if (!c) return;
+  Side& side = c->sides[side_of(end)];
+  if (side.closed || side.gone || dead(side.node, side.incarnation)) return;
+  if (!side.out.empty()) send(end, Segment::Kind::kData, side.out);
+  std::string nothing;
+  send(end, Segment::Kind::kEnd, nothing);
+  if (side.stream->input_ended) break_side(end);
 }
 
 // --- Arriving ----------------------------------------------------------------------------------
@@ -389,13 +400,21 @@ void SimNetwork::hand_over(uint64_t end, uint32_t segment) {
     case Segment::Kind::kData: hand_over_data(end, segment); break;
     case Segment::Kind::kEnd:
       free_segment(segment);
-      tell_closed(end, ErrorCode::kClosed, "closed by the peer");
+      hand_over_end(end);
       break;
     case Segment::Kind::kReset:
       free_segment(segment);
       tell_closed(end, ErrorCode::kIo, "connection reset by the peer");
       break;
   }
+}
+
+void SimNetwork::hand_over_end(uint64_t end) {
+  SimStream* stream = find(end)->sides[side_of(end)].stream;
+  if (!stream || !stream->on_input_end || stream->output_ended)
+    return tell_closed(end, ErrorCode::kClosed, "closed by the peer");
+  stream->input_ended = true;
+  std::exchange(stream->on_input_end, {})();
 }
 
 void SimNetwork::hand_over_data(uint64_t end, uint32_t segment) {

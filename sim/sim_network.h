@@ -225,6 +225,8 @@ class SimNetwork {
   void arm_give_up(uint64_t end);
   void disarm_give_up(Side& side);
   void close_stream(uint64_t end, SimStream* stream);
+  void end_writing(uint64_t end);
+  void hand_over_end(uint64_t end);
   void set_reading(uint64_t end, bool reading);
   void stop_listening(uint32_t node, uint64_t incarnation, uint16_t port);
   void drop_segments(std::vector<uint32_t>& segments);

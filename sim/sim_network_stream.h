@@ -11,14 +11,23 @@ class SimStream final : public Stream {
       : network_(network), end_(end), peer_(std::move(peer)) {}
   ~SimStream() override { network_.close_stream(end_, this); }
   void set_handler(StreamHandler* handler) override { handler_ = handler; }
-  size_t write(ByteView bytes) override { return network_.write(end_, bytes); }
+  size_t write(ByteView bytes) override {
+    return output_ended ? bytes.size() : network_.write(end_, bytes);
+  }
   void pause_reading() override { network_.set_reading(end_, false); }
   void resume_reading() override { network_.set_reading(end_, true); }
   Address peer() const override { return peer_; }
+  void allow_half_close(Callback<void()> on_end) override { on_input_end = std::move(on_end); }
+  void end_writing() override {
+    if (!std::exchange(output_ended, true)) network_.end_writing(end_);
+  }
   StreamHandler& handler() const {
     CHECK(handler_ != nullptr);
     return *handler_;
   }
+
+  Callback<void()> on_input_end;  // empty: the end of the peer's data closes the stream
+  bool input_ended = false, output_ended = false;
 
  private:
   SimNetwork& network_;

@@ -168,6 +168,7 @@ void FrameConnection::flush() {
     out_.clear();
     taken_ = 0;
     if (out_.capacity() > kKeptBufferBytes) std::string().swap(out_);
+    if (output_ends_) stream_->end_writing();
   } else if (taken_ >= out_.size() / 2) {
     out_.erase(0, taken_);
     taken_ = 0;
@@ -180,6 +181,15 @@ void FrameConnection::pause_reading() {
 
 void FrameConnection::resume_reading() {
   if (stream_) stream_->resume_reading();
+}
+
+void FrameConnection::allow_half_close(Callback<void()> on_end) {
+  if (stream_) stream_->allow_half_close(std::move(on_end));
+}
+
+void FrameConnection::end_writing() {
+  output_ends_ = true;
+  flush();
 }
 
 Address FrameConnection::peer() const {

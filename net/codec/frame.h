@@ -115,6 +115,9 @@ class FrameConnection final : public StreamHandler {
   // Back-pressure. Frames of the piece being delivered may still be reported after pause_reading().
   void pause_reading();
   void resume_reading();
+  // As Stream's. end_writing() sends the queued frames first, and on_disconnect follows it.
+  void allow_half_close(Callback<void()> on_end);
+  void end_writing();
   // Gives up the stream, without on_disconnect. The caller sets its handler in this turn.
   std::unique_ptr<Stream> release() { return std::move(stream_); }
   Address peer() const;
@@ -142,6 +145,7 @@ class FrameConnection final : public StreamHandler {
   Address peer_;                 // remembered after the close
   bool flush_due_ = false;       // a flush is deferred to this turn's end
   bool blocked_ = false;         // the stream took too little; on_writable will come
+  bool output_ends_ = false;     // behind the frames in `out_`
   std::shared_ptr<bool> alive_;  // false once destroyed; outlives this in callbacks
 };
 

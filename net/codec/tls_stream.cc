@@ -40,7 +40,7 @@ class SecuredStream final : public Stream, private StreamHandler {
   ~SecuredStream() override {
     *alive_ = false;
     clock_.cancel(timer_);
-    if (state_ == State::kOpen && SSL_shutdown(ssl_.get()) < 0) ERR_clear_error();
+    if (!output_ended_) send_close_notify();
   }
 
   void accept(const Serving& serving) {
@@ -64,6 +64,7 @@ class SecuredStream final : public Stream, private StreamHandler {
 
   void set_handler(StreamHandler* handler) override { handler_ = handler; }
   size_t write(ByteView bytes) override {
+    if (output_ended_) return bytes.size();
     size_t taken = 0;
     while (state_ == State::kOpen && unsent_.empty() && taken < bytes.size()) {
       const size_t size = std::min(bytes.size() - taken, kRecordBytes);
@@ -90,6 +91,19 @@ class SecuredStream final : public Stream, private StreamHandler {
   Address peer() const override { return plain_->peer(); }
   Certified certified() const override { return certified_; }
   bool has_peer_certificate() const { return SSL_get0_peer_certificate(ssl_.get()) != nullptr; }
+  // The peer's data ends with its close_notify, or with the end of the plain stream.
+  void allow_half_close(Callback<void()> on_end) override {
+    on_input_end_ = std::move(on_end);
+    plain_->allow_half_close([this] {
+      if (state_ == State::kOpen) return end_input();
+      on_closed({ErrorCode::kClosed, "the peer closed the connection"});
+    });
+  }
+  void end_writing() override {
+    if (std::exchange(output_ended_, true)) return;
+    send_close_notify();
+    if (unsent_.empty()) plain_->end_writing();
+  }
 
  private:
   enum class State : uint8_t { kHandshake, kOpen, kEnded };
@@ -122,8 +136,16 @@ class SecuredStream final : public Stream, private StreamHandler {
     unsent_ += bytes;
   }
 
+  void send_close_notify() {
+    if (state_ == State::kOpen && SSL_shutdown(ssl_.get()) < 0) ERR_clear_error();
+  }
+  void end_input() {
+    input_ended_ = true;
+    if (auto on_end = std::exchange(on_input_end_, {})) on_end();
+  }
+
   void on_data(ByteView bytes) override {
-    if (state_ == State::kEnded) return;
+    if (state_ == State::kEnded || input_ended_ || output_ended_) return;
     if (serving_ && !bytes.empty() && !std::exchange(has_heard_, true) &&
         bytes[0] != kHandshakeRecord) {
       send(serving_->plain_refusal);
@@ -139,6 +161,7 @@ class SecuredStream final : public Stream, private StreamHandler {
   }
   void on_writable() override {
     send(std::exchange(unsent_, {}));
+    if (output_ended_ && unsent_.empty()) plain_->end_writing();
     offer_room();
   }
   void on_closed(Error reason) override {
@@ -168,6 +191,11 @@ class SecuredStream final : public Stream, private StreamHandler {
     alignas(8) std::array<std::byte, kRecordBytes> record;
     while (state_ == State::kOpen && !paused_ && !input_.empty()) {
       const int size = SSL_read(ssl_.get(), record.data(), kRecordBytes);
+      if (size <= 0 && on_input_end_ && SSL_get_error(ssl_.get(), size) == SSL_ERROR_ZERO_RETURN) {
+        input_ = {};
+        end_input();
+        return *alive;
+      }
       if (size <= 0) {
         consider(size);
         continue;
@@ -227,6 +255,8 @@ class SecuredStream final : public Stream, private StreamHandler {
   std::string held_;        // encrypted input that arrived before a pause
   std::string unsent_;      // encrypted output that the plain stream has not taken
   bool expects_node_ = false, has_heard_ = false, paused_ = false, owes_room_ = false;
+  Callback<void()> on_input_end_;  // empty: the end of the peer's data closes the stream
+  bool input_ended_ = false, output_ended_ = false;
   TimerId timer_ = 0;
   const std::shared_ptr<bool> alive_ = std::make_shared<bool>(true);
 };

@@ -63,6 +63,35 @@ TEST_P(StreamContract, KeepsTheOrderOfManySmallWrites) {
   EXPECT_EQ(server.data, expected);
 }
 
+TEST_P(StreamContract, AHalfClosedStreamSendsAllBeforeItEnds) {
+  connect_pair();
+  const std::string text(3 << 20, 'x');
+  size_t sent = 0;
+  server.on_room = [&] {
+    sent += server.stream->write(as_bytes(text).subspan(sent));
+    if (sent == text.size()) server.stream->end_writing();
+  };
+  server.stream->allow_half_close([&] {
+    EXPECT_EQ(server.data, "request");
+    server.on_room();
+  });
+  client.stream->write(as_bytes(std::string_view("request")));
+  client.stream->end_writing();
+  ASSERT_TRUE(run_until([&] { return client.closed && server.closed; }));
+  EXPECT_EQ(client.data.size(), text.size());
+}
+
+TEST_P(StreamContract, AHalfClosedStreamClosesWhenAWriteFindsThePeerGone) {
+  connect_pair();
+  bool has_input_ended = false;
+  server.stream->allow_half_close([&] { has_input_ended = true; });
+  client.stream.reset();
+  ASSERT_TRUE(run_until([&] { return has_input_ended; }));
+  EXPECT_FALSE(server.closed);
+  server.stream->write(as_bytes(std::string_view("anybody?")));
+  EXPECT_TRUE(run_until([&] { return server.closed.has_value(); }));
+}
+
 TEST_P(StreamContract, NamesThePeer) {
   connect_pair();
   EXPECT_EQ(client.stream->peer().port, listener->address().port);
