@@ -47,6 +47,13 @@ TEST(Http1Reader, ReadsRequestsHoweverTheyAreCut) {
       {"GET /a?b=%20 HTTP/1.1\r\nHost: x\r\n\r\n", "GET /a?b=%20|."},
       {"GET http://x/a HTTP/1.1\r\nHost: x\r\n\r\n", "GET /a?|."},
       {"GET http://x HTTP/1.1\r\nHost: x\r\n\r\n", "GET /?|."},
+      {"GET http://x?a=/b HTTP/1.1\r\nHost: x\r\n\r\n", "GET /?a=/b|."},
+      {"GET / HTTP/1.2\r\nHost: x\r\n\r\n", "GET /?|."},
+      {"GET / HTTP/1.1\r\nHost: x\r\nConnection: keep-alive, Close\r\n\r\n",
+       "GET /? last [connection=keep-alive, Close]|."},
+      {"GET / HTTP/1.1\r\nHost: x\r\nConnection: closer\r\n\r\n", "GET /? [connection=closer]|."},
+      {"PUT / HTTP/1.1\r\nHost: x\r\nTransfer-Encoding: chunked\r\n\r\n1 ;x\r\na\r\n0\r\n\r\n",
+       "PUT /? [transfer-encoding=chunked]|a."},
       {"OPTIONS * HTTP/1.1\r\nHost: x\r\n\r\n", "OPTIONS *?|."},
       {"GET / HTTP/1.0\r\n\r\n", "GET /? old last|."},
       {"GET / HTTP/1.0\r\nconnection: Keep-Alive\r\n\r\n", "GET /? old [connection=Keep-Alive]|."},
@@ -113,6 +120,30 @@ TEST(Http1Reader, RefusesWhatCouldBeReadInTwoWays) {
       "POST / HTTP/1.0\r\nTransfer-Encoding: chunked\r\n\r\n",
   };
   for (const char* first : firsts) EXPECT_EQ(read(first, 1000), "!invalid") << first;
+}
+
+TEST(Http1Reader, TakesTheHostOfAnAbsoluteTarget) {
+  H1Reader reader;
+  reader.add(as_bytes(std::string_view("GET http://a:1/b HTTP/1.1\r\nHost: c\r\n\r\n")));
+  EXPECT_EQ(reader.next().value().value().head["host"], "a:1");
+}
+
+TEST(Http1Reader, NamesTheStatusOfARefusal) {
+  const std::string start = "PUT / HTTP/1.1\r\nHost: x\r\n", too_long(kHeadBytesMax, 'x');
+  const std::pair<std::string, int> cases[] = {
+      {"GET / HTTP/1.0\n\n", 400},
+      {"GET / HTTP/1.1\r\nHost: a@b\r\n\r\n", 400},
+      {start + "Transfer-Encoding: gzip\r\n\r\n", 400},
+      {"GET /" + too_long, 414},
+      {start + "a: " + too_long, 431},
+      {start + "Transfer-Encoding: gzip, chunked\r\n\r\n", 501},
+      {"GET / HTTP/2.0\r\n\r\n", 505}};
+  for (const auto& [text, status] : cases) {
+    H1Reader reader;
+    reader.add(as_bytes(text));
+    EXPECT_FALSE(reader.next()) << status;
+    EXPECT_EQ(reader.refusal_status(), status);
+  }
 }
 
 TEST(Http1Reader, RefusesHeadsThatAreTooLong) {

@@ -1,6 +1,7 @@
 // Connections of HTTP/1.1 in memory.
 #include <gtest/gtest.h>
 
+#include "kahuna/gateway/http/date.h"
 #include "tests/gateway/http_world.h"
 
 namespace kahuna::gateway::http {
@@ -42,6 +43,13 @@ TEST(Http1, AnswersPipelinedRequestsInTheirOrder) {
   world.host.settle();
   EXPECT_EQ(caller.heard, "HTTP/1.1 200 OK\r\ncontent-length: 5\r\n\r\nfirst" + kHello);
   EXPECT_EQ(world.desk.late.size(), 2u);
+}
+
+TEST(Http1, DatesHaveTheFixedFormat) {
+  DateText date;
+  EXPECT_EQ(date.at(WallTime()), "");
+  EXPECT_EQ(date.at(WallTime() + 784'111'777_s), "Sun, 06 Nov 1994 08:49:37 GMT");
+  EXPECT_EQ(date.at(WallTime() + 1'709'251'199_s), "Thu, 29 Feb 2024 23:59:59 GMT");
 }
 
 TEST(Http1, AnswersToHeadHaveNoBody) {

@@ -85,14 +85,25 @@ class Rest(unittest.TestCase):
         for query in ("cas=0", "revision=7", "tll=5", "ttl=", "ttl=1&ttl=2", "ephemeral=maybe", "watch", "prefix=k"):
             for method in ("PUT", "DELETE"):
                 self.assertEqual(rest(method, f"/v1/keys/kept?{query}")[0], 400, (method, query))
-        for headers in ([("if-match", "")], [("if-none-match", "")], [("if-match", '"0"'), ("if-match", '"7"')],
-                        [("if-none-match", '"0"')], [("content-range", "bytes 0-1/3")],
+        for headers in ([("if-match", "")], [("if-none-match", "")], [("if-match", '"0"'), ("if-match", "*")],
+                        [("if-none-match", "zero")], [("content-range", "bytes 0-1/3")],
                         [("if-unmodified-since", "Mon, 21 Dec 2026 08:30:00 GMT")]):
             for method in ("PUT", "DELETE"):
                 self.assertEqual(rest(method, "/v1/keys/kept", *headers)[0], 400, (method, headers))
         self.assertEqual(rest("PUT", "/v1/keys/kept", ("content-encoding", "gzip"))[0], 415)
         self.assertEqual([rest("DELETE", f"/v1/keys/{key}", ("if-none-match", "*"))[0] for key in ("kept", "no")], [412, 404])
         self.assertEqual(cli("get", "kept"), b"old\n")
+
+    def test_writes_take_lists_of_etags_and_compare_strongly(self) -> None:
+        def write(method: str, match: str | None = None, none: str | None = None) -> int:
+            headers = [(name, tags) for name, tags in (("if-match", match), ("if-none-match", none)) if tags]
+            return rest(method, "/v1/keys/tagged", *headers)[0]
+        self.assertEqual([write("PUT", '"0", "1"'), write("DELETE", '"0", "1"'), write("PUT", none='"0"')], [412, 404, 200])
+        for method in "PUT", "DELETE":
+            for match, none in (('W/"0"', None), ('"other"', None), ('"1", "2"', None), (None, '"5", W/"0"'), ('"0"', "*")):
+                self.assertEqual(write(method, match, none), 412, (method, match, none))
+        self.assertEqual([write("PUT", '"7", "0"'), write("PUT", "*", '"0"'), write("DELETE", '"1","2"')], [200] * 3)
+        self.assertEqual(write("GET"), 404)
 
     def test_switches_and_times(self) -> None:
         self.assertEqual(rest("PUT", "/v1/keys/durable?ephemeral=False&ttl=1h30m", body=b"d")[0], 200)
@@ -109,8 +120,12 @@ class Rest(unittest.TestCase):
             status, _, headers = rest("GET", "/v1/keys/cached", ("if-none-match", tags))
             self.assertEqual((status, headers["content-length"]), (304, None))
         self.assertEqual([rest("GET", "/v1/keys/cached", ("if-match", tag))[0] for tag in ('"0"', '"1"', "")], [200, 412, 400])
-        for path in ("/livez", "/v1/cluster/health/"):
+        for path in ("/livez", "/v1/cluster/health/", "/v1/keys/cached?watch", "/v1/openapi.json"):
             self.assertEqual(rest("HEAD", path)[:2], (200, b""))
+        _, _, headers = rest("HEAD", "/v1/keys/cached")
+        self.assertEqual((headers["content-length"], headers["cache-control"]), ("5", "no-cache"))
+        self.assertRegex(headers["date"], r"^\w{3}, \d\d \w{3} \d{4} \d\d:\d\d:\d\d GMT$")
+        self.assertEqual(rest("DELETE", "/v1/openapi.json")[2]["allow"], "GET, HEAD")
 
 
 class Names(unittest.TestCase):

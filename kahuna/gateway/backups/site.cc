@@ -94,9 +94,7 @@ void serve_order(Suspend s, Desk& desk, const Route& route, const http::Head& he
     if (!admission->passes(admission->caller->may_administer(std::string(route.path)))) return;
   }
   const bool is_grpc = grpc::is_grpc(head);
-  const std::string method(is_grpc ? "POST" : route.method);
-  if (head.method != method)
-    return rest::refuse(answer, 405, "this route is for " + method, {{"allow", method}});
+  if (!rest::takes_method(answer, head, is_grpc ? "POST" : route.method)) return;
   if (!is_grpc && !head["content-type"].empty() && !head["content-type"].contains("json"))
     return rest::refuse(answer, 415, "the content type must be application/json");
   const Result<Order> order =

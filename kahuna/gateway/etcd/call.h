@@ -38,6 +38,8 @@ class Call : public std::enable_shared_from_this<Call> {
 
   void send(std::string_view message) { line_->send(message); }
   void finish();
+  // See http::Answer.
+  void set_open_ended() { line_->answer().set_open_ended(); }
   // Sends the header and `fields`, and finishes.
   void reply(int64_t revision, std::string_view fields = {});
   // For a call that has not heard from the leader. Patroni leaves a node that names an outdated term.

@@ -54,6 +54,7 @@ class Observation final : public Watcher {
       const auto observation = std::make_shared<Observation>(self, told);
       for (const keyspace::Pair& pair : reply.step.pairs) observation->candidates_[pair.key] = pair;
       observation->tell(reply.status.revision);
+      self.set_open_ended();
       hub.add(observation, candidates_of(self), reply.status.revision + 1, reply.status);
       self.on_end = [&hub, weak = std::weak_ptr(observation)] {
         if (const auto still = weak.lock()) hub.remove(*still);

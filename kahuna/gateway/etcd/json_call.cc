@@ -1,6 +1,7 @@
 #include "kahuna/gateway/etcd/json_call.h"
 
 #include "kahuna/gateway/etcd/json.h"
+#include "kahuna/gateway/rest/people.h"
 #include "kahuna/gateway/rest/writer.h"
 
 namespace kahuna::gateway::etcd {
@@ -40,7 +41,8 @@ class JsonAnswer final : public http::Answer {
   }
   void end(http::Headers trailers) override {
     const auto code = Code(std::stoi(trailers.front().value));
-    const std::string& text = trailers.back().value;
+    const std::string text =
+        rest::decoded(trailers.back().value, /*plus_is_blank=*/false).value_or("");
     const int status = code == Code::kOk ? 200 : http_status_of(code);
     if (method_.span != Span::kStream) {
       if (code != Code::kOk) respond_json(*answer_, status, json_of({code, text}));
@@ -59,6 +61,7 @@ class JsonAnswer final : public http::Answer {
   bool is_there() const override { return answer_->is_there(); }
   void pause_body() override { answer_->pause_body(); }
   void resume_body() override { answer_->resume_body(); }
+  void set_open_ended() override { answer_->set_open_ended(); }
 
  private:
   void begin_stream(int status) {

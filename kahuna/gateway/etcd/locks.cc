@@ -92,6 +92,7 @@ class Contender final : public std::enable_shared_from_this<Contender> {
     const auto& in_front = reply->step.replies.at(0).pairs;
     if (in_front.empty() || (call_->on_end && MUTANT(etcd_lock_waits_once)))
       return grant(reply->status.revision);
+    call_->set_open_ended();
     const auto wait = std::make_shared<Wait>(shared_from_this());
     hub.add(wait, {in_front[0].key}, reply->status.revision + 1, reply->status);
     call_->on_end = [weak = std::weak_ptr(wait)] {

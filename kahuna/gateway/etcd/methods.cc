@@ -77,6 +77,13 @@ constexpr Method kRefusedMethods[] = {
 
 }  // namespace
 
+bool has_service(std::string_view name) {
+  const std::string prefix = "/" + std::string(name) + "/";
+  for (const Method& method : kMethods)
+    if (method.grpc_path.starts_with(prefix)) return true;
+  return false;
+}
+
 const Method* find_method(std::string_view path, bool is_grpc) {
   if (!is_grpc) {
     if (!path.starts_with("/v3/") && !path.starts_with("/v3beta/")) return nullptr;

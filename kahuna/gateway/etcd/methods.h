@@ -23,6 +23,8 @@ struct Method {
 
 // Null: there is none.
 const Method* find_method(std::string_view path, bool is_grpc);
+// Whether a method of that gRPC service is served.
+bool has_service(std::string_view name);
 
 // keys.cc
 void range(Call& call);

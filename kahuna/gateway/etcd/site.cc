@@ -1,16 +1,28 @@
 #include "kahuna/gateway/etcd/site.h"
 
+#include <algorithm>
+#include <ranges>
+
 #include "kahuna/gateway/etcd/json_call.h"
 #include "kahuna/gateway/etcd/reception.h"
 #include "kahuna/gateway/etcd/tokens.h"
+#include "kahuna/gateway/grpc/health.h"
 #include "kahuna/gateway/grpc/site.h"
 #include "kahuna/gateway/http/admission.h"
+#include "kahuna/gateway/operators/probes.h"
 #include "kahuna/gateway/operators/site.h"
 #include "kahuna/gateway/rest/writer.h"
 #include "kahuna/node/gate/gate.h"
 
 namespace kahuna::gateway::etcd {
 namespace {
+
+// With this parameter etcd checks the member alone, and needs no quorum. Liveness probes set it.
+bool asks_serializable(std::string_view query) {
+  return std::ranges::any_of(std::views::split(query, '&'), [](const auto& part) {
+    return std::string_view(part.begin(), part.end()) == "serializable=true";
+  });
+}
 
 class EtcdSite final : public http::Site {
  public:
@@ -23,17 +35,19 @@ class EtcdSite final : public http::Site {
   std::unique_ptr<http::Exchange> open(http::Head head,
                                        std::shared_ptr<http::Answer> answer) override {
     const bool is_grpc = head.version == 20 && grpc::is_grpc(head);
+    if (is_grpc && head.method == "POST" && grpc::is_health_call(head.path))
+      return open_health(head.path, std::move(answer));
     const Method* method = find_method(head.path, is_grpc);
     if (method && head.method == "POST")
       return open_call(*method, head, is_grpc, std::move(answer));
-    if (head.path == "/metrics" || head.path == "/livez" || head.path == "/readyz") {
+    if (head.path == "/metrics" || operators::is_probe(head.path)) {
       if (node::Gate& gate = house_.service.gate(); gate.may_have_users())
         answer = head.admission = std::make_shared<http::Admission>(gate, head, false, answer);
       return operators_->open(std::move(head), std::move(answer));
     }
     auto on_whole = [this, method](const http::Head& its, const std::string&,
                                    const std::shared_ptr<http::Answer>& back) {
-      if (!method) return show_page(its.path, back);
+      if (!method) return show_page(its, back);
       back->respond(405, {{"allow", "POST"}, {"content-type", "application/json"}},
                     json_of({Code::kUnimplemented, "kahuna: this path is for POST"}));
     };
@@ -59,7 +73,19 @@ class EtcdSite final : public http::Site {
     return is_grpc ? std::move(frames) : request_in_json(std::move(call), std::move(frames));
   }
 
-  void show_page(std::string_view path, const std::shared_ptr<http::Answer>& answer) {
+  std::unique_ptr<http::Exchange> open_health(std::string_view path,
+                                              std::shared_ptr<http::Answer> answer) {
+    Clock& clock = *house_.host.clock;
+    auto line = std::make_shared<grpc::Line>(clock, std::move(answer));
+    return grpc::make_call(clock, line,
+                           grpc::handle_health(clock, house_.service, line, path, has_service));
+  }
+
+  void show_page(const http::Head& head, const std::shared_ptr<http::Answer>& answer) {
+    const std::string_view path = head.path;
+    if ((path == "/version" || path == "/health") && head.method != "GET" && head.method != "HEAD")
+      return answer->respond(405, {{"allow", "GET, HEAD"}, {"content-type", "application/json"}},
+                             json_of({Code::kUnimplemented, "kahuna: this path is for GET"}));
     if (path == "/version")
       return respond_json(*answer, 200,
                           rest::Object()
@@ -79,6 +105,7 @@ class EtcdSite final : public http::Site {
                        .text("reason", reply ? "" : "RAFT NO LEADER")
                        .json());
     };
+    if (asks_serializable(head.query)) return tell(Reply());
     space_.ask({.what = Ask::What::kStatus}, tell, kPollPatience);
   }
 

@@ -40,7 +40,10 @@ class WatchStream final : public grpc::Handler, public std::enable_shared_from_t
     queued_.push_back(*std::move(request));
     look();
   }
-  void on_half_close() override {}
+  void on_half_close() override {
+    is_half_closed_ = true;
+    if (!is_looking_) call_->set_open_ended();
+  }
   // Watches that catch up keep the call full, and must not starve the requests.
   bool is_full() const override {
     return queued_.size() >= kQueuedRequestsMax || queued_bytes_ >= kChunkBytes ||
@@ -85,6 +88,7 @@ class WatchStream final : public grpc::Handler, public std::enable_shared_from_t
     }
     is_looking_ = false;
     look();
+    if (is_half_closed_) on_half_close();
   }
 
   // Empty: the user may read the keys. When the node cannot tell, the stream ends so that the client resumes elsewhere.
@@ -201,7 +205,7 @@ class WatchStream final : public grpc::Handler, public std::enable_shared_from_t
   int64_t next_id_ = 0;
   std::vector<WatchRequest> queued_;
   size_t queued_bytes_ = 0;
-  bool is_looking_ = false;
+  bool is_looking_ = false, is_half_closed_ = false;
   std::vector<std::pair<int64_t, Time>> progress_wanted_;  // revisions, each with its deadline
   node::Alarm idle_alarm_, progress_alarm_;
 };

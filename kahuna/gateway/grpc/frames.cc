@@ -66,15 +66,21 @@ std::optional<Duration> parse_timeout(std::string_view text) {
 
 std::string percent_encoded(std::string_view text) {
   constexpr char kHex[] = "0123456789ABCDEF";
+  // Clients drop trailers of more than 8 KiB, and the status with them.
+  constexpr size_t kEncodedBytesMax = 4096;
   std::string encoded;
   for (const char c : text) {
     const auto byte = static_cast<unsigned char>(c);
+    const bool begins_character = (byte & 0xc0) != 0x80;
+    if (encoded.size() >= kEncodedBytesMax + (begins_character ? 0 : 9)) break;
     if (byte >= 0x20 && byte < 0x7f && c != '%') {
       encoded += c;
     } else {
       encoded += {'%', kHex[byte >> 4], kHex[byte & 15]};
     }
   }
+  // The value of a header must not end with a blank (RFC 9113, 8.2.1).
+  if (encoded.ends_with(' ')) encoded.replace(encoded.size() - 1, 1, "%20");
   return encoded;
 }
 

@@ -1,7 +1,6 @@
 // The handlers of each kind of call. All live on the home loop.
 #pragma once
 
-#include <functional>
 #include <memory>
 
 #include "kahuna/gateway/grpc/call.h"
@@ -31,10 +30,6 @@ std::shared_ptr<Handler> handle_batch(const Context& context, std::shared_ptr<Li
 
 // KeyValuer/Watch.
 std::shared_ptr<Handler> handle_watches(const Context& context, std::shared_ptr<Line> line);
-
-// grpc.health.v1.Health. `knows`: whether there is a service of that name.
-std::shared_ptr<Handler> handle_health(const Context& context, std::shared_ptr<Line> line,
-                                       bool watches, std::function<bool(std::string_view)> knows);
 
 // grpc.reflection.v1.ServerReflection, and v1alpha, which is the same.
 std::shared_ptr<Handler> handle_reflection(std::shared_ptr<Line> line);

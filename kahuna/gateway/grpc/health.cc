@@ -1,77 +1,91 @@
-// grpc.health.v1.Health.
+#include "kahuna/gateway/grpc/health.h"
+
 #include <utility>
 
-#include "kahuna/gateway/grpc/handlers.h"
+#include "kahuna/gateway/grpc/message.h"
+#include "kahuna/gateway/operators/probes.h"
 #include "kahuna/node/service.h"
 
 namespace kahuna::gateway::grpc {
 namespace {
 
+constexpr std::string_view kHealthCheck = "/grpc.health.v1.Health/Check",
+                           kHealthWatch = "/grpc.health.v1.Health/Watch";
+
 enum Status : uint8_t { kServing = 1, kNotServing = 2, kServiceUnknown = 3 };
 
 class Health final : public Handler, public std::enable_shared_from_this<Health> {
  public:
-  Health(const Context& context, std::shared_ptr<Line> line, bool watches,
-         std::function<bool(std::string_view)> knows)
-      : clock_(context.clock),
-        service_(context.service),
+  Health(Clock& clock, node::Service& service, std::shared_ptr<Line> line, bool watches,
+         std::function<bool(std::string_view)> has_service)
+      : clock_(clock),
+        service_(service),
         line_(std::move(line)),
         watches_(watches),
-        knows_(std::move(knows)) {}
+        has_service_(std::move(has_service)) {}
   ~Health() override { clock_.cancel(timer_); }
 
   void on_message(Message message) override {
-    const std::string service = Fields(message.bytes).text(1);
-    is_known_ = service.empty() || knows_(service);
-    if (watches_) return watch();
-    if (!is_known_) return line_->finish(Code::kNotFound, "there is no service of that name");
-    tell(status());
-    line_->finish(Code::kOk);
+    const Fields request(message.bytes);
+    if (std::exchange(has_request_, true) || message.is_cut || !request.is_valid())
+      return line_->finish(Code::kInvalidArgument, "the method takes one protobuf message");
+    const std::string name = request.text(1);
+    if (name == "liveness") return report(kServing);
+    if (name.empty() || name == "readiness" || name == "grpc.health.v1.Health" ||
+        has_service_(name))
+      return check_readiness();
+    if (watches_) return report(kServiceUnknown);
+    line_->finish(Code::kNotFound, "there is no service of that name");
   }
   void on_half_close() override {
-    if (!watches_) line_->finish(Code::kInvalidArgument, "the request is missing");
+    if (!has_request_) line_->finish(Code::kInvalidArgument, "the request is missing");
   }
   void on_closing() override {
     if (!watches_) return;
-    tell(kNotServing);
+    report(kNotServing);
     line_->finish(Code::kOk);
   }
 
  private:
   static constexpr Duration kInterval = Duration::seconds(1);
 
-  Status status() const {
-    return !is_known_ ? kServiceUnknown : service_.is_open() ? kServing : kNotServing;
-  }
-  void tell(Status status) {
-    told_ = status;
-    line_->send(Writer().number(1, status).take());
-  }
-  // Changes are told until the client leaves.
-  void watch() {
-    if (!line_->is_open()) return;
-    if (const Status now = status(); now != told_) tell(now);
-    clock_.cancel(timer_);
-    timer_ = clock_.call_at(clock_.now() + kInterval, [weak = weak_from_this()] {
-      if (const auto self = weak.lock()) self->watch();
+  // A watch repeats the check until its client leaves.
+  void check_readiness() {
+    service_.collect_status([weak = weak_from_this()](const node::NodeStatus& status) {
+      const auto self = weak.lock();
+      if (!self) return;
+      self->report(operators::is_ready(status) ? kServing : kNotServing);
+      if (self->line_->is_open())
+        self->timer_ = self->clock_.call_at(self->clock_.now() + kInterval,
+                                            [health = self.get()] { health->check_readiness(); });
     });
+  }
+  void report(Status status) {
+    if (std::exchange(reported_, status) != status) line_->send(Writer().number(1, status).take());
+    watches_ ? line_->answer().set_open_ended() : line_->finish(Code::kOk);
   }
 
   Clock& clock_;
-  const node::Service& service_;
+  node::Service& service_;
   const std::shared_ptr<Line> line_;
   const bool watches_;
-  const std::function<bool(std::string_view)> knows_;
-  bool is_known_ = false;
-  int told_ = 0;
+  const std::function<bool(std::string_view)> has_service_;
+  bool has_request_ = false;
+  int reported_ = 0;
   TimerId timer_ = 0;
 };
 
 }  // namespace
 
-std::shared_ptr<Handler> handle_health(const Context& context, std::shared_ptr<Line> line,
-                                       bool watches, std::function<bool(std::string_view)> knows) {
-  return std::make_shared<Health>(context, std::move(line), watches, std::move(knows));
+bool is_health_call(std::string_view path) {
+  return path == kHealthCheck || path == kHealthWatch;
+}
+
+std::shared_ptr<Handler> handle_health(Clock& clock, node::Service& service,
+                                       std::shared_ptr<Line> line, std::string_view path,
+                                       std::function<bool(std::string_view)> has_service) {
+  return std::make_shared<Health>(clock, service, std::move(line), path == kHealthWatch,
+                                  std::move(has_service));
 }
 
 }  // namespace kahuna::gateway::grpc

@@ -4,6 +4,7 @@
 #include <utility>
 
 #include "kahuna/gateway/grpc/handlers.h"
+#include "kahuna/gateway/grpc/health.h"
 #include "kahuna/gateway/original/guarded.h"
 
 namespace kahuna::gateway::grpc {
@@ -11,8 +12,6 @@ namespace {
 
 // Operations end earlier. Most clients name no deadline, and would wait for ever.
 constexpr Duration kPatience = Duration::seconds(60);
-
-constexpr std::string_view kHealth = "grpc.health.v1.Health";
 
 std::vector<Method> joined(std::initializer_list<std::span<const Method>> lists) {
   std::vector<Method> all;
@@ -61,10 +60,9 @@ class GrpcSite final : public http::Site {
     const size_t slash = path.rfind('/');
     if (slash == 0 || slash == std::string_view::npos) return nullptr;
     const std::string_view service_name = path.substr(1, slash - 1), name = path.substr(slash + 1);
-    if (service_name == kHealth && (name == "Check" || name == "Watch"))
-      return handle_health(context_, line, name == "Watch", [this](std::string_view known) {
-        return known == kHealth || find(known);
-      });
+    if (is_health_call(path))
+      return handle_health(context_.clock, context_.service, line, path,
+                           [this](std::string_view known) { return find(known) != nullptr; });
     if ((service_name == "grpc.reflection.v1.ServerReflection" ||
          service_name == "grpc.reflection.v1alpha.ServerReflection") &&
         name == "ServerReflectionInfo")

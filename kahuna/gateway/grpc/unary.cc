@@ -22,7 +22,6 @@ void reply_once(Suspend s, original::Operations& operations, const Method& metho
 
 void reply_in_pages(Suspend s, original::Operations& operations, const Method& method,
                     const Fields& request, Line& line) {
-  line.open();
   std::optional<std::string> cursor;
   do {
     for (const std::string& reply : method.next_page(s, operations, request, cursor))

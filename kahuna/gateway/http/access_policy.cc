@@ -93,6 +93,7 @@ class CorsAnswer final : public Answer {
   bool is_there() const override { return answer_->is_there(); }
   void pause_body() override { answer_->pause_body(); }
   void resume_body() override { answer_->resume_body(); }
+  void set_open_ended() override { answer_->set_open_ended(); }
 
  private:
   const std::shared_ptr<Answer> answer_;

@@ -25,6 +25,7 @@ class Admission final : public Answer {
   bool is_there() const override { return !has_ended_ && answer_->is_there(); }
   void pause_body() override { answer_->pause_body(); }
   void resume_body() override { answer_->resume_body(); }
+  void set_open_ended() override { answer_->set_open_ended(); }
 
   const std::shared_ptr<node::Caller> caller;
 

@@ -23,6 +23,8 @@ class Wire {
 
   virtual ~Wire() = default;
   virtual Time now() const = 0;
+  // For the header Date; empty: there is none.
+  virtual const std::string& date() const = 0;
   // For the client's address and certificate.
   virtual const Stream& stream() const = 0;
   // Takes all bytes. Those of one turn are sent together at its end.
@@ -41,6 +43,9 @@ class Carrier {
  public:
   virtual ~Carrier() = default;
   virtual void take(ByteView bytes) = 0;
+  // The client has closed its sending side, or both sides. The carrier answers the whole requests
+  // that it has, ends the open-ended ones (exchange.h), and finishes the wire. flush() follows.
+  virtual void on_input_end() = 0;
   // The end of a turn with a request for it, or the wire has room again.
   virtual void flush() = 0;
   // False: the client must wait before it sends more.

@@ -25,6 +25,7 @@ Connection::Connection(Host& host, std::unique_ptr<Stream> stream, const Port& p
       began_(heard_),
       moved_(heard_) {
   stream_->set_handler(this);
+  stream_->allow_half_close([this] { on_input_end(); });
   carrier_ = port_.make_carrier(*this, first_, is_refused_);
   arm();
 }
@@ -54,6 +55,13 @@ void Connection::on_data(ByteView bytes) {
 
 void Connection::on_closed(Error) {
   abort();
+}
+
+void Connection::on_input_end() {
+  input_ended_ = true;
+  if (!carrier_) return abort();
+  if (!finishing_) carrier_->on_input_end();
+  request_flush();
 }
 
 void Connection::write(std::string_view bytes) {
@@ -98,7 +106,8 @@ void Connection::finish(bool drops_input) {
 }
 
 void Connection::leave() {
-  if (!drops_input_ && recent_bytes_ <= kSurelySentBytes) return abort();
+  if (!drops_input_ && !input_ended_ && recent_bytes_ <= kSurelySentBytes) return abort();
+  stream_->end_writing();
   if (!std::exchange(lingers_, true)) moved_ = now();
 }
 
@@ -119,7 +128,7 @@ void Connection::set_reading(bool reads) {
 
 Time Connection::deadline() const {
   const Limits& limits = port_.limits;
-  if (lingers_) return moved_ + kLinger;
+  if (lingers_) return moved_ + (input_ended_ ? limits.unread_patience : kLinger);
   Time at = Time::max();
   if (!unsent_.empty()) at = moved_ + limits.unread_patience;
   if (finishing_) return at;

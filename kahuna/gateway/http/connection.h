@@ -5,6 +5,7 @@
 #include <string>
 
 #include "kahuna/gateway/http/carrier.h"
+#include "kahuna/gateway/http/date.h"
 #include "kahuna/gateway/http/outbox.h"
 #include "runtime/host.h"
 
@@ -15,6 +16,7 @@ struct Port {
   const Limits& limits;
   Load& load;
   const MakeCarrier make_carrier;
+  mutable DateText date;
 };
 
 class Connection final : private StreamHandler, private Wire {
@@ -33,8 +35,10 @@ class Connection final : private StreamHandler, private Wire {
   void on_data(ByteView bytes) override;
   void on_writable() override { end_turn(); }
   void on_closed(Error reason) override;
+  void on_input_end();
 
   Time now() const override { return host_.clock->now(); }
+  const std::string& date() const override { return port_.date.at(host_.clock->wall()); }
   const Stream& stream() const override { return *stream_; }
   void write(std::string_view bytes) override;
   size_t unsent_bytes() const override { return unsent_.size(); }
@@ -64,6 +68,7 @@ class Connection final : private StreamHandler, private Wire {
   size_t recent_bytes_ = 0;  // sent since the client was last heard
   bool flush_requested_ = false, reads_ = true;
   bool finishing_ = false, drops_input_ = false, lingers_ = false;
+  bool input_ended_ = false;
   TimerId timer_ = 0;
   Time timer_at_ = Time::max();
   std::shared_ptr<char> alive_ = std::make_shared<char>();

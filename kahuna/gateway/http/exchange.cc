@@ -49,6 +49,11 @@ bool is_sendable(const Header& header) {
                       [](char c) { return c == '\r' || c == '\n' || c == '\0'; });
 }
 
+bool Head::expects_continue() const {
+  return version >= 11 && std::ranges::equal((*this)["expect"], std::string_view("100-continue"),
+                                             {}, [](char c) { return c | ' '; });
+}
+
 void Head::set_target(std::string_view target) {
   const size_t question = target.find('?');
   path = target.substr(0, question);

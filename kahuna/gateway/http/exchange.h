@@ -40,6 +40,8 @@ struct Head {
       if (header.name == name) return header.value;
     return {};
   }
+  // The client waits for the status 100 before it sends the body (RFC 9110, 10.1.1).
+  bool expects_continue() const;
   // Path and query, from "/path?query".
   void set_target(std::string_view target);
 };
@@ -51,7 +53,8 @@ class Answer {
   // Once, first.
   virtual void begin(int status, Headers headers) = 0;
   virtual void send(std::string_view bytes) = 0;
-  // Once, last. HTTP/1.1 sends no trailers.
+  // Once, last. HTTP/1.1 sends no trailers. Without a body they may join the headers, which is
+  // gRPC's Trailers-Only.
   virtual void end(Headers trailers = {}) = 0;
   // That the client has not taken yet. Whoever sends without end looks at it.
   virtual size_t unsent_bytes() const = 0;
@@ -61,6 +64,9 @@ class Answer {
   // client may still send what HTTP/2 allows a stream ahead (1 MiB).
   virtual void pause_body() {}
   virtual void resume_body() {}
+  // From now on the request waits for events or for a lock. It ends when the client closes its
+  // sending side, because TCP does not show whether that client is still there.
+  virtual void set_open_ended() {}
 
   void respond(int status, Headers headers, std::string_view body) {
     headers.push_back({"content-length", std::to_string(body.size())});

@@ -2,13 +2,14 @@
 
 #include <algorithm>
 #include <charconv>
+#include <ranges>
 #include <string_view>
 #include <utility>
 
 namespace kahuna::gateway::http {
 namespace {
 
-constexpr size_t kChunkLineMax = 64;
+constexpr size_t kChunkLineMax = 1024;  // with its extensions
 
 std::unexpected<Error> wrong(std::string text) {
   return fail(ErrorCode::kInvalid, std::move(text));
@@ -46,7 +47,49 @@ std::optional<uint64_t> number(std::string_view text, int base) {
   return whole && !text.empty() && value < uint64_t{1} << 40 ? std::optional(value) : std::nullopt;
 }
 
+// Blanks may stand before an extension (RFC 9112, 7.1.1).
+std::optional<uint64_t> chunk_size(std::string_view line) {
+  const size_t extension = line.find(';');
+  if (extension == line.npos) return number(line, 16);
+  line = line.substr(0, extension);
+  return number(line.substr(0, line.find_last_not_of(" \t") + 1), 16);
+}
+
+// The host of an absolute target, if `of_target` has one, replaces the header (RFC 9112, 3.2).
+Result<> choose_host(Head& head, Headers of_target) {
+  const auto count = std::ranges::count(head.headers, "host", &Header::name);
+  if (count > 1) return wrong("there are two host headers");
+  if (count == 0 && head.version == 11) return wrong("the host header is missing");
+  if (!of_target.empty()) {
+    std::erase_if(head.headers, [](const Header& header) { return header.name == "host"; });
+    head.headers.push_back(std::move(of_target[0]));
+  }
+  if (head["host"].find_first_of(" \t/\\?#@") != std::string_view::npos)
+    return wrong("the host must be a name or an address, with a port or without");
+  return {};
+}
+
+// RFC 9112, 9.3.
+bool keeps_alive(const Head& head) {
+  bool keeps = head.version == 11;
+  for (const Header& header : head.headers) {
+    if (header.name != "connection") continue;
+    for (const auto part : std::views::split(header.value, ',')) {
+      const std::string option = lowered(trimmed(std::string_view(part.begin(), part.end())));
+      if (option == "close") return false;
+      keeps |= option == "keep-alive";
+    }
+  }
+  return keeps;
+}
+
 }  // namespace
+
+std::unexpected<Error> H1Reader::refuse(int status, std::string text) {
+  refusal_status_ = status;
+  const bool is_too_long = status == 414 || status == 431;
+  return fail(is_too_long ? ErrorCode::kTooLarge : ErrorCode::kInvalid, std::move(text));
+}
 
 void H1Reader::forget() {
   constexpr size_t kForgottenAtOnce = size_t{64} << 10;
@@ -68,71 +111,98 @@ Result<std::optional<std::string>> H1Reader::line(size_t bytes_max) {
   return text;
 }
 
+Result<Head> H1Reader::request_line() {
+  ASSIGN_OR_RETURN(const auto text, line(kHeadBytesMax));
+  const std::string_view first = *text;
+  const size_t method = first.find(' '), last = first.rfind(' ');
+  if (method == first.npos || method == last) return wrong("the first line is no request");
+  Head head;
+  head.method = first.substr(0, method);
+  const std::string_view version = first.substr(last + 1);
+  const bool is_version = version.size() == 8 && version.starts_with("HTTP/") &&
+                          number(version.substr(5, 1), 10) && version[6] == '.' &&
+                          number(version.substr(7), 10);
+  if (!is_token(head.method) || !is_version)
+    return wrong("the first line is no request of HTTP/1.1");
+  if (version[5] != '1') return refuse(505, "use HTTP/1.1, or HTTP/2 with its connection preface");
+  head.version = version[7] == '0' ? 10 : 11;
+  std::string_view target = first.substr(method + 1, last - method - 1);
+  const bool is_plain = std::all_of(target.begin(), target.end(), [](char c) {
+    return static_cast<unsigned char>(c) > 0x20 && c != 0x7f;
+  });
+  // A proxy names the host, too.
+  const size_t scheme = target.starts_with('/') ? target.npos : target.find("://");
+  if (!is_plain || !(target.starts_with('/') || target == "*" || scheme != target.npos))
+    return wrong("the request names no path");
+  if (scheme != target.npos) {
+    target.remove_prefix(scheme + 3);
+    head.headers.push_back({"host", std::string(target.substr(0, target.find_first_of("/?")))});
+    target.remove_prefix(head.headers[0].value.size());
+  }
+  head.set_target(target);
+  if (head.path.empty()) head.path = "/";
+  return head;
+}
+
+Result<> H1Reader::header_lines(size_t end, Headers& headers) {
+  while (at_ < end) {
+    ASSIGN_OR_RETURN(const auto text, line(kHeadBytesMax));
+    const std::string_view field = *text;
+    const size_t colon = field.find(':');
+    if (colon == field.npos || !is_token(field.substr(0, colon)))
+      return wrong("a header is malformed");
+    Header header{lowered(field.substr(0, colon)), std::string(trimmed(field.substr(colon + 1)))};
+    if (!is_value(header.value)) return wrong("a header holds a control character");
+    headers.push_back(std::move(header));
+    if (headers.size() > kHeadersMax) return refuse(431, "there are more than 100 headers");
+  }
+  return {};
+}
+
+Result<> H1Reader::begin_body(const Head& head) {
+  std::optional<uint64_t> length;
+  std::optional<std::string> codings;
+  for (const Header& header : head.headers) {
+    if (header.name == "content-length") {
+      const auto value = number(header.value, 10);
+      if (!value || length) return wrong("the content-length is malformed, or there are two");
+      length = value;
+    } else if (header.name == "transfer-encoding") {
+      codings = (codings ? *codings + "," : "") + lowered(header.value);
+    }
+  }
+  // Two lengths are how requests are smuggled past a proxy.
+  if (codings && (length || head.version == 10))
+    return wrong("the body's length is told in two ways");
+  if (codings && *codings != "chunked") {
+    const bool is_framed = trimmed(codings->substr(codings->rfind(',') + 1)) == "chunked";
+    return refuse(is_framed ? 501 : 400, "no other transfer-encoding than chunked is known");
+  }
+  left_ = length.value_or(0);
+  state_ = codings ? State::kChunkSize : left_ > 0 ? State::kLength : State::kEnd;
+  return {};
+}
+
 Result<std::optional<H1Reader::Event>> H1Reader::head() {
   // Some clients send an empty line behind a body.
   while (std::string_view(buffer_).substr(at_).starts_with("\r\n")) at_ += 2;
   forget();
   const size_t end = buffer_.find("\r\n\r\n", at_);
   if ((end == std::string::npos ? buffer_.size() : end) - at_ > kHeadBytesMax)
-    return fail(ErrorCode::kTooLarge, "the headers have more than 32 KiB");
+    return buffer_.find('\n', at_) - at_ > kHeadBytesMax
+               ? refuse(414, "the address has more than 32 KiB")
+               : refuse(431, "the headers have more than 32 KiB");
+  if (end == std::string::npos && buffer_.find("\n\n", at_) != std::string::npos)
+    return wrong("a line ends without a carriage return");
   if (end == std::string::npos) return std::nullopt;
   Event event;
-  ASSIGN_OR_RETURN(const auto first, line(kHeadBytesMax));
-  const size_t method = first->find(' '), target = first->rfind(' ');
-  if (method == std::string::npos || method == target) return wrong("the first line is no request");
-  event.head.method = first->substr(0, method);
-  const std::string version = first->substr(target + 1);
-  if (!is_token(event.head.method) || (version != "HTTP/1.1" && version != "HTTP/1.0"))
-    return wrong("the first line is no request of HTTP/1.1");
-  std::string path = first->substr(method + 1, target - method - 1);
-  // A proxy names the host, too.
-  if (const size_t host = path.find("://"); host != std::string::npos && !path.starts_with('/')) {
-    const size_t slash = path.find('/', host + 3);
-    path = slash == std::string::npos ? "/" : path.substr(slash);
-  }
-  const bool is_plain = std::all_of(path.begin(), path.end(), [](char c) {
-    return static_cast<unsigned char>(c) > 0x20 && c != 0x7f;
-  });
-  if (!is_plain || !(path.starts_with('/') || path == "*"))
-    return wrong("the request names no path");
-  event.head.set_target(path);
-  event.head.version = version == "HTTP/1.1" ? 11 : 10;
-  event.keeps_alive = event.head.version == 11;
-  std::optional<uint64_t> length;
-  bool is_chunked = false, has_host = false;
-  while (at_ < end + 2) {
-    ASSIGN_OR_RETURN(const auto text, line(kHeadBytesMax));
-    const size_t colon = text->find(':');
-    if (colon == std::string::npos || !is_token(std::string_view(*text).substr(0, colon)))
-      return wrong("a header is malformed");
-    Header header{lowered(text->substr(0, colon)), std::string(trimmed(text->substr(colon + 1)))};
-    if (!is_value(header.value)) return wrong("a header holds a control character");
-    if (header.name == "content-length") {
-      const auto value = number(header.value, 10);
-      if (!value || length) return wrong("the content-length is malformed, or there are two");
-      length = value;
-    } else if (header.name == "transfer-encoding") {
-      if (lowered(header.value) != "chunked" || is_chunked)
-        return wrong("no other transfer-encoding than chunked is known");
-      is_chunked = true;
-    } else if (header.name == "connection") {
-      const std::string options = lowered(header.value);
-      if (options.find("close") != std::string::npos) event.keeps_alive = false;
-      if (options.find("keep-alive") != std::string::npos) event.keeps_alive = true;
-    } else if (header.name == "host") {
-      if (std::exchange(has_host, true)) return wrong("there are two host headers");
-    }
-    event.head.headers.push_back(std::move(header));
-    if (event.head.headers.size() > kHeadersMax)
-      return fail(ErrorCode::kTooLarge, "there are more than 100 headers");
-  }
+  ASSIGN_OR_RETURN(event.head, request_line());
+  Headers of_target = std::exchange(event.head.headers, {});
+  RETURN_IF_ERROR(header_lines(end + 2, event.head.headers));
   at_ = end + 4;
-  if (version == "HTTP/1.1" && !has_host) return wrong("the host header is missing");
-  // Two lengths are how requests are smuggled past a proxy.
-  if (is_chunked && (length || version == "HTTP/1.0"))
-    return wrong("the body's length is told in two ways");
-  left_ = length.value_or(0);
-  state_ = is_chunked ? State::kChunkSize : left_ > 0 ? State::kLength : State::kEnd;
+  RETURN_IF_ERROR(choose_host(event.head, std::move(of_target)));
+  RETURN_IF_ERROR(begin_body(event.head));
+  event.keeps_alive = keeps_alive(event.head);
   forget();
   return event;
 }
@@ -160,7 +230,7 @@ Result<std::optional<H1Reader::Event>> H1Reader::next() {
       case State::kChunkSize: {
         ASSIGN_OR_RETURN(const auto text, line(kChunkLineMax));
         if (!text) return std::nullopt;
-        const auto size = number(std::string_view(*text).substr(0, text->find(';')), 16);
+        const auto size = chunk_size(*text);
         if (!size || !is_value(*text)) return wrong("a chunk's length is malformed");
         left_ = *size;
         state_ = left_ > 0 ? State::kChunk : State::kTrailers;
@@ -182,8 +252,7 @@ Result<std::optional<H1Reader::Event>> H1Reader::next() {
         if (!text) return std::nullopt;
         if (text->empty()) state_ = State::kEnd;
         left_ += text->size();
-        if (left_ > kHeadBytesMax)
-          return fail(ErrorCode::kTooLarge, "the trailers have more than 32 KiB");
+        if (left_ > kHeadBytesMax) return refuse(431, "the trailers have more than 32 KiB");
         break;
       }
       case State::kEnd: state_ = State::kHead; return Event{.kind = Event::Kind::kEnd};

@@ -18,12 +18,18 @@ std::string_view reason_of(int status) {
     case 405: return "Method Not Allowed";
     case 408: return "Request Timeout";
     case 409: return "Conflict";
+    case 410: return "Gone";
     case 412: return "Precondition Failed";
     case 413: return "Content Too Large";
+    case 414: return "URI Too Long";
     case 415: return "Unsupported Media Type";
+    case 429: return "Too Many Requests";
     case 431: return "Request Header Fields Too Large";
     case 500: return "Internal Server Error";
+    case 501: return "Not Implemented";
     case 503: return "Service Unavailable";
+    case 504: return "Gateway Timeout";
+    case 505: return "HTTP Version Not Supported";
     default: return status < 400 ? "OK" : "Error";
   }
 }
@@ -38,13 +44,18 @@ H1Answer::H1Answer(H1Carrier& carrier, const Head& head, bool keeps_alive)
 
 void H1Answer::begin(int status, Headers headers) {
   if (!carrier_ || std::exchange(has_begun_, true)) return;
-  std::string text =
-      "HTTP/1.1 " + std::to_string(status) + " " + std::string(reason_of(status)) + "\r\n";
+  constexpr size_t kUsualBytes = 256;
+  std::string text;
+  text.reserve(kUsualBytes);
+  text.append("HTTP/1.1 ").append(std::to_string(status)).append(" ").append(reason_of(status));
+  text += "\r\n";
+  if (const std::string& date = carrier_->wire_.date(); !date.empty())
+    text.append("date: ").append(date).append("\r\n");
   bool has_length = false;
   for (const Header& header : headers) {
     if (!is_sendable(header)) continue;
     has_length |= header.name == "content-length";
-    text += header.name + ": " + header.value + "\r\n";
+    text.append(header.name).append(": ").append(header.value).append("\r\n");
   }
   const bool has_body = status != 204 && status != 304 && !is_to_head_;
   is_chunked_ = has_body && !has_length && !is_old_;
@@ -55,7 +66,7 @@ void H1Answer::begin(int status, Headers headers) {
     text += "connection: close\r\n";
   else if (is_old_)
     text += "connection: keep-alive\r\n";
-  carrier_->wire_.write(text + "\r\n");
+  carrier_->wire_.write(text.append("\r\n"));
 }
 
 void H1Answer::send(std::string_view bytes) {
@@ -82,6 +93,11 @@ void H1Answer::end(Headers) {
 
 size_t H1Answer::unsent_bytes() const {
   return carrier_ ? carrier_->wire_.unsent_bytes() : 0;
+}
+
+void H1Answer::set_open_ended() {
+  is_open_ended_ = true;
+  if (carrier_) carrier_->wire_.request_flush();
 }
 
 void H1Answer::pause_body() {

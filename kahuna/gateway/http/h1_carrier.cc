@@ -35,6 +35,8 @@ void H1Carrier::flush() {
   const bool is_taken = wire_.unsent_bytes() == 0 && std::exchange(is_sending_, false);
   if (is_taken && exchange_ && !answer_->has_ended()) exchange_->on_taken();
   go_on();
+  if (input_ended_ && !ended_ && answer_ && answer_->is_open_ended())
+    refuse(408, "the request had to wait, and the client has closed its sending side");
 }
 
 bool H1Carrier::wants_input() const {
@@ -50,11 +52,19 @@ bool H1Carrier::can_go_on() const {
 void H1Carrier::go_on() {
   while (retire() && can_go_on()) {
     auto event = reader_.next();
-    if (!event)
-      return refuse(event.error().code == ErrorCode::kTooLarge ? 431 : 400, event.error().text);
-    if (!*event) return;
-    handle(std::move(**event));
+    if (!event) return refuse(reader_.refusal_status(), event.error().text);
+    if (!*event && !input_ended_) return;
+    *event ? handle(std::move(**event)) : end_input();
   }
+}
+
+void H1Carrier::end_input() {
+  if (is_idle()) return end(false);
+  if (!is_body_due() || exchange_->kept_bytes())
+    return refuse(400, "the connection ended in the middle of a request");
+  // A stream of messages has ended between two of them.
+  closing_ = true;
+  handle({.kind = H1Reader::Event::Kind::kEnd});
 }
 
 bool H1Carrier::retire() {
@@ -94,7 +104,7 @@ void H1Carrier::open(H1Reader::Event event) {
   progress_bytes_ = 0;
   waits_since_ = wire_.now();
   answer_ = std::make_shared<H1Answer>(*this, event.head, event.keeps_alive);
-  const bool asks = event.head["expect"] == "100-continue" && event.head.version == 11;
+  const bool asks = event.head.expects_continue();
   event.head.stream = &wire_.stream();
   exchange_ = house_.site.open(std::move(event.head), answer_);
   if (asks && !answer_->has_begun() && !reader_.has_whole_request())

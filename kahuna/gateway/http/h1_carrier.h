@@ -21,6 +21,7 @@ class H1Carrier final : public Carrier {
   ~H1Carrier() override;
 
   void take(ByteView bytes) override;
+  void on_input_end() override { input_ended_ = true; }
   void flush() override;
   bool wants_input() const override;
   bool is_idle() const override { return !answer_ && reader_.buffered() == 0; }
@@ -37,6 +38,8 @@ class H1Carrier final : public Carrier {
   void go_on();
   void handle(H1Reader::Event event);
   void open(H1Reader::Event event);
+  // The input has ended, and the reader has no further event.
+  void end_input();
   // Forgets the request that was answered. False: the connection ends.
   bool retire();
   // The connection's last answer, unless one is under way.
@@ -58,6 +61,7 @@ class H1Carrier final : public Carrier {
   size_t progress_bytes_ = 0;  // of the body, since then
   bool ended_ = false;         // nothing more is read or written
   bool closing_ = false;       // this answer is the last
+  bool input_ended_ = false;
 };
 
 }  // namespace kahuna::gateway::http

@@ -102,6 +102,7 @@ void H2Carrier::flush() {
     wire_.write({reinterpret_cast<const char*>(frame), static_cast<size_t>(size)});
   }
   tell_taken();
+  if (input_ended_ && !owes_answer()) return end(false);
   const bool is_over =
       !nghttp2_session_want_read(session_) && !nghttp2_session_want_write(session_);
   if (is_over ||
@@ -148,7 +149,12 @@ void H2Carrier::open(H2Stream& stream) {
   if (!stream.head.path.starts_with('/') && stream.head.path != "*")
     return refuse(stream, 400, "the request names no path");
   stream.head.stream = &wire_.stream();
+  const bool expects_continue = stream.head.expects_continue();
   stream.exchange = house_.site.open(std::move(stream.head), stream.answer);
+  if (!expects_continue || stream.status != 0) return;
+  const Headers interim = {{":status", "100"}};
+  nghttp2_submit_headers(session_, NGHTTP2_FLAG_NONE, stream.id, nullptr, fields(interim).data(), 1,
+                         nullptr);
 }
 
 void H2Carrier::refuse(H2Stream& stream, int status, std::string_view text) {
@@ -304,6 +310,24 @@ void H2Carrier::end_slow_requests() {
     else
       nghttp2_submit_rst_stream(session_, NGHTTP2_FLAG_NONE, id, NGHTTP2_CANCEL);
   }
+}
+
+// A stream of messages ends if it is between two of them. Other half requests are dropped.
+void H2Carrier::on_input_end() {
+  input_ended_ = true;
+  for (auto& [id, stream] : streams_)
+    if (stream->exchange && !stream->request_ended && !stream->exchange->kept_bytes())
+      on_request_end(*stream);
+}
+
+bool H2Carrier::owes_answer() const {
+  const auto is_due = [](const auto& each) {
+    const H2Stream& stream = *each.second;
+    return stream.request_ended && !stream.has_ended && !stream.is_open_ended &&
+           stream.body.empty();
+  };
+  return !touched_.empty() || nghttp2_session_want_write(session_) ||
+         std::ranges::any_of(streams_, is_due);
 }
 
 // First the client learns that it should open no more streams; those that it has just opened are

@@ -27,6 +27,7 @@ class H2Carrier final : public Carrier {
   ~H2Carrier() override;
 
   void take(ByteView bytes) override;
+  void on_input_end() override;
   void flush() override;
   bool wants_input() const override { return true; }
   bool is_idle() const override { return streams_.empty(); }
@@ -48,6 +49,8 @@ class H2Carrier final : public Carrier {
   void touch(H2Stream& stream);
   void submit(H2Stream& stream);
   void tell_taken();
+  // After the end of the input: an answer is still to come, and flow control would let it pass.
+  bool owes_answer() const;
   void refuse(H2Stream& stream, int status, std::string_view text);
   // Streams whose client stopped in the middle of a request.
   void end_slow_requests();
@@ -71,7 +74,7 @@ class H2Carrier final : public Carrier {
   Time looked_;          // for slow requests
   size_t resets_left_;
   Time resets_counted_;
-  bool ended_ = false;
+  bool ended_ = false, input_ended_ = false;
   const bool is_refused_;
 };
 

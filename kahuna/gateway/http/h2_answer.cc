@@ -1,3 +1,5 @@
+#include <algorithm>
+#include <iterator>
 #include <utility>
 
 #include "kahuna/gateway/http/h2_stream.h"
@@ -7,6 +9,10 @@ namespace kahuna::gateway::http {
 void H2Answer::begin(int status, Headers headers) {
   if (!stream_ || stream_->status != 0) return;
   stream_->status = status;
+  // The headers of gRPC are a call's metadata.
+  const bool is_grpc = !headers.empty() && headers[0].value == "application/grpc";
+  if (!is_grpc && !carrier_->wire_.date().empty())
+    headers.push_back({"date", carrier_->wire_.date()});
   stream_->headers = std::move(headers);
   carrier_->touch(*stream_);
 }
@@ -22,8 +28,16 @@ void H2Answer::send(std::string_view bytes) {
 
 void H2Answer::end(Headers trailers) {
   if (!stream_ || std::exchange(stream_->has_ended, true)) return;
-  stream_->trailers = std::move(trailers);
+  // A client of gRPC may retry a call only if its status comes in the first and only frame.
+  if (!stream_->is_submitted && stream_->body.empty())
+    std::ranges::move(trailers, std::back_inserter(stream_->headers));
+  else
+    stream_->trailers = std::move(trailers);
   carrier_->touch(*stream_);
+}
+
+void H2Answer::set_open_ended() {
+  if (stream_ && !std::exchange(stream_->is_open_ended, true)) carrier_->touch(*stream_);
 }
 
 void H2Answer::pause_body() {

@@ -32,6 +32,7 @@ struct H2Stream {
   bool is_to_head = false;    // HEAD: no body follows
   bool is_submitted = false;  // nghttp2 has status and headers
   bool has_ended = false;
+  bool is_open_ended = false;
   bool is_touched = false;
   bool is_overdue = false;  // the client was still sending when slow requests were last looked for
 
@@ -50,6 +51,7 @@ class H2Answer final : public Answer {
   bool is_there() const override { return stream_ != nullptr; }
   void pause_body() override;
   void resume_body() override;
+  void set_open_ended() override;
 
   // The stream is gone.
   void cut() { stream_ = nullptr; }

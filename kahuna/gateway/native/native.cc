@@ -41,33 +41,61 @@ class Line final : public node::Service::Asker {
     const ByteView bytes = encode(response, id, shared_.service.watermark(), shared_.builder);
     // A client that does not even read the answers to its writes must not fill our memory.
     if (!connection_->send(codec::FrameKind::kResponse, bytes)) close_();
+    --unanswered_;
+    end_if_answered();
   }
   bool takes_answers() const override {
     return !connection_ || connection_->unsent_bytes() < shared_.service.answer_bytes_max();
   }
-  bool is_there() const override { return connection_ != nullptr; }
+  bool is_there() const override { return connection_ != nullptr && !has_withdrawn_; }
   bool is_counted() const override { return !forwards_; }
   void on_request(uint64_t id, const node::Request& request) {
     lock_waits_.on_request(id, request);
+    has_watched_ |= request.kind() == node::kWatchRequest;
+    ++unanswered_;
+    ++queued_;
+  }
+  // The request has left the mailbox.
+  void on_dequeued() {
+    if (--queued_ == 0 && input_ended_) withdraw_waits();
+  }
+  void on_input_end() {
+    input_ended_ = true;
+    // A watch may be silent for long. A client that is gone answers this frame with a reset.
+    if (has_watched_ && unanswered_ > 0 && !connection_->send(codec::FrameKind::kPong, {}))
+      close_();
+    if (queued_ == 0) withdraw_waits();
+    end_if_answered();
   }
   void cut() {
     connection_ = nullptr;
-    if (lock_waits_.empty()) return;
-    // In a turn of its own, because the node may be ending.
-    shared_.host.scheduler->post([waits = std::move(lock_waits_), &service = shared_.service,
-                                  alive = std::weak_ptr(shared_.alive)]() mutable {
-      if (!alive.expired()) waits.withdraw_all(service);
-    });
+    withdraw_waits();
   }
 
   std::shared_ptr<node::Caller> caller;  // null: no request has needed rights
 
  private:
+  void end_if_answered() {
+    if (input_ended_ && unanswered_ == 0) connection_->end_writing();
+  }
+  void withdraw_waits() {
+    has_withdrawn_ = true;
+    if (lock_waits_.empty()) return;
+    // In a turn of its own, because the node may be ending.
+    shared_.host.scheduler->post([waits = std::exchange(lock_waits_, {}),
+                                  &service = shared_.service,
+                                  alive = std::weak_ptr(shared_.alive)]() mutable {
+      if (!alive.expired()) waits.withdraw_all(service);
+    });
+  }
+
   Shared& shared_;
   codec::FrameConnection* connection_;  // null once it is gone
   const bool forwards_;
   Callback<void()> close_;
   LockWaits lock_waits_;
+  size_t unanswered_ = 0, queued_ = 0;  // requests; those in the mailbox
+  bool input_ended_ = false, has_withdrawn_ = false, has_watched_ = false;
 };
 
 // One client.
@@ -86,6 +114,7 @@ class Client final : public Actor<Asked> {
     } else {
       shared_.service.ask(std::move(*asked.request), line_, asked.id);
     }
+    line_->on_dequeued();
     if (shared_.spare.size() < kSpareMax) shared_.spare.push_back(std::move(asked.request));
     return {};
   }
@@ -112,6 +141,7 @@ class Session final : public node::Door::Session {
     client_ = actors.spawn<Asked>("client", options, [this, caller] {
       return std::make_unique<Client>(shared_, line_, caller);
     });
+    if (!forwards) connection.allow_half_close([line = line_] { line->on_input_end(); });
   }
   ~Session() override {
     line_->cut();
@@ -134,6 +164,7 @@ class Session final : public node::Door::Session {
     line_->on_request(asked.id, *asked.request);
     if (auto taken = client_.tell(std::move(asked)); !taken) {
       SOMETIMES(mailbox_of_a_client_is_full);
+      line_->on_dequeued();
       line_->answer(request->id(), node::Response{.error = std::move(taken.error())});
     }
     return {};

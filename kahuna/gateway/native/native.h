@@ -4,7 +4,9 @@
 //      each with the id that the client gave it;
 //   N2 a request that is not understood, or claims to come from a node and does not, ends the
 //      connection;
-//   N3 a client that does not take its answers loses its connection.
+//   N3 a client that does not take its answers loses its connection;
+//   N4 a client that closes its sending side gets an answer to each request. It waits for no lock,
+//      because it may be gone.
 #pragma once
 
 #include "kahuna/node/door.h"

@@ -101,7 +101,10 @@ bool Connection::read() {
   bool any = false;
   while (wants_input()) {
     const Result<Reader::Found> found = reader_.next();
-    if (found && *found == Reader::Found::kNothing) break;
+    if (found && *found == Reader::Found::kNothing) {
+      is_leaving_ = input_ended_;
+      break;
+    }
     any = true;
     add(found ? *found : Reader::Found::kNothing);
     if (found) continue;

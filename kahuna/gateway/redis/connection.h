@@ -26,6 +26,7 @@ class Connection final : public http::Carrier, private Sender {
   ~Connection() override;
 
   void take(ByteView bytes) override;
+  void on_input_end() override { input_ended_ = true; }
   void flush() override;
   bool wants_input() const override;
   size_t unsent_bytes_max() const override { return kUnreadBytesMax; }
@@ -98,6 +99,7 @@ class Connection final : public http::Carrier, private Sender {
   bool is_leaving_ = false;   // nothing more is read, and the connection ends after the replies
   bool drops_input_ = false;  // then: what the client sends is not understood
   bool has_ended_ = false;
+  bool input_ended_ = false;  // the reader has all that the client will send
 };
 
 }  // namespace kahuna::gateway::redis

@@ -21,6 +21,7 @@ struct Call {
   Suspend s;
   original::Operations& operations;
   const Reader& in;
+  node::Service& service;
   bool is_wrong() const { return !in.wrong().empty(); }
 };
 

@@ -4,9 +4,11 @@
 #include <charconv>
 #include <utility>
 
+#include "kahuna/gateway/operators/probes.h"
 #include "kahuna/gateway/original/ranges.h"
 #include "kahuna/gateway/original/routing.h"
 #include "kahuna/gateway/rest/call.h"
+#include "kahuna/node/service.h"
 #include "kahuna/partition/position.h"
 
 namespace kahuna::gateway::rest {
@@ -31,7 +33,7 @@ struct Status {
     if (state == "voter") return "Voter";
     return state == "learner" ? "Learner" : "NotMember";
   }
-  bool is_ready() const { return is_serving && role != "NotMember"; }
+  bool is_member() const { return is_serving && role != "NotMember"; }
 
   std::optional<Reader> reader;
   bool is_serving = false;
@@ -67,9 +69,15 @@ Reply membership(Call& call) {
 
 Reply health(Call& call) {
   const Status status(call);
-  return {.status = status.is_ready() ? 200 : 503,
+  const bool is_ready =
+      status.is_member() && await<bool>(call.s, [&](auto done) {
+        call.service.collect_status([done = std::move(done)](const node::NodeStatus& its) mutable {
+          done(operators::is_ready(its));
+        });
+      });
+  return {.status = is_ready ? 200 : 503,
           .body = Object()
-                      .truth("ready", status.is_ready())
+                      .truth("ready", is_ready)
                       .truth("initialized", status.is_serving)
                       .text("localRole", status.role)
                       .number("hostedPartitions", status.partitions.size())

@@ -56,6 +56,7 @@ class Events final : public original::Watcher {
       answer_.begin(200, {{"content-type", "text/event-stream"}, {"cache-control", "no-store"}});
     has_begun_ = true;
     answer_.send("data: " + written(frame) + "\n\n");
+    answer_.set_open_ended();
   }
   void note_silence() override { answer_.send(": nothing has happened\n\n"); }
   bool is_there() const override { return answer_.is_there(); }

@@ -49,7 +49,7 @@ std::string_view openapi() {
         "parameters": [
           {"name": "ttl", "in": "query", "schema": {"type": "string", "examples": ["30s", "500ms", "5m"]}, "description": "the key expires so long after this"},
           {"name": "If-Match", "in": "header", "schema": {"type": "string"}, "description": "write only if the key has this revision, or exists (*)"},
-          {"name": "If-None-Match", "in": "header", "schema": {"type": "string", "const": "*"}, "description": "write only if there is no such key"}
+          {"name": "If-None-Match", "in": "header", "schema": {"type": "string"}, "description": "write only if the key has none of these revisions, or does not exist (*)"}
         ],
         "requestBody": {"content": {"application/octet-stream": {}}},
         "responses": {

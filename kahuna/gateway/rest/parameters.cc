@@ -28,7 +28,7 @@ Names parameters_for(const Asked& asked) {
   const std::string& method = asked.head.method;
   if (method == "PUT") return {"ttl", "ephemeral"};
   if (method == "DELETE") return {"ephemeral"};
-  if (method == "GET" && asked.query.contains("watch"))
+  if (asked.query.contains("watch"))
     return asked.key.empty() ? Names{"watch", "prefix"} : Names{"watch"};
   return asked.key.empty() ? Names{"prefix", "limit", "ephemeral"} : Names{"revision", "ephemeral"};
 }

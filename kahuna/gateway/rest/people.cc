@@ -1,8 +1,10 @@
 #include "kahuna/gateway/rest/people.h"
 
 #include <charconv>
+#include <concepts>
 #include <utility>
 
+#include "kahuna/gateway/rest/conditions.h"
 #include "kahuna/gateway/rest/parameters.h"
 #include "kahuna/gateway/rest/reader.h"
 #include "kahuna/gateway/rest/writer.h"
@@ -14,40 +16,16 @@ namespace {
 using original::Entry;
 using original::Type;
 
-std::string etag_of(int64_t revision) {
-  return "\"" + std::to_string(revision) + "\"";
-}
-std::optional<int64_t> read_etag(std::string_view text) {
-  if (text.starts_with("W/")) text.remove_prefix(2);
-  if (text.size() >= 2 && text.starts_with('"') && text.ends_with('"'))
-    text = text.substr(1, text.size() - 2);
-  int64_t revision = 0;
-  const auto [stop, error] = std::from_chars(text.data(), text.data() + text.size(), revision);
-  if (error != std::errc() || stop != text.data() + text.size()) return std::nullopt;
-  return revision;
-}
-
-// Whether the header, a list of ETags or *, names that revision. Nothing: it is empty.
-std::optional<bool> names_revision(std::string_view list, int64_t revision) {
-  if (list == "*") return true;
-  std::optional<bool> found;
-  while (!list.empty()) {
-    const std::string_view tag = list.substr(0, list.find_first_of(", \t"));
-    list.remove_prefix(std::min(list.size(), tag.size() + 1));
-    if (!tag.empty()) found = found.value_or(false) || read_etag(tag) == revision;
-  }
-  return found;
-}
-
-constexpr std::string_view kIfMatchForm = "If-Match must be * or one revision, such as \"3\"",
-                           kIfNoneMatchForm = "If-None-Match must be * when a key is written";
+constexpr std::string_view kConditionForm =
+    "If-Match and If-None-Match must be * or ETags, such as \"3\"";
 
 void refuse_type(http::Answer& answer, Type type) {
   switch (type) {
     case Type::kInvalidInput:
       return refuse(answer, 400,
                     "the key or its value is not allowed: see the limits in docs/limits.md");
-    case Type::kDoesNotExist: return refuse(answer, 404, "there is no such key");
+    case Type::kDoesNotExist:
+      return refuse(answer, 404, "there is no such key", {{"cache-control", "no-cache"}});
     case Type::kRetry:
       return refuse(
           answer, 503,
@@ -72,21 +50,22 @@ void not_as_wanted(http::Answer& answer, const Entry& entry) {
 void get(Suspend s, original::Operations& operations, const Asked& asked) {
   original::Read read{.key = asked.key, .ephemeral = asked.query.contains("ephemeral")};
   if (const auto revision = asked.query.find("revision"); revision != asked.query.end()) {
-    const auto number = read_etag(revision->second);
+    const auto number = read_revision(revision->second);
     if (!number || *number < 0)
       return refuse(*asked.answer, 400, "'revision' must be a number from 0");
     read.revision = *number;
   }
   const Entry entry = operations.get(s, read);
   if (entry.type != Type::kGot) return refuse_type(*asked.answer, entry.type);
-  http::Headers headers{{"etag", etag_of(entry.revision)}};
+  // A cache may otherwise serve the value for a time of its own choice (RFC 9111, 4.2.2).
+  http::Headers headers{{"etag", etag_of(entry.revision)}, {"cache-control", "no-cache"}};
   if (entry.expires) headers.push_back({"x-kahuna-expires-ms", std::to_string(entry.expires.ms)});
-  if (const auto match = header_of(asked.head, "if-match")) {
-    const std::optional<bool> holds = names_revision(*match, entry.revision);
-    if (!holds) return refuse(*asked.answer, 400, kIfMatchForm);
-    if (!*holds) return not_as_wanted(*asked.answer, entry);
-  }
-  if (names_revision(header_of(asked.head, "if-none-match").value_or(""), entry.revision) == true) {
+  const Conditions conditions = Conditions::of(asked.head);
+  if (conditions.match && conditions.match->is_malformed)
+    return refuse(*asked.answer, 400, kConditionForm);
+  if (conditions.match && !conditions.match->matches(entry.revision))
+    return not_as_wanted(*asked.answer, entry);
+  if (!conditions.hold(entry.revision)) {
     // No Content-Length: it would have to be that of the value (RFC 9110, 8.6).
     asked.answer->begin(304, std::move(headers));
     return asked.answer->end();
@@ -95,54 +74,67 @@ void get(Suspend s, original::Operations& operations, const Asked& asked) {
   asked.answer->respond(200, std::move(headers), entry.value.value_or(""));
 }
 
-void written(http::Answer& answer, const Entry& entry) {
+void answer_write(http::Answer& answer, const Entry& entry) {
+  if (entry.type == Type::kNotSet) return not_as_wanted(answer, entry);
+  if (entry.type != Type::kSet && entry.type != Type::kDeleted)
+    return refuse_type(answer, entry.type);
   respond(answer, 200, Object().number("revision", entry.revision).json() + "\n",
           {{"etag", etag_of(entry.revision)}});
+}
+
+// `write` takes simple conditions. Others are checked against a read, and the write then requires
+// the state that was read.
+void write_if(Suspend s, original::Operations& operations, const Asked& asked,
+              const std::invocable<const Conditions&> auto& write) {
+  constexpr int kAttemptsMax = 8;
+  const Conditions conditions = Conditions::of(asked.head);
+  if (conditions.is_malformed()) return refuse(*asked.answer, 400, kConditionForm);
+  if (conditions.are_simple()) return answer_write(*asked.answer, write(conditions));
+  for (int attempt = 0; attempt < kAttemptsMax; ++attempt) {
+    Entry found =
+        operations.get(s, {.key = asked.key, .ephemeral = asked.query.contains("ephemeral")});
+    const bool exists = found.type == Type::kGot;
+    if (!exists && (found.type != Type::kDoesNotExist || asked.head.method == "DELETE"))
+      return refuse_type(*asked.answer, found.type);
+    if (!exists) found.revision = -1;
+    const auto revision = exists ? std::optional(found.revision) : std::nullopt;
+    if (!conditions.hold(revision)) return not_as_wanted(*asked.answer, found);
+    const Entry entry = write(Conditions::exactly(revision));
+    if (entry.type != Type::kNotSet) return answer_write(*asked.answer, entry);
+  }
+  refuse(*asked.answer, 503, "nothing was changed: others keep writing the key; try again",
+         {{"retry-after", "1"}});
 }
 
 void put(Suspend s, original::Operations& operations, const Asked& asked) {
   original::Set set{
       .key = asked.key, .value = asked.body, .ephemeral = asked.query.contains("ephemeral")};
-  const auto match = header_of(asked.head, "if-match"),
-             none = header_of(asked.head, "if-none-match");
-  if (match == "*") {
-    set.flags |= original::kIfExists;
-  } else if (match) {
-    const auto revision = read_etag(*match);
-    if (!revision) return refuse(*asked.answer, 400, kIfMatchForm);
-    set.flags |= original::kIfRevision;
-    set.compare_revision = *revision;
-  }
-  if (none && none != "*") return refuse(*asked.answer, 400, kIfNoneMatchForm);
   if (header_of(asked.head, "content-encoding").value_or("identity") != "identity")
-    return refuse(*asked.answer, 415, "Content-Encoding is not supported: send the value itself");
-  if (none) set.flags |= original::kIfAbsent;
+    return refuse(*asked.answer, 415, "Content-Encoding is not supported: send the value itself",
+                  {{"accept-encoding", "identity"}});
   if (const auto ttl = asked.query.find("ttl"); ttl != asked.query.end()) {
     const Duration time = parse_duration(ttl->second).value_or(Duration());
     if (time == Duration() || time > Duration::seconds(int64_t{36'500} * 86'400))
       return refuse(*asked.answer, 400, "'ttl' must be a time such as 30s, 500ms, 5m, 2h or 7d");
     set.expires_ms = time.millis();
   }
-  const Entry entry = operations.set(s, set);
-  if (entry.type == Type::kNotSet) return not_as_wanted(*asked.answer, entry);
-  if (entry.type != Type::kSet) return refuse_type(*asked.answer, entry.type);
-  written(*asked.answer, entry);
+  write_if(s, operations, asked, [&](const Conditions& simple) {
+    set.flags = simple.none_match ? original::kIfAbsent : 0;
+    if (simple.match)
+      set.flags = simple.match->is_any ? original::kIfExists : original::kIfRevision;
+    if (simple.match && !simple.match->is_any) set.compare_revision = simple.match->revisions[0];
+    return operations.set(s, set);
+  });
 }
 
 void remove(Suspend s, original::Operations& operations, const Asked& asked) {
-  original::Key key{.key = asked.key, .ephemeral = asked.query.contains("ephemeral")};
-  if (const auto match = header_of(asked.head, "if-match"); match && match != "*") {
-    key.if_revision = read_etag(*match);
-    if (!key.if_revision) return refuse(*asked.answer, 400, kIfMatchForm);
-  }
-  if (const auto none = header_of(asked.head, "if-none-match")) {
-    if (none != "*") return refuse(*asked.answer, 400, kIfNoneMatchForm);
-    key.if_revision = -1;  // no key with a value has it, so the answer is 412 or 404
-  }
-  const Entry entry = operations.remove(s, key);
-  if (entry.type == Type::kNotSet) return not_as_wanted(*asked.answer, entry);
-  if (entry.type != Type::kDeleted) return refuse_type(*asked.answer, entry.type);
-  written(*asked.answer, entry);
+  write_if(s, operations, asked, [&](const Conditions& simple) {
+    original::Key key{.key = asked.key, .ephemeral = asked.query.contains("ephemeral")};
+    if (simple.match && !simple.match->is_any) key.if_revision = simple.match->revisions[0];
+    // No key with a value has this revision, so the answer is 412 or 404.
+    if (simple.none_match) key.if_revision = -1;
+    return operations.remove(s, key);
+  });
 }
 
 void list(Suspend s, original::Operations& operations, const Asked& asked) {
@@ -165,7 +157,8 @@ void list(Suspend s, original::Operations& operations, const Asked& asked) {
                        .bytes("value", entry.value)
                        .number("revision", entry.revision)
                        .json());
-  respond(*asked.answer, 200, Object().raw("keys", list_of(keys)).json() + "\n");
+  respond(*asked.answer, 200, Object().raw("keys", list_of(keys)).json() + "\n",
+          {{"cache-control", "no-cache"}});
 }
 
 }  // namespace
@@ -213,17 +206,25 @@ void refuse(http::Answer& answer, int status, std::string_view text, http::Heade
           std::move(headers));
 }
 
+bool takes_method(http::Answer& answer, const http::Head& head, std::string_view method) {
+  if (head.method == method || (head.method == "HEAD" && method == "GET")) return true;
+  refuse(answer, 405, "this route is for " + std::string(method),
+         {{"allow", method == "GET" ? "GET, HEAD" : std::string(method)}});
+  return false;
+}
+
 void answer_keys(Suspend s, original::Operations& operations, const Asked& asked) {
   const std::string& method = asked.head.method;
   const bool reads = method == "GET" || method == "HEAD";
   if (asked.key.empty()) {
     if (reads) return list(s, operations, asked);
-    return refuse(*asked.answer, 405, "name a key: /v1/keys/KEY", {{"allow", "GET"}});
+    return refuse(*asked.answer, 405, "name a key: /v1/keys/KEY", {{"allow", "GET, HEAD"}});
   }
   if (reads) return get(s, operations, asked);
   if (method == "PUT") return put(s, operations, asked);
   if (method == "DELETE") return remove(s, operations, asked);
-  refuse(*asked.answer, 405, "a key takes GET, PUT and DELETE", {{"allow", "GET, PUT, DELETE"}});
+  refuse(*asked.answer, 405, "a key takes GET, PUT and DELETE",
+         {{"allow", "GET, HEAD, PUT, DELETE"}});
 }
 
 }  // namespace kahuna::gateway::rest

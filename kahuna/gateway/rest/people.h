@@ -37,5 +37,7 @@ std::string_view openapi();
 // An answer in JSON; `refuse` says what is wrong.
 void respond(http::Answer& answer, int status, std::string_view body, http::Headers headers = {});
 void refuse(http::Answer& answer, int status, std::string_view text, http::Headers headers = {});
+// False: the request has another method than the route's, and was refused. HEAD counts as GET.
+bool takes_method(http::Answer& answer, const http::Head& head, std::string_view method);
 
 }  // namespace kahuna::gateway::rest

@@ -52,14 +52,15 @@ class Rest final : public http::Site {
   void take(const http::Head& head, std::string body, const Sent& answer) {
     if (head.path == kKeysPath || head.path.starts_with(std::string(kKeysPath) + "/"))
       return take_keys(head, std::move(body), answer);
-    if (head.path == "/v1/openapi.json") return respond(*answer, 200, openapi());
+    if (head.path == "/v1/openapi.json") {
+      if (takes_method(*answer, head, "GET")) respond(*answer, 200, openapi());
+      return;
+    }
     const std::string_view path = head.path;
     const auto found = routes_.find(path.substr(0, path.size() - (path.ends_with('/') ? 1 : 0)));
     if (found == routes_.end()) return refuse(*answer, 404, "there is no such route");
     const Route& route = *found->second;
-    if ((head.method == "HEAD" ? "GET" : head.method) != route.method)
-      return refuse(*answer, 405, "this route is for " + std::string(route.method),
-                    {{"allow", std::string(route.method)}});
+    if (!takes_method(*answer, head, route.method)) return;
     const std::string_view type = head["content-type"];
     const bool has_body = route.method == "POST";
     if (has_body && !type.empty() && type.find("json") == std::string_view::npos)
@@ -78,7 +79,7 @@ class Rest final : public http::Site {
       if (admission && !admission->passes(admission->caller->may_enter())) return;
       if (!route.handle) return answer_frames(s, service_, in, *answer, admission);
       const auto operations = original::guarded(operations_, admission);
-      Call call{s, *operations, in};
+      Call call{s, *operations, in, service_};
       const Reply reply = route.handle(call);
       if (call.is_wrong()) return refuse(*answer, 400, in.wrong());
       respond(*answer, reply.status, reply.body);
@@ -94,7 +95,8 @@ class Rest final : public http::Site {
         std::make_shared<Asked>(Asked{head, std::move(body), answer, *key, *std::move(query)});
     if (const Result<> checked = check_parameters(*asked); !checked)
       return refuse(*answer, 400, checked.error().text);
-    const bool watches = asked->query.contains("watch") && head.method == "GET";
+    const bool watches =
+        asked->query.contains("watch") && (head.method == "GET" || head.method == "HEAD");
     fibers_.spawn(watches ? "watch by http" : "rest", [this, asked, watches](Suspend s) {
       watches ? answer_watch(s, service_, *asked)
               : answer_keys(s, *original::guarded(operations_, asked->head.admission), *asked);

@@ -159,7 +159,9 @@ void answer_watch(Suspend s, node::Service& service, const Asked& asked) {
               : "not all that has happened since is kept any more; read the keys anew");
     if (!std::exchange(has_begun, true))
       answer.begin(200, {{"content-type", "text/event-stream"}, {"cache-control", "no-store"}});
+    if (asked.head.method == "HEAD") return answer.end();
     send_events(answer, **events, place);
+    answer.set_open_ended();
     while (answer.is_there() && answer.unsent_bytes() > kUnsentMax)
       s.sleep_until(clock.now() + kPause);
   }
