@@ -20,6 +20,7 @@ struct Receipt {
 
 // `ask` has passed check(), here and below, and is of the function's kind.
 Reply read(Records& records, const Ask& ask);
+
 // The log entry of a command.
 struct LogEntry {
   Term term;

@@ -117,7 +117,7 @@ async function replay(client) {
   return right === all;
 }
 
-// The status of a call that a gRPC library would not send.
+// The status of a call that a gRPC library would not send. It must come as Trailers-Only.
 async function status(address, path, message, headers = {}) {
   const session = http2.connect(`http://${address}`);
   const head = Buffer.alloc(5);
@@ -125,7 +125,7 @@ async function status(address, path, message, headers = {}) {
   const call = session.request({ ':method': 'POST', ':path': path, 'content-type': 'application/grpc', te: 'trailers', ...headers });
   call.on('error', () => {}).end(Buffer.concat([head, message]));
   call.resume();
-  const trailers = await new Promise((done, fail) => call.on('trailers', done).on('close', () => fail(new Error(`no status from ${path}`))));
+  const trailers = await new Promise((done, fail) => call.on('response', done).on('close', () => fail(new Error(`no status from ${path}`))));
   session.destroy();
   return Number(trailers['grpc-status']);
 }
