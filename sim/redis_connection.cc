@@ -69,6 +69,12 @@ RedisConnection::Replies RedisConnection::call(const std::vector<std::string>& c
   return replies->value_or(Replies());
 }
 
+RedisConnection::Replies RedisConnection::call_and_half_close(
+    const std::vector<std::string>& commands) {
+  half_closes_ = true;
+  return call(commands);
+}
+
 void RedisConnection::on_data(ByteView bytes) {
   unread_ += as_text(bytes);
   while (true) {
@@ -83,6 +89,7 @@ void RedisConnection::on_data(ByteView bytes) {
 
 void RedisConnection::on_writable() {
   unsent_.erase(0, stream_->write(as_bytes(unsent_)));
+  if (half_closes_ && unsent_.empty()) stream_->end_writing();
 }
 
 void RedisConnection::on_closed(Error) {

@@ -27,6 +27,9 @@ class RedisConnection final : private StreamHandler {
   void send(const std::vector<std::string>& commands, std::function<void(Replies)> done);
   // The same from the script: it runs the world until the replies are there.
   Replies call(const std::vector<std::string>& commands);
+  // Likewise, and closes the sending side behind the commands.
+  Replies call_and_half_close(const std::vector<std::string>& commands);
+  bool is_connected() const { return stream_ != nullptr; }
 
  private:
   void on_data(ByteView bytes) override;
@@ -37,6 +40,7 @@ class RedisConnection final : private StreamHandler {
   std::unique_ptr<Stream> stream_;  // null: not connected
   std::string unsent_, unread_;
   size_t expected_ = 0;
+  bool half_closes_ = false;
   Replies replies_;
   std::function<void(Replies)> done_;
   std::shared_ptr<char> alive_ = std::make_shared<char>();

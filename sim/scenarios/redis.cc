@@ -139,12 +139,30 @@ void commands_before_the_founding(Stage& s) {
              RedisConnection::Replies{"nil", "OK", "QUEUED", "OK"});
 }
 
+// The pipeline may be longer than the node reads ahead.
+void commands_before_a_half_close(Stage& s) {
+  s.settle();
+  RedisConnection client(s, s.random().below(3));
+  const std::vector<std::string> commands(s.random().between(1, 3000), "INCR half");
+  const RedisConnection::Replies replies = client.call_and_half_close(commands);
+  s.must("each command has its reply", replies.size() == commands.size());
+  s.prove("no command has failed", std::ranges::none_of(replies, [](const std::string& reply) {
+            return reply.starts_with('-');
+          }));
+  s.must("each command is executed once",
+         !replies.empty() && replies.back() == std::to_string(commands.size()));
+  s.must("the node then closes the connection",
+         s.happens([&] { return !client.is_connected(); }, Duration::seconds(4)));
+}
+
 constexpr Scenario kRedisScenarios[] = {
     {"R-1", "pipelined reads of several leaders take effect in their order",
      "groups=4,door=redis,rate=20,sessions-spare=0,disk.kind=fast,slow-disk-after-ms=0", "",
      pipelined_reads},
     {"R-2", "a Redis client sends a transaction to a node that does not serve yet",
      "door=redis,rate=20,sessions-spare=0", "", commands_before_the_founding, true},
+    {"R-3", "a Redis client closes its sending side behind a pipeline",
+     "door=redis,rate=20,sessions-spare=0,disk.kind=fast", "", commands_before_a_half_close},
 };
 
 }  // namespace

@@ -3,6 +3,8 @@
 #include <algorithm>
 #include <utility>
 
+#include "runtime/probe.h"
+
 namespace kahuna::gateway::http {
 namespace {
 
@@ -59,7 +61,7 @@ void Connection::on_closed(Error) {
 
 void Connection::on_input_end() {
   input_ended_ = true;
-  if (!carrier_) return abort();
+  if (!carrier_ || MUTANT(half_close_drops_requests)) return abort();
   if (!finishing_) carrier_->on_input_end();
   request_flush();
 }
