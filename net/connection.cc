@@ -38,6 +38,7 @@ class ConnectionStream final : public Stream {
 
   void set_handler(StreamHandler* handler) override { connection_->handler_ = handler; }
   size_t write(ByteView bytes) override { return connection_->write(bytes); }
+  size_t unsent_bytes() const override { return connection_->out.size(); }
   void pause_reading() override {
     if (std::exchange(connection_->paused, true)) return;
     if (connection_->state == Connection::State::kOpen) connection_->poller_.update(*connection_);

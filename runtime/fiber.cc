@@ -41,6 +41,8 @@ class Fiber final : public Counted {
   Fibers::State* home() const { return home_; }
   const std::string& name() const { return name_; }
 
+  std::shared_ptr<MemoryCharge> charge;  // Suspend::charge(); null once done
+
  private:
   friend class Fibers;
   void run_if_ready();
@@ -165,6 +167,7 @@ void Fiber::cancel() {
 
 // The body's captures die last and may take anything with them, this fiber's home included.
 void Fiber::end() {
+  charge.reset();
   CountedPtr<Fiber> self = std::move(keep_alive_);
   Callback<void(Suspend)> body = std::move(body_);
   Fibers::State* home = std::exchange(home_, nullptr);
@@ -219,6 +222,14 @@ void Suspend::sleep_until(Time deadline) {
 Fibers& Suspend::fibers() const {
   CHECK(fiber_ == running_fiber_);
   return fiber_->home()->fibers;
+}
+
+const std::shared_ptr<MemoryCharge>& Suspend::charge() const {
+  return fiber_->charge;
+}
+
+void Suspend::set_charge(std::shared_ptr<MemoryCharge> charge) const {
+  fiber_->charge = std::move(charge);
 }
 
 std::string_view Suspend::fiber_name() const {

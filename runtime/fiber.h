@@ -33,6 +33,7 @@ namespace kahuna {
 
 class Fiber;  // private to fiber.cc
 class Fibers;
+class MemoryCharge;  // memory_budget.h
 
 // Permission to suspend the current fiber. Pass by value, first parameter.
 class Suspend {
@@ -50,6 +51,9 @@ class Suspend {
   void sleep_until(Time deadline);
   Fibers& fibers() const;
   std::string_view fiber_name() const;
+  // The charge of the request that this fiber serves, for the data that it reads. Null: none.
+  const std::shared_ptr<MemoryCharge>& charge() const;
+  void set_charge(std::shared_ptr<MemoryCharge> charge) const;
 
  private:
   friend class Fiber;

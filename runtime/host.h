@@ -146,6 +146,8 @@ class Stream {
   // on_writable follows. After the stream closed it takes everything and drops it.
   // Bytes taken in one turn are sent together at its end.
   virtual size_t write(ByteView bytes) = 0;
+  // Taken by write(), and still in this process's memory.
+  virtual size_t unsent_bytes() const { return 0; }
   // Stops and resumes on_data (back-pressure). Starts resumed.
   virtual void pause_reading() = 0;
   virtual void resume_reading() = 0;

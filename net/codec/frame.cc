@@ -91,12 +91,13 @@ ByteView FrameReader::payload_of(const std::byte* frame) {
   return ByteView(frame + kFrameHeaderBytes, load<uint32_t>(frame + kLengthAt));
 }
 
-void FrameReader::fill(ByteView& bytes, size_t target) {
-  if (size_ >= target) return;
+Result<> FrameReader::fill(ByteView& bytes, size_t target) {
+  if (size_ >= target) return {};
   const size_t taken = std::min(target - size_, bytes.size());
   const size_t needed = size_ + taken;
   if (needed > capacity_) {
-    const size_t grown = std::max({needed, capacity_ * 2, kFirstBufferBytes});
+    const size_t grown = std::max({needed, std::min(capacity_ * 2, target), kFirstBufferBytes});
+    RETURN_IF_ERROR(charge.hold(grown > kFirstBufferBytes ? grown : 0));
     Buffer larger = std::make_unique_for_overwrite<std::byte[]>(grown);
     if (size_ > 0) std::memcpy(larger.get(), buffer_.get(), size_);
     buffer_ = std::move(larger);
@@ -105,10 +106,19 @@ void FrameReader::fill(ByteView& bytes, size_t target) {
   std::memcpy(buffer_.get() + size_, bytes.data(), taken);
   size_ = needed;
   bytes = bytes.subspan(taken);
+  return {};
+}
+
+void FrameReader::shrink() {
+  if (size_ > 0 || capacity_ <= kFirstBufferBytes) return;
+  buffer_.reset();
+  capacity_ = 0;
+  charge.set(0);
 }
 
 void FrameReader::recycle(Buffer buffer, size_t capacity) {
-  if (capacity > kKeptBufferBytes || buffer_) return;
+  if (buffer_) return;
+  if (capacity > kKeptBufferBytes) return charge.set(0);
   buffer_ = std::move(buffer);
   capacity_ = capacity;
 }
@@ -126,6 +136,7 @@ FrameConnection::FrameConnection(Scheduler& scheduler, std::unique_ptr<Stream> s
 
 FrameConnection::~FrameConnection() {
   *alive_ = false;
+  if (clock_) clock_->cancel(timer_);
 }
 
 Result<> FrameConnection::send(FrameKind kind, ByteView payload) {
@@ -138,6 +149,11 @@ Result<> FrameConnection::send(FrameKind kind, ByteView payload) {
   if (unsent_bytes() + total > options_.unsent_bytes_max) {
     return fail(ErrorCode::kOverloaded, "the peer reads too slowly: " +
                                             std::to_string(unsent_bytes()) + " bytes are waiting");
+  }
+  if (const size_t needed = out_.size() + total; clock_ && needed > out_.capacity()) {
+    const size_t grown = std::max(needed, 2 * out_.capacity());
+    RETURN_IF_ERROR(output_.hold(output_memory(grown)));
+    out_.reserve(grown);
   }
   append_frame(out_, kind, payload);
   if (!flush_due_ && !blocked_) {
@@ -173,6 +189,9 @@ void FrameConnection::flush() {
     out_.erase(0, taken_);
     taken_ = 0;
   }
+  if (!clock_) return;
+  output_.set(output_memory(out_.capacity()));
+  if (output_.bytes() > 0) check_progress_later();
 }
 
 void FrameConnection::pause_reading() {
@@ -199,11 +218,13 @@ Address FrameConnection::peer() const {
 void FrameConnection::on_data(ByteView bytes) {
   const std::shared_ptr<bool> alive = alive_;
   Result<> sound = reader_.feed(bytes, [&](FrameKind kind, ByteView payload) {
+    input_seen_ = kNewFrame;
     owner_.on_frame(*this, kind, payload);
     return *alive;
   });
-  if (!*alive || sound) return;
-  disconnect(std::move(sound.error()));
+  if (!*alive) return;
+  if (!sound) return disconnect(std::move(sound.error()));
+  if (reader_.buffered() > 0 || reader_.charge.bytes() > 0) check_progress_later();
 }
 
 void FrameConnection::on_writable() {

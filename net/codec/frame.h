@@ -17,6 +17,7 @@
 #include "runtime/callback.h"
 #include "runtime/error.h"
 #include "runtime/host.h"
+#include "runtime/memory_budget.h"
 
 namespace kahuna::codec {
 
@@ -53,6 +54,11 @@ class FrameReader {
   Result<> feed(ByteView bytes, Sink&& sink);
   // Bytes of an incomplete frame that wait for the rest.
   size_t buffered() const { return size_; }
+  // Frees the buffer if it is empty.
+  void shrink();
+
+  // For the buffer. feed() ends with its error when the buffer cannot grow.
+  MemoryCharge charge;
 
  private:
   using Buffer = std::unique_ptr<std::byte[]>;  // from operator new: 16-aligned
@@ -64,7 +70,7 @@ class FrameReader {
   static FrameKind kind_of(const std::byte* frame);
   static ByteView payload_of(const std::byte* frame);
   // Moves bytes from the front of `bytes` into the buffer until it holds `target` bytes, or all.
-  void fill(ByteView& bytes, size_t target);
+  Result<> fill(ByteView& bytes, size_t target);
   // The buffered frame left; keeps small buffers for the next one.
   void recycle(Buffer buffer, size_t capacity);
 
@@ -105,7 +111,20 @@ class FrameConnection final : public StreamHandler {
                   Options options);
   ~FrameConnection() override;
 
-  // Queues a frame. kOverloaded when unsent_bytes_max would be passed (nothing queued); kClosed
+  // For a client's connection to a server.
+  struct ClientLimits {
+    Duration input_timeout;   // for each 4 KiB of a frame that has begun
+    Duration output_timeout;  // for the client to take any of its bytes
+  };
+  // From now on the buffers are charged to `account`, and the connection ends when it holds bytes
+  // without progress. `clock` outlives the connection.
+  void limit(Clock& clock, const CountedPtr<MemoryAccount>& account, ClientLimits limits);
+  void lift_limits();
+  // Null without limits.
+  const CountedPtr<MemoryAccount>& account() const { return output_.account(); }
+
+  // Queues a frame. kOverloaded when unsent_bytes_max or the account's limit would be passed
+  // (nothing queued); kClosed
   // when the stream is gone (nothing queued); kTooLarge when payload passes kFrameBytesMax.
   Result<> send(FrameKind kind, ByteView payload);
   // Bytes queued here that the stream has not taken yet.
@@ -133,6 +152,10 @@ class FrameConnection final : public StreamHandler {
  private:
   void flush();
   void disconnect(Error reason);
+  // frame_limits.cc
+  size_t output_memory(size_t capacity) const;
+  void check_progress_later();
+  void check_progress();
 
   Scheduler& scheduler_;
   Owner& owner_;
@@ -147,6 +170,15 @@ class FrameConnection final : public StreamHandler {
   bool blocked_ = false;         // the stream took too little; on_writable will come
   bool output_ends_ = false;     // behind the frames in `out_`
   std::shared_ptr<bool> alive_;  // false once destroyed; outlives this in callbacks
+
+  Clock* clock_ = nullptr;  // null: no limits
+  ClientLimits limits_;
+  MemoryCharge output_;
+  TimerId timer_ = 0;  // armed while the connection holds bytes
+  Time input_moved_, output_moved_;
+  static constexpr size_t kNewFrame = SIZE_MAX;
+  size_t input_seen_ = kNewFrame;  // bytes of the frame under way at input_moved_
+  uint64_t output_seen_ = 0;  // bytes that had left the process at output_moved_
 };
 
 template <class Sink>
@@ -177,7 +209,7 @@ Result<> FrameReader::feed(ByteView bytes, Sink&& sink) {
   while (!bytes.empty()) {
     const bool in_place = size_ == 0 && bytes.size() >= kFrameHeaderBytes;
     if (!in_place) {
-      fill(bytes, kFrameHeaderBytes);
+      RETURN_IF_ERROR(fill(bytes, kFrameHeaderBytes));
       if (size_ < kFrameHeaderBytes) return {};
     }
     const Result<size_t> total = frame_bytes(in_place ? bytes.data() : buffer_.get());
@@ -195,7 +227,7 @@ Result<> FrameReader::feed(ByteView bytes, Sink&& sink) {
       if (!report(sink, frame)) return {};
       continue;
     }
-    fill(bytes, *total);
+    RETURN_IF_ERROR(fill(bytes, *total));
     if (size_ < *total) return {};
     const Result<bool> more = report_buffered(sink);
     if (!more) {

@@ -88,6 +88,7 @@ class SecuredStream final : public Stream, private StreamHandler {
       if (*alive && !paused_) plain_->resume_reading();
     });
   }
+  size_t unsent_bytes() const override { return unsent_.size() + plain_->unsent_bytes(); }
   Address peer() const override { return plain_->peer(); }
   Certified certified() const override { return certified_; }
   bool has_peer_certificate() const { return SSL_get0_peer_certificate(ssl_.get()) != nullptr; }

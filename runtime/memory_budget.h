@@ -1,0 +1,125 @@
+// The memory that a node spends on its clients. A node has one MemoryBudget, a connection or a
+// transaction has a MemoryAccount in it, and every buffer or request has a MemoryCharge on an account.
+//
+//   MB1 bytes are charged before they are allocated, and a charge returns them when it is destroyed;
+//   MB2 the more a holder has, the earlier it is refused. So large holders leave room for small ones;
+//   MB3 an account is never refused its first kGuaranteedBytes. Health checks rely on that;
+//   MB4 accounts that have not signed in have a small share each, and a small share together.
+//
+// All three live on one event loop. Nothing here waits: a holder that is refused tries again later,
+// refuses its request or closes its connection.
+#pragma once
+
+#include <cstddef>
+#include <cstdint>
+#include <utility>
+
+#include "runtime/counted.h"
+#include "runtime/error.h"
+
+namespace kahuna {
+
+class MemoryBudget final : public Counted {
+ public:
+  static constexpr size_t kGuaranteedBytes = size_t{32} << 10;
+
+  explicit MemoryBudget(size_t capacity) : capacity_(capacity) {}
+
+  size_t capacity() const { return capacity_; }
+  size_t used() const { return used_; }
+  // Includes the refusals of holders that waited and then got their bytes.
+  uint64_t refusals() const { return refusals_; }
+  size_t request_bytes_max() const { return capacity_ / 4 * 3; }
+
+ private:
+  friend class MemoryAccount;
+  friend class MemoryCharge;
+
+  const size_t capacity_;
+  size_t used_ = 0;
+  size_t used_before_sign_in_ = 0;
+  uint64_t refusals_ = 0;
+};
+
+class MemoryAccount final : public Counted {
+ public:
+  enum class Kind : uint8_t {
+    kBeforeSignIn,
+    kSignedIn,
+    kSession,  // has no guaranteed bytes, because one connection can open many
+  };
+  MemoryAccount(CountedPtr<MemoryBudget> budget, Kind kind)
+      : budget_(std::move(budget)), kind_(kind) {}
+
+  // Whether new work of that size may begin. kOverloaded: not now. kTooLarge: never.
+  // kUnauthenticated: not before a sign-in.
+  Result<> admit(size_t more) const {
+    if (is_guaranteed(more)) return {};
+    return admit(more, bytes_ + more, 0);
+  }
+
+  size_t bytes() const { return bytes_; }
+  bool is_signed_in() const { return kind_ != Kind::kBeforeSignIn; }
+  void sign_in();
+
+  // Credentials that are being checked. Meanwhile MB4 refuses with kOverloaded.
+  size_t pending_sign_ins = 0;
+
+ private:
+  friend class MemoryCharge;
+
+  bool is_guaranteed(size_t more) const {
+    return bytes_ + more <= MemoryBudget::kGuaranteedBytes && kind_ != Kind::kSession;
+  }
+  // `held`: the size by which MB2 ranks the holder. `margin`: it may pass its limit by so much.
+  Result<> admit(size_t more, size_t held, size_t margin) const;
+
+  const CountedPtr<MemoryBudget> budget_;
+  Kind kind_;
+  size_t bytes_ = 0;
+};
+
+// Whether this kTooLarge is the refusal of an account or a charge.
+bool is_beyond_memory_budget(const Error& error);
+
+// Without an account it counts its bytes and refuses nothing.
+class MemoryCharge {
+ public:
+  MemoryCharge() = default;
+  explicit MemoryCharge(CountedPtr<MemoryAccount> account) : account_(std::move(account)) {}
+  MemoryCharge(MemoryCharge&& other) noexcept
+      : account_(std::move(other.account_)), bytes_(std::exchange(other.bytes_, 0)) {}
+  MemoryCharge& operator=(MemoryCharge&& other) noexcept {
+    std::swap(account_, other.account_);
+    std::swap(bytes_, other.bytes_);
+    return *this;
+  }
+  MemoryCharge(const MemoryCharge&) = delete;
+  MemoryCharge& operator=(const MemoryCharge&) = delete;
+  ~MemoryCharge() { set(0); }
+
+  // MemoryAccount::admit() for a charge of one request: kTooLarge goes by all that it has taken.
+  Result<> admit(size_t more) const;
+  Result<> take(size_t more);
+  // Resizes a buffer whose owner cannot wait, such as that of replies. It is ranked by its own size
+  // and may pass the limit of new work, so that work which was admitted can end.
+  Result<> hold(size_t total);
+  // Never refused: for bytes that were admitted, or that are returned.
+  void set(size_t total) {
+    const size_t more = total - std::exchange(bytes_, total);  // wraps when bytes are returned
+    if (!account_) return;
+    account_->bytes_ += more;
+    account_->budget_->used_ += more;
+    if (!account_->is_signed_in()) account_->budget_->used_before_sign_in_ += more;
+  }
+  void add(size_t more) { set(bytes_ + more); }
+
+  size_t bytes() const { return bytes_; }
+  const CountedPtr<MemoryAccount>& account() const { return account_; }
+
+ private:
+  CountedPtr<MemoryAccount> account_;
+  size_t bytes_ = 0;
+};
+
+}  // namespace kahuna
