@@ -90,6 +90,8 @@ ClusterOptions draw_cluster(Spec& spec) {
       spec.pick("journal-pending-bytes", {{64 << 20, 88}, {4096, 6}, {50'000, 6}});
   o.recovery_bytes = spec.pick("recovery-bytes", {{64 << 20, 80}, {0, 10}, {30'000, 10}});
   o.answer_bytes = spec.pick("answer-bytes-max", {{16 << 20, 70}, {300, 15}, {20'000, 15}});
+  o.request_memory_bytes =
+      spec.pick("request-memory-bytes", {{512 << 20, 80}, {256 << 10, 10}, {2 << 20, 10}});
   o.loop_frame_bytes = spec.pick("loop-frame-bytes", {{32 << 20, 60}, {1000, 20}, {20'000, 20}});
   o.sessions_spare = spec.pick("sessions-spare", {{0, 70}, {1, 15}, {5, 15}});
   o.http_idle_max = millis("http-idle-ms", {{180'000, 50}, {5000, 25}, {300, 25}});
@@ -282,6 +284,9 @@ node::Options Cluster::node_options(size_t node) {
   o.journal.recovery_bytes_max = options_.recovery_bytes;
   o.loop_frame_bytes_max = options_.loop_frame_bytes;
   o.answer_bytes_max = options_.answer_bytes;
+  // The largest request of the workloads fits, so they meet no refusal that lasts.
+  o.request_memory_bytes =
+      std::max(options_.request_memory_bytes, 64 * workload_.workload.value_bytes_max);
   o.log_keep_bytes = options_.log_keep_bytes;
   o.log_keep_entries = options_.log_keep_entries;
   o.log_keep_total_bytes = options_.log_keep_total_bytes;

@@ -224,7 +224,9 @@ Result<> declare_server(CLI::App& app, RawServer& raw, bool called, const Words&
                "is added to the ports of keyspaces, for several nodes on one host");
   settings.add("http-patience-ms", raw.http_patience_ms,
                "milliseconds for the headers of a request over HTTP, and for each 4 KiB of its body "
-               "or of a Redis command");
+               "or of a Redis command or native frame");
+  settings.add("request-memory-mib", raw.request_memory_mib,
+               "MiB for the requests, replies and open transactions of all clients");
   settings.add("data", raw.data, "directory that this node owns; created when missing",
                Takes::kPath);
   settings.add("founders", raw.founders,

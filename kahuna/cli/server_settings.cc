@@ -151,6 +151,9 @@ Result<ServerOptions> check_server(const RawServer& raw) {
     return fail(ErrorCode::kInvalid, "--clock-drift-ppm-max must be 1..200000");
   }
   options.clock_drift_ppm_max = static_cast<uint32_t>(raw.clock_drift_ppm_max);
+  if (raw.request_memory_mib < 32 || raw.request_memory_mib > 1'048'576) {
+    return fail(ErrorCode::kInvalid, "--request-memory-mib must be 32..1048576");
+  }
   if (raw.http_patience_ms < 1 || raw.http_patience_ms > 3'600'000) {
     return fail(ErrorCode::kInvalid, "--http-patience-ms must be 1..3600000");
   }
@@ -190,6 +193,7 @@ Result<ServerOptions> check_server(const RawServer& raw) {
     return fail(ErrorCode::kInvalid, "--revisions must be 1..1000000");
   }
   const auto millis = [](uint64_t n) { return Duration::millis(static_cast<int64_t>(n)); };
+  options.request_memory_bytes = raw.request_memory_mib << 20;
   options.http_patience = millis(raw.http_patience_ms);
   options.request_timeout = millis(raw.request_timeout_ms);
   options.slow_request = millis(raw.slow_request_ms);

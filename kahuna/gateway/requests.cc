@@ -25,15 +25,17 @@ node::Response Requests::ask(Suspend s, node::Request request) {
   const auto slot = std::make_shared<Slot>();
   slot->wake = s.waker();
   identify(request);
-  router.ask(std::move(request), deadline(), [slot](node::Response&& response) {
+  auto on_response = [slot](node::Response&& response) {
     slot->response.emplace(std::move(response));
     slot->wake();
-  });
+  };
+  router.ask(std::move(request), deadline(), std::move(on_response), s.charge());
   while (!slot->response) s.park();
   return std::move(*slot->response);
 }
 
-std::vector<node::Response> Requests::ask_all(Suspend s, std::vector<node::Request> requests) {
+std::vector<node::Response> Requests::ask_all(Suspend s, std::vector<node::Request> requests,
+                                              bool drops_values) {
   struct Asked {
     std::vector<node::Response> responses;
     size_t left = 0;
@@ -46,10 +48,13 @@ std::vector<node::Response> Requests::ask_all(Suspend s, std::vector<node::Reque
   const Time until = deadline();
   for (size_t i = 0; i < requests.size(); ++i) {
     identify(requests[i]);
-    router.ask(std::move(requests[i]), until, [asked, i](node::Response&& response) {
+    auto on_response = [asked, i, drops_values](node::Response&& response) {
+      if (drops_values) std::string().swap(response.value);
       asked->responses[i] = std::move(response);
       if (--asked->left == 0) std::exchange(asked->wake, {})();
-    });
+    };
+    router.ask(std::move(requests[i]), until, std::move(on_response),
+               drops_values ? nullptr : s.charge());
   }
   while (asked->left > 0) s.park();
   return std::move(asked->responses);

@@ -23,10 +23,12 @@ class Requests {
         patience_(patience),
         client_(host.random(name).next() | 1) {}
 
-  // A write that has no id gets that of a new operation, so that it is executed once.
+  // A write that has no id gets that of a new operation, so that it is executed once. Responses are
+  // added to the fiber's charge.
   node::Response ask(Suspend s, node::Request request);
   // All at once; the answers are in the order of the requests.
-  std::vector<node::Response> ask_all(Suspend s, std::vector<node::Request> requests);
+  std::vector<node::Response> ask_all(Suspend s, std::vector<node::Request> requests,
+                                      bool drops_values = false);
 
   OperationId next_operation() { return {client_, ++sequence_, service.watermark()}; }
   Time deadline() const { return host.clock->now() + patience_; }

@@ -106,6 +106,8 @@ node::Options node_options(const cli::ServerOptions& options, const cli::Adverti
   result.zone = options.zone;
   result.placement = options.placement;
   result.sessions_max = descriptors.clients;
+  result.request_memory_bytes = options.request_memory_bytes;
+  result.client_limits.input_timeout = options.http_patience;
   const gateway::http::Limits limits = port_limits(options, descriptors);
   const gateway::http::MakeSite site = gateway::backups::in_front_of(
       gateway::http::make_root,

@@ -37,6 +37,10 @@ void Arrivals::accept(std::unique_ptr<Stream> stream) {
       *host_.scheduler, std::move(stream), *this,
       codec::FrameConnection::Options{options_.answer_bytes_max + kSmallAnswers});
   session.connection->tag = id;
+  session.connection->limit(
+      *host_.clock,
+      make_counted<MemoryAccount>(hooks_.budget(), MemoryAccount::Kind::kBeforeSignIn),
+      options_.client_limits);
   sessions_.emplace(id, std::move(session));
 }
 
@@ -123,6 +127,8 @@ void Arrivals::greet(Session& session, uint64_t id, ByteView payload) {
   if (!accepted) return close_soon(id);
   session.greeted = true;
   session.role = hello->role;
+  // A node has charged the requests that it forwards to its own budget.
+  if (hello->role != wire::Role::Client) session.connection->lift_limits();
   session.hears_members = hello->hears_members && hello->role == wire::Role::Client;
   if (!answer.members.empty()) session.told = answer.roster_revision;
   if (door_)

@@ -43,6 +43,7 @@ class Arrivals final : public codec::FrameConnection::Owner {
     // A kRelay frame came in place of a greeting. The connection is closed next, unless its stream
     // was released.
     virtual void on_relay_request(codec::FrameConnection& connection, ByteView payload) = 0;
+    virtual CountedPtr<MemoryBudget> budget() const = 0;
     // Of a client: what it has heard of (Service).
     virtual void hear(const Hello& hello) = 0;
   };

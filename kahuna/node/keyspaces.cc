@@ -9,13 +9,15 @@ Keyspaces::Keyspaces(Host& host, Service& service)
       random_(host.random("keyspaces")),
       client_(random_.next() | 1) {}
 
-void Keyspaces::ask(std::string_view name, keyspace::Ask ask, Done done, Duration patience) {
+void Keyspaces::ask(std::string_view name, keyspace::Ask ask, Done done, Duration patience,
+                    std::shared_ptr<MemoryCharge> charge) {
   if (ask.what == keyspace::Ask::What::kGrant && ask.leases.size() == 1 && ask.leases[0] == 0)
     ask.leases[0] = int64_t(random_.next() >> 1 | uint64_t{1} << 62);
   if (const auto refusal = keyspace::check(ask); refusal != keyspace::Refusal::kNone)
     return done(keyspace::Reply{refusal});
   ask_page(std::make_unique<Asked>(std::string(keyspace::kNamePrefix).append(name),
-                                   keyspace::Pages(std::move(ask)), std::move(done), patience));
+                                   keyspace::Pages(std::move(ask)), std::move(done), patience,
+                                   std::move(charge)));
 }
 
 void Keyspaces::ask_page(std::unique_ptr<Asked> asked) {
@@ -27,10 +29,11 @@ void Keyspaces::ask_page(std::unique_ptr<Asked> asked) {
   if (kind == keyspace::kWriteKind)
     request.command.operation = {client_, ++sequence_, service_.watermark()};
   const Time deadline = clock_.now() + asked->patience;
-  router_.ask(std::move(request), deadline,
-              [this, asked = std::move(asked)](Response&& response) mutable {
-                on_page(std::move(asked), response);
-              });
+  std::shared_ptr<MemoryCharge> charge = asked->charge;
+  auto on_response = [this, asked = std::move(asked)](Response&& response) mutable {
+    on_page(std::move(asked), response);
+  };
+  router_.ask(std::move(request), deadline, std::move(on_response), std::move(charge));
 }
 
 void Keyspaces::on_page(std::unique_ptr<Asked> asked, Response& response) {

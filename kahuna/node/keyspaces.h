@@ -19,7 +19,9 @@ class Keyspaces {
   Keyspaces(Host& host, Service& service);
   // `done` runs once, perhaps inside this call. `patience` counts for each page. After kUnknown a write may have happened,
   // and after any other error it has not. A grant of the lease 0 gets an id that is drawn here.
-  void ask(std::string_view name, keyspace::Ask ask, Done done, Duration patience = kPatience);
+  // The pages are added to `charge`.
+  void ask(std::string_view name, keyspace::Ask ask, Done done, Duration patience = kPatience,
+           std::shared_ptr<MemoryCharge> charge = nullptr);
 
  private:
   struct Asked {
@@ -27,6 +29,7 @@ class Keyspaces {
     keyspace::Pages pages;
     Done done;
     Duration patience;
+    std::shared_ptr<MemoryCharge> charge;
   };
   void ask_page(std::unique_ptr<Asked> asked);
   void on_page(std::unique_ptr<Asked> asked, Response& response);

@@ -97,6 +97,10 @@ struct Options {
   // What is read is not read for a connection on which so much waits to be sent: the request ends
   // with kOverloaded.
   size_t answer_bytes_max = size_t{16} << 20;
+  // For the requests, replies and open transactions of all clients (runtime/memory_budget.h).
+  size_t request_memory_bytes = size_t{512} << 20;
+  codec::FrameConnection::ClientLimits client_limits{.input_timeout = Duration::seconds(30),
+                                                     .output_timeout = Duration::seconds(60)};
   size_t requests_max = 65'536;  // in flight on this node; beyond it kOverloaded
   // Connections accepted. When there are more, those that were silent for long make room, and when
   // none was, clients are refused. So many more places are for nodes, and for those that have not

@@ -114,6 +114,7 @@ class Peers final : public Arrivals::Hooks,
   bool on_batch(NodeId from, const wire::PeerBatch& batch, ByteView bytes) override;
   bool on_news(const wire::PeerBatch& batch) override;
   void on_node_gone(NodeId node, std::optional<uint64_t> boot) override;
+  CountedPtr<MemoryBudget> budget() const override;
   void hear(const Hello& hello) override;
   void on_relay_request(codec::FrameConnection& connection, ByteView payload) override;
 

@@ -86,6 +86,10 @@ bool Peers::brings_news(const Hello& hello) const {
          hello.roster_revision > roster().revision;
 }
 
+CountedPtr<MemoryBudget> Peers::budget() const {
+  return service_.budget();
+}
+
 void Peers::hear(const Hello& hello) {
   if (hello.role == wire::Role::Node && hello.wall.nanos() > 0)
     clocks_[hello.node] = Duration::nanos(hello.wall.nanos() - host_.clock->wall().nanos());

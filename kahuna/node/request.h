@@ -88,6 +88,16 @@ struct Response {
   bool ok() const { return error.code == ErrorCode::kOk; }
 };
 
+// The charge for a response (runtime/memory_budget.h): its data, and one copy in a client's protocol.
+inline size_t memory_of(const Response& response) {
+  constexpr size_t kItemBytes = 256;
+  size_t bytes = response.value.size() + response.body.size();
+  if (response.page)
+    for (const partition::ScanItem& item : response.page->items)
+      bytes += kItemBytes + item.key.size() + item.record.value.size();
+  return 2 * bytes;
+}
+
 inline constexpr std::string_view kEphemeralKeysApart =
     "the ephemeral keys of a transaction lie in one partition: give them the same name up to the "
     "last '/'";

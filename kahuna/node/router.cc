@@ -6,13 +6,30 @@
 
 namespace kahuna::node {
 
+class Router::Attempt final : public Service::Asker {
+ public:
+  Attempt(Router& router, const MemoryCharge* charge) : router_(router), charge_(charge) {}
+
+  void answer(uint64_t number, Response&& response) override {
+    router_.on_response(number, std::move(response));
+  }
+  Result<> admit_answer(size_t bytes) const override {
+    return charge_ ? charge_->admit(bytes) : Result<>();
+  }
+
+ private:
+  Router& router_;
+  const MemoryCharge* const charge_;  // Asked holds it until the answer
+};
+
 Router::~Router() {
   for (auto& [number, asked] : asked_) host_.clock->cancel(asked.timer);
 }
 
-void Router::ask(Request request, Time deadline, Callback<void(Response&&)> done) {
+void Router::ask(Request request, Time deadline, Callback<void(Response&&)> done,
+                 std::shared_ptr<MemoryCharge> charge) {
   const uint64_t number = next_++;
-  asked_.emplace(number, Asked{std::move(request), deadline, std::move(done)});
+  asked_.emplace(number, Asked{std::move(request), deadline, std::move(done), std::move(charge)});
   attempt(number);
 }
 
@@ -24,8 +41,7 @@ void Router::attempt(uint64_t number) {
   if (MUTANT(router_asks_again_as_new) && asked.doubtful)
     request.command.operation.client = random_.next();
   request.timeout = std::max(asked.deadline - host_.clock->now(), Duration::millis(1));
-  service_.ask(std::move(request),
-               [this, number](Response&& r) { on_response(number, std::move(r)); });
+  service_.ask(std::move(request), make_counted<Attempt>(*this, asked.charge.get()), number);
 }
 
 void Router::on_response(uint64_t number, Response&& response) {
@@ -52,6 +68,7 @@ void Router::on_response(uint64_t number, Response&& response) {
     }
     if (asked.doubtful) response.error.code = ErrorCode::kUnknown;
   }
+  if (asked.charge) asked.charge->add(memory_of(response));
   auto ended = asked_.extract(number);
   ended.mapped().done(std::move(response));
 }

@@ -25,18 +25,22 @@ class Router {
       : host_(host), service_(service), random_(host.random("router")) {}
   ~Router();
 
-  // `done` runs once, unless the node ends.
-  void ask(Request request, Time deadline, Callback<void(Response&&)> done);
+  // `done` runs once, unless the node ends. The response is added to `charge`, and a read waits
+  // until that has room.
+  void ask(Request request, Time deadline, Callback<void(Response&&)> done,
+           std::shared_ptr<MemoryCharge> charge = nullptr);
 
  private:
   struct Asked {
     Request request;
     Time deadline;
     Callback<void(Response&&)> done;
+    std::shared_ptr<MemoryCharge> charge;
     Duration pause = kPauseMin;
     bool doubtful = false;  // Q2
     TimerId timer = 0;
   };
+  class Attempt;
   void attempt(uint64_t number);
   void on_response(uint64_t number, Response&& response);
 

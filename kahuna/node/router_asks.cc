@@ -54,9 +54,10 @@ void RouterAsks::ask(txn::Request request, Callback<void(Result<txn::Reply>)> do
   asked.ephemeral = ephemeral_;
   asked.own =
       !takes_numbers;  // a request of its own would not find the numbers that its leader holds
-  router_.ask(std::move(asked), deadline_, [done = std::move(done)](Response&& response) mutable {
+  auto on_response = [done = std::move(done)](Response&& response) mutable {
     done(reply_of(std::move(response)));
-  });
+  };
+  router_.ask(std::move(asked), deadline_, std::move(on_response), charge);
 }
 
 }  // namespace kahuna::node

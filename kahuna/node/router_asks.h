@@ -34,6 +34,8 @@ class RouterAsks final : public txn::Asks {
   // From now on each write is an operation of its own.
   void use_own_ids() { has_own_ids_ = true; }
 
+  std::shared_ptr<MemoryCharge> charge;  // for the responses; may be null
+
  private:
   Router& router_;
   RandomStream random_;

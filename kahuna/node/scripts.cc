@@ -390,6 +390,8 @@ Response Scripts::carry_out(Suspend s, const Asked& asked) {
     at = *now;
   }
   script::Memory memory(script::kMemoryMax, &memory_);
+  memory.charge = MemoryCharge(
+      make_counted<MemoryAccount>(world_.service.budget(), MemoryAccount::Kind::kSignedIn));
   const ScriptRunner runner{.host = world_.host,
                             .durable = durable,
                             .ephemeral = ephemeral,

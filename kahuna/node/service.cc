@@ -139,6 +139,12 @@ void Service::open(const partition::Map& map, NodeId self) {
   self_ = self;
 }
 
+CountedPtr<MemoryAccount> Service::open_account() const {
+  using Kind = MemoryAccount::Kind;
+  return make_counted<MemoryAccount>(
+      budget_, gate_ && gate_->has_users() ? Kind::kBeforeSignIn : Kind::kSignedIn);
+}
+
 Meter::Operation& Service::operation_of(CommandKind kind) {
   Meter::Operation*& its = native_[static_cast<uint8_t>(kind)];
   if (its) return *its;
@@ -272,8 +278,7 @@ void Service::route(Request& request, Origin origin) {
       if (closed_ && !request.own) return refuse(origin, stopping());
       const Token token = add(request, owner->id, std::move(origin));
       return ask_in_pieces(*this, std::move(request), [this, token](Response&& response) {
-        if (response.page)
-          if (auto taken = admit(token); !taken) response = {.error = std::move(taken.error())};
+        if (response.page) return finish_read(token, std::move(response));
         if (pending_.find(token)) finish(token, std::move(response));
       });
     }
@@ -404,9 +409,7 @@ void Service::list(Request& request, Origin origin) {
   if (in_flight() >= options_.requests_max) return refuse(origin, overloaded());
   const Token token = add(request, kMetaPartition, std::move(origin));
   if (request.timeout <= Duration()) request.timeout = options_.request_timeout;
-  auto done = [this, token](Response&& page) {
-    if (pending_.find(token)) finish(token, std::move(page));
-  };
+  auto done = [this, token](Response&& page) { finish_read(token, std::move(page)); };
   if (request.kind() == kListRequest) return hooks_.list(std::move(request), std::move(done));
   if (request.ephemeral)
     return done({.error = {ErrorCode::kInvalid, "ephemeral keys cannot be watched"}});
@@ -693,9 +696,7 @@ void Service::on_response(Token token, Watermark watermark, Response&& response)
   // Without a replica here, the other node knows better.
   if (auto route = route_of(pending->partition); !response.route || (route && route->leader))
     response.route = std::move(route);
-  if (reads && response.ok())
-    if (auto taken = admit(token); !taken) response = {.error = std::move(taken.error())};
-  finish(token, std::move(response));
+  reads ? finish_read(token, std::move(response)) : finish(token, std::move(response));
 }
 
 void Service::on_node_down(NodeId node) {
@@ -766,20 +767,26 @@ void Service::on_write(Token token, Result<partition::Reply> reply) {
   finish(token, std::move(response));
 }
 
-Result<> Service::admit(Token token) {
+Result<> Service::admit(Token token, size_t bytes) {
   Pending* pending = pending_.find(token);
   if (!pending) return fail(ErrorCode::kTimeout, "nobody waits for the answer any more");
-  if (pending->origin.asker->takes_answers()) return {};
-  SOMETIMES(read_refused_for_unsent_answers);
-  return fail(ErrorCode::kOverloaded,
-              "more was read over this connection than it takes; ask for less at a time");
+  Result<> admitted = pending->origin.asker->admit_answer(bytes);
+  if (!admitted) SOMETIMES(read_refused_for_unsent_answers);
+  return admitted;
+}
+
+void Service::finish_read(Token token, Response&& response) {
+  if (!pending_.find(token)) return;
+  // A new response, because an assignment to this one would keep the memory of its strings.
+  if (response.ok())
+    if (auto taken = admit(token, memory_of(response)); !taken)
+      return finish(token, {.error = std::move(taken.error())});
+  finish(token, std::move(response));
 }
 
 void Service::on_read(Token token, Result<ReadAnswer> found) {
   Pending* pending = pending_.find(token);
   if (!pending) return;
-  if (found)
-    if (auto taken = admit(token); !taken) found = fail(std::move(taken.error()));
   if (found && found->obstacle) {
     SOMETIMES(read_meets_an_intent);
     const std::shared_ptr<partition::Obstacle> obstacle = std::move(found->obstacle);
@@ -803,7 +810,7 @@ void Service::on_read(Token token, Result<ReadAnswer> found) {
   if (is_scan(pending->kind)) {
     response.answer = Answer::kFound;
     response.page = std::move(found->page);
-    return finish(token, std::move(response));
+    return finish_read(token, std::move(response));
   }
   const bool is_there = found->record || !response.body.empty();
   response.answer = is_there ? Answer::kFound : Answer::kNotFound;
@@ -815,7 +822,7 @@ void Service::on_read(Token token, Result<ReadAnswer> found) {
     hear({response.stamp, response.version});
     if (pending->kind != CommandKind::kExists) response.value = std::move(found->record->value);
   }
-  finish(token, std::move(response));
+  finish_read(token, std::move(response));
 }
 
 PartitionId Service::partition_of(std::string_view key, bool ephemeral) const {

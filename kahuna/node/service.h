@@ -7,8 +7,8 @@
 //   S5 no client can use up the stamps: a request whose birth or watermark is further ahead of what
 //      this node has heard than all writes of many years is refused, and not heard. However many
 //      clients push, they come to half of what stamps may reach, and there all go on;
-//   S6 a client that does not take what it reads gets no more: above a mark of unsent answers its
-//      reads end with kOverloaded, before anything is read;
+//   S6 a client that does not take what it reads gets no more: a read ends with kOverloaded when
+//      its asker has no room for the result;
 //   S7 a request for the child of a split waits a moment for its first leader, so that its client does not back off;
 //   S8 frontends may call any method at any time. Until open() every request but a status request
 //      ends with kUnavailable, every key lies in meta, and no partition has a leader or a route.
@@ -44,8 +44,9 @@ class Service {
    public:
     // Once for each request, perhaps before ask() returns, unless the node ends.
     virtual void answer(uint64_t id, Response&& response) = 0;
-    // Whether what is read may be sent there: not too much waits still.
-    virtual bool takes_answers() const { return true; }
+    // Whether it has room for the result of a read, whose memory_of() is `bytes`. Called with 0
+    // before the read. The error becomes the answer.
+    virtual Result<> admit_answer(size_t /*bytes*/) const { return {}; }
     // False: its client is gone, and nobody hears the answer.
     virtual bool is_there() const { return true; }
     // Its requests are counted as a client's of the native protocol. Other doors count theirs themselves.
@@ -175,6 +176,9 @@ class Service {
   // What a front door goes by: Options says what they mean.
   size_t requests_max() const { return options_.requests_max; }
   size_t answer_bytes_max() const { return options_.answer_bytes_max; }
+  const CountedPtr<MemoryBudget>& budget() const { return budget_; }
+  // For a new connection of a client. On a node with users it has yet to sign in.
+  CountedPtr<MemoryAccount> open_account() const;
   size_t deadlines() const { return dated_; }
   Meter& meter() { return meter_; }
   Gate& gate() { return *gate_; }
@@ -251,7 +255,9 @@ class Service {
   void on_write(Token token, Result<partition::Reply> reply);
   void on_refused(Token token, const partition::Reply& reply);
   void on_read(Token token, Result<ReadAnswer> answer);
-  Result<> admit(Token token);
+  Result<> admit(Token token, size_t bytes = 0);
+  // finish(), if the asker has room for the response.
+  void finish_read(Token token, Response&& response);
   void finish(Token token, Response&& response);
   void consider_idle();
   void refuse(const Origin& origin, Error error,
@@ -264,6 +270,7 @@ class Service {
   Partitions& partitions_;
   Hooks& hooks_;
   const Options& options_;
+  const CountedPtr<MemoryBudget> budget_ = make_counted<MemoryBudget>(options_.request_memory_bytes);
   LeaderHints hints_{
       [this](PartitionId id, bool widely) { return hooks_.possible_leaders(id, widely); }};
   NodeId self_;

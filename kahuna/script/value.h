@@ -9,6 +9,7 @@
 #include <vector>
 
 #include "runtime/error.h"
+#include "runtime/memory_budget.h"
 
 namespace kahuna::script {
 
@@ -24,16 +25,23 @@ class Memory {
   void take(size_t bytes) {
     used_ += bytes;
     taken_ += bytes;
+    charge.add(bytes);
     if (around_) around_->take(bytes);
   }
   void give(size_t bytes) {
     used_ -= bytes;
+    charge.set(used_);
     if (around_) around_->give(bytes);
   }
-  bool is_over() const { return used_ > bytes_max_ || (around_ && around_->is_over()); }
+  bool is_over() const {
+    return used_ > bytes_max_ || (around_ && around_->is_over()) ||
+           (charge.account() && !charge.account()->admit(0));
+  }
   size_t used() const { return used_; }
   uint64_t taken() const { return taken_; }  // since it began: what was copied costs time, too
   size_t bytes_max() const { return bytes_max_; }
+
+  MemoryCharge charge;  // follows used(); its account is set before the first take()
 
  private:
   const size_t bytes_max_;

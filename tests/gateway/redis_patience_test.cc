@@ -31,12 +31,7 @@ struct RedisPatience : ::testing::Test {
     host.settle();
     host.advance(Duration::seconds(seconds));
   }
-  bool is_memory_full() {
-    http::Caller other(host, address);
-    other.send("GET k\r\n");
-    host.settle();
-    return other.heard.starts_with("-TRYAGAIN");
-  }
+  size_t charged() { return behind.service().budget()->used(); }
 
   const Address address{"node", 2074};
   testing::MemoryHost host;
@@ -47,18 +42,17 @@ struct RedisPatience : ::testing::Test {
   const node::Security no_users{};
   node::Gate gate{of_gate, no_users, meta, behind.service(), {}};
   Fibers fibers{host, host};
-  std::unique_ptr<node::Front> front =
-      *open_redis(address, {.memory_bytes_max = 1'000})(host.host(), fibers, behind.service());
+  std::unique_ptr<node::Front> front = *open_redis(address)(host.host(), fibers, behind.service());
   http::Caller caller{host, address};
 };
 
 TEST_F(RedisPatience, AHalfSentCommandEndsItsConnectionAndFreesItsMemory) {
   send_and_wait("PING\r\n*2\r\n$4\r\nECHO\r\n$9000\r\n" + std::string(8'000, 'x'), 29);
   EXPECT_EQ(caller.heard, "+PONG\r\n");
-  EXPECT_TRUE(is_memory_full());
+  EXPECT_GE(charged(), 8'000u);
   host.advance(Duration::seconds(1));
   EXPECT_EQ(caller.heard, "+PONG\r\n" + std::string(kLate));
-  EXPECT_FALSE(is_memory_full());
+  EXPECT_EQ(charged(), 0u);
   host.advance(Duration::seconds(60));
   EXPECT_TRUE(caller.closed);
 }

@@ -23,7 +23,9 @@ class ServiceTest : public testing::Test, protected Partitions, protected Servic
    public:
     explicit Client(ServiceTest& test) : test_(test) {}
     void answer(uint64_t, Response&& response) override { test_.error_ = response.error.code; }
-    bool takes_answers() const override { return test_.takes_answers_; }
+    Result<> admit_answer(size_t) const override {
+      return test_.takes_answers_ ? Result<>() : fail(ErrorCode::kOverloaded, "no room");
+    }
 
    private:
     ServiceTest& test_;

@@ -30,6 +30,10 @@ void Call::ask(Ask ask) {
             [](Call& call, const Reply& done) { call.reply(done.status.revision); });
 }
 
+std::shared_ptr<MemoryCharge> Call::charge_for_replies() const {
+  return method.span == Span::kShort ? charge() : nullptr;
+}
+
 bool Call::accepts(const Result<Reply>& reply) {
   space->note(reply);
   if (is_served(reply)) return true;

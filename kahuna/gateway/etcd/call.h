@@ -24,7 +24,8 @@ class Call : public std::enable_shared_from_this<Call> {
         space->name, std::move(ask),
         [self = shared_from_this(), then = std::move(then)](Result<Reply> reply) mutable {
           if (self->accepts(reply)) then(*self, *reply);
-        });
+        },
+        node::Keyspaces::kPatience, charge_for_replies());
   }
   // Likewise, and answers with the header alone.
   void ask(Ask ask);
@@ -47,6 +48,7 @@ class Call : public std::enable_shared_from_this<Call> {
   void fail(const Failure& failure);
   // The exchange is over, with an answer or without.
   void end();
+  const std::shared_ptr<MemoryCharge>& charge() const { return line_->charge; }
   bool is_open() const { return line_->is_open(); }
   bool is_full(size_t bytes = kChunkBytes) const { return line_->unsent_bytes() >= bytes; }
 
@@ -65,6 +67,8 @@ class Call : public std::enable_shared_from_this<Call> {
   std::shared_ptr<node::Caller> caller;
 
  private:
+  // Null for a call that waits: it asks again and again, and keeps no reply.
+  std::shared_ptr<MemoryCharge> charge_for_replies() const;
   bool accepts(const Result<Reply>& reply);
   void count(node::Ending ending) { std::exchange(begun_, {}).end(ending); }
 

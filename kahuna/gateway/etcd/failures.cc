@@ -1,5 +1,7 @@
 #include "kahuna/gateway/etcd/failures.h"
 
+#include "runtime/memory_budget.h"
+
 namespace kahuna::gateway::etcd {
 
 Failure failure_of(keyspace::Refusal refusal) {
@@ -39,7 +41,10 @@ Failure failure_of(const Error& error) {
     case ErrorCode::kOverloaded: return kTooManyRequests;
     case ErrorCode::kNoSpace:
       return {Code::kResourceExhausted, "etcdserver: mvcc: database space exceeded"};
-    case ErrorCode::kTooLarge: return failure_of(keyspace::Refusal::kTooLarge);
+    case ErrorCode::kTooLarge:
+      return is_beyond_memory_budget(error)
+                 ? Failure{Code::kResourceExhausted, "kahuna: " + error.text}
+                 : failure_of(keyspace::Refusal::kTooLarge);
     case ErrorCode::kDenied: return {Code::kPermissionDenied, "etcdserver: permission denied"};
     case ErrorCode::kUnauthenticated:
       return {Code::kInvalidArgument, "etcdserver: user name is empty"};

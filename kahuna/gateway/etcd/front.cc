@@ -14,6 +14,7 @@ http::Limits fitted_for_etcd(http::Limits limits) {
   // Each waiting lock holds a stream, and the Go client ends every watch stream with a reset.
   limits.streams_max = limits.resets_per_second = 16'384;
   limits.resets_max = 2 * limits.streams_max;
+  limits.running_bytes = 2048;  // calls have no fibers
   // The Go client 3.5.0 sends a malformed :authority.
   limits.checks_http2_headers = false;
   return limits;
@@ -23,7 +24,8 @@ class EtcdFront final : public node::Front {
  public:
   EtcdFront(Host& host, node::Service& service, const Options& options)
       : house_(host, service, options),
-        ports_(http::make_ports(host, fitted_for_etcd(options.limits))) {}
+        ports_(http::make_ports(host, fitted_for_etcd(http::charged_to(service, options.limits)))) {
+  }
 
   Result<> open() {
     RETURN_IF_ERROR(ports_->open(house_.options.listen, make_site(house_, {})));

@@ -15,9 +15,9 @@ std::optional<Ask> allowed_step(Call& call, Step::What what) {
 
 void run_step(Call& call, Ask ask) {
   Outline outline(ask.step);
-  call.ask(std::move(ask), [outline = std::move(outline)](Call& self, const Reply& reply) {
+  call.ask(std::move(ask), [outline = std::move(outline)](Call& self, Reply& reply) {
     std::string message = self.space->header(reply.status.revision);
-    add_step_reply(message, outline, reply.step);
+    add_step_reply(message, outline, std::exchange(reply.step, {}));
     self.send(message);
     self.finish();
   });
@@ -34,7 +34,7 @@ void take_step(Call& call, Step::What what) {
 }
 
 // Only the last chunk has the header, `more` and `count`.
-void send_chunks(Call& call, Reply reply, size_t next) {
+void send_chunks(Call& call, Reply reply, size_t next, MemoryCharge charge) {
   constexpr Duration kChunkPause = Duration::millis(2);
   if (!call.is_open()) return;
   if (!call.is_full()) {
@@ -48,8 +48,10 @@ void send_chunks(Call& call, Reply reply, size_t next) {
     call.send(Writer().message(1, chunk).take());
     if (next == pairs.size()) return call.finish();
   }
-  call.house.later(kChunkPause, [self = call.shared_from_this(), reply = std::move(reply),
-                                 next]() mutable { send_chunks(*self, std::move(reply), next); });
+  call.house.later(kChunkPause, [self = call.shared_from_this(), reply = std::move(reply), next,
+                                 charge = std::move(charge)]() mutable {
+    send_chunks(*self, std::move(reply), next, std::move(charge));
+  });
 }
 
 }  // namespace
@@ -60,8 +62,11 @@ void range(Call& call) {
 
 void stream_range(Call& call) {
   if (std::optional<Ask> ask = allowed_step(call, Step::What::kRange))
-    call.ask(*std::move(ask),
-             [](Call& self, Reply& reply) { send_chunks(self, std::move(reply), 0); });
+    call.ask(*std::move(ask), [](Call& self, Reply& reply) {
+      MemoryCharge pairs(self.charge()->account());
+      std::swap(pairs, *self.charge());  // the first chunk would empty the call's charge
+      send_chunks(self, std::move(reply), 0, std::move(pairs));
+    });
 }
 
 void put(Call& call) {

@@ -27,7 +27,7 @@ class Reception final : public grpc::Handler, public std::enable_shared_from_thi
     }
     if (!has_users || call_->method.run == authenticate) return admit();
     call_->caller = caller_of(*call_);
-    call_->caller->prepare(while_open(&Reception::admit));
+    call_->caller->sign_in(call_->charge()->account(), while_open(&Reception::admit));
   }
 
   void on_message(grpc::Message message) override {

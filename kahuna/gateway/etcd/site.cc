@@ -59,7 +59,8 @@ class EtcdSite final : public http::Site {
                                             bool is_grpc, std::shared_ptr<http::Answer> answer) {
     Clock& clock = *house_.host.clock;
     auto line = std::make_shared<grpc::Line>(
-        clock, is_grpc ? std::move(answer) : answer_in_json(method, std::move(answer)));
+        clock, is_grpc ? std::move(answer) : answer_in_json(method, std::move(answer)),
+        head.charge);
     // A short call ends by the door's own patience, and needs no timer.
     if (method.span != Span::kShort)
       if (const auto timeout = grpc::parse_timeout(head["grpc-timeout"]))

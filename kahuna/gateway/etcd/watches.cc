@@ -8,6 +8,7 @@ namespace {
 
 constexpr int64_t kNoWatch = -1;
 constexpr size_t kQueuedRequestsMax = 1024;
+constexpr size_t kWatchBytes = 512;  // here and in the hub, beside the keys
 // A request for progress waits so long for the stream's watches to reach the present revision.
 constexpr Duration kProgressPatience = Duration::seconds(1), kProgressPause = Duration::millis(5);
 
@@ -60,6 +61,7 @@ class WatchStream final : public grpc::Handler, public std::enable_shared_from_t
 
     WatchStream& stream;
     const WatchRequest request;
+    MemoryCharge charge;
     int64_t compacted = 0;  // at its creation; etcd tells no previous pair at that revision
     bool is_idle = true;    // since the last round of notifications
   };
@@ -111,7 +113,12 @@ class WatchStream final : public grpc::Handler, public std::enable_shared_from_t
   }
 
   void create(WatchRequest request, const keyspace::Status& status) {
-    if (const std::string reason = objection_to(request); !reason.empty())
+    MemoryCharge charge(call_->charge()->account());
+    std::string reason = objection_to(request);
+    if (reason.empty() &&
+        !charge.take(kWatchBytes + 3 * (request.keys.key.size() + request.keys.end.size())))
+      reason = kTooManyRequests.text;
+    if (!reason.empty())
       return send(kNoWatch, status.revision,
                   Writer().number(3, true).number(4, true).text(6, reason).take());
     if (request.id == 0) {
@@ -123,6 +130,7 @@ class WatchStream final : public grpc::Handler, public std::enable_shared_from_t
     send(request.id, status.revision, Writer().number(3, true).take());
     const auto watch = watches_[request.id] = std::make_shared<Watch>(*this, request);
     watch->compacted = status.compacted;
+    watch->charge = std::move(charge);
     hub_.add(watch, std::move(request.keys), request.start, status);
   }
 

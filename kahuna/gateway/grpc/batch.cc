@@ -4,6 +4,7 @@
 #include <utility>
 
 #include "kahuna/gateway/grpc/handlers.h"
+#include "runtime/probe.h"
 
 namespace kahuna::gateway::grpc {
 namespace {
@@ -17,7 +18,7 @@ constexpr size_t kRunningMax = 1024;
 constexpr size_t kUnsentMax = size_t{16} << 20;
 
 // In the numbers of keys and of locks.
-constexpr int64_t kErrored = 99, kInvalidInput = 100;
+constexpr int64_t kErrored = 99, kInvalidInput = 100, kRetry = 101;
 
 class Batch final : public Handler, public std::enable_shared_from_this<Batch> {
  public:
@@ -26,7 +27,8 @@ class Batch final : public Handler, public std::enable_shared_from_this<Batch> {
         fibers_(context.fibers),
         operations_(context.operations),
         line_(std::move(line)),
-        service_(service) {}
+        service_(service),
+        replies_(line_->charge->account()) {}
 
   void on_message(Message message) override {
     const Fields envelope(message.bytes, message.is_cut);
@@ -35,40 +37,80 @@ class Batch final : public Handler, public std::enable_shared_from_this<Batch> {
       // Nobody knows which request this was, and its caller would wait for ever.
       return line_->finish(Code::kCancelled, "a request is no protobuf message");
     }
-    if (envelope.small(kType) != kFrameType) return run(envelope);
-    takes_frames_ = true;
-    for (const std::string_view item : Fields(envelope.bytes(kFrame)).all(kFrameItems))
-      run(Fields(item));
+    const bool is_frame = envelope.small(kType) == kFrameType;
+    if (!is_frame && try_run(envelope)) return;
+    takes_frames_ |= is_frame;
+    if (is_frame && !Fields(envelope.bytes(kFrame)).is_valid()) return;
+    backlog_ =
+        is_frame ? envelope.text(kFrame) : Writer().message(kFrameItems, message.bytes).take();
+    unstarted_ = backlog_;
+    resume();
   }
+  void resume() override {
+    while (!unstarted_.empty() && line_->is_open()) {
+      std::string_view rest = unstarted_;
+      const auto item = take_next(rest, kFrameItems);
+      if (item && (is_busy() || !try_run(Fields(*item)))) return;
+      unstarted_ = rest;
+    }
+    unstarted_ = {};
+    std::string().swap(backlog_);
+    end_if_idle();
+  }
+  size_t kept_bytes() const override { return backlog_.size(); }
   void on_half_close() override {
     is_closing_ = true;
     end_if_idle();
   }
   void on_closing() override { on_half_close(); }
-  bool is_full() const override {
-    return running_ >= kRunningMax || line_->unsent_bytes() > kUnsentMax;
-  }
+  bool is_full() const override { return !unstarted_.empty() || is_busy(); }
 
  private:
+  bool is_busy() const {
+    return running_ + waiting_.size() >= kRunningMax || line_->unsent_bytes() > kUnsentMax;
+  }
   const Method* find(int32_t type) const {
     const auto found = std::ranges::find_if(
         service_.methods, [&](const Method& method) { return method.in_batch.type == type; });
     return type != 0 && found != service_.methods.end() ? &*found : nullptr;
   }
 
-  void run(const Fields& envelope) {
+  // False: the request waits for the memory that earlier ones of this stream hold.
+  bool try_run(const Fields& envelope) {
     const Method* method = find(envelope.small(kType));
-    if (!method) return;  // the first Kahuna does not answer either
+    if (!method) return true;  // the first Kahuna does not answer either
+    const std::string_view payload = envelope.bytes(method->in_batch.payload);
+    const size_t items =
+        payload.size() > 2 * size_t{Fields::kNumberMax} && method->in_batch.result == 0
+            ? memory_of_items(Fields(payload))
+            : 0;
+    auto charge = std::make_shared<MemoryCharge>(replies_.account());
+    const Result<> taken =
+        charge->take(http::kFiberBytes + http::kRequestCopies * payload.size() + items);
+    if (!taken) {
+      const bool is_too_large = taken.error().code == ErrorCode::kTooLarge;
+      if (!is_too_large && (running_ > 0 || !waiting_.empty() || line_->unsent_bytes() > 0)) {
+        SOMETIMES(grpc_batch_waits_for_memory);
+        return false;
+      }
+      answer(*method, envelope.small(kId),
+             only_result(*method, is_too_large ? kInvalidInput : kRetry));
+      return true;
+    }
     ++running_;
-    fibers_.spawn("grpc batch", [self = shared_from_this(), method, id = envelope.small(kId),
-                                 bytes = envelope.text(method->in_batch.payload)](Suspend s) {
-      const Fields request(bytes);
-      std::string reply = request.is_valid() ? method->run(s, *self->operations_, request)
-                                             : only_result(*method, kInvalidInput);
-      if (reply.size() > Line::kReplyBytesMax) reply = only_result(*method, kErrored);
-      --self->running_;
-      self->answer(*method, id, reply);
-    });
+    fibers_.spawn(
+        "grpc batch", [self = shared_from_this(), method, id = envelope.small(kId),
+                       bytes = std::string(payload), charge = std::move(charge)](Suspend s) {
+          s.set_charge(charge);
+          const Fields request(bytes);
+          std::string reply = request.is_valid() ? method->run(s, *self->operations_, request)
+                                                 : only_result(*method, kInvalidInput);
+          if (reply.size() > Line::kReplyBytesMax) reply = only_result(*method, kErrored);
+          charge->set(0);
+          --self->running_;
+          self->answer(*method, id, reply);
+        });
+    return true;
   }
   // Its beginning tells which request it was. The others in the stream go on.
   void refuse_long(const Fields& beginning) {
@@ -87,6 +129,7 @@ class Batch final : public Handler, public std::enable_shared_from_this<Batch> {
         .number(kId, id)
         .message(method.in_batch.payload, reply);
     if (takes_frames_) {
+      replies_.add(envelope.size());
       waiting_.push_back(envelope.take());
       if (waiting_.size() == 1)
         scheduler_.defer([self = shared_from_this()] { self->send_waiting(); });
@@ -105,7 +148,9 @@ class Batch final : public Handler, public std::enable_shared_from_this<Batch> {
       frame = {};
       items = 0;
     };
-    for (const std::string& envelope : waiting_) {
+    for (std::string& each : waiting_) {
+      const std::string envelope = std::move(each);
+      replies_.set(replies_.bytes() - envelope.size());
       if (items == kFrameItemsMax || frame.size() + envelope.size() > kFrameBytesMax) send();
       if (envelope.size() > kFrameBytesMax) {
         line_->send(envelope);
@@ -116,10 +161,11 @@ class Batch final : public Handler, public std::enable_shared_from_this<Batch> {
     }
     send();
     waiting_.clear();
-    end_if_idle();
+    resume();
   }
   void end_if_idle() {
-    if (is_closing_ && running_ == 0 && waiting_.empty()) line_->finish(Code::kOk);
+    if (is_closing_ && running_ == 0 && waiting_.empty() && unstarted_.empty())
+      line_->finish(Code::kOk);
   }
 
   Scheduler& scheduler_;
@@ -127,6 +173,9 @@ class Batch final : public Handler, public std::enable_shared_from_this<Batch> {
   const std::shared_ptr<original::Operations> operations_;
   const std::shared_ptr<Line> line_;
   const Service& service_;
+  MemoryCharge replies_;        // for waiting_
+  std::string backlog_;         // the items of a frame, as long as some have not started
+  std::string_view unstarted_;  // in backlog_
   size_t running_ = 0;
   std::vector<std::string> waiting_;  // replies for the next frames
   bool takes_frames_ = false;         // the client has sent one

@@ -23,7 +23,7 @@ class Call final : public http::Exchange {
   void on_closing() override { handler_->on_closing(); }
   std::optional<size_t> kept_bytes() const override {
     const size_t bytes = reader_.kept_bytes() + handler_->kept_bytes();
-    return bytes > 0 && timer_ == 0 ? std::optional(bytes) : std::nullopt;
+    return bytes > 0 ? std::optional(bytes) : std::nullopt;
   }
 
  private:
@@ -49,6 +49,7 @@ class Call final : public http::Exchange {
     line_->answer().pause_body();
     timer_ = clock_.call_at(clock_.now() + kFullInterval, [this] {
       timer_ = 0;
+      handler_->resume();
       if (!handler_->is_full()) line_->answer().resume_body();
       go_on();
     });

@@ -17,7 +17,9 @@ class Handler {
   virtual void on_half_close() = 0;
   // Messages wait as long as it is.
   virtual bool is_full() const { return false; }
-  // Of messages that wait for the half-close.
+  // Called now and then while is_full(): the handler goes on with a message that it has kept.
+  virtual void resume() {}
+  // Of messages that it keeps, such as for the half-close.
   virtual size_t kept_bytes() const { return 0; }
   // The node stops: calls that go on for ever should end.
   virtual void on_closing() {}

@@ -7,6 +7,7 @@ namespace kahuna::gateway::grpc {
 namespace {
 
 constexpr size_t kHeadBytes = 5;
+constexpr size_t kKeptBytes = 1024;  // of an idle stream
 
 }  // namespace
 
@@ -33,6 +34,7 @@ Result<std::optional<Message>> FrameReader::next() {
   if (at_ * 2 >= buffer_.size()) {
     buffer_.erase(0, at_);
     at_ = 0;
+    if (buffer_.capacity() > 2 * buffer_.size() + kKeptBytes) buffer_.shrink_to_fit();
   }
   return message;
 }

@@ -39,8 +39,9 @@ class Line : public std::enable_shared_from_this<Line> {
   static constexpr size_t kReplyBytesMax = (size_t{4} << 20) - 1024;
 
   // `clock` outlives it.
-  Line(Clock& clock, std::shared_ptr<http::Answer> answer)
-      : clock_(clock), answer_(std::move(answer)) {}
+  Line(Clock& clock, std::shared_ptr<http::Answer> answer,
+       std::shared_ptr<MemoryCharge> its_charge = std::make_shared<MemoryCharge>())
+      : charge(std::move(its_charge)), clock_(clock), answer_(std::move(answer)) {}
   ~Line() { clock_.cancel(timer_); }
   Line(const Line&) = delete;
   Line& operator=(const Line&) = delete;
@@ -55,6 +56,8 @@ class Line : public std::enable_shared_from_this<Line> {
   bool is_open() const { return !is_finished_ && answer_->is_there(); }
   size_t unsent_bytes() const { return answer_->unsent_bytes(); }
   http::Answer& answer() { return *answer_; }
+
+  const std::shared_ptr<MemoryCharge> charge;  // http::Head::charge
 
  private:
   Clock& clock_;

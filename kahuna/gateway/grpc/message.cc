@@ -10,6 +10,7 @@ Fields::Fields(std::string_view bytes, bool is_cut) : whole_(bytes) {
   try {
     protozero::pbf_reader reader(bytes.data(), bytes.size());
     while (reader.next()) {
+      ++count_;
       // A reader may forget the tag when the value is taken.
       const protozero::pbf_tag_type tag = reader.tag();
       const bool is_known = tag <= kNumberMax;
@@ -51,17 +52,20 @@ std::vector<int64_t> Fields::numbers(Number number) const {
 std::vector<std::string_view> Fields::all(Number number) const {
   std::vector<std::string_view> found;
   // The constructor has read these bytes without an exception.
-  protozero::pbf_reader reader(whole_.data(), whole_.size());
-  while (reader.next()) {
-    if (reader.tag() == number &&
-        reader.wire_type() == protozero::pbf_wire_type::length_delimited) {
-      const protozero::data_view view = reader.get_view();
-      found.emplace_back(view.data(), view.size());
-    } else {
-      reader.skip();
-    }
-  }
+  for (std::string_view rest = whole_; const auto next = take_next(rest, number);)
+    found.push_back(*next);
   return found;
+}
+
+std::optional<std::string_view> take_next(std::string_view& message, Number number) {
+  protozero::pbf_reader reader(message.data(), message.size());
+  if (!reader.next(number, protozero::pbf_wire_type::length_delimited)) {
+    message = {};
+    return std::nullopt;
+  }
+  const protozero::data_view view = reader.get_view();
+  message.remove_prefix(message.size() - reader.length());
+  return std::string_view(view.data(), view.size());
 }
 
 Writer& Writer::number(Number number, int64_t value) {

@@ -28,6 +28,8 @@ class Fields {
   explicit Fields(std::string_view bytes, bool is_cut = false);
   // False: the bytes are no protobuf. Every field reads as absent.
   bool is_valid() const { return is_valid_; }
+  // Each item of a repeated field counts.
+  size_t count() const { return count_; }
 
   int64_t number(Number number) const { return static_cast<int64_t>(at(number).number); }
   int32_t small(Number number) const { return static_cast<int32_t>(at(number).number); }
@@ -59,8 +61,13 @@ class Fields {
 
   std::string_view whole_;
   std::array<Field, kNumberMax + 1> fields_;  // by number; the first one stays absent
+  size_t count_ = 0;
   bool is_valid_ = true;
 };
+
+// Removes the fields up to the next one with that number from `message`, which is valid, and returns
+// its bytes. Nothing: there is none.
+std::optional<std::string_view> take_next(std::string_view& message, Number number);
 
 // Appends fields to a message. Those with number 0 are left out.
 class Writer {

@@ -9,6 +9,7 @@
 #include <vector>
 
 #include "kahuna/gateway/grpc/message.h"
+#include "kahuna/gateway/http/limits.h"
 #include "kahuna/gateway/original/operations.h"
 #include "runtime/fiber.h"
 
@@ -32,6 +33,11 @@ struct Method {
   InBatch in_batch;
   NextPage next_page = nullptr;
 };
+
+// Charged for the items of a request with many. The fields of other requests are too few to count.
+inline size_t memory_of_items(const Fields& request) {
+  return request.count() > Fields::kNumberMax ? request.count() * http::kItemBytes : 0;
+}
 
 struct Service {
   std::string_view name;

@@ -35,7 +35,7 @@ class GrpcSite final : public http::Site {
       answer->respond(400, {{"content-type", "text/plain"}}, "gRPC needs POST and HTTP/2\n");
       return std::make_unique<Refused>();
     }
-    auto line = std::make_shared<Line>(context_.clock, std::move(answer));
+    auto line = std::make_shared<Line>(context_.clock, std::move(answer), head.charge);
     const std::string_view encoding = head["grpc-encoding"], timeout = head["grpc-timeout"];
     const auto patience = parse_timeout(timeout);
     std::shared_ptr<Handler> handler;

@@ -48,13 +48,20 @@ class OneRequest final : public Handler {
     request_ = std::move(message.bytes);
   }
 
+  size_t kept_bytes() const override { return request_.size(); }
+
   void on_half_close() override {
     if (!has_request_) return line_->finish(Code::kInvalidArgument, "the request is missing");
     fibers_.spawn("grpc", [line = line_, operations = operations_, &method = method_,
-                           bytes = std::move(request_)](Suspend s) {
+                           bytes = std::exchange(request_, {})](Suspend s) {
       const Fields request(bytes);
       if (!request.is_valid())
         return line->finish(Code::kInvalidArgument, "the request is no protobuf message");
+      if (const Result<> taken = line->charge->take(memory_of_items(request)); !taken)
+        return line->finish(taken.error().code == ErrorCode::kOverloaded ? Code::kUnavailable
+                                                                         : Code::kResourceExhausted,
+                            taken.error().text);
+      s.set_charge(line->charge);
       (method.run ? reply_once : reply_in_pages)(s, *operations, method, request, *line);
     });
   }

@@ -82,12 +82,14 @@ class Watches final : public Handler, public std::enable_shared_from_this<Watche
     }
     if (request.small(1) == kCancel) return;
     auto watcher = std::make_shared<Named>(line_, id);
-    if (id == 0 || running_ >= kWatchesMax)
+    MemoryCharge charge(line_->charge->account());
+    if (id == 0 || running_ >= kWatchesMax ||
+        !charge.take(http::kFiberBytes + http::kRequestCopies * message.bytes.size()))
       return watcher->take({.what = Frame::What::kRefused,
                             .type = id == 0 ? Type::kInvalidInput : Type::kWatchLimit});
     open_[id] = watcher;
     ++running_;
-    fibers_.spawn("grpc watch", [self = shared_from_this(), id, watcher,
+    fibers_.spawn("grpc watch", [self = shared_from_this(), id, watcher, charge = std::move(charge),
                                  watch = read_watch(request)](Suspend s) mutable {
       watch.admission = self->admission_;
       original::run_watch(s, self->service_, watch, *watcher);

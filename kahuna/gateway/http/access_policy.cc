@@ -89,6 +89,7 @@ class CorsAnswer final : public Answer {
   }
   void send(std::string_view bytes) override { answer_->send(bytes); }
   void end(Headers trailers) override { answer_->end(std::move(trailers)); }
+  void abort() override { answer_->abort(); }
   size_t unsent_bytes() const override { return answer_->unsent_bytes(); }
   bool is_there() const override { return answer_->is_there(); }
   void pause_body() override { answer_->pause_body(); }

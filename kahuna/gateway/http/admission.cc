@@ -50,7 +50,16 @@ std::shared_ptr<node::Caller> caller_of(node::Gate& gate, const Head& head, bool
 
 Admission::Admission(node::Gate& gate, const Head& head, bool is_grpc,
                      std::shared_ptr<Answer> answer)
-    : caller(caller_of(gate, head, is_grpc)), answer_(std::move(answer)), is_grpc_(is_grpc) {}
+    : caller(caller_of(gate, head, is_grpc)), answer_(std::move(answer)), is_grpc_(is_grpc) {
+  if (!head.charge || !head.charge->account() || head.charge->account()->is_signed_in()) return;
+  const CountedPtr<MemoryAccount>& account = head.charge->account();
+  // A large body fits only after the sign-in, so it waits for the check of a password.
+  const bool waits = head.method != "GET" && head.method != "HEAD" && !caller->is_ready();
+  if (waits) answer_->pause_body();
+  caller->sign_in(account, [waits, answer = answer_] {
+    if (waits) answer->resume_body();
+  });
+}
 
 bool Admission::passes(const Result<>& judgement) {
   if (!judgement) is_grpc_ ? refuse_call(judgement.error()) : refuse_request(judgement.error());
@@ -77,11 +86,7 @@ void Admission::refuse_request(const Error& error) {
     send("event: end\ndata: " + rest::Object().text("error", error.text).json() + "\n\n");
     return end({});
   }
-  if (error.code == ErrorCode::kDenied) return rest::refuse(*this, 403, error.text);
-  if (error.code != ErrorCode::kUnauthenticated)
-    return rest::refuse(*this, 503, error.text, {{"retry-after", "1"}});
-  rest::refuse(*this, 401, error.text,
-               {{"www-authenticate", R"(Basic realm="Kahuna", charset="UTF-8")"}});
+  rest::refuse(*this, error);
 }
 
 void Admission::begin(int status, Headers headers) {

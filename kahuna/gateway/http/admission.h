@@ -21,6 +21,9 @@ class Admission final : public Answer {
   void begin(int status, Headers headers) override;
   void send(std::string_view bytes) override;
   void end(Headers trailers) override;
+  void abort() override {
+    if (!std::exchange(has_ended_, true)) answer_->abort();
+  }
   size_t unsent_bytes() const override { return answer_->unsent_bytes(); }
   bool is_there() const override { return !has_ended_ && answer_->is_there(); }
   void pause_body() override { answer_->pause_body(); }

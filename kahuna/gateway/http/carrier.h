@@ -27,7 +27,10 @@ class Wire {
   virtual const std::string& date() const = 0;
   // For the client's address and certificate.
   virtual const Stream& stream() const = 0;
-  // Takes all bytes. Those of one turn are sent together at its end.
+  // Null: nothing is charged.
+  virtual const CountedPtr<MemoryAccount>& account() const = 0;
+  // Takes all bytes. Those of one turn are sent together at its end. Aborts the connection if the
+  // memory budget has no room for them.
   virtual void write(std::string_view bytes) = 0;
   virtual size_t unsent_bytes() const = 0;
   // Carrier::flush() is called at the end of this turn.
@@ -70,9 +73,7 @@ using MakeCarrier =
 struct House {
   Site& site;
   const Limits& limits;
-  Load& load;
-
-  bool is_full() const { return load.bytes > limits.memory_bytes_max; }
+  Clock& clock;
 };
 
 }  // namespace kahuna::gateway::http

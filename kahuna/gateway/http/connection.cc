@@ -12,6 +12,10 @@ namespace {
 // client is given time to close the connection itself, for what it has not taken would be lost.
 constexpr size_t kSurelySentBytes = size_t{16} << 10;
 constexpr Duration kLinger = Duration::seconds(5);
+// A stream does not report that it has emptied its buffer, so the connection asks again. A buffer of
+// this size counts as part of the connection.
+constexpr size_t kUnchargedBufferBytes = 2048;
+constexpr Duration kBufferInterval = Duration::millis(250);
 
 }  // namespace
 
@@ -22,7 +26,7 @@ Connection::Connection(Host& host, std::unique_ptr<Stream> stream, const Port& p
       port_(port),
       is_refused_(is_refused),
       gone_(std::move(gone)),
-      share_(port.load),
+      output_(port.limits.open_account ? port.limits.open_account() : nullptr),
       heard_(now()),
       began_(heard_),
       moved_(heard_) {
@@ -68,8 +72,8 @@ void Connection::on_input_end() {
 
 void Connection::write(std::string_view bytes) {
   if (!gone_) return;
-  if (unsent_.size() > port_.limits.unread_bytes_max) return abort();
-  if (unsent_.empty()) moved_ = now();
+  if (!output_.hold(output_memory(unsent_.size() + bytes.size()))) return abort();
+  if (!holds_output()) moved_ = now();
   unsent_.add(bytes);
   request_flush();
 }
@@ -83,17 +87,32 @@ void Connection::request_flush() {
   });
 }
 
+size_t Connection::output_memory(size_t unsent) const {
+  return Outbox::memory_for(unsent) + 2 * buffered_;
+}
+
+void Connection::recount_output() {
+  const size_t bytes = stream_->unsent_bytes();
+  if (bytes < buffered_) moved_ = now();
+  buffered_ = bytes > kUnchargedBufferBytes ? bytes : 0;
+  buffered_at_ = now();
+  output_.set(output_memory(unsent_.size()));
+}
+
 void Connection::end_turn() {
-  while (gone_) {
+  if (buffered_ > 0) recount_output();
+  for (bool is_full = false; gone_ && !is_full;) {
     if (carrier_ && !finishing_) carrier_->flush();
     if (unsent_.empty()) break;
-    const size_t taken = stream_->write(as_bytes(unsent_.view()));
-    if (taken > 0) moved_ = now();
-    recent_bytes_ += taken;
-    unsent_.drop(taken);
-    if (!unsent_.empty()) break;  // on_writable() follows
+    while (!unsent_.empty() && !is_full) {
+      const size_t taken = stream_->write(as_bytes(unsent_.front()));
+      is_full = taken < unsent_.front().size();  // on_writable() follows
+      if (taken > 0) moved_ = now();
+      recent_bytes_ += taken;
+      unsent_.drop(taken);
+    }
+    recount_output();
   }
-  share_.set(unsent_.size());
   if (!gone_) return;
   if (finishing_ && unsent_.empty()) leave();
   set_reading(finishing_ || !carrier_ ||
@@ -130,9 +149,11 @@ void Connection::set_reading(bool reads) {
 
 Time Connection::deadline() const {
   const Limits& limits = port_.limits;
-  if (lingers_) return moved_ + (input_ended_ ? limits.unread_patience : kLinger);
-  Time at = Time::max();
-  if (!unsent_.empty()) at = moved_ + limits.unread_patience;
+  Time at = buffered_ > 0 ? buffered_at_ + kBufferInterval : Time::max();
+  if (holds_output())
+    at = std::min(at, moved_ + limits.unread_patience);
+  else if (lingers_)
+    return moved_ + (input_ended_ ? limits.unread_patience : kLinger);
   if (finishing_) return at;
   if (carrier_) return std::min(at, carrier_->deadline());
   return began_ + (first_.empty() ? limits.idle_max : limits.head_patience);
@@ -153,8 +174,9 @@ void Connection::arm() {
 
 void Connection::on_time() {
   if (!gone_) return;
+  if (buffered_ > 0) recount_output();
   if (deadline() > now()) return arm();
-  const bool is_stuck = !unsent_.empty() && moved_ + port_.limits.unread_patience <= now();
+  const bool is_stuck = holds_output() && moved_ + port_.limits.unread_patience <= now();
   if (lingers_ || is_stuck || !carrier_) return abort();
   carrier_->on_time();
   request_flush();

@@ -14,7 +14,6 @@ namespace kahuna::gateway::http {
 // Shared by the connections of a port, and outlives them.
 struct Port {
   const Limits& limits;
-  Load& load;
   const MakeCarrier make_carrier;
   mutable DateText date;
 };
@@ -40,6 +39,7 @@ class Connection final : private StreamHandler, private Wire {
   Time now() const override { return host_.clock->now(); }
   const std::string& date() const override { return port_.date.at(host_.clock->wall()); }
   const Stream& stream() const override { return *stream_; }
+  const CountedPtr<MemoryAccount>& account() const override { return output_.account(); }
   void write(std::string_view bytes) override;
   size_t unsent_bytes() const override { return unsent_.size(); }
   void request_flush() override;
@@ -47,6 +47,10 @@ class Connection final : private StreamHandler, private Wire {
   void abort() override;
 
   void end_turn();
+  size_t output_memory(size_t unsent) const;
+  // Asks the stream how much it still buffers.
+  void recount_output();
+  bool holds_output() const { return !unsent_.empty() || buffered_ > 0; }
   // Ends the connection when all is sent.
   void leave();
   void set_reading(bool reads);
@@ -62,7 +66,9 @@ class Connection final : private StreamHandler, private Wire {
   std::string first_;      // bytes, until they tell the protocol
   std::unique_ptr<Carrier> carrier_;
   Outbox unsent_;
-  Share share_;  // of what is unsent
+  MemoryCharge output_;  // for unsent_ and buffered_
+  size_t buffered_ = 0;  // in the stream, when it was last asked
+  Time buffered_at_;
   Time heard_, began_;
   Time moved_;               // when the client last took bytes, or was last given the first ones
   size_t recent_bytes_ = 0;  // sent since the client was last heard

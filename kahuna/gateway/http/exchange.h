@@ -12,6 +12,7 @@
 #include "runtime/bytes.h"
 #include "runtime/callback.h"
 #include "runtime/host.h"
+#include "runtime/memory_budget.h"
 
 namespace kahuna::gateway::http {
 
@@ -33,6 +34,9 @@ struct Head {
   int version = 11;                      // 10: HTTP/1.0; 20: HTTP/2
   const Stream* stream = nullptr;        // valid during Site::open()
   std::shared_ptr<Admission> admission;  // null: the node has no users
+  // For the request while it runs, and for the data that it reads. Answer::send() empties it, because
+  // the bytes that are sent have a charge of their own.
+  std::shared_ptr<MemoryCharge> charge;
 
   // "" when there is none.
   std::string_view operator[](std::string_view name) const {
@@ -56,6 +60,8 @@ class Answer {
   // Once, last. HTTP/1.1 sends no trailers. Without a body they may join the headers, which is
   // gRPC's Trailers-Only.
   virtual void end(Headers trailers = {}) = 0;
+  // Instead of end(): the client sees that the answer is not whole.
+  virtual void abort() { end(); }
   // That the client has not taken yet. Whoever sends without end looks at it.
   virtual size_t unsent_bytes() const = 0;
   // False: nobody hears it any more.

@@ -37,7 +37,8 @@ std::string_view reason_of(int status) {
 }  // namespace
 
 H1Answer::H1Answer(H1Carrier& carrier, const Head& head, bool keeps_alive)
-    : carrier_(&carrier),
+    : charge(carrier.wire_.account()),
+      carrier_(&carrier),
       is_to_head_(head.method == "HEAD"),
       is_old_(head.version == 10),
       closes_(!keeps_alive) {}
@@ -71,6 +72,7 @@ void H1Answer::begin(int status, Headers headers) {
 
 void H1Answer::send(std::string_view bytes) {
   if (!carrier_ || is_to_head_ || bytes.empty()) return;
+  charge.set(0);
   Wire& wire = carrier_->wire_;
   carrier_->is_sending_ = true;
   if (!is_chunked_) return wire.write(bytes);
@@ -89,6 +91,13 @@ void H1Answer::end(Headers) {
   if (is_chunked_) carrier_->wire_.write("0\r\n\r\n");
   carrier_->wire_.request_flush();
   carrier_ = nullptr;
+}
+
+// Without its last chunk.
+void H1Answer::abort() {
+  closes_ = true;
+  is_chunked_ = false;
+  end({});
 }
 
 size_t H1Answer::unsent_bytes() const {

@@ -12,6 +12,7 @@ class H1Answer final : public Answer {
   void begin(int status, Headers headers) override;
   void send(std::string_view bytes) override;
   void end(Headers trailers) override;
+  void abort() override;
   size_t unsent_bytes() const override;
   bool is_there() const override { return carrier_ != nullptr; }
   void pause_body() override;
@@ -25,6 +26,8 @@ class H1Answer final : public Answer {
   bool is_open_ended() const { return is_open_ended_ && !has_ended_; }
   // It is the connection's last.
   bool closes() const { return closes_; }
+
+  MemoryCharge charge;  // Head::charge
 
  private:
   H1Carrier* carrier_;              // null once it is gone, or the answer has ended

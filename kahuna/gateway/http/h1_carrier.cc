@@ -2,6 +2,7 @@
 
 #include <utility>
 
+#include "kahuna/gateway/http/charged_exchange.h"
 #include "kahuna/gateway/http/h1_answer.h"
 #include "runtime/probe.h"
 
@@ -17,7 +18,7 @@ H1Carrier::H1Carrier(Wire& wire, const House& house, bool is_refused)
     : wire_(wire),
       house_(house),
       is_refused_(is_refused),
-      kept_(house.load),
+      input_(wire.account()),
       waits_since_(wire.now()) {}
 
 H1Carrier::~H1Carrier() {
@@ -29,6 +30,8 @@ void H1Carrier::take(ByteView bytes) {
   if (is_idle()) waits_since_ = wire_.now();
   reader_.add(bytes);
   go_on();
+  if (!ended_ && !input_.hold(2 * reader_.buffered()))
+    refuse(503, "this node has as many requests as it has memory for; try again later");
 }
 
 void H1Carrier::flush() {
@@ -37,6 +40,7 @@ void H1Carrier::flush() {
   go_on();
   if (input_ended_ && !ended_ && answer_ && answer_->is_open_ended())
     refuse(408, "the request had to wait, and the client has closed its sending side");
+  input_.set(2 * reader_.buffered());
 }
 
 bool H1Carrier::wants_input() const {
@@ -86,27 +90,22 @@ void H1Carrier::handle(H1Reader::Event event) {
   if (event.kind == Kind::kHead) return open(std::move(event));
   if (event.kind == Kind::kBody) {
     progress_bytes_ += event.body.size();
-    exchange_->on_body(as_bytes(event.body));
-    return kept_.set(exchange_->kept_bytes().value_or(0));
+    return exchange_->on_body(as_bytes(event.body));
   }
   request_ended_ = true;
-  kept_.set(0);
   exchange_->on_end();
 }
 
 void H1Carrier::open(H1Reader::Event event) {
   if (is_refused_) return refuse(503, "this node has as many connections as it may have");
-  if (house_.is_full()) {
-    SOMETIMES(http_request_refused_for_memory);
-    return refuse(503, "this node has as many requests as it has memory for");
-  }
   request_ended_ = body_paused_ = is_sending_ = false;
   progress_bytes_ = 0;
   waits_since_ = wire_.now();
   answer_ = std::make_shared<H1Answer>(*this, event.head, event.keeps_alive);
   const bool asks = event.head.expects_continue();
   event.head.stream = &wire_.stream();
-  exchange_ = house_.site.open(std::move(event.head), answer_);
+  event.head.charge = {answer_, &answer_->charge};
+  exchange_ = open_charged(house_, std::move(event.head), answer_);
   if (asks && !answer_->has_begun() && !reader_.has_whole_request())
     wire_.write("HTTP/1.1 100 Continue\r\n\r\n");
 }
@@ -124,6 +123,7 @@ void H1Carrier::refuse(int status, std::string_view text) {
 
 void H1Carrier::end(bool drops_input) {
   ended_ = true;
+  std::exchange(reader_, {});  // an assignment would keep the memory
   wire_.finish(drops_input);
 }
 

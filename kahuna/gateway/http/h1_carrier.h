@@ -55,7 +55,7 @@ class H1Carrier final : public Carrier {
   std::unique_ptr<Exchange> exchange_;
   bool request_ended_ = false, body_paused_ = false;
   bool is_sending_ = false;  // the client has not taken all of the answer so far
-  Share kept_;               // bytes that the exchange keeps
+  MemoryCharge input_;       // for reader_
 
   Time waits_since_;           // for the next head, for its first byte, or for the body to grow
   size_t progress_bytes_ = 0;  // of the body, since then

@@ -5,6 +5,7 @@
 #include <algorithm>
 #include <utility>
 
+#include "kahuna/gateway/http/charged_exchange.h"
 #include "kahuna/gateway/http/h2_callbacks.h"
 #include "kahuna/gateway/http/h2_stream.h"
 #include "runtime/check.h"
@@ -16,6 +17,9 @@ namespace {
 // A client may send so much ahead: a message with one of the largest values fits.
 constexpr uint32_t kStreamWindow = uint32_t{1} << 20;
 constexpr int32_t kConnectionWindow = int32_t{8} << 20;
+// While large requests of so many bytes run, the connection's window does not open. So a client that
+// sends faster than the cluster writes is slowed, and not refused for lack of memory.
+constexpr size_t kRunningBytesMax = size_t{4} << 20, kLargeRequestBytes = size_t{16} << 10;
 // Payloads of our PINGs. The answer to the first says that the client has heard of the close; after
 // kGoodbyePatience it is taken for granted.
 constexpr std::string_view kGoodbye = "goodbye.", kAreYouThere = "you-on-?";
@@ -49,7 +53,7 @@ std::vector<nghttp2_nv> fields(const Headers& headers) {
 H2Carrier::H2Carrier(Wire& wire, const House& house, bool is_refused)
     : wire_(wire),
       house_(house),
-      unread_(house.load),
+      memory_(wire.account()),
       heard_(wire.now()),
       looked_(heard_),
       resets_left_(house.limits.resets_max),
@@ -128,9 +132,16 @@ void H2Carrier::abort() {
   wire_.abort();
 }
 
+bool H2Carrier::hold(size_t more) {
+  if (!ended_ && memory_.hold(memory_.bytes() + more)) return true;
+  abort();
+  return false;
+}
+
 // --- requests ---
 
 void H2Carrier::open(H2Stream& stream) {
+  Head head = std::exchange(stream.head, {});
   // Our last GOAWAY does not name it, so the client may send it again elsewhere.
   if (closing_ == Closing::kFinal && !MUTANT(http2_runs_what_it_refuses)) {
     SOMETIMES(http2_request_after_the_goodbye);
@@ -139,18 +150,15 @@ void H2Carrier::open(H2Stream& stream) {
     return;
   }
   stream.answer = std::make_shared<H2Answer>(*this, stream);
-  stream.is_to_head = stream.head.method == "HEAD";
+  stream.is_to_head = head.method == "HEAD";
   if (stream.is_head_too_long)
     return refuse(stream, 431, "the headers have more than 32 KiB, or there are more than 100");
-  if (house_.is_full() || unread_.bytes() > house_.limits.unread_bytes) {
-    SOMETIMES(http2_request_refused_for_memory);
-    return refuse(stream, 503, "this node has as many requests as it has memory for");
-  }
-  if (!stream.head.path.starts_with('/') && stream.head.path != "*")
+  if (!head.path.starts_with('/') && head.path != "*")
     return refuse(stream, 400, "the request names no path");
-  stream.head.stream = &wire_.stream();
-  const bool expects_continue = stream.head.expects_continue();
-  stream.exchange = house_.site.open(std::move(stream.head), stream.answer);
+  const bool expects_continue = head.expects_continue();
+  head.stream = &wire_.stream();
+  head.charge = {stream.answer, &stream.answer->charge};
+  stream.exchange = open_charged(house_, std::move(head), stream.answer);
   if (!expects_continue || stream.status != 0) return;
   const Headers interim = {{":status", "100"}};
   nghttp2_submit_headers(session_, NGHTTP2_FLAG_NONE, stream.id, nullptr, fields(interim).data(), 1,
@@ -158,22 +166,20 @@ void H2Carrier::open(H2Stream& stream) {
 }
 
 void H2Carrier::refuse(H2Stream& stream, int status, std::string_view text) {
-  Headers headers = {{"content-type", "text/plain"}};
-  if (status == 503) headers.push_back({"retry-after", "1"});
-  stream.answer->respond(status, std::move(headers), std::string(text) + "\n");
+  stream.answer->respond(status, {{"content-type", "text/plain"}}, std::string(text) + "\n");
 }
 
 void H2Carrier::on_body(H2Stream& stream, ByteView bytes) {
   stream.progress_bytes += bytes.size();
-  if (stream.exchange) {
-    stream.exchange->on_body(bytes);
-    stream.kept.set(stream.exchange->kept_bytes().value_or(0));
-  }
+  if (stream.exchange) stream.exchange->on_body(bytes);
   if (stream.is_left_over()) stream.dropped_bytes += bytes.size();
   if (stream.is_left_over() && stream.dropped_bytes > kDroppedBytesMax)
     nghttp2_submit_rst_stream(session_, NGHTTP2_FLAG_NONE, stream.id, NGHTTP2_NO_ERROR);
   // Other streams go on while this one is paused.
-  nghttp2_session_consume_connection(session_, bytes.size());
+  if (running_bytes_ > kRunningBytesMax)
+    withheld_bytes_ += bytes.size();
+  else
+    nghttp2_session_consume_connection(session_, bytes.size());
   if (stream.is_body_paused)
     stream.paused_bytes += bytes.size();
   else
@@ -182,8 +188,17 @@ void H2Carrier::on_body(H2Stream& stream, ByteView bytes) {
 
 void H2Carrier::on_request_end(H2Stream& stream) {
   stream.request_ended = true;
-  stream.kept.set(0);
-  if (stream.exchange) stream.exchange->on_end();
+  if (!stream.exchange) return;
+  const size_t bytes = stream.exchange->kept_bytes().value_or(0);
+  if (bytes > kLargeRequestBytes && stream.status == 0)
+    running_bytes_ += stream.running_bytes = bytes;
+  stream.exchange->on_end();
+}
+
+void H2Carrier::end_running(H2Stream& stream) {
+  running_bytes_ -= std::exchange(stream.running_bytes, 0);
+  if (withheld_bytes_ > 0 && running_bytes_ <= kRunningBytesMax)
+    nghttp2_session_consume_connection(session_, std::exchange(withheld_bytes_, 0));
 }
 
 void H2Carrier::on_stream_end(int32_t id) {
@@ -191,7 +206,8 @@ void H2Carrier::on_stream_end(int32_t id) {
   if (it == streams_.end()) return;
   H2Stream& stream = *it->second;
   if (stream.answer) stream.answer->cut();
-  unread_.set(unread_.bytes() - stream.body.size());
+  end_running(stream);
+  memory_.set(memory_.bytes() - kStreamBytes - Outbox::memory_for(stream.body.size()));
   // By the client, or by nghttp2 because the client broke a rule: it may do so on purpose.
   const bool is_taken_back = !stream.has_ended;
   streams_.erase(it);
@@ -225,12 +241,15 @@ void H2Carrier::submit(H2Stream& stream) {
   stream.is_touched = false;
   if (!stream.is_body_paused && stream.paused_bytes > 0)
     nghttp2_session_consume_stream(session_, stream.id, std::exchange(stream.paused_bytes, 0));
-  if (stream.status == 0) return;
+  if (stream.is_aborted)
+    nghttp2_submit_rst_stream(session_, NGHTTP2_FLAG_NONE, stream.id, NGHTTP2_INTERNAL_ERROR);
+  if (stream.status == 0 || stream.is_aborted) return;
   if (stream.is_submitted) {
     nghttp2_session_resume_data(session_, stream.id);  // fails when it was not waiting
     return;
   }
   stream.is_submitted = true;
+  end_running(stream);
   const Headers status = {{":status", std::to_string(stream.status)}};
   std::vector<nghttp2_nv> all = fields(stream.headers);
   all.insert(all.begin(), fields(status).front());
@@ -247,10 +266,13 @@ ssize_t H2Callbacks::read_body(nghttp2_session* session, int32_t id, uint8_t* to
                                uint32_t* flags, nghttp2_data_source* source, void* user) {
   auto& stream = *static_cast<H2Stream*>(source->ptr);
   auto& carrier = *static_cast<H2Carrier*>(user);
-  const size_t size = std::min(room, stream.body.size());
-  std::copy_n(octets(stream.body.view()), size, to);
+  if (stream.is_aborted) return NGHTTP2_ERR_DEFERRED;
+  const size_t size = std::min(room, stream.body.front().size());
+  const size_t held = Outbox::memory_for(stream.body.size());
+  std::copy_n(octets(stream.body.front()), size, to);
   stream.body.drop(size);
-  carrier.unread_.set(carrier.unread_.bytes() - size);
+  stream.body_moved = carrier.wire_.now();
+  carrier.memory_.set(carrier.memory_.bytes() - held + Outbox::memory_for(stream.body.size()));
   if (!stream.body.empty()) return static_cast<ssize_t>(size);
   if (!stream.has_ended && size > 0) carrier.taken_.push_back(id);
   if (!stream.has_ended && size == 0) return NGHTTP2_ERR_DEFERRED;
@@ -301,6 +323,13 @@ void H2Carrier::end_slow_requests() {
     const size_t progress = std::exchange(stream->progress_bytes, 0);
     if (stream->is_left_over() && std::exchange(stream->is_overdue, true))
       nghttp2_submit_rst_stream(session_, NGHTTP2_FLAG_NONE, id, NGHTTP2_NO_ERROR);
+    // A socket that takes nothing has the connection's own deadline.
+    if (!stream->body.empty() && wire_.unsent_bytes() == 0 &&
+        stream->body_moved + house_.limits.unread_patience <= looked_) {
+      SOMETIMES(unread_http2_answer_reset);
+      stream->has_ended = true;
+      nghttp2_submit_rst_stream(session_, NGHTTP2_FLAG_NONE, id, NGHTTP2_ENHANCE_YOUR_CALM);
+    }
     const bool is_due = stream->exchange && !stream->request_ended && !stream->has_ended &&
                         !stream->is_body_paused && stream->exchange->kept_bytes().has_value();
     if (!is_due || progress >= house_.limits.body_progress_bytes) continue;

@@ -39,9 +39,16 @@ class H2Carrier final : public Carrier {
   friend struct H2Callbacks;
   friend class H2Answer;
 
+  // A stream takes so much here and in nghttp2, beside its request and its answer.
+  static constexpr size_t kStreamBytes = 1024;
+
+  // Adds to memory_. False: the budget has no room, and the connection is aborted.
+  bool hold(size_t more);
   void open(H2Stream& stream);
   void on_body(H2Stream& stream, ByteView bytes);
   void on_request_end(H2Stream& stream);
+  // The request has its answer, or is gone.
+  void end_running(H2Stream& stream);
   void on_stream_end(int32_t id);
   void on_pong(std::string_view payload);
 
@@ -52,7 +59,7 @@ class H2Carrier final : public Carrier {
   // After the end of the input: an answer is still to come, and flow control would let it pass.
   bool owes_answer() const;
   void refuse(H2Stream& stream, int status, std::string_view text);
-  // Streams whose client stopped in the middle of a request.
+  // Streams whose client stopped in the middle of a request or of its answer.
   void end_slow_requests();
   void say_goodbye();
   // A request was taken back before it was answered. False: too many were.
@@ -66,7 +73,9 @@ class H2Carrier final : public Carrier {
   std::map<int32_t, std::unique_ptr<H2Stream>> streams_;
   std::vector<int32_t> touched_;
   std::vector<int32_t> taken_;  // whose answers have no more to send, and go on
-  Share unread_;                // answers that nghttp2 has not taken
+  MemoryCharge memory_;         // for the streams, and for answers that nghttp2 has not taken
+  size_t running_bytes_ = 0;    // of large requests that are whole and have no answer yet
+  size_t withheld_bytes_ = 0;   // of the connection's window, until these requests have answers
 
   enum class Closing : uint8_t { kNo, kAnnounced, kFinal } closing_ = Closing::kNo;
   Time closing_at_;      // kAnnounced: when it becomes final

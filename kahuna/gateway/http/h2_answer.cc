@@ -19,10 +19,13 @@ void H2Answer::begin(int status, Headers headers) {
 
 void H2Answer::send(std::string_view bytes) {
   if (!stream_ || stream_->has_ended || stream_->is_to_head || bytes.empty()) return;
-  if (carrier_->unread_.bytes() > carrier_->house_.limits.unread_bytes_max)
-    return carrier_->abort();
-  stream_->body.add(bytes);
-  carrier_->unread_.set(carrier_->unread_.bytes() + bytes.size());
+  charge.set(0);
+  Outbox& body = stream_->body;
+  const size_t more =
+      Outbox::memory_for(body.size() + bytes.size()) - Outbox::memory_for(body.size());
+  if (!carrier_->hold(more)) return;
+  if (body.empty()) stream_->body_moved = carrier_->wire_.now();
+  body.add(bytes);
   carrier_->touch(*stream_);
 }
 
@@ -38,6 +41,12 @@ void H2Answer::end(Headers trailers) {
 
 void H2Answer::set_open_ended() {
   if (stream_ && !std::exchange(stream_->is_open_ended, true)) carrier_->touch(*stream_);
+}
+
+void H2Answer::abort() {
+  if (!stream_ || std::exchange(stream_->has_ended, true)) return;
+  stream_->is_aborted = true;
+  carrier_->touch(*stream_);
 }
 
 void H2Answer::pause_body() {

@@ -9,7 +9,7 @@ namespace kahuna::gateway::http {
 class H2Answer;
 
 struct H2Stream {
-  H2Stream(int32_t number, Load& load) : id(number), kept(load) {}
+  explicit H2Stream(int32_t number) : id(number) {}
 
   const int32_t id;
   Head head;  // until the exchange is opened
@@ -17,22 +17,24 @@ struct H2Stream {
   bool is_head_too_long = false;
   std::unique_ptr<Exchange> exchange;
   std::shared_ptr<H2Answer> answer;
-  Share kept;  // bytes that the exchange keeps
   // Of the body, since slow requests were last looked for. Until then new requests count as quick.
   static constexpr size_t kQuick = SIZE_MAX / 2;
   size_t progress_bytes = kQuick;
   size_t dropped_bytes = 0;  // of the body, behind the end of the answer
   size_t paused_bytes = 0;   // that the client may send again once the body is resumed
+  size_t running_bytes = 0;  // its part of H2Carrier::running_bytes_
   bool is_body_paused = false, request_ended = false;
 
   // The answer.
   int status = 0;  // 0: it has not begun
   Headers headers, trailers;
   Outbox body;
+  Time body_moved;            // when nghttp2 last took some of it, or it was last empty
   bool is_to_head = false;    // HEAD: no body follows
   bool is_submitted = false;  // nghttp2 has status and headers
   bool has_ended = false;
   bool is_open_ended = false;
+  bool is_aborted = false;
   bool is_touched = false;
   bool is_overdue = false;  // the client was still sending when slow requests were last looked for
 
@@ -42,11 +44,13 @@ struct H2Stream {
 
 class H2Answer final : public Answer {
  public:
-  H2Answer(H2Carrier& carrier, H2Stream& stream) : carrier_(&carrier), stream_(&stream) {}
+  H2Answer(H2Carrier& carrier, H2Stream& stream)
+      : charge(carrier.wire_.account()), carrier_(&carrier), stream_(&stream) {}
 
   void begin(int status, Headers headers) override;
   void send(std::string_view bytes) override;
   void end(Headers trailers) override;
+  void abort() override;
   size_t unsent_bytes() const override { return stream_ ? stream_->body.size() : 0; }
   bool is_there() const override { return stream_ != nullptr; }
   void pause_body() override;
@@ -55,6 +59,8 @@ class H2Answer final : public Answer {
 
   // The stream is gone.
   void cut() { stream_ = nullptr; }
+
+  MemoryCharge charge;  // Head::charge
 
  private:
   H2Carrier* const carrier_;  // valid as long as there is a stream

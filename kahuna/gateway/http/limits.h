@@ -2,7 +2,9 @@
 #pragma once
 
 #include <cstddef>
+#include <functional>
 
+#include "runtime/memory_budget.h"
 #include "runtime/time.h"
 
 namespace kahuna::gateway::http {
@@ -10,6 +12,10 @@ namespace kahuna::gateway::http {
 // Of a request's head, in both versions. Kahuna's clients send less than 1 KiB; a head with a large
 // token or cookies fits.
 inline constexpr size_t kHeadBytesMax = size_t{32} << 10, kHeadersMax = 100;
+
+// Charges for a request that runs. Its bytes are copied by the parser, the operation, the router and
+// the service. Each item of a request with many becomes a request of its own.
+inline constexpr size_t kRequestCopies = 4, kItemBytes = 1536, kFiberBytes = size_t{16} << 10;
 
 struct Limits {
   // Connections at once. When there are more, idle ones make room; when none is idle, new clients
@@ -32,14 +38,12 @@ struct Limits {
   Duration ping_interval = Duration::seconds(60);
   Duration ping_patience = Duration::seconds(20);
 
-  // Answers that a client has not taken yet. Beyond the first figure its connection refuses new
-  // requests: a burst of 64 reads of the largest values fits. When a site adds to more than the
-  // second, the connection ends.
-  size_t unread_bytes = size_t{64} << 20;
-  size_t unread_bytes_max = size_t{256} << 20;
-  // Requests that are not whole yet and answers that are not taken yet, of all connections. Beyond
-  // it new requests are refused with 503.
-  size_t memory_bytes_max = size_t{512} << 20;
+  // Opens the account of a new connection in the node's memory budget. Empty: nothing is charged.
+  std::function<CountedPtr<MemoryAccount>()> open_account;
+  // Charged for a request while it runs, beside its bytes: the stack of its fiber.
+  size_t running_bytes = kFiberBytes;
+  // A whole request waits so long for room in the budget.
+  Duration memory_timeout = Duration::seconds(10);
 
   // HTTP/2. All callers of a .NET process share two connections.
   size_t streams_max = 1'000;
@@ -49,30 +53,6 @@ struct Limits {
   size_t resets_per_second = 100;
   // False: the site gets requests whose headers break the rules of HTTP, and must trust none of them.
   bool checks_http2_headers = true;
-};
-
-// The memory that the connections of one port hold for requests and answers under way.
-struct Load {
-  size_t bytes = 0;
-};
-
-// The part of one holder in it.
-class Share {
- public:
-  explicit Share(Load& load) : load_(load) {}
-  ~Share() { load_.bytes -= bytes_; }
-  Share(const Share&) = delete;
-  Share& operator=(const Share&) = delete;
-
-  void set(size_t bytes) {
-    load_.bytes += bytes - bytes_;
-    bytes_ = bytes;
-  }
-  size_t bytes() const { return bytes_; }
-
- private:
-  Load& load_;
-  size_t bytes_ = 0;
 };
 
 }  // namespace kahuna::gateway::http

@@ -6,6 +6,7 @@
 #include "kahuna/gateway/http/connection.h"
 #include "kahuna/gateway/http/h1_carrier.h"
 #include "kahuna/gateway/http/h2.h"
+#include "kahuna/node/service.h"
 #include "runtime/probe.h"
 
 namespace kahuna::gateway::http {
@@ -16,10 +17,10 @@ constexpr Duration kIdleMin = Duration::seconds(5);
 // No method of HTTP/1.1 begins so.
 constexpr std::string_view kHttp2 = "PRI ";
 
-Speak speak_http(std::unique_ptr<Site> site) {
-  return [site = std::shared_ptr<Site>(std::move(site))](const Limits& its, Load& load) {
-    return [site, house = House{*site, its, load}](Wire& wire, std::string_view first,
-                                                   bool is_refused) -> std::unique_ptr<Carrier> {
+Speak speak_http(Clock& clock, std::unique_ptr<Site> site) {
+  return [&clock, site = std::shared_ptr<Site>(std::move(site))](const Limits& its) {
+    return [site, house = House{*site, its, clock}](Wire& wire, std::string_view first,
+                                                    bool is_refused) -> std::unique_ptr<Carrier> {
       if (first.size() < kHttp2.size() && kHttp2.starts_with(first)) return nullptr;
       if (first.starts_with(kHttp2)) return std::make_unique<H2Carrier>(wire, house, is_refused);
       return std::make_unique<H1Carrier>(wire, house, is_refused);
@@ -29,10 +30,10 @@ Speak speak_http(std::unique_ptr<Site> site) {
 
 class Server final : public Ports {
  public:
-  Server(Host& host, Limits limits) : host_(host), limits_(limits) {}
+  Server(Host& host, Limits limits) : host_(host), limits_(std::move(limits)) {}
 
   Result<> listen(const Address& address, const Speak& speak) {
-    auto port = std::make_shared<const Port>(Port{limits_, load_, speak(limits_, load_)});
+    auto port = std::make_shared<const Port>(Port{limits_, speak(limits_)});
     ASSIGN_OR_RETURN(auto listener,
                      host_.network->listen(address, [this, port](std::unique_ptr<Stream> stream) {
                        accept(port, std::move(stream));
@@ -47,7 +48,7 @@ class Server final : public Ports {
   Result<> open(const Address& address, std::unique_ptr<Site> site) override {
     if (ports_.size() > limits_.connections_max / 2)
       return fail(ErrorCode::kOverloaded, "too many ports are open; raise the limit of open files");
-    return listen(address, speak_http(std::move(site)));
+    return listen(address, speak_http(*host_.clock, std::move(site)));
   }
 
   void shut(uint16_t port) override {
@@ -118,7 +119,6 @@ class Server final : public Ports {
 
   Host& host_;
   const Limits limits_;
-  Load load_;
   std::map<uint16_t, Opened> ports_;
   std::map<uint64_t, Client> connections_;
   uint64_t next_ = 1;
@@ -139,17 +139,22 @@ Result<std::unique_ptr<node::Front>> serve(Host& host, const Address& listen, co
 
 Result<std::unique_ptr<node::Front>> serve_http(Host& host, const Address& listen,
                                                 std::unique_ptr<Site> site, Limits limits) {
-  return serve(host, listen, speak_http(std::move(site)), limits);
+  return serve(host, listen, speak_http(*host.clock, std::move(site)), std::move(limits));
 }
 
 std::unique_ptr<Ports> make_ports(Host& host, Limits limits) {
   return std::make_unique<Server>(host, limits);
 }
 
+Limits charged_to(node::Service& service, Limits limits) {
+  limits.open_account = [&service] { return service.open_account(); };
+  return limits;
+}
+
 node::OpenFront open_http(Address listen, MakeSite make_site, Limits limits) {
   return [listen = std::move(listen), make_site = std::move(make_site), limits](
              Host& host, Fibers& fibers, node::Service& service) {
-    return serve_http(host, listen, make_site(host, fibers, service), limits);
+    return serve_http(host, listen, make_site(host, fibers, service), charged_to(service, limits));
   };
 }
 

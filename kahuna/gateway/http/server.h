@@ -20,6 +20,9 @@ namespace kahuna::gateway::http {
 using MakeSite =
     std::function<std::unique_ptr<Site>(Host& host, Fibers& fibers, node::Service& service)>;
 
+// `limits`, with connections that are charged to the memory budget of that node.
+Limits charged_to(node::Service& service, Limits limits);
+
 // For node::Options::fronts.
 node::OpenFront open_http(Address listen, MakeSite make_site, Limits limits = {});
 
@@ -38,7 +41,7 @@ std::unique_ptr<Ports> make_ports(Host& host, Limits limits);
 
 // A port for another protocol, whose connections begin, wait and end as those of HTTP do (P3). `speak` is called
 // once; what it is given outlives all connections.
-using Speak = std::function<MakeCarrier(const Limits& limits, Load& load)>;
+using Speak = std::function<MakeCarrier(const Limits& limits)>;
 Result<std::unique_ptr<node::Front>> serve(Host& host, const Address& listen, const Speak& speak,
                                            Limits limits);
 

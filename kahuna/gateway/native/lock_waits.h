@@ -32,7 +32,7 @@ class LockWaits {
   }
 
  private:
-  std::map<uint64_t, node::Request> withdrawals_;  // by the client's id of the request
+  std::map<uint64_t, node::Request> withdrawals_;  // by the request's id
 };
 
 }  // namespace kahuna::gateway

@@ -14,7 +14,8 @@ namespace kahuna::gateway {
 namespace {
 
 struct Asked {
-  uint64_t id = 0;  // the client's, echoed
+  uint64_t id = 0;  // of Line::begin()
+  bool is_small = false;
   std::unique_ptr<node::Request> request;
 };
 
@@ -26,33 +27,65 @@ struct Shared {
   std::vector<std::unique_ptr<node::Request>> spare;  // so that their strings keep their memory
   std::shared_ptr<char> alive = std::make_shared<char>();
 };
-constexpr size_t kSpareMax = 64;
+constexpr size_t kSpareMax = 64, kSpareBytesMax = 4096;
 
 // The way back to a client. Answers may come when its connection is gone.
 class Line final : public node::Service::Asker {
  public:
   Line(Shared& shared, codec::FrameConnection& connection, bool forwards, Callback<void()> close)
-      : shared_(shared), connection_(&connection), forwards_(forwards), close_(std::move(close)) {}
+      : shared_(shared),
+        connection_(&connection),
+        forwards_(forwards),
+        close_(std::move(close)),
+        charge_(connection.account()) {}
 
-  void answer(uint64_t id, node::Response&& response) override {
-    if (!connection_) return;
-    lock_waits_.on_answer(id);
+  // Charges for a request of that size until its answer. Returns the id for the service.
+  Result<uint64_t> begin(uint64_t client_id, size_t payload_bytes) {
+    const size_t bytes = kRequestBytes + kPayloadCopies * payload_bytes;
+    if (charge_.account()) RETURN_IF_ERROR(charge_.account()->admit(bytes));
+    charge_.add(bytes);
+    if (free_.empty()) {
+      free_.push_back(pending_.size());
+      pending_.emplace_back();
+    }
+    const uint64_t slot = free_.back();
+    free_.pop_back();
+    pending_[slot] = {client_id, bytes};
+    return slot;
+  }
+  void answer(uint64_t slot, node::Response&& response) override {
+    const Pending ended = pending_[slot];
+    charge_.set(charge_.bytes() - ended.bytes);
+    free_.push_back(slot);
+    if (free_.size() == pending_.size() && free_.size() > kKeptSlots) {
+      decltype(pending_)().swap(pending_);
+      decltype(free_)().swap(free_);
+    }
+    lock_waits_.on_answer(slot);
     if (caller && response.route) node::hide_boundaries(*caller, response.route->partition);
+    send(ended.client_id, response);
+    if (connection_) end_if_answered();
+  }
+  void send(uint64_t id, const node::Response& response) {
+    if (!connection_) return;
     const ByteView bytes = encode(response, id, shared_.service.watermark(), shared_.builder);
     // A client that does not even read the answers to its writes must not fill our memory.
     if (!connection_->send(codec::FrameKind::kResponse, bytes)) close_();
-    --unanswered_;
-    end_if_answered();
   }
-  bool takes_answers() const override {
-    return !connection_ || connection_->unsent_bytes() < shared_.service.answer_bytes_max();
+  Result<> admit_answer(size_t bytes) const override {
+    if (!connection_) return {};
+    if (connection_->unsent_bytes() >= shared_.service.answer_bytes_max())
+      return fail(ErrorCode::kOverloaded,
+                  "more was read over this connection than it takes; ask for less at a time");
+    // The request's own charge covers a small answer.
+    return charge_.account() && bytes > kRequestBytes ? charge_.account()->admit(bytes)
+                                                      : Result<>();
   }
   bool is_there() const override { return connection_ != nullptr && !has_withdrawn_; }
   bool is_counted() const override { return !forwards_; }
   void on_request(uint64_t id, const node::Request& request) {
     lock_waits_.on_request(id, request);
     has_watched_ |= request.kind() == node::kWatchRequest;
-    ++unanswered_;
     ++queued_;
   }
   // The request has left the mailbox.
@@ -62,7 +95,7 @@ class Line final : public node::Service::Asker {
   void on_input_end() {
     input_ended_ = true;
     // A watch may be silent for long. A client that is gone answers this frame with a reset.
-    if (has_watched_ && unanswered_ > 0 && !connection_->send(codec::FrameKind::kPong, {}))
+    if (has_watched_ && unanswered() > 0 && !connection_->send(codec::FrameKind::kPong, {}))
       close_();
     if (queued_ == 0) withdraw_waits();
     end_if_answered();
@@ -75,8 +108,15 @@ class Line final : public node::Service::Asker {
   std::shared_ptr<node::Caller> caller;  // null: no request has needed rights
 
  private:
+  static constexpr size_t kRequestBytes = 1024, kPayloadCopies = 3, kKeptSlots = 256;
+  struct Pending {
+    uint64_t client_id = 0;
+    size_t bytes = 0;
+  };
+
+  size_t unanswered() const { return pending_.size() - free_.size(); }
   void end_if_answered() {
-    if (input_ended_ && unanswered_ == 0) connection_->end_writing();
+    if (input_ended_ && unanswered() == 0) connection_->end_writing();
   }
   void withdraw_waits() {
     has_withdrawn_ = true;
@@ -94,8 +134,11 @@ class Line final : public node::Service::Asker {
   const bool forwards_;
   Callback<void()> close_;
   LockWaits lock_waits_;
-  size_t unanswered_ = 0, queued_ = 0;  // requests; those in the mailbox
+  size_t queued_ = 0;  // requests in the mailbox
   bool input_ended_ = false, has_withdrawn_ = false, has_watched_ = false;
+  MemoryCharge charge_;  // for the requests that have no answer yet
+  std::vector<Pending> pending_;
+  std::vector<uint64_t> free_;  // slots of pending_
 };
 
 // One client.
@@ -115,7 +158,8 @@ class Client final : public Actor<Asked> {
       shared_.service.ask(std::move(*asked.request), line_, asked.id);
     }
     line_->on_dequeued();
-    if (shared_.spare.size() < kSpareMax) shared_.spare.push_back(std::move(asked.request));
+    if (asked.is_small && shared_.spare.size() < kSpareMax)
+      shared_.spare.push_back(std::move(asked.request));
     return {};
   }
 
@@ -131,6 +175,7 @@ class Session final : public node::Door::Session {
           const access::Credentials& credentials, Callback<void()> close)
       : shared_(shared),
         forwards_(forwards),
+        account_(connection.account()),
         line_(make_counted<Line>(shared, connection, forwards, std::move(close))) {
     const ActorOptions options{.mailbox_capacity = shared.service.requests_max(),
                                .max_restarts = 0};
@@ -138,6 +183,8 @@ class Session final : public node::Door::Session {
     if (!forwards)
       caller = std::make_shared<node::Caller>(shared.service.gate(), "native", connection.peer(),
                                               connection.certified(), credentials);
+    caller_ = caller;
+    sign_in();
     client_ = actors.spawn<Asked>("client", options, [this, caller] {
       return std::make_unique<Client>(shared_, line_, caller);
     });
@@ -153,7 +200,13 @@ class Session final : public node::Door::Session {
         kind == codec::FrameKind::kRequest ? node::decode_request(payload) : nullptr;
     if (!request || (request->forwarded() && !forwards_))
       return fail(ErrorCode::kInvalid, "not a request of a client");
-    Asked asked{request->id(), nullptr};
+    sign_in();
+    const Result<uint64_t> id = line_->begin(request->id(), payload.size());
+    if (!id) {
+      line_->send(request->id(), {.error = id.error()});
+      return {};
+    }
+    Asked asked{*id, payload.size() <= kSpareBytesMax, nullptr};
     if (!shared_.spare.empty()) {
       asked.request = std::move(shared_.spare.back());
       shared_.spare.pop_back();
@@ -165,14 +218,22 @@ class Session final : public node::Door::Session {
     if (auto taken = client_.tell(std::move(asked)); !taken) {
       SOMETIMES(mailbox_of_a_client_is_full);
       line_->on_dequeued();
-      line_->answer(request->id(), node::Response{.error = std::move(taken.error())});
+      line_->answer(*id, node::Response{.error = std::move(taken.error())});
     }
     return {};
   }
 
  private:
+  // Again for each request until it succeeds, because the node may not know the user at first.
+  void sign_in() {
+    if (!caller_ || account_->is_signed_in() || account_->pending_sign_ins > 0) return;
+    shared_.service.gate().has_users() ? caller_->sign_in(account_) : account_->sign_in();
+  }
+
   Shared& shared_;
   const bool forwards_;
+  const CountedPtr<MemoryAccount> account_;  // null: another node
+  std::shared_ptr<node::Caller> caller_;     // likewise
   const CountedPtr<Line> line_;
   ActorRef<Asked> client_;
 };

@@ -100,7 +100,8 @@ void tell_writes(Exposition& out, const node::NodeStatus& status) {
 
 }  // namespace
 
-std::string metrics_of(const node::NodeStatus& status, const node::Meter& meter) {
+std::string metrics_of(const node::NodeStatus& status, const node::Meter& meter,
+                       const MemoryBudget& budget) {
   Exposition out;
   out.family("kahuna_node_info", Kind::kGauge, "This node; always 1.");
   out.sample(1, {{"name", status.name},
@@ -127,6 +128,14 @@ std::string metrics_of(const node::NodeStatus& status, const node::Meter& meter)
   out.sample(status.sessions);
   out.family("kahuna_requests_in_flight", Kind::kGauge, "Requests that are not answered yet.");
   out.sample(status.in_flight);
+  out.family("kahuna_request_memory_bytes", Kind::kGauge,
+             "Charged for the requests, replies and open transactions of clients.");
+  out.sample(budget.used());
+  out.family("kahuna_request_memory_limit_bytes", Kind::kGauge, "The budget for these charges.");
+  out.sample(budget.capacity());
+  out.family("kahuna_request_memory_refusals_total", Kind::kCounter,
+             "Times that a client had to wait, or was refused, for lack of room in that budget.");
+  out.sample(budget.refusals());
   add_certificates(out, status);
   tell_partitions(out, status);
   tell_writes(out, status);

@@ -7,9 +7,11 @@ namespace kahuna::node {
 struct NodeStatus;
 class Meter;
 }  // namespace kahuna::node
+#include "runtime/memory_budget.h"
 
 namespace kahuna::gateway::operators {
 
-std::string metrics_of(const node::NodeStatus& status, const node::Meter& meter);
+std::string metrics_of(const node::NodeStatus& status, const node::Meter& meter,
+                       const MemoryBudget& budget);
 
 }  // namespace kahuna::gateway::operators

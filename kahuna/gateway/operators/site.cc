@@ -71,7 +71,7 @@ class Operators final : public http::Site {
       return respond(answer, 404, kText, "there is nothing here\n");
     service_.collect_status([this, answer](const node::NodeStatus& status) {
       respond(answer, 200, "text/plain; version=0.0.4; charset=utf-8",
-              metrics_of(status, service_.meter()));
+              metrics_of(status, service_.meter(), *service_.budget()));
     });
   }
 

@@ -76,12 +76,12 @@ Entry removed(const Key& key, const Response& response) {
   return entry;
 }
 
-Entry found(const Asking& asking, const Read& read, const Response& response, bool only_asks) {
+Entry found(const Asking& asking, const Read& read, Response&& response, bool only_asks) {
   Entry entry{.key = read.key, .type = Type::kDoesNotExist, .ephemeral = read.ephemeral};
   if (!response.ok()) entry.type = type_of(response.error, /*writes=*/false);
   if (!response.ok() || response.answer != Answer::kFound) return entry;
   entry.type = only_asks ? Type::kExists : Type::kGot;
-  if (!only_asks) entry.value = response.value;
+  if (!only_asks) entry.value = std::move(response.value);
   entry.revision = response.revision.value();
   entry.modified = moment_of(response.version);
   if (const auto details = Body<keys::Details>::read(response.body))
@@ -167,10 +167,16 @@ std::vector<Entry> read_keys(Asking& asking, Suspend s, const std::vector<Read>&
     if (!request) return {all.size(), Entry{.type = type_of(request.error(), /*writes=*/false)}};
     requests.push_back(*std::move(request));
   }
-  const std::vector<Response> responses = asking.ask_all(s, std::move(requests));
+  std::vector<Response> responses = asking.ask_all(s, std::move(requests), only_asks);
+  const bool is_too_large = std::ranges::any_of(
+      responses, [](const Response& each) { return is_beyond_memory_budget(each.error); });
   std::vector<Entry> entries;
-  for (size_t i = 0; i < all.size(); ++i)
-    entries.push_back(found(asking, all[i], responses[i], only_asks));
+  entries.reserve(all.size());
+  for (size_t i = 0; i < all.size(); ++i) {
+    entries.push_back(is_too_large ? refused(all[i].key, all[i].ephemeral)
+                                   : found(asking, all[i], std::move(responses[i]), only_asks));
+    entries.back().is_too_large = is_too_large;
+  }
   return entries;
 }
 

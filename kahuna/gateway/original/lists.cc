@@ -46,8 +46,11 @@ Entry entry_of(const Asking& asking, partition::ScanItem&& item, bool ephemeral)
 // All pages are one read-only transaction.
 Result<Found> find_now(Asking& asking, Suspend s, const Wanted& wanted, const Span& span) {
   SessionAsks asks(asking, asking.next_operation(), /*ephemeral=*/false);
+  asks.charge = s.charge();
+  const size_t charged = asks.charge ? asks.charge->bytes() : 0;
   const Time deadline = asking.deadline();
   for (txn::Restart restart; asking.host.clock->now() < deadline;) {
+    if (asks.charge) asks.charge->set(charged);  // the last attempt's pages are gone
     txn::Attempt attempt(asks, {}, {}, std::move(restart));
     const size_t limit = wanted.count == SIZE_MAX ? 0 : wanted.count;
     auto items = attempt.scan(
@@ -102,7 +105,8 @@ Result<Found> find(Asking& asking, Suspend s, const Wanted& wanted) {
 }
 
 Page failed(const Error& error) {
-  return {.type = type_of(error, /*writes=*/false)};
+  return {.type = type_of(error, /*writes=*/false),
+          .is_too_large = error.code == ErrorCode::kTooLarge};
 }
 
 constexpr std::string_view kCursorMark = "k1";
@@ -222,11 +226,13 @@ Page list_range(Asking& asking, Suspend s, const Range& range) {
 Page list_prefix(Asking& asking, Suspend s, const Read& prefix) {
   if (prefix.key.empty()) return {.type = Type::kInvalidInput};
   auto at = prefix.ephemeral ? kLatest : asking.snapshot_at(s, prefix.at);
+  const std::optional<Cursor> cursor = read_cursor(prefix.cursor.value_or(""));
+  if (cursor) at = cursor->at;
   if (at && *at == kLatest && !prefix.ephemeral) at = asking.now(s);
   if (!at) return failed(at.error());
   Page page;
   size_t bytes = 0;
-  for (std::string from;;) {
+  for (std::string from = cursor ? cursor->last : "";;) {
     Request request;
     request.command.kind = node::kListRequest;
     request.command.body = make_body([&](auto& builder) {
@@ -250,12 +256,14 @@ Page list_prefix(Asking& asking, Suspend s, const Read& prefix) {
                        .ephemeral = prefix.ephemeral});
     for (Entry& entry : read_keys(asking, s, reads, /*only_asks=*/false)) {
       if (entry.type == Type::kDoesNotExist) continue;  // an ephemeral one may be gone by now
-      if (entry.type != Type::kGot) return {.type = entry.type};
+      if (entry.type != Type::kGot) return {.type = entry.type, .is_too_large = entry.is_too_large};
       bytes += entry.key.size() + entry.value->size();
       page.items.push_back(std::move(entry));
     }
-    if (bytes > kBytesMax) return {.type = Type::kErrored};
+    if (bytes > kBytesMax) return {.type = Type::kInvalidInput, .is_too_large = true};
     from = view_of((*listing)->next());
+    if (prefix.cursor && !from.empty()) page.cursor = write_cursor({*at, from});
+    if (prefix.cursor) return page;
     if (from.empty() || (prefix.limit > 0 && page.items.size() >= prefix.limit)) return page;
   }
 }

@@ -115,6 +115,8 @@ struct Read {
   bool ephemeral = false;
   Within within;
   size_t limit = 0;  // of keys that prefix() tells; 0: all
+  // With one, prefix() returns a single page and the cursor of the next. "": the first page.
+  std::optional<std::string> cursor;
 };
 struct Entry {
   std::string key;
@@ -123,6 +125,7 @@ struct Entry {
   int64_t revision = 0;
   Moment expires, modified;
   bool ephemeral = false;
+  bool is_too_large = false;  // kInvalidInput, because all that was read together is too large
 };
 struct Bounds {  // of keys that begin with "prefix/"
   std::string prefix;
@@ -142,6 +145,7 @@ struct Page {
   std::vector<Entry> items;
   std::optional<std::string> cursor;
   bool has_more = false;
+  bool is_too_large = false;  // as in Entry
 };
 struct Script {
   std::optional<std::string> text;

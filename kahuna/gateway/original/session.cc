@@ -27,16 +27,19 @@ std::string bucket_in(const std::string& key) {
 }  // namespace
 
 Session::Session(Asking& asking, FailedReaders& failed_readers, const Moment& id,
-                 const Begin& begin, Duration timeout, Duration lasts)
+                 const Begin& begin, Duration timeout, Duration lasts, MemoryCharge charge)
     : until(asking.host.clock->now() + lasts),
       asking_(asking),
       failed_readers_(failed_readers),
       options_(begin),
       number_(number_of(id)),
       locks_until_(asking.host.clock->now() + timeout),
+      charge_(std::make_shared<MemoryCharge>(std::move(charge))),
       durable_asks_(asking, operation_of(id, begin.coordinator_key), /*ephemeral=*/false, until),
       ephemeral_asks_(asking, operation_of(id, begin.coordinator_key), /*ephemeral=*/true, until),
-      durable_(std::in_place, durable_asks_, kOneAttempt) {}
+      durable_(std::in_place, durable_asks_, kOneAttempt) {
+  durable_asks_.charge = ephemeral_asks_.charge = charge_;
+}
 
 template <class Key, class Answer, class Ask>
 Result<Answer> Session::repeatable(bool ephemeral, std::map<Key, Answer>& first, const Key& key,
@@ -86,6 +89,24 @@ Result<Entry> Session::look(Suspend s, const Name& name) {
   return entry;
 }
 
+std::optional<Type> Session::reserve(const Name& name, size_t value_bytes) {
+  // The value is kept for the commit and for the session's own reads, and the commit copies it.
+  constexpr size_t kCopies = 4, kWriteBytes = 1024;
+  const auto own = writes_.find(name);
+  const size_t bytes = name.second.size() + value_bytes;
+  const size_t before = own == writes_.end() ? 0 : name.second.size() + own->second.value.size();
+  const size_t durable = name.first ? durable_bytes_ : durable_bytes_ - before + bytes;
+  Result<> taken = fail(ErrorCode::kTooLarge, "");
+  if (value_bytes <= partition::kValueBytesMax && durable <= kOneAttempt.bytes_max)
+    taken = charge_->take(kWriteBytes + kCopies * (bytes - std::min(before, bytes)));
+  if (taken) {
+    durable_bytes_ = durable;
+    return std::nullopt;
+  }
+  is_too_large_ |= taken.error().code == ErrorCode::kTooLarge;
+  return type_of(taken.error(), /*writes=*/false);
+}
+
 Entry Session::set(Suspend s, const Set& set) {
   const Name name{set.ephemeral, set.key};
   Entry reply{.key = set.key, .type = Type::kInvalidInput, .ephemeral = set.ephemeral};
@@ -102,6 +123,8 @@ Entry Session::set(Suspend s, const Set& set) {
   reply.modified = found->modified;
   reply.type = Type::kNotSet;
   if (!conditions_hold(set, *found)) return reply;
+  if (const auto refusal = reserve(name, set.value->size()))
+    return {.key = set.key, .type = *refusal, .ephemeral = set.ephemeral};
   // All writes of a session are one, and raise the revision once.
   const auto own = writes_.find(name);
   if (own == writes_.end() || own->second.what == Write::What::kExtend) ++reply.revision;
@@ -127,6 +150,8 @@ Entry Session::extend(Suspend s, const Key& key, int64_t expires_ms) {
   if (!found || found->type != Type::kGot) return reply;
   Write write{.what = Write::What::kExtend, .shown = *found};
   if (const auto own = writes_.find(name); own != writes_.end()) write = own->second;
+  if (const auto refusal = reserve(name, write.value.size()))
+    return {.key = key.key, .type = *refusal, .ephemeral = key.ephemeral};
   write.ttl_ms = expires_ms;
   write.shown.expires = asking_.in_ms(expires_ms);
   writes_.insert_or_assign(name, std::move(write));
@@ -147,6 +172,8 @@ Entry Session::remove(Suspend s, const Key& key) {
   reply.type = found ? Type::kDoesNotExist : type_of_failure(found.error(), name);
   if (found) reply.revision = std::max<int64_t>(found->revision, 0);
   if (!found || found->type != Type::kGot) return reply;
+  if (const auto refusal = reserve(name, 0))
+    return {.key = key.key, .type = *refusal, .ephemeral = key.ephemeral};
   const auto own = writes_.find(name);
   if (own == writes_.end() || own->second.what == Write::What::kExtend) ++reply.revision;
   reply.type = Type::kDeleted;

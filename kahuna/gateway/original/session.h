@@ -25,7 +25,7 @@ class Session {
  public:
   // `timeout`: of its locks; `lasts`: of itself.
   Session(Asking& asking, FailedReaders& failed_readers, const Moment& id, const Begin& begin,
-          Duration timeout, Duration lasts);
+          Duration timeout, Duration lasts, MemoryCharge charge);
 
   Entry set(Suspend s, const Set& set);
   Entry extend(Suspend s, const Key& key, int64_t expires_ms);
@@ -43,6 +43,9 @@ class Session {
   // Ends it if its time is over and no request of it is under way.
   void expire();
   const std::string& user() const { return options_.user; }
+
+  // For the session and all that it keeps, until it ends.
+  MemoryCharge& charge() { return *charge_; }
 
   // Its requests take turns. A session that has ended remembers its end alone.
   Mutex turn;
@@ -75,6 +78,8 @@ class Session {
   template <class Key, class Answer, class Ask>
   Result<Answer> repeatable(bool ephemeral, std::map<Key, Answer>& first, const Key& key, Ask ask);
   Result<Entry> look(Suspend s, const Name& name);
+  // Charges for a write of that key and value. Returns its refusal, if it has one.
+  std::optional<Type> reserve(const Name& name, size_t value_bytes);
   // Whether nobody else has locked it.
   bool may_write(Suspend s, const Name& name);
   Held lock_positions(Suspend s, const std::string& key, std::string from, std::string to,
@@ -94,6 +99,9 @@ class Session {
   const Begin options_;
   const uint64_t number_;  // of its locks
   const Time locks_until_;
+  const std::shared_ptr<MemoryCharge> charge_;
+  size_t durable_bytes_ = 0;   // of the keys and values in writes_
+  bool is_too_large_ = false;  // a write was refused for its size, so the others must not commit
   SessionAsks durable_asks_, ephemeral_asks_;
   std::optional<txn::Attempt> durable_;            // none after the end
   std::map<std::string, txn::Attempt> ephemeral_;  // by bucket

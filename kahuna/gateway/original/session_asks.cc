@@ -15,10 +15,13 @@ void SessionAsks::ask(txn::Request request, Callback<void(Result<txn::Reply>)> d
   Time deadline = asking_.deadline();
   if (kind != partition::kCommit && kind != partition::kTxnUnlock)
     deadline = std::min(deadline, until_);
-  node::RouterAsks(
+  node::RouterAsks asks(
       asking_.router, random_, operation_, [this] { return asking_.next_operation(); },
-      asking_.service.heard().version, deadline, ephemeral_)
-      .ask(std::move(request), std::move(done));
+      asking_.service.heard().version, deadline, ephemeral_);
+  // The steps that end a transaction return no data, and a full budget must not hold them up.
+  if (kind != partition::kCommit && kind != partition::kTxnUnlock && kind != partition::kTxnConfirm)
+    asks.charge = charge;
+  asks.ask(std::move(request), std::move(done));
 }
 
 }  // namespace kahuna::gateway::original

@@ -20,6 +20,8 @@ class SessionAsks final : public txn::Asks {
   // Its commits are carried out whoever has locked their keys: only of ephemeral ones.
   void pass_locks() { passes_locks_ = true; }
 
+  std::shared_ptr<MemoryCharge> charge;  // for the data that is read; may be null
+
  private:
   Asking& asking_;
   const OperationId operation_;

@@ -131,6 +131,7 @@ void Session::forget() {
   first_reads_.clear();
   first_scans_.clear();
   answered.clear();
+  charge_->set(0);
 }
 
 void Session::expire() {
@@ -170,7 +171,7 @@ End Session::settle(Suspend s, const std::string& anchor) {
   };
   const bool writes_ephemeral = std::any_of(writes_.begin(), writes_.end(),
                                             [](const auto& write) { return write.first.first; });
-  if (writes_ephemeral && options_.only_durable) return outcome(Type::kAborted);
+  if (is_too_large_ || (writes_ephemeral && options_.only_durable)) return outcome(Type::kAborted);
   for (const auto& [name, write] : writes_)
     if (!name.first) put(*durable_, name.second, write);
   // Ephemeral keys of one bucket alone: they are validated, and all of it happens at once.

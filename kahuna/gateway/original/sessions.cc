@@ -15,6 +15,7 @@ auto key_of(const Moment& id) {
   return std::tuple(id.ms, id.counter, id.node);
 }
 
+constexpr size_t kSessionBytes = 4096;
 constexpr uint64_t kSetDigest = 1, kExtendDigest = 2, kRemoveDigest = 3;
 uint64_t digest_of(std::string_view text, uint64_t before) {
   return hash64(as_bytes(text), before);
@@ -49,7 +50,8 @@ class Sessions::Turn {
   const bool has_come_;
 };
 
-Sessions::Sessions(Asking& asking) : asking_(asking) {}
+Sessions::Sessions(Asking& asking)
+    : asking_(asking), sweep_(*asking.host.clock, [this] { expire_all(); }) {}
 Sessions::~Sessions() = default;
 
 // --- the table ---
@@ -86,17 +88,19 @@ void Sessions::note_end(const Moment& id, Session& session) {
     ended_.emplace_back(key_of(id), asking_.host.clock->now());
 }
 
+// Clients that are gone end nothing. Their locks have ended with their time.
+void Sessions::expire_all() {
+  for (const auto& [id, session] : sessions_) {
+    session->expire();
+    note_end({.node = std::get<2>(id), .ms = std::get<0>(id), .counter = std::get<1>(id)},
+             *session);
+  }
+  if (sessions_.size() > ended_.size()) sweep_.within(kSweep);
+}
+
 void Sessions::forget_old() {
   const Time now = asking_.host.clock->now();
-  // Clients that are gone end nothing. Their locks have ended with their time.
-  if (now >= next_sweep_ || sessions_.size() - ended_.size() >= kSessionsMax) {
-    next_sweep_ = now + kSweep;
-    for (const auto& [id, session] : sessions_) {
-      session->expire();
-      note_end({.node = std::get<2>(id), .ms = std::get<0>(id), .counter = std::get<1>(id)},
-               *session);
-    }
-  }
+  if (sessions_.size() - ended_.size() >= kSessionsMax) expire_all();
   while (!ended_.empty() &&
          (ended_.size() > kEndedMax || ended_.front().second + kRemembered < now)) {
     sessions_.erase(ended_.front().first);
@@ -130,7 +134,9 @@ Reply Sessions::carry_out(Suspend s, const Within& within, Work work) {
 // --- the ends ---
 
 End Sessions::begin(Suspend s, const Begin& begin, Moment& session) {
-  if (begin.coordinator_key.empty() || begin.timeout_ms < 0 || (begin.at && begin.validates_reads))
+  // An ended session keeps its coordinator key, and has no charge any more.
+  if (begin.coordinator_key.empty() || begin.coordinator_key.size() > partition::kKeyBytesMax ||
+      begin.timeout_ms < 0 || (begin.at && begin.validates_reads))
     return {.type = Type::kInvalidInput};
   forget_old();
   if (sessions_.size() - ended_.size() >= kSessionsMax) return {.type = Type::kRetry};
@@ -138,10 +144,15 @@ End Sessions::begin(Suspend s, const Begin& begin, Moment& session) {
       begin.timeout_ms == 0
           ? kTimeoutUsual
           : std::min(Duration::millis(std::min<int64_t>(begin.timeout_ms, 300'000)), kTimeoutMax);
+  MemoryCharge charge(
+      make_counted<MemoryAccount>(asking_.service.budget(), MemoryAccount::Kind::kSession));
+  if (!charge.take(kSessionBytes + begin.coordinator_key.size())) return {.type = Type::kRetry};
   (void)own_number(s);
+  sweep_.within(kSweep);
   session = next_id();
-  sessions_.emplace(key_of(session), std::make_shared<Session>(asking_, failed_readers_, session,
-                                                               begin, timeout, timeout + kGoesOn));
+  sessions_.emplace(key_of(session),
+                    std::make_shared<Session>(asking_, failed_readers_, session, begin, timeout,
+                                              timeout + kGoesOn, std::move(charge)));
   return {.type = Type::kSet};
 }
 
@@ -196,6 +207,7 @@ std::vector<Entry> Sessions::once(Suspend s, const Within& within, uint64_t dige
     if (before != session.answered.end())
       return before->second.digest == digest ? Written{.entries = before->second.entries}
                                              : Written{.type = Type::kErrored};
+    if (!session.charge().admit(0)) return Written{.type = Type::kRetry};
     Written now{.entries = work(session)};
     const auto is = [&](Type type) {
       return std::any_of(now.entries.begin(), now.entries.end(),
@@ -203,8 +215,11 @@ std::vector<Entry> Sessions::once(Suspend s, const Within& within, uint64_t dige
     };
     if (is(Type::kAborted)) now.type = Type::kAborted;
     if (within.operation_high != 0 || within.operation_low != 0)
-      if (!is(Type::kRetry) && session.answered.size() < kOperationsMax)
+      if (!is(Type::kRetry) && session.answered.size() < kOperationsMax) {
+        for (const Entry& entry : now.entries)
+          session.charge().add(2 * sizeof(Entry) + entry.key.size());
         session.answered.emplace(operation, Session::Answered{digest, now.entries});
+      }
     return now;
   });
   if (written.entries.empty()) written.entries.push_back({.type = written.type});

@@ -19,6 +19,7 @@
 
 #include "kahuna/gateway/original/failed_readers.h"
 #include "kahuna/gateway/original/parts.h"
+#include "kahuna/node/alarm.h"
 
 namespace kahuna::gateway::original {
 
@@ -34,7 +35,7 @@ class Sessions {
   static constexpr Duration kTimeoutUsual = Duration::seconds(5),
                             kTimeoutMax = Duration::seconds(300);
   static constexpr Duration kRemembered = Duration::seconds(300);  // after its end
-  static constexpr Duration kSweep = Duration::seconds(10);
+  static constexpr Duration kSweep = Duration::seconds(5);
 
   explicit Sessions(Asking& asking);
   ~Sessions();
@@ -72,6 +73,7 @@ class Sessions {
   // A request's turn in its session; notes afterwards whether the session has ended.
   class Turn;
   void note_end(const Moment& id, Session& session);
+  void expire_all();
   void forget_old();
 
   Asking& asking_;
@@ -79,8 +81,8 @@ class Sessions {
   using Id = std::tuple<int64_t, uint32_t, int32_t>;
   std::map<Id, Shared> sessions_;
   std::deque<std::pair<Id, Time>> ended_;
-  Time next_sweep_;
-  Moment last_;  // session's id
+  node::Alarm sweep_;  // armed while a session has not ended
+  Moment last_;        // session's id
   int32_t own_number_ = 0;
 };
 

@@ -59,7 +59,7 @@ class Run {
     Time gives_up = clock.now() + Asking::kPatience;
     if (!is_allowed()) return;
     while (watcher_.is_there()) {
-      const node::Response response = ask(is_opened_ ? kIdle : Duration::millis(1));
+      node::Response response = ask(is_opened_ ? kIdle : Duration::millis(1));
       if (!watcher_.is_there() || !is_allowed()) return;
       const auto events = Body<watch::Events>::read(response.body);
       if (response.ok())
@@ -81,6 +81,7 @@ class Run {
         watcher_.note_silence();
         told_ = clock.now();
       }
+      std::string().swap(response.body);  // the client may take its time
       while (watcher_.is_there() && watcher_.unsent_bytes() > kUnsentMax)
         s_.sleep_until(clock.now() + kWatchPause);
     }

@@ -5,6 +5,8 @@
 
 #include "kahuna/gateway/redis/request.h"
 #include "kahuna/gateway/redis/text.h"
+#include "kahuna/node/gate/caller.h"
+#include "kahuna/node/gate/gate.h"
 #include "runtime/check.h"
 #include "runtime/probe.h"
 
@@ -13,10 +15,7 @@ namespace {
 
 constexpr size_t kSpareMax = 256, kSpareBytesMax = 4096;
 constexpr size_t kKeptPlaces = 16;  // of an idle connection
-// Half a command of that size is kept, however little memory is left.
-constexpr size_t kSmallBytesMax = size_t{16} << 10;
-constexpr std::string_view kNoMemory =
-    "TRYAGAIN this node has as many requests as it has memory for";
+constexpr size_t kRoomBytes = size_t{256} << 10;
 
 bool is_read(const Entry& entry) {
   return entry.command && is_single_read(*entry.command, entry.words());
@@ -25,7 +24,11 @@ bool is_read(const Entry& entry) {
 }  // namespace
 
 Connection::Connection(http::Wire& wire, House& house, bool is_refused)
-    : wire_(wire), house_(house), client_{house, ++house.last_client, {}}, share_(house.load) {
+    : wire_(wire),
+      house_(house),
+      client_{house, ++house.last_client, {}},
+      input_(wire.account()),
+      commands_(wire.account()) {
   ++house_.clients;
   if (!is_refused) return;
   is_leaving_ = has_ended_ = true;
@@ -43,18 +46,23 @@ Connection::~Connection() {
 
 void Connection::take(ByteView bytes) {
   if (has_ended_) return;
+  // A certificate or the anonymous role signs a client in, also before its first command is whole.
+  if (account() && !account()->is_signed_in() && account()->pending_sign_ins == 0) {
+    if (!caller_) caller_ = make_caller({});
+    caller_->sign_in(account());
+  }
   reader_.add(bytes);
   go_on();
   reader_.keep();
+  if (const Result<> held = input_.hold(reader_.kept_bytes()); !held) {
+    SOMETIMES(redis_half_a_command_refused_for_memory);
+    if (wants_input()) reader_.refuse(reply_of(held.error()).text);
+    go_on();
+    reader_.keep();
+  }
   count_bytes();
   grown_bytes_ += bytes.size();
   await_rest();
-  if (!house_.is_full() || reader_.kept_bytes() <= kSmallBytesMax) return;
-  SOMETIMES(redis_half_a_command_refused_for_memory);
-  reader_.refuse(std::string(kNoMemory));
-  go_on();
-  reader_.keep();
-  count_bytes();
 }
 
 void Connection::flush() {
@@ -84,7 +92,11 @@ void Connection::on_time() {
 
 bool Connection::wants_input() const {
   return !is_leaving_ && entries_.size() - first_ < kWaitingMax &&
-         waiting_bytes_ < kWaitingBytesMax;
+         waiting_bytes_ < kWaitingBytesMax && (entries_.empty() || has_room());
+}
+
+bool Connection::has_room() const {
+  return !account() || account()->admit(kRoomBytes);
 }
 
 void Connection::go_on() {
@@ -123,9 +135,19 @@ void Connection::add(Reader::Found found) {
     entry = std::move(house_.spare.back());
     house_.spare.pop_back();
   }
-  entry->begin(this, reader_.words());
+  size_t bytes = 0;
+  for (const std::string_view word : reader_.words()) bytes += word.size();
+  const Result<> admitted =
+      account() ? account()->admit(Entry::memory_for(bytes, reader_.words().size())) : Result<>();
+  entry->begin(this, admitted ? Words(reader_.words()) : Words());
   if (found == Reader::Found::kTooLarge) entry->refusal = reader_.refusal();
-  if (found == Reader::Found::kRequest) judge(*entry);
+  if (found == Reader::Found::kRequest && admitted) judge(*entry);
+  if (found == Reader::Found::kRequest && !admitted) {
+    SOMETIMES(redis_command_refused_for_memory);
+    entry->refusal = reply_of(admitted.error()).text;
+  }
+  waiting_memory_ += entry->memory();
+  commands_.add(entry->memory());
   entry->begun = house_.begin(entry->command);
   waiting_bytes_ += entry->size();
   entries_.push_back(std::move(entry));
@@ -165,7 +187,8 @@ bool Connection::begin() {
   bool any = false;
   while (running_ == 0 && next_ < entries_.size()) {
     const CountedPtr<Entry> entry = entries_[next_];
-    if (is_read(*entry) && wire_.unsent_bytes() >= kUnreadBytesMax) {
+    const size_t unsent = wire_.unsent_bytes();
+    if (is_read(*entry) && (unsent >= kUnreadBytesMax || (unsent > kRoomBytes && !has_room()))) {
       SOMETIMES(redis_read_waits_for_its_client);
       break;  // flush() follows
     }
@@ -191,10 +214,6 @@ void Connection::start(const CountedPtr<Entry>& entry) {
   if (queued_) return queue(*entry);
   if (command->talk) return entry->reply(command->talk(entry->words(), client_));
   if (command->search) return run_search(house_, entry);
-  if (house_.is_full()) {
-    SOMETIMES(redis_command_refused_for_memory);
-    return entry->reply(Reply::error(std::string(kNoMemory)));
-  }
   if (is_read(*entry)) return start_reads(entry);
   if (command->writes) return start_writes(entry);
   run_transaction(house_, entry);
@@ -295,10 +314,12 @@ void Connection::ask_again(Entry& entry) {
   if (MUTANT(redis_asks_again_as_new)) entry.operation = house_.cluster.next_operation();
   request.command.operation = entry.operation;
   request.again = entry.is_doubtful;
-  house_.cluster.router.ask(std::move(request), entry.until,
-                            [entry = CountedPtr<Entry>(&entry)](node::Response&& response) {
-                              entry->answer(0, std::move(response));
-                            });
+  house_.cluster.router.ask(
+      std::move(request), entry.until,
+      [entry = CountedPtr<Entry>(&entry)](node::Response&& response) {
+        entry->answer(0, std::move(response));
+      },
+      entry.make_charge());
 }
 
 // --- replies ---
@@ -328,12 +349,14 @@ void Connection::on_reply(Entry& entry, const Reply& reply) {
     house_.scratch.clear();
     write(house_.scratch, reply, client_.version);
     wire_.write(house_.scratch);
+    if (house_.scratch.capacity() > kRoomBytes) std::string().swap(house_.scratch);
     release(std::move(entries_[first_++]));
     retire();
   } else {
     entry.written.clear();
     write(entry.written, reply, client_.version);
     held_bytes_ += entry.written.size();
+    commands_.add(entry.written.size());
     entry.is_done = true;
   }
   wire_.request_flush();
@@ -357,6 +380,7 @@ void Connection::retire() {
 
 void Connection::release(CountedPtr<Entry> entry) {
   waiting_bytes_ -= entry->size();
+  waiting_memory_ -= entry->memory();
   entry->end();
   if (house_.spare.size() < kSpareMax &&
       entry->capacity() + entry->written.capacity() <= kSpareBytesMax)
@@ -364,7 +388,9 @@ void Connection::release(CountedPtr<Entry> entry) {
 }
 
 void Connection::count_bytes() {
-  share_.set(waiting_bytes_ + held_bytes_ + reader_.kept_bytes() + (queued_ ? queued_->bytes : 0));
+  input_.set(reader_.kept_bytes());
+  commands_.set(waiting_memory_ + held_bytes_ + client_.name.size() +
+                (queued_ ? queued_->memory : 0) + (watched_ ? watched_memory_ : 0));
 }
 
 // --- the end ---

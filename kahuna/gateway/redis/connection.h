@@ -39,6 +39,10 @@ class Connection final : public http::Carrier, private Sender {
   void on_response(Entry& entry, node::Response&& response) override;
   void on_reply(Entry& entry, const Reply& reply) override;
 
+  const CountedPtr<MemoryAccount>& account() const override { return wire_.account(); }
+  // Whether the budget has room for a command or reply of the usual size.
+  bool has_room() const;
+
   void go_on();
   // These say whether anything has happened.
   bool read();
@@ -82,20 +86,22 @@ class Connection final : public http::Carrier, private Sender {
   std::shared_ptr<node::Caller> caller_;  // from the first command on, if the node has users
   bool is_preparing_ = false;
   Reader reader_;
-  http::Share share_;            // of requests and of replies that wait for those ahead of them
+  MemoryCharge input_;     // for reader_
+  MemoryCharge commands_;  // for commands, their state, and replies that wait for earlier ones
   Time rest_due_ = Time::max();  // of a command that is half sent
   size_t grown_bytes_ = 0;       // since that was set
 
   Entries entries_;   // in order; those that have ended are null
   size_t first_ = 0;  // that has not ended
   size_t next_ = 0;   // that has not begun
-  size_t waiting_bytes_ = 0, held_bytes_ = 0;
+  size_t waiting_bytes_ = 0, waiting_memory_ = 0, held_bytes_ = 0;
   size_t running_ = 0;
   size_t round_reads_max_ = kWaitingMax;
   bool was_round_partial_ = false;  // the last round left reads for the next
 
   std::unique_ptr<Queued> queued_;  // since MULTI; null outside
   WatchList watched_;               // null: nothing
+  size_t watched_memory_ = 0;       // counts while watched_ is set
   bool is_leaving_ = false;   // nothing more is read, and the connection ends after the replies
   bool drops_input_ = false;  // then: what the client sends is not understood
   bool has_ended_ = false;

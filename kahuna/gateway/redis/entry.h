@@ -19,6 +19,8 @@ class Sender {
   // Of its request to the service.
   virtual void on_response(Entry& entry, node::Response&& response) = 0;
   virtual void on_reply(Entry& entry, const Reply& reply) = 0;
+  // Null: nothing is charged.
+  virtual const CountedPtr<MemoryAccount>& account() const = 0;
 };
 
 class Entry final : public node::Service::Asker {
@@ -44,6 +46,16 @@ class Entry final : public node::Service::Asker {
 
   Words words() const { return words_; }
   size_t size() const { return bytes_.size(); }
+  // The charge for the command: the copies that running it makes, and a request for each word.
+  size_t memory() const { return memory_for(size(), words_.size()); }
+  static size_t memory_for(size_t bytes, size_t words) {
+    constexpr size_t kEntryBytes = 512, kCopies = 5, kWordBytes = 128;
+    return kEntryBytes + kCopies * bytes + kWordBytes * words;
+  }
+  // An empty charge on its connection's account, for the data that the command reads.
+  std::shared_ptr<MemoryCharge> make_charge() const {
+    return std::make_shared<MemoryCharge>(sender_ ? sender_->account() : nullptr);
+  }
   size_t capacity() const {
     return bytes_.capacity() + words_.capacity() * sizeof(std::string_view);
   }
@@ -53,6 +65,10 @@ class Entry final : public node::Service::Asker {
   }
   void reply(const Reply& reply) {
     if (sender_) sender_->on_reply(*this, reply);
+  }
+  Result<> admit_answer(size_t bytes) const override {
+    const bool is_charged = sender_ && sender_->account() && bytes > memory();
+    return is_charged ? sender_->account()->admit(bytes) : Result<>();
   }
   bool is_there() const override { return sender_ != nullptr; }
 

@@ -91,8 +91,10 @@ Result<Reply> hmget(Words words, Work& work) {
   RETURN_IF_ERROR(look_for_hash(work, words[1], hash));
   if (hash.refusal) return *hash.refusal;
   std::vector<Reply> values;
-  for (const std::string_view field : words.subspan(2))
+  for (const std::string_view field : words.subspan(2)) {
     values.push_back(value_or_nil(hash.find(field)));
+    RETURN_IF_ERROR(work.reserve(values.back().text.size()));
+  }
   return Reply::list(std::move(values));
 }
 

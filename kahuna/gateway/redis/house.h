@@ -36,12 +36,10 @@ class Cursors {
 };
 
 // Lives on the home loop. Outlives all connections. The fibers of commands share it, since they unwind after the port
-// has closed; `limits` and `load` are gone by then.
+// has closed; `limits` is gone by then.
 struct House : std::enable_shared_from_this<House> {
-  House(Host& host, Fibers& fibers, node::Service& service, const http::Limits& its_limits,
-        http::Load& its_load);
+  House(Host& host, Fibers& fibers, node::Service& service, const http::Limits& its_limits);
 
-  bool is_full() const { return load.bytes > limits.memory_bytes_max; }
   // Counts a command for the node's operators. Null: it is refused.
   node::Meter::Begun begin(const Command* command);
 
@@ -51,7 +49,6 @@ struct House : std::enable_shared_from_this<House> {
   Cursors cursors;
   SeenStates seen;
   const http::Limits& limits;
-  http::Load& load;
   const Time began;
   std::unordered_map<const Command*, node::Meter::Operation*> counted;
   size_t clients = 0;

@@ -22,10 +22,14 @@ void Connection::control(const CountedPtr<Entry>& entry) {
       return entry->reply(Reply::ok());
     case Control::kWatch:
       if (queued_) return entry->reply(Reply::error("ERR WATCH inside MULTI is not allowed"));
-      if (!watched_) watched_ = std::make_shared<std::vector<Watched>>();
+      if (!watched_) {
+        watched_ = std::make_shared<std::vector<Watched>>();
+        watched_memory_ = 0;
+      }
       if (watched_->size() + entry->words().size() > kKeysMax)
         return entry->reply(
             Reply::error("ERR too many keys are watched; at most " + std::to_string(kKeysMax)));
+      watched_memory_ += entry->memory();
       return run_watch(house_, entry, watched_);
     case Control::kUnwatch:
       if (queued_) return queue(*entry);
@@ -48,6 +52,7 @@ void Connection::queue(Entry& entry) {
   kept->begin(nullptr, entry.words());
   kept->command = entry.command;
   queued_->bytes += kept->size();
+  queued_->memory += kept->memory();
   queued_->entries.push_back(std::move(kept));
   entry.reply(Reply::simple("QUEUED"));
 }
@@ -85,6 +90,7 @@ void Connection::leave() {
   is_leaving_ = true;
   for (size_t i = next_; i < entries_.size(); ++i) {
     waiting_bytes_ -= entries_[i]->size();
+    waiting_memory_ -= entries_[i]->memory();
     entries_[i]->end();
   }
   entries_.resize(next_);

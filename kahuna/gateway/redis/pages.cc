@@ -1,5 +1,6 @@
 #include "kahuna/gateway/redis/pages.h"
 
+#include <algorithm>
 #include <utility>
 #include <vector>
 
@@ -11,6 +12,15 @@ namespace {
 // Reads at once: few until it is known that the values are small.
 constexpr size_t kFewAtOnce = 64, kManyAtOnce = 1'000;
 constexpr size_t kSmallBytes = size_t{16} << 10;
+
+// The reply, and its text in the protocol.
+constexpr size_t kReplyCopies = 2;
+
+size_t reply_bytes(const Reply& reply) {
+  size_t bytes = reply.text.size();
+  for (const Reply& item : reply.items) bytes += sizeof(Reply) + reply_bytes(item);
+  return bytes;
+}
 
 std::optional<Duration> duration_of(std::optional<int64_t> ttl_ms) {
   if (!ttl_ms) return std::nullopt;
@@ -93,9 +103,25 @@ Result<Work::Seen> Pages::look(std::string_view key) {
   return seen;
 }
 
+Result<> Pages::reserve(size_t bytes) {
+  reserved_ += bytes;
+  return charge_.take(kReplyCopies * bytes);
+}
+
+Result<> Pages::charge_for(const Reply& reply) {
+  const size_t bytes = reply_bytes(reply);
+  return charge_.take(kReplyCopies * (bytes - std::min(bytes, std::exchange(reserved_, 0))));
+}
+
+void Pages::set_value(Page& page, std::string_view value) {
+  const size_t before = page.value ? page.value->capacity() : 0;
+  page.value = value;
+  charge_.add(page.value->capacity() - before);
+}
+
 void Pages::put(std::string_view key, std::string_view value, std::optional<int64_t> ttl_ms) {
   Page& page = page_of(key);
-  page.value = value;
+  set_value(page, value);
   page.ttl_ms = ttl_ms;
   page.sets_expiry = true;
   page.removes = false;
@@ -105,7 +131,7 @@ void Pages::replace(std::string_view key, std::string_view value) {
   Page& page = page_of(key);
   // There is no expiry left to keep.
   if (std::exchange(page.removes, false)) page.sets_expiry = true;
-  page.value = value;
+  set_value(page, value);
 }
 
 void Pages::expire(std::string_view key, std::optional<int64_t> ttl_ms) {

@@ -8,8 +8,10 @@
 #include <string_view>
 #include <vector>
 
+#include "kahuna/gateway/redis/reply.h"
 #include "kahuna/gateway/redis/work.h"
 #include "kahuna/txn/attempt.h"
+#include "runtime/memory_budget.h"
 
 namespace kahuna::gateway::redis {
 
@@ -24,7 +26,9 @@ struct Mark {
 // The keys as the commands of one attempt see and change them. Their writes are sent at the end.
 class Pages final : public Work {
  public:
-  Pages(Suspend s, txn::Attempt& attempt) : s_(s), attempt_(attempt) {}
+  // Written values and replies are added to `charge`.
+  Pages(Suspend s, txn::Attempt& attempt, MemoryCharge& charge)
+      : s_(s), attempt_(attempt), charge_(charge) {}
 
   using Names = std::set<std::string, std::less<>>;
   // Reads them together, so that look() need not wait for each.
@@ -32,11 +36,14 @@ class Pages final : public Work {
   Mark mark_of(std::string_view key) const;  // of a key that was fetched
 
   Result<Seen> look(std::string_view key) override;
+  Result<> reserve(size_t bytes) override;
   void put(std::string_view key, std::string_view value, std::optional<int64_t> ttl_ms) override;
   void replace(std::string_view key, std::string_view value) override;
   void expire(std::string_view key, std::optional<int64_t> ttl_ms) override;
   void remove(std::string_view key) override;
 
+  // After each command. An error: the memory budget has no room for it.
+  Result<> charge_for(const Reply& reply);
   // Tells the attempt what was written. kTooLarge: it is too much.
   Result<> finish();
 
@@ -56,9 +63,12 @@ class Pages final : public Work {
   Result<> fetch_at_once(const std::vector<std::string_view>& keys);
   static Found found_of(txn::Attempt::Seen&& seen);
   Page& page_of(std::string_view key);
+  void set_value(Page& page, std::string_view value);
 
   Suspend s_;
   txn::Attempt& attempt_;
+  MemoryCharge& charge_;
+  size_t reserved_ = 0;  // by the command that runs
   std::map<std::string, Page, std::less<>> pages_;
   size_t bytes_ = 0;  // read
 };

@@ -19,6 +19,8 @@ constexpr partition::CommandKind kReadWithRevision{20};
 // A partition forgets a deleted key after a day, and the key's revisions then begin again. So the
 // revision of a deleted key names its state for one period only.
 constexpr Duration kDeletedPeriod = Duration::seconds(3600);
+// The charge of its command covers a value of this size.
+constexpr size_t kSmallValueBytes = 512;
 
 uint64_t fingerprint_of(const Command& command, uint64_t key_hash, const node::Response& response,
                         Time now) {
@@ -42,7 +44,8 @@ class ReadRound final : public node::Service::Asker {
         deadline_(cluster.deadline()),
         outcomes_(entries.size()),
         left_(entries.size()),
-        done_(std::move(done)) {
+        done_(std::move(done)),
+        charge_(entries[0]->make_charge()) {
     reads_.reserve(entries.size());
     for (const CountedPtr<Entry>& entry : entries) {
       const uint64_t hash = seen.hash_of(entry->words()[1]);
@@ -55,17 +58,24 @@ class ReadRound final : public node::Service::Asker {
       cluster_.service.ask(request_of(i), CountedPtr<ReadRound>(this), i);
   }
 
-  bool takes_answers() const override { return bytes_ < kRoundBytesMax; }
+  Result<> admit_answer(size_t bytes) const override {
+    if (bytes_ >= kRoundBytesMax) return fail(ErrorCode::kOverloaded, "the round is full");
+    return bytes > kSmallValueBytes ? charge_->admit(bytes) : Result<>();
+  }
 
   void answer(uint64_t i, node::Response&& response) override {
-    const bool can_wait = i > 0 && !takes_answers();
+    const bool can_wait =
+        i > 0 && (bytes_ >= kRoundBytesMax || (response.error.code == ErrorCode::kOverloaded &&
+                                               !charge_->admit(2 * partition::kValueBytesMax)));
     if (response.ok() || may_retry(response.error.code) == Retry::kNever)
       return finish(i, std::move(response));
     if (can_wait) return count_down();
-    cluster_.router.ask(request_of(i), deadline_,
-                        [self = CountedPtr<ReadRound>(this), i](node::Response&& last) {
-                          self->finish(i, std::move(last));
-                        });
+    cluster_.router.ask(
+        request_of(i), deadline_,
+        [self = CountedPtr<ReadRound>(this), i](node::Response&& last) {
+          self->finish(i, std::move(last));
+        },
+        reads_[i].entry->make_charge());
   }
 
  private:
@@ -94,7 +104,8 @@ class ReadRound final : public node::Service::Asker {
           fingerprint_of(*read.entry->command, read.key_hash, response, cluster_.host.clock->now());
       seen_.add(read.key_hash, read.found);
     }
-    if (i == 0 || takes_answers()) {
+    if (i == 0 || bytes_ < kRoundBytesMax) {
+      charge_->add(node::memory_of(response));
       bytes_ += response.value.size();
       outcomes_[i] = std::move(response);
     }
@@ -104,6 +115,7 @@ class ReadRound final : public node::Service::Asker {
   void count_down() {
     if (--left_ > 0) return;
     if (!MUTANT(redis_reads_in_any_order)) drop_unordered();
+    charge_->set(0);  // the replies have a charge of their own
     std::exchange(done_, {})(std::move(outcomes_));
   }
 
@@ -131,6 +143,7 @@ class ReadRound final : public node::Service::Asker {
   size_t left_;       // reads without a response
   size_t bytes_ = 0;  // of the values in outcomes_
   Callback<void(Outcomes)> done_;
+  const std::shared_ptr<MemoryCharge> charge_;  // for outcomes_
 };
 
 }  // namespace

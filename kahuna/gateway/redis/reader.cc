@@ -71,6 +71,12 @@ void Reader::keep() {
   if (ended_) {
     text_.remove_prefix(at_);
     at_ = searched_ = 0;
+    spans_.clear();
+  }
+  // The lists of a command with many words must not stay with an idle connection.
+  if (spans_.empty() && spans_.capacity() * sizeof(Span) > kKeptBytes) {
+    decltype(spans_)().swap(spans_);
+    decltype(words_)().swap(words_);
   }
   const bool is_kept =
       !kept_.empty() && text_.data() >= kept_.data() && text_.data() <= kept_.data() + kept_.size();

@@ -21,6 +21,12 @@ class Read final : public Work {
       seen_.ttl_ms = static_cast<int64_t>((*details)->ttl_ms());
   }
   Result<Seen> look(std::string_view) override { return seen_; }
+  // Only a command that names a field many times returns more than the value holds.
+  Result<> reserve(size_t bytes) override {
+    reserved_ += bytes;
+    if (reserved_ <= kRequestBytesMax) return {};
+    return fail(ErrorCode::kTooLarge, "the reply has more than 4 MiB; name each field once");
+  }
   void put(std::string_view, std::string_view, std::optional<int64_t>) override { refuse(); }
   void replace(std::string_view, std::string_view) override { refuse(); }
   void expire(std::string_view, std::optional<int64_t>) override { refuse(); }
@@ -30,6 +36,7 @@ class Read final : public Work {
   static void refuse() { UNREACHABLE("a command that writes is not among those that read"); }
 
   Seen seen_;
+  size_t reserved_ = 0;
 };
 
 }  // namespace

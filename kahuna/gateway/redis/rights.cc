@@ -78,7 +78,7 @@ bool Connection::signs_in(const CountedPtr<Entry>& entry) {
     return true;
   }
   const std::shared_ptr<node::Caller> caller = make_caller(*std::move(credentials));
-  caller->prepare([this, entry, caller] {
+  caller->sign_in(account(), [this, entry, caller] {
     if (!entry->is_there()) return;
     if (const Result<> entered = caller->may_enter(); !entered) {
       const bool is_wrong = entered.error().code == ErrorCode::kUnauthenticated;

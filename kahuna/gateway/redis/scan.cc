@@ -52,7 +52,9 @@ Result<> visit(Suspend s, House& house, const std::string& prefix,
   std::string from;
   Timestamp at = kLatest;
   do {
+    const size_t charged = s.charge()->bytes();
     ASSIGN_OR_RETURN(const Page page, list(s, house, prefix, from, kPageMax, at));
+    s.charge()->set(charged);  // `take` charges for the keys that it keeps
     for (const std::string& key : page.keys)
       if (!take(key)) return {};
     from = page.next;
@@ -71,6 +73,7 @@ Result<> keep_type(Suspend s, House& house, std::vector<std::string>& keys, bool
       requests[i - at].command.kind = partition::CommandKind::kGet;
       requests[i - at].command.key = keys[i];
     }
+    s.charge()->set(0);  // the last responses are gone
     const auto responses = house.cluster.ask_all(s, std::move(requests));
     for (size_t i = at; i < end; ++i) {
       const node::Response& response = responses[i - at];
@@ -164,6 +167,7 @@ Result<Reply> keys(Suspend s, Words words, House& house) {
   RETURN_IF_ERROR(visit(s, house, prefix_of(pattern), [&](const std::string& key) {
     if (!fits(pattern, key)) return true;
     bytes += key.size() + sizeof(Reply);
+    s.charge()->add(2 * (key.size() + sizeof(Reply)));
     found.push_back(Reply::bulk(key));
     return bytes <= kListedBytesMax;
   }));

@@ -17,14 +17,12 @@ uint64_t first_cursor(const Host& host) {
 
 }  // namespace
 
-House::House(Host& host, Fibers& fibers, node::Service& service, const http::Limits& its_limits,
-             http::Load& its_load)
+House::House(Host& host, Fibers& fibers, node::Service& service, const http::Limits& its_limits)
     : cluster(host, fibers, service),
       commands(*host.clock),
       cursors(first_cursor(host)),
       seen(host.random("redis reads").next()),
       limits(its_limits),
-      load(its_load),
       began(host.clock->now()) {}
 
 node::Meter::Begun House::begin(const Command* command) {
@@ -36,13 +34,13 @@ node::Meter::Begun House::begin(const Command* command) {
 
 node::OpenFront open_redis(Address listen, http::Limits limits) {
   return [listen = std::move(listen), limits](Host& host, Fibers& fibers, node::Service& service) {
-    const auto speak = [&](const http::Limits& its, http::Load& load) -> http::MakeCarrier {
-      const auto house = std::make_shared<House>(host, fibers, service, its, load);
+    const auto speak = [&](const http::Limits& its) -> http::MakeCarrier {
+      const auto house = std::make_shared<House>(host, fibers, service, its);
       return [house](http::Wire& wire, std::string_view, bool is_refused) {
         return std::make_unique<Connection>(wire, *house, is_refused);
       };
     };
-    return http::serve(host, listen, speak, limits);
+    return http::serve(host, listen, speak, http::charged_to(service, limits));
   };
 }
 

@@ -212,6 +212,7 @@ Result<Reply> mget(Words words, Work& work) {
   std::vector<Reply> values;
   for (const std::string_view key : words.subspan(1)) {
     ASSIGN_OR_RETURN(Work::Seen seen, work.look(key));
+    RETURN_IF_ERROR(work.reserve(seen.value.size()));
     values.push_back(is_hash(seen.value) ? Reply::nil() : value_or_nil(std::move(seen)));
   }
   return Reply::list(std::move(values));

@@ -23,7 +23,9 @@ void run_transaction(House& house, CountedPtr<Entry> entry) {
 void run_search(House& house, CountedPtr<Entry> entry) {
   house.cluster.fibers.spawn("redis search", [&house, kept = house.shared_from_this(),
                                               entry = std::move(entry)](Suspend s) {
+    s.set_charge(entry->make_charge());
     const Result<Reply> reply = entry->command->search(s, entry->words(), house);
+    s.set_charge(nullptr);
     entry->reply(reply ? *reply : reply_of(reply.error()));
   });
 }
@@ -43,6 +45,8 @@ void run_exec(House& house, CountedPtr<Entry> exec, Queued queued, WatchList wat
   house.cluster.fibers.spawn(
       "redis exec", [&house, kept = house.shared_from_this(), exec = std::move(exec),
                      queued = std::move(queued), watched = std::move(watched)](Suspend s) mutable {
+        const std::shared_ptr<MemoryCharge> charge = exec->make_charge();
+        charge->set(queued.memory);  // its connection has charged for it until now
         std::vector<Job> jobs;
         for (size_t i = 0; i < queued.entries.size(); ++i)
           if (!queued.replies[i])

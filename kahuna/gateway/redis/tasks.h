@@ -25,6 +25,7 @@ struct Queued {
   Entries entries;
   std::vector<std::optional<Reply>> replies;  // of commands that ask no key
   size_t bytes = 0;
+  size_t memory = 0;     // Entry::memory() of all
   bool is_void = false;  // a command was wrong
 };
 void run_exec(House& house, CountedPtr<Entry> exec, Queued queued, WatchList watched);

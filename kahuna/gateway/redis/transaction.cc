@@ -15,6 +15,12 @@ constexpr size_t kTurnKeysMax = 16;
 // A transaction in one partition names all that it has read in each of its reads.
 constexpr size_t kNearKeysMax = 64;
 
+// An attempt has an account of its own, because it may serve the pipelines of several clients.
+std::shared_ptr<MemoryCharge> make_charge(Cluster& cluster) {
+  return std::make_shared<MemoryCharge>(
+      make_counted<MemoryAccount>(cluster.service.budget(), MemoryAccount::Kind::kSignedIn));
+}
+
 class Run {
  public:
   Run(Suspend s, Cluster& cluster, std::span<const Job> jobs, std::span<const Watched> watched)
@@ -46,12 +52,13 @@ class Run {
           cluster_.router, random_, cluster_.next_operation(),
           [this] { return cluster_.next_operation(); }, cluster_.service.heard().version, deadline_,
           /*ephemeral=*/false);
+      asks.charge = make_charge(cluster_);
       const txn::TransactionOptions options{.one_partition = is_near_,
                                             .timeout = left(),
                                             .keys_max = kKeysMax,
                                             .bytes_max = kWrittenBytesMax};
       txn::Attempt attempt(asks, options, age, std::move(restart));
-      Result<Replies> replies = try_once(attempt);
+      Result<Replies> replies = try_once(attempt, *asks.charge);
       // The router says kTooOld only of a commit that has never run, such as after a merge.
       if (!replies && !attempt.is_overtaken() && replies.error().code != ErrorCode::kTooOld)
         return replies;
@@ -93,9 +100,9 @@ class Run {
     return is_one;
   }
 
-  Result<Replies> try_once(txn::Attempt& attempt) {
+  Result<Replies> try_once(txn::Attempt& attempt, MemoryCharge& charge) {
     is_overtaken_ = false;
-    Pages pages(s_, attempt);
+    Pages pages(s_, attempt, charge);
     RETURN_IF_ERROR(pages.fetch(to_read_));
     const bool has_changed =
         std::any_of(watched_.begin(), watched_.end(),
@@ -105,6 +112,7 @@ class Run {
       replies.emplace().reserve(jobs_.size());
       for (const Job& job : jobs_) {
         ASSIGN_OR_RETURN(Reply reply, job.command->run(job.words, pages));
+        RETURN_IF_ERROR(pages.charge_for(reply));
         replies->push_back(std::move(reply));
       }
       RETURN_IF_ERROR(pages.finish());
@@ -140,8 +148,9 @@ Result<std::vector<Watched>> watch(Suspend s, Cluster& cluster,
       cluster.router, cluster.host.random("redis watch", cluster.next_operation().sequence),
       cluster.next_operation(), [&cluster] { return cluster.next_operation(); },
       cluster.service.heard().version, cluster.deadline(), /*ephemeral=*/false);
+  asks.charge = make_charge(cluster);
   txn::Attempt attempt(asks, {.timeout = kPatience, .keys_max = kKeysMax});
-  Pages pages(s, attempt);
+  Pages pages(s, attempt, *asks.charge);
   Pages::Names names(keys.begin(), keys.end());
   RETURN_IF_ERROR(pages.fetch(names));
   std::vector<Watched> watched;

@@ -21,6 +21,8 @@ class Work {
 
   // With what this Work has written before. Errors are the cluster's, and end the command.
   virtual Result<Seen> look(std::string_view key) = 0;
+  // A command calls it before it adds a value to its reply, if it may add the same one many times.
+  virtual Result<> reserve(size_t /*bytes*/) { return {}; }
   // None: it does not expire.
   virtual void put(std::string_view key, std::string_view value, std::optional<int64_t> ttl_ms) = 0;
   // Its expiry stays as it is.

@@ -17,6 +17,18 @@ struct Reply {
   std::string body;
 };
 
+inline Reply too_much_read() {
+  return {413,
+          Object()
+              .number("status", 413)
+              .number("type", original::Type::kInvalidInput)
+              .text("error",
+                    "the keys and their values are too large for one answer; read fewer at a "
+                    "time, with 'limit' and 'cursor' of /v1/kv/get-by-range, or list them with "
+                    "GET /v1/keys?prefix=")
+              .json()};
+}
+
 struct Call {
   Suspend s;
   original::Operations& operations;

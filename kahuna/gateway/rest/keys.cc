@@ -82,9 +82,11 @@ Reply try_exists(Call& call) {
 
 // --- many at once ---
 
-Reply many(Type type, const std::vector<Entry>& entries, bool has_values) {
+Reply many(Type type, std::vector<Entry> entries, bool has_values) {
+  if (!entries.empty() && entries[0].is_too_large) return too_much_read();
   std::vector<std::string> items;
-  for (const Entry& entry : entries) {
+  for (Entry& each : entries) {
+    const Entry entry = std::move(each);
     Object item;
     item.text("servedFrom", "").text("key", entry.key).number("type", entry.type);
     if (has_values) item.bytes("value", entry.value);
@@ -96,9 +98,9 @@ Reply many(Type type, const std::vector<Entry>& entries, bool has_values) {
   return {.body = Object()
                       .text("servedFrom", "")
                       .number("type", type)
-                      .raw("items", list_of(items))
+                      .list("items", std::move(items))
                       .number("timeElapsedMs", 0)
-                      .json()};
+                      .take()};
 }
 // Without a list the first Kahuna answers as for an empty name.
 Reply no_items() {

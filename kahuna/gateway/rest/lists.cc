@@ -20,12 +20,12 @@ original::Bounds bounds_in(const Reader& in, std::string prefix) {
           .end_inclusive = in.truth("endInclusive")};
 }
 
-Object page_of(const original::Page& page) {
+Object page_of(original::Page& page) {
   Object out;
   out.text("servedFrom", "").number("type", page.type);
   if (page.type != Type::kGot) return out.null("items");
   std::vector<std::string> items;
-  for (const Entry& entry : page.items)
+  for (const Entry& entry : std::exchange(page.items, {}))
     items.push_back(Object()
                         .text("key", entry.key)
                         .bytes("value", entry.value)
@@ -33,7 +33,11 @@ Object page_of(const original::Page& page) {
                         .moment("expires", entry.expires)
                         .moment("lastModified", entry.modified)
                         .json());
-  return out.raw("items", list_of(items));
+  out.list("items", std::move(items));
+  return out;
+}
+Reply reply_of(original::Page page) {
+  return page.is_too_large ? too_much_read() : Reply{.body = page_of(page).take()};
 }
 
 original::Read prefix_in(const Reader& in) {
@@ -46,12 +50,12 @@ original::Read prefix_in(const Reader& in) {
 Reply by_bucket(Call& call) {
   const original::Read bucket = prefix_in(call.in);
   if (call.is_wrong()) return {};
-  return {.body = page_of(call.operations.bucket(call.s, bucket)).json()};
+  return reply_of(call.operations.bucket(call.s, bucket));
 }
 Reply by_prefix(Call& call) {
   const original::Read prefix = prefix_in(call.in);
   if (call.is_wrong()) return {};
-  return {.body = page_of(call.operations.prefix(call.s, prefix)).json()};
+  return reply_of(call.operations.prefix(call.s, prefix));
 }
 
 // A limit that is left out means all.
@@ -65,10 +69,11 @@ Reply by_range(Call& call) {
       .ephemeral = prefix.ephemeral,
       .within = within(call.in)};
   if (call.is_wrong()) return {};
-  const original::Page page = call.operations.range(call.s, range);
+  original::Page page = call.operations.range(call.s, range);
+  if (page.is_too_large) return too_much_read();
   Object out = page_of(page);
   page.cursor ? out.text("nextCursor", *page.cursor) : out.null("nextCursor");
-  return {.body = out.truth("hasMore", page.has_more).json()};
+  return {.body = out.truth("hasMore", page.has_more).take()};
 }
 
 // --- scripts ---

@@ -19,24 +19,6 @@ using original::Type;
 constexpr std::string_view kConditionForm =
     "If-Match and If-None-Match must be * or ETags, such as \"3\"";
 
-void refuse_type(http::Answer& answer, Type type) {
-  switch (type) {
-    case Type::kInvalidInput:
-      return refuse(answer, 400,
-                    "the key or its value is not allowed: see the limits in docs/limits.md");
-    case Type::kDoesNotExist:
-      return refuse(answer, 404, "there is no such key", {{"cache-control", "no-cache"}});
-    case Type::kRetry:
-      return refuse(
-          answer, 503,
-          "nothing was changed: a transaction has locked the key, or the cluster has no leader "
-          "for it; try again",
-          {{"retry-after", "1"}});
-    default:
-      return refuse(answer, 500, "the outcome is not known; read the key before you try again");
-  }
-}
-
 void not_as_wanted(http::Answer& answer, const Entry& entry) {
   const std::string text =
       entry.revision < 0
@@ -137,30 +119,6 @@ void remove(Suspend s, original::Operations& operations, const Asked& asked) {
   });
 }
 
-void list(Suspend s, original::Operations& operations, const Asked& asked) {
-  const auto prefix = asked.query.find("prefix");
-  if (prefix == asked.query.end() || prefix->second.empty())
-    return refuse(*asked.answer, 400, "name what the keys begin with: /v1/keys?prefix=config/");
-  size_t limit = 0;
-  if (const auto its = asked.query.find("limit"); its != asked.query.end()) {
-    const char* const end = its->second.data() + its->second.size();
-    if (std::from_chars(its->second.data(), end, limit).ptr != end || limit == 0)
-      return refuse(*asked.answer, 400, "'limit' must be a number from 1");
-  }
-  const original::Page page = operations.prefix(
-      s, {.key = prefix->second, .ephemeral = asked.query.contains("ephemeral"), .limit = limit});
-  if (page.type != Type::kGot) return refuse_type(*asked.answer, page.type);
-  std::vector<std::string> keys;
-  for (const Entry& entry : page.items)
-    keys.push_back(Object()
-                       .key(entry.key)
-                       .bytes("value", entry.value)
-                       .number("revision", entry.revision)
-                       .json());
-  respond(*asked.answer, 200, Object().raw("keys", list_of(keys)).json() + "\n",
-          {{"cache-control", "no-cache"}});
-}
-
 }  // namespace
 
 std::optional<std::string> decoded(std::string_view text, bool plus_is_blank) {
@@ -213,11 +171,38 @@ bool takes_method(http::Answer& answer, const http::Head& head, std::string_view
   return false;
 }
 
+void refuse(http::Answer& answer, const Error& error) {
+  if (error.code == ErrorCode::kTooLarge) return refuse(answer, 413, error.text);
+  if (error.code == ErrorCode::kDenied) return refuse(answer, 403, error.text);
+  if (error.code != ErrorCode::kUnauthenticated)
+    return refuse(answer, 503, error.text, {{"retry-after", "1"}});
+  refuse(answer, 401, error.text,
+         {{"www-authenticate", R"(Basic realm="Kahuna", charset="UTF-8")"}});
+}
+
+void refuse_type(http::Answer& answer, Type type) {
+  switch (type) {
+    case Type::kInvalidInput:
+      return refuse(answer, 400,
+                    "the key or its value is not allowed: see the limits in docs/limits.md");
+    case Type::kDoesNotExist:
+      return refuse(answer, 404, "there is no such key", {{"cache-control", "no-cache"}});
+    case Type::kRetry:
+      return refuse(
+          answer, 503,
+          "nothing was changed: a transaction has locked the key, or the cluster has no leader "
+          "for it; try again",
+          {{"retry-after", "1"}});
+    default:
+      return refuse(answer, 500, "the outcome is not known; read the key before you try again");
+  }
+}
+
 void answer_keys(Suspend s, original::Operations& operations, const Asked& asked) {
   const std::string& method = asked.head.method;
   const bool reads = method == "GET" || method == "HEAD";
   if (asked.key.empty()) {
-    if (reads) return list(s, operations, asked);
+    if (reads) return answer_listing(s, operations, asked);
     return refuse(*asked.answer, 405, "name a key: /v1/keys/KEY", {{"allow", "GET, HEAD"}});
   }
   if (reads) return get(s, operations, asked);

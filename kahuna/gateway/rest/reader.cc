@@ -6,6 +6,8 @@
 #include <limits>
 #include <utility>
 
+#include "kahuna/gateway/http/limits.h"
+
 namespace kahuna::gateway::rest {
 namespace {
 
@@ -69,6 +71,24 @@ struct Reader::Document {
   json::value root;
   std::string wrong;
 };
+
+size_t Reader::memory_for(std::string_view text) {
+  constexpr size_t kValueBytes = 96, kShortTextBytes = 256;
+  if (text.size() <= kShortTextBytes) return 0;
+  size_t bytes = 0;
+  char last = 0;
+  for (size_t i = 0; i < text.size(); ++i) {
+    const char c = text[i];
+    if (c == '"') {
+      // To the closing quote.
+      for (++i; i < text.size() && text[i] != '"'; ++i) i += text[i] == '\\' ? 1 : 0;
+    }
+    if (c == ',' || c == '[' || c == '{') bytes += kValueBytes;
+    if (c == '{' && last != ':') bytes += http::kItemBytes;
+    if (c > ' ') last = c;
+  }
+  return bytes;
+}
 
 Result<Reader> Reader::parse(std::string_view text) {
   if (text.starts_with("\xef\xbb\xbf")) text.remove_prefix(3);  // a byte-order mark

@@ -19,6 +19,9 @@ class Reader {
  public:
   // kInvalid says where the text stops being JSON, or that it is no object.
   static Result<Reader> parse(std::string_view text);
+  // The charge for the values and items in `text`, beside its bytes. Many short ones take far more
+  // memory than their text.
+  static size_t memory_for(std::string_view text);
 
   // Of a field that is absent or null, all but the optional ones return what follows, or "" and zero.
   bool has(std::string_view name) const;

@@ -71,13 +71,16 @@ class Rest final : public http::Site {
       if (!fields) return refuse(*answer, 400, kBadAddress);
       body = *std::move(fields);
     }
+    if (const Result<> taken = head.charge->take(Reader::memory_for(body)); !taken)
+      return refuse(*answer, taken.error());
     auto reader = Reader::parse(body);
     if (!reader) return refuse(*answer, 400, reader.error().text);
-    fibers_.spawn("rest", [this, &route, answer, admission = head.admission,
+    fibers_.spawn("rest", [this, &route, answer, admission = head.admission, charge = head.charge,
                            in = *std::move(reader)](Suspend s) {
       if (admission) admission->caller->prepare(s);
       if (admission && !admission->passes(admission->caller->may_enter())) return;
       if (!route.handle) return answer_frames(s, service_, in, *answer, admission);
+      s.set_charge(charge);
       const auto operations = original::guarded(operations_, admission);
       Call call{s, *operations, in, service_};
       const Reply reply = route.handle(call);
@@ -98,6 +101,7 @@ class Rest final : public http::Site {
     const bool watches =
         asked->query.contains("watch") && (head.method == "GET" || head.method == "HEAD");
     fibers_.spawn(watches ? "watch by http" : "rest", [this, asked, watches](Suspend s) {
+      s.set_charge(asked->head.charge);
       watches ? answer_watch(s, service_, *asked)
               : answer_keys(s, *original::guarded(operations_, asked->head.admission), *asked);
     });

@@ -137,7 +137,7 @@ void answer_watch(Suspend s, node::Service& service, const Asked& asked) {
   if (!is_allowed()) return;
   Time gives_up = clock.now() + original::kWatchOutageMax;
   for (bool has_begun = false; answer.is_there();) {
-    const node::Response response =
+    node::Response response =
         ask(s, service, key, is_prefix, place, has_begun ? kIdle : Duration());
     if (!is_allowed()) return;
     if (!response.ok()) {
@@ -162,6 +162,7 @@ void answer_watch(Suspend s, node::Service& service, const Asked& asked) {
     if (asked.head.method == "HEAD") return answer.end();
     send_events(answer, **events, place);
     answer.set_open_ended();
+    std::string().swap(response.body);  // the client may take its time
     while (answer.is_there() && answer.unsent_bytes() > kUnsentMax)
       s.sleep_until(clock.now() + kPause);
   }

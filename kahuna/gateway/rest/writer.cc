@@ -58,6 +58,21 @@ std::string list_of(const std::vector<std::string>& items) {
   return out + "]";
 }
 
+Object& Object::list(std::string_view name, std::vector<std::string> items) {
+  constexpr size_t kLaterFieldsBytes = 256;
+  std::string& out = begin(name);
+  size_t bytes = out.size() + kLaterFieldsBytes;
+  for (const std::string& item : items) bytes += item.size() + 1;
+  out.reserve(bytes);
+  out += '[';
+  for (std::string& item : items) {
+    if (out.back() != '[') out += ',';
+    out += item;
+    std::string().swap(item);
+  }
+  out += ']';
+  return *this;
+}
 Object& Object::key(std::string_view value) {
   text("key", value);
   for (std::string_view rest = value; !rest.empty(); rest.remove_prefix(length_of(rest)))

@@ -38,6 +38,10 @@ class Object {
     begin(name) += json;
     return *this;
   }
+  // A list of JSON texts, which it frees one by one.
+  Object& list(std::string_view name, std::vector<std::string> items);
+  // json(), without a copy. Leaves the object empty.
+  std::string take() { return text_.empty() ? "{}" : std::exchange(text_ += '}', {}); }
   std::string json() const { return text_.empty() ? "{}" : text_ + "}"; }
 
  private:

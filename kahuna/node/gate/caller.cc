@@ -82,6 +82,18 @@ void Caller::prepare(Suspend s) {
               [this](auto done) { prepare([done = std::move(done)]() mutable { done(true); }); });
 }
 
+void Caller::sign_in(const CountedPtr<MemoryAccount>& account, Callback<void()> done) {
+  if (!account || account->is_signed_in()) return prepare(std::move(done));
+  ++account->pending_sign_ins;
+  prepare([self = shared_from_this(), account, done = std::move(done)]() mutable {
+    --account->pending_sign_ins;
+    const Result<std::string> user = self->find_user();
+    if (user && (!user->empty() || !self->gate_.directory.users().grants_of("").empty()))
+      account->sign_in();
+    done();
+  });
+}
+
 void Caller::check_password(Callback<void()> done) {
   if (!is_password_due()) return done();
   const std::string hash(stored_hash());

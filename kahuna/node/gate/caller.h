@@ -14,6 +14,7 @@
 #include "kahuna/access/users.h"
 #include "runtime/fiber.h"
 #include "runtime/ids.h"
+#include "runtime/memory_budget.h"
 
 namespace kahuna::node {
 
@@ -32,6 +33,9 @@ class Caller : public std::enable_shared_from_this<Caller> {
   // `done` may run at once.
   void prepare(Callback<void()> done);
   void prepare(Suspend s);
+  // prepare(), and signs the account in if may_enter() would pass. Writes nothing to the audit log.
+  void sign_in(
+      const CountedPtr<MemoryAccount>& account, Callback<void()> done = [] {});
 
   // Judgements. Errors: kUnauthenticated, kDenied; kUnavailable and kOverloaded when the node cannot tell now.
 

@@ -35,7 +35,7 @@ class JudgedWatch final : public Service::Asker {
           its.asker->answer(id, std::move(response));
         });
   }
-  bool takes_answers() const override { return its_.asker->takes_answers(); }
+  Result<> admit_answer(size_t bytes) const override { return its_.asker->admit_answer(bytes); }
   bool is_there() const override { return its_.asker->is_there(); }
   bool is_counted() const override { return its_.asker->is_counted(); }
 

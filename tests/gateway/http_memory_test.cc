@@ -1,0 +1,122 @@
+// Requests and answers of both versions of HTTP under a small memory budget, in virtual time.
+#include <gtest/gtest.h>
+
+#include "tests/gateway/http2_client.h"
+
+namespace kahuna::gateway::http {
+namespace {
+
+struct HttpMemory : ::testing::Test {
+  CountedPtr<MemoryAccount> open_account() const {
+    return make_counted<MemoryAccount>(budget, MemoryAccount::Kind::kSignedIn);
+  }
+  // Another client holds all of the budget.
+  MemoryCharge exhaust() const {
+    MemoryCharge charge(open_account());
+    charge.set(budget->capacity());
+    return charge;
+  }
+  static std::string post(size_t bytes) {
+    return "POST /hello HTTP/1.1\r\nhost: a\r\ncontent-length: " + std::to_string(bytes) +
+           "\r\n\r\n" + std::string(bytes, 'x');
+  }
+  void pass_seconds(Http2Client& client, int seconds) {
+    for (int i = 0; i < seconds; ++i) {
+      world.host.advance(Duration::seconds(1));
+      client.settle();
+    }
+  }
+
+  CountedPtr<MemoryBudget> budget = make_counted<MemoryBudget>(size_t{2} << 20);
+  World world{{.open_account = [this] { return open_account(); }}};
+};
+
+TEST_F(HttpMemory, SmallRequestsAreServedWhenTheBudgetIsUsedUp) {
+  const MemoryCharge all = exhaust();
+  EXPECT_TRUE(world.ask(post(100)).starts_with("HTTP/1.1 200"));
+  const std::string refusal = world.ask(post(50'000));
+  EXPECT_TRUE(refusal.starts_with("HTTP/1.1 503")) << refusal;
+  EXPECT_NE(refusal.find("retry-after"), std::string::npos);
+}
+
+TEST_F(HttpMemory, AWholeRequestWaitsForRoomUntilItsTimeout) {
+  MemoryCharge all = exhaust();
+  Caller late(world.host, world.address), served(world.host, world.address);
+  late.send(post(5'000));
+  world.host.settle();
+  world.host.advance(Duration::seconds(9));
+  EXPECT_EQ(late.heard, "");
+  served.send(post(5'000));
+  world.host.settle();
+  world.host.advance(Duration::seconds(2));
+  EXPECT_TRUE(late.heard.starts_with("HTTP/1.1 503")) << late.heard;
+  EXPECT_EQ(served.heard, "");
+  all.set(0);
+  world.host.advance(Duration::seconds(1));
+  EXPECT_TRUE(served.heard.starts_with("HTTP/1.1 200"));
+  EXPECT_EQ(budget->used(), 0u);
+}
+
+TEST_F(HttpMemory, UploadsThatAreOpenedFirstAndFilledLaterStayWithinIt) {
+  Http2Client client(world);
+  std::vector<int32_t> ids(100);
+  for (int32_t& id : ids) id = client.ask("POST", "/hello", "", {}, false);
+  client.settle();
+  for (const int32_t id : ids) {
+    client.add(id, std::string(90'000, 'x'), false);
+    client.settle();
+    ASSERT_LE(budget->used(), budget->capacity());
+  }
+  EXPECT_EQ(client.replies[ids.front()][":status"], "");
+  EXPECT_EQ(client.replies[ids.back()][":status"], "503");
+  pass_seconds(client, 150);
+  EXPECT_EQ(client.replies[ids.front()][":status"], "408");
+  EXPECT_EQ(budget->used(), 0u);
+}
+
+TEST_F(HttpMemory, AnAnswerThatFlowControlHoldsBackHasADeadline) {
+  Http2Client client(world, 1'000, false);
+  const int32_t id = client.ask("POST", "/hello", std::string(50'000, 'x'));
+  pass_seconds(client, 59);
+  EXPECT_GE(budget->used(), 49'000u);
+  pass_seconds(client, 32);
+  EXPECT_EQ(client.replies[id].code, NGHTTP2_ENHANCE_YOUR_CALM);
+  EXPECT_EQ(budget->used(), 0u);
+  EXPECT_FALSE(client.closed);
+}
+
+TEST_F(HttpMemory, AnAnswerWithoutRoomEndsItsConnection) {
+  Http2Client client(world, 1'000, false);
+  client.ask("POST", "/late");
+  client.settle();
+  const std::shared_ptr<Answer> answer = world.desk.late[0];
+  answer->begin(200, {});
+  for (int i = 0; i < 100; ++i) {
+    answer->send(std::string(100'000, 'x'));
+    ASSERT_LE(budget->used(), budget->capacity());
+  }
+  world.host.settle();
+  EXPECT_TRUE(client.closed);
+  EXPECT_EQ(budget->used(), 0u);
+}
+
+TEST_F(HttpMemory, TheClientSeesThatAnAbortedAnswerIsNotWhole) {
+  Http2Client client(world);
+  Caller caller(world.host, world.address);
+  const int32_t id = client.ask("POST", "/late");
+  caller.send("GET /late HTTP/1.1\r\nhost: a\r\n\r\n");
+  client.settle();
+  for (const std::shared_ptr<Answer>& answer : world.desk.late) {
+    answer->begin(200, {});
+    answer->send("half");
+    world.host.settle();
+    answer->abort();
+    world.host.settle();
+  }
+  EXPECT_EQ(client.replies[id].code, NGHTTP2_INTERNAL_ERROR);
+  EXPECT_TRUE(caller.heard.ends_with("half\r\n"));
+  EXPECT_TRUE(caller.closed);
+}
+
+}  // namespace
+}  // namespace kahuna::gateway::http

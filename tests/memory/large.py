@@ -1,0 +1,98 @@
+#!/usr/bin/env python3
+"""Large but ordinary requests under a small memory budget: they are slowed, paged, or refused with the cause.
+
+  large.py KAHUNA
+"""
+import base64
+import json
+import sys
+import unittest
+
+from clients import BATCH, MIB, Http2, Node, b64, batch_get, connect, field, grpc_get, message, read_exactly, resp
+
+KEYS, VALUE = 140, bytes(1_000_000)
+SET, ABORTED, INVALID_INPUT = 0, 102, 100
+
+
+class Large(unittest.TestCase):
+    node: Node
+
+    @classmethod
+    def setUpClass(cls) -> None:
+        cls.node = cls.enterClassContext(Node(sys.argv[1], "--request-memory-mib", "128", has_users=True))
+        for i in range(KEYS):
+            assert cls.node.ask("PUT", f"/v1/keys/big/{i:03}", VALUE)[0] == 200
+
+    def http2(self, port: int) -> Http2:
+        return Http2(self.enterContext(connect(port)), self.node.token)
+
+    def test_large_reads_on_one_stream_are_all_answered(self) -> None:
+        http2 = self.http2(self.node.http)
+        http2.send(http2.open(BATCH), b"".join(message(batch_get(i + 1, b"big/000")) for i in range(400)))
+        http2.read_all()
+        self.assertEqual(http2.received[1] // len(VALUE), 400)
+
+    def test_large_reads_on_many_streams_are_all_answered(self) -> None:
+        http2 = self.http2(self.node.http)
+        for _ in range(200):
+            http2.send(http2.open("/KeyValuer/TryGetKeyValue"), message(grpc_get(b"big/000")))
+        http2.read_all()
+        self.assertGreater(min(http2.received.values()), len(VALUE))
+
+    def test_large_writes_on_many_streams_are_all_stored(self) -> None:
+        http2 = self.http2(self.node.etcd)
+        for i in range(60):
+            http2.send(http2.open("/etcdserverpb.KV/Put"), message(field(1, b"w/%d" % i) + field(2, VALUE)))
+        http2.read_all()
+        keys = {"key": b64(b"w/"), "range_end": b64(b"w0")}
+        counted = self.node.ask("POST", "/v3/kv/range", keys | {"count_only": True}, self.node.etcd)[1]
+        self.assertEqual(json.loads(counted)["count"], "60")
+        self.assertIn(b"--request-memory-mib", self.node.ask("POST", "/v3/kv/range", keys, self.node.etcd)[1])
+
+    def test_a_redis_pipeline_of_large_reads_is_answered(self) -> None:
+        connection = self.enterContext(connect(self.node.redis))
+        connection.sendall(resp(b"AUTH", self.node.token.encode()) + resp(b"GET", b"big/000") * 400)
+        self.assertEqual(read_exactly(connection, 5), b"+OK\r\n")
+        reply = b"$1000000\r\n" + VALUE + b"\r\n"
+        for _ in range(400):
+            self.assertEqual(read_exactly(connection, len(reply))[:100], reply[:100])
+
+    def test_a_listing_may_be_larger_than_the_budget(self) -> None:
+        for query, count in (("", KEYS), ("&limit=33", 33)):
+            status, body = self.node.ask("GET", "/v1/keys?prefix=big/" + query)
+            self.assertEqual(status, 200)
+            keys = json.loads(body)["keys"]
+            self.assertEqual([each["key"] for each in keys], [f"big/{i:03}" for i in range(count)])
+            self.assertTrue(all(base64.b64decode(each["value"]) == VALUE for each in keys))
+
+    def test_too_much_for_one_answer_is_refused_with_advice(self) -> None:
+        for path, body in (("try-get-many", {"items": [{"key": "big/000"}] * 1500}), ("get-by-bucket", {"prefixKey": "big"}),
+                           ("scan-all-by-prefix", {"prefixKey": "big"}), ("get-by-range", {"prefix": "big"})):
+            status, answer = self.node.ask("POST", "/v1/kv/" + path, body)
+            self.assertEqual(status, 413, path)
+            self.assertIn(b"read fewer at a time", answer)
+        status, answer = self.node.ask("POST", "/v1/kv/try-exists-many", {"items": [{"key": "big/000"}] * 200})
+        self.assertEqual({each["type"] for each in json.loads(answer)["items"]}, {10})
+
+    def test_a_session_refuses_what_its_commit_could_not_write(self) -> None:
+        for sizes in ([2 * MIB], [MIB - 100] * 3):
+            begun = self.node.ask("POST", "/v1/kv/start-tx-session", {"coordinatorKey": "c", "timeout": 60_000})[1]
+            within = {"transactionId": json.loads(begun)["transactionId"]}
+            types = [json.loads(self.node.ask("POST", "/v1/kv/try-set", {"key": f"s/{i}", "value": b64(bytes(size))} |
+                                              within)[1])["type"] for i, size in enumerate(sizes)]
+            self.assertEqual(types, [SET] * (len(sizes) - 1) + [INVALID_INPUT])
+            ended = self.node.ask("POST", "/v1/kv/commit-tx-session", within | {"coordinatorKey": "c"})[1]
+            self.assertEqual(json.loads(ended)["type"], ABORTED)
+            self.assertEqual(self.node.ask("GET", "/v1/keys/s/0")[0], 404)
+
+    def test_the_first_request_with_a_password_may_be_large(self) -> None:
+        self.node.run("put", "first", "x" * 100_000)
+        for password, status in ((b"root-password", b"200"), (b"wrong", b"401")):
+            connection = self.enterContext(connect(self.node.http))
+            connection.sendall(b"PUT /v1/keys/first HTTP/1.1\r\nhost: 127.0.0.1\r\ncontent-length: 1000000\r\n"
+                               b"authorization: Basic " + base64.b64encode(b"root:" + password) + b"\r\n\r\n" + VALUE)
+            self.assertEqual(read_exactly(connection, 12)[9:], status)
+
+
+if __name__ == "__main__":
+    unittest.main(argv=sys.argv[:1] + sys.argv[2:])
