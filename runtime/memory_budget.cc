@@ -46,6 +46,7 @@ Result<> MemoryAccount::admit(size_t more, size_t held, size_t margin) const {
   const bool has_share = is_signed_in() || (bytes_ + more <= share_before_sign_in(capacity) &&
                                             budget.used_before_sign_in_ + more <= capacity / 8);
   if (has_share && budget.used_ + more <= level_for(held, capacity) + margin) return {};
+  if (MUTANT(memory_budget_admits_all)) return {};
   SOMETIMES(memory_budget_refuses);
   ++budget.refusals_;
   if (!is_signed_in() && pending_sign_ins == 0 && bytes_ + more > share_before_sign_in(capacity))

@@ -1,5 +1,7 @@
 // Scenarios that check the guarantees of one Redis connection.
 #include <algorithm>
+#include <memory>
+#include <optional>
 #include <string>
 
 #include "sim/redis_connection.h"
@@ -155,6 +157,30 @@ void commands_before_a_half_close(Stage& s) {
          s.happens([&] { return !client.is_connected(); }, Duration::seconds(4)));
 }
 
+// The reader's node has a budget of 1 MiB, and forwards the reads.
+void reads_beyond_the_memory_budget(Stage& s) {
+  s.lead(0, 1);
+  RedisConnection reader(s, 1), small(s, 1);
+  const std::string value(20'000, 'v');
+  s.prove("the value is set",
+          reader.call({"SET large " + value}) == RedisConnection::Replies{"OK"});
+  std::string many = "MGET";
+  for (int i = 0; i < 100; ++i) many += " large";
+  const RedisConnection::Replies refusal = reader.call({many});
+  s.must("a command that needs more than the budget is refused",
+         refusal.size() == 1 && refusal[0].find("--request-memory-mib") != std::string::npos);
+  const std::vector<std::string> reads(s.random().between(100, 300), "GET large");
+  const auto replies = std::make_shared<std::optional<RedisConnection::Replies>>();
+  s.as_client([&](Host&) {
+    reader.send(reads, [replies](const RedisConnection::Replies& all) { *replies = all; });
+  });
+  s.must("a small command is served meanwhile",
+         small.call({"INCR small"}) == RedisConnection::Replies{"1"});
+  s.must("a pipeline that reads more than the budget is answered whole",
+         s.happens([&] { return replies->has_value(); }, Duration::seconds(60)) &&
+             **replies == RedisConnection::Replies(reads.size(), value));
+}
+
 constexpr Scenario kRedisScenarios[] = {
     {"R-1", "pipelined reads of several leaders take effect in their order",
      "groups=4,door=redis,rate=20,sessions-spare=0,disk.kind=fast,slow-disk-after-ms=0", "",
@@ -163,6 +189,9 @@ constexpr Scenario kRedisScenarios[] = {
      "door=redis,rate=20,sessions-spare=0", "", commands_before_the_founding, true},
     {"R-3", "a Redis client closes its sending side behind a pipeline",
      "door=redis,rate=20,sessions-spare=0,disk.kind=fast", "", commands_before_a_half_close},
+    {"R-4", "a Redis client reads more than its node's memory budget",
+     "door=redis,rate=20,sessions-spare=0,disk.kind=fast,request-memory-bytes=1048576", "",
+     reads_beyond_the_memory_budget},
 };
 
 }  // namespace
