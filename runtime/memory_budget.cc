@@ -34,6 +34,13 @@ bool is_beyond_memory_budget(const Error& error) {
   return error.text.ends_with(kBudgetOption);
 }
 
+Duration MemoryAccount::output_timeout(Duration usual) const {
+  constexpr Duration kShortTimeout = Duration::seconds(5);
+  const bool is_in_the_way =
+      budget_->used_ > budget_->capacity_ / 16 * 11 && bytes_ > budget_->capacity_ / 1024;
+  return is_in_the_way ? std::min(usual, kShortTimeout) : usual;
+}
+
 void MemoryAccount::sign_in() {
   if (is_signed_in()) return;
   kind_ = Kind::kSignedIn;

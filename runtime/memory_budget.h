@@ -16,6 +16,7 @@
 
 #include "runtime/counted.h"
 #include "runtime/error.h"
+#include "runtime/time.h"
 
 namespace kahuna {
 
@@ -57,6 +58,10 @@ class MemoryAccount final : public Counted {
     if (is_guaranteed(more)) return {};
     return admit(more, bytes_ + more, 0);
   }
+
+  // How long its client may take none of its replies: `usual`, or a few seconds while the budget is
+  // short and this account holds much of it.
+  Duration output_timeout(Duration usual) const;
 
   size_t bytes() const { return bytes_; }
   bool is_signed_in() const { return kind_ != Kind::kBeforeSignIn; }

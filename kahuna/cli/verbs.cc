@@ -40,7 +40,8 @@ Error with_advice(Error error, const ConnectOptions& connect) {
   if (error.code == ErrorCode::kWrongCluster) return error;
   // Of a file on this machine: the cluster was not asked.
   const bool is_local = error.code == ErrorCode::kNotFound || error.code == ErrorCode::kIo;
-  if (status_of(error.code) != kUnavailable || error.code == ErrorCode::kNoSpace || is_local)
+  const bool is_up = error.code == ErrorCode::kNoSpace || error.code == ErrorCode::kOverloaded;
+  if (status_of(error.code) != kUnavailable || is_up || is_local)
     return error;
   std::string list;
   for (const Address& endpoint : connect.endpoints) {

@@ -260,6 +260,7 @@ class Run {
 Response run_script(Suspend s, const ScriptRunner& runner, const ScriptCall& call) {
   // A run that has only read and was not confirmed has had no effect, and its client expects no conflict.
   for (txn::Restart restart;;) {
+    if (runner.durable.charge) runner.durable.charge->set(0);
     Run run(s, runner, call, std::move(restart));
     Response response = run.run();
     restart = run.restart();

@@ -31,6 +31,10 @@ std::unexpected<Error> too_late() {
 
 }  // namespace
 
+void ScriptStore::forget_earlier_reads() {
+  if (world_.durable.charge) world_.durable.charge->set(0);
+}
+
 Timestamp ScriptStore::time_of(bool ephemeral, const Past& past) const {
   if (ephemeral || past.revision) return kLatest;
   // With everything of that millisecond.
@@ -85,6 +89,7 @@ Result<std::vector<ScriptStore::Listed>> ScriptStore::bucket(bool ephemeral,
                                                              const Past& past, size_t bytes) {
   std::vector<Listed> found;
   size_t taken = 0;
+  forget_earlier_reads();
   if (is_of_attempt(ephemeral, past)) {
     ASSIGN_OR_RETURN(const std::vector<txn::Item> items,
                      world_.attempt.scan(s_, bucket, {.bytes = bytes, .is_exact = true}));
@@ -117,6 +122,7 @@ Result<std::vector<ScriptStore::Listed>> ScriptStore::prefix(bool ephemeral,
                                                              const Past& past, size_t bytes) {
   std::vector<Listed> found;
   size_t taken = 0;
+  forget_earlier_reads();
   Past same = past;
   for (std::string from;;) {
     txn::Request request{

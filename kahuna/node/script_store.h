@@ -45,6 +45,8 @@ class ScriptStore final : public script::Store {
     return !world_.is_plain && ephemeral == world_.attempt_is_ephemeral && !past.revision &&
            past.as_of_ms == 0 && !world_.at;
   }
+  // Empties the charge for responses. The script's memory counts what it has kept of them.
+  void forget_earlier_reads();
   Timestamp time_of(bool ephemeral, const Past& past) const;
   Result<txn::Reply> ask(bool ephemeral, txn::Request request);
   Seen seen(const txn::Reply& reply) const;

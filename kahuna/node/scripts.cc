@@ -392,6 +392,7 @@ Response Scripts::carry_out(Suspend s, const Asked& asked) {
   script::Memory memory(script::kMemoryMax, &memory_);
   memory.charge = MemoryCharge(
       make_counted<MemoryAccount>(world_.service.budget(), MemoryAccount::Kind::kSignedIn));
+  durable.charge = ephemeral.charge = std::make_shared<MemoryCharge>(memory.charge.account());
   const ScriptRunner runner{.host = world_.host,
                             .durable = durable,
                             .ephemeral = ephemeral,

@@ -125,6 +125,7 @@ Result<Outcome> Machine::run() {
 Result<bool> Machine::look_around() {
   const uint32_t line = program_.code[next_ - 1].line;
   if (memory_.is_over()) {
+    if (memory_.used() <= memory_.bytes_max()) RETURN_IF_ERROR(memory_.admitted());
     if (memory_.used() <= memory_.bytes_max())
       return fail(ErrorCode::kOverloaded,
                   "the scripts on this node need too much memory; try again later");

@@ -35,7 +35,11 @@ class Memory {
   }
   bool is_over() const {
     return used_ > bytes_max_ || (around_ && around_->is_over()) ||
-           (charge.account() && !charge.account()->admit(0));
+           (charge.account() && !charge.admit(0));
+  }
+  // The refusal of the node's memory budget, if it has one.
+  Result<> admitted() const {
+    return charge.account() || !around_ ? charge.admit(0) : around_->admitted();
   }
   size_t used() const { return used_; }
   uint64_t taken() const { return taken_; }  // since it began: what was copied costs time, too

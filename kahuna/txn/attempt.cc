@@ -30,7 +30,8 @@ std::unexpected<Error> strange() {
 std::unexpected<Error> too_much(std::string_view verb, size_t limit, std::string_view of) {
   return fail(ErrorCode::kTooLarge,
               "the transaction " + std::string(verb) + " more than " + std::to_string(limit) + " " +
-                  std::string(of) + "; raise the limit in TransactionOptions, or do it in parts");
+                  std::string(of) +
+                  "; do it in parts, or in C++ raise the limit in TransactionOptions");
 }
 
 std::unexpected<Error> overtaken_by_others() {

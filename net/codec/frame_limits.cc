@@ -55,7 +55,8 @@ void FrameConnection::check_progress() {
   const bool is_sent = out_.empty() && left == sent_;
   const bool has_moved = std::exchange(output_seen_, left) != left || is_sent;
   const Time output_moved = has_moved ? now : output_moved_;
-  if (input_moved_ + limits_.input_timeout <= now || output_moved + limits_.output_timeout <= now) {
+  if (input_moved_ + limits_.input_timeout <= now ||
+      output_moved + account()->output_timeout(limits_.output_timeout) <= now) {
     SOMETIMES(stalled_native_client_closed);
     return disconnect({ErrorCode::kTimeout, "the client stopped in the middle of a frame"});
   }

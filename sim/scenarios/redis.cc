@@ -157,7 +157,7 @@ void commands_before_a_half_close(Stage& s) {
          s.happens([&] { return !client.is_connected(); }, Duration::seconds(4)));
 }
 
-// The reader's node has a budget of 1 MiB, and forwards the reads.
+// The reader's node has a budget of about 1 MiB, and forwards the reads.
 void reads_beyond_the_memory_budget(Stage& s) {
   s.lead(0, 1);
   RedisConnection reader(s, 1), small(s, 1);
@@ -176,9 +176,12 @@ void reads_beyond_the_memory_budget(Stage& s) {
   });
   s.must("a small command is served meanwhile",
          small.call({"INCR small"}) == RedisConnection::Replies{"1"});
-  s.must("a pipeline that reads more than the budget is answered whole",
-         s.happens([&] { return replies->has_value(); }, Duration::seconds(60)) &&
-             **replies == RedisConnection::Replies(reads.size(), value));
+  s.happens([&] { return replies->has_value(); }, Duration::seconds(60));
+  const RedisConnection::Replies all = replies->value_or(RedisConnection::Replies());
+  s.must("a pipeline that reads more than the budget keeps its connection",
+         all.size() == reads.size());
+  for (const std::string& reply : all)
+    s.must("each read of it returns the value, and not " + reply.substr(0, 100), reply == value);
 }
 
 constexpr Scenario kRedisScenarios[] = {
@@ -190,8 +193,9 @@ constexpr Scenario kRedisScenarios[] = {
     {"R-3", "a Redis client closes its sending side behind a pipeline",
      "door=redis,rate=20,sessions-spare=0,disk.kind=fast", "", commands_before_a_half_close},
     {"R-4", "a Redis client reads more than its node's memory budget",
-     "door=redis,rate=20,sessions-spare=0,disk.kind=fast,request-memory-bytes=1048576", "",
-     reads_beyond_the_memory_budget},
+     "door=redis,rate=20,sessions-spare=0,disk.kind=fast,value-bytes-max=20000,"
+     "request-memory-bytes=1048576",
+     "", reads_beyond_the_memory_budget},
 };
 
 }  // namespace

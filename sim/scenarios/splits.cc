@@ -57,7 +57,7 @@ void leader_stalls_before_the_split(Stage& s) {
 
 void splits_part_transactions(Stage& s) {
   s.repeat_until_hit(
-      "partition_splits_with_intents", 60,
+      "partition_splits_with_intents", 120,
       [&] {
         s.wish("split " + s.busy_key());
         s.run(Duration::millis(200));

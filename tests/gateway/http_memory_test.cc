@@ -79,10 +79,20 @@ TEST_F(HttpMemory, AnAnswerThatFlowControlHoldsBackHasADeadline) {
   const int32_t id = client.ask("POST", "/hello", std::string(50'000, 'x'));
   pass_seconds(client, 59);
   EXPECT_GE(budget->used(), 49'000u);
-  pass_seconds(client, 32);
+  pass_seconds(client, 3);
   EXPECT_EQ(client.replies[id].code, NGHTTP2_ENHANCE_YOUR_CALM);
   EXPECT_EQ(budget->used(), 0u);
   EXPECT_FALSE(client.closed);
+}
+
+TEST_F(HttpMemory, AnUnreadAnswerEndsSoonWhenTheBudgetIsShort) {
+  Http2Client client(world, 1'000, false);
+  const int32_t id = client.ask("POST", "/hello", std::string(50'000, 'x'));
+  pass_seconds(client, 10);
+  EXPECT_FALSE(client.replies[id].closed);
+  const MemoryCharge all = exhaust();
+  pass_seconds(client, 2);
+  EXPECT_EQ(client.replies[id].code, NGHTTP2_ENHANCE_YOUR_CALM);
 }
 
 TEST_F(HttpMemory, AnAnswerWithoutRoomEndsItsConnection) {

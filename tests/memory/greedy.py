@@ -184,6 +184,12 @@ def script_with_large_values(client: Client) -> None:
     client.post("/v1/kv/try-execute-tx-script", json.dumps({"script": b64(script.encode())}).encode())
 
 
+def script_with_many_keys(client: Client) -> None:
+    for _ in range(4):
+        client.post("/v1/kv/try-execute-tx-script",
+                    json.dumps({"script": b64(b"LET all = GET BY BUCKET 'many' RETURN count(all)")}).encode())
+
+
 def redis_open_transaction(client: Client) -> None:
     watch = resp(b"WATCH", *(b"%8000d" % i for i in range(client.size(400))))
     client.redis().sendall(watch + resp(b"MULTI") + resp(b"SET", b"k", bytes(MIB - 100)) * 4)
@@ -206,7 +212,7 @@ BEHAVIOURS: list[Callable[[Client], None]] = [
     grpc_batch_of_large_reads, grpc_many_short_items, grpc_unread_echoes, etcd_large_ranges, etcd_half_messages,
     etcd_unread_history, etcd_json_range, redis_half_command, redis_unread_values, redis_many_keys,
     redis_small_commands_with_large_results, redis_open_transaction, script_with_large_values,
-    native_half_frame, native_unread_values]
+    script_with_many_keys, native_half_frame, native_unread_values]
 
 
 def misbehave(client: Client, behaviours: list[Callable[[Client], None]]) -> None:
@@ -245,6 +251,9 @@ def run(program: str, seed: str, behaviours: list[Callable[[Client], None]], has
             assert node.ask("PUT", f"/v1/keys/big/{i}", bytes(1_000_000))[0] == 200
             pair = {"key": b64(b"big/%d" % i), "value": b64(bytes(500_000))}
             assert node.ask("POST", "/v3/kv/put", pair, node.etcd)[0] == 200
+        for first in range(0, 20_000, 1000):
+            items = [{"key": f"many/{i}", "value": ""} for i in range(first, first + 1000)]
+            assert node.ask("POST", "/v1/kv/try-set-many", {"items": items})[0] == 200
         with connect(node.redis) as connection:
             connection.sendall(resp(b"AUTH", node.token.encode()) + resp(b"HSET", b"hash", b"field", bytes(1_000_000)))
             while not connection.recv(1000).endswith(b":1\r\n"):

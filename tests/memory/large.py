@@ -6,6 +6,7 @@
 import base64
 import json
 import sys
+import time
 import unittest
 
 from clients import BATCH, MIB, Http2, Node, b64, batch_get, connect, field, grpc_get, message, read_exactly, resp
@@ -73,6 +74,21 @@ class Large(unittest.TestCase):
             self.assertIn(b"read fewer at a time", answer)
         status, answer = self.node.ask("POST", "/v1/kv/try-exists-many", {"items": [{"key": "big/000"}] * 200})
         self.assertEqual({each["type"] for each in json.loads(answer)["items"]}, {10})
+
+    def test_a_request_that_can_never_fit_is_not_told_to_retry(self) -> None:
+        for count in (70_000, 300_000, 700_000):
+            status, answer = self.node.ask("POST", "/v1/kv/try-get-many", {"items": [{"key": "none/0000"}] * count})
+            self.assertEqual(status, 413, count)
+            self.assertIn(b"--request-memory-mib", answer)
+
+    def test_clients_that_do_not_read_make_room_for_one_that_does(self) -> None:
+        for _ in range(40):
+            connection = self.enterContext(connect(self.node.redis))
+            connection.sendall(resp(b"AUTH", self.node.token.encode()) + resp(b"GET", b"big/000") * 200)
+            time.sleep(0.05)
+        while (answer := self.node.ask("GET", "/v1/keys/big/001"))[0] == 503:  # on a slow machine
+            pass
+        self.assertEqual(answer, (200, VALUE))
 
     def test_a_session_refuses_what_its_commit_could_not_write(self) -> None:
         for sizes in ([2 * MIB], [MIB - 100] * 3):

@@ -36,6 +36,10 @@ Failure failure_of(keyspace::Refusal refusal) {
 }
 
 Failure failure_of(const Error& error) {
+  if (error.code == ErrorCode::kUnknown && is_beyond_memory_budget(error))
+    return {
+        Code::kUnknown,
+        "kahuna: the keys were deleted, but their previous values are not returned: " + error.text};
   if (did_it_happen(error.code) == Happened::kUnknown) return kTimedOut;
   switch (error.code) {
     case ErrorCode::kOverloaded: return kTooManyRequests;

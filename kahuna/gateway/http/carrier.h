@@ -29,6 +29,10 @@ class Wire {
   virtual const Stream& stream() const = 0;
   // Null: nothing is charged.
   virtual const CountedPtr<MemoryAccount>& account() const = 0;
+  // For a client that takes none of its answers.
+  Duration unread_timeout(const Limits& limits) const {
+    return account() ? account()->output_timeout(limits.unread_patience) : limits.unread_patience;
+  }
   // Takes all bytes. Those of one turn are sent together at its end. Aborts the connection if the
   // memory budget has no room for them.
   virtual void write(std::string_view bytes) = 0;

@@ -75,9 +75,17 @@ class ChargedExchange final : public Exchange {
 
   void run() {
     timer_ = 0;
-    const Result<> taken =
-        running_->take(limits_.running_bytes + kRequestCopies * kept_bytes().value_or(0));
-    if (taken) return site_exchange_->on_end();
+    const size_t more = limits_.running_bytes + kRequestCopies * kept_bytes().value_or(0);
+    const Result<> taken = input_.admit(more);
+    if (taken) {
+      running_->add(more);
+      // A stream of gRPC may keep messages after its first reply.
+      if (!is_grpc_) {
+        running_->add(input_.bytes() - head_bytes_);
+        input_.set(head_bytes_);
+      }
+      return site_exchange_->on_end();
+    }
     if (taken.error().code != ErrorCode::kOverloaded || clock_.now() >= runs_by_)
       return refuse(taken.error());
     SOMETIMES(http_request_waits_for_memory);

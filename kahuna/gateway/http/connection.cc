@@ -151,7 +151,7 @@ Time Connection::deadline() const {
   const Limits& limits = port_.limits;
   Time at = buffered_ > 0 ? buffered_at_ + kBufferInterval : Time::max();
   if (holds_output())
-    at = std::min(at, moved_ + limits.unread_patience);
+    at = std::min(at, moved_ + unread_timeout(limits));
   else if (lingers_)
     return moved_ + (input_ended_ ? limits.unread_patience : kLinger);
   if (finishing_) return at;
@@ -176,7 +176,7 @@ void Connection::on_time() {
   if (!gone_) return;
   if (buffered_ > 0) recount_output();
   if (deadline() > now()) return arm();
-  const bool is_stuck = holds_output() && moved_ + port_.limits.unread_patience <= now();
+  const bool is_stuck = holds_output() && moved_ + unread_timeout(port_.limits) <= now();
   if (lingers_ || is_stuck || !carrier_) return abort();
   carrier_->on_time();
   request_flush();

@@ -20,6 +20,7 @@ constexpr int32_t kConnectionWindow = int32_t{8} << 20;
 // While large requests of so many bytes run, the connection's window does not open. So a client that
 // sends faster than the cluster writes is slowed, and not refused for lack of memory.
 constexpr size_t kRunningBytesMax = size_t{4} << 20, kLargeRequestBytes = size_t{16} << 10;
+constexpr Duration kUnreadInterval = Duration::seconds(1);
 // Payloads of our PINGs. The answer to the first says that the client has heard of the close; after
 // kGoodbyePatience it is taken for granted.
 constexpr std::string_view kGoodbye = "goodbye.", kAreYouThere = "you-on-?";
@@ -295,6 +296,8 @@ Time H2Carrier::deadline() const {
   if (streams_.empty()) return closing_ == Closing::kNo ? heard_ + limits.idle_max : at;
   at = std::min(at,
                 pinged_ == Time() ? heard_ + limits.ping_interval : pinged_ + limits.ping_patience);
+  if (memory_.bytes() > streams_.size() * kStreamBytes)
+    at = std::min(at, answers_checked_ + kUnreadInterval);
   return std::min(at, looked_ + limits.body_patience);
 }
 
@@ -306,6 +309,7 @@ void H2Carrier::on_time() {
     if (heard_ + limits.idle_max <= now) close();
     return;
   }
+  if (answers_checked_ + kUnreadInterval <= now) end_unread_answers();
   if (looked_ + limits.body_patience <= now) end_slow_requests();
   if (pinged_ != Time() && pinged_ + limits.ping_patience <= now) {
     SOMETIMES(http2_client_gone_silently);
@@ -317,19 +321,25 @@ void H2Carrier::on_time() {
   }
 }
 
+void H2Carrier::end_unread_answers() {
+  answers_checked_ = wire_.now();
+  if (wire_.unsent_bytes() > 0)
+    return;  // a socket that takes nothing has the connection's deadline
+  const Duration timeout = wire_.unread_timeout(house_.limits);
+  for (auto& [id, stream] : streams_) {
+    if (stream->body.empty() || stream->body_moved + timeout > answers_checked_) continue;
+    SOMETIMES(unread_http2_answer_reset);
+    stream->has_ended = true;
+    nghttp2_submit_rst_stream(session_, NGHTTP2_FLAG_NONE, id, NGHTTP2_ENHANCE_YOUR_CALM);
+  }
+}
+
 void H2Carrier::end_slow_requests() {
   looked_ = wire_.now();
   for (auto& [id, stream] : streams_) {
     const size_t progress = std::exchange(stream->progress_bytes, 0);
     if (stream->is_left_over() && std::exchange(stream->is_overdue, true))
       nghttp2_submit_rst_stream(session_, NGHTTP2_FLAG_NONE, id, NGHTTP2_NO_ERROR);
-    // A socket that takes nothing has the connection's own deadline.
-    if (!stream->body.empty() && wire_.unsent_bytes() == 0 &&
-        stream->body_moved + house_.limits.unread_patience <= looked_) {
-      SOMETIMES(unread_http2_answer_reset);
-      stream->has_ended = true;
-      nghttp2_submit_rst_stream(session_, NGHTTP2_FLAG_NONE, id, NGHTTP2_ENHANCE_YOUR_CALM);
-    }
     const bool is_due = stream->exchange && !stream->request_ended && !stream->has_ended &&
                         !stream->is_body_paused && stream->exchange->kept_bytes().has_value();
     if (!is_due || progress >= house_.limits.body_progress_bytes) continue;

@@ -59,8 +59,10 @@ class H2Carrier final : public Carrier {
   // After the end of the input: an answer is still to come, and flow control would let it pass.
   bool owes_answer() const;
   void refuse(H2Stream& stream, int status, std::string_view text);
-  // Streams whose client stopped in the middle of a request or of its answer.
+  // Streams whose client stopped in the middle of a request.
   void end_slow_requests();
+  // Streams whose client opens no window for their answer.
+  void end_unread_answers();
   void say_goodbye();
   // A request was taken back before it was answered. False: too many were.
   bool may_take_back();
@@ -81,6 +83,7 @@ class H2Carrier final : public Carrier {
   Time closing_at_;      // kAnnounced: when it becomes final
   Time heard_, pinged_;  // pinged_: when a sign of life was asked for; 0: it has come
   Time looked_;          // for slow requests
+  Time answers_checked_;
   size_t resets_left_;
   Time resets_counted_;
   bool ended_ = false, input_ended_ = false;

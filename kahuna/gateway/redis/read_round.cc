@@ -60,13 +60,15 @@ class ReadRound final : public node::Service::Asker {
 
   Result<> admit_answer(size_t bytes) const override {
     if (bytes_ >= kRoundBytesMax) return fail(ErrorCode::kOverloaded, "the round is full");
-    return bytes > kSmallValueBytes ? charge_->admit(bytes) : Result<>();
+    if (bytes <= kSmallValueBytes || !charge_->account()) return {};
+    // The round ends only with its first read, so it leaves room for a retry of that one.
+    if (charge_->account()->admit(bytes + 2 * partition::kValueBytesMax)) return {};
+    return fail(ErrorCode::kOverloaded, "the memory budget has no room for the round");
   }
 
   void answer(uint64_t i, node::Response&& response) override {
     const bool can_wait =
-        i > 0 && (bytes_ >= kRoundBytesMax || (response.error.code == ErrorCode::kOverloaded &&
-                                               !charge_->admit(2 * partition::kValueBytesMax)));
+        i > 0 && (bytes_ >= kRoundBytesMax || response.error.code == ErrorCode::kOverloaded);
     if (response.ok() || may_retry(response.error.code) == Retry::kNever)
       return finish(i, std::move(response));
     if (can_wait) return count_down();
