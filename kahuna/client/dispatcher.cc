@@ -481,9 +481,12 @@ void Dispatcher::scatter(Session& session, const Error& reason) {
     } else if (operation.state != Operation::State::kQueued) {
       continue;
     }
-    operation.last_error =
-        Error(ErrorCode::kUnavailable,
-              to_string(session.address()) + ": " + reason.text.substr(0, kErrorTextBytesMax));
+    // A node that refuses the handshake says more about the cause than an endpoint where none runs.
+    const auto is_of_tls = [](const Error& error) { return error.text.contains("TLS"); };
+    if (is_of_tls(reason) || !operation.last_error || !is_of_tls(*operation.last_error))
+      operation.last_error =
+          Error(ErrorCode::kUnavailable,
+                to_string(session.address()) + ": " + reason.text.substr(0, kErrorTextBytesMax));
     elsewhere(operation);
   }
 }

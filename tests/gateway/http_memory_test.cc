@@ -95,9 +95,9 @@ TEST_F(HttpMemory, AnUnreadAnswerEndsSoonWhenTheBudgetIsShort) {
   EXPECT_EQ(client.replies[id].code, NGHTTP2_ENHANCE_YOUR_CALM);
 }
 
-TEST_F(HttpMemory, AnAnswerWithoutRoomEndsItsConnection) {
+TEST_F(HttpMemory, AnAnswerWithoutRoomEndsItsStreamAlone) {
   Http2Client client(world, 1'000, false);
-  client.ask("POST", "/late");
+  const int32_t id = client.ask("POST", "/late");
   client.settle();
   const std::shared_ptr<Answer> answer = world.desk.late[0];
   answer->begin(200, {});
@@ -106,7 +106,8 @@ TEST_F(HttpMemory, AnAnswerWithoutRoomEndsItsConnection) {
     ASSERT_LE(budget->used(), budget->capacity());
   }
   world.host.settle();
-  EXPECT_TRUE(client.closed);
+  EXPECT_EQ(client.replies[id].code, NGHTTP2_ENHANCE_YOUR_CALM);
+  EXPECT_FALSE(client.closed);
   EXPECT_EQ(budget->used(), 0u);
 }
 

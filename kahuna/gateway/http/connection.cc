@@ -15,6 +15,8 @@ constexpr Duration kLinger = Duration::seconds(5);
 // A stream does not report that it has emptied its buffer, so the connection asks again. A buffer of
 // this size counts as part of the connection.
 constexpr size_t kUnchargedBufferBytes = 2048;
+// So much output is never refused, so that a client without room still gets its refusals.
+constexpr size_t kRefusalsBytes = size_t{32} << 10;
 constexpr Duration kBufferInterval = Duration::millis(250);
 
 }  // namespace
@@ -72,7 +74,9 @@ void Connection::on_input_end() {
 
 void Connection::write(std::string_view bytes) {
   if (!gone_) return;
-  if (!output_.hold(output_memory(unsent_.size() + bytes.size()))) return abort();
+  const size_t memory = output_memory(unsent_.size() + bytes.size());
+  if (memory > kRefusalsBytes && !output_.hold(memory)) return abort();
+  output_.set(memory);
   if (!holds_output()) moved_ = now();
   unsent_.add(bytes);
   request_flush();

@@ -133,12 +133,6 @@ void H2Carrier::abort() {
   wire_.abort();
 }
 
-bool H2Carrier::hold(size_t more) {
-  if (!ended_ && memory_.hold(memory_.bytes() + more)) return true;
-  abort();
-  return false;
-}
-
 // --- requests ---
 
 void H2Carrier::open(H2Stream& stream) {
@@ -238,13 +232,20 @@ void H2Carrier::touch(H2Stream& stream) {
   wire_.request_flush();
 }
 
+void H2Carrier::reset(H2Stream& stream, uint32_t code) {
+  stream.has_ended = true;
+  stream.reset_code = code;
+  memory_.set(memory_.bytes() - Outbox::memory_for(std::exchange(stream.body, {}).size()));
+  touch(stream);
+}
+
 void H2Carrier::submit(H2Stream& stream) {
   stream.is_touched = false;
   if (!stream.is_body_paused && stream.paused_bytes > 0)
     nghttp2_session_consume_stream(session_, stream.id, std::exchange(stream.paused_bytes, 0));
-  if (stream.is_aborted)
-    nghttp2_submit_rst_stream(session_, NGHTTP2_FLAG_NONE, stream.id, NGHTTP2_INTERNAL_ERROR);
-  if (stream.status == 0 || stream.is_aborted) return;
+  if (stream.reset_code != 0)
+    nghttp2_submit_rst_stream(session_, NGHTTP2_FLAG_NONE, stream.id, stream.reset_code);
+  if (stream.status == 0 || stream.reset_code != 0) return;
   if (stream.is_submitted) {
     nghttp2_session_resume_data(session_, stream.id);  // fails when it was not waiting
     return;
@@ -267,7 +268,7 @@ ssize_t H2Callbacks::read_body(nghttp2_session* session, int32_t id, uint8_t* to
                                uint32_t* flags, nghttp2_data_source* source, void* user) {
   auto& stream = *static_cast<H2Stream*>(source->ptr);
   auto& carrier = *static_cast<H2Carrier*>(user);
-  if (stream.is_aborted) return NGHTTP2_ERR_DEFERRED;
+  if (stream.reset_code != 0) return NGHTTP2_ERR_DEFERRED;
   const size_t size = std::min(room, stream.body.front().size());
   const size_t held = Outbox::memory_for(stream.body.size());
   std::copy_n(octets(stream.body.front()), size, to);
@@ -329,8 +330,7 @@ void H2Carrier::end_unread_answers() {
   for (auto& [id, stream] : streams_) {
     if (stream->body.empty() || stream->body_moved + timeout > answers_checked_) continue;
     SOMETIMES(unread_http2_answer_reset);
-    stream->has_ended = true;
-    nghttp2_submit_rst_stream(session_, NGHTTP2_FLAG_NONE, id, NGHTTP2_ENHANCE_YOUR_CALM);
+    reset(*stream, NGHTTP2_ENHANCE_YOUR_CALM);
   }
 }
 

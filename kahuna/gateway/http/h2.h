@@ -42,8 +42,10 @@ class H2Carrier final : public Carrier {
   // A stream takes so much here and in nghttp2, beside its request and its answer.
   static constexpr size_t kStreamBytes = 1024;
 
-  // Adds to memory_. False: the budget has no room, and the connection is aborted.
-  bool hold(size_t more);
+  // Adds to memory_. False: the budget has no room.
+  bool hold(size_t more) { return memory_.hold(memory_.bytes() + more).has_value(); }
+  // Ends the stream without the rest of its answer. `code` is an error code of HTTP/2.
+  void reset(H2Stream& stream, uint32_t code);
   void open(H2Stream& stream);
   void on_body(H2Stream& stream, ByteView bytes);
   void on_request_end(H2Stream& stream);

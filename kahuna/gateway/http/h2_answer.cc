@@ -1,3 +1,5 @@
+#include <nghttp2/nghttp2.h>
+
 #include <algorithm>
 #include <iterator>
 #include <utility>
@@ -23,7 +25,7 @@ void H2Answer::send(std::string_view bytes) {
   Outbox& body = stream_->body;
   const size_t more =
       Outbox::memory_for(body.size() + bytes.size()) - Outbox::memory_for(body.size());
-  if (!carrier_->hold(more)) return;
+  if (!carrier_->hold(more)) return carrier_->reset(*stream_, NGHTTP2_ENHANCE_YOUR_CALM);
   if (body.empty()) stream_->body_moved = carrier_->wire_.now();
   body.add(bytes);
   carrier_->touch(*stream_);
@@ -44,9 +46,7 @@ void H2Answer::set_open_ended() {
 }
 
 void H2Answer::abort() {
-  if (!stream_ || std::exchange(stream_->has_ended, true)) return;
-  stream_->is_aborted = true;
-  carrier_->touch(*stream_);
+  if (stream_ && !stream_->has_ended) carrier_->reset(*stream_, NGHTTP2_INTERNAL_ERROR);
 }
 
 void H2Answer::pause_body() {

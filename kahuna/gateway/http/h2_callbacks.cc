@@ -60,8 +60,11 @@ int H2Callbacks::on_begin_headers(nghttp2_session* session, const nghttp2_frame*
                                   void* user) {
   if (!opens_request(*frame)) return 0;
   H2Carrier& carrier = carrier_of(user);
-  if (!carrier.hold(H2Carrier::kStreamBytes)) return NGHTTP2_ERR_CALLBACK_FAILURE;
   const int32_t id = frame->hd.stream_id;
+  if (!carrier.hold(H2Carrier::kStreamBytes)) {
+    nghttp2_submit_rst_stream(session, NGHTTP2_FLAG_NONE, id, NGHTTP2_REFUSED_STREAM);
+    return NGHTTP2_ERR_TEMPORAL_CALLBACK_FAILURE;
+  }
   auto stream = std::make_unique<H2Stream>(id);
   stream->head.version = 20;
   nghttp2_session_set_stream_user_data(session, id, stream.get());

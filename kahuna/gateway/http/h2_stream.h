@@ -34,7 +34,7 @@ struct H2Stream {
   bool is_submitted = false;  // nghttp2 has status and headers
   bool has_ended = false;
   bool is_open_ended = false;
-  bool is_aborted = false;
+  uint32_t reset_code = 0;  // not 0: the stream is reset, and the answer is dropped
   bool is_touched = false;
   bool is_overdue = false;  // the client was still sending when slow requests were last looked for
 
