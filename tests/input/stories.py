@@ -104,7 +104,7 @@ class Rest(unittest.TestCase):
                 self.assertEqual(write(method, match, none), 412, (method, match, none))
         self.assertEqual([write("PUT", '"7", "0"'), write("PUT", "*", '"0"'), write("DELETE", '"1","2"')], [200] * 3)
         self.assertEqual(write("GET"), 404)
-        self.assertEqual([write("PUT", f'"{revision}"') for revision in (2, 3)], [412] * 2)
+        self.assertEqual([write("PUT", f'"{revision}"') for revision in (2, 3)], [412, 200])  # 3 is the deletion
 
     def test_switches_and_times(self) -> None:
         self.assertEqual(rest("PUT", "/v1/keys/durable?ephemeral=False&ttl=1h30m", body=b"d")[0], 200)

@@ -103,7 +103,7 @@ void put(Suspend s, original::Operations& operations, const Asked& asked) {
   write_if(s, operations, asked, [&](const Conditions& simple) {
     set.flags = simple.none_match ? original::kIfAbsent : 0;
     if (simple.match)
-      set.flags = original::kIfExists | (simple.match->is_any ? 0 : original::kIfRevision);
+      set.flags = simple.match->is_any ? original::kIfExists : original::kIfRevision;
     if (simple.match && !simple.match->is_any) set.compare_revision = simple.match->revisions[0];
     return operations.set(s, set);
   });
