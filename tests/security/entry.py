@@ -47,7 +47,7 @@ class Entry(Secured):
             self.assertIn(b" 200 ", converse(etcd, user, get("/version")))
         self.assertIn("present a client certificate", self.kahuna(None, "status", KAHUNA_ENDPOINTS=f"127.0.0.1:{native}").stdout)
         # Nothing listens at the other endpoints, and their refusals must not hide the reason.
-        refused = self.kahuna(None, "get", "k", "--timeout", "2", KAHUNA_ENDPOINTS=f"127.0.0.1:{native},127.0.0.2:{native},127.0.0.3:{native}")
+        refused = self.kahuna(None, "get", "k", KAHUNA_ENDPOINTS=f"127.0.0.1:{native},127.0.0.2:{native},127.0.0.3:{native}")
         self.assertIn("TLS", refused.stderr)
         self.assertEqual([converse(resp, None, b"GET k\r\n"), converse(etcd, None, get("/version"))], [b"", b""])
         for path in "/v1/keys/k", "/metrics", "/dashboard/summary", "/v1/backups":
