@@ -15,8 +15,8 @@ constexpr Duration kLinger = Duration::seconds(5);
 // A stream does not report that it has emptied its buffer, so the connection asks again. A buffer of
 // this size counts as part of the connection.
 constexpr size_t kUnchargedBufferBytes = 2048;
-// So much output is never refused, so that a client without room still gets its refusals.
-constexpr size_t kRefusalsBytes = size_t{32} << 10;
+// So much output is never refused, so that refusals and /metrics leave a full budget, too.
+constexpr size_t kRefusalsBytes = size_t{256} << 10;
 constexpr Duration kBufferInterval = Duration::millis(250);
 
 }  // namespace
