@@ -47,8 +47,7 @@ Outcome read(std::string_view text, RandomStream* cuts) {
       words.assign(reader.words().begin(), reader.words().end());
     }
     reader.keep();
-    // The bytes twice, and 32 for each word, which has 4 bytes at least.
-    CHECK_LE(reader.kept_bytes(), 10 * sent + 64);
+    CHECK_LE(reader.kept_bytes(), 2 * sent + 64);
   }
   return outcome;
 }

@@ -6,6 +6,12 @@
 
 namespace kahuna::gateway::grpc {
 
+void refuse(http::Answer& answer, Code code, std::string_view text) {
+  answer.begin(200, {{"content-type", "application/grpc"}});
+  answer.end({{"grpc-status", std::to_string(static_cast<int>(code))},
+              {"grpc-message", percent_encoded(text)}});
+}
+
 void Line::open(http::Headers more) {
   if (std::exchange(is_begun_, true) || is_finished_) return;
   http::Headers headers{{"content-type", "application/grpc"}, {"grpc-accept-encoding", "identity"}};

@@ -33,6 +33,9 @@ enum class Code : uint8_t {
   kUnauthenticated = 16
 };
 
+// Answers a call that has no Line with a status alone.
+void refuse(http::Answer& answer, Code code, std::string_view text);
+
 class Line : public std::enable_shared_from_this<Line> {
  public:
   // Clients take messages of up to 4 MiB.

@@ -5,7 +5,7 @@
 #include <utility>
 
 #include "kahuna/access/users.h"
-#include "kahuna/gateway/grpc/frames.h"
+#include "kahuna/gateway/grpc/line.h"
 #include "kahuna/gateway/grpc/site.h"
 #include "kahuna/gateway/rest/people.h"
 #include "kahuna/node/gate/gate.h"
@@ -178,10 +178,7 @@ class PolicySite final : public Site {
                                .from = head.stream->peer().host,
                                .text = text});
     if (is_grpc_call(head)) {
-      constexpr const char* kPermissionDenied = "7";
-      answer.begin(200, {{"content-type", "application/grpc"}});
-      answer.end(
-          {{"grpc-status", kPermissionDenied}, {"grpc-message", grpc::percent_encoded(text)}});
+      grpc::refuse(answer, grpc::Code::kPermissionDenied, text);
     } else if (gate_.has_users() && head.method != "GET" &&
                head["sec-fetch-site"].ends_with("-site")) {
       // As Admission answers it: a browser's credentials do not count here. Bearer opens no prompt.

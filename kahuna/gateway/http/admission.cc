@@ -3,7 +3,7 @@
 #include <algorithm>
 #include <utility>
 
-#include "kahuna/gateway/grpc/frames.h"
+#include "kahuna/gateway/grpc/line.h"
 #include "kahuna/gateway/rest/people.h"
 #include "kahuna/gateway/rest/reader.h"
 #include "kahuna/gateway/rest/writer.h"
@@ -73,12 +73,11 @@ bool Admission::may_watch(Suspend s, std::string_view key, bool is_prefix) {
 }
 
 void Admission::refuse_call(const Error& error) {
-  constexpr const char *kPermissionDenied = "7", *kUnavailable = "14", *kUnauthenticated = "16";
-  const char* status = error.code == ErrorCode::kDenied            ? kPermissionDenied
-                       : error.code == ErrorCode::kUnauthenticated ? kUnauthenticated
-                                                                   : kUnavailable;
-  begin(200, {{"content-type", "application/grpc"}});
-  end({{"grpc-status", status}, {"grpc-message", grpc::percent_encoded(error.text)}});
+  using grpc::Code;
+  const Code code = error.code == ErrorCode::kDenied            ? Code::kPermissionDenied
+                    : error.code == ErrorCode::kUnauthenticated ? Code::kUnauthenticated
+                                                                : Code::kUnavailable;
+  grpc::refuse(*this, code, error.text);
 }
 
 void Admission::refuse_request(const Error& error) {

@@ -2,7 +2,6 @@
 
 #include <utility>
 
-#include "kahuna/gateway/grpc/frames.h"
 #include "kahuna/gateway/grpc/line.h"
 #include "kahuna/gateway/rest/people.h"
 #include "runtime/probe.h"
@@ -98,9 +97,7 @@ class ChargedExchange final : public Exchange {
       const grpc::Code code = error.code == ErrorCode::kOverloaded ? grpc::Code::kUnavailable
                               : error.code == ErrorCode::kTooLarge ? grpc::Code::kResourceExhausted
                                                                    : grpc::Code::kUnauthenticated;
-      answer_->begin(200, {{"content-type", "application/grpc"}});
-      answer_->end({{"grpc-status", std::to_string(static_cast<int>(code))},
-                    {"grpc-message", grpc::percent_encoded(error.text)}});
+      grpc::refuse(*answer_, code, error.text);
     } else {
       rest::refuse(*answer_, error);
     }

@@ -54,7 +54,7 @@ void Connection::take(ByteView bytes) {
   reader_.add(bytes);
   go_on();
   reader_.keep();
-  if (const Result<> held = input_.hold(reader_.kept_bytes()); !held) {
+  if (const Result<> held = input_.hold(reader_.memory_bytes()); !held) {
     SOMETIMES(redis_half_a_command_refused_for_memory);
     if (wants_input()) reader_.refuse(reply_of(held.error()).text);
     go_on();
@@ -388,7 +388,7 @@ void Connection::release(CountedPtr<Entry> entry) {
 }
 
 void Connection::count_bytes() {
-  input_.set(reader_.kept_bytes());
+  input_.set(reader_.memory_bytes());
   commands_.set(waiting_memory_ + held_bytes_ + client_.name.size() +
                 (queued_ ? queued_->memory : 0) + (watched_ ? watched_memory_ : 0));
 }

@@ -35,9 +35,9 @@ class Reader {
   // Lines are short, and are read all the same.
   void refuse(std::string why);
   // The memory that holds what is not consumed.
-  size_t kept_bytes() const {
-    return (kept_.empty() ? 0 : kept_.capacity()) + 2 * spans_.size() * sizeof(Span);
-  }
+  size_t kept_bytes() const { return kept_.empty() ? 0 : kept_.capacity(); }
+  // That memory, and the lists of the words that have arrived.
+  size_t memory_bytes() const { return kept_bytes() + 2 * spans_.size() * sizeof(Span); }
   // After next() has found nothing: a part of a request has come.
   bool is_midway() const { return left_ > 0 || !text_.empty(); }
 
