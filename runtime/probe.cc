@@ -44,7 +44,8 @@ void set_active_mutant(std::string_view name) {
   active_mutant() = name;
 }
 bool mutant_active(const char* name) {
-  return active_mutant() == name;
+  const std::string& active = active_mutant();
+  return active[0] == name[0] && active == name;
 }
 #endif
 

@@ -1,7 +1,7 @@
 # The simulated world and the judge. May include: runtime, schemas, client, node and below; never net's loops.
 kahuna_library(kahuna_sim DEPENDS kahuna_console kahuna_runtime kahuna_raft kahuna_journal kahuna_engine kahuna_partition
                kahuna_gateway kahuna_node kahuna_client_doors kahuna_client kahuna_codec kahuna_schemas fmt::fmt
-               kahuna_access OpenSSL::Crypto
+               kahuna_access kahuna_backup OpenSSL::Crypto
                ALONE libc_guard.cc authority.cc)
 # Which probes there are, for --coverage.
 set(probed runtime kahuna/raft kahuna/journal kahuna/engine kahuna/partition kahuna/partition/commands kahuna/node kahuna/gateway/native kahuna/client sim sim/workloads)
@@ -17,5 +17,5 @@ add_custom_command(OUTPUT ${probe_names}
 target_sources(kahuna_sim PRIVATE ${probe_names})
 set_source_files_properties(command_campaign.cc PROPERTIES OBJECT_DEPENDS ${probe_names}
   COMPILE_OPTIONS -I${PROJECT_BINARY_DIR})
-file(GLOB scenarios CONFIGURE_DEPENDS scenarios/*.cc workloads/*.cc etcd/*.cc)
+file(GLOB scenarios CONFIGURE_DEPENDS scenarios/*.cc workloads/*.cc etcd/*.cc frontends/*.cc)
 target_sources(kahuna_sim PRIVATE ${scenarios})

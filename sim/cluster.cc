@@ -180,6 +180,10 @@ Cluster::Cluster(World& world, ClusterOptions options, WorkloadState& workload)
 
 Cluster::~Cluster() {
   for (size_t i = 0; i < slots_.size(); ++i) crash(i, CrashKind::kProcess);
+  close_clients();
+}
+
+void Cluster::close_clients() {
   for (ClientSlot& client : clients_)
     if (world_.running(client.handle))
       world_.crash(client.handle, CrashKind::kProcess, [&] { client.driver.reset(); });
@@ -227,6 +231,8 @@ void Cluster::restart(size_t node) {
   ++slot.directory_starts;
   for (ClusterListener* listener : listeners_) listener->process(node, true);
   slot.stopping = false;
+  // A cluster that was founded by newer programs takes in no older one.
+  slot.is_older = !is_upgraded_ && !slot.joins && slot.starts <= options_.older_programs;
   Host& host = world_.start(slot.handle, draw_loops(node));
   applies_.restarted(node);
   lineage_.restarted(node);
@@ -236,7 +242,7 @@ void Cluster::restart(size_t node) {
   world_.in_turn(slot.handle, [this, node, &host] {
     slots_[node].node = node::Node::start(
         host, node_options(node), [this, node](Error error) { on_fatal(node, error); },
-        slots_[node].watcher.get());
+        restored_.empty() ? slots_[node].watcher.get() : nullptr);
   });
 }
 
@@ -447,6 +453,10 @@ void Cluster::calm_down() {
   RandomStream promoting = world_.random("promoting");
   for (size_t node = 0; node < slots_.size(); ++node) {
     const Slot& slot = slots_[node];
+    if (is_upgraded_ && slot.is_older && up(node)) {
+      crash(node, CrashKind::kProcess);
+      restart(node);
+    }
     if (slot.vacant && promoting.chance(1, 2)) add_member(node);
     if (slot.learns && !slot.rises && slot.id && !slot.leaving && promoting.chance(1, 2))
       promote_member(node);
@@ -585,6 +595,16 @@ std::optional<std::string> Cluster::differences(const std::vector<size_t>& nodes
     }
   }
   return std::nullopt;
+}
+
+std::vector<std::pair<std::string_view, size_t>> Cluster::open_work(size_t node) const {
+  auto work = slots_[node].node->open_work();
+  size_t intents = 0;
+  for (const PartitionId id : lineage_.living())
+    if (const partition::StateMachine* held = state(node, id); held && belongs(node, id))
+      intents += held->transactions().intents().size();
+  work.emplace_back("intents", intents);
+  return work;
 }
 
 Result<uint64_t> Cluster::state_digest(size_t node, PartitionId id) {

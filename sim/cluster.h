@@ -189,6 +189,8 @@ class Cluster final : public FaultTarget {
   // from every partition.
   void run_clients();
   void stop_clients();
+  // Ends the processes of all clients, the judge's too.
+  void close_clients();
   size_t open_operations() const;
   // Whether a client that still exists waits for the operation.
   bool is_open(OperationNumber operation) const;
@@ -197,6 +199,7 @@ class Cluster final : public FaultTarget {
   size_t nodes() const override { return slots_.size(); }
   NodeHandle handle(size_t node) const override { return slots_[node].handle; }
   bool up(size_t node) const override { return world_.running(slots_[node].handle); }
+  bool is_ready(size_t node) const override { return slots_[node].node && slots_[node].node->booted(); }
   void crash(size_t node, CrashKind kind) override;
   void stop(size_t node, Callback<void()> done) override;
   bool move_leader(RandomStream& dice, std::string& text) override;
@@ -253,6 +256,8 @@ class Cluster final : public FaultTarget {
   void roll_back(size_t node, const DiskImage& image);
   // Frozen for good: dead, stopped, or cut off from everybody (drawn).
   void freeze(size_t node);
+  // Every later start is of the current program.
+  void upgrade() { is_upgraded_ = true; }
   // The first phase is over: no crashes of the cluster's own any more.
   void calm_down();
 
@@ -272,6 +277,15 @@ class Cluster final : public FaultTarget {
   std::optional<std::string> misplaced() const;
   // Of users' records in the node's engine.
   uint64_t record_bytes(size_t node) const;
+
+  // --- restore (cluster_restore.cc) ---
+  // Ends all nodes and empties the disks of the founders, on which `write` then makes the directories
+  // of a new cluster. No checker looks inside that cluster. False: `write` has failed.
+  bool refound(const std::vector<size_t>& founders, const std::function<bool()>& write);
+  // Opens the store for a process of `write` that has just been started on the node's machine.
+  node::OpenEngine engine_of(size_t node);
+  const std::string& name(size_t node) const { return slots_[node].name; }
+  std::vector<Address> addresses() const;
 
   // --- judging ---
   const std::optional<Violation>& violation() const { return violation_; }
@@ -311,6 +325,8 @@ class Cluster final : public FaultTarget {
     const partition::StateMachine* held = state(node, id);
     return held ? std::optional(held->log_time()) : std::nullopt;
   }
+  // Node::open_work(), and the intents of its replicas. The node has booted.
+  std::vector<std::pair<std::string_view, size_t>> open_work(size_t node) const;
   uint64_t applied_entries() const { return applies_.applied(); }
   uint64_t rotten() const { return rotten_; }
   // What the node has told people of damage.
@@ -368,6 +384,7 @@ class Cluster final : public FaultTarget {
     std::optional<DiskImage> image;  // of an earlier boot,
     uint64_t image_boot = 0;         // this one
     bool booted_once = false;
+    bool is_older = false;     // the last start was of an older program
     bool begins_anew = false;  // its operator is about to give it an empty directory
     bool began_anew = false;
   };
@@ -383,7 +400,6 @@ class Cluster final : public FaultTarget {
   size_t draw_loops(size_t node) const;
   Duration draw_election_timeout(size_t node) const;
   engine::Pace flush_pace(size_t node) const;
-  std::vector<Address> addresses() const;
   void add_client(std::string name);
   void build(size_t node);
   void on_fatal(size_t node, const Error& error);
@@ -457,6 +473,8 @@ class Cluster final : public FaultTarget {
   size_t crashes_installing_ = 0, crashes_flushing_ = 0, deposed_lose_state_ = 0;  // left
   size_t crashes_reshaping_ = 0;                                                   // left
   bool calm_ = false;
+  bool is_upgraded_ = false;
+  std::vector<node::Founder> restored_;  // the founders after refound()
   bool members_changed_ = false;
   bool moved_ = false;   // some node is at another address than it was founded with
   bool harmed_ = false;  // something durable was damaged or lost, or will be

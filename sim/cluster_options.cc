@@ -235,16 +235,14 @@ void fit_to_world(ClusterOptions& options, Workload& workload, const WorldOption
 node::Options Cluster::node_options(size_t node) {
   node::Options o;
   o.open_door = gateway::open_native;
-  if (workload_.workload.door != Door::kNative) {
-    gateway::http::Limits limits;
-    limits.idle_max = options_.http_idle_max;
-    if (options_.sessions_spare > 0) limits.connections_max = options_.sessions_spare;
-    const std::string& host = slots_[node].address.host;
-    o.fronts.push_back(
-        workload_.workload.door == Door::kRedis
-            ? gateway::redis::open_redis({host, kRedisPort}, limits)
-            : gateway::http::open_http({host, kHttpPort}, gateway::http::make_root, limits));
-  }
+  gateway::http::Limits limits;
+  limits.idle_max = options_.http_idle_max;
+  if (options_.sessions_spare > 0) limits.connections_max = options_.sessions_spare;
+  const std::string& host = slots_[node].address.host;
+  if (workload_.workload.uses_port(kRedisPort))
+    o.fronts.push_back(gateway::redis::open_redis({host, kRedisPort}, limits));
+  if (workload_.workload.uses_port(kHttpPort))
+    o.fronts.push_back(gateway::http::open_http({host, kHttpPort}, gateway::http::make_root, limits));
   if (const auto& etcd = workload_.workload.etcd)
     o.fronts.push_back(gateway::etcd::front({.listen = {slots_[node].address.host, kEtcdPort},
                                              .history_seconds = etcd->history_seconds,
@@ -262,6 +260,11 @@ node::Options Cluster::node_options(size_t node) {
       o.join.push_back(slots_[i].address);
   }
   o.founder_entry_outdated = o.listen != Address{slots_[node].name, kPort};
+  if (!restored_.empty()) {
+    o.founders = restored_;
+    o.joins = o.founder_entry_outdated = false;
+    o.join.clear();
+  }
   o.partitions = options_.groups;
   if (options_.older_programs == 0) o.replicas = options_.reshapes.replicas;
   o.placement = options_.reshapes.policy;
@@ -277,9 +280,7 @@ node::Options Cluster::node_options(size_t node) {
   o.unsaved_factor = options_.unsaved_factor;
   o.limits.operation_records_max = options_.operation_records_max;
   o.limits.heads_max = options_.heads_max;
-  // A cluster that was founded by newer programs takes in no older one.
-  if (!slots_[node].joins && slots_[node].starts <= options_.older_programs)
-    o.limits.level_max = kFirstSemanticLevel;
+  if (slots_[node].is_older) o.limits.level_max = kFirstSemanticLevel;
   o.journal.pending_bytes_max = options_.journal_pending_bytes;
   o.journal.recovery_bytes_max = options_.recovery_bytes;
   o.loop_frame_bytes_max = options_.loop_frame_bytes;

@@ -55,6 +55,8 @@ void print_machine_lines(const CommandOptions& options, const RunReport& report)
   for (const FaultCount& fault : report.faults)
     console::print("! fault {} {} {}\n", fault.kind, int(fault.declared), fault.fired);
   for (const auto& [name, hits] : report.probes) console::print("! probe {} {}\n", name, hits);
+  for (const Work& work : report.work)
+    console::print("! work {} {} {}\n", work.workload, work.attempts, work.successes);
   if (options.minimize) {
     console::print("! struck {}\n", report.fault_log_whole ? report.struck().text() : "");
     console::print("! issued {}\n", report.issued().text());
@@ -112,6 +114,7 @@ int run_one(const CommandOptions& options) {
         "note: the run the plan was written after had another hash, {}: another build, or\n"
         "      other options\n",
         options.plan_hash);
+  if (!options.machine) console::print("successes: {}\n", to_string(report.work));
   console::print("{}{}\n", report.measured, report.last_line(options.run.seed));
   return status_of(report);
 }

@@ -65,6 +65,7 @@ class Campaign {
     getrusage(RUSAGE_CHILDREN, &used);
     cpu_s_ = seconds(used.ru_utime) + seconds(used.ru_stime);
     print_faults();
+    print_work();
     print_rare();
     if (options_.coverage) print_probes();
     return print_summary();
@@ -94,6 +95,12 @@ class Campaign {
       declared_[fault.kind] += fault.declared;
       fired_[fault.kind] += fault.fired > 0;
     }
+    for (const Work& work : report.work) {
+      WorkSum& sum = work_[work.workload];
+      sum.seeds += work.successes > 0;
+      sum.attempts += work.attempts;
+      sum.successes += work.successes;
+    }
     for (const auto& [name, hits] : report.probes) probes_[name] += hits > 0;
     if (report.verdict == Verdict::kPass) return true;
     ++(report.verdict == Verdict::kFail ? violations_ : unknown_);
@@ -119,6 +126,11 @@ class Campaign {
       console::print("fault {:<24} allowed in {:5.1f} % of seeds, fired in {:5.1f} %\n", kind,
                      percent(declared), percent(fired == fired_.end() ? 0 : fired->second));
     }
+  }
+  void print_work() const {
+    for (const auto& [name, sum] : work_)
+      console::print("workload {:<21} succeeded in {:5.1f} % of seeds, {} times in {} attempts\n",
+                     name, percent(sum.seeds), sum.successes, sum.attempts);
   }
   // A kind that hardly ever fires is not tested, whatever else a campaign says. Few seeds, or seeds
   // that were told which kinds to have, as a scenario is, say nothing about it.
@@ -169,7 +181,12 @@ class Campaign {
     return unknown_ * 100 > seeds_ ? kExitUnknown : kExitPass;
   }
 
+  struct WorkSum {
+    uint64_t seeds = 0, attempts = 0, successes = 0;
+  };
+
   const CommandOptions& options_;
+  std::map<std::string, WorkSum> work_;
   bool usage_ = false;
   uint64_t seeds_ = 0, violations_ = 0, unknown_ = 0;
   uint64_t events_ = 0, operations_ = 0, fault_count_ = 0;

@@ -32,6 +32,9 @@ void parse_machine_line(std::istringstream& line, ChildReport& report) {
     std::pair<std::string, uint64_t> probe;
     line >> probe.first >> probe.second;
     report.probes.push_back(probe);
+  } else if (what == "work") {
+    Work& work = report.work.emplace_back();
+    line >> work.workload >> work.attempts >> work.successes;
   } else if (what == "checkpoint") {
     std::pair<uint64_t, std::string> checkpoint;
     line >> checkpoint.first >> checkpoint.second;

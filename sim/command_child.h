@@ -20,6 +20,7 @@ struct ChildReport {
   ReshapeCounts reshapes;
   double simulated_s = 0, wall_s = 0;
   std::vector<FaultCount> faults;
+  std::vector<Work> work;
   std::vector<std::pair<std::string, uint64_t>> probes;
   std::vector<std::pair<uint64_t, std::string>> checkpoints;
   std::vector<std::string> event_lines;

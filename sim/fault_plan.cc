@@ -41,6 +41,9 @@ constexpr std::string_view kNames[kFaultKinds] = {"crash",
                                                   "roll-back",
                                                   "members",
                                                   "reshape",
+                                                  "rolling-restart",
+                                                  "cut-link",
+                                                  "restore",
                                                   "delay",
                                                   "frame-loss",
                                                   "frame-duplication",
@@ -110,6 +113,7 @@ Result<FaultSet> draw_faults(Spec& spec, std::string_view faults) {
     auto kind = static_cast<FaultKind>(i);
     uint32_t percent = chosen->chance_percent;
     if (is_grave(kind)) percent /= 3;
+    if (kind == FaultKind::kRestore) percent /= 3;  // its backup reads all records
     // In-code points are off in a fifth of the seeds that have faults, whatever the level.
     if (kind == FaultKind::kPoints && percent > 0) percent = 80;
     if (kind == FaultKind::kReshape) {

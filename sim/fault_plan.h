@@ -6,7 +6,7 @@
 //   F2 a fault that cannot happen now (nobody left to crash) is passed over, and not counted;
 //   F3 what was durable is damaged by FaultTarget only, which asks the run's atlas (fault_atlas.h);
 //   F4 after begin_liveness() no fault begins, and none holds among the chosen nodes and the
-//   clients;
+//   clients, but for one cut link;
 //      what was damaged, or forgotten, stays so.
 //
 // The plan does its work in the world's tasks and through FaultTarget, never inside a node's turn.
@@ -15,6 +15,7 @@
 
 #include <bitset>
 #include <cstdint>
+#include <functional>
 #include <map>
 #include <memory>
 #include <optional>
@@ -67,6 +68,9 @@ enum class FaultKind : uint8_t {
   kRollBack,     // ... with its disk as it was in an earlier boot
   kMembers,      // a member is removed, and another one joins in its place
   kReshape,      // an operator wishes for a split, a merge or a move
+  kRollingRestart,  // all nodes are stopped and started, each when the last one serves again
+  kCutLink,         // one link between two nodes is cut for the rest of the run
+  kRestore,         // a backup is taken; the run ends with a restore from it (restore.h)
   // Always at work, at a rate.
   kDelay,      // latency tails
   kFrameLoss,  // single node-to-node frames
@@ -120,6 +124,8 @@ class FaultTarget {
   virtual NodeHandle handle(size_t node) const = 0;
   // A process runs there.
   virtual bool up(size_t node) const = 0;
+  // ... and serves clients.
+  virtual bool is_ready(size_t node) const { return up(node); }
   // Ends the process by World::crash.
   virtual void crash(size_t node, CrashKind kind) = 0;
   // Asks the process to stop in its own time; `done` runs when it has, unless it ended otherwise.
@@ -216,7 +222,13 @@ class FaultPlan {
   // The second phase: every fault ends on the chosen nodes, between them, and between them and the
   // clients; those that are down are restarted, those that are paused go on. The others stay as
   // they are, for good: what was down stays down.
-  void begin_liveness(const std::vector<size_t>& core);
+  // `keeps_cut`: the link of kCutLink stays cut.
+  void begin_liveness(const std::vector<size_t>& core, bool keeps_cut = false);
+  bool has_cut_link() const { return cut_link_ != 0; }
+  // Begins a rolling restart, in place of one that is under way.
+  void restart_all(RandomStream random);
+  // `take` begins the backup of kRestore, and returns false if it cannot.
+  void back_up_by(std::function<bool()> take) { take_backup_ = std::move(take); }
   // The plan stopped this node and has not restarted it yet.
   bool holds_down(size_t node) const { return down_.contains(node); }
 
@@ -261,6 +273,10 @@ class FaultPlan {
   // The injector of in-code points; made when there is none.
   FaultPoints& points();
   bool stop(RandomStream& random, std::string& text);
+  void restart_next();
+  // Goes on with the rolling restart when a later incarnation serves, or at `until`.
+  void await_restart(size_t node, uint64_t incarnation, TrueTime until);
+  bool cut_link(RandomStream& random, std::string& text);
   bool forget(FaultKind kind, RandomStream& random, std::string& text);
   void stopped(size_t node, uint64_t incarnation, Duration down);
   void bring_back(size_t node);
@@ -293,6 +309,11 @@ class FaultPlan {
   std::map<uint64_t, Links> blocks_;         // in force
   std::map<uint64_t, EventId> pending_;
   uint64_t next_id_ = 1;
+  uint64_t cut_link_ = 0;           // in blocks_; 0: none
+  std::vector<size_t> to_restart_;  // by the rolling restart, the next one last
+  RandomStream restart_random_;
+  bool is_restarting_ = false;
+  std::function<bool()> take_backup_;
   std::unique_ptr<FaultPoints> points_;
   std::vector<FaultRecord> log_;
 };

@@ -96,6 +96,18 @@ void FaultPlan::block_for(Links links, Duration length) {
   });
 }
 
+bool FaultPlan::cut_link(RandomStream& random, std::string& text) {
+  if (has_cut_link() || target_.nodes() < 3) return false;
+  const std::vector<size_t> order = shuffled(target_.nodes(), random);
+  const uint32_t from = target_.handle(order[0]).index, to = target_.handle(order[1]).index;
+  const bool both = random.chance(3, 4);
+  text = node_name(order[0]) + (both ? " <-> " : " -> ") + node_name(order[1]);
+  cut_link_ = next_id_++;
+  blocks_[cut_link_] = both ? Links{{from, to}, {to, from}} : Links{{from, to}};
+  for (const auto& link : blocks_[cut_link_]) world_.block({link.first}, {link.second});
+  return true;
+}
+
 void FaultPlan::flap(Links links, uint32_t times, Duration on, Duration off) {
   block_for(links, on);
   if (times > 1)

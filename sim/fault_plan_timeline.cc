@@ -24,6 +24,9 @@ Pace pace_of(FaultKind kind) {
     case FaultKind::kRollBack:  // most find nobody who may forget
     case FaultKind::kMisdirect: return {Duration::seconds(1), Duration::seconds(30)};
     case FaultKind::kReshape: return {Duration::millis(100), Duration::seconds(2)};
+    case FaultKind::kRollingRestart: return {Duration::seconds(3), Duration::seconds(30)};
+    case FaultKind::kCutLink:
+    case FaultKind::kRestore: return {Duration::seconds(1), Duration::seconds(10)};
     case FaultKind::kWipe:
     case FaultKind::kSyncError:
     case FaultKind::kFullDisk: return {Duration::seconds(5), Duration::seconds(60)};
@@ -156,6 +159,13 @@ bool FaultPlan::apply(FaultKind kind, RandomStream& random, std::string& text) {
   if (kind == FaultKind::kMoveLeader) return target_.move_leader(random, text);
   if (kind == FaultKind::kMembers) return target_.replace_member(random, text);
   if (kind == FaultKind::kReshape) return target_.reshape(random, text);
+  if (kind == FaultKind::kCutLink) return cut_link(random, text);
+  if (kind == FaultKind::kRestore) return take_backup_ && take_backup_();
+  if (kind == FaultKind::kRollingRestart) {
+    if (is_restarting_) return false;
+    restart_all(random);
+    return true;
+  }
   if (kind <= FaultKind::kStall) return apply_to_process(kind, random, text);
   if (kind <= FaultKind::kHalfOpen || kind == FaultKind::kBlackHole)
     return apply_to_network(kind, random, text);
@@ -262,6 +272,40 @@ void FaultPlan::stopped(size_t node, uint64_t incarnation, Duration down) {
   if (frozen_ || down_.size() >= down_max_) return target_.restart(node);
   down_.insert(node);
   later(world_.now() + down, [this, node] { bring_back(node); });
+}
+
+void FaultPlan::restart_all(RandomStream random) {
+  restart_random_ = random;
+  to_restart_.clear();
+  for (size_t node = 0; node < target_.nodes(); ++node) {
+    to_restart_.push_back(node);
+    std::swap(to_restart_.back(), to_restart_[restart_random_.below(node + 1)]);
+  }
+  if (!std::exchange(is_restarting_, true)) restart_next();
+}
+
+void FaultPlan::restart_next() {
+  constexpr Duration kRestartTimeout = Duration::seconds(15);
+  while (!to_restart_.empty() && !target_.up(to_restart_.back())) to_restart_.pop_back();
+  is_restarting_ = !to_restart_.empty();
+  if (!is_restarting_) return;
+  const size_t node = to_restart_.back();
+  to_restart_.pop_back();
+  const uint64_t incarnation = world_.incarnation(target_.handle(node));
+  const Duration down = draw(restart_random_, Duration::millis(10), Duration::seconds(1));
+  if (!world_.paused(target_.handle(node)))
+    target_.stop(node, [=, this] { stopped(node, incarnation, down); });
+  await_restart(node, incarnation, world_.now() + kRestartTimeout);
+}
+
+void FaultPlan::await_restart(size_t node, uint64_t incarnation, TrueTime until) {
+  later(world_.now() + draw(restart_random_, Duration::millis(20), Duration::millis(500)),
+        [=, this] {
+          const bool is_back =
+              world_.incarnation(target_.handle(node)) != incarnation && target_.is_ready(node);
+          if (is_back || world_.now() >= until) return restart_next();
+          await_restart(node, incarnation, until);
+        });
 }
 
 bool FaultPlan::forget(FaultKind kind, RandomStream& random, std::string& text) {
@@ -393,7 +437,7 @@ void FaultPlan::heal_device(size_t node) {
   disk.profile().read_error = disk.profile().write_error = disk.profile().sync_error = 0;
 }
 
-void FaultPlan::begin_liveness(const std::vector<size_t>& core) {
+void FaultPlan::begin_liveness(const std::vector<size_t>& core, bool keeps_cut) {
   frozen_ = true;
   for (Timeline& line : timelines_) world_.cancel(std::exchange(line.event, 0));
   for (auto& [id, event] : pending_) world_.cancel(event);
@@ -406,6 +450,7 @@ void FaultPlan::begin_liveness(const std::vector<size_t>& core) {
   for (uint32_t i = 0; i < world_.nodes(); ++i)
     if (!servers.contains(i)) whole.insert(i);
   for (auto& [id, links] : blocks_) {
+    if (keeps_cut && id == cut_link_) continue;
     std::erase_if(links, [&](const auto& link) {
       if (!whole.contains(link.first) || !whole.contains(link.second)) return false;
       world_.unblock({link.first}, {link.second});

@@ -111,7 +111,7 @@ class Page {
     out += fmt::format(
         "\"end\":{},\"faultsFrom\":{},\"healedFrom\":{},\"from\":{},\"to\":{},\"group\":{},", end_,
         report_.faults_from.nanos(), report_.healed_from.nanos(), from_, to_, group_of(report_));
-    out += fmt::format("\"judge\":{},", judge());
+    out += fmt::format("\"judge\":{},\"work\":{},", judge(), quoted(to_string(report_.work)));
     out += "\"nodes\":" + list(report_.recording.nodes, [](const auto& n) { return quoted(n); });
     out +=
         ",\n\"roles\":" + roles() + ",\n\"processes\":" + processes() + ",\n\"faults\":" + faults();

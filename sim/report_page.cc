@@ -38,7 +38,7 @@ td { padding:0 12px 0 0; vertical-align:top } tr.go { cursor:pointer } tr.go:hov
 
 constexpr std::string_view kBody = R"html(</head><body>
 <header><h1><span id="verdict" class="verdict"></span><span id="reason" class="reason"></span></h1>
-<code id="line"></code><pre id="details"></pre>
+<code id="line"></code><div>Successes and attempts: <code id="work"></code></div><pre id="details"></pre>
 <div class="replay"><button id="copy">Copy</button><code id="replay"></code></div></header>
 <div class="bar"><label>partition <select id="group"></select></label>
 <label><input type="checkbox" id="hb"> heartbeats</label><label><input type="checkbox" id="msgs" checked> messages</label>
@@ -142,7 +142,7 @@ addEventListener("resize", draw); matchMedia("(prefers-color-scheme: dark)").add
 function rows(table, items, cells, at) { for (const item of items) { const tr = table.insertRow(); for (const text of cells(item)) tr.insertCell().textContent = text;
   if (at) { tr.className = "go"; tr.onclick = () => { const [a, b] = at(item); show(a - 2e8, b + 2e8); scrollTo({top: 0, behavior: "smooth"}); }; } } }
 $("verdict").textContent = D.verdict; $("verdict").classList.add(D.verdict); $("reason").textContent = D.reason || "nothing was violated";
-$("line").textContent = D.line; $("details").textContent = D.details; $("replay").textContent = D.replay; $("spec").textContent = D.spec.split(" ").join("\n");
+$("line").textContent = D.line; $("work").textContent = D.work; $("details").textContent = D.details; $("replay").textContent = D.replay; $("spec").textContent = D.spec.split(" ").join("\n");
 $("copy").onclick = () => navigator.clipboard ? navigator.clipboard.writeText(D.replay) : getSelection().selectAllChildren($("replay"));
 const groups = [...new Set(D.roles.map(r => r[2]))].sort((a, b) => a - b);
 for (const group of groups) $("group").add(new Option(group ? String(group) : "0 (meta)", group, false, group === D.group));

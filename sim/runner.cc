@@ -4,6 +4,7 @@
 
 #include <algorithm>
 #include <memory>
+#include <numeric>
 #include <optional>
 
 #include "kahuna/node/identity.h"
@@ -16,6 +17,7 @@
 #include "sim/cluster.h"
 #include "sim/etcd/workload.h"
 #include "sim/fault_plan.h"
+#include "sim/restore.h"
 #include "sim/runner_liveness.h"
 #include "sim/scenario.h"
 #include "sim/spec.h"
@@ -77,6 +79,8 @@ namespace {
 
 constexpr Duration kPeaceMax = Duration::seconds(60);
 constexpr uint64_t kPeaceWrites = 3;
+// Clients go on for so long while a workload has no success: under faults, and then after healing.
+constexpr Duration kOvertime = Duration::seconds(15), kHealedOvertime = Duration::seconds(120);
 
 // What a cluster can have of it.
 struct Bound {
@@ -143,13 +147,16 @@ class Run {
     state_.workload = draw_workload(spec_);
     if (!options_.workload.empty())
       RETURN_IF_ERROR(restrict_workload(state_.workload, options_.workload));
+    if (options_.workload.empty() && !scenario_) drop_workloads_beyond_rate(state_.workload, spec_);
     etcd::prepare(spec_, state_);
+    if (!scenario_) raise_small_shares(state_.workload);
     cluster_options_ = draw_cluster(spec_);
     if (faults == "off")
       cluster_options_.rots = cluster_options_.crashes_installing =
           cluster_options_.crashes_flushing = cluster_options_.deposed_lose_state =
               cluster_options_.founding_crashes = 0;
     time_ = spec_.duration("time", Duration::seconds(5), Duration::seconds(60));
+    upgrade_after_ = spec_.duration_log("upgrade-after", Duration::millis(200), Duration::seconds(15));
     canary_ = spec_.selection("canary");
     if (auto peace = spec_.text("peace")) {
       ASSIGN_OR_RETURN(Duration length, parse_duration(*peace));
@@ -191,6 +198,10 @@ class Run {
     plan_ = std::make_unique<FaultPlan>(*world_, spec_, faults_, *cluster_);
     cluster_->hold_points_by(
         [this](std::string_view point, size_t node, bool on) { plan_->hold(point, node, on); });
+    if (faults_.has(FaultKind::kRestore)) {
+      restore_ = std::make_unique<Restore>(*world_, *cluster_, state_);
+      plan_->back_up_by([this] { return restore_->begin_backup(); });
+    }
     report_.spec = spec_.describe();
     auto verified = spec_.verify();
     if (!verified) tear_down();
@@ -199,6 +210,7 @@ class Run {
 
   void tear_down() {
     plan_.reset();
+    restore_.reset();
     recorder_.reset();
     cluster_.reset();
     world_.reset();
@@ -213,6 +225,9 @@ class Run {
     else
       begin_in_peace();
     if (!going()) return;
+    std::vector<size_t> all(cluster_->nodes());
+    std::iota(all.begin(), all.end(), 0);
+    was_founded_ = cluster_->all_booted(all);
     plan_->begin();
     report_.faults_from = world_->now();
     if (scenario_) {
@@ -226,6 +241,7 @@ class Run {
       if (!going()) return;
     }
     TrueTime end = world_->now() + time_;
+    if (!scenario_ && cluster_options_.older_programs > 0) upgrade(std::min(upgrade_after_, time_));
     world_->run_until([&] { return cluster_->stuck(); }, end);
     if (going()) world_->run_until(end);
     // Faults may keep a cluster from being founded, or from serving, for long: wait for some work.
@@ -233,7 +249,37 @@ class Run {
       world_->run_until(
           [&] { return cluster_->stuck() || state_.history.counts().writes_done > 0; },
           end + kPeaceMax * 6);
+    await_work(kOvertime);
     written_ = state_.history.counts().writes_done;
+  }
+
+  // Older members refuse the requests of all workloads but registers, so an operator replaces them.
+  void upgrade(Duration after) {
+    if (state_.workload.total() == state_.workload.mix.total()) return;
+    const TrueTime at = world_->now() + after;
+    world_->run_until([&] { return cluster_->stuck(); }, at);
+    if (going()) world_->run_until(at);
+    if (!going()) return;
+    cluster_->upgrade();
+    plan_->restart_all(world_->random("upgrade"));
+  }
+
+  // A scenario proves its own steps.
+  bool owes_work() const { return !scenario_ && state_.workload.rate > 0; }
+  bool lacks_work() const {
+    const auto& only = state_.workload.only;
+    if (!owes_work() || (only && issued_in(state_.history).items().size() >= only->items().size()))
+      return false;
+    return first_without_success(count_work(state_.workload, state_.history)) != nullptr;
+  }
+
+  void await_work(Duration timeout) {
+    for (const TrueTime end = world_->now() + timeout;
+         going() && world_->now() < end && lacks_work();) {
+      const TrueTime next = world_->now() + Duration::seconds(1);
+      world_->run_until([&] { return cluster_->stuck(); }, next);
+      if (going()) world_->run_until(next);
+    }
   }
 
   // A cluster that was never founded shows nothing: most runs let it begin in peace, until clients
@@ -256,12 +302,22 @@ class Run {
   void liveness_phase() {
     cluster_->calm_down();
     report_.healed_from = world_->now();
+    // One cut link is survived only by relays, among nodes that are all members and all serve.
+    const bool keeps_cut = plan_->has_cut_link() && cluster_options_.relays &&
+                           cluster_options_.older_programs == 0 && !cluster_->members_changed() &&
+                           !cluster_->is_harmed() && was_founded_;
+    if (keeps_cut) SOMETIMES(sim_link_stays_cut);
+    whole_core_ = whole_core_ || keeps_cut || lacks_work();
     std::vector<size_t> core = draw_core();
     for (size_t i = 0; i < cluster_->nodes(); ++i)
       if (!std::binary_search(core.begin(), core.end(), i)) cluster_->freeze(i);
-    plan_->begin_liveness(core);
+    plan_->begin_liveness(core, keeps_cut);
+    await_work(kHealedOvertime);
+    if (!going()) return;
     auto violation =
         run_liveness(*world_, *cluster_, state_, core, world_options_.network.give_up_max);
+    if (!violation && going() && restore_ && !keeps_cut && serves_all(*cluster_, core))
+      violation = restore_->run(core);
     if (!violation || !going()) return;
     // Damage had no limit: to stop and say so is right, to lie is not.
     const bool stalled = violation->kind == "liveness" || violation->kind == "repair" ||
@@ -310,6 +366,7 @@ class Run {
       report_.probes.emplace_back(site->name, site->hits.load());
     std::sort(report_.probes.begin(), report_.probes.end());
     collect_faults();
+    report_.work = count_work(state_.workload, state_.history);
     report_.reshapes = cluster_->lineage().counts();
     if (recorder_) {
       auto steps = std::move(report_.recording.steps);
@@ -373,7 +430,12 @@ class Run {
       return verdict(Verdict::kUnknown, "vacuous",
                      "the scenario did not get there: " + missed_ + "\n" + missed_state_);
     if (written_ == 0 && state_.workload.rate > 0)
-      verdict(Verdict::kUnknown, "vacuous", "nothing was written in the first phase");
+      return verdict(Verdict::kUnknown, "vacuous", "nothing was written in the first phase");
+    if (const Work* idle = first_without_success(report_.work);
+        idle && owes_work() && !state_.workload.only)
+      verdict(Verdict::kUnknown, "vacuous",
+              fmt::format("workload {} has no success in {} attempts (last error: {})",
+                          idle->workload, idle->attempts, name_of(idle->last_error)));
   }
 
   // A made-up violation, by which the tools that look into failures are tested: the run fails when
@@ -407,7 +469,7 @@ class Run {
   ClusterOptions cluster_options_;
   FaultSet faults_;
   WorldOptions world_options_;
-  Duration time_;
+  Duration time_, upgrade_after_;
   std::optional<TrueTime>
       peace_;  // when the faults begin; none: when clients have written a little
   std::optional<Selection> canary_;
@@ -415,10 +477,12 @@ class Run {
   std::string missed_, missed_state_;  // the step that the scenario did not reach; the nodes then
   bool whole_core_ = false;
   bool early_ = false;
+  bool was_founded_ = false;  // when the faults began
   uint64_t written_ = 0;
   std::unique_ptr<World> world_;
   std::unique_ptr<Cluster> cluster_;
   std::unique_ptr<Recorder> recorder_;
+  std::unique_ptr<Restore> restore_;
   std::unique_ptr<FaultPlan> plan_;
 };
 

@@ -15,6 +15,7 @@
 #include "sim/lineage.h"
 #include "sim/recording.h"
 #include "sim/trace.h"
+#include "sim/work.h"
 
 namespace kahuna::sim {
 
@@ -59,6 +60,7 @@ struct RunReport {
   std::vector<TraceCheckpoint> checkpoints;
   std::vector<EventRecord> records;
   ReshapeCounts reshapes;
+  std::vector<Work> work;
   std::string measured;  // by a scenario, in lines for people
   History history;
   Recording recording;  // when asked for; scenarios' steps always

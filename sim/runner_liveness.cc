@@ -6,6 +6,7 @@
 #include <set>
 
 #include "kahuna/client/scripts.h"
+#include "kahuna/client/transactions.h"
 #include "runtime/check.h"
 #include "runtime/probe.h"
 #include "sim/checker_key.h"
@@ -65,13 +66,15 @@ class Liveness {
     partitions_ = cluster_.hosted_by(core_);
     if (world_.stopped()) return std::nullopt;
     if (!perform(cluster_.keys_in(partitions_), true)) return stalled("write");
+    if (serves_all(cluster_, core_) && !transact()) return stalled("transaction");
     if (!perform(all_keys(), false)) return stalled("read");
     for (const Family* family : families()) {
       family_ = family;
       if (!perform(keys_of(family), false)) return stalled("read");
     }
     if (world_.stopped()) return std::nullopt;
-    return converge();
+    if (auto wrong = converge()) return wrong;
+    return !world_.stopped() && serves_all(cluster_, core_) ? drain() : std::nullopt;
   }
 
  private:
@@ -157,6 +160,59 @@ class Liveness {
       cluster_.judge().read(family_, key, std::move(done));
   }
 
+  // Commits one transaction over many partitions. False: none did within the timeout.
+  bool transact() {
+    constexpr size_t kPartitionsMax = 8;
+    client::Plan plan;
+    for (const std::string& key : cluster_.keys_in(partitions_))
+      if (plan.then.size() < kPartitionsMax)
+        plan.then.push_back({.what = client::Step::What::kPut, .key = key + "-txn"});
+    if (plan.then.size() < 2 || workload_.workload.has_older_members) return true;
+    for (const TrueTime end = world_.now() + patience_; world_.now() < end;) {
+      const auto error = std::make_shared<std::optional<ErrorCode>>();
+      world_.in_turn(cluster_.judge_handle(), [&] {
+        client::carry_out(world_.host(cluster_.judge_handle()), cluster_.judge().client(), plan,
+                          std::nullopt, [error](const Result<client::PlanReply>& reply) {
+                            *error = reply ? ErrorCode::kOk : reply.error().code;
+                          });
+      });
+      world_.run_until([&] { return cluster_.stuck() || error->has_value(); }, end);
+      if (world_.stopped() || *error == ErrorCode::kOk) return true;
+      if (!*error) break;
+      last_error_ = name_of(**error);
+      world_.run_until(world_.now() + kRetry);
+    }
+    return world_.stopped();
+  }
+
+  // Without clients every table of a node becomes empty. A node's own work passes through the same
+  // tables, so each needs to be empty only once.
+  std::optional<Violation> drain() {
+    constexpr Duration kDrainTimeout = Duration::seconds(400);  // above every request's timeout
+    cluster_.close_clients();
+    std::set<std::pair<size_t, std::string_view>> emptied;
+    Duration pause = Duration::millis(1);
+    for (const TrueTime end = world_.now() + kDrainTimeout; !world_.stopped();) {
+      std::string left;
+      for (const size_t node : core_) {
+        if (!cluster_.is_ready(node)) continue;
+        for (const auto& [table, size] : cluster_.open_work(node)) {
+          if (size == 0) emptied.emplace(node, table);
+          if (!emptied.contains({node, table}))
+            left += fmt::format("{}{} has {} {}", left.empty() ? "" : "; ", cluster_.name(node), size,
+                                table);
+        }
+      }
+      if (left.empty()) break;
+      if (world_.now() >= end)
+        return Violation{"leak", fmt::format("{} after the last client has gone, {}\n{}",
+                                             to_string(kDrainTimeout), left, cluster_.describe())};
+      world_.run_until(world_.now() + pause);
+      pause = std::min(pause * 2, Duration::millis(331));  // no multiple of a node's periods
+    }
+    return std::nullopt;
+  }
+
   std::optional<Violation> stalled(const char* what) {
     return Violation{
         "liveness",
@@ -222,6 +278,13 @@ class Liveness {
 };
 
 }  // namespace
+
+bool serves_all(Cluster& cluster, const std::vector<size_t>& core) {
+  std::vector<size_t> members = core;
+  std::erase_if(members, [&](size_t node) { return cluster.vacant(node); });
+  return cluster.all_booted(members) && !cluster.waits_for_what_is_lost() &&
+         cluster.hosted_by(members).size() + 1 == cluster.lineage().living().size();
+}
 
 std::optional<Violation> run_liveness(World& world, Cluster& cluster, WorkloadState& workload,
                                       const std::vector<size_t>& core, Duration give_up_max) {

@@ -45,6 +45,12 @@ ValueId value_of(std::string_view bytes) {
   return value_bytes(id, bytes.size()) == bytes ? id : kGarbage;
 }
 
+bool Workload::uses_port(uint16_t port) const {
+  for (size_t i = 0; i < shares.size(); ++i)
+    if (shares[i] > 0 && families()[i]->port() == port) return true;
+  return door != Door::kNative && port == (door == Door::kRedis ? kRedisPort : kHttpPort);
+}
+
 std::string Workload::bucket(uint64_t i) const {
   return fmt::format("b{}", i % buckets);
 }

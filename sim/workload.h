@@ -90,6 +90,8 @@ struct Workload {
   // A client is thrown away and replaced by a new one this often; zero = never.
   Duration replace_clients;
 
+  // Whether some client connects to kHttpPort, or to kRedisPort.
+  bool uses_port(uint16_t port) const;
   std::string key(uint64_t i) const;
   std::string bucket(uint64_t i) const;
 };
@@ -152,6 +154,8 @@ class ClientDriver {
   }
   // Of a family's key; null: a register.
   void read(const Family* family, std::string_view key, Callback<void(const Operation&)> done);
+  // For requests that are not recorded.
+  client::Client& client();
   // Not recorded. True: done.
   void members(std::string_view wish, Callback<void(bool)> done);
 

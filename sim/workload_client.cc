@@ -301,6 +301,9 @@ bool ClientDriver::has_client(uint32_t number) const {
 void ClientDriver::set(std::string_view key, Callback<void(const Operation&)> done) {
   impl_->set_one(key, std::move(done));
 }
+client::Client& ClientDriver::client() {
+  return static_cast<Issuer&>(*impl_).client();
+}
 void ClientDriver::members(std::string_view wish, Callback<void(bool)> done) {
   impl_->members(wish, std::move(done));
 }

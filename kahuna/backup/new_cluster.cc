@@ -1,26 +1,12 @@
 #include "kahuna/backup/new_cluster.h"
 
-#include <algorithm>
-
 #include "kahuna/backup/catalog.h"
 #include "kahuna/backup/place.h"
-#include "kahuna/node/horizon.h"
-#include "kahuna/node/oracle.h"
-#include "kahuna/partition/keyspaces.h"
-#include "kahuna/partition/lease.h"
-#include "kahuna/partition/lock.h"
-#include "kahuna/partition/map.h"
-#include "kahuna/partition/restored.h"
-#include "kahuna/partition/sequence.h"
-#include "kahuna/txn/timeline.h"
 
 namespace kahuna::backup {
 namespace {
 
 constexpr const char* kUnfinished = "unfinished-restore";
-constexpr raft::LogPosition kRestoredBase{Index(1000), raft::kFoundingBase.term};  // N3
-constexpr LogTime kRestoredLogTime{1000};
-constexpr size_t kRestoredReplicas = 3;
 
 }  // namespace
 
@@ -53,10 +39,7 @@ Result<> NewCluster::begin() {
     RETURN_IF_ERROR(make_directories(staging(i)));
   }
   ASSIGN_OR_RETURN(store_, Place::open(staging(0) + "/store"));
-  founded_.cluster = ClusterId(store_->host().random("cluster").next() | 1);
-  // After a crash a cluster's clock is up to one window ahead.
-  const auto wall_ms = static_cast<uint64_t>(store_->host().clock->wall().nanos() / 1'000'000);
-  now_ = txn::timestamp_of(wall_ms + txn::Timeline::kWindowMillis);
+  state_.emplace(target_, store_->host());
   return store_->open_engine(/*is_rocks=*/true);
 }
 
@@ -69,97 +52,13 @@ Result<bool> NewCluster::has(std::string_view position) {
 
 Result<> NewCluster::add(const partition::DumpPage& page,
                          const partition::DumpPage::Records& records, int64_t late_ms) {
-  state_.first_token = std::max(state_.first_token, page.first_token);
-  state_.ephemeral_begins = std::max<uint64_t>(
-      state_.ephemeral_begins, partition::first_ephemeral_revision(page.ephemeral_begins).value());
-  const auto convert = [&](LogTime deadline) {
-    if (deadline <= partition::kLeaseEnded) return deadline;
-    const int64_t left_ms =
-        static_cast<int64_t>(deadline.value() - page.log_time.value()) + late_ms;
-    return LogTime(kRestoredLogTime.value() + static_cast<uint64_t>(std::max<int64_t>(left_ms, 0)));
-  };
   engine::WriteBatch batch;
-  std::string value;
-  for (auto [position, record] : records) {
-    record.fields.deadline = convert(record.fields.deadline);
-    if (partition::is_lock(position)) {
-      record.revision = Revision(next_token(record.revision.next()).value() - 1);
-      if (!record.tombstone)
-        record.value = value = partition::with_deadlines(record.value, convert);
-    }
-    ASSIGN_OR_RETURN(const auto moved, moved_ahead(position, record));
-    if (moved) record.value = *moved;
-    if (position < partition::user_positions()) founded_.has_users = true;
-    put_record(batch, position, record, kRestoredBase.index);
-  }
-  founded_.records += records.size();
+  RETURN_IF_ERROR(state_->add(page, records, late_ms, batch));
   return batch.empty() ? Result<>() : store_->write(batch);
 }
 
-Revision NewCluster::next_token(Revision in_backup) const {
-  return Revision(std::max(in_backup.value() + static_cast<int64_t>(target_.skipped_tokens),
-                           partition::token_floor_at(now_)));
-}
-
-Result<std::optional<std::string>> NewCluster::moved_ahead(std::string_view position,
-                                                           const partition::RecordRow& record) {
-  if (record.tombstone) return std::nullopt;
-  if (record.fields.type == partition::kKeyspaceType && partition::is_keyspace_root(position))
-    return partition::restored_keyspace_root(record.value, record.version, now_);
-  // The records of idempotency keys have the type of sequences, and a deadline.
-  if (record.fields.type != partition::kSequenceType || record.fields.deadline) return std::nullopt;
-  const std::string key = partition::key_of(position);
-  if (!key.starts_with(partition::kSequencePrefix)) return std::nullopt;
-  return skip_numbers(key.substr(partition::kSequencePrefix.size()), record.value);
-}
-
-std::optional<std::string> NewCluster::skip_numbers(std::string_view name, std::string_view value) {
-  auto sequence = partition::read_sequence(value);
-  // A sequence that cycles repeats its numbers anyway.
-  if (!sequence || sequence->cycle || sequence->exhausted) return std::nullopt;
-  if (target_.skipped_numbers == 0) {
-    founded_.repeating_sequences.emplace_back(name);
-    return std::nullopt;
-  }
-  partition::take(*sequence, target_.skipped_numbers, /*as_many=*/true);
-  if (sequence->exhausted) founded_.exhausted_sequences.emplace_back(name);
-  return partition::write_sequence(*sequence);
-}
-
-Result<> NewCluster::write_states() {
-  const Timestamp at = founded_.at, begins = std::max(at, now_);
-  state_.log_time = kRestoredLogTime;
-  state_.level = kCurrentSemanticLevel;
-  state_.version = at;
-  state_.first_token = next_token(state_.first_token);
-  state_.ephemeral_begins =
-      std::max<uint64_t>(state_.ephemeral_begins, partition::token_floor_at(begins));
-  engine::WriteBatch batch;
-  std::string value;
-  for (const auto& [key, time] : {std::pair(node::kTimelineKey, begins),
-                                  {partition::kRestoredKey, begins},
-                                  {node::kHorizonKey, at}}) {
-    value = std::to_string(time.value());
-    put_record(
-        batch, partition::position_of(key),
-        {.revision = Revision(0), .version = at, .created = {at, Revision(0)}, .value = value},
-        kRestoredBase.index);
-  }
-  partition::make_state_value(state_, value);
-  for (const partition::Descriptor& each : partition::founding_descriptors(target_.partitions)) {
-    batch.put(partition::make_state_row(each.id), value);
-    partition::put_descriptor(each, batch);
-    batch.set_applied({each.id, kRestoredBase});
-  }
-  RETURN_IF_ERROR(store_->write(batch));
-  return store_->flush();
-}
-
 Result<> NewCluster::write_identities() {
-  node::Founding founding{.cluster = founded_.cluster,
-                          .partitions = target_.partitions,
-                          .level = kCurrentSemanticLevel,
-                          .replicas = kRestoredReplicas};
+  node::Founding founding = state_->founding();
   std::vector<std::unique_ptr<Place>> places;
   for (const auto& [name, address] : target_.founders) {
     ASSIGN_OR_RETURN(auto place, Place::open(staging(places.size()) + "/node"));
@@ -176,10 +75,10 @@ Result<> NewCluster::write_identities() {
 }
 
 Result<Founded> NewCluster::finish(Timestamp at) {
-  constexpr uint64_t kClockSkewMaxMs = 60'000;
-  founded_.at = at;
-  founded_.is_clock_behind = txn::millis_of(at) > txn::millis_of(now_) + kClockSkewMaxMs;
-  RETURN_IF_ERROR(write_states());
+  engine::WriteBatch batch;
+  const Founded& founded = state_->finish(at, batch);
+  RETURN_IF_ERROR(store_->write(batch));
+  RETURN_IF_ERROR(store_->flush());
   store_.reset();
   RETURN_IF_ERROR(write_identities());
   const std::string engine = staging(0) + "/store/engine";
@@ -192,7 +91,7 @@ Result<Founded> NewCluster::finish(Timestamp at) {
                                    target_.home_of(target_.founders[i].first) + part));
     remove_tree(staging(i));
   }
-  return founded_;
+  return founded;
 }
 
 }  // namespace kahuna::backup

@@ -34,6 +34,11 @@ class Blocks {
       : host_(host), service_(service), client_(host.random("blocks").next() | 1) {}
 
   void next(Request&& request, Done done);
+  size_t waiters() const {
+    size_t count = 0;
+    for (const auto& [name, block] : blocks_) count += block.waiting.size();
+    return count;
+  }
 
  private:
   struct Waiting {

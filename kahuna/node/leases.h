@@ -27,6 +27,7 @@ class Leases {
 
   // That lease has ended.
   void finish(std::string lease);
+  size_t ending() const { return under_way_.size(); }
 
  private:
   struct Page;

@@ -59,6 +59,11 @@ class LockQueues {
   // From now on nobody waits here.
   void close();
   uint32_t waiting(std::string_view lock) const;
+  size_t waiters() const {
+    size_t count = 0;
+    for (const auto& [lock, queue] : queues_) count += queue.waiters.size();
+    return count;
+  }
 
  private:
   struct Waiter {

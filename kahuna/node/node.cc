@@ -80,6 +80,24 @@ void NodeImpl::stop(Error reason) {
   });
 }
 
+std::vector<std::pair<std::string_view, size_t>> NodeImpl::open_work() const {
+  return {{"requests", service_.in_flight()},
+          {"requests to replicas", shards_.open_requests()},
+          {"routed requests", router_.open_requests()},
+          {"bytes of requests, replies and sessions", service_.budget()->used()},
+          {"fibers", fibers_.live()},
+          {"ending leases", leases_.ending()},
+          {"lock waiters", lock_queues_.waiters()},
+          {"sequence waiters", blocks_.waiters()},
+          {"intent waiters", obstacles_.waiters()},
+          {"bytes of intent waiters", obstacles_.waiting_bytes()},
+          {"tables of transaction locks", txn_locks_.tables()},
+          {"transaction lock waiters", txn_locks_.waiters()},
+          {"watch requests", watches_.open_requests()},
+          {"timestamp waiters", timestamps_.waiters()},
+          {"scripts", scripts_.running()}};
+}
+
 void NodeImpl::wish(std::string wish) {
   if (!started()) return;
   router_.ask({.command = {.kind = kWishRequest, .key = std::move(wish)}},

@@ -201,6 +201,8 @@ class Node {
   virtual NodeId id() const = 0;        // 0 before the directory was read
   virtual uint64_t boot() const = 0;    // this boot, as counted in the directory; 0 before that
   virtual Address address() const = 0;  // where it listens; port 0 before it does
+  // The sizes of the tables that hold work for clients. Each returns to 0 on a node without clients.
+  virtual std::vector<std::pair<std::string_view, size_t>> open_work() const = 0;
   // With more than one loop, what follows is for observers that share the thread of all loops.
   // Partitions hosted, ascending. A replica that has left (Observer::on_vacated) is not listed, and is still found.
   virtual std::vector<PartitionId> partitions() const = 0;

@@ -106,6 +106,7 @@ class NodeImpl final : public Node,
   NodeId id() const override { return identity_ ? identity_->node() : NodeId(); }
   uint64_t boot() const override { return identity_ ? identity_->boot().number : 0; }
   Address address() const override { return listener_ ? listener_->address() : Address(); }
+  std::vector<std::pair<std::string_view, size_t>> open_work() const override;
   std::vector<PartitionId> partitions() const override { return shards_.ids(); }
   const raft::Replica* replica(PartitionId id) const override { return shards_.replica(id); }
   const partition::StateMachine* state(PartitionId id) const override { return shards_.state(id); }

@@ -35,6 +35,8 @@ class Obstacles {
   // none.
   // `bytes`: that wait with it. False: too many wait already, and `done` is dropped.
   bool clear(std::string_view intent, Timestamp age, size_t bytes, Callback<void()> done);
+  size_t waiters() const { return std::max(waiting_, met_.size()); }
+  size_t waiting_bytes() const { return waiting_bytes_; }
 
  private:
   struct Met {

@@ -29,6 +29,7 @@ class Router {
   // until that has room.
   void ask(Request request, Time deadline, Callback<void(Response&&)> done,
            std::shared_ptr<MemoryCharge> charge = nullptr);
+  size_t open_requests() const { return asked_.size(); }
 
  private:
   struct Asked {

@@ -53,6 +53,7 @@ class Scripts {
 
   // `done` runs once, unless the node ends.
   void run(Request&& request, Done done);
+  size_t running() const { return running_ + turns_.size(); }
 
  private:
   using Program = std::shared_ptr<const script::Program>;

@@ -107,6 +107,7 @@ class Shards final : public Partitions, public Home {
   const raft::Replica* replica(PartitionId partition) const;
   partition::StateMachine* state(PartitionId partition) const;
   std::vector<PartitionId> ids() const;  // ascending
+  size_t open_requests() const { return writes_.size() + reads_.size() + transfers_.size(); }
 
  private:
   using Call = Callback<void(Shard&, Shard::Done)>;

@@ -57,6 +57,7 @@ class Timestamps {
   void freshen(Callback<void()> done);
   // Another node leads meta.
   void look_again();
+  size_t waiters() const { return waiting_.size() + asked_.size() + writes_.size(); }
 
  private:
   void let_writes_go();

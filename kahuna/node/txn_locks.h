@@ -44,6 +44,8 @@ class TxnLocks {
   // For passes(): a write of the ephemeral key, and those of a transaction over ephemeral keys.
   static partition::Command ephemeral_write(std::string_view key);
   static std::vector<partition::Command> ephemeral_writes(const partition::Command& commit);
+  size_t tables() const { return tables_.size(); }
+  size_t waiters() const { return waiters_.size(); }
 
  private:
   struct Waiter {

@@ -55,6 +55,7 @@ class Watches {
   void ask(Request&& request, Done done);
   // Answers the requests whose keys have other partitions now.
   void on_map();
+  size_t open_requests() const { return rounds_.size() + beginning_.size(); }
 
  private:
   struct Asked;

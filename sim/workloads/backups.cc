@@ -176,6 +176,9 @@ class Backups final : public Family {
   std::unique_ptr<Player> play(Issuer& issuer) const override {
     return std::make_unique<BackupsPlayer>(issuer);
   }
+  bool is_work(const Operation& operation) const override {
+    return operation.function == Function::kScan;
+  }
   std::string_view function_of(const Operation& operation) const override {
     if (operation.function == Function::kWrite) return "write-pair";
     return operation.function == Function::kScan ? "back-up" : "read-pair";

@@ -79,6 +79,12 @@ class Family {
   virtual std::string_view function_of(const Operation& operation) const = 0;
   virtual bool has_function(std::string_view name, Operation& operation) const = 0;
   virtual Judgement judge(const History& history) const = 0;
+  // The family exists for operations of this kind. A run passes only if one has succeeded (sim/work.h).
+  virtual bool is_work(const Operation& operation) const {
+    return operation.mutates() || (operation.is_transaction() && !operation.is_ok());
+  }
+  // The port of a frontend that nodes must open in a run with this family; 0: none.
+  virtual uint16_t port() const { return 0; }
   // The key that decides the partition of what the history calls `name`.
   virtual std::string stored_key(std::string_view name) const { return std::string(name); }
   // Each revision of its keys has one version, and later ones have no lower one.

@@ -140,6 +140,9 @@ class Leases final : public Family {
   std::unique_ptr<Player> play(Issuer& issuer) const override {
     return std::make_unique<LeasesPlayer>(issuer);
   }
+  bool is_work(const Operation& operation) const override {
+    return operation.function == Function::kWrite;
+  }
   std::string_view function_of(const Operation& operation) const override {
     switch (operation.function) {
       case Function::kWrite: return "put-under-lease";

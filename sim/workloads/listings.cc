@@ -201,6 +201,9 @@ class Listings final : public Family {
   std::unique_ptr<Player> play(Issuer& issuer) const override {
     return std::make_unique<ListingsPlayer>(issuer);
   }
+  bool is_work(const Operation& operation) const override {
+    return operation.function == Function::kScan;
+  }
   std::string_view function_of(const Operation& operation) const override {
     switch (operation.function) {
       case Function::kWrite: return "file";

@@ -181,6 +181,9 @@ class Locks final : public Family {
   std::string stored_key(std::string_view name) const override {
     return std::string(partition::kLockPrefix).append(name);
   }
+  bool is_work(const Operation& operation) const override {
+    return operation.function == Function::kWrite;
+  }
   std::string_view function_of(const Operation& operation) const override {
     switch (operation.function) {
       case Function::kWrite: return "lock";

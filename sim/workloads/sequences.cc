@@ -97,6 +97,9 @@ class Sequences final : public Family {
   std::string stored_key(std::string_view name) const override {
     return std::string(partition::kSequencePrefix).append(name);
   }
+  bool is_work(const Operation& operation) const override {
+    return operation.function == Function::kWrite;
+  }
   std::string_view function_of(const Operation& operation) const override {
     return operation.function == Function::kWrite ? "next" : "create";
   }

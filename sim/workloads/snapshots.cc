@@ -253,6 +253,9 @@ class Snapshots final : public Family {
   std::unique_ptr<Player> play(Issuer& issuer) const override {
     return std::make_unique<SnapshotsPlayer>(issuer);
   }
+  bool is_work(const Operation& operation) const override {
+    return operation.function == Function::kRead;
+  }
   std::string_view function_of(const Operation& operation) const override {
     switch (operation.function) {
       case Function::kWrite: return "store";

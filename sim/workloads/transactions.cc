@@ -197,10 +197,10 @@ class TransactionsPlayer final : public Player {
         fibers_(std::make_unique<Fibers>(*issuer.host().clock, *issuer.host().scheduler)) {}
 
   void issue(uint64_t arrival) override {
-    const OperationNumber number = begin(arrival);
     const bool is_plain =
         shape_.plain_tenths > 0 && issuer_.draws().chance(shape_.plain_tenths, 10);
     const uint64_t dice = is_plain ? 1 : issuer_.draws().below(10);
+    const OperationNumber number = begin(arrival, /*runs_body=*/dice > 1);
     fibers_->spawn(
         "transaction", [this, number, arrival, dice, random = issuer_.draws()](Suspend s) mutable {
           const bool planned = dice == 0 && (!shape_.ephemeral || is_near_era(era_of(arrival)));
@@ -236,8 +236,9 @@ class TransactionsPlayer final : public Player {
   void let_go() override { fibers_->cancel_all(); }
 
  private:
-  OperationNumber begin(uint64_t arrival) {
+  OperationNumber begin(uint64_t arrival, bool runs_body = false) {
     Operation op;
+    op.argument = runs_body ? 1 : 0;
     op.family = family_;
     op.arrival = arrival;
     return issuer_.begin_transaction(op);
@@ -375,6 +376,10 @@ class TransactionFamily final : public Family {
   }
   std::unique_ptr<Player> play(Issuer& issuer) const override {
     return std::make_unique<TransactionsPlayer>(issuer, this, shape_);
+  }
+  // Its own transactions count, and not the plain writes among them. Only those of `order` never write.
+  bool is_work(const Operation& operation) const override {
+    return operation.argument == 1 && (Family::is_work(operation) || shape_.body == order);
   }
   std::string_view function_of(const Operation&) const override { return "txn"; }
   bool has_function(std::string_view, Operation&) const override { return false; }

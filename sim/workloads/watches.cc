@@ -214,6 +214,9 @@ class Watches final : public Family {
   std::unique_ptr<Player> play(Issuer& issuer) const override {
     return std::make_unique<WatchesPlayer>(issuer);
   }
+  bool is_work(const Operation& operation) const override {
+    return operation.function == Function::kExists;
+  }
   std::string_view function_of(const Operation& operation) const override {
     switch (operation.function) {
       case Function::kWrite: return "put-watched";

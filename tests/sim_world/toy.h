@@ -168,6 +168,7 @@ inline ToyRun run_toy(uint64_t seed, std::string_view faults, Duration time,
   {
     ToyCluster cluster(world, nodes);
     FaultPlan plan(world, spec, *set, cluster);
+    plan.back_up_by([] { return true; });
     plan.begin();
     world.run_until(world.now() + time);
     run = {world.hash(),

@@ -1,0 +1,129 @@
+#include "kahuna/backup/restored_state.h"
+
+#include <algorithm>
+
+#include "kahuna/backup/place.h"
+#include "kahuna/node/horizon.h"
+#include "kahuna/node/oracle.h"
+#include "kahuna/partition/keyspaces.h"
+#include "kahuna/partition/lease.h"
+#include "kahuna/partition/lock.h"
+#include "kahuna/partition/map.h"
+#include "kahuna/partition/restored.h"
+#include "kahuna/partition/sequence.h"
+#include "kahuna/txn/timeline.h"
+
+namespace kahuna::backup {
+namespace {
+
+constexpr raft::LogPosition kRestoredBase{Index(1000), raft::kFoundingBase.term};  // N3
+constexpr LogTime kRestoredLogTime{1000};
+constexpr size_t kRestoredReplicas = 3;
+
+}  // namespace
+
+RestoredState::RestoredState(Target target, Host& host) : target_(std::move(target)) {
+  founded_.cluster = ClusterId(host.random("cluster").next() | 1);
+  // After a crash a cluster's clock is up to one window ahead.
+  const auto wall_ms = static_cast<uint64_t>(host.clock->wall().nanos() / 1'000'000);
+  now_ = txn::timestamp_of(wall_ms + txn::Timeline::kWindowMillis);
+}
+
+Result<> RestoredState::add(const partition::DumpPage& page,
+                            const partition::DumpPage::Records& records, int64_t late_ms,
+                            engine::WriteBatch& batch) {
+  state_.first_token = std::max(state_.first_token, page.first_token);
+  state_.ephemeral_begins = std::max<uint64_t>(
+      state_.ephemeral_begins, partition::first_ephemeral_revision(page.ephemeral_begins).value());
+  const auto convert = [&](LogTime deadline) {
+    if (deadline <= partition::kLeaseEnded) return deadline;
+    const int64_t left_ms =
+        static_cast<int64_t>(deadline.value() - page.log_time.value()) + late_ms;
+    return LogTime(kRestoredLogTime.value() + static_cast<uint64_t>(std::max<int64_t>(left_ms, 0)));
+  };
+  std::string value;
+  for (auto [position, record] : records) {
+    record.fields.deadline = convert(record.fields.deadline);
+    if (partition::is_lock(position)) {
+      record.revision = Revision(next_token(record.revision.next()).value() - 1);
+      if (!record.tombstone)
+        record.value = value = partition::with_deadlines(record.value, convert);
+    }
+    ASSIGN_OR_RETURN(const auto moved, moved_ahead(position, record));
+    if (moved) record.value = *moved;
+    if (position < partition::user_positions()) founded_.has_users = true;
+    put_record(batch, position, record, kRestoredBase.index);
+  }
+  founded_.records += records.size();
+  return {};
+}
+
+Revision RestoredState::next_token(Revision in_backup) const {
+  return Revision(std::max(in_backup.value() + static_cast<int64_t>(target_.skipped_tokens),
+                           partition::token_floor_at(now_)));
+}
+
+Result<std::optional<std::string>> RestoredState::moved_ahead(std::string_view position,
+                                                              const partition::RecordRow& record) {
+  if (record.tombstone) return std::nullopt;
+  if (record.fields.type == partition::kKeyspaceType && partition::is_keyspace_root(position))
+    return partition::restored_keyspace_root(record.value, record.version, now_);
+  // The records of idempotency keys have the type of sequences, and a deadline.
+  if (record.fields.type != partition::kSequenceType || record.fields.deadline) return std::nullopt;
+  const std::string key = partition::key_of(position);
+  if (!key.starts_with(partition::kSequencePrefix)) return std::nullopt;
+  return skip_numbers(key.substr(partition::kSequencePrefix.size()), record.value);
+}
+
+std::optional<std::string> RestoredState::skip_numbers(std::string_view name,
+                                                       std::string_view value) {
+  auto sequence = partition::read_sequence(value);
+  // A sequence that cycles repeats its numbers anyway.
+  if (!sequence || sequence->cycle || sequence->exhausted) return std::nullopt;
+  if (target_.skipped_numbers == 0) {
+    founded_.repeating_sequences.emplace_back(name);
+    return std::nullopt;
+  }
+  partition::take(*sequence, target_.skipped_numbers, /*as_many=*/true);
+  if (sequence->exhausted) founded_.exhausted_sequences.emplace_back(name);
+  return partition::write_sequence(*sequence);
+}
+
+const Founded& RestoredState::finish(Timestamp at, engine::WriteBatch& batch) {
+  constexpr uint64_t kClockSkewMaxMs = 60'000;
+  founded_.at = at;
+  founded_.is_clock_behind = txn::millis_of(at) > txn::millis_of(now_) + kClockSkewMaxMs;
+  const Timestamp begins = std::max(at, now_);
+  state_.log_time = kRestoredLogTime;
+  state_.level = kCurrentSemanticLevel;
+  state_.version = at;
+  state_.first_token = next_token(state_.first_token);
+  state_.ephemeral_begins =
+      std::max<uint64_t>(state_.ephemeral_begins, partition::token_floor_at(begins));
+  std::string value;
+  for (const auto& [key, time] : {std::pair(node::kTimelineKey, begins),
+                                  {partition::kRestoredKey, begins},
+                                  {node::kHorizonKey, at}}) {
+    value = std::to_string(time.value());
+    put_record(
+        batch, partition::position_of(key),
+        {.revision = Revision(0), .version = at, .created = {at, Revision(0)}, .value = value},
+        kRestoredBase.index);
+  }
+  partition::make_state_value(state_, value);
+  for (const partition::Descriptor& each : partition::founding_descriptors(target_.partitions)) {
+    batch.put(partition::make_state_row(each.id), value);
+    partition::put_descriptor(each, batch);
+    batch.set_applied({each.id, kRestoredBase});
+  }
+  return founded_;
+}
+
+node::Founding RestoredState::founding() const {
+  return {.cluster = founded_.cluster,
+          .partitions = target_.partitions,
+          .level = kCurrentSemanticLevel,
+          .replicas = kRestoredReplicas};
+}
+
+}  // namespace kahuna::backup

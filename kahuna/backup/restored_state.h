@@ -1,0 +1,64 @@
+// Turns pages of records into the rows of a new cluster's store. It touches no file, so the simulator uses it too.
+//
+//   N3 the logs begin above the founding's index, so no replica takes an empty state for their start;
+//   N4 records keep their versions, and the timeline goes on above them and above the time of the restore;
+//   N5 fencing tokens and the revisions of keyspaces go on at the floors of that time (partition/restored.h).
+#pragma once
+
+#include "kahuna/engine/engine.h"
+#include "kahuna/node/identity.h"
+#include "kahuna/partition/dump.h"
+#include "runtime/host.h"
+
+namespace kahuna::backup {
+
+struct Target {
+  std::string directory;
+  // 1 to 9. A single founder gets the directory itself, and several get one each inside it.
+  std::vector<std::pair<std::string, Address>> founders = {};
+  size_t partitions = 16;
+  uint64_t skipped_tokens = 0;   // the next fencing token of every lock rises by at least so much
+  uint64_t skipped_numbers = 0;  // of every sequence that does not cycle
+
+  std::string home_of(const std::string& name) const {
+    return founders.size() == 1 ? directory : directory + "/" + name;
+  }
+};
+
+struct Founded {
+  ClusterId cluster = {};
+  Timestamp at = {};
+  uint64_t records = 0;
+  bool has_users = false;
+  bool is_clock_behind = false;  // of this machine, behind `at`: N5 may not hold
+  // Sequences that may give out numbers again, and those that Target::skipped_numbers has used up.
+  std::vector<std::string> repeating_sequences = {}, exhausted_sequences = {};
+};
+
+class RestoredState {
+ public:
+  // `host` gives the cluster's id and the time of the restore.
+  RestoredState(Target target, Host& host);
+
+  // Adds to `batch` some records of a page that was read `late_ms` after the restored moment.
+  Result<> add(const partition::DumpPage& page, const partition::DumpPage::Records& records,
+               int64_t late_ms, engine::WriteBatch& batch);
+  // Adds the last rows. No record is newer than `at`.
+  const Founded& finish(Timestamp at, engine::WriteBatch& batch);
+  // Without members.
+  node::Founding founding() const;
+
+ private:
+  // The record's value in the new cluster; nullopt: it stays.
+  Result<std::optional<std::string>> moved_ahead(std::string_view position,
+                                                 const partition::RecordRow& record);
+  std::optional<std::string> skip_numbers(std::string_view name, std::string_view value);
+  Revision next_token(Revision in_backup) const;
+
+  const Target target_;
+  Timestamp now_;              // no clock of the old cluster was ahead of it when the restore began
+  partition::StateRow state_;  // of every partition
+  Founded founded_;
+};
+
+}  // namespace kahuna::backup
