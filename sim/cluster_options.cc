@@ -171,8 +171,9 @@ void fit_to_world(ClusterOptions& options, Workload& workload, const WorldOption
                   world.disk.per_kib * kib * 2;
   const Duration slow_sync = world.disk.sync_max + world.disk.write_max;
   // A segment must hold the largest command, which may carry a value to set and one to compare.
-  options.value_bytes_max = 
-      std::max({workload.value_bytes_max, kValueBytesMin, options.reshapes.content_bytes_max});
+  constexpr size_t kTransactionBytes = 1024;  // a node takes a transaction of two values' size
+  options.value_bytes_max =
+      std::max({workload.value_bytes_max, kTransactionBytes, options.reshapes.content_bytes_max});
   // However slowly a partition's state is sent, it arrives well before the judge gives up.
   constexpr uint64_t kRecordsExpected = 15'000, kSecondsExpected = 60, kRecordBytes = 64,
                      kSendingSeconds = 20;

@@ -82,7 +82,7 @@ class Restore::Operator {
 
   Fibers fibers;
   std::optional<TakenBackup> backup;
-  Error last_error;
+  std::string last_error;
 
  private:
   template <class T, class Attempt>
@@ -90,7 +90,7 @@ class Restore::Operator {
     while (true) {
       Result<T> result = attempt();
       if (result) return *std::move(result);
-      last_error = result.error();
+      last_error = result.error().text;
       s.sleep_until(host_.clock->now() + kRestoreRetry);
     }
   }
@@ -248,7 +248,7 @@ Result<> Restore::perform(std::function<Result<>(Suspend)> task) {
                    world_.now() + kRestoreTimeout);
   return result->value_or(
       fail(ErrorCode::kTimeout,
-           "a healed cluster does not serve the operator: " + operator_->last_error.text));
+           "a healed cluster does not serve the operator: " + operator_->last_error));
 }
 
 Result<> Restore::restore_and_check(const std::vector<size_t>& founders) {
