@@ -97,6 +97,9 @@ struct ClusterOptions {
   // Each machine's first so many starts are of the program of the first release, as far as the
   // cluster can tell.
   uint64_t older_programs = 0;
+  // Older members serve only registers, so a run with other workloads upgrades them. A lost member
+  // would hold the cluster's level down, so no disk is harmed until the level has risen.
+  bool upgrades = false;
   // What damage may hit (fault_atlas.h).
   FaultAtlas::Mode atlas = FaultAtlas::Mode::kNodes;
   bool distrust_tears = false;  // of the journal

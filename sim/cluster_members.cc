@@ -189,6 +189,12 @@ void Cluster::move_at_restart(size_t node) {
 
 bool Cluster::may_harm() {
   if (members_changed_ || options_.reshapes.thin) return false;
+  bool has_risen = harmed_ || !options_.upgrades;
+  for (size_t node = 0; node < slots_.size() && !has_risen; ++node) {
+    const partition::StateMachine* meta = state(node, node::kMetaPartition);
+    has_risen = meta && meta->level() == kCurrentSemanticLevel;
+  }
+  if (!has_risen) return false;
   harmed_ = true;
   return true;
 }

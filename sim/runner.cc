@@ -171,6 +171,8 @@ class Run {
       return fail(ErrorCode::kInvalid,
                   fmt::format("more than {} nodes need reshapes=on", raft::kVotersMax));
     if (is_large || state_.workload.etcd) cluster_options_.older_programs = 0;
+    cluster_options_.upgrades = !scenario_ && cluster_options_.older_programs > 0 &&
+                                state_.workload.total() > state_.workload.mix.total();
     if (faults == "off") cluster_options_.reshapes.crashes = 0;
     // Leases rest on the bound; without them clocks may do what they like.
     FaultLimits limits;
@@ -241,9 +243,8 @@ class Run {
       if (!going()) return;
     }
     TrueTime end = world_->now() + time_;
-    if (!scenario_ && cluster_options_.older_programs > 0) upgrade(std::min(upgrade_after_, time_));
-    world_->run_until([&] { return cluster_->stuck(); }, end);
-    if (going()) world_->run_until(end);
+    if (cluster_options_.upgrades) upgrade(std::min(upgrade_after_, time_));
+    run_until(end);
     // Faults may keep a cluster from being founded, or from serving, for long: wait for some work.
     if (going() && state_.workload.rate > 0)
       world_->run_until(
@@ -253,12 +254,8 @@ class Run {
     written_ = state_.history.counts().writes_done;
   }
 
-  // Older members refuse the requests of all workloads but registers, so an operator replaces them.
   void upgrade(Duration after) {
-    if (state_.workload.total() == state_.workload.mix.total()) return;
-    const TrueTime at = world_->now() + after;
-    world_->run_until([&] { return cluster_->stuck(); }, at);
-    if (going()) world_->run_until(at);
+    run_until(world_->now() + after);
     if (!going()) return;
     cluster_->upgrade();
     plan_->restart_all(world_->random("upgrade"));
@@ -276,10 +273,14 @@ class Run {
   void await_work(Duration timeout) {
     for (const TrueTime end = world_->now() + timeout;
          going() && world_->now() < end && lacks_work();) {
-      const TrueTime next = world_->now() + Duration::seconds(1);
-      world_->run_until([&] { return cluster_->stuck(); }, next);
-      if (going()) world_->run_until(next);
+      favour_those_without_success(state_.workload, count_work(state_.workload, state_.history));
+      run_until(world_->now() + Duration::seconds(1));
     }
+  }
+
+  void run_until(TrueTime end) {
+    world_->run_until([&] { return cluster_->stuck(); }, end);
+    if (going()) world_->run_until(end);
   }
 
   // A cluster that was never founded shows nothing: most runs let it begin in peace, until clients

@@ -62,4 +62,14 @@ void raise_small_shares(Workload& workload) {
   if (workload.mix.set > 0) workload.mix.set = std::max(workload.mix.set, least);
 }
 
+void favour_those_without_success(Workload& workload, std::span<const Work> work) {
+  constexpr uint32_t kFavoured = 10'000, kOrdinary = 60;
+  const auto share_of = [&](std::string_view name) {
+    return std::ranges::find(work, name, &Work::workload)->successes == 0 ? kFavoured : kOrdinary;
+  };
+  if (workload.mix.set > 0) workload.mix.set = share_of("register");
+  for (size_t i = 0; i < workload.shares.size(); ++i)
+    if (workload.shares[i] > 0) workload.shares[i] = share_of(families()[i]->name());
+}
+
 }  // namespace kahuna::sim

@@ -26,9 +26,11 @@ const Work* first_without_success(std::span<const Work> work);
 // "register 120/131, bank 12/20": successes and attempts.
 std::string to_string(std::span<const Work> work);
 
-// Gives each workload one arrival a second, or an equal share of a lower rate. A run with a low rate
-// keeps only some of the drawn workloads; those that `spec` pins always stay.
+// A run with a low rate keeps only some of the drawn workloads. Those that `spec` pins always stay.
 void drop_workloads_beyond_rate(Workload& workload, const Spec& spec);
+// Gives each workload one arrival a second, or an equal share of a lower rate.
 void raise_small_shares(Workload& workload);
+// Gives nearly all arrivals to the workloads without a success. `work` is of count_work().
+void favour_those_without_success(Workload& workload, std::span<const Work> work);
 
 }  // namespace kahuna::sim

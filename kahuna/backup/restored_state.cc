@@ -12,6 +12,7 @@
 #include "kahuna/partition/restored.h"
 #include "kahuna/partition/sequence.h"
 #include "kahuna/txn/timeline.h"
+#include "runtime/probe.h"
 
 namespace kahuna::backup {
 namespace {
@@ -59,13 +60,14 @@ Result<> RestoredState::add(const partition::DumpPage& page,
 }
 
 Revision RestoredState::next_token(Revision in_backup) const {
+  if (MUTANT(restore_repeats_tokens)) return in_backup;
   return Revision(std::max(in_backup.value() + static_cast<int64_t>(target_.skipped_tokens),
                            partition::token_floor_at(now_)));
 }
 
 Result<std::optional<std::string>> RestoredState::moved_ahead(std::string_view position,
                                                               const partition::RecordRow& record) {
-  if (record.tombstone) return std::nullopt;
+  if (record.tombstone || MUTANT(restore_repeats_revisions)) return std::nullopt;
   if (record.fields.type == partition::kKeyspaceType && partition::is_keyspace_root(position))
     return partition::restored_keyspace_root(record.value, record.version, now_);
   // The records of idempotency keys have the type of sequences, and a deadline.
@@ -98,8 +100,9 @@ const Founded& RestoredState::finish(Timestamp at, engine::WriteBatch& batch) {
   state_.level = kCurrentSemanticLevel;
   state_.version = at;
   state_.first_token = next_token(state_.first_token);
-  state_.ephemeral_begins =
-      std::max<uint64_t>(state_.ephemeral_begins, partition::token_floor_at(begins));
+  if (!MUTANT(restore_repeats_ephemeral_tokens))
+    state_.ephemeral_begins =
+        std::max<uint64_t>(state_.ephemeral_begins, partition::token_floor_at(begins));
   std::string value;
   for (const auto& [key, time] : {std::pair(node::kTimelineKey, begins),
                                   {partition::kRestoredKey, begins},

@@ -66,6 +66,7 @@ void Router::on_response(uint64_t number, Response&& response) {
       asked.timer = host_.clock->call_at(again, [this, number] { attempt(number); });
       return;
     }
+    if (asked.doubtful && MUTANT(router_drops_a_request)) return;
     if (asked.doubtful) response.error.code = ErrorCode::kUnknown;
   }
   if (asked.charge) asked.charge->add(memory_of(response));

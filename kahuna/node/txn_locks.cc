@@ -227,7 +227,7 @@ void TxnLocks::on_timer() {
       table->second.drop(number);
     answer(number, {.error = {ErrorCode::kTimeout, "an older transaction holds the lock"}});
   }
-  resolve_all();
+  if (!MUTANT(transaction_locks_outlast_their_time)) resolve_all();
 }
 
 void TxnLocks::resolve_all() {

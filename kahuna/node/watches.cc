@@ -197,7 +197,8 @@ void Watches::ask(Request&& request, Done done) {
   const bool resumes = asked->query.from || !asked->query.positions.empty();
   const Result<bool> foreign = resumes ? is_foreign(asked->query) : false;
   if (!foreign) return asked->done({.error = foreign.error()});
-  if (*foreign) return asked->done(compacted_response(/*is_foreign=*/true));
+  if (*foreign && !MUTANT(watch_outlives_a_restore))
+    return asked->done(compacted_response(/*is_foreign=*/true));
   const Index cluster(identity_->founding()->cluster.value());
   asked->knows_cluster = !asked->query.positions.try_emplace(kMetaPartition, cluster).second;
   if (resumes) return ask_all(asked);

@@ -30,6 +30,54 @@ TEST(Runner, PassesAFewSeedsWithAndWithoutFaults) {
   }
 }
 
+uint64_t hits_of(const RunReport& report, std::string_view probe) {
+  for (const auto& [name, hits] : report.probes)
+    if (name == probe) return hits;
+  return 0;
+}
+
+TEST(Runner, UpgradesOlderMembersSoThatTransfersCommit) {
+  RunOptions options = short_run(17);
+  options.workload = "bank";
+  options.faults = "off";
+  options.pins.emplace_back("older-programs", "2");
+  const auto report = run_seed(options);
+  ASSERT_TRUE(report) << report.error().text;
+  EXPECT_EQ(report->verdict, Verdict::kPass) << report->reason;
+  ASSERT_EQ(report->work.size(), 1u);
+  EXPECT_EQ(report->work[0].workload, "bank");
+  EXPECT_GT(report->work[0].successes, 0u);
+}
+
+TEST(Runner, DoesNotPassWhenOneWorkloadHasNoSuccess) {
+  RunOptions options = short_run(3);
+  options.workload = "get,counters";  // nobody writes a register
+  options.faults = "off";
+  options.pins.back() = {"rate", "10"};
+  const auto report = run_seed(options);
+  ASSERT_TRUE(report) << report.error().text;
+  EXPECT_EQ(report->verdict, Verdict::kUnknown);
+  EXPECT_TRUE(report->reason.contains("workload register has no success")) << report->reason;
+}
+
+TEST(Runner, EndsWithARestoreOrACutLink) {
+  for (const auto& [fault, probe] :
+       {std::pair("restore", "sim_cluster_restored"), {"cut-link", "sim_link_stays_cut"}}) {
+    RunOptions options = short_run(4);
+    options.workload = "register,locks";
+    options.faults = fault;
+    for (const std::string& pin :
+         split_list("older-programs=0,vacancies=0,relays=on,rot-journal=off,deposed-lose-state=off,"
+                    "faults-while-founding=off,founding-disturbed=off"))
+      options.pins.emplace_back(split_list(pin, '=')[0], split_list(pin, '=')[1]);
+    options.pins.emplace_back(std::string("fault.") + fault + ".every", "1s");
+    const auto report = run_seed(options);
+    ASSERT_TRUE(report) << report.error().text;
+    EXPECT_EQ(report->verdict, Verdict::kPass) << report->reason;
+    EXPECT_GT(hits_of(*report, probe), 0u) << fault;
+  }
+}
+
 TEST(Runner, RepeatsItself) {
   auto first = run_seed(short_run(5));
   auto second = run_seed(short_run(5));
