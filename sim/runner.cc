@@ -313,6 +313,7 @@ class Run {
     for (size_t i = 0; i < cluster_->nodes(); ++i)
       if (!std::binary_search(core.begin(), core.end(), i)) cluster_->freeze(i);
     plan_->begin_liveness(core, keeps_cut);
+    if (keeps_cut) spread_leaders();
     await_work(kHealedOvertime);
     if (!going()) return;
     auto violation =
@@ -330,6 +331,14 @@ class Run {
       return;
     }
     cluster_->report(violation->kind, violation->text);
+  }
+
+  // Elections favour the nodes that reach all others, and then no request would cross the cut.
+  void spread_leaders() {
+    run_until(world_->now() + Duration::seconds(15));
+    size_t node = world_->random("leaders").below(cluster_->nodes());
+    for (const PartitionId id : cluster_->lineage().living())
+      if (going()) cluster_->move_leader(id, node++ % cluster_->nodes());
   }
 
   std::vector<size_t> draw_core() {
