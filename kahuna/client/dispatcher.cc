@@ -38,6 +38,13 @@ void empty(std::string& text) {
   }
 }
 
+// A node ends a request when the attempt's time is over. So after an attempt that has used its time
+// the next gets twice as much, or a slow request could never finish.
+void lengthen_attempts(Operation& operation, Time now) {
+  if (now - operation.sent_at < operation.patience * 3 / 4) return;
+  operation.patience = operation.patience * 2;
+}
+
 }  // namespace
 
 Error value_too_large() {
@@ -593,6 +600,7 @@ void Dispatcher::attempt_failed(Operation& operation, const wire::Response& resp
     return complete_with_error(release(operation), error);
   }
   operation.last_error = Error(code, std::move(text));
+  lengthen_attempts(operation, host_.clock->now());
   if (next == Next::kRefresh) {
     const bool advanced = watermark_ > *operation.birth;
     operation.birth.reset();
@@ -659,6 +667,7 @@ std::optional<Error> Dispatcher::on_due(Operation& operation) {
     return std::nullopt;
   }
   SOMETIMES(client_attempt_timed_out);
+  lengthen_attempts(operation, now);
   if (operation.writes()) operation.maybe_executed = true;
   operation.last_error =
       Error(ErrorCode::kUnavailable, to_string(session.address()) + ": " + reason.text);

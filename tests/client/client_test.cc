@@ -429,6 +429,22 @@ TEST_F(ClientTest, ALateAnswerOfAnEarlierAttemptCounts) {
   EXPECT_EQ((**done)->revision, Revision(7));
 }
 
+TEST_F(ClientTest, GivesASlowRequestMoreTimeInTheNextAttempt) {
+  Options options;
+  options.attempt_timeout = 800_ms;
+  start({at(1)}, options);
+  node(1).script = [](const Asked&) -> std::optional<Told> { return std::nullopt; };
+  auto done = set("k");
+  world_.settle();
+  ASSERT_EQ(node(1).asked.size(), 1u);
+  EXPECT_EQ(node(1).asked[0].timeout_us, 700'000u);
+  world_.advance(700_ms);
+  node(1).answer(node(1).asked[0], refuse(ErrorCode::kUnknown));
+  world_.advance(300_ms);
+  ASSERT_EQ(node(1).asked.size(), 2u);
+  EXPECT_EQ(node(1).asked[1].timeout_us, 1'400'000u);
+}
+
 TEST_F(ClientTest, AnEarlierAttemptsRefusalDecidesNothing) {
   Options options;
   options.attempt_timeout = 100_ms;
