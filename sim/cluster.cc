@@ -448,15 +448,19 @@ size_t Cluster::open_operations() const {
   return open;
 }
 
+void Cluster::finish_upgrade() {
+  for (size_t node = 0; node < slots_.size(); ++node) {
+    if (!is_upgraded_ || !slots_[node].is_older || !up(node)) continue;
+    crash(node, CrashKind::kProcess);
+    restart(node);
+  }
+}
+
 void Cluster::calm_down() {
   calm_ = true;
   RandomStream promoting = world_.random("promoting");
   for (size_t node = 0; node < slots_.size(); ++node) {
     const Slot& slot = slots_[node];
-    if (is_upgraded_ && slot.is_older && up(node)) {
-      crash(node, CrashKind::kProcess);
-      restart(node);
-    }
     if (slot.vacant && promoting.chance(1, 2)) add_member(node);
     if (slot.learns && !slot.rises && slot.id && !slot.leaving && promoting.chance(1, 2))
       promote_member(node);

@@ -261,6 +261,8 @@ class Cluster final : public FaultTarget {
   void freeze(size_t node);
   // Every later start is of the current program.
   void upgrade() { is_upgraded_ = true; }
+  // After upgrade(): kills and starts the nodes that still run an older one.
+  void finish_upgrade();
   // The first phase is over: no crashes of the cluster's own any more.
   void calm_down();
 

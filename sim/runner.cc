@@ -156,7 +156,7 @@ class Run {
           cluster_options_.crashes_flushing = cluster_options_.deposed_lose_state =
               cluster_options_.founding_crashes = 0;
     time_ = spec_.duration("time", Duration::seconds(5), Duration::seconds(60));
-    upgrade_after_ = spec_.duration_log("upgrade-after", Duration::millis(200), Duration::seconds(15));
+    upgrade_after_ = spec_.duration_log("upgrade-after", Duration::millis(200), Duration::seconds(8));
     canary_ = spec_.selection("canary");
     if (auto peace = spec_.text("peace")) {
       ASSIGN_OR_RETURN(Duration length, parse_duration(*peace));
@@ -242,8 +242,8 @@ class Run {
       report_.recording.steps = stage.steps();
       if (!going()) return;
     }
-    TrueTime end = world_->now() + time_;
     if (cluster_options_.upgrades) upgrade(std::min(upgrade_after_, time_));
+    TrueTime end = world_->now() + time_;
     run_until(end);
     // Faults may keep a cluster from being founded, or from serving, for long: wait for some work.
     if (going() && state_.workload.rate > 0)
@@ -259,6 +259,9 @@ class Run {
     if (!going()) return;
     cluster_->upgrade();
     plan_->restart_all(world_->random("upgrade"));
+    // The rolling restart leaves out a node that is paused.
+    run_until(world_->now() + Duration::seconds(1) * static_cast<int64_t>(cluster_->nodes()));
+    if (going()) cluster_->finish_upgrade();
   }
 
   // A scenario proves its own steps.
@@ -294,7 +297,8 @@ class Run {
     if (!going()) return;
     cluster_->run_clients();
     if (peace_) world_->run_until(*peace_);
-    if (peace_ || state_.workload.rate == 0) return;
+    const bool awaits_upgrade = cluster_options_.upgrades && state_.workload.mix.set == 0;
+    if (peace_ || state_.workload.rate == 0 || awaits_upgrade) return;
     world_->run_until(
         [&] { return cluster_->stuck() || state_.history.counts().writes_done >= kPeaceWrites; },
         end);
