@@ -294,12 +294,13 @@ constexpr std::string_view kSmallPartsFlushed =
     "log-keep-bytes=0,log-keep-entries=5,flush-interval=200ms,save-entries=1,snapshot-part-bytes=1,"
     "keys=40,flush-bytes=1";
 
+// A part has several rows, since only a row behind another of its key can be left out.
 constexpr std::string_view kSuperseded =
     "retention=500ms,revisions=1,"
-    "engine=rocks,rate=1000,operation-records-max=20,loop-frame-bytes=33554432,lulls=off,"
+    "engine=memory,rate=1000,operation-records-max=20,loop-frame-bytes=33554432,lulls=off,"
     "snapshot-bytes-per-second=67108864,log-keep-bytes=0,log-keep-entries=5,flush-interval=200ms,"
     "save-entries=1,"
-    "snapshot-part-bytes=1,keys=40,mix.delete=0";
+    "snapshot-part-bytes=300,keys=40,mix.delete=0";
 
 constexpr std::string_view kFive =
     "retention=500ms,revisions=1,"

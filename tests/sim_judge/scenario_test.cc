@@ -21,9 +21,6 @@ namespace {
 class Scenarios : public testing::TestWithParam<Scenario> {};
 
 TEST_P(Scenarios, GetsThereAndPasses) {
-  if (GetParam().spec.find("engine=rocks") != std::string_view::npos)
-    GTEST_SKIP()
-        << "this program has no interposer for that engine; the sim_rocks_scenario tests play it";
   if (GetParam().is_long) GTEST_SKIP() << "it takes minutes: play it with kahuna sim --scenario";
   size_t reached = 0;
   uint64_t hits = 0;  // of the probe that it is for
@@ -31,7 +28,7 @@ TEST_P(Scenarios, GetsThereAndPasses) {
     RunOptions options;
     options.seed = seed;
     options.scenario = std::string(GetParam().name);
-    options.pins = {{"engine", "memory"}};  // this program has no interposer for the other
+    if (!GetParam().spec.contains("engine=")) options.pins = {{"engine", "memory"}};  // cheaper
     auto report = run_seed(options);
     ASSERT_TRUE(report) << report.error().text;
     EXPECT_NE(report->verdict, Verdict::kFail) << seed << " " << report->reason << report->details;

@@ -28,8 +28,8 @@ TEST(Seeds, ThatOnceFailedPass) {
     std::vector<std::string> words = {"sim", "--seed", trimmed(line.substr(0, first))};
     for (std::string& word : split_list(trimmed(line.substr(first + 1, second - first - 1)), ' '))
       words.push_back(word);
-    bool rocks = line.find("--engine memory") == std::string::npos;
-    if (rocks) words.insert(words.end(), {"--engine", "memory"});  // this program has no interposer
+    const std::string flags = line.substr(first, second - first);
+    if (!flags.contains("engine")) words.insert(words.end(), {"--engine", "memory"});  // cheaper
     std::vector<char*> argv;
     for (std::string& word : words) argv.push_back(word.data());
     auto options = parse_options(static_cast<int>(argv.size()), argv.data());
