@@ -42,7 +42,7 @@ void Keyspaces::on_page(std::unique_ptr<Asked> asked, Response& response) {
   if (!response.ok() && asked->pages.has_written()) response.error.code = ErrorCode::kUnknown;
   if (!response.ok()) return asked->done(fail(std::move(response.error)));
   auto page = keyspace::decode_reply(response.body);
-  auto whole = page ? asked->pages.add(*std::move(page)) : std::nullopt;
+  auto whole = page ? asked->pages.add(std::move(*page)) : std::nullopt;
   if (!page || (whole && whole->refusal == keyspace::Refusal::kReplyLost))
     return asked->done(fail(ErrorCode::kUnknown, "the keyspace's reply was lost"));
   if (whole) return asked->done(*std::move(whole));

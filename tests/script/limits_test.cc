@@ -127,6 +127,7 @@ TEST(ScriptLimits, BoundAnswers) {
 // As fibers have it. Sanitizers make each call take more.
 void on_small_stack(std::function<void()> work) {
 #if defined(__has_feature)
+  // NOLINTNEXTLINE(misc-redundant-expression)
   constexpr bool kSanitized = __has_feature(address_sanitizer) || __has_feature(thread_sanitizer);
 #else
   constexpr bool kSanitized = false;
