@@ -7,6 +7,7 @@
 
 #include <gtest/gtest.h>
 
+#include <algorithm>
 #include <cstdlib>
 #include <filesystem>
 #include <fstream>
@@ -24,6 +25,7 @@ using namespace literals;
 
 // Senders that were cut off retry at doubling intervals, and a freeze may hide the moment.
 constexpr Duration kRecoveryMax = 20_s;
+constexpr int kLengthsMax = 6;
 
 uint64_t number_from(const char* variable, uint64_t otherwise) {
   const char* given = std::getenv(variable);
@@ -50,11 +52,19 @@ class ChaosRun {
     load_ = std::make_unique<ChaosLoad>(cluster_.addresses(), seed_);
     load_->run_for(500_ms);
     chaos_ = std::make_unique<Chaos>(cluster_, network_, *load_, seed_);
-    chaos_->run(length);
+    // A slow machine needs longer for the same number of operations.
+    for (int i = 0; i < kLengthsMax && (i == 0 || !has_enough_successes()); ++i)
+      chaos_->run(length);
     load_->run_for(500_ms);
     load_->drain();
     chaos_->count_dead();
     return load_->read_all(kRecoveryMax) && up;
+  }
+  bool has_enough_successes() const {
+    using enum sim::Function;
+    return std::min(load_->succeeded(kWrite), load_->succeeded(kRead)) >= 500 &&
+           std::min({load_->succeeded(kDelete), load_->succeeded(kExists),
+                     load_->succeeded(kScan)}) >= 50;
   }
   Verdict judge() { return judge_history(load_->history(), history_path()); }
 
@@ -94,11 +104,7 @@ class ChaosTest : public ::testing::TestWithParam<const char*> {
       const auto kind = static_cast<Chaos::Kind>(i);
       EXPECT_GE(run.chaos().happened(kind), 1u) << Chaos::name(kind);
     }
-    using sim::Function;
-    EXPECT_GE(run.load().succeeded(Function::kWrite), 500u);
-    EXPECT_GE(run.load().succeeded(Function::kRead), 500u);
-    for (const Function function : {Function::kDelete, Function::kExists, Function::kScan})
-      EXPECT_GE(run.load().succeeded(function), 50u) << static_cast<int>(function);
+    EXPECT_TRUE(run.has_enough_successes());
     EXPECT_GE(run.chaos().led_on_by_cuts(), 1u) << "did the cuts cut?";
   }
 

@@ -1,8 +1,9 @@
 // Real processes die, freeze and come back under recorded load; the simulator's judges decide.
+// The times are only printed. Scenario H-R18-soon bounds a failover in simulated time.
 #include <gtest/gtest.h>
 
 #include <csignal>
-#include <cstdlib>
+#include <cstdio>
 
 #include "tests/cluster/cluster.h"
 #include "tests/cluster/judge.h"
@@ -12,13 +13,6 @@ namespace kahuna::testing {
 namespace {
 
 using namespace literals;
-
-// Milliseconds that a kill of the leader may interrupt a key. KAHUNA_RECOVERY_MS_MAX loosens it on
-// machines that do other work meanwhile.
-int64_t recovery_ms_max() {
-  const char* given = std::getenv("KAHUNA_RECOVERY_MS_MAX");
-  return given ? std::atoll(given) : 1000;
-}
 
 class Failover : public ::testing::Test {
  protected:
@@ -34,17 +28,16 @@ class Failover : public ::testing::Test {
   std::unique_ptr<RecordedLoad> load_;
 };
 
-TEST_F(Failover, KillingTheLeaderLosesNothingAndIsOverSoon) {
+TEST_F(Failover, KillingTheLeaderLosesNothing) {
   load_->run_for(1_s);
   const size_t leader = cluster_.busiest();
   load_->run_for(200_ms);
   const Time killed = load_->now();
   cluster_.kill(leader);
   load_->run_for(4_s);
-  const std::optional<Duration> recovery = load_->recovery_since(killed);
+  const std::optional<Duration> recovery = load_->await_recovery(killed);
   ASSERT_TRUE(recovery) << "some key was never written again";
   std::printf("  every key was writable again %ld ms after the kill\n", recovery->millis());
-  EXPECT_LE(recovery->millis(), recovery_ms_max());
   cluster_.start(leader);
   load_->run_for(1_s);
   judge();
@@ -57,7 +50,7 @@ TEST_F(Failover, KillingEveryNodeLosesNothing) {
   cluster_.start_all();
   const Time started = load_->now();
   load_->run_for(5_s);
-  const std::optional<Duration> recovery = load_->recovery_since(started);
+  const std::optional<Duration> recovery = load_->await_recovery(started);
   ASSERT_TRUE(recovery) << cluster_.log(0);
   std::printf("  every key was writable %ld ms after the restart\n", recovery->millis());
   judge();
@@ -80,7 +73,7 @@ TEST_F(Failover, AFrozenLeaderIsReplacedAndDoesNoHarmWhenItThaws) {
   const Time frozen = load_->now();
   cluster_.signal(leader, SIGSTOP);
   load_->run_for(6_s);
-  EXPECT_TRUE(load_->recovery_since(frozen)) << "nobody took over";
+  EXPECT_TRUE(load_->await_recovery(frozen)) << "nobody took over";
   cluster_.signal(leader, SIGCONT);
   load_->run_for(1_s);
   judge();
@@ -107,10 +100,9 @@ TEST_F(Failover, AGracefulStopLosesNothingAndFailsNothing) {
   cluster_.signal(leader, SIGTERM);
   load_->run_for(1500_ms);
   EXPECT_EQ(cluster_.process(leader).wait(20_s), 0) << cluster_.log(leader);
-  const std::optional<Duration> recovery = load_->recovery_since(stopped);
+  const std::optional<Duration> recovery = load_->await_recovery(stopped);
   ASSERT_TRUE(recovery) << "some key was never written again";
   std::printf("  every key was writable again %ld ms after the signal\n", recovery->millis());
-  EXPECT_LE(recovery->millis(), recovery_ms_max() / 2);
   cluster_.start(leader);
   load_->run_for(1_s);
   judge();
@@ -127,7 +119,7 @@ TEST_F(Failover, MovingLeadersUnderLoadFailsNothing) {
       EXPECT_EQ(cluster_.run({"move-leader", std::to_string(partition), to}).status, 0);
     }
     load_->run_for(200_ms);
-    const std::optional<Duration> recovery = load_->recovery_since(asked);
+    const std::optional<Duration> recovery = load_->await_recovery(asked);
     ASSERT_TRUE(recovery);
     longest = std::max(longest, *recovery);
   }

@@ -69,12 +69,12 @@ std::string with_a_stale_read(const std::string& lines) {
 }
 
 void expect_right(Cluster& cluster, RecordedLoad& load) {
+  EXPECT_TRUE(load.await_successes(200));
   load.drain();
   ASSERT_TRUE(cluster.await_ready());
   EXPECT_TRUE(load.read_all());
   const std::string path = ::testing::TempDir() + "kahuna-history.jsonl";
   EXPECT_EQ(judge_history(load.history(), path).wrong, "") << "the history is in " << path;
-  EXPECT_GT(load.successes(), 200u);
   std::printf("  %lu ok, %lu failed, %lu unknown\n", load.successes(), load.failures(),
               load.unknown());
 }

@@ -52,15 +52,14 @@ TEST_P(Loops, KillsAndRestartsWithOtherNumbersOfLoopsLoseNothing) {
     const Time started = load.now();
     load.run_for(3_s);
     ASSERT_TRUE(cluster.await_ready()) << cluster.log(0);
-    for (int i = 0; i < 30 && !load.recovery_since(started); ++i) load.run_for(1_s);
-    EXPECT_TRUE(load.recovery_since(started)) << cluster.log(0);
+    EXPECT_TRUE(load.await_recovery(started)) << cluster.log(0);
   }
+  EXPECT_TRUE(load.await_successes(200));
   load.drain();
   ASSERT_TRUE(cluster.await_ready());
   EXPECT_TRUE(load.read_all());
   const std::string path = ::testing::TempDir() + "kahuna-loops-history.jsonl";
   EXPECT_EQ(judge_history(load.history(), path).wrong, "") << "the history is in " << path;
-  EXPECT_GT(load.successes(), 200u);
   const Ran status = cluster.run({"status", "--json"});
   EXPECT_NE(status.out.find("\"loops\":2"), std::string::npos) << status.out;
   EXPECT_NE(status.out.find("\"loop\":1"), std::string::npos) << status.out;

@@ -83,7 +83,7 @@ TEST_F(Members, ReplacingADeadOneUnderLoadLosesNothing) {
   cluster_.kill(other);
   const Time killed = load_->now();
   load_->run_for(4_s);
-  EXPECT_TRUE(load_->recovery_since(killed)) << "some key was never written again";
+  EXPECT_TRUE(load_->await_recovery(killed)) << "some key was never written again";
   cluster_.start(other);
   load_->run_for(1_s);
   expect_right(cluster_, *load_);

@@ -8,6 +8,8 @@ namespace kahuna::testing {
 namespace {
 
 constexpr Duration kTurnMax = Duration::millis(20);
+constexpr Duration kAwaitStep = Duration::millis(100);
+constexpr int kAwaitStepsMax = 600;
 
 sim::ValueId number_of(const std::string& text) {
   if (text.empty()) return sim::kBlank;
@@ -60,6 +62,16 @@ void RecordedLoad::run_for(Duration duration) {
   loop_->turn(Duration());
   const Time end = now() + duration;
   while (now() < end) loop_->turn(kTurnMax);
+}
+
+std::optional<Duration> RecordedLoad::await_recovery(Time instant) {
+  for (int i = 0; i < kAwaitStepsMax && !recovery_since(instant); ++i) run_for(kAwaitStep);
+  return recovery_since(instant);
+}
+
+bool RecordedLoad::await_successes(uint64_t count) {
+  for (int i = 0; i < kAwaitStepsMax && successes_ <= count; ++i) run_for(kAwaitStep);
+  return successes_ > count;
 }
 
 void RecordedLoad::drain() {

@@ -27,6 +27,11 @@ class RecordedLoad {
 
   // Real time passes; operations run.
   void run_for(Duration duration);
+  // Operations run until each key has had a successful write that began after `instant`. Returns
+  // recovery_since(instant): nothing when the cluster hangs.
+  std::optional<Duration> await_recovery(Time instant);
+  // Operations run until more than `count` have succeeded in all; false when the cluster hangs.
+  bool await_successes(uint64_t count);
   // Starts nothing new and waits until everything in flight has ended.
   void drain();
   // Reads every key once, after drain(); false when one read failed.

@@ -71,12 +71,12 @@ TEST_P(Snapshots, AServerThatWasAwayForLongCatchesUpUnderLoad) {
   cluster_.kill(0);
   load.run_for(3_s);
   cluster_.start(0);
+  EXPECT_TRUE(load.await_successes(200));
   load.drain();
   ASSERT_TRUE(cluster_.await_ready());
   EXPECT_TRUE(load.read_all());
   const std::string path = ::testing::TempDir() + "kahuna-snapshot-history.jsonl";
   EXPECT_EQ(judge_history(load.history(), path).wrong, "") << "the history is in " << path;
-  EXPECT_GT(load.successes(), 200u);
 }
 
 INSTANTIATE_TEST_SUITE_P(Engines, Snapshots, ::testing::Values("rocks", "memory"),

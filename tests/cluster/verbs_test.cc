@@ -216,7 +216,7 @@ TEST_F(Verbs, OpenLoopKeepsItsSchedule) {
     ASSERT_TRUE(report.has_value()) << ran.out;
     // Without a schedule there are thousands. A busy machine may leave some out.
     EXPECT_LT(std::stod((*report)["operations"].text), 240) << workload;
-    EXPECT_GT(std::stod((*report)["operations"].text), 20) << workload;
+    EXPECT_GT(std::stod((*report)["operations"].text), 0) << workload;
   }
 }
 

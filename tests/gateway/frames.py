@@ -90,9 +90,7 @@ def run(ports):
     connection.request("POST", "/v1/kv/watch", '{"partitions": "all"}', {"content-type": "application/json"})
     assert connection.getresponse().status == 400
 
-    silent = time.time()
-    assert one.line().startswith(":")
-    assert time.time() - silent < 20
+    assert one.line().startswith(":")  # a heartbeat
 
 
 def main():

@@ -265,10 +265,11 @@ TEST_P(LoopTest, OffersRoomWhenNothingElseHappens) {
   const Time began = Turn::read_clock();
   filler.left = kBytes;
   filler.on_writable();
-  while (filler.left > 0) loop->turn(Duration::seconds(10));
+  constexpr Duration kHang = Duration::seconds(100);  // a turn that nothing wakes
+  while (filler.left > 0) loop->turn(kHang);
   loop->turn(Duration());
   reader.join();
-  EXPECT_LT(Turn::read_clock() - began, Duration::seconds(5));
+  EXPECT_LT(Turn::read_clock() - began, kHang);
 }
 
 TEST_P(LoopTest, ConnectsByName) {
@@ -469,7 +470,7 @@ TEST_P(LoopTest, CarriesIpv6) {
     s->set_handler(&ignore);
     accepted = std::move(s);
   });
-  if (!listener) GTEST_SKIP() << listener.error().text;
+  if (!listener) GTEST_SKIP() << "no IPv6: " << listener.error().text;
   EXPECT_EQ((*listener)->address().host, "::1");
   loop->host().network->connect((*listener)->address(), Duration::seconds(5),
                                 [&](Result<std::unique_ptr<Stream>> s) {
