@@ -200,7 +200,7 @@ TEST(RocksDamage, AScanThatEndsWellHasAllRows) {
 }
 
 #ifdef KAHUNA_MUTANTS
-TEST(RocksDamage, AScanThatTrustsTheIteratorLacksRows) {
+TEST(RocksDamage, MutantThatTrustsTheIteratorLacksRows) {
   set_active_mutant("scan_passes_over_damage");
   Tables tables(1);
   size_t lacking = 0;

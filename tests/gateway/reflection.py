@@ -1,10 +1,11 @@
 #!/usr/bin/env python3
 """Calls a node by gRPC with nothing but what the node says about its services.
 
-    reflection.py KAHUNA [FIRST_PORT]
+    reflection.py KAHUNA FOLDER [FIRST_PORT]
 
-KAHUNA is the program. Needs grpcio-reflection and grpcio-health-checking; ends with 77 without them.
+KAHUNA is the program. The gRPC packages are installed into FOLDER; ends with 77 when that fails.
 """
+import pathlib
 import shutil
 import socket
 import subprocess
@@ -13,15 +14,21 @@ import tempfile
 import time
 from typing import Any
 
+sys.path.insert(0, str(pathlib.Path(__file__).resolve().parent.parent))
+from packages import Missing, python_packages  # noqa: E402
+
+PACKAGES = "grpcio==1.85.1", "grpcio-reflection==1.85.1", "grpcio-health-checking==1.85.1", "protobuf==7.36.2"
 try:
-    import grpc
-    from google.protobuf import json_format, message_factory
-    from google.protobuf.descriptor_pool import DescriptorPool
-    from grpc_health.v1 import health_pb2, health_pb2_grpc
-    from grpc_reflection.v1alpha.proto_reflection_descriptor_database import ProtoReflectionDescriptorDatabase
-except ImportError as missing:
-    print(missing)
+    sys.path.insert(0, str(python_packages(pathlib.Path(sys.argv[2]), *PACKAGES)))
+except Missing as why:
+    print(f"grpcio is missing: {why}")
     sys.exit(77)
+
+import grpc  # noqa: E402
+from google.protobuf import json_format, message_factory  # noqa: E402
+from google.protobuf.descriptor_pool import DescriptorPool  # noqa: E402
+from grpc_health.v1 import health_pb2, health_pb2_grpc  # noqa: E402
+from grpc_reflection.v1alpha.proto_reflection_descriptor_database import ProtoReflectionDescriptorDatabase  # noqa: E402
 
 
 def free_port() -> int:
@@ -70,7 +77,7 @@ def check(channel: grpc.Channel) -> None:
 
 
 def main() -> None:
-    first = int(sys.argv[2]) if len(sys.argv) > 2 else 0
+    first = int(sys.argv[3]) if len(sys.argv) > 3 else 0
     listen, http = (f"127.0.0.1:{first + place if first else free_port()}" for place in range(2))
     data = tempfile.mkdtemp(prefix="kahuna-grpc-")
     node = subprocess.Popen([sys.argv[1], "server", "--name", "n1", "--listen", listen, "--http", http,

@@ -118,5 +118,11 @@ const bool uring = [] {
   return true;
 }();
 
+TEST(Hosts, IncludeIoUring) {
+  if (!kernel_has_uring())
+    GTEST_SKIP() << "the kernel refuses io_uring, so all tests of the real host use epoll";
+  EXPECT_EQ(harness_kinds().back().name, "uring");
+}
+
 }  // namespace
 }  // namespace kahuna::host_test

@@ -6,7 +6,6 @@ import json
 import os
 import pathlib
 import pty
-import shutil
 import signal
 import subprocess
 import sys
@@ -153,7 +152,6 @@ class Names(unittest.TestCase):
         keys = json.loads(rest("GET", "/v1/keys?prefix=" + urllib.parse.quote("n/"))[1])["keys"]
         self.assertEqual([base64.b64decode(each.get("key_base64", "")) or each["key"].encode() for each in keys], sorted(NAMES))
 
-    @unittest.skipUnless(shutil.which("node"), "needs Node.js")
     def test_the_dashboard_shows_exact_names_and_numbers(self) -> None:
         self.assertEqual([row[0] for row in dashboard("keys", "n/")], SHOWN)
         self.assertEqual(dashboard("key", SHOWN[-1])[0][2], "0x" + NAMES[-1].hex())
@@ -170,11 +168,10 @@ class SlowReaders(unittest.TestCase):
         cli("import", "-", given="".join(json.dumps({"key": name, "value": "v"}) + "\n" for name in names).encode())
         db = self.enterContext(kahuna.Client(timeout=60))
         readers = [command("list", "slow/"), command("export", "slow/"), command("scan", "slow", "--as-of", "0s")]
-        if shutil.which("node"):
-            bundle = ["esbuild", "--bundle", "--platform=node", "--log-level=error"]
-            script = self.enterContext(tempfile.NamedTemporaryFile(suffix=".cjs"))
-            subprocess.run(bundle, input=TYPESCRIPT_READER, stdout=script, cwd=HERE.parent.parent, check=True)
-            readers.append(["node", script.name])
+        bundle = ["esbuild", "--bundle", "--platform=node", "--log-level=error"]
+        script = self.enterContext(tempfile.NamedTemporaryFile(suffix=".cjs"))
+        subprocess.run(bundle, input=TYPESCRIPT_READER, stdout=script, cwd=HERE.parent.parent, check=True)
+        readers.append(["node", script.name])
         # The oldest hold protects the others too, so each reader has its own turn.
         for words in (*readers, None):
             earlier = db.now()

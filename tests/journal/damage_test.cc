@@ -338,12 +338,15 @@ std::optional<ErrorCode> open_with_a_header_astray(bool seal) {
 TEST(JournalDamage, AHeaderAstrayShowsThatItsBatchWasBegun) {
   for (bool seal : {false, true})
     EXPECT_EQ(open_with_a_header_astray(seal), ErrorCode::kDamaged) << seal;
+}
+
 #ifdef KAHUNA_MUTANTS
+TEST(JournalDamage, MutantThatOverlooksAHeaderAstrayIsSeen) {
   set_active_mutant("misdirected_batch_never_begun");
   for (bool seal : {false, true}) EXPECT_EQ(open_with_a_header_astray(seal), std::nullopt) << seal;
   set_active_mutant("");
-#endif
 }
+#endif
 
 TEST(JournalDamage, LostLastBodyIsFaultyWhenTearsAreNotTrusted) {
   for (bool distrust : {false, true}) {

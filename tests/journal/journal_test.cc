@@ -530,14 +530,17 @@ TEST(Journal, BootsThatGetNowhereLeaveNoSegmentsBehind) {
     EXPECT_LE(most, 10u) << lone;
     EXPECT_EQ(too_many, 0u) << lone;
   }
+}
+
 #ifdef KAHUNA_MUTANTS
+TEST(JournalMutant, SupersededSegmentsAreForgotten) {
   set_active_mutant("superseded_segments_forgotten");
   auto [most, too_many] = files_of_boots_that_get_nowhere(false);
   EXPECT_GT(most, 10u);
   EXPECT_GT(too_many, 0u);
   set_active_mutant("");
-#endif
 }
+#endif
 
 }  // namespace
 }  // namespace kahuna::journal_test

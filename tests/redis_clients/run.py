@@ -4,11 +4,10 @@
     run.py KAHUNA FOLDER [--only NAME] [--first-port N] [--server HOST:PORT]
 
 KAHUNA is the program. Packages are installed into FOLDER, and stay there. A client whose toolchain or packages are
-missing is left out, and named. With --server, another server of Redis' protocol is checked instead. Ends with 77 when
-no client can be installed.
+missing is left out, and named; tests/skips reports it. With --server, another server of Redis' protocol is checked instead.
+Ends with 77 when no client can be installed.
 """
 import argparse
-import os
 import pathlib
 import shutil
 import subprocess
@@ -18,19 +17,9 @@ import time
 HERE = pathlib.Path(__file__).resolve().parent
 sys.path.insert(0, str(HERE.parent))
 from nodes import Cluster  # noqa: E402
+from packages import Missing, install, python_packages  # noqa: E402
 
 REDIS_PY = "redis==8.1.0"
-
-
-class Missing(Exception):
-    """Why a client cannot be run."""
-
-
-def install(words, folder, **environment):
-    done = subprocess.run(words, cwd=folder, capture_output=True, text=True, env=os.environ | environment)
-    if done.returncode != 0:
-        said = [line for line in (done.stdout + done.stderr).splitlines() if line.strip()]
-        raise Missing(f"{words[0]} cannot install it: {said[-1] if said else 'it does not say why'}")
 
 
 def need(*tools):
@@ -46,11 +35,7 @@ def redis_cli(_):
 
 
 def redis_py(folder):
-    packages = folder / REDIS_PY
-    if not packages.exists():
-        install([sys.executable, "-m", "pip", "install", "--quiet", "--target", f"{packages}.new", REDIS_PY], folder)
-        pathlib.Path(f"{packages}.new").rename(packages)
-    return ["env", f"PYTHONPATH={packages}", sys.executable, HERE / "redis_py.py"]
+    return ["env", f"PYTHONPATH={python_packages(folder, REDIS_PY)}", sys.executable, HERE / "redis_py.py"]
 
 
 def node(program):
@@ -123,6 +108,7 @@ def main():
             except Missing as why:
                 print(f"left out {name}: {why}", flush=True)
     if not ready:
+        print("no client can be installed")
         sys.exit(77)
     if options.server:
         host, _, port = options.server.rpartition(":")
