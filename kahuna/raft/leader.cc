@@ -245,7 +245,8 @@ void Replica::advance_commit(Time now) {
       (log_.term_at(index) == hard_state_.term || MUTANT(commit_old_term_by_count)))
     set_commit(index);
   watch_own_disk(now);
-  if (first && commit_ >= noop_index_) grant_reads();
+  // A leader that has become the only voter gets no more replies for its open read rounds.
+  if ((first && commit_ >= noop_index_) || is_single()) grant_reads();
 }
 
 void Replica::advance_trim() {

@@ -581,6 +581,20 @@ TEST(RaftRead, WaitsForAnEntryOfTheOwnTerm) {
   EXPECT_EQ(solo.granted()[0].index, Index(4));
 }
 
+TEST(RaftRead, IsGrantedWhenTheLeaderBecomesTheOnlyVoter) {
+  Solo solo;
+  solo.lead();
+  ASSERT_TRUE(solo->change(solo.now(), {Solo::id(1)}, {}));
+  solo.drain();
+  ASSERT_TRUE(solo->read(solo.now(), 1));
+  solo.drain();
+  EXPECT_TRUE(solo.granted().empty());
+  solo.acknowledge(2, solo->status().last);
+  solo.drain();
+  ASSERT_TRUE(solo->configuration().outgoing.empty());
+  EXPECT_EQ(solo.granted().size(), 1u);
+}
+
 TEST(RaftRead, IsRefusedWhenLeadershipIsLost) {
   Solo solo;
   solo.lead();
