@@ -151,6 +151,7 @@ std::string History::describe(OperationNumber number) const {
   }
   if (op.family) {
     std::string argument = op.writes || op.argument != 0 ? fmt::format(" {}", op.argument) : "";
+    if (op.value != kNothing) argument += fmt::format(" value {}", op.value);
     std::string result = op.is_ok() && op.reply.revision != kNoRevision
                              ? fmt::format("{} r{}", op.reply.value, op.reply.revision)
                              : reply_text(op, nullptr, *this);

@@ -159,6 +159,13 @@ class History {
   // It took effect, and `seen` is what its reads were told. complete_error() ends the others.
   void complete_transaction(OperationNumber number, Time now);
 
+  // A text for people about an operation; empty: it has none.
+  void set_note(OperationNumber number, std::string text) { notes_[number] = std::move(text); }
+  std::string_view note(OperationNumber number) const {
+    const auto found = notes_.find(number);
+    return found == notes_.end() ? std::string_view() : found->second;
+  }
+
   uint32_t next_process() { return processes_++; }
 
   const std::vector<Operation>& operations() const { return operations_; }
@@ -193,6 +200,7 @@ class History {
   std::vector<SeenPage> pages_;
   std::vector<std::vector<Step>> transactions_;
   std::shared_ptr<etcd::Transcript> transcript_;
+  std::map<OperationNumber, std::string> notes_;
   EventNumber events_ = 0;
   uint32_t processes_ = 0;
   Counts counts_;

@@ -2,6 +2,7 @@
 #include <fmt/core.h>
 
 #include <algorithm>
+#include <array>
 #include <optional>
 
 #include "kahuna/console/setting.h"
@@ -67,9 +68,55 @@ void add_conditions(std::string& out, const WriteConditions& c) {
   if (c.compare_revision) out += fmt::format(R"(,"if_revision":{})", c.revision);
 }
 
-// What it is asked to do, in operations of a family.
-void add_argument(std::string& out, const Operation& op) {
-  out += op.writes ? std::to_string(op.argument) : "null";
+// The fields that hold Operation::argument and Operation::value in the lines of a family.
+struct FamilyFields {
+  std::string_view function;
+  std::string_view argument = "value", value = "written";
+  bool returns_number = false;  // Reply::value is any number, and no ValueId
+};
+constexpr std::array kFamilyFields{FamilyFields{.function = "add", .returns_number = true},
+                                   FamilyFields{.function = "count", .returns_number = true},
+                                   FamilyFields{"next", "value", "idempotency_key", true},
+                                   FamilyFields{"lock", "shared", "value"},
+                                   FamilyFields{"unlock", "shared", "value"},
+                                   FamilyFields{"lose", "shared", "value"},
+                                   FamilyFields{"put-under-lease", "lease", "value"},
+                                   FamilyFields{"put-ephemeral", "argument", "value"},
+                                   FamilyFields{"put-watched", "argument", "value"},
+                                   FamilyFields{"event", "watch"},
+                                   FamilyFields{"watch-compacted", "watch"},
+                                   FamilyFields{"look", "at"}};
+
+FamilyFields fields_of(const Operation& op) {
+  const auto* found = std::ranges::find(kFamilyFields, function_name(op), &FamilyFields::function);
+  return found == kFamilyFields.end() ? FamilyFields() : *found;
+}
+
+// Whether `value` holds the reply in the line of an `ok`.
+bool returns_value(const Operation& op) {
+  return fields_of(op).returns_number || (!op.writes && fields_of(op).value != "value");
+}
+
+// The `value` of the invocation.
+void add_request_value(std::string& out, const Operation& op) {
+  if (fields_of(op).value == "value") return add_value(out, op.value);
+  const bool has_argument = fields_of(op).argument == "value" && (op.writes || op.argument != 0);
+  out += has_argument ? std::to_string(op.argument) : "null";
+}
+
+void add_request(std::string& out, const Operation& op) {
+  add_request_value(out, op);
+  const FamilyFields fields = fields_of(op);
+  if (fields.argument != "value" && op.argument != 0)
+    out += fmt::format(R"(,"{}":{})", fields.argument, op.argument);
+  if (fields.value != "value" && op.value != kNothing)
+    out += fmt::format(R"(,"{}":{})", fields.value, op.value);
+}
+
+void add_reply_value(std::string& out, const Operation& op) {
+  if (!op.is_ok() || !returns_value(op)) return add_request_value(out, op);
+  if (!fields_of(op).returns_number) return add_value(out, op.reply.value);
+  out += op.reply.done ? std::to_string(op.reply.value) : "null";
 }
 
 void add_invoke(std::string& out, const History& history, const Operation& op) {
@@ -77,7 +124,7 @@ void add_invoke(std::string& out, const History& history, const Operation& op) {
   if (op.is_transaction())
     add_steps(out, history, op, false);
   else if (op.family)
-    add_argument(out, op);
+    add_request(out, op);
   else
     add_value(out, op.function == Function::kWrite ? op.value : kNothing);
   add_conditions(out, op.conditions);
@@ -94,7 +141,9 @@ void add_page(std::string& out, const History& history, const SeenPage& page) {
     add_json_text(out, history.text(item.key));
     out += ',';
     add_value(out, item.value);
-    out += fmt::format(",{},{},{}]", item.revision, item.stamp, item.version);
+    out += fmt::format(",{},{},{}]",
+                       item.revision == kNoRevision ? "null" : std::to_string(item.revision),
+                       item.stamp, item.version);
   }
   out += fmt::format(R"(],"complete":{},"after":)", page.complete);
   add_json_text(out, page.after);
@@ -108,12 +157,10 @@ void add_completion(std::string& out, const History& history, const Operation& o
   bool ok = op.is_ok();
   if (op.is_transaction())
     add_steps(out, history, op, true);
-  else if (op.family && ok && op.reply.revision != kNoRevision)
-    out += std::to_string(op.reply.value);
-  else if (op.family)
-    add_argument(out, op);
-  else if (ok && op.function == Function::kScan)
+  else if (ok && op.function == Function::kScan && op.page < history.pages().size())
     add_page(out, history, history.pages()[op.page]);
+  else if (op.family)
+    add_reply_value(out, op);
   else if (ok && op.function == Function::kRead)
     add_value(out, op.reply.value);
   else
@@ -126,6 +173,11 @@ void add_completion(std::string& out, const History& history, const Operation& o
   if (ok && op.reply.stamp != kNoStamp) out += fmt::format(R"(,"stamp":{})", op.reply.stamp);
   if (ok && op.reply.version != kNoStamp) out += fmt::format(R"(,"version":{})", op.reply.version);
   if (ok && op.reply.replayed) out += R"(,"replayed":true)";
+  const auto number = static_cast<OperationNumber>(&op - history.operations().data());
+  if (const std::string_view note = history.note(number); !note.empty()) {
+    out += R"(,"note":)";
+    add_json_text(out, note);
+  }
   if (!ok) {
     out += R"(,"error":)";
     add_json_text(out, name_of(op.error));
@@ -173,6 +225,7 @@ std::optional<Operation> operation_named(std::string_view name) {
     return op;
   }
   for (const Family* family : families()) {
+    op = Operation();
     if (!family->has_function(name, op)) continue;
     op.family = family;
     return op;
@@ -296,10 +349,12 @@ Result<History> History::from_json_lines(std::string_view text) {
         continue;
       }
       op.key = history.name(key_text(*key));
-      if (op.family)
-        op.argument = number_of(value, 0);
-      else if (op.function == Function::kWrite)
+      if (op.family) {
+        op.argument = number_of(json->find(fields_of(op).argument), op.argument);
+        op.value = value_of(json->find(fields_of(op).value));
+      } else if (op.function == Function::kWrite) {
         op.value = value_of(value);
+      }
       op.conditions = conditions_of(*json);
       open[process] = history.invoke(op, time);
       continue;
@@ -325,9 +380,11 @@ Result<History> History::from_json_lines(std::string_view text) {
       if (!steps) return bad(steps.error().text);
       history.set_steps(number, std::move(*steps));
     }
+    if (const Json* note = json->find("note")) history.set_note(number, note->text);
+    const bool has_page = !named->family || (value && value->kind == Json::kList);
     if (type->text == "ok" && asked.is_transaction()) {
       history.complete_transaction(number, time);
-    } else if (type->text == "ok" && !named->family && function == Function::kScan) {
+    } else if (type->text == "ok" && has_page && function == Function::kScan) {
       auto page = page_of(history, *json);
       if (!page) return bad("a scan's value is a list of [key, value, revision]");
       history.complete_scan(number, std::move(*page), time);
@@ -335,7 +392,7 @@ Result<History> History::from_json_lines(std::string_view text) {
       Reply reply;
       reply.done = flag_of(json->find("done"));
       reply.revision = number_of(json->find("revision"), kNoRevision);
-      if (function == Function::kRead) reply.value = value_of(value);
+      if (asked.family ? returns_value(asked) : function == Function::kRead) reply.value = value_of(value);
       reply.stamp = stamp_of(json->find("stamp"));
       reply.version = stamp_of(json->find("version"));
       reply.replayed = flag_of(json->find("replayed"));
