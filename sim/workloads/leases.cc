@@ -18,8 +18,6 @@ namespace kahuna::sim {
 namespace {
 
 constexpr uint64_t kLeasedKeys = 5;
-// A client host has one lease at a time: that of so many arrivals, granted by one of them.
-constexpr uint64_t kArrivals = 40;
 constexpr uint64_t kTtlMsMin = 1'000, kTtlMsMax = 4'000;
 constexpr int64_t kLeaseClockErrorPercent = 35;  // see mortals.cc
 
@@ -32,14 +30,17 @@ class LeasesPlayer final : public Player {
   void issue(uint64_t arrival) override {
     RandomStream& draws = issuer_.draws();
     const std::string key = fmt::format("leased/{}", draws.below(kLeasedKeys));
-    const uint64_t dice = draws.below(10);
-    if (dice < 3) return begin_read(key, arrival, {});
-    const auto lease = static_cast<uint64_t>(issuer_.fresh_value(arrival / kArrivals));
-    if (dice < 5) return grant(arrival, lease, draws.between(kTtlMsMin, kTtlMsMax));
-    if (dice < 6) return renew(arrival, lease);
-    if (dice < 7) return revoke(arrival, lease);
-    put(key, arrival, lease);
+    const uint64_t dice = draws.below(40);
+    if (dice < 14) return begin_read(key, arrival, {});
+    // Now and then a lease is used after its end.
+    if (lease_ == 0 || (issuer_.state().now() >= lease_ends_ && draws.chance(4, 5)))
+      return grant(key, arrival, draws.between(kTtlMsMin, kTtlMsMax));
+    if (dice < 20) return renew(arrival, lease_);
+    if (dice < 22) return revoke(arrival, lease_);
+    put(key, arrival, lease_);
   }
+
+  void stop() override { is_stopped_ = true; }
 
   void read(std::string_view key, Issuer::Done done) override {
     begin_read(std::string(key), kNoArrival, std::move(done));
@@ -56,15 +57,21 @@ class LeasesPlayer final : public Player {
     return op;
   }
 
-  void grant(uint64_t arrival, uint64_t lease, uint64_t ttl_ms) {
+  // Puts the key under the new lease, which might end before the next arrival.
+  void grant(const std::string& key, uint64_t arrival, uint64_t ttl_ms) {
+    const auto lease = static_cast<uint64_t>(issuer_.fresh_value(arrival));
+    const Time ends = issuer_.state().now() + Duration::millis(static_cast<int64_t>(ttl_ms));
     Operation op = operation(client::lease_name(lease), arrival, Function::kExists);
     op.argument = static_cast<int64_t>(ttl_ms);
     const OperationNumber number = issuer_.begin(op);
     client::grant_lease(issuer_.client(), lease, Duration::millis(op.argument), std::nullopt,
-                        [this, number](Result<> granted) {
+                        [this, number, key, arrival, lease, ends](Result<> granted) {
                           Issuer::Done none;
                           if (!granted) return issuer_.fail(number, granted.error(), none);
                           issuer_.end(number, {.done = true}, none);
+                          lease_ = lease;
+                          lease_ends_ = ends;
+                          if (!is_stopped_) put(key, arrival, lease);
                         });
   }
 
@@ -73,6 +80,8 @@ class LeasesPlayer final : public Player {
     Operation op = operation(client::lease_name(lease), arrival, Function::kExists);
     op.argument = ttl_ms;
     const OperationNumber number = issuer_.begin(op);
+    if (const Time now = issuer_.state().now(); now < lease_ends_)
+      lease_ends_ = now + Duration::millis(ttl_ms);
     client::renew_lease(issuer_.client(), lease, Duration::millis(ttl_ms), std::nullopt,
                         [this, number](Result<std::optional<Duration>> renewed) {
                           Issuer::Done none;
@@ -82,6 +91,7 @@ class LeasesPlayer final : public Player {
   }
 
   void revoke(uint64_t arrival, uint64_t lease) {
+    lease_ends_ = issuer_.state().now();
     const OperationNumber number =
         issuer_.begin(operation(client::lease_name(lease), arrival, Function::kDelete));
     client::revoke_lease(issuer_.client(), lease, std::nullopt, [this, number](Result<bool> done) {
@@ -129,6 +139,9 @@ class LeasesPlayer final : public Player {
   }
 
   Issuer& issuer_;
+  uint64_t lease_ = 0;  // the newest of this client host
+  Time lease_ends_;     // about
+  bool is_stopped_ = false;
 };
 
 class Leases final : public Family {
@@ -162,7 +175,7 @@ class Leases final : public Family {
     return false;
   }
 
-  // A key that is not there any more although its lease cannot have ended.
+  // Finds a revoked lease that is used, and a key that is gone although its lease cannot have ended.
   Judgement judge(const History& history) const override {
     struct Key {
       std::vector<const Operation*> writes, reads;
@@ -180,6 +193,8 @@ class Leases final : public Family {
       else
         leases[history.text(op.key)].push_back(&op);
     }
+    if (auto text = use_after_revocation(history))
+      return {.finding = Finding::kViolation, .kind = "lease", .text = *std::move(text)};
     for (const auto& [name, key] : keys) {
       for (const Operation* read : key.reads) {
         if (!read->is_ok() || read->reply.done || !history.clocks_are_sound()) continue;
@@ -202,6 +217,24 @@ class Leases final : public Family {
   }
 
  private:
+  std::optional<std::string> use_after_revocation(const History& history) const {
+    std::map<std::string, OperationNumber> revocations;  // by lease
+    for (OperationNumber number = 0; number < history.operations().size(); ++number) {
+      const Operation& op = history.operations()[number];
+      if (op.family != this || !op.writes || !op.is_ok() || !op.reply.done) continue;
+      const std::string lease = op.function == Function::kWrite
+                                    ? client::lease_name(static_cast<uint64_t>(op.argument))
+                                    : history.text(op.key);
+      const auto revoked = revocations.find(lease);
+      if (revoked != revocations.end() &&
+          history.operations()[revoked->second].completed < op.invoked)
+        return fmt::format("lease {}: takes a request after its revocation\n  {}\n  {}", lease,
+                           history.describe(revoked->second), history.describe(number));
+      if (op.function == Function::kDelete) revocations.emplace(lease, number);
+    }
+    return std::nullopt;
+  }
+
   // Null: another write may have come in between.
   static const Operation* last_write(const std::vector<const Operation*>& writes,
                                      const Operation& read) {

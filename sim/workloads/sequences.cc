@@ -30,7 +30,8 @@ class SequencesPlayer final : public Player {
     RandomStream& draws = issuer_.draws();
     const uint64_t which = draws.below(kSequences);
     const std::string name = fmt::format("seq{}", which);
-    if (draws.chance(1, 12)) return create(name, arrival, which == 0);
+    if (draws.chance(missing_.contains(name) ? 10 : 1, 12))
+      return create(name, arrival, which == 0);
     const int64_t count =
         draws.chance(2, 3) ? 1 : static_cast<int64_t>(draws.between(1, kCountMax));
     const bool with_word = draws.chance(1, 10);
@@ -53,6 +54,7 @@ class SequencesPlayer final : public Player {
   }
 
   void create(const std::string& name, uint64_t arrival, bool gapless) {
+    missing_.erase(name);
     const OperationNumber number = issuer_.begin(operation(name, arrival, Function::kDelete));
     client::create_sequence(issuer_.client(), name, {.gapless = gapless},
                             [this, number](Result<bool> created) {
@@ -71,18 +73,20 @@ class SequencesPlayer final : public Player {
     // One word is for one count.
     const std::string idempotency = word == 0 ? "" : fmt::format("{}:{}", word, count);
     client::next_numbers(issuer_.client(), name, static_cast<uint64_t>(count), idempotency,
-                         [this, number, done = std::move(done)](
+                         [this, number, name, done = std::move(done)](
                              Result<std::optional<client::Numbers>> numbers) mutable {
                            if (!numbers && done && numbers.error().code == ErrorCode::kVersion)
                              return issuer_.end(number, {.done = false}, done);
                            if (!numbers) return issuer_.fail(number, numbers.error(), done);
                            Reply reply{.done = numbers->has_value()};
                            if (reply.done) reply.value = (*numbers)->first;
+                           if (!reply.done) missing_.insert(name);
                            issuer_.end(number, reply, done);
                          });
   }
 
   Issuer& issuer_;
+  std::set<std::string> missing_;  // by the last reply
 };
 
 class Sequences final : public Family {
