@@ -4,7 +4,7 @@ kahuna_library(kahuna_sim DEPENDS kahuna_console kahuna_runtime kahuna_raft kahu
                kahuna_access kahuna_backup OpenSSL::Crypto
                ALONE libc_guard.cc authority.cc)
 # Which probes there are, for --coverage.
-set(probed runtime kahuna/raft kahuna/journal kahuna/engine kahuna/partition kahuna/partition/commands kahuna/node kahuna/gateway/native kahuna/client sim sim/workloads)
+set(probed runtime kahuna/raft kahuna/journal kahuna/engine kahuna/partition kahuna/partition/commands kahuna/node kahuna/gateway/native kahuna/client sim sim/models sim/workloads)
 set(probed_globs ${probed})
 list(TRANSFORM probed_globs PREPEND ${PROJECT_SOURCE_DIR}/)
 list(TRANSFORM probed_globs APPEND /*.cc)
@@ -19,3 +19,5 @@ set_source_files_properties(command_campaign.cc PROPERTIES OBJECT_DEPENDS ${prob
   COMPILE_OPTIONS -I${PROJECT_BINARY_DIR})
 file(GLOB scenarios CONFIGURE_DEPENDS scenarios/*.cc workloads/*.cc etcd/*.cc frontends/*.cc)
 target_sources(kahuna_sim PRIVATE ${scenarios})
+file(GLOB models CONFIGURE_DEPENDS models/*.cc)
+target_sources(kahuna_sim PRIVATE ${models})

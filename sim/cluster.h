@@ -145,6 +145,10 @@ struct ClusterOptions {
   uint64_t revisions = 16;
   Duration forget_after = Duration::seconds(86'400);  // what was deleted
   size_t scrub_bytes_per_second = size_t{16} << 20;
+  size_t ephemeral_bytes = size_t{256} << 20, save_bytes = size_t{16} << 20;
+  size_t requests_max = 65'536;
+  Duration request_timeout = Duration::seconds(10);
+  Duration client_stall_max = Duration::seconds(30);  // of input; output may stall twice as long
 };
 ClusterOptions draw_cluster(Spec& spec);
 // Stretches Raft's and the clients' patience to what this world's latencies, disks and largest

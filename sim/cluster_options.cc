@@ -132,13 +132,18 @@ ClusterOptions draw_cluster(Spec& spec) {
   o.retention =
       spec.duration_log("retention", Duration::millis(500), Duration::seconds(100));
   o.revisions = spec.pick("revisions", {{16, 40}, {1, 30}, {2, 30}});
-  // Revisions begin anew then, which the judges take for a loss.
+  // Most checkers take revisions that begin again for a loss, so only a focus makes these small.
+  o.ephemeral_bytes = spec.pick("ephemeral-bytes", {{o.ephemeral_bytes, 1}});
   o.forget_after =
       Duration::millis(static_cast<int64_t>(spec.pick("forget-after-ms", {{86'400'000, 1}})));
   o.scrub_interval = Duration::millis(static_cast<int64_t>(
       spec.pick("scrub-interval-ms", {{0, 50}, {300, 20}, {3000, 20}, {20'000, 10}})));
   o.scrub_bytes_per_second =
       spec.pick("scrub-bytes-per-second", {{4 << 20, 50}, {500'000, 25}, {64 << 20, 25}});
+  o.save_bytes = spec.pick("save-bytes", {{16 << 20, 80}, {1, 8}, {5000, 12}});
+  o.requests_max = spec.pick("requests-max", {{65'536, 92}, {16, 4}, {60, 4}});
+  o.request_timeout = millis("request-timeout-ms", {{10'000, 90}, {500, 10}});
+  o.client_stall_max = millis("client-stall-ms", {{30'000, 90}, {500, 10}});
   return o;
 }
 
@@ -231,6 +236,17 @@ void fit_to_world(ClusterOptions& options, Workload& workload, const WorldOption
     options.judge_timeout = std::max(options.judge_timeout, slow * 6);
   workload.attempt_timeout = std::max(workload.attempt_timeout, slow * 3 + held);
   workload.has_older_members = options.older_programs > 0;
+  options.request_timeout = std::max(options.request_timeout, slow * 6 + held * 2);
+  options.client_stall_max = std::max(options.client_stall_max, slow * 6);
+  workload.limits = {
+      .nodes = options.nodes,
+      .revisions = options.revisions,
+      .retention = options.retention,
+      .forget_after = options.forget_after,
+      .reshapes = options.reshapes.on,
+      .has_single_replicas = options.reshapes.replicas == 1,
+      .evicts_ephemeral_keys = options.ephemeral_bytes < ClusterOptions().ephemeral_bytes,
+      .drops_operation_records = options.operation_records_max < partition::kOperationRecordsMax};
 }
 
 node::Options Cluster::node_options(size_t node) {
@@ -304,6 +320,11 @@ node::Options Cluster::node_options(size_t node) {
   o.scrub_interval = options_.scrub_interval;
   o.retention = options_.retention;
   o.event_bytes = options_.event_bytes;
+  o.ephemeral_bytes = options_.ephemeral_bytes;
+  o.save_bytes = options_.save_bytes;
+  o.requests_max = options_.requests_max;
+  o.request_timeout = options_.request_timeout;
+  o.client_limits = {options_.client_stall_max, options_.client_stall_max * 2};
   o.limits.revisions = static_cast<uint32_t>(options_.revisions);
   o.limits.forget_after_ms = static_cast<uint64_t>(options_.forget_after.nanos() / 1'000'000);
   o.scrub_bytes_per_second = options_.scrub_bytes_per_second;

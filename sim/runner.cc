@@ -13,10 +13,12 @@
 #include "runtime/check.h"
 #include "runtime/probe.h"
 #include "sim/checker.h"
+#include "sim/checker_clock.h"
 #include "sim/checker_values.h"
 #include "sim/cluster.h"
 #include "sim/etcd/workload.h"
 #include "sim/fault_plan.h"
+#include "sim/focus.h"
 #include "sim/restore.h"
 #include "sim/runner_liveness.h"
 #include "sim/scenario.h"
@@ -144,7 +146,9 @@ class Run {
       if (faults.empty()) faults = scenario_->faults.empty() ? "off" : scenario_->faults;
     }
     for (const auto& [name, value] : options_.pins) RETURN_IF_ERROR(pin(name, value));
+    const Focus focus = draw_focus(spec_, !options_.workload.empty(), faults);
     state_.workload = draw_workload(spec_);
+    apply_focus(focus, state_.workload);
     if (!options_.workload.empty())
       RETURN_IF_ERROR(restrict_workload(state_.workload, options_.workload));
     if (options_.workload.empty() && !scenario_) drop_workloads_beyond_rate(state_.workload, spec_);
@@ -196,6 +200,7 @@ class Run {
     state_.fastest_clock = [](void* world) { return static_cast<World*>(world)->fastest_clock(); };
     state_.true_time_context = world_.get();
     cluster_ = std::make_unique<Cluster>(*world_, cluster_options_, state_);
+    clock_watch_ = std::make_unique<ClockWatch>(*world_, *cluster_);
     if (options_.record) recorder_ = std::make_unique<Recorder>(*world_, *cluster_);
     plan_ = std::make_unique<FaultPlan>(*world_, spec_, faults_, *cluster_);
     cluster_->hold_points_by(
@@ -214,6 +219,7 @@ class Run {
     plan_.reset();
     restore_.reset();
     recorder_.reset();
+    clock_watch_.reset();
     cluster_.reset();
     world_.reset();
   }
@@ -430,6 +436,9 @@ class Run {
     Judgement stamps = check_stamps(state_.history);
     if (stamps.finding == Finding::kViolation)
       return verdict(Verdict::kFail, stamps.kind, stamps.text);
+    if (const Judgement clock = check_clock(state_.history, clock_watch_->bounds(*plan_));
+        clock.finding == Finding::kViolation)
+      return verdict(Verdict::kFail, clock.kind, clock.text);
     for (const Family* family : families()) {
       const Judgement judgement = family->judge(state_.history);
       if (judgement.finding == Finding::kViolation)
@@ -495,6 +504,7 @@ class Run {
   uint64_t written_ = 0;
   std::unique_ptr<World> world_;
   std::unique_ptr<Cluster> cluster_;
+  std::unique_ptr<ClockWatch> clock_watch_;
   std::unique_ptr<Recorder> recorder_;
   std::unique_ptr<Restore> restore_;
   std::unique_ptr<FaultPlan> plan_;

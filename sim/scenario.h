@@ -310,6 +310,8 @@ inline constexpr std::string_view kScenarioSpec =
     "judge-hurries=off,joins-wait=off,crash-installing=off,scrub-interval-ms=0,time=2s,"
     "net.place=rack,raft-pace-percent=100,lulls=off,in-flight-max=65536,founding-disturbed=off,"
     "journal-batch-bytes=4194304,copy-forward-segments=3,"
+    "focus=none,models=0,save-bytes=16777216,requests-max=65536,request-timeout-ms=10000,"
+    "client-stall-ms=30000,"
     "request-memory-bytes=536870912,"
     "answer-bytes-max=16777216,vacancies=0,flushes-take-time=off,older-programs=0,counters=0,"
     "relays=off,"

@@ -59,6 +59,14 @@ struct EtcdDoor {
   Duration progress_interval;
 };
 
+// The settings of the cluster that change what clients may expect.
+struct ServerLimits {
+  uint64_t nodes = 1, revisions = 1;
+  Duration retention, forget_after;
+  bool reshapes = false, has_single_replicas = false;
+  bool evicts_ephemeral_keys = false, drops_operation_records = false;
+};
+
 struct Workload {
   OperationMix mix;              // of registers
   Door door = Door::kNative;
@@ -80,6 +88,7 @@ struct Workload {
   uint64_t value_bytes_max = 128;
   uint32_t blank_percent = 0;
   bool has_older_members = false;  // the cluster: it knows no later kinds of requests
+  ServerLimits limits;
   Duration timeout, attempt_timeout;
   uint64_t scan_limit_max = 100;
   // A client refuses more than so many at once, and has no more than so much in a connection's

@@ -107,6 +107,7 @@ void EventLog::add(PartitionId partition, Index entry, const partition::StateMac
     const bool same = change.revision == change.revision_before;
     if (change.bytes == 0 || (change.alive && same) || (!change.alive && !change.was_alive))
       continue;
+    if (same && MUTANT(expiries_are_no_events)) continue;
     std::string key = partition::key_of(change.position);
     if (key.empty() || key.starts_with(partition::kReservedPrefix)) continue;
     const What what = change.alive ? What::kPut : same ? What::kExpire : What::kDelete;

@@ -6,6 +6,7 @@
 #include "kahuna/partition/lease.h"
 #include "kahuna/partition/lock.h"
 #include "kahuna/partition/position.h"
+#include "runtime/probe.h"
 
 namespace kahuna::node {
 
@@ -24,7 +25,7 @@ void Expiry::add(partition::Mortal mortal) {
 }
 
 void Expiry::changed(Index entry, const partition::StateMachine::Changed& change) {
-  if (entry == named_ && partition::is_lock(change.position))
+  if (entry == named_ && partition::is_lock(change.position) && !MUTANT(expiry_wakes_no_waiter))
     ended_.push_back(partition::key_of(change.position));
   if (change.alive && change.deadline > partition::kLeaseEnded)
     live_from_ = std::min(live_from_, change.deadline);

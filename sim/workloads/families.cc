@@ -1,6 +1,7 @@
 #include <vector>
 
 #include "sim/etcd/workload.h"
+#include "sim/models/workload.h"
 #include "sim/workloads/backups.h"
 #include "sim/workloads/counters.h"
 #include "sim/workloads/ephemerals.h"
@@ -24,6 +25,7 @@ std::span<const Family* const> families() {
                                     ephemerals_family(), sequences_family(), watches_family()};
     each.insert(each.end(), transaction_families().begin(), transaction_families().end());
     each.insert(each.end(), script_families().begin(), script_families().end());
+    each.push_back(models_family());
     each.push_back(backups_family());
     each.push_back(etcd::family());
     return each;

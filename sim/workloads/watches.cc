@@ -23,18 +23,6 @@ constexpr uint64_t kWatchedKeys = 4;
 constexpr Duration kWatchLagMax = Duration::seconds(1);  // without faults
 constexpr Duration kWatchRetention = Duration::seconds(600);
 
-// Whether some events may be gone from all nodes: for room, or with a disk or a member.
-bool may_have_lost_events() {
-  constexpr std::string_view kLosses[] = {
-      "events_dropped",         "events_exceed_the_budget",         "stored_events_are_unreadable",
-      "engine_set_up_anew",     "replica_starts_with_a_faulty_log", "sim_engine_has_lost_a_state",
-      "sim_node_was_wiped",     "sim_node_was_rolled_back",         "sim_member_removed",
-      "merge_outruns_its_flush"};
-  for (const ProbeSite* site = first_probe_site(); site; site = site->next)
-    if (site->hits > 0 && std::ranges::count(kLosses, site->name) > 0) return true;
-  return false;
-}
-
 // kWrite writes a key, kDelete deletes it. kExists is an event that a watch has told: `argument` is the
 // watch, the reply what was told. kRead waits until a new watch has told of a write. With a watch as its
 // `argument`, kRead records that this watch has ended as compacted within the retention.
@@ -44,6 +32,7 @@ class WatchesPlayer final : public Player {
 
   void issue(uint64_t arrival) override {
     RandomStream& draws = issuer_.draws();
+    if (std::exchange(has_ended_, false)) watch_.reset();
     if (now() >= away_until_ && (!watch_ || draws.chance(1, 40))) {
       if (!watch_ || draws.chance(2, 3)) return begin(arrival, !watch_ || draws.chance(2, 3));
       // Partitions may split and merge several times before the token is used.
@@ -155,6 +144,7 @@ class WatchesPlayer final : public Player {
       told_.clear();
     }
     options.prefix = watched_.ends_with('/');
+    has_ended_ = false;
     watch_.reset();
     auto seen = [this](const std::vector<client::Event>& events, const std::string& token) {
       token_ = token;
@@ -162,6 +152,7 @@ class WatchesPlayer final : public Player {
       for (const client::Event& event : events) tell(event);
     };
     auto ended = [this](const Error& error) {
+      has_ended_ = true;
       if (error.code != ErrorCode::kTooOld) return;
       note_compacted();
       token_.clear();
@@ -202,6 +193,7 @@ class WatchesPlayer final : public Player {
   std::optional<Owed> owed_;
   Time away_until_, token_time_;
   int64_t number_ = 0;
+  bool has_ended_ = false;
   std::shared_ptr<char> alive_ = std::make_shared<char>();
 };
 
@@ -281,6 +273,17 @@ class Watches final : public Family {
 };
 
 }  // namespace
+
+bool may_have_lost_events() {
+  constexpr std::string_view kLosses[] = {
+      "events_dropped",         "events_exceed_the_budget",         "stored_events_are_unreadable",
+      "engine_set_up_anew",     "replica_starts_with_a_faulty_log", "sim_engine_has_lost_a_state",
+      "sim_node_was_wiped",     "sim_node_was_rolled_back",         "sim_member_removed",
+      "merge_outruns_its_flush"};
+  for (const ProbeSite* site = first_probe_site(); site; site = site->next)
+    if (site->hits > 0 && std::ranges::count(kLosses, site->name) > 0) return true;
+  return false;
+}
 
 const Family* watches_family() {
   static const Watches family;

@@ -106,6 +106,10 @@ Result<Reply> apply_expire(const CommandView& command, Change& change) {
       continue;
     }
     SOMETIMES(key_expires);
+    if (MUTANT(expiry_comes_late) && deadline.value() % 2 == 1) {
+      change.change_fields(position, *found, {.deadline = LogTime(deadline.value() + 3001)});
+      continue;
+    }
     change.remove(position, *found, /*expired=*/true);
   }
   return Reply();

@@ -1,0 +1,122 @@
+// The model of one test's keys and leases, and the steps that compare the cluster with it. Each step
+// draws its arguments, makes its calls and updates the model.
+#pragma once
+
+#include <map>
+#include <optional>
+#include <set>
+#include <string>
+#include <vector>
+
+#include "kahuna/client/keys.h"
+#include "kahuna/client/transactions.h"
+#include "kahuna/client/watch.h"
+#include "sim/models/model_test.h"
+
+namespace kahuna::sim {
+
+class KeyModel {
+ public:
+  // One change of a key. A row without an event changes only the time to live.
+  struct Row {
+    std::optional<client::Event::What> event;
+    int64_t revision = -1;
+    std::string value;
+    Timestamp version;  // 0: no reply has named it
+    bool of_transaction = false;
+
+    bool is_alive() const { return !event || *event == client::Event::What::kPut; }
+  };
+  struct Key {
+    bool alive = false;
+    std::string value;
+    int64_t revision = -1, created_revision = -1;
+    Timestamp version, created;
+    std::optional<ModelTest::Deadline> deadline;
+    uint64_t lease = 0;
+    Duration ended;  // by the fastest clock, no later than the deletion or expiry
+    std::vector<Row> rows;
+  };
+  using Keys = std::map<std::string, Key>;
+
+  KeyModel(ModelTest& test, bool is_ephemeral);
+
+  const Keys& keys() const { return keys_; }
+  const std::string& draw_key();
+
+  // --- keys.cc ---
+  void put(const std::string& name);
+  void put() { put(draw_key()); }
+  void extend();
+  void remove(const std::string& name);
+  void remove() { remove(draw_key()); }
+  void expire();
+  void read(const std::string& name);
+  void read_all();
+  void take_snapshot();
+  void read_snapshot();
+  void read_history();
+  void read_range();
+  // Returns the version of the listing.
+  Timestamp list();
+  void reshape();
+
+  // --- leases.cc ---
+  void grant_lease();
+  void renew_lease();
+  void put_under_lease();
+  void show_lease();
+  void end_lease();
+
+  // --- transactions.cc ---
+  void run_plan();
+  void run_transaction();
+  // Assumes calm, so it must be the last step.
+  void write_behind_a_lock();
+
+ private:
+  struct Lease {
+    bool alive = true;
+    ModelTest::Deadline deadline;
+    std::set<std::string> attached;
+  };
+  struct Put {
+    std::string value;
+    std::optional<ModelTest::Deadline> deadline;
+    uint64_t lease = 0;
+    Timestamp version;
+    std::optional<int64_t> revision;  // none: a transaction's reply names none
+  };
+  using Reads = std::set<std::string>;  // with the absent keys of scanned ranges
+
+  const std::string& bucket() const { return test_.name(); }
+  bool is_in_bucket(const std::string& name) const;
+  std::string draw_value();
+  bool may_be_forgotten(const Key& key) const;
+  // Returns whether the conditions hold, and appends them to `call`.
+  bool draw_conditions(const Key& key, client::SetOptions& conditions, std::string& call);
+  void expect_unchanged(const Key& key, const client::WriteReply& reply);
+  void note_put(const std::string& name, Put put);
+  void note_extension(Key& key, std::optional<Duration> ttl, Timestamp version);
+  void note_end(Key& key, client::Event::What event, Duration ended, bool of_transaction = false);
+  std::optional<client::Found> get(const std::string& name, client::ReadOptions options = {});
+  void expect_found(const std::optional<client::Found>& found, const Key& key);
+  std::pair<const uint64_t, Lease>& draw_lease();
+  client::Condition draw_condition(bool& holds);
+  std::vector<client::Step> draw_steps();
+  void apply_steps(const std::vector<client::Step>& steps, const client::PlanReply& reply);
+  void read_in(client::Transaction& txn, const Keys& expected, bool in_bucket, Reads& reads);
+
+  ModelTest& test_;
+  Keys keys_;
+  std::map<uint64_t, Lease> leases_;
+  uint64_t values_ = 0;
+  struct Snapshot {
+    Timestamp at;
+    Time taken;
+    Keys keys;
+  };
+  std::optional<Snapshot> snapshot_;
+};
+
+}  // namespace kahuna::sim

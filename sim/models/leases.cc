@@ -1,0 +1,154 @@
+// Leases, and keys that move from one lease to another or to none.
+#include "kahuna/client/leases.h"
+
+#include <algorithm>
+
+#include "sim/models/key_model.h"
+
+namespace kahuna::sim {
+namespace {
+
+constexpr uint64_t kModelLeases = uint64_t{1} << 60, kLeasesOfATest = 256;
+
+std::optional<client::LeaseInfo> lease_info(ModelTest& test, uint64_t id) {
+  return test.call<std::optional<client::LeaseInfo>>(
+      "show lease " + client::lease_name(id),
+      [&](auto done) { client::show_lease(test.client(), id, {}, std::move(done)); });
+}
+
+std::optional<Duration> renew_for(ModelTest& test, uint64_t id, std::optional<Duration> ttl) {
+  return test.call<std::optional<Duration>>(
+      fmt::format("renew lease {} {}", client::lease_name(id), ttl ? to_string(*ttl) : ""),
+      [&](auto done) { client::renew_lease(test.client(), id, ttl, {}, std::move(done)); });
+}
+
+}  // namespace
+
+// One of the last three.
+std::pair<const uint64_t, KeyModel::Lease>& KeyModel::draw_lease() {
+  if (leases_.empty() || !leases_.rbegin()->second.alive) grant_lease();
+  const uint64_t back = test_.random().below(std::min<size_t>(leases_.size(), 3));
+  return *std::next(leases_.rbegin(), static_cast<ptrdiff_t>(back));
+}
+
+void KeyModel::grant_lease() {
+  // The record of an ended lease may be forgotten, and its id is free then.
+  const bool repeats =
+      !leases_.empty() && test_.random().chance(1, 4) &&
+      (leases_.begin()->second.alive || test_.limits().forget_after > Duration::seconds(600));
+  const uint64_t id =
+      kModelLeases + (test_.serial() * kLeasesOfATest) + (repeats ? 0 : leases_.size());
+  const Duration ttl = test_.draw_long_ttl();
+  const Result<> granted = test_.attempt<void>(
+      fmt::format("grant lease {} {}", client::lease_name(id), to_string(ttl)),
+      [&](auto done) { client::grant_lease(test_.client(), id, ttl, {}, std::move(done)); });
+  test_.expect_equal(granted.has_value(), !repeats, "whether a lease is granted");
+  if (repeats) return;
+  leases_[id].deadline = test_.deadline(ttl);
+}
+
+void KeyModel::renew_lease() {
+  auto& [id, lease] = draw_lease();
+  const auto ttl =
+      test_.random().chance(1, 2) ? std::optional(test_.draw_long_ttl()) : std::nullopt;
+  const std::optional<Duration> renewed = renew_for(test_, id, ttl);
+  test_.expect_equal(renewed.has_value(), lease.alive, "whether a lease is renewed");
+  if (!renewed) return;
+  lease.deadline = test_.deadline(ttl.value_or(lease.deadline.ttl));
+  test_.expect_equal(renewed->millis(), lease.deadline.ttl.millis(), "the time of a renewal");
+}
+
+void KeyModel::put_under_lease() {
+  auto& drawn = draw_lease();
+  const uint64_t id = drawn.first;
+  Lease& lease = drawn.second;
+  const std::string& name = draw_key();
+  const std::string value = draw_value();
+  client::SetOptions conditions;
+  std::string call = fmt::format("put {} '{}' lease={}", name, value, client::lease_name(id));
+  const bool holds = draw_conditions(keys_.at(name), conditions, call);
+  const auto reply = test_.attempt<client::WriteReply>(call, [&](auto done) {
+    client::put_under_lease(test_.client(), name, value, id, conditions, std::move(done));
+  });
+  // The key's partition has dropped exactly-once records between the two requests of the put.
+  if (!reply && lease.alive && test_.limits().drops_operation_records) return test_.abandon();
+  test_.expect_equal(reply.has_value(), lease.alive, "whether a lease takes a put");
+  if (!reply) return;
+  lease.attached.insert(name);
+  test_.expect_equal(reply->done, holds, "whether a put takes effect");
+  if (!holds) return expect_unchanged(keys_.at(name), *reply);
+  note_put(name, {value, std::nullopt, id, reply->version, reply->revision.value()});
+}
+
+void KeyModel::show_lease() {
+  const auto& [id, lease] = draw_lease();
+  const auto info = lease_info(test_, id);
+  test_.expect_equal(info.has_value(), lease.alive, "whether a lease exists");
+  if (!info) return;
+  test_.expect_equal(info->granted.millis(), lease.deadline.ttl.millis(), "the time of a lease");
+  test_.expect_left(info->left, lease.deadline);
+  test_.expect(!info->more && std::ranges::equal(info->keys, lease.attached),
+               "a lease shows the keys that were put under it");
+}
+
+void KeyModel::end_lease() {
+  auto& drawn = draw_lease();
+  const uint64_t id = drawn.first;
+  Lease& lease = drawn.second;
+  const Duration asked = test_.fastest_clock();
+  // The deletions come from another client, so an earlier snapshot may show them.
+  snapshot_.reset();
+  if (lease.alive && test_.random().chance(1, 3)) {
+    const Duration ttl = Duration::millis(static_cast<int64_t>(test_.random().between(1000, 1500)));
+    test_.expect(renew_for(test_, id, ttl).has_value(), "a lease is renewed");
+    const ModelTest::Deadline deadline = test_.deadline(ttl);
+    if (test_.random().chance(1, 2)) test_.reshape(client::lease_name(id));
+    test_.await_end(deadline, [&] { return lease_info(test_, id).has_value(); });
+  } else {
+    const bool revoked = test_.call<bool>("revoke lease " + client::lease_name(id), [&](auto done) {
+      client::revoke_lease(test_.client(), id, {}, std::move(done));
+    });
+    test_.expect_equal(revoked, lease.alive, "whether a lease is revoked");
+  }
+  lease.alive = false;
+  // Its keys may still be there, but it is over.
+  if (test_.random().chance(1, 2))
+    test_.expect(!renew_for(test_, id, std::nullopt), "an ended lease is not renewed");
+  for (auto& each : keys_) {
+    if (each.second.lease != id) continue;
+    test_.await_end(test_.deadline({}), [&] { return get(each.first).has_value(); });
+    note_end(each.second, client::Event::What::kDelete, asked);
+  }
+}
+
+void test_leases(ModelTest& test) {
+  KeyModel model(test, /*is_ephemeral=*/false);
+  model.grant_lease();
+  for (int step = 0; step < 26 && test.going(); ++step) {
+    const uint64_t dice = test.random().below(22);
+    if (dice < 8)
+      model.put_under_lease();
+    else if (dice < 10)
+      model.grant_lease();
+    else if (dice < 12)
+      model.renew_lease();
+    else if (dice < 15)
+      model.show_lease();
+    else if (dice < 17)
+      model.end_lease();
+    else if (dice < 18)
+      model.put();
+    else if (dice < 19)
+      test.random().chance(1, 2) ? model.remove() : model.extend();
+    else if (dice < 20)
+      model.run_plan();
+    else if (dice < 21)
+      model.read(model.draw_key());
+    else
+      model.reshape();
+  }
+  model.end_lease();
+  model.read_all();
+}
+
+}  // namespace kahuna::sim

@@ -1,0 +1,163 @@
+// One model test: a client makes one call after the other on names of its own, and compares each
+// whole reply with a model. It lives on the stack of its fiber.
+//
+//   MT1 an error that faults can cause abandons the test, since the model would be a guess;
+//   MT2 a wrong reply is a mismatch, whatever faults strike;
+//   MT3 a delay is only suspect. It is a mismatch if it repeats in a healed cluster (workload.cc);
+//   MT4 after the test has stopped, calls return empty replies at once and nothing is compared.
+#pragma once
+
+#include <fmt/core.h>
+
+#include <array>
+#include <deque>
+#include <functional>
+#include <memory>
+#include <optional>
+#include <string>
+#include <string_view>
+#include <type_traits>
+#include <vector>
+
+#include "kahuna/client/client.h"
+#include "runtime/fiber.h"
+#include "sim/workload.h"
+
+namespace kahuna::sim {
+
+class ModelTest {
+ public:
+  struct Setup {
+    Host* host = nullptr;
+    const WorkloadState* state = nullptr;
+    client::Options options;
+    uint64_t serial = 0;  // no other test of the run has it
+    RandomStream random;
+    bool is_healed = false;
+    bool may_split = false;
+    std::function<void()> on_progress;  // runs once, when the first replies have matched
+  };
+  enum class Outcome : uint8_t { kMatches, kAbandoned, kSuspect, kMismatch };
+  // A time to live, and the call that set it.
+  struct Deadline {
+    Duration ttl;
+    Duration asked;  // by fastest_clock()
+    Time answered;   // true time
+  };
+
+  ModelTest(Suspend suspend, Setup setup);
+
+  const std::string& name() const { return name_; }
+  uint64_t serial() const { return setup_.serial; }
+  RandomStream& random() { return setup_.random; }
+  Host& host() const { return *setup_.host; }
+  const WorkloadState& state() const { return *setup_.state; }
+  const ServerLimits& limits() const { return setup_.state->workload.limits; }
+  bool is_healed() const { return setup_.is_healed; }
+
+  bool going() const { return outcome_ == Outcome::kMatches; }
+  Outcome outcome() const { return outcome_; }
+  // The expectation that has failed, without values.
+  const std::string& expectation() const { return expectation_; }
+  // The failure and the last calls before it, a line each.
+  std::string report() const;
+
+  // --- clients ---
+
+  // Must precede the first call. `is_lost` runs at a mismatch; true abandons the test instead.
+  void use_ephemeral_store(std::function<bool()> is_lost);
+  bool is_ephemeral() const { return setup_.options.ephemeral; }
+  client::Client& client();
+  // A client with connections of its own, which has seen no timestamp.
+  std::unique_ptr<client::Client> connect();
+
+  // --- calls ---
+
+  // `start(done)` begins one request. A refusal as invalid is returned like a reply.
+  template <class T, class Start>
+  Result<T> attempt(std::string call, Start start) {
+    if (!begin_call(std::move(call))) return fail(ErrorCode::kClosed, "");
+    auto reply = await<Result<T>>(suspend_, std::move(start));
+    end_call(reply ? nullptr : &reply.error());
+    return reply;
+  }
+  // Likewise, but a refusal is a mismatch.
+  template <class T, class Start>
+  T call(std::string call, Start start) {
+    Result<T> reply = attempt<T>(std::move(call), std::move(start));
+    expect(reply.has_value(), "a valid request is accepted");
+    if constexpr (!std::is_void_v<T>) return reply ? *std::move(reply) : T();
+  }
+  // Splits the partition at a stored key, or may merge the child of that split. Does so once each, and
+  // only in runs whose partitions change. Returns the child of a split.
+  std::optional<PartitionId> reshape(const std::string& key);
+  void log(std::string line);
+
+  // --- expectations ---
+
+  void expect(bool holds, std::string_view expectation, const std::string& detail = "");
+  template <class T>
+  void expect_equal(const T& actual, const std::type_identity_t<T>& expected,
+                    std::string_view what) {
+    if (actual == expected) return expect(true, what);
+    expect(false, what, fmt::format("'{}', but the model has '{}'", actual, expected));
+  }
+  // For what faults may delay or prevent. Ignored until the cluster is healed.
+  void expect_when_calm(bool holds, std::string_view expectation);
+  // From now on the model assumes that no leader changes, so every failure is only suspect.
+  void assume_calm() { assumes_calm_ = true; }
+  void abandon();
+
+  // --- time ---
+
+  Time now() const { return setup_.state->now(); }
+  Time call_began() const { return call_began_; }
+  Duration fastest_clock() const;
+  // The time for a few round trips, by the slower calls so far.
+  Duration tolerance() const;
+  void sleep(Duration length);
+  // False: `condition` did not hold within `timeout`, or the test has stopped.
+  bool wait_for(const std::function<bool()>& condition, Duration timeout);
+  // Outlasts the test. Two of them are equal, or differ by more than the test lasts.
+  Duration draw_long_ttl();
+  // Of a time to live that the last call has set.
+  Deadline deadline(Duration ttl) const { return {ttl, call_clock_, now()}; }
+  // `left` is from the reply to the last call.
+  void expect_left(Duration left, const Deadline& deadline);
+  // Calls `is_there` until it is false, which must be neither early nor late.
+  void await_end(const Deadline& deadline, const std::function<bool()>& is_there);
+
+ private:
+  bool begin_call(std::string call);
+  void end_call(const Error* error);
+  void stop(Outcome outcome, std::string_view expectation, const std::string& detail);
+
+  Suspend suspend_;
+  Setup setup_;
+  const std::string name_;
+  const Duration began_;  // by fastest_clock()
+  std::unique_ptr<client::Client> client_;
+  uint64_t clients_ = 0, matches_ = 0;
+  std::function<bool()> is_lost_;
+  Outcome outcome_ = Outcome::kMatches;
+  bool assumes_calm_ = false;
+  std::string expectation_, detail_;
+  std::deque<std::string> calls_;
+  Time call_began_;
+  Duration call_clock_;
+  std::array<Duration, 3> slowest_calls_;  // descending; a search for a leader makes a few slow
+  std::optional<PartitionId> child_;
+};
+
+// The subjects of model tests.
+void test_keys(ModelTest& test);
+void test_leases(ModelTest& test);
+void test_locks(ModelTest& test);
+void test_order(ModelTest& test);
+void test_sequences(ModelTest& test);
+void test_transactions(ModelTest& test);
+void test_watches(ModelTest& test);
+// Watches a register from the version of the run's first write.
+void test_old_events(ModelTest& test);
+
+}  // namespace kahuna::sim

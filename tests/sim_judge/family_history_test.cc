@@ -1,0 +1,72 @@
+// The operations of families in history files, and the checks that need only a few of them.
+#include <gtest/gtest.h>
+
+#include <set>
+
+#include "kahuna/client/leases.h"
+#include "sim/runner.h"
+#include "sim/workloads/leases.h"
+#include "sim/workloads/locks.h"
+
+namespace kahuna::sim {
+namespace {
+
+void add_finished(History& history, Operation op, std::string_view key, Reply reply) {
+  op.key = history.name(key);
+  op.writes = true;
+  history.complete_ok(history.invoke(op, Time()), reply, Time());
+}
+
+TEST(FamilyHistory, NamesTheOwnerOfALock) {
+  History history;
+  add_finished(history,
+               {.family = locks_family(), .argument = 1, .function = Function::kWrite, .value = 77},
+               "lock0", {.done = true, .revision = 4});
+  const std::string text = history.to_json_lines();
+  EXPECT_TRUE(text.contains(R"("type":"invoke","f":"lock","key":"lock0","value":77,"shared":1)"));
+  EXPECT_TRUE(text.contains(R"("type":"ok","f":"lock","key":"lock0","value":77,"done":true)"));
+}
+
+TEST(FamilyHistory, ReadsBackEveryFamily) {
+  RunOptions options;
+  options.seed = 1;
+  options.faults = "off";
+  options.workload =
+      "backups,counters,ephemerals,expiry,leases,listings,locks,models,sequences,snapshots,watches";
+  options.pins = {{"time", "5s"},
+                  {"rate", "100"},
+                  {"engine", "memory"},
+                  {"older-programs", "0"},
+                  {"door", "native"}};
+  const auto report = run_seed(options);
+  ASSERT_TRUE(report) << report.error().text;
+  const History& written = report->history;
+  const auto read = History::from_json_lines(written.to_json_lines());
+  ASSERT_TRUE(read) << read.error().text;
+  ASSERT_EQ(read->operations().size(), written.operations().size());
+  std::set<const Family*> seen;
+  for (OperationNumber i = 0; i < written.operations().size(); ++i) {
+    const Operation &op = written.operations()[i], &again = read->operations()[i];
+    if (!op.family || op.is_transaction()) continue;
+    seen.insert(op.family);
+    ASSERT_EQ(read->describe(i), written.describe(i));
+    ASSERT_EQ(again.argument, op.argument) << written.describe(i);
+    ASSERT_EQ(again.reply.value, op.reply.value) << written.describe(i);
+  }
+  EXPECT_GE(seen.size(), 11U);
+  EXPECT_EQ(read->pages().size(), written.pages().size());
+}
+
+TEST(LeaseChecker, RejectsAPutAfterTheRevocation) {
+  const Operation put{.family = leases_family(), .argument = 7, .function = Function::kWrite};
+  History history;
+  add_finished(history, put, "leased/0", {.done = true, .revision = 0});
+  add_finished(history, {.family = leases_family(), .function = Function::kDelete},
+               client::lease_name(7), {.done = true});
+  EXPECT_EQ(leases_family()->judge(history).finding, Finding::kOk);
+  add_finished(history, put, "leased/0", {.done = true, .revision = 2});
+  EXPECT_EQ(leases_family()->judge(history).finding, Finding::kViolation);
+}
+
+}  // namespace
+}  // namespace kahuna::sim
