@@ -9,6 +9,7 @@
 #include "kahuna/partition/transactions.h"
 #include "runtime/check.h"
 #include "runtime/probe.h"
+#include "sim/etcd/workload.h"
 
 namespace kahuna::sim {
 
@@ -187,6 +188,8 @@ void Cluster::close_clients() {
   for (ClientSlot& client : clients_)
     if (world_.running(client.handle))
       world_.crash(client.handle, CrashKind::kProcess, [&] { client.driver.reset(); });
+  // Redis and etcd's JSON watches have no ping, so only TCP can tell a node that their client has gone.
+  for (const uint16_t port : {kRedisPort, kEtcdPort}) world_.network().break_accepted(port);
 }
 
 void Cluster::add_client(std::string name) {
@@ -608,6 +611,14 @@ std::vector<std::pair<std::string_view, size_t>> Cluster::open_work(size_t node)
     if (const partition::StateMachine* held = state(node, id); held && belongs(node, id))
       intents += held->transactions().intents().size();
   work.emplace_back("intents", intents);
+  if (!workload_.workload.etcd) return work;
+  // The etcd frontend of each node always has one request open, which waits for new keyspaces.
+  const raft::Replica* directory = replica(node, partition_of(etcd::directory_key()));
+  const bool leads = directory && directory->role() == raft::Role::kLeader;
+  for (auto& [table, size] : work) {
+    if (table == "requests") size -= std::min(size, leads ? members() : 1);
+    if (table == "requests to replicas" && leads) size -= std::min(size, members());
+  }
   return work;
 }
 

@@ -177,8 +177,9 @@ void fit_to_world(ClusterOptions& options, Workload& workload, const WorldOption
   const Duration slow_sync = world.disk.sync_max + world.disk.write_max;
   // A segment must hold the largest command, which may carry a value to set and one to compare.
   constexpr size_t kTransactionBytes = 1024;  // a node takes a transaction of two values' size
+  const uint64_t largest_value = std::max(workload.value_bytes_max, workload.request_bytes_min);
   options.value_bytes_max =
-      std::max({workload.value_bytes_max, kTransactionBytes, options.reshapes.content_bytes_max});
+      std::max({largest_value, kTransactionBytes, options.reshapes.content_bytes_max});
   // However slowly a partition's state is sent, it arrives well before the judge gives up.
   constexpr uint64_t kRecordsExpected = 15'000, kSecondsExpected = 60, kRecordBytes = 64,
                      kSendingSeconds = 20;
@@ -189,7 +190,7 @@ void fit_to_world(ClusterOptions& options, Workload& workload, const WorldOption
   const auto shown = static_cast<uint64_t>(options.retention.nanos() / 1'000'000);
   const uint64_t rows = std::min(
       keys * options.revisions + std::min(keys * shown / 100, workload.rate * shown / 1000), records);
-  const uint64_t state = rows * (workload.value_bytes_max + kRowBytes) +
+  const uint64_t state = rows * (largest_value + kRowBytes) +
                          std::min<uint64_t>(options.operation_records_max, records) * kRecordBytes;
   options.snapshot_bytes_per_second =
       std::max<size_t>(options.snapshot_bytes_per_second, state / kSendingSeconds);
@@ -256,14 +257,27 @@ node::Options Cluster::node_options(size_t node) {
   limits.idle_max = options_.http_idle_max;
   if (options_.sessions_spare > 0) limits.connections_max = options_.sessions_spare;
   const std::string& host = slots_[node].address.host;
+  gateway::http::Limits redis_limits = limits;
+  // The workload `redis` needs room beside the connection that each client keeps for registers.
+  if (workload_.history.redis_transcript()) redis_limits.connections_max += 2 * clients_.size();
   if (workload_.workload.uses_port(kRedisPort))
-    o.fronts.push_back(gateway::redis::open_redis({host, kRedisPort}, limits));
+    o.fronts.push_back(gateway::redis::open_redis({host, kRedisPort}, redis_limits));
   if (workload_.workload.uses_port(kHttpPort))
     o.fronts.push_back(gateway::http::open_http({host, kHttpPort}, gateway::http::make_root, limits));
   if (const auto& etcd = workload_.workload.etcd)
     o.fronts.push_back(gateway::etcd::front({.listen = {slots_[node].address.host, kEtcdPort},
                                              .history_seconds = etcd->history_seconds,
                                              .progress_interval = etcd->progress_interval}));
+  // One client learns when the ports open, since polling would seldom hit the node's short start.
+  if (workload_.history.redis_transcript() || workload_.workload.etcd)
+    o.fronts.back() = [this, host, client = slots_[node].starts % workload_.workload.clients,
+                       open = o.fronts.back()](Host& its, Fibers& fibers, node::Service& service) {
+      world_.call_soon([this, host, client] {
+        ClientSlot& slot = clients_[client];
+        if (slot.driver) world_.in_turn(slot.handle, [&] { slot.driver->on_node_start(host); });
+      });
+      return open(its, fibers, service);
+    };
   if (workload_.authority) o.security = workload_.authority->of_node(slots_[node].name, slots_[node].address.host);
   for (node::OpenFront& front : o.fronts) front = node::with_tls(front, "front", o.security.tls);
   o.name = slots_[node].name;
@@ -304,7 +318,8 @@ node::Options Cluster::node_options(size_t node) {
   o.answer_bytes_max = options_.answer_bytes;
   // The largest request of the workloads fits, so they meet no refusal that lasts.
   o.request_memory_bytes =
-      std::max(options_.request_memory_bytes, 64 * workload_.workload.value_bytes_max);
+      std::max({options_.request_memory_bytes, 64 * workload_.workload.value_bytes_max,
+                64 * workload_.workload.request_bytes_min});
   o.log_keep_bytes = options_.log_keep_bytes;
   o.log_keep_entries = options_.log_keep_entries;
   o.log_keep_total_bytes = options_.log_keep_total_bytes;

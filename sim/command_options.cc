@@ -224,7 +224,7 @@ What is not pinned is drawn from the seed:
   --faults on|off|LIST                kinds of faults that may happen
   --engine rocks|memory               the store of each node
   --workload LIST                     register, set, get, delete, exists, scan, cas, counters,
-                                      backups, ephemerals, etcd, expiry, leases, listings, locks, sequences, snapshots, watches;
+                                      backups, ephemerals, etcd, expiry, leases, listings, locks, redis, sequences, snapshots, watches;
                                       transactions: append, append-si, bank, counter, inserts, order, scripts, skew
   --spec KEY=VALUE,...                any other choice; --show-spec prints them all
 

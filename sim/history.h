@@ -95,6 +95,9 @@ class Family;
 namespace etcd {
 struct Transcript;
 }
+namespace redis {
+struct Transcript;
+}
 
 struct Operation {
   // Null: registers, and `function` says what it does. Otherwise it does what its family says
@@ -158,6 +161,10 @@ class History {
   void set_steps(OperationNumber number, std::vector<Step> steps);
   // It took effect, and `seen` is what its reads were told. complete_error() ends the others.
   void complete_transaction(OperationNumber number, Time now);
+  // For a checker that states a further promise as steps, in its own copy of the history.
+  void add_step(OperationNumber number, Step step) {
+    transactions_[operations_[number].transaction].push_back(std::move(step));
+  }
 
   // A text for people about an operation; empty: it has none.
   void set_note(OperationNumber number, std::string text) { notes_[number] = std::move(text); }
@@ -180,6 +187,9 @@ class History {
   // The whole requests and replies of the workload `etcd`, or null. History files lack them.
   etcd::Transcript* transcript() const { return transcript_.get(); }
   void attach(std::shared_ptr<etcd::Transcript> transcript) { transcript_ = std::move(transcript); }
+  // Likewise of the workload `redis`.
+  redis::Transcript* redis_transcript() const { return redis_transcript_.get(); }
+  void attach(std::shared_ptr<redis::Transcript> its) { redis_transcript_ = std::move(its); }
 
   struct Counts {
     uint64_t invoked = 0, ok = 0, fail = 0, info = 0, writes_done = 0;
@@ -200,6 +210,7 @@ class History {
   std::vector<SeenPage> pages_;
   std::vector<std::vector<Step>> transactions_;
   std::shared_ptr<etcd::Transcript> transcript_;
+  std::shared_ptr<redis::Transcript> redis_transcript_;
   std::map<OperationNumber, std::string> notes_;
   EventNumber events_ = 0;
   uint32_t processes_ = 0;

@@ -19,6 +19,7 @@
 #include "sim/etcd/workload.h"
 #include "sim/fault_plan.h"
 #include "sim/focus.h"
+#include "sim/frontends/redis_workload.h"
 #include "sim/restore.h"
 #include "sim/runner_liveness.h"
 #include "sim/scenario.h"
@@ -185,6 +186,7 @@ class Run {
         limits.clocks_unbounded ? 200'000'000 : cluster_options_.raft.clock_drift_ppm_max * 1000;
     cluster_options_.keep_images = faults_.has(FaultKind::kRollBack);
     world_options_ = draw_world(spec_, faults_, limits);
+    redis::prepare(spec_, state_, faults_, world_options_);
     fit_to_world(cluster_options_, state_.workload, world_options_);
     return {};
   }
@@ -199,6 +201,12 @@ class Run {
     };
     state_.fastest_clock = [](void* world) { return static_cast<World*>(world)->fastest_clock(); };
     state_.true_time_context = world_.get();
+    state_.monitor = [world = world_.get()](const Stream& stream) {
+      return [world, id = SimNetwork::id_of(stream)] {
+        const std::optional<uint32_t> peer = world->network().reachable_peer(id);
+        return peer && !world->paused({*peer});
+      };
+    };
     cluster_ = std::make_unique<Cluster>(*world_, cluster_options_, state_);
     clock_watch_ = std::make_unique<ClockWatch>(*world_, *cluster_);
     if (options_.record) recorder_ = std::make_unique<Recorder>(*world_, *cluster_);

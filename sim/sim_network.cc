@@ -73,6 +73,21 @@ size_t SimNetwork::open_connections() const {
   return connections_.size() - free_connections_.size();
 }
 
+uint64_t SimNetwork::id_of(const Stream& stream) {
+  return static_cast<const SimStream&>(stream).end();
+}
+
+std::optional<uint32_t> SimNetwork::reachable_peer(uint64_t id) {
+  const Connection* c = find(id);
+  if (!c) return std::nullopt;
+  const Side &own = c->sides[side_of(id)], &peer = c->sides[side_of(other(id))];
+  for (const Side* side : {&own, &peer})
+    if (side->gone || side->closed || side->swallowed || dead(side->node, side->incarnation))
+      return std::nullopt;
+  if (blocked(own.node, peer.node) || blocked(peer.node, own.node)) return std::nullopt;
+  return peer.node;
+}
+
 uint32_t SimNetwork::new_segment(Segment::Kind kind) {
   if (free_segments_.empty()) {
     segments_.emplace_back();

@@ -112,6 +112,8 @@ class SimNetwork {
   // Breaks one open connection of the node, drawn; both sides learn, or (half_open) one side only.
   // False when it has none.
   bool reset_one(uint32_t node, bool half_open);
+  // Each process that still holds a connection accepted on this port learns that it is broken.
+  void break_accepted(uint16_t port);
   // One open connection of the node, drawn, becomes a black hole: a third each way, a third both.
   // False when it has none. `other` is the node at its other end.
   bool swallow_one(uint32_t node, uint32_t& other);
@@ -123,6 +125,10 @@ class SimNetwork {
   NetworkProfile& profile() { return profile_; }
   const NetworkCounters& counters() const { return counters_; }
   size_t open_connections() const;
+  // Names the connection of a stream that connect() has returned, also after the stream has gone.
+  static uint64_t id_of(const Stream& stream);
+  // The node at the other end. None: a side has closed or died, or bytes do not pass both ways.
+  std::optional<uint32_t> reachable_peer(uint64_t id);
 
  private:
   friend class SimNetworkHost;

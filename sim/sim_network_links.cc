@@ -228,6 +228,15 @@ bool SimNetwork::reset_one(uint32_t node, bool half_open) {
   return true;
 }
 
+void SimNetwork::break_accepted(uint16_t port) {
+  for (uint64_t slot = 0; slot < connections_.size(); ++slot) {
+    const Connection& c = *connections_[slot];
+    const Side& side = c.sides[1];
+    if (c.used && c.port == port && side.established && !side.gone && !side.closed)
+      break_side(end_of(c, slot, 1));
+  }
+}
+
 bool SimNetwork::swallow_one(uint32_t node, uint32_t& peer) {
   std::optional<uint64_t> end = draw_open_end(node);
   if (!end) return false;

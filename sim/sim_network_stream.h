@@ -21,6 +21,7 @@ class SimStream final : public Stream {
   void end_writing() override {
     if (!std::exchange(output_ended, true)) network_.end_writing(end_);
   }
+  uint64_t end() const { return end_; }
   StreamHandler& handler() const {
     CHECK(handler_ != nullptr);
     return *handler_;

@@ -137,7 +137,7 @@ Workload draw_workload(Spec& spec) {
   if (w.mix.set == 0) w.mix.set = 10;      // something must be written, or the run says nothing
   w.secure = spec.flag("secure", 2, 100);  // seldom, because handshakes are dear
   const std::string door =
-      spec.choice("door", {{"native", 91}, {"http", 2}, {"grpc", 2}, {"mixed", 2}, {"redis", 3}});
+      spec.choice("door", {{"native", 80}, {"http", 6}, {"grpc", 6}, {"mixed", 2}, {"redis", 6}});
   w.door = door == "http"    ? Door::kHttp
            : door == "grpc"  ? Door::kGrpc
            : door == "mixed" ? Door::kMixed

@@ -12,6 +12,7 @@
 //   O2 the number of the value that an operation writes names its host and arrival.
 #pragma once
 
+#include <functional>
 #include <memory>
 #include <numeric>
 #include <optional>
@@ -57,6 +58,7 @@ inline constexpr uint16_t kHttpPort = 8081, kRedisPort = 6379, kEtcdPort = 2379;
 struct EtcdDoor {
   int64_t history_seconds = 0;  // 0: no automatic compaction
   Duration progress_interval;
+  uint64_t grpc_percent = 0;  // of the connections; the others speak JSON
 };
 
 // The settings of the cluster that change what clients may expect.
@@ -71,6 +73,7 @@ struct Workload {
   OperationMix mix;              // of registers
   Door door = Door::kNative;
   std::optional<EtcdDoor> etcd;  // only in runs with that workload
+  uint64_t request_bytes_min = 0;  // nodes must take values of this size, whatever registers write
   bool secure = false;  // nodes have TLS and users, and the clients are root
   std::vector<uint32_t> shares;  // of families(), beside the mix
   uint64_t total() const {
@@ -127,6 +130,8 @@ struct WorkloadState {
   Time (*true_time)(void*) = nullptr;
   Duration (*fastest_clock)(void*) = nullptr;  // World::fastest_clock(), with the same context
   void* true_time_context = nullptr;
+  // Takes a client's plain stream. The result says whether its node runs and its bytes still arrive.
+  std::function<std::function<bool()>(const Stream&)> monitor;
   bool stopped = false;
 
   Time now() const { return true_time(true_time_context); }
@@ -150,6 +155,8 @@ class ClientDriver {
   void know(std::vector<Address> endpoints);
   // A client that knows them takes the place of the one there is, when nothing is in flight.
   void renew();
+  // See Player::on_node_start(). It also acts before run(), but not after stop().
+  void on_node_start(const std::string& host);
   // No new operations from now on.
   void stop();
   size_t open_operations() const;

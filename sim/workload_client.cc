@@ -47,12 +47,19 @@ class ClientDriver::Impl final : public Issuer {
     host_.clock->cancel(arrival_);
     host_.clock->cancel(replacement_);
     arrival_ = replacement_ = 0;
+    is_stopped_ = true;
     for (const auto& player : players_) player->stop();
   }
 
   void know(std::vector<Address> endpoints) { endpoints_ = std::move(endpoints); }
   void renew() {
     if (open_ == 0 && wishes_ == 0) connect();
+  }
+
+  void on_node_start(const std::string& host) {
+    if (is_stopped_ || workload().rate == 0) return;
+    for (size_t i = 0; i < players_.size(); ++i)
+      if (workload().shares[i] > 0) players_[i]->on_node_start(host);
   }
 
   size_t open() const { return open_; }
@@ -265,6 +272,7 @@ class ClientDriver::Impl final : public Issuer {
   RandomStream draws_;  // of the operation being issued
   uint64_t groups_ = 0, arrivals_ = 0, replacements_ = 0, values_ = 0;
   bool polite_ = false;  // the next client that is replaced says good-bye
+  bool is_stopped_ = false;
   client::Options options_;
   std::unique_ptr<client::Client> client_, ephemeral_client_;
   std::unique_ptr<client::PointClient> door_;
@@ -288,6 +296,9 @@ void ClientDriver::know(std::vector<Address> endpoints) {
 }
 void ClientDriver::renew() {
   impl_->renew();
+}
+void ClientDriver::on_node_start(const std::string& host) {
+  impl_->on_node_start(host);
 }
 void ClientDriver::stop() {
   impl_->stop();

@@ -826,7 +826,7 @@ void Service::on_read(Token token, Result<ReadAnswer> found) {
 }
 
 PartitionId Service::partition_of(std::string_view key, bool ephemeral) const {
-  if (!is_open()) return kMetaPartition;
+  if (!is_open() && !MUTANT(redis_serves_while_starting)) return kMetaPartition;
   const std::string position = partition::position_of(key);
   return map_->owner_of(ephemeral ? partition::space_start(position) : position).id;
 }

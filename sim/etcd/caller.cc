@@ -1,6 +1,7 @@
 #include "sim/etcd/caller.h"
 
 #include <algorithm>
+#include <utility>
 
 #include "sim/etcd/model.h"
 #include "sim/etcd/wire.h"
@@ -42,12 +43,15 @@ void Caller::after(Duration wait, std::function<void()> task) {
 void Caller::post(Connection::Post post) {
   std::erase_if(connections_, [](const auto& each) { return each->is_closed(); });
   const std::vector<Address>& nodes = issuer_.endpoints();
-  const Address address{nodes[node_.value_or(random_.below(nodes.size())) % nodes.size()].host,
-                        kEtcdPort};
+  Address address{std::exchange(next_host_, {}), kEtcdPort};
+  if (address.host.empty())
+    address.host = nodes[node_.value_or(random_.below(nodes.size())) % nodes.size()].host;
   for (const auto& each : connections_)
     if (each->is_idle() && each->address() == address) return each->post(std::move(post));
-  connections_.push_back(
-      std::make_unique<Connection>(issuer_.host(), address, issuer_.client_options().tls));
+  const bool speaks_grpc = random_.chance(issuer_.state().workload.etcd->grpc_percent, 100);
+  connections_.push_back(std::make_unique<Connection>(
+      issuer_, address,
+      speaks_grpc ? make_grpc_codec(address.host) : make_json_codec(address.host)));
   connections_.back()->post(std::move(post));
 }
 
@@ -60,11 +64,12 @@ void Caller::call(Request request, uint64_t arrival, Done done) {
     end(call, how, body);
     if (done) done(call);
   };
-  post({"/v3/" + std::string(path_of(call.request)),
-        body_of(call.request),
-        patience_,
-        {},
-        std::move(on_end)});
+  const Rpc rpc = call.request.rpc;
+  post({.path = "/v3/" + std::string(path_of(call.request)),
+        .body = body_of(call.request),
+        .patience = patience_,
+        .on_end = std::move(on_end),
+        .must_be_answered = rpc != Rpc::kLock && rpc != Rpc::kCampaign && !node_});
 }
 
 void Caller::end(Call& call, Connection::End how, std::string_view body) {

@@ -16,6 +16,7 @@ class Caller {
   Caller(Issuer& issuer, Duration patience, RandomStream random);
   // From now on it talks to this node only. Otherwise it draws a node for each request.
   void stay_with(size_t node) { node_ = node; }
+  void send_next_to(std::string host) { next_host_ = std::move(host); }
   // From now on call() does nothing. Watches go on.
   void stop() { is_stopped_ = true; }
   bool is_stopped() const { return is_stopped_; }
@@ -40,6 +41,7 @@ class Caller {
   const Duration patience_;
   RandomStream random_;
   std::optional<size_t> node_;
+  std::string next_host_;  // of the next request; empty: drawn
   std::vector<std::unique_ptr<Connection>> connections_;
   int64_t revision_ = 1;
   bool is_stopped_ = false;

@@ -1,10 +1,11 @@
-// One connection of HTTP/1.1, for one POST at a time. It lives on a client host, and `on_end` may destroy it.
+// One connection to etcd's port, for one request at a time. It lives on a client host, and `on_end` may destroy it.
 #pragma once
 
 #include <functional>
 #include <memory>
 
-#include "net/codec/tls.h"
+#include "sim/etcd/codec.h"
+#include "sim/workloads/family.h"
 
 namespace kahuna::sim::etcd {
 
@@ -17,10 +18,11 @@ class Connection final : private StreamHandler {
     // If set, it gets each line of the body as it comes. False closes the connection.
     std::function<bool(std::string_view line)> on_line;
     std::function<void(End end, std::string_view body)> on_end;  // runs once, in a later turn
+    // The client waits beyond its timeout while the node runs and the connection passes bytes.
+    bool must_be_answered = false;
   };
 
-  // `tls` may be null.
-  Connection(Host& host, Address address, std::shared_ptr<const tls::Context> tls);
+  Connection(Issuer& issuer, Address address, std::unique_ptr<Codec> codec);
   ~Connection() override;
 
   const Address& address() const { return address_; }
@@ -33,17 +35,17 @@ class Connection final : private StreamHandler {
   void on_writable() override;
   void on_closed(Error) override { close(); }
 
-  // Each returns false while more bytes must come.
-  bool read_head();
-  bool read_body();
+  void arm_timeout(Duration timeout);
   void close();
   void finish(End end);
 
   Host& host_;
   const Address address_;
+  const std::unique_ptr<Codec> codec_;
   std::unique_ptr<Stream> stream_;
+  std::function<bool()> is_live_;  // set with the stream
   std::optional<Post> post_;
-  std::string output_, input_, head_, body_;  // the head in lower case
+  std::string output_, body_;
   TimerId timer_ = 0;
   bool is_closed_ = false;
   const std::shared_ptr<char> alive_ = std::make_shared<char>();

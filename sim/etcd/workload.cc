@@ -7,6 +7,7 @@
 #include "sim/etcd/judge.h"
 #include "sim/etcd/recipes.h"
 #include "sim/workload.h"
+#include "sim/workloads/arrivals.h"
 
 namespace kahuna::sim::etcd {
 namespace {
@@ -81,6 +82,15 @@ class EtcdPlayer final : public Player {
     examination_.emplace(issuer_, std::move(done));
   }
 
+  void on_node_start(const std::string& host) override {
+    RandomStream random = issuer_.host().random("etcd-start", ++starts_);
+    if (!caller_) connect(random);
+    Draws draws(random, "start" + std::to_string(issuer_.fresh_value(starts_)),
+                observer_->revision(), leases_);
+    caller_->send_next_to(host);
+    caller_->call({.step = draws.step()}, kNoArrival);
+  }
+
   void let_go() override {
     caller_.reset();
     competitors_ = 0;
@@ -127,13 +137,15 @@ class EtcdPlayer final : public Player {
   std::optional<Examination> examination_;
   std::vector<int64_t> leases_;  // the last that were granted; they may have ended
   size_t competitors_ = 0;
+  uint64_t starts_ = 0;  // of nodes
 };
 
 class EtcdFamily final : public Family {
  public:
   std::string_view name() const override { return "etcd"; }
-  // Only a run that names it has the door.
-  uint32_t draw_share(Spec&) const override { return 0; }
+  uint32_t draw_share(Spec& spec) const override {
+    return static_cast<uint32_t>(spec.pick(name(), {{0, 84}, {60, 10}, {400, 6}}));
+  }
   bool keeps_versions() const override { return false; }
   std::unique_ptr<Player> play(Issuer& issuer) const override {
     return std::make_unique<EtcdPlayer>(issuer);
@@ -159,18 +171,21 @@ const Family* family() {
   return &family;
 }
 
+std::string directory_key() {
+  return std::string(keyspace::kNamePrefix) + ".directory";
+}
+
 void prepare(Spec& spec, WorkloadState& state) {
-  constexpr uint64_t kRateMin = 10,
-                     kRateMax = 30;  // a request costs several of the client library's
+  constexpr uint64_t kArrivalsMax = 20;  // a request costs several of the client library's
   constexpr uint64_t kValueBytes = 8000;
   Workload& workload = state.workload;
-  if (workload.shares[std::ranges::find(families(), family()) - families().begin()] == 0) return;
+  if (!limit_arrivals(workload, family(), kArrivalsMax, spec)) return;
   workload.etcd = {
       int64_t(spec.pick("etcd-history-seconds", {{0, 30}, {4, 40}, {12, 20}, {3600, 10}})),
       spec.duration_log("etcd-progress", Duration::millis(200), Duration::seconds(5))};
-  if (!spec.pinned("rate")) workload.rate = std::clamp(workload.rate, kRateMin, kRateMax);
+  workload.etcd->grpc_percent = spec.pick("etcd-grpc-percent", {{50, 70}, {100, 20}, {0, 10}});
   // Nodes take no larger request than two values.
-  workload.value_bytes_max = std::max(workload.value_bytes_max, kValueBytes);
+  workload.request_bytes_min = std::max(workload.request_bytes_min, kValueBytes);
   // With its history, the keyspace soon outgrows the merges of other runs.
   if (!spec.pinned("merge-bytes-max") && spec.stream("etcd-merges").chance(3, 4))
     spec.pin("merge-bytes-max", "1000000");

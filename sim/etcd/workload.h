@@ -6,6 +6,8 @@
 namespace kahuna::sim::etcd {
 
 const Family* family();
+// The key that decides the partition of the list of keyspaces.
+std::string directory_key();
 // Draws the door's settings and gives the history a transcript. Does nothing in runs without this family.
 void prepare(Spec& spec, WorkloadState& state);
 

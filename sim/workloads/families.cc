@@ -1,6 +1,7 @@
 #include <vector>
 
 #include "sim/etcd/workload.h"
+#include "sim/frontends/redis_workload.h"
 #include "sim/models/workload.h"
 #include "sim/workloads/backups.h"
 #include "sim/workloads/counters.h"
@@ -28,6 +29,7 @@ std::span<const Family* const> families() {
     each.push_back(models_family());
     each.push_back(backups_family());
     each.push_back(etcd::family());
+    each.push_back(redis::family());
     return each;
   }();
   return all;

@@ -65,6 +65,8 @@ class Player {
   virtual void let_go() {}
   // The first phase is over: an operation that ends must not begin another.
   virtual void stop() {}
+  // A node on that host has opened its frontends, and does not serve yet.
+  virtual void on_node_start(const std::string& /*host*/) {}
 };
 
 class Family {

@@ -6,6 +6,7 @@
 #include "kahuna/gateway/redis/limits.h"
 #include "kahuna/gateway/redis/text.h"
 #include "kahuna/gateway/redis/values.h"
+#include "runtime/probe.h"
 
 namespace kahuna::gateway::redis {
 namespace {
@@ -121,7 +122,8 @@ Result<Reply> hdel(Words words, Work& work) {
   const size_t removed = before - hash.fields.size();
   Reply reply = Reply::integer(static_cast<int64_t>(removed));
   if (removed == 0) return reply;
-  if (!hash.fields.empty()) return store(work, words[1], hash, reply);
+  if (!hash.fields.empty() || MUTANT(redis_keeps_empty_hash))
+    return store(work, words[1], hash, reply);
   work.remove(words[1]);
   return reply;
 }

@@ -4,6 +4,7 @@
 
 #include "kahuna/gateway/redis/connection.h"
 #include "runtime/check.h"
+#include "runtime/probe.h"
 
 namespace kahuna::gateway::redis {
 
@@ -18,7 +19,7 @@ void Connection::control(const CountedPtr<Entry>& entry) {
     case Control::kDiscard:
       if (!queued_) return entry->reply(Reply::error("ERR DISCARD without MULTI"));
       queued_.reset();
-      watched_.reset();
+      if (!MUTANT(redis_discard_keeps_watches)) watched_.reset();
       return entry->reply(Reply::ok());
     case Control::kWatch:
       if (queued_) return entry->reply(Reply::error("ERR WATCH inside MULTI is not allowed"));
@@ -65,7 +66,7 @@ void Connection::exec(const CountedPtr<Entry>& entry) {
     judge_rights(*each);  // rights may have changed since it was queued
     if (!each->command) return entry->reply(Reply::error(each->refusal));
   }
-  if (queued->is_void)
+  if (queued->is_void && !MUTANT(redis_exec_ignores_errors))
     return entry->reply(
         Reply::error("EXECABORT Transaction discarded because of previous errors."));
   if (!watched) watched = std::make_shared<std::vector<Watched>>();

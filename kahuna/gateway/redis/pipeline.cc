@@ -6,6 +6,7 @@
 
 #include "kahuna/gateway/redis/pages.h"
 #include "kahuna/gateway/redis/request.h"
+#include "runtime/probe.h"
 
 namespace kahuna::gateway::redis {
 namespace {
@@ -179,6 +180,7 @@ class Run {
     const Error error(
         ErrorCode::kUnavailable,
         "a command ahead of it has failed, so this one was not begun: " + failure_->text);
+    if (MUTANT(redis_leaves_commands_unanswered)) return;
     for (size_t i = step.begin; i < step.end; ++i) entries_[i]->reply(reply_of(error));
   }
 

@@ -5,6 +5,7 @@
 #include "kahuna/gateway/redis/house.h"
 #include "kahuna/gateway/redis/text.h"
 #include "kahuna/gateway/redis/values.h"
+#include "runtime/probe.h"
 #include "schemas/body.h"
 #include "schemas/keys_generated.h"
 #include "schemas/tables.h"
@@ -156,6 +157,7 @@ Result<Reply> scan(Suspend s, Words words, House& house) {
   ASSIGN_OR_RETURN(Page page, list(s, house, prefix_of(options.pattern), *from, options.count));
   std::erase_if(page.keys, [&](const std::string& key) { return !fits(options.pattern, key); });
   if (options.type) RETURN_IF_ERROR(keep_type(s, house, page.keys, wants_hash));
+  if (MUTANT(redis_scan_ends_early)) page.next.clear();
   return scanned(page.next.empty() ? 0 : house.cursors.add(std::move(page.next)),
                  std::move(page.keys));
 }

@@ -6,6 +6,7 @@
 
 #include "kahuna/gateway/redis/commands.h"
 #include "kahuna/gateway/redis/text.h"
+#include "runtime/probe.h"
 
 namespace kahuna::gateway::redis::scripts {
 namespace {
@@ -33,7 +34,7 @@ Result<Locks> look_at_each(Work& work, Words keys) {
 }
 
 bool is_held(const Work::Seen& lock, std::string_view value) {
-  return lock.exists && lock.value == value;
+  return lock.exists && (lock.value == value || MUTANT(redis_script_ignores_token));
 }
 bool are_held(const Locks& locks, std::string_view value) {
   return std::ranges::all_of(locks, [&](const Work::Seen& lock) { return is_held(lock, value); });

@@ -6,6 +6,7 @@
 #include "kahuna/gateway/redis/text.h"
 #include "kahuna/gateway/redis/values.h"
 #include "kahuna/partition/kinds.h"
+#include "runtime/probe.h"
 #include "schemas/body.h"
 #include "schemas/keys_generated.h"
 
@@ -338,6 +339,7 @@ Result<Reply> append(Words words, Work& work) {
   value += words[2];
   if (auto refusal = refuse_text(value)) return *std::move(refusal);
   work.replace(words[1], value);
+  if (MUTANT(redis_append_ends_expiry)) work.expire(words[1], std::nullopt);
   return Reply::integer(static_cast<int64_t>(value.size()));
 }
 

@@ -108,7 +108,7 @@ class Run {
         std::any_of(watched_.begin(), watched_.end(),
                     [&](const Watched& each) { return pages.mark_of(each.key) != each.mark; });
     Replies replies;
-    if (!has_changed) {
+    if (!has_changed || MUTANT(redis_exec_ignores_watches)) {
       replies.emplace().reserve(jobs_.size());
       for (const Job& job : jobs_) {
         ASSIGN_OR_RETURN(Reply reply, job.command->run(job.words, pages));

@@ -1,0 +1,82 @@
+#include "sim/frontends/redis_protocol.h"
+
+#include <fmt/core.h>
+
+#include <algorithm>
+#include <charconv>
+
+#include "sim/spec.h"
+
+namespace kahuna::sim::redis {
+
+Command command_of(std::string_view text) {
+  return split_list(text, ' ');
+}
+
+std::string encode(const Command& command) {
+  std::string bytes = fmt::format("*{}\r\n", command.size());
+  for (const std::string& word : command) bytes += fmt::format("${}\r\n{}\r\n", word.size(), word);
+  return bytes;
+}
+
+std::optional<Value> decode(std::string_view& bytes, bool is_resp3) {
+  const size_t end = bytes.find("\r\n");
+  if (end == std::string_view::npos) return std::nullopt;
+  const std::string_view line = bytes.substr(0, end);
+  bytes.remove_prefix(end + 2);
+  const auto malformed = [&] { return Value{Value::Type::kMalformed, std::string(line)}; };
+  if (line.starts_with('+')) return Value::status(std::string(line.substr(1)));
+  if (line.starts_with('-')) return Value::error(std::string(line.substr(1)));
+  if (line == "_" || line == "$-1" || line == "*-1")
+    return (line == "_") == is_resp3 ? Value::nil() : malformed();
+  int64_t number = 0;
+  if (line.size() < 2 || std::from_chars(&line[1], line.end(), number).ptr != line.end())
+    return malformed();
+  if (line[0] == ':') return Value::integer(number);
+  if (number < 0) return malformed();
+  const auto size = static_cast<size_t>(number);
+  if (line[0] == '$') {
+    if (bytes.size() < size + 2) return std::nullopt;
+    Value value = Value::bulk(std::string(bytes.substr(0, size)));
+    bytes.remove_prefix(size + 2);
+    return value;
+  }
+  if (line[0] != '*' && (line[0] != '%' || !is_resp3)) return malformed();
+  Value list = Value::list({});
+  for (size_t left = line[0] == '%' ? 2 * size : size; left > 0; --left) {
+    std::optional<Value> item = decode(bytes, is_resp3);
+    if (!item) return std::nullopt;
+    list.items.push_back(*std::move(item));
+  }
+  return list;
+}
+
+std::string describe(const Command& command) {
+  std::string text;
+  for (const std::string& word : command) {
+    const bool needs_quotes = word.empty() || word.contains(' ');
+    text += (text.empty() ? "" : " ") + (needs_quotes ? '"' + word + '"' : word);
+  }
+  std::ranges::replace(text, '\n', ' ');
+  return text;
+}
+
+std::string describe(const Value& value) {
+  switch (value.type) {
+    case Value::Type::kNoReply: return "no reply";
+    case Value::Type::kStatus: return value.text;
+    case Value::Type::kError: return "-" + value.text;
+    case Value::Type::kInteger:
+      return value.slack == 0 ? std::to_string(value.number)
+                              : fmt::format("{}..{}", value.number, value.number + value.slack);
+    case Value::Type::kBulk: return '"' + value.text + '"';
+    case Value::Type::kNil: return "nil";
+    case Value::Type::kMalformed: return "malformed: " + value.text;
+    case Value::Type::kList: break;
+  }
+  std::string items;
+  for (const Value& item : value.items) items += (items.empty() ? "" : ", ") + describe(item);
+  return "[" + items + "]";
+}
+
+}  // namespace kahuna::sim::redis

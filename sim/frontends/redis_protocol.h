@@ -1,0 +1,50 @@
+// Commands and replies of Redis as values, and their bytes in RESP2 and RESP3.
+#pragma once
+
+#include <cstdint>
+#include <optional>
+#include <string>
+#include <string_view>
+#include <vector>
+
+namespace kahuna::sim::redis {
+
+using Command = std::vector<std::string>;  // the name in upper case, and the arguments
+
+struct Value {
+  // kNoReply: the command was sent, or may have been. A map is the list of its fields and values.
+  enum class Type : uint8_t { kNoReply, kStatus, kError, kInteger, kBulk, kNil, kList, kMalformed };
+  Type type = Type::kNoReply;
+  std::string text;
+  int64_t number = 0;
+  int64_t slack = 0;  // in a reply of the model: the number may be higher by so much
+  std::vector<Value> items;
+
+  static Value status(std::string text) { return {Type::kStatus, std::move(text)}; }
+  static Value error(std::string text) { return {Type::kError, std::move(text)}; }
+  static Value integer(int64_t number, int64_t slack = 0) {
+    return {Type::kInteger, {}, number, slack};
+  }
+  static Value bulk(std::string text) { return {Type::kBulk, std::move(text)}; }
+  static Value nil() { return {Type::kNil}; }
+  static Value list(std::vector<Value> items) { return {Type::kList, {}, 0, 0, std::move(items)}; }
+
+  bool is_error() const { return type == Type::kError; }
+  // The command may have taken effect, or may do so later. After any other error it never does.
+  bool is_unknown() const {
+    return type == Type::kNoReply || (is_error() && text.starts_with("ERR outcome unknown"));
+  }
+};
+
+// Splits "SET a 1" at its blanks.
+Command command_of(std::string_view text);
+std::string encode(const Command& command);
+// Takes one reply from the front of `bytes`. None: it is not whole yet, and `bytes` is unspecified.
+// A nil or a map in the form of the other version is kMalformed.
+std::optional<Value> decode(std::string_view& bytes, bool is_resp3);
+
+// For people.
+std::string describe(const Command& command);
+std::string describe(const Value& value);
+
+}  // namespace kahuna::sim::redis

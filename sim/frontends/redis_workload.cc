@@ -1,0 +1,107 @@
+#include "sim/frontends/redis_workload.h"
+
+#include <algorithm>
+
+#include "sim/fault_plan.h"
+#include "sim/frontends/redis_checker.h"
+#include "sim/frontends/redis_draws.h"
+#include "sim/frontends/redis_lists.h"
+#include "sim/frontends/redis_sessions.h"
+#include "sim/workload.h"
+#include "sim/workloads/arrivals.h"
+
+namespace kahuna::sim::redis {
+namespace {
+
+class RedisPlayer final : public Player {
+ public:
+  explicit RedisPlayer(Issuer& issuer)
+      : issuer_(issuer), fibers_(*issuer.host().clock, *issuer.host().scheduler) {}
+
+  void issue(uint64_t arrival) override {
+    fibers_.spawn("redis", [this, arrival, random = issuer_.draws()](Suspend s) mutable {
+      const uint64_t percent = random.below(100);
+      if (percent < 65) return sessions_.send_pipeline(s, arrival, random);
+      if (percent < 80) return lists_.send_pipeline(s, arrival, random);
+      if (percent < 90) return lists_.check_and_set(s, arrival, random);
+      lists_.race(s, arrival, random);
+    });
+  }
+
+  void on_node_start(const std::string& host) override {
+    fibers_.spawn("redis", [this, host](Suspend s) {
+      RandomStream random = issuer_.host().random("redis-start", ++starts_);
+      sessions_.send_transaction(s, host, random);
+    });
+  }
+
+  void read(std::string_view key, Issuer::Done done) override {
+    session_of(key) ? sessions_.read(key, std::move(done)) : lists_.read(key, std::move(done));
+  }
+  void let_go() override {
+    fibers_.cancel_all();
+    pool_.close_idle();
+  }
+  void stop() override { pool_.stop(); }
+
+ private:
+  Issuer& issuer_;
+  Pool pool_{issuer_};
+  Sessions sessions_{issuer_, pool_};
+  Lists lists_{issuer_, pool_};
+  uint64_t starts_ = 0;  // of nodes
+  Fibers fibers_;        // last, since its fibers use the other members
+};
+
+class RedisFamily final : public Family {
+ public:
+  std::string_view name() const override { return "redis"; }
+  uint32_t draw_share(Spec& spec) const override {
+    return static_cast<uint32_t>(spec.pick(name(), {{0, 84}, {60, 10}, {400, 6}}));
+  }
+  uint16_t port() const override { return kRedisPort; }
+  bool keeps_versions() const override { return false; }
+  std::unique_ptr<Player> play(Issuer& issuer) const override {
+    return std::make_unique<RedisPlayer>(issuer);
+  }
+  bool is_work(const Operation& operation) const override {
+    return operation.is_transaction() ? operation.value != kNothing : operation.writes;
+  }
+  std::string_view function_of(const Operation& operation) const override {
+    if (operation.is_transaction()) return "txn";
+    return operation.writes ? "redis-write" : "redis-read";
+  }
+  bool has_function(std::string_view name, Operation& operation) const override {
+    if (name != "redis-write" && name != "redis-read") return false;
+    operation.writes = name == "redis-write";
+    operation.function = operation.writes ? Function::kWrite : Function::kRead;
+    return true;
+  }
+  Judgement judge(const History& history) const override {
+    if (!history.redis_transcript()) return {};
+    Judgement replies = check_replies(*history.redis_transcript());
+    return replies.finding == Finding::kOk ? check_lists(history) : replies;
+  }
+};
+
+}  // namespace
+
+const Family* family() {
+  static const RedisFamily family;
+  return &family;
+}
+
+void prepare(const Spec& spec, WorkloadState& state, const FaultSet& faults,
+             const WorldOptions& world) {
+  constexpr uint64_t kArrivalsMax = 10;  // each sends about ten commands
+  constexpr uint64_t kValueBytes = 4000;
+  if (!limit_arrivals(state.workload, family(), kArrivalsMax, spec)) return;
+  state.workload.request_bytes_min = std::max(state.workload.request_bytes_min, kValueBytes);
+  const bool has_right_clocks = world.clock.wall_skew_max < Duration::millis(kWallErrorMs / 10) &&
+                                !faults.has(FaultKind::kClockStep) &&
+                                !faults.has(FaultKind::kClockFreeze) &&
+                                !faults.has(FaultKind::kClockLeap);
+  state.history.attach(std::make_shared<Transcript>(has_right_clocks));
+}
+
+}  // namespace kahuna::sim::redis

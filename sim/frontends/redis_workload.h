@@ -1,0 +1,19 @@
+// The workload `redis`: clients of the Redis port, on private keys (redis_sessions.h) and on shared
+// ones (redis_lists.h).
+#pragma once
+
+#include "sim/workloads/family.h"
+
+namespace kahuna::sim {
+class FaultSet;
+struct WorldOptions;
+}  // namespace kahuna::sim
+
+namespace kahuna::sim::redis {
+
+const Family* family();
+// Adapts a run that has the workload, and attaches the transcript to its history.
+void prepare(const Spec& spec, WorkloadState& state, const FaultSet& faults,
+             const WorldOptions& world);
+
+}  // namespace kahuna::sim::redis
