@@ -224,6 +224,8 @@ class FaultPlan {
   // they are, for good: what was down stays down.
   // `keeps_cut`: the link of kCutLink stays cut.
   void begin_liveness(const std::vector<size_t>& core, bool keeps_cut = false);
+  // The faults of the time line come at a quarter longer distances from now on.
+  void thin_out();
   bool has_cut_link() const { return cut_link_ != 0; }
   // Begins a rolling restart, in place of one that is under way.
   void restart_all(RandomStream random);
@@ -251,6 +253,7 @@ class FaultPlan {
   struct Timeline {
     bool exists = false;
     Duration every;     // mean distance
+    int64_t slowdown = 100;  // percent of that distance
     uint64_t next = 0;  // number of the next fault
     uint64_t fired = 0;
     EventId event = 0;

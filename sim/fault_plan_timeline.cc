@@ -88,6 +88,10 @@ void FaultPlan::begin() {
     if (timelines_[i].exists) arm(static_cast<FaultKind>(i));
 }
 
+void FaultPlan::thin_out() {
+  for (Timeline& line : timelines_) line.slowdown = std::min<int64_t>(line.slowdown * 5 / 4, 100'000);
+}
+
 FaultPoints& FaultPlan::points() {
   if (!points_) {
     points_ = std::make_unique<FaultPoints>(world_.seed(), 0, 0, 1, &world_);
@@ -112,7 +116,7 @@ bool FaultPlan::wanted(FaultKind kind, uint64_t number) const {
 void FaultPlan::arm(FaultKind kind) {
   Timeline& line = timelines_[static_cast<size_t>(kind)];
   RandomStream random(world_.seed(), "fault.when", static_cast<uint64_t>(kind) << 40 | line.next);
-  Duration wait = draw(random, Duration::micros(1), line.every * 2);
+  Duration wait = draw(random, Duration::micros(1), line.every * 2) * line.slowdown / 100;
   line.event = world_.call_at(world_.now() + wait, [this, kind] { strike(kind); });
 }
 

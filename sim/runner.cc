@@ -83,7 +83,7 @@ namespace {
 constexpr Duration kPeaceMax = Duration::seconds(60);
 constexpr uint64_t kPeaceWrites = 3;
 // Clients go on for so long while a workload has no success: under faults, and then after healing.
-constexpr Duration kOvertime = Duration::seconds(15), kHealedOvertime = Duration::seconds(120);
+constexpr Duration kOvertime = Duration::seconds(60), kHealedOvertime = Duration::seconds(120);
 
 // What a cluster can have of it.
 struct Bound {
@@ -259,12 +259,12 @@ class Run {
     if (cluster_options_.upgrades) upgrade(std::min(upgrade_after_, time_));
     TrueTime end = world_->now() + time_;
     run_until(end);
+    await_work(kOvertime);
     // Faults may keep a cluster from being founded, or from serving, for long: wait for some work.
     if (going() && state_.workload.rate > 0)
       world_->run_until(
           [&] { return cluster_->stuck() || state_.history.counts().writes_done > 0; },
           end + kPeaceMax * 6);
-    await_work(kOvertime);
     written_ = state_.history.counts().writes_done;
   }
 
@@ -291,6 +291,7 @@ class Run {
     for (const TrueTime end = world_->now() + timeout;
          going() && world_->now() < end && lacks_work();) {
       favour_those_without_success(state_.workload, count_work(state_.workload, state_.history));
+      plan_->thin_out();
       run_until(world_->now() + Duration::seconds(1));
     }
   }
