@@ -202,6 +202,7 @@ void Watches::ask(Request&& request, Done done) {
   const Index cluster(identity_->founding()->cluster.value());
   asked->knows_cluster = !asked->query.positions.try_emplace(kMetaPartition, cluster).second;
   if (resumes) return ask_all(asked);
+  if (!asked->query.prefix) return begin_on_key(asked);
   beginning_.push_back(std::move(asked));
   begin_next();
 }
@@ -215,35 +216,47 @@ Result<bool> Watches::is_foreign(const WatchQuery& query) {
   return restored && query.from < read_timestamp(restored->value);
 }
 
+// A read at the timestamp puts all later writes of the key above it. It needs no other partition.
+void Watches::begin_on_key(const Shared& asked) {
+  service_.ask({.command = {.kind = kTimestampRequest}}, [this, asked](Response&& now) {
+    if (!now.ok()) return begin(asked, now, {});
+    Request read{.command = {.kind = partition::CommandKind::kExists, .key = asked->query.key}};
+    read.at = now.version;
+    service_.ask(std::move(read), [this, asked, at = now.version](Response&& settled) {
+      begin(asked, settled, at);
+    });
+  });
+}
+
+// Watches of prefixes share one listing, which reads in every partition.
 void Watches::begin_next() {
   if (beginning_.empty() || std::exchange(is_asking_, true)) return;
   Request time;
   time.command.kind = kTimestampRequest;
   service_.ask(std::move(time), [this, all = std::exchange(beginning_, {})](Response&& now) {
-    if (!now.ok()) return begin(all, now, {});
+    if (!now.ok()) return begin_all(all, now, {});
     Request read;
     read.command.kind = kListRequest;
     read.command.body = make_body([](auto& builder) { return keys::CreateList(builder); });
     read.limit = 1;
     read.at = now.version;
-    service_.ask(std::move(read),
-                 [this, all, at = now.version](Response&& settled) { begin(all, settled, at); });
+    service_.ask(std::move(read), [this, all, at = now.version](Response&& settled) {
+      begin_all(all, settled, at);
+    });
   });
 }
 
-void Watches::begin(const std::vector<std::shared_ptr<Asked>>& all, const Response& settled,
-                    Timestamp at) {
+void Watches::begin_all(const std::vector<Shared>& all, const Response& settled, Timestamp at) {
   is_asking_ = false;
-  for (const std::shared_ptr<Asked>& asked : all) {
-    if (!settled.ok()) {
-      asked->done(Response{.error = settled.error});
-      continue;
-    }
-    asked->query.from = at;
-    asked->begins = true;
-    ask_all(asked);
-  }
+  for (const Shared& asked : all) begin(asked, settled, at);
   begin_next();
+}
+
+void Watches::begin(const Shared& asked, const Response& settled, Timestamp at) {
+  if (!settled.ok()) return asked->done(Response{.error = settled.error});
+  asked->query.from = at;
+  asked->begins = true;
+  ask_all(asked);
 }
 
 Watches::Parts Watches::parts_of(const WatchQuery& query) const {

@@ -65,7 +65,9 @@ class Watches {
   // Watches from now on begin at a new timestamp, once all leaders have served a read at it: they write
   // nothing below it any more. One question serves all that came before it.
   void begin_next();
-  void begin(const std::vector<std::shared_ptr<Asked>>& all, const Response& settled, Timestamp at);
+  void begin_on_key(const Shared& asked);
+  void begin_all(const std::vector<Shared>& all, const Response& settled, Timestamp at);
+  void begin(const Shared& asked, const Response& settled, Timestamp at);
   Parts parts_of(const WatchQuery& query) const;
   void ask_all(const Shared& asked);
   void ask_round(const Shared& asked, const Parts& parts, Duration wait);
