@@ -271,6 +271,13 @@ Result<> Restore::restore_and_check(const std::vector<size_t>& founders) {
   });
 }
 
+bool Restore::has_right_clock(size_t node) {
+  const MachineClock& clock = world_.clock(cluster_.handle(node));
+  const auto wall_ms = static_cast<uint64_t>(clock.wall(world_.now()).nanos() / 1'000'000);
+  return std::abs(clock.wall_error(world_.now()).millis()) < 60'000 &&
+         client::millis_of(operator_->backup->at) < wall_ms;
+}
+
 std::optional<Violation> Restore::run(std::vector<size_t> core) {
   constexpr size_t kFoundersMax = 3;
   if (!operator_) return std::nullopt;
@@ -280,7 +287,9 @@ std::optional<Violation> Restore::run(std::vector<size_t> core) {
     while (!operator_->backup) s.sleep_until(s.fibers().clock().now() + kRestoreRetry);
     return operator_->take_numbers(s);
   });
-  for (uint64_t left = world_.random("restores").between(1, 2); result && left > 0; --left)
+  if (result) result = restore_and_check(core);
+  // A restore warns of a clock that is behind its backup, and a second one may then repeat tokens.
+  if (result && world_.random("restores").chance(1, 2) && has_right_clock(core[0]))
     result = restore_and_check(core);
   if (result || world_.stopped()) return std::nullopt;
   return Violation{"restore", result.error().text + "\n" + cluster_.describe()};

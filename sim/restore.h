@@ -48,6 +48,7 @@ class Restore {
 
   // Runs the world until the task has ended, or for some minutes.
   Result<> perform(std::function<Result<>(Suspend)> task);
+  bool has_right_clock(size_t node);
   Result<> restore_and_check(const std::vector<size_t>& founders);
 
   World& world_;
