@@ -86,6 +86,7 @@ class MemoryEngine final : public Engine {
  private:
   Result<std::vector<ImageName>> list_images(Suspend suspend);
   void replay(std::string_view operations);
+  WriteBatch restate_removed_records(const WriteBatch& batch) const;
   std::string make_image(ImageName name);
   void post(Callback<void()> task);
   Result<> write_image(Suspend suspend, FlushJob& job);
@@ -126,6 +127,25 @@ void MemoryEngine::replay(std::string_view operations) {
     }
   });
   CHECK(whole);  // ours, or behind a good checksum
+}
+
+// Images still hold the rows that M1 has dropped. Where newer rows are removed, those would be the
+// newest after a restart. So the image gets the rows of such a position as they are now.
+WriteBatch MemoryEngine::restate_removed_records(const WriteBatch& batch) const {
+  WriteBatch restated;
+  std::string last;
+  WriteBatch::for_each_in(batch.bytes(), [&](const WriteBatch::Operation& operation) {
+    const std::string_view position = record_position(operation.row);
+    if (operation.kind != WriteBatch::kRemove || position.empty() || position == last) return;
+    last = position;
+    const std::string end = last + std::string(kVersionSuffixBytes + 1, '\xff');
+    restated.remove_range(last, end);
+    rows_.scan(last, end, [&](std::string_view row, std::string_view value) {
+      restated.put(row, value);
+      return true;
+    });
+  });
+  return restated;
 }
 
 // Those that count: the newest full one, and what follows it.
@@ -177,7 +197,7 @@ Result<> MemoryEngine::write(const WriteBatch& batch) {
   if (broken_) return fail(*broken_);
   std::lock_guard lock(mutex_);
   replay(batch.bytes());
-  if (disk_) pending_.append(batch.bytes());
+  if (disk_) pending_.append(batch.bytes()).append(restate_removed_records(batch).bytes());
   unflushed_bytes_ += batch.size_bytes();
   for (const auto& [group, mark] : batch.marks()) {
     applied_[group] = mark;
