@@ -16,10 +16,10 @@ struct FocusPins {
 constexpr std::array kFocusPins{
     FocusPins{Focus::kForgetting, "forgetting",
               "forget-after-ms=300,ephemeral-bytes=4000,retention=500ms,flush-interval=300ms,"
-              "mix.delete=0,models=20,locks=10"},
+              "mix.delete=0,models=20,locks=10,rate=30"},
     FocusPins{Focus::kSingleReplicas, "single-replicas",
-              "reshapes=on,replicas=1,groups=8,older-programs=0,models=20"},
-    FocusPins{Focus::kSplitRanges, "split-ranges", "reshapes=on,inserts=400,models=20"},
+              "reshapes=on,replicas=1,groups=8,older-programs=0,models=20,rate=30"},
+    FocusPins{Focus::kSplitRanges, "split-ranges", "reshapes=on,inserts=400,models=20,rate=30"},
     FocusPins{Focus::kNoFaults, "no-faults",
               "heal-all=on,older-programs=0,vacancies=0,slow-disk-after-ms=0,reshapes=off"},
     FocusPins{Focus::kBackups, "backups", "rate=30,keys=5,value-bytes-max=40"}};
