@@ -46,6 +46,10 @@ void Router::attempt(uint64_t number) {
 
 void Router::on_response(uint64_t number, Response&& response) {
   Asked& asked = asked_.at(number);
+  // A leader checks locks before it looks for an earlier attempt, which may have been applied.
+  if (asked.doubtful && !asked.request.regroups && ending_of(response) == Ending::kConflict &&
+      response.ok() && !MUTANT(lock_denies_an_earlier_attempt))
+    response = {.error = {ErrorCode::kUnavailable, "a transaction has locked the key"}};
   const ErrorCode code = response.error.code;
   const bool is_misplaced = code == ErrorCode::kWrongPartition;
   if (!response.ok() && !(is_misplaced && asked.request.regroups)) {

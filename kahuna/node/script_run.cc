@@ -116,6 +116,9 @@ class Run {
     ScriptDirect direct(s_, runner_.durable, runner_.ephemeral, store);
     script::Machine machine(call_.program, call_.parameters, direct, memory_);
     auto outcome = machine.run();
+    // The lock has kept the write from finding an earlier run.
+    if (direct.is_locked() && call_.again)
+      return {.error = {ErrorCode::kUnavailable, "a transaction has locked the key"}};
     if (direct.is_locked())
       return provisional({.outcome = aborted("Transaction aborted: another one has locked the key"),
                           .conflict = true});

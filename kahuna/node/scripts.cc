@@ -299,6 +299,9 @@ void Scripts::commit(const Shared& asked, partition::Answer plan, Timestamp now)
       std::move(request), asked->deadline,
       [asked, is_remembered, ran = std::move(plan.reply->body)](Response&& said) mutable {
         if (!said.ok()) return asked->done(refused(std::move(said.error)));
+        // The lock has kept the commit from finding an earlier run.
+        if (asked->request.again && said.answer != Answer::kDone && said.body == "locked")
+          return asked->done(refused({ErrorCode::kUnavailable, "a transaction has locked a key"}));
         if (said.answer != Answer::kDone) {
           SOMETIMES(script_is_overtaken);
           ran = ran_of(overtaken_end(asked->request.age));
