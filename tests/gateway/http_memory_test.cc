@@ -39,6 +39,17 @@ TEST_F(HttpMemory, SmallRequestsAreServedWhenTheBudgetIsUsedUp) {
   EXPECT_NE(refusal.find("retry-after"), std::string::npos);
 }
 
+TEST_F(HttpMemory, APipelineWithoutRoomLeavesTheRunningRequestUnknown) {
+  Caller caller(world.host, world.address);
+  caller.send("GET /late HTTP/1.1\r\nhost: a\r\n\r\n");
+  world.host.settle();
+  ASSERT_EQ(world.desk.late.size(), 1u);
+  const MemoryCharge all = exhaust();
+  caller.send(post(50'000));
+  world.host.settle();
+  EXPECT_TRUE(caller.heard.starts_with("HTTP/1.1 500")) << caller.heard;
+}
+
 TEST_F(HttpMemory, AWholeRequestWaitsForRoomUntilItsTimeout) {
   MemoryCharge all = exhaust();
   Caller late(world.host, world.address), served(world.host, world.address);

@@ -30,8 +30,12 @@ void H1Carrier::take(ByteView bytes) {
   if (is_idle()) waits_since_ = wire_.now();
   reader_.add(bytes);
   go_on();
-  if (!ended_ && !input_.hold(2 * reader_.buffered()))
-    refuse(503, "this node has as many requests as it has memory for; try again later");
+  if (ended_ || input_.hold(2 * reader_.buffered())) return;
+  // The client takes the refusal for the answer to the request that runs.
+  if (answer_ && request_ended_)
+    return refuse(500,
+                  "the outcome is not known: this node has no memory for the pipeline behind it");
+  refuse(503, "this node has as many requests as it has memory for; try again later");
 }
 
 void H1Carrier::flush() {
