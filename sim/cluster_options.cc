@@ -12,6 +12,7 @@
 #include "kahuna/node/gate/gate.h"
 #include "kahuna/node/snapshot.h"
 #include "sim/cluster.h"
+#include "sim/frontends/http_workload.h"
 
 namespace kahuna::sim {
 
@@ -180,6 +181,9 @@ void fit_to_world(ClusterOptions& options, Workload& workload, const WorldOption
   const uint64_t largest_value = std::max(workload.value_bytes_max, workload.request_bytes_min);
   options.value_bytes_max =
       std::max({largest_value, kTransactionBytes, options.reshapes.content_bytes_max});
+  constexpr size_t kSessionBytes = 8000;
+  if (http::is_drawn(workload))
+    options.value_bytes_max = std::max(options.value_bytes_max, kSessionBytes);
   // However slowly a partition's state is sent, it arrives well before the judge gives up.
   constexpr uint64_t kRecordsExpected = 15'000, kSecondsExpected = 60, kRecordBytes = 64,
                      kSendingSeconds = 20;
@@ -236,6 +240,8 @@ void fit_to_world(ClusterOptions& options, Workload& workload, const WorldOption
   if (options.judge_timeout.nanos() > 0)
     options.judge_timeout = std::max(options.judge_timeout, slow * 6);
   workload.attempt_timeout = std::max(workload.attempt_timeout, slow * 3 + held);
+  // Three signs of life stay away, and then a quiet leader finds that it has no majority.
+  workload.cut_off_detection = options.sign_of_life_interval * 4 + raft.election_timeout_max * 2;
   workload.has_older_members = options.older_programs > 0;
   options.request_timeout = std::max(options.request_timeout, slow * 6 + held * 2);
   options.client_stall_max = std::max(options.client_stall_max, slow * 6);
@@ -256,6 +262,9 @@ node::Options Cluster::node_options(size_t node) {
   gateway::http::Limits limits;
   limits.idle_max = options_.http_idle_max;
   if (options_.sessions_spare > 0) limits.connections_max = options_.sessions_spare;
+  // Watches keep their connections busy, and would shut out all other requests.
+  if (options_.sessions_spare > 0 && http::is_drawn(workload_.workload))
+    limits.connections_max += 3 + 2 * workload_.workload.clients;
   const std::string& host = slots_[node].address.host;
   gateway::http::Limits redis_limits = limits;
   // The workload `redis` needs room beside the connection that each client keeps for registers.

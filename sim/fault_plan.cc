@@ -44,6 +44,7 @@ constexpr std::string_view kNames[kFaultKinds] = {"crash",
                                                   "rolling-restart",
                                                   "cut-link",
                                                   "restore",
+                                                  "cut-off",
                                                   "delay",
                                                   "frame-loss",
                                                   "frame-duplication",
@@ -88,7 +89,7 @@ std::string_view name_of(FaultKind kind) {
   return kNames[static_cast<size_t>(kind)];
 }
 
-Result<FaultSet> draw_faults(Spec& spec, std::string_view faults) {
+Result<FaultSet> draw_faults(Spec& spec, std::string_view faults, bool has_http_watches) {
   FaultSet set;
   bool drawn = faults.empty() || faults == "on";
   if (!drawn && faults != "off") {
@@ -114,6 +115,7 @@ Result<FaultSet> draw_faults(Spec& spec, std::string_view faults) {
     uint32_t percent = chosen->chance_percent;
     if (is_grave(kind)) percent /= 3;
     if (kind == FaultKind::kRestore) percent /= 3;  // its backup reads all records
+    if (kind == FaultKind::kCutOff && percent > 0) percent = has_http_watches ? 70 : percent / 5;
     // In-code points are off in a fifth of the seeds that have faults, whatever the level.
     if (kind == FaultKind::kPoints && percent > 0) percent = 80;
     if (kind == FaultKind::kReshape) {

@@ -71,6 +71,7 @@ enum class FaultKind : uint8_t {
   kRollingRestart,  // all nodes are stopped and started, each when the last one serves again
   kCutLink,         // one link between two nodes is cut for the rest of the run
   kRestore,         // a backup is taken; the run ends with a restore from it (restore.h)
+  kCutOff,          // once in a run, one node reaches only clients for 30 s
   // Always at work, at a rate.
   kDelay,      // latency tails
   kFrameLoss,  // single node-to-node frames
@@ -103,8 +104,8 @@ class FaultSet {
 
 // `faults`: "" = drawn; "on" = drawn, but not none; "off" = none; else a list of names: exactly
 // those. Asks the spec for "faults.level" and "fault.NAME" (on, off). kInvalid names an unknown
-// kind.
-Result<FaultSet> draw_faults(Spec& spec, std::string_view faults);
+// kind. Most runs with HTTP watches draw kCutOff.
+Result<FaultSet> draw_faults(Spec& spec, std::string_view faults, bool has_http_watches = false);
 
 // How far the monotonic clocks' rates may be from the truth, and so on.
 struct FaultLimits {

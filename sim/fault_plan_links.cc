@@ -174,6 +174,15 @@ bool FaultPlan::apply_to_network(FaultKind kind, RandomStream& random, std::stri
       }
       return true;
     }
+    case FaultKind::kCutOff: {
+      if (n < 3 || timelines_[static_cast<size_t>(kind)].fired > 0) return false;
+      const size_t alone = random.below(n);
+      std::vector<int> side(world_.nodes(), 2);
+      for (size_t i = 0; i < n; ++i) side[target_.handle(i).index] = i == alone ? 0 : 1;
+      text = node_name(alone);
+      block_for(across(side, /*one_way=*/false), Duration::seconds(30));
+      return true;
+    }
     case FaultKind::kFlap: {
       Links links = shape(kind, random, text);
       uint32_t times = static_cast<uint32_t>(random.between(2, 12));

@@ -27,6 +27,7 @@ Pace pace_of(FaultKind kind) {
     case FaultKind::kRollingRestart: return {Duration::seconds(3), Duration::seconds(30)};
     case FaultKind::kCutLink:
     case FaultKind::kRestore: return {Duration::seconds(1), Duration::seconds(10)};
+    case FaultKind::kCutOff: return {Duration::seconds(2), Duration::seconds(4)};
     case FaultKind::kWipe:
     case FaultKind::kSyncError:
     case FaultKind::kFullDisk: return {Duration::seconds(5), Duration::seconds(60)};
@@ -171,7 +172,7 @@ bool FaultPlan::apply(FaultKind kind, RandomStream& random, std::string& text) {
     return true;
   }
   if (kind <= FaultKind::kStall) return apply_to_process(kind, random, text);
-  if (kind <= FaultKind::kHalfOpen || kind == FaultKind::kBlackHole)
+  if (kind <= FaultKind::kHalfOpen || kind == FaultKind::kBlackHole || kind == FaultKind::kCutOff)
     return apply_to_network(kind, random, text);
   return apply_to_device(kind, random, text);
 }

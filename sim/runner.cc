@@ -19,6 +19,7 @@
 #include "sim/etcd/workload.h"
 #include "sim/fault_plan.h"
 #include "sim/focus.h"
+#include "sim/frontends/http_workload.h"
 #include "sim/frontends/redis_workload.h"
 #include "sim/restore.h"
 #include "sim/runner_liveness.h"
@@ -169,7 +170,7 @@ class Run {
     }
     whole_core_ = spec_.flag("heal-all", 50, 100);
     early_ = spec_.flag("faults-while-founding", 2, 100);
-    ASSIGN_OR_RETURN(faults_, draw_faults(spec_, faults));
+    ASSIGN_OR_RETURN(faults_, draw_faults(spec_, faults, http::is_drawn(state_.workload)));
     const bool is_large = cluster_options_.nodes > raft::kVotersMax;
     cluster_options_.reshapes = draw_reshapes(spec_, is_large || faults_.has(FaultKind::kReshape));
     if (is_large && !cluster_options_.reshapes.on)
@@ -200,7 +201,7 @@ class Run {
       return Time::from_nanos(static_cast<World*>(world)->now().nanos());
     };
     state_.fastest_clock = [](void* world) { return static_cast<World*>(world)->fastest_clock(); };
-    state_.true_time_context = world_.get();
+    state_.true_time_context = state_.world = world_.get();
     state_.monitor = [world = world_.get()](const Stream& stream) {
       return [world, id = SimNetwork::id_of(stream)] {
         const std::optional<uint32_t> peer = world->network().reachable_peer(id);

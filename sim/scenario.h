@@ -315,6 +315,7 @@ inline constexpr std::string_view kScenarioSpec =
     "request-memory-bytes=536870912,"
     "answer-bytes-max=16777216,vacancies=0,flushes-take-time=off,older-programs=0,counters=0,"
     "redis=0,etcd=0,"
+    "rest=0,grpc=0,"
     "relays=off,"
     "secure=off,door=native,locks=0,sequences=0,ephemerals=0,watches=0,"
     "bank=0,append=0,skew=0,counter=0,inserts=0,order=0,append-si=0,scripts=0,"

@@ -48,6 +48,16 @@ std::optional<uint32_t> SimNetwork::resolve(const std::string& host, uint32_t ow
   return std::nullopt;
 }
 
+std::optional<uint32_t> SimNetwork::live_peer(const Stream& stream) {
+  const uint64_t end = static_cast<const SimStream&>(stream).end();
+  const Connection* c = find(end);
+  if (!c) return std::nullopt;
+  for (const Side& side : c->sides)
+    if (side.gone || side.closed || side.swallowed || dead(side.node, side.incarnation))
+      return std::nullopt;
+  return c->sides[side_of(other(end))].node;
+}
+
 Duration SimNetwork::latency(uint32_t from, uint32_t to, size_t bytes) {
   Link& link = links_[from][to];
   int64_t base = link.base.nanos();

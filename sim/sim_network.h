@@ -129,6 +129,9 @@ class SimNetwork {
   static uint64_t id_of(const Stream& stream);
   // The node at the other end. None: a side has closed or died, or bytes do not pass both ways.
   std::optional<uint32_t> reachable_peer(uint64_t id);
+  // The node at the other end of a stream of this network. Nothing: that end has gone, or the
+  // connection is a black hole. A blocked link only delays bytes, so it does not count.
+  std::optional<uint32_t> live_peer(const Stream& stream);
 
  private:
   friend class SimNetworkHost;

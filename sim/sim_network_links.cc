@@ -290,7 +290,10 @@ void SimNetwork::settle(uint32_t node, uint64_t incarnation, bool told) {
     if (!c.used) continue;
     for (int i = 0; i < 2; ++i) {
       Side& side = c.sides[i];
-      if (side.node != node || side.incarnation != incarnation || side.gone) continue;
+      if (side.node != node || side.incarnation != incarnation) continue;
+      // No server could notice that the client behind a black hole has ended.
+      if (nodes_[node].client) c.sides[0].swallowed = c.sides[1].swallowed = false;
+      if (side.gone) continue;
       Side& peer = c.sides[1 - i];
       uint64_t end = end_of(c, slot, i);
       side.gone = true;

@@ -27,6 +27,8 @@
 
 namespace kahuna::sim {
 
+class World;
+
 // The bytes of a value. At least kValueBytesMin long unless it is blank; the same (value, bytes)
 // always gives the same bytes, and any damage to them shows.
 inline constexpr size_t kValueBytesMin = 40;
@@ -93,6 +95,7 @@ struct Workload {
   bool has_older_members = false;  // the cluster: it knows no later kinds of requests
   ServerLimits limits;
   Duration timeout, attempt_timeout;
+  Duration cut_off_detection;  // a node notices within this time that it reaches no other node
   uint64_t scan_limit_max = 100;
   // A client refuses more than so many at once, and has no more than so much in a connection's
   // queue.
@@ -133,6 +136,7 @@ struct WorkloadState {
   // Takes a client's plain stream. The result says whether its node runs and its bytes still arrive.
   std::function<std::function<bool()>(const Stream&)> monitor;
   bool stopped = false;
+  World* world = nullptr;  // for checks that need the true state of a connection or a link
 
   Time now() const { return true_time(true_time_context); }
 };

@@ -4,6 +4,7 @@
 #include <array>
 #include <memory>
 
+#include "kahuna/client/keys.h"
 #include "kahuna/client/scripts.h"
 #include "kahuna/client/transactions.h"
 #include "sim/scenario.h"
@@ -75,6 +76,15 @@ auto plain_write(std::string_view key, const std::string& value) {
   };
 }
 
+Result<std::string> write_by_script(Suspend s, Host& host, client::Client& client) {
+  const client::Script script{.text = "let y = get 'order/y' set 'order/y' 'Y'"};
+  ASSIGN_OR_RETURN(const auto outcome, await<Result<client::ScriptOutcome>>(s, [&](auto done) {
+                     client::run_script(host, client, script, std::move(done));
+                   }));
+  if (!outcome.ok()) return fail(ErrorCode::kTimeout, outcome.reason);
+  return "Y";
+}
+
 // --- readers: each returns the values of both keys, joined ---
 
 Result<std::string> read_by_transaction(Suspend s, Host& host, client::Client& client) {
@@ -119,39 +129,74 @@ Result<std::string> read_by_scan(Suspend s, Host&, client::Client& client) {
   return both;
 }
 
+Result<std::string> read_by_snapshot(Suspend s, Host&, client::Client& client) {
+  ASSIGN_OR_RETURN(const Timestamp at, await<Result<Timestamp>>(s, [&](auto done) {
+                     client::now(client, std::nullopt, std::move(done));
+                   }));
+  std::string both;
+  for (const std::string_view key : {kEarlierKey, kLaterKey}) {
+    ASSIGN_OR_RETURN(const auto found,
+                     await<Result<std::optional<client::Found>>>(s, [&](auto done) {
+                       client::read(client, key, {.at = at}, std::move(done));
+                     }));
+    both += found ? found->value.value : "";
+  }
+  return both;
+}
+
 constexpr std::array kOrderReaders{read_by_transaction, read_by_plan, read_by_script, read_by_scan};
 
 // While n3 is cut off, a reader takes its snapshot and reads x. Then x is written, and afterwards y at n3, which has not heard
-// of the snapshot.
-void later_write_gets_an_earlier_version(Stage& s) {
-  constexpr size_t kReader = 0, kFirst = 1, kSecond = 2, kRounds = 16;
-  const uint64_t left = s.owner(kEarlierKey), right = s.split(std::string(kLaterKey));
-  const uint64_t before = s.probe("uncertain_reader_begins_again");
+// of the snapshot. Returns whether the reader shows the later write alone.
+bool shows_later_write_alone(Stage& s, OwnClients& clients, auto reader, auto later_write,
+                             const std::string& later) {
+  constexpr size_t kReader = 0, kFirst = 1, kSecond = 2;
   const Duration step = Duration::millis(15);
+  s.lead(0, kMeta);
+  s.lead(0, s.owner(kEarlierKey));
+  s.lead(2, s.owner(kLaterKey));
+  s.prove("both keys are written and read",
+          clients.succeeds(clients.start(kFirst, plain_write(kEarlierKey, "x"))) &&
+              clients.succeeds(clients.start(kSecond, plain_write(kLaterKey, "y"))) &&
+              clients.succeeds(clients.start(kReader, reader)));
+  s.run(step);
+  s.isolate(2);
+  const auto read = clients.start(kReader, reader);
+  s.run(step);
+  const bool is_first = clients.succeeds(clients.start(kFirst, plain_write(kEarlierKey, "X")));
+  const auto second = clients.start(kSecond, later_write);
+  s.run(step);
+  s.heal();
+  s.prove("both writes succeed", is_first && clients.succeeds(second));
+  s.must("the reader succeeds", clients.succeeds(read));
+  return s.going() && ***read == "x" + later;
+}
+
+void later_write_gets_an_earlier_version(Stage& s) {
+  constexpr size_t kRounds = 16;
+  s.split(std::string(kLaterKey));
+  const uint64_t before = s.probe("uncertain_reader_begins_again");
   OwnClients clients(s, {0, 0, 2});
   for (size_t round = 0; round < kRounds && s.going(); ++round) {
     const auto reader = kOrderReaders[round % kOrderReaders.size()];
     const std::string later = round / kOrderReaders.size() % 2 == 0 ? "Y" : "";
-    s.lead(0, kMeta);
-    s.lead(0, left);
-    s.lead(2, right);
-    s.prove("both keys are written and read",
-            clients.succeeds(clients.start(kFirst, plain_write(kEarlierKey, "x"))) &&
-                clients.succeeds(clients.start(kSecond, plain_write(kLaterKey, "y"))) &&
-                clients.succeeds(clients.start(kReader, reader)));
-    s.run(step);
-    s.isolate(2);
-    const auto read = clients.start(kReader, reader);
-    s.run(step);
-    const bool is_first = clients.succeeds(clients.start(kFirst, plain_write(kEarlierKey, "X")));
-    const auto second = clients.start(kSecond, plain_write(kLaterKey, later));
-    s.run(step);
-    s.heal();
-    s.prove("both writes succeed", is_first && clients.succeeds(second));
-    s.must("the reader succeeds", clients.succeeds(read));
-    if (s.going()) s.must("the later write comes with the earlier one", ***read != "x" + later);
+    s.must("the later write comes with the earlier one",
+           !shows_later_write_alone(s, clients, reader, plain_write(kLaterKey, later), later));
   }
   s.prove("readers began again", s.probe("uncertain_reader_begins_again") > before);
+}
+
+// Strict readers confirm their reads, so only a snapshot depends on the script's timestamp.
+void script_takes_a_timestamp(Stage& s) {
+  constexpr size_t kRounds = 4;
+  s.split(std::string(kLaterKey));
+  OwnClients clients(s, {0, 0, 2});
+  for (const auto reader : kOrderReaders)
+    s.must("a strict reader shows the script with the earlier write",
+           !s.going() || !shows_later_write_alone(s, clients, reader, write_by_script, "Y"));
+  for (size_t round = 0; round < kRounds && s.going(); ++round)
+    s.must("a snapshot shows the script with the earlier write",
+           !shows_later_write_alone(s, clients, read_by_snapshot, write_by_script, "Y"));
 }
 
 // The head names the newest item. Both change all the time.
@@ -199,7 +244,9 @@ constexpr std::array kOrderScenarios{
              "a later plain write gets a version below a snapshot, and an earlier one above",
              "reshapes=on,rate=5,slow-disk-after-ms=0", "", later_write_gets_an_earlier_version},
     Scenario{"X-12", "slow readers read keys that are written all the time", "groups=3,rate=5", "",
-             readers_of_hot_keys_end}};
+             readers_of_hot_keys_end},
+    Scenario{"X-13", "a script writes at a leader that has not heard of a snapshot",
+             "reshapes=on,rate=5,slow-disk-after-ms=0", "", script_takes_a_timestamp}};
 
 }  // namespace
 

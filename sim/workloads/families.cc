@@ -1,6 +1,7 @@
 #include <vector>
 
 #include "sim/etcd/workload.h"
+#include "sim/frontends/http_workload.h"
 #include "sim/frontends/redis_workload.h"
 #include "sim/models/workload.h"
 #include "sim/workloads/backups.h"
@@ -27,6 +28,7 @@ std::span<const Family* const> families() {
     each.insert(each.end(), transaction_families().begin(), transaction_families().end());
     each.insert(each.end(), script_families().begin(), script_families().end());
     each.push_back(models_family());
+    each.insert(each.end(), {http::rest_family(), http::grpc_family()});
     each.push_back(backups_family());
     each.push_back(etcd::family());
     each.push_back(redis::family());

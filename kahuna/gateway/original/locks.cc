@@ -3,6 +3,7 @@
 #include "kahuna/gateway/original/parts.h"
 #include "kahuna/partition/kinds.h"
 #include "kahuna/partition/position.h"
+#include "runtime/probe.h"
 #include "schemas/body.h"
 #include "schemas/locks_generated.h"
 #include "schemas/tables.h"
@@ -45,7 +46,8 @@ LockReply acquire_lock(Asking& asking, Suspend s, const Lock& lock) {
   });
   const node::Response response = asking.ask(s, std::move(request));
   if (!response.ok()) return {.type = type_of_lock(response.error)};
-  if (response.answer != Answer::kDone) return {.type = LockType::kBusy};
+  if (response.answer != Answer::kDone && !MUTANT(frontend_grants_a_busy_lock))
+    return {.type = LockType::kBusy};
   return {.type = LockType::kLocked, .token = response.revision.value()};
 }
 

@@ -5,6 +5,7 @@
 #include "kahuna/gateway/original/session_id.h"
 #include "kahuna/partition/position.h"
 #include "kahuna/partition/state_machine.h"
+#include "runtime/probe.h"
 
 namespace kahuna::gateway::original {
 namespace {
@@ -229,7 +230,7 @@ Result<std::map<std::string, Entry>> Session::scan(Suspend s, const std::string&
     if (is_ephemeral != ephemeral || !key.starts_with(bucket + "/") || bucket_in(key) != bucket)
       continue;
     if (key < span.from || (!span.to.empty() && key >= span.to)) continue;
-    found.erase(key);
+    if (!MUTANT(session_scan_hides_own_writes)) found.erase(key);
     if (write.shown.type == Type::kGot) found.emplace(key, write.shown);
   }
   return found;

@@ -2,11 +2,13 @@
 
 #include <algorithm>
 #include <charconv>
+#include <exception>
 #include <utility>
 
 #include "kahuna/gateway/original/session.h"
 #include "kahuna/gateway/original/session_id.h"
 #include "runtime/hash.h"
+#include "runtime/probe.h"
 
 namespace kahuna::gateway::original {
 namespace {
@@ -35,6 +37,8 @@ class Sessions::Turn {
         session_(session),
         has_come_(session.turn.lock_until(s, sessions.asking_.deadline())) {}
   ~Turn() {
+    // A node that ends destroys its frontends first, and then unwinds the fibers of relayed requests.
+    if (std::uncaught_exceptions() > 0) return;
     if (has_come_) session_.turn.unlock();
     sessions_.note_end(id_, session_);
   }
@@ -175,7 +179,7 @@ End Sessions::roll_back(Suspend s, const Within& within, const std::string& anch
   if (!turn) return {.type = Type::kRetry};
   const bool may_be_committed = session->end && (session->end->type == Type::kCommitted ||
                                                  session->end->type == Type::kErrored);
-  if (may_be_committed) return *session->end;
+  if (may_be_committed && !MUTANT(rollback_denies_a_commit)) return *session->end;
   session->give_up(s, Type::kRolledBack);
   return {.type = Type::kRolledBack};
 }
@@ -204,7 +208,7 @@ std::vector<Entry> Sessions::once(Suspend s, const Within& within, uint64_t dige
   Written written = carry_out<Written>(s, within, [&](Session& session) {
     const auto operation = operation_of(within);
     const auto before = session.answered.find(operation);
-    if (before != session.answered.end())
+    if (before != session.answered.end() && !MUTANT(session_repeats_a_write))
       return before->second.digest == digest ? Written{.entries = before->second.entries}
                                              : Written{.type = Type::kErrored};
     if (!session.charge().admit(0)) return Written{.type = Type::kRetry};

@@ -11,6 +11,7 @@
 #include "kahuna/gateway/rest/people.h"
 #include "kahuna/gateway/rest/writer.h"
 #include "kahuna/node/service.h"
+#include "runtime/probe.h"
 #include "schemas/body.h"
 #include "schemas/tables.h"
 #include "schemas/watch_generated.h"
@@ -92,6 +93,7 @@ std::string text_of(const watch::Event& event, const std::string& token) {
 
 // Moves `place` behind the events. An answer without events sends the id alone, which EventSource keeps too.
 void send_events(http::Answer& answer, const watch::Events& events, Place& place) {
+  const std::string earlier = MUTANT(first_event_ids_lose_changes) ? place.token() : "";
   place.from = events.from();
   const auto list = all(events.events());
   const auto take_positions = [&](bool of_the_cluster) {
@@ -105,8 +107,9 @@ void send_events(http::Answer& answer, const watch::Events& events, Place& place
     const watch::Event &event = *list[i], &next = *list[i + 1];
     // Only the last event of a log entry moves past that entry.
     const bool ends = next.partition() != event.partition() || next.index() != event.index();
-    place.positions[event.partition()] = event.index() - (ends ? 0 : 1);
-    answer.send(text_of(event, place.token()));
+    place.positions[event.partition()] =
+        event.index() - (ends || MUTANT(event_id_passes_its_entry) ? 0 : 1);
+    answer.send(text_of(event, earlier.empty() ? place.token() : earlier));
   }
   take_positions(/*of_the_cluster=*/false);
   answer.send(list.empty() ? ": no change\nid: " + place.token() + "\n\n"
@@ -137,12 +140,13 @@ void answer_watch(Suspend s, node::Service& service, const Asked& asked) {
   if (!is_allowed()) return;
   Time gives_up = clock.now() + original::kWatchOutageMax;
   for (bool has_begun = false; answer.is_there();) {
-    node::Response response =
-        ask(s, service, key, is_prefix, place, has_begun ? kIdle : Duration());
+    const bool waits = has_begun || MUTANT(first_event_ids_lose_changes);
+    node::Response response = ask(s, service, key, is_prefix, place, waits ? kIdle : Duration());
     if (!is_allowed()) return;
     if (!response.ok()) {
       const bool may_pass = may_retry(response.error.code) != Retry::kNever;
       gives_up = std::min(gives_up, clock.now() + original::kWatchOutageMax);
+      if (has_begun && MUTANT(events_silent_when_cut_off)) gives_up = Time::max();
       if (!may_pass || response.error.code == ErrorCode::kClosed || clock.now() >= gives_up)
         return end_watch(answer, has_begun, may_pass ? 503 : 400, response.error.text);
       s.sleep_until(clock.now() + kPause);

@@ -1,0 +1,194 @@
+#include "sim/frontends/http_workload.h"
+
+#include <algorithm>
+#include <array>
+#include <utility>
+#include <vector>
+
+#include "sim/frontends/http_players.h"
+#include "sim/isolation.h"
+#include "sim/workload.h"
+#include "sim/workloads/lists.h"
+#include "sim/world.h"
+
+namespace kahuna::sim::http {
+namespace {
+
+struct Play {
+  uint64_t percent;
+  void (*run)(Arrival&);
+};
+constexpr std::array kPlays{
+    Play{40, play_session}, Play{6, play_script},         Play{6, play_plain_append},
+    Play{8, play_listing},  Play{16, play_watched_write}, Play{6, play_lock},
+    Play{5, play_sequence}, Play{8, play_expiry},         Play{5, play_counter}};
+
+class HttpPlayer final : public Player {
+ public:
+  HttpPlayer(Issuer& issuer, const Family* family) : issuer_(issuer), family_(family) {}
+
+  void issue(uint64_t arrival) override {
+    if (!is_within_rate()) return;
+    RandomStream& random = issuer_.draws();
+    uint64_t dice = random.below(100);
+    const Play* play = kPlays.data();
+    while (dice >= play->percent) dice -= play++->percent;
+    spawn(caller(), arrival, random.split("play"), [play](Arrival& its) {
+      its.route = its.caller.draw_route(its.random);
+      play->run(its);
+    });
+    if (!watcher_) plan_watches();
+    for (const WatchPlan& plan : std::exchange(idle_watches_, {}))
+      spawn(*watcher_, arrival, random.split("watch", ++watches_), [this, plan](Arrival& its) {
+        play_watch(its, plan, issuer_.fresh_value(2 * watches_ + (is_grpc() ? 1 : 0)));
+        idle_watches_.push_back(plan);
+      });
+  }
+
+  // The run must not end while a late request may still be answered. The checker's own timeout is
+  // shorter than the one for such requests, so the reads of successive keys share the wait.
+  void read(std::string_view key, Issuer::Done done) override {
+    const OperationNumber number = issuer_.begin_transaction({.family = family_});
+    caller().fibers().spawn(
+        "read", [this, number, key = std::string(key), done = std::move(done)](Suspend s) mutable {
+          for (int second = 0; second < kReadDelaySecondsMax && has_overdue_request(); ++second)
+            s.sleep_until(caller().now() + Duration::seconds(1));
+          const auto found = await<Result<std::optional<client::Value>>>(
+              s, [&](auto reply) { issuer_.client().get(key, std::nullopt, std::move(reply)); });
+          if (!found) return issuer_.fail(number, found.error(), done);
+          History& history = issuer_.state().history;
+          history.set_steps(number, {{.key = history.name(key),
+                                      .seen = list_of(*found ? (*found)->value : ""),
+                                      .answered = true}});
+          issuer_.end_transaction(number, done);
+        });
+  }
+
+  // Sessions need time, so they survive replacements that follow each other quickly.
+  void let_go() override {
+    if (!caller_ || caller_->now() < next_disconnect_) return;
+    caller_->disconnect();
+    next_disconnect_ = caller_->now() + Duration::seconds(6);
+  }
+  void stop() override {
+    if (caller_) caller_->stop();
+    if (watcher_) watcher_->stop();
+  }
+
+ private:
+  static constexpr int kReadDelaySecondsMax = 35;
+
+  bool is_grpc() const { return family_ == grpc_family(); }
+  Caller& caller() {
+    if (!caller_) caller_.emplace(issuer_, family_, is_grpc());
+    return *caller_;
+  }
+
+  // An operation costs as much as many native ones, so all hosts together begin 20 a second at most.
+  bool is_within_rate() {
+    constexpr int64_t kBurst = 8;
+    const Duration gap =
+        Duration::millis(50) * static_cast<int64_t>(issuer_.state().workload.clients);
+    const Time now = caller().now();
+    if (next_arrival_ > now + gap * kBurst) return false;
+    next_arrival_ = std::max(next_arrival_, now) + gap;
+    return true;
+  }
+
+  // One watch moves. The hosts share the others, so that a node has each kind when it is cut off.
+  void plan_watches() {
+    watcher_.emplace(issuer_, family_, is_grpc());
+    const WorkloadState& state = issuer_.state();
+    const uint64_t hosts = state.workload.clients, host = state.world->running_node() % hosts;
+    for (size_t node = host; node < issuer_.endpoints().size(); node += hosts) {
+      if (!is_grpc()) idle_watches_.push_back({.has_ids = true, .node = node});
+      idle_watches_.push_back({.node = node});
+    }
+    idle_watches_.push_back({.has_ids = !is_grpc() && issuer_.draws().chance(3, 4)});
+  }
+
+  // The fiber starts at once, so that the driver counts its operation before the next arrival.
+  static void spawn(Caller& caller, uint64_t number, RandomStream random,
+                    std::function<void(Arrival&)> play) {
+    caller.fibers().start("http", [&caller, number, random, play = std::move(play)](Suspend s) {
+      Arrival arrival{s, caller, number, random, {}};
+      play(arrival);
+    });
+  }
+
+  bool has_overdue_request() const {
+    return std::ranges::any_of(issuer_.state().history.operations(), [&](const Operation& op) {
+      return op.family == family_ && !op.is_transaction() && op.completion == Completion::kOpen;
+    });
+  }
+
+  Issuer& issuer_;
+  const Family* const family_;
+  Time next_arrival_, next_disconnect_;
+  std::vector<WatchPlan> idle_watches_;
+  uint64_t watches_ = 0;
+  std::optional<Caller> caller_;
+  std::optional<Caller> watcher_;  // outlives the replacement of a client
+};
+
+class HttpFamily final : public Family {
+ public:
+  explicit HttpFamily(const std::string& name)
+      : name_(name), overdue_(name + "-overdue"), violation_(name + "-violation") {}
+
+  std::string_view name() const override { return name_; }
+  uint32_t draw_share(Spec& spec) const override {
+    return static_cast<uint32_t>(spec.pick(name_, {{0, 82}, {60, 10}, {200, 8}}));
+  }
+  std::unique_ptr<Player> play(Issuer& issuer) const override {
+    return std::make_unique<HttpPlayer>(issuer, this);
+  }
+  uint16_t port() const override { return kHttpPort; }
+  bool keeps_versions() const override { return false; }
+  bool is_work(const Operation& operation) const override {
+    return operation.argument == kIsSession;
+  }
+  std::string_view function_of(const Operation& operation) const override {
+    if (operation.is_transaction()) return "txn";
+    return operation.function == kOverdue ? overdue_ : violation_;
+  }
+  bool has_function(std::string_view name, Operation& operation) const override {
+    if (name != overdue_ && name != violation_) return false;
+    operation.function = name == overdue_ ? kOverdue : kViolation;
+    return true;
+  }
+
+  Judgement judge(const History& history) const override {
+    for (OperationNumber i = 0; i < history.operations().size(); ++i) {
+      const Operation& op = history.operations()[i];
+      if (op.family == this && !op.is_transaction() && op.function == kViolation)
+        return {Finding::kViolation, name_, history.text(op.key) + "\n  " + history.describe(i)};
+    }
+    return check_isolation(history, {.family = this});
+  }
+
+ private:
+  const std::string name_, overdue_, violation_;
+};
+
+}  // namespace
+
+const Family* rest_family() {
+  static const HttpFamily family("rest");
+  return &family;
+}
+
+const Family* grpc_family() {
+  static const HttpFamily family("grpc");
+  return &family;
+}
+
+bool is_drawn(const Workload& workload) {
+  for (size_t i = 0; i < workload.shares.size(); ++i)
+    if (workload.shares[i] > 0 &&
+        (families()[i] == rest_family() || families()[i] == grpc_family()))
+      return true;
+  return false;
+}
+
+}  // namespace kahuna::sim::http
