@@ -96,7 +96,10 @@ void Evaluation::put(const Step& step, StepReply& reply) {
   const Mark old = found.empty() ? Mark{.created = revision_ + 1} : found[0].mark;
   if (step.wants_previous && !found.empty()) reply.pairs.push_back(whole(found[0]));
   change({step.keys.key, step.keeps_value ? value_of(found[0]) : step.value, old.created,
-          revision_ + 1, old.version + 1, step.keeps_lease ? old.lease : step.lease});
+          revision_ + 1, old.version + 1,
+          step.keeps_lease || (step.lease == 0 && MUTANT(etcd_put_keeps_the_old_lease))
+              ? old.lease
+              : step.lease});
 }
 
 void Evaluation::remove(const Step& step, StepReply& reply) {

@@ -76,7 +76,8 @@ bool Blocks::give(Block& block, Waiting& waiting) {
   const partition::SequenceValues values{
       block.next, static_cast<int64_t>(block.next + steps * block.increment), waiting.count};
   block.left -= waiting.count;
-  if (block.left > 0) block.next = values.last + block.increment;
+  if (block.left > 0)
+    block.next = (MUTANT(block_advances_by_one) ? values.first : values.last) + block.increment;
   waiting.done(Response{
       .answer = Answer::kDone, .version = block.version, .body = partition::write_values(values)});
   return true;

@@ -105,7 +105,8 @@ void EventLog::add(PartitionId partition, Index entry, const partition::StateMac
   }
   for (const auto& change : state.changed()) {
     const bool same = change.revision == change.revision_before;
-    if (change.bytes == 0 || (change.alive && same) || (!change.alive && !change.was_alive))
+    if (change.bytes == 0 || ((change.alive || MUTANT(expiry_has_no_event)) && same) ||
+        (!change.alive && !change.was_alive))
       continue;
     if (same && MUTANT(expiries_are_no_events)) continue;
     std::string key = partition::key_of(change.position);

@@ -32,7 +32,8 @@ void Expiry::changed(Index entry, const partition::StateMachine::Changed& change
   if (change.before == change.deadline) return;
   const bool was_known = change.before && change.before <= known_.deadline;
   if (was_known) order_.erase({change.before, change.position});
-  if (change.deadline) add({change.deadline, change.position});
+  if (change.deadline && !(was_known && MUTANT(moved_deadline_not_scheduled)))
+    add({change.deadline, change.position});
   // Renewals and deletions can move every known deadline behind known_.
   if (was_known && order_.empty() && known_.deadline != kAll) loads_ = true;
 }

@@ -247,7 +247,7 @@ void LockQueues::on_unlock(const std::string& lock, const std::string& body) {
 void LockQueues::freed(const std::string& lock) {
   const auto found = queues_.find(lock);
   if (found == queues_.end()) return;
-  ++found->second.freed;
+  if (!MUTANT(release_during_an_attempt_is_missed)) ++found->second.freed;
   offer(lock);
 }
 

@@ -62,6 +62,7 @@ void StateMachine::State::write_child(const Descriptor& child, Index index) {
   if (MUTANT(child_begins_its_time_anew)) state.log_time = {};
   if (MUTANT(child_forgets_the_floor)) state.floor = {};
   if (MUTANT(child_forgets_ephemeral_losses)) state.ephemeral_begins = 0;
+  if (MUTANT(child_forgets_the_first_token)) state.first_token = Revision(0);
   make_state_value(state, value);
   split_rows.put(make_state_row(child.id), value);
   if (!members.empty() && !MUTANT(child_has_the_founders))
@@ -170,6 +171,7 @@ void StateMachine::State::absorb_records(std::string_view rows, LogTime their_ti
   for (const auto& each : newest_first | std::views::reverse) {
     const std::string_view position = position_in_record_row(each.row);
     Head head = head_of(*read_record_row(each.row, each.value));
+    if (!head.alive && MUTANT(merge_drops_deleted_records)) continue;
     head.index = index_in_record_row(each.row);
     head.fields.deadline = convert(head.fields.deadline);
     if (head.alive && is_lock(position))

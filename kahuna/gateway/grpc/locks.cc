@@ -1,6 +1,7 @@
 // Locker.
 #include "kahuna/gateway/grpc/entries.h"
 #include "kahuna/gateway/grpc/method.h"
+#include "runtime/probe.h"
 
 namespace kahuna::gateway::grpc {
 namespace {
@@ -30,7 +31,9 @@ std::string extend_lock(Suspend s, Operations& operations, const Fields& request
 
 std::string unlock(Suspend s, Operations& operations, const Fields& request) {
   const original::Lock lock{
-      .resource = request.text(1), .owner = request.text(2), .ephemeral = is_ephemeral(request, 3)};
+      .resource = request.text(1),
+      .owner = request.text(2),
+      .ephemeral = is_ephemeral(request, MUTANT(grpc_unlock_misreads_durability) ? 4 : 3)};
   return Writer().number(2, static_cast<int64_t>(operations.unlock(s, lock).type)).take();
 }
 

@@ -5,6 +5,7 @@
 #include <vector>
 
 #include "kahuna/gateway/redis/limits.h"
+#include "runtime/probe.h"
 
 namespace kahuna::gateway::redis {
 namespace {
@@ -157,7 +158,7 @@ Result<> Pages::finish() {
     bytes += key.size() + (page.value ? page.value->size() : 0) + kPerKeyBytes;
     if (page.removes)
       attempt_.remove(key);
-    else if (page.value && page.sets_expiry)
+    else if (page.value && (page.sets_expiry || MUTANT(redis_update_drops_the_expiry)))
       attempt_.put(key, *page.value, duration_of(page.ttl_ms));
     else if (page.value)
       attempt_.replace(key, *page.value);

@@ -105,8 +105,10 @@ class Run {
     Pages pages(s_, attempt, charge);
     RETURN_IF_ERROR(pages.fetch(to_read_));
     const bool has_changed =
-        std::any_of(watched_.begin(), watched_.end(),
-                    [&](const Watched& each) { return pages.mark_of(each.key) != each.mark; });
+        std::any_of(watched_.begin(), watched_.end(), [&](const Watched& each) {
+          return pages.mark_of(each.key) != each.mark &&
+                 (&each == watched_.data() || !MUTANT(redis_checks_one_watched_key));
+        });
     Replies replies;
     if (!has_changed || MUTANT(redis_exec_ignores_watches)) {
       replies.emplace().reserve(jobs_.size());

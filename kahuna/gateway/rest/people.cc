@@ -9,6 +9,7 @@
 #include "kahuna/gateway/rest/reader.h"
 #include "kahuna/gateway/rest/writer.h"
 #include "runtime/duration_text.h"
+#include "runtime/probe.h"
 
 namespace kahuna::gateway::rest {
 namespace {
@@ -112,7 +113,8 @@ void put(Suspend s, original::Operations& operations, const Asked& asked) {
 void remove(Suspend s, original::Operations& operations, const Asked& asked) {
   write_if(s, operations, asked, [&](const Conditions& simple) {
     original::Key key{.key = asked.key, .ephemeral = asked.query.contains("ephemeral")};
-    if (simple.match && !simple.match->is_any) key.if_revision = simple.match->revisions[0];
+    if (simple.match && !simple.match->is_any && !MUTANT(rest_delete_ignores_if_match))
+      key.if_revision = simple.match->revisions[0];
     // No key with a value has this revision, so the answer is 412 or 404.
     if (simple.none_match) key.if_revision = -1;
     return operations.remove(s, key);

@@ -39,7 +39,8 @@ Result<Reply> put(const CommandView& command, Change& change, const keys::Put* o
     return unchanged(Outcome::kNotSet, *found);
   }
   Fields fields;
-  if (options && options->keep_ttl() && found->alive && !MUTANT(keep_ttl_ignored))
+  const bool keeps_ttl = (options && options->keep_ttl()) || MUTANT(overwrite_keeps_the_deadline);
+  if (keeps_ttl && found->alive && !MUTANT(keep_ttl_ignored))
     fields.deadline = found->fields.deadline;
   if (options && options->lease() != 0) {
     // J2, J3.

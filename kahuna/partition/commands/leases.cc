@@ -56,6 +56,7 @@ Reply granted(uint64_t ttl_ms, const Change& change) {
 // Its lease; null: there is none.
 Result<const Head*> living(const CommandView& command, Change& change) {
   ASSIGN_OR_RETURN(const Head* found, change.newest(lease_position(command.key)));
+  if (MUTANT(ended_lease_counts_as_living) && found->alive) return found;
   return found->alive && (!is_ended(*found) || MUTANT(ended_lease_takes_requests)) ? found
                                                                                    : nullptr;
 }
@@ -124,7 +125,9 @@ Result<Reply> apply_attach(const CommandView& command, Change& change) {
   ASSIGN_OR_RETURN(const Head* found, living(command, change));
   if (!found) return no_lease();
   Lease lease = read<Lease>(found->value);
-  const Fields fields = found->fields;
+  const Fields fields = MUTANT(attach_renews_the_lease)
+                            ? fields_of(deadline_of(lease.ttl_ms, change))
+                            : found->fields;
   const auto body = Body<leases::Attach>::read(command.body);
   const std::string position = attachment_position(command.key, view_of((*body)->key()));
   const Head lease_head = *found;

@@ -267,7 +267,10 @@ Result<Reply> apply_unlock(const CommandView& command, Change& change) {
 void end_holders(Change& change, std::string_view position, const Head& found) {
   SOMETIMES(lock_expires);
   std::vector<Holder> holders = read_holders(found.value);
-  std::erase_if(holders, [&](const Holder& each) { return change.log_time() > each.deadline; });
+  std::erase_if(holders, [&](const Holder& each) {
+    return change.log_time() >
+           (MUTANT(sharers_expire_with_the_first) ? found.fields.deadline : each.deadline);
+  });
   write(change, position, found, found.revision, holders);
 }
 

@@ -102,7 +102,8 @@ std::optional<SequenceState> read_sequence(std::string_view value) {
 std::string write_sequence(const SequenceState& state) {
   return make_body([&](auto& builder) {
     return sequences::CreateSequence(builder, state.increment, state.min, state.max, state.cycle,
-                                     state.gapless, state.next, state.exhausted);
+                                     state.gapless, state.next,
+                                     state.exhausted && !MUTANT(sequence_repeats_its_last_number));
   });
 }
 std::string write_values(const SequenceValues& values) {

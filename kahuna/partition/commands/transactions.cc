@@ -404,7 +404,7 @@ Result<Reply> apply_commit(const CommandView& command, Change& change) {
   bool held = true;
   for (const txn::Condition* condition : all(transaction.conditions())) {
     ASSIGN_OR_RETURN(const Head* found, change.newest(position_of(view_of(condition->key()))));
-    held = held && holds(*condition, *found);
+    held = (held || MUTANT(only_the_last_condition_counts)) && holds(*condition, *found);
   }
   const auto* steps = held ? transaction.then() : transaction.otherwise();
   ASSIGN_OR_RETURN(const size_t bytes, result_bytes(steps, change));
@@ -473,7 +473,7 @@ Result<Reply> apply_prepare(const CommandView& command, Change& change) {
                                 .version = change.version(),
                                 .since = change.log_time(),
                                 .deletes = write->deletes(),
-                                .ttl_ms = write->ttl_ms(),
+                                .ttl_ms = MUTANT(intent_loses_its_ttl) ? 0 : write->ttl_ms(),
                                 .keeps = Keeps(write->keeps()),
                                 .value = std::string(view_of(write->value()))});
   if (names_anchor && !transactions.record(name_of(id)))
