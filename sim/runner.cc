@@ -282,8 +282,11 @@ class Run {
   // A scenario proves its own steps.
   bool owes_work() const { return !scenario_ && state_.workload.rate > 0; }
   bool lacks_work() const {
-    const auto& only = state_.workload.only;
-    if (!owes_work() || (only && issued_in(state_.history).items().size() >= only->items().size()))
+    if (!owes_work()) return false;
+    // A selection of operations ends. Its size is no guide, since a plan lists only the issued ones.
+    const auto& operations = state_.history.operations();
+    if (state_.workload.only &&
+        (operations.empty() || operations.back().invoked_at + Duration::seconds(2) < state_.now()))
       return false;
     return first_without_success(count_work(state_.workload, state_.history)) != nullptr;
   }
