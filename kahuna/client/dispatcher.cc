@@ -38,13 +38,6 @@ void empty(std::string& text) {
   }
 }
 
-// A node ends a request when the attempt's time is over. So after an attempt that has used its time
-// the next gets twice as much, or a slow request could never finish.
-void lengthen_attempts(Operation& operation, Time now) {
-  if (now - operation.sent_at < operation.patience * 3 / 4) return;
-  operation.patience = operation.patience * 2;
-}
-
 }  // namespace
 
 Error value_too_large() {
@@ -233,6 +226,8 @@ void Dispatcher::ask(Request request, Callback<void(Result<Reply>)> done) {
   operation->at = request.at;
   operation->age = request.age;
   operation->patience = options_.attempt_timeout + request.waits;
+  if (operation->kind == slow_commit_.kind && host_.clock->now() < slow_commit_.until)
+    operation->patience = std::max(operation->patience, slow_commit_.attempt_timeout);
   operation->deadline = operation->deadline + request.waits;
   dispatch(*operation);
 }
@@ -582,6 +577,18 @@ void Dispatcher::on_response(Session& session, const wire::Response& response) {
   if (!current) SOMETIMES(client_late_answer_used);
   operation->avoid = kNoNode;
   complete_with_response(release(*operation), response);
+}
+
+// A node ends a request when the attempt's time is over. So after an attempt that has used its time
+// the next gets twice as much, or a slow request could never finish.
+void Dispatcher::lengthen_attempts(Operation& operation, Time now) {
+  constexpr uint8_t kCommit = 42;  // kahuna/partition/kinds.cc
+  constexpr Duration kRemembered = Duration::seconds(30);
+  if (now - operation.sent_at < operation.patience * 3 / 4) return;
+  operation.patience = operation.patience * 2;
+  // A commit that ran out of time is aborted, and its transaction begins again with a new request.
+  if (operation.kind == wire::RequestKind(kCommit))
+    slow_commit_ = {operation.kind, operation.patience, now + kRemembered};
 }
 
 void Dispatcher::attempt_failed(Operation& operation, const wire::Response& response,

@@ -76,6 +76,7 @@ class Dispatcher final : public Client, public Session::Owner {
   void pause_until(Operation& operation, Time due);
   // Every operation on the session goes elsewhere; those that were sent have an unknown outcome.
   void scatter(Session& session, const Error& reason);
+  void lengthen_attempts(Operation& operation, Time now);
   void attempt_failed(Operation& operation, const wire::Response& response, bool route_learned);
 
   // The node to try now, or kNoNode when every one must rest.
@@ -106,6 +107,11 @@ class Dispatcher final : public Client, public Session::Owner {
   Watermark watermark_;
   Timestamp heard_;  // the highest version seen
   ClusterId cluster_;
+  struct {
+    wire::RequestKind kind = wire::RequestKind::None;
+    Duration attempt_timeout;
+    Time until;
+  } slow_commit_;  // lengthen_attempts()
   std::optional<Time> replaced_since_;  // only nodes of another cluster have answered since then
   bool closed_ = false;
 
