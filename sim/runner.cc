@@ -295,7 +295,7 @@ class Run {
     for (const TrueTime end = world_->now() + timeout;
          going() && world_->now() < end && lacks_work();) {
       favour_those_without_success(state_.workload, count_work(state_.workload, state_.history));
-      plan_->thin_out();
+      if (report_.faults_from != TrueTime()) plan_->thin_out();
       run_until(world_->now() + Duration::seconds(1));
     }
   }
@@ -315,12 +315,25 @@ class Run {
     world_->run_until([&] { return cluster_->stuck() || cluster_->all_booted(all); }, end);
     if (!going()) return;
     cluster_->run_clients();
+    if (may_lose_a_partition() && !cluster_options_.upgrades) work_in_peace();
     if (peace_) world_->run_until(*peace_);
     const bool awaits_upgrade = cluster_options_.upgrades && state_.workload.mix.set == 0;
     if (peace_ || state_.workload.rate == 0 || awaits_upgrade) return;
     world_->run_until(
         [&] { return cluster_->stuck() || state_.history.counts().writes_done >= kPeaceWrites; },
         end);
+  }
+
+  bool may_lose_a_partition() const {
+    return cluster_options_.atlas == FaultAtlas::Mode::kOff || cluster_options_.distrust_tears;
+  }
+
+  // No workload might succeed after the first damage.
+  void work_in_peace() {
+    const Workload drawn = state_.workload;
+    await_work(kOvertime);
+    state_.workload.shares = drawn.shares;
+    state_.workload.mix = drawn.mix;
   }
 
   void liveness_phase() {
