@@ -99,6 +99,8 @@ void FaultPlan::block_for(Links links, Duration length) {
 bool FaultPlan::cut_link(RandomStream& random, std::string& text) {
   if (has_cut_link() || target_.nodes() < 3) return false;
   const std::vector<size_t> order = shuffled(target_.nodes(), random);
+  // A cluster that is being founded needs all links.
+  if (!target_.is_ready(order[0]) || !target_.is_ready(order[1])) return false;
   const uint32_t from = target_.handle(order[0]).index, to = target_.handle(order[1]).index;
   const bool both = random.chance(3, 4);
   text = node_name(order[0]) + (both ? " <-> " : " -> ") + node_name(order[1]);

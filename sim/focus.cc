@@ -17,6 +17,9 @@ constexpr std::array kFocusPins{
     FocusPins{Focus::kForgetting, "forgetting",
               "forget-after-ms=300,ephemeral-bytes=4000,retention=500ms,flush-interval=300ms,"
               "mix.delete=0,models=20,locks=10,rate=30"},
+    FocusPins{Focus::kForgetting, "forgetting-splits",
+              "forget-after-ms=300,retention=500ms,flush-interval=300ms,mix.delete=0,models=20,"
+              "locks=60,rate=2,groups=1,reshapes=on,older-programs=0"},
     FocusPins{Focus::kSingleReplicas, "single-replicas",
               "reshapes=on,replicas=1,groups=8,older-programs=0,models=20,rate=30"},
     FocusPins{Focus::kSplitRanges, "split-ranges", "reshapes=on,inserts=400,models=20,rate=30"},
@@ -47,7 +50,8 @@ bool pins_another_workload(const Spec& spec) {
 
 Focus draw_focus(Spec& spec, bool names_workloads, std::string& faults) {
   if ((names_workloads || !faults.empty()) && !spec.pinned("focus")) spec.pin("focus", "none");
-  const std::string name = spec.choice("focus", {{"none", 84},
+  const std::string name = spec.choice("focus", {{"none", 81},
+                                                 {"forgetting-splits", 3},
                                                  {"forgetting", 5},
                                                  {"single-replicas", 4},
                                                  {"split-ranges", 3},

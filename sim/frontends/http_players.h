@@ -55,6 +55,9 @@ void play_sequence(Arrival& arrival);
 void play_expiry(Arrival& arrival);
 void play_counter(Arrival& arrival);
 
+// http_models.cc
+void play_model(Arrival& arrival);
+
 // http_watches.cc
 struct WatchPlan {
   bool has_ids = false;        // server-sent events of /v1/keys, and no frames

@@ -18,10 +18,11 @@ struct Play {
   uint64_t percent;
   void (*run)(Arrival&);
 };
-constexpr std::array kPlays{
-    Play{40, play_session}, Play{6, play_script},         Play{6, play_plain_append},
-    Play{8, play_listing},  Play{16, play_watched_write}, Play{6, play_lock},
-    Play{5, play_sequence}, Play{8, play_expiry},         Play{5, play_counter}};
+constexpr std::array kPlays{Play{36, play_session},       Play{6, play_script},
+                            Play{6, play_plain_append},   Play{8, play_listing},
+                            Play{14, play_watched_write}, Play{6, play_lock},
+                            Play{5, play_sequence},       Play{8, play_expiry},
+                            Play{5, play_counter},        Play{6, play_model}};
 
 class HttpPlayer final : public Player {
  public:
