@@ -106,6 +106,7 @@ class Minimiser {
     deadline_ = WallClock::now() + std::chrono::nanoseconds(options_.minimize_limit.nanos());
     console::print("failing in this way: {}\n", class_);
     progress("as drawn");
+    without_overtime();
     for (size_t before = SIZE_MAX; in_time() && weight() < before;) {
       before = weight();
       less_time();
@@ -247,6 +248,15 @@ class Minimiser {
   }
 
   // --- reductions ---
+
+  // Overtime would make up for the time and the operations that the other reductions remove.
+  void without_overtime() {
+    for (const char* value : {"off", "peace"}) {
+      Candidate candidate = now_;
+      candidate.pins["overtime"] = value;
+      if (value_of("overtime") == "off" || advance({candidate})) return;
+    }
+  }
 
   void less_time() {
     int64_t first = phase_ns();

@@ -163,6 +163,7 @@ class Run {
               cluster_options_.founding_crashes = 0;
     time_ = spec_.duration("time", Duration::seconds(5), Duration::seconds(60));
     upgrade_after_ = spec_.duration_log("upgrade-after", Duration::millis(200), Duration::seconds(8));
+    overtime_ = spec_.choice("overtime", {{"on", 1}, {"peace", 0}, {"off", 0}});
     canary_ = spec_.selection("canary");
     if (auto peace = spec_.text("peace")) {
       ASSIGN_OR_RETURN(Duration length, parse_duration(*peace));
@@ -282,7 +283,8 @@ class Run {
   // A scenario proves its own steps.
   bool owes_work() const { return !scenario_ && state_.workload.rate > 0; }
   bool lacks_work() const {
-    if (!owes_work()) return false;
+    const bool is_peace = report_.faults_from == TrueTime();
+    if (!owes_work() || overtime_ == "off" || (overtime_ == "peace" && !is_peace)) return false;
     // A selection of operations ends. Its size is no guide, since a plan lists only the issued ones.
     const auto& operations = state_.history.operations();
     if (state_.workload.only &&
@@ -519,6 +521,7 @@ class Run {
   FaultSet faults_;
   WorldOptions world_options_;
   Duration time_, upgrade_after_;
+  std::string overtime_;  // in which phases clients go on until each workload has a success
   std::optional<TrueTime>
       peace_;  // when the faults begin; none: when clients have written a little
   std::optional<Selection> canary_;

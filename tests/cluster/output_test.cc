@@ -39,8 +39,8 @@ class Output : public ::testing::Test {
 std::unique_ptr<Cluster> Output::cluster_;
 
 TEST_F(Output, AClosedPipeEndsEveryVerbQuietly) {
-  const std::string local =
-      "local --nodes 1 --data data --base-port " + std::to_string(free_ports(1)[0]);
+  // It takes several ports, so they lie below those that the kernel gives to other connections.
+  const std::string local = "local --nodes 1 --data data --base-port 24570";
   for (const std::string& verb : std::vector<std::string>{
            "scan big $E", "scan big $E --json", "get big/1 $E", "status $E", "members list $E",
            "scrub $E", "bench --duration 0.1 --warmup 0 --keys 9 --connections 2 $E", "version",
