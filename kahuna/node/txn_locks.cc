@@ -203,6 +203,8 @@ void TxnLocks::leader_changed() {
 }
 
 void TxnLocks::arm() {
+  // A write may have taken the last lock of a table, which then has no time for the timer.
+  std::erase_if(tables_, [](const auto& table) { return table.second.empty(); });
   Time next = Time::max();
   for (const auto& [partition, table] : tables_) next = std::min(next, table.next_end());
   for (const auto& [number, waiter] : waiters_) next = std::min(next, waiter.until);
