@@ -3,6 +3,7 @@
 #include <fmt/core.h>
 
 #include <algorithm>
+#include <cstdlib>
 #include <utility>
 
 #include "kahuna/client/keys.h"
@@ -12,11 +13,15 @@
 namespace kahuna::sim {
 namespace {
 
-// Counts the proposals that leaders have refused because their earlier ones are stuck.
+// Counts the writes that logs and stores have refused because their earlier ones are stuck.
 uint64_t stalled_proposals() {
-  for (const ProbeSite* site = first_probe_site(); site; site = site->next)
-    if (std::string_view(site->name) == "raft_refuses_while_proposals_wait") return site->hits;
-  return 0;
+  uint64_t hits = 0;
+  for (const ProbeSite* site = first_probe_site(); site; site = site->next) {
+    const std::string_view name = site->name;
+    if (name == "raft_refuses_while_proposals_wait" || name == "engine_refused_a_write")
+      hits += site->hits;
+  }
+  return hits;
 }
 
 }  // namespace
@@ -64,7 +69,19 @@ ClockWatch::~ClockWatch() {
   cluster_.unlisten(this);
 }
 
+// A scenario changes clocks by itself, and the plan's log does not show that.
+void ClockWatch::compare_clocks() {
+  if (bounds_.sound_until != Time::max()) return;
+  const int64_t allowed_ns = bounds_.skew.nanos() + Duration::millis(10).nanos() +
+                             (world_.now().nanos() / 1'000'000 * bounds_.drift_ppb / 1000);
+  for (size_t node = 0; node < cluster_.nodes(); ++node)
+    if (std::abs(world_.clock(cluster_.handle(node)).wall_error(world_.now()).nanos()) > allowed_ns)
+      bounds_.sound_until = compared_at_;
+  compared_at_ = Time::from_nanos(world_.now().nanos());
+}
+
 void ClockWatch::step(size_t, const raft::Replica& replica) {
+  compare_clocks();
   if (replica.group() != node::kMetaPartition || replica.role() != raft::Role::kLeader) return;
   if (replica.term() < term_) return;
   if (term_ && replica.term() > term_) {

@@ -32,9 +32,12 @@ class ClockWatch final : public ClusterListener {
   ClockBounds bounds(const FaultPlan& plan) const;
 
  private:
+  void compare_clocks();
+
   World& world_;
   Cluster& cluster_;
   ClockBounds bounds_;
+  Time compared_at_;
   // The latest leader of meta, at its last step.
   Term term_;
   Index last_;

@@ -19,7 +19,7 @@ TEST_P(HttpWorkload, EachKindOfOperationMostlySucceedsWithoutFaults) {
   options.seed = 1;
   options.workload = GetParam();
   options.faults = "off";
-  options.pins = {{"time", "8s"},          {"engine", "memory"},       {"nodes", "3"},
+  options.pins = {{"time", "30s"},         {"engine", "memory"},       {"nodes", "3"},
                   {"rate", "60"},          {"processes", "10"},        {"net.place", "rack"},
                   {"older-programs", "0"}, {"replace-clients", "off"}, {"sessions-spare", "0"},
                   {"lulls", "off"},        {"bursts", "off"},          {"heal-all", "on"},

@@ -109,6 +109,10 @@ TEST(PlanFile, LeavingOperationsOutShiftsNoOther) {
   options.faults = "off";
   options.pins = {
       {"time", "3s"}, {"engine", "memory"}, {"rate", "30"}, {"clients", "1"}, {"processes", "40"}};
+  // An arrival of these workloads has several operations, which follow each other's replies.
+  for (const char* workload : {"rest", "grpc", "redis", "etcd", "models"})
+    options.pins.emplace_back(workload, "0");
+  options.pins.emplace_back("overtime", "off");
   auto all = run_seed(options);
   options.pins.emplace_back("operations.only", "c1#5..25");
   options.pins.emplace_back("peace", to_string(Duration::nanos(all->faults_from.nanos())));
