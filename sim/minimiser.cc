@@ -106,7 +106,7 @@ class Minimiser {
     deadline_ = WallClock::now() + std::chrono::nanoseconds(options_.minimize_limit.nanos());
     console::print("failing in this way: {}\n", class_);
     progress("as drawn");
-    without_overtime();
+    pin_overtime();
     for (size_t before = SIZE_MAX; in_time() && weight() < before;) {
       before = weight();
       less_time();
@@ -249,12 +249,12 @@ class Minimiser {
 
   // --- reductions ---
 
-  // Overtime would make up for the time and the operations that the other reductions remove.
-  void without_overtime() {
-    for (const char* value : {"off", "peace"}) {
+  // Overtime follows the successes, so every other reduction would change it.
+  void pin_overtime() {
+    for (const std::string& value : {std::string("off"), value_of("overtime")}) {
       Candidate candidate = now_;
       candidate.pins["overtime"] = value;
-      if (value_of("overtime") == "off" || advance({candidate})) return;
+      if (value.empty() || advance({candidate})) return;
     }
   }
 

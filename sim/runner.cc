@@ -1,6 +1,7 @@
 #include "sim/runner.h"
 
 #include <fmt/core.h>
+#include <fmt/ranges.h>
 
 #include <algorithm>
 #include <memory>
@@ -163,7 +164,12 @@ class Run {
               cluster_options_.founding_crashes = 0;
     time_ = spec_.duration("time", Duration::seconds(5), Duration::seconds(60));
     upgrade_after_ = spec_.duration_log("upgrade-after", Duration::millis(200), Duration::seconds(8));
-    overtime_ = spec_.choice("overtime", {{"on", 1}, {"peace", 0}, {"off", 0}});
+    if (const auto steps = spec_.text("overtime")) {
+      pinned_overtime_.emplace();
+      for (const std::string& step : split_list(*steps == "off" ? "" : *steps, '+')) {
+        ASSIGN_OR_RETURN(pinned_overtime_->emplace_back(), parse_number(step));
+      }
+    }
     canary_ = spec_.selection("canary");
     if (auto peace = spec_.text("peace")) {
       ASSIGN_OR_RETURN(Duration length, parse_duration(*peace));
@@ -282,21 +288,30 @@ class Run {
 
   // A scenario proves its own steps.
   bool owes_work() const { return !scenario_ && state_.workload.rate > 0; }
-  bool lacks_work() const {
-    const bool is_peace = report_.faults_from == TrueTime();
-    if (!owes_work() || overtime_ == "off" || (overtime_ == "peace" && !is_peace)) return false;
+  // A bit for each workload of count_work() that has no success, or the next step of a pinned overtime.
+  uint64_t lacking_work() const {
+    if (pinned_overtime_)
+      return overtime_.size() < pinned_overtime_->size() ? (*pinned_overtime_)[overtime_.size()] : 0;
+    if (!owes_work()) return 0;
     // A selection of operations ends. Its size is no guide, since a plan lists only the issued ones.
     const auto& operations = state_.history.operations();
     if (state_.workload.only &&
         (operations.empty() || operations.back().invoked_at + Duration::seconds(2) < state_.now()))
-      return false;
-    return first_without_success(count_work(state_.workload, state_.history)) != nullptr;
+      return 0;
+    const std::vector<Work> work = count_work(state_.workload, state_.history);
+    uint64_t lacking = 0;
+    for (size_t i = 0; i < work.size(); ++i) lacking |= uint64_t{work[i].successes == 0} << i;
+    return lacking;
   }
 
   void await_work(Duration timeout) {
-    for (const TrueTime end = world_->now() + timeout;
-         going() && world_->now() < end && lacks_work();) {
-      favour_those_without_success(state_.workload, count_work(state_.workload, state_.history));
+    for (const TrueTime end = world_->now() + timeout; going();) {
+      const uint64_t lacking = world_->now() < end ? lacking_work() : 0;
+      overtime_.push_back(lacking);
+      if (lacking == 0) return;
+      std::vector<Work> work = count_work(state_.workload, {});
+      for (size_t i = 0; i < work.size(); ++i) work[i].successes = ~lacking >> i & 1;
+      favour_those_without_success(state_.workload, work);
       if (report_.faults_from != TrueTime()) plan_->thin_out();
       run_until(world_->now() + Duration::seconds(1));
     }
@@ -346,7 +361,7 @@ class Run {
                            cluster_options_.older_programs == 0 && !cluster_->members_changed() &&
                            !cluster_->is_harmed() && was_founded_;
     if (keeps_cut) SOMETIMES(sim_link_stays_cut);
-    whole_core_ = whole_core_ || keeps_cut || lacks_work();
+    whole_core_ = whole_core_ || keeps_cut || lacking_work() != 0;
     std::vector<size_t> core = draw_core();
     for (size_t i = 0; i < cluster_->nodes(); ++i)
       if (!std::binary_search(core.begin(), core.end(), i)) cluster_->freeze(i);
@@ -414,6 +429,8 @@ class Run {
       report_.probes.emplace_back(site->name, site->hits.load());
     std::sort(report_.probes.begin(), report_.probes.end());
     collect_faults();
+    if (!pinned_overtime_ && !overtime_.empty())
+      report_.spec += fmt::format(" overtime={}", fmt::join(overtime_, "+"));
     report_.work = count_work(state_.workload, state_.history);
     report_.reshapes = cluster_->lineage().counts();
     if (recorder_) {
@@ -521,7 +538,9 @@ class Run {
   FaultSet faults_;
   WorldOptions world_options_;
   Duration time_, upgrade_after_;
-  std::string overtime_;  // in which phases clients go on until each workload has a success
+  // lacking_work() for each second of overtime, and a 0 at the end of each phase's overtime.
+  std::vector<uint64_t> overtime_;
+  std::optional<std::vector<uint64_t>> pinned_overtime_;
   std::optional<TrueTime>
       peace_;  // when the faults begin; none: when clients have written a little
   std::optional<Selection> canary_;
