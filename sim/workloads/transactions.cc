@@ -379,7 +379,8 @@ class TransactionFamily final : public Family {
   }
   // Its own transactions count, and not the plain writes among them. Only those of `order` never write.
   bool is_work(const Operation& operation) const override {
-    return operation.argument == 1 && (Family::is_work(operation) || shape_.body == order);
+    const bool has_only_read = operation.is_ok() && !operation.reply.done;
+    return operation.argument == 1 && (!has_only_read || shape_.body == order);
   }
   std::string_view function_of(const Operation&) const override { return "txn"; }
   bool has_function(std::string_view, Operation&) const override { return false; }
