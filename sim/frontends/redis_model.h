@@ -46,7 +46,7 @@ struct Store {
   auto operator<=>(const Store&) const = default;
 };
 
-// What the model knows of the moment at which a command runs.
+// The bounds of the time at which a command runs.
 struct Moment {
   Duration earliest, latest;  // by World::fastest_clock()
   int64_t wall_ms = 0;
