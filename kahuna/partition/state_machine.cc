@@ -506,7 +506,9 @@ Result<Reply> StateMachine::apply(const raft::Entry& entry) {
     return fail(ErrorCode::kVersion, "an entry is of a kind this version does not know");
   }
   state.applied = {entry.index, entry.term};
-  ++state.unsaved_entries;
+  // Each scan walks all unsaved records, so an entry that writes many must be saved soon.
+  constexpr size_t kRecordsOfAnEntry = 4;
+  state.unsaved_entries += 1 + state.changed.size() / kRecordsOfAnEntry;
   state.unsaved_bytes += entry.payload.size();
   // Values that are not parts of the entry.
   for (const Changed& change : state.changed)

@@ -281,7 +281,8 @@ class StateMachine {
   // collect().
   void collect(engine::WriteBatch& batch);
   void saved();
-  // Entries, and bytes of their payloads, that collect() would save.
+  // Entries, and bytes of their payloads, that collect() would save. An entry that has written many
+  // records counts as several.
   size_t unsaved_entries() const;
   size_t unsaved_bytes() const;
 

@@ -346,6 +346,13 @@ TEST_F(LargeKeyspace, KeepsTheOrderAndTheHistoryOfALargeRevisionUntilItsCompacti
   EXPECT_LT(ask({kStatus}).status.bytes, 400);
 }
 
+// Each scan walks the unsaved records, and a watch scans once for 256 events.
+TEST_F(LargeKeyspace, CountsALargeDeletionAsManyUnsavedEntries) {
+  level = kLargeStepLevel;
+  run(erase(kEveryKey));
+  EXPECT_GT(replica.machine().unsaved_entries(), size_t{kKeys / 2});
+}
+
 TEST_F(LargeKeyspace, ReturnsMorePreviousPairsThanOneReplyHolds) {
   Step step = erase(kEveryKey);
   step.wants_previous = true;
