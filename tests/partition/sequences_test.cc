@@ -2,6 +2,7 @@
 #include <gtest/gtest.h>
 
 #include "kahuna/partition/kinds.h"
+#include "kahuna/partition/position.h"
 #include "kahuna/partition/sequence.h"
 #include "schemas/body.h"
 #include "schemas/sequences_generated.h"
@@ -48,18 +49,20 @@ TEST(Sequence, GivesWhatIsLeftToALeader) {
 class SequenceTest : public testing::Test {
  protected:
   Reply ask(uint8_t kind, std::string body, uint64_t now = 0) {
-    return replica_.stage({.kind = CommandKind(kind),
-                           .operation = {.client = 7, .sequence = ++sequence_},
-                           .key = std::string(kSequencePrefix) + "s",
-                           .body = std::move(body)},
-                          LogTime(now), kSequencesLevel);
+    return replica_->stage({.kind = CommandKind(kind),
+                            .operation = {.client = 7, .sequence = ++sequence_},
+                            .heard = heard_,
+                            .key = std::string(kSequencePrefix) + "s",
+                            .body = std::move(body)},
+                           LogTime(now), kSequencesLevel);
   }
   int64_t next(std::string_view word = {}, uint64_t now = 0) {
     const auto values =
         read_values(ask(37, write_next({.count = 1, .idempotency = word}), now).body);
     return values ? values->first : INT64_MIN;
   }
-  TestReplica replica_;
+  std::optional<TestReplica> replica_{std::in_place};
+  Timestamp heard_;
   uint64_t sequence_ = 0;
 };
 
@@ -68,8 +71,8 @@ TEST_F(SequenceTest, RepeatsTheNumbersOfAnIdempotencyKey) {
   ask(35, write_sequence({}));
   EXPECT_EQ(next("a"), 1);
   EXPECT_EQ(next("b"), 2);
-  replica_.write();
-  replica_.reopen();
+  replica_->write();
+  replica_->reopen();
   EXPECT_EQ(next("a"), 1);
   EXPECT_EQ(next(), 3);
   EXPECT_EQ(ask(37, write_next({.count = 2, .idempotency = "a"})).outcome, Outcome::kUnfit);
@@ -78,6 +81,20 @@ TEST_F(SequenceTest, RepeatsTheNumbersOfAnIdempotencyKey) {
   ask(35, write_sequence({}));
   EXPECT_EQ(next("a"), 1);
   EXPECT_EQ(next("b"), 2);
+}
+
+TEST_F(SequenceTest, IgnoresTheIdempotencyKeysOfAForgottenSequence) {
+  replica_.emplace(whole_space(), Limits{.forget_after_ms = 10});
+  ask(35, write_sequence({}));
+  EXPECT_EQ(next("a"), 1);
+  ask(38, {});
+  heard_ = Timestamp(uint64_t{1} << 30);
+  replica_->write();
+  const std::string position = position_of(std::string(kSequencePrefix) + "s");
+  replica_->stage({.kind = kExpire, .body = expiry_of({position}, heard_)}, LogTime(100),
+                  kSequencesLevel);
+  ASSERT_EQ(ask(35, write_sequence({.next = 5}), 100).revision, Revision(0));
+  EXPECT_EQ(next("a", 100), 5);
 }
 
 TEST_F(SequenceTest, IsChangedOnlyIfNobodyHasTakenValuesMeanwhile) {

@@ -198,8 +198,9 @@ Result<Reply> apply_sequence_next(const CommandView& command, Change& change) {
   if (!next.idempotency.empty() && !MUTANT(idempotency_ignored)) {
     word = position_of_word(change.position(), next.idempotency);
     ASSIGN_OR_RETURN(const Head* known, change.newest(word));
-    // Those of an earlier sequence of this name count no more.
-    if (known->alive && created_of(known->value) == sequence.created.revision) {
+    // Those of an earlier sequence of this name count no more. Revisions begin again when a deletion is forgotten.
+    if (known->alive && created_of(known->value) == sequence.created.revision &&
+        known->version >= sequence.created.version) {
       const auto values = read_values(known->value);
       if (!values || values->count != next.count)
         return unfit(sequence, "this idempotency key was used for another count");
