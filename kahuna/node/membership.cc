@@ -45,6 +45,7 @@ class Way {
       return std::nullopt;
     }
     if (!has(step.voters, self_)) step.successor = successor(step.voters);
+    if (!has(step.voters, self_) && !step.successor) stay_for_a_hand_over(step.voters);
     if (!step.learners.empty() || step.voters.size() > is_.voters.size())
       SOMETIMES(members_come_to_vote);
     if (step.voters.size() < is_.voters.size()) SOMETIMES(members_leave);
@@ -127,6 +128,14 @@ class Way {
     for (ReplicaId replica : voters)
       if (is_.votes(replica) && answers(replica) && is_near(replica)) return replica;
     return {};
+  }
+
+  // Only a voter can take over the log time and the ephemeral keys. So the leader stays until a new member votes.
+  void stay_for_a_hand_over(std::vector<ReplicaId>& voters) const {
+    const auto is_new = [&](ReplicaId replica) { return !is_.votes(replica); };
+    if (voters.size() == raft::kVotersMax || std::ranges::none_of(voters, is_new)) return;
+    SOMETIMES(members_leader_stays_for_a_hand_over);
+    voters.insert(std::ranges::upper_bound(voters, self_), self_);
   }
 
   const raft::Replica& leader_;

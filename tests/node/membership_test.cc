@@ -170,6 +170,19 @@ TEST(MemberSteps, ALeaderThatLeavesNamesWhoFollows) {
   EXPECT_EQ(step->successor, id(3));
 }
 
+TEST(MemberSteps, ALeaderHandsOverAlthoughNoVoterStays) {
+  Group group({1});
+  group.start(2);
+  const Wanted wanted{ids({2}), {}};
+  group.walk(wanted);
+  group.pass(Duration::millis(300));
+  group.walk(wanted);
+  EXPECT_EQ(group.leader().configuration().voters, ids({1, 2}));
+  const auto step = group.next(wanted);
+  ASSERT_TRUE(step);
+  EXPECT_EQ(step->successor, id(2));
+}
+
 TEST(MemberSteps, ALearnerThatIsToLearnStaysOne) {
   Group group({1, 2, 3});
   group.start(4);
