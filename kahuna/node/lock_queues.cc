@@ -100,13 +100,16 @@ void LockQueues::add(Request&& request, CountedPtr<Service::Asker> asker, Done d
 }
 
 void LockQueues::attempt(const std::string& lock, Queue& queue, Waiter& waiter) {
-  const bool first =
+  const bool leads_queue =
       queue.waiters.front().get() == &waiter ||
-      (waiter.shared && std::all_of(queue.waiters.begin(), queue.waiters.end(),
-                                    [&](const auto& other) {
-                                      return other->shared || other->number >= waiter.number;
-                                    })) ||
-      MUTANT(lock_queue_is_jumped);
+      (waiter.shared &&
+       std::all_of(queue.waiters.begin(), queue.waiters.end(), [&](const auto& other) {
+         return other->shared || other->number >= waiter.number;
+       }));
+  const bool awaits_a_return = std::ranges::any_of(queue.left, [&](const Left& left) {
+    return left.number < waiter.number && host_.clock->now() < left.returns_by;
+  });
+  const bool first = (leads_queue && !awaits_a_return) || MUTANT(lock_queue_is_jumped);
   const LockAttempt as = waiter.last ? LockAttempt::kOnly
                          : first     ? LockAttempt::kWaits
                                      : LockAttempt::kBehind;
@@ -178,19 +181,20 @@ void LockQueues::answer(const std::string& lock, Queue& queue, size_t at, Respon
   host_.clock->cancel(waiter->timer);
   // A hold that was granted long ago may be over.
   const bool granted = response.ok() && response.answer == Answer::kDone && !response.replayed;
+  // A client whose operation was too old asks again at once. Those behind it wait for that.
+  const bool returns = response.error.code == ErrorCode::kTooOld;
+  const Time next_offer = host_.clock->now() + (returns ? kReturn : Duration());
   if (!granted) {
-    queue.left.push_back({waiter->owner, waiter->number, host_.clock->now() + kPlaceKept});
+    queue.left.push_back(
+        {waiter->owner, waiter->number, host_.clock->now() + kPlaceKept, next_offer});
     ++queue.freed;  // what was proposed for the others may have been too early
   }
   // Whoever shares it lets in others who do; whoever leaves may have been next. In a turn of its own, since
-  // this may be in the middle of an offer. A client whose operation was too old asks again at once, and is
-  // given the time to.
-  const bool returns = response.error.code == ErrorCode::kTooOld;
+  // this may be in the middle of an offer.
   if ((waiter->shared || !granted) && !queue.waiters.empty())
-    host_.clock->call_at(host_.clock->now() + (returns ? kReturn : Duration()),
-                         [this, lock, alive = std::weak_ptr<char>(alive_)] {
-                           if (!alive.expired()) offer(lock);
-                         });
+    host_.clock->call_at(next_offer, [this, lock, alive = std::weak_ptr<char>(alive_)] {
+      if (!alive.expired()) offer(lock);
+    });
   if (queue.waiters.empty()) queues_.erase(lock);
   waiter->done(std::move(response));
 }

@@ -33,7 +33,7 @@ inline constexpr SemanticLevel kWithdrawLevel{6};
 class LockQueues {
  public:
   static constexpr Duration kPlaceKept = Duration::seconds(10);
-  static constexpr Duration kReturn = Duration::millis(100);
+  static constexpr Duration kReturn = Duration::seconds(2);
   using Done = Callback<void(Response&&)>;
 
   // `leads`: whether a partition is led here. All outlive it.
@@ -86,6 +86,7 @@ class LockQueues {
     std::string owner;
     uint64_t number;
     Time until;
+    Time returns_by = {};  // until then no later waiter gets the lock
   };
   struct Queue {
     std::deque<std::unique_ptr<Waiter>> waiters;  // ascending by number
