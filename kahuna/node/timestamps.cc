@@ -58,7 +58,9 @@ void Timestamps::attempt() {
   asked_[question].swap(waiting_);
   Request request;
   request.command.kind = kTimestampRequest;
-  request.timeout = kPatience;
+  // The way to meta's leader may take longer than the first timeout, such as through a relay.
+  constexpr uint64_t kDoublingsMax = 3;
+  request.timeout = kPatience * (int64_t{1} << std::min<uint64_t>(failures_ / 2, kDoublingsMax));
   auto done = [this, question](Response&& response) { on_answer(question, response); };
   // After a failure another node may have better connections.
   const std::vector<NodeId> peers = failures_ % 2 == 1 ? peers_() : std::vector<NodeId>();
