@@ -278,14 +278,16 @@ Result<> Groups::transfer(PartitionId id, NodeId to, Token token) {
   if (stopped_) return fail(ErrorCode::kUnavailable, "this node is stopping");
   if (group->reshaping || (group->begins_ephemeral && !group->ephemeral))
     return fail(ErrorCode::kUnavailable, "the partition is busy; try again in a moment");
-  if (group->replica.role() != raft::Role::kLeader || !group->ephemeral) {
+  const auto begin = [this, group, to, token]() -> Result<> {
     RETURN_IF_ERROR(hand_overs_.ask(group->replica, host_.clock->now(), to, token));
+    host_.clock->call_at(host_.clock->now() + options_.request_timeout,
+                         guarded([this, group, token] { hand_overs_.time_out(group->id, token); }));
     touch(*group);
     return {};
-  }
-  leave_ephemeral(*group, [this, group, to, token] {
-    if (auto asked = hand_overs_.ask(group->replica, host_.clock->now(), to, token); !asked)
-      hooks_.on_transfer(token, std::move(asked));
+  };
+  if (group->replica.role() != raft::Role::kLeader || !group->ephemeral) return begin();
+  leave_ephemeral(*group, [this, group, token, begin] {
+    if (auto begun = begin(); !begun) hooks_.on_transfer(token, std::move(begun));
     touch(*group);
   });
   return {};
@@ -538,7 +540,7 @@ void Groups::apply(Group& group, std::vector<raft::Entry>& entries) {
 
 bool Groups::apply_one(Group& group, const raft::Entry& entry) {
   if (!MUTANT(apply_out_of_order)) CHECK_EQ(entry.index, group.applied.next());
-  const size_t unsaved = group.state.unsaved_bytes();
+  const size_t unsaved = group.state.unsaved_bytes(), entries = group.state.unsaved_entries();
   const uint64_t generation = group.state.descriptor().generation;
   const bool was_frozen = group.state.is_frozen();
   auto reply = group.state.apply(entry);
@@ -548,7 +550,7 @@ bool Groups::apply_one(Group& group, const raft::Entry& entry) {
   }
   const size_t bytes = group.state.unsaved_bytes() - unsaved;
   group.applied = std::max(group.applied, entry.index);
-  ++unsaved_entries_;
+  unsaved_entries_ += group.state.unsaved_entries() - entries;
   unsaved_bytes_ += bytes;
   unflushed_bytes_ += bytes;
   heard_.add({reply->stamp, reply->version});
@@ -609,6 +611,7 @@ void Groups::apply_stalled() {
     entries.swap(group->stalled_entries);
     apply(*group, entries);
     if (stopped_) return;
+    touch(*group);  // the entries may have set an earlier deadline
   }
   finish_applied();
 }

@@ -41,7 +41,11 @@ LogTime Groups::log_time(Group& group) {
 
 LogTime Groups::now(PartitionId id) {
   Group* group = find(id);
-  return group && group->replica.role() == raft::Role::kLeader ? log_time(*group) : LogTime();
+  if (!group) return {};
+  if (group->replica.role() == raft::Role::kLeader) return log_time(*group);
+  // A read that was confirmed may be answered after the leader has stepped down.
+  SOMETIMES(read_is_answered_by_a_former_leader);
+  return group->state.log_time();
 }
 
 }  // namespace kahuna::node

@@ -24,6 +24,14 @@ Result<> HandOvers::ask(raft::Replica& replica, Time now, NodeId to, Token token
   return {};
 }
 
+void HandOvers::time_out(PartitionId partition, Token token) {
+  const auto found = waiting_.find(partition);
+  if (found == waiting_.end() || found->second.token != token) return;
+  SOMETIMES(hand_over_times_out);
+  waiting_.erase(found);
+  answer_(token, fail(ErrorCode::kUnavailable, "this node has not learned who leads now"));
+}
+
 void HandOvers::retire(raft::Replica& replica, Time now) {
   retiring_ = true;
   replica.retire();

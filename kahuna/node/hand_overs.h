@@ -31,6 +31,8 @@ class HandOvers {
 
   // Ends in the answer, unless an error is returned at once.
   Result<> ask(raft::Replica& replica, Time now, NodeId to, Token token);
+  // Answers that request if it still waits. A replica that was removed or merged learns of no next leader.
+  void time_out(PartitionId partition, Token token);
   // The node is about to stop.
   void retire(raft::Replica& replica, Time now);
   // A step of the replica may have changed who leads. False when nobody is waiting for anything.

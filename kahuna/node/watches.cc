@@ -202,7 +202,7 @@ void Watches::ask(Request&& request, Done done) {
   const Index cluster(identity_->founding()->cluster.value());
   asked->knows_cluster = !asked->query.positions.try_emplace(kMetaPartition, cluster).second;
   if (resumes) return ask_all(asked);
-  if (!asked->query.prefix) return begin_on_key(asked);
+  if (!asked->query.prefix && !MUTANT(key_watch_needs_all_partitions)) return begin_on_key(asked);
   beginning_.push_back(std::move(asked));
   begin_next();
 }
@@ -253,6 +253,12 @@ void Watches::begin_all(const std::vector<Shared>& all, const Response& settled,
 }
 
 void Watches::begin(const Shared& asked, const Response& settled, Timestamp at) {
+  // A step of the cluster's clock can move the horizon past the new timestamp.
+  if (settled.error.code == ErrorCode::kInvalid) {
+    SOMETIMES(watch_begins_below_the_horizon);
+    return asked->done(
+        {.error = {ErrorCode::kUnavailable, "the watch could not begin in time; try again"}});
+  }
   if (!settled.ok()) return asked->done(Response{.error = settled.error});
   asked->query.from = at;
   asked->begins = true;

@@ -130,11 +130,12 @@ class InstallTest : public testing::Test {
       if (reply) last_ = *reply;
     }
     void on_read(Token, Result<>) override {}
-    void on_transfer(Token, Result<>) override {}
+    void on_transfer(Token, Result<> moved) override { moved_ = std::move(moved); }
     void on_serving(PartitionId) override {}
     void on_stopped(Error reason) override { ADD_FAILURE() << reason.text; }
 
     partition::Reply last_;
+    std::optional<Result<>> moved_;
 
    private:
     InstallTest& test_;
@@ -246,6 +247,36 @@ TEST_F(InstallTest, LogTimeGoesOnUnderTheNextLeader) {
   advance(Duration::seconds(20));
   expect_equal();
   EXPECT_EQ(old.state()->log_time(), three);
+}
+
+// It may still answer a read that was confirmed while it led.
+TEST_F(InstallTest, AFormerLeaderKeepsItsLogTime) {
+  write(1);
+  Node& old = leader();
+  ASSERT_TRUE(old.groups()->transfer(descriptor_.id, follower().replica().status().self.node, 1));
+  advance();
+  ASSERT_NE(&leader(), &old);
+  EXPECT_GT(old.groups()->now(descriptor_.id), LogTime());
+}
+
+TEST_F(InstallTest, AMoveOfLeadershipEndsAlthoughNoNextLeaderIsKnown) {
+  Node& old = leader();
+  const ReplicaId target = follower().replica().status().self;
+  for (auto& node : nodes_)
+    if (node.get() != &old) node->stop();
+  ASSERT_TRUE(old.groups()->transfer(descriptor_.id, target.node, 1));
+  raft::Message newer_term;
+  newer_term.kind = raft::MessageKind::kAppendReply;
+  newer_term.group = descriptor_.id;
+  newer_term.from = target;
+  newer_term.to = old.replica().status().self;
+  newer_term.term = old.replica().term().next();
+  old.groups()->receive(newer_term);
+  advance(options_.request_timeout / 2);
+  ASSERT_FALSE(old.moved_.has_value());
+  advance(options_.request_timeout);
+  ASSERT_TRUE(old.moved_.has_value());
+  EXPECT_EQ(old.moved_->error().code, ErrorCode::kUnavailable);
 }
 
 TEST_F(InstallTest, WhoWasAwayForLittleIsNot) {
