@@ -445,6 +445,28 @@ TEST_F(ClientTest, GivesASlowRequestMoreTimeInTheNextAttempt) {
   EXPECT_EQ(node(1).asked[1].timeout_us, 1'400'000u);
 }
 
+TEST_F(ClientTest, GivesTheNextCommitTheTimeThatASlowOneNeeded) {
+  Options options;
+  options.attempt_timeout = 800_ms;
+  start({at(1)}, options);
+  node(1).script = [](const Asked&) -> std::optional<Told> { return std::nullopt; };
+  const auto commit = [&] {
+    client_->ask({.kind = 42, .writes = true, .key = "k"}, [](Result<Reply>) {});
+    world_.settle();
+    return node(1).asked.back();
+  };
+  const Asked slow = commit();
+  world_.advance(700_ms);
+  node(1).answer(slow, refuse(ErrorCode::kUnknown));
+  world_.advance(300_ms);
+  node(1).answer(node(1).asked.back(), {});
+  const Asked next = commit();
+  EXPECT_EQ(next.timeout_us, 2 * slow.timeout_us);
+  node(1).answer(next, {});
+  world_.advance(31_s);
+  EXPECT_EQ(commit().timeout_us, slow.timeout_us);
+}
+
 TEST_F(ClientTest, AnEarlierAttemptsRefusalDecidesNothing) {
   Options options;
   options.attempt_timeout = 100_ms;

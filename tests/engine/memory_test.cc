@@ -67,6 +67,25 @@ TEST_F(MemoryEngineFiles, AreReplacedOnceDeltasOutgrowTheState) {
             std::string(50'000, char('a' + 39 % 26)));
 }
 
+TEST_F(MemoryEngineFiles, DoNotBringBackTheOlderRowsOfARemovedRecord) {
+  const auto row = [](char order) {
+    return char(RowKind::kRecord) + std::string("key") +
+           std::string(kVersionSuffixBytes - 1, '\xff') + order;
+  };
+  write(row(2), "older");
+  ASSERT_TRUE(machine_.flush().has_value());
+  machine_.engine().keep({.horizon = kLatest});
+  write(row(1), "newer");
+  ASSERT_EQ(read(row(2)), "(none)");
+  WriteBatch batch;
+  batch.remove(row(1));
+  ASSERT_TRUE(machine_.engine().write(batch).has_value());
+  ASSERT_TRUE(machine_.flush().has_value());
+  machine_.crash();
+  machine_.open();
+  EXPECT_EQ(read(row(2)), "(none)");
+}
+
 TEST_F(MemoryEngineFiles, AFullDiskIsTriedAgain) {
   write(
       "\x30"
