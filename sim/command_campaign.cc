@@ -121,7 +121,7 @@ class Campaign {
 
   void print_faults() const {
     for (const auto& [kind, declared] : declared_) {
-      if (declared == 0 && !options_.run.scenario.empty()) continue;
+      if (declared == 0) continue;
       auto fired = fired_.find(kind);
       console::print("fault {:<24} allowed in {:5.1f} % of seeds, fired in {:5.1f} %\n", kind,
                      percent(declared), percent(fired == fired_.end() ? 0 : fired->second));

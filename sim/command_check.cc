@@ -158,7 +158,8 @@ void print_json(const HistoryJudgement& judgement, Isolation level) {
 Finding HistoryJudgement::finding() const {
   for (const Finding worst : {Finding::kViolation, Finding::kUndecided})
     if (of_operations.finding == worst || of_transactions.finding == worst) return worst;
-  return Finding::kOk;
+  const bool has_only_others = others > 0 && operations + transactions == 0;
+  return has_only_others ? Finding::kUndecided : Finding::kOk;
 }
 
 std::string HistoryJudgement::text() const {

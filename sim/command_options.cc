@@ -221,11 +221,12 @@ What is not pinned is drawn from the seed:
   --loops N                           event loops of a node, at most
   --rate OPS                          operations per virtual second; 0 = idle
   --time 60s                          length of the first phase, in virtual time
-  --faults on|off|LIST                kinds of faults that may happen
+  --faults on|off|LIST                kinds of faults that may happen; a wrong name lists them
   --engine rocks|memory               the store of each node
   --workload LIST                     register, set, get, delete, exists, scan, cas, counters,
-                                      backups, ephemerals, etcd, expiry, leases, listings, locks, redis, sequences, snapshots, watches;
-                                      transactions: append, append-si, bank, counter, inserts, order, scripts, skew
+                                      backups, ephemerals, expiry, leases, listings, locks, models, sequences, snapshots, watches;
+                                      frontends: etcd, grpc, redis, rest;
+                                      transactions: append, append-si, bank, counter, in-memory, inserts, order, scripts, skew, turns
   --spec KEY=VALUE,...                any other choice; --show-spec prints them all
 
 Looking closer:

@@ -94,10 +94,11 @@ Result<FaultSet> draw_faults(Spec& spec, std::string_view faults, bool has_http_
   bool drawn = faults.empty() || faults == "on";
   if (!drawn && faults != "off") {
     for (const std::string& name : split_list(faults)) {
+      if (name == "rot-journal") continue;  // a choice of the cluster: pin_prerequisites()
       auto found = std::find(std::begin(kNames), std::end(kNames), name);
       if (found == std::end(kNames)) {
-        std::string known;
-        for (std::string_view n : kNames) known += (known.empty() ? "" : ", ") + std::string(n);
+        std::string known = "rot-journal";
+        for (std::string_view n : kNames) known += ", " + std::string(n);
         return fail(ErrorCode::kInvalid, "--faults: no kind '" + name + "'; there are: " + known);
       }
       set.set(static_cast<FaultKind>(found - std::begin(kNames)), true);

@@ -50,8 +50,8 @@ bool pins_another_workload(const Spec& spec) {
 
 Focus draw_focus(Spec& spec, bool names_workloads, std::string& faults) {
   if ((names_workloads || !faults.empty()) && !spec.pinned("focus")) spec.pin("focus", "none");
-  const std::string name = spec.choice("focus", {{"none", 81},
-                                                 {"forgetting-splits", 3},
+  const std::string name = spec.choice("focus", {{"none", 77},
+                                                 {"forgetting-splits", 7},
                                                  {"forgetting", 5},
                                                  {"single-replicas", 4},
                                                  {"split-ranges", 3},
@@ -74,6 +74,32 @@ Focus draw_focus(Spec& spec, bool names_workloads, std::string& faults) {
   if (drawn->focus == Focus::kNoFaults && faults.empty()) faults = "off";
   for (auto& [key, value] : pins) spec.pin(std::move(key), std::move(value));
   return drawn->focus;
+}
+
+Result<> pin_prerequisites(Spec& spec, const std::string& workloads, std::string& faults) {
+  const auto pin = [&](const std::string& name, const std::string& value) {
+    if (!spec.pinned(name)) spec.pin(name, value);
+  };
+  const auto needs_all_nodes = [](const std::string& name) {
+    return name == "in-memory" || name == "turns";
+  };
+  if (spec.pinned("focus") == "no-faults" ||
+      std::ranges::any_of(split_list(workloads), needs_all_nodes)) {
+    if (!faults.empty() && faults != "off")
+      return fail(ErrorCode::kInvalid,
+                  "the workloads in-memory and turns need --faults off, since the death of a "
+                  "leader loses their ephemeral keys");
+    faults = "off";
+    const auto* calm = std::ranges::find(kFocusPins, Focus::kNoFaults, &FocusPins::focus);
+    for (const std::string& each : split_list(calm->pins))
+      pin(split_list(each, '=')[0], split_list(each, '=')[1]);
+  }
+  if (faults.empty() || faults == "on" || faults == "off") return {};
+  const std::vector<std::string> kinds = split_list(faults);
+  // An older program takes no backups.
+  if (std::ranges::count(kinds, "restore") > 0) pin("older-programs", "0");
+  pin("rot-journal", std::ranges::count(kinds, "rot-journal") > 0 ? "on" : "off");
+  return {};
 }
 
 void apply_focus(Focus focus, Workload& workload) {

@@ -24,4 +24,8 @@ Focus draw_focus(Spec& spec, bool names_workloads, std::string& faults);
 // Adds the workloads that need the focus, and removes those whose checkers it would mislead.
 void apply_focus(Focus focus, Workload& workload);
 
+// Pins what the named workloads and kinds of faults need. Call it after draw_focus().
+// kInvalid: a workload would fail under these faults although nothing is wrong.
+Result<> pin_prerequisites(Spec& spec, const std::string& workloads, std::string& faults);
+
 }  // namespace kahuna::sim

@@ -150,6 +150,7 @@ class Run {
     }
     for (const auto& [name, value] : options_.pins) RETURN_IF_ERROR(pin(name, value));
     const Focus focus = draw_focus(spec_, !options_.workload.empty(), faults);
+    if (!scenario_) RETURN_IF_ERROR(pin_prerequisites(spec_, options_.workload, faults));
     state_.workload = draw_workload(spec_);
     apply_focus(focus, state_.workload);
     if (!options_.workload.empty())
@@ -269,11 +270,14 @@ class Run {
     run_until(end);
     await_work(kOvertime);
     // Faults may keep a cluster from being founded, or from serving, for long: wait for some work.
-    if (going() && state_.workload.rate > 0)
+    // The history does not list the writes of model tests.
+    for (const Work& work : count_work(state_.workload, state_.history))
+      if (work.workload == "models") written_ = work.successes;
+    if (going() && state_.workload.rate > 0 && written_ == 0)
       world_->run_until(
           [&] { return cluster_->stuck() || state_.history.counts().writes_done > 0; },
           end + kPeaceMax * 6);
-    written_ = state_.history.counts().writes_done;
+    written_ += state_.history.counts().writes_done;
   }
 
   void upgrade(Duration after) {

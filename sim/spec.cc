@@ -242,10 +242,13 @@ Result<> Spec::verify() const {
   if (!first_error_.empty()) return fail(ErrorCode::kInvalid, first_error_);
   for (const auto& [name, value] : pins_) {
     if (asked_.contains(name)) continue;
-    std::string known;
-    for (const std::string& each : asked_) known += (known.empty() ? "" : " ") + each;
+    std::string similar;
+    for (const std::string& each : asked_)
+      if (each.starts_with(name.substr(0, std::max<size_t>(3, name.size() / 2))))
+        similar += (similar.empty() ? "similar: " : ", ") + each;
     return fail(ErrorCode::kInvalid,
-                fmt::format("no run asks for '{}'; the names are: {}", name, known));
+                fmt::format("--spec: there is no choice '{}'; {}--show-spec prints all", name,
+                            similar.empty() ? "" : similar + "; "));
   }
   return {};
 }

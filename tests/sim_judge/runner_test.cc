@@ -49,6 +49,23 @@ TEST(Runner, UpgradesOlderMembersSoThatTransfersCommit) {
   EXPECT_GT(report->work[0].successes, 0u);
 }
 
+TEST(Runner, PassesEachWorkloadAloneThatNeedsOtherChoices) {
+  for (const char* workload : {"models", "in-memory", "turns"}) {
+    RunOptions options = short_run(2);
+    options.workload = workload;
+    const auto report = run_seed(options);
+    ASSERT_TRUE(report) << report.error().text;
+    EXPECT_EQ(report->verdict, Verdict::kPass) << workload << ": " << report->reason;
+  }
+}
+
+TEST(Runner, RefusesFaultsThatLoseEphemeralKeys) {
+  RunOptions options = short_run(2);
+  options.workload = "turns";
+  options.faults = "crash";
+  EXPECT_FALSE(run_seed(options));
+}
+
 TEST(Runner, DoesNotPassWhenOneWorkloadHasNoSuccess) {
   RunOptions options = short_run(3);
   options.workload = "get,counters";  // nobody writes a register
@@ -67,7 +84,7 @@ TEST(Runner, EndsWithARestoreOrACutLink) {
     options.workload = "register,locks";
     options.faults = fault;
     for (const std::string& pin :
-         split_list("older-programs=0,vacancies=0,relays=on,rot-journal=off,deposed-lose-state=off,"
+         split_list("older-programs=0,vacancies=0,relays=on,deposed-lose-state=off,"
                     "faults-while-founding=off,founding-disturbed=off"))
       options.pins.emplace_back(split_list(pin, '=')[0], split_list(pin, '=')[1]);
     options.pins.emplace_back(std::string("fault.") + fault + ".every", "1s");

@@ -30,11 +30,11 @@ TEST(Spec, PinsWinAndShiftNothing) {
 TEST(Spec, SaysWhichPinIsWrong) {
   Spec unknown(1);
   ASSERT_TRUE(unknown.pin_all("colour=red"));
-  unknown.number("x", 0, 9);
+  unknown.number("color", 0, 9);
   auto verified = unknown.verify();
   ASSERT_FALSE(verified);
   EXPECT_NE(verified.error().text.find("colour"), std::string::npos);
-  EXPECT_NE(verified.error().text.find("x"), std::string::npos);
+  EXPECT_NE(verified.error().text.find("similar: color"), std::string::npos);
 
   Spec bad(1);
   ASSERT_TRUE(bad.pin_all("x=many"));
