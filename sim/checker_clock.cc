@@ -13,15 +13,11 @@
 namespace kahuna::sim {
 namespace {
 
-// Counts the writes that logs and stores have refused because their earlier ones are stuck.
+// Counts the hand-overs of meta in which a stalled or full disk has refused the end of the window.
 uint64_t stalled_proposals() {
-  uint64_t hits = 0;
-  for (const ProbeSite* site = first_probe_site(); site; site = site->next) {
-    const std::string_view name = site->name;
-    if (name == "raft_refuses_while_proposals_wait" || name == "engine_refused_a_write")
-      hits += site->hits;
-  }
-  return hits;
+  for (const ProbeSite* site = first_probe_site(); site; site = site->next)
+    if (std::string_view(site->name) == "hand_over_leaves_the_window_open") return site->hits;
+  return 0;
 }
 
 }  // namespace

@@ -201,7 +201,8 @@ std::optional<uint64_t> Cluster::boot_known(size_t at, NodeId of) {
 
 bool Cluster::may_forget(size_t node, FaultKind kind) {
   Slot& slot = slots_[node];
-  if (slot.frozen || slot.forgot || !slot.node) return false;
+  // A group drops a silent voter before its replacement votes, and then needs both of the others.
+  if (slot.frozen || slot.forgot || !slot.node || !can_spare_a_node()) return false;
   if (!(kind == FaultKind::kRollBack ? may_roll_back() : may_harm())) return false;
   if (kind == FaultKind::kWipe) {
     for (const Slot& each : slots_)

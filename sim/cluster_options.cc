@@ -253,7 +253,8 @@ void fit_to_world(ClusterOptions& options, Workload& workload, const WorldOption
       .reshapes = options.reshapes.on,
       .has_single_replicas = options.reshapes.replicas == 1,
       .evicts_ephemeral_keys = options.ephemeral_bytes < ClusterOptions().ephemeral_bytes,
-      .drops_operation_records = options.operation_records_max < partition::kOperationRecordsMax};
+      .drops_operation_records = options.operation_records_max < partition::kOperationRecordsMax,
+      .refuses_sessions = options.sessions_spare > 0};
 }
 
 node::Options Cluster::node_options(size_t node) {

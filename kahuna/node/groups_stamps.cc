@@ -55,7 +55,8 @@ void Groups::prepare_hand_over(Group& group) {
   log_time(group);
   const Index before = group.replica.status().last.index;
   if (group.id == kMetaPartition && group.timely && close_window_)
-    if (const auto command = close_window_()) (void)propose(group.id, *command, next_own_token_--);
+    if (const auto close = close_window_(); close && !propose(group.id, *close, next_own_token_--))
+      SOMETIMES(hand_over_leaves_the_window_open);
   if (group.state.level() > kFirstSemanticLevel && group.expiry.has_deadlines() &&
       !MUTANT(hand_over_without_a_stamp))
     stamp(group);

@@ -247,6 +247,7 @@ class LockModel {
 
   void enqueue(bool shared, Duration wait) {
     const std::string owner = new_owner();
+    const bool connects = test_.random().chance(1, 2) && !test_.limits().refuses_sessions;
     Waiter& waiter =
         waiters_.emplace_back(Waiter{{.owner = owner,
                                       .about = about(owner),
@@ -254,7 +255,7 @@ class LockModel {
                                       .shared = shared,
                                       .wait = wait},
                                      test_.fastest_clock(),
-                                     test_.random().chance(1, 2) ? test_.connect() : nullptr,
+                                     connects ? test_.connect() : nullptr,
                                      std::make_shared<std::optional<Result<client::Grant>>>()});
     if (waiter.client)
       test_.call<client::LockInfo>("connect a client", [&](auto done) {

@@ -79,7 +79,8 @@ class WatchModel {
       return;
     }
     stream_.open("");
-    stream_.wait_for([] { return true; });
+    // The watch of a prefix begins with a read in every partition.
+    stream_.wait_for([] { return true; }, /*is_prompt=*/false);
   }
 
   // Closes the watch. It will go on behind its last answer, or behind one of its events.

@@ -1,4 +1,5 @@
 // Nodes that were away for long, and threads that hang.
+#include "kahuna/client/watch.h"
 #include "sim/scenario.h"
 
 namespace kahuna::sim {
@@ -115,7 +116,33 @@ void watches_outlive_a_merge(Stage& s) {
   s.must("no watch ends as compacted", s.probe("sim_watch_compacted") == 0);
 }
 
+void watch_of_a_key_begins_alone(Stage& s) {
+  s.settle(kMeta);
+  const uint64_t right = s.split("alone/b");
+  s.place(s.owner("alone/a"), {0, 1, 2});
+  s.place(right, {3, 4});
+  s.crash(4);
+  s.run(Duration::seconds(10));
+  std::unique_ptr<client::Client> client;
+  std::optional<client::Watch> watch;
+  bool has_begun = false;
+  s.as_client([&](Host& host) {
+    client = client::Client::create(host, {.endpoints = {s.address(0)}, .entity = 1ULL << 40});
+    watch.emplace(
+        *client, "alone/a", client::WatchOptions(),
+        [&](const std::vector<client::Event>&, const std::string&) { has_begun = true; },
+        [](const Error&) {});
+  });
+  s.must("the watch begins", [&] { return has_begun; });
+  s.as_client([&](Host&) {
+    watch.reset();
+    client.reset();
+  });
+}
+
 constexpr Scenario kAwayScenarios[] = {
+    {"W-4", "the watch of one key begins while another partition has no majority",
+     "nodes=5,reshapes=on,rate=5", "", watch_of_a_key_begins_alone},
     {"W-3", "power fails everywhere just after a merge of watched keys",
      "reshapes=on,watches=800,event-bytes=67108864", "", watches_outlive_a_merge},
     {"W-1", "watches outlive a rolling restart, and a stop or a power loss of all nodes",

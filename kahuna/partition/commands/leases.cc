@@ -56,9 +56,8 @@ Reply granted(uint64_t ttl_ms, const Change& change) {
 // Its lease; null: there is none.
 Result<const Head*> living(const CommandView& command, Change& change) {
   ASSIGN_OR_RETURN(const Head* found, change.newest(lease_position(command.key)));
-  if (MUTANT(ended_lease_counts_as_living) && found->alive) return found;
-  return found->alive && (!is_ended(*found) || MUTANT(ended_lease_takes_requests)) ? found
-                                                                                   : nullptr;
+  return found->alive && (!is_ended(*found) || MUTANT(ended_lease_counts_as_living)) ? found
+                                                                                     : nullptr;
 }
 
 template <class Table>
