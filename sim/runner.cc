@@ -485,7 +485,11 @@ class Run {
     Judgement stamps = check_stamps(state_.history);
     if (stamps.finding == Finding::kViolation)
       return verdict(Verdict::kFail, stamps.kind, stamps.text);
-    if (const Judgement clock = check_clock(state_.history, clock_watch_->bounds(*plan_));
+    ClockBounds bounds = clock_watch_->bounds(*plan_);
+    // A table that is smaller than the writes in flight may refuse the last write of a hand-over.
+    constexpr size_t kMetaWritesInFlight = 20;
+    if (cluster_options_.operation_records_max <= kMetaWritesInFlight) bounds.first_failover = {};
+    if (const Judgement clock = check_clock(state_.history, bounds);
         clock.finding == Finding::kViolation)
       return verdict(Verdict::kFail, clock.kind, clock.text);
     for (const Family* family : families()) {

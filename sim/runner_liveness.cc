@@ -174,7 +174,7 @@ class Liveness {
       const auto error = std::make_shared<std::optional<ErrorCode>>();
       world_.in_turn(cluster_.judge_handle(), [&] {
         client::carry_out(world_.host(cluster_.judge_handle()), cluster_.judge().client(), plan,
-                          std::nullopt, [error](const Result<client::PlanReply>& reply) {
+                          kMinute / 2, [error](const Result<client::PlanReply>& reply) {
                             *error = reply ? ErrorCode::kOk : reply.error().code;
                           });
       });

@@ -54,7 +54,7 @@ void Groups::prepare_hand_over(Group& group) {
   if (group.replica.role() != raft::Role::kLeader || group.replica.transferring()) return;
   log_time(group);
   const Index before = group.replica.status().last.index;
-  if (group.id == kMetaPartition && group.timely && close_window_)
+  if (group.id == kMetaPartition && close_window_ && is_timely(group))
     if (const auto close = close_window_(); close && !propose(group.id, *close, next_own_token_--))
       SOMETIMES(hand_over_leaves_the_window_open);
   if (group.state.level() > kFirstSemanticLevel && group.expiry.has_deadlines() &&

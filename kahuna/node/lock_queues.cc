@@ -182,7 +182,7 @@ void LockQueues::answer(const std::string& lock, Queue& queue, size_t at, Respon
   // A hold that was granted long ago may be over.
   const bool granted = response.ok() && response.answer == Answer::kDone && !response.replayed;
   // A client whose operation was too old asks again at once. Those behind it wait for that.
-  const bool returns = response.error.code == ErrorCode::kTooOld;
+  const bool returns = response.error.code == ErrorCode::kTooOld && !waiter->is_gone();
   const Time next_offer = host_.clock->now() + (returns ? kReturn : Duration());
   if (!granted) {
     queue.left.push_back(

@@ -323,6 +323,8 @@ class LockModel {
 
   // A waiter closes its connection, or its owner unlocks.
   void leave() {
+    // A waiter whose id was too old is between two requests, and keeps its turn for a while.
+    if (test_.limits().drops_operation_records) test_.sleep(test_.tolerance());
     const auto waiter = std::next(waiters_.begin(), test_.random().chance(2, 3) ? 0 : 1);
     if (waiter->client) {
       test_.log("close the connection of " + waiter->options.owner);
