@@ -165,6 +165,16 @@ struct Attempt::State : std::enable_shared_from_this<State> {
     return first;
   }
 
+  // The waiting reads own this state. So a request for the time that is destroyed unanswered must drop them.
+  struct DropWaiting {
+    void operator()(State* state) const { (void)std::exchange(state->waiting, {}); }
+  };
+  using TimeClaim = std::unique_ptr<State, DropWaiting>;
+  struct Pending {
+    std::shared_ptr<State> state;  // outlives the claim
+    TimeClaim claim;
+  };
+
   // Sends a read. The first one finds out what time it is, and others wait for it.
   void ask(Request request, Callback<void(Result<Reply>)> done) {
     if (!at && !asks_time && !restart.certain.empty())
@@ -181,24 +191,27 @@ struct Attempt::State : std::enable_shared_from_this<State> {
     request.timeout = options.timeout;
     has_snapshot = true;
     asks_time |= takes_time || MUTANT(every_read_claims_the_time);
-    asks.ask(std::move(request), [self = shared_from_this(), takes_time, locks = locks_taken,
-                                  done = std::move(done)](Result<Reply> reply) mutable {
-      if (takes_time) self->begin(reply ? reply->at : Timestamp(), locks);
-      if (reply && !reply->at) return done(strange());
-      done(std::move(reply));
-    });
+    asks.ask(std::move(request),
+             [pending = Pending{shared_from_this(), TimeClaim(takes_time ? this : nullptr)},
+              locks = locks_taken, done = std::move(done)](Result<Reply> reply) mutable {
+               if (State* claimed = pending.claim.release())
+                 claimed->begin(reply ? reply->at : Timestamp(), locks);
+               if (reply && !reply->at) return done(strange());
+               done(std::move(reply));
+             });
   }
   // Nothing is unchanged since the time 0, so the answer names a timestamp at which the earlier attempt's reads are certain.
   void take_certain_time(std::string key) {
     Request request{.kind = kConfirm, .key = std::move(key), .timeout = options.timeout};
     request.body = confirm_body({}, restart.certain, restart.failures);
     asks_time = true;
-    asks.ask(std::move(request),
-             [self = shared_from_this(), locks = locks_taken](const Result<Reply>& reply) {
-               const Timestamp certain_at = reply ? reply->version : Timestamp();
-               if (!certain_at) self->restart.certain.clear();
-               self->begin(certain_at, locks);
-             });
+    asks.ask(std::move(request), [pending = Pending{shared_from_this(), TimeClaim(this)},
+                                  locks = locks_taken](const Result<Reply>& reply) mutable {
+      State* self = pending.claim.release();
+      const Timestamp certain_at = reply ? reply->version : Timestamp();
+      if (!certain_at) self->restart.certain.clear();
+      self->begin(certain_at, locks);
+    });
   }
   static std::string confirm_body(Timestamp read_at, const std::set<Range>& ranges,
                                   uint32_t attempt) {
