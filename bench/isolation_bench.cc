@@ -9,7 +9,7 @@
 #include <vector>
 
 #include "runtime/random.h"
-#include "sim/isolation.h"
+#include "sim/checkers/isolation.h"
 
 namespace kahuna::sim {
 namespace {

@@ -7,8 +7,8 @@
 #include <string>
 #include <vector>
 
-#include "sim/runner.h"
-#include "sim/world.h"
+#include "sim/run/runner.h"
+#include "sim/world/world.h"
 
 namespace kahuna::sim {
 namespace {

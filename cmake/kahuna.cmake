@@ -114,10 +114,13 @@ function(kahuna_compile_together target)
   endforeach()
 endfunction()
 
-# kahuna_library(name DEPENDS a b … [PUBLIC_DEPENDS c …]): a static library of every .cc in this folder.
+# kahuna_library(name [SUBFOLDERS] DEPENDS a b … [PUBLIC_DEPENDS c …]): a static library of every .cc in this folder.
 function(kahuna_library name)
-  cmake_parse_arguments(ARG "" "" "DEPENDS;PUBLIC_DEPENDS;EXCLUDE;ALONE" ${ARGN})
+  cmake_parse_arguments(ARG "SUBFOLDERS" "" "DEPENDS;PUBLIC_DEPENDS;EXCLUDE;ALONE" ${ARGN})
   file(GLOB sources CONFIGURE_DEPENDS *.cc)
+  if(ARG_SUBFOLDERS)
+    file(GLOB_RECURSE sources CONFIGURE_DEPENDS *.cc)
+  endif()
   foreach(excluded ${ARG_EXCLUDE})
     list(REMOVE_ITEM sources ${CMAKE_CURRENT_SOURCE_DIR}/${excluded})
   endforeach()

@@ -6,7 +6,7 @@
 #include <memory>
 #include <string>
 
-#include "kahuna/gateway/http/server.h"
+#include "kahuna/gateway/server/server.h"
 #include "runtime/check.h"
 #include "runtime/random.h"
 #include "tests/client/memory_host.h"

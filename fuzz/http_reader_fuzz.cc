@@ -6,7 +6,7 @@
 //    find other requests in them.
 #include <string>
 
-#include "kahuna/gateway/http/h1.h"
+#include "net/codec/http/h1.h"
 #include "runtime/check.h"
 #include "runtime/random.h"
 

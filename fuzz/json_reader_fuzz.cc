@@ -6,8 +6,8 @@
 // 3. Any bytes, written as a text and in base64, are read again.
 #include <string>
 
-#include "kahuna/gateway/rest/reader.h"
-#include "kahuna/gateway/rest/writer.h"
+#include "kahuna/text/reader.h"
+#include "kahuna/text/writer.h"
 #include "runtime/check.h"
 
 namespace kahuna::gateway::rest {

@@ -10,8 +10,8 @@
 #include <vector>
 
 #include "kahuna/gateway/grpc/entries.h"
-#include "kahuna/gateway/grpc/frames.h"
-#include "kahuna/gateway/grpc/message.h"
+#include "net/codec/grpc/frames.h"
+#include "net/codec/grpc/message.h"
 #include "runtime/check.h"
 #include "runtime/random.h"
 

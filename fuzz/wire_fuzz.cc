@@ -6,8 +6,8 @@
 #include <cstring>
 #include <vector>
 
-#include "kahuna/node/identity.h"
-#include "kahuna/node/wire.h"
+#include "kahuna/node/cluster/identity.h"
+#include "kahuna/node/transport/wire.h"
 #include "runtime/check.h"
 
 namespace kahuna::node {

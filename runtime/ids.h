@@ -50,7 +50,7 @@ using LogTime = Id<struct LogTimeTag>;
 //   4  partitions split, merge and move (kahuna/partition/reshape.h);
 //   5  keyspaces for the clients of etcd (kahuna/partition/keyspaces.h);
 //   6  state that outlives a leader, a restart or a restore (docs/upgrades.md).
-// A cluster is at one level (kahuna/node/registry.h), which rises when all its members know the next.
+// A cluster is at one level (kahuna/node/cluster/registry.h), which rises when all its members know the next.
 using SemanticLevel = Id<struct SemanticLevelTag>;
 // Of the first release: whoever is a member of any cluster knows it.
 inline constexpr SemanticLevel kFirstSemanticLevel{2};

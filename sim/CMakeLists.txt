@@ -1,23 +1,19 @@
 # The simulated world and the judge. May include: runtime, schemas, client, node and below; never net's loops.
-kahuna_library(kahuna_sim DEPENDS kahuna_console kahuna_runtime kahuna_raft kahuna_journal kahuna_engine kahuna_partition
+kahuna_library(kahuna_sim SUBFOLDERS DEPENDS kahuna_console kahuna_runtime kahuna_raft kahuna_journal kahuna_engine kahuna_partition
                kahuna_gateway kahuna_node kahuna_client_doors kahuna_client kahuna_codec kahuna_schemas fmt::fmt
                kahuna_access kahuna_backup OpenSSL::Crypto
                ALONE libc_guard.cc authority.cc)
 # Which probes there are, for --coverage.
-set(probed runtime kahuna/raft kahuna/journal kahuna/engine kahuna/partition kahuna/partition/commands kahuna/node kahuna/gateway/native kahuna/client sim sim/models sim/workloads)
+set(probed runtime kahuna/raft kahuna/journal kahuna/engine kahuna/partition kahuna/node kahuna/gateway/native kahuna/client sim)
 set(probed_globs ${probed})
 list(TRANSFORM probed_globs PREPEND ${PROJECT_SOURCE_DIR}/)
 list(TRANSFORM probed_globs APPEND /*.cc)
-file(GLOB probed_sources CONFIGURE_DEPENDS ${probed_globs})
+file(GLOB_RECURSE probed_sources CONFIGURE_DEPENDS ${probed_globs})
 set(probe_names ${CMAKE_CURRENT_BINARY_DIR}/probe_names.inc)
 add_custom_command(OUTPUT ${probe_names}
   COMMAND ${CMAKE_COMMAND} -DSOURCE=${PROJECT_SOURCE_DIR} "-DDIRECTORIES=${probed}" -DOUT=${probe_names}
           -P ${PROJECT_SOURCE_DIR}/cmake/probe_names.cmake
   DEPENDS ${probed_sources} ${PROJECT_SOURCE_DIR}/cmake/probe_names.cmake VERBATIM)
 target_sources(kahuna_sim PRIVATE ${probe_names})
-set_source_files_properties(command_campaign.cc PROPERTIES OBJECT_DEPENDS ${probe_names}
+set_source_files_properties(cli/command_campaign.cc PROPERTIES OBJECT_DEPENDS ${probe_names}
   COMPILE_OPTIONS -I${PROJECT_BINARY_DIR})
-file(GLOB scenarios CONFIGURE_DEPENDS scenarios/*.cc workloads/*.cc etcd/*.cc frontends/*.cc)
-target_sources(kahuna_sim PRIVATE ${scenarios})
-file(GLOB models CONFIGURE_DEPENDS models/*.cc)
-target_sources(kahuna_sim PRIVATE ${models})

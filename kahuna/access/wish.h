@@ -24,7 +24,7 @@ struct Wish {
     kDeleteRole = 9,
     kGrantRight = 10,  // `item`: the prefix
     kRevokeRight = 11,
-    kCompare = 12  // between nodes, about `revision` (kahuna/node/gate/directory.h)
+    kCompare = 12  // between nodes, about `revision` (kahuna/node/auth/directory.h)
   };
   What what = What::kList;
   std::string name;  // of the user or role

@@ -5,7 +5,7 @@
 
 #include "kahuna/backup/archive.h"
 #include "kahuna/journal/journal.h"
-#include "kahuna/node/identity.h"
+#include "kahuna/node/cluster/identity.h"
 #include "net/loop.h"
 
 namespace kahuna::backup {

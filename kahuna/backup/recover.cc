@@ -3,7 +3,7 @@
 #include <algorithm>
 
 #include "kahuna/backup/survivor.h"
-#include "kahuna/node/oracle.h"
+#include "kahuna/node/clock/oracle.h"
 #include "kahuna/partition/transactions.h"
 
 namespace kahuna::backup {

@@ -3,8 +3,8 @@
 #include <algorithm>
 
 #include "kahuna/backup/place.h"
-#include "kahuna/node/horizon.h"
-#include "kahuna/node/oracle.h"
+#include "kahuna/node/clock/horizon.h"
+#include "kahuna/node/clock/oracle.h"
 #include "kahuna/partition/keyspaces.h"
 #include "kahuna/partition/lease.h"
 #include "kahuna/partition/lock.h"

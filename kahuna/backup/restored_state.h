@@ -6,7 +6,7 @@
 #pragma once
 
 #include "kahuna/engine/engine.h"
-#include "kahuna/node/identity.h"
+#include "kahuna/node/cluster/identity.h"
 #include "kahuna/partition/dump.h"
 #include "runtime/host.h"
 

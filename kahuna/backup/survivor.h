@@ -5,7 +5,7 @@
 #include <deque>
 
 #include "kahuna/backup/place.h"
-#include "kahuna/node/journals.h"
+#include "kahuna/node/cluster/journals.h"
 
 namespace kahuna::backup {
 

@@ -5,7 +5,7 @@
 #include <set>
 
 #include "kahuna/backup/catalog.h"
-#include "kahuna/node/request.h"
+#include "kahuna/node/api/request.h"
 #include "kahuna/txn/timeline.h"
 #include "schemas/body.h"
 #include "schemas/keys_generated.h"

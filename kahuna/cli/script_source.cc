@@ -3,9 +3,9 @@
 #include <algorithm>
 
 #include "kahuna/cli/text.h"
-#include "kahuna/console/encoding.h"
 #include "kahuna/console/files.h"
 #include "kahuna/script/text.h"
+#include "kahuna/text/encoding.h"
 
 namespace kahuna::cli {
 namespace {

@@ -7,8 +7,8 @@
 
 #include "kahuna/access/wish.h"
 #include "kahuna/cli/settings.h"
-#include "kahuna/console/encoding.h"
 #include "kahuna/console/files.h"
+#include "kahuna/text/encoding.h"
 
 namespace kahuna::cli {
 namespace {

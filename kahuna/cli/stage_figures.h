@@ -1,4 +1,4 @@
-// The times at which writes reached each stage (kahuna/node/stages.h) between two readings of the nodes' status.
+// The times at which writes reached each stage (kahuna/node/memory/stages.h) between two readings of the nodes' status.
 #pragma once
 
 #include <cstdint>

@@ -5,8 +5,8 @@
 #include <string_view>
 #include <vector>
 
-#include "kahuna/console/encoding.h"
 #include "kahuna/console/names.h"
+#include "kahuna/text/encoding.h"
 #include "runtime/error.h"
 #include "runtime/time.h"
 

@@ -4,7 +4,7 @@
 #include <charconv>
 #include <utility>
 
-#include "kahuna/console/encoding.h"
+#include "kahuna/text/encoding.h"
 
 namespace kahuna::cli {
 namespace {

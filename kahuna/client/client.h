@@ -84,7 +84,7 @@ class Client : public txn::Asks {
                     std::optional<Duration> timeout, Callback<void(Result<Page>)> done) = 0;
   // For the code that knows the request's kind, such as add() of counters.h.
   void ask(Request request, Callback<void(Result<Reply>)> done) override = 0;
-  // Who belongs to the cluster: a wish of kahuna/node/roster.h. Done once it is recorded; the
+  // Who belongs to the cluster: a wish of kahuna/node/cluster/roster.h. Done once it is recorded; the
   // replicas follow. Not done: somebody else changed members at that moment.
   virtual void members(std::string_view wish, std::optional<Duration> timeout,
                        Callback<void(Result<WriteReply>)> done) = 0;

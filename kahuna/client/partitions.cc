@@ -5,7 +5,7 @@
 namespace kahuna::client {
 namespace {
 
-constexpr uint8_t kWish = 86, kSurvey = 87;  // kahuna/node/request.h
+constexpr uint8_t kWish = 86, kSurvey = 87;  // kahuna/node/api/request.h
 
 void send_wish(Client& client, std::string wish, Callback<void(Result<>)> done) {
   client.ask({.kind = kWish, .writes = true, .key = std::move(wish)},

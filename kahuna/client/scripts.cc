@@ -11,7 +11,7 @@
 namespace kahuna::client {
 namespace {
 
-constexpr uint8_t kScript = 14;  // kahuna/node/request.h
+constexpr uint8_t kScript = 14;  // kahuna/node/api/request.h
 
 std::string body_of(const Script& script, bool with_text, bool only_compiles) {
   return make_body([&](auto& builder) {

@@ -4,7 +4,7 @@
 
 namespace kahuna::client {
 
-// kahuna/node/gate/rights.cc lets every reader take a hold whose name begins so.
+// kahuna/node/auth/rights.cc lets every reader take a hold whose name begins so.
 SnapshotHold::SnapshotHold(Host& host, Client& client, Timestamp at)
     : clock_(*host.clock),
       client_(client),

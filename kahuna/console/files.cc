@@ -7,7 +7,7 @@
 #include <cerrno>
 #include <cstring>
 
-#include "kahuna/console/encoding.h"
+#include "kahuna/text/encoding.h"
 
 namespace kahuna::console {
 namespace {

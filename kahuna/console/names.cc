@@ -5,8 +5,8 @@
 #include <algorithm>
 #include <utility>
 
-#include "kahuna/console/encoding.h"
 #include "kahuna/console/output.h"
+#include "kahuna/text/encoding.h"
 
 namespace kahuna::console {
 namespace {

@@ -8,8 +8,8 @@
 #include <cstdio>
 #include <cstring>
 
-#include "kahuna/console/encoding.h"
 #include "kahuna/console/progress.h"
+#include "kahuna/text/encoding.h"
 
 namespace kahuna::console {
 namespace {

@@ -1,8 +1,6 @@
 # The front doors. May include: node and below, schemas, net's codecs.
-kahuna_library(kahuna_gateway DEPENDS kahuna_keyspace kahuna_access kahuna_placement kahuna_node kahuna_partition kahuna_journal kahuna_raft kahuna_engine kahuna_codec
+kahuna_library(kahuna_gateway SUBFOLDERS DEPENDS kahuna_grpc kahuna_http kahuna_text kahuna_keyspace kahuna_access kahuna_placement kahuna_node kahuna_partition kahuna_journal kahuna_raft kahuna_engine kahuna_codec
                kahuna_runtime kahuna_schemas flatbuffers::flatbuffers PkgConfig::nghttp2 kahuna_backup)
-file(GLOB doors CONFIGURE_DEPENDS */*.cc)
-target_sources(kahuna_gateway PRIVATE ${doors})
 
 # The gRPC services describe themselves to tools.
 find_program(PROTOC protoc REQUIRED)

@@ -13,9 +13,9 @@
 #include "kahuna/main/loop_world.h"
 #include "kahuna/main/server.h"
 #include "runtime/probe.h"
-#if __has_include("sim/command.h")
-#include "sim/command.h"
-#include "sim/command_check.h"
+#if __has_include("sim/cli/command.h")
+#include "sim/cli/command.h"
+#include "sim/cli/command_check.h"
 #endif
 
 namespace kahuna {
@@ -60,7 +60,7 @@ int dispatch(const cli::Invocation& invocation) {
 }
 
 int run(int argc, char** argv) {
-#if __has_include("sim/command.h")
+#if __has_include("sim/cli/command.h")
   if (argc > 1 && std::string_view(argv[1]) == "sim") return sim::run_command(argc - 1, argv + 1);
   if (argc > 1 && std::string_view(argv[1]) == "check")
     return sim::run_check_command(argc - 1, argv + 1);

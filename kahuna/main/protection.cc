@@ -11,7 +11,7 @@
 #include "kahuna/access/secrets.h"
 #include "kahuna/cli/expiry_text.h"
 #include "kahuna/console/output.h"
-#include "kahuna/node/gate/gate.h"
+#include "kahuna/node/auth/gate.h"
 #include "net/codec/tls_checks.h"
 #include "net/sockets.h"
 

@@ -7,10 +7,10 @@
 
 #include "kahuna/cli/log.h"
 #include "kahuna/cli/options.h"
-#include "kahuna/gateway/http/access_policy.h"
-#include "kahuna/gateway/http/server.h"
-#include "kahuna/node/door.h"
-#include "kahuna/node/gate/security.h"
+#include "kahuna/gateway/server/access_policy.h"
+#include "kahuna/gateway/server/server.h"
+#include "kahuna/node/api/door.h"
+#include "kahuna/node/api/security.h"
 
 namespace kahuna {
 

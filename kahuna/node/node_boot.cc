@@ -1,8 +1,8 @@
 // From a data directory to running replicas.
+#include "kahuna/node/cluster/journals.h"
+#include "kahuna/node/cluster/once_free.h"
 #include "kahuna/node/engine_damage.h"
-#include "kahuna/node/journals.h"
 #include "kahuna/node/node_impl.h"
-#include "kahuna/node/once_free.h"
 #include "kahuna/partition/map.h"
 
 namespace kahuna::node {

@@ -7,9 +7,9 @@
 #include <string>
 #include <vector>
 
-#include "kahuna/node/meter.h"
-#include "kahuna/node/roster.h"
-#include "kahuna/node/shard_batches.h"
+#include "kahuna/node/api/meter.h"
+#include "kahuna/node/cluster/roster.h"
+#include "kahuna/node/loops/shard_batches.h"
 
 namespace kahuna::node {
 

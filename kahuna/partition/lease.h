@@ -3,7 +3,7 @@
 //
 //   J1 a key is attached before it is written, so the lease knows of every key that may name it;
 //   J2 when a lease ends its row says so, and stays until each attached key has been told (Leases,
-//      kahuna/node/leases.h). The partition of a key remembers that, as an operation of the lease: a
+//      kahuna/node/services/leases.h). The partition of a key remembers that, as an operation of the lease: a
 //      write that comes later, under the lease, is refused;
 //   J3 a write names the stamp of its attachment. What was told to the key is stamped above that: when
 //      the partition has forgotten it, the floor is above the attachment too, and the write is refused.

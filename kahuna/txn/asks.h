@@ -1,5 +1,5 @@
 // What transactions are told of their world: a way to ask whoever leads a key. The C++ client is one
-// (kahuna/client/client.h), and a node that runs a script another (kahuna/node/scripts.h).
+// (kahuna/client/client.h), and a node that runs a script another (kahuna/node/scripting/scripts.h).
 #pragma once
 
 #include <cstdint>

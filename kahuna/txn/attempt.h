@@ -59,7 +59,7 @@ struct CommitAs {
   bool takes_place = false;
 };
 
-// The state that an unconfirmed read-only attempt passes to the next one (kahuna/node/read_confirmation.h).
+// The state that an unconfirmed read-only attempt passes to the next one (kahuna/node/transactions/read_confirmation.h).
 struct Restart {
   uint32_t failures = 0;
   Timestamp at;  // 0: the next attempt requests such a timestamp before its first read

@@ -28,7 +28,7 @@ enum class FrameKind : uint16_t {
   kPeer = 4,      // schemas/wire.fbs PeerBatch, node to node
   kPing = 5,      // empty; by the side that dialed, once greeted (liveness.h)
   kPong = 6,      // empty; the answer, at once
-  kRelay = 7,     // first frame, node to node, and its empty answer (kahuna/node/relays.h)
+  kRelay = 7,     // first frame, node to node, and its empty answer (kahuna/node/transport/relays.h)
 };
 
 inline constexpr size_t kFrameHeaderBytes = 16;

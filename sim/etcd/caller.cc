@@ -6,7 +6,7 @@
 #include "sim/etcd/model.h"
 #include "sim/etcd/wire.h"
 #include "sim/etcd/workload.h"
-#include "sim/workload.h"
+#include "sim/workloads/workload.h"
 
 namespace kahuna::sim::etcd {
 

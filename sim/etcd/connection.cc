@@ -4,7 +4,7 @@
 
 #include "net/codec/tls.h"
 #include "runtime/bytes.h"
-#include "sim/workload.h"
+#include "sim/workloads/workload.h"
 
 namespace kahuna::sim::etcd {
 

@@ -8,7 +8,7 @@
 #include "kahuna/gateway/etcd/json.h"
 #include "kahuna/gateway/etcd/methods.h"
 #include "kahuna/gateway/rest/people.h"
-#include "kahuna/gateway/rest/writer.h"
+#include "kahuna/text/writer.h"
 #include "runtime/check.h"
 #include "sim/etcd/codec.h"
 

@@ -4,7 +4,7 @@
 
 #include <algorithm>
 
-#include "kahuna/console/encoding.h"
+#include "kahuna/text/encoding.h"
 #include "sim/etcd/causes.h"
 #include "sim/etcd/wire.h"
 

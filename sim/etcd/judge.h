@@ -1,7 +1,7 @@
 // Judges the transcript of a keyspace. docs/simulation.md lists the rules.
 #pragma once
 
-#include "sim/checker.h"
+#include "sim/checkers/checker.h"
 #include "sim/etcd/transcript.h"
 
 namespace kahuna::sim::etcd {

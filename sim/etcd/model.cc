@@ -4,7 +4,7 @@
 
 #include <algorithm>
 
-#include "kahuna/console/encoding.h"
+#include "kahuna/text/encoding.h"
 
 namespace kahuna::sim::etcd {
 namespace {

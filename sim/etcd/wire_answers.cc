@@ -1,8 +1,8 @@
 #include <charconv>
 
-#include "kahuna/gateway/rest/reader.h"
+#include "kahuna/text/reader.h"
 #include "sim/etcd/wire.h"
-#include "sim/json.h"
+#include "sim/history/json.h"
 
 namespace kahuna::sim::etcd {
 namespace {

@@ -1,6 +1,6 @@
 #include <fmt/core.h>
 
-#include "kahuna/console/encoding.h"
+#include "kahuna/text/encoding.h"
 #include "sim/etcd/wire.h"
 
 namespace kahuna::sim::etcd {

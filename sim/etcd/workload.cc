@@ -6,8 +6,8 @@
 #include "sim/etcd/draws.h"
 #include "sim/etcd/judge.h"
 #include "sim/etcd/recipes.h"
-#include "sim/workload.h"
 #include "sim/workloads/arrivals.h"
+#include "sim/workloads/workload.h"
 
 namespace kahuna::sim::etcd {
 namespace {

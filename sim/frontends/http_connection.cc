@@ -10,7 +10,7 @@
 #include <map>
 
 #include "runtime/bytes.h"
-#include "sim/sim_network.h"
+#include "sim/world/sim_network.h"
 
 namespace kahuna::sim::http {
 namespace {

@@ -8,11 +8,11 @@
 #include <map>
 
 #include "kahuna/gateway/grpc/descriptors.h"
-#include "kahuna/gateway/grpc/frames.h"
-#include "kahuna/gateway/grpc/message.h"
-#include "kahuna/gateway/rest/reader.h"
+#include "kahuna/text/reader.h"
+#include "net/codec/grpc/frames.h"
+#include "net/codec/grpc/message.h"
 #include "runtime/check.h"
-#include "sim/json.h"
+#include "sim/history/json.h"
 
 namespace kahuna::sim::http {
 namespace {

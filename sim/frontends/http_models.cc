@@ -3,8 +3,8 @@
 #include <fmt/core.h>
 
 #include "sim/frontends/http_players.h"
-#include "sim/workload.h"
-#include "sim/world.h"
+#include "sim/workloads/workload.h"
+#include "sim/world/world.h"
 
 namespace kahuna::sim::http {
 namespace {

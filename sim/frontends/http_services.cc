@@ -5,12 +5,12 @@
 #include <cstdlib>
 
 #include "sim/frontends/http_players.h"
-#include "sim/workload.h"
 #include "sim/workloads/counters.h"
 #include "sim/workloads/locks.h"
 #include "sim/workloads/mortals.h"
 #include "sim/workloads/sequences.h"
-#include "sim/world.h"
+#include "sim/workloads/workload.h"
+#include "sim/world/world.h"
 
 namespace kahuna::sim::http {
 namespace {

@@ -14,9 +14,9 @@
 
 #include "runtime/probe.h"
 #include "sim/frontends/http_players.h"
-#include "sim/workload.h"
 #include "sim/workloads/lists.h"
-#include "sim/world.h"
+#include "sim/workloads/workload.h"
+#include "sim/world/world.h"
 
 namespace kahuna::sim::http {
 namespace {

@@ -12,9 +12,9 @@
 
 #include "runtime/probe.h"
 #include "sim/frontends/http_players.h"
-#include "sim/workload.h"
 #include "sim/workloads/watches.h"
-#include "sim/world.h"
+#include "sim/workloads/workload.h"
+#include "sim/world/world.h"
 
 namespace kahuna::sim::http {
 namespace {

@@ -5,11 +5,11 @@
 #include <utility>
 #include <vector>
 
+#include "sim/checkers/isolation.h"
 #include "sim/frontends/http_players.h"
-#include "sim/isolation.h"
-#include "sim/workload.h"
 #include "sim/workloads/lists.h"
-#include "sim/world.h"
+#include "sim/workloads/workload.h"
+#include "sim/world/world.h"
 
 namespace kahuna::sim::http {
 namespace {

@@ -10,7 +10,7 @@
 // writes have an unknown outcome, since their orders are too many.
 #pragma once
 
-#include "sim/checker.h"
+#include "sim/checkers/checker.h"
 #include "sim/frontends/redis_transcript.h"
 
 namespace kahuna::sim::redis {

@@ -5,7 +5,7 @@
 
 #include "net/codec/tls.h"
 #include "runtime/bytes.h"
-#include "sim/workload.h"
+#include "sim/workloads/workload.h"
 
 namespace kahuna::sim::redis {
 

@@ -5,8 +5,8 @@
 #include <array>
 #include <charconv>
 
+#include "sim/faults/spec.h"
 #include "sim/frontends/redis_scripts.h"
-#include "sim/spec.h"
 
 namespace kahuna::sim::redis {
 namespace {

@@ -5,11 +5,11 @@
 #include <algorithm>
 #include <map>
 
+#include "sim/checkers/isolation.h"
 #include "sim/frontends/redis_transcript.h"
 #include "sim/frontends/redis_workload.h"
-#include "sim/isolation.h"
-#include "sim/workload.h"
 #include "sim/workloads/lists.h"
+#include "sim/workloads/workload.h"
 
 namespace kahuna::sim::redis {
 namespace {

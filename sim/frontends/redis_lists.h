@@ -1,5 +1,5 @@
 // The part of the workload `redis` on shared keys. They hold lists of numbers (sim/workloads/lists.h),
-// so sim/isolation.h can check them. Each command outside MULTI is a transaction of its own.
+// so sim/checkers/isolation.h can check them. Each command outside MULTI is a transaction of its own.
 //
 // In these operations `argument` names the pipeline, and `value` is set if the operation appends.
 #pragma once

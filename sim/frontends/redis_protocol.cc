@@ -5,7 +5,7 @@
 #include <algorithm>
 #include <charconv>
 
-#include "sim/spec.h"
+#include "sim/faults/spec.h"
 
 namespace kahuna::sim::redis {
 

@@ -7,7 +7,7 @@
 #include "sim/frontends/redis_draws.h"
 #include "sim/frontends/redis_model.h"
 #include "sim/frontends/redis_workload.h"
-#include "sim/workload.h"
+#include "sim/workloads/workload.h"
 
 namespace kahuna::sim::redis {
 namespace {

@@ -2,13 +2,13 @@
 
 #include <algorithm>
 
-#include "sim/fault_plan.h"
+#include "sim/faults/fault_plan.h"
 #include "sim/frontends/redis_checker.h"
 #include "sim/frontends/redis_draws.h"
 #include "sim/frontends/redis_lists.h"
 #include "sim/frontends/redis_sessions.h"
-#include "sim/workload.h"
 #include "sim/workloads/arrivals.h"
+#include "sim/workloads/workload.h"
 
 namespace kahuna::sim::redis {
 namespace {

@@ -21,7 +21,7 @@
 
 #include "kahuna/client/client.h"
 #include "runtime/fiber.h"
-#include "sim/workload.h"
+#include "sim/workloads/workload.h"
 
 namespace kahuna::sim {
 

@@ -11,12 +11,12 @@
 #include "kahuna/client/scripts.h"
 #include "kahuna/client/transactions.h"
 #include "kahuna/client/users.h"
-#include "kahuna/node/gate/directory.h"
-#include "kahuna/node/wire.h"
-#include "kahuna/node/wire_requests.h"
+#include "kahuna/node/auth/directory.h"
+#include "kahuna/node/transport/wire.h"
+#include "kahuna/node/transport/wire_requests.h"
 #include "kahuna/partition/kinds.h"
-#include "sim/authority.h"
-#include "sim/scenario.h"
+#include "sim/scenarios/scenario.h"
+#include "sim/workloads/authority.h"
 
 namespace kahuna::sim {
 namespace guarded {

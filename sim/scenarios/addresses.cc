@@ -1,5 +1,5 @@
 // Members that are started again under another address, while the flags of all say where they were.
-#include "sim/scenario.h"
+#include "sim/scenarios/scenario.h"
 
 namespace kahuna::sim {
 namespace {

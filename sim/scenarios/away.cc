@@ -1,6 +1,6 @@
 // Nodes that were away for long, and threads that hang.
 #include "kahuna/client/watch.h"
-#include "sim/scenario.h"
+#include "sim/scenarios/scenario.h"
 
 namespace kahuna::sim {
 namespace {

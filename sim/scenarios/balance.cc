@@ -1,7 +1,7 @@
 // Many nodes join three that hold partitions of uneven sizes.
 #include <algorithm>
 
-#include "sim/scenario.h"
+#include "sim/scenarios/scenario.h"
 
 namespace kahuna::sim {
 namespace {

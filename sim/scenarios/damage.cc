@@ -1,6 +1,6 @@
 // What disks have lost, and may not be missed in what is answered: rotten, wiped, of an earlier
 // boot.
-#include "sim/scenario.h"
+#include "sim/scenarios/scenario.h"
 
 namespace kahuna::sim {
 namespace {

@@ -10,7 +10,7 @@
 #include "kahuna/client/keys.h"
 #include "kahuna/client/leases.h"
 #include "kahuna/client/locks.h"
-#include "sim/scenario.h"
+#include "sim/scenarios/scenario.h"
 
 namespace kahuna::sim {
 namespace idle {

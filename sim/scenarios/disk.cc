@@ -1,5 +1,5 @@
 // Disks: full, torn, recycled, failing; damage.cc has what they have lost.
-#include "sim/scenario.h"
+#include "sim/scenarios/scenario.h"
 
 namespace kahuna::sim {
 namespace {

@@ -2,7 +2,7 @@
 #include <algorithm>
 #include <map>
 
-#include "sim/scenario.h"
+#include "sim/scenarios/scenario.h"
 
 namespace kahuna::sim {
 namespace {

@@ -1,7 +1,7 @@
 // What the journals of single nodes go through: appends of several batches, segments that are read.
 #include <optional>
 
-#include "sim/scenario.h"
+#include "sim/scenarios/scenario.h"
 
 namespace kahuna::sim {
 namespace {

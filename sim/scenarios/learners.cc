@@ -1,7 +1,7 @@
 // Members that learn at first, and vote when somebody asks that they do.
 #include <algorithm>
 
-#include "sim/scenario.h"
+#include "sim/scenarios/scenario.h"
 
 namespace kahuna::sim {
 namespace {

@@ -1,7 +1,7 @@
 // Leases, the clocks they rest on, and leadership that is handed over.
 #include <vector>
 
-#include "sim/scenario.h"
+#include "sim/scenarios/scenario.h"
 
 namespace kahuna::sim {
 namespace {

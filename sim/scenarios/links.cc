@@ -1,8 +1,8 @@
 // One link between two nodes is cut, and all other links are whole.
 #include <string>
 
-#include "sim/redis_connection.h"
-#include "sim/scenario.h"
+#include "sim/scenarios/redis_connection.h"
+#include "sim/scenarios/scenario.h"
 
 namespace kahuna::sim {
 namespace {

@@ -2,7 +2,7 @@
 #include <algorithm>
 #include <vector>
 
-#include "sim/scenario.h"
+#include "sim/scenarios/scenario.h"
 
 namespace kahuna::sim {
 namespace {

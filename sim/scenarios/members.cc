@@ -1,5 +1,5 @@
 // Members that come and go while clients write, and what may go wrong on the way.
-#include "sim/scenario.h"
+#include "sim/scenarios/scenario.h"
 
 namespace kahuna::sim {
 namespace {

@@ -1,5 +1,5 @@
 // Crashes and races at each step of a merge. Partition 1 is the left neighbour.
-#include "sim/scenario.h"
+#include "sim/scenarios/scenario.h"
 
 namespace kahuna::sim {
 namespace {

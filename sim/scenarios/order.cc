@@ -7,7 +7,7 @@
 #include "kahuna/client/keys.h"
 #include "kahuna/client/scripts.h"
 #include "kahuna/client/transactions.h"
-#include "sim/scenario.h"
+#include "sim/scenarios/scenario.h"
 
 namespace kahuna::sim {
 namespace {

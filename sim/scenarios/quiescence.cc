@@ -1,5 +1,5 @@
 // Groups of which nothing is asked, and what happens to them in their silence.
-#include "sim/scenario.h"
+#include "sim/scenarios/scenario.h"
 
 namespace kahuna::sim {
 namespace {

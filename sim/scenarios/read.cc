@@ -1,5 +1,5 @@
 // Reads, and what clients do when they hear nothing.
-#include "sim/scenario.h"
+#include "sim/scenarios/scenario.h"
 
 namespace kahuna::sim {
 namespace {

@@ -4,8 +4,8 @@
 #include <optional>
 #include <string>
 
-#include "sim/redis_connection.h"
-#include "sim/scenario.h"
+#include "sim/scenarios/redis_connection.h"
+#include "sim/scenarios/scenario.h"
 
 namespace kahuna::sim {
 namespace {

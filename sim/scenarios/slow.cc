@@ -1,5 +1,5 @@
 // Nodes that live, and are slow.
-#include "sim/scenario.h"
+#include "sim/scenarios/scenario.h"
 
 namespace kahuna::sim {
 namespace {

@@ -1,5 +1,5 @@
 // A log that is compacted beyond what a replica has, and the state that it is sent instead.
-#include "sim/scenario.h"
+#include "sim/scenarios/scenario.h"
 
 namespace kahuna::sim {
 namespace {

@@ -1,5 +1,5 @@
 // Crashes and races of a split, and of replicas that come and go.
-#include "sim/scenario.h"
+#include "sim/scenarios/scenario.h"
 
 namespace kahuna::sim {
 namespace {

@@ -1,6 +1,6 @@
 // Log time (kahuna/partition/log_time.h): whoever leads, and whatever clocks do, it goes on where
 // it was.
-#include "sim/scenario.h"
+#include "sim/scenarios/scenario.h"
 
 namespace kahuna::sim {
 namespace {

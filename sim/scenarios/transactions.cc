@@ -1,5 +1,5 @@
 // Transactions in the situations that are the most likely to break them.
-#include "sim/scenario.h"
+#include "sim/scenarios/scenario.h"
 
 namespace kahuna::sim {
 namespace {

@@ -1,5 +1,5 @@
 // Clusters whose members run different versions of the program.
-#include "sim/scenario.h"
+#include "sim/scenarios/scenario.h"
 
 namespace kahuna::sim {
 namespace {

@@ -1,7 +1,7 @@
 // Bounds the arrivals of a workload whose operations are expensive.
 #pragma once
 
-#include "sim/workload.h"
+#include "sim/workloads/workload.h"
 
 namespace kahuna::sim {
 

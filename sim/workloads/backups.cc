@@ -11,7 +11,7 @@
 #include "kahuna/client/keys.h"
 #include "kahuna/client/transactions.h"
 #include "kahuna/partition/dump.h"
-#include "sim/workload.h"
+#include "sim/workloads/workload.h"
 
 namespace kahuna::sim {
 namespace {
@@ -170,7 +170,7 @@ std::string flaw_of_backup(const History& history, const SeenPage& page,
 class Backups final : public Family {
  public:
   std::string_view name() const override { return "backups"; }
-  // A backup reads the keys of all families, so only runs with that focus have it (sim/focus.h).
+  // A backup reads the keys of all families, so only runs with that focus have it (sim/workloads/focus.h).
   uint32_t draw_share(Spec&) const override { return 0; }
   bool keeps_versions() const override { return false; }
   std::unique_ptr<Player> play(Issuer& issuer) const override {

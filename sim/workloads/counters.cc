@@ -12,7 +12,7 @@
 
 #include "kahuna/client/counters.h"
 #include "runtime/probe.h"
-#include "sim/workload.h"
+#include "sim/workloads/workload.h"
 
 namespace kahuna::sim {
 namespace {

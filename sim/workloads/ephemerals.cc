@@ -11,7 +11,7 @@
 
 #include "kahuna/client/keys.h"
 #include "runtime/probe.h"
-#include "sim/workload.h"
+#include "sim/workloads/workload.h"
 
 namespace kahuna::sim {
 namespace {

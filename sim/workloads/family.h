@@ -14,9 +14,9 @@
 
 #include "kahuna/client/client.h"
 #include "runtime/callback.h"
-#include "sim/checker.h"
-#include "sim/history.h"
-#include "sim/spec.h"
+#include "sim/checkers/checker.h"
+#include "sim/faults/spec.h"
+#include "sim/history/history.h"
 
 namespace kahuna::sim {
 
@@ -81,7 +81,7 @@ class Family {
   virtual std::string_view function_of(const Operation& operation) const = 0;
   virtual bool has_function(std::string_view name, Operation& operation) const = 0;
   virtual Judgement judge(const History& history) const = 0;
-  // The family exists for operations of this kind. A run passes only if one has succeeded (sim/work.h).
+  // The family exists for operations of this kind. A run passes only if one has succeeded (sim/workloads/work.h).
   virtual bool is_work(const Operation& operation) const {
     return operation.mutates() || (operation.is_transaction() && !operation.is_ok());
   }

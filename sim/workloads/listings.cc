@@ -12,7 +12,7 @@
 #include <vector>
 
 #include "kahuna/client/keys.h"
-#include "sim/workload.h"
+#include "sim/workloads/workload.h"
 
 namespace kahuna::sim {
 namespace {

@@ -6,7 +6,7 @@
 #include <string_view>
 #include <vector>
 
-#include "sim/history.h"
+#include "sim/history/history.h"
 
 namespace kahuna::sim {
 

@@ -3,8 +3,8 @@
 
 #include <memory>
 
-#include "sim/workload.h"
 #include "sim/workloads/family.h"
+#include "sim/workloads/workload.h"
 
 namespace kahuna::sim {
 

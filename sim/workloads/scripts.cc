@@ -15,9 +15,9 @@
 
 #include "kahuna/client/scripts.h"
 #include "runtime/probe.h"
-#include "sim/isolation.h"
-#include "sim/workload.h"
+#include "sim/checkers/isolation.h"
 #include "sim/workloads/lists.h"
+#include "sim/workloads/workload.h"
 
 namespace kahuna::sim {
 namespace {

@@ -12,7 +12,7 @@
 #include "kahuna/client/sequences.h"
 #include "kahuna/partition/position.h"
 #include "runtime/probe.h"
-#include "sim/workload.h"
+#include "sim/workloads/workload.h"
 
 namespace kahuna::sim {
 namespace {

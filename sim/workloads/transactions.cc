@@ -1,5 +1,5 @@
 // Clients run transactions over keys that hold lists of numbers: each appends a number that no other has, and
-// what the lists show gives away in which order everything happened (sim/isolation.h). The families differ in
+// what the lists show gives away in which order everything happened (sim/checkers/isolation.h). The families differ in
 // what their transactions do:
 //
 //   bank      moves money between two accounts, or reads all of them;
@@ -26,9 +26,9 @@
 #include "kahuna/client/transactions.h"
 #include "runtime/fiber.h"
 #include "runtime/probe.h"
-#include "sim/isolation.h"
-#include "sim/workload.h"
+#include "sim/checkers/isolation.h"
 #include "sim/workloads/lists.h"
+#include "sim/workloads/workload.h"
 
 namespace kahuna::sim {
 namespace {

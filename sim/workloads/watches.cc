@@ -14,7 +14,7 @@
 #include "kahuna/client/keys.h"
 #include "kahuna/client/watch.h"
 #include "runtime/probe.h"
-#include "sim/workload.h"
+#include "sim/workloads/workload.h"
 
 namespace kahuna::sim {
 namespace {

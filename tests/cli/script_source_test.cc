@@ -3,7 +3,7 @@
 #include <gtest/gtest.h>
 
 #include "kahuna/cli/script_outcome.h"
-#include "kahuna/console/encoding.h"
+#include "kahuna/text/encoding.h"
 #include "tests/cli/fixture.h"
 
 namespace kahuna::cli {

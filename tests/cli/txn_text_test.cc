@@ -5,7 +5,7 @@
 
 #include <array>
 
-#include "kahuna/console/encoding.h"
+#include "kahuna/text/encoding.h"
 
 namespace kahuna::cli {
 namespace {

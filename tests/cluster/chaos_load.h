@@ -1,4 +1,4 @@
-// The simulator's own clients (sim/workload.h) on a real loop, against a real cluster: sets with
+// The simulator's own clients (sim/workloads/workload.h) on a real loop, against a real cluster: sets with
 // and without conditions, deletes, gets, exists and scans over few keys, recorded in real-time
 // order.
 //
@@ -12,8 +12,8 @@
 
 #include "kahuna/cli/json.h"
 #include "net/loop.h"
-#include "sim/history.h"
-#include "sim/workload.h"
+#include "sim/history/history.h"
+#include "sim/workloads/workload.h"
 
 namespace kahuna::testing {
 

@@ -7,7 +7,7 @@
 #include <string_view>
 
 #include "runtime/check.h"
-#include "sim/checker.h"
+#include "sim/checkers/checker.h"
 #include "tests/cluster/cluster.h"
 #include "tests/cluster/recorded_load.h"
 

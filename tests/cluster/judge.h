@@ -4,7 +4,7 @@
 #include <cstdint>
 #include <string>
 
-#include "sim/history.h"
+#include "sim/history/history.h"
 
 namespace kahuna::testing {
 

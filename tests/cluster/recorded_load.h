@@ -11,7 +11,7 @@
 
 #include "kahuna/client/client.h"
 #include "net/loop.h"
-#include "sim/history.h"
+#include "sim/history/history.h"
 
 namespace kahuna::testing {
 

@@ -6,7 +6,7 @@
 #include <tuple>
 
 #include "kahuna/engine/rocks_engine.h"
-#include "kahuna/node/oracle.h"
+#include "kahuna/node/clock/oracle.h"
 #include "kahuna/partition/position.h"
 #include "kahuna/partition/rows.h"
 #include "net/loop.h"

@@ -5,11 +5,11 @@
 #include <cstdlib>
 #include <filesystem>
 
-#include "kahuna/console/encoding.h"
 #include "kahuna/console/files.h"
 #include "kahuna/console/output.h"
 #include "kahuna/console/progress.h"
 #include "kahuna/console/setting.h"
+#include "kahuna/text/encoding.h"
 
 namespace kahuna::console {
 namespace {

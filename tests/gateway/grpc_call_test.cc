@@ -1,6 +1,6 @@
 #include <gtest/gtest.h>
 
-#include "kahuna/gateway/grpc/call.h"
+#include "net/codec/grpc/call.h"
 #include "tests/client/memory_host.h"
 
 namespace kahuna::gateway::grpc {

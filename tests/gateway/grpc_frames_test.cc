@@ -1,7 +1,7 @@
 #include <gtest/gtest.h>
 
-#include "kahuna/gateway/grpc/frames.h"
-#include "kahuna/gateway/grpc/message.h"
+#include "net/codec/grpc/frames.h"
+#include "net/codec/grpc/message.h"
 
 namespace kahuna::gateway::grpc {
 namespace {

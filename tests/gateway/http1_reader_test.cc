@@ -1,7 +1,7 @@
 // The reader of HTTP/1.1: what it understands, however it is cut, and what it refuses.
 #include <gtest/gtest.h>
 
-#include "kahuna/gateway/http/h1.h"
+#include "net/codec/http/h1.h"
 
 namespace kahuna::gateway::http {
 namespace {

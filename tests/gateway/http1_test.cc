@@ -1,7 +1,7 @@
 // Connections of HTTP/1.1 in memory.
 #include <gtest/gtest.h>
 
-#include "kahuna/gateway/http/date.h"
+#include "net/codec/http/date.h"
 #include "tests/gateway/http_world.h"
 
 namespace kahuna::gateway::http {

@@ -5,7 +5,7 @@
 #include <string>
 #include <vector>
 
-#include "kahuna/gateway/http/server.h"
+#include "kahuna/gateway/server/server.h"
 #include "tests/client/memory_host.h"
 
 namespace kahuna::gateway::http {

@@ -1,7 +1,7 @@
 #include <gtest/gtest.h>
 
-#include "kahuna/gateway/rest/reader.h"
-#include "kahuna/gateway/rest/writer.h"
+#include "kahuna/text/reader.h"
+#include "kahuna/text/writer.h"
 
 namespace kahuna::gateway::rest {
 namespace {

@@ -1,4 +1,4 @@
-#include "kahuna/node/meter.h"
+#include "kahuna/node/api/meter.h"
 
 #include <gtest/gtest.h>
 

@@ -1,4 +1,4 @@
-#include "kahuna/gateway/original/pack.h"
+#include "kahuna/gateway/compat/pack.h"
 
 #include <gtest/gtest.h>
 

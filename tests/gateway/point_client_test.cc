@@ -5,9 +5,9 @@
 
 #include "kahuna/client/doors/grpc_client.h"
 #include "kahuna/client/doors/http_client.h"
-#include "kahuna/gateway/grpc/frames.h"
-#include "kahuna/gateway/grpc/message.h"
-#include "kahuna/gateway/http/server.h"
+#include "kahuna/gateway/server/server.h"
+#include "net/codec/grpc/frames.h"
+#include "net/codec/grpc/message.h"
 #include "tests/client/memory_host.h"
 
 namespace kahuna::client {

@@ -1,7 +1,7 @@
 #include <gtest/gtest.h>
 
 #include "kahuna/gateway/redis/server.h"
-#include "kahuna/node/gate/gate.h"
+#include "kahuna/node/auth/gate.h"
 #include "tests/gateway/http_world.h"
 #include "tests/node/txn_node.h"
 

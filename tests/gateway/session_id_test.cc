@@ -1,4 +1,4 @@
-#include "kahuna/gateway/original/session_id.h"
+#include "kahuna/gateway/compat/session_id.h"
 
 #include <gtest/gtest.h>
 

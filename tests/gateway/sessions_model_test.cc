@@ -7,7 +7,7 @@
 #include <array>
 #include <map>
 
-#include "kahuna/gateway/original/sessions.h"
+#include "kahuna/gateway/compat/sessions.h"
 #include "tests/node/txn_node.h"
 
 namespace kahuna::gateway::original {

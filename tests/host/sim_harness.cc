@@ -1,6 +1,6 @@
 // The simulated host: three machines of one world, without faults.
 #include "runtime/check.h"
-#include "sim/world.h"
+#include "sim/world/world.h"
 #include "tests/host/harness.h"
 
 namespace kahuna::host_test {

@@ -1,5 +1,5 @@
 // Streams with TLS keep the contract of streams, on every kind of host.
-#include "sim/authority.h"
+#include "sim/workloads/authority.h"
 #include "tests/host/harness.h"
 
 namespace kahuna::host_test {

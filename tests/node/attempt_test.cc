@@ -4,7 +4,7 @@
 #include <gtest/gtest.h>
 #include <rapidcheck/gtest.h>
 
-#include "kahuna/node/router_asks.h"
+#include "kahuna/node/routing/router_asks.h"
 #include "runtime/probe.h"
 #include "tests/node/txn_node.h"
 

@@ -1,5 +1,5 @@
 // Transactions over several partitions, from their first Prepare until nothing is left of them.
-#include "kahuna/node/coordinator.h"
+#include "kahuna/node/transactions/coordinator.h"
 
 #include <gtest/gtest.h>
 #include <rapidcheck.h>

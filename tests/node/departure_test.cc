@@ -1,4 +1,4 @@
-#include "kahuna/node/departure.h"
+#include "kahuna/node/peers/departure.h"
 
 #include <gtest/gtest.h>
 

@@ -1,5 +1,5 @@
 // The ephemeral half of a partition in a bounded memory, and how the next leader takes it over.
-#include "kahuna/node/ephemeral.h"
+#include "kahuna/node/memory/ephemeral.h"
 
 #include <gtest/gtest.h>
 

@@ -1,5 +1,5 @@
 // What replicas tell clients that watch keys.
-#include "kahuna/node/event_log.h"
+#include "kahuna/node/memory/event_log.h"
 
 #include <gtest/gtest.h>
 

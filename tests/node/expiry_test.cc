@@ -1,6 +1,6 @@
 // Keys whose time is over go, however many there are and whatever lies among them, and before the engine
 // has taken anything.
-#include "kahuna/node/expiry.h"
+#include "kahuna/node/memory/expiry.h"
 
 #include <gtest/gtest.h>
 

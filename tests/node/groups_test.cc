@@ -1,5 +1,5 @@
 // Saving and flushing behind the turns' back, with an engine that takes a batch when it is told to.
-#include "kahuna/node/groups.h"
+#include "kahuna/node/replica/groups.h"
 
 #include <gtest/gtest.h>
 

@@ -1,5 +1,5 @@
 // The claims of one node's replicas.
-#include "kahuna/node/holdings.h"
+#include "kahuna/node/replica/holdings.h"
 
 #include <gtest/gtest.h>
 

@@ -1,6 +1,6 @@
 // How far back versions are kept, with a replica of meta that applies at once and is flushed when the
 // test says so.
-#include "kahuna/node/horizon.h"
+#include "kahuna/node/clock/horizon.h"
 
 #include <gtest/gtest.h>
 

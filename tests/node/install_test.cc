@@ -8,7 +8,7 @@
 #include <set>
 
 #include "kahuna/engine/memory_engine.h"
-#include "kahuna/node/groups.h"
+#include "kahuna/node/replica/groups.h"
 #include "kahuna/partition/map.h"
 #include "kahuna/partition/position.h"
 #include "runtime/check.h"

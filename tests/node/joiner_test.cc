@@ -1,4 +1,4 @@
-#include "kahuna/node/joiner.h"
+#include "kahuna/node/peers/joiner.h"
 
 #include <gtest/gtest.h>
 

@@ -1,4 +1,4 @@
-#include "kahuna/node/last_writes.h"
+#include "kahuna/node/memory/last_writes.h"
 
 #include <gtest/gtest.h>
 #include <rapidcheck.h>

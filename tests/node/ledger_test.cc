@@ -1,4 +1,4 @@
-#include "kahuna/node/ledger.h"
+#include "kahuna/node/balancer/ledger.h"
 
 #include <gtest/gtest.h>
 

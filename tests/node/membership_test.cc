@@ -1,5 +1,5 @@
 // The steps of a group towards the members that are wanted.
-#include "kahuna/node/membership.h"
+#include "kahuna/node/cluster/membership.h"
 
 #include <gtest/gtest.h>
 

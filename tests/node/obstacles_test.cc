@@ -1,5 +1,5 @@
 // Intents that somebody has left: whoever meets them goes on all the same.
-#include "kahuna/node/obstacles.h"
+#include "kahuna/node/transactions/obstacles.h"
 
 #include <gtest/gtest.h>
 

@@ -1,5 +1,5 @@
 // How a node learns which partitions there are.
-#include "kahuna/node/partition_map.h"
+#include "kahuna/node/cluster/partition_map.h"
 
 #include <gtest/gtest.h>
 

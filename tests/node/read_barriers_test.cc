@@ -1,4 +1,4 @@
-#include "kahuna/node/read_barriers.h"
+#include "kahuna/node/memory/read_barriers.h"
 
 #include <gtest/gtest.h>
 

@@ -1,5 +1,5 @@
 // What meta records about the cluster, with a replica of meta that applies at once.
-#include "kahuna/node/registry.h"
+#include "kahuna/node/cluster/registry.h"
 
 #include <gtest/gtest.h>
 

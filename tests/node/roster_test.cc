@@ -1,5 +1,5 @@
 // Who belongs to the cluster, and what may be wished of it.
-#include "kahuna/node/roster.h"
+#include "kahuna/node/cluster/roster.h"
 
 #include <gtest/gtest.h>
 

@@ -1,4 +1,4 @@
-#include "kahuna/node/send_bound.h"
+#include "kahuna/node/transport/send_bound.h"
 
 #include <gtest/gtest.h>
 

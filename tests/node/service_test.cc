@@ -1,11 +1,11 @@
-#include "kahuna/node/service.h"
+#include "kahuna/node/routing/service.h"
 
 #include <gtest/gtest.h>
 
 #include <functional>
 
-#include "kahuna/node/router.h"
-#include "kahuna/node/wire_requests.h"
+#include "kahuna/node/routing/router.h"
+#include "kahuna/node/transport/wire_requests.h"
 #include "kahuna/partition/map.h"
 #include "kahuna/partition/position.h"
 #include "net/codec/frame.h"

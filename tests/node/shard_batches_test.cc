@@ -1,5 +1,5 @@
 // What peers' messages have to go through on their way from one event loop to another.
-#include "kahuna/node/shard_batches.h"
+#include "kahuna/node/loops/shard_batches.h"
 
 #include <gtest/gtest.h>
 

@@ -1,4 +1,4 @@
-#include "kahuna/node/signs_of_life.h"
+#include "kahuna/node/transport/signs_of_life.h"
 
 #include <gtest/gtest.h>
 

@@ -1,4 +1,4 @@
-#include "kahuna/node/snapshot_streams.h"
+#include "kahuna/node/transport/snapshot_streams.h"
 
 #include <gtest/gtest.h>
 

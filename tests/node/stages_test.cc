@@ -1,4 +1,4 @@
-#include "kahuna/node/stages.h"
+#include "kahuna/node/memory/stages.h"
 
 #include <gtest/gtest.h>
 

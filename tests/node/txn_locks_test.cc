@@ -1,4 +1,4 @@
-#include "kahuna/node/txn_locks.h"
+#include "kahuna/node/transactions/txn_locks.h"
 
 #include <gtest/gtest.h>
 

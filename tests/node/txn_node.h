@@ -9,14 +9,14 @@
 #include <optional>
 #include <string>
 
-#include "kahuna/node/coordinator.h"
-#include "kahuna/node/ephemeral.h"
-#include "kahuna/node/listing.h"
-#include "kahuna/node/obstacles.h"
-#include "kahuna/node/script_turn.h"
-#include "kahuna/node/scripts.h"
+#include "kahuna/node/memory/ephemeral.h"
+#include "kahuna/node/memory/script_turn.h"
+#include "kahuna/node/scripting/scripts.h"
+#include "kahuna/node/services/listing.h"
 #include "kahuna/node/status.h"
-#include "kahuna/node/txn_locks.h"
+#include "kahuna/node/transactions/coordinator.h"
+#include "kahuna/node/transactions/obstacles.h"
+#include "kahuna/node/transactions/txn_locks.h"
 #include "kahuna/partition/reshape.h"
 #include "tests/node/manual_host.h"
 #include "tests/partition/replica.h"

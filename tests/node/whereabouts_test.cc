@@ -1,8 +1,8 @@
-#include "kahuna/node/whereabouts.h"
+#include "kahuna/node/cluster/whereabouts.h"
 
 #include <gtest/gtest.h>
 
-#include "kahuna/node/roster.h"
+#include "kahuna/node/cluster/roster.h"
 
 namespace kahuna::node {
 namespace {

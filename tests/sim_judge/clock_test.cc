@@ -1,7 +1,7 @@
 #include <gtest/gtest.h>
 
 #include "kahuna/client/keys.h"
-#include "sim/checker_clock.h"
+#include "sim/cluster/checker_clock.h"
 
 namespace kahuna::sim {
 namespace {

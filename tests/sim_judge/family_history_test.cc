@@ -4,7 +4,7 @@
 #include <set>
 
 #include "kahuna/client/leases.h"
-#include "sim/runner.h"
+#include "sim/run/runner.h"
 #include "sim/workloads/leases.h"
 #include "sim/workloads/locks.h"
 

@@ -3,7 +3,7 @@
 
 #include <string_view>
 
-#include "sim/history.h"
+#include "sim/history/history.h"
 
 namespace kahuna::sim {
 

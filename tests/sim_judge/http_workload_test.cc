@@ -5,7 +5,7 @@
 #include <string>
 
 #include "sim/frontends/http_message.h"
-#include "sim/runner.h"
+#include "sim/run/runner.h"
 #include "sim/workloads/family.h"
 
 namespace kahuna::sim::http {

@@ -4,8 +4,8 @@
 #include <map>
 #include <vector>
 
-#include "sim/history.h"
-#include "sim/isolation.h"
+#include "sim/checkers/isolation.h"
+#include "sim/history/history.h"
 
 namespace kahuna::sim {
 

@@ -8,7 +8,7 @@
 #include <map>
 #include <set>
 
-#include "sim/isolation.h"
+#include "sim/checkers/isolation.h"
 #include "tests/sim_judge/isolation_oracle.h"
 #include "tests/sim_judge/transaction_store.h"
 

@@ -1,5 +1,5 @@
 // Each anomaly in a small history, judged at the levels that forbid it and at those that do not.
-#include "sim/isolation.h"
+#include "sim/checkers/isolation.h"
 
 #include <gtest/gtest.h>
 

@@ -1,5 +1,5 @@
 // The judge of splits and merges, against the histories that it must refuse.
-#include "sim/lineage.h"
+#include "sim/cluster/lineage.h"
 
 #include <gtest/gtest.h>
 

@@ -1,4 +1,4 @@
-#include "sim/plan_file.h"
+#include "sim/run/plan_file.h"
 
 #include <gtest/gtest.h>
 
@@ -7,8 +7,8 @@
 #include <fstream>
 #include <sstream>
 
-#include "sim/command_options.h"
-#include "sim/minimiser.h"
+#include "sim/cli/command_options.h"
+#include "sim/cli/minimiser.h"
 
 namespace kahuna::sim {
 namespace {

@@ -9,10 +9,10 @@
 #include <cstdlib>
 #include <map>
 
-#include "sim/checker.h"
-#include "sim/checker_key.h"
-#include "sim/checker_search.h"
-#include "sim/checker_values.h"
+#include "sim/checkers/checker.h"
+#include "sim/checkers/checker_key.h"
+#include "sim/checkers/checker_search.h"
+#include "sim/checkers/checker_values.h"
 
 namespace kahuna::sim {
 namespace {

@@ -1,9 +1,9 @@
 #include <gtest/gtest.h>
 
 #include "kahuna/partition/position.h"
-#include "sim/checker.h"
-#include "sim/checker_key.h"
-#include "sim/checker_search.h"
+#include "sim/checkers/checker.h"
+#include "sim/checkers/checker_key.h"
+#include "sim/checkers/checker_search.h"
 #include "tests/sim_judge/history_builder.h"
 
 namespace kahuna::sim {

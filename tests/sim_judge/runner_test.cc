@@ -1,12 +1,12 @@
 // Whole runs, in process: short ones, on the in-memory engine.
-#include "sim/runner.h"
+#include "sim/run/runner.h"
 
 #include <gtest/gtest.h>
 
 #include <string>
 #include <tuple>
 
-#include "sim/checker.h"
+#include "sim/checkers/checker.h"
 
 namespace kahuna::sim {
 namespace {

@@ -1,6 +1,6 @@
 // Every scenario gets where it says, and nothing is violated there. Few seeds of each: campaigns
 // run more (kahuna sim --scenario NAME --seeds 1..200).
-#include "sim/scenario.h"
+#include "sim/scenarios/scenario.h"
 
 #include <gtest/gtest.h>
 
@@ -8,7 +8,7 @@
 #include <set>
 #include <string>
 
-#include "sim/runner.h"
+#include "sim/run/runner.h"
 
 namespace kahuna::sim {
 

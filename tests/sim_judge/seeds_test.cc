@@ -5,8 +5,8 @@
 #include <string>
 #include <vector>
 
-#include "sim/command_options.h"
-#include "sim/runner.h"
+#include "sim/cli/command_options.h"
+#include "sim/run/runner.h"
 
 namespace kahuna::sim {
 namespace {

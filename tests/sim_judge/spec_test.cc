@@ -1,4 +1,4 @@
-#include "sim/spec.h"
+#include "sim/faults/spec.h"
 
 #include <gtest/gtest.h>
 

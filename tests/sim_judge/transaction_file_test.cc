@@ -1,7 +1,7 @@
 // Transactions in history files: what is read and written, and what is refused.
 #include <gtest/gtest.h>
 
-#include "sim/isolation.h"
+#include "sim/checkers/isolation.h"
 #include "tests/sim_judge/history_builder.h"
 
 namespace kahuna::sim {

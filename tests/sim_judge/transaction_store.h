@@ -9,8 +9,8 @@
 #include <vector>
 
 #include "runtime/random.h"
-#include "sim/history.h"
-#include "sim/isolation.h"
+#include "sim/checkers/isolation.h"
+#include "sim/history/history.h"
 
 namespace kahuna::sim {
 

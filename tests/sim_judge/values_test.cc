@@ -1,6 +1,6 @@
 #include <gtest/gtest.h>
 
-#include "sim/checker_values.h"
+#include "sim/checkers/checker_values.h"
 #include "tests/sim_judge/history_builder.h"
 
 namespace kahuna::sim {

@@ -1,6 +1,6 @@
 #include <gtest/gtest.h>
 
-#include "sim/sim_disk_sync.h"
+#include "sim/world/sim_disk_sync.h"
 #include "tests/sim_world/fixture.h"
 
 namespace kahuna::sim {

@@ -1,4 +1,4 @@
-#include "sim/fault_atlas.h"
+#include "sim/faults/fault_atlas.h"
 
 #include <gtest/gtest.h>
 

@@ -1,7 +1,7 @@
 #include <gtest/gtest.h>
 
 #include "net/codec/frame.h"
-#include "sim/sim_network_frames.h"
+#include "sim/world/sim_network_frames.h"
 
 namespace kahuna::sim {
 namespace {

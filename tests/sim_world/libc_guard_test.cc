@@ -1,4 +1,4 @@
-#include "sim/libc_guard.h"
+#include "sim/world/libc_guard.h"
 
 #include <gtest/gtest.h>
 #include <sys/random.h>

@@ -7,7 +7,7 @@
 
 #include "net/codec/frame.h"
 #include "runtime/hash.h"
-#include "sim/fault_plan.h"
+#include "sim/faults/fault_plan.h"
 #include "tests/sim_world/fixture.h"
 
 namespace kahuna::sim {

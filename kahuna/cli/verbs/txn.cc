@@ -6,9 +6,9 @@
 #include "kahuna/cli/times.h"
 #include "kahuna/cli/txn_text.h"
 #include "kahuna/cli/verbs.h"
-#include "kahuna/console/encoding.h"
 #include "kahuna/console/files.h"
 #include "kahuna/console/output.h"
+#include "kahuna/text/encoding.h"
 
 namespace kahuna::cli {
 namespace {

@@ -5,7 +5,7 @@
 #include <charconv>
 
 #include "kahuna/client/doors/original_type.h"
-#include "kahuna/console/encoding.h"
+#include "kahuna/text/encoding.h"
 
 namespace kahuna::client {
 namespace {

@@ -2,7 +2,7 @@
 
 #include <algorithm>
 
-#include "kahuna/console/encoding.h"
+#include "kahuna/text/encoding.h"
 #include "runtime/bytes.h"
 #include "runtime/probe.h"
 

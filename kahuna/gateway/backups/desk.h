@@ -4,7 +4,7 @@
 
 #include "kahuna/backup/catalog.h"
 #include "kahuna/backup/new_cluster.h"
-#include "kahuna/gateway/requests.h"
+#include "kahuna/gateway/server/requests.h"
 
 namespace kahuna::gateway::backups {
 

@@ -3,9 +3,9 @@
 #include <array>
 #include <ctime>
 
-#include "kahuna/gateway/grpc/message.h"
-#include "kahuna/gateway/rest/writer.h"
+#include "kahuna/text/writer.h"
 #include "kahuna/txn/timeline.h"
+#include "net/codec/grpc/message.h"
 
 namespace kahuna::gateway::backups {
 namespace {

@@ -1,14 +1,14 @@
 #include "kahuna/gateway/backups/site.h"
 
 #include "kahuna/gateway/backups/replies.h"
-#include "kahuna/gateway/grpc/frames.h"
-#include "kahuna/gateway/grpc/message.h"
 #include "kahuna/gateway/grpc/site.h"
-#include "kahuna/gateway/http/admission.h"
 #include "kahuna/gateway/rest/people.h"
-#include "kahuna/gateway/rest/reader.h"
-#include "kahuna/gateway/rest/writer.h"
-#include "kahuna/node/gate/gate.h"
+#include "kahuna/gateway/server/admission.h"
+#include "kahuna/node/auth/gate.h"
+#include "kahuna/text/reader.h"
+#include "kahuna/text/writer.h"
+#include "net/codec/grpc/frames.h"
+#include "net/codec/grpc/message.h"
 
 namespace kahuna::gateway::backups {
 namespace {

@@ -2,7 +2,7 @@
 #pragma once
 
 #include "kahuna/gateway/backups/desk.h"
-#include "kahuna/gateway/http/server.h"
+#include "kahuna/gateway/server/server.h"
 
 namespace kahuna::gateway::backups {
 

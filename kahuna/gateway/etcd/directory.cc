@@ -4,7 +4,7 @@
 
 #include "kahuna/access/secrets.h"
 #include "kahuna/gateway/etcd/house.h"
-#include "kahuna/node/gate/gate.h"
+#include "kahuna/node/auth/gate.h"
 
 namespace kahuna::gateway::etcd {
 

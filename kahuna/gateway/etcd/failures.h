@@ -3,8 +3,8 @@
 
 #include <expected>
 
-#include "kahuna/gateway/grpc/line.h"
 #include "kahuna/keyspace/messages.h"
+#include "net/codec/grpc/line.h"
 
 namespace kahuna::gateway::etcd {
 

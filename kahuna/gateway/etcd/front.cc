@@ -5,7 +5,7 @@
 #include "kahuna/gateway/etcd/house.h"
 #include "kahuna/gateway/etcd/members.h"
 #include "kahuna/gateway/etcd/site.h"
-#include "kahuna/gateway/http/server.h"
+#include "kahuna/gateway/server/server.h"
 
 namespace kahuna::gateway::etcd {
 namespace {

@@ -4,9 +4,9 @@
 #include <functional>
 #include <string>
 
-#include "kahuna/gateway/http/access_policy.h"
-#include "kahuna/gateway/http/limits.h"
-#include "kahuna/node/door.h"
+#include "kahuna/gateway/server/access_policy.h"
+#include "kahuna/node/api/door.h"
+#include "net/codec/http/limits.h"
 
 namespace kahuna::gateway::etcd {
 

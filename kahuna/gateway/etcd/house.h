@@ -6,8 +6,8 @@
 #include "kahuna/gateway/etcd/directory.h"
 #include "kahuna/gateway/etcd/front.h"
 #include "kahuna/gateway/etcd/space.h"
-#include "kahuna/node/alarm.h"
-#include "kahuna/node/gate/caller.h"
+#include "kahuna/node/auth/caller.h"
+#include "runtime/alarm.h"
 
 namespace kahuna::gateway::etcd {
 

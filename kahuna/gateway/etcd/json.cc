@@ -8,9 +8,9 @@
 #include <protozero/pbf_writer.hpp>
 
 #include "kahuna/gateway/etcd/shapes.h"
-#include "kahuna/gateway/rest/reader.h"
-#include "kahuna/gateway/rest/writer.h"
 #include "kahuna/keyspace/messages.h"
+#include "kahuna/text/reader.h"
+#include "kahuna/text/writer.h"
 #include "runtime/check.h"
 
 namespace kahuna::gateway::etcd {

@@ -2,7 +2,7 @@
 
 #include "kahuna/gateway/etcd/json.h"
 #include "kahuna/gateway/rest/people.h"
-#include "kahuna/gateway/rest/writer.h"
+#include "kahuna/text/writer.h"
 
 namespace kahuna::gateway::etcd {
 namespace {

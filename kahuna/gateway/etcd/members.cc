@@ -2,7 +2,7 @@
 
 #include <sstream>
 
-#include "kahuna/node/gate/gate.h"
+#include "kahuna/node/auth/gate.h"
 #include "kahuna/node/status.h"
 #include "runtime/address.h"
 

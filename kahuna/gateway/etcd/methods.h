@@ -2,7 +2,7 @@
 #pragma once
 
 #include "kahuna/gateway/etcd/call.h"
-#include "kahuna/gateway/grpc/call.h"
+#include "net/codec/grpc/call.h"
 
 namespace kahuna::gateway::etcd {
 

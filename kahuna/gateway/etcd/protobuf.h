@@ -3,8 +3,8 @@
 #pragma once
 
 #include "kahuna/gateway/etcd/failures.h"
-#include "kahuna/gateway/grpc/message.h"
 #include "kahuna/keyspace/prefixes.h"
+#include "net/codec/grpc/message.h"
 
 namespace kahuna::gateway::etcd {
 

@@ -1,7 +1,7 @@
 #include "kahuna/gateway/etcd/reception.h"
 
 #include "kahuna/gateway/etcd/tokens.h"
-#include "kahuna/node/gate/gate.h"
+#include "kahuna/node/auth/gate.h"
 
 namespace kahuna::gateway::etcd {
 namespace {

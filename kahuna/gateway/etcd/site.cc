@@ -8,11 +8,11 @@
 #include "kahuna/gateway/etcd/tokens.h"
 #include "kahuna/gateway/grpc/health.h"
 #include "kahuna/gateway/grpc/site.h"
-#include "kahuna/gateway/http/admission.h"
 #include "kahuna/gateway/operators/probes.h"
 #include "kahuna/gateway/operators/site.h"
-#include "kahuna/gateway/rest/writer.h"
-#include "kahuna/node/gate/gate.h"
+#include "kahuna/gateway/server/admission.h"
+#include "kahuna/node/auth/gate.h"
+#include "kahuna/text/writer.h"
 
 namespace kahuna::gateway::etcd {
 namespace {

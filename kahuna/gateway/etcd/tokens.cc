@@ -1,8 +1,8 @@
 #include "kahuna/gateway/etcd/tokens.h"
 
 #include "kahuna/access/secrets.h"
-#include "kahuna/gateway/rest/reader.h"
-#include "kahuna/node/gate/gate.h"
+#include "kahuna/node/auth/gate.h"
+#include "kahuna/text/reader.h"
 
 namespace kahuna::gateway::etcd {
 namespace {

@@ -2,11 +2,11 @@
 #include <algorithm>
 #include <charconv>
 
+#include "kahuna/gateway/compat/ranges.h"
+#include "kahuna/gateway/compat/routing.h"
 #include "kahuna/gateway/grpc/method.h"
-#include "kahuna/gateway/original/ranges.h"
-#include "kahuna/gateway/original/routing.h"
-#include "kahuna/gateway/rest/reader.h"
 #include "kahuna/partition/position.h"
+#include "kahuna/text/reader.h"
 
 namespace kahuna::gateway::grpc {
 namespace {

@@ -1,8 +1,8 @@
 // Keys in messages. The same values stand at other numbers in every message, so tables say where.
 #pragma once
 
-#include "kahuna/gateway/grpc/message.h"
-#include "kahuna/gateway/original/operations.h"
+#include "kahuna/gateway/compat/operations.h"
+#include "net/codec/grpc/message.h"
 
 namespace kahuna::gateway::grpc {
 

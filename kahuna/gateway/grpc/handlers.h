@@ -3,8 +3,8 @@
 
 #include <memory>
 
-#include "kahuna/gateway/grpc/call.h"
 #include "kahuna/gateway/grpc/method.h"
+#include "net/codec/grpc/call.h"
 #include "runtime/fiber.h"
 #include "runtime/host.h"
 

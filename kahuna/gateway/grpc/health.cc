@@ -2,9 +2,9 @@
 
 #include <utility>
 
-#include "kahuna/gateway/grpc/message.h"
 #include "kahuna/gateway/operators/probes.h"
-#include "kahuna/node/service.h"
+#include "kahuna/node/routing/service.h"
+#include "net/codec/grpc/message.h"
 
 namespace kahuna::gateway::grpc {
 namespace {

@@ -6,7 +6,7 @@
 #include <memory>
 #include <string_view>
 
-#include "kahuna/gateway/grpc/call.h"
+#include "net/codec/grpc/call.h"
 
 namespace kahuna::node {
 class Service;

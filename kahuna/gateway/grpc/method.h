@@ -1,4 +1,4 @@
-// The rpcs that end in an operation (kahuna/gateway/original/operations.h). Each is a line in a table: its name, the
+// The rpcs that end in an operation (kahuna/gateway/compat/operations.h). Each is a line in a table: its name, the
 // function that turns its message into values and back, and its place in the batch stream.
 #pragma once
 
@@ -8,9 +8,9 @@
 #include <string_view>
 #include <vector>
 
-#include "kahuna/gateway/grpc/message.h"
-#include "kahuna/gateway/http/limits.h"
-#include "kahuna/gateway/original/operations.h"
+#include "kahuna/gateway/compat/operations.h"
+#include "net/codec/grpc/message.h"
+#include "net/codec/http/limits.h"
 #include "runtime/fiber.h"
 
 namespace kahuna::gateway::grpc {

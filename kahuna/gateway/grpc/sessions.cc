@@ -1,7 +1,7 @@
 // KeyValuer: interactive transactions, their locks on keys, and snapshot holds.
+#include "kahuna/gateway/compat/history.h"
 #include "kahuna/gateway/grpc/entries.h"
 #include "kahuna/gateway/grpc/method.h"
-#include "kahuna/gateway/original/history.h"
 
 namespace kahuna::gateway::grpc {
 namespace {

@@ -3,9 +3,9 @@
 #include <algorithm>
 #include <utility>
 
+#include "kahuna/gateway/compat/guarded.h"
 #include "kahuna/gateway/grpc/handlers.h"
 #include "kahuna/gateway/grpc/health.h"
-#include "kahuna/gateway/original/guarded.h"
 
 namespace kahuna::gateway::grpc {
 namespace {

@@ -1,5 +1,5 @@
 // KeyValuer/Watch: many watches in one stream, each in a fiber of its own.
-#include "kahuna/gateway/original/watch.h"
+#include "kahuna/gateway/compat/watch.h"
 
 #include <map>
 #include <utility>

@@ -8,7 +8,7 @@
 #include <map>
 #include <utility>
 
-#include "kahuna/node/lock_queues.h"
+#include "kahuna/node/services/lock_queues.h"
 #include "kahuna/partition/kinds.h"
 
 namespace kahuna::gateway {

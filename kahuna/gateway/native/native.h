@@ -9,7 +9,7 @@
 //      because it may be gone.
 #pragma once
 
-#include "kahuna/node/door.h"
+#include "kahuna/node/api/door.h"
 
 namespace kahuna::gateway {
 

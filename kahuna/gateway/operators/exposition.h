@@ -7,7 +7,7 @@
 #include <utility>
 #include <vector>
 
-#include "kahuna/node/latencies.h"
+#include "kahuna/node/api/latencies.h"
 
 namespace kahuna::gateway::operators {
 

@@ -1,7 +1,7 @@
 #include "kahuna/gateway/operators/metrics.h"
 
 #include "kahuna/gateway/operators/exposition.h"
-#include "kahuna/node/meter.h"
+#include "kahuna/node/api/meter.h"
 #include "kahuna/node/status.h"
 
 namespace kahuna::gateway::operators {

@@ -6,7 +6,7 @@
 #include <string>
 #include <vector>
 
-#include "kahuna/node/service.h"
+#include "kahuna/node/routing/service.h"
 #include "kahuna/node/status.h"
 
 namespace kahuna::gateway::operators {

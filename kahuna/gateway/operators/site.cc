@@ -3,12 +3,12 @@
 #include <string>
 #include <utility>
 
-#include "kahuna/gateway/http/admission.h"
 #include "kahuna/gateway/operators/metrics.h"
 #include "kahuna/gateway/operators/page.h"
 #include "kahuna/gateway/operators/probes.h"
 #include "kahuna/gateway/operators/summary.h"
-#include "kahuna/node/service.h"
+#include "kahuna/gateway/server/admission.h"
+#include "kahuna/node/routing/service.h"
 #include "kahuna/node/status.h"
 
 namespace kahuna::gateway::operators {

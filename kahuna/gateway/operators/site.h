@@ -4,7 +4,7 @@
 #include <memory>
 #include <string_view>
 
-#include "kahuna/gateway/http/exchange.h"
+#include "net/codec/http/exchange.h"
 
 namespace kahuna::node {
 class Service;

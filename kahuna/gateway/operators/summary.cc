@@ -4,9 +4,9 @@
 #include <utility>
 #include <vector>
 
-#include "kahuna/gateway/rest/writer.h"
-#include "kahuna/node/service.h"
+#include "kahuna/node/routing/service.h"
 #include "kahuna/node/status.h"
+#include "kahuna/text/writer.h"
 
 namespace kahuna::gateway::operators {
 namespace {

@@ -9,7 +9,7 @@
 #include "kahuna/gateway/redis/limits.h"
 #include "kahuna/gateway/redis/reply.h"
 #include "kahuna/gateway/redis/turns.h"
-#include "kahuna/gateway/requests.h"
+#include "kahuna/gateway/server/requests.h"
 
 namespace kahuna::gateway::redis {
 

@@ -11,7 +11,7 @@
 
 #include "kahuna/gateway/redis/reply.h"
 #include "kahuna/gateway/redis/work.h"
-#include "kahuna/node/request.h"
+#include "kahuna/node/api/request.h"
 
 namespace kahuna::gateway::redis {
 

@@ -5,8 +5,8 @@
 
 #include "kahuna/gateway/redis/request.h"
 #include "kahuna/gateway/redis/text.h"
-#include "kahuna/node/gate/caller.h"
-#include "kahuna/node/gate/gate.h"
+#include "kahuna/node/auth/caller.h"
+#include "kahuna/node/auth/gate.h"
 #include "runtime/check.h"
 #include "runtime/probe.h"
 

@@ -6,7 +6,7 @@
 #include <vector>
 
 #include "kahuna/gateway/redis/command.h"
-#include "kahuna/node/service.h"
+#include "kahuna/node/routing/service.h"
 
 namespace kahuna::gateway::redis {
 

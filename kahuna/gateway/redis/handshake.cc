@@ -5,7 +5,7 @@
 
 #include "kahuna/gateway/redis/house.h"
 #include "kahuna/gateway/redis/text.h"
-#include "kahuna/node/gate/gate.h"
+#include "kahuna/node/auth/gate.h"
 
 namespace kahuna::gateway::redis {
 namespace {

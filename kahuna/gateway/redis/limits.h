@@ -3,8 +3,8 @@
 
 #include <cstddef>
 
-#include "kahuna/gateway/http/limits.h"
 #include "kahuna/partition/state_machine.h"
+#include "net/codec/http/limits.h"
 
 namespace kahuna::gateway::redis {
 

@@ -4,8 +4,8 @@
 #include "kahuna/access/secrets.h"
 #include "kahuna/gateway/redis/connection.h"
 #include "kahuna/gateway/redis/text.h"
-#include "kahuna/node/gate/caller.h"
-#include "kahuna/node/gate/gate.h"
+#include "kahuna/node/auth/caller.h"
+#include "kahuna/node/auth/gate.h"
 #include "runtime/probe.h"
 
 namespace kahuna::gateway::redis {

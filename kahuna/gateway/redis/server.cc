@@ -2,9 +2,9 @@
 
 #include <utility>
 
-#include "kahuna/gateway/http/server.h"
 #include "kahuna/gateway/redis/connection.h"
 #include "kahuna/gateway/redis/house.h"
+#include "kahuna/gateway/server/server.h"
 
 namespace kahuna::gateway::redis {
 namespace {

@@ -1,8 +1,8 @@
 // The port for Redis clients, in both versions of their protocol. Any node takes any command.
 #pragma once
 
-#include "kahuna/gateway/http/limits.h"
-#include "kahuna/node/door.h"
+#include "kahuna/node/api/door.h"
+#include "net/codec/http/limits.h"
 #include "runtime/host.h"
 
 namespace kahuna::gateway::redis {

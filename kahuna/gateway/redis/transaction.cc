@@ -3,7 +3,7 @@
 #include <algorithm>
 #include <utility>
 
-#include "kahuna/node/router_asks.h"
+#include "kahuna/node/routing/router_asks.h"
 #include "runtime/probe.h"
 
 namespace kahuna::gateway::redis {

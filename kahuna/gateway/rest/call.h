@@ -6,9 +6,9 @@
 #include <string>
 #include <string_view>
 
-#include "kahuna/gateway/http/exchange.h"
-#include "kahuna/gateway/rest/reader.h"
-#include "kahuna/gateway/rest/writer.h"
+#include "kahuna/text/reader.h"
+#include "kahuna/text/writer.h"
+#include "net/codec/http/exchange.h"
 
 namespace kahuna::gateway::rest {
 

@@ -4,11 +4,11 @@
 #include <charconv>
 #include <utility>
 
+#include "kahuna/gateway/compat/ranges.h"
+#include "kahuna/gateway/compat/routing.h"
 #include "kahuna/gateway/operators/probes.h"
-#include "kahuna/gateway/original/ranges.h"
-#include "kahuna/gateway/original/routing.h"
 #include "kahuna/gateway/rest/call.h"
-#include "kahuna/node/service.h"
+#include "kahuna/node/routing/service.h"
 #include "kahuna/partition/position.h"
 
 namespace kahuna::gateway::rest {

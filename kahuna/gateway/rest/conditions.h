@@ -7,7 +7,7 @@
 #include <string_view>
 #include <vector>
 
-#include "kahuna/gateway/http/exchange.h"
+#include "net/codec/http/exchange.h"
 
 namespace kahuna::gateway::rest {
 

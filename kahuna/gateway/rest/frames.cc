@@ -1,4 +1,4 @@
-#include "kahuna/gateway/original/watch.h"
+#include "kahuna/gateway/compat/watch.h"
 #include "kahuna/gateway/rest/call.h"
 #include "kahuna/gateway/rest/people.h"
 

@@ -4,7 +4,7 @@
 #include <utility>
 
 #include "kahuna/gateway/rest/people.h"
-#include "kahuna/gateway/rest/writer.h"
+#include "kahuna/text/writer.h"
 #include "runtime/probe.h"
 
 namespace kahuna::gateway::rest {

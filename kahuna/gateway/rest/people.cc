@@ -6,8 +6,8 @@
 
 #include "kahuna/gateway/rest/conditions.h"
 #include "kahuna/gateway/rest/parameters.h"
-#include "kahuna/gateway/rest/reader.h"
-#include "kahuna/gateway/rest/writer.h"
+#include "kahuna/text/reader.h"
+#include "kahuna/text/writer.h"
 #include "runtime/duration_text.h"
 #include "runtime/probe.h"
 

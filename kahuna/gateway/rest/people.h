@@ -7,8 +7,8 @@
 #include <string>
 #include <string_view>
 
-#include "kahuna/gateway/http/exchange.h"
-#include "kahuna/gateway/original/operations.h"
+#include "kahuna/gateway/compat/operations.h"
+#include "net/codec/http/exchange.h"
 
 namespace kahuna::gateway::rest {
 

@@ -4,7 +4,7 @@
 #include <limits>
 #include <utility>
 
-#include "kahuna/gateway/original/history.h"
+#include "kahuna/gateway/compat/history.h"
 #include "kahuna/gateway/rest/call.h"
 
 namespace kahuna::gateway::rest {

@@ -3,7 +3,7 @@
 #include <map>
 #include <utility>
 
-#include "kahuna/gateway/original/guarded.h"
+#include "kahuna/gateway/compat/guarded.h"
 #include "kahuna/gateway/rest/call.h"
 #include "kahuna/gateway/rest/parameters.h"
 #include "kahuna/gateway/rest/people.h"

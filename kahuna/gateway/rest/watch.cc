@@ -1,5 +1,5 @@
 // Events of keys as server-sent events: the node is asked again and again for what has happened since.
-#include "kahuna/gateway/original/watch.h"
+#include "kahuna/gateway/compat/watch.h"
 
 #include <algorithm>
 #include <array>
@@ -7,10 +7,10 @@
 #include <map>
 #include <utility>
 
-#include "kahuna/gateway/http/admission.h"
 #include "kahuna/gateway/rest/people.h"
-#include "kahuna/gateway/rest/writer.h"
-#include "kahuna/node/service.h"
+#include "kahuna/gateway/server/admission.h"
+#include "kahuna/node/routing/service.h"
+#include "kahuna/text/writer.h"
 #include "runtime/probe.h"
 #include "schemas/body.h"
 #include "schemas/tables.h"

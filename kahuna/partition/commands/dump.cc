@@ -12,7 +12,7 @@
 namespace kahuna::partition {
 namespace {
 
-// kahuna/node/gate/directory.cc and kahuna/node/registry.cc
+// kahuna/node/auth/directory.cc and kahuna/node/cluster/registry.cc
 constexpr std::string_view kDumpedUsersKey = "__kahuna:users",
                            kDumpedFoundingKey = "__kahuna:founding";
 // The work for a record beside its bytes, so that a page of small records takes no longer than others.

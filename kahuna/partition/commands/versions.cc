@@ -87,7 +87,7 @@ Result<Answer> read_range(StateMachine& state, const Query& query) {
 
 namespace {
 
-constexpr std::string_view kHolds = "__kahuna:hold/";  // kahuna/node/horizon.h
+constexpr std::string_view kHolds = "__kahuna:hold/";  // kahuna/node/clock/horizon.h
 
 // The names of what the meta partition holds for its clients. There are few.
 Result<Answer> list_holds(StateMachine& state) {

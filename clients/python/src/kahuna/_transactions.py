@@ -2,7 +2,7 @@
 
 All reads see one snapshot. The commit is one request, which writes only if every key that was read
 still has its revision. A transaction that only reads ends without a request, unless a read was
-uncertain (kahuna/node/read_confirmation.h).
+uncertain (kahuna/node/transactions/read_confirmation.h).
 """
 
 from collections.abc import Callable

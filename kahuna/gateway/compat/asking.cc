@@ -1,0 +1,45 @@
+#include "kahuna/gateway/compat/asking.h"
+
+#include <algorithm>
+#include <utility>
+
+#include "runtime/probe.h"
+
+namespace kahuna::gateway::original {
+
+Result<Timestamp> Asking::now(Suspend s) {
+  node::Request request;
+  request.command.kind = node::kTimestampRequest;
+  node::Response response = ask(s, std::move(request));
+  if (!response.ok()) return fail(std::move(response.error));
+  return response.version;
+}
+
+Result<Timestamp> Asking::snapshot_at(Suspend s, const Moment& at) {
+  if (!at) return kLatest;
+  constexpr int64_t kMillisMax = int64_t{1} << 47;
+  const auto millis = static_cast<uint64_t>(std::clamp<int64_t>(at.ms, 0, kMillisMax));
+  const Timestamp wanted(txn::timestamp_of(millis).value() |
+                         std::min<uint32_t>(at.counter, 0xfffe));
+  if (wanted <= service.heard().version) return wanted;
+  ASSIGN_OR_RETURN(const Timestamp newest, now(s));
+  return std::min(wanted, newest);
+}
+
+Type type_of(const Error& error, bool writes) {
+  switch (error.code) {
+    case ErrorCode::kInvalid:
+    case ErrorCode::kTooLarge: return Type::kInvalidInput;
+    case ErrorCode::kTooOld: return writes ? Type::kErrored : Type::kDoesNotExist;
+    default: break;
+  }
+  const bool may_have_happened = writes && did_it_happen(error.code) == Happened::kUnknown;
+  if (may_have_happened && !MUTANT(door_denies_what_may_have_happened)) return Type::kErrored;
+  return may_retry(error.code) == Retry::kNever ? Type::kErrored : Type::kRetry;
+}
+
+bool is_locked(const node::Response& response) {
+  return response.ok() && response.answer == node::Answer::kNotSet && response.body == "locked";
+}
+
+}  // namespace kahuna::gateway::original

@@ -1,0 +1,45 @@
+// How the operations of the first Kahuna ask the cluster, and the conversions that all of them need.
+#pragma once
+
+#include <string>
+#include <string_view>
+#include <vector>
+
+#include "kahuna/gateway/compat/operations.h"
+#include "kahuna/gateway/server/requests.h"
+#include "kahuna/txn/timeline.h"
+
+namespace kahuna::gateway::original {
+
+class Asking : public Requests {
+ public:
+  // Changes of leaders are waited out for so long. Clients of the first Kahuna set no deadline.
+  static constexpr Duration kPatience = Duration::seconds(15);
+
+  Asking(Host& its_host, Fibers& its_fibers, node::Service& its_service)
+      : Requests(its_host, its_fibers, its_service, "original", kPatience) {}
+
+  // The snapshot that holds all that was written up to the moment; kLatest for none. A moment that has not come
+  // yet means now.
+  Result<Timestamp> snapshot_at(Suspend s, const Moment& at);
+  // A new timestamp of the cluster's clock.
+  Result<Timestamp> now(Suspend s);
+
+  Moment in_ms(int64_t ms) const { return {.ms = wall_ms() + ms}; }
+  // When the key expires that has so long to live; none for 0.
+  Moment expiry(uint64_t ttl_ms) const {
+    return ttl_ms > 0 ? in_ms(static_cast<int64_t>(ttl_ms)) : Moment();
+  }
+};
+
+inline Moment moment_of(Timestamp version) {
+  if (version <= kTimelineBegins) return {};
+  return {.ms = static_cast<int64_t>(txn::millis_of(version)),
+          .counter = static_cast<uint32_t>(version.value() & 0xffff)};
+}
+
+// kRetry only if it has provably not happened.
+Type type_of(const Error& error, bool writes);
+bool is_locked(const node::Response& response);
+
+}  // namespace kahuna::gateway::original

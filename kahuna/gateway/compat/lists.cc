@@ -1,0 +1,271 @@
+#include <algorithm>
+#include <array>
+#include <charconv>
+#include <utility>
+
+#include "kahuna/gateway/compat/parts.h"
+#include "kahuna/gateway/compat/session_asks.h"
+#include "kahuna/partition/kinds.h"
+#include "kahuna/txn/attempt.h"
+#include "schemas/body.h"
+#include "schemas/keys_generated.h"
+#include "schemas/tables.h"
+
+namespace kahuna::gateway::original {
+namespace {
+
+using node::Request;
+using node::Response;
+
+constexpr uint32_t kPageMax = 1000;             // keys of one request
+constexpr size_t kBytesMax = size_t{64} << 20;  // of keys and values in one answer
+
+struct Wanted {
+  std::string bucket;
+  Span span;
+  size_t count = SIZE_MAX;
+  Timestamp at = kLatest;  // kFresh: a new snapshot, which the answer tells
+  bool ephemeral = false;
+  bool with_own = false;  // the key with the bucket's name is read at the same snapshot afterwards
+};
+struct Found {
+  std::vector<Entry> entries;
+  Timestamp at;
+};
+
+Entry entry_of(const Asking& asking, partition::ScanItem&& item, bool ephemeral) {
+  return {.key = std::move(item.key),
+          .type = Type::kGot,
+          .value = std::move(item.record.value),
+          .revision = item.record.revision.value(),
+          .expires = asking.expiry(item.ttl_ms),
+          .modified = moment_of(item.record.version),
+          .ephemeral = ephemeral};
+}
+
+// All pages are one read-only transaction.
+Result<Found> find_now(Asking& asking, Suspend s, const Wanted& wanted, const Span& span) {
+  SessionAsks asks(asking, asking.next_operation(), /*ephemeral=*/false);
+  asks.charge = s.charge();
+  const size_t charged = asks.charge ? asks.charge->bytes() : 0;
+  const Time deadline = asking.deadline();
+  for (txn::Restart restart; asking.host.clock->now() < deadline;) {
+    if (asks.charge) asks.charge->set(charged);  // the last attempt's pages are gone
+    txn::Attempt attempt(asks, {}, {}, std::move(restart));
+    const size_t limit = wanted.count == SIZE_MAX ? 0 : wanted.count;
+    auto items = attempt.scan(
+        s, wanted.bucket,
+        {.from = span.from, .to = span.to, .limit = limit, .bytes = kBytesMax, .is_exact = true});
+    if (!items) return fail(std::move(items.error()));
+    if (wanted.with_own) RETURN_IF_ERROR(attempt.look(s, wanted.bucket));
+    ASSIGN_OR_RETURN(const auto committed, attempt.commit(s));
+    restart = attempt.restart();
+    if (!committed) continue;
+    Found found{.at = committed->version};
+    for (txn::Item& item : *items)
+      found.entries.push_back(listed_entry(asking, std::move(item), /*ephemeral=*/false));
+    return found;
+  }
+  return fail(ErrorCode::kTimeout, "the bucket changed during each attempt to read it");
+}
+
+// All pages show one snapshot, but for those of ephemeral keys.
+Result<Found> find(Asking& asking, Suspend s, const Wanted& wanted) {
+  Found found{.at = wanted.at};
+  const Span span = inside(wanted.bucket, wanted.span);
+  if (span.is_empty()) return found;
+  if (wanted.at == kFresh) return find_now(asking, s, wanted, span);
+  size_t bytes = 0;
+  for (std::string cursor; found.entries.size() < wanted.count;) {
+    Request request;
+    request.command.kind = partition::kRange;
+    request.command.key = wanted.bucket;
+    request.command.body = make_body([&](auto& builder) {
+      const auto from = bytes_in(builder, span.from), to = bytes_in(builder, span.to);
+      return keys::CreateRange(builder, from, to);
+    });
+    request.cursor = std::move(cursor);
+    request.limit =
+        static_cast<uint32_t>(std::min<size_t>(wanted.count - found.entries.size(), kPageMax));
+    request.at = found.at;
+    request.ephemeral = wanted.ephemeral;
+    Response response = asking.ask(s, std::move(request));
+    if (!response.ok()) return fail(std::move(response.error));
+    if (!response.page) break;
+    for (partition::ScanItem& item : response.page->items) {
+      bytes += item.key.size() + item.record.value.size();
+      found.entries.push_back(entry_of(asking, std::move(item), wanted.ephemeral));
+    }
+    if (bytes > kBytesMax)
+      return fail(ErrorCode::kTooLarge, "the keys and their values have more than 64 MiB");
+    cursor = std::move(response.page->cursor);
+    if (cursor.empty()) break;
+  }
+  return found;
+}
+
+Page failed(const Error& error) {
+  return {.type = type_of(error, /*writes=*/false),
+          .is_too_large = error.code == ErrorCode::kTooLarge};
+}
+
+constexpr std::string_view kCursorMark = "k1";
+
+}  // namespace
+
+Entry listed_entry(const Asking& asking, txn::Item item, bool ephemeral) {
+  return {.key = std::move(item.key),
+          .value = std::move(item.value.value),
+          .revision = item.value.revision.value(),
+          .expires = asking.expiry(static_cast<uint64_t>(item.ttl.millis())),
+          .modified = moment_of(item.value.version),
+          .ephemeral = ephemeral};
+}
+
+// The mark, and all in hexadecimal digits.
+std::string write_cursor(const Cursor& cursor) {
+  constexpr std::string_view kDigits = "0123456789abcdef";
+  std::string text(kCursorMark);
+  const auto add = [&](uint8_t byte) {
+    text += kDigits[byte >> 4];
+    text += kDigits[byte & 15];
+  };
+  for (int shift = 56; shift >= 0; shift -= 8)
+    add(static_cast<uint8_t>(cursor.at.value() >> shift));
+  for (const char c : cursor.last) add(static_cast<uint8_t>(c));
+  return text;
+}
+
+std::optional<Cursor> read_cursor(std::string_view text) {
+  constexpr size_t kTimeBytes = 8;
+  if (!text.starts_with(kCursorMark) || text.size() % 2 != 0) return std::nullopt;
+  std::string bytes;
+  for (size_t i = kCursorMark.size(); i < text.size(); i += 2) {
+    uint8_t byte = 0;
+    const char* begin = text.data() + i;
+    if (std::from_chars(begin, begin + 2, byte, 16).ptr != begin + 2) return std::nullopt;
+    bytes.push_back(static_cast<char>(byte));
+  }
+  if (bytes.size() <= kTimeBytes) return std::nullopt;
+  uint64_t at = 0;
+  for (size_t i = 0; i < kTimeBytes; ++i) at = at << 8 | static_cast<uint8_t>(bytes[i]);
+  return Cursor{Timestamp(at), bytes.substr(kTimeBytes)};
+}
+
+Span span_of(const Bounds& bounds) {
+  Span span;
+  const auto behind = [](const std::string& key) { return key + '\0'; };
+  if (bounds.start && !bounds.start->empty())
+    span.from = bounds.start_inclusive ? *bounds.start : behind(*bounds.start);
+  if (bounds.end && !bounds.end->empty())
+    span.to = bounds.end_inclusive ? behind(*bounds.end) : *bounds.end;
+  return span;
+}
+
+Span inside(const std::string& bucket, Span span) {
+  const std::string first = bucket + "/", behind = bucket + "0";
+  if (span.from < first) span.from.clear();
+  if (span.to >= behind) span.to.clear();
+  const bool is_outside = span.from >= behind || (!span.to.empty() && span.to <= first);
+  return is_outside ? Span{behind, behind} : span;
+}
+
+Page list_bucket(Asking& asking, Suspend s, const Read& bucket) {
+  const std::string name = bucket_of(bucket.key);
+  if (name.empty()) return {.type = Type::kInvalidInput};
+  const auto at = bucket.ephemeral ? kLatest : asking.snapshot_at(s, bucket.at);
+  if (!at) return failed(at.error());
+  Wanted wanted{.bucket = name, .at = *at, .ephemeral = bucket.ephemeral};
+  if (*at == kLatest && !bucket.ephemeral) wanted.at = kFresh;
+  auto found = find(asking, s, wanted);
+  if (!found) return failed(found.error());
+  return {.items = std::move(found->entries)};
+}
+
+Page list_range(Asking& asking, Suspend s, const Range& range) {
+  const std::string bucket = bucket_of(range.bounds.prefix);
+  if (bucket.empty() || range.limit < 0) return {.type = Type::kInvalidInput};
+  Wanted wanted{.bucket = bucket,
+                .span = span_of(range.bounds),
+                .count = static_cast<size_t>(range.limit) + 1,  // is there more?
+                .ephemeral = range.ephemeral};
+  if (range.cursor && !range.cursor->empty()) {
+    const auto cursor = read_cursor(*range.cursor);
+    if (!cursor) return {.type = Type::kInvalidInput};
+    wanted.at = cursor->at;
+    wanted.span.from = std::max(wanted.span.from, cursor->last + '\0');
+  } else if (!range.ephemeral) {
+    const auto at = asking.snapshot_at(s, range.at);
+    if (!at) return failed(at.error());
+    wanted.at = *at == kLatest ? kFresh : *at;
+  }
+  if (wanted.span.is_empty()) return {};
+  Page page;
+  // A prefix without its '/' names a key of its own, too, which comes before those of the bucket.
+  wanted.with_own = !range.bounds.prefix.ends_with('/') && bucket >= wanted.span.from &&
+                    (wanted.span.to.empty() || bucket < wanted.span.to);
+  auto found = find(asking, s, wanted);
+  if (!found) return failed(found.error());
+  if (wanted.with_own) {
+    const bool is_past = found->at < kFresh;
+    std::vector<Entry> own = read_keys(asking, s,
+                                       {{.key = bucket,
+                                         .at = is_past ? moment_of(found->at) : Moment(),
+                                         .ephemeral = range.ephemeral}},
+                                       /*only_asks=*/false);
+    if (own[0].type == Type::kGot) page.items.push_back(std::move(own[0]));
+  }
+  std::move(found->entries.begin(), found->entries.end(), std::back_inserter(page.items));
+  const auto limit = static_cast<size_t>(range.limit);
+  page.has_more = page.items.size() > limit;
+  if (page.has_more) page.items.resize(limit);
+  if (page.has_more && limit > 0) page.cursor = write_cursor({found->at, page.items.back().key});
+  return page;
+}
+
+Page list_prefix(Asking& asking, Suspend s, const Read& prefix) {
+  if (prefix.key.empty()) return {.type = Type::kInvalidInput};
+  auto at = prefix.ephemeral ? kLatest : asking.snapshot_at(s, prefix.at);
+  const std::optional<Cursor> cursor = read_cursor(prefix.cursor.value_or(""));
+  if (cursor) at = cursor->at;
+  if (at && *at == kLatest && !prefix.ephemeral) at = asking.now(s);
+  if (!at) return failed(at.error());
+  Page page;
+  size_t bytes = 0;
+  for (std::string from = cursor ? cursor->last : "";;) {
+    Request request;
+    request.command.kind = node::kListRequest;
+    request.command.body = make_body([&](auto& builder) {
+      const auto its = bytes_in(builder, prefix.key), begin = bytes_in(builder, from);
+      return keys::CreateList(builder, its, begin, /*folders=*/false);
+    });
+    request.limit = kPageMax;
+    if (prefix.limit > 0)
+      request.limit =
+          static_cast<uint32_t>(std::min<size_t>(kPageMax, prefix.limit - page.items.size()));
+    request.at = *at;
+    request.ephemeral = prefix.ephemeral;
+    const Response response = asking.ask(s, std::move(request));
+    if (!response.ok()) return failed(response.error);
+    const auto listing = Body<keys::Listing>::read(response.body);
+    if (!listing) return {.type = Type::kErrored};
+    std::vector<Read> reads;
+    for (const keys::Listed* item : all((*listing)->items()))
+      reads.push_back({.key = std::string(view_of(item->key())),
+                       .at = prefix.ephemeral ? Moment() : moment_of(*at),
+                       .ephemeral = prefix.ephemeral});
+    for (Entry& entry : read_keys(asking, s, reads, /*only_asks=*/false)) {
+      if (entry.type == Type::kDoesNotExist) continue;  // an ephemeral one may be gone by now
+      if (entry.type != Type::kGot) return {.type = entry.type, .is_too_large = entry.is_too_large};
+      bytes += entry.key.size() + entry.value->size();
+      page.items.push_back(std::move(entry));
+    }
+    if (bytes > kBytesMax) return {.type = Type::kInvalidInput, .is_too_large = true};
+    from = view_of((*listing)->next());
+    if (prefix.cursor && !from.empty()) page.cursor = write_cursor({*at, from});
+    if (prefix.cursor) return page;
+    if (from.empty() || (prefix.limit > 0 && page.items.size() >= prefix.limit)) return page;
+  }
+}
+
+}  // namespace kahuna::gateway::original

@@ -1,0 +1,76 @@
+// The operations that stand alone, by subject, each in a source of that name: keys.cc, lists.cc, locks.cc,
+// sequences.cc, scripts.cc, holds.cc. operations.h says what they mean; sessions.h has those of transactions.
+#pragma once
+
+#include <string>
+#include <vector>
+
+#include "kahuna/gateway/compat/asking.h"
+#include "kahuna/txn/asks.h"
+
+namespace kahuna::gateway::original {
+
+Entry set_key(Asking& asking, Suspend s, const Set& set);
+Entry read_key(Asking& asking, Suspend s, const Read& read, bool only_asks);
+std::vector<Entry> set_keys(Asking& asking, Suspend s, const std::vector<Set>& all);
+std::vector<Entry> remove_keys(Asking& asking, Suspend s, const std::vector<Key>& all);
+// `only_asks`: whether they exist.
+std::vector<Entry> read_keys(Asking& asking, Suspend s, const std::vector<Read>& all,
+                             bool only_asks);
+Entry extend_key(Asking& asking, Suspend s, const Key& key, int64_t expires_ms);
+
+Entry listed_entry(const Asking& asking, txn::Item item, bool ephemeral);
+Page list_bucket(Asking& asking, Suspend s, const Read& bucket);
+Page list_range(Asking& asking, Suspend s, const Range& range);
+Page list_prefix(Asking& asking, Suspend s, const Read& prefix);
+
+LockReply acquire_lock(Asking& asking, Suspend s, const Lock& lock);
+LockReply renew_lock(Asking& asking, Suspend s, const Lock& lock);
+LockReply release_lock(Asking& asking, Suspend s, const Lock& lock);
+LockReply show_lock(Asking& asking, Suspend s, const Lock& lock);
+
+// Without the blanks around it.
+std::string sequence_name(const std::string& name);
+SequenceReply make_sequence(Asking& asking, Suspend s, const Sequence& sequence);
+SequenceReply alter_sequence(Asking& asking, Suspend s, const SequenceChange& change);
+SequenceReply show_sequence(Asking& asking, Suspend s, const std::string& name);
+SequenceReply drop_sequence(Asking& asking, Suspend s, const std::string& name);
+SequenceReply take_values(Asking& asking, Suspend s, const std::string& name, int32_t count,
+                          const std::string& idempotency);
+
+ScriptReply run_script(Asking& asking, Suspend s, const Script& script);
+
+Hold begin_hold(Asking& asking, Suspend s, const std::string& holder, const Moment& at,
+                int64_t lease_ms);
+Hold renew_hold(Asking& asking, Suspend s, const std::string& id, int64_t lease_ms);
+Hold end_hold(Asking& asking, Suspend s, const std::string& id);
+Floor find_floor(Asking& asking, Suspend s);
+// A hold of the cluster under a name (kahuna/node/clock/horizon.h). `lease_ms` 0: no longer; `renews`: only if it is held.
+node::Request hold_request(const std::string& name, const Moment& at, int64_t lease_ms,
+                           bool renews = false);
+// The names of all holds that begin so.
+Result<std::vector<std::string>> list_holds(Asking& asking, Suspend s, std::string_view prefix);
+
+// Of a bucket as the first Kahuna names it, with or without its last '/'.
+inline std::string bucket_of(std::string prefix) {
+  if (prefix.ends_with('/')) prefix.pop_back();
+  return prefix;
+}
+// The first key of the bucket inside the bounds, and the first behind them; empty: no bound.
+struct Span {
+  std::string from, to;
+  bool is_empty() const { return !to.empty() && from >= to; }
+};
+Span span_of(const Bounds& bounds);
+// Without bounds outside of the bucket: there a node takes none.
+Span inside(const std::string& bucket, Span span);
+
+// Where the next page of a range begins: its snapshot, and the last key of this one.
+struct Cursor {
+  Timestamp at;
+  std::string last;
+};
+std::string write_cursor(const Cursor& cursor);
+std::optional<Cursor> read_cursor(std::string_view text);
+
+}  // namespace kahuna::gateway::original

@@ -1,0 +1,47 @@
+// The sessions of all nodes: what belongs to one of another node is carried out there. Its number is in the session's
+// id (sessions.h, I1).
+//
+// Lives on the home loop.
+#pragma once
+
+#include <vector>
+
+#include "kahuna/gateway/compat/sessions.h"
+
+namespace kahuna::gateway::original {
+
+class Relay {
+ public:
+  explicit Relay(Asking& asking);
+  ~Relay();
+  Relay(const Relay&) = delete;
+
+  End begin(Suspend s, const Begin& begin, Moment& session) {
+    return sessions_.begin(s, begin, session);
+  }
+  End commit(Suspend s, const Within& within, const std::string& anchor);
+  End roll_back(Suspend s, const Within& within, const std::string& anchor);
+  Held lock(Suspend s, const LockKeys& lock);
+  Type unlock(Suspend s, const LockKeys& lock);
+  Entry set(Suspend s, const Set& set);
+  Entry extend(Suspend s, const Key& key, int64_t expires_ms);
+  std::vector<Entry> remove(Suspend s, const std::vector<Key>& all);
+  Entry read(Suspend s, const Read& read, bool only_asks);
+  Page bucket(Suspend s, const Read& bucket);
+  Page range(Suspend s, const Range& range);
+
+ private:
+  template <class Ask>
+  typename Ask::Reply carry_out(Suspend s, const Ask& ask);
+  // If the session's node does not know its end, the anchor does.
+  End settled(Suspend s, const Within& within, const std::string& anchor, End end);
+  node::Response send(Suspend s, int32_t number, std::string bytes);
+  // Another node's.
+  std::string answer(Suspend s, std::string_view bytes);
+
+  Asking& asking_;
+  Sessions sessions_;
+  std::vector<uint64_t> nodes_;  // of the cluster, as far as this one has asked
+};
+
+}  // namespace kahuna::gateway::original

@@ -1,0 +1,34 @@
+// Where keys lie, for clients that would rather ask the right node at once. Partitions are ranges of hashes of spaces,
+// and of the keys inside one: the partition map (kahuna/partition/map.h).
+#pragma once
+
+#include <cstdint>
+#include <optional>
+#include <string>
+#include <vector>
+
+#include "kahuna/gateway/compat/asking.h"
+
+namespace kahuna::gateway::original {
+
+struct Routing {
+  // The hash is XXH3 with 64 bits, of a key's text before its last '/'. Clients of the first Kahuna know another one,
+  // see by this name that they cannot use it, and ask any node.
+  static constexpr std::string_view kHashAlgorithm = "kahuna.xxh3-64-ranges-v1";
+
+  struct Range {
+    std::optional<std::string> start, end;  // keys, [start, end); none: no bound
+    int64_t partition = 0, generation = 0;
+  };
+  struct Leader {
+    int64_t partition = 0;
+    std::string endpoint;  // "": not known
+  };
+  int64_t version = 0;        // equal maps have equal ones
+  std::vector<Range> ranges;  // of the space that was asked for
+  std::vector<Leader> leaders;
+};
+
+Routing route_space(Asking& asking, const std::string& space);
+
+}  // namespace kahuna::gateway::original

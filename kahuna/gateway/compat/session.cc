@@ -1,0 +1,282 @@
+#include "kahuna/gateway/compat/session.h"
+
+#include <algorithm>
+
+#include "kahuna/gateway/compat/session_id.h"
+#include "kahuna/partition/position.h"
+#include "kahuna/partition/state_machine.h"
+#include "runtime/probe.h"
+
+namespace kahuna::gateway::original {
+namespace {
+
+const txn::TransactionOptions kOneAttempt{.runs_once = true};
+
+bool conditions_hold(const Set& set, const Entry& found) {
+  const bool exists = found.type == Type::kGot;
+  if ((set.flags & kIfExists) && !exists) return false;
+  if ((set.flags & kIfAbsent) && exists) return false;
+  if ((set.flags & kIfValue) && set.compare_value.value_or("") != found.value.value_or(""))
+    return false;
+  return !(set.flags & kIfRevision) || set.compare_revision == found.revision;
+}
+
+std::string bucket_in(const std::string& key) {
+  return std::string(partition::space_of(key));
+}
+
+}  // namespace
+
+Session::Session(Asking& asking, FailedReaders& failed_readers, const Moment& id,
+                 const Begin& begin, Duration timeout, Duration lasts, MemoryCharge charge)
+    : until(asking.host.clock->now() + lasts),
+      asking_(asking),
+      failed_readers_(failed_readers),
+      options_(begin),
+      number_(number_of(id)),
+      locks_until_(asking.host.clock->now() + timeout),
+      charge_(std::make_shared<MemoryCharge>(std::move(charge))),
+      durable_asks_(asking, operation_of(id, begin.coordinator_key), /*ephemeral=*/false, until),
+      ephemeral_asks_(asking, operation_of(id, begin.coordinator_key), /*ephemeral=*/true, until),
+      durable_(std::in_place, durable_asks_, kOneAttempt) {
+  durable_asks_.charge = ephemeral_asks_.charge = charge_;
+}
+
+template <class Key, class Answer, class Ask>
+Result<Answer> Session::repeatable(bool ephemeral, std::map<Key, Answer>& first, const Key& key,
+                                   Ask ask) {
+  if (!ephemeral || !options_.is_optimistic) return ask();
+  if (const auto known = first.find(key); known != first.end()) return known->second;
+  Result<Answer> answer = ask();
+  if (answer) first.emplace(key, *answer);
+  return answer;
+}
+
+txn::Attempt& Session::attempt_for(const Name& name) {
+  const auto& [is_ephemeral, key] = name;
+  if (!is_ephemeral) {
+    if (!first_read_.empty()) return *durable_;
+    first_read_ = key;
+    if (locked_.empty())
+      durable_.emplace(durable_asks_, kOneAttempt, Timestamp(),
+                       failed_readers_.find(user(), key, asking_.host.clock->now()));
+    return *durable_;
+  }
+  return ephemeral_
+      .try_emplace(bucket_in(key), ephemeral_asks_,
+                   txn::TransactionOptions{.one_partition = true, .checks_at_commit = true})
+      .first->second;
+}
+
+Type Session::type_of_failure(const Error& error, const Name& name) {
+  if (attempt_for(name).is_overtaken()) return Type::kAborted;
+  return type_of(error, /*writes=*/false);
+}
+
+// --- keys ---
+
+Result<Entry> Session::look(Suspend s, const Name& name) {
+  if (const auto own = writes_.find(name); own != writes_.end()) return own->second.shown;
+  auto seen = repeatable(name.first, first_reads_, name.second,
+                         [&] { return attempt_for(name).look(s, name.second); });
+  if (!seen) return fail(std::move(seen.error()));
+  Entry entry{.key = name.second, .type = Type::kDoesNotExist, .ephemeral = name.first};
+  entry.revision = seen->value.revision.value();
+  if (!seen->exists) return entry;
+  entry.type = Type::kGot;
+  entry.value = std::move(seen->value.value);
+  entry.modified = moment_of(seen->value.version);
+  entry.expires = asking_.expiry(static_cast<uint64_t>(seen->ttl.millis()));
+  return entry;
+}
+
+std::optional<Type> Session::reserve(const Name& name, size_t value_bytes) {
+  // The value is kept for the commit and for the session's own reads, and the commit copies it.
+  constexpr size_t kCopies = 4, kWriteBytes = 1024;
+  const auto own = writes_.find(name);
+  const size_t bytes = name.second.size() + value_bytes;
+  const size_t before = own == writes_.end() ? 0 : name.second.size() + own->second.value.size();
+  const size_t durable = name.first ? durable_bytes_ : durable_bytes_ - before + bytes;
+  Result<> taken = fail(ErrorCode::kTooLarge, "");
+  if (value_bytes <= partition::kValueBytesMax && durable <= kOneAttempt.bytes_max)
+    taken = charge_->take(kWriteBytes + kCopies * (bytes - std::min(before, bytes)));
+  if (taken) {
+    durable_bytes_ = durable;
+    return std::nullopt;
+  }
+  is_too_large_ |= taken.error().code == ErrorCode::kTooLarge;
+  return type_of(taken.error(), /*writes=*/false);
+}
+
+Entry Session::set(Suspend s, const Set& set) {
+  const Name name{set.ephemeral, set.key};
+  Entry reply{.key = set.key, .type = Type::kInvalidInput, .ephemeral = set.ephemeral};
+  if (!set.value || set.expires_ms < 0 || options_.at || !partition::validate_key(set.key))
+    return reply;
+  reply.type = Type::kRetry;
+  if (!may_write(s, name)) return reply;
+  const auto found = look(s, name);
+  if (!found) {
+    reply.type = type_of_failure(found.error(), name);
+    return reply;
+  }
+  reply.revision = found->revision;
+  reply.modified = found->modified;
+  reply.type = Type::kNotSet;
+  if (!conditions_hold(set, *found)) return reply;
+  if (const auto refusal = reserve(name, set.value->size()))
+    return {.key = set.key, .type = *refusal, .ephemeral = set.ephemeral};
+  // All writes of a session are one, and raise the revision once.
+  const auto own = writes_.find(name);
+  if (own == writes_.end() || own->second.what == Write::What::kExtend) ++reply.revision;
+  reply.type = Type::kSet;
+  reply.modified = asking_.in_ms(0);
+  Write write{.value = *set.value, .ttl_ms = set.expires_ms, .shown = reply};
+  write.shown.type = Type::kGot;
+  write.shown.value = set.value;
+  write.shown.expires = asking_.expiry(static_cast<uint64_t>(set.expires_ms));
+  writes_.insert_or_assign(name, std::move(write));
+  if (!set.ephemeral && anchor_.empty()) anchor_ = set.key;
+  return reply;
+}
+
+Entry Session::extend(Suspend s, const Key& key, int64_t expires_ms) {
+  const Name name{key.ephemeral, key.key};
+  Entry reply{.key = key.key, .type = Type::kInvalidInput, .ephemeral = key.ephemeral};
+  if (expires_ms <= 0 || options_.at || !partition::validate_key(key.key)) return reply;
+  reply.type = Type::kRetry;
+  if (!may_write(s, name)) return reply;
+  const auto found = look(s, name);
+  reply.type = found ? Type::kDoesNotExist : type_of_failure(found.error(), name);
+  if (!found || found->type != Type::kGot) return reply;
+  Write write{.what = Write::What::kExtend, .shown = *found};
+  if (const auto own = writes_.find(name); own != writes_.end()) write = own->second;
+  if (const auto refusal = reserve(name, write.value.size()))
+    return {.key = key.key, .type = *refusal, .ephemeral = key.ephemeral};
+  write.ttl_ms = expires_ms;
+  write.shown.expires = asking_.in_ms(expires_ms);
+  writes_.insert_or_assign(name, std::move(write));
+  if (!key.ephemeral && anchor_.empty()) anchor_ = key.key;
+  reply.type = Type::kExtended;
+  reply.revision = found->revision;
+  reply.modified = asking_.in_ms(0);
+  return reply;
+}
+
+Entry Session::remove(Suspend s, const Key& key) {
+  const Name name{key.ephemeral, key.key};
+  Entry reply{.key = key.key, .type = Type::kInvalidInput, .ephemeral = key.ephemeral};
+  if (options_.at || !partition::validate_key(key.key)) return reply;
+  reply.type = Type::kRetry;
+  if (!may_write(s, name)) return reply;
+  const auto found = look(s, name);
+  reply.type = found ? Type::kDoesNotExist : type_of_failure(found.error(), name);
+  if (found) reply.revision = std::max<int64_t>(found->revision, 0);
+  if (!found || found->type != Type::kGot) return reply;
+  if (const auto refusal = reserve(name, 0))
+    return {.key = key.key, .type = *refusal, .ephemeral = key.ephemeral};
+  const auto own = writes_.find(name);
+  if (own == writes_.end() || own->second.what == Write::What::kExtend) ++reply.revision;
+  reply.type = Type::kDeleted;
+  reply.modified = asking_.in_ms(0);
+  Write write{.what = Write::What::kDelete, .shown = reply};
+  write.shown.type = Type::kDoesNotExist;
+  writes_.insert_or_assign(name, std::move(write));
+  if (!key.ephemeral && anchor_.empty()) anchor_ = key.key;
+  return reply;
+}
+
+Entry Session::read(Suspend s, const Read& read, bool only_asks) {
+  if (options_.at || read.revision >= 0) {
+    Read past = read;
+    if (!past.at) past.at = options_.at;
+    return std::move(read_keys(asking_, s, {past}, only_asks)[0]);
+  }
+  const Name name{read.ephemeral, read.key};
+  Entry entry{.key = read.key, .type = Type::kInvalidInput, .ephemeral = read.ephemeral};
+  if (!partition::validate_key(read.key)) return entry;
+  auto found = look(s, name);
+  if (!found) {
+    entry.type = type_of_failure(found.error(), name);
+    return entry;
+  }
+  entry.type = Type::kDoesNotExist;
+  if (found->type != Type::kGot) return entry;
+  if (only_asks) {
+    found->type = Type::kExists;
+    found->value.reset();
+  }
+  return *std::move(found);
+}
+
+// --- lists ---
+
+Result<std::map<std::string, Entry>> Session::scan(Suspend s, const std::string& bucket,
+                                                   const Span& span, bool ephemeral) {
+  const Span its = inside(bucket, span);
+  if (its.is_empty()) return std::map<std::string, Entry>();
+  auto items = repeatable(ephemeral, first_scans_, {bucket, its.from, its.to}, [&] {
+    return attempt_for({ephemeral, bucket + "/"})
+        .scan(s, bucket, {.from = its.from, .to = its.to, .is_exact = true});
+  });
+  if (!items) return fail(std::move(items.error()));
+  std::map<std::string, Entry> found;
+  for (txn::Item& item : *items) {
+    std::string key = item.key;
+    found.emplace(std::move(key), listed_entry(asking_, std::move(item), ephemeral));
+  }
+  for (const auto& [name, write] : writes_) {
+    const auto& [is_ephemeral, key] = name;
+    if (is_ephemeral != ephemeral || !key.starts_with(bucket + "/") || bucket_in(key) != bucket)
+      continue;
+    if (key < span.from || (!span.to.empty() && key >= span.to)) continue;
+    if (!MUTANT(session_scan_hides_own_writes)) found.erase(key);
+    if (write.shown.type == Type::kGot) found.emplace(key, write.shown);
+  }
+  return found;
+}
+
+Page Session::bucket(Suspend s, const Read& bucket) {
+  if (options_.at) {
+    Read past = bucket;
+    past.at = options_.at;
+    return list_bucket(asking_, s, past);
+  }
+  const std::string name = bucket_of(bucket.key);
+  if (name.empty()) return {.type = Type::kInvalidInput};
+  auto found = scan(s, name, {}, bucket.ephemeral);
+  if (!found) return {.type = type_of_failure(found.error(), {bucket.ephemeral, name + "/"})};
+  Page page;
+  for (auto& [key, entry] : *found) page.items.push_back(std::move(entry));
+  return page;
+}
+
+Page Session::range(Suspend s, const Range& range) {
+  if (options_.at) {
+    Range past = range;
+    past.at = options_.at;
+    return list_range(asking_, s, past);
+  }
+  const std::string bucket = bucket_of(range.bounds.prefix);
+  if (bucket.empty() || range.limit < 0) return {.type = Type::kInvalidInput};
+  Span span = span_of(range.bounds);
+  if (range.cursor && !range.cursor->empty()) {
+    const auto cursor = read_cursor(*range.cursor);
+    if (!cursor) return {.type = Type::kInvalidInput};
+    span.from = std::max(span.from, cursor->last + '\0');
+  }
+  if (span.is_empty()) return {};
+  auto found = scan(s, bucket, span, range.ephemeral);
+  if (!found) return {.type = type_of_failure(found.error(), {range.ephemeral, bucket + "/"})};
+  Page page;
+  for (auto& [key, entry] : *found) {
+    page.has_more = page.items.size() == static_cast<size_t>(range.limit);
+    if (page.has_more) break;
+    page.items.push_back(std::move(entry));
+  }
+  if (page.has_more && !page.items.empty())
+    page.cursor = write_cursor({kLatest, page.items.back().key});
+  return page;
+}
+
+}  // namespace kahuna::gateway::original

@@ -1,0 +1,118 @@
+// A session holds its reads, the writes that it has yet to commit, and its locks. Sessions (sessions.h) carries out its
+// requests one after the other.
+//
+// Writes stay here until the end. Ephemeral keys that lie in one bucket, without persistent ones beside them, are
+// validated and written in one step. Other ephemeral keys are validated before the commit and written behind it, so they may
+// change in between.
+#pragma once
+
+#include <map>
+#include <memory>
+#include <optional>
+#include <string>
+#include <tuple>
+#include <utility>
+
+#include "kahuna/gateway/compat/failed_readers.h"
+#include "kahuna/gateway/compat/parts.h"
+#include "kahuna/gateway/compat/session_asks.h"
+#include "kahuna/txn/attempt.h"
+#include "runtime/sync.h"
+
+namespace kahuna::gateway::original {
+
+class Session {
+ public:
+  // `timeout`: of its locks; `lasts`: of itself.
+  Session(Asking& asking, FailedReaders& failed_readers, const Moment& id, const Begin& begin,
+          Duration timeout, Duration lasts, MemoryCharge charge);
+
+  Entry set(Suspend s, const Set& set);
+  Entry extend(Suspend s, const Key& key, int64_t expires_ms);
+  Entry remove(Suspend s, const Key& key);
+  Entry read(Suspend s, const Read& read, bool only_asks);
+  Page bucket(Suspend s, const Read& bucket);
+  Page range(Suspend s, const Range& range);
+  Held lock(Suspend s, const LockKeys& lock);
+  Type unlock(Suspend s, const LockKeys& lock);
+  // Its locks are free afterwards. `anchor`: the key whose partition remembers what has become of it, as the client says;
+  // "": the first one that it has written.
+  End commit(Suspend s, const std::string& anchor);
+  // Also when its time is over.
+  void give_up(Suspend s, Type type);
+  // Ends it if its time is over and no request of it is under way.
+  void expire();
+  const std::string& user() const { return options_.user; }
+
+  // For the session and all that it keeps, until it ends.
+  MemoryCharge& charge() { return *charge_; }
+
+  // Its requests take turns. A session that has ended remembers its end alone.
+  Mutex turn;
+
+  const Time until;
+  std::optional<End> end;
+  bool is_noted = false;  // that it has ended, by Sessions
+  struct Answered {
+    uint64_t digest = 0;  // of the request
+    std::vector<Entry> entries;
+  };
+  std::map<std::pair<uint64_t, uint64_t>, Answered> answered;  // writes, by operation
+
+ private:
+  using Name = std::pair<bool, std::string>;  // ephemeral, key
+  struct Write {
+    enum class What : uint8_t { kPut, kExtend, kDelete };
+    What what = What::kPut;
+    std::string value;
+    int64_t ttl_ms = 0;  // 0: never
+    Entry shown;         // to the session itself
+  };
+
+  // Positions, [from, to), and a key by which their partition is found. No `to`: `from` alone.
+  struct Area {
+    std::string key, from, to;
+  };
+  static std::optional<Area> area_of(const LockKeys& lock);
+  txn::Attempt& attempt_for(const Name& name);
+  template <class Key, class Answer, class Ask>
+  Result<Answer> repeatable(bool ephemeral, std::map<Key, Answer>& first, const Key& key, Ask ask);
+  Result<Entry> look(Suspend s, const Name& name);
+  // Charges for a write of that key and value. Returns its refusal, if it has one.
+  std::optional<Type> reserve(const Name& name, size_t value_bytes);
+  // Whether nobody else has locked it.
+  bool may_write(Suspend s, const Name& name);
+  Held lock_positions(Suspend s, const std::string& key, std::string from, std::string to,
+                      bool exclusive, int64_t lasts_ms);
+  Result<std::map<std::string, Entry>> scan(Suspend s, const std::string& bucket, const Span& span,
+                                            bool ephemeral);
+  void free_locks(Suspend s);
+  bool ephemeral_reads_hold(Suspend s);
+  void forget();
+  Type type_of_failure(const Error& error, const Name& name);
+  static void put(txn::Attempt& attempt, const std::string& key, const Write& write);
+  End settle(Suspend s, const std::string& anchor);
+  void write_behind(Suspend s);
+
+  Asking& asking_;
+  FailedReaders& failed_readers_;
+  const Begin options_;
+  const uint64_t number_;  // of its locks
+  const Time locks_until_;
+  const std::shared_ptr<MemoryCharge> charge_;
+  size_t durable_bytes_ = 0;   // of the keys and values in writes_
+  bool is_too_large_ = false;  // a write was refused for its size, so the others must not commit
+  SessionAsks durable_asks_, ephemeral_asks_;
+  std::optional<txn::Attempt> durable_;            // none after the end
+  std::map<std::string, txn::Attempt> ephemeral_;  // by bucket
+  std::map<Name, Write> writes_;
+  std::string anchor_;  // the first persistent key that it writes
+  std::map<std::string, std::string>
+      locked_;              // positions, and a key by which their partition is found
+  std::string first_read_;  // of its persistent keys; a bucket with its slash
+  // Ephemeral keys have no snapshots, so an optimistic session repeats its first answers: by key, and by bucket and bounds.
+  std::map<std::string, txn::Attempt::Seen> first_reads_;
+  std::map<std::tuple<std::string, std::string, std::string>, std::vector<txn::Item>> first_scans_;
+};
+
+}  // namespace kahuna::gateway::original

@@ -1,0 +1,34 @@
+// How a session asks the cluster: each request has a deadline of its own, and its writes are one operation.
+#pragma once
+
+#include "kahuna/gateway/compat/asking.h"
+#include "kahuna/txn/asks.h"
+
+namespace kahuna::gateway::original {
+
+class SessionAsks final : public txn::Asks {
+ public:
+  // `asking` outlives it. Only the commit and the release of locks go on after `until`.
+  SessionAsks(Asking& asking, OperationId operation, bool ephemeral, Time until = Time::max())
+      : asking_(asking),
+        operation_(operation),
+        ephemeral_(ephemeral),
+        until_(until),
+        random_(asking.host.random("session", operation.sequence)) {}
+  void ask(txn::Request request, Callback<void(Result<txn::Reply>)> done) override;
+  uint64_t draw() override { return random_.next(); }
+  // Its commits are carried out whoever has locked their keys: only of ephemeral ones.
+  void pass_locks() { passes_locks_ = true; }
+
+  std::shared_ptr<MemoryCharge> charge;  // for the data that is read; may be null
+
+ private:
+  Asking& asking_;
+  const OperationId operation_;
+  const bool ephemeral_;
+  const Time until_;
+  RandomStream random_;
+  bool passes_locks_ = false;
+};
+
+}  // namespace kahuna::gateway::original

@@ -1,0 +1,226 @@
+// The locks of a session, and its end.
+#include <algorithm>
+
+#include "kahuna/gateway/compat/orphans.h"
+#include "kahuna/gateway/compat/session.h"
+#include "kahuna/gateway/compat/session_id.h"
+#include "kahuna/node/transactions/txn_locks.h"
+#include "kahuna/partition/position.h"
+#include "schemas/body.h"
+#include "schemas/tables.h"
+#include "schemas/txn_generated.h"
+
+namespace kahuna::gateway::original {
+namespace {
+
+constexpr uint8_t kLock = 49, kUnlockAtEnd = 50;  // kahuna/partition/kinds.cc
+
+}  // namespace
+
+// --- locks ---
+
+bool Session::may_write(Suspend s, const Name& name) {
+  const auto& [is_ephemeral, key] = name;
+  if (options_.is_optimistic) return true;
+  std::string position = partition::position_of(key);
+  if (is_ephemeral) position = node::TxnLocks::ephemeral_position(std::move(position));
+  if (locked_.contains(position)) return true;
+  const int64_t left_ms = (locks_until_ - asking_.host.clock->now()).millis();
+  return lock_positions(s, key, std::move(position), {}, /*exclusive=*/true, left_ms).type ==
+         Type::kLocked;
+}
+
+std::optional<Session::Area> Session::area_of(const LockKeys& lock) {
+  const std::string bucket = bucket_of(lock.bounds.prefix);
+  if (bucket.empty()) return std::nullopt;
+  Area area{.key = lock.bounds.prefix, .from = partition::position_of(lock.bounds.prefix)};
+  if (lock.what != LockKeys::What::kKey) {
+    area.key = bucket + "/";
+    const Span span = lock.what == LockKeys::What::kRange ? span_of(lock.bounds) : Span();
+    area.from = partition::position_in(bucket, span.from.empty() ? area.key : span.from);
+    area.to = partition::position_in(bucket, span.to.empty() ? bucket + "0" : span.to);
+  }
+  if (lock.ephemeral) {
+    area.from = node::TxnLocks::ephemeral_position(std::move(area.from));
+    if (!area.to.empty()) area.to = node::TxnLocks::ephemeral_position(std::move(area.to));
+  }
+  return area;
+}
+
+Held Session::lock(Suspend s, const LockKeys& lock) {
+  const auto area = area_of(lock);
+  if (!area || lock.expires_ms <= 0) return {.type = Type::kInvalidInput};
+  const bool is_empty = !area->to.empty() && area->from >= area->to;
+  if (options_.is_optimistic || options_.at || is_empty) return {};
+  return lock_positions(s, area->key, area->from, area->to, !lock.shared, lock.expires_ms);
+}
+
+Type Session::unlock(Suspend s, const LockKeys& lock) {
+  const auto area = area_of(lock);
+  if (!area) return Type::kInvalidInput;
+  if (locked_.erase(area->from) == 0) return Type::kUnlocked;
+  txn::Request request{.kind = kUnlockAtEnd, .writes = true, .key = area->key};
+  request.body = make_body([&](auto& builder) {
+    const auto first = bytes_in(builder, area->from), last = bytes_in(builder, area->to);
+    return txn::CreateLock(builder, number_, 0, first, last, /*exclusive=*/false, /*firm=*/true);
+  });
+  const auto reply = await<Result<txn::Reply>>(
+      s, [&](auto done) { durable_asks_.ask(std::move(request), std::move(done)); });
+  return reply ? Type::kUnlocked : type_of(reply.error(), /*writes=*/false);
+}
+
+Held Session::lock_positions(Suspend s, const std::string& key, std::string from, std::string to,
+                             bool exclusive, int64_t lasts_ms) {
+  lasts_ms = std::min(lasts_ms, (locks_until_ - asking_.host.clock->now()).millis());
+  // Its time for locks is over; what it reads and writes is validated all the same.
+  if (lasts_ms <= 0) return {};
+  txn::Request request{.kind = kLock, .writes = true, .key = key};
+  request.body = make_body([&](auto& builder) {
+    const auto first = bytes_in(builder, from), last = bytes_in(builder, to);
+    return txn::CreateLock(builder, number_, 0, first, last, exclusive, /*firm=*/true,
+                           static_cast<uint64_t>(lasts_ms));
+  });
+  const auto reply = await<Result<txn::Reply>>(
+      s, [&](auto done) { durable_asks_.ask(std::move(request), std::move(done)); });
+  if (!reply) return {.type = type_of(reply.error(), /*writes=*/false)};
+  if (!reply->done) {
+    const auto holder = Body<txn::Locked>::read(reply->body);
+    return {.type = Type::kAlreadyLocked,
+            .holder = holder ? session_of((*holder)->session(), (*holder)->client()) : Moment()};
+  }
+  locked_.emplace(std::move(from), key);
+  durable_->took_lock(number_);
+  return {};
+}
+
+void Session::free_locks(Suspend s) {
+  // A request frees all locks in the partitions of its bucket.
+  std::string last;
+  std::vector<std::pair<std::string, std::string>> one_of_each;
+  for (const auto& [position, key] : std::exchange(locked_, {})) {
+    const std::string bucket(partition::space_start(position));
+    if (bucket != last) one_of_each.emplace_back(position, key);
+    last = bucket;
+  }
+  struct Freed {
+    size_t left;
+    Callback<void()> wake;
+  };
+  if (one_of_each.empty()) return;
+  auto freed = std::make_shared<Freed>(Freed{one_of_each.size(), s.waker()});
+  for (const auto& [position, key] : one_of_each) {
+    txn::Request request{.kind = kUnlockAtEnd, .writes = true, .key = key};
+    request.body = make_body([&](auto& builder) {
+      const auto first = bytes_in(builder, partition::space_start(position));
+      const auto behind = bytes_in(builder, partition::next_space_start(position));
+      return txn::CreateLock(builder, number_, 0, first, behind);
+    });
+    durable_asks_.ask(std::move(request), [freed](const Result<txn::Reply>&) {
+      if (--freed->left == 0) std::exchange(freed->wake, {})();
+    });
+  }
+  while (freed->left > 0) s.park();
+}
+
+// --- the end ---
+
+void Session::forget() {
+  durable_.reset();
+  ephemeral_.clear();
+  writes_.clear();
+  first_reads_.clear();
+  first_scans_.clear();
+  answered.clear();
+  charge_->set(0);
+}
+
+void Session::expire() {
+  if (end || turn.locked() || asking_.host.clock->now() < until) return;
+  end = End{.type = Type::kAborted, .anchor = anchor_};
+  locked_.clear();  // they have ended with their time
+  forget();
+}
+
+void Session::give_up(Suspend s, Type type) {
+  free_locks(s);
+  if (!end) end = End{.type = type, .anchor = anchor_};
+  forget();
+}
+
+void Session::put(txn::Attempt& attempt, const std::string& key, const Write& write) {
+  const auto ttl = write.ttl_ms > 0 ? std::optional(Duration::millis(write.ttl_ms)) : std::nullopt;
+  switch (write.what) {
+    case Write::What::kPut: return attempt.put(key, write.value, ttl);
+    case Write::What::kExtend: return attempt.extend(key, ttl);
+    case Write::What::kDelete: return attempt.remove(key);
+  }
+}
+
+End Session::commit(Suspend s, const std::string& anchor) {
+  const End outcome = settle(s, anchor);
+  end = outcome;
+  free_locks(s);
+  forget();
+  return outcome;
+}
+
+End Session::settle(Suspend s, const std::string& anchor) {
+  if (!anchor.empty()) anchor_ = anchor;
+  const auto outcome = [this](Type type, Timestamp version = {}) {
+    return End{.type = type, .anchor = anchor_, .committed = moment_of(version)};
+  };
+  const bool writes_ephemeral = std::any_of(writes_.begin(), writes_.end(),
+                                            [](const auto& write) { return write.first.first; });
+  if (is_too_large_ || (writes_ephemeral && options_.only_durable)) return outcome(Type::kAborted);
+  for (const auto& [name, write] : writes_)
+    if (!name.first) put(*durable_, name.second, write);
+  // Ephemeral keys of one bucket alone: they are validated, and all of it happens at once.
+  const bool is_ephemeral = first_read_.empty() && anchor.empty() && ephemeral_.size() == 1;
+  if (!is_ephemeral && !ephemeral_reads_hold(s)) return outcome(Type::kAborted);
+  txn::Attempt& attempt = is_ephemeral ? ephemeral_.begin()->second : *durable_;
+  if (is_ephemeral) {
+    attempt.took_lock(number_);
+    for (const auto& [name, write] : writes_) put(attempt, name.second, write);
+  }
+  // Another node may ask the anchor about it (orphans.h), also if it writes nothing.
+  txn::CommitAs how{.is_last_word = !anchor.empty()};
+  if (!is_ephemeral) how.anchor = anchor_;
+  const auto committed = attempt.commit(s, how);
+  if (!committed) {
+    // The router says kTooOld only of a commit that has never run, such as after a merge.
+    const ErrorCode code = committed.error().code;
+    if (attempt.is_overtaken() || code == ErrorCode::kTimeout || code == ErrorCode::kTooOld)
+      return outcome(Type::kAborted);
+    return outcome(type_of(committed.error(), /*writes=*/true) == Type::kErrored ? Type::kErrored
+                                                                                 : Type::kAborted);
+  }
+  if (attempt.restart().failures > 0)
+    failed_readers_.add(user(), first_read_, attempt.restart(), asking_.host.clock->now());
+  if (!*committed || (*committed)->note == kGivenUp) return outcome(Type::kAborted);
+  if (!is_ephemeral && writes_ephemeral) write_behind(s);
+  return outcome(Type::kCommitted, (*committed)->version);
+}
+
+bool Session::ephemeral_reads_hold(Suspend s) {
+  return std::ranges::all_of(ephemeral_, [s](auto& bucket) {
+    const auto checked = bucket.second.commit(s);
+    return checked && checked->has_value();
+  });
+}
+
+// Each bucket at once. A node that dies meanwhile takes with it what is left.
+void Session::write_behind(Suspend s) {
+  std::map<std::string, std::vector<const std::pair<const Name, Write>*>> buckets;
+  for (const auto& write : writes_)
+    if (write.first.first)
+      buckets[std::string(partition::space_of(write.first.second))].push_back(&write);
+  for (const auto& [bucket, its] : buckets) {
+    SessionAsks asks(asking_, asking_.next_operation(), /*ephemeral=*/true);
+    asks.pass_locks();
+    txn::Attempt attempt(asks, {.one_partition = true});
+    for (const auto* write : its) put(attempt, write->first.second, write->second);
+    (void)attempt.commit(s);
+  }
+}
+
+}  // namespace kahuna::gateway::original

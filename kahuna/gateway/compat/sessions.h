@@ -1,0 +1,89 @@
+// Sessions: transactions of the first Kahuna's clients, which a client carries on request by request.
+//
+//   I1 the node that began a session holds it. Its number is in the session's id;
+//   I2 requests of one session are carried out one after the other, and a repeated one is answered as the first was,
+//      unless that was kRetry;
+//   I3 what a session has read is as it was when it is committed, or it is not committed. Locks only save it from
+//      beginning anew;
+//   I4 its locks are free before the answer leaves that ends it, or that says kAborted;
+//   I5 every wait of a request has a deadline, that for its turn too.
+//
+// Lives on the home loop.
+#pragma once
+
+#include <deque>
+#include <functional>
+#include <map>
+#include <memory>
+#include <tuple>
+
+#include "kahuna/gateway/compat/failed_readers.h"
+#include "kahuna/gateway/compat/parts.h"
+#include "runtime/alarm.h"
+
+namespace kahuna::gateway::original {
+
+class Session;
+
+class Sessions {
+ public:
+  static constexpr size_t kSessionsMax = 10'000;    // that have not ended
+  static constexpr size_t kEndedMax = 10'000;       // remembered, so that a client may ask again
+  static constexpr size_t kOperationsMax = 65'536;  // remembered of a session
+  // After its timeout a session has no locks any more, and may go on for so long.
+  static constexpr Duration kGoesOn = Duration::seconds(15);
+  static constexpr Duration kTimeoutUsual = Duration::seconds(5),
+                            kTimeoutMax = Duration::seconds(300);
+  static constexpr Duration kRemembered = Duration::seconds(300);  // after its end
+  static constexpr Duration kSweep = Duration::seconds(5);
+
+  explicit Sessions(Asking& asking);
+  ~Sessions();
+
+  End begin(Suspend s, const Begin& begin, Moment& session);
+  End commit(Suspend s, const Within& within, const std::string& anchor);
+  End roll_back(Suspend s, const Within& within, const std::string& anchor);
+  Held lock(Suspend s, const LockKeys& lock);
+  Type unlock(Suspend s, const LockKeys& lock);
+
+  Entry set(Suspend s, const Set& set);
+  Entry extend(Suspend s, const Key& key, int64_t expires_ms);
+  Entry remove(Suspend s, const Key& key);
+  std::vector<Entry> remove_many(Suspend s, const std::vector<Key>& all);
+  Entry read(Suspend s, const Read& read, bool only_asks);
+  Page bucket(Suspend s, const Read& bucket);
+  Page range(Suspend s, const Range& range);
+
+  // As it is in the ids of a node's sessions: 1 to 4095. Sessions are lost if two nodes of a cluster share one.
+  static int32_t number_of_node(uint64_t node) { return static_cast<int32_t>(node % 4095 + 1); }
+  int32_t own_number(Suspend s);
+  // This node first, then all members.
+  std::vector<uint64_t> ask_nodes(Suspend s);
+
+ private:
+  using Shared = std::shared_ptr<Session>;
+  // Null: this node knows no such session.
+  Shared find(const Within& within) const;
+  template <class Reply, class Work>
+  Reply carry_out(Suspend s, const Within& within, Work work);
+  // A write: a repeated one gets the first one's answer. Another write under its operation id is refused.
+  std::vector<Entry> once(Suspend s, const Within& within, uint64_t digest,
+                          const std::function<std::vector<Entry>(Session&)>& work);
+  Moment next_id();
+  // A request's turn in its session; notes afterwards whether the session has ended.
+  class Turn;
+  void note_end(const Moment& id, Session& session);
+  void expire_all();
+  void forget_old();
+
+  Asking& asking_;
+  FailedReaders failed_readers_;
+  using Id = std::tuple<int64_t, uint32_t, int32_t>;
+  std::map<Id, Shared> sessions_;
+  std::deque<std::pair<Id, Time>> ended_;
+  node::Alarm sweep_;  // armed while a session has not ended
+  Moment last_;        // session's id
+  int32_t own_number_ = 0;
+};
+
+}  // namespace kahuna::gateway::original

@@ -1,0 +1,56 @@
+#include "kahuna/gateway/routes/root.h"
+
+#include <utility>
+
+#include "kahuna/gateway/compat/measured.h"
+#include "kahuna/gateway/grpc/site.h"
+#include "kahuna/gateway/operators/site.h"
+#include "kahuna/gateway/rest/site.h"
+#include "kahuna/gateway/server/admission.h"
+#include "kahuna/node/auth/gate.h"
+#include "kahuna/node/routing/service.h"
+
+namespace kahuna::gateway::http {
+namespace {
+
+constexpr size_t kBodyBytesMax = size_t{4} << 20;
+
+class Root final : public Site {
+ public:
+  Root(Host& host, Fibers& fibers, node::Service& service)
+      : gate_(service.gate()),
+        operations_(original::make_operations(host, fibers, service)),
+        rest_(rest::make_site(fibers, original::measured(operations_, service.meter(), "rest"),
+                              service)),
+        grpc_(grpc::make_site(host, fibers,
+                              original::measured(operations_, service.meter(), "grpc"), service)),
+        operators_(operators::make_site(service)) {}
+
+  std::unique_ptr<Exchange> open(Head head, std::shared_ptr<Answer> answer) override {
+    if (gate_.may_have_users())
+      answer = head.admission =
+          std::make_shared<Admission>(gate_, head, grpc::is_grpc(head), answer);
+    if (grpc::is_grpc(head)) return grpc_->open(std::move(head), std::move(answer));
+    if (head.path.starts_with("/v1/")) return rest_->open(std::move(head), std::move(answer));
+    if (operators::is_for_operators(head.path))
+      return operators_->open(std::move(head), std::move(answer));
+    return collect(
+        std::move(head), std::move(answer), kBodyBytesMax,
+        [](const Head&, const std::string&, const std::shared_ptr<Answer>& back) {
+          back->respond(404, {{"content-type", "text/plain"}}, "there is nothing here\n");
+        });
+  }
+
+ private:
+  node::Gate& gate_;
+  const std::shared_ptr<original::Operations> operations_;
+  std::unique_ptr<Site> rest_, grpc_, operators_;
+};
+
+}  // namespace
+
+std::unique_ptr<Site> make_root(Host& host, Fibers& fibers, node::Service& service) {
+  return std::make_unique<Root>(host, fibers, service);
+}
+
+}  // namespace kahuna::gateway::http

@@ -1,0 +1,18 @@
+// Which site answers which path.
+#pragma once
+
+#include <memory>
+
+#include "net/codec/http/exchange.h"
+#include "runtime/fiber.h"
+
+namespace kahuna::node {
+class Service;
+}
+
+namespace kahuna::gateway::http {
+
+// For open_http().
+std::unique_ptr<Site> make_root(Host& host, Fibers& fibers, node::Service& service);
+
+}  // namespace kahuna::gateway::http

@@ -1,0 +1,38 @@
+// Refuses requests by their head alone, before any site sees them, on nodes with users and without.
+//
+//   AP1 a page of another origin gets a request through only if the operator lists that origin;
+//   AP2 a page whose own host name was pointed at this node (DNS rebinding) gets none through, on a
+//       port that checks Host. IP addresses, localhost, probes and gRPC always pass that check;
+//   AP3 every refusal goes to the audit log.
+//
+// Lives on the home loop.
+#pragma once
+
+#include <memory>
+#include <string>
+#include <vector>
+
+#include "net/codec/http/exchange.h"
+
+namespace kahuna::node {
+class Gate;
+}
+
+namespace kahuna::gateway::http {
+
+struct AccessPolicy {
+  std::string port_name;               // for the audit log
+  std::vector<std::string> origins;    // as browsers send them, or "*"
+  std::vector<std::string> hosts;      // the operator's list, or "*"; empty: there is none
+  std::vector<std::string> own_hosts;  // from the node's addresses
+  // Without a list, only such a port checks Host. With TLS the certificate defeats rebinding.
+  bool is_plain_loopback = false;
+  // Only probes are answered without a client certificate.
+  bool needs_certificate = false;
+};
+
+// `gate` outlives the site.
+std::unique_ptr<Site> with_policy(std::unique_ptr<Site> site, AccessPolicy policy,
+                                  node::Gate& gate);
+
+}  // namespace kahuna::gateway::http

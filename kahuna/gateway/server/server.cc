@@ -1,0 +1,161 @@
+#include "kahuna/gateway/server/server.h"
+
+#include <map>
+#include <utility>
+
+#include "kahuna/node/routing/service.h"
+#include "net/codec/http/connection.h"
+#include "net/codec/http/h1_carrier.h"
+#include "net/codec/http/h2.h"
+#include "runtime/probe.h"
+
+namespace kahuna::gateway::http {
+namespace {
+
+// Only a connection that was idle for so long makes room for another.
+constexpr Duration kIdleMin = Duration::seconds(5);
+// No method of HTTP/1.1 begins so.
+constexpr std::string_view kHttp2 = "PRI ";
+
+Speak speak_http(Clock& clock, std::unique_ptr<Site> site) {
+  return [&clock, site = std::shared_ptr<Site>(std::move(site))](const Limits& its) {
+    return [site, house = House{*site, its, clock}](Wire& wire, std::string_view first,
+                                                    bool is_refused) -> std::unique_ptr<Carrier> {
+      if (first.size() < kHttp2.size() && kHttp2.starts_with(first)) return nullptr;
+      if (first.starts_with(kHttp2)) return std::make_unique<H2Carrier>(wire, house, is_refused);
+      return std::make_unique<H1Carrier>(wire, house, is_refused);
+    };
+  };
+}
+
+class Server final : public Ports {
+ public:
+  Server(Host& host, Limits limits) : host_(host), limits_(std::move(limits)) {}
+
+  Result<> listen(const Address& address, const Speak& speak) {
+    auto port = std::make_shared<const Port>(Port{limits_, speak(limits_)});
+    ASSIGN_OR_RETURN(auto listener,
+                     host_.network->listen(address, [this, port](std::unique_ptr<Stream> stream) {
+                       accept(port, std::move(stream));
+                     }));
+    const Address bound = listener->address();
+    if (ports_.empty()) address_ = bound;
+    ports_[bound.port] = {std::move(port), std::move(listener)};
+    return {};
+  }
+  Address address() const override { return address_; }
+
+  Result<> open(const Address& address, std::unique_ptr<Site> site) override {
+    if (ports_.size() > limits_.connections_max / 2)
+      return fail(ErrorCode::kOverloaded, "too many ports are open; raise the limit of open files");
+    return listen(address, speak_http(*host_.clock, std::move(site)));
+  }
+
+  void shut(uint16_t port) override {
+    const auto ended = ports_.extract(port);
+    for (auto& [id, client] : connections_)
+      if (ended && client.port == ended.mapped().port) client.connection->close();
+  }
+
+  void close(Callback<void()> done) override {
+    for (auto& [number, opened] : ports_) opened.listener.reset();
+    closed_ = std::move(done);
+    for (auto& [id, client] : connections_) client.connection->close();
+    tell_closed();
+  }
+
+ private:
+  struct Opened {
+    std::shared_ptr<const Port> port;
+    std::unique_ptr<Listener> listener;
+  };
+  struct Client {
+    std::shared_ptr<const Port> port;
+    std::unique_ptr<Connection> connection;
+  };
+
+  void accept(const std::shared_ptr<const Port>& port, std::unique_ptr<Stream> stream) {
+    // Each further port takes the descriptor of a connection.
+    const size_t most = limits_.connections_max - (ports_.size() - 1);
+    const bool is_refused = connections_.size() >= most && !make_room();
+    if (connections_.size() >= most + limits_.refused_max) return;  // closes it
+    const uint64_t id = next_++;
+    connections_[id] = {port, std::make_unique<Connection>(host_, std::move(stream), *port,
+                                                           is_refused, [this, id] { drop(id); })};
+  }
+
+  bool make_room() {
+    const Time now = host_.clock->now();
+    if (now < room_at_) return false;
+    auto oldest = connections_.end();
+    for (auto it = connections_.begin(); it != connections_.end(); ++it) {
+      const bool is_older = oldest == connections_.end() ||
+                            it->second.connection->heard() < oldest->second.connection->heard();
+      if (it->second.connection->is_idle() && is_older) oldest = it;
+    }
+    const Time since = oldest == connections_.end() ? now : oldest->second.connection->heard();
+    if (since + kIdleMin > now) {
+      room_at_ = since + kIdleMin;
+      return false;
+    }
+    SOMETIMES(idle_http_connection_makes_room);
+    connections_.erase(oldest);
+    return true;
+  }
+
+  // In a turn of its own: the connection may be in the middle of a call.
+  void drop(uint64_t id) {
+    host_.scheduler->post([this, id, alive = std::weak_ptr<char>(alive_)] {
+      if (alive.expired()) return;
+      connections_.erase(id);
+      tell_closed();
+    });
+  }
+
+  void tell_closed() {
+    if (!closed_ || !connections_.empty()) return;
+    host_.scheduler->post(std::exchange(closed_, {}));
+  }
+
+  Host& host_;
+  const Limits limits_;
+  std::map<uint16_t, Opened> ports_;
+  std::map<uint64_t, Client> connections_;
+  uint64_t next_ = 1;
+  Time room_at_;  // no connection can make room before
+  Address address_;
+  Callback<void()> closed_;
+  std::shared_ptr<char> alive_ = std::make_shared<char>();
+};
+
+}  // namespace
+
+Result<std::unique_ptr<node::Front>> serve(Host& host, const Address& listen, const Speak& speak,
+                                           Limits limits) {
+  auto server = std::make_unique<Server>(host, limits);
+  RETURN_IF_ERROR(server->listen(listen, speak));
+  return server;
+}
+
+Result<std::unique_ptr<node::Front>> serve_http(Host& host, const Address& listen,
+                                                std::unique_ptr<Site> site, Limits limits) {
+  return serve(host, listen, speak_http(*host.clock, std::move(site)), std::move(limits));
+}
+
+std::unique_ptr<Ports> make_ports(Host& host, Limits limits) {
+  return std::make_unique<Server>(host, limits);
+}
+
+Limits charged_to(node::Service& service, Limits limits) {
+  limits.open_account = [&service] { return service.open_account(); };
+  return limits;
+}
+
+node::OpenFront open_http(Address listen, MakeSite make_site, Limits limits) {
+  return [listen = std::move(listen), make_site = std::move(make_site), limits](
+             Host& host, Fibers& fibers, node::Service& service) {
+    return serve_http(host, listen, make_site(host, fibers, service), charged_to(service, limits));
+  };
+}
+
+}  // namespace kahuna::gateway::http

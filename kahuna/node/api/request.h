@@ -1,0 +1,110 @@
+// What is asked of a node, and what it answers, as values: whatever protocol the request came in,
+// and from a client or from another node.
+#pragma once
+
+#include <cstdint>
+#include <memory>
+#include <optional>
+#include <string>
+
+#include "kahuna/node/api/meter.h"
+#include "kahuna/partition/state_machine.h"
+
+namespace kahuna::node {
+
+// Requests that concern no key; the others are of partition/kinds.h. One numbering for all.
+inline constexpr partition::CommandKind kStatusRequest{6}, kMoveLeaderRequest{7},
+    kMembersRequest{8}, kScrubRequest{9}, kTimestampRequest{10}, kHoldRequest{11}, kListRequest{12},
+    kWatchRequest{13}, kScriptRequest{14}, kDoorRequest{15};
+// For the placer (placer.h). Wish: the key is its text. The other two have bodies of schemas/placement.fbs.
+inline constexpr partition::CommandKind kWishRequest{86}, kSurveyRequest{87}, kReportRequest{88};
+
+// The age of a write that is refused, and does not wait, when a transaction has locked what it changes: its answer is
+// kNotSet with the body "locked".
+inline constexpr Timestamp kImpatient{1};
+
+// About users and roles (gate/directory.h): from a client to any node, and from there to the leader of meta.
+inline constexpr partition::CommandKind kUsersRequest{70}, kUsersRecordRequest{71};
+
+class Caller;  // gate/caller.h
+
+struct Request {
+  // Of queries kind, key and body only. Scan: `key` is the bucket. MoveLeader: the name of the node
+  // that is to lead. Members: a wish (roster.h). Scrub: the name of the node that is to begin. Hold: its
+  // id, and what to do in the body (horizon.h). Door: a front door asks the same door of another node; its value is
+  // theirs.
+  partition::Command command;
+  std::string cursor;  // of scans
+  uint32_t limit = 0;
+  PartitionId partition;   // MoveLeader
+  Timestamp at = kLatest;  // reads what was there then; not with kinds of the first release
+  Timestamp age;           // of the transaction that reads (obstacles.h); 0: there is none
+  Duration timeout;        // zero: as long as this node gives a request
+  bool forwarded = false;  // by another node: it is served here or not at all
+  bool ephemeral = false;  // of the partition's ephemeral half (ephemeral.h)
+  bool own = false;        // asked by a part of this node, on behalf of a client
+  bool again = false;      // an earlier attempt may have been executed
+  bool regroups = false;  // Router: kWrongPartition ends it, since its sender divides the work anew
+  bool was_held = false;  // Service: it has waited for a new partition's leader
+  std::shared_ptr<Caller>
+      caller;  // of a script or a kUsersRequest, on the node that it entered; null: trusted
+
+  partition::CommandKind kind() const { return command.kind; }
+};
+
+// kWaits is for LockQueues alone.
+enum class Answer : uint8_t {
+  kNone = 0,
+  kDone = 1,
+  kNotSet = 2,
+  kNotFound = 3,
+  kFound = 4,
+  kWaits = 5
+};
+
+// Which partition owns what, and who leads it.
+struct Route {
+  partition::Descriptor partition;
+  NodeId leader;  // none: not known
+  std::string address;
+};
+
+struct Response {
+  Error error{ErrorCode::kOk, {}};
+  Answer answer = Answer::kNone;
+  Revision revision;
+  Watermark stamp;
+  Timestamp version;  // Timestamp: the one that was asked for
+  Timestamp at;       // of a read at a time: which one
+  bool replayed = false;
+  bool provisional = false;  // does not count once the request was sent again
+  bool uncertain = false;    // of a read at a time (certain_versions.h)
+  std::string value;
+  std::optional<partition::ScanPage> page;
+  std::string body;
+  std::string status;          // JSON
+  std::optional<Route> route;  // where to ask another time
+
+  bool ok() const { return error.code == ErrorCode::kOk; }
+};
+
+// The charge for a response (runtime/memory_budget.h): its data, and one copy in a client's protocol.
+inline size_t memory_of(const Response& response) {
+  constexpr size_t kItemBytes = 256;
+  size_t bytes = response.value.size() + response.body.size();
+  if (response.page)
+    for (const partition::ScanItem& item : response.page->items)
+      bytes += kItemBytes + item.key.size() + item.record.value.size();
+  return 2 * bytes;
+}
+
+inline constexpr std::string_view kEphemeralKeysApart =
+    "the ephemeral keys of a transaction lie in one partition: give them the same name up to the "
+    "last '/'";
+
+inline Ending ending_of(const Response& response) {
+  if (response.answer == Answer::kNotSet && response.body == "locked") return Ending::kConflict;
+  return ending_of(response.error.code);
+}
+
+}  // namespace kahuna::node

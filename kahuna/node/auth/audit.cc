@@ -1,0 +1,34 @@
+#include "kahuna/node/auth/audit.h"
+
+#include <utility>
+
+namespace kahuna::node {
+
+void Audit::write(const AuditLine& line) const {
+  if (security_.on_audit) security_.on_audit(line);
+}
+
+void Audit::write_refusal(const AuditLine& line) {
+  if (++refusals_ <= kRefusalsPerSecondMax) write(line);
+  if (refusals_ > 1) return;
+  timer_ = clock_.call_at(clock_.now() + Duration::seconds(1), [this] {
+    const size_t count = std::exchange(refusals_, 0);
+    if (count > kRefusalsPerSecondMax)
+      write({.action = "left-out",
+             .text = std::to_string(count - kRefusalsPerSecondMax) +
+                     " more refusals in the last second"});
+  });
+}
+
+void Audit::write_sign_in(const AuditLine& line) {
+  if (clock_.now() >= forgets_at_ || signed_in_.size() >= kSignedInMax) {
+    signed_in_.clear();
+    forgets_at_ = clock_.now() + kSignedInFor;
+  }
+  if (signed_in_
+          .insert(line.user + " " + line.from + " " + line.text + " " + std::string(line.door))
+          .second)
+    write(line);
+}
+
+}  // namespace kahuna::node

@@ -1,0 +1,36 @@
+// The audit log of a node. It bounds the lines that strangers can cause. Lives on the home loop.
+#pragma once
+
+#include <set>
+
+#include "kahuna/node/api/security.h"
+#include "runtime/host.h"
+
+namespace kahuna::node {
+
+class Audit {
+ public:
+  static constexpr size_t kRefusalsPerSecondMax = 200;
+  static constexpr size_t kSignedInMax = 10'000;
+  static constexpr Duration kSignedInFor = Duration::seconds(600);
+
+  // Both outlive it.
+  Audit(Clock& clock, const Security& security) : clock_(clock), security_(security) {}
+  ~Audit() { clock_.cancel(timer_); }
+
+  void write(const AuditLine& line) const;
+  // Beyond the bound, one line counts the others of that second.
+  void write_refusal(const AuditLine& line);
+  // Leaves out repetitions within kSignedInFor: a client of HTTP signs in with each request.
+  void write_sign_in(const AuditLine& line);
+
+ private:
+  Clock& clock_;
+  const Security& security_;
+  size_t refusals_ = 0;  // since the timer was armed
+  TimerId timer_ = 0;
+  std::set<std::string> signed_in_;
+  Time forgets_at_;
+};
+
+}  // namespace kahuna::node

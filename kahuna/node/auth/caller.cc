@@ -1,0 +1,268 @@
+#include "kahuna/node/auth/caller.h"
+
+#include <algorithm>
+
+#include "kahuna/keyspace/prefixes.h"
+#include "kahuna/node/auth/gate.h"
+#include "kahuna/partition/position.h"
+#include "runtime/probe.h"
+
+namespace kahuna::node {
+namespace {
+
+// A password whose check found no room is checked again after this time.
+constexpr Duration kPasswordPause = Duration::millis(200);
+
+// Longer texts are wrong anyway, and the connection would keep them in memory.
+access::Credentials bounded(const access::Credentials& credentials) {
+  return {credentials.user.substr(0, access::kSecretBytesMax),
+          credentials.secret.substr(0, access::kSecretBytesMax + 1)};
+}
+
+}  // namespace
+
+Caller::Caller(Gate& gate, std::string_view door, const Address& from, Certified certified,
+               access::Credentials credentials)
+    : gate_(gate),
+      door_(door),
+      from_(from.host),
+      certified_(std::move(certified)),
+      credentials_(bounded(credentials)) {}
+
+// --- waiting ---
+
+bool Caller::claims_root() const {
+  if (!credentials_.empty()) return credentials_.user == access::kRoot;
+  return !certified_.is_node && certified_.name == access::kRoot;
+}
+
+std::string_view Caller::stored_hash() const {
+  if (claims_root()) return gate_.root_password_hash();
+  const auto& users = gate_.directory.users().users;
+  const auto found = users.find(credentials_.user);
+  return found == users.end() ? std::string_view() : found->second.password_hash;
+}
+
+bool Caller::is_decidable() const {
+  if (!gate_.has_users()) return gate_.directory.is_complete();
+  return claims_root() || gate_.directory.is_current();
+}
+
+bool Caller::must_wait() {
+  const bool needs_users = gate_.has_users() ? !claims_root() : !gate_.directory.is_complete();
+  return needs_users && gate_.directory.refresh();
+}
+
+bool Caller::is_password_due() {
+  if (credentials_.user.empty() || !gate_.has_users()) return false;
+  const std::string_view hash = stored_hash();
+  if (checked_hash_ == hash && (matches_ || gate_.now() < checked_at_ + kPasswordPause))
+    return false;
+  if (hash.empty() || !gate_.passwords.has_matched(std::string(hash), credentials_.secret))
+    return true;
+  checked_hash_ = hash;
+  matches_ = true;
+  return false;
+}
+
+bool Caller::is_ready() {
+  return !must_wait() && !is_password_due();
+}
+
+void Caller::prepare(Callback<void()> done) {
+  if (!must_wait()) return check_password(std::move(done));
+  gate_.directory.wait([self = shared_from_this(), done = std::move(done)]() mutable {
+    self->check_password(std::move(done));
+  });
+}
+
+void Caller::prepare(Suspend s) {
+  if (is_ready()) return;
+  await<bool>(s,
+              [this](auto done) { prepare([done = std::move(done)]() mutable { done(true); }); });
+}
+
+void Caller::sign_in(const CountedPtr<MemoryAccount>& account, Callback<void()> done) {
+  if (!account || account->is_signed_in()) return prepare(std::move(done));
+  ++account->pending_sign_ins;
+  prepare([self = shared_from_this(), account, done = std::move(done)]() mutable {
+    --account->pending_sign_ins;
+    const Result<std::string> user = self->find_user();
+    if (user && (!user->empty() || !self->gate_.directory.users().grants_of("").empty()))
+      account->sign_in();
+    done();
+  });
+}
+
+void Caller::check_password(Callback<void()> done) {
+  if (!is_password_due()) return done();
+  const std::string hash(stored_hash());
+  // An unknown user takes as long as a known one.
+  gate_.passwords.check(
+      hash.empty() ? gate_.root_password_hash() : hash, credentials_.secret,
+      [self = shared_from_this(), hash, done = std::move(done)](Result<bool> matches) mutable {
+        self->checked_hash_ = hash;
+        self->checked_at_ = self->gate_.now();
+        self->matches_ = std::move(matches);
+        self->check_password(std::move(done));  // the user may have another password by now
+      });
+}
+
+// --- the user ---
+
+Result<std::string> Caller::find_user() const {
+  if (!credentials_.user.empty()) {
+    if (!matches_) return fail(matches_.error());
+    if (*matches_ && !stored_hash().empty() && checked_hash_ == stored_hash())
+      return credentials_.user;
+    return fail(ErrorCode::kUnauthenticated, "the password of user " +
+                                                 access::shown(credentials_.user) +
+                                                 " is wrong, or there is no such user");
+  }
+  if (!credentials_.secret.empty()) {
+    std::string owner = gate_.directory.owner_of_token(credentials_.secret);
+    if (owner.empty())
+      return fail(ErrorCode::kUnauthenticated, "the token is wrong, or was deleted");
+    return owner;
+  }
+  if (certified_.name.empty() || certified_.is_node) return "";
+  if (claims_root() || gate_.directory.users().users.contains(certified_.name))
+    return certified_.name;
+  return fail(ErrorCode::kUnauthenticated,
+              "the certificate names " + access::shown(certified_.name) +
+                  ", and there is no such user; 'kahuna user add' makes one");
+}
+
+Result<> Caller::identify() {
+  const Directory& directory = gate_.directory;
+  if (!gate_.has_users()) {
+    identified_.reset();
+    user_.clear();
+    grants_ = {{"", Right::kAdmin}};
+    return {};
+  }
+  if (identified_ == directory.revision() || (identified_ && MUTANT(connection_keeps_its_rights)))
+    return {};
+  user_.clear();
+  grants_.clear();
+  Result<std::string> found = find_user();
+  if (!found) return refuse(std::move(found.error()));
+  user_ = *std::move(found);
+  grants_ =
+      claims_root() ? access::Grants{{"", Right::kAdmin}} : directory.users().grants_of(user_);
+  keyspace_grants_.clear();
+  for (auto at = grants_.lower_bound(std::string(keyspace::kNamePrefix));
+       at != grants_.end() && at->first.starts_with(keyspace::kNamePrefix);)
+    keyspace_grants_.insert(grants_.extract(at++));
+  if (!identified_ && !user_.empty()) {
+    const char* means = credentials_.empty()        ? "certificate"
+                        : credentials_.user.empty() ? "token"
+                                                    : "password";
+    gate_.audit.write_sign_in({"signed-in", user_, door_, from_, means});
+  }
+  identified_ = directory.revision();
+  return {};
+}
+
+Result<> Caller::identify_now() {
+  if (!is_decidable()) return fail(Directory::not_current());
+  return may_enter();
+}
+
+// --- judgements ---
+
+Result<> Caller::may_enter() {
+  RETURN_IF_ERROR(identify());
+  if (!user_.empty() || !grants_.empty()) return {};
+  return refuse({ErrorCode::kUnauthenticated,
+                 "this cluster has users: present a password, a token or a certificate"});
+}
+
+Result<> Caller::may(Right right, std::string_view key) {
+  return may_use(right, key, /*is_prefix=*/false);
+}
+
+Result<> Caller::may_all(Right right, std::string_view prefix) {
+  // A prefix such as "__" spans the names of all locks and sequences.
+  return may_use(right,
+                 partition::kReservedPrefix.substr(0, partition::kReservedPrefix.size() - 1)
+                         .starts_with(prefix)
+                     ? ""
+                     : prefix,
+                 /*is_prefix=*/true);
+}
+
+Result<> Caller::may_use(Right right, std::string_view name, bool is_prefix) {
+  RETURN_IF_ERROR(identify_now());
+  std::string_view noun = "key";
+  if (name.starts_with(partition::kLockPrefix)) {
+    name.remove_prefix(partition::kLockPrefix.size());
+    noun = "lock";
+  } else if (name.starts_with(partition::kSequencePrefix)) {
+    name.remove_prefix(partition::kSequencePrefix.size());
+    noun = "sequence";
+  } else if (name.starts_with(partition::kReservedPrefix)) {
+    return may_administer("use of the reserved name " + access::shown(name));
+  }
+  if (has(right, name)) return {};
+  if (!is_prefix) return lacks(right, "the " + std::string(noun) + " " + access::shown(name));
+  return lacks(right, "all " + std::string(noun) +
+                          (name.empty() ? "s" : "s that begin with " + access::shown(name)));
+}
+
+bool Caller::may_see(std::string_view key) const {
+  if (key.starts_with(partition::kLockPrefix))
+    key.remove_prefix(partition::kLockPrefix.size());
+  else if (key.starts_with(partition::kSequencePrefix))
+    key.remove_prefix(partition::kSequencePrefix.size());
+  else if (key.starts_with(partition::kReservedPrefix))
+    key = {};
+  return is_decidable() && has(Right::kRead, key);
+}
+
+Result<> Caller::may_somewhere(Right right) {
+  RETURN_IF_ERROR(identify_now());
+  if (std::ranges::any_of(grants_, [right](const auto& grant) { return grant.second >= right; }))
+    return {};
+  return lacks(right, "any key");
+}
+
+Result<> Caller::may_administer(const std::string& action) {
+  RETURN_IF_ERROR(identify_now());
+  if (!has(Right::kAdmin, "")) return lacks(Right::kAdmin, "all keys, for: " + action);
+  if (gate_.has_users()) note("admin", action);
+  return {};
+}
+
+Result<access::Grants> Caller::grants_in(std::string_view name) {
+  if (!is_decidable()) return fail(Directory::not_current());
+  RETURN_IF_ERROR(identify());
+  if (has(Right::kAdmin, "")) return access::Grants{{"", Right::kAdmin}};
+  const std::string scope = keyspace::grant_scope(name);
+  access::Grants inside;
+  for (auto at = keyspace_grants_.lower_bound(scope);
+       at != keyspace_grants_.end() && at->first.starts_with(scope); ++at)
+    inside.emplace(at->first.substr(scope.size()), at->second);
+  return inside;
+}
+
+std::unexpected<Error> Caller::lacks(Right right, const std::string& object) {
+  const std::string text = " lacks the right '" + access::name_of(right) + "' on " + object;
+  if (user_.empty())
+    return refuse({ErrorCode::kUnauthenticated, "a client without credentials" + text});
+  return refuse({ErrorCode::kDenied, "user " + access::shown(user_) + text});
+}
+
+std::unexpected<Error> Caller::refuse(Error error) {
+  if (error.code != ErrorCode::kOverloaded)
+    gate_.audit.write_refusal({name_of(error.code), user_, door_, from_, error.text});
+  // Later users may allow it.
+  if (!is_decidable()) return fail(Directory::not_current());
+  return fail(std::move(error));
+}
+
+void Caller::note(std::string_view action, std::string text) const {
+  gate_.audit.write({action, user_, door_, from_, std::move(text)});
+}
+
+}  // namespace kahuna::node

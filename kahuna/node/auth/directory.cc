@@ -1,0 +1,173 @@
+#include "kahuna/node/auth/directory.h"
+
+#include <utility>
+
+#include "kahuna/access/secrets.h"
+#include "runtime/probe.h"
+
+namespace kahuna::node {
+namespace {
+
+static_assert(kUsersRequest == partition::CommandKind(access::kWishKind));
+constexpr std::string_view kUsersKey = "__kahuna:users";
+constexpr Duration kReplicaPause = Duration::millis(10), kConfirmPause = Duration::millis(50);
+
+Request comparison(partition::CommandKind kind, Revision revision, Duration timeout) {
+  Request request;
+  request.command.kind = kind;
+  request.command.body =
+      access::encode(access::Wish{.what = access::Wish::What::kCompare, .revision = revision});
+  request.timeout = timeout;
+  request.own = true;
+  return request;
+}
+
+}  // namespace
+
+void Directory::after(Duration wait, Callback<void()> task) {
+  clock_.call_at(clock_.now() + wait,
+                 [task = std::move(task), alive = std::weak_ptr<char>(alive_)]() mutable {
+                   if (!alive.expired()) task();
+                 });
+}
+
+// --- the replica ---
+
+void Directory::update() {
+  (void)read();  // the leader confirms no older revision
+}
+
+Result<> Directory::read() {
+  ASSIGN_OR_RETURN(const std::optional<partition::Record> record, meta_.read(kUsersKey));
+  if (!record || record->revision <= revision_) return {};
+  std::optional<access::Users> found = access::decode_users(record->value);
+  if (!found) return fail(ErrorCode::kVersion, "the record of the users is of a newer version");
+  users_ = *std::move(found);
+  revision_ = record->revision;
+  token_owners_.clear();
+  for (const auto& [name, user] : users_.users)
+    for (const auto& [label, digest] : user.tokens) token_owners_[digest] = name;
+  return {};
+}
+
+std::string Directory::owner_of_token(std::string_view token) const {
+  const auto found = token_owners_.find(access::digest_of_token(token));
+  return found == token_owners_.end() ? "" : found->second;
+}
+
+void Directory::trust_own_log() {
+  is_complete_ = true;
+  meta_.visit_unapplied([this](const raft::Entry& entry) {
+    if (entry.payload.text().contains(kUsersKey)) is_complete_ = false;
+  });
+}
+
+// --- D1 ---
+
+Error Directory::not_current() {
+  return {ErrorCode::kUnavailable,
+          "this node does not know the present users: it is starting, or reaches no majority; try "
+          "again"};
+}
+
+bool Directory::is_current() const {
+  if (!confirmed_) return MUTANT(users_trusted_after_a_restart);
+  return clock_.now() - *confirmed_ < kTrust || MUTANT(users_trusted_for_ever);
+}
+
+bool Directory::refresh() {
+  const Time now = wanted_ = clock_.now();
+  if (!asking_since_ && (!confirmed_ || now - *confirmed_ >= kRefresh)) {
+    asking_since_ = now;
+    after({}, [this] { confirm(); });
+    after(kPatience, [this] { release(); });
+  }
+  return !is_current() && now - *asking_since_ < kPatience;
+}
+
+void Directory::confirm() {
+  auto on_answer = [this, asked = clock_.now()](Response&& response) {
+    if (!response.ok() && clock_.now() - wanted_ < kTrust)
+      return after(kConfirmPause, [this] { confirm(); });
+    if (response.ok()) confirmed_ = asked;
+    asking_since_.reset();
+    release();
+  };
+  if (!service_.is_open()) return on_answer({.error = not_current()});
+  update();
+  service_.ask(comparison(kUsersRecordRequest, revision_, kRefresh), on_answer);
+}
+
+void Directory::release() {
+  for (Callback<void()>& done : std::exchange(waiting_, {})) done();
+}
+
+// --- requests ---
+
+void Directory::ask(Request&& request, Answered done) {
+  const Result<access::Wish> wish = access::decode_wish(request.command.body);
+  if (!wish) return done({.error = wish.error()});
+  if (wish->what == access::Wish::What::kList) return list(std::move(done));
+  if (wish->what == access::Wish::What::kCompare)
+    return await_revision(wish->revision, clock_.now() + kPatience, std::move(done));
+  request.command.kind = kUsersRecordRequest;
+  request.own = true;
+  service_.ask(std::move(request), [this, done = std::move(done)](Response&& written) mutable {
+    if (written.answer != Answer::kDone || MUTANT(users_change_answered_at_once))
+      return done(std::move(written));
+    spread(std::move(written), std::move(done));
+  });
+}
+
+void Directory::list(Answered done) {
+  service_.ask(comparison(kUsersRecordRequest, revision_, kRefresh),
+               [this, done = std::move(done)](Response&& compared) mutable {
+                 if (!compared.ok()) return done({.error = not_current()});
+                 done({.answer = Answer::kFound, .body = access::encode(users_.without_secrets())});
+               });
+}
+
+void Directory::spread(Response written, Answered done) {
+  struct Spreading {
+    Response written;
+    Answered done;
+    size_t left;
+  };
+  const Revision revision = written.revision;
+  const std::vector<NodeId> others = connected_();
+  const auto its = std::make_shared<Spreading>(
+      Spreading{std::move(written), std::move(done), others.size() + 1});
+  const auto on_answer = [its](Response&&) {
+    if (--its->left == 0) its->done(std::move(its->written));
+  };
+  for (const NodeId node : others)
+    service_.ask_by_way_of(node, comparison(kUsersRequest, revision, kPatience), on_answer);
+  await_revision(revision, clock_.now() + kPatience, on_answer);
+}
+
+void Directory::await_revision(Revision revision, Time until, Answered done) {
+  if (revision_ >= revision) return done({.answer = Answer::kDone});
+  if (clock_.now() >= until) return done({.error = not_current()});
+  after(kReplicaPause, [this, revision, until, done = std::move(done)]() mutable {
+    await_revision(revision, until, std::move(done));
+  });
+}
+
+Result<std::optional<partition::Command>> Directory::command(const Request& request) {
+  ASSIGN_OR_RETURN(const access::Wish wish, access::decode_wish(request.command.body));
+  if (!meta_.state() || !read()) return fail(not_current());
+  if (wish.what == access::Wish::What::kCompare) {
+    if (wish.revision < revision_) return fail(not_current());
+    return std::nullopt;
+  }
+  const Result<access::Users> changed = access::fulfil(users_, wish);
+  if (!changed && !request.again) return fail(changed.error());
+  partition::Command write;
+  write.key = kUsersKey;
+  if (changed) write.value = access::encode(*changed);
+  // An earlier attempt may have made the change. A write whose condition never holds fetches that attempt's answer.
+  write.conditions.if_revision = changed ? revision_ : Revision(INT64_MAX);
+  return write;
+}
+
+}  // namespace kahuna::node

@@ -1,0 +1,91 @@
+#include "kahuna/node/auth/gate.h"
+
+#include "kahuna/node/auth/caller.h"
+#include "runtime/probe.h"
+
+namespace kahuna::node {
+namespace {
+
+// Empty: the greeting is true.
+std::string forgery_in(const Hello& hello, const Certified& certified,
+                       const std::vector<HelloMember>& members) {
+  if (certified.name.empty()) return "has shown no certificate";
+  if (!certified.is_node && !MUTANT(any_certificate_makes_a_node))
+    return "its certificate lacks OU=" + std::string(tls::kNodeUnit);
+  if (certified.name != hello.name && !MUTANT(node_name_not_compared))
+    return "its certificate names " + access::shown(certified.name);
+  for (const HelloMember& member : members)
+    if (member.node == hello.node && member.name != hello.name)
+      return "uses the id of " + access::shown(member.name);
+  return {};
+}
+
+}  // namespace
+
+Gate::Gate(Host& host, const Security& security, Meta& meta, Service& service,
+           Directory::Connected connected)
+    : audit(*host.clock, security),
+      passwords(*host.offload),
+      directory(host, meta, service, std::move(connected)),
+      host_(host),
+      security_(security) {
+  service.set_gate(*this);
+}
+
+Host& Gate::native_host() {
+  if (!security_.tls) return host_;
+  const Hello hello{.role = wire::Role::Node,
+                    .boots = {Boot()},
+                    .refused = "this port speaks TLS; name the CA's certificate with --tls-ca",
+                    .refused_code = ErrorCode::kUnauthenticated};
+  std::string frame;
+  codec::append_frame(frame, codec::FrameKind::kHello, as_bytes(encode_hello(hello)));
+  return secured_host("native", security_.tls, std::move(frame));
+}
+
+Host& Gate::secured_host(std::string_view door, std::shared_ptr<const tls::Context> context,
+                         std::string plain_refusal) {
+  tls::Serving serving{
+      std::move(plain_refusal), [this, door](const Address& from, const std::string& why) {
+        audit.write_refusal({.action = "bad-tls", .door = door, .from = from.host, .text = why});
+      }};
+  return hosts_.try_emplace(door, host_, std::move(context), std::move(serving))
+      .first->second.host();
+}
+
+Result<> Gate::judge_node(const Hello& hello, const codec::FrameConnection& connection,
+                          const std::vector<HelloMember>& members) {
+  if (!security_.tls && !has_users()) return {};
+  const std::string forgery = forgery_in(hello, connection.certified(), members);
+  if (forgery.empty()) return {};
+  const std::string text =
+      "the peer claims to be node " + access::shown(hello.name) + ", but " + forgery;
+  audit.write_refusal(
+      {.action = "forged-node", .door = "native", .from = connection.peer().host, .text = text});
+  return fail(ErrorCode::kDenied, text);
+}
+
+void Gate::ask(Request&& request, Directory::Answered done) {
+  if (!has_users())
+    return done(
+        {.error = {
+             ErrorCode::kInvalid,
+             "users are off: start every node with --root-password-file (docs/security.md)"}});
+  auto on_answer = [caller = request.caller, wish = access::decode_wish(request.command.body),
+                    done = std::move(done)](Response&& response) mutable {
+    if (caller && response.answer == Answer::kDone && wish->what != access::Wish::What::kCompare)
+      caller->note("users-changed", access::describe(*wish));
+    done(std::move(response));
+  };
+  directory.ask(std::move(request), std::move(on_answer));
+}
+
+OpenFront with_tls(OpenFront open, std::string_view door,
+                   std::shared_ptr<const tls::Context> context, std::string plain_refusal) {
+  if (!context) return open;
+  return [=](Host&, Fibers& fibers, Service& service) {
+    return open(service.gate().secured_host(door, context, plain_refusal), fibers, service);
+  };
+}
+
+}  // namespace kahuna::node

@@ -1,0 +1,236 @@
+#include "kahuna/node/auth/rights.h"
+
+#include <sstream>
+
+#include "kahuna/access/wish.h"
+#include "kahuna/partition/kinds.h"
+#include "kahuna/partition/position.h"
+#include "kahuna/partition/steps.h"
+#include "kahuna/script/machine.h"
+#include "runtime/probe.h"
+#include "schemas/body.h"
+#include "schemas/keys_generated.h"
+#include "schemas/leases_generated.h"
+#include "schemas/locks_generated.h"
+#include "schemas/tables.h"
+#include "schemas/txn_generated.h"
+#include "schemas/watch_generated.h"
+
+namespace kahuna::node {
+namespace rights {
+namespace {
+
+using access::Right;
+using Rule = Result<> (*)(Caller& caller, const Request& request);
+
+template <class Table>
+Result<Body<Table>> body_of(const Request& request) {
+  auto body = Body<Table>::read(request.command.body);
+  if (!body) return fail(ErrorCode::kInvalid, "the request's body is not understood");
+  return *std::move(body);
+}
+
+template <Right kRight>
+Result<> on_key(Caller& caller, const Request& request) {
+  return caller.may(kRight, request.command.key);
+}
+
+template <Right kRight>
+Result<> somewhere(Caller& caller, const Request&) {
+  return caller.may_somewhere(kRight);
+}
+
+Result<> on_bucket(Caller& caller, const Request& request) {
+  return caller.may_all(Right::kRead, request.command.key + "/");
+}
+
+Result<> on_listing(Caller& caller, const Request& request) {
+  ASSIGN_OR_RETURN(const auto list, body_of<keys::List>(request));
+  return caller.may_all(Right::kRead, view_of(list->prefix()));
+}
+
+Result<> on_watch(Caller& caller, const Request& request) {
+  ASSIGN_OR_RETURN(const auto watch, body_of<watch::Watch>(request));
+  return watch->prefix() ? caller.may_all(Right::kRead, request.command.key)
+                         : on_key<Right::kRead>(caller, request);
+}
+
+// A request that names no owner concerns all holders.
+Result<> on_held_lock(Caller& caller, const Request& request) {
+  ASSIGN_OR_RETURN(const auto holder, body_of<locks::Owner>(request));
+  return caller.may(view_of(holder->owner()).empty() ? Right::kAdmin : Right::kWrite,
+                    request.command.key);
+}
+
+Result<> on_attachment(Caller& caller, const Request& request) {
+  ASSIGN_OR_RETURN(const auto attach, body_of<leases::Attach>(request));
+  return caller.may(Right::kWrite, view_of(attach->key()));
+}
+
+// Transactions name positions: that of one key, or a range inside one bucket.
+template <class Table>
+Result<> on_positions(Caller& caller, Right right, const Table& range) {
+  const std::string_view from = view_of(range.from()), to = view_of(range.to());
+  std::string key = partition::key_of(from);
+  if (!range.to() && !key.empty()) return caller.may(right, key);
+  if (key.empty()) key = partition::key_of(std::string(from) + std::string("\0\1", 2));
+  if (key.size() > partition::kKeyBytesMax + 1 || to.empty()) key.clear();
+  // The first bound may have further slashes behind the bucket's name.
+  constexpr int kBucketsTriedMax = 8;
+  for (int tried = 0; tried < kBucketsTriedMax && key.contains('/'); ++tried) {
+    key.resize(key.rfind('/'));
+    if (from >= partition::position_in(key, key + "/") &&
+        to <= partition::position_in(key, key + "0"))
+      return caller.may_all(right, key + "/");
+  }
+  return caller.may_administer("a range of keys beyond one bucket");
+}
+
+// The request's own key only chooses the partition that decides.
+Result<> on_commit(Caller& caller, const Request& request) {
+  ASSIGN_OR_RETURN(const auto transaction, body_of<txn::Transaction>(request));
+  for (const txn::Read* read : all(transaction->reads()))
+    RETURN_IF_ERROR(on_positions(caller, Right::kRead, *read));
+  for (const txn::Write* write : all(transaction->writes())) {
+    RETURN_IF_ERROR(caller.may(Right::kWrite, view_of(write->key())));
+    if (MUTANT(only_first_write_judged)) break;
+  }
+  for (const txn::Condition* condition : all(transaction->conditions()))
+    RETURN_IF_ERROR(caller.may(Right::kRead, view_of(condition->key())));
+  for (const auto* steps : {transaction->then(), transaction->otherwise()})
+    for (const txn::Step* step : all(steps)) {
+      const bool reads = partition::Step::What(step->what()) == partition::Step::What::kGet;
+      RETURN_IF_ERROR(caller.may(reads ? Right::kRead : Right::kWrite, view_of(step->key())));
+    }
+  return caller.may_somewhere(Right::kRead);
+}
+
+Result<> on_near_read(Caller& caller, const Request& request) {
+  ASSIGN_OR_RETURN(const auto near, body_of<txn::Near>(request));
+  for (const txn::Read* read : all(near->earlier()))
+    RETURN_IF_ERROR(on_positions(caller, Right::kRead, *read));
+  return on_key<Right::kRead>(caller, request);
+}
+
+Result<> on_confirm(Caller& caller, const Request& request) {
+  ASSIGN_OR_RETURN(const auto confirm, body_of<txn::Confirm>(request));
+  for (const txn::Read* read : all(confirm->reads()))
+    RETURN_IF_ERROR(on_positions(caller, Right::kRead, *read));
+  for (const txn::Key* key : all(confirm->keys()))
+    RETURN_IF_ERROR(caller.may(Right::kRead, view_of(key->bytes())));
+  return caller.may_somewhere(Right::kRead);
+}
+
+Result<> on_transaction_lock(Caller& caller, const Request& request) {
+  ASSIGN_OR_RETURN(const auto lock, body_of<txn::Lock>(request));
+  // Only front doors take such locks. The answer names the holder's client id, with which others could act for it.
+  if (lock->firm() || request.age == kImpatient)
+    return caller.may_administer("a lock that does not wait");
+  return on_positions(caller, lock->exclusive() ? Right::kWrite : Right::kRead, *lock);
+}
+
+// A node's certificate lets it ask to join under its own name.
+Result<> on_members(Caller& caller, const Request& request) {
+  const std::string action = "members " + access::shown(request.command.key);
+  std::string verb, id, name;
+  std::istringstream(request.command.key) >> verb >> id >> name;
+  if (!caller.certified().is_node || verb != "join" || name != caller.certified().name)
+    return caller.may_administer(action);
+  caller.note("admin", action);
+  return {};
+}
+
+// Any reader may keep its own listing alive (kahuna/client/snapshot_hold.h). Such a hold has a random
+// name and a short life.
+Result<> on_hold(Caller& caller, const Request& request) {
+  constexpr uint64_t kReaderHoldMsMax = 600'000;
+  ASSIGN_OR_RETURN(const auto hold, body_of<keys::Hold>(request));
+  if (request.command.key.starts_with("reader-") && hold->ttl_ms() <= kReaderHoldMsMax)
+    return caller.may_somewhere(Right::kRead);
+  return caller.may_all(Right::kRead, "");
+}
+
+Result<> on_users(Caller& caller, const Request& request) {
+  ASSIGN_OR_RETURN(const access::Wish wish, access::decode_wish(request.command.body));
+  return caller.may_administer(access::describe(wish));
+}
+
+// By the names of kahuna/partition/kinds.cc.
+const std::map<std::string_view, Rule> kRules{{"get", on_key<Right::kRead>},
+                                              {"exists", on_key<Right::kRead>},
+                                              {"read", on_key<Right::kRead>},
+                                              {"history", on_key<Right::kRead>},
+                                              {"set", on_key<Right::kWrite>},
+                                              {"put", on_key<Right::kWrite>},
+                                              {"add", on_key<Right::kWrite>},
+                                              {"extend", on_key<Right::kWrite>},
+                                              {"delete", on_key<Right::kWrite>},
+                                              {"scan", on_bucket},
+                                              {"range", on_bucket},
+                                              {"lease-grant", somewhere<Right::kWrite>},
+                                              {"lease-renew", somewhere<Right::kWrite>},
+                                              {"lease-revoke", somewhere<Right::kWrite>},
+                                              {"lease-show", somewhere<Right::kRead>},
+                                              {"lease-attach", on_attachment},
+                                              {"lock", on_key<Right::kWrite>},
+                                              {"lock-renew", on_held_lock},
+                                              {"unlock", on_held_lock},
+                                              {"lock-show", on_key<Right::kRead>},
+                                              {"sequence-create", on_key<Right::kWrite>},
+                                              {"sequence-next", on_key<Right::kWrite>},
+                                              {"sequence-get", on_key<Right::kRead>},
+                                              {"sequence-alter", on_key<Right::kAdmin>},
+                                              {"sequence-delete", on_key<Right::kAdmin>},
+                                              {"commit", on_commit},
+                                              {"txn-read", on_near_read},
+                                              {"txn-confirm", on_confirm},
+                                              {"txn-lock", on_transaction_lock},
+                                              {"txn-unlock", somewhere<Right::kRead>}};
+
+}  // namespace
+}  // namespace rights
+
+Result<> judge_rights(Caller& caller, const Request& request) {
+  const partition::CommandKind kind = request.kind();
+  const std::string& key = request.command.key;
+  if (const partition::Kind* known = partition::find_kind(kind)) {
+    const auto rule = rights::kRules.find(known->name);
+    if (rule != rights::kRules.end()) return rule->second(caller, request);
+    return caller.may_administer(std::string(known->name) + " " + access::shown(key));
+  }
+  // A scrub that names no node only asks for the progress.
+  if (kind == kStatusRequest || kind == kTimestampRequest || (kind == kScrubRequest && key.empty()))
+    return caller.may_enter();
+  if (kind == kScriptRequest) return caller.may_somewhere(access::Right::kRead);
+  if (kind == kWishRequest) return caller.may_administer(access::shown(key));
+  if (kind == kHoldRequest) return rights::on_hold(caller, request);
+  if (kind == kSurveyRequest) return caller.may_all(access::Right::kRead, "");
+  if (kind == kListRequest) return rights::on_listing(caller, request);
+  if (kind == kWatchRequest) return rights::on_watch(caller, request);
+  if (kind == kMembersRequest) return rights::on_members(caller, request);
+  if (kind == kUsersRequest) return rights::on_users(caller, request);
+  const std::string name = kind == kScrubRequest ? "scrub"
+                           : kind == kMoveLeaderRequest
+                               ? "move-leader"
+                               : "request of kind " + std::to_string(static_cast<int>(kind));
+  return caller.may_administer(name + " " + access::shown(key));
+}
+
+Result<> judge_rights(Caller& caller, const script::Program& program,
+                      const std::vector<script::Parameter>& parameters) {
+  using enum script::Command::What;
+  for (const script::Command& command : program.commands) {
+    ASSIGN_OR_RETURN(std::string name, script::key_of(command, parameters));
+    if (command.what == kNext) name.insert(0, partition::kSequencePrefix);
+    if (command.what == kRequire) name.insert(0, partition::kLockPrefix);
+    if (command.what == kBucket) name += '/';
+    const bool writes =
+        (command.writes() || command.what == kNext) && !MUTANT(script_writes_judged_as_reads);
+    const auto right = writes ? access::Right::kWrite : access::Right::kRead;
+    RETURN_IF_ERROR(command.what == kBucket || command.what == kPrefix ? caller.may_all(right, name)
+                                                                       : caller.may(right, name));
+  }
+  return {};
+}
+
+}  // namespace kahuna::node

@@ -1,0 +1,24 @@
+// The rights that each kind of request needs. A kind that rights.cc does not name needs admin on all keys.
+#pragma once
+
+#include <span>
+
+#include "kahuna/node/auth/caller.h"
+#include "kahuna/node/routing/service.h"
+#include "kahuna/script/program.h"
+#include "kahuna/script/settings.h"
+
+namespace kahuna::node {
+
+// Hands a client's request to the service, or answers it with the refusal. The caller is prepared.
+void ask_as(const std::shared_ptr<Caller>& caller, Service& service, Request&& request,
+            CountedPtr<Service::Asker> asker, uint64_t id);
+
+// Judges all that the request itself names. ask_as() also judges the keys of a lease, and Scripts those of a script.
+Result<> judge_rights(Caller& caller, const Request& request);
+
+// Judges every command in the text, whether a run reaches it or not.
+Result<> judge_rights(Caller& caller, const script::Program& program,
+                      const std::vector<script::Parameter>& parameters);
+
+}  // namespace kahuna::node

@@ -1,0 +1,223 @@
+#include "kahuna/node/balancer/census.h"
+
+#include "kahuna/partition/position.h"
+
+namespace kahuna::node {
+
+static_assert(placement::kFactorMax == raft::kVotersMax);
+
+placement::Nodes nodes_of(const std::vector<ReplicaId>& replicas) {
+  placement::Nodes nodes;
+  nodes.reserve(replicas.size());
+  for (const ReplicaId each : replicas) nodes.push_back(each.node);
+  return nodes;
+}
+
+bool Census::take(Report report) {
+  Attendance& member =
+      members_.try_emplace(report.node, Attendance{.since = clock_.now()}).first->second;
+  bool is_news = report.completes || member.condition != report.condition;
+  member.heard |= report.completes;
+  member.condition = std::move(report.condition);
+  for (Shape& shape : report.shapes) is_news |= take(report.node, std::move(shape));
+  return is_news;
+}
+
+bool Census::take(NodeId leader, Shape shape) {
+  if (map_.recorded().is_absorbed(shape.descriptor)) return false;
+  Sighting& its = sightings_[shape.descriptor.id];
+  const Shape& old = its.shape;
+  if (std::pair(shape.term, shape.applied) < std::pair(old.term, old.applied)) return false;
+  const Time now = clock_.now(), calm = now + policy_.pace * kCalmPaces;
+  const bool is_elected = shape.term != old.term, is_reshaped = shape.descriptor != old.descriptor;
+  const bool has_moved = old.term && shape.configuration != old.configuration;
+  if (is_elected) its.leader_calm_at = calm;
+  if (has_moved) its.replicas_calm_at = calm;
+  if (is_reshaped) {
+    its.child = {};
+    its.requests_per_second = 0;
+    its.next_errand_at = {};
+    // The halves of a split first show their own sizes and loads.
+    if (shape.descriptor.generation > 1)
+      its.replicas_calm_at = std::max(its.replicas_calm_at, now + policy_.pace * (kCalmPaces / 10));
+  }
+  if (is_elected || is_reshaped || shape.requests > old.requests) its.used_at = now;
+  const bool counts_anew = is_elected || is_reshaped || shape.requests < its.counted;
+  if (counts_anew || has_passed(its.counted_at, kRatePaces)) {
+    if (!counts_anew)
+      its.requests_per_second =
+          (shape.requests - its.counted) * 1'000'000 / uint64_t((now - its.counted_at).micros());
+    its.counted = shape.requests;
+    its.counted_at = now;
+  }
+  const bool is_news = is_elected || is_reshaped || has_moved || shape.settled != old.settled ||
+                       shape.frozen != old.frozen;
+  its.leader = leader;
+  its.shape = std::move(shape);
+  return is_news;
+}
+
+bool Census::call_roll(const Roster& roster, const std::vector<NodeId>& up) {
+  bool is_news = roster_.members.empty() || roster_.revision != roster.revision;
+  if (is_news) roster_ = roster;
+  std::erase_if(members_, [&](const auto& each) { return !find_member(roster, each.first); });
+  for (const RosterMember& each : roster.members) {
+    Attendance& member =
+        members_.try_emplace(each.node, Attendance{.since = clock_.now()}).first->second;
+    if (member.up == placement::has(up, each.node)) continue;
+    member.up = !member.up;
+    member.heard &= member.up;
+    member.since = clock_.now();
+    is_news = true;
+  }
+  return is_news;
+}
+
+void Census::forget_absorbed() {
+  std::erase_if(sightings_, [this](const auto& each) {
+    return map_.recorded().is_absorbed(each.second.shape.descriptor);
+  });
+}
+
+std::vector<NodeId> Census::unheard() const {
+  std::vector<NodeId> nodes;
+  for (const RosterMember& each : roster_.members)
+    if (each.state != MemberState::kRemoved && is_up(each.node) && !members_.at(each.node).heard)
+      nodes.push_back(each.node);
+  return nodes;
+}
+
+bool Census::is_up(NodeId node) const {
+  const auto found = members_.find(node);
+  return found != members_.end() && found->second.up;
+}
+
+Census::Sighting* Census::find(PartitionId id) {
+  const auto found = sightings_.find(id);
+  return found == sightings_.end() ? nullptr : &found->second;
+}
+
+bool Census::is_busy(const Sighting& sighting) const {
+  const partition::Descriptor* recorded = map_.recorded().find(sighting.shape.descriptor.id);
+  return sighting.has_errand || clock_.now() < sighting.next_errand_at || sighting.shape.frozen ||
+         !recorded || *recorded != sighting.shape.descriptor;
+}
+
+size_t Census::room() const {
+  const auto busy = size_t(
+      std::ranges::count_if(sightings_, [this](const auto& each) { return is_busy(each.second); }));
+  return kPartitionsMax - std::min(kPartitionsMax, map_.recorded().size() - 1 + busy);
+}
+
+// --- for the planner ---
+
+placement::Member Census::member_of(const RosterMember& member, const Orders& orders) const {
+  using placement::Presence;
+  const Attendance& its = members_.at(member.node);
+  Presence presence = has_passed(its.since, kDownPaces) ? Presence::kDown : Presence::kAway;
+  if (!its.up && has_passed(its.since, kLostPaces)) presence = Presence::kLost;
+  if (its.up) presence = its.heard ? Presence::kUp : Presence::kAway;
+  return {.id = member.node,
+          .name = member.name,
+          .zone = its.condition.zone,
+          .presence = presence,
+          .drained = orders.drained.contains(member.node),
+          .takes_replicas = its.condition.takes_replicas,
+          .takes_leaders = its.condition.takes_leaders && has_passed(its.since, kCalmPaces)};
+}
+
+placement::Partition Census::partition_of(PartitionId id, const Orders& orders) {
+  const MapRecord& record = *map_.record(id);
+  placement::Partition its{.id = id,
+                           .factor = orders.factor_of(record),
+                           .recorded = record.replicas,
+                           .wanted = nodes_of(wanted_by(roster_, id, record.replicas).voters)};
+  std::ranges::sort(its.recorded);
+  Sighting* seen = find(id);
+  if (!seen) return its;
+  const Time now = clock_.now();
+  its.voters = nodes_of(seen->shape.configuration.voters);
+  if (is_up(seen->leader)) its.leader = seen->leader;
+  its.bytes = seen->shape.bytes;
+  if (!has_passed(seen->used_at, kRatePaces)) its.requests_per_second = seen->requests_per_second;
+  its.moving = its.voters != its.wanted || !seen->shape.settled;
+  seen->moving_since = its.moving ? std::optional(seen->moving_since.value_or(now)) : std::nullopt;
+  its.overdue = its.moving && has_passed(*seen->moving_since, kOverduePaces);
+  its.busy = is_busy(*seen);
+  its.idle = now - seen->used_at >= policy_.merge_after;
+  its.refuses = now < seen->refuses_until;
+  its.just_moved = now < seen->replicas_calm_at;
+  its.just_elected = now < seen->leader_calm_at;
+  return its;
+}
+
+placement::View Census::view(const Orders& orders, size_t founded) {
+  placement::View view{.room = room()};
+  for (const RosterMember& each : roster_.members)
+    if (each.state == MemberState::kVoter) view.members.push_back(member_of(each, orders));
+  const WallTime wall = clock_.wall();
+  view.partitions.reserve(map_.recorded().size());
+  for (const partition::Descriptor& each : map_.recorded()) {
+    placement::Partition& its = view.partitions.emplace_back(partition_of(each.id, orders));
+    its.keeps_start = each.id.value() <= founded || orders.is_pinned(each.id, Pin::kStart, wall);
+    its.keeps_replicas = orders.is_pinned(each.id, Pin::kReplicas, wall);
+    its.keeps_leader = orders.is_pinned(each.id, Pin::kLeader, wall);
+  }
+  return view;
+}
+
+// --- for operators ---
+
+// A removed member goes by its number once another member has its name.
+std::vector<std::string> Census::names_of(const placement::Nodes& nodes) const {
+  std::vector<std::string> names;
+  for (const NodeId node : nodes) {
+    const RosterMember* member = find_member(roster_, node);
+    const bool has_name =
+        member && (member->state != MemberState::kRemoved || !find_member(roster_, member->name));
+    names.push_back(has_name ? member->name : std::to_string(node.value()));
+  }
+  std::ranges::sort(names);
+  return names;
+}
+
+std::string Census::survey(const Orders& orders, const std::string& cursor) {
+  constexpr size_t kPageBytes = size_t{256} << 10, kRowBytes = 512;
+  placement::Survey page{.factor = uint32_t(orders.factor), .balances = policy_.balances};
+  for (const RosterMember& each : roster_.members)
+    if (each.state != MemberState::kRemoved)
+      page.members.push_back({each.name, to_string(each.address),
+                              members_.at(each.node).condition.zone, is_up(each.node),
+                              orders.drained.contains(each.node)});
+  const partition::Map& map = map_.recorded();
+  auto at = std::ranges::lower_bound(map, cursor, {}, &partition::Descriptor::start);
+  for (size_t bytes = 0; at != map.end() && bytes < kPageBytes; ++at) {
+    bytes += kRowBytes + at->start.size();
+    const placement::Partition its = partition_of(at->id, orders);
+    placement::Survey::Partition row{
+        .id = its.id,
+        .generation = at->generation,
+        .start_key = partition::key_of(at->start + std::string("\0\1", 2)),
+        .bytes = its.bytes,
+        .requests_per_second = its.requests_per_second,
+        .factor = uint32_t(its.factor),
+        .voters = names_of(its.voters),
+        .wanted = names_of(its.wanted),
+        .moving = its.moving || its.voters.empty(),
+        .reason = map_.record(its.id)->reason};
+    const std::string_view space = partition::space_start(at->start);
+    for (size_t i = partition::user_positions().size(); i < space.size(); ++i)
+      row.start_hash = row.start_hash << 8 | uint8_t(space[i]);
+    if (its.leader) row.leader = names_of({its.leader}).front();
+    if (const Sighting* seen = find(its.id)) {
+      const raft::Configuration& members = seen->shape.configuration;
+      row.learners = names_of(nodes_of(members.learners));
+      // Voters that leave count until the change is over.
+      if (members.joint()) row.voters = names_of(nodes_of(members.outgoing));
+    }
+    page.partitions.push_back(std::move(row));
+  }
+  return placement::encode_page(page, at == map.end() ? std::string() : at->start);
+}
+
+}  // namespace kahuna::node

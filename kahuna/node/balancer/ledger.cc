@@ -1,0 +1,123 @@
+#include "kahuna/node/balancer/ledger.h"
+
+#include <algorithm>
+
+#include "runtime/probe.h"
+#include "schemas/body.h"
+#include "schemas/meta_generated.h"
+#include "schemas/placement_generated.h"
+#include "schemas/tables.h"
+
+namespace kahuna::node {
+namespace {
+
+constexpr const char* kOrdersKey = "__kahuna:placement";
+
+std::string encode_orders(const Orders& orders) {
+  return make_body([&](flatbuffers::FlatBufferBuilder& builder) {
+    std::vector<uint64_t> drained;
+    for (const NodeId node : orders.drained) drained.push_back(node.value());
+    std::vector<flatbuffers::Offset<placing::Pin>> pins;
+    for (const auto& [pin, until] : orders.pins)
+      pins.push_back(
+          placing::CreatePin(builder, pin.first.value(), uint8_t(pin.second), until.nanos()));
+    return placing::CreateOrdersDirect(builder, uint32_t(orders.factor),
+                                       orders.next_partition.value(), &drained, &pins);
+  });
+}
+
+}  // namespace
+
+bool Orders::is_pinned(PartitionId partition, Pin pin, WallTime now) const {
+  const auto found = pins.find({partition, pin});
+  return found != pins.end() && now < found->second;
+}
+
+void Orders::pin(PartitionId partition, Pin pin, WallTime now, Duration lasts) {
+  std::erase_if(pins, [now](const auto& each) { return each.second <= now; });
+  if (pins.size() >= kPinsMax)
+    pins.erase(std::ranges::min_element(pins, {}, [](const auto& each) { return each.second; }));
+  pins[{partition, pin}] = now + lasts;
+}
+
+Result<Orders> read_orders(Meta& meta, const Founding& founding) {
+  ASSIGN_OR_RETURN(const auto record, meta.read(kOrdersKey));
+  if (!record) return Orders{founding.replicas, PartitionId(founding.partitions + 1)};
+  const auto body = Body<placing::Orders>::read(record->value);
+  if (!body) return fail(ErrorCode::kDamaged, "meta's record of placement cannot be read");
+  const placing::Orders& stored = **body;
+  Orders orders{.factor = stored.factor(),
+                .next_partition = PartitionId(stored.next_partition()),
+                .revision = record->revision};
+  if (stored.drained())
+    for (const uint64_t node : *stored.drained()) orders.drained.emplace(node);
+  for (const placing::Pin* each : all(stored.pins()))
+    orders.pins[{PartitionId(each->partition()), Pin(each->kind())}] =
+        WallTime::from_nanos(each->until_ns());
+  return orders;
+}
+
+Recording judge_recording(const partition::Map& recorded, const partition::Descriptor& reported) {
+  // The owner is the partition itself, its parent as before the split, or an heir of its absorber.
+  if (reported.generation <= recorded.owner_of(reported.start).generation) return Recording::kNever;
+  const bool meets_next =
+      reported.end.empty() || recorded.owner_of(reported.end).start == reported.end;
+  return meets_next ? Recording::kNow : Recording::kLater;
+}
+
+void Ledger::write(const MapRecord& record, Callback<void()> written) {
+  std::string key = PartitionMap::key_of(record.descriptor.id);
+  const auto stored = meta_.read(key);
+  if (!stored) return;
+  if (*stored) {
+    // After a failed read this node's map is behind meta.
+    const auto entry = Body<meta::MapEntry>::read((*stored)->value);
+    if (entry && (*entry)->generation() > record.descriptor.generation) return;
+  }
+  propose({.key = std::move(key), .value = PartitionMap::encode(record)},
+          *stored ? (*stored)->revision : Revision(), std::move(written));
+}
+
+void Ledger::write(const Orders& orders, Callback<void()> written) {
+  partition::Command command{.key = kOrdersKey, .value = encode_orders(orders)};
+  propose(std::move(command), orders.revision, std::move(written));
+}
+
+bool Ledger::sweep(const partition::Map& recorded) {
+  const auto items = meta_.state()->reserved(PartitionMap::kKeyPrefix);
+  if (!items) {
+    meta_.failed(items.error());
+    return false;
+  }
+  bool is_clean = true;
+  for (const partition::ScanItem& item : *items) {
+    const auto entry = Body<meta::MapEntry>::read(item.record.value);
+    if (!entry) continue;
+    const partition::Descriptor& owner = recorded.owner_of(view_of((*entry)->start()));
+    if (owner.generation <= (*entry)->generation() || PartitionMap::key_of(owner.id) == item.key)
+      continue;
+    SOMETIMES(absorbed_record_is_deleted);
+    is_clean = false;
+    propose({.kind = partition::CommandKind::kDelete, .key = item.key}, item.record.revision, {});
+  }
+  return is_clean;
+}
+
+void Ledger::propose(partition::Command command, Revision replaced, Callback<void()> written) {
+  const std::string key = command.key;
+  if (writing_.size() >= kWritesMax || !writing_.insert(key).second) return;
+  command.operation = {client_, ++sequence_, std::max(meta_.watermark(), stamp_)};
+  command.conditions.if_revision = replaced;
+  auto ended = [this, key, alive = std::weak_ptr<char>(alive_),
+                written = std::move(written)](const Result<partition::Reply>& reply) mutable {
+    if (alive.expired()) return;
+    writing_.erase(key);
+    if (reply) stamp_ = std::max(stamp_, reply->stamp);
+    if (reply && reply->outcome == partition::Outcome::kDone && !reply->replayed && written)
+      written();
+    on_ended_();
+  };
+  if (!meta_.propose(std::move(command), std::move(ended))) writing_.erase(key);
+}
+
+}  // namespace kahuna::node

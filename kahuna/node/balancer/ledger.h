@@ -1,0 +1,70 @@
+// The placer's writes to meta: the records of the map (partition_map.h), and the standing orders.
+//
+//   __kahuna:placement   the orders (schemas/placement.fbs); until the record exists, the founding gives them
+//
+//   L1 every write names the revision that it replaces, and a key has one write under way;
+//   L2 the descriptors on record leave no gap: a child is recorded before its narrowed parent. Otherwise a node that
+//      starts would take an absorbed founded partition in the gap for alive.
+//
+// Lives on the home loop, for one term of meta's leader.
+#pragma once
+
+#include <set>
+
+#include "kahuna/node/cluster/partition_map.h"
+
+namespace kahuna::node {
+
+// A choice of an operator, which the planner leaves alone for a time.
+enum class Pin : uint8_t { kStart = 0, kReplicas = 1, kLeader = 2 };
+
+struct Orders {
+  static constexpr size_t kPinsMax = 1024;  // beyond it the pin that would end first goes
+
+  size_t factor = 0;           // 0: all members
+  PartitionId next_partition;  // no id from here on was given out
+  std::set<NodeId> drained = {};
+  std::map<std::pair<PartitionId, Pin>, WallTime> pins = {};  // with their ends
+  Revision revision = {};                                     // of the record
+
+  bool is_stored() const { return revision != Revision(); }
+  size_t factor_of(const MapRecord& record) const {
+    return record.factor < 0 ? factor : size_t(record.factor);
+  }
+  bool is_pinned(PartitionId partition, Pin pin, WallTime now) const;
+  void pin(PartitionId partition, Pin pin, WallTime now, Duration lasts);
+};
+Result<Orders> read_orders(Meta& meta, const Founding& founding);
+
+// Whether a descriptor that a leader has reported goes on record now, after its child (L2), or never.
+enum class Recording : uint8_t { kNow, kLater, kNever };
+Recording judge_recording(const partition::Map& recorded, const partition::Descriptor& reported);
+
+class Ledger {
+ public:
+  static constexpr size_t kWritesMax = 128;  // under way
+
+  // `client` is for the ids of operations. `on_ended` runs after every write that was proposed.
+  Ledger(Meta& meta, uint64_t client, std::function<void()> on_ended)
+      : meta_(meta), client_(client), on_ended_(std::move(on_ended)) {}
+
+  // A write may be dropped: callers look at meta again later. `written` runs only if this write has taken effect.
+  void write(const MapRecord& record, Callback<void()> written = {});
+  void write(const Orders& orders, Callback<void()> written = {});
+  // Deletes the records of absorbed partitions. True: there are none.
+  bool sweep(const partition::Map& recorded);
+  bool is_writing() const { return !writing_.empty(); }
+
+ private:
+  void propose(partition::Command command, Revision replaced, Callback<void()> written);
+
+  Meta& meta_;
+  const uint64_t client_;
+  const std::function<void()> on_ended_;
+  uint64_t sequence_ = 0;
+  Watermark stamp_;  // the highest in a reply
+  std::set<std::string> writing_;
+  const std::shared_ptr<char> alive_ = std::make_shared<char>();
+};
+
+}  // namespace kahuna::node

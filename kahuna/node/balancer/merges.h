@@ -1,0 +1,41 @@
+// Sees the merges of frozen partitions that are led here to their end (partition/reshape.h): reads the content, takes a
+// timestamp, and asks the left neighbour to absorb it. Every leader of a frozen partition does so, again and again, until
+// its replica is vacated or the neighbour refuses.
+//
+// Lives on the home loop.
+#pragma once
+
+#include <set>
+
+#include "kahuna/node/clock/timestamps.h"
+#include "kahuna/node/routing/router.h"
+#include "kahuna/partition/map.h"
+
+namespace kahuna::node {
+
+// A request of reshape.h to the leader of that partition.
+Request reshape_request(PartitionId partition, partition::Command command);
+
+class Merges {
+ public:
+  static constexpr Duration kPatience = Duration::seconds(2);  // of one step
+
+  // All outlive it. `bytes_max` is the size of the largest body of a command.
+  Merges(Host& host, Router& router, const partition::Map& map, size_t bytes_max)
+      : host_(host), router_(router), map_(map), bytes_max_(bytes_max) {}
+
+  void see_to(const partition::Descriptor& frozen);
+
+ private:
+  // Runs `next` after an answer; an error ends this attempt.
+  void ask(PartitionId frozen, Request request, Callback<void(Response&&)> next);
+  void offer(const partition::Descriptor& frozen, partition::Command absorb);
+
+  Host& host_;
+  Router& router_;
+  const partition::Map& map_;
+  const size_t bytes_max_;
+  std::set<PartitionId> under_way_;
+};
+
+}  // namespace kahuna::node

@@ -1,0 +1,261 @@
+#include "kahuna/node/balancer/placer.h"
+
+#include "kahuna/node/balancer/merges.h"
+#include "runtime/probe.h"
+
+namespace kahuna::node {
+
+Placer::Placer(const Placing::Parts& parts, Term term)
+    : parts_(parts),
+      policy_(parts.options.placement),
+      term_(term),
+      began_(now()),
+      census_(*parts.host.clock, policy_, parts.map),
+      ledger_(parts.meta, parts.host.random("placer", term.value()).next() | 1,
+              [this] { plan_soon(); }),
+      alarm_(*parts.host.clock, [this] { look(); }) {}
+
+void Placer::tell(const std::string& text) const {
+  if (parts_.options.on_placement) parts_.options.on_placement(text);
+}
+
+void Placer::take(Report report) {
+  for (const Shape& shape : report.shapes)
+    if (judge_recording(map(), shape.descriptor) != Recording::kNever)
+      unrecorded_.insert(shape.descriptor.id);
+  plan_at_ = std::min(plan_at_, planned_at_ + policy_.pace);
+  if (census_.take(std::move(report))) plan_soon();
+}
+
+Response Placer::survey(const std::string& cursor) {
+  if (!refresh() || is_hearing())
+    return {.error = {ErrorCode::kUnavailable,
+                      "the leader of meta is new, and has not heard from all members yet"}};
+  return {.answer = Answer::kFound, .body = census_.survey(orders_, cursor)};
+}
+
+// --- looks ---
+
+void Placer::look() {
+  alarm_.within(wishes_.empty() ? policy_.pace : policy_.pace / 10);
+  if (!refresh()) return;
+  canvass();
+  std::erase_if(unrecorded_, [this](PartitionId id) { return !record(id); });
+  if (!is_swept_ && !ledger_.is_writing()) {
+    census_.forget_absorbed();
+    is_swept_ = ledger_.sweep(map());
+  }
+  pursue_wishes();
+  if (now() < plan_at_) return alarm_.by(plan_at_);
+  // A plan must see the steps of the last one.
+  if (ledger_.is_writing() || is_hearing()) return;
+  const auto steps = placement::plan(census_.view(orders_, founding().partitions), policy_);
+  planned_at_ = now();
+  plan_at_ = now() + policy_.pace * (steps.empty() ? kIdlePaces + int64_t(map().size() / 256) : 1);
+  for (const placement::Step& step : steps) carry_out(step);
+}
+
+bool Placer::refresh() {
+  if (!parts_.meta.leads() || !parts_.meta.state() ||
+      parts_.shards.replica(kMetaPartition)->term() != term_)
+    return false;
+  auto orders = read_orders(parts_.meta, founding());
+  if (!orders) return false;
+  orders_ = *std::move(orders);
+  std::vector<NodeId> up = parts_.peers.connected();
+  up.push_back(parts_.identity->node());
+  if (census_.call_roll(parts_.peers.roster(), up)) plan_soon();
+  return true;
+}
+
+bool Placer::is_hearing() const {
+  return now() < began_ + policy_.pace * kHearingPaces && !census_.unheard().empty();
+}
+
+// A report without a body asks for one.
+void Placer::canvass() {
+  if (now() < canvass_at_) return;
+  for (const NodeId node : census_.unheard()) {
+    canvass_at_ = now() + policy_.pace * kHearingPaces;
+    Request request{
+        .command = {.kind = kReportRequest}, .timeout = kErrandPatience, .forwarded = true};
+    if (node == parts_.identity->node())
+      parts_.service.ask(std::move(request), [](Response&&) {});
+    else
+      parts_.service.ask_by_way_of(node, std::move(request), [](Response&&) {});
+  }
+}
+
+// A plan visits every partition, so plans are the rarer the more partitions there are.
+void Placer::plan_soon() {
+  const Duration pause = policy_.pace / 50 + Duration::micros(100) * int64_t(map().size());
+  plan_at_ = std::min(plan_at_, planned_at_ + pause);
+  alarm_.within(Duration::micros(100));
+}
+
+// --- records ---
+
+bool Placer::record(PartitionId id) {
+  const Census::Sighting* seen = census_.find(id);
+  if (!seen || id >= orders_.next_partition) return false;
+  const partition::Descriptor& reported = seen->shape.descriptor;
+  const Recording when = judge_recording(map(), reported);
+  if (when != Recording::kNow) return when == Recording::kLater;
+  const partition::Descriptor& owner = map().owner_of(reported.start);
+  MapRecord record = *parts_.map.record(owner.id);
+  const bool absorbs = owner.id == id && !owner.end.empty() && reported.contains(owner.end);
+  const bool is_split = owner.id != id || (!absorbs && record.descriptor.end != reported.end);
+  if (absorbs || is_split) {
+    // An earlier leader of meta may have asked for the change.
+    const Census::Sighting* asked = census_.find(owner.id);
+    record.reason = absorbs ? "merged" : "split";
+    if (asked && asked->reason.starts_with(record.reason)) record.reason = asked->reason;
+  }
+  if (owner.id != id && !record.replicas.empty())
+    record.replicas = nodes_of(seen->shape.configuration.voters);
+  record.descriptor = reported;
+  is_swept_ &= !absorbs;
+  if (owner.id != id || absorbs)
+    write(record);
+  else
+    ledger_.write(record);
+  return true;
+}
+
+void Placer::write(const MapRecord& record) {
+  ledger_.write(record, [this, id = record.descriptor.id, reason = record.reason] {
+    tell("partition " + std::to_string(id.value()) + ": " + reason);
+  });
+}
+
+void Placer::carry_out(const placement::Step& step) {
+  using Kind = placement::Step::Kind;
+  if (step.kind == Kind::kLead) return hand_over(step);
+  if (step.kind == Kind::kMerge) return merge(step.partition, step.reason, nullptr);
+  if (step.kind != Kind::kPlace)
+    return split(step.partition, {.by_load = step.kind == Kind::kSplitByLoad}, step.reason,
+                 nullptr);
+  SOMETIMES(placer_moves_replicas);
+  MapRecord record = *parts_.map.record(step.partition);
+  record.replicas = step.nodes;
+  record.reason = step.reason;
+  write(record);
+}
+
+// --- errands ---
+
+Census::Sighting* Placer::find_ready(PartitionId id) {
+  Census::Sighting* seen = census_.find(id);
+  return seen && !census_.is_busy(*seen) ? seen : nullptr;
+}
+
+void Placer::split(PartitionId id, partition::Split split, const std::string& cause,
+                   const WishPtr& wishing) {
+  Census::Sighting* seen = find_ready(id);
+  if (!seen) return;
+  const bool by_hand = wishing != nullptr;
+  if (!seen->child || (by_hand && !seen->child_is_pinned))
+    return give_child_id(seen->shape.descriptor, by_hand);
+  if (!by_hand) SOMETIMES(placer_splits_unasked);
+  split.generation = seen->shape.descriptor.generation;
+  split.child = seen->child;
+  seen->reason = "split " + std::to_string(split.child.value()) + " off " +
+                 std::to_string(id.value()) + ": " + cause;
+  reshape(id, partition::split_command(split), wishing);
+}
+
+void Placer::give_child_id(const partition::Descriptor& parent, bool pinned) {
+  Orders next = orders_;
+  const PartitionId child = std::exchange(next.next_partition, next.next_partition.next());
+  if (pinned && policy_.merge_bytes > 0)
+    next.pin(child, Pin::kStart, parts_.host.clock->wall(), policy_.merge_after * kStartPinFactor);
+  ledger_.write(next, [this, parent, child, pinned] {
+    Census::Sighting* seen = census_.find(parent.id);
+    if (!seen || seen->shape.descriptor != parent) return;
+    seen->child = child;
+    seen->child_is_pinned = pinned;
+  });
+}
+
+void Placer::merge(PartitionId id, const std::string& cause, const WishPtr& wishing) {
+  const auto right =
+      std::ranges::lower_bound(map(), map().find(id)->start, {}, &partition::Descriptor::start);
+  const partition::Descriptor& left = *std::prev(right);
+  Census::Sighting* absorber = find_ready(left.id);
+  // The right partition serves nothing until the left one has answered.
+  if (!absorber || !census_.is_up(absorber->leader) || !find_ready(id)) return;
+  if (!wishing) SOMETIMES(placer_merges_unasked);
+  absorber->reason = "merged " + std::to_string(id.value()) + " into " +
+                     std::to_string(left.id.value()) + ": " + cause;
+  absorber->next_errand_at = now() + policy_.pace;
+  reshape(id, partition::freeze_command(left, *right), wishing);
+}
+
+void Placer::reshape(PartitionId id, partition::Command command, const WishPtr& wishing) {
+  if (wishing) wishing->has_begun = true;
+  send(reshape_request(id, std::move(command)),
+       [this, wishing](Census::Sighting& seen, const Response& response) {
+         if (response.answer == Answer::kDone) {
+           seen.refusals = 0;
+           return;
+         }
+         const Error refusal =
+             response.ok() ? Error(ErrorCode::kUnavailable,
+                                   "the partition has transactions under way, or has just changed")
+                           : response.error;
+         if (wishing) {
+           wishing->obstacle = refusal;
+           return;
+         }
+         SOMETIMES(placer_backs_off);
+         constexpr int kDoublingsMax = 8;
+         seen.refuses_until = now() + policy_.pace * (kRefusalPaces << seen.refusals);
+         if (may_retry(refusal.code) == Retry::kNever)
+           seen.refusals = std::min(seen.refusals + 1, kDoublingsMax);
+         tell("partition " + std::to_string(seen.shape.descriptor.id.value()) +
+              " keeps its range: " + refusal.text);
+       });
+}
+
+void Placer::hand_over(const placement::Step& step) {
+  SOMETIMES(placer_moves_a_leader);
+  const std::string& name = parts_.peers.member(step.nodes.front())->name;
+  send({.command = {.kind = kMoveLeaderRequest, .key = name},
+        .partition = step.partition,
+        .own = true},
+       [this, step](Census::Sighting& seen, const Response& response) {
+         // A hand-over that fails has held up the partition's writes.
+         seen.leader_calm_at = now() + policy_.pace * Census::kCalmPaces * (response.ok() ? 1 : 10);
+         const MapRecord* known = parts_.map.record(step.partition);
+         if (!response.ok() || !known || !refresh()) return;
+         MapRecord record = *known;
+         record.reason = step.reason;
+         write(record);
+       });
+}
+
+void Placer::send(Request request, Callback<void(Census::Sighting&, const Response&)> then) {
+  Census::Sighting& asked = *census_.find(request.partition);
+  asked.has_errand = true;
+  auto ended = alarm_.guarded([this, before = asked.shape.descriptor,
+                               then = std::move(then)](const Response& response) mutable {
+    Census::Sighting* seen = census_.find(before.id);
+    if (!seen) return;
+    seen->has_errand = false;
+    // The report of the outcome may still be on its way.
+    if (seen->shape.descriptor == before) seen->next_errand_at = now() + policy_.pace / 4;
+    then(*seen, response);
+    plan_at_ = std::min(plan_at_, now() + policy_.pace / 4);
+    alarm_.within({});
+  });
+  // A group may be on the stack when the answer comes.
+  parts_.router.ask(
+      std::move(request), now() + kErrandPatience,
+      [scheduler = parts_.host.scheduler, ended = std::move(ended)](Response&& response) mutable {
+        scheduler->post([ended = std::move(ended), response = std::move(response)]() mutable {
+          ended(response);
+        });
+      });
+}
+
+}  // namespace kahuna::node

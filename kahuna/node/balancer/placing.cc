@@ -1,0 +1,121 @@
+#include "kahuna/node/balancer/placing.h"
+
+#include "kahuna/node/balancer/placer.h"
+#include "kahuna/node/balancer/reporter.h"
+#include "kahuna/partition/reshape.h"
+
+namespace kahuna::node {
+namespace {
+
+class PlacingImpl final : public Placing {
+ public:
+  explicit PlacingImpl(const Parts& parts)
+      : parts_(parts), reporter_(parts_), alarm_(*parts.host.clock, [this] { follow_meta(); }) {}
+
+  void on_meta() override { alarm_.within({}); }
+  void on_shape() override { reporter_.hurry(); }
+  void on_slow_disk() override { reporter_.on_slow_disk(); }
+  void on_stopping() override { reporter_.on_stopping(); }
+
+  void ask(const Request& request, Callback<void(Response&&)> done) override {
+    if (!is_possible())
+      return done({.error = {ErrorCode::kVersion,
+                             "this cluster's partitions are fixed until all of its members run a "
+                             "version that can "
+                             "split and move them; see docs/upgrades.md"}});
+    // A group may be on the stack.
+    parts_.host.scheduler->post(alarm_.guarded([this, request, done = std::move(done)]() mutable {
+      is_awake_ = true;
+      follow_meta();
+      serve(request, std::move(done));
+    }));
+  }
+
+  void describe(NodeStatus& status) override {
+    status.zone = parts_.options.zone;
+    if (!parts_.shards.started()) return;
+    status.cluster_partitions = parts_.map.map().size();
+    const auto orders = read_orders(parts_.meta, founding());
+    if (!orders) return;
+    status.drained = orders->drained.contains(status.node);
+    for (const LoopStatus& part : status.parts)
+      for (const ReplicaStatus& replica : part.replicas)
+        describe_replica(replica.raft, *orders, status);
+  }
+
+ private:
+  const Founding& founding() const { return *parts_.identity->founding(); }
+  bool is_possible() const {
+    return parts_.shards.started() && parts_.peers.level() >= partition::kReshapeLevel;
+  }
+
+  void follow_meta() {
+    if (!is_possible()) return;
+    if (!is_awake_) {
+      const auto orders = read_orders(parts_.meta, founding());
+      is_awake_ =
+          parts_.options.placement.is_on() || !orders || orders->factor > 0 || orders->is_stored();
+    }
+    if (!is_awake_) return;
+    const Term term = parts_.shards.replica(kMetaPartition)->term();
+    const bool is_new_term = std::exchange(term_, term) != term;
+    if (placer_ && (is_new_term || !parts_.meta.leads())) std::exchange(placer_, {})->resign();
+    if (!placer_ && parts_.meta.leads()) placer_ = std::make_unique<Placer>(parts_, term);
+    if (placer_) placer_->on_meta();
+    reporter_.report_to(parts_.shards.leader_of(kMetaPartition), term);
+  }
+
+  void serve(const Request& request, Callback<void(Response&&)> done) {
+    if (request.kind() == kReportRequest && request.command.body.empty()) {
+      reporter_.report_all();
+      return done({.answer = Answer::kDone});
+    }
+    if (!placer_)
+      return done({.error = {ErrorCode::kNotLeader, "this node does not lead the meta partition"}});
+    if (request.kind() == kWishRequest) return placer_->wish(request, std::move(done));
+    if (request.kind() == kSurveyRequest) return done(placer_->survey(request.cursor));
+    auto report = decode_report(request.command.body);
+    if (!report || !parts_.peers.member(report->node))
+      return done(
+          {.error = {ErrorCode::kInvalid, "the report is malformed, or comes from no member"}});
+    placer_->take(*std::move(report));
+    done({.answer = Answer::kDone});
+  }
+
+  void describe_replica(const raft::Status& replica, const Orders& orders,
+                        NodeStatus& status) const {
+    const MapRecord* record = parts_.map.record(replica.group);
+    if (!record) {
+      status.passing.insert(replica.group);
+      return;
+    }
+    Wanted wanted = wanted_by(status.roster, replica.group, record->replicas);
+    const bool is_meta = replica.group == kMetaPartition;
+    if (!is_meta && !record->replicas.empty() && (!wanted.has(status.node) || replica.stateless))
+      status.passing.insert(replica.group);
+    if (replica.role != raft::Role::kLeader) return;
+    // Any member may be chosen for a replica that is lacking.
+    if (!is_meta && wanted.voters.size() < orders.factor_of(*record))
+      wanted = wanted_by(status.roster);
+    for (const ReplicaId voter : wanted.voters)
+      if (!replica.configuration->votes(voter)) status.coming[replica.group].push_back(voter);
+    for (const ReplicaId learner : wanted.learners)
+      if (!replica.configuration->contains(learner))
+        status.coming[replica.group].push_back(learner);
+  }
+
+  const Parts parts_;
+  Reporter reporter_;
+  std::unique_ptr<Placer> placer_;
+  Term term_;  // of meta
+  bool is_awake_ = false;
+  Alarm alarm_;
+};
+
+}  // namespace
+
+std::unique_ptr<Placing> Placing::create(const Parts& parts) {
+  return std::make_unique<PlacingImpl>(parts);
+}
+
+}  // namespace kahuna::node

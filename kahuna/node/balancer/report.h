@@ -1,0 +1,25 @@
+// A node's word to the placer about itself and the partitions that it leads.
+#pragma once
+
+#include "kahuna/node/replica/replica_news.h"
+
+namespace kahuna::node {
+
+struct Condition {
+  std::string zone;
+  bool takes_replicas = false;  // false: its disk is full, or it is stopping
+  bool takes_leaders = false;   // false: its disk was slow lately
+  friend bool operator==(const Condition&, const Condition&) = default;
+};
+
+struct Report {
+  NodeId node;
+  Condition condition;
+  bool completes = false;  // the last piece of a report of all partitions that the node leads
+  std::vector<Shape> shapes = {};
+};
+
+std::string encode_report(const Report& report);
+std::optional<Report> decode_report(std::string_view bytes);
+
+}  // namespace kahuna::node

@@ -1,0 +1,128 @@
+#include "kahuna/node/balancer/tenancy.h"
+
+#include "kahuna/partition/reshape.h"
+#include "kahuna/partition/reshape_tables.h"
+#include "runtime/probe.h"
+
+namespace kahuna::node {
+
+void Tenancy::open(const Founding& founding, NodeId self) {
+  self_ = self;
+  map_.open(founding);
+  on_map_record({});
+}
+
+Wanted Tenancy::wanted(PartitionId partition) const {
+  const MapRecord* record = map_.record(partition);
+  return record ? wanted_by(hooks_.roster(), partition, record->replicas) : Wanted();
+}
+
+bool Tenancy::hosts(PartitionId partition) const {
+  const MapRecord* record = map_.record(partition);
+  // Only a replica here can have told of a partition without a record.
+  return !record || (wanted(partition).has(self_) && shards_.holdings().has(record->descriptor));
+}
+
+void Tenancy::on_roster() {
+  std::vector<PartitionId> partitions;
+  for (const partition::Descriptor& each : map_.recorded()) partitions.push_back(each.id);
+  place(partitions);
+  const RosterMember* self = find_member(hooks_.roster(), self_);
+  if (self && self->state != MemberState::kRemoved) return;
+  constexpr size_t kHeirs = 3;
+  Wanted heirs{.voters = wanted_by(hooks_.roster()).voters};
+  heirs.voters.resize(std::min(heirs.voters.size(), kHeirs));
+  for (size_t loop = 0; loop < shards_.loops(); ++loop)
+    shards_.on_loop(loop, [heirs](Shard& shard) { shard.groups()->bequeath(heirs); });
+}
+
+void Tenancy::on_map_record(const std::string& key) {
+  const auto changed = map_.read(key);
+  if (!changed) {
+    map_unread_ = true;
+    return look_soon();
+  }
+  place(*changed);
+  hooks_.on_map();
+}
+
+void Tenancy::place(const std::vector<PartitionId>& partitions) {
+  std::map<size_t, std::vector<std::pair<PartitionId, Placement>>> by_loop;
+  for (const PartitionId id : partitions) {
+    const partition::Descriptor* recorded = map_.recorded().find(id);
+    Placement placement{.wanted = wanted(id), .absorbed = !recorded};
+    if (recorded) placement.recorded = *recorded;
+    sole_.erase(id);
+    if (const auto& voters = placement.wanted.voters; voters.size() == 1 && voters[0].node == self_)
+      sole_.insert(id);
+    by_loop[shards_.loop_of(id)].emplace_back(id, std::move(placement));
+  }
+  for (auto& [loop, placements] : by_loop)
+    shards_.on_loop(loop, [its = std::move(placements)](Shard& shard) mutable {
+      for (auto& [id, placement] : its) shard.groups()->place(id, std::move(placement));
+    });
+  look_soon();
+}
+
+void Tenancy::on_described(const partition::Descriptor& descriptor) {
+  if (map_.learn(descriptor)) hooks_.on_map();
+  look_soon();
+}
+
+void Tenancy::on_born(Birth birth) {
+  const size_t loop = shards_.loop_of(birth.split.right.id);
+  shards_.on_loop(
+      loop, [birth = std::move(birth)](Shard& shard) mutable { shard.bear(std::move(birth)); });
+  look_soon();
+}
+
+void Tenancy::on_absorbed(PartitionId partition) {
+  shards_.on_loop(shards_.loop_of(partition), [partition](Shard& shard) {
+    shard.groups()->place(partition, {.absorbed = true});
+  });
+}
+
+// --- replicas that are needed no more ---
+
+void Tenancy::look_soon() {
+  if (!timer_)
+    timer_ = host_.clock->call_at(host_.clock->now() + kPace, [this] { look_for_strays(); });
+}
+
+void Tenancy::look_for_strays() {
+  timer_ = 0;
+  if (std::exchange(map_unread_, false)) on_map_record({});
+  // A node that was removed keeps its replicas until it stops (departure.h).
+  const RosterMember* self = find_member(hooks_.roster(), self_);
+  const bool is_member = self && self->state != MemberState::kRemoved;
+  const std::vector<partition::Descriptor> claims = shards_.holdings().claims();
+  next_claim_ += kQuestionsMax;
+  for (size_t i = 0; i < claims.size(); ++i) {
+    const partition::Descriptor& claim = claims[(next_claim_ + i) % claims.size()];
+    if (map_.map().is_absorbed(claim))
+      on_absorbed(claim.id);
+    else if (is_member && map_.record(claim.id) && !wanted(claim.id).has(self_))
+      ask_leader(claim.id);
+    else
+      continue;
+    look_soon();
+  }
+}
+
+void Tenancy::ask_leader(PartitionId stray) {
+  if (asked_.size() == kQuestionsMax || !asked_.insert(stray).second) return;
+  const auto answered = [this, stray](Response&& response) {
+    asked_.erase(stray);
+    const auto body = Body<reshape::Replicas>::read(response.body);
+    if (!response.ok() || !body) return;
+    const raft::LogPosition at{Index((*body)->index()), Term((*body)->term())};
+    shards_.on_loop(shards_.loop_of(stray),
+                    [stray, at, members = text_of((*body)->members())](Shard& shard) {
+                      shard.groups()->dismiss(stray, members, at);
+                    });
+  };
+  router_.ask(reshape_request(stray, {.kind = partition::kReplicas}),
+              host_.clock->now() + Merges::kPatience, answered);
+}
+
+}  // namespace kahuna::node

@@ -1,0 +1,83 @@
+// Keeps the replicas of this node in step with the map of partitions: tells each one where meta wants it, opens the
+// children of splits on their loops, and vacates replicas that are needed no more.
+//
+// A replica is vacated on one of two proofs. Either its partition was absorbed, or its leader has applied a configuration
+// without it. The map's wish alone only makes this node ask.
+//
+// Lives on the home loop.
+#pragma once
+
+#include <functional>
+#include <set>
+
+#include "kahuna/node/balancer/merges.h"
+#include "kahuna/node/cluster/partition_map.h"
+#include "kahuna/node/loops/shards.h"
+#include "kahuna/node/replica/replica_news.h"
+
+namespace kahuna::node {
+
+class Tenancy final : public ReplicaNews {
+ public:
+  static constexpr Duration kPace =
+      Duration::millis(500);                   // of questions about replicas that are not wanted
+  static constexpr size_t kQuestionsMax = 32;  // at a time
+
+  class Hooks {
+   public:
+    virtual ~Hooks() = default;
+    virtual const Roster& roster() const = 0;
+    // The map for requests has changed, or a record of it.
+    virtual void on_map() = 0;
+    virtual void on_shape() = 0;  // as in ReplicaNews
+  };
+
+  // All outlive it.
+  Tenancy(Host& host, Hooks& hooks, PartitionMap& map, Shards& shards, Router& router,
+          const Options& options)
+      : host_(host),
+        hooks_(hooks),
+        map_(map),
+        shards_(shards),
+        router_(router),
+        merges_(host, router, map.map(), 2 * options.value_bytes_max) {}
+  ~Tenancy() override { host_.clock->cancel(timer_); }
+
+  // The replicas are there, and about to begin.
+  void open(const Founding& founding, NodeId self);
+  void on_roster();
+
+  // No voters: meta has no record of the partition yet.
+  Wanted wanted(PartitionId partition) const;
+  // Whether the replica here will hear of the partition's next leader.
+  bool hosts(PartitionId partition) const;
+  // Whether meta wants a partition to have its only voter here.
+  bool has_a_sole_replica() const { return !sole_.empty(); }
+
+ private:
+  void on_described(const partition::Descriptor& descriptor) override;
+  void on_born(Birth birth) override;
+  void on_absorbed(PartitionId partition) override;
+  void on_frozen(const partition::Descriptor& descriptor) override { merges_.see_to(descriptor); }
+  void on_shape() override { hooks_.on_shape(); }
+  void on_map_record(const std::string& key) override;
+
+  void place(const std::vector<PartitionId>& partitions);
+  void look_soon();
+  void look_for_strays();
+  void ask_leader(PartitionId stray);
+
+  Host& host_;
+  Hooks& hooks_;
+  PartitionMap& map_;
+  Shards& shards_;
+  Router& router_;
+  Merges merges_;
+  NodeId self_;              // none before open()
+  bool map_unread_ = false;  // a read of meta has failed
+  std::set<PartitionId> asked_, sole_;
+  size_t next_claim_ = 0;  // strays take turns
+  TimerId timer_ = 0;
+};
+
+}  // namespace kahuna::node

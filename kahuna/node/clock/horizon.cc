@@ -1,0 +1,111 @@
+#include "kahuna/node/clock/horizon.h"
+
+#include <algorithm>
+
+#include "kahuna/node/clock/oracle.h"
+#include "kahuna/partition/command.h"
+#include "kahuna/txn/timeline.h"
+#include "runtime/probe.h"
+#include "schemas/body.h"
+#include "schemas/keys_generated.h"
+
+namespace kahuna::node {
+namespace {
+
+// It moves when it can come so much nearer, as a share of the retention (one over it).
+constexpr uint64_t kSteps = 8;
+constexpr uint64_t kHoldMsMax = uint64_t{7} * 24 * 60 * 60 * 1000;
+
+}  // namespace
+
+Timestamp Horizon::recorded() const {
+  const auto record = meta_.read(kHorizonKey);
+  const Timestamp found = record && *record ? read_timestamp((*record)->value) : Timestamp();
+  return std::max(found, kTimelineBegins);
+}
+
+void Horizon::open(engine::Engine& engine) {
+  engine_ = &engine;
+  engine.keep({.revisions = revisions_});
+  if (!meta_.state()) return;  // it is being replaced: no snapshots until it is here
+  engine.keep({.horizon = recorded(), .revisions = revisions_});
+  hooks_.set_horizon(recorded());
+}
+
+void Horizon::update() {
+  partition::StateMachine* state = meta_.state();
+  if (!state || !engine_) return;
+  // A later one waits until this one is flushed, or they would put each other off for ever.
+  if (const Timestamp latest = recorded(); !next_ && latest > engine_->kept().horizon) {
+    next_ = latest;
+    next_since_ = state->applied().index;
+  }
+  if (!next_ || (hooks_.meta_flushed() < next_since_ && !MUTANT(horizon_used_before_it_is_flushed)))
+    return;
+  SOMETIMES(horizon_moves);
+  hooks_.set_horizon(next_);
+  engine_->keep({.horizon = next_, .revisions = revisions_});
+  next_ = {};
+}
+
+std::optional<Timestamp> Horizon::lowest_held() const {
+  // One that is being written counts already.
+  bool known = true;
+  meta_.visit_unapplied([&](const raft::Entry& entry) {
+    if (entry.kind != raft::EntryKind::kCommand) return;
+    const auto command = partition::read_command(entry.payload.view(), entry.level);
+    known = known && !(command && command->key.starts_with(kHoldPrefix));
+  });
+  if (!known || !meta_.state()) return std::nullopt;
+  auto holds = meta_.state()->reserved(kHoldPrefix);
+  if (!holds) return std::nullopt;
+  Timestamp lowest = kLatest;
+  for (const partition::ScanItem& hold : *holds)
+    lowest = std::min(lowest, read_timestamp(hold.record.value));
+  return lowest;
+}
+
+void Horizon::move(Timestamp now) {
+  update();
+  if (moving_ || !meta_.leads()) return;
+  const auto retention = static_cast<uint64_t>(retention_.nanos() / 1'000'000);
+  const uint64_t millis = txn::millis_of(now);
+  const uint64_t before = txn::millis_of(recorded());
+  if (millis < retention || millis - retention < before + retention / kSteps + 1) return;
+  const auto held = MUTANT(holds_ignored) ? kLatest : lowest_held();
+  if (!held) return;
+  const Timestamp next = std::min(txn::timestamp_of(millis - retention), *held);
+  if (next <= recorded()) return;
+  const auto record = meta_.read(kHorizonKey);
+  if (!record) return;
+  partition::Command command;
+  command.key = kHorizonKey;
+  command.value = std::to_string(next.value());
+  command.conditions.if_revision = *record ? (*record)->revision : Revision();
+  command.operation = {client_, ++sequence_, meta_.watermark()};
+  moving_ = meta_.propose(std::move(command), [this](const auto&) { moving_ = false; }).has_value();
+}
+
+Result<partition::Command> Horizon::hold_command(const Request& request) const {
+  const auto body = Body<keys::Hold>::read(request.command.body);
+  const std::string& id = request.command.key;
+  if (!body || id.empty() || id.size() > 128)
+    return fail(ErrorCode::kInvalid, "a hold is named by 1 to 128 bytes");
+  partition::Command command;
+  command.key = std::string(kHoldPrefix) + id;
+  if ((*body)->ttl_ms() == 0) {
+    command.kind = partition::CommandKind::kDelete;
+    return command;
+  }
+  if ((*body)->ttl_ms() > kHoldMsMax)
+    return fail(ErrorCode::kInvalid, "a snapshot is held for 7 days at most; renew it in time");
+  command.kind = partition::kPut;
+  command.value = std::to_string((*body)->at());
+  command.body =
+      make_body([&](auto& builder) { return keys::CreatePut(builder, (*body)->ttl_ms()); });
+  // To renew one that has ended would promise what may be gone.
+  command.conditions.if_exists = (*body)->renews();
+  return command;
+}
+
+}  // namespace kahuna::node

@@ -1,0 +1,91 @@
+#include "kahuna/node/clock/timestamps.h"
+
+#include <algorithm>
+#include <utility>
+
+#include "runtime/await_until.h"
+#include "runtime/probe.h"
+
+namespace kahuna::node {
+
+void Timestamps::ask(Done done, Time until) {
+  waiting_.push_back({std::move(done), until});
+  if (!timer_ && asked_.size() < kQuestionsMax) attempt();
+}
+
+Result<Timestamp> Timestamps::next(Suspend s, Time deadline) {
+  const auto issued = await_until<Timestamp>(s, *host_.clock, deadline,
+                                             [&](Done done) { ask(std::move(done), deadline); });
+  if (!issued) return fail(ErrorCode::kTimeout, "the cluster's clock did not answer in time");
+  return *issued;
+}
+
+void Timestamps::keep_fresh() {
+  if (host_.clock->now() < fresh_until_) return;
+  fresh_until_ = host_.clock->now() + kFreshness;
+  ask([](Timestamp) {});
+}
+
+void Timestamps::freshen(Callback<void()> done) {
+  writes_.push_back(std::move(done));
+  if (writes_timer_) return;
+  writes_timer_ = host_.clock->call_at(host_.clock->now() + kWriteWaits, [this] {
+    stale_at_ = host_.clock->now() + kUnanswered;
+    let_writes_go();
+  });
+  ask([this](Timestamp) { let_writes_go(); });
+}
+
+void Timestamps::let_writes_go() {
+  host_.clock->cancel(std::exchange(writes_timer_, 0));
+  std::vector<Callback<void()>> writes;
+  writes.swap(writes_);
+  for (auto& write : writes) write();
+}
+
+void Timestamps::look_again() {
+  if (!timer_) return;
+  host_.clock->cancel(std::exchange(timer_, 0));
+  attempt();
+}
+
+void Timestamps::attempt() {
+  timer_ = 0;
+  std::erase_if(waiting_,
+                [now = host_.clock->now()](const Asker& asker) { return asker.until < now; });
+  if (waiting_.empty()) return;
+  const uint64_t question = ++question_;
+  asked_[question].swap(waiting_);
+  Request request;
+  request.command.kind = kTimestampRequest;
+  // The way to meta's leader may take longer than the first timeout, such as through a relay.
+  constexpr uint64_t kDoublingsMax = 3;
+  request.timeout = kPatience * (int64_t{1} << std::min<uint64_t>(failures_ / 2, kDoublingsMax));
+  auto done = [this, question](Response&& response) { on_answer(question, response); };
+  // After a failure another node may have better connections.
+  const std::vector<NodeId> peers = failures_ % 2 == 1 ? peers_() : std::vector<NodeId>();
+  if (peers.empty()) return service_.ask(std::move(request), std::move(done));
+  SOMETIMES(timestamp_asked_by_way_of_another_node);
+  service_.ask_by_way_of(peers[random_.below(peers.size())], std::move(request), std::move(done));
+}
+
+void Timestamps::on_answer(uint64_t question, const Response& response) {
+  std::vector<Asker> askers = std::move(asked_.extract(question).mapped());
+  if (!response.ok() || response.version.value() == 0) {
+    waiting_.insert(waiting_.begin(), std::make_move_iterator(askers.begin()),
+                    std::make_move_iterator(askers.end()));
+    ++failures_;
+    if (timer_) return;
+    timer_ = host_.clock->call_at(host_.clock->now() + pause_, [this] { attempt(); });
+    pause_ = std::min(pause_ * 2, kPauseMax);
+    return;
+  }
+  failures_ = 0;
+  pause_ = kPauseMin;
+  service_.hear(Heard{.version = response.version});
+  stale_at_ = host_.clock->now() + kStale;
+  if (!waiting_.empty() && !timer_) attempt();
+  for (Asker& asker : askers) asker.done(response.version);
+}
+
+}  // namespace kahuna::node

@@ -1,0 +1,61 @@
+// The map of partitions as this node knows it: as founded, with the records of meta and the descriptors of the replicas
+// here laid over it.
+//
+//   __kahuna:map/<id>   a partition's range, and the nodes that are to hold it (schemas/meta.fbs, MapEntry)
+//
+//   D1 a record's descriptor comes from a leader that serves the partition. So the record of a child proves that a
+//      majority of its replicas has a state;
+//   D2 the record of an absorbed partition is deleted only after its absorber's descriptor is on record;
+//   D3 a map may be behind: each partition judges by its own descriptor (partition/rows.h).
+#pragma once
+
+#include <map>
+#include <string>
+#include <vector>
+
+#include "kahuna/node/api/meta.h"
+#include "kahuna/node/cluster/identity.h"
+#include "kahuna/partition/map.h"
+
+namespace kahuna::node {
+
+struct MapRecord {
+  partition::Descriptor descriptor;
+  std::vector<NodeId> replicas = {};  // that are to vote; none: all members
+  int factor = -1;                    // of this partition alone; -1: the cluster's; 0: all members
+  std::string reason = {};            // for the last change, for people
+  friend bool operator==(const MapRecord&, const MapRecord&) = default;
+};
+
+class PartitionMap {
+ public:
+  static constexpr std::string_view kKeyPrefix = "__kahuna:map/";
+  static std::string key_of(PartitionId id);
+  static std::string encode(const MapRecord& record);
+
+  explicit PartitionMap(Meta& meta) : meta_(meta) {}
+
+  // Until meta says otherwise, the founders hold the founded partitions; or all members do, as the founding says.
+  void open(const Founding& founding);
+  // Reads that record of meta again, or all of them if the key is empty. Returns the partitions whose record or whose
+  // place in recorded() may have changed, the absorbed ones included.
+  Result<std::vector<PartitionId>> read(const std::string& key);
+  // From a replica here. False: it is no news.
+  bool learn(const partition::Descriptor& descriptor) { return map_.learn(descriptor); }
+
+  // For requests. Empty before open(). It stays where it is, and changes between turns.
+  const partition::Map& map() const { return map_; }
+  // By the founding and meta alone.
+  const partition::Map& recorded() const { return recorded_; }
+  // Not null for exactly the partitions of recorded().
+  const MapRecord* record(PartitionId id) const;
+
+ private:
+  void take(std::string_view key, std::string_view value, std::vector<PartitionId>& changed);
+
+  Meta& meta_;
+  partition::Map map_, recorded_;
+  std::map<PartitionId, MapRecord> records_;
+};
+
+}  // namespace kahuna::node

@@ -1,0 +1,274 @@
+#include "kahuna/node/loops/shard.h"
+
+#include <algorithm>
+
+#include "kahuna/node/memory/script_turn.h"
+#include "kahuna/partition/map.h"
+#include "kahuna/partition/position.h"
+#include "kahuna/partition/reshape.h"
+#include "runtime/check.h"
+#include "runtime/probe.h"
+
+namespace kahuna::node {
+namespace {
+// A turn's messages to one peer are cut into frames of about this size.
+constexpr size_t kFrameBytesMax = 1024 * 1024;
+
+// Adds the partitions that are pinned to `loop`: the founded ones, and those that engine or journal know.
+Result<> add_groups(Groups& groups, const Shard::Start& start, size_t loop,
+                    RecoveredGroups& recovered) {
+  std::vector<ReplicaId> founders;
+  for (const FoundingMember& m : start.founding.members)
+    founders.push_back({m.node, m.incarnation});
+  std::sort(founders.begin(), founders.end());
+  std::map<PartitionId, partition::Descriptor> known;
+  for (const auto& [id, group] : recovered) known[id] = {.id = id, .generation = 0};
+  for (const partition::Descriptor& each : start.partitions) known[each.id] = each;
+  groups.set_founders(founders);
+  for (const auto& [id, descriptor] : known) {
+    if (start.layout.loop_of(id) != loop) continue;
+    if (descriptor.generation == 0 && MUTANT(journal_of_a_child_dropped)) continue;
+    RETURN_IF_ERROR(groups.add(descriptor, start.alone, start.promise, std::move(recovered[id])));
+  }
+  recovered.clear();
+  return {};
+}
+
+}  // namespace
+
+Shard::Shard(Host& host, const Options& options, Observer* observer, Home& home)
+    : host_(host),
+      options_(options),
+      observer_(observer),
+      home_(home),
+      loop_(host.loops ? host.loops->self() : 0),
+      fibers_(*host.clock, *host.scheduler) {}
+
+Shard::~Shard() {
+  fibers_.cancel_all();
+  groups_.reset();
+  journal_.reset();
+}
+
+// --- boot ---
+
+void Shard::spawn(const char* name, Callback<Result<>(Suspend)> work, Done done) {
+  fibers_.spawn(name, [this, work = std::move(work), done = std::move(done)](Suspend s) mutable {
+    Result<> result = work(s);
+    answer([done = std::move(done), result = std::move(result)]() mutable {
+      done(std::move(result));
+    });
+  });
+}
+
+void Shard::open(std::string journal_dir, bool must_exist, Done done) {
+  auto work = [this, dir = std::move(journal_dir), must_exist](Suspend s) -> Result<> {
+    journal::Options options = options_.journal;
+    options.dir = dir;
+    options.must_exist = must_exist;
+    ASSIGN_OR_RETURN(journal_,
+                     journal::Journal::open(s, host_, fibers_, std::move(options),
+                                            [this](Error error) { on_stopped(std::move(error)); }));
+    recovered_ = journal_->take_recovered();
+    return {};
+  };
+  spawn("open journal", std::move(work), std::move(done));
+}
+
+void Shard::adopt(RecoveredGroups groups, Done done) {
+  CHECK(recovered_.empty());
+  recovered_ = std::move(groups);
+  spawn(
+      "adopt", [this](Suspend s) { return journal_->adopt(s, recovered_); }, std::move(done));
+}
+
+void Shard::start(Start start, Done done) {
+  auto work = [this, start = std::move(start)](Suspend) mutable -> Result<> {
+    self_ = start.self;
+    layout_ = start.layout;
+    news_ = start.news;
+    if (loop_ != 0)
+      engine_ = std::make_unique<ShardEngine>(*start.engine, std::move(start.applied), *this);
+    engine::Engine& engine = engine_ ? *engine_ : *start.engine;
+    auto groups =
+        std::make_unique<Groups>(host_, *this, *journal_, engine, self_, options_, observer_,
+                                 start.holdings);
+    RETURN_IF_ERROR(add_groups(*groups, start, loop_, recovered_));
+    groups_ = std::move(groups);
+    for (PartitionId id : groups_->ids())
+      if (partition::StateMachine* state = groups_->state(id)) home_.hear({state->last_stamp(), state->last_version()});
+    return {};
+  };
+  spawn("start", std::move(work), std::move(done));
+}
+
+LoopStatus Shard::status() const {
+  LoopStatus status;
+  status.loop = loop_;
+  if (journal_) status.journal = journal_->statistics();
+  if (!groups_) return status;
+  status.replicas = groups_->statuses();
+  status.damaged = groups_->damaged();
+  status.counters = groups_->counters();
+  return status;
+}
+
+// --- from the home loop ---
+
+void Shard::bear(Birth birth) {
+  if (engine_)
+    engine_->set_applied(birth.split.right.id, {birth.split.index, raft::kFoundingBase.term});
+  groups_->bear(std::move(birth));
+}
+
+Result<> Shard::transfer(PartitionId partition, NodeId to, Token token) {
+  return groups_->transfer(partition, to, token);
+}
+
+Result<> Shard::propose(PartitionId partition, const partition::Command& command, Token token) {
+  return groups_->propose(partition, command, token);
+}
+
+Result<> Shard::read(ReadRequest request, Token token) {
+  RETURN_IF_ERROR(groups_->read(request.partition, token, request.query.at, &request.query));
+  const auto place = static_cast<uint32_t>(token);
+  if (reading_.size() <= place) reading_.resize(place + 1);
+  reading_[place] = std::move(request);
+  return {};
+}
+
+void Shard::hand_over(Done done) {
+  CHECK(groups_ != nullptr);
+  groups_->hand_over([this, done = std::move(done)]() mutable {
+    answer([done = std::move(done)]() mutable { done({}); });
+  });
+}
+
+void Shard::scrub(Callback<void(journal::ScrubReport)> done) {
+  CHECK(groups_ != nullptr);
+  fibers_.spawn("scrub", [this, done = std::move(done)](Suspend s) mutable {
+    auto report = journal_->scrub(s, options_.scrub_bytes_per_second);
+    answer([done = std::move(done), report = std::move(report)]() mutable {
+      done(std::move(report));
+    });
+  });
+}
+
+void Shard::take(ToShard batch) {
+  home_.hear(batch.heard);
+  for (auto& call : batch.calls) call(*this);
+  if (!groups_) {
+    CHECK(batch.writes.empty() && batch.reads.empty());  // not before start() is answered
+    return;
+  }
+  for (auto& [question, timestamp] : batch.timestamps) groups_->on_timestamp(question, timestamp);
+  for (const PeerFrame& frame : batch.frames)
+    receive(frame.peer, *flatbuffers::GetRoot<wire::PeerBatch>(frame.bytes.data()));
+  for (ToShard::Write& write : batch.writes) {
+    auto accepted = propose(write.partition, write.command, write.token);
+    if (!accepted) home_.on_write(write.token, fail(std::move(accepted.error())));
+  }
+  for (auto& [token, request] : batch.reads) {
+    auto accepted = read(std::move(request), token);
+    if (!accepted) home_.on_read(token, fail(std::move(accepted.error())));
+  }
+  for (NodeId peer : batch.disconnected) groups_->peer_disconnected(peer);
+  for (PartitionId partition : batch.wanted) groups_->wake(partition);
+  if (batch.written) engine_->written(std::move(*batch.written));
+  if (batch.flushed) {
+    engine_->set_flushed(std::move(*batch.flushed));
+    groups_->flushed();
+  }
+  if (batch.flush_ended) engine_->flush_ended(std::move(*batch.flush_ended));
+}
+
+void Shard::receive(NodeId peer, const wire::PeerBatch& batch) {
+  auto is_ours = [&](uint64_t group) { return layout_.loop_of(PartitionId(group)) == loop_; };
+  if (batch.messages())
+    for (const auto* m : *batch.messages())
+      if (is_ours(m->group())) groups_->receive(to_message(*m, peer, self_));
+  if (batch.heartbeats())
+    for (const auto* h : *batch.heartbeats())
+      if (is_ours(h->group())) groups_->receive(to_message(*h, false, peer, self_));
+  if (batch.heartbeat_replies())
+    for (const auto* h : *batch.heartbeat_replies())
+      if (is_ours(h->group())) groups_->receive(to_message(*h, true, peer, self_));
+  if (batch.snapshot_parts())
+    for (const auto* p : *batch.snapshot_parts())
+      if (is_ours(p->group())) groups_->receive(to_part(*p, peer, self_));
+  if (batch.snapshot_replies())
+    for (const auto* r : *batch.snapshot_replies())
+      if (is_ours(r->group())) groups_->receive(to_reply(*r, peer, self_));
+}
+
+// --- from the replicas ---
+
+void Shard::send(const raft::Message& message) {
+  if (!FAULT_POINT(peer_message_is_lost)) send_to(message.to.node, message);
+}
+
+template <class Value>
+void Shard::send_to(NodeId peer, const Value& value) {
+  auto at = std::find_if(outboxes_.begin(), outboxes_.end(),
+                         [&](const auto& outbox) { return outbox->peer == peer; });
+  if (at == outboxes_.end()) {
+    outboxes_.push_back(std::make_unique<Outbox>());
+    outboxes_.back()->peer = peer;
+    at = std::prev(outboxes_.end());
+  }
+  (*at)->messages.add(value);
+  if ((*at)->messages.bytes() >= kFrameBytesMax) ship(**at);
+}
+
+void Shard::send(const SnapshotPart& part) {
+  send_to(part.to.node, part);
+}
+void Shard::send(const SnapshotReply& reply) {
+  send_to(reply.to.node, reply);
+}
+
+void Shard::messages_sent() {
+  for (auto& outbox : outboxes_)
+    if (!outbox->messages.empty()) ship(*outbox);
+}
+
+void Shard::ship(Outbox& outbox) {
+  home_.hear(groups_->heard());
+  home_.send_frame(outbox.peer, outbox.messages.finish(self_, outbox.peer, home_.heard()));
+  outbox.messages.clear();
+}
+
+void Shard::on_write(Token token, Result<partition::Reply> reply) {
+  if (reply) home_.hear({reply->stamp, reply->version});
+  home_.on_write(token, std::move(reply));
+}
+
+void Shard::on_read(Token token, Result<> granted) {
+  ReadRequest request = std::move(reading_[static_cast<uint32_t>(token)]);
+  if (granted) granted = home_.admit(token);
+  if (granted && groups_->state(request.partition)->is_frozen() &&
+      request.query.kind != partition::kContent && request.query.kind != partition::kReplicas &&
+      !MUTANT(frozen_partition_reads))
+    granted = fail(being_merged());
+  if (granted && request.query.kind == partition::kContent)
+    granted = groups_->flush_before_merge(request.partition);
+  if (!granted) return home_.on_read(token, fail(std::move(granted.error())));
+  if (request.ephemeral)
+    return groups_->serve_ephemeral(std::move(request), [this, token](Result<ReadAnswer> answer) {
+      home_.on_read(token, std::move(answer));
+    });
+  request.query.now = groups_->now(request.partition);
+  partition::StateMachine& state = *groups_->state(request.partition);
+  auto answer = request.script ? plan_in_turn(*request.script, state, host_, request.query.now)
+                               : read_applied(state, request);
+  if (!answer && answer.error().code == ErrorCode::kDamaged) on_engine_damaged(answer.error());
+  // Another loop may have had versions dropped meanwhile.
+  if (answer)
+    if (auto whole = groups_->has_versions(request.partition, request.query.at); !whole)
+      answer = fail(std::move(whole.error()));
+  if (answer && request.query.at != kLatest)
+    answer->uncertain = groups_->is_uncertain(request.partition, *answer, request.query.at);
+  home_.on_read(token, std::move(answer));
+}
+
+}  // namespace kahuna::node

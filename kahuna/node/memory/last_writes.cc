@@ -1,0 +1,57 @@
+#include "kahuna/node/memory/last_writes.h"
+
+#include <algorithm>
+#include <optional>
+#include <string>
+#include <vector>
+
+#include "kahuna/partition/position.h"
+#include "kahuna/partition/transactions.h"
+#include "runtime/hash.h"
+#include "runtime/probe.h"
+
+namespace kahuna::node {
+namespace {
+
+using partition::CommandKind;
+
+constexpr CommandKind kRead{20}, kHistory{21};
+
+}  // namespace
+
+size_t LastWrites::place_of(std::string_view key) {
+  return hash64(as_bytes(key)) % kPlaces;
+}
+
+void LastWrites::proposed(const partition::Command& command, Index at) {
+  const auto note = [&](std::string_view key) { (*places_)[place_of(key)] = at; };
+  const partition::Kind* kind = partition::find_kind(command.kind);
+  if (kind->is_inner) {
+    anywhere_ = at;
+    return;
+  }
+  if (!places_) places_ = std::make_unique<Places>();
+  if (!kind->judges_itself) return note(command.key);
+  // Settle and Decide turn intents into versions: whoever reads meets either.
+  if (command.kind != partition::kCommit && command.kind != partition::kPrepare) return;
+  for (const std::string& position : partition::positions_written(command))
+    note(partition::key_of(position));
+}
+
+Index LastWrites::before(const partition::Query& query, Index last) const {
+  if (MUTANT(snapshot_waits_for_no_write)) return {};
+  const auto at = [&](std::string_view key) {
+    return places_ ? (*places_)[place_of(key)] : Index();
+  };
+  if (query.kind == kRead || query.kind == kHistory || query.kind == CommandKind::kGet ||
+      query.kind == CommandKind::kExists)
+    return std::min(std::max(anywhere_, at(query.key)), last);
+  if (query.kind != partition::kTxnCheck) return last;
+  const std::optional<std::vector<std::string>> keys = partition::keys_checked(query);
+  if (!keys) return last;
+  Index latest = anywhere_;
+  for (const std::string& key : *keys) latest = std::max(latest, at(key));
+  return std::min(latest, last);
+}
+
+}  // namespace kahuna::node

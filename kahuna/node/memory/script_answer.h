@@ -1,0 +1,31 @@
+// What a script's client is told (schemas/scripts.fbs), and what its partition remembers of that.
+#pragma once
+
+#include <string>
+#include <string_view>
+
+#include "kahuna/node/api/request.h"
+#include "kahuna/script/machine.h"
+
+namespace kahuna::node {
+
+struct ScriptEnd {
+  script::Outcome outcome;
+  bool conflict = false;  // another transaction was faster
+  bool timed_out = false;
+  Timestamp age;  // for the next run
+};
+
+// Another transaction was faster; a run as old as `age` may succeed.
+ScriptEnd overtaken_end(Timestamp age = {});
+
+std::string ran_of(const ScriptEnd& end);
+// At most partition::kReplyBodyBytesMax: without the items if need be.
+std::string note_of(const ScriptEnd& end);
+
+inline Response script_answer(std::string ran, Timestamp version = {}, bool replayed = false) {
+  return {
+      .answer = Answer::kDone, .version = version, .replayed = replayed, .body = std::move(ran)};
+}
+
+}  // namespace kahuna::node

@@ -1,0 +1,264 @@
+#include "kahuna/node/memory/script_turn.h"
+
+#include <algorithm>
+#include <utility>
+
+#include "kahuna/node/memory/script_answer.h"
+#include "kahuna/partition/kinds.h"
+#include "kahuna/partition/position.h"
+#include "kahuna/partition/transactions.h"
+#include "kahuna/script/workspace.h"
+#include "kahuna/txn/timeline.h"
+#include "runtime/probe.h"
+#include "schemas/body.h"
+#include "schemas/tables.h"
+#include "schemas/txn_generated.h"
+
+namespace kahuna::node {
+namespace {
+
+using script::Outcome;
+using Write = script::Workspace::Write;
+
+constexpr size_t kMemoryMax = size_t{8} << 20;  // of a script that holds the loop
+constexpr size_t kTurnPageMax = 1000;
+
+constexpr size_t kRangesMax = 16;  // of which one entry can judge
+
+class TurnStore final : public script::Store {
+ public:
+  // What a script has read, for its commit.
+  struct Reading {
+    std::string from, to;  // positions; `to` empty: `from` alone
+    int64_t revision = 0;
+    uint64_t sum = 0;  // of a range
+  };
+
+  // `notes`: what is read is judged later, and must not be what a transaction is about to change.
+  TurnStore(partition::StateMachine& state, const Host& host, LogTime now, Timestamp heard,
+            bool notes)
+      : state_(state),
+        now_(now),
+        wall_ms_(host.clock->wall().nanos() / 1'000'000),
+        heard_(heard),
+        notes_(notes) {}
+
+  Result<Seen> read(bool, const std::string& key, const Past& past) override {
+    if (notes_ && (past.as_of_ms != 0 || past.revision)) return too_long();
+    if (past.as_of_ms != 0)
+      return fail(ErrorCode::kInvalid, "Ephemeral keys have no snapshots: read them at a revision");
+    if (past.revision) {
+      ASSIGN_OR_RETURN(const auto versions, state_.history(key, Revision(*past.revision), 2));
+      for (const partition::Version& version : versions)
+        if (version.alive && version.record.revision.value() == *past.revision)
+          return seen(version.record);
+      return Seen();
+    }
+    std::string position = partition::position_of(key);
+    if (notes_ && state_.transactions().find(position)) return too_long();
+    ASSIGN_OR_RETURN(const auto record, state_.get(key));
+    int64_t revision = -1;
+    if (!record) {
+      ASSIGN_OR_RETURN(const auto gone, state_.seen(position, kLatest));
+      revision = gone.revision.value();
+    }
+    if (notes_)
+      readings_.push_back(
+          {.from = std::move(position), .revision = record ? record->revision.value() : -1});
+    return record ? seen(*record) : Seen{.revision = revision};
+  }
+  Result<std::vector<Listed>> bucket(bool, const std::string& bucket, const Past& past,
+                                     size_t bytes) override {
+    if (notes_ && (past.as_of_ms != 0 || ++ranges_ > kRangesMax)) return too_long();
+    if (past.as_of_ms != 0) return fail(ErrorCode::kInvalid, "Ephemeral keys have no snapshots");
+    const partition::PositionRange range{partition::position_in(bucket, bucket + "/"),
+                                         partition::position_in(bucket, bucket + "0")};
+    if (notes_ && state_.transactions().in_the_way(range, kLatest)) return too_long();
+    uint64_t sum = 0;
+    std::vector<Listed> found;
+    size_t taken = 0;
+    for (std::string cursor;;) {
+      ASSIGN_OR_RETURN(partition::ScanPage page, state_.scan(bucket, cursor, kTurnPageMax));
+      for (partition::ScanItem& item : page.items) {
+        taken += item.key.size() + item.record.value.size();
+        sum = partition::add_to_sum(sum, item.key, item.record.revision.value());
+        found.push_back({std::move(item.key), seen(item.record)});
+      }
+      // Others may read so much.
+      if (taken > std::min(bytes, kMemoryMax) || found.size() > 10 * kTurnPageMax)
+        return too_long();
+      cursor = std::move(page.cursor);
+      if (!cursor.empty()) continue;
+      if (notes_) readings_.push_back({.from = range.start, .to = range.end, .sum = sum});
+      return found;
+    }
+  }
+  Result<std::vector<Listed>> prefix(bool, const std::string&, const Past&, size_t) override {
+    return too_long();
+  }
+  Result<int64_t> next(const std::string&) override { return too_long(); }
+  Result<> require(const std::string&, int64_t) override { return too_long(); }
+  Result<> sleep(int64_t) override { return too_long(); }
+  Result<> pause() override {
+    if (++pauses_ > ScriptTurn::kPausesMax) return too_long();
+    return {};
+  }
+  void tell_time(script::Surroundings& around) override {
+    const auto heard_ms = static_cast<int64_t>(txn::millis_of(heard_));
+    around.now_ms = wall_ms_;
+    around.cluster_ms = std::max(heard_ms, wall_ms_);
+    around.cluster_counter =
+        heard_ms >= wall_ms_ ? static_cast<int64_t>(heard_.value() & 0xffff) : 0;
+  }
+  bool was_too_long() const { return too_long_; }
+  const std::vector<Reading>& readings() const { return readings_; }
+  bool has_ranges() const { return ranges_ > 0; }
+
+ private:
+  std::unexpected<Error> too_long() {
+    too_long_ = true;
+    return fail(ErrorCode::kOverloaded, "too long for one turn");
+  }
+  Seen seen(const partition::Record& record) const {
+    const LogTime deadline = record.fields.deadline;
+    const uint64_t left = deadline > now_ ? deadline.value() - now_.value() : 0;
+    return {.exists = true,
+            .value = record.value,
+            .revision = record.revision.value(),
+            .expires_ms = deadline ? wall_ms_ + static_cast<int64_t>(left) : 0,
+            .modified_ms = static_cast<int64_t>(txn::millis_of(record.version))};
+  }
+
+  partition::StateMachine& state_;
+  const LogTime now_;
+  const int64_t wall_ms_;
+  const Timestamp heard_;
+  const bool notes_;
+  std::vector<Reading> readings_;
+  size_t ranges_ = 0;
+  int pauses_ = 0;
+  bool too_long_ = false;
+};
+
+std::string commit_of(const std::vector<TurnStore::Reading>& readings,
+                      const std::vector<Write>& writes, const std::string& note,
+                      bool is_last_word) {
+  return make_body([&](auto& builder) {
+    std::vector<flatbuffers::Offset<txn::Read>> reads;
+    for (const TurnStore::Reading& each : readings) {
+      const auto from = bytes_in(builder, each.from), to = bytes_in(builder, each.to);
+      reads.push_back(txn::CreateRead(builder, from, to, kLatest.value(), each.revision,
+                                      /*has_sum=*/!each.to.empty(), each.sum));
+    }
+    std::vector<flatbuffers::Offset<txn::Write>> list;
+    for (const Write& write : writes) {
+      const auto keeps = write.what == Write::What::kReplace  ? partition::Keeps::kExpiry
+                         : write.what == Write::What::kExtend ? partition::Keeps::kValue
+                                                              : partition::Keeps::kNothing;
+      const auto key = bytes_in(builder, write.key), value = bytes_in(builder, write.value);
+      list.push_back(txn::CreateWrite(builder, key, value, write.what == Write::What::kDelete,
+                                      static_cast<uint64_t>(write.ttl_ms), /*at=*/0,
+                                      /*revision=*/-2, static_cast<uint8_t>(keeps)));
+    }
+    const auto all_reads = reads.empty() ? 0 : builder.CreateVector(reads);
+    const auto all_writes = builder.CreateVector(list);
+    const auto its_note = bytes_in(builder, note);
+    return txn::CreateTransaction(builder, 0, all_reads, all_writes, 0, 0, 0, 0, its_note,
+                                  is_last_word);
+  });
+}
+
+struct Ended {
+  Outcome outcome;
+  std::vector<Write> writes;
+};
+
+// Nothing: it takes too long for one turn.
+Result<std::optional<Ended>> run(const ScriptTurn& turn, TurnStore& store) {
+  script::Memory memory(kMemoryMax);
+  script::Workspace workspace(store, memory);
+  script::Machine machine(*turn.program, turn.parameters, workspace, memory);
+  auto outcome = machine.run();
+  if (store.was_too_long() || memory.is_over()) return std::nullopt;
+  if (!outcome) return fail(std::move(outcome.error()));
+  Ended ended{.outcome = *std::move(outcome)};
+  if (script::is_failure(ended.outcome.kind)) return ended;
+  const bool commits = machine.end() == script::End::kCommitted ||
+                       (turn.settings.auto_commit && machine.end() != script::End::kRolledBack);
+  if (!commits) {
+    ended.outcome = {.kind = script::Kind::kAborted,
+                     .reason = "Transaction aborted: it was not committed"};
+    return ended;
+  }
+  const auto complete = workspace.complete(ended.outcome);
+  if (store.was_too_long()) return std::nullopt;
+  if (!complete) return fail(complete.error());
+  ended.writes = workspace.writes();
+  return ended;
+}
+
+}  // namespace
+
+Result<partition::Reply> run_in_turn(
+    const ScriptTurn& turn, partition::StateMachine& state, const Host& host, LogTime now,
+    const std::function<Result<partition::Reply>(const partition::Command&)>& apply) {
+  const script::Program& program = *turn.program;
+  const bool may_write = program.may_write_ephemeral;
+  if (may_write && !MUTANT(turn_forgets_its_first_run))
+    if (const partition::Reply* first = state.executed(turn.operation)) {
+      SOMETIMES(script_finds_its_first_run);
+      partition::Reply reply = *first;
+      reply.replayed = true;
+      if (reply.outcome != partition::Outcome::kDone) {
+        // It ended with a conflict, and a conflict is remembered without an answer.
+        reply.outcome = partition::Outcome::kDone;
+        reply.body = ran_of(overtaken_end());
+      }
+      return reply;
+    }
+  TurnStore store(state, host, now, std::max(turn.heard, state.last_version()), /*notes=*/false);
+  ASSIGN_OR_RETURN(auto ended, run(turn, store));
+  if (!ended) return partition::Reply{.outcome = partition::Outcome::kWaits};
+  std::string ran = ran_of({.outcome = ended->outcome});
+  const bool is_remembered = !ended->writes.empty() || (turn.again && may_write);
+  if (!is_remembered)
+    return partition::Reply{
+        .outcome = may_write ? partition::Outcome::kNotSet : partition::Outcome::kDone,
+        .body = std::move(ran)};
+  partition::Command commit{
+      .kind = partition::kCommit,
+      .operation = turn.operation,
+      .heard = turn.heard,
+      .key = turn.anchor,
+      .body = commit_of({}, ended->writes, note_of({.outcome = ended->outcome}), true)};
+  ASSIGN_OR_RETURN(partition::Reply reply, apply(commit));
+  if (reply.outcome == partition::Outcome::kDone && !reply.replayed) reply.body = std::move(ran);
+  return reply;
+}
+
+Result<partition::Answer> plan_in_turn(const ScriptTurn& turn, partition::StateMachine& state,
+                                       const Host& host, LogTime now) {
+  TurnStore store(state, host, now, std::max(turn.heard, state.last_version()), /*notes=*/true);
+  ASSIGN_OR_RETURN(auto ended, run(turn, store));
+  partition::Answer answer;
+  answer.reply.emplace();
+  if (!ended) {
+    answer.reply->outcome = partition::Outcome::kWaits;
+    return answer;
+  }
+  answer.reply->body = ran_of({.outcome = ended->outcome});
+  const bool writes = !ended->writes.empty();
+  if (!writes) answer.reply->outcome = partition::Outcome::kNotSet;
+  if (!writes && ((!turn.again && store.readings().empty()) || MUTANT(script_reads_have_no_place)))
+    return answer;
+  // A range is compared by its sum, for which its partition needs an entry.
+  const bool is_last_word =
+      writes || (turn.again && !MUTANT(script_has_no_last_word)) || store.has_ranges();
+  if (is_last_word) answer.reply->outcome = partition::Outcome::kDone;
+  answer.body =
+      commit_of(store.readings(), ended->writes,
+                is_last_word ? note_of({.outcome = ended->outcome}) : std::string(), is_last_word);
+  return answer;
+}
+
+}  // namespace kahuna::node

@@ -1,0 +1,34 @@
+#include "kahuna/node/memory/stages.h"
+
+#include "kahuna/node/status.h"
+
+namespace kahuna::node {
+namespace {
+
+std::string numbers_json(const auto& numbers) {
+  std::string out;
+  for (const auto each : numbers) out += (out.empty() ? "" : ",") + std::to_string(each);
+  return "[" + out + "]";
+}
+
+}  // namespace
+
+StageTimes stages_of(const NodeStatus& status) {
+  StageTimes all;
+  for (const LoopStatus& part : status.parts)
+    for (size_t i = 0; i < all.size(); ++i) all[i].add(part.counters.stages[i]);
+  all[static_cast<size_t>(Stage::kSent)].add(status.writes_sent);
+  return all;
+}
+
+std::string stages_json(const StageTimes& times) {
+  std::string out =
+      "{\"bounds_us\":" + numbers_json(FineLatencies::kBoundsMicros) + ",\"reached\":{";
+  for (size_t i = 0; i < times.size(); ++i)
+    out += (i == 0 ? "\"" : ",\"") + std::string(kStages[i]) +
+           "\":{\"sum_ns\":" + std::to_string(times[i].nanos) +
+           ",\"counts\":" + numbers_json(times[i].counts) + "}";
+  return out + "}}";
+}
+
+}  // namespace kahuna::node

@@ -1,0 +1,80 @@
+// The stages of durable writes that this node leads, each with its time since the node received the write.
+//
+// Lives on the loop of its partition.
+#pragma once
+
+#include <array>
+#include <cstdint>
+#include <deque>
+#include <string>
+#include <string_view>
+
+#include "kahuna/node/api/fine_latencies.h"
+#include "kahuna/node/api/latencies.h"
+#include "runtime/ids.h"
+
+namespace kahuna::node {
+
+enum class Stage : uint8_t {
+  kProposed,   // it has its place in the log
+  kQueued,     // the journal has it, and writes it with its next batch
+  kWriting,    // the journal has begun to write that batch
+  kSynced,     // it is on this node's disk
+  kFollowed,   // ... and on the first follower's
+  kCommitted,  // ... and on those of a majority, as this node has heard
+  kApplied,    // the state machine has its outcome
+  kSent        // the home loop has handed the answer to its asker
+};
+inline constexpr std::array<std::string_view, 8> kStages{
+    "proposed", "queued", "writing", "synced", "followed", "committed", "applied", "sent"};
+using StageTimes = std::array<FineLatencies, kStages.size()>;
+
+struct NodeStatus;
+// Of all loops together.
+StageTimes stages_of(const NodeStatus& status);
+std::string stages_json(const StageTimes& times);
+
+// Figures of the partitions of one loop.
+struct LoopCounters {
+  StageTimes stages;
+  Latencies syncs;              // from an append to the journal until it is on the disk
+  uint64_t elections = 0;       // that a replica here has won
+  uint64_t writes_pending = 0;  // proposed, and not answered yet
+  uint64_t store_bytes = 0;     // of the engine's files; told by the home loop
+};
+
+// The writes of one partition that are under way.
+class Stages {
+ public:
+  void proposed(Index at, Time now) { writes_.push_back({at, now}); }
+  // Tells when the write that was just proposed had come. Time(): the node has made it itself.
+  void received(Time when, StageTimes& all) {
+    Time& since = writes_.back().since;
+    const Time proposed = since;
+    if (when != Time()) since = when;
+    all[static_cast<size_t>(Stage::kProposed)].note(proposed - since);
+  }
+  // All up to that one have.
+  void reached(Stage stage, Index last, Time now, StageTimes& all) {
+    uint64_t& next = next_[static_cast<size_t>(stage)];
+    if (next < first_) next = first_;
+    for (; next < first_ + writes_.size() && writes_[next - first_].at <= last; ++next)
+      all[static_cast<size_t>(stage)].note(now - writes_[next - first_].since);
+    if (stage != Stage::kApplied) return;
+    for (; first_ < next; ++first_) writes_.pop_front();
+  }
+  // This node leads no more.
+  void clear() { *this = Stages(); }
+  size_t size() const { return writes_.size(); }
+
+ private:
+  struct Write {
+    Index at;
+    Time since;
+  };
+  std::deque<Write> writes_;
+  uint64_t first_ = 0;                           // the number of the first in `writes_`
+  std::array<uint64_t, kStages.size()> next_{};  // ... of the next to reach each stage
+};
+
+}  // namespace kahuna::node

@@ -1,0 +1,165 @@
+// The connections that this node makes to the others.
+#include "kahuna/node/peers/peers.h"
+
+#include <algorithm>
+
+#include "kahuna/node/auth/gate.h"
+#include "kahuna/node/transport/wire_requests.h"
+#include "runtime/probe.h"
+
+namespace kahuna::node {
+Peers::Peers(Host& host, Hooks& hooks, const Options& options,
+             const std::unique_ptr<Identity>& identity, Meta& meta, Shards& shards,
+             Service& service)
+    : host_(host),
+      hooks_(hooks),
+      options_(options),
+      identity_(identity),
+      shards_(shards),
+      service_(service),
+      arrivals_(host, *this, options),
+      relays_(service.gate().plain_host()),
+      registry_(host, meta, *this),
+      signs_(*host.clock, *this),
+      membership_(meta, *this),
+      departure_(host, *this) {}
+
+Peers::~Peers() {
+  alive_.reset();
+  host_.clock->cancel(dialers_timer_);
+}
+
+void Peers::soon(Callback<void()> task) {
+  host_.scheduler->post([task = std::move(task), alive = std::weak_ptr<char>(alive_)]() mutable {
+    if (!alive.expired()) task();
+  });
+}
+
+std::unique_ptr<Dialer> Peers::dial(const std::string& name,
+                                    const std::vector<Address>& addresses) {
+  auto dialer = std::make_unique<Dialer>(host_, *this, name, addresses);
+  dialer->requests =
+      std::make_unique<Dialer>(host_, *this, name, addresses, options_.raft.election_timeout_max);
+  return dialer;
+}
+
+Dialer* Peers::dialer_of(NodeId node) const {
+  for (const auto& dialer : dialers_)
+    if (dialer->node == node) return dialer.get();
+  return nullptr;
+}
+
+void Peers::flush(Dialer& dialer) {
+  (void)dialer.send(codec::FrameKind::kPeer,
+                    dialer.outbox.finish(identity_->node(), dialer.node, service_.heard()));
+  dialer.outbox.clear();
+}
+
+void Peers::send_frame(NodeId node, ByteView frame) {
+  Dialer* dialer = dialer_of(node);
+  if (dialer && dialer->up()) (void)dialer->send(codec::FrameKind::kPeer, frame);
+}
+
+Result<> Peers::forward(NodeId node, Token token, const Request& request) {
+  Dialer* dialer = dialer_of(node);
+  if (!dialer || FAULT_POINT(forwarding_is_refused))
+    return fail(ErrorCode::kUnavailable,
+                "the partition's leader is a node that this one is not connected to");
+  Dialer& used = MUTANT(requests_among_replicas) ? *dialer : *dialer->requests;
+  return used.send(codec::FrameKind::kRequest,
+                   encode(request, token, service_.watermark(), builder_));
+}
+
+void Peers::on_response(Dialer&, ByteView payload) {
+  if (const wire::Response* response = decode_response(payload))
+    service_.on_response(response->id(), Watermark(response->watermark()), to_response(*response));
+}
+
+void Peers::on_down(Dialer& dialer) {
+  if (!dialer.node) return;
+  if (dialer.for_requests()) return service_.on_node_down(dialer.node);
+  dialer.requests->hang_up();
+  disconnected(dialer.node);
+}
+
+void Peers::probe_peers() {
+  for (auto& dialer : dialers_) dialer->probe(), dialer->requests->probe();
+  tell_roster_again();
+  for (auto& dialer : dialers_) tell_moved(*dialer);
+  registry_.update();  // the level may have waited for a member that is gone by now
+  hooks_.on_sign_of_life();
+  consider_reach();
+}
+
+WallTime Peers::wall() const {
+  std::vector<Duration> ahead{Duration()};
+  for (const auto& [node, clock] : clocks_)
+    if (const RosterMember* m = member(node); m && m->state != MemberState::kRemoved)
+      ahead.push_back(clock);
+  const auto middle = ahead.begin() + static_cast<ptrdiff_t>((ahead.size() - 1) / 2);
+  std::nth_element(ahead.begin(), middle, ahead.end());
+  return host_.clock->wall() + *middle;
+}
+
+std::vector<NodeId> Peers::connected() const {
+  std::vector<NodeId> nodes;
+  for (const auto& dialer : dialers_)
+    if (dialer->requests->up() && dialer->requests->node) nodes.push_back(dialer->requests->node);
+  return nodes;
+}
+
+std::vector<NodeStatus::Peer> Peers::status() const {
+  std::vector<NodeStatus::Peer> all;
+  for (const auto& d : dialers_)
+    all.push_back({d->name(), d->address(), d->up(), d->round_trips(), d->up() ? d->relay() : ""});
+  return all;
+}
+
+bool Peers::is_dialed(const RosterMember& member) const {
+  if (member.node == identity_->node()) return false;
+  if (member.state != MemberState::kRemoved) return true;
+  if (MUTANT(removed_are_not_dialed)) return false;
+  // The node that has its address now must not hear from two of us.
+  for (const RosterMember& other : roster().members)
+    if (other.state != MemberState::kRemoved && address_of(other) == address_of(member))
+      return false;
+  return host_.clock->now() < lingers_until_ || arrivals_.has_node(member.node);
+}
+
+// One for each member that is dialed, and no others. Not from within a dialer.
+void Peers::sync_dialers() {
+  std::vector<std::unique_ptr<Dialer>> before = std::move(dialers_);
+  dialers_.clear();
+  bool lingers = false;
+  for (const RosterMember& m : roster().members) {
+    if (!is_dialed(m)) continue;
+    lingers = lingers || m.state == MemberState::kRemoved;
+    auto same = std::find_if(before.begin(), before.end(), [&](const auto& d) {
+      const NodeId is = !d ? NodeId() : d->member ? d->member : d->node;
+      return d && d->name() == m.name && (!is || is == m.node);
+    });
+    if (same != before.end())
+      dialers_.push_back(std::move(*same));
+    else
+      dialers_.push_back(dial(m.name, places_of(m)));
+    dialers_.back()->member = dialers_.back()->requests->member = m.node;
+  }
+  for (auto& dialer : before) {
+    if (!dialer || !dialer->node) continue;
+    SOMETIMES(member_is_dialed_no_more);
+    on_down(*dialer);
+  }
+  for (auto& dialer : dialers_) {
+    const std::vector<Address> places = places_of(*member(dialer->member));
+    dialer->look_at(places);
+    dialer->requests->look_at(places);
+  }
+  host_.clock->cancel(std::exchange(dialers_timer_, 0));
+  if (!lingers) return;
+  dialers_timer_ = host_.clock->call_at(host_.clock->now() + kLinger, [this] {
+    dialers_timer_ = 0;
+    sync_dialers();
+  });
+}
+
+}  // namespace kahuna::node

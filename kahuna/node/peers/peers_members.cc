@@ -1,0 +1,137 @@
+// What follows when the roster changes, for those who come, those who go and those who stay.
+#include <algorithm>
+
+#include "kahuna/node/peers/peers.h"
+#include "runtime/probe.h"
+
+namespace kahuna::node {
+const Roster& Peers::roster() const {
+  static const Roster kNone;
+  if (!membership_.roster().members.empty()) return membership_.roster();
+  return identity_ ? identity_->roster() : kNone;
+}
+
+Result<> Peers::open(Suspend suspend) {
+  const Founding& founding = *identity_->founding();
+  registry_.open(identity_->node(), identity_->boots(), encode_founding(founding), founding.level,
+                 options_.limits.level_max);
+  auto recorded = registry_.recorded(identity_->node());
+  if (recorded && *recorded) RETURN_IF_ERROR(identity_->settle_boots(suspend, host_, **recorded));
+  membership_.open(identity_->roster());
+  whereabouts_.heard(identity_->node(), identity_->boot().number, advertised());
+  tell_people_of_moves();
+  heed_level();
+  return {};
+}
+
+void Peers::begin() {
+  signs_.begin(options_.sign_of_life_interval);
+}
+
+void Peers::on_meta_applied() {
+  membership_.update();
+  heed_level();
+}
+
+void Peers::heed_level() {
+  const SemanticLevel level = registry_.level();
+  if (level <= level_) return;
+  level_ = level;
+  shards_.set_level(level);
+}
+
+// A member that was removed may still be part of a quorum, and must understand what is proposed.
+std::vector<NodeId> Peers::members() const {
+  std::vector<NodeId> nodes;
+  const bool lingers = host_.clock->now() < lingers_until_;
+  for (const RosterMember& m : roster().members) {
+    const bool serves = m.state != MemberState::kRemoved ||
+                        ((lingers || arrivals_.has_node(m.node)) && !MUTANT(level_forgets_leavers));
+    if (serves) nodes.push_back(m.node);
+  }
+  return nodes;
+}
+
+void Peers::on_roster() {
+  const RosterMember* self = member(identity_->node());
+  if (!self || self->state == MemberState::kRemoved)
+    departure_.begin(identity_->founding()->partitions);
+  hooks_.on_roster();
+  tell_people_of_moves();
+  lingers_until_ = host_.clock->now() + kLinger;
+  soon([this] {
+    sync_dialers();
+    for (auto& dialer : dialers_) tell_roster(*dialer);
+    arrivals_.tell_members();
+  });
+}
+
+// --- leaving ---
+
+void Peers::ask_whether_gone() {
+  for (auto& dialer : dialers_) {
+    if (!dialer->up()) continue;
+    dialer->outbox.set_leaving();
+    flush(*dialer);
+  }
+}
+
+void Peers::on_leaving(NodeId node) {
+  const RosterMember* leaving = member(node);
+  if (!leaving || leaving->state != MemberState::kRemoved) return;  // not known here yet
+  shards_.find_without(node, [this, node](const auto& gone) { tell_gone(node, gone); });
+}
+
+// None: the map does not know the right neighbour yet.
+static std::optional<uint64_t> generation_behind(const partition::Map& map,
+                                                 const partition::Descriptor& partition) {
+  if (partition.generation == 1 || partition.end.empty()) return 0;
+  const partition::Descriptor* next = map.learned(map.owner_of(partition.end).id);
+  if (!next || !next->contains(partition.end)) return std::nullopt;
+  return next->generation;
+}
+
+// Once a turn, for there may be thousands.
+void Peers::tell_gone(NodeId node, const partition::Descriptor& partition) {
+  auto [at, first] = gone_.try_emplace(node);
+  at->second.push_back(partition);
+  if (!first) return;
+  soon([this, node] {
+    const auto found = gone_.extract(node);
+    Dialer* dialer = dialer_of(node);
+    if (found.empty() || !dialer || !dialer->up()) return;
+    for (const partition::Descriptor& gone : found.mapped())
+      if (const auto next = generation_behind(*service_.map(), gone))
+        dialer->outbox.add_gone(gone, *next);
+    flush(*dialer);
+  });
+}
+
+// --- news of the roster ---
+
+// Until it is known to go by it: the word may be lost.
+void Peers::tell_roster(Dialer& dialer) {
+  if (!dialer.up() || dialer.roster >= roster().revision || FAULT_POINT(members_are_not_told))
+    return;
+  dialer.outbox.set_roster(encode_roster(roster()));
+  flush(dialer);
+}
+
+void Peers::tell_roster_again() {
+  if (MUTANT(roster_told_once)) return;
+  for (auto& dialer : dialers_) {
+    if (dialer->up() && dialer->roster < roster().revision) SOMETIMES(roster_told_again);
+    tell_roster(*dialer);
+  }
+}
+
+void Peers::on_roster_told(NodeId from, const Roster& told) {
+  membership_.heard(told);
+  Dialer* dialer = dialer_of(from);
+  if (!dialer || !dialer->up()) return;
+  dialer->roster = std::max(dialer->roster, told.revision);
+  dialer->outbox.set_roster_revision(roster().revision);
+  flush(*dialer);
+}
+
+}  // namespace kahuna::node

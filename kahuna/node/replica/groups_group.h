@@ -1,0 +1,141 @@
+// What Groups keeps of one replica. Included by its sources only.
+#pragma once
+
+#include <deque>
+#include <optional>
+#include <string>
+#include <vector>
+
+#include "kahuna/node/memory/certain_versions.h"
+#include "kahuna/node/memory/expiry.h"
+#include "kahuna/node/memory/last_writes.h"
+#include "kahuna/node/memory/load.h"
+#include "kahuna/node/memory/read_barriers.h"
+#include "kahuna/node/memory/stages.h"
+#include "kahuna/node/replica/groups.h"
+
+namespace kahuna::node {
+
+struct Groups::Install {
+  uint64_t stream = 0;  // 0: none has come yet
+  raft::LogPosition position;
+  ReplicaId from;  // who sends it; none after a restart
+  Time heard;
+  // In the engine, with the install row that says so.
+  uint64_t written = 0;
+  std::string written_row;
+  // Accepted; what is between lies in `waiting`.
+  uint64_t accepted = 0;
+  std::string accepted_row;
+  std::vector<std::string> waiting;
+  bool begins = true;  // the old rows are still there
+  bool last = false;   // the last part was accepted
+  bool whole = false;  // ... and written: the state is there once flushed
+  partition::Descriptor descriptor;  // of the state that comes
+  bool vacates = false;  // no state comes: the rows are being removed
+  bool had_state = false;  // ... and they were the state at `position`
+};
+
+struct Groups::Group {
+  size_t position = 0;  // in groups_
+  PartitionId id;
+  raft::Replica replica;
+  partition::StateMachine state;
+  bool dirty = false;
+  Time armed = Time::max();  // earliest entry of due_ that is ours
+  Time campaign_at;          // it may campaign then, and not before
+
+  struct PendingWrite {
+    raft::LogPosition at;
+    Token token;
+  };
+  std::deque<PendingWrite> writes;  // ascending by index
+  Stages stages;                    // leader
+  struct WaitingRead {
+    Index index;
+    Token token;
+  };
+  std::vector<WaitingRead> reads;              // confirmed, waiting for the state to catch up
+  struct Awaited {
+    Token token;
+    std::string key;  // of the keyspace
+    int64_t revision;
+    TimerId timer;
+    Index looked_at = {};
+  };
+  std::vector<Awaited> awaited;                // leader (groups_await.cc)
+  std::deque<raft::Persist> stalled_persists;  // refused by the journal for now, in order
+  std::vector<raft::Entry> stalled_entries;    // committed while too much was unsaved, in order
+  Index applied;                               // in the state machine
+  bool unsaved = false;                        // in unsaved_
+  partition::LogClock log_clock;               // runs in a term that it leads
+  LogTime last_stamp;                          // leader: the greatest in its log
+  // Leader (groups_versions.cc). The question for a timestamp that was asked after the election; 0:
+  // none yet.
+  uint64_t question = 0;
+  bool timely = false;      // ... was answered
+  SemanticLevel log_level;  // the highest in the log when it was elected
+  std::vector<Held> held;   // proposed before that, in order
+  CertainVersions certain;  // leader (groups_order.cc), as are the next three
+  bool unmarked = false;    // in unmarked_
+  ReadBarriers barriers;
+  std::vector<Held> barred;  // writes that wait behind them, in order
+  Expiry expiry;             // leader
+  Time expires_at = Time::max();
+  // Leader (groups_ephemeral.cc): null until it is asked for in this term.
+  std::unique_ptr<Ephemeral> ephemeral;
+  std::vector<std::pair<ReadRequest, Callback<void(Result<ReadAnswer>)>>> ephemeral_requests;
+  struct Leaving {
+    std::vector<std::string> parts;  // of the ephemeral half, for the next leader
+    size_t proposed = 0;
+    Callback<void()> then;           // leadership is given away
+    bool given = false;              // ... or was not taken
+  };
+  std::optional<Leaving> leaving;
+  std::optional<Time> begins_ephemeral;  // since when that is on its way into the log
+  Index begins_outdated;  // begins up to here were proposed before the half was last left or dropped
+  LastWrites last_writes;            // ... in the terms that it led
+  std::map<Token, Index> snapshots;  // reads of snapshots, and what must be applied before
+  bool serves = false;                         // leads, with an entry of its own term committed
+  Index trim, released;
+  NodeId leader;  // as last told
+  // What the journal was told, and what of it was not refused: the last entry, term and vote.
+  Index journaled;
+  raft::HardState journaled_hard_state;
+  std::optional<Install> install;  // a snapshot replaces the state; the replica has none meanwhile
+  bool install_due = false;        // in installs_due_
+  std::optional<Time>
+      woken_to_move;        // leader: was quiet, and is asked who is there (groups_members.cc)
+  bool faulty = false;      // the log was not whole when last looked at
+  bool state_lost = false;  // the engine had it, and it has not come back
+  std::optional<Time> stopped_since;  // nobody leads, and what is lost may be why
+  bool stop_told = false;
+  std::string damage;  // where on disk
+
+  // The range that this replica may write (holdings.h). None: the engine has no records of it, and it has no state.
+  std::optional<partition::Descriptor> claim;
+  // Splits and merges (groups_reshape.cc).
+  struct Reshaping {  // leader
+    partition::Command command;
+    Token token = 0;
+    bool saves = true;  // the state is being saved first
+    Index at = {};      // of its entry, once it is proposed
+    bool waits = false;  // for the other replicas to save their states
+  };
+  std::optional<Reshaping> reshaping;
+  std::optional<partition::Reshaped> unborn;  // a split that the engine does not have yet
+  std::optional<Time> flushes_for_merge;      // leader of a frozen partition: since when
+  bool unborn_saving = false;                 // ... it is in batch_
+  Time young_until;  // the other replicas of a child are about to be born too, and are sent no state
+  Load load;
+
+  Group(size_t at, PartitionId partition, raft::Replica r, partition::StateMachine s,
+        Index applied_to)
+      : position(at),
+        id(partition),
+        replica(std::move(r)),
+        state(std::move(s)),
+        applied(applied_to) {}
+};
+
+}  // namespace kahuna::node

@@ -1,0 +1,41 @@
+#include "kahuna/node/routing/leader_hints.h"
+
+#include "runtime/probe.h"
+
+namespace kahuna::node {
+
+NodeId LeaderHints::guess(PartitionId partition) {
+  if (hints_.size() >= kHintsMax) hints_.clear();
+  Hint& hint = hints_[partition];
+  if (hint.node) return hint.node;
+  // The replicas may not have arrived yet where the map wants them: every fourth guess is any node.
+  const bool widely = hint.misses % 4 == 3;
+  const std::vector<NodeId> nodes = candidates_(partition, widely);
+  if (nodes.empty()) return {};
+  SOMETIMES(leader_is_guessed);
+  const size_t turn = widely ? hint.misses / 4 : hint.misses - hint.misses / 4;
+  return hint.node = nodes[turn % nodes.size()];
+}
+
+NodeId LeaderHints::confirmed(PartitionId partition) const {
+  const auto found = hints_.find(partition);
+  return found != hints_.end() && found->second.is_confirmed ? found->second.node : NodeId();
+}
+
+void LeaderHints::hit(PartitionId partition, NodeId asked) {
+  if (const auto found = hints_.find(partition); found != hints_.end())
+    found->second = {.node = asked, .is_confirmed = true};
+}
+
+void LeaderHints::miss(PartitionId partition, NodeId asked, NodeId told) {
+  const auto found = hints_.find(partition);
+  if (found == hints_.end() || found->second.node != asked) return;
+  Hint& hint = found->second;
+  // Two nodes with old hints could name each other for ever.
+  if (told && !hint.is_hearsay)
+    hint = {.node = told, .is_hearsay = true, .misses = hint.misses};
+  else
+    hint = {.misses = hint.misses + 1};
+}
+
+}  // namespace kahuna::node

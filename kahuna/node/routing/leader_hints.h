@@ -1,0 +1,41 @@
+// The nodes to ask about partitions that have no replica here. A wrong hint costs an attempt, and never an answer.
+//
+// Lives on the home loop.
+#pragma once
+
+#include <functional>
+#include <map>
+#include <vector>
+
+#include "kahuna/node/api/request.h"
+
+namespace kahuna::node {
+
+class LeaderHints {
+ public:
+  static constexpr size_t kHintsMax = 65'536;  // beyond it all are forgotten
+
+  // Names the connected nodes that may lead the partition; with `widely`, all connected nodes. None: a replica here
+  // will hear of the leader.
+  using Candidates = std::function<std::vector<NodeId>(PartitionId, bool widely)>;
+  explicit LeaderHints(Candidates candidates) : candidates_(std::move(candidates)) {}
+
+  NodeId guess(PartitionId partition);
+  // The node that has served the partition last; none after a miss.
+  NodeId confirmed(PartitionId partition) const;
+  // `asked` has served the request, or else has named `told` as the leader, if any.
+  void hit(PartitionId partition, NodeId asked);
+  void miss(PartitionId partition, NodeId asked, NodeId told);
+  void forget(PartitionId partition) { hints_.erase(partition); }
+
+ private:
+  struct Hint {
+    NodeId node;
+    bool is_confirmed = false, is_hearsay = false;
+    size_t misses = 0;
+  };
+  const Candidates candidates_;
+  std::map<PartitionId, Hint> hints_;
+};
+
+}  // namespace kahuna::node

@@ -1,0 +1,30 @@
+// Requests about a range of a bucket: scans, and the range locks of transactions. If a split has divided the range,
+// the node asks one partition after the other and joins their answers.
+//
+//   P1 all pieces of a page are read at one timestamp;
+//   P2 each piece is cut by the map of its own turn, and is a request like any other. Its error ends the whole request;
+//   P3 a page whose timestamp the node chooses is a read-only transaction, and is confirmed like one (read_confirmation.h).
+//
+// Runs on the home loop.
+#pragma once
+
+#include "kahuna/node/routing/service.h"
+#include "kahuna/partition/position.h"
+
+namespace kahuna::node {
+
+inline bool is_scan(partition::CommandKind kind) {
+  return kind == partition::CommandKind::kScan || kind == partition::kRange;
+}
+
+// The positions by which a request with a key is routed. Without an end: `start` alone.
+partition::PositionRange reach_of(const Request& request);
+
+// Whether ask_in_pieces() serves the request. `owner` has the start of its reach.
+bool goes_in_pieces(const Request& request, const partition::PositionRange& reach,
+                    const partition::Descriptor& owner);
+
+// The reach of `request` has an end. `done` runs once, unless the node ends.
+void ask_in_pieces(Service& service, Request request, Callback<void(Response&&)> done);
+
+}  // namespace kahuna::node

@@ -1,0 +1,81 @@
+#include "kahuna/node/routing/router.h"
+
+#include <algorithm>
+
+#include "runtime/probe.h"
+
+namespace kahuna::node {
+
+class Router::Attempt final : public Service::Asker {
+ public:
+  Attempt(Router& router, const MemoryCharge* charge) : router_(router), charge_(charge) {}
+
+  void answer(uint64_t number, Response&& response) override {
+    router_.on_response(number, std::move(response));
+  }
+  Result<> admit_answer(size_t bytes) const override {
+    return charge_ ? charge_->admit(bytes) : Result<>();
+  }
+
+ private:
+  Router& router_;
+  const MemoryCharge* const charge_;  // Asked holds it until the answer
+};
+
+Router::~Router() {
+  for (auto& [number, asked] : asked_) host_.clock->cancel(asked.timer);
+}
+
+void Router::ask(Request request, Time deadline, Callback<void(Response&&)> done,
+                 std::shared_ptr<MemoryCharge> charge) {
+  const uint64_t number = next_++;
+  asked_.emplace(number, Asked{std::move(request), deadline, std::move(done), std::move(charge)});
+  attempt(number);
+}
+
+void Router::attempt(uint64_t number) {
+  Asked& asked = asked_.at(number);
+  asked.timer = 0;
+  Request request = asked.request;
+  request.again |= asked.doubtful;
+  if (MUTANT(router_asks_again_as_new) && asked.doubtful)
+    request.command.operation.client = random_.next();
+  request.timeout = std::max(asked.deadline - host_.clock->now(), Duration::millis(1));
+  service_.ask(std::move(request), make_counted<Attempt>(*this, asked.charge.get()), number);
+}
+
+void Router::on_response(uint64_t number, Response&& response) {
+  Asked& asked = asked_.at(number);
+  // A leader checks locks before it looks for an earlier attempt, which may have been applied.
+  if (asked.doubtful && !asked.request.regroups && ending_of(response) == Ending::kConflict &&
+      response.ok() && !MUTANT(lock_denies_an_earlier_attempt))
+    response = {.error = {ErrorCode::kUnavailable, "a transaction has locked the key"}};
+  const ErrorCode code = response.error.code;
+  const bool is_misplaced = code == ErrorCode::kWrongPartition;
+  if (!response.ok() && !(is_misplaced && asked.request.regroups)) {
+    const bool is_gone = is_misplaced && !service_.map()->find(asked.request.partition);
+    // Alone kTooOld says that this was not executed: it was sent for the first time.
+    asked.doubtful |= code != ErrorCode::kTooOld && did_it_happen(code) == Happened::kUnknown;
+    const auto half = static_cast<uint64_t>(asked.pause.nanos() / 2);
+    const Time again =
+        host_.clock->now() + Duration::nanos(static_cast<int64_t>(half + random_.below(half + 1)));
+    // A merge makes all operations too old that are under way. If this one has never run, it may be born anew.
+    // The id of an `own` request belongs to a client or a transaction, and others may have sent it.
+    const bool is_reborn =
+        code == ErrorCode::kTooOld && !asked.doubtful && !asked.request.again && !asked.request.own;
+    if (is_reborn) asked.request.command.operation.birth = service_.watermark();
+    if ((is_reborn || may_retry(code) != Retry::kNever) && again < asked.deadline && !is_gone) {
+      SOMETIMES(router_asks_again);
+      asked.pause = std::min(asked.pause * 2, kPauseMax);
+      asked.timer = host_.clock->call_at(again, [this, number] { attempt(number); });
+      return;
+    }
+    if (asked.doubtful && MUTANT(router_drops_a_request)) return;
+    if (asked.doubtful) response.error.code = ErrorCode::kUnknown;
+  }
+  if (asked.charge) asked.charge->add(memory_of(response));
+  auto ended = asked_.extract(number);
+  ended.mapped().done(std::move(response));
+}
+
+}  // namespace kahuna::node

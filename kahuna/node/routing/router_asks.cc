@@ -1,0 +1,63 @@
+#include "kahuna/node/routing/router_asks.h"
+
+#include <utility>
+
+#include "kahuna/partition/kinds.h"
+#include "runtime/probe.h"
+
+namespace kahuna::node {
+namespace {
+
+Result<txn::Reply> reply_of(Response&& response) {
+  if (!response.ok()) return fail(std::move(response.error));
+  txn::Reply reply{.done = response.answer == Answer::kDone || response.answer == Answer::kFound,
+                   .revision = response.revision,
+                   .stamp = response.stamp,
+                   .replayed = response.replayed,
+                   .value = std::move(response.value),
+                   .body = std::move(response.body),
+                   .version = response.version,
+                   .at = response.at,
+                   .uncertain = response.uncertain};
+  if (!response.page) return reply;
+  reply.page.cursor = std::move(response.page->cursor);
+  for (partition::ScanItem& item : response.page->items)
+    reply.page.items.push_back({.key = std::move(item.key),
+                                .value = {.value = std::move(item.record.value),
+                                          .revision = item.record.revision,
+                                          .stamp = item.record.stamp,
+                                          .version = item.record.version},
+                                .ttl = Duration::millis(static_cast<int64_t>(item.ttl_ms))});
+  return reply;
+}
+
+}  // namespace
+
+void RouterAsks::ask(txn::Request request, Callback<void(Result<txn::Reply>)> done) {
+  Request asked;
+  asked.command.kind = partition::CommandKind(request.kind);
+  const bool takes_numbers =
+      asked.command.kind == partition::kSequenceNext || MUTANT(script_runs_under_new_ids);
+  if (request.writes) asked.command.operation = takes_numbers || has_own_ids_ ? own_() : operation_;
+  asked.command.heard = heard_;
+  asked.command.key = std::move(request.key);
+  asked.command.value = std::move(request.value);
+  asked.command.body = std::move(request.body);
+  asked.command.conditions = {.if_exists = request.conditions.if_exists,
+                              .if_absent = request.conditions.if_absent,
+                              .if_value = std::move(request.conditions.if_value),
+                              .if_revision = request.conditions.if_revision};
+  asked.cursor = std::move(request.cursor);
+  asked.limit = request.limit;
+  asked.at = request.at;
+  asked.age = request.writes && is_impatient_ ? kImpatient : request.age;
+  asked.ephemeral = ephemeral_;
+  asked.own =
+      !takes_numbers;  // a request of its own would not find the numbers that its leader holds
+  auto on_response = [done = std::move(done)](Response&& response) mutable {
+    done(reply_of(std::move(response)));
+  };
+  router_.ask(std::move(asked), deadline_, std::move(on_response), charge);
+}
+
+}  // namespace kahuna::node

@@ -1,0 +1,112 @@
+#include "kahuna/node/scripting/script_direct.h"
+
+#include "kahuna/txn/timeline.h"
+#include "schemas/body.h"
+#include "schemas/counters_generated.h"
+#include "schemas/keys_generated.h"
+
+namespace kahuna::node {
+namespace {
+
+using script::Kind;
+using script::Outcome;
+using What = script::Command::What;
+
+constexpr uint8_t kDelete = 2, kAdd = 16, kPut = 17, kExtend = 18;  // kahuna/partition/kinds.cc
+
+Outcome outcome_of(Kind kind, const std::string& key, const txn::Reply& reply) {
+  script::Item item{.key = key, .revision = reply.revision.value()};
+  item.modified_ms = static_cast<int64_t>(txn::millis_of(reply.version));
+  return {.kind = kind, .items = {std::move(item)}};
+}
+
+Result<int64_t> integer(const script::Value& value, std::string_view of) {
+  script::Value number = value;
+  if (value.type() == script::Value::Type::kText) (void)script::read_number(value.text(), number);
+  if (number.type() == script::Value::Type::kInteger) return number.integer();
+  return fail(ErrorCode::kInvalid, std::string(of) + " takes an integer, found " +
+                                       std::string(script::name_of(value.type())));
+}
+
+}  // namespace
+
+Result<txn::Reply> ScriptDirect::write(bool ephemeral, txn::Request request) {
+  request.writes = true;
+  RouterAsks& asks = ephemeral ? ephemeral_ : durable_;
+  auto reply = await<Result<txn::Reply>>(
+      s_, [&](auto done) { asks.ask(std::move(request), std::move(done)); });
+  if (reply && !reply->done && reply->body == "locked") {
+    locked_ = true;
+    return fail(ErrorCode::kTimeout, "another transaction has locked the key");
+  }
+  if (reply) {
+    version_ = reply->version;
+    replayed_ = reply->replayed;
+  }
+  return reply;
+}
+
+Result<Outcome> ScriptDirect::carry_out(const script::Command& command, const std::string& key,
+                                        std::span<const script::Value> values) {
+  txn::Request request{.key = key};
+  switch (command.what) {
+    case What::kSet: {
+      ASSIGN_OR_RETURN(request.value, script::stored_text(values[command.value - 1]));
+      int64_t ttl_ms = 0;
+      if (command.ttl != 0) {
+        ASSIGN_OR_RETURN(ttl_ms, script::ttl_of(values[command.ttl - 1], "SET EX"));
+        if (ttl_ms < 0) return outcome_of(Kind::kInvalidInput, key, {.revision = Revision(0)});
+      }
+      request.kind = kPut;
+      request.conditions.if_absent = command.if_absent;
+      request.conditions.if_exists = command.if_exists;
+      if (command.compare != 0) {
+        ASSIGN_OR_RETURN(request.conditions.if_value,
+                         script::stored_text(values[command.compare - 1]));
+      }
+      if (command.revision != 0) {
+        ASSIGN_OR_RETURN(const int64_t revision, integer(values[command.revision - 1], "CMPREV"));
+        request.conditions.if_revision = Revision(revision);
+      }
+      request.body = make_body(
+          [&](auto& builder) { return keys::CreatePut(builder, static_cast<uint64_t>(ttl_ms)); });
+      ASSIGN_OR_RETURN(const txn::Reply reply, write(command.ephemeral, std::move(request)));
+      return outcome_of(reply.done ? Kind::kSet : Kind::kNotSet, key, reply);
+    }
+    case What::kDelete: {
+      request.kind = kDelete;
+      ASSIGN_OR_RETURN(const txn::Reply reply, write(command.ephemeral, std::move(request)));
+      return outcome_of(reply.done ? Kind::kDeleted : Kind::kDoesNotExist, key, reply);
+    }
+    case What::kExtend: {
+      ASSIGN_OR_RETURN(const int64_t ttl_ms, script::ttl_of(values[command.ttl - 1], "EXTEND"));
+      if (ttl_ms < 0) return outcome_of(Kind::kInvalidInput, key, {.revision = Revision(0)});
+      request.kind = kExtend;
+      request.body = make_body([&](auto& builder) {
+        return keys::CreateExtend(builder, static_cast<uint64_t>(ttl_ms));
+      });
+      ASSIGN_OR_RETURN(const txn::Reply reply, write(command.ephemeral, std::move(request)));
+      if (reply.done) return outcome_of(Kind::kExtended, key, reply);
+      return outcome_of(Kind::kDoesNotExist, key, {.revision = Revision(0)});
+    }
+    case What::kAdd: {
+      ASSIGN_OR_RETURN(const int64_t amount, integer(values[command.value - 1], "ADD"));
+      request.kind = kAdd;
+      request.body = make_body([&](auto& builder) { return counters::CreateAdd(builder, amount); });
+      ASSIGN_OR_RETURN(const txn::Reply reply, write(command.ephemeral, std::move(request)));
+      const auto added = Body<counters::Added>::read(reply.body);
+      if (!added) return fail(ErrorCode::kVersion, "a node's answer is not understood");
+      Outcome outcome = outcome_of(Kind::kSet, key, reply);
+      outcome.items[0].value = std::to_string((*added)->value());
+      return outcome;
+    }
+    default: {
+      // It reads: as in a transaction, of which nothing is left to commit.
+      script::Memory memory(script::kMemoryMax);
+      script::Workspace workspace(store_, memory);
+      return workspace.carry_out(command, key, values);
+    }
+  }
+}
+
+}  // namespace kahuna::node

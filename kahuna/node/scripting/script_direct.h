@@ -1,0 +1,38 @@
+// The only command of a script, as the request that it is: there is no transaction around it.
+#pragma once
+
+#include "kahuna/node/routing/router_asks.h"
+#include "kahuna/script/workspace.h"
+#include "runtime/fiber.h"
+
+namespace kahuna::node {
+
+class ScriptDirect final : public script::Commands {
+ public:
+  // `store`: for reads of the past, values of sequences and the time.
+  ScriptDirect(Suspend s, RouterAsks& durable, RouterAsks& ephemeral, script::Store& store)
+      : s_(s), durable_(durable), ephemeral_(ephemeral), store_(store) {}
+
+  Result<script::Outcome> carry_out(const script::Command& command, const std::string& key,
+                                    std::span<const script::Value> values) override;
+  Result<> sleep(int64_t ms) override { return store_.sleep(ms); }
+  Result<> pause() override { return store_.pause(); }
+  void tell_time(script::Surroundings& around) override { store_.tell_time(around); }
+
+  // Of what it wrote.
+  Timestamp version() const { return version_; }
+  bool replayed() const { return replayed_; }
+  // Nothing was written, since somebody has locked the key.
+  bool is_locked() const { return locked_; }
+
+ private:
+  Result<txn::Reply> write(bool ephemeral, txn::Request request);
+
+  Suspend s_;
+  RouterAsks &durable_, &ephemeral_;
+  script::Store& store_;
+  Timestamp version_;
+  bool replayed_ = false, locked_ = false;
+};
+
+}  // namespace kahuna::node

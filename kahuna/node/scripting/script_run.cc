@@ -1,0 +1,274 @@
+#include "kahuna/node/scripting/script_run.h"
+
+#include <map>
+#include <optional>
+#include <utility>
+
+#include "kahuna/node/memory/script_answer.h"
+#include "kahuna/node/scripting/script_direct.h"
+#include "kahuna/partition/position.h"
+#include "runtime/probe.h"
+
+namespace kahuna::node {
+namespace {
+
+using script::Outcome;
+using Write = script::Workspace::Write;
+
+Outcome aborted(std::string reason) {
+  return {.kind = script::Kind::kAborted, .reason = std::move(reason)};
+}
+
+class Run {
+ public:
+  Run(Suspend s, const ScriptRunner& runner, const ScriptCall& call, txn::Restart restart)
+      : s_(s),
+        runner_(runner),
+        call_(call),
+        may_write_(call.program.may_write || call.program.may_write_ephemeral),
+        attempt_(call.is_ephemeral ? runner.ephemeral : runner.durable,
+                 {.one_partition = call.in_one_partition,
+                  .locks = call.settings.locks && !call.in_one_partition,
+                  .timeout = runner.deadline - runner.host.clock->now()},
+                 call.age, std::move(restart)) {
+    if (!call.in_one_partition || call.is_ephemeral) return;
+    // What it reads needs no time, but its place among the transactions of other partitions does. So the clock
+    // is asked meanwhile.
+    time_ = std::make_shared<Answered>();
+    runner.ask_time([time = time_](Timestamp now) {
+      time->now = now;
+      if (time->wake) std::exchange(time->wake, {})();
+    });
+  }
+
+  Response run() {
+    ScriptStore store(s_, {.host = runner_.host,
+                           .durable = runner_.durable,
+                           .ephemeral = runner_.ephemeral,
+                           .attempt = attempt_,
+                           .attempt_is_ephemeral = call_.is_ephemeral,
+                           .is_plain = call_.program.is_single && has_one_key(),
+                           .at = call_.at,
+                           .deadline = runner_.deadline,
+                           .take_turns = runner_.take_turns,
+                           .heard = runner_.heard});
+    if (call_.program.is_single && has_one_key()) return run_directly(store);
+    script::Workspace workspace(store, memory_, call_.settings.snapshot_ms);
+    script::Machine machine(call_.program, call_.parameters, workspace, memory_);
+    Result<Outcome> ended = machine.run();
+    if (!ended) return failed(std::move(ended.error()));
+    std::vector<Write> writes;
+    if (!script::is_failure(ended->kind)) {
+      const bool commits =
+          machine.end() == script::End::kCommitted ||
+          (call_.settings.auto_commit && machine.end() != script::End::kRolledBack);
+      if (!commits) {
+        *ended = aborted(machine.end() == script::End::kRolledBack
+                             ? "Transaction aborted: the script ended with ROLLBACK"
+                             : "Transaction aborted: the script did not reach COMMIT");
+      } else {
+        if (auto complete = workspace.complete(*ended); !complete)
+          return failed(std::move(complete.error()));
+        writes = workspace.writes();
+      }
+    }
+    if (call_.settings.only_durable)
+      for (const Write& write : writes)
+        if (write.ephemeral) {
+          writes.clear();
+          *ended = aborted(
+              "Transaction aborted: with decisionDurability=durable no ephemeral key is written");
+          break;
+        }
+    return finish(*std::move(ended), std::move(writes));
+  }
+
+  const txn::Restart& restart() const { return attempt_.restart(); }
+
+ private:
+  struct Answered {
+    std::optional<Timestamp> now;
+    Callback<void()> wake;
+  };
+  // False: the clock did not answer in time.
+  bool take_its_place() {
+    if (!time_ || MUTANT(script_asks_no_time)) return true;
+    Clock& clock = *runner_.host.clock;
+    while (!time_->now && clock.now() < runner_.deadline) {
+      time_->wake = s_.waker();
+      const TimerId timer = clock.call_at(runner_.deadline, [time = time_] {
+        if (time->wake) std::exchange(time->wake, {})();
+      });
+      s_.park();
+      clock.cancel(timer);
+    }
+    if (time_->now) runner_.durable.hear(*time_->now);
+    return time_->now.has_value();
+  }
+
+  bool has_one_key() const {
+    using What = script::Command::What;
+    const What what = call_.program.commands[0].what;
+    return what != What::kBucket && what != What::kPrefix;
+  }
+
+  Response run_directly(ScriptStore& store) {
+    ScriptDirect direct(s_, runner_.durable, runner_.ephemeral, store);
+    script::Machine machine(call_.program, call_.parameters, direct, memory_);
+    auto outcome = machine.run();
+    // The lock has kept the write from finding an earlier run.
+    if (direct.is_locked() && call_.again)
+      return {.error = {ErrorCode::kUnavailable, "a transaction has locked the key"}};
+    if (direct.is_locked())
+      return provisional({.outcome = aborted("Transaction aborted: another one has locked the key"),
+                          .conflict = true});
+    if (!outcome) return failed(std::move(outcome.error()));
+    return script_answer(ran_of({.outcome = *std::move(outcome)}), direct.version(),
+                         direct.replayed());
+  }
+
+  // It has not come to its end.
+  Response failed(Error error) {
+    attempt_.give_up();
+    if (attempt_.is_overtaken()) return overtaken();
+    if (runner_.host.clock->now() >= runner_.deadline) {
+      // Of an earlier run nothing is known.
+      if (call_.again && may_write_)
+        return {.error = {ErrorCode::kTimeout, "the script's time is over"}};
+      return provisional({.outcome = aborted("Transaction aborted by timeout"), .timed_out = true});
+    }
+    return {.error = std::move(error)};
+  }
+
+  Response overtaken() {
+    SOMETIMES(script_is_overtaken);
+    const ScriptEnd end = overtaken_end(attempt_.age());
+    if (!call_.again || !may_write_) return provisional(end);
+    // An earlier run may have been committed, or may be yet.
+    txn::Attempt last_word(call_.program.may_write ? runner_.durable : runner_.ephemeral,
+                           {.one_partition = true});
+    const auto said =
+        last_word.commit(s_, {.anchor = call_.anchor, .note = note_of(end), .is_last_word = true});
+    if (!said) return {.error = said.error()};
+    if (*said && (*said)->replayed) return told_before(**said);
+    return script_answer(ran_of(end));
+  }
+
+  Response provisional(const ScriptEnd& end) const {
+    Response response = script_answer(ran_of(end));
+    response.provisional = may_write_;
+    return response;
+  }
+
+  static Response told_before(const txn::Committed& committed) {
+    SOMETIMES(script_finds_its_first_run);
+    return script_answer(committed.note, committed.version, /*replayed=*/true);
+  }
+
+  Response finish(Outcome outcome, std::vector<Write> writes) {
+    // Ephemeral keys beside others, or in several partitions, are written behind the commit.
+    std::vector<Write> behind;
+    size_t written = 0;
+    for (Write& write : writes) {
+      if (write.ephemeral != call_.is_ephemeral) {
+        behind.push_back(std::move(write));
+        continue;
+      }
+      put(attempt_, write);
+      ++written;
+    }
+    const std::string note = may_write_ ? note_of({.outcome = outcome}) : std::string();
+    const bool anchor_is_behind = !call_.is_ephemeral && !call_.program.may_write;
+    // It need not write anything to be remembered.
+    const bool is_last_word = may_write_ && (call_.again || !behind.empty());
+    if (written > 0 && !take_its_place())
+      return failed({ErrorCode::kTimeout, "the cluster's clock did not answer in time"});
+    const auto committed = attempt_.commit(
+        s_, {.anchor = may_write_ && !anchor_is_behind && !MUTANT(script_anchor_by_what_it_writes)
+                           ? call_.anchor
+                           : std::string(),
+             .note = note,
+             .is_last_word = is_last_word && !anchor_is_behind && !MUTANT(script_has_no_last_word),
+             .takes_place = !call_.is_ephemeral && !MUTANT(script_reads_have_no_place)});
+    if (!committed) {
+      if (attempt_.is_overtaken()) return overtaken();
+      return {.error = committed.error()};
+    }
+    if (!*committed) return overtaken();
+    if ((*committed)->replayed && may_write_) return told_before(**committed);
+    if (anchor_is_behind && is_last_word) {
+      txn::Attempt first(runner_.ephemeral, {.one_partition = true});
+      std::erase_if(behind, [&](const Write& write) {
+        const bool is_there = partition::space_of(write.key) == partition::space_of(call_.anchor);
+        if (is_there) put(first, write);
+        return is_there;
+      });
+      const auto said =
+          first.commit(s_, {.anchor = call_.anchor, .note = note, .is_last_word = true});
+      if (!said) return {.error = said.error()};
+      if (*said && (*said)->replayed) return told_before(**said);
+    }
+    put_behind(behind);
+    Response response =
+        script_answer(ran_of({.outcome = std::move(outcome)}), (*committed)->version);
+    response.provisional = may_write_ && written == 0 && !is_last_word;
+    return response;
+  }
+
+  static void put(txn::Attempt& attempt, const Write& write) {
+    const std::optional<Duration> ttl =
+        write.ttl_ms > 0 ? std::optional(Duration::millis(write.ttl_ms)) : std::nullopt;
+    switch (write.what) {
+      case Write::What::kPut: attempt.put(write.key, write.value, ttl); break;
+      case Write::What::kReplace: attempt.replace(write.key, write.value); break;
+      case Write::What::kExtend: attempt.extend(write.key, ttl); break;
+      case Write::What::kDelete: attempt.remove(write.key); break;
+    }
+  }
+
+  // Each bucket at once, since no split parts it. Nobody validates what was read there, and a node that dies meanwhile
+  // takes with it what is left.
+  void put_behind(const std::vector<Write>& writes) {
+    if (writes.empty()) return;
+    runner_.ephemeral.use_own_ids();  // several buckets may share a partition
+    std::map<std::string_view, txn::Attempt> buckets;
+    const txn::TransactionOptions options{.one_partition = true};
+    for (const Write& write : writes)
+      put(buckets.try_emplace(partition::space_of(write.key), runner_.ephemeral, options)
+              .first->second,
+          write);
+    struct Commits {
+      size_t left;
+      Callback<void()> wake;
+    };
+    auto commits = std::make_shared<Commits>(Commits{buckets.size(), s_.waker()});
+    for (auto& [bucket, attempt] : buckets)
+      attempt.commit([commits](const Result<std::optional<txn::Committed>>&) {
+        if (--commits->left == 0) commits->wake();
+      });
+    while (commits->left > 0) s_.park();
+  }
+
+  Suspend s_;
+  const ScriptRunner& runner_;
+  const ScriptCall& call_;
+  const bool may_write_;
+  txn::Attempt attempt_;
+  script::Memory memory_{runner_.memory.bytes_max(), &runner_.memory};  // of this run
+  std::shared_ptr<Answered> time_;
+};
+
+}  // namespace
+
+Response run_script(Suspend s, const ScriptRunner& runner, const ScriptCall& call) {
+  // A run that has only read and was not confirmed has had no effect, and its client expects no conflict.
+  for (txn::Restart restart;;) {
+    if (runner.durable.charge) runner.durable.charge->set(0);
+    Run run(s, runner, call, std::move(restart));
+    Response response = run.run();
+    restart = run.restart();
+    if (restart.failures == 0) return response;
+  }
+}
+
+}  // namespace kahuna::node

@@ -1,0 +1,36 @@
+// One run of a script in a fiber, to its end: it reads and computes, then all that it has written is committed.
+#pragma once
+
+#include <string>
+#include <vector>
+
+#include "kahuna/node/scripting/script_store.h"
+#include "kahuna/script/settings.h"
+
+namespace kahuna::node {
+
+struct ScriptCall {
+  const script::Program& program;
+  const std::vector<script::Parameter>& parameters;
+  const script::Settings& settings;
+  const std::string& anchor;
+  bool in_one_partition = false;  // all its keys
+  bool is_ephemeral = false;      // ... which are ephemeral ones
+  bool again = false;             // an earlier run may have been committed
+  Timestamp age, at;              // at: ScriptStore::World
+};
+
+struct ScriptRunner {
+  Host& host;
+  RouterAsks &durable, &ephemeral;
+  script::Memory& memory;
+  std::function<void(Suspend)> take_turns;  // lets other scripts run
+  std::function<Timestamp()> heard;
+  // A timestamp that is issued after this call.
+  std::function<void(Callback<void(Timestamp)>)> ask_time;
+  Time deadline;
+};
+
+Response run_script(Suspend s, const ScriptRunner& runner, const ScriptCall& call);
+
+}  // namespace kahuna::node

@@ -1,0 +1,203 @@
+#include "kahuna/node/scripting/script_store.h"
+
+#include <algorithm>
+
+#include "kahuna/partition/kinds.h"
+#include "kahuna/partition/position.h"
+#include "kahuna/txn/timeline.h"
+#include "runtime/probe.h"
+#include "schemas/body.h"
+#include "schemas/keys_generated.h"
+#include "schemas/locks_generated.h"
+#include "schemas/sequences_generated.h"
+#include "schemas/tables.h"
+
+namespace kahuna::node {
+namespace {
+
+constexpr uint8_t kReadKind = 20, kRangeKind = 22;  // kahuna/partition/kinds.cc
+constexpr uint32_t kPageMax = 1000;
+
+std::unexpected<Error> strange() {
+  return fail(ErrorCode::kVersion, "a node's answer is not understood");
+}
+std::unexpected<Error> too_much() {
+  return fail(ErrorCode::kTooLarge,
+              "The script reads more than " + std::to_string(script::kMemoryMax >> 20) + " MiB");
+}
+std::unexpected<Error> too_late() {
+  return fail(ErrorCode::kTimeout, "the script's time is over");
+}
+
+}  // namespace
+
+void ScriptStore::forget_earlier_reads() {
+  if (world_.durable.charge) world_.durable.charge->set(0);
+}
+
+Timestamp ScriptStore::time_of(bool ephemeral, const Past& past) const {
+  if (ephemeral || past.revision) return kLatest;
+  // With everything of that millisecond.
+  if (past.as_of_ms != 0)
+    return Timestamp(txn::timestamp_of(static_cast<uint64_t>(past.as_of_ms)).value() | 0xfffe);
+  return world_.at ? world_.at : kLatest;
+}
+
+Result<txn::Reply> ScriptStore::ask(bool ephemeral, txn::Request request) {
+  RouterAsks& asks = ephemeral ? world_.ephemeral : world_.durable;
+  auto reply = await<Result<txn::Reply>>(
+      s_, [&](auto done) { asks.ask(std::move(request), std::move(done)); });
+  // Alone the script's own writes may have an outcome that is not known.
+  if (!reply && reply.error().code == ErrorCode::kTooOld) reply.error().code = ErrorCode::kInvalid;
+  return reply;
+}
+
+ScriptStore::Seen ScriptStore::seen(const txn::Value& value, Duration ttl) const {
+  return {.exists = true,
+          .value = value.value,
+          .revision = value.revision.value(),
+          .expires_ms = ttl > Duration() ? now_ms() + ttl.nanos() / 1'000'000 : 0,
+          .modified_ms = static_cast<int64_t>(txn::millis_of(value.version))};
+}
+
+ScriptStore::Seen ScriptStore::seen(const txn::Reply& reply) const {
+  if (!reply.done) return {.revision = reply.revision.value()};
+  Duration ttl;
+  if (const auto details = Body<keys::Details>::read(reply.body))
+    ttl = Duration::millis(static_cast<int64_t>((*details)->ttl_ms()));
+  return seen({.value = reply.value, .revision = reply.revision, .version = reply.version}, ttl);
+}
+
+Result<ScriptStore::Seen> ScriptStore::read(bool ephemeral, const std::string& key,
+                                            const Past& past) {
+  if (is_of_attempt(ephemeral, past)) {
+    ASSIGN_OR_RETURN(const txn::Attempt::Seen found, world_.attempt.look(s_, key));
+    if (!found.exists) return Seen{.revision = found.value.revision.value()};
+    return seen(found.value, found.ttl);
+  }
+  if (ephemeral && past.as_of_ms != 0)
+    return fail(ErrorCode::kInvalid, "Ephemeral keys have no snapshots: read them at a revision");
+  txn::Request request{.kind = kReadKind, .key = key, .at = time_of(ephemeral, past)};
+  request.body = make_body(
+      [&](auto& builder) { return keys::CreateRead(builder, past.revision.value_or(-1)); });
+  ASSIGN_OR_RETURN(const txn::Reply reply, ask(ephemeral, std::move(request)));
+  return seen(reply);
+}
+
+Result<std::vector<ScriptStore::Listed>> ScriptStore::bucket(bool ephemeral,
+                                                             const std::string& bucket,
+                                                             const Past& past, size_t bytes) {
+  std::vector<Listed> found;
+  size_t taken = 0;
+  forget_earlier_reads();
+  if (is_of_attempt(ephemeral, past)) {
+    ASSIGN_OR_RETURN(const std::vector<txn::Item> items,
+                     world_.attempt.scan(s_, bucket, {.bytes = bytes, .is_exact = true}));
+    for (const txn::Item& item : items) found.push_back({item.key, seen(item.value, item.ttl)});
+    return found;
+  }
+  if (ephemeral && past.as_of_ms != 0)
+    return fail(ErrorCode::kInvalid, "Ephemeral keys have no snapshots");
+  for (std::string cursor;;) {
+    txn::Request request{.kind = kRangeKind,
+                         .key = bucket,
+                         .of_a_bucket = true,
+                         .cursor = std::move(cursor),
+                         .limit = kPageMax,
+                         .at = time_of(ephemeral, past)};
+    request.body = make_body([](auto& builder) { return keys::CreateRange(builder); });
+    ASSIGN_OR_RETURN(txn::Reply reply, ask(ephemeral, std::move(request)));
+    for (const txn::Item& item : reply.page.items) {
+      taken += item.key.size() + item.value.value.size();
+      found.push_back({item.key, seen(item.value, item.ttl)});
+    }
+    if (taken > bytes) return too_much();
+    cursor = std::move(reply.page.cursor);
+    if (cursor.empty()) return found;
+  }
+}
+
+Result<std::vector<ScriptStore::Listed>> ScriptStore::prefix(bool ephemeral,
+                                                             const std::string& prefix,
+                                                             const Past& past, size_t bytes) {
+  std::vector<Listed> found;
+  size_t taken = 0;
+  forget_earlier_reads();
+  Past same = past;
+  for (std::string from;;) {
+    txn::Request request{
+        .kind = uint8_t(kListRequest), .limit = kPageMax, .at = time_of(ephemeral, past)};
+    request.body = make_body([&](auto& builder) {
+      const auto its = bytes_in(builder, prefix), begin = bytes_in(builder, from);
+      return keys::CreateList(builder, its, begin, /*folders=*/false);
+    });
+    ASSIGN_OR_RETURN(const txn::Reply reply, ask(ephemeral, std::move(request)));
+    const auto listing = Body<keys::Listing>::read(reply.body);
+    if (!listing) return strange();
+    for (const keys::Listed* item : all((*listing)->items())) {
+      ASSIGN_OR_RETURN(Seen its, read(ephemeral, std::string(view_of(item->key())), same));
+      taken += view_of(item->key()).size() + its.value.size();
+      if (taken > bytes) return too_much();
+      if (its.exists) found.push_back({std::string(view_of(item->key())), std::move(its)});
+    }
+    from = view_of((*listing)->next());
+    if (from.empty()) return found;
+  }
+}
+
+Result<int64_t> ScriptStore::next(const std::string& sequence) {
+  SOMETIMES(script_takes_a_number);
+  txn::Request request{.kind = uint8_t(partition::kSequenceNext),
+                       .writes = true,
+                       .key = std::string(partition::kSequencePrefix) + sequence};
+  request.body = make_body([](auto& builder) { return sequences::CreateNext(builder, 1); });
+  ASSIGN_OR_RETURN(const txn::Reply reply, ask(/*ephemeral=*/false, std::move(request)));
+  if (!reply.done)
+    return fail(ErrorCode::kInvalid,
+                "There is no sequence '" + sequence + "', or it has reached its end");
+  const auto values = Body<sequences::Values>::read(reply.body);
+  if (!values) return strange();
+  return (*values)->first();
+}
+
+Result<> ScriptStore::require(const std::string& lock, int64_t token) {
+  const std::string name = std::string(partition::kLockPrefix) + lock;
+  ASSIGN_OR_RETURN(const txn::Reply reply,
+                   ask(/*ephemeral=*/false, {.kind = uint8_t(partition::kLockShow), .key = name}));
+  const auto held = Body<locks::Held>::read(reply.body);
+  if (!held) return strange();
+  bool is_held = false;
+  for (const locks::Holder* holder : all((*held)->holders()))
+    is_held = is_held || holder->token() == token;
+  if (!is_held)
+    return fail(ErrorCode::kInvalid,
+                "The lock '" + lock + "' is not held with the token " + std::to_string(token));
+  // Until the end nobody else may get it.
+  world_.attempt.expect(name, reply.revision);
+  return {};
+}
+
+Result<> ScriptStore::sleep(int64_t ms) {
+  Clock& clock = *world_.host.clock;
+  s_.sleep_until(std::min(clock.now() + Duration::millis(ms), world_.deadline));
+  if (clock.now() >= world_.deadline) return too_late();
+  return {};
+}
+
+Result<> ScriptStore::pause() {
+  if (world_.host.clock->now() >= world_.deadline) return too_late();
+  world_.take_turns(s_);
+  return {};
+}
+
+void ScriptStore::tell_time(script::Surroundings& around) {
+  around.now_ms = now_ms();
+  const Timestamp heard = world_.heard();
+  // Between two timestamps that this node hears, its own clock goes on.
+  const auto heard_ms = static_cast<int64_t>(txn::millis_of(heard));
+  around.cluster_ms = std::max(heard_ms, around.now_ms);
+  around.cluster_counter =
+      around.cluster_ms == heard_ms ? static_cast<int64_t>(heard.value() & 0xffff) : 0;
+}
+
+}  // namespace kahuna::node

@@ -1,0 +1,60 @@
+// The cluster as a script sees it that runs in a fiber of a node: transactional reads, and the past.
+#pragma once
+
+#include <functional>
+#include <optional>
+
+#include "kahuna/node/routing/router_asks.h"
+#include "kahuna/script/workspace.h"
+#include "kahuna/txn/attempt.h"
+#include "runtime/fiber.h"
+
+namespace kahuna::node {
+
+class ScriptStore final : public script::Store {
+ public:
+  struct World {
+    Host& host;
+    RouterAsks &durable, &ephemeral;
+    txn::Attempt& attempt;
+    // The attempt is about ephemeral keys; then no others are read. Otherwise ephemeral keys are read as they
+    // are, and nothing makes sure that they stay so.
+    bool attempt_is_ephemeral = false;
+    bool is_plain = false;  // reads show what is newest, and the attempt hears nothing of them
+    Timestamp at;           // of all reads; 0: that of the attempt
+    Time deadline;
+    // Lets other scripts run.
+    std::function<void(Suspend)> take_turns;
+    std::function<Timestamp()> heard;
+  };
+  ScriptStore(Suspend s, World world) : s_(s), world_(std::move(world)) {}
+
+  Result<Seen> read(bool ephemeral, const std::string& key, const Past& past) override;
+  Result<std::vector<Listed>> bucket(bool ephemeral, const std::string& bucket, const Past& past,
+                                     size_t bytes) override;
+  Result<std::vector<Listed>> prefix(bool ephemeral, const std::string& prefix, const Past& past,
+                                     size_t bytes) override;
+  Result<int64_t> next(const std::string& sequence) override;
+  Result<> require(const std::string& lock, int64_t token) override;
+  Result<> sleep(int64_t ms) override;
+  Result<> pause() override;
+  void tell_time(script::Surroundings& around) override;
+
+ private:
+  bool is_of_attempt(bool ephemeral, const Past& past) const {
+    return !world_.is_plain && ephemeral == world_.attempt_is_ephemeral && !past.revision &&
+           past.as_of_ms == 0 && !world_.at;
+  }
+  // Empties the charge for responses. The script's memory counts what it has kept of them.
+  void forget_earlier_reads();
+  Timestamp time_of(bool ephemeral, const Past& past) const;
+  Result<txn::Reply> ask(bool ephemeral, txn::Request request);
+  Seen seen(const txn::Reply& reply) const;
+  Seen seen(const txn::Value& value, Duration ttl) const;
+  int64_t now_ms() const { return world_.host.clock->wall().nanos() / 1'000'000; }
+
+  Suspend s_;
+  const World world_;
+};
+
+}  // namespace kahuna::node

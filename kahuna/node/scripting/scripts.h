@@ -1,0 +1,113 @@
+// Runs scripts (kahuna/script) for clients: on any node, each as one transaction.
+//
+//   N1 its anchor is the first key that its text may write, whatever a run of it writes: so a run that is sent
+//      again finds the first one, and answers as that did. Until then its answer is provisional;
+//   N2 a script whose keys lie in one partition is run by the node that leads it;
+//   N3 if these keys are ephemeral, all of it happens in one turn of the leader's loop (ephemeral.h);
+//   N4 the others run in fibers, and long ones take turns, so that requests are served between them.
+//
+// Lives on the home loop.
+#pragma once
+
+#include <deque>
+#include <functional>
+#include <list>
+#include <map>
+#include <memory>
+#include <string>
+#include <vector>
+
+#include "kahuna/node/api/partitions.h"
+#include "kahuna/node/clock/timestamps.h"
+#include "kahuna/node/memory/script_answer.h"
+#include "kahuna/node/routing/router.h"
+#include "kahuna/node/transactions/txn_locks.h"
+#include "kahuna/partition/map.h"
+#include "kahuna/script/settings.h"
+#include "runtime/fiber.h"
+
+namespace kahuna::node {
+
+class Scripts {
+ public:
+  static constexpr size_t kRunningMax = 4'096;
+  static constexpr size_t kProgramsMax = 1'000, kProgramBytesMax = size_t{16} << 20;
+  static constexpr size_t kMemoryMax = size_t{512} << 20;  // of all that run here
+  static constexpr Duration kFetchPatience = Duration::millis(500);
+  using Done = Callback<void(Response&&)>;
+
+  // All outlive it.
+  struct World {
+    Host& host;
+    Fibers& fibers;
+    Service& service;
+    Partitions& partitions;
+    Router& router;
+    Timestamps& timestamps;
+    TxnLocks& txn_locks;
+    const partition::Map& map;
+    std::function<NodeId()> self;
+    std::function<std::vector<NodeId>()> peers;  // that this node is connected to
+  };
+  explicit Scripts(World world);
+
+  // `done` runs once, unless the node ends.
+  void run(Request&& request, Done done);
+  size_t running() const { return running_ + turns_.size(); }
+
+ private:
+  using Program = std::shared_ptr<const script::Program>;
+  struct Asked {
+    Request request;
+    Done done;
+    Program program;
+    std::vector<script::Parameter> parameters;
+    script::Settings settings;
+    // Where its keys lie.
+    std::string anchor;                           // the first key that it may write
+    std::vector<PartitionId> durable, ephemeral;  // each once
+    Time deadline;
+  };
+  using Shared = std::shared_ptr<Asked>;
+
+  Program find(const std::string& hash);
+  void keep(const std::string& hash, Program program);
+  void fetch(const std::string& hash, Request&& request, Done done);
+  void begin(Request&& request, const std::string& hash, Program program, Done done);
+  Result<> look_over(Asked& asked) const;
+  // The partition whose leader runs it; nothing: any node does.
+  std::optional<PartitionId> home_of(const Asked& asked) const;
+  static bool fits_one_turn(const Asked& asked);
+  std::shared_ptr<const ScriptTurn> turn_of(const Asked& asked) const;
+  bool meets_locks(const Asked& asked, PartitionId home) const;
+  void run_in_one_turn(const Shared& asked, PartitionId home);
+  void plan_in_one_turn(const Shared& asked, PartitionId home);
+  void commit(const Shared& asked, partition::Answer plan, Timestamp now);
+  void run_in_fiber(const Shared& asked);
+  Response carry_out(Suspend s, const Asked& asked);
+  void take_turns(Suspend s);
+  void next_turn();
+
+  const World world_;
+  const uint64_t client_;  // of its own requests' ids
+  uint64_t sequence_ = 0;
+  size_t running_ = 0;
+  script::Memory memory_{kMemoryMax};
+
+  struct Kept {
+    Program program;
+    std::list<std::string>::iterator use;
+  };
+  std::map<std::string, Kept> programs_;  // by hash
+  std::list<std::string> uses_;           // the last one used first
+  size_t program_bytes_ = 0;
+
+  struct Turn {
+    bool has_come = false;
+    Callback<void()> wake;
+  };
+  std::deque<std::shared_ptr<Turn>> turns_;
+  std::shared_ptr<char> alive_ = std::make_shared<char>();
+};
+
+}  // namespace kahuna::node

@@ -1,0 +1,75 @@
+// Gives out values of sequences whose partitions are led here, from blocks that were reserved for this node
+// (partition/sequence.h).
+//
+//   B1 nothing is given out before the partition's leadership was confirmed, after the request came: so a
+//      request that begins when another has ended gets the later value;
+//   B2 a block is used only while the sequence's record has the version that the block left: whoever else
+//      reserves, alters or deletes gives it another one;
+//   B3 what is left of a block when it ends early is never given out.
+//
+// Lives on the home loop.
+#pragma once
+
+#include <cstdint>
+#include <deque>
+#include <map>
+#include <memory>
+#include <string>
+
+#include "kahuna/node/routing/service.h"
+#include "kahuna/partition/sequence.h"
+
+namespace kahuna::node {
+
+class Blocks {
+ public:
+  static constexpr uint64_t kSizeMin = 1'000, kSizeMax = 1'000'000;
+  static constexpr Duration kShort =
+      Duration::millis(200);  // a block that lasts less is followed by a larger one
+  static constexpr size_t kSequencesMax = 10'000;  // in memory
+  using Done = Callback<void(Response&&)>;
+
+  // All outlive it.
+  Blocks(Host& host, Service& service)
+      : host_(host), service_(service), client_(host.random("blocks").next() | 1) {}
+
+  void next(Request&& request, Done done);
+  size_t waiters() const {
+    size_t count = 0;
+    for (const auto& [name, block] : blocks_) count += block.waiting.size();
+    return count;
+  }
+
+ private:
+  struct Waiting {
+    Request request;
+    uint64_t count = 0;
+    Done done;
+  };
+  struct Block {
+    Timestamp version;  // of the record, as is `revision`: versions may be shared by some writes
+    Revision revision;
+    int64_t next = 0, increment = 1;
+    uint64_t left = 0, size = kSizeMin;
+    Time reserved;
+    bool reserving = false;
+    std::deque<Waiting> waiting;
+  };
+
+  void confirmed(Waiting&& waiting, const Response& record);
+  // Through the log, for this request alone.
+  void reserve_for(Waiting&& waiting);
+  void reserve(const std::string& name, Block& block, uint64_t count);
+  void reserved(const std::string& name, Response&& response);
+  static bool give(Block& block, Waiting& waiting);
+  Block& block_of(const std::string& name);
+
+  Host& host_;
+  Service& service_;
+  const uint64_t client_;  // of its own operations' ids
+  uint64_t sequence_ = 0;
+  std::map<std::string, Block> blocks_;
+  std::shared_ptr<char> alive_ = std::make_shared<char>();
+};
+
+}  // namespace kahuna::node

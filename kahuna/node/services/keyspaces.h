@@ -1,0 +1,46 @@
+// Asks keyspaces for a front door: finds the leader, asks again without executing twice, and joins the pages of a reply.
+//
+// Lives on the home loop. Like a Router, it is destroyed only together with its node.
+#pragma once
+
+#include <memory>
+
+#include "kahuna/keyspace/pages.h"
+#include "kahuna/node/routing/router.h"
+
+namespace kahuna::node {
+
+class Keyspaces {
+ public:
+  static constexpr Duration kPatience = Duration::seconds(7);
+  using Done = Callback<void(Result<keyspace::Reply>)>;
+
+  // A node has one at most. Both outlive it.
+  Keyspaces(Host& host, Service& service);
+  // `done` runs once, perhaps inside this call. `patience` counts for each page. After kUnknown a write may have happened,
+  // and after any other error it has not. A grant of the lease 0 gets an id that is drawn here.
+  // The pages are added to `charge`.
+  void ask(std::string_view name, keyspace::Ask ask, Done done, Duration patience = kPatience,
+           std::shared_ptr<MemoryCharge> charge = nullptr);
+
+ private:
+  struct Asked {
+    std::string key;
+    keyspace::Pages pages;
+    Done done;
+    Duration patience;
+    std::shared_ptr<MemoryCharge> charge;
+  };
+  void ask_page(std::unique_ptr<Asked> asked);
+  void on_page(std::unique_ptr<Asked> asked, Response& response);
+
+  Clock& clock_;
+  Service& service_;
+  Router router_;
+  RandomStream random_;
+  const uint64_t client_;
+  uint64_t sequence_ = 0;
+  const std::shared_ptr<char> alive_ = std::make_shared<char>();
+};
+
+}  // namespace kahuna::node

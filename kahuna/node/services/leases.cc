@@ -1,0 +1,106 @@
+#include "kahuna/node/services/leases.h"
+
+#include <utility>
+#include <vector>
+
+#include "kahuna/partition/kinds.h"
+#include "kahuna/partition/lease.h"
+#include "runtime/probe.h"
+#include "schemas/body.h"
+#include "schemas/leases_generated.h"
+#include "schemas/tables.h"
+
+namespace kahuna::node {
+namespace {
+
+constexpr size_t kAtOnce = 32;
+
+}  // namespace
+
+// Keys that are told at a time.
+struct Leases::Page {
+  std::string lease;
+  std::vector<std::pair<std::string, uint64_t>> keys;  // with their places
+  size_t next = 0, left = 0;
+  bool failed = false;
+};
+
+void Leases::ask(Request request, Callback<void(Response&&)> done) {
+  router_.ask(std::move(request), host_.clock->now() + kPatience, std::move(done));
+}
+
+void Leases::finish(std::string lease) {
+  if (under_way_.try_emplace(lease, kAtOnce).second) show(lease);
+}
+
+void Leases::try_again(const std::string& lease) {
+  host_.clock->call_at(host_.clock->now() + kPause,
+                       [this, lease, alive = std::weak_ptr<char>(alive_)] {
+                         if (!alive.expired()) show(lease);
+                       });
+}
+
+void Leases::show(const std::string& lease) {
+  Request request;
+  request.command.kind = partition::kLeaseShow;
+  request.command.key = lease;
+  request.command.body = make_body([](auto& builder) { return leases::CreateShow(builder); });
+  ask(std::move(request), [this, lease](Response&& shown) {
+    if (!shown.ok()) return try_again(lease);
+    const auto body = Body<leases::Shown>::read(shown.body);
+    if (!body || !(*body)->ended()) {  // another node has finished it
+      under_way_.erase(lease);
+      return;
+    }
+    auto page = std::make_shared<Page>(Page{.lease = lease});
+    if ((*body)->keys())
+      for (const leases::Key* key : *(*body)->keys())
+        page->keys.emplace_back(text_of(key->bytes()), key->place());
+    if (page->keys.empty()) return forget(page);
+    page->left = page->keys.size();
+    for (size_t i = under_way_[lease]; i > 0; --i) tell(page);
+  });
+}
+
+void Leases::tell(const std::shared_ptr<Page>& page) {
+  if (page->next == page->keys.size()) return;
+  const auto& [key, place] = page->keys[page->next++];
+  const uint64_t id = partition::lease_id(page->lease).value_or(0);
+  Request request;
+  request.command.kind = partition::kLeaseDrop;
+  request.command.key = key;
+  request.command.operation = {id, place, service_.watermark()};
+  request.command.body = make_body([id](auto& builder) { return leases::CreateDrop(builder, id); });
+  ask(std::move(request), [this, page](Response&& told) {
+    page->failed = page->failed || !told.ok();
+    if (--page->left > 0) return tell(page);
+    if (page->failed && !MUTANT(lease_forgotten_too_early)) {
+      SOMETIMES(keys_of_a_lease_are_told_again);
+      under_way_[page->lease] = 1;
+      return try_again(page->lease);
+    }
+    forget(page);
+  });
+}
+
+void Leases::forget(const std::shared_ptr<Page>& page) {
+  Request request;
+  request.command.kind = partition::kLeaseForget;
+  request.command.key = page->lease;
+  request.command.operation = {client_, ++sequence_, service_.watermark()};
+  request.command.body = make_body([&](auto& builder) {
+    std::vector<flatbuffers::Offset<leases::Key>> keys;
+    for (const auto& [key, place] : page->keys) {
+      const auto bytes =
+          builder.CreateVector(reinterpret_cast<const uint8_t*>(key.data()), key.size());
+      keys.push_back(leases::CreateKey(builder, bytes, place));
+    }
+    return leases::CreateForget(builder, builder.CreateVector(keys));
+  });
+  // There may be more keys.
+  ask(std::move(request), [this, page](Response&& forgotten) {
+    forgotten.ok() ? show(page->lease) : try_again(page->lease);
+  });
+}
+
+}  // namespace kahuna::node

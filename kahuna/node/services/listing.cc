@@ -1,0 +1,140 @@
+#include "kahuna/node/services/listing.h"
+
+#include <algorithm>
+#include <map>
+#include <optional>
+
+#include "kahuna/partition/kinds.h"
+#include "kahuna/partition/list.h"
+#include "runtime/probe.h"
+#include "schemas/body.h"
+#include "schemas/keys_generated.h"
+#include "schemas/tables.h"
+
+namespace kahuna::node {
+namespace {
+
+constexpr uint32_t kLimitMax = 1000, kLimitUsual = 100;
+constexpr uint32_t kSpare = 16;  // asked of each partition beyond its share
+
+}  // namespace
+
+struct Listing::Asked {
+  Request request;
+  Time deadline;
+  Duration pause = Router::kPauseMin;
+  size_t limit = 0, left = 0;
+  std::map<std::string, partition::ListItem> found;  // folders of several partitions are one
+  std::optional<std::string> bound;  // some partition has shown nothing from here on
+  std::optional<Error> error;
+  Callback<void(Response&&)> done;
+
+  // `end`: of the partition, as the map has it.
+  void take(Response&& page, const std::string& end) {
+    const auto body = Body<keys::Listing>::read(page.body);
+    if (!page.ok() || !body) {
+      if (!error)
+        error = page.ok() ? Error(ErrorCode::kVersion, "a node's listing is not understood")
+                          : std::move(page.error);
+    } else if ((*body)->end() && (end.empty() || view_of((*body)->end()) < end) &&
+               !MUTANT(listing_leaves_a_gap)) {
+      error = Error(ErrorCode::kWrongPartition, "a partition was split meanwhile; try again");
+    } else {
+      if ((*body)->items())
+        for (const keys::Listed* item : *(*body)->items())
+          found.try_emplace(text_of(item->key()),
+                            partition::ListItem{.key = text_of(item->key()),
+                                                .folder = item->folder(),
+                                                .revision = Revision(item->revision()),
+                                                .version = Timestamp(item->version())});
+      if ((*body)->next()) {
+        const std::string next = text_of((*body)->next());
+        if (!bound || next < *bound) bound = next;
+      }
+    }
+  }
+
+  void finish() {
+    if (error) return done(Response{.error = std::move(*error)});
+    const std::string body = make_body([this](auto& builder) {
+      const auto bytes = [&](std::string_view text) {
+        return builder.CreateVector(reinterpret_cast<const uint8_t*>(text.data()), text.size());
+      };
+      std::vector<flatbuffers::Offset<keys::Listed>> items;
+      std::string next = bound.value_or("");
+      for (const auto& [key, item] : found) {
+        if (bound && key >= *bound && !MUTANT(listing_does_not_wait_for_all)) break;
+        if (items.size() == limit) {
+          next = key;
+          break;
+        }
+        // A partition's page may have ended inside a folder.
+        if (item.folder && next.starts_with(key)) next = partition::after(item);
+        items.push_back(keys::CreateListed(builder, bytes(key), item.folder, item.revision.value(),
+                                           item.version.value()));
+      }
+      const auto all = builder.CreateVector(items);
+      flatbuffers::Offset<flatbuffers::Vector<uint8_t>> rest;
+      if (!next.empty()) rest = bytes(next);
+      return keys::CreateListing(builder, all, rest);
+    });
+    done(Response{.answer = Answer::kFound, .version = request.at, .body = body});
+  }
+};
+
+void Listing::ask(Request request, Callback<void(Response&&)> done) {
+  auto asked = std::make_shared<Asked>();
+  const auto body = Body<keys::List>::read(request.command.body);
+  if (!body || request.limit > kLimitMax)
+    return done(
+        Response{.error = {ErrorCode::kInvalid, "a listing shows 1 to 1000 keys at a time"}});
+  asked->limit = request.limit > 0 ? request.limit : kLimitUsual;
+  asked->deadline = host_.clock->now() + request.timeout;
+  asked->done = std::move(done);
+  asked->request = std::move(request);
+  if (asked->request.at != kLatest || asked->request.ephemeral) return ask_partitions(asked);
+  timestamps_.ask(
+      [this, asked](Timestamp now) {
+        asked->request.at = now;
+        ask_partitions(asked);
+      },
+      asked->deadline);
+}
+
+void Listing::ask_partitions(const std::shared_ptr<Asked>& asked) {
+  std::vector<partition::Descriptor> partitions;
+  for (const partition::Descriptor& each : map_)
+    if (each.id != kMetaPartition) partitions.push_back(each);
+  asked->left = partitions.size();
+  const size_t share = 2 * asked->limit / partitions.size() + kSpare;
+  for (const partition::Descriptor& each : partitions) {
+    Request part;
+    part.command.kind = partition::kListPart;
+    part.command.body = asked->request.command.body;
+    part.partition = each.id;
+    part.regroups = true;
+    part.ephemeral = asked->request.ephemeral;
+    part.at = MUTANT(listing_of_several_times) ? kLatest : asked->request.at;
+    part.limit = static_cast<uint32_t>(std::min(share, asked->limit));
+    router_.ask(std::move(part), asked->deadline, [this, asked, end = each.end](Response&& page) {
+      asked->take(std::move(page), end);
+      if (--asked->left == 0) on_pages(asked);
+    });
+  }
+}
+
+void Listing::on_pages(const std::shared_ptr<Asked>& asked) {
+  const Time again = host_.clock->now() + asked->pause;
+  if (!asked->error || asked->error->code != ErrorCode::kWrongPartition || again >= asked->deadline)
+    return asked->finish();
+  SOMETIMES(listing_meets_another_map);
+  asked->pause = std::min(asked->pause * 2, Router::kPauseMax);
+  asked->error.reset();
+  asked->bound.reset();
+  asked->found.clear();
+  host_.clock->call_at(again, [this, asked, alive = std::weak_ptr<char>(alive_)] {
+    if (!alive.expired()) ask_partitions(asked);
+  });
+}
+
+}  // namespace kahuna::node

@@ -1,0 +1,318 @@
+#include "kahuna/node/services/lock_queues.h"
+
+#include <algorithm>
+#include <utility>
+#include <vector>
+
+#include "kahuna/partition/kinds.h"
+#include "runtime/probe.h"
+
+namespace kahuna::node {
+
+using partition::LockAttempt;
+
+// A client that is still there asks again.
+static Response connection_closed() {
+  return {.error = {ErrorCode::kUnavailable, "the waiter's connection has closed"}};
+}
+
+LockQueues::~LockQueues() {
+  for (auto& [lock, queue] : queues_)
+    for (auto& waiter : queue.waiters) host_.clock->cancel(waiter->timer);
+}
+
+LockQueues::Waiter* LockQueues::find(Queue& queue, uint64_t number) {
+  for (auto& waiter : queue.waiters)
+    if (waiter->number == number) return waiter.get();
+  return nullptr;
+}
+
+uint64_t LockQueues::place_for(Queue& queue, const std::string& owner) {
+  const Time now = host_.clock->now();
+  std::erase_if(queue.left, [now](const Left& left) { return left.until < now; });
+  const auto kept = std::find_if(queue.left.begin(), queue.left.end(),
+                                 [&](const Left& left) { return left.owner == owner; });
+  if (kept == queue.left.end()) return next_++;
+  SOMETIMES(waiter_keeps_its_place);
+  const uint64_t number = kept->number;
+  queue.left.erase(kept);
+  return number;
+}
+
+Request LockQueues::withdrawal_of(const Request& waiting) {
+  Request request;
+  request.command.kind = kWithdrawRequest;
+  request.command.key = waiting.command.key;
+  request.command.body = waiting.command.body;
+  request.command.operation = waiting.command.operation;
+  request.ephemeral = waiting.ephemeral;
+  request.timeout = Duration::seconds(1);
+  request.own = true;
+  return request;
+}
+
+// Of two copies of a request, the earlier one is withdrawn.
+void LockQueues::withdraw(const std::string& lock, const partition::Command& command) {
+  const auto found = queues_.find(lock);
+  if (found == queues_.end()) return;
+  auto& waiters = found->second.waiters;
+  const auto gone = std::ranges::find_if(waiters, [&](const auto& waiter) {
+    const partition::Command& its = waiter->request.command;
+    return !waiter->withdrawn && its.operation.client == command.operation.client &&
+           its.operation.sequence == command.operation.sequence && its.body == command.body;
+  });
+  if (gone == waiters.end()) return;
+  SOMETIMES(waiter_is_withdrawn);
+  (*gone)->withdrawn = true;
+  if (!(*gone)->under_way)
+    answer(lock, found->second, static_cast<size_t>(gone - waiters.begin()), connection_closed());
+}
+
+void LockQueues::add(Request&& request, CountedPtr<Service::Asker> asker, Done done) {
+  const std::string lock = id_of(request.command.key, request.ephemeral);
+  if (request.kind() == kWithdrawRequest) {
+    withdraw(lock, request.command);
+    return done({.answer = Answer::kDone});
+  }
+  if (!asker->is_there()) return done(connection_closed());
+  Queue& queue = queues_[lock];
+  auto waiter = std::make_unique<Waiter>();
+  waiter->owner = partition::lock_owner(request.command.body);
+  waiter->number = place_for(queue, waiter->owner);
+  waiter->shared = partition::is_shared(request.command.body);
+  // An eighth is for the last answer.
+  const Duration wait =
+      std::min(Duration::millis(static_cast<int64_t>(
+                   std::min(partition::lock_wait_ms(request.command.body), uint64_t{1} << 40))),
+               request.timeout * 7 / 8);
+  waiter->request = std::move(request);
+  waiter->asker = std::move(asker);
+  waiter->done = std::move(done);
+  waiter->timer =
+      host_.clock->call_at(host_.clock->now() + wait,
+                           [this, lock, number = waiter->number] { on_time_over(lock, number); });
+  const auto place =
+      std::find_if(queue.waiters.begin(), queue.waiters.end(),
+                   [&](const auto& other) { return other->number > waiter->number; });
+  Waiter& added = **queue.waiters.insert(place, std::move(waiter));
+  added.last = closed_;
+  attempt(lock, queue, added);
+}
+
+void LockQueues::attempt(const std::string& lock, Queue& queue, Waiter& waiter) {
+  const bool leads_queue =
+      queue.waiters.front().get() == &waiter ||
+      (waiter.shared &&
+       std::all_of(queue.waiters.begin(), queue.waiters.end(), [&](const auto& other) {
+         return other->shared || other->number >= waiter.number;
+       }));
+  const bool awaits_a_return = std::ranges::any_of(queue.left, [&](const Left& left) {
+    return left.number < waiter.number && host_.clock->now() < left.returns_by;
+  });
+  const bool first = (leads_queue && !awaits_a_return) || MUTANT(lock_queue_is_jumped);
+  const LockAttempt as = waiter.last ? LockAttempt::kOnly
+                         : first     ? LockAttempt::kWaits
+                                     : LockAttempt::kBehind;
+  if (as == LockAttempt::kBehind) return look(lock, queue, waiter);
+  propose(lock, queue, waiter, as);
+}
+
+void LockQueues::look(const std::string& lock, Queue& queue, Waiter& waiter) {
+  waiter.under_way = true;
+  waiter.seen = queue.freed;
+  Request request;
+  request.command.kind = partition::kLockShow;
+  request.command.key = waiter.request.command.key;
+  request.own = request.forwarded = true;
+  request.ephemeral = waiter.request.ephemeral;
+  service_.ask(std::move(request), [this, lock, number = waiter.number,
+                                    alive = std::weak_ptr<char>(alive_)](Response&& shown) {
+    if (alive.expired()) return;
+    const auto found = queues_.find(lock);
+    Waiter* looking = found == queues_.end() ? nullptr : find(found->second, number);
+    if (!looking) return;
+    if (shown.ok() && partition::is_held_by(shown.body, looking->owner))
+      return propose(lock, found->second, *looking, LockAttempt::kBehind);
+    if (shown.ok()) shown.answer = Answer::kWaits;
+    on_answer(lock, number, std::move(shown));
+  });
+}
+
+void LockQueues::propose(const std::string& lock, Queue& queue, Waiter& waiter, LockAttempt as) {
+  waiter.under_way = true;
+  waiter.seen = queue.freed;
+  Request request = waiter.request;
+  request.own = request.forwarded = true;
+  request.timeout = {};  // as long as any
+  request.command.body = partition::lock_attempt(waiter.request.command.body, as);
+  service_.ask(std::move(request), [this, lock, number = waiter.number,
+                                    alive = std::weak_ptr<char>(alive_)](Response&& response) {
+    if (!alive.expired()) on_answer(lock, number, std::move(response));
+  });
+}
+
+void LockQueues::on_answer(const std::string& lock, uint64_t number, Response&& response) {
+  const auto found = queues_.find(lock);
+  if (found == queues_.end()) return;
+  Queue& queue = found->second;
+  Waiter* waiter = find(queue, number);
+  if (!waiter) return;
+  waiter->under_way = false;
+  if (response.ok() && response.answer == Answer::kWaits) {
+    if (waiter->given_up)
+      response = {.error = {ErrorCode::kInvalid, "its owner has given up waiting for the lock"}};
+    else if (waiter->is_gone())
+      response = connection_closed();
+  }
+  if (response.ok() && response.answer == Answer::kWaits) {
+    const bool missed = waiter->seen != queue.freed;
+    if (waiter->last || missed) return attempt(lock, queue, *waiter);
+    SOMETIMES(request_waits_for_a_lock);
+    return;
+  }
+  const auto at = std::find_if(queue.waiters.begin(), queue.waiters.end(),
+                               [&](const auto& other) { return other.get() == waiter; });
+  answer(lock, queue, static_cast<size_t>(at - queue.waiters.begin()), std::move(response));
+}
+
+void LockQueues::answer(const std::string& lock, Queue& queue, size_t at, Response&& response) {
+  const std::unique_ptr<Waiter> waiter = std::move(queue.waiters[at]);
+  queue.waiters.erase(queue.waiters.begin() + static_cast<ptrdiff_t>(at));
+  host_.clock->cancel(waiter->timer);
+  // A hold that was granted long ago may be over.
+  const bool granted = response.ok() && response.answer == Answer::kDone && !response.replayed;
+  // A client whose operation was too old asks again at once. Those behind it wait for that.
+  const bool returns = response.error.code == ErrorCode::kTooOld && !waiter->is_gone();
+  const Time next_offer = host_.clock->now() + (returns ? kReturn : Duration());
+  if (!granted) {
+    queue.left.push_back(
+        {waiter->owner, waiter->number, host_.clock->now() + kPlaceKept, next_offer});
+    ++queue.freed;  // what was proposed for the others may have been too early
+  }
+  // Whoever shares it lets in others who do; whoever leaves may have been next. In a turn of its own, since
+  // this may be in the middle of an offer.
+  if ((waiter->shared || !granted) && !queue.waiters.empty())
+    host_.clock->call_at(next_offer, [this, lock, alive = std::weak_ptr<char>(alive_)] {
+      if (!alive.expired()) offer(lock);
+    });
+  if (queue.waiters.empty()) queues_.erase(lock);
+  waiter->done(std::move(response));
+}
+
+void LockQueues::offer(const std::string& lock) {
+  const auto found = queues_.find(lock);
+  if (found == queues_.end()) return;
+  Queue& queue = found->second;
+  for (size_t at = 0; at < queue.waiters.size();) {
+    const Waiter& waiter = *queue.waiters[at];
+    if (waiter.under_way || !waiter.is_gone()) {
+      ++at;
+      continue;
+    }
+    SOMETIMES(waiter_has_gone);
+    host_.clock->cancel(waiter.timer);
+    const std::unique_ptr<Waiter> gone = std::move(queue.waiters[at]);
+    queue.waiters.erase(queue.waiters.begin() + static_cast<ptrdiff_t>(at));
+    queue.left.push_back({gone->owner, gone->number, host_.clock->now() + kPlaceKept});
+    gone->done(connection_closed());
+  }
+  // Asking may end in an answer at once, which changes the queue.
+  std::vector<uint64_t> next;
+  for (const auto& waiter : queue.waiters) {
+    if (!waiter->shared && !next.empty()) break;
+    next.push_back(waiter->number);
+    if (!waiter->shared) break;
+  }
+  if (queue.waiters.empty()) return void(queues_.erase(lock));
+  for (const uint64_t number : next) {
+    const auto again = queues_.find(lock);
+    if (again == queues_.end()) return;
+    Waiter* waiter = find(again->second, number);
+    if (waiter && !waiter->under_way) attempt(lock, again->second, *waiter);
+  }
+}
+
+void LockQueues::on_unlock(const std::string& lock, const std::string& body) {
+  const auto found = queues_.find(lock);
+  if (found == queues_.end()) return;
+  const std::string owner = partition::unlocking_owner(body);
+  auto& waiters = found->second.waiters;
+  const auto own = std::find_if(waiters.begin(), waiters.end(),
+                                [&](const auto& waiter) { return waiter->owner == owner; });
+  if (!owner.empty() && own != waiters.end()) (*own)->given_up = true;
+  if (!owner.empty() && own != waiters.end() && !(*own)->under_way) {
+    SOMETIMES(waiter_gives_up);
+    answer(lock, found->second, static_cast<size_t>(own - waiters.begin()),
+           Response{.error = {ErrorCode::kInvalid, "its owner has given up waiting for the lock"}});
+  }
+  freed(lock);
+}
+
+void LockQueues::freed(const std::string& lock) {
+  const auto found = queues_.find(lock);
+  if (found == queues_.end()) return;
+  if (!MUTANT(release_during_an_attempt_is_missed)) ++found->second.freed;
+  offer(lock);
+}
+
+void LockQueues::on_time_over(const std::string& lock, uint64_t number) {
+  const auto found = queues_.find(lock);
+  if (found == queues_.end()) return;
+  Waiter* waiter = find(found->second, number);
+  if (!waiter) return;
+  waiter->timer = 0;
+  waiter->last = true;
+  if (!waiter->under_way) attempt(lock, found->second, *waiter);
+}
+
+// Those who are under way learn it from their answers.
+void LockQueues::refuse_idle(const std::string& lock, Queue& queue, const Error& error) {
+  std::vector<std::unique_ptr<Waiter>> refused;
+  for (auto& waiter : queue.waiters) {
+    waiter->last = true;
+    if (!waiter->under_way) refused.push_back(std::move(waiter));
+  }
+  std::erase(queue.waiters, nullptr);
+  if (queue.waiters.empty()) queues_.erase(lock);
+  for (auto& waiter : refused) {
+    host_.clock->cancel(waiter->timer);
+    waiter->done(Response{.error = error});
+  }
+}
+
+void LockQueues::leader_changed() {
+  std::vector<std::string> lost;
+  for (const auto& [lock, queue] : queues_) {
+    const bool ephemeral = lock.starts_with(kEphemeralMark);
+    if (!leads_(service_.partition_of(std::string_view(lock).substr(ephemeral ? 1 : 0), ephemeral)))
+      lost.push_back(lock);
+  }
+  for (const std::string& lock : lost) {
+    SOMETIMES(waiters_for_a_lock_lose_their_leader);
+    if (const auto found = queues_.find(lock); found != queues_.end())
+      refuse_idle(lock, found->second,
+                  {ErrorCode::kNotLeader, "another node decides about this lock now"});
+  }
+}
+
+void LockQueues::close() {
+  closed_ = true;
+  for (auto& [lock, queue] : queues_)
+    for (auto& waiter : queue.waiters) waiter->last = true;
+  while (true) {
+    const auto idle = std::find_if(queues_.begin(), queues_.end(), [](const auto& each) {
+      return std::any_of(each.second.waiters.begin(), each.second.waiters.end(),
+                         [](const auto& waiter) { return !waiter->under_way; });
+    });
+    if (idle == queues_.end()) return;
+    refuse_idle(std::string(idle->first), idle->second,
+                {ErrorCode::kClosed, "this node is about to stop; ask another"});
+  }
+}
+
+uint32_t LockQueues::waiting(std::string_view lock) const {
+  const auto found = queues_.find(lock);
+  return found == queues_.end() ? 0 : static_cast<uint32_t>(found->second.waiters.size());
+}
+
+}  // namespace kahuna::node

@@ -1,0 +1,121 @@
+// Requests that wait for locks of partitions that are led here, in the order in which they came. They are
+// judged by the partition alone (partition/lock.h, X4): whenever a lock may be free, the request that is
+// next is proposed once more.
+//
+//   W1 an unlock and the next request go into the log together, so that a lock changes hands in the time of
+//      one write;
+//   W2 every answer is one that the partition remembers: a copy of the request that comes later gets
+//      nothing;
+//   W3 a client that asks again soon keeps its place. After a change of leaders the places are taken anew;
+//   W4 a request whose connection has closed is not proposed again. Its withdrawal releases no hold, because
+//      the client may have asked again over another connection.
+//
+// Lives on the home loop.
+#pragma once
+
+#include <cstdint>
+#include <deque>
+#include <functional>
+#include <map>
+#include <memory>
+#include <string>
+#include <string_view>
+
+#include "kahuna/node/routing/service.h"
+#include "kahuna/partition/lock.h"
+
+namespace kahuna::node {
+
+// From the node that lost a waiter's connection to the lock's leader. Key, body and operation are the waiter's.
+inline constexpr partition::CommandKind kWithdrawRequest{77};
+inline constexpr SemanticLevel kWithdrawLevel{6};
+
+class LockQueues {
+ public:
+  static constexpr Duration kPlaceKept = Duration::seconds(10);
+  static constexpr Duration kReturn = Duration::seconds(2);
+  using Done = Callback<void(Response&&)>;
+
+  // `leads`: whether a partition is led here. All outlive it.
+  LockQueues(Host& host, Service& service, std::function<bool(PartitionId)> leads)
+      : host_(host), service_(service), leads_(std::move(leads)) {}
+  ~LockQueues();
+
+  // Names a lock here, of either half of its partition.
+  static std::string id_of(const std::string& lock, bool ephemeral) {
+    return ephemeral ? kEphemeralMark + lock : lock;
+  }
+
+  static Request withdrawal_of(const Request& waiting);
+
+  // A request that waits, or a withdrawal.
+  void add(Request&& request, CountedPtr<Service::Asker> asker, Done done);
+  // Its owner, if it names one, waits no more.
+  void on_unlock(const std::string& lock, const std::string& body);
+  // The lock has, or will have, lost a holder.
+  void freed(const std::string& lock);
+  // Some partition has another leader.
+  void leader_changed();
+  // From now on nobody waits here.
+  void close();
+  uint32_t waiting(std::string_view lock) const;
+  size_t waiters() const {
+    size_t count = 0;
+    for (const auto& [lock, queue] : queues_) count += queue.waiters.size();
+    return count;
+  }
+
+ private:
+  struct Waiter {
+    uint64_t number = 0;
+    Request request;
+    CountedPtr<Service::Asker> asker;
+    Done done;
+    std::string owner;
+    bool shared = false;
+    bool under_way = false;  // proposed, and not answered
+    bool given_up = false;   // its owner has unlocked meanwhile
+    bool withdrawn = false;
+    bool last = false;  // its time is over: the next answer is its last
+    uint64_t seen = 0;  // Queue::freed when it was proposed
+    TimerId timer = 0;
+
+    bool is_gone() const { return withdrawn || !asker->is_there(); }
+  };
+  struct Left {
+    std::string owner;
+    uint64_t number;
+    Time until;
+    Time returns_by = {};  // until then no later waiter gets the lock
+  };
+  struct Queue {
+    std::deque<std::unique_ptr<Waiter>> waiters;  // ascending by number
+    std::deque<Left> left;                        // places that are kept
+    uint64_t freed = 0;
+  };
+  using Queues = std::map<std::string, Queue, std::less<>>;
+
+  void withdraw(const std::string& lock, const partition::Command& command);
+  uint64_t place_for(Queue& queue, const std::string& owner);
+  void attempt(const std::string& lock, Queue& queue, Waiter& waiter);
+  // Whether a waiter that is not next holds the lock already: so nothing is written for those who queue.
+  void look(const std::string& lock, Queue& queue, Waiter& waiter);
+  void propose(const std::string& lock, Queue& queue, Waiter& waiter, partition::LockAttempt as);
+  void on_answer(const std::string& lock, uint64_t number, Response&& response);
+  void on_time_over(const std::string& lock, uint64_t number);
+  // To those who are next.
+  void offer(const std::string& lock);
+  void answer(const std::string& lock, Queue& queue, size_t at, Response&& response);
+  void refuse_idle(const std::string& lock, Queue& queue, const Error& error);
+  static Waiter* find(Queue& queue, uint64_t number);
+
+  Host& host_;
+  Service& service_;
+  const std::function<bool(PartitionId)> leads_;
+  Queues queues_;
+  uint64_t next_ = 1;
+  bool closed_ = false;
+  std::shared_ptr<char> alive_ = std::make_shared<char>();
+};
+
+}  // namespace kahuna::node

@@ -1,0 +1,473 @@
+#include "kahuna/node/services/watches.h"
+
+#include <algorithm>
+#include <map>
+#include <utility>
+
+#include "kahuna/node/clock/oracle.h"
+#include "kahuna/node/cluster/identity.h"
+#include "kahuna/node/loops/shards.h"
+#include "kahuna/node/peers/peers.h"
+#include "kahuna/partition/position.h"
+#include "kahuna/partition/restored.h"
+#include "runtime/probe.h"
+#include "schemas/body.h"
+#include "schemas/keys_generated.h"
+#include "schemas/tables.h"
+#include "schemas/watch_generated.h"
+
+namespace kahuna::node {
+
+namespace {
+
+// For a replica that need not wait for events. Then another one is asked.
+constexpr Duration kLegPatience = Duration::seconds(1);
+constexpr Duration kWatchReviewInterval = Duration::seconds(1);
+constexpr size_t kWatchRoundsMax = 4'096;
+constexpr size_t kWatchBytesMax = size_t{4} << 20;  // of answers that are joined
+
+std::vector<watch::Position> position_list(const std::map<PartitionId, Index>& positions) {
+  std::vector<watch::Position> list;
+  for (const auto& [partition, index] : positions)
+    list.emplace_back(partition.value(), index.value());
+  return list;
+}
+
+std::map<PartitionId, Index> position_map(const flatbuffers::Vector<const watch::Position*>* list) {
+  std::map<PartitionId, Index> positions;
+  if (list)
+    for (const watch::Position* each : *list)
+      positions[PartitionId(each->partition())] = Index(each->index());
+  return positions;
+}
+
+Response compacted_response(bool is_foreign) {
+  return {.answer = Answer::kFound, .body = make_body([&](auto& builder) {
+                                      watch::EventsBuilder events(builder);
+                                      events.add_compacted(true);
+                                      events.add_other_cluster(is_foreign);
+                                      return events.Finish();
+                                    })};
+}
+
+Request leg_request(const WatchQuery& query, uint64_t round,
+                    const std::vector<watch::Position>* parts, Duration wait) {
+  Request request{.command = {.kind = kWatchRequest, .key = query.key},
+                  .timeout = wait + kLegPatience,
+                  .forwarded = true};
+  request.command.body = make_body([&](auto& builder) {
+    const auto positions = position_list(query.positions);
+    return watch::CreateWatchDirect(builder, query.prefix, parts ? &positions : nullptr,
+                                    query.from.value(), static_cast<uint64_t>(wait.millis()), parts,
+                                    round);
+  });
+  return request;
+}
+
+}  // namespace
+
+struct Watches::Asked {
+  // The question of a round to one loop, or to another node.
+  struct Leg {
+    NodeId node;  // none: this one
+    size_t loop = 0;
+    Parts parts;
+    bool waits = false, is_answered = false;
+  };
+  // The search for a replica that can tell of a partition.
+  struct Search {
+    NodeId node;  // none: this one
+    std::set<NodeId> tried = {};
+    bool dropped = false, has_gap = false, unheard = false;
+  };
+
+  WatchQuery query;  // without parts
+  Time until;
+  Done done;
+  bool begins = false;  // from now on: an error would make its client begin later, and miss events
+  bool is_leg = false;  // of another node's round
+  bool knows_cluster = true;  // the request has named it
+  Parts meant;                // by the last full round
+  std::map<PartitionId, Search> searches;
+  std::vector<std::string> answers;  // that have events, in order
+  size_t bytes = 0, rounds = 0;
+
+  // The round under way.
+  uint64_t round = 0;
+  std::vector<Leg> legs;
+  size_t left = 0;
+  bool is_full = false, is_hurried = false;
+  TimerId timer = 0;
+  std::vector<watch::Position> needs;
+  std::map<PartitionId, watch::Missing> missing;
+
+  // An empty body: the leg has failed.
+  void take(Leg& leg, std::string body) {
+    leg.is_answered = true;
+    const auto read = Body<watch::Events>::read(body);
+    if (!read || !(*read)->events() || !(*read)->needs() || !(*read)->missing()) {
+      for (const auto& [partition, needed] : leg.parts)
+        missing[partition] = {partition.value(), watch::Lack::Behind, false};
+      return;
+    }
+    const watch::Events& told = **read;
+    if (bytes > 0 && bytes + body.size() > kWatchBytesMax) return;  // W2
+    for (const auto& [partition, index] : position_map(told.positions())) {
+      if (index <= query.positions[partition]) continue;
+      query.positions[partition] = index;
+      // Replicas that did not go back far enough may do so now.
+      if (const auto search = searches.find(partition); search != searches.end())
+        search->second = {leg.node};
+    }
+    for (const watch::Position* each : *told.needs()) needs.push_back(*each);
+    for (const watch::Missing* each : *told.missing())
+      missing[PartitionId(each->partition())] = *each;
+    if (told.events()->size() == 0) return;
+    bytes += body.size();
+    answers.push_back(std::move(body));
+  }
+
+  void answer() {
+    // The first answer to a client names the cluster, which no leg does.
+    if (rounds == 1 && legs.size() == 1 && answers.size() == 1 && knows_cluster)
+      return done({.answer = Answer::kFound, .body = std::move(answers.front())});
+    std::string joined = make_body([&](auto& builder) {
+      std::vector<flatbuffers::Offset<watch::Event>> events;
+      for (const std::string& answer : answers) {
+        const auto body = Body<watch::Events>::read(answer);
+        for (const watch::Event* each : *(*body)->events()) {
+          const auto key = bytes_in(builder, view_of(each->key()));
+          const auto value = bytes_in(builder, view_of(each->value()));
+          events.push_back(watch::CreateEvent(builder, each->what(), key, value, each->revision(),
+                                              each->version(), each->partition(), each->index()));
+        }
+      }
+      const auto positions = position_list(query.positions);
+      std::vector<watch::Missing> lacks;
+      for (const auto& [partition, lack] : missing) lacks.push_back(lack);
+      return watch::CreateEventsDirect(builder, &events, &positions, /*compacted=*/false,
+                                       query.from.value(), &needs, &lacks);
+    });
+    done({.answer = Answer::kFound, .body = std::move(joined)});
+  }
+
+  // No node can tell of a partition.
+  void give_up(bool for_good) {
+    if (for_good) return done(compacted_response(/*is_foreign=*/false));
+    if (begins || !answers.empty()) return answer();
+    done({.error = {ErrorCode::kUnavailable,
+                    "this node reaches no replica that has a leader and the watch's events; try "
+                    "again, or try another node"}});
+  }
+};
+
+Watches::~Watches() {
+  for (const auto& [round, asked] : rounds_) host_.clock->cancel(asked->timer);
+}
+
+void Watches::ask(Request&& request, Done done) {
+  const auto body = Body<watch::Watch>::read(request.command.body);
+  if (!body || request.command.key.size() > partition::kKeyBytesMax)
+    return done(Response{.error = {ErrorCode::kInvalid, "the request's body is not understood"}});
+  if (const std::string& name = request.command.key;
+      name.starts_with(partition::kReservedPrefix) || (name.empty() && !(*body)->prefix()))
+    return done(Response{.error = {ErrorCode::kInvalid, "there is no such key to watch"}});
+  const watch::Watch& wish = **body;
+  if (request.forwarded) {
+    const auto known = rounds_.find(wish.id());
+    const bool is_known = known != rounds_.end();
+    if (is_known) hurry(Shared(known->second));
+    if (is_known || !wish.parts()) return done({.answer = Answer::kDone});
+  }
+  const Duration wait =
+      std::min(Duration::millis(static_cast<int64_t>(std::min(wish.wait_ms(), uint64_t{600'000}))),
+               request.forwarded ? request.timeout : request.timeout * 7 / 8);
+  auto asked = std::make_shared<Asked>();
+  asked->query = {.key = request.command.key,
+                  .prefix = wish.prefix(),
+                  .positions = position_map(wish.positions()),
+                  .from = Timestamp(wish.from())};
+  asked->until = host_.clock->now() + wait;
+  asked->done = std::move(done);
+  asked->is_leg = request.forwarded;
+  if (asked->is_leg) {
+    asked->round = wish.id();
+    return ask_round(asked, position_map(wish.parts()), wait);
+  }
+  const bool resumes = asked->query.from || !asked->query.positions.empty();
+  const Result<bool> foreign = resumes ? is_foreign(asked->query) : false;
+  if (!foreign) return asked->done({.error = foreign.error()});
+  if (*foreign && !MUTANT(watch_outlives_a_restore))
+    return asked->done(compacted_response(/*is_foreign=*/true));
+  const Index cluster(identity_->founding()->cluster.value());
+  asked->knows_cluster = !asked->query.positions.try_emplace(kMetaPartition, cluster).second;
+  if (resumes) return ask_all(asked);
+  if (!asked->query.prefix && !MUTANT(key_watch_needs_all_partitions)) return begin_on_key(asked);
+  beginning_.push_back(std::move(asked));
+  begin_next();
+}
+
+Result<bool> Watches::is_foreign(const WatchQuery& query) {
+  if (const auto named = query.positions.find(kMetaPartition); named != query.positions.end())
+    return named->second.value() != identity_->founding()->cluster.value();
+  // A version names no cluster, and neither does a token of an earlier release.
+  if (!meta_.state()) return false;
+  ASSIGN_OR_RETURN(const auto restored, meta_.read(partition::kRestoredKey));
+  return restored && query.from < read_timestamp(restored->value);
+}
+
+// A read at the timestamp puts all later writes of the key above it. It needs no other partition.
+void Watches::begin_on_key(const Shared& asked) {
+  service_.ask({.command = {.kind = kTimestampRequest}}, [this, asked](Response&& now) {
+    if (!now.ok()) return begin(asked, now, {});
+    Request read{.command = {.kind = partition::CommandKind::kExists, .key = asked->query.key}};
+    read.at = now.version;
+    service_.ask(std::move(read), [this, asked, at = now.version](Response&& settled) {
+      begin(asked, settled, at);
+    });
+  });
+}
+
+// Watches of prefixes share one listing, which reads in every partition.
+void Watches::begin_next() {
+  if (beginning_.empty() || std::exchange(is_asking_, true)) return;
+  Request time;
+  time.command.kind = kTimestampRequest;
+  service_.ask(std::move(time), [this, all = std::exchange(beginning_, {})](Response&& now) {
+    if (!now.ok()) return begin_all(all, now, {});
+    Request read;
+    read.command.kind = kListRequest;
+    read.command.body = make_body([](auto& builder) { return keys::CreateList(builder); });
+    read.limit = 1;
+    read.at = now.version;
+    service_.ask(std::move(read), [this, all, at = now.version](Response&& settled) {
+      begin_all(all, settled, at);
+    });
+  });
+}
+
+void Watches::begin_all(const std::vector<Shared>& all, const Response& settled, Timestamp at) {
+  is_asking_ = false;
+  for (const Shared& asked : all) begin(asked, settled, at);
+  begin_next();
+}
+
+void Watches::begin(const Shared& asked, const Response& settled, Timestamp at) {
+  // A step of the cluster's clock can move the horizon past the new timestamp.
+  if (settled.error.code == ErrorCode::kInvalid) {
+    SOMETIMES(watch_begins_below_the_horizon);
+    return asked->done(
+        {.error = {ErrorCode::kUnavailable, "the watch could not begin in time; try again"}});
+  }
+  if (!settled.ok()) return asked->done(Response{.error = settled.error});
+  asked->query.from = at;
+  asked->begins = true;
+  ask_all(asked);
+}
+
+Watches::Parts Watches::parts_of(const WatchQuery& query) const {
+  if (!query.prefix) return {{service_.partition_of(query.key), Index()}};
+  Parts parts;
+  for (const partition::Descriptor& each : map_)
+    if (each.id != kMetaPartition) parts[each.id];
+  return parts;
+}
+
+void Watches::on_map() {
+  if (rounds_.empty()) return;
+  const Parts all = parts_of({.prefix = true});
+  std::vector<Shared> outdated;
+  for (const auto& [round, asked] : rounds_)
+    if (asked->is_full &&
+        (asked->query.prefix ? asked->meant != all : asked->meant != parts_of(asked->query)))
+      outdated.push_back(asked);
+  for (const Shared& asked : outdated) hurry(asked);
+}
+
+// --- nodes that are away ---
+
+void Watches::note_peers() {
+  if (auto connected = peers_.connected(); connected != connected_) {
+    connected_ = std::move(connected);
+    woken_.clear();
+  }
+  is_any_away_ = std::ranges::any_of(peers_.roster().members, [&](const RosterMember& member) {
+    return member.state != MemberState::kRemoved && member.node != identity_->node() &&
+           std::ranges::count(connected_, member.node) == 0;
+  });
+}
+
+bool Watches::is_led(PartitionId partition) {
+  const bool has_leader = static_cast<bool>(shards_.leader_of(partition));
+  // A quiet leader does not notice that it has lost its majority.
+  const bool is_in_doubt = is_any_away_ && woken_.insert(partition).second;
+  if (!has_leader || is_in_doubt) shards_.wake(partition);
+  return has_leader;
+}
+
+bool Watches::awaits_a_member() {
+  const Time now = host_.clock->now();
+  note_peers();
+  const bool is_away = is_any_away_;
+  // Clients retry within seconds, so after a longer pause this is another absence.
+  if (!is_away || now - std::exchange(awaited_last_, now) > EventLog::kEndedKept / 10)
+    awaits_since_.reset();
+  if (is_away && !awaits_since_) awaits_since_ = now;
+  return is_away && now - *awaits_since_ < EventLog::kEndedKept;
+}
+
+void Watches::review() {
+  note_peers();
+  if (!rounds_.empty()) review_.within(kWatchReviewInterval);
+  const auto is_in_vain = [&](const Asked::Leg& leg) {
+    if (!leg.waits || leg.is_answered) return false;
+    if (leg.node) return std::ranges::count(connected_, leg.node) == 0;
+    return std::ranges::any_of(leg.parts, [&](const auto& part) { return !is_led(part.first); });
+  };
+  std::vector<Shared> in_vain;
+  for (const auto& [round, asked] : rounds_)
+    if (std::ranges::any_of(asked->legs, is_in_vain)) in_vain.push_back(asked);
+  for (const Shared& asked : in_vain) {
+    SOMETIMES(watch_stops_waiting_in_vain);
+    hurry(asked);
+  }
+}
+
+// --- rounds ---
+
+void Watches::ask_all(const Shared& asked) {
+  asked->meant = parts_of(asked->query);
+  asked->is_full = true;
+  for (const auto& [partition, needed] : asked->meant)
+    if (!shards_.leader_of(partition))
+      asked->searches.try_emplace(partition, Asked::Search{service_.leader_of(partition)});
+  ask_round(asked, asked->meant, std::max(asked->until - host_.clock->now(), Duration()));
+}
+
+void Watches::ask_round(const Shared& asked, const Parts& parts, Duration wait) {
+  std::map<std::pair<NodeId, size_t>, Parts> places;  // this node's come first
+  for (const auto& [partition, needed] : parts) {
+    const auto search = asked->searches.find(partition);
+    const NodeId node = search == asked->searches.end() ? NodeId() : search->second.node;
+    places[{node, node ? 0 : shards_.loop_of(partition)}][partition] = needed;
+  }
+  asked->legs.clear();
+  for (auto& [place, its] : places)
+    asked->legs.push_back({place.first, place.second, std::move(its)});
+  asked->needs.clear();
+  asked->missing.clear();
+  asked->is_hurried = false;
+  ++asked->rounds;
+  if (!asked->is_leg) asked->round = next_++;
+  rounds_[asked->round] = asked;
+  review_.within(kWatchReviewInterval);
+  asked->left = asked->legs.size() + 1;  // a leg may answer at once
+  for (size_t number = 0; number < asked->legs.size(); ++number)
+    ask_leg(asked, number, asked->is_hurried ? Duration() : wait);
+  if (--asked->left == 0) end_round(asked);
+}
+
+void Watches::ask_leg(const Shared& asked, size_t number, Duration wait) {
+  Asked::Leg& leg = asked->legs[number];
+  const uint64_t round = asked->round;
+  leg.waits = wait > Duration();
+  if (leg.node) {
+    SOMETIMES(watch_goes_on_elsewhere);
+    const auto parts = position_list(leg.parts);
+    return service_.ask_by_way_of(
+        leg.node, leg_request(asked->query, round, &parts, wait),
+        [this, round, number](Response&& told) { on_leg(round, number, std::move(told.body)); });
+  }
+  WatchQuery query = asked->query;
+  query.wait = wait;
+  for (const auto& [partition, needed] : leg.parts)
+    query.parts[partition] = {needed, is_led(partition)};
+  shards_.watch(leg.loop, round, std::move(query), [this, round, number](WatchAnswer told) {
+    on_leg(round, number, std::move(told.body));
+  });
+}
+
+void Watches::on_leg(uint64_t round, size_t number, std::string body) {
+  const auto found = rounds_.find(round);
+  if (found == rounds_.end()) return;
+  const Shared asked = found->second;
+  if (number >= asked->legs.size() || asked->legs[number].is_answered) return;
+  asked->take(asked->legs[number], std::move(body));
+  --asked->left == 0 ? end_round(asked) : hurry(asked);
+}
+
+void Watches::hurry(const Shared& asked) {
+  if (asked->left == 0 || std::exchange(asked->is_hurried, true)) return;
+  ++asked->left;
+  for (const Asked::Leg& leg : asked->legs) {
+    if (!leg.waits || leg.is_answered) continue;
+    if (leg.node)
+      service_.ask_by_way_of(leg.node, leg_request(asked->query, asked->round, nullptr, {}),
+                             [](Response&&) {});
+    else
+      shards_.hurry_watch(leg.loop, asked->round);
+  }
+  if (--asked->left == 0) return end_round(asked);
+  if (!asked->legs.back().node) return;
+  asked->timer = host_.clock->call_at(host_.clock->now() + kLegPatience, [this, asked] {
+    asked->timer = 0;
+    for (Asked::Leg& leg : asked->legs)
+      if (!leg.is_answered) asked->take(leg, {});
+    asked->left = 0;
+    end_round(asked);
+  });
+}
+
+void Watches::end_round(const Shared& asked) {
+  host_.clock->cancel(std::exchange(asked->timer, 0));
+  rounds_.erase(asked->round);
+  if (asked->is_leg || service_.is_closed() || asked->rounds == kWatchRoundsMax)
+    return asked->answer();
+  Parts next;
+  for (const Asked::Leg& leg : asked->legs)
+    for (const auto& [partition, needed] : leg.parts) {
+      if (!asked->missing.contains(partition)) continue;
+      next[partition] = needed;
+      if (turn_elsewhere(*asked, partition)) continue;
+      // A partition of the map that is absent everywhere was absorbed, and the map will say so.
+      const Asked::Search& search = asked->searches[partition];
+      const bool is_nowhere =
+          needed ? static_cast<bool>(shards_.leader_of(kMetaPartition)) : search.has_gap;
+      return asked->give_up(!search.unheard &&
+                            (search.dropped || (is_nowhere && (MUTANT(watch_awaits_no_member) ||
+                                                               !awaits_a_member()))));
+    }
+  for (const watch::Position& each : asked->needs) {
+    const PartitionId partition(each.partition());
+    if (asked->query.positions[partition] < Index(each.index()))
+      next.try_emplace(partition, each.index());
+  }
+  const bool was_plain = std::exchange(asked->is_full, false) && asked->needs.empty();
+  if (next.empty() && (was_plain || !asked->answers.empty())) return asked->answer();
+  // In a turn of its own, since rounds may end at once.
+  rounds_[asked->round] = asked;
+  asked->timer = host_.clock->call_at(host_.clock->now(), [this, asked, next = std::move(next)] {
+    asked->timer = 0;
+    rounds_.erase(asked->round);
+    next.empty() ? ask_all(asked) : ask_round(asked, next, {});
+  });
+}
+
+bool Watches::turn_elsewhere(Asked& asked, PartitionId partition) {
+  Asked::Search& search = asked.searches[partition];
+  const watch::Missing& missing = asked.missing.at(partition);
+  const watch::Lack lack = missing.lack();
+  (missing.is_gap() ? search.has_gap : search.dropped) |= lack == watch::Lack::Dropped;
+  search.unheard |= lack == watch::Lack::Behind;
+  search.tried.insert(search.node);
+  if (search.node && lack != watch::Lack::Dropped)
+    service_.note_answer(partition, search.node, {.error = {ErrorCode::kNotLeader, {}}});
+  std::vector<NodeId> nodes = peers_.connected();
+  nodes.insert(nodes.begin(), NodeId());
+  const auto next =
+      std::ranges::find_if(nodes, [&](NodeId node) { return !search.tried.contains(node); });
+  if (next != nodes.end()) search.node = *next;
+  return next != nodes.end();
+}
+
+}  // namespace kahuna::node

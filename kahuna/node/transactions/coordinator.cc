@@ -1,0 +1,432 @@
+#include "kahuna/node/transactions/coordinator.h"
+
+#include <algorithm>
+#include <utility>
+
+#include "kahuna/node/transactions/read_confirmation.h"
+#include "kahuna/partition/kinds.h"
+#include "kahuna/partition/position.h"
+#include "kahuna/partition/steps.h"
+#include "runtime/probe.h"
+#include "schemas/body.h"
+#include "schemas/keys_generated.h"
+#include "schemas/tables.h"
+#include "schemas/txn_generated.h"
+
+namespace kahuna::node {
+namespace {
+
+using partition::Step;
+using partition::StepResult;
+using partition::Verdict;
+using Bytes = flatbuffers::Vector<uint8_t>;
+
+constexpr partition::CommandKind kRead{20};
+constexpr ptrdiff_t kReadAtOnce = 16;
+constexpr size_t kReadBytesMax = size_t{4} << 20;
+constexpr size_t kEarlierReadsMax = 4096;
+
+CheckedRead checked_read(const txn::Read& read) {
+  return {text_of(read.from()), text_of(read.to()), Timestamp(read.at()), read.revision(),
+          read.has_sum() ? std::optional(read.sum()) : std::nullopt};
+}
+
+Request read_at(const std::string& key, Timestamp at, Timestamp age) {
+  Request request = txn_request(kRead, {}, key,
+                                make_body([](auto& builder) { return keys::CreateRead(builder); }));
+  request.at = at;
+  request.age = age;
+  return request;
+}
+
+}  // namespace
+
+struct Coordinator::Work {
+  struct Write {
+    std::string key, value;
+    bool deletes = false;
+    uint64_t ttl_ms = 0;
+    uint8_t keeps = 0;
+    Timestamp at;
+    int64_t revision = CheckedRead::kAnyRevision;
+  };
+  OperationId id;  // of this run
+  OperationId of;  // the client's
+  std::string anchor;
+  Timestamp age, heard;
+  Time deadline;
+  uint64_t session = 0;
+  bool is_last_word = false;  // its end is remembered although it writes nothing
+  bool is_impatient = false;  // it waits for no locks (request.h)
+  bool is_uncertain = false;  // a read of resolve() was
+  std::vector<CheckedRead> reads;
+  std::vector<Write> writes;
+  std::optional<Body<txn::Transaction>> steps;  // if it is known beforehand
+  std::string results, note;                    // of these
+
+  std::vector<std::string> keys() const {
+    std::vector<std::string> keys;
+    for (const Write& write : writes) keys.push_back(write.key);
+    return keys;
+  }
+
+  // The Prepare of one partition. A null write stands for the transaction's record, and comes first.
+  Request prepare(const std::vector<const Write*>& part) const {
+    const bool has_anchor = part.front() == nullptr;
+    const std::string body = make_body([&](auto& builder) {
+      std::vector<flatbuffers::Offset<txn::Write>> list;
+      for (const Write* write : part) {
+        if (!write) continue;
+        const auto key = bytes_in(builder, write->key), value = bytes_in(builder, write->value);
+        list.push_back(txn::CreateWrite(builder, key, value, write->deletes, write->ttl_ms,
+                                        write->at.value(), write->revision, write->keeps));
+      }
+      flatbuffers::Offset<flatbuffers::Vector<flatbuffers::Offset<txn::Key>>> names;
+      if (has_anchor) {
+        std::vector<flatbuffers::Offset<txn::Key>> each;
+        for (const Write& write : writes)
+          each.push_back(txn::CreateKey(builder, bytes_in(builder, write.key)));
+        names = builder.CreateVector(each);
+      }
+      const auto its_anchor = bytes_in(builder, anchor);
+      return txn::CreatePrepare(builder, age.value(), its_anchor, builder.CreateVector(list), names,
+                                session, of.client);
+    });
+    Request request =
+        txn_request(partition::kPrepare, id, has_anchor ? anchor : part.front()->key, body);
+    request.command.heard = MUTANT(prepare_hears_the_age_only) ? age : heard;
+    if (is_impatient) request.age = kImpatient;
+    request.regroups = true;
+    return request;
+  }
+};
+
+void Coordinator::ask(Request&& request, Done done) {
+  struct Asked {
+    Request request;
+    Done done;
+  };
+  auto asked = std::make_shared<Asked>(Asked{std::move(request), std::move(done)});
+  fibers_.spawn("transaction", [this, asked](Suspend s) {
+    Request& its = asked->request;
+    if (its.kind() == partition::kTxnConfirm)
+      return asked->done(
+          serve_confirm(s, new_check(its.age, host_.clock->now() + its.timeout), timestamps_, its));
+    asked->done(its.kind() == partition::kCommit ? run(s, its) : read_near(s, its));
+  });
+}
+
+Result<> Coordinator::read(const Request& request, Work& work) {
+  const partition::Command& command = request.command;
+  auto body = Body<txn::Transaction>::read(command.body);
+  if (!body) return fail(ErrorCode::kInvalid, "the transaction is not understood");
+  work.of = command.operation;
+  work.id = {client_, ++sequence_, service_.watermark()};
+  work.anchor = command.key;
+  work.age = Timestamp((*body)->age());
+  work.heard = command.heard;
+  work.is_impatient = request.age == kImpatient;
+  work.session = (*body)->session();
+  work.is_last_word = (*body)->is_last_word();
+  work.deadline = host_.clock->now() + request.timeout;
+  for (const txn::Read* read : all((*body)->reads())) work.reads.push_back(checked_read(*read));
+  for (const txn::Write* write : all((*body)->writes()))
+    work.writes.push_back({.key = text_of(write->key()),
+                           .value = text_of(write->value()),
+                           .deletes = write->deletes(),
+                           .ttl_ms = write->ttl_ms(),
+                           .keeps = write->keeps(),
+                           .at = Timestamp(write->at()),
+                           .revision = write->revision()});
+  if ((*body)->conditions() || (*body)->then() || (*body)->otherwise())
+    work.steps = std::move(body);
+  else
+    work.results = work.note = text_of((*body)->note());
+  return {};
+}
+
+Response Coordinator::run(Suspend s, Request& request) {
+  SOMETIMES(transaction_of_several_partitions);
+  Work work;
+  const auto refuse = [](Error error) { return Response{.error = std::move(error)}; };
+  if (auto understood = read(request, work); !understood) return refuse(understood.error());
+  if (work.steps) {
+    // A plan that might have written is remembered, whatever it did: a retry finds the outcome of its first run.
+    if (partition::only_reads(request.command.body)) return read_plan(s, work);
+    if (auto resolved = resolve(s, work, {}); !resolved) return refuse(resolved.error());
+  } else if (work.writes.empty() && !work.is_last_word) {
+    return check_alone(s, work);
+  }
+  const Result<Timestamp> early =
+      MUTANT(commit_time_taken_early) ? timestamps_.next(s, work.deadline) : Timestamp();
+  Timestamp commit;  // 0: it is to be aborted
+  if (auto begun = begin(s, work); !begun) return refuse(begun.error());
+  // False: somebody has written what it read or writes.
+  Result<bool> sound = prepare(s, work);
+  if (sound && *sound) {
+    const auto now = early && *early ? early : timestamps_.next(s, work.deadline);
+    sound = now ? check(s, work, *now) : fail(now.error());
+    if (sound && *sound) {
+      SOMETIMES(reads_hold_at_the_commit_time);
+      commit = *now;
+    }
+  }
+  const Time until = std::max(work.deadline, host_.clock->now() + Duration::seconds(1));
+  const auto outcome = messages_.decide(s, work.id, work.anchor, commit, until,
+                                        commit ? work.note : std::string(), work.of);
+  if (!outcome)
+    return refuse(
+        {ErrorCode::kUnknown, "it is not known in time whether the transaction was committed"});
+  // This run, and what it was to carry out: another run may have done so.
+  const bool its = outcome->is_this_run;
+  settler_.settle(work.id, work.anchor, its ? commit : Timestamp(), work.keys());
+  if (!outcome->is_decided() && !MUTANT(too_old_taken_for_aborted))
+    return refuse(
+        {ErrorCode::kTooOld,
+         "the transaction's id is older than what its anchor remembers; whether an earlier "
+         "attempt was committed is not known"});
+  if (outcome->verdict != Verdict::kCommitted) {
+    if (!sound) return refuse(std::move(sound.error()));
+    return {.answer = Answer::kNotSet, .stamp = service_.watermark()};
+  }
+  return {.answer = Answer::kDone,
+          .stamp = service_.watermark(),
+          .version = outcome->commit,
+          .replayed = !its,
+          .body = its ? work.results : outcome->note};
+}
+
+// A transaction that has read at several times, and writes nothing.
+Response Coordinator::check_alone(Suspend s, Work& work) {
+  const auto now = timestamps_.next(s, work.deadline);
+  if (!now) return {.error = now.error()};
+  const Result<bool> holds = check(s, work, *now);
+  if (!holds) return {.error = holds.error()};
+  return {.answer = *holds ? Answer::kDone : Answer::kNotSet, .version = *now};
+}
+
+// Answers as a single partition would (read_near() of partition/commands), by way of a snapshot.
+Response Coordinator::read_near(Suspend s, const Request& request) {
+  SOMETIMES(near_transaction_is_spread);
+  const auto body = Body<txn::Near>::read(request.command.body);  // Service has read it
+  std::vector<CheckedRead> earlier;
+  for (const txn::Read* read : all((*body)->earlier())) earlier.push_back(checked_read(*read));
+  const auto is_of_meta = [](const CheckedRead& read) {
+    return read.from < partition::user_positions();
+  };
+  if (earlier.size() > kEarlierReadsMax || std::ranges::any_of(earlier, is_of_meta))
+    return {.error = {ErrorCode::kInvalid, "the transaction is not understood"}};
+  const Time deadline = host_.clock->now() + request.timeout;
+  const auto now = timestamps_.next(s, deadline);
+  if (!now) return {.error = now.error()};
+  const auto holds =
+      check_reads(s, {messages_, map_, {}, request.age, *now, deadline}, std::move(earlier));
+  if (!holds) return {.error = holds.error()};
+  Response response{.answer = Answer::kNotFound};
+  if (*holds && !(*body)->checks_only())
+    response = messages_.ask(s, read_at(request.command.key, *now, request.age), deadline);
+  const auto details = Body<keys::Details>::read(response.body);
+  const uint64_t ttl_ms = details ? (*details)->ttl_ms() : 0;
+  response.body =
+      make_body([&](auto& builder) { return txn::CreateChecked(builder, *holds, ttl_ms); });
+  return response;
+}
+
+// A transaction that has read nothing is as old as this. By that time a partition refuses a Prepare that comes
+// after its own transaction was committed and settled.
+Result<> Coordinator::begin(Suspend s, Work& work) {
+  // A transaction in one bucket knows revisions, and no times.
+  const auto is_blind = [](const Work::Write& write) { return !write.at || write.at == kLatest; };
+  if (work.age && std::none_of(work.writes.begin(), work.writes.end(), is_blind)) return {};
+  const auto now = timestamps_.next(s, work.deadline);
+  if (!now) return fail(now.error());
+  if (!work.age) work.age = *now;
+  for (Work::Write& write : work.writes)
+    if (is_blind(write)) write.at = *now;
+  work.heard = std::max(work.heard, *now);
+  return {};
+}
+
+ReadCheck Coordinator::new_check(Timestamp age, Time deadline) {
+  return {messages_, map_, {client_, ++sequence_, {}}, age, {}, deadline};
+}
+
+// --- known beforehand ---
+
+Response Coordinator::read_plan(Suspend s, Work& work) {
+  Timestamp certain;  // all its reads are certain there
+  for (uint32_t attempt = 1;; ++attempt) {
+    work.reads.clear();
+    work.is_uncertain = false;
+    if (auto resolved = resolve(s, work, certain); !resolved) return {.error = resolved.error()};
+    if (certain || !work.is_uncertain || work.reads.size() == 1) break;
+    const auto confirmed =
+        confirm_reads(s, new_check(work.age, work.deadline), timestamps_, work.reads, attempt);
+    if (!confirmed) return {.error = confirmed.error()};
+    if (confirmed->holds) break;
+    certain = confirmed->next;
+  }
+  return {.answer = Answer::kDone, .version = work.heard, .body = std::move(work.results)};
+}
+
+Result<> Coordinator::resolve(Suspend s, Work& work, Timestamp at) {
+  const txn::Transaction& transaction = **work.steps;
+  const auto now = at ? at : timestamps_.next(s, work.deadline);
+  if (!now) return fail(now.error());
+  std::map<std::string, Response> found;
+  for (const auto* condition : all(transaction.conditions())) found[text_of(condition->key())];
+  for (const auto* steps : {transaction.then(), transaction.otherwise()})
+    for (const txn::Step* step : all(steps)) found[text_of(step->key())];
+  std::vector<Request> requests;
+  for (const auto& [key, response] : found) requests.push_back(read_at(key, *now, work.age));
+  std::vector<Response> responses;
+  size_t bytes = 0;
+  for (auto next = requests.begin(); next != requests.end();) {
+    const auto end = next + std::min<ptrdiff_t>(kReadAtOnce, requests.end() - next);
+    std::vector<Request> some(std::make_move_iterator(next), std::make_move_iterator(end));
+    next = end;
+    for (Response& each : messages_.ask_all(s, std::move(some), work.deadline)) {
+      bytes += each.value.size();
+      responses.push_back(std::move(each));
+    }
+    if (bytes > kReadBytesMax)
+      return fail(ErrorCode::kTooLarge, "the transaction would read more than 4 MiB");
+  }
+  std::map<std::string, partition::Head> heads;
+  size_t next = 0;
+  for (auto& [key, response] : found) {
+    response = std::move(responses[next++]);
+    if (!response.ok()) return fail(std::move(response.error));
+    work.is_uncertain |= response.uncertain;
+    partition::Head& head = heads[key];
+    head.alive = response.answer == Answer::kFound;
+    if (!head.alive) continue;
+    head.revision = response.revision;
+    head.version = response.version;
+    head.value = response.value;
+    head.created = {response.version, response.revision};
+    if (const auto details = Body<keys::Details>::read(response.body)) {
+      head.fields.lease = (*details)->lease();
+      head.created = {Timestamp((*details)->created_version()),
+                      Revision((*details)->created_revision())};
+    }
+  }
+  bool held = true;
+  for (const txn::Condition* condition : all(transaction.conditions()))
+    held = held && partition::holds(*condition, heads[text_of(condition->key())]);
+  std::vector<StepResult> results;
+  std::map<std::string, const txn::Step*> written;
+  for (const txn::Step* step : all(held ? transaction.then() : transaction.otherwise())) {
+    const std::string key = text_of(step->key());
+    const auto what = Step::What(step->what());
+    if (what == Step::What::kGet) {
+      const auto own = written.find(key);
+      if (own == written.end())
+        results.push_back(partition::result_of(heads[key]));
+      else
+        results.push_back({.done = Step::What(own->second->what()) == Step::What::kPut,
+                           .value = text_of(own->second->value())});
+      continue;
+    }
+    written[key] = step;
+    const bool deletes = what == Step::What::kDelete;
+    results.push_back({.done = !deletes || heads[key].alive});
+    work.writes.push_back({.key = key,
+                           .value = text_of(step->value()),
+                           .deletes = deletes,
+                           .ttl_ms = step->ttl_ms(),
+                           .at = *now});
+  }
+  for (const auto& [key, response] : found)
+    if (!written.contains(key))
+      work.reads.push_back({.from = partition::position_of(key), .at = *now});
+  work.results = partition::results_of(held, results);
+  work.note = partition::results_of(held, {});
+  work.heard = *now;
+  return {};
+}
+
+// --- the phases ---
+
+Result<bool> Coordinator::prepare(Suspend s, Work& work) {
+  size_t bytes = 0;
+  for (const Work::Write& write : work.writes) bytes += 2 * write.key.size() + write.value.size();
+  if (bytes > bytes_max_)
+    return fail(ErrorCode::kTooLarge, "a transaction over several partitions writes at most " +
+                                          std::to_string(bytes_max_) + " bytes");
+  std::vector<const Work::Write*> left{nullptr};
+  for (const Work::Write& write : work.writes) left.push_back(&write);
+  for (Regrouping regrouping(work.deadline);;) {
+    std::map<PartitionId, std::vector<const Work::Write*>> parts;
+    for (const Work::Write* write : std::exchange(left, {})) {
+      auto& part = parts[service_.partition_of(write ? write->key : work.anchor)];
+      part.insert(write ? part.end() : part.begin(), write);
+    }
+    std::vector<Request> requests;
+    for (const auto& [partition, part] : parts) requests.push_back(work.prepare(part));
+    auto next = parts.begin();
+    for (Response& response : messages_.ask_all(s, std::move(requests), work.deadline)) {
+      const auto& part = (next++)->second;
+      if (response.error.code == ErrorCode::kWrongPartition) {
+        if (!MUTANT(refused_writes_are_prepared)) left.insert(left.end(), part.begin(), part.end());
+        continue;
+      }
+      if (!response.ok()) return fail(std::move(response.error));
+      // A known outcome is what the anchor will say again.
+      if (response.body.empty() || Verdict(response.body.front()) != Verdict::kPrepared)
+        return false;
+    }
+    if (left.empty()) return true;
+    RETURN_IF_ERROR(regrouping.pause(s));
+  }
+}
+
+Result<bool> Coordinator::check(Suspend s, Work& work, Timestamp commit) {
+  if (MUTANT(reads_not_checked)) return true;
+  std::map<std::string, int64_t> written;  // with the revision that Prepare has asked for
+  for (const Work::Write& write : work.writes)
+    written[partition::position_of(write.key)] = write.revision;
+  // An intent has guarded its key since Prepare. A script that was planned in one turn names revisions in its reads alone.
+  std::erase_if(work.reads, [&](const CheckedRead& read) {
+    const auto write = written.find(read.from);
+    return read.to.empty() && write != written.end() &&
+           (write->second == read.revision || MUTANT(written_keys_not_checked));
+  });
+  return check_reads(s, {messages_, map_, work.id, work.age, commit, work.deadline},
+                     std::move(work.reads));
+}
+
+// --- what others have left ---
+
+void Coordinator::see_to(std::string_view left) {
+  TxnRef txn = TxnRef::read(left);
+  if (!tidied_.insert(partition::name_of(txn.id)).second) return;
+  SOMETIMES(transaction_is_tidied);
+  auto shared = std::make_shared<TxnRef>(std::move(txn));
+  fibers_.spawn("tidy", [this, shared](Suspend s) {
+    tidy(s, *shared);
+    tidied_.erase(partition::name_of(shared->id));
+  });
+}
+
+void Coordinator::tidy(Suspend s, const TxnRef& txn) {
+  const Time until = host_.clock->now() + kSeesToPatience;
+  const auto shown = messages_.show(s, txn, until);
+  if (!shown) return;
+  TxnOutcome outcome = *shown;
+  if (!outcome.is_decided()) {
+    const auto decided = messages_.decide(s, txn.id, txn.anchor, Timestamp(), until);
+    if (!decided) return;
+    outcome = *decided;
+    // As in Obstacles.
+    if (!outcome.is_decided()) outcome.verdict = Verdict::kAborted;
+  }
+  if (!txn.key.empty()) {
+    (void)messages_.settle(s, txn.id, outcome, {txn.key}, until);
+    return;
+  }
+  if (messages_.settle(s, txn.id, outcome, shown->keys, until))
+    (void)messages_.forget(s, txn.id, txn.anchor, until);
+}
+
+}  // namespace kahuna::node

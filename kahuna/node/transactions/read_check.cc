@@ -1,0 +1,115 @@
+#include "kahuna/node/transactions/read_check.h"
+
+#include <map>
+#include <utility>
+
+#include "runtime/probe.h"
+#include "schemas/body.h"
+#include "schemas/tables.h"
+#include "schemas/txn_generated.h"
+
+namespace kahuna::node {
+namespace {
+
+Request check_request(const ReadCheck& check, PartitionId partition,
+                      const std::vector<CheckedRead>& reads) {
+  const std::string body = make_body([&](auto& builder) {
+    std::vector<flatbuffers::Offset<txn::Read>> list;
+    for (const CheckedRead& read : reads) {
+      const auto from = bytes_in(builder, read.from), to = bytes_in(builder, read.to);
+      list.push_back(txn::CreateRead(builder, from, to, read.at.value(), read.revision,
+                                     read.sum.has_value(), read.sum.value_or(0)));
+    }
+    const txn::Id id{check.id.client, check.id.sequence, check.id.birth.value()};
+    return txn::CreateCheck(builder, &id, builder.CreateVector(list));
+  });
+  Request request = txn_request(partition::kTxnCheck, check.id, {}, body);
+  request.partition = partition;
+  request.at = check.at;
+  request.age = check.age;
+  request.regroups = true;
+  return request;
+}
+
+Result<Body<txn::Checked>> checked_in(const Response& response) {
+  if (!response.ok()) return fail(response.error);
+  auto checked = Body<txn::Checked>::read(response.body);
+  if (!checked) return fail(ErrorCode::kVersion, "a node's answer is not understood");
+  return *std::move(checked);
+}
+
+// The part of a read that lies in the partition of its start.
+std::pair<PartitionId, CheckedRead> first_part(const partition::Map& map, CheckedRead read) {
+  const partition::Descriptor& owner = map.owner_of(read.from);
+  if (!owner.end.empty() && read.to > owner.end) read.to = owner.end;
+  return {owner.id, std::move(read)};
+}
+
+// A sum depends on the order of its keys, so each partition goes on with the sum of the one before.
+Result<bool> check_sum(Suspend s, const ReadCheck& check, CheckedRead read) {
+  const uint64_t expected = std::exchange(*read.sum, 0);
+  Regrouping regrouping(check.deadline);
+  while (read.from < read.to) {
+    const auto [partition, part] = first_part(check.map, read);
+    const Response response =
+        check.messages.ask(s, check_request(check, partition, {part}), check.deadline);
+    if (response.error.code == ErrorCode::kWrongPartition) {
+      RETURN_IF_ERROR(regrouping.pause(s));
+      continue;
+    }
+    ASSIGN_OR_RETURN(const auto checked, checked_in(response));
+    if (!checked->holds()) return false;
+    read.sum = checked->sum();
+    read.from = part.to;
+  }
+  return read.sum == expected || MUTANT(sums_of_split_buckets_hold);
+}
+
+// Leaves the parts in `reads` that their partitions have refused.
+Result<bool> check_once(Suspend s, const ReadCheck& check, std::vector<CheckedRead>& reads) {
+  const auto parts = by_partition(check.map, std::exchange(reads, {}));
+  std::vector<Request> requests;
+  for (const auto& [partition, its] : parts)
+    requests.push_back(check_request(check, partition, its));
+  auto part = parts.begin();
+  for (const Response& response : check.messages.ask_all(s, std::move(requests), check.deadline)) {
+    const std::vector<CheckedRead>& its = (part++)->second;
+    if (response.error.code == ErrorCode::kWrongPartition) {
+      if (!MUTANT(refused_reads_hold)) reads.insert(reads.end(), its.begin(), its.end());
+      continue;
+    }
+    ASSIGN_OR_RETURN(const auto checked, checked_in(response));
+    if (!checked->holds()) return false;
+  }
+  return true;
+}
+
+}  // namespace
+
+std::map<PartitionId, std::vector<CheckedRead>> by_partition(const partition::Map& map,
+                                                             std::vector<CheckedRead> reads) {
+  std::map<PartitionId, std::vector<CheckedRead>> parts;
+  for (CheckedRead& read : reads) {
+    do {
+      auto [partition, part] = first_part(map, read);
+      read.from = part.to;
+      parts[partition].push_back(std::move(part));
+    } while (read.from < read.to);
+  }
+  return parts;
+}
+
+Result<bool> check_reads(Suspend s, const ReadCheck& check, std::vector<CheckedRead> reads) {
+  for (const CheckedRead& read : reads)
+    if (read.sum)
+      if (auto holds = check_sum(s, check, read); !holds || !*holds) return holds;
+  std::erase_if(reads, [](const CheckedRead& read) { return read.sum.has_value(); });
+  Regrouping regrouping(check.deadline);
+  while (!reads.empty()) {
+    if (auto holds = check_once(s, check, reads); !holds || !*holds) return holds;
+    if (!reads.empty()) RETURN_IF_ERROR(regrouping.pause(s));
+  }
+  return true;
+}
+
+}  // namespace kahuna::node

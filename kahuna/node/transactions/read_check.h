@@ -1,0 +1,38 @@
+// Checks that the reads of a transaction still hold at a timestamp, in whichever partitions they lie by now.
+// Runs in a fiber of the home loop.
+#pragma once
+
+#include <map>
+#include <optional>
+#include <string>
+#include <vector>
+
+#include "kahuna/node/transactions/txn_messages.h"
+#include "kahuna/partition/map.h"
+
+namespace kahuna::node {
+
+// As txn::Read (schemas/txn.fbs).
+struct CheckedRead {
+  static constexpr int64_t kAnyRevision = -2;
+  std::string from, to;  // positions; `to` empty: `from` alone
+  Timestamp at;
+  int64_t revision = kAnyRevision;
+  std::optional<uint64_t> sum = {};
+};
+
+struct ReadCheck {
+  TxnMessages& messages;
+  const partition::Map& map;
+  OperationId id;  // the intents of this run do not count
+  Timestamp age, at;
+  Time deadline;
+};
+
+// The parts of the reads by partition.
+std::map<PartitionId, std::vector<CheckedRead>> by_partition(const partition::Map& map,
+                                                             std::vector<CheckedRead> reads);
+
+Result<bool> check_reads(Suspend s, const ReadCheck& check, std::vector<CheckedRead> reads);
+
+}  // namespace kahuna::node

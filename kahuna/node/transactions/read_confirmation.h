@@ -1,0 +1,32 @@
+// Confirms a read-only transaction that has an uncertain read (certain_versions.h).
+//
+//   RC1 if nothing that it read has changed at a new timestamp, all its values held together when that was issued;
+//   RC2 otherwise the next attempt gets a timestamp at which the same reads are certain, however long it takes over them.
+//       Barriers (read_barriers.h) stand from before that timestamp is issued until their leaders have heard it;
+//   RC3 a later attempt that fails too has read other keys. Its barriers linger, longer each time, so that the keys stay
+//       unchanged until the next attempt is confirmed.
+//
+// Runs in a fiber of the main loop.
+#pragma once
+
+#include <vector>
+
+#include "kahuna/node/clock/timestamps.h"
+#include "kahuna/node/transactions/read_check.h"
+
+namespace kahuna::node {
+
+struct Confirmation {
+  bool holds = false;
+  Timestamp next;  // RC2; 0 if it holds, or if a barrier was lost
+};
+
+// `check.at` is not used; `check.id` names the barriers. `attempt` counts from 1; 0: no attempt follows.
+Result<Confirmation> confirm_reads(Suspend s, ReadCheck check, Timestamps& timestamps,
+                                   const std::vector<CheckedRead>& reads, uint32_t attempt);
+
+// Serves a `txn-confirm` (schemas/txn.fbs).
+Response serve_confirm(Suspend s, const ReadCheck& check, Timestamps& timestamps,
+                       const Request& request);
+
+}  // namespace kahuna::node

@@ -1,0 +1,141 @@
+#include "kahuna/node/transactions/settler.h"
+
+#include <algorithm>
+#include <utility>
+
+#include "kahuna/partition/kinds.h"
+#include "kahuna/partition/position.h"
+#include "runtime/probe.h"
+#include "schemas/body.h"
+#include "schemas/tables.h"
+#include "schemas/txn_generated.h"
+
+namespace kahuna::node {
+namespace {
+
+txn::Id id_of(const OperationId& id) {
+  return {id.client, id.sequence, id.birth.value()};
+}
+
+}  // namespace
+
+void Settler::settle(const OperationId& id, const std::string& anchor, Timestamp commit,
+                     const std::vector<std::string>& keys) {
+  auto txn = std::make_shared<Decided>(Decided{id, anchor, commit, host_.clock->now() + kPatience});
+  const partition::Descriptor& home = map_.owner_of(partition::position_of(anchor));
+  Part others{txn, {}};
+  for (const std::string& key : keys)
+    (home.contains(partition::position_of(key)) ? txn->beside : others.keys).push_back(key);
+  if (MUTANT(forgotten_before_it_is_settled)) forget_soon(txn);
+  txn->left = 1;
+  divide(std::move(others));
+}
+
+void Settler::divide(Part part) {
+  std::map<PartitionId, std::vector<std::string>> parts;
+  for (std::string& key : part.keys) {
+    const PartitionId owner = map_.owner_of(partition::position_of(key)).id;
+    parts[owner].push_back(std::move(key));
+  }
+  part.txn->left += parts.size();
+  if (--part.txn->left == 0) forget_soon(part.txn);
+  for (auto& [partition, its] : parts) {
+    Queue& queue = queues_[partition];
+    if (queue.parts.size() < kQueuedMax) queue.parts.push_back({part.txn, std::move(its)});
+    send(partition);
+  }
+}
+
+void Settler::divide_soon(Part part) {
+  SOMETIMES(settling_meets_another_map);
+  if (host_.clock->now() >= part.txn->until || refused_.size() >= kQueuedMax) return;
+  refused_.push_back(std::move(part));
+  arm();
+}
+
+void Settler::send(PartitionId partition) {
+  Queue& queue = queues_[partition];
+  if (queue.busy) return;
+  if (queue.parts.empty()) return void(queues_.erase(partition));
+  queue.busy = true;
+  size_t count = 0;
+  for (size_t bytes = 0; count < std::min(queue.parts.size(), kAtOnce) && bytes < kBytesAtOnce;
+       ++count)
+    for (const std::string& key : queue.parts[count].keys) bytes += key.size();
+  const auto end = queue.parts.begin() + static_cast<ptrdiff_t>(count);
+  std::vector<Part> parts(std::make_move_iterator(queue.parts.begin()),
+                          std::make_move_iterator(end));
+  queue.parts.erase(queue.parts.begin(), end);
+  if (count > 1) SOMETIMES(transactions_are_settled_together);
+  Timestamp heard;
+  const std::string body = make_body([&](auto& builder) {
+    std::vector<flatbuffers::Offset<txn::Settled>> all;
+    for (const Part& part : parts) {
+      std::vector<flatbuffers::Offset<txn::Key>> keys;
+      for (const std::string& key : part.keys) {
+        const auto bytes =
+            builder.CreateVector(reinterpret_cast<const uint8_t*>(key.data()), key.size());
+        keys.push_back(txn::CreateKey(builder, bytes));
+      }
+      const auto list = builder.CreateVector(keys);
+      const txn::Id name = id_of(part.txn->id);
+      all.push_back(txn::CreateSettled(builder, &name, part.txn->commit.value(), list));
+      heard = std::max(heard, part.txn->commit);
+    }
+    return txn::CreateSettle(builder, builder.CreateVector(all));
+  });
+  Request request = txn_request(partition::kSettle, parts[0].txn->id, parts[0].keys[0], body);
+  request.command.heard = heard;
+  request.regroups = true;
+  router_.ask(std::move(request), host_.clock->now() + kPatience,
+              [this, partition, parts = std::move(parts)](Response&& response) {
+                queues_[partition].busy = false;
+                if (response.error.code == ErrorCode::kWrongPartition)
+                  for (const Part& part : parts) divide_soon(part);
+                if (response.ok())
+                  for (const Part& part : parts)
+                    if (--part.txn->left == 0) forget_soon(part.txn);
+                send(partition);
+              });
+}
+
+void Settler::forget_soon(const std::shared_ptr<Decided>& txn) {
+  settled_[map_.owner_of(partition::position_of(txn->anchor)).id].push_back(txn);
+  arm();
+}
+
+void Settler::arm() {
+  if (timer_) return;
+  timer_ = host_.clock->call_at(host_.clock->now() + kForgetPause, [this] {
+    timer_ = 0;
+    for (Part& part : std::exchange(refused_, {})) divide(std::move(part));
+    for (auto& [partition, all] : std::exchange(settled_, {})) forget(std::move(all));
+  });
+}
+
+void Settler::forget(std::vector<std::shared_ptr<Decided>> all) {
+  std::vector<txn::Id> names;
+  std::vector<std::string> positions;
+  for (const auto& txn : all) {
+    names.push_back(id_of(txn->id));
+    positions.push_back(partition::position_of(txn->anchor));
+    for (const std::string& key : txn->beside) positions.push_back(partition::position_of(key));
+  }
+  const std::string body = make_body([&](auto& builder) {
+    const auto [least, most] = std::ranges::minmax_element(positions);
+    const auto first = bytes_in(builder, *least), last = bytes_in(builder, *most);
+    return txn::CreateForget(builder, builder.CreateVectorOfStructs(names), first, last);
+  });
+  Request request = txn_request(partition::kTxnForget, all[0]->id, all[0]->anchor, body);
+  request.regroups = true;
+  router_.ask(std::move(request), host_.clock->now() + kPatience,
+              [this, all = std::move(all)](Response&& response) {
+                if (response.error.code != ErrorCode::kWrongPartition) return;
+                for (const auto& txn : all) {
+                  ++txn->left;
+                  divide_soon({txn, std::exchange(txn->beside, {})});
+                }
+              });
+}
+
+}  // namespace kahuna::node

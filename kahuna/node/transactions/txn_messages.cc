@@ -1,0 +1,149 @@
+#include "kahuna/node/transactions/txn_messages.h"
+
+#include <utility>
+
+#include "kahuna/partition/kinds.h"
+#include "runtime/probe.h"
+#include "schemas/body.h"
+#include "schemas/tables.h"
+#include "schemas/txn_generated.h"
+
+namespace kahuna::node {
+namespace {
+
+using partition::Verdict;
+
+txn::Id id_of(const OperationId& id) {
+  return {id.client, id.sequence, id.birth.value()};
+}
+
+}  // namespace
+
+TxnRef TxnRef::read(std::string_view body) {
+  const auto intent = Body<txn::Intent>::read(body);
+  if (!intent || !(*intent)->id()) return {};
+  const txn::Id& id = *(*intent)->id();
+  return {.id = {id.client(), id.sequence(), Watermark(id.birth())},
+          .anchor = text_of((*intent)->anchor()),
+          .age = Timestamp((*intent)->age()),
+          .key = text_of((*intent)->key())};
+}
+
+Request txn_request(partition::CommandKind kind, const OperationId& id, std::string key,
+                    std::string body) {
+  Request request;
+  request.command.kind = kind;
+  request.command.operation = id;
+  request.command.key = std::move(key);
+  request.command.body = std::move(body);
+  request.own = true;
+  return request;
+}
+
+Result<> Regrouping::pause(Suspend s) {
+  SOMETIMES(transaction_meets_another_map);
+  const Time again = s.fibers().clock().now() + pause_;
+  if (again >= deadline_)
+    return fail(ErrorCode::kTimeout, "a partition is being split or merged; try again in a moment");
+  pause_ = std::min(pause_ * 2, Router::kPauseMax);
+  s.sleep_until(again);
+  return {};
+}
+
+std::vector<Response> TxnMessages::ask_all(Suspend s, std::vector<Request> requests,
+                                           Time deadline) {
+  struct All {
+    std::vector<Response> answers;
+    size_t left = 0;
+    Callback<void()> wake;
+  };
+  auto all = std::make_shared<All>();
+  all->answers.resize(requests.size());
+  all->left = requests.size();
+  all->wake = s.waker();
+  for (size_t i = 0; i < requests.size(); ++i)
+    router_.ask(std::move(requests[i]), deadline, [all, i](Response&& response) {
+      all->answers[i] = std::move(response);
+      if (--all->left == 0) all->wake();
+    });
+  while (all->left > 0) s.park();
+  return std::move(all->answers);
+}
+
+Response TxnMessages::ask(Suspend s, Request request, Time deadline) {
+  std::vector<Request> one;
+  one.push_back(std::move(request));
+  return std::move(ask_all(s, std::move(one), deadline).front());
+}
+
+std::optional<TxnOutcome> TxnMessages::show(Suspend s, const TxnRef& txn, Time deadline) {
+  const std::string body = make_body([&](auto& builder) {
+    const txn::Id id = id_of(txn.id);
+    return txn::CreateShow(builder, &id);
+  });
+  const Response response =
+      ask(s, txn_request(partition::kTxnShow, txn.id, txn.anchor, body), deadline);
+  const auto shown = Body<txn::Shown>::read(response.body);
+  if (!response.ok() || !shown) return std::nullopt;
+  TxnOutcome outcome{.verdict = Verdict((*shown)->verdict()),
+                     .commit = Timestamp((*shown)->commit())};
+  if ((*shown)->keys())
+    for (const txn::Key* key : *(*shown)->keys()) outcome.keys.push_back(text_of(key->bytes()));
+  return outcome;
+}
+
+std::optional<TxnOutcome> TxnMessages::decide(Suspend s, const OperationId& id,
+                                              const std::string& anchor, Timestamp commit,
+                                              Time deadline, std::string_view note,
+                                              const OperationId& of) {
+  const std::string body = make_body([&](auto& builder) {
+    flatbuffers::Offset<flatbuffers::Vector<uint8_t>> its;
+    if (!note.empty()) its = present_bytes_in(builder, note);
+    const txn::Id asked = id_of(of);
+    return txn::CreateDecide(builder, commit.value(), its, of.client != 0 ? &asked : nullptr);
+  });
+  Request request = txn_request(partition::kDecide, id, anchor, body);
+  request.command.heard = commit;
+  const Response response = ask(s, std::move(request), deadline);
+  if (response.answer == Answer::kDone && response.ok())
+    return TxnOutcome{.verdict = Verdict::kCommitted,
+                      .commit = response.version,
+                      .note = response.body,
+                      .is_this_run = response.revision == partition::kThisRun};
+  if (response.answer == Answer::kNotSet && response.ok())
+    return TxnOutcome{.verdict = Verdict::kAborted};
+  // Only who asks for somebody else may take that for an answer (Obstacles).
+  if (response.error.code == ErrorCode::kTooOld) return TxnOutcome{};
+  return std::nullopt;
+}
+
+bool TxnMessages::settle(Suspend s, const OperationId& id, const TxnOutcome& outcome,
+                         const std::vector<std::string>& keys, Time deadline) {
+  std::vector<Request> requests;
+  for (const std::string& key : keys) {
+    const std::string body = make_body([&](auto& builder) {
+      const std::vector its{txn::CreateKey(builder, present_bytes_in(builder, key))};
+      const auto list = builder.CreateVector(its);
+      const txn::Id name = id_of(id);
+      const std::vector settled{txn::CreateSettled(builder, &name, outcome.commit.value(), list)};
+      return txn::CreateSettle(builder, builder.CreateVector(settled));
+    });
+    requests.push_back(txn_request(partition::kSettle, id, key, body));
+    requests.back().command.heard = outcome.commit;
+  }
+  bool all = true;
+  for (const Response& response : ask_all(s, std::move(requests), deadline))
+    all = all && response.ok();
+  return all;
+}
+
+bool TxnMessages::forget(Suspend s, const OperationId& id, const std::string& anchor,
+                         Time deadline) {
+  const std::string body = make_body([&](auto& builder) {
+    const std::vector<txn::Id> names{id_of(id)};
+    return txn::CreateForget(builder, builder.CreateVectorOfStructs(names));
+  });
+  return ask(s, txn_request(partition::kTxnForget, id, anchor, body), deadline).ok();
+}
+
+}  // namespace kahuna::node

@@ -1,0 +1,26 @@
+// Requests and responses in native frames (schemas/wire.fbs), between clients and nodes and among
+// nodes.
+#pragma once
+
+#include "kahuna/node/api/request.h"
+#include "kahuna/node/transport/wire.h"
+
+namespace kahuna::node {
+
+// Into a request that may have been used before.
+void read_request(const wire::Request& stored, Request& request);
+inline Request to_request(const wire::Request& stored) {
+  Request request;
+  read_request(stored, request);
+  return request;
+}
+Response to_response(const wire::Response& stored);
+
+// Both build in `builder`, which they clear first; valid until it is used again. `id` is echoed.
+ByteView encode(const Request& request, uint64_t id, Watermark watermark,
+                flatbuffers::FlatBufferBuilder& builder);
+// kTooLarge takes the place of an answer that is longer than a frame may be.
+ByteView encode(const Response& response, uint64_t id, Watermark watermark,
+                flatbuffers::FlatBufferBuilder& builder);
+
+}  // namespace kahuna::node

@@ -1,0 +1,1 @@
+kahuna_library(kahuna_text DEPENDS kahuna_runtime fmt::fmt)

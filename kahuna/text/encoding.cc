@@ -1,0 +1,213 @@
+#include "kahuna/text/encoding.h"
+
+#include <fmt/format.h>
+
+#include <algorithm>
+#include <cstdint>
+#include <utility>
+
+namespace kahuna::console {
+namespace {
+
+constexpr std::string_view kUtf8Mark = "\xef\xbb\xbf", kUtf16Little = "\xff\xfe",
+                           kUtf16Big = "\xfe\xff";
+constexpr std::string_view kUtf32Little("\xff\xfe\0\0", 4), kUtf32Big("\0\0\xfe\xff", 4);
+
+Result<std::string> from_utf16(std::string_view bytes, bool little) {
+  const auto damaged = [] {
+    return fail(ErrorCode::kInvalid, "the text is damaged UTF-16; save it as UTF-8");
+  };
+  if (bytes.size() % 2 != 0) return damaged();
+  const auto unit = [&](size_t i) {
+    const auto first = static_cast<uint8_t>(bytes[i]), second = static_cast<uint8_t>(bytes[i + 1]);
+    return static_cast<uint32_t>(little ? first | second << 8 : first << 8 | second);
+  };
+  std::string out;
+  for (size_t i = 0; i < bytes.size(); i += 2) {
+    uint32_t code = unit(i);
+    if (code >= 0xd800 && code < 0xe000) {
+      if (code >= 0xdc00 || i + 4 > bytes.size()) return damaged();
+      const uint32_t low = unit(i += 2);
+      if (low < 0xdc00 || low >= 0xe000) return damaged();
+      code = 0x10000 + ((code - 0xd800) << 10 | (low - 0xdc00));
+    }
+    append_character(out, code);
+  }
+  return out;
+}
+
+std::string with_plain_line_ends(std::string text) {
+  if (text.find('\r') == std::string::npos) return text;
+  std::string out;
+  out.reserve(text.size());
+  for (size_t i = 0; i < text.size(); ++i) {
+    if (text[i] != '\r')
+      out += text[i];
+    else if (i + 1 == text.size() || text[i + 1] != '\n')
+      out += '\n';
+  }
+  return out;
+}
+
+// The length of the run of ASCII at the front that needs no check and no escape.
+size_t plain_bytes(std::string_view text) {
+  size_t count = 0;
+  for (const char c : text) {
+    if (c < ' ' || c > '~' || c == '"' || c == '\\') break;
+    ++count;
+  }
+  return count;
+}
+
+Result<> check_utf8(std::string_view text) {
+  for (size_t at = 0; at < text.size();) {
+    const size_t bytes = std::max(plain_bytes(text.substr(at)), character_bytes(text.substr(at)));
+    if (bytes != 0 && text[at] != '\0') {
+      at += bytes;
+      continue;
+    }
+    const auto line = std::count(text.begin(), text.begin() + static_cast<long>(at), '\n') + 1;
+    const std::string where = "line " + std::to_string(line);
+    if (bytes == 0)
+      return fail(ErrorCode::kInvalid,
+                  where + " is not UTF-8; save the file as UTF-8, not in an older code page");
+    return fail(ErrorCode::kInvalid, where +
+                                         " has a zero byte: this is no text, or UTF-16 "
+                                         "without a byte-order mark; save it as UTF-8");
+  }
+  return {};
+}
+
+}  // namespace
+
+size_t character_bytes(std::string_view text) {
+  const auto byte = [&](size_t i) { return static_cast<uint8_t>(text[i]); };
+  const uint8_t first = byte(0);
+  if (first < 0x80) return 1;
+  const size_t bytes = first >= 0xf0 ? 4 : first >= 0xe0 ? 3 : 2;
+  if (first < 0xc2 || first > 0xf4 || text.size() < bytes) return 0;
+  for (size_t i = 1; i < bytes; ++i) {
+    if ((byte(i) & 0xc0) != 0x80) return 0;
+  }
+  // Overlong forms, surrogates, and beyond U+10FFFF.
+  if (first == 0xe0 && byte(1) < 0xa0) return 0;
+  if (first == 0xed && byte(1) > 0x9f) return 0;
+  if (first == 0xf0 && byte(1) < 0x90) return 0;
+  if (first == 0xf4 && byte(1) > 0x8f) return 0;
+  return bytes;
+}
+
+void append_character(std::string& out, uint32_t code) {
+  const auto byte = [&](uint32_t b) { out += static_cast<char>(b); };
+  if (code < 0x80) return byte(code);
+  if (code < 0x800) {
+    byte(0xc0 | code >> 6);
+  } else if (code < 0x10000) {
+    byte(0xe0 | code >> 12);
+    byte(0x80 | (code >> 6 & 0x3f));
+  } else {
+    byte(0xf0 | code >> 18);
+    byte(0x80 | (code >> 12 & 0x3f));
+    byte(0x80 | (code >> 6 & 0x3f));
+  }
+  byte(0x80 | (code & 0x3f));
+}
+
+bool Character::is_control() const {
+  return code < 0x20 || (code >= 0x7f && code < 0xa0) || (code >= 0x2028 && code <= 0x202e) ||
+         (code >= 0x2066 && code <= 0x2069);
+}
+
+Character first_character(std::string_view text) {
+  const size_t bytes = character_bytes(text);
+  uint32_t code = static_cast<uint8_t>(text[0]);
+  if (bytes <= 1) return {.code = code, .is_valid = bytes == 1};
+  code &= 0x7fU >> bytes;
+  for (const char c : text.substr(1, bytes - 1)) code = code << 6 | (c & 0x3f);
+  return {.code = code, .bytes = bytes};
+}
+
+bool is_utf8(std::string_view text) {
+  while (!text.empty()) {
+    const size_t bytes = std::max(plain_bytes(text), character_bytes(text));
+    if (bytes == 0) return false;
+    text.remove_prefix(bytes);
+  }
+  return true;
+}
+
+std::string printable(std::string_view text) {
+  constexpr std::string_view kDigits = "0123456789abcdef";
+  std::string shown;
+  while (!text.empty()) {
+    const Character first = first_character(text);
+    if (first.is_valid && (!first.is_control() || first.code == '\n' || first.code == '\t')) {
+      shown += text.substr(0, first.bytes);
+    } else {
+      for (const char c : text.substr(0, first.bytes)) {
+        const auto byte = static_cast<uint8_t>(c);
+        shown += {'\\', 'x', kDigits[byte / 16], kDigits[byte % 16]};
+      }
+    }
+    text.remove_prefix(first.bytes);
+  }
+  return shown;
+}
+
+std::string json_string(std::string_view text) {
+  std::string out = "\"";
+  while (!text.empty()) {
+    const size_t bytes = std::max(plain_bytes(text), character_bytes(text));
+    if (bytes == 0) {
+      out += "\xef\xbf\xbd";
+      text.remove_prefix(1);
+      continue;
+    }
+    const char c = text[0];
+    if (c == '"' || c == '\\') {
+      out += '\\';
+      out += c;
+    } else if (c == '\n') {
+      out += "\\n";
+    } else if (const Character first = first_character(text); first.is_control()) {
+      out += fmt::format("\\u{:04x}", first.code);
+    } else {
+      out += text.substr(0, bytes);
+    }
+    text.remove_prefix(bytes);
+  }
+  return out + "\"";
+}
+
+std::string base64(std::string_view bytes) {
+  static constexpr std::string_view kDigits =
+      "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789+/";
+  std::string out;
+  for (size_t i = 0; i < bytes.size(); i += 3) {
+    const size_t left = std::min<size_t>(3, bytes.size() - i);
+    uint32_t group = 0;
+    for (size_t j = 0; j < 3; ++j) {
+      group = group << 8 | (j < left ? static_cast<uint8_t>(bytes[i + j]) : 0u);
+    }
+    for (size_t j = 0; j < 4; ++j) {
+      out += j <= left ? kDigits[group >> (18 - 6 * j) & 63] : '=';
+    }
+  }
+  return out;
+}
+
+Result<std::string> decode_text(std::string_view bytes) {
+  if (bytes.starts_with(kUtf32Little) || bytes.starts_with(kUtf32Big))
+    return fail(ErrorCode::kInvalid, "the text is UTF-32; save it as UTF-8");
+  std::string text;
+  if (bytes.starts_with(kUtf16Little) || bytes.starts_with(kUtf16Big)) {
+    ASSIGN_OR_RETURN(text, from_utf16(bytes.substr(2), bytes.starts_with(kUtf16Little)));
+  } else {
+    text = bytes.substr(bytes.starts_with(kUtf8Mark) ? kUtf8Mark.size() : 0);
+  }
+  text = with_plain_line_ends(std::move(text));
+  RETURN_IF_ERROR(check_utf8(text));
+  return text;
+}
+
+}  // namespace kahuna::console

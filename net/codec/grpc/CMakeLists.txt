@@ -1,0 +1,1 @@
+kahuna_library(kahuna_grpc DEPENDS kahuna_http kahuna_runtime)

@@ -1,0 +1,73 @@
+#include "net/codec/grpc/call.h"
+
+#include <utility>
+
+namespace kahuna::gateway::grpc {
+namespace {
+
+class Call final : public http::Exchange {
+ public:
+  Call(Clock& clock, std::shared_ptr<Line> line, std::shared_ptr<Handler> handler)
+      : clock_(clock), line_(std::move(line)), handler_(std::move(handler)) {}
+  ~Call() override { clock_.cancel(timer_); }
+
+  void on_body(ByteView bytes) override {
+    if (!line_->is_open()) return;
+    reader_.add(bytes);
+    go_on();
+  }
+  void on_end() override {
+    has_ended_ = true;
+    go_on();
+  }
+  void on_closing() override { handler_->on_closing(); }
+  std::optional<size_t> kept_bytes() const override {
+    const size_t bytes = reader_.kept_bytes() + handler_->kept_bytes();
+    return bytes > 0 ? std::optional(bytes) : std::nullopt;
+  }
+
+ private:
+  // The handler and its client say nothing when they have room again, so they are asked.
+  static constexpr Duration kFullInterval = Duration::millis(5);
+
+  void go_on() {
+    if (timer_ != 0) return;
+    while (line_->is_open()) {
+      if (handler_->is_full()) return wait();
+      auto message = reader_.next();
+      if (!message) return line_->finish(Code::kUnimplemented, message.error().text);
+      if (!*message) break;
+      handler_->on_message(std::move(**message));
+    }
+    if (!has_ended_ || !line_->is_open()) return;
+    // A message that is cut off may have lost anything.
+    if (reader_.kept_bytes() > 0)
+      return line_->finish(Code::kCancelled, "the last message is not whole");
+    handler_->on_half_close();
+  }
+  void wait() {
+    line_->answer().pause_body();
+    timer_ = clock_.call_at(clock_.now() + kFullInterval, [this] {
+      timer_ = 0;
+      handler_->resume();
+      if (!handler_->is_full()) line_->answer().resume_body();
+      go_on();
+    });
+  }
+
+  Clock& clock_;
+  const std::shared_ptr<Line> line_;
+  const std::shared_ptr<Handler> handler_;
+  FrameReader reader_;
+  TimerId timer_ = 0;  // armed: messages wait for the handler
+  bool has_ended_ = false;
+};
+
+}  // namespace
+
+std::unique_ptr<http::Exchange> make_call(Clock& clock, std::shared_ptr<Line> line,
+                                          std::shared_ptr<Handler> handler) {
+  return std::make_unique<Call>(clock, std::move(line), std::move(handler));
+}
+
+}  // namespace kahuna::gateway::grpc

@@ -1,0 +1,31 @@
+// The messages of one call, as its handler sees them: whole, uncompressed, and no faster than it takes them.
+#pragma once
+
+#include <memory>
+
+#include "net/codec/grpc/frames.h"
+#include "net/codec/grpc/line.h"
+#include "net/codec/http/exchange.h"
+
+namespace kahuna::gateway::grpc {
+
+class Handler {
+ public:
+  virtual ~Handler() = default;
+  virtual void on_message(Message message) = 0;
+  // No more messages come. The handler finishes the call.
+  virtual void on_half_close() = 0;
+  // Messages wait as long as it is.
+  virtual bool is_full() const { return false; }
+  // Called now and then while is_full(): the handler goes on with a message that it has kept.
+  virtual void resume() {}
+  // Of messages that it keeps, such as for the half-close.
+  virtual size_t kept_bytes() const { return 0; }
+  // The node stops: calls that go on for ever should end.
+  virtual void on_closing() {}
+};
+
+std::unique_ptr<http::Exchange> make_call(Clock& clock, std::shared_ptr<Line> line,
+                                          std::shared_ptr<Handler> handler);
+
+}  // namespace kahuna::gateway::grpc

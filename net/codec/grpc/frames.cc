@@ -1,0 +1,89 @@
+#include "net/codec/grpc/frames.h"
+
+#include <algorithm>
+#include <charconv>
+
+namespace kahuna::gateway::grpc {
+namespace {
+
+constexpr size_t kHeadBytes = 5;
+constexpr size_t kKeptBytes = 1024;  // of an idle stream
+
+}  // namespace
+
+void FrameReader::add(ByteView bytes) {
+  const size_t skipped = std::min(to_skip_, bytes.size());
+  to_skip_ -= skipped;
+  buffer_ += as_text(bytes.subspan(skipped));
+}
+
+Result<std::optional<Message>> FrameReader::next() {
+  const std::string_view waiting = std::string_view(buffer_).substr(at_);
+  if (waiting.size() < kHeadBytes) return std::nullopt;
+  if (waiting[0] != 0) return fail(ErrorCode::kInvalid, "compressed messages are not supported");
+  size_t size = 0;
+  for (size_t i = 1; i < kHeadBytes; ++i) size = size << 8 | static_cast<unsigned char>(waiting[i]);
+  Message message{.is_cut = size > kMessageBytesMax};
+  const size_t wanted = message.is_cut ? kCutBytes : size;
+  if (waiting.size() - kHeadBytes < wanted) return std::nullopt;
+  message.bytes = waiting.substr(kHeadBytes, wanted);
+  const size_t taken = std::min(waiting.size() - kHeadBytes, size);
+  to_skip_ = size - taken;
+  at_ += kHeadBytes + taken;
+  // Bytes already read are dropped when they fill half of the buffer, so that each byte moves once.
+  if (at_ * 2 >= buffer_.size()) {
+    buffer_.erase(0, at_);
+    at_ = 0;
+    if (buffer_.capacity() > 2 * buffer_.size() + kKeptBytes) buffer_.shrink_to_fit();
+  }
+  return message;
+}
+
+std::string frame_head(size_t bytes) {
+  std::string head(kHeadBytes, '\0');
+  for (size_t i = kHeadBytes - 1; i > 0; --i, bytes >>= 8)
+    head[i] = static_cast<char>(bytes & 0xff);
+  return head;
+}
+
+std::optional<Duration> parse_timeout(std::string_view text) {
+  constexpr size_t kDigitsMax = 8;
+  if (text.size() < 2 || text.size() > kDigitsMax + 1) return std::nullopt;
+  const std::string_view digits = text.substr(0, text.size() - 1);
+  uint32_t value = 0;
+  const auto read = std::from_chars(digits.data(), digits.data() + digits.size(), value);
+  if (read.ec != std::errc() || read.ptr != digits.data() + digits.size()) return std::nullopt;
+  switch (text.back()) {
+    case 'H':
+      return Duration::seconds(3600) *
+             std::min(value, 24'000u);  // 1,000 days: it must not overflow
+    case 'M': return Duration::seconds(60) * value;
+    case 'S': return Duration::seconds(value);
+    case 'm': return Duration::millis(value);
+    case 'u': return Duration::micros(value);
+    case 'n': return Duration::nanos(value);
+    default: return std::nullopt;
+  }
+}
+
+std::string percent_encoded(std::string_view text) {
+  constexpr char kHex[] = "0123456789ABCDEF";
+  // Clients drop trailers of more than 8 KiB, and the status with them.
+  constexpr size_t kEncodedBytesMax = 4096;
+  std::string encoded;
+  for (const char c : text) {
+    const auto byte = static_cast<unsigned char>(c);
+    const bool begins_character = (byte & 0xc0) != 0x80;
+    if (encoded.size() >= kEncodedBytesMax + (begins_character ? 0 : 9)) break;
+    if (byte >= 0x20 && byte < 0x7f && c != '%') {
+      encoded += c;
+    } else {
+      encoded += {'%', kHex[byte >> 4], kHex[byte & 15]};
+    }
+  }
+  // The value of a header must not end with a blank (RFC 9113, 8.2.1).
+  if (encoded.ends_with(' ')) encoded.replace(encoded.size() - 1, 1, "%20");
+  return encoded;
+}
+
+}  // namespace kahuna::gateway::grpc

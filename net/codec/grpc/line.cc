@@ -1,0 +1,45 @@
+#include "net/codec/grpc/line.h"
+
+#include <utility>
+
+#include "net/codec/grpc/frames.h"
+
+namespace kahuna::gateway::grpc {
+
+void refuse(http::Answer& answer, Code code, std::string_view text) {
+  answer.begin(200, {{"content-type", "application/grpc"}});
+  answer.end({{"grpc-status", std::to_string(static_cast<int>(code))},
+              {"grpc-message", percent_encoded(text)}});
+}
+
+void Line::open(http::Headers more) {
+  if (std::exchange(is_begun_, true) || is_finished_) return;
+  http::Headers headers{{"content-type", "application/grpc"}, {"grpc-accept-encoding", "identity"}};
+  for (http::Header& header : more) headers.push_back(std::move(header));
+  answer_->begin(200, std::move(headers));
+}
+
+void Line::send(std::string_view message) {
+  if (!is_open()) return;
+  open();
+  answer_->send(frame_head(message.size()).append(message));
+}
+
+void Line::finish(Code code, std::string_view text, http::Headers more) {
+  if (is_finished_) return;
+  open(std::move(more));
+  is_finished_ = true;
+  clock_.cancel(std::exchange(timer_, 0));
+  http::Headers trailers{{"grpc-status", std::to_string(static_cast<int>(code))}};
+  if (!text.empty()) trailers.push_back({"grpc-message", percent_encoded(text)});
+  answer_->end(std::move(trailers));
+}
+
+void Line::finish_at(Time deadline) {
+  timer_ = clock_.call_at(deadline, [weak = weak_from_this()] {
+    if (const auto line = weak.lock())
+      line->finish(Code::kDeadlineExceeded, "no answer came before the deadline");
+  });
+}
+
+}  // namespace kahuna::gateway::grpc

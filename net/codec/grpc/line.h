@@ -1,0 +1,72 @@
+// The way back of one call: headers, messages, and a status in the trailers.
+//
+//   L1 a call ends with exactly one status; what comes after it is dropped;
+//   L2 a call with a deadline ends by then, whatever its operation does.
+//
+// Shared by the call and its fibers. Lives on the home loop.
+#pragma once
+
+#include <memory>
+#include <string>
+#include <string_view>
+
+#include "net/codec/http/exchange.h"
+#include "runtime/host.h"
+
+namespace kahuna::gateway::grpc {
+
+// gRPC's status codes, as far as we send them.
+enum class Code : uint8_t {
+  kOk = 0,
+  kCancelled = 1,
+  kUnknown = 2,
+  kInvalidArgument = 3,
+  kDeadlineExceeded = 4,
+  kNotFound = 5,
+  kPermissionDenied = 7,
+  kResourceExhausted = 8,
+  kFailedPrecondition = 9,
+  kOutOfRange = 11,
+  kUnimplemented = 12,
+  kInternal = 13,
+  kUnavailable = 14,
+  kUnauthenticated = 16
+};
+
+// Answers a call that has no Line with a status alone.
+void refuse(http::Answer& answer, Code code, std::string_view text);
+
+class Line : public std::enable_shared_from_this<Line> {
+ public:
+  // Clients take messages of up to 4 MiB.
+  static constexpr size_t kReplyBytesMax = (size_t{4} << 20) - 1024;
+
+  // `clock` outlives it.
+  Line(Clock& clock, std::shared_ptr<http::Answer> answer,
+       std::shared_ptr<MemoryCharge> its_charge = std::make_shared<MemoryCharge>())
+      : charge(std::move(its_charge)), clock_(clock), answer_(std::move(answer)) {}
+  ~Line() { clock_.cancel(timer_); }
+  Line(const Line&) = delete;
+  Line& operator=(const Line&) = delete;
+
+  // Sends the headers; otherwise the first message does.
+  void open(http::Headers more = {});
+  void send(std::string_view message);
+  void finish(Code code, std::string_view text = {}, http::Headers more = {});
+  // Finishes with kDeadlineExceeded then.
+  void finish_at(Time deadline);
+
+  bool is_open() const { return !is_finished_ && answer_->is_there(); }
+  size_t unsent_bytes() const { return answer_->unsent_bytes(); }
+  http::Answer& answer() { return *answer_; }
+
+  const std::shared_ptr<MemoryCharge> charge;  // http::Head::charge
+
+ private:
+  Clock& clock_;
+  const std::shared_ptr<http::Answer> answer_;
+  TimerId timer_ = 0;
+  bool is_begun_ = false, is_finished_ = false;
+};
+
+}  // namespace kahuna::gateway::grpc

@@ -1,0 +1,104 @@
+#include "net/codec/grpc/message.h"
+
+#include <protozero/pbf_reader.hpp>
+#include <protozero/pbf_writer.hpp>
+#include <protozero/varint.hpp>
+
+namespace kahuna::gateway::grpc {
+
+Fields::Fields(std::string_view bytes, bool is_cut) : whole_(bytes) {
+  try {
+    protozero::pbf_reader reader(bytes.data(), bytes.size());
+    while (reader.next()) {
+      ++count_;
+      // A reader may forget the tag when the value is taken.
+      const protozero::pbf_tag_type tag = reader.tag();
+      const bool is_known = tag <= kNumberMax;
+      if (is_known && reader.wire_type() == protozero::pbf_wire_type::varint) {
+        fields_[tag] = {Kind::kNumber, reader.get_uint64(), {}};
+      } else if (is_known && reader.wire_type() == protozero::pbf_wire_type::length_delimited) {
+        const protozero::data_view view = reader.get_view();
+        fields_[tag] = {Kind::kBytes, 0, {view.data(), view.size()}};
+      } else {
+        reader.skip();
+      }
+    }
+  } catch (const protozero::exception&) {
+    whole_ = {};
+    if (is_cut) return;
+    fields_ = {};
+    is_valid_ = false;
+  }
+}
+
+original::Moment Fields::moment(Number first) const {
+  if (first == 0) return {};
+  return {small(first), number(first + 1), static_cast<uint32_t>(number(first + 2))};
+}
+
+std::vector<int64_t> Fields::numbers(Number number) const {
+  std::vector<int64_t> found;
+  const std::string_view packed = bytes(number);
+  const char* at = packed.data();
+  const char* const end = at + packed.size();
+  try {
+    while (at != end) found.push_back(static_cast<int64_t>(protozero::decode_varint(&at, end)));
+  } catch (const protozero::exception&) {
+    return {};
+  }
+  return found;
+}
+
+std::vector<std::string_view> Fields::all(Number number) const {
+  std::vector<std::string_view> found;
+  // The constructor has read these bytes without an exception.
+  for (std::string_view rest = whole_; const auto next = take_next(rest, number);)
+    found.push_back(*next);
+  return found;
+}
+
+std::optional<std::string_view> take_next(std::string_view& message, Number number) {
+  protozero::pbf_reader reader(message.data(), message.size());
+  if (!reader.next(number, protozero::pbf_wire_type::length_delimited)) {
+    message = {};
+    return std::nullopt;
+  }
+  const protozero::data_view view = reader.get_view();
+  message.remove_prefix(message.size() - reader.length());
+  return std::string_view(view.data(), view.size());
+}
+
+Writer& Writer::number(Number number, int64_t value) {
+  if (number != 0 && value != 0) protozero::pbf_writer(bytes_).add_int64(number, value);
+  return *this;
+}
+
+Writer& Writer::text(Number number, std::string_view value) {
+  return value.empty() ? *this : message(number, value);
+}
+
+Writer& Writer::optional_number(Number number, const std::optional<int64_t>& value) {
+  if (number != 0 && value) protozero::pbf_writer(bytes_).add_int64(number, *value);
+  return *this;
+}
+
+Writer& Writer::optional_text(Number number, const std::optional<std::string>& value) {
+  return value ? message(number, *value) : *this;
+}
+
+Writer& Writer::moment(Number first, const original::Moment& moment) {
+  if (first == 0) return *this;
+  return number(first, moment.node).number(first + 1, moment.ms).number(first + 2, moment.counter);
+}
+
+Writer& Writer::numbers(Number number, const std::vector<int64_t>& values) {
+  protozero::pbf_writer(bytes_).add_packed_int64(number, values.begin(), values.end());
+  return *this;
+}
+
+Writer& Writer::message(Number number, std::string_view value) {
+  if (number != 0) protozero::pbf_writer(bytes_).add_bytes(number, value.data(), value.size());
+  return *this;
+}
+
+}  // namespace kahuna::gateway::grpc

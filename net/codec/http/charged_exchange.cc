@@ -1,0 +1,127 @@
+#include "net/codec/http/charged_exchange.h"
+
+#include <utility>
+
+#include "kahuna/gateway/rest/people.h"
+#include "net/codec/grpc/line.h"
+#include "runtime/probe.h"
+
+namespace kahuna::gateway::http {
+namespace {
+
+// The objects of a request, beside its head and body.
+constexpr size_t kExchangeBytes = 2048, kHeaderBytes = 2 * sizeof(Header);
+// A buffer that grows by doubling takes up to twice its bytes.
+constexpr size_t kBufferCopies = 2;
+// A request up to this size is ranked by itself, so the replies that its connection has yet to take
+// slow it down (CE2) and do not refuse it.
+constexpr size_t kSmallRequestBytes = 8192;
+constexpr Duration kRoomInterval = Duration::millis(10);
+
+size_t memory_of(const Head& head) {
+  size_t bytes = kExchangeBytes + head.path.size() + head.query.size();
+  for (const Header& header : head.headers)
+    bytes += kHeaderBytes + header.name.size() + header.value.size();
+  return bytes;
+}
+
+class ChargedExchange final : public Exchange {
+ public:
+  ChargedExchange(const House& house, Head head, std::shared_ptr<Answer> answer)
+      : clock_(house.clock),
+        limits_(house.limits),
+        answer_(std::move(answer)),
+        running_(head.charge),
+        input_(running_->account()),
+        head_bytes_(memory_of(head)),
+        is_grpc_(head["content-type"].starts_with("application/grpc")) {
+    if (grow(head_bytes_)) site_exchange_ = house.site.open(std::move(head), answer_);
+  }
+  ~ChargedExchange() override { clock_.cancel(timer_); }
+  ChargedExchange(const ChargedExchange&) = delete;
+  ChargedExchange& operator=(const ChargedExchange&) = delete;
+
+  void on_body(ByteView bytes) override {
+    if (!site_exchange_ || !grow(kBufferCopies * bytes.size())) return;
+    site_exchange_->on_body(bytes);
+    recount();
+  }
+  void on_end() override {
+    runs_by_ = clock_.now() + limits_.memory_timeout;
+    if (site_exchange_) run();
+  }
+  void on_taken() override {
+    if (!site_exchange_) return;
+    if (runs_by_ == Time()) recount();
+    site_exchange_->on_taken();
+  }
+  void on_closing() override {
+    if (site_exchange_) site_exchange_->on_closing();
+  }
+  std::optional<size_t> kept_bytes() const override {
+    return site_exchange_ ? site_exchange_->kept_bytes() : std::nullopt;
+  }
+
+ private:
+  bool grow(size_t more) {
+    const size_t total = input_.bytes() + more;
+    const Result<> grown = total <= kSmallRequestBytes ? input_.hold(total) : input_.take(more);
+    if (!grown) refuse(grown.error());
+    return grown.has_value();
+  }
+  // A stream has consumed some of its body.
+  void recount() { input_.set(head_bytes_ + kBufferCopies * kept_bytes().value_or(0)); }
+
+  void run() {
+    timer_ = 0;
+    const size_t more = limits_.running_bytes + kRequestCopies * kept_bytes().value_or(0);
+    const Result<> taken = input_.admit(more);
+    if (taken) {
+      running_->add(more);
+      // A stream of gRPC may keep messages after its first reply.
+      if (!is_grpc_) {
+        running_->add(input_.bytes() - head_bytes_);
+        input_.set(head_bytes_);
+      }
+      return site_exchange_->on_end();
+    }
+    if (taken.error().code != ErrorCode::kOverloaded || clock_.now() >= runs_by_)
+      return refuse(taken.error());
+    SOMETIMES(http_request_waits_for_memory);
+    timer_ = clock_.call_at(clock_.now() + kRoomInterval, [this] { run(); });
+  }
+
+  void refuse(const Error& error) {
+    SOMETIMES(http_request_refused_for_memory);
+    if (is_grpc_) {
+      const grpc::Code code = error.code == ErrorCode::kOverloaded ? grpc::Code::kUnavailable
+                              : error.code == ErrorCode::kTooLarge ? grpc::Code::kResourceExhausted
+                                                                   : grpc::Code::kUnauthenticated;
+      grpc::refuse(*answer_, code, error.text);
+    } else {
+      rest::refuse(*answer_, error);
+    }
+    site_exchange_.reset();
+    input_.set(0);
+  }
+
+  Clock& clock_;
+  const Limits& limits_;
+  const std::shared_ptr<Answer> answer_;
+  const std::shared_ptr<MemoryCharge> running_;  // Head::charge
+  MemoryCharge input_;
+  const size_t head_bytes_;
+  const bool is_grpc_;
+  std::unique_ptr<Exchange> site_exchange_;  // null: the request was refused
+  Time runs_by_;                             // 0: the request is not whole yet
+  TimerId timer_ = 0;
+};
+
+}  // namespace
+
+std::unique_ptr<Exchange> open_charged(const House& house, Head head,
+                                       std::shared_ptr<Answer> answer) {
+  return std::make_unique<ChargedExchange>(house, std::move(head), std::move(answer));
+}
+
+}  // namespace kahuna::gateway::http

@@ -1,0 +1,67 @@
+// A connection that speaks HTTP/1.1: one request after the other, answered in that order.
+//
+//   W1 the next request is opened when the answer to the one before it is complete;
+//   W2 an answer that begins before the whole request is here is the connection's last.
+#pragma once
+
+#include <memory>
+#include <string>
+
+#include "net/codec/http/carrier.h"
+#include "net/codec/http/h1.h"
+
+namespace kahuna::gateway::http {
+
+class H1Answer;
+
+class H1Carrier final : public Carrier {
+ public:
+  // `is_refused`: answers the first request with 503.
+  H1Carrier(Wire& wire, const House& house, bool is_refused);
+  ~H1Carrier() override;
+
+  void take(ByteView bytes) override;
+  void on_input_end() override { input_ended_ = true; }
+  void flush() override;
+  bool wants_input() const override;
+  bool is_idle() const override { return !answer_ && reader_.buffered() == 0; }
+  void close() override;
+  Time deadline() const override;
+  void on_time() override;
+
+ private:
+  friend class H1Answer;
+
+  bool is_body_due() const { return exchange_ && !request_ended_; }
+  bool can_go_on() const;
+  // Reads on as far as it may.
+  void go_on();
+  void handle(H1Reader::Event event);
+  void open(H1Reader::Event event);
+  // The input has ended, and the reader has no further event.
+  void end_input();
+  // Forgets the request that was answered. False: the connection ends.
+  bool retire();
+  // The connection's last answer, unless one is under way.
+  void refuse(int status, std::string_view text);
+  void end(bool drops_input);
+
+  Wire& wire_;
+  const House house_;
+  const bool is_refused_;
+  H1Reader reader_;
+  // Of the request under way, else null.
+  std::shared_ptr<H1Answer> answer_;
+  std::unique_ptr<Exchange> exchange_;
+  bool request_ended_ = false, body_paused_ = false;
+  bool is_sending_ = false;  // the client has not taken all of the answer so far
+  MemoryCharge input_;       // for reader_
+
+  Time waits_since_;           // for the next head, for its first byte, or for the body to grow
+  size_t progress_bytes_ = 0;  // of the body, since then
+  bool ended_ = false;         // nothing more is read or written
+  bool closing_ = false;       // this answer is the last
+  bool input_ended_ = false;
+};
+
+}  // namespace kahuna::gateway::http

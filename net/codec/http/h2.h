@@ -1,0 +1,95 @@
+// A connection that speaks HTTP/2, by nghttp2: many requests at once, each a stream.
+//
+//   S1 nghttp2 is entered from take() and flush() only; what sites say in between is noted, and
+//      submitted at the end of the turn, so that all frames of a turn leave in one write;
+//   S2 a stream's exchange is destroyed when nghttp2 has closed the stream, never within a call of
+//      the exchange.
+#pragma once
+
+#include <map>
+#include <memory>
+#include <string>
+#include <vector>
+
+#include "net/codec/http/carrier.h"
+
+struct nghttp2_session;
+
+namespace kahuna::gateway::http {
+
+struct H2Callbacks;
+struct H2Stream;
+
+class H2Carrier final : public Carrier {
+ public:
+  // `is_refused`: the client is told to go elsewhere.
+  H2Carrier(Wire& wire, const House& house, bool is_refused);
+  ~H2Carrier() override;
+
+  void take(ByteView bytes) override;
+  void on_input_end() override;
+  void flush() override;
+  bool wants_input() const override { return true; }
+  bool is_idle() const override { return streams_.empty(); }
+  void close() override;
+  Time deadline() const override;
+  void on_time() override;
+
+ private:
+  friend struct H2Callbacks;
+  friend class H2Answer;
+
+  // A stream takes so much here and in nghttp2, beside its request and its answer.
+  static constexpr size_t kStreamBytes = 1024;
+
+  // Adds to memory_. False: the budget has no room.
+  bool hold(size_t more) { return memory_.hold(memory_.bytes() + more).has_value(); }
+  // Ends the stream without the rest of its answer. `code` is an error code of HTTP/2.
+  void reset(H2Stream& stream, uint32_t code);
+  void open(H2Stream& stream);
+  void on_body(H2Stream& stream, ByteView bytes);
+  void on_request_end(H2Stream& stream);
+  // The request has its answer, or is gone.
+  void end_running(H2Stream& stream);
+  void on_stream_end(int32_t id);
+  void on_pong(std::string_view payload);
+
+  // It has something for nghttp2.
+  void touch(H2Stream& stream);
+  void submit(H2Stream& stream);
+  void tell_taken();
+  // After the end of the input: an answer is still to come, and flow control would let it pass.
+  bool owes_answer() const;
+  void refuse(H2Stream& stream, int status, std::string_view text);
+  // Streams whose client stopped in the middle of a request.
+  void end_slow_requests();
+  // Streams whose client opens no window for their answer.
+  void end_unread_answers();
+  void say_goodbye();
+  // A request was taken back before it was answered. False: too many were.
+  bool may_take_back();
+  void end(bool drops_input);
+  void abort();
+
+  Wire& wire_;
+  const House house_;
+  nghttp2_session* session_ = nullptr;
+  std::map<int32_t, std::unique_ptr<H2Stream>> streams_;
+  std::vector<int32_t> touched_;
+  std::vector<int32_t> taken_;  // whose answers have no more to send, and go on
+  MemoryCharge memory_;         // for the streams, and for answers that nghttp2 has not taken
+  size_t running_bytes_ = 0;    // of large requests that are whole and have no answer yet
+  size_t withheld_bytes_ = 0;   // of the connection's window, until these requests have answers
+
+  enum class Closing : uint8_t { kNo, kAnnounced, kFinal } closing_ = Closing::kNo;
+  Time closing_at_;      // kAnnounced: when it becomes final
+  Time heard_, pinged_;  // pinged_: when a sign of life was asked for; 0: it has come
+  Time looked_;          // for slow requests
+  Time answers_checked_;
+  size_t resets_left_;
+  Time resets_counted_;
+  bool ended_ = false, input_ended_ = false;
+  const bool is_refused_;
+};
+
+}  // namespace kahuna::gateway::http

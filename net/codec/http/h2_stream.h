@@ -1,0 +1,70 @@
+// One request of HTTP/2 and the answer to it, as far as nghttp2 has not taken it.
+#pragma once
+
+#include "net/codec/http/h2.h"
+#include "net/codec/http/outbox.h"
+
+namespace kahuna::gateway::http {
+
+class H2Answer;
+
+struct H2Stream {
+  explicit H2Stream(int32_t number) : id(number) {}
+
+  const int32_t id;
+  Head head;  // until the exchange is opened
+  size_t head_bytes = 0;
+  bool is_head_too_long = false;
+  std::unique_ptr<Exchange> exchange;
+  std::shared_ptr<H2Answer> answer;
+  // Of the body, since slow requests were last looked for. Until then new requests count as quick.
+  static constexpr size_t kQuick = SIZE_MAX / 2;
+  size_t progress_bytes = kQuick;
+  size_t dropped_bytes = 0;  // of the body, behind the end of the answer
+  size_t paused_bytes = 0;   // that the client may send again once the body is resumed
+  size_t running_bytes = 0;  // its part of H2Carrier::running_bytes_
+  bool is_body_paused = false, request_ended = false;
+
+  // The answer.
+  int status = 0;  // 0: it has not begun
+  Headers headers, trailers;
+  Outbox body;
+  Time body_moved;            // when nghttp2 last took some of it, or it was last empty
+  bool is_to_head = false;    // HEAD: no body follows
+  bool is_submitted = false;  // nghttp2 has status and headers
+  bool has_ended = false;
+  bool is_open_ended = false;
+  uint32_t reset_code = 0;  // not 0: the stream is reset, and the answer is dropped
+  bool is_touched = false;
+  bool is_overdue = false;  // the client was still sending when slow requests were last looked for
+
+  // The client has the whole answer, or soon, and goes on sending.
+  bool is_left_over() const { return has_ended && body.empty() && !request_ended; }
+};
+
+class H2Answer final : public Answer {
+ public:
+  H2Answer(H2Carrier& carrier, H2Stream& stream)
+      : charge(carrier.wire_.account()), carrier_(&carrier), stream_(&stream) {}
+
+  void begin(int status, Headers headers) override;
+  void send(std::string_view bytes) override;
+  void end(Headers trailers) override;
+  void abort() override;
+  size_t unsent_bytes() const override { return stream_ ? stream_->body.size() : 0; }
+  bool is_there() const override { return stream_ != nullptr; }
+  void pause_body() override;
+  void resume_body() override;
+  void set_open_ended() override;
+
+  // The stream is gone.
+  void cut() { stream_ = nullptr; }
+
+  MemoryCharge charge;  // Head::charge
+
+ private:
+  H2Carrier* const carrier_;  // valid as long as there is a stream
+  H2Stream* stream_;          // null once it is gone
+};
+
+}  // namespace kahuna::gateway::http

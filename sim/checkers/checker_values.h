@@ -1,0 +1,21 @@
+// The judge of registers whose replies name no revisions, as those of Redis. It goes by values: no two writes have the
+// same one, unless it is blank.
+//
+//   V1 a value that was seen has a write that began in time and may have taken effect;
+//   V2 of two states of a key, one ends before the other begins;
+//   V3 a key that was set is absent only after a delete;
+//   V4 no two writes replace the same value that they compared;
+//   V5 a revision that a native read names is not above the number of writes. It may be below: a pipeline shares one.
+//
+// A violation is certain. kOk is weaker than that of check_registers(): refused writes and `exists` are fully judged
+// only where checker_search.h decides, and Judgement::undecided counts the other keys. Scans count as reads of each key.
+#pragma once
+
+#include "sim/checkers/checker.h"
+
+namespace kahuna::sim {
+
+// `search_steps_max`: for each key with few operations.
+Judgement check_values(const History& history, uint64_t search_steps_max = 5'000);
+
+}  // namespace kahuna::sim

@@ -1,0 +1,44 @@
+// The judge of transactions that append to lists and read them (sim/history/history.h). A pure function of
+// a History.
+//
+// The lists that were read give the order of the appends (version_order.h), and that says which
+// transactions must come before which others (dependencies.h). A cycle among them is an anomaly, in
+// Adya's definitions. The method is that of Elle, Jepsen's checker.
+//
+//   I1 kViolation is certain, provided that all that was ever appended to the keys is in the
+//      history;
+//   I2 kOk at kStrictSerializable and kSerializable is certain: an order of the transactions
+//      explains all that they read. At the other levels, appends that no read shows may hide an
+//      anomaly;
+//   I3 kUndecided: one value was appended to a key twice, or updates of a key got lost where the
+//      level permits it, so that reads do not tell the order.
+#pragma once
+
+#include <optional>
+#include <string_view>
+
+#include "sim/checkers/checker.h"
+#include "sim/history/history.h"
+
+namespace kahuna::sim {
+
+enum class Isolation : uint8_t {
+  kStrictSerializable,  // as if one by one, each between its invocation and its completion
+  kSerializable,        // as if one by one
+  kStrongSnapshot,      // kSnapshot, and each reads at least what had completed when it was invoked
+  kSnapshot,  // each reads one snapshot, and of two that overlap and append to one key, one fails
+  kReadCommitted,  // reads show only what took effect, and the whole of it
+};
+// "strict-serializable"
+std::string_view name_of(Isolation isolation);
+std::optional<Isolation> isolation_named(std::string_view name);
+
+struct IsolationOptions {
+  Isolation level = Isolation::kStrictSerializable;
+  const Family* family = nullptr;  // null: all transactions, those without a family, too
+};
+
+// Judgement::kind is one of docs/history-format.md, and `checked` the number of transactions.
+Judgement check_isolation(const History& history, IsolationOptions options = {});
+
+}  // namespace kahuna::sim

@@ -1,0 +1,242 @@
+#include "sim/cli/command_check.h"
+
+#include <fmt/core.h>
+
+#include <algorithm>
+#include <optional>
+#include <string_view>
+#include <vector>
+
+#include "kahuna/console/files.h"
+#include "kahuna/console/output.h"
+#include "kahuna/console/setting.h"
+#include "kahuna/text/encoding.h"
+#include "sim/cli/command.h"
+
+namespace kahuna::sim {
+namespace {
+
+constexpr size_t kInputMax = size_t{4} << 30;
+
+constexpr const char* kHelp =
+    R"(kahuna check: judge what clients of a store asked for and were told.
+
+  kahuna check FILE          a history file (docs/history-format.md); - reads standard input
+
+  --isolation LEVEL          what transactions must keep to:
+                               strict-serializable   one by one, in the order of real time (default)
+                               serializable          one by one, in any order
+                               strong-snapshot       snapshots that hold all that had ended before
+                               snapshot              snapshots
+                               read-committed        reads of what took effect
+  --json                     print JSON
+
+Reads, writes and deletes of single keys must be linearizable.
+
+Exit status: 0 nothing is wrong, 1 violation, 2 wrong usage or a file that cannot be read, 3 undecided.
+)";
+
+struct CheckOptions {
+  std::string file;
+  Isolation level = Isolation::kStrictSerializable;
+  bool json = false, help = false;
+};
+
+std::unexpected<Error> usage(std::string text) {
+  return fail(ErrorCode::kInvalid, std::move(text) + "; see kahuna check --help");
+}
+
+Result<Isolation> level_of(std::string_view typed) {
+  ASSIGN_OR_RETURN(const std::string name, console::clean_setting(typed, console::Setting::kText));
+  const auto level = isolation_named(name);
+  if (!level)
+    return usage("--isolation: '" + name +
+                 "' is none of strict-serializable, serializable, strong-snapshot, snapshot, "
+                 "read-committed");
+  return *level;
+}
+
+Result<CheckOptions> parse(int argc, char** argv) {
+  constexpr std::string_view kIsolation = "--isolation";
+  CheckOptions options;
+  std::vector<std::string> files;
+  bool only_files = false;
+  for (int i = 1; i < argc; ++i) {
+    const std::string word = argv[i];
+    if (only_files || word == "-" || !word.starts_with('-')) {
+      files.push_back(word);
+    } else if (word == "--") {
+      only_files = true;
+    } else if (word == "--json") {
+      options.json = true;
+    } else if (word == "--help" || word == "-h") {
+      options.help = true;
+    } else if (word == kIsolation) {
+      if (++i == argc) return usage("--isolation needs a level");
+      ASSIGN_OR_RETURN(options.level, level_of(argv[i]));
+    } else if (word.starts_with(std::string(kIsolation) + "=")) {
+      ASSIGN_OR_RETURN(options.level, level_of(word.substr(kIsolation.size() + 1)));
+    } else {
+      return usage("unknown option " + word);
+    }
+  }
+  if (options.help) return options;
+  if (files.size() != 1) return usage(files.empty() ? "name a history file" : "name one file only");
+  options.file = files[0];
+  return options;
+}
+
+int refuse(const Error& error, bool json) {
+  if (json)
+    console::print(R"({{"error":"{}","text":{}}})"
+                   "\n",
+                   name_of(error.code), console::json_string(error.text));
+  console::print_error("kahuna check: {}\n", error.text);
+  return kExitUsage;
+}
+
+// Whether an operation stands behind the completion of another one, but began before it by "time".
+bool times_contradict_lines(const History& history) {
+  std::vector<std::pair<EventNumber, Time>> ends;
+  for (const Operation& op : history.operations())
+    if (op.completed != 0) ends.emplace_back(op.completed, op.completed_at);
+  std::ranges::sort(ends);
+  auto next = ends.begin();
+  Time latest;
+  for (const Operation& op : history.operations()) {
+    for (; next != ends.end() && next->first < op.invoked; ++next)
+      latest = std::max(latest, next->second);
+    if (op.invoked_at < latest) return true;
+  }
+  return false;
+}
+
+const char* words_for(Finding finding) {
+  switch (finding) {
+    case Finding::kOk: return "nothing is wrong";
+    case Finding::kViolation: return "violation";
+    case Finding::kUndecided: return "undecided";
+  }
+  return "";
+}
+
+void print_text(const HistoryJudgement& judgement, Isolation level) {
+  if (judgement.operations > 0)
+    console::print("{} operations: {}\n", judgement.operations,
+                   words_for(judgement.of_operations.finding));
+  if (judgement.transactions > 0)
+    console::print("{} transactions, {}: {}\n", judgement.transactions, name_of(level),
+                   words_for(judgement.of_transactions.finding));
+  if (judgement.others > 0)
+    console::print("{} operations of other families: not judged\n", judgement.others);
+  if (judgement.operations + judgement.transactions + judgement.others == 0)
+    console::print("the history is empty\n");
+  console::print("{}{}\n", judgement.text(), verdict_of(judgement.finding()));
+}
+
+void print_json(const HistoryJudgement& judgement, Isolation level) {
+  std::string verdict = verdict_of(judgement.finding());
+  std::transform(verdict.begin(), verdict.end(), verdict.begin(),
+                 [](char c) { return static_cast<char>(c | 0x20); });
+  std::string found;
+  for (const Judgement* each : {&judgement.of_operations, &judgement.of_transactions}) {
+    if (each->finding == Finding::kOk) continue;
+    const bool is_open = each->finding == Finding::kUndecided;
+    found += fmt::format(R"({}{{"kind":{},"text":{}}})", found.empty() ? "" : ",",
+                         console::json_string(is_open ? "undecided" : each->kind),
+                         console::json_string(each->text));
+  }
+  console::print(
+      R"({{"verdict":"{}","operations":{},"transactions":{},"not_judged":{},"isolation":"{}","found":[{}]}})"
+      "\n",
+      verdict, judgement.operations, judgement.transactions, judgement.others, name_of(level),
+      found);
+}
+
+}  // namespace
+
+Finding HistoryJudgement::finding() const {
+  for (const Finding worst : {Finding::kViolation, Finding::kUndecided})
+    if (of_operations.finding == worst || of_transactions.finding == worst) return worst;
+  const bool has_only_others = others > 0 && operations + transactions == 0;
+  return has_only_others ? Finding::kUndecided : Finding::kOk;
+}
+
+std::string HistoryJudgement::text() const {
+  std::string text;
+  for (const Judgement* each : {&of_operations, &of_transactions}) {
+    if (each->text.empty()) continue;
+    text += (each->kind.empty() ? "" : each->kind + ": ") + each->text + "\n";
+    if (each->kind != kCausality) continue;
+    text +=
+        "note: this is wrong only if that number stands for one client library instance. When\n"
+        "      several share it, as do commands that each connect anew, the history may be right:\n"
+        "      give each a number of its own, or leave \"client\" out\n";
+  }
+  return text;
+}
+
+HistoryJudgement judge_history(const History& history, Isolation level) {
+  HistoryJudgement judgement;
+  for (const Operation& op : history.operations())
+    ++(op.is_transaction() ? judgement.transactions
+       : op.is_register()  ? judgement.operations
+                           : judgement.others);
+  judgement.of_operations = check_registers(history);
+  if (judgement.of_operations.finding != Finding::kViolation) {
+    Judgement stamps = check_stamps(history);
+    if (stamps.finding == Finding::kViolation) judgement.of_operations = std::move(stamps);
+  }
+  judgement.of_transactions = check_isolation(history, {.level = level});
+  return judgement;
+}
+
+Result<History> read_history(const std::string& path) {
+  std::string content;
+  const std::string name = path == "-" ? "standard input" : path;
+  if (path == "-") {
+    ASSIGN_OR_RETURN(content, console::read_standard_input(kInputMax));
+    ASSIGN_OR_RETURN(content, console::decode_text(content));
+  } else {
+    ASSIGN_OR_RETURN(content, console::read_text_file(path, kInputMax));
+  }
+  auto history = History::from_json_lines(content);
+  if (!history) return fail(ErrorCode::kInvalid, name + ": " + history.error().text);
+  return history;
+}
+
+const char* verdict_of(Finding finding) {
+  return finding == Finding::kOk ? "PASS" : finding == Finding::kViolation ? "FAIL" : "UNKNOWN";
+}
+
+int status_of(Finding finding) {
+  return finding == Finding::kOk          ? kExitPass
+         : finding == Finding::kViolation ? kExitFail
+                                          : kExitUnknown;
+}
+
+int run_check_command(int argc, char** argv) {
+  const bool json = std::any_of(
+      argv, argv + argc, [](const char* word) { return std::string_view(word) == "--json"; });
+  const auto options = parse(argc, argv);
+  if (!options) return refuse(options.error(), json);
+  if (options->help) {
+    console::print("{}", kHelp);
+    return kExitPass;
+  }
+  const auto history = read_history(options->file);
+  if (!history) return refuse(history.error(), json);
+  const HistoryJudgement judgement = judge_history(*history, options->level);
+  if (judgement.finding() == Finding::kViolation && times_contradict_lines(*history))
+    console::print_error(
+        "kahuna check: warning: the order of the lines counts, and the field \"time\" gives "
+        "another "
+        "one; sort the lines if they come from several files\n");
+  if (options->json)
+    print_json(judgement, options->level);
+  else
+    print_text(judgement, options->level);
+  return status_of(judgement.finding());
+}
+
+}  // namespace kahuna::sim

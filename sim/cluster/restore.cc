@@ -1,0 +1,298 @@
+#include "sim/cluster/restore.h"
+
+#include <fmt/core.h>
+
+#include <algorithm>
+
+#include "kahuna/client/locks.h"
+#include "kahuna/client/watch.h"
+#include "kahuna/keyspace/messages.h"
+#include "kahuna/partition/dump.h"
+#include "runtime/probe.h"
+
+namespace kahuna::sim {
+namespace {
+
+constexpr Duration kRestoreRetry = Duration::millis(300), kRestoreTimeout = Duration::seconds(300);
+constexpr std::string_view kRestoredName = "restored";  // of a hold, a keyspace and a key
+
+std::unexpected<Error> broken_promise(std::string text) {
+  return fail(ErrorCode::kDamaged, std::move(text));
+}
+
+}  // namespace
+
+// The client side, in direct style.
+class Restore::Operator {
+ public:
+  Operator(Host& host, Cluster& cluster, WorkloadState& workload)
+      : fibers(*host.clock, *host.scheduler), host_(host), cluster_(cluster), workload_(workload) {}
+  ~Operator() { fibers.cancel_all(); }
+  Operator(const Operator&) = delete;
+  Operator& operator=(const Operator&) = delete;
+
+  void back_up(Suspend s) {
+    backup = retried<TakenBackup>(s, [&] {
+      client_ = connect(/*ephemeral=*/false);
+      return try_backup(s);
+    });
+    client_.reset();
+  }
+
+  // Takes tokens and revisions, each of which must be above all that were taken before.
+  Result<> take_numbers(Suspend s) {
+    old_client_ = std::exchange(client_, connect(/*ephemeral=*/false));
+    const auto ephemeral = connect(/*ephemeral=*/true);
+    for (int i = 0; i < 2; ++i) {
+      // Only the first of these locks is in the backup.
+      for (const char* name : {"lock-before", "lock-after"})
+        RETURN_IF_ERROR(rises(name, retried<int64_t>(s, [&] { return lock(s, *client_, name); })));
+      RETURN_IF_ERROR(rises("ephemeral",
+                            retried<int64_t>(s, [&] { return lock(s, *ephemeral, "ephemeral"); })));
+      RETURN_IF_ERROR(
+          rises("the keyspace", retried<int64_t>(s, [&] { return put_in_keyspace(s); })));
+    }
+    return {};
+  }
+
+  void take_watch_token(Suspend s) {
+    token_ = retried<std::string>(s, [&] { return watch(s, {}); });
+  }
+
+  // After take_numbers() on the restored cluster.
+  Result<> check_restored(Suspend s) {
+    for (const auto& [key, expected] : backup->values) {
+      const auto found =
+          retried<std::optional<client::Found>>(s, [&] { return read(s, key, kLatest); });
+      if (found.has_value() != expected.has_value() ||
+          (found &&
+           (found->value.value != expected->value || found->value.revision != expected->revision)))
+        return broken_promise(fmt::format("key {} differs from its state at the backup", key));
+    }
+    const auto written = await<Result<client::WriteReply>>(
+        s, [&](auto done) { old_client_->set(kRestoredName, "", {}, std::move(done)); });
+    if (written) return broken_promise("a client of the old cluster writes to the restored one");
+    return retried<Result<>>(s, [&]() -> Result<Result<>> {
+      const Result<std::string> resumed = watch(s, token_);
+      if (resumed) return Result<>(broken_promise("a watch of the old cluster goes on"));
+      if (resumed.error().code != ErrorCode::kTooOld) return fail(resumed.error());
+      return Result<Result<>>(std::in_place);
+    });
+  }
+
+  Fibers fibers;
+  std::optional<TakenBackup> backup;
+  std::string last_error;
+
+ private:
+  template <class T, class Attempt>
+  T retried(Suspend s, Attempt attempt) {
+    while (true) {
+      Result<T> result = attempt();
+      if (result) return *std::move(result);
+      last_error = result.error().text;
+      s.sleep_until(host_.clock->now() + kRestoreRetry);
+    }
+  }
+
+  std::unique_ptr<client::Client> connect(bool ephemeral) {
+    client::Options options{.endpoints = cluster_.addresses(),
+                            .timeout = Duration::seconds(30),
+                            .attempt_timeout = Duration::seconds(3),
+                            .entity = ++clients_,
+                            .ephemeral = ephemeral};
+    if (workload_.authority) options.tls = workload_.authority->context({.name = "root"});
+    return client::Client::create(host_, std::move(options));
+  }
+
+  Result<client::Reply> ask(Suspend s, client::Request request) {
+    return await<Result<client::Reply>>(
+        s, [&](auto done) { client_->ask(std::move(request), std::move(done)); });
+  }
+
+  Result<keyspace::Reply> ask_keyspace(Suspend s, const keyspace::Ask& request) {
+    ASSIGN_OR_RETURN(const client::Reply reply,
+                     ask(s, {.kind = keyspace::kind_of(request),
+                             .writes = true,
+                             .key = std::string(keyspace::kNamePrefix).append(kRestoredName),
+                             .body = keyspace::encode(request)}));
+    auto decoded = keyspace::decode_reply(reply.body);
+    if (!decoded) return fail(ErrorCode::kUnknown, "the keyspace's reply was lost");
+    return *std::move(decoded);
+  }
+
+  Result<int64_t> put_in_keyspace(Suspend s) {
+    ASSIGN_OR_RETURN(
+        const keyspace::Reply reply,
+        ask_keyspace(s, {.step = {.what = keyspace::Step::What::kPut, .keys = {"k"}}}));
+    if (reply.refusal != keyspace::Refusal::kNone)
+      return fail(ErrorCode::kInvalid, "the keyspace refuses a put");
+    return reply.status.revision;
+  }
+
+  // Returns the fencing token. The lock expires soon.
+  Result<int64_t> lock(Suspend s, client::Client& client, std::string_view name) {
+    const client::LockOptions options{.owner = std::to_string(++owners_),
+                                      .ttl = Duration::millis(100)};
+    ASSIGN_OR_RETURN(const client::Grant grant, await<Result<client::Grant>>(s, [&](auto done) {
+                       client::acquire_lock(client, name, options, std::move(done));
+                     }));
+    if (!grant.granted) return fail(ErrorCode::kInUse, fmt::format("{} is taken", name));
+    return grant.token.value();
+  }
+
+  Result<> rises(const std::string& name, int64_t number) {
+    const auto [last, is_first] = numbers_.try_emplace(name, number);
+    if (!is_first && number <= last->second)
+      return broken_promise(fmt::format("{} gives out {} after {}", name, number, last->second));
+    last->second = number;
+    return {};
+  }
+
+  Result<std::optional<client::Found>> read(Suspend s, const std::string& key, Timestamp at) {
+    return await<Result<std::optional<client::Found>>>(
+        s, [&](auto done) { client::read(*client_, key, {.at = at}, std::move(done)); });
+  }
+
+  // Returns the token of the watch's first answer.
+  Result<std::string> watch(Suspend s, std::string from) {
+    std::optional<Result<std::string>> outcome;
+    const client::Watch watch(
+        *client_, std::string(kRestoredName),
+        {.from = std::move(from), .idle = Duration::seconds(1)},
+        [&](const std::vector<client::Event>&, const std::string& token) {
+          outcome.emplace(token);
+        },
+        [&](Error error) { outcome.emplace(fail(std::move(error))); });
+    while (!outcome) s.sleep_until(host_.clock->now() + kRestoreRetry);
+    return *outcome;
+  }
+
+  Result<> hold(Suspend s, Timestamp at, Duration ttl) {
+    RETURN_IF_ERROR(await<Result<client::WriteReply>>(s, [&](auto done) {
+      client::hold(*client_, kRestoredName, at, ttl, /*renew=*/false, std::nullopt,
+                   std::move(done));
+    }));
+    return {};
+  }
+
+  Result<TakenBackup> try_backup(Suspend s) {
+    constexpr size_t kComparedKeysMax = 32;
+    constexpr uint32_t kPageBytes = 16'000;
+    RETURN_IF_ERROR(ask_keyspace(s, {.what = keyspace::Ask::What::kCreate}));
+    RETURN_IF_ERROR(lock(s, *client_, "lock-before"));
+    TakenBackup taken;
+    ASSIGN_OR_RETURN(taken.at, await<Result<Timestamp>>(s, [&](auto done) {
+                       client::now(*client_, std::nullopt, std::move(done));
+                     }));
+    RETURN_IF_ERROR(hold(s, taken.at, kRestoreTimeout));
+    partition::DumpAsk next{.bytes = kPageBytes};
+    do {
+      ASSIGN_OR_RETURN(client::Reply reply, ask(s, {.kind = uint8_t(partition::kDump),
+                                                    .key = partition::dump_key(next),
+                                                    .body = partition::encode_dump_ask(next),
+                                                    .at = taken.at}));
+      ASSIGN_OR_RETURN(const partition::DumpPage page, partition::decode_dump_page(reply.body));
+      next.from = page.next;
+      next.below = page.below;
+      taken.pages.push_back(std::move(reply.body));
+    } while (!next.from.empty());
+    const std::vector<std::string> keys = workload_.history.names();
+    for (size_t i = 0; i < keys.size(); i += (keys.size() / kComparedKeysMax) + 1) {
+      const auto found = read(s, keys[i], taken.at);
+      if (!found && found.error().code == ErrorCode::kInvalid) continue;  // the name is no key
+      RETURN_IF_ERROR(found);
+      if (!*found)
+        taken.values[keys[i]] = std::nullopt;
+      else if (!(*found)->ttl && (*found)->lease == 0)
+        taken.values[keys[i]] = (*found)->value;
+    }
+    (void)hold(s, taken.at, {});  // otherwise it expires
+    return taken;
+  }
+
+  Host& host_;
+  Cluster& cluster_;
+  WorkloadState& workload_;
+  std::unique_ptr<client::Client> client_, old_client_;
+  uint64_t clients_ = 0, owners_ = 0;
+  std::map<std::string, int64_t> numbers_;  // the last of each lock and of the keyspace
+  std::string token_;
+};
+
+Restore::Restore(World& world, Cluster& cluster, WorkloadState& workload)
+    : world_(world),
+      cluster_(cluster),
+      workload_(workload),
+      machine_(world.add_node("operator", {.client = true})) {}
+
+Restore::~Restore() {
+  if (operator_) world_.crash(machine_, CrashKind::kProcess, [this] { operator_.reset(); });
+}
+
+bool Restore::begin_backup() {
+  if (operator_ || workload_.workload.has_older_members) return false;
+  operator_ = std::make_unique<Operator>(world_.start(machine_), cluster_, workload_);
+  world_.in_turn(machine_, [this] {
+    operator_->fibers.spawn("backup", [this](Suspend s) { operator_->back_up(s); });
+  });
+  return true;
+}
+
+Result<> Restore::perform(std::function<Result<>(Suspend)> task) {
+  const auto result = std::make_shared<std::optional<Result<>>>();
+  world_.in_turn(machine_, [&] {
+    operator_->fibers.spawn("operator", [result, task](Suspend s) { result->emplace(task(s)); });
+  });
+  world_.run_until([&] { return cluster_.stuck() || result->has_value(); },
+                   world_.now() + kRestoreTimeout);
+  return result->value_or(
+      fail(ErrorCode::kTimeout,
+           "a healed cluster does not serve the operator: " + operator_->last_error));
+}
+
+Result<> Restore::restore_and_check(const std::vector<size_t>& founders) {
+  RETURN_IF_ERROR(perform([this](Suspend s) -> Result<> {
+    operator_->take_watch_token(s);
+    return {};
+  }));
+  // An operator needs longer than this to notice the loss of a cluster.
+  world_.run_until(world_.now() + Duration::seconds(5));
+  Result<> written;
+  cluster_.refound(founders, [&] {
+    written = write_restored_stores(world_, cluster_, founders, *operator_->backup);
+    return written.has_value();
+  });
+  RETURN_IF_ERROR(written);
+  SOMETIMES(sim_cluster_restored);
+  return perform([this](Suspend s) -> Result<> {
+    RETURN_IF_ERROR(operator_->take_numbers(s));
+    return operator_->check_restored(s);
+  });
+}
+
+bool Restore::has_right_clock(size_t node) {
+  const MachineClock& clock = world_.clock(cluster_.handle(node));
+  const auto wall_ms = static_cast<uint64_t>(clock.wall(world_.now()).nanos() / 1'000'000);
+  return std::abs(clock.wall_error(world_.now()).millis()) < 60'000 &&
+         client::millis_of(operator_->backup->at) < wall_ms;
+}
+
+std::optional<Violation> Restore::run(std::vector<size_t> core) {
+  constexpr size_t kFoundersMax = 3;
+  if (!operator_) return std::nullopt;
+  std::erase_if(core, [&](size_t node) { return !cluster_.is_ready(node); });
+  core.resize(std::min(core.size(), kFoundersMax));
+  Result<> result = perform([this](Suspend s) {
+    while (!operator_->backup) s.sleep_until(s.fibers().clock().now() + kRestoreRetry);
+    return operator_->take_numbers(s);
+  });
+  if (result) result = restore_and_check(core);
+  // A restore warns of a clock that is behind its backup, and a second one may then repeat tokens.
+  if (result && world_.random("restores").chance(1, 2) && has_right_clock(core[0]))
+    result = restore_and_check(core);
+  if (result || world_.stopped()) return std::nullopt;
+  return Violation{"restore", result.error().text + "\n" + cluster_.describe()};
+}
+
+}  // namespace kahuna::sim

@@ -1,0 +1,61 @@
+// The fault `restore`. A backup is taken while faults strike. When all other checks of the run have
+// passed, the cluster is destroyed and restored from that backup on the same addresses. Checked:
+//
+//   - keys have the values that reads of the old cluster showed at the backup's timestamp;
+//   - no fencing token and no revision of a keyspace is given out again, also by a second restore;
+//   - clients and watch tokens of the old cluster get an error.
+//
+// The workloads do not run on the restored cluster, since their checkers know of no restore.
+#pragma once
+
+#include <map>
+#include <memory>
+#include <optional>
+#include <string>
+#include <vector>
+
+#include "kahuna/client/keys.h"
+#include "sim/cluster/cluster.h"
+
+namespace kahuna::sim {
+
+// A backup, and what a restore from it must show.
+struct TakenBackup {
+  Timestamp at;
+  std::vector<std::string> pages;  // encoded (partition/dump.h)
+  std::map<std::string, std::optional<client::Value>> values;
+};
+
+// Writes the directories of a new cluster on these machines, on which no process runs (restore_store.cc).
+Result<> write_restored_stores(World& world, Cluster& cluster, const std::vector<size_t>& founders,
+                               const TakenBackup& backup);
+
+class Restore {
+ public:
+  // Adds the operator's machine to the world. All three outlive this object.
+  Restore(World& world, Cluster& cluster, WorkloadState& workload);
+  ~Restore();
+  Restore(const Restore&) = delete;
+  Restore& operator=(const Restore&) = delete;
+
+  // The backup is tried until it succeeds. False: one has begun before, or members are too old for it.
+  bool begin_backup();
+  // `core`: healed nodes that serve all partitions. Does nothing without begin_backup().
+  std::optional<Violation> run(std::vector<size_t> core);
+
+ private:
+  class Operator;
+
+  // Runs the world until the task has ended, or for some minutes.
+  Result<> perform(std::function<Result<>(Suspend)> task);
+  bool has_right_clock(size_t node);
+  Result<> restore_and_check(const std::vector<size_t>& founders);
+
+  World& world_;
+  Cluster& cluster_;
+  WorkloadState& workload_;
+  const NodeHandle machine_;
+  std::unique_ptr<Operator> operator_;
+};
+
+}  // namespace kahuna::sim

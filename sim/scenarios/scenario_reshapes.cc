@@ -1,0 +1,67 @@
+// The steps of scenarios that split, merge and move partitions.
+#include <fmt/core.h>
+
+#include <algorithm>
+#include <memory>
+
+#include "kahuna/partition/position.h"
+#include "sim/scenarios/scenario.h"
+
+namespace kahuna::sim {
+
+void Stage::withhold_answers() {
+  for (uint32_t machine = 0; machine < world_.nodes(); ++machine)
+    for (size_t node = 0; node < nodes() && world_.is_client({machine}); ++node)
+      block(cluster_.handle(node), {machine});
+}
+
+void Stage::wish(const std::string& text) {
+  if (going() && cluster_.wish(leader(kMeta).value_or(0), text)) tell("wish: " + text);
+}
+
+void Stage::wish_until(const std::string& text, const std::function<bool()>& reached) {
+  constexpr int kWishesMax = 40;
+  for (int i = 0; i < kWishesMax && going() && !reached(); ++i) {
+    wish(text);
+    happens(reached, Duration::millis(1500));
+  }
+  prove(fmt::format("the wish '{}' took effect", text), reached());
+}
+
+uint64_t Stage::split(const std::string& key) {
+  const std::string boundary = partition::boundary_before(key);
+  wish_until("split " + key, [&] { return life(owner(key)).range().start == boundary; });
+  return owner(key);
+}
+
+void Stage::place(uint64_t group, const std::vector<size_t>& nodes) {
+  std::string names;
+  for (const size_t node : nodes) names += fmt::format("{}n{}", names.empty() ? "" : ",", node + 1);
+  wish_until(fmt::format("move {} {}", group, names), [&] {
+    const raft::Configuration& members = life(group).members;
+    return !members.joint() && members.voters.size() == nodes.size() &&
+           std::ranges::all_of(nodes, [&](size_t node) {
+             return members.votes({member(node), 1});
+           });
+  });
+}
+
+void Stage::settle_partitions() {
+  const TrueTime end = now() + Duration::seconds(120);
+  while (going() && now() < end && cluster_.misplaced()) run(Duration::millis(50));
+  if (!going()) return;
+  if (const auto wrong = cluster_.misplaced())
+    cluster_.report("placement", *wrong + "\n" + cluster_.describe());
+}
+
+void Stage::write(const std::vector<std::string>& keys) {
+  if (!going()) return;
+  const auto open = std::make_shared<size_t>(keys.size());
+  world_.in_turn(cluster_.judge_handle(), [&] {
+    for (const std::string& key : keys)
+      cluster_.judge().set(key, [open](const Operation& write) { *open -= write.is_ok(); });
+  });
+  prove("the keys are written", happens([&] { return *open == 0; }, Duration::seconds(60)));
+}
+
+}  // namespace kahuna::sim

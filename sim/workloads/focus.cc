@@ -1,0 +1,117 @@
+#include "sim/workloads/focus.h"
+
+#include <algorithm>
+#include <array>
+
+#include "sim/faults/fault_plan.h"
+#include "sim/workloads/family.h"
+
+namespace kahuna::sim {
+namespace {
+
+struct FocusPins {
+  Focus focus;
+  std::string_view name, pins;
+};
+constexpr std::array kFocusPins{
+    FocusPins{Focus::kForgetting, "forgetting",
+              "forget-after-ms=300,ephemeral-bytes=4000,retention=500ms,flush-interval=300ms,"
+              "mix.delete=0,models=20,locks=10,rate=30"},
+    FocusPins{Focus::kForgetting, "forgetting-splits",
+              "forget-after-ms=300,retention=500ms,flush-interval=300ms,mix.delete=0,models=20,"
+              "locks=60,rate=2,groups=1,reshapes=on,older-programs=0"},
+    FocusPins{Focus::kSingleReplicas, "single-replicas",
+              "reshapes=on,replicas=1,groups=8,older-programs=0,models=20,rate=30"},
+    FocusPins{Focus::kSplitRanges, "split-ranges", "reshapes=on,inserts=400,models=20,rate=30"},
+    FocusPins{Focus::kNoFaults, "no-faults",
+              "heal-all=on,older-programs=0,vacancies=0,slow-disk-after-ms=0,reshapes=off"},
+    FocusPins{Focus::kBackups, "backups", "rate=30,keys=5,value-bytes-max=40"}};
+
+// Their checkers allow revisions that begin again, or their clients delete nothing.
+constexpr std::array<std::string_view, 11> kWorkloadsThatMayForget{
+    "models", "locks", "sequences", "counters", "bank",     "append",
+    "skew",   "order", "inserts",   "counter",  "append-si"};
+
+bool pins_a_fault(const Spec& spec) {
+  for (size_t kind = 0; kind < kFaultKinds; ++kind)
+    if (spec.pinned("fault." + std::string(name_of(static_cast<FaultKind>(kind)))) == "on")
+      return true;
+  return spec.pinned("faults.level") || spec.pinned("nodes");  // many nodes need reshapes
+}
+
+bool pins_another_workload(const Spec& spec) {
+  return std::ranges::any_of(families(), [&](const Family* family) {
+    return spec.pinned(family->name()).value_or("0") != "0" &&
+           std::ranges::count(kWorkloadsThatMayForget, family->name()) == 0;
+  });
+}
+
+}  // namespace
+
+Focus draw_focus(Spec& spec, bool names_workloads, std::string& faults) {
+  if ((names_workloads || !faults.empty()) && !spec.pinned("focus")) spec.pin("focus", "none");
+  const std::string name = spec.choice("focus", {{"none", 77},
+                                                 {"forgetting-splits", 7},
+                                                 {"forgetting", 5},
+                                                 {"single-replicas", 4},
+                                                 {"split-ranges", 3},
+                                                 {"no-faults", 2},
+                                                 {"backups", 2}});
+  const auto* drawn = std::ranges::find(kFocusPins, name, &FocusPins::name);
+  if (drawn == kFocusPins.end()) return Focus::kNone;
+  std::vector<std::pair<std::string, std::string>> pins;
+  bool is_contradicted = false;
+  for (const std::string& pin : split_list(drawn->pins)) {
+    const std::vector<std::string> parts = split_list(pin, '=');
+    if (const auto own = spec.pinned(parts[0]))
+      is_contradicted = is_contradicted || *own != parts[1];
+    else
+      pins.emplace_back(parts[0], parts[1]);
+  }
+  if (drawn->focus == Focus::kForgetting) is_contradicted |= pins_another_workload(spec);
+  if (drawn->focus == Focus::kNoFaults) is_contradicted |= pins_a_fault(spec);
+  if (is_contradicted && !spec.pinned("focus")) return Focus::kNone;
+  if (drawn->focus == Focus::kNoFaults && faults.empty()) faults = "off";
+  for (auto& [key, value] : pins) spec.pin(std::move(key), std::move(value));
+  return drawn->focus;
+}
+
+Result<> pin_prerequisites(Spec& spec, const std::string& workloads, std::string& faults) {
+  const auto pin = [&](const std::string& name, const std::string& value) {
+    if (!spec.pinned(name)) spec.pin(name, value);
+  };
+  const auto needs_all_nodes = [](const std::string& name) {
+    return name == "in-memory" || name == "turns";
+  };
+  if (spec.pinned("focus") == "no-faults" ||
+      std::ranges::any_of(split_list(workloads), needs_all_nodes)) {
+    if (!faults.empty() && faults != "off")
+      return fail(ErrorCode::kInvalid,
+                  "the workloads in-memory and turns need --faults off, since the death of a "
+                  "leader loses their ephemeral keys");
+    faults = "off";
+    const auto* calm = std::ranges::find(kFocusPins, Focus::kNoFaults, &FocusPins::focus);
+    for (const std::string& each : split_list(calm->pins))
+      pin(split_list(each, '=')[0], split_list(each, '=')[1]);
+  }
+  if (faults.empty() || faults == "on" || faults == "off") return {};
+  const std::vector<std::string> kinds = split_list(faults);
+  // An older program takes no backups.
+  if (std::ranges::count(kinds, "restore") > 0) pin("older-programs", "0");
+  pin("rot-journal", std::ranges::count(kinds, "rot-journal") > 0 ? "on" : "off");
+  return {};
+}
+
+void apply_focus(Focus focus, Workload& workload) {
+  constexpr uint32_t kFocusShare = 60;
+  for (size_t i = 0; i < workload.shares.size(); ++i) {
+    const std::string_view name = families()[i]->name();
+    if (focus == Focus::kForgetting && std::ranges::count(kWorkloadsThatMayForget, name) == 0)
+      workload.shares[i] = 0;
+    if ((focus == Focus::kNoFaults && (name == "in-memory" || name == "turns")) ||
+        (focus == Focus::kBackups && name == "backups"))
+      workload.shares[i] = kFocusShare;
+  }
+}
+
+}  // namespace kahuna::sim
