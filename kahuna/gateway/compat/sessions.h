@@ -19,7 +19,7 @@
 
 #include "kahuna/gateway/compat/failed_readers.h"
 #include "kahuna/gateway/compat/parts.h"
-#include "runtime/alarm.h"
+#include "runtime/timer.h"
 
 namespace kahuna::gateway::original {
 
@@ -81,7 +81,7 @@ class Sessions {
   using Id = std::tuple<int64_t, uint32_t, int32_t>;
   std::map<Id, Shared> sessions_;
   std::deque<std::pair<Id, Time>> ended_;
-  node::Alarm sweep_;  // armed while a session has not ended
+  Alarm sweep_;  // armed while a session has not ended
   Moment last_;        // session's id
   int32_t own_number_ = 0;
 };

@@ -7,7 +7,7 @@
 #include "kahuna/gateway/etcd/front.h"
 #include "kahuna/gateway/etcd/space.h"
 #include "kahuna/node/auth/caller.h"
-#include "runtime/alarm.h"
+#include "runtime/timer.h"
 
 namespace kahuna::gateway::etcd {
 
@@ -29,7 +29,7 @@ class House {
   Time now() const { return host.clock->now(); }
   // Both drop the task when the house ends first. A deferred task must own no call.
   void later(Duration pause, Callback<void()> task);
-  void defer(Callback<void()> task) { host.scheduler->defer(alarm_.guarded(std::move(task))); }
+  void defer(Callback<void()> task) { host.scheduler->defer(alarm_.guard(std::move(task))); }
 
   Host& host;
   node::Service& service;
@@ -48,7 +48,7 @@ class House {
 
   std::map<std::string, Space, std::less<>> spaces_;
   std::multimap<Time, Callback<void()>> tasks_;
-  node::Alarm alarm_;
+  Alarm alarm_;
 };
 
 }  // namespace kahuna::gateway::etcd

@@ -217,7 +217,7 @@ class WatchStream final : public grpc::Handler, public std::enable_shared_from_t
   size_t queued_bytes_ = 0;
   bool is_looking_ = false, is_half_closed_ = false;
   std::vector<std::pair<int64_t, Time>> progress_wanted_;  // revisions, each with its deadline
-  node::Alarm idle_alarm_, progress_alarm_;
+  Alarm idle_alarm_, progress_alarm_;
 };
 
 }  // namespace

@@ -237,7 +237,7 @@ void Placer::hand_over(const placement::Step& step) {
 void Placer::send(Request request, Callback<void(Census::Sighting&, const Response&)> then) {
   Census::Sighting& asked = *census_.find(request.partition);
   asked.has_errand = true;
-  auto ended = alarm_.guarded([this, before = asked.shape.descriptor,
+  auto ended = alarm_.guard([this, before = asked.shape.descriptor,
                                then = std::move(then)](const Response& response) mutable {
     Census::Sighting* seen = census_.find(before.id);
     if (!seen) return;

@@ -16,7 +16,7 @@
 #include "kahuna/partition/reshape.h"
 #include "kahuna/placement/plan.h"
 #include "kahuna/placement/wish.h"
-#include "runtime/alarm.h"
+#include "runtime/timer.h"
 
 namespace kahuna::node {
 

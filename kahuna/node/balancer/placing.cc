@@ -24,7 +24,7 @@ class PlacingImpl final : public Placing {
                              "version that can "
                              "split and move them; see docs/upgrades.md"}});
     // A group may be on the stack.
-    parts_.host.scheduler->post(alarm_.guarded([this, request, done = std::move(done)]() mutable {
+    parts_.host.scheduler->post(alarm_.guard([this, request, done = std::move(done)]() mutable {
       is_awake_ = true;
       follow_meta();
       serve(request, std::move(done));

@@ -46,7 +46,7 @@ void Reporter::collect() {
   is_of_all_ = std::exchange(owes_all_, false);
   collected_at_ = parts_.host.clock->now();
   loops_awaited_ = parts_.shards.loops();
-  parts_.shards.collect_shapes(is_of_all_, alarm_.guarded([this](std::vector<Shape> shapes) {
+  parts_.shards.collect_shapes(is_of_all_, alarm_.guard([this](std::vector<Shape> shapes) {
     std::ranges::move(shapes, std::back_inserter(unsent_));
     if (--loops_awaited_ > 0) return;
     if (unsent_.empty() && !is_of_all_ && told_ == condition()) return rest(/*was_idle=*/true);
@@ -68,7 +68,7 @@ void Reporter::send_piece() {
   Request request{.command = {.kind = kReportRequest, .body = encode_report(report)},
                   .timeout = kPatience,
                   .forwarded = true};
-  auto sent = alarm_.guarded([this](const Response& response) {
+  auto sent = alarm_.guard([this](const Response& response) {
     if (!response.ok()) {
       SOMETIMES(report_is_lost);
       owes_all_ = true;

@@ -9,7 +9,7 @@
 
 #include "kahuna/node/balancer/placing.h"
 #include "kahuna/node/balancer/report.h"
-#include "runtime/alarm.h"
+#include "runtime/timer.h"
 
 namespace kahuna::node {
 

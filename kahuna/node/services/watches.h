@@ -26,7 +26,7 @@
 #include "kahuna/node/memory/event_log.h"
 #include "kahuna/node/routing/service.h"
 #include "kahuna/partition/map.h"
-#include "runtime/alarm.h"
+#include "runtime/timer.h"
 
 namespace kahuna::node {
 
