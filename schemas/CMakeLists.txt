@@ -8,7 +8,7 @@ foreach(schema ${schemas})
     OUTPUT ${header}
     COMMAND flatbuffers::flatc --cpp --cpp-std c++17 --scoped-enums --require-explicit-ids
             -o ${CMAKE_CURRENT_BINARY_DIR}/include/schemas ${schema}
-    DEPENDS ${schema} VERBATIM)
+    DEPENDS ${schema} kinds.fbs VERBATIM)
   list(APPEND generated ${header})
 endforeach()
 add_custom_target(kahuna_schemas_generated DEPENDS ${generated})

@@ -2,11 +2,12 @@
 
 #include "schemas/body.h"
 #include "schemas/counters_generated.h"
+#include "schemas/kinds_generated.h"
 
 namespace kahuna::client {
 namespace {
 
-constexpr uint8_t kAdd = 16;  // kahuna/partition/kinds.cc
+constexpr uint8_t kAdd = uint8_t(wire::RequestKind::Add);
 
 }  // namespace
 

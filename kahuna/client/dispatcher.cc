@@ -7,6 +7,7 @@
 #include "kahuna/partition/position.h"
 #include "runtime/check.h"
 #include "runtime/probe.h"
+#include "schemas/kinds_generated.h"
 #include "schemas/tables.h"
 
 namespace kahuna::client {
@@ -582,7 +583,7 @@ void Dispatcher::on_response(Session& session, const wire::Response& response) {
 // A node ends a request when the attempt's time is over. So after an attempt that has used its time
 // the next gets twice as much, or a slow request could never finish.
 void Dispatcher::lengthen_attempts(Operation& operation, Time now) {
-  constexpr uint8_t kCommit = 42;  // kahuna/partition/kinds.cc
+  constexpr uint8_t kCommit = uint8_t(wire::RequestKind::Commit);
   constexpr Duration kRemembered = Duration::seconds(30);
   if (now - operation.sent_at < operation.patience * 3 / 4) return;
   operation.patience = operation.patience * 2;

@@ -5,14 +5,22 @@
 #include "kahuna/client/request.h"
 #include "schemas/body.h"
 #include "schemas/keys_generated.h"
+#include "schemas/kinds_generated.h"
 #include "schemas/tables.h"
 
 namespace kahuna::client {
 namespace {
 
 // kahuna/partition/kinds.cc and schemas/wire.fbs
-constexpr uint8_t kDelete = 2, kGet = 3, kTimestamp = 10, kHold = 11, kList = 12, kPut = 17,
-                  kExtend = 18, kRead = 20, kHistory = 21, kRange = 22;
+constexpr uint8_t kDelete = uint8_t(wire::RequestKind::Delete),
+                  kGet = uint8_t(wire::RequestKind::Get),
+                  kTimestamp = uint8_t(wire::RequestKind::Timestamp),
+                  kHold = uint8_t(wire::RequestKind::Hold),
+                  kList = uint8_t(wire::RequestKind::List), kPut = uint8_t(wire::RequestKind::Put),
+                  kExtend = uint8_t(wire::RequestKind::Extend),
+                  kRead = uint8_t(wire::RequestKind::Read),
+                  kHistory = uint8_t(wire::RequestKind::History),
+                  kRange = uint8_t(wire::RequestKind::Range);
 
 // At least one: zero means none.
 uint64_t millis_of(std::optional<Duration> ttl) {

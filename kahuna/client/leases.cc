@@ -6,13 +6,19 @@
 #include "kahuna/client/request.h"
 #include "schemas/body.h"
 #include "schemas/keys_generated.h"
+#include "schemas/kinds_generated.h"
 #include "schemas/leases_generated.h"
 
 namespace kahuna::client {
 namespace {
 
 // kahuna/partition/kinds.cc
-constexpr uint8_t kPut = 17, kGrant = 24, kRenew = 25, kRevoke = 26, kAttach = 27, kShow = 28;
+constexpr uint8_t kPut = uint8_t(wire::RequestKind::Put),
+                  kGrant = uint8_t(wire::RequestKind::LeaseGrant),
+                  kRenew = uint8_t(wire::RequestKind::LeaseRenew),
+                  kRevoke = uint8_t(wire::RequestKind::LeaseRevoke),
+                  kAttach = uint8_t(wire::RequestKind::LeaseAttach),
+                  kShow = uint8_t(wire::RequestKind::LeaseShow);
 
 uint64_t lease_millis(Duration ttl) {
   return static_cast<uint64_t>(std::max<int64_t>(ttl.nanos() / 1'000'000, 1));

@@ -9,6 +9,7 @@
 #include "kahuna/partition/position.h"
 #include "runtime/probe.h"
 #include "schemas/body.h"
+#include "schemas/kinds_generated.h"
 #include "schemas/locks_generated.h"
 #include "schemas/tables.h"
 
@@ -16,7 +17,10 @@ namespace kahuna::client {
 namespace {
 
 // kahuna/partition/kinds.cc
-constexpr uint8_t kLock = 31, kRenew = 32, kUnlock = 33, kShow = 34;
+constexpr uint8_t kLock = uint8_t(wire::RequestKind::Lock),
+                  kRenew = uint8_t(wire::RequestKind::LockRenew),
+                  kUnlock = uint8_t(wire::RequestKind::Unlock),
+                  kShow = uint8_t(wire::RequestKind::LockShow);
 constexpr Duration kWaitMax = Duration::seconds(200);  // of one request
 constexpr uint32_t kShownAtOnce = 200;
 

@@ -2,10 +2,13 @@
 
 #include <charconv>
 
+#include "schemas/kinds_generated.h"
+
 namespace kahuna::client {
 namespace {
 
-constexpr uint8_t kWish = 86, kSurvey = 87;  // kahuna/node/api/request.h
+constexpr uint8_t kWish = uint8_t(wire::RequestKind::Place),
+                  kSurvey = uint8_t(wire::RequestKind::Survey);
 
 void send_wish(Client& client, std::string wish, Callback<void(Result<>)> done) {
   client.ask({.kind = kWish, .writes = true, .key = std::move(wish)},

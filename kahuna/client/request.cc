@@ -142,8 +142,7 @@ bool well_formed(wire::RequestKind kind, const wire::Response& response) {
     case wire::RequestKind::Hold:
     case wire::RequestKind::List: return true;
     case wire::RequestKind::None: return false;
-    case wire::RequestKind::Watch:
-    case wire::RequestKind::Script: break;
+    default: break;
   }
   return outcome != wire::Outcome::None;  // its own code reads the body
 }

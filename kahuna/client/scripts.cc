@@ -5,13 +5,14 @@
 #include "kahuna/client/patience.h"
 #include "kahuna/script/text.h"
 #include "schemas/body.h"
+#include "schemas/kinds_generated.h"
 #include "schemas/scripts_generated.h"
 #include "schemas/tables.h"
 
 namespace kahuna::client {
 namespace {
 
-constexpr uint8_t kScript = 14;  // kahuna/node/api/request.h
+constexpr uint8_t kScript = uint8_t(wire::RequestKind::Script);
 
 std::string body_of(const Script& script, bool with_text, bool only_compiles) {
   return make_body([&](auto& builder) {

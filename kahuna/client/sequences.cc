@@ -8,13 +8,18 @@
 #include "kahuna/client/request.h"
 #include "kahuna/partition/position.h"
 #include "schemas/body.h"
+#include "schemas/kinds_generated.h"
 #include "schemas/sequences_generated.h"
 
 namespace kahuna::client {
 namespace {
 
 // kahuna/partition/kinds.cc
-constexpr uint8_t kCreate = 35, kAlter = 36, kNext = 37, kDelete = 38, kGet = 39;
+constexpr uint8_t kCreate = uint8_t(wire::RequestKind::SequenceCreate),
+                  kAlter = uint8_t(wire::RequestKind::SequenceAlter),
+                  kNext = uint8_t(wire::RequestKind::SequenceNext),
+                  kDelete = uint8_t(wire::RequestKind::SequenceDelete),
+                  kGet = uint8_t(wire::RequestKind::SequenceGet);
 constexpr uint32_t kNamesAtOnce = 1'000;
 
 std::string key_of(std::string_view name) {

@@ -6,13 +6,14 @@
 #include "kahuna/client/patience.h"
 #include "kahuna/client/request.h"
 #include "schemas/body.h"
+#include "schemas/kinds_generated.h"
 #include "schemas/tables.h"
 #include "schemas/txn_generated.h"
 
 namespace kahuna::client {
 namespace {
 
-constexpr uint8_t kCommit = 42;  // kahuna/partition/kinds.cc
+constexpr uint8_t kCommit = uint8_t(wire::RequestKind::Commit);
 
 uint64_t millis_of(std::optional<Duration> ttl) {
   return ttl ? static_cast<uint64_t>(std::max<int64_t>(ttl->nanos() / 1'000'000, 1)) : 0;

@@ -7,13 +7,14 @@
 #include "kahuna/client/keys.h"
 #include "runtime/probe.h"
 #include "schemas/body.h"
+#include "schemas/kinds_generated.h"
 #include "schemas/tables.h"
 #include "schemas/watch_generated.h"
 
 namespace kahuna::client {
 namespace {
 
-constexpr uint8_t kWatch = 13;  // schemas/wire.fbs
+constexpr uint8_t kWatch = uint8_t(wire::RequestKind::Watch);
 
 using Positions = std::map<uint64_t, uint64_t>;  // partitions and entries of their logs
 

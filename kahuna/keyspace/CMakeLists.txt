@@ -1,2 +1,2 @@
 # May include: the pure headers of runtime, schemas.
-kahuna_library(kahuna_keyspace DEPENDS kahuna_runtime kahuna_schemas flatbuffers::flatbuffers)
+kahuna_library(kahuna_keyspace DEPENDS kahuna_runtime flatbuffers::flatbuffers PUBLIC_DEPENDS kahuna_schemas)

@@ -9,10 +9,14 @@
 #include <string_view>
 #include <vector>
 
+#include "schemas/kinds_generated.h"
+
 namespace kahuna::keyspace {
 
 inline constexpr std::string_view kNamePrefix = "__kahuna:~etcd:";
-inline constexpr uint8_t kWriteKind = 110, kReadKind = 111, kAwaitKind = 112;
+inline constexpr uint8_t kWriteKind = uint8_t(wire::RequestKind::KeyspaceWrite),
+                         kReadKind = uint8_t(wire::RequestKind::KeyspaceRead),
+                         kAwaitKind = uint8_t(wire::RequestKind::KeyspaceAwait);
 
 // Past these limits a request is refused with kTooLarge or kTooManySteps.
 inline constexpr size_t kNameBytesMax = 64, kKeyBytesMax = 8 << 10;

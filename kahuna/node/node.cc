@@ -57,8 +57,8 @@ Options fitted(Options options) {
 }
 
 NodeImpl::~NodeImpl() {
-  alive_.reset();
-  host_.clock->cancel(drain_timer_);
+  lifetime_.end();
+  drain_timer_.cancel();
   fronts_.clear();
   fibers_.cancel_all();
   listener_.reset();
@@ -66,6 +66,7 @@ NodeImpl::~NodeImpl() {
 
 void NodeImpl::start() {
   if (auto valid = validate(options_); !valid) return stop(valid.error());
+  connect();
   if (options_.open_door)
     peers_.arrivals().set_door(options_.open_door(host_, fibers_, service_));
   fibers_.spawn("boot", [this](Suspend s) {
@@ -75,9 +76,7 @@ void NodeImpl::start() {
 
 void NodeImpl::stop(Error reason) {
   if (!on_fatal_ || std::exchange(failing_, true)) return;
-  host_.scheduler->post([this, reason, alive = std::weak_ptr<char>(alive_)] {
-    if (!alive.expired()) std::exchange(on_fatal_, {})(reason);
-  });
+  host_.scheduler->post(lifetime_.guard([this, reason] { std::exchange(on_fatal_, {})(reason); }));
 }
 
 std::vector<std::pair<std::string_view, size_t>> NodeImpl::open_work() const {
@@ -89,29 +88,13 @@ std::vector<std::pair<std::string_view, size_t>> NodeImpl::open_work() const {
           {"ending leases", leases_.ending()},
           {"lock waiters", lock_queues_.waiters()},
           {"sequence waiters", blocks_.waiters()},
-          {"intent waiters", obstacles_.waiters()},
-          {"bytes of intent waiters", obstacles_.waiting_bytes()},
-          {"tables of transaction locks", txn_locks_.tables()},
-          {"transaction lock waiters", txn_locks_.waiters()},
+          {"intent waiters", transactions_.intents().waiters()},
+          {"bytes of intent waiters", transactions_.intents().waiting_bytes()},
+          {"tables of transaction locks", transactions_.locks().tables()},
+          {"transaction lock waiters", transactions_.locks().waiters()},
           {"watch requests", watches_.open_requests()},
           {"timestamp waiters", timestamps_.waiters()},
           {"scripts", scripts_.running()}};
-}
-
-void NodeImpl::wish(std::string wish) {
-  if (!started()) return;
-  router_.ask({.command = {.kind = kWishRequest, .key = std::move(wish)}},
-              host_.clock->now() + options_.request_timeout, [](Response&&) {});
-}
-
-// --- Meta ---
-
-void NodeImpl::visit_unapplied(const std::function<void(const raft::Entry&)>& visit) const {
-  const raft::Replica* replica = shards_.replica(kMetaPartition);
-  if (!replica) return;
-  const raft::Status status = replica->status();
-  for (Index i = status.applied.next(); i <= status.last.index; i = i.next())
-    if (const raft::Entry* entry = replica->entry(i)) visit(*entry);
 }
 
 // --- stopping ---
@@ -124,48 +107,44 @@ void NodeImpl::shut_down(Callback<void()> done) {
   stopped_ = std::move(done);
   if (!started()) return flush_last();
   placing_->on_stopping();
-  shards_.hand_over([this, alive = std::weak_ptr<char>(alive_)] {
-    if (!alive.expired()) drain();
-  });
+  shards_.hand_over(lifetime_.guard([this] { drain(); }));
 }
 
 // Their clients are told to go elsewhere while this node still answers.
 void NodeImpl::close_fronts() {
   for (const std::unique_ptr<Front>& front : fronts_) {
     ++open_fronts_;
-    front->close([this, alive = std::weak_ptr<char>(alive_)] {
-      if (!alive.expired() && --open_fronts_ == 0 && fronts_closed_)
-        std::exchange(fronts_closed_, {})();
-    });
+    front->close(lifetime_.guard([this] {
+      if (--open_fronts_ == 0 && fronts_closed_) std::exchange(fronts_closed_, {})();
+    }));
   }
 }
 
 // Others lead what this node led: ends the requests that it still has, then the node.
 void NodeImpl::drain() {
-  auto idle = [this, alive = std::weak_ptr<char>(alive_)] {
-    if (alive.expired() || std::exchange(drained_, true)) return;
-    host_.clock->cancel(drain_timer_);
+  auto idle = [this] {
+    if (std::exchange(drained_, true)) return;
+    drain_timer_.cancel();
     flush_last();
   };
-  drain_timer_ = host_.clock->call_at(host_.clock->now() + kDrainPatience, idle);
+  drain_timer_.start_after(kDrainPatience, idle);
   lock_queues_.close();
   // The last answers are on their way then, or their clients have them.
-  service_.close([this, idle, alive = std::weak_ptr<char>(alive_)]() mutable {
-    if (alive.expired()) return;
+  service_.close(lifetime_.guard([this, idle] {
     if (open_fronts_ == 0) return idle();
-    fronts_closed_ = std::move(idle);
-  });
+    fronts_closed_ = idle;
+  }));
 }
 
 // The last step of a stop, which ends it.
 void NodeImpl::flush_last() {
-  auto end = [this, alive = std::weak_ptr<char>(alive_)] {
-    if (alive.expired() || !stopped_) return;
-    host_.clock->cancel(drain_timer_);
+  auto end = lifetime_.guard([this] {
+    if (!stopped_) return;
+    drain_timer_.cancel();
     std::exchange(stopped_, {})();
-  };
+  });
   if (!MUTANT(stop_waits_for_room)) {
-    drain_timer_ = host_.clock->call_at(host_.clock->now() + kLastFlushPatience, [end] {
+    drain_timer_.start_after(kLastFlushPatience, [end]() mutable {
       SOMETIMES(node_stops_without_its_last_flush);
       end();
     });
@@ -174,24 +153,6 @@ void NodeImpl::flush_last() {
 }
 
 // --- status ---
-
-std::string NodeImpl::address_of(NodeId node) const {
-  const RosterMember* m = peers_.member(node);
-  return m ? to_string(peers_.address_of(*m)) : std::string();
-}
-
-std::vector<NodeId> NodeImpl::possible_leaders(PartitionId partition, bool widely) const {
-  if (tenancy_.hosts(partition)) return {};
-  std::vector<NodeId> connected = peers_.connected(), voters;
-  for (const ReplicaId voter : tenancy_.wanted(partition).voters)
-    if (std::ranges::find(connected, voter.node) != connected.end()) voters.push_back(voter.node);
-  return widely || voters.empty() ? connected : voters;
-}
-
-NodeId NodeImpl::node_named(std::string_view name) const {
-  const RosterMember* m = find_member(peers_.roster(), name);
-  return m ? m->node : NodeId();
-}
 
 NodeStatus NodeImpl::status() {
   NodeStatus status;
@@ -229,14 +190,12 @@ NodeStatus NodeImpl::status() {
 }
 
 void NodeImpl::collect_status(Callback<void(const NodeStatus&)> done) {
-  shards_.collect_status([this, alive = std::weak_ptr<char>(alive_),
-                          done = std::move(done)](std::vector<LoopStatus> parts) mutable {
-    if (alive.expired()) return;
+  shards_.collect_status(lifetime_.guard([this, done = std::move(done)](std::vector<LoopStatus> parts) mutable {
     NodeStatus all = status();
     all.parts = std::move(parts);
     placing_->describe(all);
     done(all);
-  });
+  }));
 }
 
 std::unique_ptr<Node> Node::start(Host& host, Options options, Callback<void(Error)> on_fatal,

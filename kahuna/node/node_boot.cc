@@ -93,8 +93,7 @@ Result<> NodeImpl::start_groups(Suspend s) {
                                .partitions = partition::founding_descriptors(founding.partitions),
                                .alone = is_alone(),
                                .layout = identity_->layout(),
-                               .promise = identity_->longest_promise(),
-                               .news = &tenancy_},
+                               .promise = identity_->longest_promise()},
                               *engine_);
   if (!hosted) {
     // The engine is all that is read there, on any loop.
@@ -112,7 +111,7 @@ Result<> NodeImpl::start_groups(Suspend s) {
   service_.open(map_.map(), identity_->node());
   RETURN_IF_ERROR(peers_.open(s));
   shards_.on_loop(0, [this](Shard& home) {
-    home.groups()->set_close_window([this] { return oracle_.close_window(); });
+    home.groups()->transfers().set_close_window([this] { return oracle_.close_window(); });
   });
   shards_.begin();
   peers_.begin();

@@ -67,16 +67,13 @@ void NodeImpl::consider_only_copy() {
   }
   if (!only_copy_) return;
   noting_only_ = true;
-  shards_.collect_status(
-      [this, alive = std::weak_ptr<char>(alive_)](const std::vector<LoopStatus>& loops) {
-        if (alive.expired()) return;
-        noting_only_ = false;
-        size_t hosted = 0, shared = 0;
-        for (const LoopStatus& each : loops)
-          for (const ReplicaStatus& replica : each.replicas) ++hosted, shared += replica.shared;
-        if (shared == hosted && loops.size() == shards_.loops() && !is_only_member())
-          note_only(false);
-      });
+  shards_.collect_status(lifetime_.guard([this](const std::vector<LoopStatus>& loops) {
+    noting_only_ = false;
+    size_t hosted = 0, shared = 0;
+    for (const LoopStatus& each : loops)
+      for (const ReplicaStatus& replica : each.replicas) ++hosted, shared += replica.shared;
+    if (shared == hosted && loops.size() == shards_.loops() && !is_only_member()) note_only(false);
+  }));
 }
 
 void NodeImpl::note_only(bool only) {
@@ -135,9 +132,7 @@ void NodeImpl::store_identity() {
       if (stored.error().code != ErrorCode::kNoSpace) return stop(stored.error());
       // It is a copy: there is time until there is room.
       host_.clock->call_at(host_.clock->now() + kStoreRetry,
-                           [this, alive = std::weak_ptr<char>(alive_)] {
-                             if (!alive.expired()) store_identity();
-                           });
+                           lifetime_.guard([this] { store_identity(); }));
       return;
     }
     storing_ = false;

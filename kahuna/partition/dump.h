@@ -12,7 +12,7 @@
 
 namespace kahuna::partition {
 
-inline constexpr CommandKind kDump{100};
+inline constexpr CommandKind kDump = kind_of(RequestKind::Dump);
 inline constexpr uint32_t kDumpBytesMax = 1 << 20;
 
 struct DumpAsk {

@@ -6,7 +6,7 @@
 //      every version refuse it in an earlier one;
 //   K3 validate() and apply() depend on the command and on the applied state alone.
 //
-// To add one: a function in commands/, its tables in schemas/, a row in kinds.cc.
+// To add one: a number in schemas/kinds.fbs, a function in commands/, its tables in schemas/, a row in kinds.cc.
 #pragma once
 
 #include <cstdint>
@@ -18,10 +18,45 @@
 
 #include "kahuna/partition/command.h"
 #include "kahuna/partition/state_machine.h"
+#include "schemas/kinds_generated.h"
 
 namespace kahuna::partition {
 
 class Change;
+
+using wire::RequestKind;
+constexpr CommandKind kind_of(RequestKind number) {
+  return static_cast<CommandKind>(number);
+}
+
+// The right that a client needs for a kind. kahuna/node/auth/rights.cc checks it.
+enum class Permission : uint8_t {
+  kUnset,  // refused when a kind is defined
+  kAdmin,  // on all keys
+  kSignedIn,
+  kReadKey,
+  kWriteKey,
+  kAdminKey,
+  kReadBucket,
+  kReadAll,
+  kReadSomewhere,
+  kWriteSomewhere,
+  kLeaseKeys,  // read or write, as the kind does, on every key of the lease
+  // These depend on the request's body or key.
+  kAttach,
+  kHeldLock,
+  kCommit,
+  kTxnRead,
+  kTxnConfirm,
+  kTxnLock,
+  kList,
+  kWatch,
+  kHold,
+  kMembers,
+  kUsers,
+  kScrub,
+  kPlace
+};
 
 // A read of applied state, as a value.
 struct Query {
@@ -46,16 +81,17 @@ struct Answer {
   Revision revision;  // without a record: of the key's deletion, or of a lock, if it is known
   ScanPage page;
   std::string body;
-  std::optional<Reply> reply;          // of a command to an ephemeral half (node/ephemeral.h)
+  std::optional<Reply> reply;  // of a command to an ephemeral half (node/memory/ephemeral.h)
   std::unique_ptr<Obstacle> obstacle;  // then there is nothing else
   Timestamp version;                   // of `read`: of the record, or of the key's deletion
-  bool uncertain = false;              // set by the leader (node/certain_versions.h)
+  bool uncertain = false;              // set by the leader (node/memory/certain_versions.h)
 };
 
 struct Kind {
   CommandKind number;
   std::string_view name;  // for people
-  SemanticLevel level;    // that brought it
+  Permission permission;
+  SemanticLevel level;  // that brought it
   // Commands; null for queries. validate() refuses what the fields of all commands allow and this
   // kind does not; null: nothing.
   Result<> (*validate)(const CommandView& command) = nullptr;
@@ -83,11 +119,32 @@ struct Kind {
 };
 
 // Those that the node itself has to do with.
-inline constexpr CommandKind kPut{17}, kExpire{19}, kRange{22}, kListPart{23}, kLeaseShow{28},
-    kLeaseDrop{29}, kLeaseForget{30}, kLock{31}, kUnlock{33}, kLockShow{34}, kSequenceNext{37},
-    kSequenceGet{39}, kEphemeralBegin{40}, kEphemeralPart{41}, kCommit{42}, kPrepare{43},
-    kDecide{44}, kSettle{45}, kTxnForget{46}, kTxnShow{47}, kTxnCheck{48}, kTxnLock{49},
-    kTxnUnlock{50}, kTxnRead{51}, kTxnConfirm{60}, kTxnBarrier{61};
+inline constexpr CommandKind kPut = kind_of(RequestKind::Put),
+                             kExpire = kind_of(RequestKind::Expire),
+                             kRange = kind_of(RequestKind::Range),
+                             kListPart = kind_of(RequestKind::ListPart),
+                             kLeaseShow = kind_of(RequestKind::LeaseShow),
+                             kLeaseDrop = kind_of(RequestKind::LeaseDrop),
+                             kLeaseForget = kind_of(RequestKind::LeaseForget),
+                             kLock = kind_of(RequestKind::Lock),
+                             kUnlock = kind_of(RequestKind::Unlock),
+                             kLockShow = kind_of(RequestKind::LockShow),
+                             kSequenceNext = kind_of(RequestKind::SequenceNext),
+                             kSequenceGet = kind_of(RequestKind::SequenceGet),
+                             kEphemeralBegin = kind_of(RequestKind::EphemeralBegin),
+                             kEphemeralPart = kind_of(RequestKind::EphemeralPart),
+                             kCommit = kind_of(RequestKind::Commit),
+                             kPrepare = kind_of(RequestKind::Prepare),
+                             kDecide = kind_of(RequestKind::Decide),
+                             kSettle = kind_of(RequestKind::Settle),
+                             kTxnForget = kind_of(RequestKind::TxnForget),
+                             kTxnShow = kind_of(RequestKind::TxnShow),
+                             kTxnCheck = kind_of(RequestKind::TxnCheck),
+                             kTxnLock = kind_of(RequestKind::TxnLock),
+                             kTxnUnlock = kind_of(RequestKind::TxnUnlock),
+                             kTxnRead = kind_of(RequestKind::TxnRead),
+                             kTxnConfirm = kind_of(RequestKind::TxnConfirm),
+                             kTxnBarrier = kind_of(RequestKind::TxnBarrier);
 // From this level on leaders mark uncertain reads.
 inline constexpr SemanticLevel kConfirmLevel{6};
 
@@ -101,7 +158,7 @@ Result<> validate_key(const Kind& kind, std::string_view key);
 // ... of one that drops what lies there, whatever its time, but for locks that are held.
 std::string dropping(const std::vector<std::string>& positions);
 
-// Ephemeral halves (node/ephemeral.h): how the next one begins, and a part of one that another leader takes
+// Ephemeral halves (node/memory/ephemeral.h): how the next one begins, and a part of one that another leader takes
 // over. All parts come in order, the last one marked.
 enum class EphemeralBegin : uint8_t { kAnew = 0, kTakesOver = 1, kGoesOn = 2 };
 std::string ephemeral_begin(EphemeralBegin how);

@@ -19,6 +19,7 @@
 #include <vector>
 
 #include "kahuna/partition/command.h"
+#include "kahuna/partition/kinds.h"
 #include "kahuna/partition/state_machine.h"
 
 namespace kahuna::partition {
@@ -26,9 +27,13 @@ namespace kahuna::partition {
 inline constexpr SemanticLevel kReshapeLevel{4};
 
 // The commands name their partition (node::Request::partition), and no key. A refused command is answered kNotSet.
-inline constexpr CommandKind kSplit{80}, kFreeze{81}, kUnfreeze{82}, kAbsorb{83};
+inline constexpr CommandKind kSplit = kind_of(RequestKind::Split),
+                             kFreeze = kind_of(RequestKind::Freeze),
+                             kUnfreeze = kind_of(RequestKind::Unfreeze),
+                             kAbsorb = kind_of(RequestKind::Absorb);
 // Queries. kContent answers with the body of the `absorb` of a frozen partition, of at most Query::limit bytes.
-inline constexpr CommandKind kContent{84}, kReplicas{85};
+inline constexpr CommandKind kContent = kind_of(RequestKind::Content),
+                             kReplicas = kind_of(RequestKind::Replicas);
 constexpr bool is_reshape(CommandKind kind) {
   return kind >= kSplit && kind <= kAbsorb;
 }

@@ -8,15 +8,22 @@
 #include "runtime/probe.h"
 #include "schemas/body.h"
 #include "schemas/keys_generated.h"
+#include "schemas/kinds_generated.h"
 #include "schemas/tables.h"
 #include "schemas/txn_generated.h"
 
 namespace kahuna::txn {
 namespace {
 
-constexpr uint8_t kRead = 20, kRange = 22, kCommit = 42, kLock = 49, kUnlock = 50, kReadNear = 51,
-                  kConfirm = 60, kTimestamp = 10;  // kahuna/partition/kinds.cc
-constexpr size_t kNearReadsMax = 256;              // each names those before it
+constexpr uint8_t kRead = uint8_t(wire::RequestKind::Read),
+                  kRange = uint8_t(wire::RequestKind::Range),
+                  kCommit = uint8_t(wire::RequestKind::Commit),
+                  kLock = uint8_t(wire::RequestKind::TxnLock),
+                  kUnlock = uint8_t(wire::RequestKind::TxnUnlock),
+                  kReadNear = uint8_t(wire::RequestKind::TxnRead),
+                  kConfirm = uint8_t(wire::RequestKind::TxnConfirm),
+                  kTimestamp = uint8_t(wire::RequestKind::Timestamp);
+constexpr size_t kNearReadsMax = 256;  // each names those before it
 constexpr int64_t kAnyRevision = -2;
 constexpr uint32_t kPageMax = 1000;
 constexpr Duration kTimeoutMax = Duration::seconds(300);

@@ -107,8 +107,8 @@ class GroupsTest : public testing::Test, public Groups::Hooks {
     held_ = std::make_unique<HeldEngine>(turns_);
     groups_ = std::make_unique<Groups>(turns_.host(), *this, journal_, *held_, NodeId(1), options_,
                                        nullptr);
-    groups_->set_founders({{NodeId(1), 1}});
-    CHECK(groups_->add(descriptor_, true, {}, {}).has_value());
+    groups_->members().set_founders({{NodeId(1), 1}});
+    CHECK(groups_->lifecycle().add(descriptor_, true, {}, {}).has_value());
     groups_->start();
     turns_.advance(Duration::millis(1));
     CHECK(held_->holds());  // the leader's first entry
@@ -132,7 +132,7 @@ class GroupsTest : public testing::Test, public Groups::Hooks {
     return command;
   }
   void propose(uint64_t sequence) {
-    CHECK(groups_->propose(descriptor_.id, command(sequence), sequence).has_value());
+    CHECK(groups_->proposer().propose(descriptor_.id, command(sequence), sequence).has_value());
   }
 
   void send(const raft::Message&) override {}
@@ -140,9 +140,10 @@ class GroupsTest : public testing::Test, public Groups::Hooks {
   void on_write(Token, Result<partition::Reply> reply) override { answered_ += reply.has_value(); }
   void on_read(Token, Result<>) override {}
   void on_transfer(Token, Result<>) override {}
-  void on_serving(PartitionId) override {}
-  void on_stopped(Error) override { ADD_FAILURE(); }
-  void ask_timestamp(uint64_t question) override { questions_.push_back(question); }
+  void publish(ReplicaEvent event) override {
+    EXPECT_FALSE(std::holds_alternative<StorageFailed>(event));
+  }
+  void request_timestamp(uint64_t question) override { questions_.push_back(question); }
 
   ManualHost turns_;
   QuickJournal journal_;
@@ -165,16 +166,16 @@ TEST_F(GroupsTest, APartitionSharesNoQuestionThatIsAnswered) {
   held_ = std::make_unique<HeldEngine>(turns_);
   groups_ = std::make_unique<Groups>(turns_.host(), *this, journal_, *held_, NodeId(1), options_,
                                      nullptr);
-  groups_->set_founders({{NodeId(1), 1}});
+  groups_->members().set_founders({{NodeId(1), 1}});
   for (const PartitionId id : {PartitionId(1), PartitionId(2)})
-    ASSERT_TRUE(groups_->add(descriptors[id.value()], true, {}, {}));
+    ASSERT_TRUE(groups_->lifecycle().add(descriptors[id.value()], true, {}, {}));
   groups_->start();
   turns_.advance(Duration::millis(1));
-  groups_->set_level(kCurrentSemanticLevel);  // from now on leaders need a timestamp
+  groups_->proposer().set_level(kCurrentSemanticLevel);  // from now on leaders need a timestamp
   for (const PartitionId id : {PartitionId(1), PartitionId(2)}) {
-    ASSERT_TRUE(groups_->propose(id, command(id.value()), id.value()));
+    ASSERT_TRUE(groups_->proposer().propose(id, command(id.value()), id.value()));
     ASSERT_EQ(questions_.size(), id.value());
-    groups_->on_timestamp(questions_.back(), Timestamp(kTimelineBegins.value() + 100));
+    groups_->proposer().on_timestamp(questions_.back(), Timestamp(kTimelineBegins.value() + 100));
   }
   turns_.settle();
   EXPECT_EQ(answered_, 2u);
@@ -183,7 +184,7 @@ TEST_F(GroupsTest, APartitionSharesNoQuestionThatIsAnswered) {
 TEST_F(GroupsTest, AFlushAskedForWhileABatchIsTakenEnds) {
   write(1);
   bool flushed = false;
-  groups_->flush([&] { flushed = true; });
+  groups_->saver().flush([&] { flushed = true; });
   turns_.settle();
   EXPECT_FALSE(flushed);
   held_->take();
@@ -197,8 +198,8 @@ TEST_F(GroupsTest, AFlushAskedForWhileABatchIsRefusedEnds) {
   held_->refuse();
   turns_.settle();
   bool flushed = false;
-  groups_->flush([&] { flushed = true; });
-  turns_.advance(Groups::kStallRetry);
+  groups_->saver().flush([&] { flushed = true; });
+  turns_.advance(LogWriter::kStallRetry);
   ASSERT_TRUE(held_->holds());
   EXPECT_FALSE(flushed);
   held_->take();
@@ -235,7 +236,7 @@ TEST_F(GroupsTest, TakesNoMoreWritesWhenTooMuchIsUnapplied) {
   Result<> proposed;
   uint64_t sequence = 2;
   for (; sequence < 1000 && proposed; ++sequence) {
-    proposed = groups_->propose(descriptor_.id, command(sequence), sequence);
+    proposed = groups_->proposer().propose(descriptor_.id, command(sequence), sequence);
     turns_.settle();
   }
   ASSERT_FALSE(proposed);
@@ -249,18 +250,18 @@ TEST_F(GroupsTest, RefusesReadsThatAFullDiskHoldsUp) {
   write(1);
   for (uint64_t sequence = 2; sequence < 100; ++sequence) propose(sequence);
   turns_.settle();
-  EXPECT_TRUE(groups_->read(descriptor_.id, 1)) << "they wait for a busy engine";
+  EXPECT_TRUE(groups_->reads().read(descriptor_.id, 1)) << "they wait for a busy engine";
   held_->fill(true);
   held_->refuse(ErrorCode::kNoSpace);
   turns_.settle();
-  const auto refused = groups_->read(descriptor_.id, 2);
+  const auto refused = groups_->reads().read(descriptor_.id, 2);
   ASSERT_FALSE(refused);
   EXPECT_EQ(refused.error().code, ErrorCode::kNoSpace);
   held_->fill(false);
   turns_.advance(Duration::seconds(1));
   for (; held_->holds(); turns_.settle()) held_->take();
   EXPECT_EQ(answered_, 99u);
-  EXPECT_TRUE(groups_->read(descriptor_.id, 3));
+  EXPECT_TRUE(groups_->reads().read(descriptor_.id, 3));
 }
 
 }  // namespace

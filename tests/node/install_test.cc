@@ -82,9 +82,9 @@ class InstallTest : public testing::Test {
       groups_.reset();
       groups_ = std::make_unique<Groups>(host_, *this, journal_, *engine_, NodeId(number_),
                                          test_.options_, nullptr);
-      groups_->set_founders(test_.voters_);
+      groups_->members().set_founders(test_.voters_);
       RETURN_IF_ERROR(
-          groups_->add(test_.descriptor_, false, {}, journal_.recovered()));
+          groups_->lifecycle().add(test_.descriptor_, false, {}, journal_.recovered()));
       groups_->start();
       return {};
     }
@@ -103,7 +103,7 @@ class InstallTest : public testing::Test {
     }
     void flush() {
       bool done = false;
-      groups_->flush([&] { done = true; });
+      groups_->saver().flush([&] { done = true; });
       test_.turns_.settle();
       CHECK(done);
     }
@@ -131,8 +131,9 @@ class InstallTest : public testing::Test {
     }
     void on_read(Token, Result<>) override {}
     void on_transfer(Token, Result<> moved) override { moved_ = std::move(moved); }
-    void on_serving(PartitionId) override {}
-    void on_stopped(Error reason) override { ADD_FAILURE() << reason.text; }
+    void publish(ReplicaEvent event) override {
+      if (const auto* failed = std::get_if<StorageFailed>(&event)) ADD_FAILURE() << failed->reason.text;
+    }
 
     partition::Reply last_;
     std::optional<Result<>> moved_;
@@ -179,7 +180,7 @@ class InstallTest : public testing::Test {
     command.operation = {.client = 7, .sequence = sequence};
     command.key = "key" + std::to_string(sequence % 40);
     command.value = std::string(20, 'v') + std::to_string(sequence);
-    CHECK(leader().groups()->propose(descriptor_.id, command, sequence).has_value());
+    CHECK(leader().groups()->proposer().propose(descriptor_.id, command, sequence).has_value());
     turns_.settle();
   }
   void write(uint64_t from, uint64_t to) {
@@ -253,7 +254,7 @@ TEST_F(InstallTest, LogTimeGoesOnUnderTheNextLeader) {
 TEST_F(InstallTest, AFormerLeaderKeepsItsLogTime) {
   write(1);
   Node& old = leader();
-  ASSERT_TRUE(old.groups()->transfer(descriptor_.id, follower().replica().status().self.node, 1));
+  ASSERT_TRUE(old.groups()->transfers().transfer(descriptor_.id, follower().replica().status().self.node, 1));
   advance();
   ASSERT_NE(&leader(), &old);
   EXPECT_GT(old.groups()->now(descriptor_.id), LogTime());
@@ -264,7 +265,7 @@ TEST_F(InstallTest, AMoveOfLeadershipEndsAlthoughNoNextLeaderIsKnown) {
   const ReplicaId target = follower().replica().status().self;
   for (auto& node : nodes_)
     if (node.get() != &old) node->stop();
-  ASSERT_TRUE(old.groups()->transfer(descriptor_.id, target.node, 1));
+  ASSERT_TRUE(old.groups()->transfers().transfer(descriptor_.id, target.node, 1));
   raft::Message newer_term;
   newer_term.kind = raft::MessageKind::kAppendReply;
   newer_term.group = descriptor_.id;
@@ -483,7 +484,7 @@ TEST_F(InstallTest, TheLogGoesOnBehindAStateAfterRestarts) {
 TEST_F(InstallTest, AReseededReplicaHasTheSameStateAgain) {
   write(1, 50);
   Node& one = follower();
-  ASSERT_TRUE(one.groups()->reseed(descriptor_.id).has_value());
+  ASSERT_TRUE(one.groups()->installer().reseed(descriptor_.id).has_value());
   EXPECT_EQ(one.state(), nullptr);
   write(50, 60);
   advance();
@@ -494,7 +495,7 @@ TEST_F(InstallTest, AReseededReplicaHasTheSameStateAgain) {
 TEST_F(InstallTest, AReseededLeaderIsSucceeded) {
   write(1, 50);
   Node& one = leader();
-  ASSERT_TRUE(one.groups()->reseed(descriptor_.id).has_value());
+  ASSERT_TRUE(one.groups()->installer().reseed(descriptor_.id).has_value());
   advance(Duration::seconds(20));
   EXPECT_NE(&leader(), &one);
   expect_equal();

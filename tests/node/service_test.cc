@@ -17,7 +17,7 @@ namespace {
 using node_test::ManualHost;
 using partition::CommandKind;
 
-class ServiceTest : public testing::Test, protected Partitions, protected Service::Hooks {
+class ServiceTest : public testing::Test, protected Partitions, protected Forwarder, protected TimeSource, protected WriteBarrier {
  protected:
   class Client final : public Service::Asker {
    public:
@@ -31,6 +31,10 @@ class ServiceTest : public testing::Test, protected Partitions, protected Servic
     ServiceTest& test_;
   };
   ServiceTest() {
+    service_.links() = {.peers = this, .time = this, .barrier = this};
+    const auto issue = [](Call&& call) { call.done({.answer = Answer::kDone, .version = kIssued}); };
+    service_.handlers().add(kTimestampRequest, {.permission = partition::Permission::kSignedIn, .runs_on = Place::kMetaLeader, .serve = issue});
+    service_.handlers().add(kUsersRecordRequest, {.permission = partition::Permission::kAdmin, .runs_on = Place::kMetaLeader, .sender = Sender::kNode, .serve = issue});
     service_.hear(Watermark(1000));
     service_.open(map_, NodeId(1));
   }
@@ -63,44 +67,28 @@ class ServiceTest : public testing::Test, protected Partitions, protected Servic
   }
   Result<> transfer(PartitionId, NodeId, Moved) override { return {}; }
 
-  // --- Service::Hooks ---
+  // --- Service::Links ---
   Result<> forward(NodeId, Token token, const Request& request) override {
     forwarded_.push_back(token);
     forwarded_heard_ = request.command.heard;
     return {};
   }
   std::string address_of(NodeId) const override { return ""; }
-  NodeId node_named(std::string_view) const override { return {}; }
-  void collect_status(Callback<void(const node::NodeStatus&)>) override {}
-  std::string scrub(std::string_view) override { return "{}"; }
-  Result<std::optional<partition::Command>> meta_command(const Request&) override {
-    return std::nullopt;
-  }
-  bool is_time_fresh() const override { return true; }
-  void freshen_time(Callback<void()>) override {}
-  void issue_timestamp(Timestamp, Callback<void(Result<Timestamp>)> done) override {
-    done(kIssued);
-  }
-  void ask_timestamp(Callback<void(Timestamp)> done, Time) override {
-    asks_time_ = std::move(done);
-  }
-  void watch(Request&&, Callback<void(Response&&)>) override {}
-  void ask_part(Request&&, CountedPtr<Service::Asker>, Callback<void(Response&&)>) override {}
-  bool passes_locks(PartitionId, const partition::Command&) override { return true; }
-  bool await_lock(PartitionId, const partition::Command&, Callback<void()>) override {
-    return true;
-  }
-  bool clear(std::string_view, Timestamp, size_t, Callback<void()>) override { return true; }
-  void on_unlock(const std::string&, bool, const std::string&) override {}
-  uint32_t waiting_for(const Request&) const override { return 0; }
-  void list(Request&&, Callback<void(Response&&)>) override {}
-  void run_script(Request&&, Callback<void(Response&&)>) override {}
+  void send_frame(NodeId, ByteView) override {}
+  void request(Callback<void(Timestamp)> done, Time) override { asks_time_ = std::move(done); }
+  bool is_fresh() const override { return true; }
+  void freshen(Callback<void()>) override {}
+  void on_proposed() override {}
+  bool passes(PartitionId, const partition::Command&, bool) override { return true; }
+  bool await_lock(PartitionId, const partition::Command&, Callback<void()>) override { return true; }
+  bool await_intent(std::string_view, Timestamp, size_t, Callback<void()>) override { return true; }
 
   static constexpr Timestamp kIssued{kTimelineBegins.value() + 500};
   partition::Map map_{partition::founding_descriptors(1)};
   ManualHost turns_;
   Options options_;
-  Service service_{turns_.host(), *this, *this, options_};
+  HighWater high_water_;
+  Service service_{turns_.host(), *this, high_water_, options_};
   std::vector<partition::Command> proposed_;
   Written written_;
   std::vector<Reader> reads_;

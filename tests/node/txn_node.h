@@ -9,14 +9,12 @@
 #include <optional>
 #include <string>
 
+#include "kahuna/node/loops/status.h"
 #include "kahuna/node/memory/ephemeral.h"
 #include "kahuna/node/memory/script_turn.h"
 #include "kahuna/node/scripting/scripts.h"
 #include "kahuna/node/services/listing.h"
-#include "kahuna/node/status.h"
-#include "kahuna/node/transactions/coordinator.h"
-#include "kahuna/node/transactions/obstacles.h"
-#include "kahuna/node/transactions/txn_locks.h"
+#include "kahuna/node/transactions/txn_service.h"
 #include "kahuna/partition/reshape.h"
 #include "tests/node/manual_host.h"
 #include "tests/partition/replica.h"
@@ -31,7 +29,7 @@ using node::Response;
 using partition::CommandKind;
 using partition::Verdict;
 
-class TxnNode final : private node::Partitions, private node::Service::Hooks {
+class TxnNode final : private node::Partitions {
  public:
   static constexpr size_t kBytesMax = 10'000;  // of a transaction over several partitions
   using Told = std::shared_ptr<std::optional<Response>>;
@@ -39,6 +37,15 @@ class TxnNode final : private node::Partitions, private node::Service::Hooks {
   explicit TxnNode(partition::Limits limits = {}) {
     for (const partition::Descriptor& each : map_)
       replicas_.emplace(each.id, std::make_unique<partition::TestReplica>(each, limits));
+    service_.handlers().add(node::kTimestampRequest,
+                            {.permission = partition::Permission::kSignedIn,
+                             .runs_on = node::Place::kMetaLeader,
+                             .effect = node::Effect::kControls,
+                             .serve = [this](node::Call&& call) {
+                               call.done({.answer = Answer::kDone, .version = issue()});
+                             }});
+    service_.links().peers = &peers_;
+    service_.links().collect_status = [](auto done) { done({}); };
     service_.open(map_, NodeId(1));
   }
 
@@ -152,9 +159,9 @@ class TxnNode final : private node::Partitions, private node::Service::Hooks {
   }
   void learn() {
     for (const auto& [id, replica] : replicas_) map_.learn(replica->machine().descriptor());
-    locks_.leader_changed();
+    transactions_.locks().leader_changed();
   }
-  node::Coordinator& coordinator() { return coordinator_; }
+  node::Coordinator& coordinator() { return transactions_.coordinator(); }
 
   // Sees each command that is proposed, before it is applied; false: it is not, and leadership is lost before
   // anybody knows.
@@ -227,67 +234,27 @@ class TxnNode final : private node::Partitions, private node::Service::Hooks {
     return *its;
   }
 
-  // --- Service::Hooks ---
-  Result<> forward(NodeId, node::Token, const Request&) override { return {}; }
-  std::string address_of(NodeId) const override { return ""; }
-  NodeId node_named(std::string_view) const override { return {}; }
-  void collect_status(Callback<void(const node::NodeStatus&)> done) override { done({}); }
-  std::string scrub(std::string_view) override { return "{}"; }
-  Result<std::optional<partition::Command>> meta_command(const Request&) override {
-    return std::nullopt;
-  }
-  bool is_time_fresh() const override { return true; }
-  void freshen_time(Callback<void()>) override {}
-  void issue_timestamp(Timestamp, Callback<void(Result<Timestamp>)> done) override {
-    done(issue());
-  }
-  void ask_timestamp(Callback<void(Timestamp)> done, Time until) override {
-    timestamps_.ask(std::move(done), until);
-  }
-  void watch(Request&&, Callback<void(Response&&)>) override {}
-  void ask_part(Request&& request, CountedPtr<node::Service::Asker>,
-                Callback<void(Response&&)> done) override {
-    if (node::Coordinator::serves(request.kind()))
-      return coordinator_.ask(std::move(request), std::move(done));
-    locks_.ask(std::move(request), std::move(done));
-  }
-  bool passes_locks(PartitionId id, const partition::Command& command) override {
-    return locks_.passes(id, command);
-  }
-  bool await_lock(PartitionId id, const partition::Command& command,
-                  Callback<void()> go_on) override {
-    return locks_.await(id, command, std::move(go_on));
-  }
-  bool clear(std::string_view intent, Timestamp age, size_t bytes,
-             Callback<void()> go_on) override {
-    return obstacles_.clear(intent, age, bytes, std::move(go_on));
-  }
-  void on_unlock(const std::string&, bool, const std::string&) override {}
-  uint32_t waiting_for(const Request&) const override { return 0; }
-  void list(Request&& request, Callback<void(Response&&)> done) override {
-    listing_.ask(std::move(request), std::move(done));
-  }
-  void run_script(Request&& request, Callback<void(Response&&)> done) override {
-    scripts_.run(std::move(request), std::move(done));
-  }
+  struct NoPeers final : node::Forwarder {
+    Result<> forward(NodeId, node::Token, const Request&) override { return {}; }
+    void send_frame(NodeId, ByteView) override {}
+    std::string address_of(NodeId) const override { return ""; }
+  };
 
+  NoPeers peers_;
+  node::HighWater high_water_;
   partition::Map map_{partition::founding_descriptors(4)};
   std::map<PartitionId, std::unique_ptr<partition::TestReplica>> replicas_;
   Timestamp heard_{kTimelineBegins.value() + 100}, issued_;
   ManualHost host_;
   Fibers fibers_{host_, host_};
   const node::Options options_;
-  node::Service service_{host_.host(), *this, *this, options_};
+  node::Service service_{host_.host(), *this, high_water_, options_};
   node::Router router_{host_.host(), service_};
-  node::Timestamps timestamps_{host_.host(), service_, [] { return std::vector<NodeId>(); }};
-  node::Listing listing_{host_.host(), router_, timestamps_, map_};
-  node::TxnMessages messages_{host_.host(), router_};
-  node::Obstacles obstacles_{host_.host(), fibers_, messages_};
-  node::Coordinator coordinator_{host_.host(), fibers_,   service_, router_,
-                                 timestamps_,  messages_, map_,     kBytesMax};
-  node::TxnLocks locks_{host_.host(),
-                        [this](std::string_view position) { return map_.owner_of(position).id; },
-                        [](PartitionId) { return true; }};
+  node::Timestamps timestamps_{host_.host(), service_, [] { return std::vector<NodeId>(); },
+                               [] { return false; }};  // writes wait for no timestamp
+  node::Listing listing_{host_.host(), service_.handlers(), router_, timestamps_, map_};
+  node::TxnService transactions_{host_.host(), fibers_, service_, router_,
+                                 timestamps_,  map_,    kBytesMax};
   node::EphemeralMemory memory_{size_t{64} << 20};
   std::map<PartitionId, std::unique_ptr<node::Ephemeral>> halves_;
   node::Scripts scripts_{{.host = host_.host(),
@@ -296,7 +263,7 @@ class TxnNode final : private node::Partitions, private node::Service::Hooks {
                           .partitions = *this,
                           .router = router_,
                           .timestamps = timestamps_,
-                          .txn_locks = locks_,
+                          .txn_locks = transactions_.locks(),
                           .map = map_,
                           .self = [] { return NodeId(1); },
                           .peers = [] { return std::vector<NodeId>(); }}};

@@ -16,7 +16,8 @@ using node::Request;
 using node::Response;
 using partition::CommandKind;
 
-constexpr CommandKind kExtend{18}, kRead{20};  // kahuna/partition/kinds.cc
+constexpr CommandKind kExtend = partition::kind_of(partition::RequestKind::Extend),
+                      kRead = partition::kind_of(partition::RequestKind::Read);
 
 Request write_of(CommandKind kind, const std::string& key, bool ephemeral) {
   Request request;

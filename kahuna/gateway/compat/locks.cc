@@ -13,7 +13,7 @@ namespace {
 
 using node::Answer;
 
-constexpr partition::CommandKind kRenew{32};  // kahuna/partition/kinds.cc
+constexpr partition::CommandKind kRenew = partition::kind_of(partition::RequestKind::LockRenew);
 
 node::Request request_of(partition::CommandKind kind, const Lock& lock) {
   node::Request request;

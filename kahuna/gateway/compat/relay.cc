@@ -120,17 +120,18 @@ std::string run_packed(Sessions& sessions, Suspend s, Unpacker& in) {
 }  // namespace
 
 Relay::Relay(Asking& asking) : asking_(asking), sessions_(asking) {
-  asking.service.set_door([this](node::Request&& request, Callback<void(node::Response &&)> done) {
+  asking.service.frontends().serve_session = [this](node::Request&& request,
+                                                    Callback<void(node::Response &&)> done) {
     auto reply = std::make_shared<Callback<void(node::Response &&)>>(std::move(done));
     asking_.fibers.spawn("session",
                          [this, reply, bytes = std::move(request.command.value)](Suspend s) {
                            (*reply)({.answer = node::Answer::kDone, .value = answer(s, bytes)});
                          });
-  });
+  };
 }
 
 Relay::~Relay() {
-  asking_.service.set_door({});
+  asking_.service.frontends().serve_session = {};
 }
 
 template <class Ask>

@@ -15,7 +15,11 @@ namespace {
 
 using node::Answer;
 
-constexpr partition::CommandKind kCreate{35}, kAlter{36}, kDelete{38};  // kahuna/partition/kinds.cc
+constexpr partition::CommandKind kCreate =
+                                     partition::kind_of(partition::RequestKind::SequenceCreate),
+                                 kAlter = partition::kind_of(partition::RequestKind::SequenceAlter),
+                                 kDelete =
+                                     partition::kind_of(partition::RequestKind::SequenceDelete);
 constexpr size_t kNameBytesMax = 1024;
 constexpr int kAttemptsMax = 16;  // of a change, while others take values
 constexpr int64_t kMost = std::numeric_limits<int64_t>::max();

@@ -82,7 +82,7 @@ class Sessions {
   std::map<Id, Shared> sessions_;
   std::deque<std::pair<Id, Time>> ended_;
   Alarm sweep_;  // armed while a session has not ended
-  Moment last_;        // session's id
+  Moment last_;  // session's id
   int32_t own_number_ = 0;
 };
 

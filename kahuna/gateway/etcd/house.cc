@@ -1,6 +1,6 @@
 #include "kahuna/gateway/etcd/house.h"
 
-#include "kahuna/node/status.h"
+#include "kahuna/node/loops/status.h"
 
 namespace kahuna::gateway::etcd {
 

@@ -3,7 +3,7 @@
 #include <sstream>
 
 #include "kahuna/node/auth/gate.h"
-#include "kahuna/node/status.h"
+#include "kahuna/node/loops/status.h"
 #include "runtime/address.h"
 
 namespace kahuna::gateway::etcd {
@@ -61,7 +61,7 @@ void collect_notices(Call& call, const node::Roster& roster) {
   };
   const auto all = std::make_shared<Collection>(Collection{call.shared_from_this(), roster});
   House& house = call.house;
-  house.notices[house.self] = house.service.gate().notices[kNoticeName];
+  house.notices[house.self] = house.service.frontends().notices[kNoticeName];
   for (const node::RosterMember& member : roster.members) {
     if (member.node == house.self) continue;
     ++all->left;
@@ -125,7 +125,7 @@ void move_to_member(Call& call, const node::Roster& roster) {
 void announce(House& house, const Address& listens) {
   const Options& options = house.options;
   const Address& told = options.advertise;
-  house.service.gate().notices[kNoticeName] =
+  house.service.frontends().notices[kNoticeName] =
       options.scheme + " " + (told.host.empty() ? listens.host : told.host) + " " +
       std::to_string(told.port != 0 ? told.port : listens.port) + " " +
       std::to_string(options.port_offset);

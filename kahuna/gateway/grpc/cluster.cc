@@ -27,7 +27,7 @@ int64_t small_number(std::string_view text) {
   return static_cast<int64_t>(number & 0x7fffffff);
 }
 
-// The node's own status (kahuna/node/status.h).
+// The node's own status (kahuna/node/loops/status.h).
 struct Status {
   Status(Suspend s, Operations& operations) {
     const auto status = Reader::parse(operations.status(s));

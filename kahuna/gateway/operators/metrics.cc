@@ -2,7 +2,7 @@
 
 #include "kahuna/gateway/operators/exposition.h"
 #include "kahuna/node/api/meter.h"
-#include "kahuna/node/status.h"
+#include "kahuna/node/loops/status.h"
 
 namespace kahuna::gateway::operators {
 namespace {

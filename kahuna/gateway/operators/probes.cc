@@ -6,8 +6,8 @@
 #include <string>
 #include <vector>
 
+#include "kahuna/node/loops/status.h"
 #include "kahuna/node/routing/service.h"
-#include "kahuna/node/status.h"
 
 namespace kahuna::gateway::operators {
 namespace {

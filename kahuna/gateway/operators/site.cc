@@ -8,8 +8,8 @@
 #include "kahuna/gateway/operators/probes.h"
 #include "kahuna/gateway/operators/summary.h"
 #include "kahuna/gateway/server/admission.h"
+#include "kahuna/node/loops/status.h"
 #include "kahuna/node/routing/service.h"
-#include "kahuna/node/status.h"
 
 namespace kahuna::gateway::operators {
 namespace {

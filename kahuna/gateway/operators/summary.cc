@@ -4,8 +4,8 @@
 #include <utility>
 #include <vector>
 
+#include "kahuna/node/loops/status.h"
 #include "kahuna/node/routing/service.h"
-#include "kahuna/node/status.h"
 #include "kahuna/text/writer.h"
 
 namespace kahuna::gateway::operators {

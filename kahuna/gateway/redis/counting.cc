@@ -4,13 +4,14 @@
 #include "kahuna/gateway/redis/commands.h"
 #include "kahuna/gateway/redis/text.h"
 #include "kahuna/gateway/redis/values.h"
+#include "kahuna/partition/kinds.h"
 #include "schemas/body.h"
 #include "schemas/counters_generated.h"
 
 namespace kahuna::gateway::redis {
 namespace {
 
-constexpr partition::CommandKind kAdd{16};  // kahuna/partition/kinds.cc
+constexpr partition::CommandKind kAdd = partition::kind_of(partition::RequestKind::Add);
 
 struct Amount {
   int64_t number = 1;

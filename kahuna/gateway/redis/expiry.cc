@@ -2,13 +2,14 @@
 
 #include "kahuna/gateway/redis/commands.h"
 #include "kahuna/gateway/redis/text.h"
+#include "kahuna/partition/kinds.h"
 #include "schemas/body.h"
 #include "schemas/keys_generated.h"
 
 namespace kahuna::gateway::redis {
 namespace {
 
-constexpr partition::CommandKind kExtend{18};  // kahuna/partition/kinds.cc
+constexpr partition::CommandKind kExtend = partition::kind_of(partition::RequestKind::Extend);
 constexpr int64_t kMillisPerSecond = 1000;
 constexpr int64_t kLongestMs = int64_t{100} * 365 * 24 * 60 * 60 * kMillisPerSecond;
 // Moments before the year 2286.

@@ -4,6 +4,7 @@
 #include <utility>
 
 #include "kahuna/gateway/redis/limits.h"
+#include "kahuna/partition/kinds.h"
 #include "runtime/hash.h"
 #include "runtime/probe.h"
 #include "schemas/body.h"
@@ -14,7 +15,8 @@ namespace {
 
 // Unlike a get, it returns the revision of a deleted key (partition/kinds.cc). So a key that was
 // set and deleted between two reads does not look unchanged.
-constexpr partition::CommandKind kReadWithRevision{20};
+constexpr partition::CommandKind kReadWithRevision =
+    partition::kind_of(partition::RequestKind::Read);
 
 // A partition forgets a deleted key after a day, and the key's revisions then begin again. So the
 // revision of a deleted key names its state for one period only.

@@ -14,7 +14,7 @@
 namespace kahuna::gateway::rest {
 namespace {
 
-// This node's view of itself and of the others (kahuna/node/status.h).
+// This node's view of itself and of the others (kahuna/node/loops/status.h).
 struct Status {
   explicit Status(Call& call) {
     if (auto parsed = Reader::parse(call.operations.status(call.s))) reader = *std::move(parsed);

@@ -3,6 +3,7 @@
 #include <map>
 #include <utility>
 
+#include "kahuna/node/auth/gate.h"
 #include "kahuna/node/routing/service.h"
 #include "net/codec/http/connection.h"
 #include "net/codec/http/h1_carrier.h"
@@ -147,7 +148,12 @@ std::unique_ptr<Ports> make_ports(Host& host, Limits limits) {
 }
 
 Limits charged_to(node::Service& service, Limits limits) {
-  limits.open_account = [&service] { return service.open_account(); };
+  limits.open_account = [&service] {
+    using Kind = MemoryAccount::Kind;
+    const bool has_users = service.links().gate && service.gate().has_users();
+    return make_counted<MemoryAccount>(service.budget(),
+                                       has_users ? Kind::kBeforeSignIn : Kind::kSignedIn);
+  };
   return limits;
 }
 

@@ -1,4 +1,4 @@
-// The highest numbers that somebody has heard of, which travel with every message.
+// High-water marks: the highest watermark and version that a node has observed. Every message carries them.
 #pragma once
 
 #include <algorithm>
@@ -15,6 +15,25 @@ struct Heard {
     stamp = std::max(stamp, other.stamp);
     version = std::max(version, other.version);
   }
+};
+
+// The marks of one event loop. Its parts share the object by reference.
+class HighWater {
+ public:
+  // No correct node comes near this bound. A value beyond it is damage, and would stop all writes.
+  static constexpr Watermark kWatermarkMax{uint64_t{1} << 61};
+
+  // Never pass a client's version: one above all issued timestamps would hide the next writes.
+  void observe(Heard marks) {
+    if (marks.stamp >= kWatermarkMax) marks.stamp = {};
+    marks_.add(marks);
+  }
+  Heard marks() const { return marks_; }
+  Watermark watermark() const { return marks_.stamp; }
+  Timestamp version() const { return marks_.version; }
+
+ private:
+  Heard marks_;
 };
 
 }  // namespace kahuna::node

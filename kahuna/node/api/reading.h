@@ -22,11 +22,6 @@ struct ReadRequest {
   std::shared_ptr<const ScriptTurn> script = {};
 };
 
-// Before the name of an ephemeral lock, where those of both halves are told.
-inline constexpr char kEphemeralMark = '\x01';
-// ... and before what a transaction has left.
-inline constexpr char kLeftMark = '\x02';
-
 // A command that an intent has refused, as the body of its reply: the partition's leader adds the command, so
 // that it can be proposed again.
 std::string refused_body(std::string_view intent, ByteView command);

@@ -8,23 +8,40 @@
 #include <string>
 
 #include "kahuna/node/api/meter.h"
+#include "kahuna/partition/kinds.h"
 #include "kahuna/partition/state_machine.h"
 
 namespace kahuna::node {
 
 // Requests that concern no key; the others are of partition/kinds.h. One numbering for all.
-inline constexpr partition::CommandKind kStatusRequest{6}, kMoveLeaderRequest{7},
-    kMembersRequest{8}, kScrubRequest{9}, kTimestampRequest{10}, kHoldRequest{11}, kListRequest{12},
-    kWatchRequest{13}, kScriptRequest{14}, kDoorRequest{15};
+inline constexpr partition::CommandKind
+    kStatusRequest = partition::kind_of(partition::RequestKind::Status),
+    kMoveLeaderRequest = partition::kind_of(partition::RequestKind::MoveLeader),
+    kMembersRequest = partition::kind_of(partition::RequestKind::Members),
+    kScrubRequest = partition::kind_of(partition::RequestKind::Scrub),
+    kTimestampRequest = partition::kind_of(partition::RequestKind::Timestamp),
+    kHoldRequest = partition::kind_of(partition::RequestKind::Hold),
+    kListRequest = partition::kind_of(partition::RequestKind::List),
+    kWatchRequest = partition::kind_of(partition::RequestKind::Watch),
+    kScriptRequest = partition::kind_of(partition::RequestKind::Script),
+    kDoorRequest = partition::kind_of(partition::RequestKind::Frontend);
 // For the placer (placer.h). Wish: the key is its text. The other two have bodies of schemas/placement.fbs.
-inline constexpr partition::CommandKind kWishRequest{86}, kSurveyRequest{87}, kReportRequest{88};
+inline constexpr partition::CommandKind kWishRequest =
+                                            partition::kind_of(partition::RequestKind::Place),
+                                        kSurveyRequest =
+                                            partition::kind_of(partition::RequestKind::Survey),
+                                        kReportRequest =
+                                            partition::kind_of(partition::RequestKind::Report);
 
 // The age of a write that is refused, and does not wait, when a transaction has locked what it changes: its answer is
 // kNotSet with the body "locked".
 inline constexpr Timestamp kImpatient{1};
 
 // About users and roles (gate/directory.h): from a client to any node, and from there to the leader of meta.
-inline constexpr partition::CommandKind kUsersRequest{70}, kUsersRecordRequest{71};
+inline constexpr partition::CommandKind kUsersRequest =
+                                            partition::kind_of(partition::RequestKind::Users),
+                                        kUsersRecordRequest =
+                                            partition::kind_of(partition::RequestKind::UsersRecord);
 
 class Caller;  // gate/caller.h
 

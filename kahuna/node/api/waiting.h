@@ -9,9 +9,9 @@
 #include <utility>
 #include <vector>
 
-#include "kahuna/node/replica/hand_overs.h"
-
 namespace kahuna::node {
+
+using Token = uint64_t;
 
 template <class Waiter>
 class Waiting {

@@ -29,7 +29,22 @@ Gate::Gate(Host& host, const Security& security, Meta& meta, Service& service,
       directory(host, meta, service, std::move(connected)),
       host_(host),
       security_(security) {
-  service.set_gate(*this);
+  service.links().gate = this;
+  service.handlers().add(kUsersRequest, {.permission = partition::Permission::kUsers,
+                                         .runs_on = Place::kAnyNode,
+                                         .has_deadline = false,
+                                         .serve = [this](Call&& call) {
+                                           ask(std::move(call.request), std::move(call.done));
+                                         }});
+  service.handlers().add(kUsersRecordRequest, {.permission = partition::Permission::kAdmin,
+                                               .runs_on = Place::kMetaLeader,
+                                               .sender = Sender::kNode,
+                                               .effect = Effect::kWrites,
+                                               .reads_meta = true,
+                                               .serve = [this, &service](Call&& call) {
+                                                 service.write_meta(
+                                                     call, directory.command(call.request));
+                                               }});
 }
 
 Host& Gate::native_host() {

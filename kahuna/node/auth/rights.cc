@@ -21,27 +21,12 @@ namespace rights {
 namespace {
 
 using access::Right;
-using Rule = Result<> (*)(Caller& caller, const Request& request);
 
 template <class Table>
 Result<Body<Table>> body_of(const Request& request) {
   auto body = Body<Table>::read(request.command.body);
   if (!body) return fail(ErrorCode::kInvalid, "the request's body is not understood");
   return *std::move(body);
-}
-
-template <Right kRight>
-Result<> on_key(Caller& caller, const Request& request) {
-  return caller.may(kRight, request.command.key);
-}
-
-template <Right kRight>
-Result<> somewhere(Caller& caller, const Request&) {
-  return caller.may_somewhere(kRight);
-}
-
-Result<> on_bucket(Caller& caller, const Request& request) {
-  return caller.may_all(Right::kRead, request.command.key + "/");
 }
 
 Result<> on_listing(Caller& caller, const Request& request) {
@@ -52,7 +37,7 @@ Result<> on_listing(Caller& caller, const Request& request) {
 Result<> on_watch(Caller& caller, const Request& request) {
   ASSIGN_OR_RETURN(const auto watch, body_of<watch::Watch>(request));
   return watch->prefix() ? caller.may_all(Right::kRead, request.command.key)
-                         : on_key<Right::kRead>(caller, request);
+                         : caller.may(Right::kRead, request.command.key);
 }
 
 // A request that names no owner concerns all holders.
@@ -109,7 +94,7 @@ Result<> on_near_read(Caller& caller, const Request& request) {
   ASSIGN_OR_RETURN(const auto near, body_of<txn::Near>(request));
   for (const txn::Read* read : all(near->earlier()))
     RETURN_IF_ERROR(on_positions(caller, Right::kRead, *read));
-  return on_key<Right::kRead>(caller, request);
+  return caller.may(Right::kRead, request.command.key);
 }
 
 Result<> on_confirm(Caller& caller, const Request& request) {
@@ -123,7 +108,7 @@ Result<> on_confirm(Caller& caller, const Request& request) {
 
 Result<> on_transaction_lock(Caller& caller, const Request& request) {
   ASSIGN_OR_RETURN(const auto lock, body_of<txn::Lock>(request));
-  // Only front doors take such locks. The answer names the holder's client id, with which others could act for it.
+  // Only frontends take such locks. The answer names the holder's client id, with which others could act for it.
   if (lock->firm() || request.age == kImpatient)
     return caller.may_administer("a lock that does not wait");
   return on_positions(caller, lock->exclusive() ? Right::kWrite : Right::kRead, *lock);
@@ -155,64 +140,44 @@ Result<> on_users(Caller& caller, const Request& request) {
   return caller.may_administer(access::describe(wish));
 }
 
-// By the names of kahuna/partition/kinds.cc.
-const std::map<std::string_view, Rule> kRules{{"get", on_key<Right::kRead>},
-                                              {"exists", on_key<Right::kRead>},
-                                              {"read", on_key<Right::kRead>},
-                                              {"history", on_key<Right::kRead>},
-                                              {"set", on_key<Right::kWrite>},
-                                              {"put", on_key<Right::kWrite>},
-                                              {"add", on_key<Right::kWrite>},
-                                              {"extend", on_key<Right::kWrite>},
-                                              {"delete", on_key<Right::kWrite>},
-                                              {"scan", on_bucket},
-                                              {"range", on_bucket},
-                                              {"lease-grant", somewhere<Right::kWrite>},
-                                              {"lease-renew", somewhere<Right::kWrite>},
-                                              {"lease-revoke", somewhere<Right::kWrite>},
-                                              {"lease-show", somewhere<Right::kRead>},
-                                              {"lease-attach", on_attachment},
-                                              {"lock", on_key<Right::kWrite>},
-                                              {"lock-renew", on_held_lock},
-                                              {"unlock", on_held_lock},
-                                              {"lock-show", on_key<Right::kRead>},
-                                              {"sequence-create", on_key<Right::kWrite>},
-                                              {"sequence-next", on_key<Right::kWrite>},
-                                              {"sequence-get", on_key<Right::kRead>},
-                                              {"sequence-alter", on_key<Right::kAdmin>},
-                                              {"sequence-delete", on_key<Right::kAdmin>},
-                                              {"commit", on_commit},
-                                              {"txn-read", on_near_read},
-                                              {"txn-confirm", on_confirm},
-                                              {"txn-lock", on_transaction_lock},
-                                              {"txn-unlock", somewhere<Right::kRead>}};
-
 }  // namespace
 }  // namespace rights
 
-Result<> judge_rights(Caller& caller, const Request& request) {
-  const partition::CommandKind kind = request.kind();
+Result<> judge_rights(Caller& caller, const Handlers& handlers, const Request& request) {
+  using access::Right;
+  using enum partition::Permission;
   const std::string& key = request.command.key;
-  if (const partition::Kind* known = partition::find_kind(kind)) {
-    const auto rule = rights::kRules.find(known->name);
-    if (rule != rights::kRules.end()) return rule->second(caller, request);
-    return caller.may_administer(std::string(known->name) + " " + access::shown(key));
+  switch (handlers.permission_of(request.kind())) {
+    case kSignedIn: return caller.may_enter();
+    case kReadKey: return caller.may(Right::kRead, key);
+    case kWriteKey: return caller.may(Right::kWrite, key);
+    case kAdminKey: return caller.may(Right::kAdmin, key);
+    case kReadBucket: return caller.may_all(Right::kRead, key + "/");
+    case kReadAll: return caller.may_all(Right::kRead, "");
+    case kReadSomewhere: return caller.may_somewhere(Right::kRead);
+    case kWriteSomewhere: return caller.may_somewhere(Right::kWrite);
+    case kLeaseKeys:  // ask_as() checks the keys
+      return caller.may_somewhere(handlers.writes(request.kind()) ? Right::kWrite : Right::kRead);
+    case kAttach: return rights::on_attachment(caller, request);
+    case kHeldLock: return rights::on_held_lock(caller, request);
+    case kCommit: return rights::on_commit(caller, request);
+    case kTxnRead: return rights::on_near_read(caller, request);
+    case kTxnConfirm: return rights::on_confirm(caller, request);
+    case kTxnLock: return rights::on_transaction_lock(caller, request);
+    case kList: return rights::on_listing(caller, request);
+    case kWatch: return rights::on_watch(caller, request);
+    case kHold: return rights::on_hold(caller, request);
+    case kMembers: return rights::on_members(caller, request);
+    case kUsers: return rights::on_users(caller, request);
+    case kPlace: return caller.may_administer(access::shown(key));
+    case kScrub:  // without a node's name, it only reports the progress
+      if (key.empty()) return caller.may_enter();
+      break;
+    case kUnset:
+    case kAdmin: break;
   }
-  // A scrub that names no node only asks for the progress.
-  if (kind == kStatusRequest || kind == kTimestampRequest || (kind == kScrubRequest && key.empty()))
-    return caller.may_enter();
-  if (kind == kScriptRequest) return caller.may_somewhere(access::Right::kRead);
-  if (kind == kWishRequest) return caller.may_administer(access::shown(key));
-  if (kind == kHoldRequest) return rights::on_hold(caller, request);
-  if (kind == kSurveyRequest) return caller.may_all(access::Right::kRead, "");
-  if (kind == kListRequest) return rights::on_listing(caller, request);
-  if (kind == kWatchRequest) return rights::on_watch(caller, request);
-  if (kind == kMembersRequest) return rights::on_members(caller, request);
-  if (kind == kUsersRequest) return rights::on_users(caller, request);
-  const std::string name = kind == kScrubRequest ? "scrub"
-                           : kind == kMoveLeaderRequest
-                               ? "move-leader"
-                               : "request of kind " + std::to_string(static_cast<int>(kind));
+  std::string name(handlers.name_of(request.kind()));
+  if (name == "other") name = "request of kind " + std::to_string(static_cast<int>(request.kind()));
   return caller.may_administer(name + " " + access::shown(key));
 }
 

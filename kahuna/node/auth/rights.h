@@ -1,4 +1,4 @@
-// The rights that each kind of request needs. A kind that rights.cc does not name needs admin on all keys.
+// Authorizes requests by the permission of their kind (partition::Permission).
 #pragma once
 
 #include <span>
@@ -10,14 +10,14 @@
 
 namespace kahuna::node {
 
-// Hands a client's request to the service, or answers it with the refusal. The caller is prepared.
+// Passes a client's request to the service, or responds with the refusal. The caller is prepared.
 void ask_as(const std::shared_ptr<Caller>& caller, Service& service, Request&& request,
             CountedPtr<Service::Asker> asker, uint64_t id);
 
-// Judges all that the request itself names. ask_as() also judges the keys of a lease, and Scripts those of a script.
-Result<> judge_rights(Caller& caller, const Request& request);
+// Checks the keys that the request itself names. ask_as() also checks the keys of a lease, and Scripts those of a script.
+Result<> judge_rights(Caller& caller, const Handlers& handlers, const Request& request);
 
-// Judges every command in the text, whether a run reaches it or not.
+// Checks every command in the text, whether a run reaches it or not.
 Result<> judge_rights(Caller& caller, const script::Program& program,
                       const std::vector<script::Parameter>& parameters);
 

@@ -1,4 +1,4 @@
-// ask_as(), and the two judgements that wait for an answer: of leases and of watches.
+// ask_as(), and the two checks of rights that wait for a response: of leases and of watches.
 #include "kahuna/keyspace/prefixes.h"
 #include "kahuna/node/auth/rights.h"
 #include "kahuna/partition/kinds.h"
@@ -10,7 +10,7 @@
 namespace kahuna::node {
 namespace {
 
-struct Entering {
+struct Admitted {
   std::shared_ptr<Caller> caller;
   Service& service;
   Request request;
@@ -18,34 +18,34 @@ struct Entering {
   uint64_t id;
 
   void refuse(Error error) const { service.turn_away(request, asker, id, std::move(error)); }
-  void go_on() { service.ask(std::move(request), asker, id); }
+  void proceed() { service.ask(std::move(request), asker, id); }
 };
 
 // A watch waits long. Its caller may have lost the right by the time that events come.
-class JudgedWatch final : public Service::Asker {
+class AuthorizedWatch final : public Service::Asker {
  public:
-  explicit JudgedWatch(Entering entering) : its_(std::move(entering)) {}
+  explicit AuthorizedWatch(Admitted admitted) : its_(std::move(admitted)) {}
 
   void answer(uint64_t id, Response&& response) override {
-    its_.caller->prepare(
-        [self = CountedPtr<JudgedWatch>(this), id, response = std::move(response)]() mutable {
-          const Entering& its = self->its_;
-          if (auto allowed = judge_rights(*its.caller, its.request); !allowed)
-            response = {.error = allowed.error()};
-          its.asker->answer(id, std::move(response));
-        });
+    its_.caller->prepare([self = CountedPtr<AuthorizedWatch>(this), id,
+                          response = std::move(response)]() mutable {
+      const Admitted& its = self->its_;
+      if (auto allowed = judge_rights(*its.caller, its.service.handlers(), its.request); !allowed)
+        response = {.error = allowed.error()};
+      its.asker->answer(id, std::move(response));
+    });
   }
   Result<> admit_answer(size_t bytes) const override { return its_.asker->admit_answer(bytes); }
   bool is_there() const override { return its_.asker->is_there(); }
   bool is_counted() const override { return its_.asker->is_counted(); }
 
  private:
-  const Entering its_;
+  const Admitted its_;
 };
 
 // A lease has no owner, so its keys decide. Reads them page by page, from that key on, and skips the rest of a
 // granted prefix.
-void judge_lease(Entering its, access::Right right, std::string_view from = {}) {
+void authorize_lease(Admitted its, access::Right right, std::string_view from = {}) {
   Request show;
   show.command.kind = partition::kLeaseShow;
   show.command.key = its.request.command.key;
@@ -55,7 +55,7 @@ void judge_lease(Entering its, access::Right right, std::string_view from = {}) 
   Service& service = its.service;
   service.ask(std::move(show), [its = std::move(its), right](Response&& response) mutable {
     if (!response.ok()) return its.refuse(std::move(response.error));
-    if (response.answer == Answer::kNotFound) return its.go_on();
+    if (response.answer == Answer::kNotFound) return its.proceed();
     const auto page = Body<leases::Shown>::read(response.body);
     if (!page) return its.refuse({ErrorCode::kVersion, "a node's answer is not understood"});
     for (const leases::Key* key : all((*page)->keys()))
@@ -63,15 +63,15 @@ void judge_lease(Entering its, access::Right right, std::string_view from = {}) 
         return its.refuse(
             its.caller->lacks(right, "a key of the lease " + access::shown(its.request.command.key))
                 .error());
-    if (!(*page)->next()) return its.go_on();
+    if (!(*page)->next()) return its.proceed();
     std::string next = text_of((*page)->next());
     for (const auto& [prefix, granted] : its.caller->grants()) {
       if (granted < right || !next.starts_with(prefix)) continue;
       const keyspace::Keys covered = keyspace::keys_under(prefix);
-      if (covered.is_open()) return its.go_on();
+      if (covered.is_open()) return its.proceed();
       next = covered.end;
     }
-    judge_lease(std::move(its), right, next);
+    authorize_lease(std::move(its), right, next);
   });
 }
 
@@ -79,17 +79,19 @@ void judge_lease(Entering its, access::Right right, std::string_view from = {}) 
 
 void ask_as(const std::shared_ptr<Caller>& caller, Service& service, Request&& request,
             CountedPtr<Service::Asker> asker, uint64_t id) {
-  if (auto allowed = judge_rights(*caller, request); !allowed)
+  if (auto allowed = judge_rights(*caller, service.handlers(), request); !allowed)
     return service.turn_away(request, asker, id, std::move(allowed.error()));
-  const partition::Kind* kind = partition::find_kind(request.kind());
-  if (kind && kind->name.starts_with("lease-") && kind->name != "lease-grant" &&
+  using partition::Permission;
+  const Permission permission = service.handlers().permission_of(request.kind());
+  if ((permission == Permission::kLeaseKeys || permission == Permission::kAttach) &&
       !MUTANT(keys_of_a_lease_not_judged)) {
-    const auto right = kind->writes() ? access::Right::kWrite : access::Right::kRead;
+    const auto right =
+        service.handlers().writes(request.kind()) ? access::Right::kWrite : access::Right::kRead;
     if (!caller->has(right, ""))
-      return judge_lease({caller, service, std::move(request), std::move(asker), id}, right);
+      return authorize_lease({caller, service, std::move(request), std::move(asker), id}, right);
   }
-  if (request.kind() == kWatchRequest)
-    asker = make_counted<JudgedWatch>(Entering{caller, service, request, asker, id});
+  if (permission == Permission::kWatch)
+    asker = make_counted<AuthorizedWatch>(Admitted{caller, service, request, asker, id});
   if (request.kind() == kScriptRequest || request.kind() == kUsersRequest) request.caller = caller;
   service.ask(std::move(request), std::move(asker), id);
 }

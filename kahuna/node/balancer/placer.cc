@@ -238,7 +238,7 @@ void Placer::send(Request request, Callback<void(Census::Sighting&, const Respon
   Census::Sighting& asked = *census_.find(request.partition);
   asked.has_errand = true;
   auto ended = alarm_.guard([this, before = asked.shape.descriptor,
-                               then = std::move(then)](const Response& response) mutable {
+                             then = std::move(then)](const Response& response) mutable {
     Census::Sighting* seen = census_.find(before.id);
     if (!seen) return;
     seen->has_errand = false;

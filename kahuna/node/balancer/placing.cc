@@ -10,25 +10,43 @@ namespace {
 class PlacingImpl final : public Placing {
  public:
   explicit PlacingImpl(const Parts& parts)
-      : parts_(parts), reporter_(parts_), alarm_(*parts.host.clock, [this] { follow_meta(); }) {}
+      : parts_(parts), reporter_(parts_), alarm_(*parts.host.clock, [this] { follow_meta(); }) {
+    const auto serve = [this](Call&& call) { ask(call.request, std::move(call.done)); };
+    Handlers& handlers = parts.service.handlers();
+    handlers.add(kWishRequest, {.name = "place",
+                                .permission = partition::Permission::kPlace,
+                                .runs_on = Place::kMetaLeader,
+                                .effect = Effect::kWrites,
+                                .reads_meta = true,
+                                .serve = serve});
+    handlers.add(kSurveyRequest, {.name = "partitions",
+                                  .permission = partition::Permission::kReadAll,
+                                  .runs_on = Place::kMetaLeader,
+                                  .reads_meta = true,
+                                  .serve = serve});
+    handlers.add(kReportRequest, {.permission = partition::Permission::kAdmin,
+                                  .runs_on = Place::kAnyNode,
+                                  .sender = Sender::kOtherNode,
+                                  .serve = serve});
+    handlers.add(kMoveLeaderRequest,
+                 {.name = "move-leader",
+                  .permission = partition::Permission::kAdmin,
+                  .runs_on = Place::kPartitionLeader,
+                  .effect = Effect::kControls,
+                  .check = [this](const Request& request,
+                                  PartitionId id) { return check_move(request, id); },
+                  .serve = [this](Call&& call) { move_leader(call); }});
+  }
 
   void on_meta() override { alarm_.within({}); }
   void on_shape() override { reporter_.hurry(); }
   void on_slow_disk() override { reporter_.on_slow_disk(); }
   void on_stopping() override { reporter_.on_stopping(); }
 
-  void ask(const Request& request, Callback<void(Response&&)> done) override {
-    if (!is_possible())
-      return done({.error = {ErrorCode::kVersion,
-                             "this cluster's partitions are fixed until all of its members run a "
-                             "version that can "
-                             "split and move them; see docs/upgrades.md"}});
-    // A group may be on the stack.
-    parts_.host.scheduler->post(alarm_.guard([this, request, done = std::move(done)]() mutable {
-      is_awake_ = true;
-      follow_meta();
-      serve(request, std::move(done));
-    }));
+  void send(std::string command) override {
+    if (!parts_.shards.started()) return;
+    parts_.router.ask({.command = {.kind = kWishRequest, .key = std::move(command)}},
+                      parts_.host.clock->now() + parts_.options.request_timeout, [](Response&&) {});
   }
 
   void describe(NodeStatus& status) override {
@@ -47,6 +65,49 @@ class PlacingImpl final : public Placing {
   const Founding& founding() const { return *parts_.identity->founding(); }
   bool is_possible() const {
     return parts_.shards.started() && parts_.peers.level() >= partition::kReshapeLevel;
+  }
+
+  std::optional<Response> check_move(const Request& request, PartitionId id) {
+    if (!parts_.map.map().find(id))
+      return Response{.error = {ErrorCode::kInvalid, "there is no partition " +
+                                                         std::to_string(id.value()) +
+                                                         "; 'kahuna status --json' lists them"}};
+    if (!find_member(parts_.peers.roster(), request.command.key))
+      return Response{.error = {ErrorCode::kInvalid, "no node of this cluster is named '" +
+                                                         request.command.key +
+                                                         "'; 'kahuna status' lists them"}};
+    // The balancer must not undo an operator's choice.
+    if (!request.own && !request.forwarded && parts_.options.placement.balances)
+      send("keep " + std::to_string(id.value()));
+    return std::nullopt;
+  }
+
+  void move_leader(Call& call) {
+    const PartitionId id = call.request.partition;
+    const NodeId to = find_member(parts_.peers.roster(), call.request.command.key)->node;
+    auto done = [this, id,
+                 respond = std::make_shared<Respond>(std::move(call.done))](Result<> moved) {
+      Response response{.answer = Answer::kDone};
+      if (!moved) response = {.error = std::move(moved.error())};
+      response.route = parts_.service.route_of(id);
+      (*respond)(std::move(response));
+    };
+    if (to == parts_.identity->node() && parts_.service.leads(id)) return done({});
+    if (auto begun = parts_.shards.transfer(id, to, done); !begun) done(std::move(begun));
+  }
+
+  void ask(const Request& request, Callback<void(Response&&)> done) {
+    if (!is_possible())
+      return done({.error = {ErrorCode::kVersion,
+                             "this cluster's partitions are fixed until all of its members run a "
+                             "version that can "
+                             "split and move them; see docs/upgrades.md"}});
+    // A group may be on the stack.
+    parts_.host.scheduler->post(alarm_.guard([this, request, done = std::move(done)]() mutable {
+      is_awake_ = true;
+      follow_meta();
+      serve(request, std::move(done));
+    }));
   }
 
   void follow_meta() {

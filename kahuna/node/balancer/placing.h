@@ -32,13 +32,13 @@ class Placing {
 
   // Meta has another state or leader, or the replicas have begun.
   virtual void on_meta() = 0;
-  virtual void on_shape() = 0;  // as in ReplicaNews
+  virtual void on_shape() = 0;  // the event ShapeChanged
   virtual void on_slow_disk() = 0;
   virtual void on_stopping() = 0;
 
-  // A wish, a survey or a report (request.h). `done` runs once, unless the node ends.
-  virtual void ask(const Request& request, Callback<void(Response&&)> done) = 0;
-  // Adds the map's word on this node and its replicas.
+  // Sends an admin command (kahuna/placement/wish.h) to the leader of meta. No result is reported.
+  virtual void send(std::string command) = 0;
+  // Adds what the map says about this node and its replicas.
   virtual void describe(NodeStatus& status) = 0;
 };
 

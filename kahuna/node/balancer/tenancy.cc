@@ -14,7 +14,7 @@ void Tenancy::open(const Founding& founding, NodeId self) {
 
 Wanted Tenancy::wanted(PartitionId partition) const {
   const MapRecord* record = map_.record(partition);
-  return record ? wanted_by(hooks_.roster(), partition, record->replicas) : Wanted();
+  return record ? wanted_by(peers_.roster(), partition, record->replicas) : Wanted();
 }
 
 bool Tenancy::hosts(PartitionId partition) const {
@@ -27,13 +27,13 @@ void Tenancy::on_roster() {
   std::vector<PartitionId> partitions;
   for (const partition::Descriptor& each : map_.recorded()) partitions.push_back(each.id);
   place(partitions);
-  const RosterMember* self = find_member(hooks_.roster(), self_);
+  const RosterMember* self = find_member(peers_.roster(), self_);
   if (self && self->state != MemberState::kRemoved) return;
   constexpr size_t kHeirs = 3;
-  Wanted heirs{.voters = wanted_by(hooks_.roster()).voters};
+  Wanted heirs{.voters = wanted_by(peers_.roster()).voters};
   heirs.voters.resize(std::min(heirs.voters.size(), kHeirs));
   for (size_t loop = 0; loop < shards_.loops(); ++loop)
-    shards_.on_loop(loop, [heirs](Shard& shard) { shard.groups()->bequeath(heirs); });
+    shards_.on_loop(loop, [heirs](Shard& shard) { shard.groups()->members().reassign_to(heirs); });
 }
 
 void Tenancy::on_map_record(const std::string& key) {
@@ -43,7 +43,7 @@ void Tenancy::on_map_record(const std::string& key) {
     return look_soon();
   }
   place(*changed);
-  hooks_.on_map();
+  on_map_();
 }
 
 void Tenancy::place(const std::vector<PartitionId>& partitions) {
@@ -59,26 +59,38 @@ void Tenancy::place(const std::vector<PartitionId>& partitions) {
   }
   for (auto& [loop, placements] : by_loop)
     shards_.on_loop(loop, [its = std::move(placements)](Shard& shard) mutable {
-      for (auto& [id, placement] : its) shard.groups()->place(id, std::move(placement));
+      for (auto& [id, placement] : its) shard.groups()->members().place(id, std::move(placement));
     });
   look_soon();
 }
 
-void Tenancy::on_described(const partition::Descriptor& descriptor) {
-  if (map_.learn(descriptor)) hooks_.on_map();
-  look_soon();
+void Tenancy::subscribe(ReplicaEvents& events) {
+  events.subscribe<MapRecordWritten>([this](const auto& event) { on_map_record(event.key); });
+  events.subscribe<PartitionAbsorbed>([this](const auto& event) { on_absorbed(event.partition); });
+  events.subscribe<PartitionFrozen>(
+      [this](const auto& event) { merges_.see_to(event.descriptor); });
+  events.subscribe<RangeChanged>([this](const RangeChanged& event) {
+    if (map_.learn(event.descriptor)) on_map_();
+    look_soon();
+  });
+  events.subscribe<SplitSaved>([this](const SplitSaved& event) {
+    shards_.on_loop(shards_.loop_of(event.split.right.id),
+                    [event](Shard& shard) { shard.open_child(event); });
+    look_soon();
+  });
 }
 
-void Tenancy::on_born(Birth birth) {
-  const size_t loop = shards_.loop_of(birth.split.right.id);
-  shards_.on_loop(
-      loop, [birth = std::move(birth)](Shard& shard) mutable { shard.bear(std::move(birth)); });
-  look_soon();
+std::vector<NodeId> Tenancy::possible_leaders(PartitionId partition, bool widely) const {
+  if (hosts(partition)) return {};
+  std::vector<NodeId> connected = peers_.connected(), voters;
+  for (const ReplicaId voter : wanted(partition).voters)
+    if (std::ranges::find(connected, voter.node) != connected.end()) voters.push_back(voter.node);
+  return widely || voters.empty() ? connected : voters;
 }
 
 void Tenancy::on_absorbed(PartitionId partition) {
   shards_.on_loop(shards_.loop_of(partition), [partition](Shard& shard) {
-    shard.groups()->place(partition, {.absorbed = true});
+    shard.groups()->members().place(partition, {.absorbed = true});
   });
 }
 
@@ -93,7 +105,7 @@ void Tenancy::look_for_strays() {
   timer_ = 0;
   if (std::exchange(map_unread_, false)) on_map_record({});
   // A node that was removed keeps its replicas until it stops (departure.h).
-  const RosterMember* self = find_member(hooks_.roster(), self_);
+  const RosterMember* self = find_member(peers_.roster(), self_);
   const bool is_member = self && self->state != MemberState::kRemoved;
   const std::vector<partition::Descriptor> claims = shards_.holdings().claims();
   next_claim_ += kQuestionsMax;
@@ -118,7 +130,7 @@ void Tenancy::ask_leader(PartitionId stray) {
     const raft::LogPosition at{Index((*body)->index()), Term((*body)->term())};
     shards_.on_loop(shards_.loop_of(stray),
                     [stray, at, members = text_of((*body)->members())](Shard& shard) {
-                      shard.groups()->dismiss(stray, members, at);
+                      shard.groups()->lifecycle().dismiss(stray, members, at);
                     });
   };
   router_.ask(reshape_request(stray, {.kind = partition::kReplicas}),

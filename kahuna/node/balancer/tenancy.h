@@ -13,39 +13,35 @@
 #include "kahuna/node/balancer/merges.h"
 #include "kahuna/node/cluster/partition_map.h"
 #include "kahuna/node/loops/shards.h"
+#include "kahuna/node/peers/peers.h"
 #include "kahuna/node/replica/replica_news.h"
 
 namespace kahuna::node {
 
-class Tenancy final : public ReplicaNews {
+class Tenancy {
  public:
   static constexpr Duration kPace =
       Duration::millis(500);                   // of questions about replicas that are not wanted
   static constexpr size_t kQuestionsMax = 32;  // at a time
 
-  class Hooks {
-   public:
-    virtual ~Hooks() = default;
-    virtual const Roster& roster() const = 0;
-    // The map for requests has changed, or a record of it.
-    virtual void on_map() = 0;
-    virtual void on_shape() = 0;  // as in ReplicaNews
-  };
-
-  // All outlive it.
-  Tenancy(Host& host, Hooks& hooks, PartitionMap& map, Shards& shards, Router& router,
-          const Options& options)
+  // All outlive it. `on_map` runs after each change of the map.
+  Tenancy(Host& host, const Peers& peers, PartitionMap& map, Shards& shards, Router& router,
+          const Options& options, std::function<void()> on_map)
       : host_(host),
-        hooks_(hooks),
+        peers_(peers),
+        on_map_(std::move(on_map)),
         map_(map),
         shards_(shards),
         router_(router),
         merges_(host, router, map.map(), 2 * options.value_bytes_max) {}
-  ~Tenancy() override { host_.clock->cancel(timer_); }
+  ~Tenancy() { host_.clock->cancel(timer_); }
 
   // The replicas are there, and about to begin.
   void open(const Founding& founding, NodeId self);
   void on_roster();
+  void subscribe(ReplicaEvents& events);
+  // LeaderHints::Candidates.
+  std::vector<NodeId> possible_leaders(PartitionId partition, bool widely) const;
 
   // No voters: meta has no record of the partition yet.
   Wanted wanted(PartitionId partition) const;
@@ -55,12 +51,8 @@ class Tenancy final : public ReplicaNews {
   bool has_a_sole_replica() const { return !sole_.empty(); }
 
  private:
-  void on_described(const partition::Descriptor& descriptor) override;
-  void on_born(Birth birth) override;
-  void on_absorbed(PartitionId partition) override;
-  void on_frozen(const partition::Descriptor& descriptor) override { merges_.see_to(descriptor); }
-  void on_shape() override { hooks_.on_shape(); }
-  void on_map_record(const std::string& key) override;
+  void on_map_record(const std::string& key);
+  void on_absorbed(PartitionId partition);
 
   void place(const std::vector<PartitionId>& partitions);
   void look_soon();
@@ -68,7 +60,8 @@ class Tenancy final : public ReplicaNews {
   void ask_leader(PartitionId stray);
 
   Host& host_;
-  Hooks& hooks_;
+  const Peers& peers_;
+  const std::function<void()> on_map_;
   PartitionMap& map_;
   Shards& shards_;
   Router& router_;

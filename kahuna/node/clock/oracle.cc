@@ -1,16 +1,8 @@
 #include "kahuna/node/clock/oracle.h"
 
-#include <charconv>
-
 #include "runtime/probe.h"
 
 namespace kahuna::node {
-
-Timestamp read_timestamp(std::string_view text) {
-  uint64_t number = 0;
-  const auto [end, error] = std::from_chars(text.data(), text.data() + text.size(), number);
-  return error == std::errc() && end == text.data() + text.size() ? Timestamp(number) : Timestamp();
-}
 
 void Oracle::issue(Timestamp above, Done done) {
   waiting_.push_back({above, std::move(done)});

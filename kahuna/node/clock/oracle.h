@@ -16,14 +16,11 @@
 #include <vector>
 
 #include "kahuna/node/api/meta.h"
+#include "kahuna/node/api/timeline_record.h"
 #include "kahuna/txn/timeline.h"
 #include "runtime/host.h"
 
 namespace kahuna::node {
-
-inline constexpr std::string_view kTimelineKey = "__kahuna:timeline";
-// A number in decimal; 0: it is none.
-Timestamp read_timestamp(std::string_view text);
 
 class Oracle {
  public:

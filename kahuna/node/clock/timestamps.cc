@@ -8,49 +8,48 @@
 
 namespace kahuna::node {
 
-void Timestamps::ask(Done done, Time until) {
+void Timestamps::request(Done done, Time until) {
   waiting_.push_back({std::move(done), until});
-  if (!timer_ && asked_.size() < kQuestionsMax) attempt();
+  if (!timer_.is_pending() && asked_.size() < kQuestionsMax) attempt();
 }
 
 Result<Timestamp> Timestamps::next(Suspend s, Time deadline) {
-  const auto issued = await_until<Timestamp>(s, *host_.clock, deadline,
-                                             [&](Done done) { ask(std::move(done), deadline); });
+  const auto issued = await_until<Timestamp>(
+      s, *host_.clock, deadline, [&](Done done) { request(std::move(done), deadline); });
   if (!issued) return fail(ErrorCode::kTimeout, "the cluster's clock did not answer in time");
   return *issued;
 }
 
-void Timestamps::keep_fresh() {
-  if (host_.clock->now() < fresh_until_) return;
-  fresh_until_ = host_.clock->now() + kFreshness;
-  ask([](Timestamp) {});
+void Timestamps::on_proposed() {
+  if (host_.clock->now() < fresh_until_ || !has_timeline_()) return;
+  fresh_until_ = host_.clock->now() + kTimestampFreshness;
+  request([](Timestamp) {}, Time::max());
 }
 
 void Timestamps::freshen(Callback<void()> done) {
   writes_.push_back(std::move(done));
-  if (writes_timer_) return;
-  writes_timer_ = host_.clock->call_at(host_.clock->now() + kWriteWaits, [this] {
+  if (writes_timer_.is_pending()) return;
+  writes_timer_.start_after(kWriteWaits, [this] {
     stale_at_ = host_.clock->now() + kUnanswered;
     let_writes_go();
   });
-  ask([this](Timestamp) { let_writes_go(); });
+  request([this](Timestamp) { let_writes_go(); }, Time::max());
 }
 
 void Timestamps::let_writes_go() {
-  host_.clock->cancel(std::exchange(writes_timer_, 0));
+  writes_timer_.cancel();
   std::vector<Callback<void()>> writes;
   writes.swap(writes_);
   for (auto& write : writes) write();
 }
 
 void Timestamps::look_again() {
-  if (!timer_) return;
-  host_.clock->cancel(std::exchange(timer_, 0));
+  if (!timer_.is_pending()) return;
+  timer_.cancel();
   attempt();
 }
 
 void Timestamps::attempt() {
-  timer_ = 0;
   std::erase_if(waiting_,
                 [now = host_.clock->now()](const Asker& asker) { return asker.until < now; });
   if (waiting_.empty()) return;
@@ -75,16 +74,14 @@ void Timestamps::on_answer(uint64_t question, const Response& response) {
     waiting_.insert(waiting_.begin(), std::make_move_iterator(askers.begin()),
                     std::make_move_iterator(askers.end()));
     ++failures_;
-    if (timer_) return;
-    timer_ = host_.clock->call_at(host_.clock->now() + pause_, [this] { attempt(); });
-    pause_ = std::min(pause_ * 2, kPauseMax);
+    if (!timer_.is_pending()) timer_.start_after(backoff_.next(), [this] { attempt(); });
     return;
   }
   failures_ = 0;
-  pause_ = kPauseMin;
+  backoff_.reset();
   service_.hear(Heard{.version = response.version});
   stale_at_ = host_.clock->now() + kStale;
-  if (!waiting_.empty() && !timer_) attempt();
+  if (!waiting_.empty() && !timer_.is_pending()) attempt();
   for (Asker& asker : askers) asker.done(response.version);
 }
 

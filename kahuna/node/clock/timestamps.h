@@ -4,7 +4,7 @@
 //      timestamp was issued after they had asked. Few questions are under way at a time;
 //   M2 a node that does not reach the leader of meta asks by way of others: what it leads itself would
 //      stand still otherwise;
-//   M3 a node that writes asks every kFreshness, so that versions follow the time of day that closely. The
+//   M3 a node that writes asks every kTimestampFreshness, so that versions follow the time of day that closely. The
 //      first write after a silence waits for an answer, but no longer than kWriteWaits: writes do not
 //      depend on meta's leader.
 //
@@ -15,14 +15,15 @@
 #include <map>
 #include <vector>
 
+#include "kahuna/node/api/timeline_record.h"
 #include "kahuna/node/routing/service.h"
+#include "runtime/backoff.h"
 #include "runtime/fiber.h"
 
 namespace kahuna::node {
 
-class Timestamps {
+class Timestamps final : public TimeSource {
  public:
-  static constexpr Duration kFreshness = Duration::millis(100);
   // An answer is good for so long. While there is none, writes wait for kWriteWaits once in kUnanswered.
   static constexpr Duration kStale = Duration::millis(150), kWriteWaits = Duration::millis(100);
   static constexpr Duration kUnanswered = Duration::seconds(1);
@@ -36,25 +37,23 @@ class Timestamps {
   using Peers = std::function<std::vector<NodeId>()>;
 
   // All outlive it.
-  Timestamps(Host& host, Service& service, Peers peers)
+  // `has_timeline`: the cluster's level has timestamps; before that, versions are watermarks.
+  Timestamps(Host& host, Service& service, Peers peers, std::function<bool()> has_timeline)
       : host_(host),
         service_(service),
         peers_(std::move(peers)),
-        random_(host.random("timestamps")) {}
-  ~Timestamps() {
-    host_.clock->cancel(timer_);
-    host_.clock->cancel(writes_timer_);
+        has_timeline_(std::move(has_timeline)),
+        random_(host.random("timestamps")) {
+    service.links().time = this;
   }
 
   // `done` runs once, never inside this call, unless the node ends or nobody has answered until then.
-  void ask(Done done, Time until = Time::max());
+  void request(Done done, Time until) override;
   // The same in a fiber. kTimeout: the deadline came first.
   Result<Timestamp> next(Suspend s, Time deadline);
-  // Something is written here, in a cluster whose versions are timestamps.
-  void keep_fresh();
-  // Whether a write need not wait; otherwise freshen() runs `done` when it need not any more.
-  bool is_fresh() const { return host_.clock->now() < stale_at_; }
-  void freshen(Callback<void()> done);
+  void on_proposed() override;
+  bool is_fresh() const override { return host_.clock->now() < stale_at_ || !has_timeline_(); }
+  void freshen(Callback<void()> done) override;
   // Another node leads meta.
   void look_again();
   size_t waiters() const { return waiting_.size() + asked_.size() + writes_.size(); }
@@ -67,6 +66,7 @@ class Timestamps {
   Host& host_;
   Service& service_;
   const Peers peers_;
+  const std::function<bool()> has_timeline_;
   RandomStream random_;
   struct Asker {
     Done done;
@@ -76,11 +76,11 @@ class Timestamps {
   std::map<uint64_t, std::vector<Asker>> asked_;  // by question
   uint64_t question_ = 0;                         // the last one
   size_t failures_ = 0;                           // since the last answer
-  Duration pause_ = kPauseMin;
+  Backoff backoff_{kPauseMin, kPauseMax};
   Time fresh_until_, stale_at_;
   std::vector<Callback<void()>> writes_;  // that wait
-  TimerId writes_timer_ = 0;
-  TimerId timer_ = 0;  // of the next attempt
+  Timer writes_timer_{*host_.clock};
+  Timer timer_{*host_.clock};  // of the next attempt
 };
 
 }  // namespace kahuna::node

@@ -8,7 +8,7 @@ namespace kahuna::node {
 ToHome& HomeOutlet::batch() {
   ToHome& batch = outlet_.batch();
   batch.loop = loop_;
-  batch.heard = heard_;
+  batch.heard = high_water_.marks();
   return batch;
 }
 

@@ -1,5 +1,4 @@
-// The home loop as another loop of the node sees it: collects what a turn has to say, and hands it
-// over at the turn's end. Lives on that other loop.
+// The main loop, for the replicas of another loop. It collects their calls of one turn, and posts them as one batch.
 #pragma once
 
 #include <memory>
@@ -34,35 +33,21 @@ class HomeOutlet final : public Home {
     batch().moved.emplace_back(token, std::move(moved));
   }
   Result<> admit(Token token) override;
-  void on_leader(PartitionId partition, NodeId leader) override {
-    batch().leaders.emplace_back(partition, leader);
+  void publish(ReplicaEvent event) override { batch().events.push_back(std::move(event)); }
+  HighWater& high_water() override { return high_water_; }
+  void request_timestamp(uint64_t request) override {
+    batch().timestamp_requests.push_back(request);
   }
-  void on_ended(std::string name) override { batch().ended.push_back(std::move(name)); }
-  void on_serving(PartitionId) override {}
-  void on_applied(PartitionId) override {}
-  void hear(Heard heard) override { heard_.add(heard); }
-  Heard heard() const override { return heard_; }
-  void ask_timestamp(uint64_t question) override { batch().questions.push_back(question); }
   void run(Callback<void()> call) override { batch().calls.push_back(std::move(call)); }
   void ask_write(std::shared_ptr<const engine::WriteBatch> write) override;
   void ask_flush() override { batch().wants_flush = true; }
-  void on_stopped(Error reason) override {
-    if (ToHome& home = batch(); !home.stopped) home.stopped = std::move(reason);
-  }
-  void on_engine_damaged(Error reason) override {
-    batch().engine_damaged = true;
-    on_stopped(std::move(reason));
-  }
-  void on_disk_full(size_t, std::string_view why) override { batch().disk_full.emplace(why); }
-  void on_damage(std::string text) override { batch().damage.push_back(std::move(text)); }
-  void on_slow_disk(std::string text) override { batch().slow_disk.push_back(std::move(text)); }
 
  private:
   ToHome& batch();  // this turn's
 
   const size_t loop_, bytes_max_;
   Outlet<ToHome, HomeSink> outlet_;
-  Heard heard_;
+  HighWater high_water_;
 };
 
 }  // namespace kahuna::node

@@ -24,11 +24,11 @@ Result<> add_groups(Groups& groups, const Shard::Start& start, size_t loop,
   std::map<PartitionId, partition::Descriptor> known;
   for (const auto& [id, group] : recovered) known[id] = {.id = id, .generation = 0};
   for (const partition::Descriptor& each : start.partitions) known[each.id] = each;
-  groups.set_founders(founders);
+  groups.members().set_founders(founders);
   for (const auto& [id, descriptor] : known) {
     if (start.layout.loop_of(id) != loop) continue;
     if (descriptor.generation == 0 && MUTANT(journal_of_a_child_dropped)) continue;
-    RETURN_IF_ERROR(groups.add(descriptor, start.alone, start.promise, std::move(recovered[id])));
+    RETURN_IF_ERROR(groups.lifecycle().add(descriptor, start.alone, start.promise, std::move(recovered[id])));
   }
   recovered.clear();
   return {};
@@ -68,7 +68,7 @@ void Shard::open(std::string journal_dir, bool must_exist, Done done) {
     options.must_exist = must_exist;
     ASSIGN_OR_RETURN(journal_,
                      journal::Journal::open(s, host_, fibers_, std::move(options),
-                                            [this](Error error) { on_stopped(std::move(error)); }));
+                                            [this](Error error) { publish(StorageFailed{std::move(error)}); }));
     recovered_ = journal_->take_recovered();
     return {};
   };
@@ -86,7 +86,6 @@ void Shard::start(Start start, Done done) {
   auto work = [this, start = std::move(start)](Suspend) mutable -> Result<> {
     self_ = start.self;
     layout_ = start.layout;
-    news_ = start.news;
     if (loop_ != 0)
       engine_ = std::make_unique<ShardEngine>(*start.engine, std::move(start.applied), *this);
     engine::Engine& engine = engine_ ? *engine_ : *start.engine;
@@ -96,7 +95,7 @@ void Shard::start(Start start, Done done) {
     RETURN_IF_ERROR(add_groups(*groups, start, loop_, recovered_));
     groups_ = std::move(groups);
     for (PartitionId id : groups_->ids())
-      if (partition::StateMachine* state = groups_->state(id)) home_.hear({state->last_stamp(), state->last_version()});
+      if (partition::StateMachine* state = groups_->state(id)) high_water_.observe({state->last_stamp(), state->last_version()});
     return {};
   };
   spawn("start", std::move(work), std::move(done));
@@ -115,22 +114,22 @@ LoopStatus Shard::status() const {
 
 // --- from the home loop ---
 
-void Shard::bear(Birth birth) {
+void Shard::open_child(SplitSaved saved) {
   if (engine_)
-    engine_->set_applied(birth.split.right.id, {birth.split.index, raft::kFoundingBase.term});
-  groups_->bear(std::move(birth));
+    engine_->set_applied(saved.split.right.id, {saved.split.index, raft::kFoundingBase.term});
+  groups_->lifecycle().open_child(std::move(saved));
 }
 
 Result<> Shard::transfer(PartitionId partition, NodeId to, Token token) {
-  return groups_->transfer(partition, to, token);
+  return groups_->transfers().transfer(partition, to, token);
 }
 
 Result<> Shard::propose(PartitionId partition, const partition::Command& command, Token token) {
-  return groups_->propose(partition, command, token);
+  return groups_->proposer().propose(partition, command, token);
 }
 
 Result<> Shard::read(ReadRequest request, Token token) {
-  RETURN_IF_ERROR(groups_->read(request.partition, token, request.query.at, &request.query));
+  RETURN_IF_ERROR(groups_->reads().read(request.partition, token, request.query.at, &request.query));
   const auto place = static_cast<uint32_t>(token);
   if (reading_.size() <= place) reading_.resize(place + 1);
   reading_[place] = std::move(request);
@@ -139,7 +138,7 @@ Result<> Shard::read(ReadRequest request, Token token) {
 
 void Shard::hand_over(Done done) {
   CHECK(groups_ != nullptr);
-  groups_->hand_over([this, done = std::move(done)]() mutable {
+  groups_->transfers().hand_over([this, done = std::move(done)]() mutable {
     answer([done = std::move(done)]() mutable { done({}); });
   });
 }
@@ -155,13 +154,14 @@ void Shard::scrub(Callback<void(journal::ScrubReport)> done) {
 }
 
 void Shard::take(ToShard batch) {
-  home_.hear(batch.heard);
+  high_water_.observe(batch.heard);
   for (auto& call : batch.calls) call(*this);
   if (!groups_) {
     CHECK(batch.writes.empty() && batch.reads.empty());  // not before start() is answered
     return;
   }
-  for (auto& [question, timestamp] : batch.timestamps) groups_->on_timestamp(question, timestamp);
+  for (auto& [request, timestamp] : batch.timestamps)
+    groups_->proposer().on_timestamp(request, timestamp);
   for (const PeerFrame& frame : batch.frames)
     receive(frame.peer, *flatbuffers::GetRoot<wire::PeerBatch>(frame.bytes.data()));
   for (ToShard::Write& write : batch.writes) {
@@ -177,7 +177,7 @@ void Shard::take(ToShard batch) {
   if (batch.written) engine_->written(std::move(*batch.written));
   if (batch.flushed) {
     engine_->set_flushed(std::move(*batch.flushed));
-    groups_->flushed();
+    groups_->saver().flushed();
   }
   if (batch.flush_ended) engine_->flush_ended(std::move(*batch.flush_ended));
 }
@@ -233,13 +233,13 @@ void Shard::messages_sent() {
 }
 
 void Shard::ship(Outbox& outbox) {
-  home_.hear(groups_->heard());
-  home_.send_frame(outbox.peer, outbox.messages.finish(self_, outbox.peer, home_.heard()));
+  high_water_.observe(groups_->proposer().high_water());
+  home_.send_frame(outbox.peer, outbox.messages.finish(self_, outbox.peer, high_water_.marks()));
   outbox.messages.clear();
 }
 
 void Shard::on_write(Token token, Result<partition::Reply> reply) {
-  if (reply) home_.hear({reply->stamp, reply->version});
+  if (reply) high_water_.observe({reply->stamp, reply->version});
   home_.on_write(token, std::move(reply));
 }
 
@@ -251,23 +251,24 @@ void Shard::on_read(Token token, Result<> granted) {
       !MUTANT(frozen_partition_reads))
     granted = fail(being_merged());
   if (granted && request.query.kind == partition::kContent)
-    granted = groups_->flush_before_merge(request.partition);
+    granted = groups_->splits().flush_before_merge(request.partition);
   if (!granted) return home_.on_read(token, fail(std::move(granted.error())));
   if (request.ephemeral)
-    return groups_->serve_ephemeral(std::move(request), [this, token](Result<ReadAnswer> answer) {
+    return groups_->ephemeral().serve(std::move(request), [this, token](Result<ReadAnswer> answer) {
       home_.on_read(token, std::move(answer));
     });
-  request.query.now = groups_->now(request.partition);
+  request.query.now = groups_->proposer().now(request.partition);
   partition::StateMachine& state = *groups_->state(request.partition);
   auto answer = request.script ? plan_in_turn(*request.script, state, host_, request.query.now)
                                : read_applied(state, request);
-  if (!answer && answer.error().code == ErrorCode::kDamaged) on_engine_damaged(answer.error());
+  if (!answer && answer.error().code == ErrorCode::kDamaged)
+    publish(StorageFailed{answer.error(), /*is_engine_damaged=*/true});
   // Another loop may have had versions dropped meanwhile.
   if (answer)
-    if (auto whole = groups_->has_versions(request.partition, request.query.at); !whole)
+    if (auto whole = groups_->reads().has_versions(request.partition, request.query.at); !whole)
       answer = fail(std::move(whole.error()));
   if (answer && request.query.at != kLatest)
-    answer->uncertain = groups_->is_uncertain(request.partition, *answer, request.query.at);
+    answer->uncertain = groups_->proposer().is_uncertain(request.partition, *answer, request.query.at);
   home_.on_read(token, std::move(answer));
 }
 

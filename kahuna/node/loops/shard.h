@@ -44,13 +44,12 @@ class Shard final : public Groups::Hooks, public ShardEngine::Hooks {
     Founding founding;
     // As founded, followed by those in the engine, which count more.
     std::vector<partition::Descriptor> partitions;
-    bool alone;                 // no other node has what this one has
+    bool alone;  // no other node has what this one has
     Layout layout;
     Duration promise;  // the longest of any boot
     // On the home loop the replicas write to it themselves; from other loops by way of home.
     engine::Engine* engine;
     Marks applied;
-    ReplicaNews* news = nullptr;  // for the home loop alone
     std::shared_ptr<Holdings> holdings;
   };
   void start(Start start, Done done);
@@ -65,18 +64,18 @@ class Shard final : public Groups::Hooks, public ShardEngine::Hooks {
   // Answers on the home loop.
   void answer(Callback<void()> call) { home_.run(std::move(call)); }
 
-  void bear(Birth birth);
+  void open_child(SplitSaved saved);
   void set_level(SemanticLevel level) {
-    if (groups_) groups_->set_level(level);
+    if (groups_) groups_->proposer().set_level(level);
   }
   void set_horizon(Timestamp horizon) {
-    if (groups_) groups_->set_horizon(horizon);
+    if (groups_) groups_->reads().set_horizon(horizon);
   }
-  // Groups::find_without(); `each` runs on the home loop.
+  // Reconfigurer::find_without(); `each` runs on the home loop.
   void find_without(NodeId node, EachPartition each) {
     if (groups_)
-      groups_->find_without(node,
-                            [this, each](const auto& its) { answer([each, its] { each(its); }); });
+      groups_->members().find_without(
+          node, [this, each](const auto& its) { answer([each, its] { each(its); }); });
   }
 
   // For the home loop's own, and for observers that share this loop's thread (the simulator). Null
@@ -93,22 +92,9 @@ class Shard final : public Groups::Hooks, public ShardEngine::Hooks {
   void on_transfer(Token token, Result<> moved) override {
     home_.on_transfer(token, std::move(moved));
   }
-  void tell(Callback<void(ReplicaNews&)> news) override {
-    answer([to = news_, news = std::move(news)]() mutable { news(*to); });
-  }
-  void on_serving(PartitionId partition) override { home_.on_serving(partition); }
-  void on_applied(PartitionId partition) override { home_.on_applied(partition); }
-  void on_ended(std::string name) override { home_.on_ended(std::move(name)); }
-  Timestamp heard() const override { return home_.heard().version; }
-  void ask_timestamp(uint64_t question) override { home_.ask_timestamp(question); }
-  void on_stopped(Error reason) override { home_.on_stopped(std::move(reason)); }
-  void on_engine_damaged(Error reason) override { home_.on_engine_damaged(std::move(reason)); }
-  void on_leader(PartitionId partition, NodeId leader) override {
-    home_.on_leader(partition, leader);
-  }
-  void on_disk_full(std::string_view why) override { home_.on_disk_full(loop_, why); }
-  void on_damage(std::string text) override { home_.on_damage(std::move(text)); }
-  void on_slow_disk(std::string text) override { home_.on_slow_disk(std::move(text)); }
+  void publish(ReplicaEvent event) override { home_.publish(std::move(event)); }
+  Heard high_water() const override { return high_water_.marks(); }
+  void request_timestamp(uint64_t request) override { home_.request_timestamp(request); }
 
   // --- ShardEngine::Hooks ---
   void ask_write(std::shared_ptr<const engine::WriteBatch> batch) override {
@@ -130,13 +116,13 @@ class Shard final : public Groups::Hooks, public ShardEngine::Hooks {
   const Options& options_;
   Observer* observer_;
   Home& home_;
+  HighWater& high_water_ = home_.high_water();
   const size_t loop_;  // 0: the home loop
   std::unique_ptr<journal::Journal> journal_;
   RecoveredGroups recovered_;
   std::unique_ptr<ShardEngine> engine_;  // null on the home loop
   NodeId self_;
   Layout layout_;
-  ReplicaNews* news_ = nullptr;
   std::unique_ptr<Groups> groups_;
   std::vector<std::unique_ptr<Outbox>> outboxes_;
   std::vector<ReadRequest> reading_;  // by the lower half of their tokens (waiting.h)

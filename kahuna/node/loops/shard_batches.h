@@ -82,23 +82,17 @@ struct ToShard {
 struct ToHome {
   size_t loop = 0;
   PeerFrames frames;
-  std::vector<std::pair<PartitionId, NodeId>> leaders;  // newest last
+  std::vector<ReplicaEvent> events;  // published first, in order
   std::vector<std::pair<Token, Result<partition::Reply>>> replies;
   std::vector<std::pair<Token, Result<ReadAnswer>>> answers;
   size_t answer_bytes = 0;                        // keys and values
   std::vector<std::pair<Token, Result<>>> moved;  // leadership
   Heard heard;
-  std::vector<uint64_t> questions;  // for timestamps
-  std::vector<std::string> ended;
+  std::vector<uint64_t> timestamp_requests;
   // One of each at a time. The batch is not changed while it is written.
   std::shared_ptr<const engine::WriteBatch> write;
   bool wants_flush = false;
   std::vector<Callback<void()>> calls;
-  std::optional<Error> stopped;
-  bool engine_damaged = false;           // ... for that reason
-  std::vector<std::string> damage;       // found, or made good
-  std::vector<std::string> slow_disk;    // partitions given away because of it
-  std::optional<std::string> disk_full;  // changed: why, or "" when there is room again
 };
 
 }  // namespace kahuna::node

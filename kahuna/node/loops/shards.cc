@@ -7,8 +7,13 @@
 
 namespace kahuna::node {
 
-Shards::Shards(Host& host, Hooks& hooks, const Options& options, Observer* observer)
-    : host_(host), hooks_(hooks), options_(options), sink_(std::make_shared<HomeSink>()) {
+Shards::Shards(Host& host, HighWater& high_water, const ReplicaEvents& events,
+               const Options& options, Observer* observer)
+    : host_(host),
+      high_water_(high_water),
+      events_(events),
+      options_(options),
+      sink_(std::make_shared<HomeSink>()) {
   const size_t loops = host.loops ? host.loops->count() : 1;
   layout_.loops = loops;
   sink_->receive = [this](ToHome batch) { receive_batch(std::move(batch)); };
@@ -20,12 +25,10 @@ Shards::Shards(Host& host, Hooks& hooks, const Options& options, Observer* obser
     cells_.push_back(cell);
     outlets_.push_back(std::make_unique<ShardOutlet>(host, loop, cell));
     Host* there = &host.loops->host(loop);
-    const bool posted =
-        host.loops->post(loop, [cell, there, &options, observer, sink = sink_] {
-          cell->home =
-              std::make_unique<HomeOutlet>(*there, sink, options.loop_frame_bytes_max);
-          cell->shard = std::make_unique<Shard>(*there, options, observer, *cell->home);
-        });
+    const bool posted = host.loops->post(loop, [cell, there, &options, observer, sink = sink_] {
+      cell->home = std::make_unique<HomeOutlet>(*there, sink, options.loop_frame_bytes_max);
+      cell->shard = std::make_unique<Shard>(*there, options, observer, *cell->home);
+    });
     CHECK(posted);  // nothing else was posted before
   }
 }
@@ -44,7 +47,7 @@ void Shards::leave(size_t loop) {
 
 ToShard& Shards::to(size_t loop) {
   ToShard& batch = outlets_[loop]->batch();
-  batch.heard.add(hooks_.heard());
+  batch.heard.add(high_water_.marks());
   return batch;
 }
 
@@ -102,7 +105,7 @@ Result<> Shards::ask_all(Suspend suspend, const std::function<Call(size_t)>& mak
 }
 
 Result<> Shards::open(Suspend suspend, const Layout& layout, const std::string& journals,
-                          bool must_exist) {
+                      bool must_exist) {
   CHECK_EQ(layout.loops, loops());
   layout_ = layout;
   return ask_all(suspend, [&](size_t loop) -> Call {
@@ -132,7 +135,7 @@ Result<> Shards::start(Suspend suspend, Shard::Start start, engine::Engine& engi
     engine_queue_ = std::make_unique<EngineQueue>(engine, [this, &engine] {
       const Marks& marks = MUTANT(unflushed_marks_told) ? engine.applied() : engine.flushed();
       for (size_t loop = 1; loop < loops(); ++loop) to(loop).flushed = marks;
-      near_->groups()->flushed();
+      near_->groups()->saver().flushed();
     });
   }
   return ask_all(suspend, [&](size_t loop) -> Call {
@@ -169,7 +172,7 @@ void Shards::wake(PartitionId partition) {
 }
 
 Result<> Shards::propose(PartitionId partition, partition::Command command, Written done) {
-  hooks_.on_proposed();
+  time_->on_proposed();
   const Token token = writes_.add(std::move(done));
   if (is_near(partition)) {
     auto accepted = near_->propose(partition, command, token);
@@ -315,7 +318,7 @@ void Shards::hand_over(Callback<void()> done) {
 }
 
 void Shards::flush(Callback<void()> done) {
-  near_->groups()->flush(std::move(done));
+  near_->groups()->saver().flush(std::move(done));
 }
 
 journal::ScrubReport Shards::scrub(Suspend suspend, size_t loop) {
@@ -370,13 +373,11 @@ void Shards::collect_status(Callback<void(std::vector<LoopStatus>)> done) {
   host_.clock->call_at(host_.clock->now() + kStatusPatience, [collection] { collection->end(); });
 }
 
-void Shards::on_disk_full(size_t loop, std::string_view why) {
-  const bool was_full = is_disk_full();
-  if (why.empty())
-    full_loops_.erase(loop);
-  else
-    full_loops_.insert(loop);
-  if (was_full != is_disk_full()) hooks_.on_disk_full(why);
+void Shards::publish(ReplicaEvent event) {
+  // Each loop reports the changes of its own disk; subscribers get those of the node.
+  if (const auto* disk = std::get_if<DiskFull>(&event))
+    if ((disk->why.empty() ? --full_loops_ : full_loops_++) != 0) return;
+  events_.publish(event);
 }
 
 // --- from other loops ---
@@ -389,9 +390,8 @@ void Shards::ask_flush() {
 }
 
 void Shards::write_for(size_t loop, std::shared_ptr<const engine::WriteBatch> batch) {
-  engine_queue_->start_write(std::move(batch), [this, loop](Result<> result) {
-    to(loop).written = std::move(result);
-  });
+  engine_queue_->start_write(
+      std::move(batch), [this, loop](Result<> result) { to(loop).written = std::move(result); });
 }
 
 void Shards::flush_for(size_t loop) {
@@ -399,33 +399,28 @@ void Shards::flush_for(size_t loop) {
 }
 
 void Shards::ask_timestamp_for(size_t loop, uint64_t question) {
-  hooks_.ask_timestamp([this, loop, question](Timestamp timestamp) {
-    if (loop == 0) return near_->groups()->on_timestamp(question, timestamp);
+  auto done = [this, loop, question](Timestamp timestamp) {
+    if (loop == 0) return near_->groups()->proposer().on_timestamp(question, timestamp);
     to(loop).timestamps.emplace_back(question, timestamp);
-  });
+  };
+  time_->request(done, Time::max());
 }
 
 void Shards::receive_batch(ToHome batch) {
-  hooks_.hear(batch.heard);
-  for (const auto& [partition, leader] : batch.leaders) {
-    leaders_[partition] = leader;
-    hooks_.on_leader(partition);
+  high_water_.observe(batch.heard);
+  for (ReplicaEvent& event : batch.events) {
+    if (const auto* change = std::get_if<LeaderChanged>(&event))
+      leaders_[change->partition] = change->leader;
+    publish(std::move(event));
   }
-  for (const PeerFrame& frame : batch.frames) hooks_.send_frame(frame.peer, as_bytes(frame.bytes));
+  for (const PeerFrame& frame : batch.frames) peers_->send_frame(frame.peer, as_bytes(frame.bytes));
   for (auto& [token, reply] : batch.replies) on_write(token, std::move(reply));
   for (auto& [token, answer] : batch.answers) on_read(token, std::move(answer));
   for (auto& [token, moved] : batch.moved) on_transfer(token, std::move(moved));
   for (auto& call : batch.calls) call();
   if (batch.write) write_for(batch.loop, std::move(batch.write));
   if (batch.wants_flush) flush_for(batch.loop);
-  for (std::string& name : batch.ended) hooks_.on_ended(std::move(name));
-  for (uint64_t question : batch.questions) ask_timestamp_for(batch.loop, question);
-  for (std::string& text : batch.damage) hooks_.on_damage(std::move(text));
-  for (std::string& text : batch.slow_disk) hooks_.on_slow_disk(std::move(text));
-  if (batch.disk_full) on_disk_full(batch.loop, *batch.disk_full);
-  if (batch.stopped && batch.engine_damaged)
-    return hooks_.on_engine_damaged(std::move(*batch.stopped));
-  if (batch.stopped) hooks_.on_stopped(std::move(*batch.stopped));
+  for (uint64_t request : batch.timestamp_requests) ask_timestamp_for(batch.loop, request);
 }
 
 }  // namespace kahuna::node

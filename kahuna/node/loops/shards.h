@@ -7,9 +7,9 @@
 
 #include <functional>
 #include <memory>
-#include <set>
 #include <vector>
 
+#include "kahuna/node/api/interfaces.h"
 #include "kahuna/node/api/partitions.h"
 #include "kahuna/node/api/waiting.h"
 #include "kahuna/node/loops/engine_queue.h"
@@ -19,36 +19,13 @@ namespace kahuna::node {
 
 class Shards final : public Partitions, public Home {
  public:
-  class Hooks {
-   public:
-    virtual ~Hooks() = default;
-    virtual void send_frame(NodeId peer, ByteView frame) = 0;
-    virtual void hear(Heard heard) = 0;
-    virtual Heard heard() const = 0;
-    // `done` runs once, with a timestamp that is issued after this call.
-    virtual void ask_timestamp(Callback<void(Timestamp)> done) = 0;
-    virtual void on_ended(std::string name) = 0;
-    // Something is written here.
-    virtual void on_proposed() = 0;
-    // This node leads meta from now on, and may read and write it.
-    virtual void on_meta_serving() = 0;
-    // This node's replica of meta may say something new.
-    virtual void on_meta_applied() = 0;
-    // Another node leads it, or none any more.
-    virtual void on_leader(PartitionId partition) = 0;
-    // The node must stop.
-    virtual void on_stopped(Error reason) = 0;
-    // ... because what the engine has on disk is damaged.
-    virtual void on_engine_damaged(Error reason) = 0;
-    // Sentences for people. on_disk_full(""): all loops have room again.
-    virtual void on_disk_full(std::string_view why) = 0;
-    virtual void on_damage(std::string text) = 0;
-    virtual void on_slow_disk(std::string text) = 0;
-  };
   static constexpr Duration kStatusPatience = Duration::seconds(1);
 
-  // Starts building the shards. `hooks` and `options` outlive it; `options` does not change.
-  Shards(Host& host, Hooks& hooks, const Options& options, Observer* observer);
+  // Starts building the shards. All outlive it; `options` does not change.
+  Shards(Host& host, HighWater& high_water, const ReplicaEvents& events, const Options& options,
+         Observer* observer);
+  // Before the boot. Both outlive the replicas' last turn.
+  void connect(Forwarder& peers, TimeSource& time) { peers_ = &peers, time_ = &time; }
   // The shards of other loops are gone by now, or their loops do not run any more.
   ~Shards() override;
   // Destroys the shard of another loop: on that loop, or when it does not run any more.
@@ -84,7 +61,7 @@ class Shards final : public Partitions, public Home {
   void set_level(SemanticLevel level);
   // No snapshot below it is read from now on.
   void set_horizon(Timestamp horizon);
-  // Groups::find_without() of each loop; `each` runs here, unless the node ends first.
+  // Reconfigurer::find_without() of each loop; `each` runs here, unless the node ends first.
   void find_without(NodeId node, EachPartition each);
 
   // --- the node ---
@@ -99,7 +76,7 @@ class Shards final : public Partitions, public Home {
   // Of all the loops that answer in time, the home loop first.
   void collect_status(Callback<void(std::vector<LoopStatus>)> done);
   LoopStatus home_status() const { return near_->status(); }
-  bool is_disk_full() const { return !full_loops_.empty(); }
+  bool is_disk_full() const { return full_loops_ > 0; }
   size_t loops() const { return cells_.size(); }
 
   // Meta's, which is on the home loop; and of other loops for observers that share the thread of
@@ -125,51 +102,39 @@ class Shards final : public Partitions, public Home {
   void ask_timestamp_for(size_t loop, uint64_t question);
 
   // --- Home, of the replicas on this loop ---
-  void send_frame(NodeId peer, ByteView frame) override { hooks_.send_frame(peer, frame); }
+  void send_frame(NodeId peer, ByteView frame) override { peers_->send_frame(peer, frame); }
   void on_write(Token token, Result<partition::Reply> reply) override;
   void on_read(Token token, Result<ReadAnswer> answer) override;
   void on_transfer(Token token, Result<> moved) override;
   Result<> admit(Token token) override;
-  void on_leader(PartitionId partition, NodeId) override {  // leader_of() asks the replica
-    hooks_.on_leader(partition);
-  }
-  void on_serving(PartitionId partition) override {
-    if (partition == kMetaPartition) hooks_.on_meta_serving();
-  }
-  void on_applied(PartitionId partition) override {
-    if (partition == kMetaPartition) hooks_.on_meta_applied();
-  }
-  void on_ended(std::string name) override { hooks_.on_ended(std::move(name)); }
-  void hear(Heard heard) override { hooks_.hear(heard); }
-  Heard heard() const override { return hooks_.heard(); }
-  void ask_timestamp(uint64_t question) override { ask_timestamp_for(0, question); }
+  void publish(ReplicaEvent event) override;
+  HighWater& high_water() override { return high_water_; }
+  void request_timestamp(uint64_t request) override { ask_timestamp_for(0, request); }
   void run(Callback<void()> call) override { call(); }
   void ask_write(std::shared_ptr<const engine::WriteBatch>) override;
   void ask_flush() override;
-  void on_stopped(Error reason) override { hooks_.on_stopped(std::move(reason)); }
-  void on_engine_damaged(Error reason) override { hooks_.on_engine_damaged(std::move(reason)); }
-  void on_disk_full(size_t loop, std::string_view why) override;
-  void on_damage(std::string text) override { hooks_.on_damage(std::move(text)); }
-  void on_slow_disk(std::string text) override { hooks_.on_slow_disk(std::move(text)); }
 
   Host& host_;
-  Hooks& hooks_;
+  HighWater& high_water_;
+  const ReplicaEvents& events_;
+  Forwarder* peers_ = nullptr;
+  TimeSource* time_ = nullptr;
   const Options& options_;
   Layout layout_;
   bool started_ = false;
   Waiting<Written> writes_;
   Waiting<Reader> reads_;
   Waiting<Moved> transfers_;
-  std::set<size_t> full_loops_;  // whose disk is full
+  size_t full_loops_ = 0;  // whose disk is full
   std::shared_ptr<HomeSink> sink_;
   std::vector<std::shared_ptr<ShardCell>> cells_;      // [0] stays empty
   std::vector<std::unique_ptr<ShardOutlet>> outlets_;  // [0] is null
   std::map<PartitionId, NodeId> leaders_;              // of other loops
   std::shared_ptr<Holdings> holdings_ = std::make_shared<Holdings>();
-  std::vector<Callback<void(Shard&)>> near_calls_;     // for the home loop
-  std::vector<bool> concerned_;                        // scratch
-  std::unique_ptr<EngineQueue> engine_queue_;          // null when there is no other loop
-  std::unique_ptr<Shard> near_;                        // of the home loop
+  std::vector<Callback<void(Shard&)>> near_calls_;  // for the home loop
+  std::vector<bool> concerned_;                     // scratch
+  std::unique_ptr<EngineQueue> engine_queue_;       // null when there is no other loop
+  std::unique_ptr<Shard> near_;                     // of the home loop
 };
 
 }  // namespace kahuna::node

@@ -35,7 +35,7 @@ partition::Limits limits_of(uint64_t losses) {
 
 // Other commands free memory, or keep a lock, and are served always.
 bool takes_memory(partition::CommandKind kind) {
-  constexpr partition::CommandKind kAdd{16};
+  constexpr partition::CommandKind kAdd = partition::kind_of(partition::RequestKind::Add);
   return kind == partition::CommandKind::kSet || kind == partition::kPut || kind == kAdd ||
          kind == partition::kLock || kind == partition::kCommit;
 }

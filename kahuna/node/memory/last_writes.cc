@@ -5,6 +5,7 @@
 #include <string>
 #include <vector>
 
+#include "kahuna/partition/kinds.h"
 #include "kahuna/partition/position.h"
 #include "kahuna/partition/transactions.h"
 #include "runtime/hash.h"
@@ -15,7 +16,8 @@ namespace {
 
 using partition::CommandKind;
 
-constexpr CommandKind kRead{20}, kHistory{21};
+constexpr CommandKind kRead = partition::kind_of(partition::RequestKind::Read),
+                      kHistory = partition::kind_of(partition::RequestKind::History);
 
 }  // namespace
 

@@ -1,7 +1,5 @@
 #include "kahuna/node/memory/stages.h"
 
-#include "kahuna/node/status.h"
-
 namespace kahuna::node {
 namespace {
 
@@ -12,14 +10,6 @@ std::string numbers_json(const auto& numbers) {
 }
 
 }  // namespace
-
-StageTimes stages_of(const NodeStatus& status) {
-  StageTimes all;
-  for (const LoopStatus& part : status.parts)
-    for (size_t i = 0; i < all.size(); ++i) all[i].add(part.counters.stages[i]);
-  all[static_cast<size_t>(Stage::kSent)].add(status.writes_sent);
-  return all;
-}
 
 std::string stages_json(const StageTimes& times) {
   std::string out =

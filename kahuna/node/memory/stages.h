@@ -29,9 +29,6 @@ inline constexpr std::array<std::string_view, 8> kStages{
     "proposed", "queued", "writing", "synced", "followed", "committed", "applied", "sent"};
 using StageTimes = std::array<FineLatencies, kStages.size()>;
 
-struct NodeStatus;
-// Of all loops together.
-StageTimes stages_of(const NodeStatus& status);
 std::string stages_json(const StageTimes& times);
 
 // Figures of the partitions of one loop.

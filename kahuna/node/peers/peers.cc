@@ -22,7 +22,18 @@ Peers::Peers(Host& host, Hooks& hooks, const Options& options,
       registry_(host, meta, *this),
       signs_(*host.clock, *this),
       membership_(meta, *this),
-      departure_(host, *this) {}
+      departure_(host, *this) {
+  service.links().peers = this;
+  service.handlers().add(
+      kMembersRequest, {.name = "members",
+                        .permission = partition::Permission::kMembers,
+                        .runs_on = Place::kMetaLeader,
+                        .effect = Effect::kWrites,
+                        .reads_meta = true,
+                        .serve = [this](Call&& call) {
+                          service_.write_meta(call, membership_.command(call.request.command.key));
+                        }});
+}
 
 Peers::~Peers() {
   alive_.reset();
@@ -61,6 +72,9 @@ void Peers::send_frame(NodeId node, ByteView frame) {
 }
 
 Result<> Peers::forward(NodeId node, Token token, const Request& request) {
+  if (const Handler* handler = service_.handlers().find(request.kind());
+      handler && level_ < handler->level)
+    return fail(ErrorCode::kVersion, "some members do not know this request yet");
   Dialer* dialer = dialer_of(node);
   if (!dialer || FAULT_POINT(forwarding_is_refused))
     return fail(ErrorCode::kUnavailable,

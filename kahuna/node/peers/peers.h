@@ -18,10 +18,10 @@
 #include "kahuna/node/cluster/registry.h"
 #include "kahuna/node/cluster/whereabouts.h"
 #include "kahuna/node/loops/shards.h"
+#include "kahuna/node/loops/status.h"
 #include "kahuna/node/peers/departure.h"
 #include "kahuna/node/peers/joiner.h"
 #include "kahuna/node/routing/service.h"
-#include "kahuna/node/status.h"
 #include "kahuna/node/transport/arrivals.h"
 #include "kahuna/node/transport/dialer.h"
 #include "kahuna/node/transport/relays.h"
@@ -29,7 +29,8 @@
 
 namespace kahuna::node {
 
-class Peers final : public Arrivals::Hooks,
+class Peers final : public Forwarder,
+                    public Arrivals::Hooks,
                     public Dialer::Hooks,
                     public Registry::Hooks,
                     public SignsOfLife::Hooks,
@@ -84,9 +85,6 @@ class Peers final : public Arrivals::Hooks,
   std::vector<NodeId> connected() const;
   // Where this node is, as it tells others.
   Address advertised() const;
-  Result<std::optional<partition::Command>> members_command(std::string_view wish) {
-    return membership_.command(wish);
-  }
   // Of the cluster, as the replicas were told.
   SemanticLevel level() const { return level_; }
   // This node's replica of meta may say something new.
@@ -97,8 +95,11 @@ class Peers final : public Arrivals::Hooks,
   // --- connections ---
   void listens_on(Address address) { listening_ = std::move(address); }
   Arrivals& arrivals() { return arrivals_; }
-  void send_frame(NodeId node, ByteView frame);
-  Result<> forward(NodeId node, Token token, const Request& request);
+  void send_frame(NodeId node, ByteView frame) override;
+  Result<> forward(NodeId node, Token token, const Request& request) override;
+  std::string address_of(NodeId node) const override {
+    return member(node) ? to_string(address_of(*member(node))) : std::string();
+  }
   std::vector<NodeStatus::Peer> status() const;
   size_t sessions() const { return arrivals_.size(); }
 

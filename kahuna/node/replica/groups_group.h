@@ -1,4 +1,4 @@
-// What Groups keeps of one replica. Included by its sources only.
+// What Groups and its parts keep of one replica.
 #pragma once
 
 #include <deque>
@@ -6,17 +6,26 @@
 #include <string>
 #include <vector>
 
+#include "kahuna/node/api/waiting.h"
 #include "kahuna/node/memory/certain_versions.h"
+#include "kahuna/node/memory/ephemeral.h"
 #include "kahuna/node/memory/expiry.h"
 #include "kahuna/node/memory/last_writes.h"
 #include "kahuna/node/memory/load.h"
 #include "kahuna/node/memory/read_barriers.h"
 #include "kahuna/node/memory/stages.h"
-#include "kahuna/node/replica/groups.h"
+#include "kahuna/partition/log_time.h"
+#include "kahuna/raft/replica.h"
 
 namespace kahuna::node {
 
-struct Groups::Install {
+// A command that waits before it is proposed.
+struct Held {
+  partition::Command command;
+  Token token;
+};
+
+struct Install {
   uint64_t stream = 0;  // 0: none has come yet
   raft::LogPosition position;
   ReplicaId from;  // who sends it; none after a restart
@@ -28,15 +37,15 @@ struct Groups::Install {
   uint64_t accepted = 0;
   std::string accepted_row;
   std::vector<std::string> waiting;
-  bool begins = true;  // the old rows are still there
-  bool last = false;   // the last part was accepted
-  bool whole = false;  // ... and written: the state is there once flushed
+  bool begins = true;                // the old rows are still there
+  bool last = false;                 // the last part was accepted
+  bool whole = false;                // ... and written: the state is there once flushed
   partition::Descriptor descriptor;  // of the state that comes
-  bool vacates = false;  // no state comes: the rows are being removed
-  bool had_state = false;  // ... and they were the state at `position`
+  bool vacates = false;              // no state comes: the rows are being removed
+  bool had_state = false;            // ... and they were the state at `position`
 };
 
-struct Groups::Group {
+struct Group {
   size_t position = 0;  // in groups_
   PartitionId id;
   raft::Replica replica;
@@ -55,7 +64,7 @@ struct Groups::Group {
     Index index;
     Token token;
   };
-  std::vector<WaitingRead> reads;              // confirmed, waiting for the state to catch up
+  std::vector<WaitingRead> reads;  // confirmed, waiting for the state to catch up
   struct Awaited {
     Token token;
     std::string key;  // of the keyspace
@@ -63,40 +72,40 @@ struct Groups::Group {
     TimerId timer;
     Index looked_at = {};
   };
-  std::vector<Awaited> awaited;                // leader (groups_await.cc)
+  std::vector<Awaited> awaited;                // leader (ReadIndex)
   std::deque<raft::Persist> stalled_persists;  // refused by the journal for now, in order
   std::vector<raft::Entry> stalled_entries;    // committed while too much was unsaved, in order
   Index applied;                               // in the state machine
   bool unsaved = false;                        // in unsaved_
   partition::LogClock log_clock;               // runs in a term that it leads
   LogTime last_stamp;                          // leader: the greatest in its log
-  // Leader (groups_versions.cc). The question for a timestamp that was asked after the election; 0:
-  // none yet.
-  uint64_t question = 0;
-  bool timely = false;      // ... was answered
-  SemanticLevel log_level;  // the highest in the log when it was elected
-  std::vector<Held> held;   // proposed before that, in order
-  CertainVersions certain;  // leader (groups_order.cc), as are the next three
-  bool unmarked = false;    // in unmarked_
+  // Leader (Proposer). The number of the timestamp request that followed the election; 0: none yet.
+  uint64_t timestamp_request = 0;
+  bool has_timestamp = false;   // ... was answered
+  SemanticLevel log_level;      // the highest in the log when it was elected
+  std::vector<Held> held;       // proposed before that, in order
+  CertainVersions certain;      // leader (Proposer), as are the next three
+  bool is_uncertified = false;  // in uncertified_
   ReadBarriers barriers;
   std::vector<Held> barred;  // writes that wait behind them, in order
   Expiry expiry;             // leader
   Time expires_at = Time::max();
-  // Leader (groups_ephemeral.cc): null until it is asked for in this term.
+  // Leader (EphemeralStores): null until it is asked for in this term.
   std::unique_ptr<Ephemeral> ephemeral;
   std::vector<std::pair<ReadRequest, Callback<void(Result<ReadAnswer>)>>> ephemeral_requests;
-  struct Leaving {
-    std::vector<std::string> parts;  // of the ephemeral half, for the next leader
+  struct EphemeralTransfer {
+    std::vector<std::string> parts;  // of the ephemeral store, for the next leader
     size_t proposed = 0;
-    Callback<void()> then;           // leadership is given away
-    bool given = false;              // ... or was not taken
+    Callback<void()> then;  // leadership is given away
+    bool given = false;     // ... or was not taken
   };
-  std::optional<Leaving> leaving;
+  std::optional<EphemeralTransfer> ephemeral_transfer;
   std::optional<Time> begins_ephemeral;  // since when that is on its way into the log
-  Index begins_outdated;  // begins up to here were proposed before the half was last left or dropped
+  Index
+      begins_outdated;  // begins up to here were proposed before the store was last logged or dropped
   LastWrites last_writes;            // ... in the terms that it led
   std::map<Token, Index> snapshots;  // reads of snapshots, and what must be applied before
-  bool serves = false;                         // leads, with an entry of its own term committed
+  bool serves = false;               // leads, with an entry of its own term committed
   Index trim, released;
   NodeId leader;  // as last told
   // What the journal was told, and what of it was not refused: the last entry, term and vote.
@@ -104,29 +113,32 @@ struct Groups::Group {
   raft::HardState journaled_hard_state;
   std::optional<Install> install;  // a snapshot replaces the state; the replica has none meanwhile
   bool install_due = false;        // in installs_due_
-  std::optional<Time>
-      woken_to_move;        // leader: was quiet, and is asked who is there (groups_members.cc)
-  bool faulty = false;      // the log was not whole when last looked at
-  bool state_lost = false;  // the engine had it, and it has not come back
+  std::optional<Time> woken_to_move;  // leader: was quiet, and is asked who is there (Reconfigurer)
+  bool faulty = false;                // the log was not whole when last looked at
+  bool state_lost = false;            // the engine had it, and it has not come back
   std::optional<Time> stopped_since;  // nobody leads, and what is lost may be why
   bool stop_told = false;
   std::string damage;  // where on disk
 
   // The range that this replica may write (holdings.h). None: the engine has no records of it, and it has no state.
   std::optional<partition::Descriptor> claim;
-  // Splits and merges (groups_reshape.cc).
-  struct Reshaping {  // leader
+  // Splits and merges (SplitMerge).
+  struct SplitOrMerge {  // leader
+    enum class Phase : uint8_t {
+      kAnnounced,  // the followers save their states
+      kSaving,     // the leader saves its state
+      kProposing   // the ephemeral store and the entry go into the log
+    };
     partition::Command command;
     Token token = 0;
-    bool saves = true;  // the state is being saved first
-    Index at = {};      // of its entry, once it is proposed
-    bool waits = false;  // for the other replicas to save their states
+    Phase phase = Phase::kSaving;
+    Index at = {};  // of its entry, once it is proposed
   };
-  std::optional<Reshaping> reshaping;
-  std::optional<partition::Reshaped> unborn;  // a split that the engine does not have yet
-  std::optional<Time> flushes_for_merge;      // leader of a frozen partition: since when
-  bool unborn_saving = false;                 // ... it is in batch_
-  Time young_until;  // the other replicas of a child are about to be born too, and are sent no state
+  std::optional<SplitOrMerge> split_or_merge;
+  std::optional<partition::Reshaped> unsaved_split;  // a split that the engine does not have yet
+  std::optional<Time> flushes_for_merge;             // leader of a frozen partition: since when
+  bool saves_split = false;                          // ... it is in batch_
+  Time young_until;  // the other replicas of a child are about to open too, and are sent no state
   Load load;
 
   Group(size_t at, PartitionId partition, raft::Replica r, partition::StateMachine s,

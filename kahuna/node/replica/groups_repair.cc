@@ -1,6 +1,10 @@
 // Logs of which the disk has lost a part, and what is said about them (the repair itself is the
-// replica's, kahuna/raft/repair.h); states that the engine has lost.
-#include "kahuna/node/replica/groups_group.h"
+// replica's, kahuna/raft/repair.h).
+#include "kahuna/node/replica/groups.h"
+
+#include <utility>
+
+#include "kahuna/node/replica/reconfigurer.h"
 #include "runtime/probe.h"
 
 namespace kahuna::node {
@@ -25,57 +29,22 @@ std::string nowhere(const raft::Status& status) {
 
 }  // namespace
 
-// The engine has lost what it held of a group: the others have it.
-void Groups::report_lost_state(Group& group) {
-  SOMETIMES(replica_starts_without_its_state);
-  group.state_lost = true;
-  hooks_.on_damage("partition " + std::to_string(group.id.value()) + ": the state on node '" +
-                   options_.name + "' is lost; it is fetched from the leader");
-  if (observer_) observer_->on_state_lost(self_, group.id);
-}
-
-void Groups::begin_without_state(Group& group) {
-  if (group.install) return;  // it was being replaced
-  group.install.emplace();
-  if (!group.claim) return;
-  group.install_due = true;
-  installs_due_.push_back(&group);
-}
-
-void Groups::engine_failed(const Error& error) {
-  stopped_ = true;
-  if (error.code == ErrorCode::kDamaged)
-    hooks_.on_engine_damaged(error);
-  else
-    hooks_.on_stopped(error);
-}
-
-std::optional<raft::Entry> Groups::held(PartitionId id, Index index) const {
-  const Group* group = find(id);
-  // While the journal refuses what it is told, it holds what the replica is past.
-  if (stopped_ || !group || !group->stalled_persists.empty()) return std::nullopt;
-  auto entry = group->replica.durable_entry(index);
-  if (entry && MUTANT(scrub_copies_positions_only))
-    entry->kind = raft::EntryKind::kBase, entry->payload = Payload();
-  return entry;
-}
-
 void Groups::report_damage(Group& group) {
   SOMETIMES(replica_starts_with_a_faulty_log);
   raft::Status status = group.replica.status();
-  hooks_.on_damage("partition " + std::to_string(group.id.value()) + ": the disk of node '" +
+  hooks_.publish(DamageNotice{"partition " + std::to_string(group.id.value()) + ": the disk of node '" +
                    options_.name + "' has lost " + std::to_string(status.lost) +
                    " entries of its log behind entry " + std::to_string(status.last.index.value()) +
                    (group.damage.empty() ? "" : " (" + group.damage + ")") +
-                   ", perhaps acknowledged ones; they are fetched from the other replicas");
+                   ", perhaps acknowledged ones; they are fetched from the other replicas"});
 }
 
 void Groups::report_repaired(Group& group) {
   SOMETIMES(replica_has_repaired_its_log);
   group.faulty = group.stop_told = false;
   group.stopped_since.reset();
-  hooks_.on_damage("partition " + std::to_string(group.id.value()) + ": the log on node '" +
-                   options_.name + "' is whole again");
+  hooks_.publish(DamageNotice{"partition " + std::to_string(group.id.value()) + ": the log on node '" +
+                   options_.name + "' is whole again"});
 }
 
 // A majority with damage, or nobody with a state: nobody can lead, and what clients hear is that
@@ -104,13 +73,13 @@ void Groups::look_at_damage(Group& group) {
     SOMETIMES(lost_state_is_nowhere);
     text += "the state on node '" + options_.name + "' is lost, and " + std::string(kNoHolder);
   }
-  hooks_.on_damage(text);
+  hooks_.publish(DamageNotice{text});
 }
 
 std::vector<Damage> Groups::damaged() const {
   std::vector<Damage> out;
   for (const auto& group : groups_) {
-    if ((!group->faulty && !group->state_lost) || is_resting(*group)) continue;
+    if ((!group->faulty && !group->state_lost) || members_.is_resting(*group)) continue;
     const raft::Status status = group->replica.status();
     // Others may lead since it was told.
     const bool stopped = group->stop_told && is_stopped(status);

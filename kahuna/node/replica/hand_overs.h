@@ -12,12 +12,11 @@
 #include <map>
 #include <set>
 
+#include "kahuna/node/api/waiting.h"
 #include "kahuna/raft/replica.h"
 #include "runtime/error.h"
 
 namespace kahuna::node {
-
-using Token = uint64_t;
 
 class HandOvers {
  public:

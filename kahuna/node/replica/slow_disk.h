@@ -20,6 +20,7 @@
 #include <map>
 #include <optional>
 
+#include "kahuna/node/api/options.h"
 #include "runtime/ids.h"
 #include "runtime/time.h"
 
@@ -27,11 +28,7 @@ namespace kahuna::node {
 
 class SlowDisk {
  public:
-  struct Options {
-    Duration after = Duration::millis(500);  // zero: no disk is ever slow
-    Duration wait_min = Duration::millis(20);
-    Duration pause = Duration::seconds(10);
-  };
+  using Options = SlowDiskOptions;
   static constexpr int64_t kPausesMax = 64;
 
   explicit SlowDisk(Options options) : options_(options) {}

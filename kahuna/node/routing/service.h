@@ -1,6 +1,6 @@
 // Requests of clients: validated, given to whoever leads what they concern, answered exactly once.
 //
-//   S1 an answer says "not done" only when that is provable; otherwise kUnknown (DESIGN §8);
+//   S1 an answer says "not done" only when that is provable; otherwise kUnknown;
 //   S2 a request that was forwarded to this node is never forwarded again;
 //   S3 every accepted request ends by its deadline;
 //   S4 a node that is about to stop takes no new requests, and ends those it has first;
@@ -22,95 +22,46 @@
 #include <string>
 #include <vector>
 
+#include "kahuna/node/api/handlers.h"
 #include "kahuna/node/api/heard.h"
+#include "kahuna/node/api/interfaces.h"
 #include "kahuna/node/api/meta.h"
 #include "kahuna/node/api/meter.h"
+#include "kahuna/node/api/options.h"
 #include "kahuna/node/api/request.h"
 #include "kahuna/node/api/waiting.h"
-#include "kahuna/node/node.h"
+#include "kahuna/node/routing/frontend_channel.h"
 #include "kahuna/node/routing/leader_hints.h"
 #include "kahuna/partition/map.h"
 #include "runtime/counted.h"
+#include "runtime/timer.h"
 
 namespace kahuna::node {
 
 struct NodeStatus;  // status.h
-class Gate;         // gate/gate.h
+class Gate;         // auth/gate.h
 
 class Service {
  public:
-  // A client's connection, or a part of this node that asks. It tells its requests apart by `id`.
-  class Asker : public Counted {
-   public:
-    // Once for each request, perhaps before ask() returns, unless the node ends.
-    virtual void answer(uint64_t id, Response&& response) = 0;
-    // Whether it has room for the result of a read, whose memory_of() is `bytes`. Called with 0
-    // before the read. The error becomes the answer.
-    virtual Result<> admit_answer(size_t /*bytes*/) const { return {}; }
-    // False: its client is gone, and nobody hears the answer.
-    virtual bool is_there() const { return true; }
-    // Its requests are counted as a client's of the native protocol. Other doors count theirs themselves.
-    virtual bool is_counted() const { return false; }
-  };
-  // The node around it.
-  class Hooks {
-   public:
-    virtual ~Hooks() = default;
-    // Ends in on_response(token) or on_node_down(). kUnavailable: there is no connection;
-    // kOverloaded: it would wait there.
-    virtual Result<> forward(NodeId to, Token token, const Request& request) = 0;
-    virtual std::string address_of(NodeId node) const = 0;
-    // LeaderHints::Candidates.
-    virtual std::vector<NodeId> possible_leaders(PartitionId, bool /*widely*/) const { return {}; }
-    virtual NodeId node_named(std::string_view name) const = 0;  // none: there is no such member
-    virtual void collect_status(Callback<void(const NodeStatus&)> done) = 0;
-    // Begins to scrub this node if that is its name; what is to be said of its last scrub, as JSON.
-    virtual std::string scrub(std::string_view node) = 0;
-    // On the leader of meta: what a request about members or holds writes there (membership.h,
-    // horizon.h); nothing: it is so already.
-    virtual Result<std::optional<partition::Command>> meta_command(const Request& request) = 0;
-    // Placing::ask().
-    virtual void ask_placer(const Request&, Callback<void(Response&&)> done) {
-      done({.error = {ErrorCode::kInvalid, "this node places no partitions"}});
-    }
-    // A client asks to move that partition's leader.
-    virtual void on_leader_chosen(PartitionId) {}
-    // On the leader of meta: a new timestamp above `above`, or why there is none.
-    virtual void issue_timestamp(Timestamp above, Callback<void(Result<Timestamp>)> done) = 0;
-    // Answers with what has happened to keys since, or after a while.
-    virtual void watch(Request&& request, Callback<void(Response&&)> done) = 0;
-    virtual void run_script(Request&& request, Callback<void(Response&&)> done) = 0;
-    // A page of keys by prefix, over all partitions.
-    virtual void list(Request&& request, Callback<void(Response&&)> done) = 0;
-    // Of a partition that is led here: a request that waits for a lock, or for values of a sequence.
-    virtual void ask_part(Request&& request, CountedPtr<Asker> asker,
-                          Callback<void(Response&&)> done) = 0;
-    // Whether no transaction holds a lock that the command must wait for; else await_lock() says when to ask
-    // again.
-    virtual bool passes_locks(PartitionId partition, const partition::Command& command) = 0;
-    virtual bool await_lock(PartitionId partition, const partition::Command& command,
-                            Callback<void()> go_on) = 0;
-    // `go_on` runs when an intent may be out of the way. False: too many wait for that already.
-    virtual bool clear(std::string_view intent, Timestamp age, size_t bytes,
-                       Callback<void()> go_on) = 0;
-    // An unlock was proposed just now.
-    virtual void on_unlock(const std::string& lock, bool ephemeral, const std::string& body) = 0;
-    virtual uint32_t waiting_for(const Request& lock) const = 0;
-    // False: the node has not heard for long what time it is, and a write had better wait until
-    // freshen_time() has run `go_on`.
-    virtual bool is_time_fresh() const = 0;
-    virtual void freshen_time(Callback<void()> go_on) = 0;
-    // A timestamp that is issued after this call.
-    // `done` is dropped when nobody has answered until then.
-    virtual void ask_timestamp(Callback<void(Timestamp)> done, Time until) = 0;
+  using Asker = Responder;
+  // The parts above this folder that a request needs. They are set before open(), and outlive all requests.
+  struct Links {
+    Forwarder* peers = nullptr;
+    TimeSource* time = nullptr;
+    WriteBarrier* barrier = nullptr;
+    LeaderHints::Candidates possible_leaders;
+    // For frontends.
+    Gate* gate = nullptr;
+    std::function<void(Callback<void(const NodeStatus&)>)> collect_status;
   };
 
   static constexpr Duration kDeadlineGrain = Duration::millis(64);
   static constexpr Duration kTimeoutMax = Duration::seconds(300);
   static constexpr Duration kHoldMax = Duration::millis(100);  // S7
 
-  Service(Host& host, Partitions& partitions, Hooks& hooks, const Options& options);
-  ~Service();
+  Service(Host& host, Partitions& partitions, HighWater& high_water, const Options& options);
+  Links& links() { return links_; }
+  Handlers& handlers() { return handlers_; }
 
   // The cluster is founded and recovered: from now on requests are served. `map` outlives this.
   void open(const partition::Map& map, NodeId self);
@@ -125,9 +76,10 @@ class Service {
   void ask(Request&& request, Callback<void(Response&&)> done);
   // Has another node ask, as if a client had come to it.
   void ask_by_way_of(NodeId node, Request&& request, Callback<void(Response&&)> done);
-  // Who answers what other nodes' front doors ask (kDoorRequest). Empty: nobody.
-  using AnswerDoor = std::function<void(Request&&, Callback<void(Response&&)> done)>;
-  void set_door(AnswerDoor answer) { answer_door_ = std::move(answer); }
+  // For a handler on the leader of meta: proposes the change as the call's operation, and responds. Without a
+  // change, the call is done already.
+  void write_meta(Call& call, Result<std::optional<partition::Command>> change);
+  FrontendChannel& frontends() { return frontends_; }
   // New requests are sent elsewhere from now on; `idle` runs when none is left.
   void close(Callback<void()> idle);
   // Another node's answer to a forwarded request.
@@ -149,47 +101,39 @@ class Service {
   static constexpr uint64_t kNamedMax = uint64_t{1} << 60;
   static constexpr uint64_t kLeadMaxThere = uint64_t{1} << 20;
   bool credible(Watermark watermark) const {
-    if (watermark <= heard_.stamp) return true;
-    const uint64_t lead = watermark.value() - heard_.stamp.value();
+    if (watermark <= high_water_.watermark()) return true;
+    const uint64_t lead = watermark.value() - high_water_.watermark().value();
     return lead <= (watermark.value() <= kNamedMax ? kLeadMax : kLeadMaxThere);
   }
-  // Nothing honest comes near the bound: a value beyond it is damage, and would stop all stamping.
-  static constexpr Watermark kWatermarkMax{uint64_t{1} << 61};
-  void hear(Watermark watermark) {
-    if (watermark < kWatermarkMax) heard_.stamp = std::max(heard_.stamp, watermark);
-  }
-  // Not what clients say: a version above all that was issued would hide what is written next.
-  void hear(Heard heard) {
-    hear(heard.stamp);
-    heard_.version = std::max(heard_.version, heard.version);
-  }
+  void hear(Watermark watermark) { high_water_.observe({.stamp = watermark}); }
+  void hear(Heard heard) { high_water_.observe(heard); }
   PartitionId partition_of(std::string_view key, bool ephemeral = false) const;
   // The node to ask: the leader as the replica here knows it, or else a guess. None: there is no leader at the moment.
   NodeId leader_of(PartitionId partition);
+  bool leads(PartitionId partition) const {
+    return is_open() && partitions_.leader_of(partition) == self_;
+  }
   // Hints learn from the answers to requests that others have sent to leader_of().
   void note_answer(PartitionId partition, NodeId asked, const Response& response);
   // Null for meta, which clients do not address.
   std::optional<Route> route_of(PartitionId partition) const;
-  Watermark watermark() const { return heard_.stamp; }
-  Heard heard() const { return heard_; }
+  Watermark watermark() const { return high_water_.watermark(); }
+  Heard heard() const { return high_water_.marks(); }
   size_t in_flight() const { return pending_.size(); }
   // What a front door goes by: Options says what they mean.
   size_t requests_max() const { return options_.requests_max; }
   size_t answer_bytes_max() const { return options_.answer_bytes_max; }
   const CountedPtr<MemoryBudget>& budget() const { return budget_; }
-  // For a new connection of a client. On a node with users it has yet to sign in.
-  CountedPtr<MemoryAccount> open_account() const;
   size_t deadlines() const { return dated_; }
   Meter& meter() { return meter_; }
-  Gate& gate() { return *gate_; }
-  void set_gate(Gate& gate) { gate_ = &gate; }
+  Gate& gate() { return *links_.gate; }
   // Answers and counts a request that the gate has refused.
   void turn_away(const Request& request, const CountedPtr<Asker>& asker, uint64_t id, Error error) {
     meter_.begin(operation_of(request.kind())).end(ending_of(error.code));
     asker->answer(id, {.error = std::move(error)});
   }
   void collect_status(Callback<void(const NodeStatus&)> done) {
-    hooks_.collect_status(std::move(done));
+    links_.collect_status(std::move(done));
   }
 
  private:
@@ -206,6 +150,7 @@ class Service {
   struct Pending {
     Origin origin;
     partition::CommandKind kind{};
+    const Handler* handler = nullptr;
     PartitionId partition;
     NodeId forwarded_to;     // none: local
     bool to_leader = false;  // ... as the partition's leader
@@ -216,8 +161,9 @@ class Service {
   };
 
   struct Held {
+    explicit Held(Clock& clock) : timer(clock) {}
     std::vector<std::pair<Token, Request>> requests;
-    TimerId timer = 0;
+    Timer timer;
   };
 
   void ask(Request& request, Origin origin);
@@ -225,31 +171,27 @@ class Service {
   void route(Request& request, Origin origin);
   void hold(Request& request, PartitionId partition, Origin origin);
   void release(PartitionId partition);
-  // Whether a `commit` or a `txn-read` needs that partition alone.
-  bool is_near(const Request& request, PartitionId partition) const;
   Meter::Operation& operation_of(partition::CommandKind kind);
   // The request names a time that this node has not heard of. It may have been issued since.
-  bool is_news(const Request& request) const;
+  bool has_unseen_timestamp(const Request& request) const;
   void check_time(Request& request, Origin origin);
-  // Whether the partition's leader is here; otherwise the request was refused, or sent there.
   Error overloaded() const;
   static Error blocked();
+  // Whether the partition's leader is here; otherwise the request was refused, or sent there.
   bool is_served_here(Request& request, PartitionId partition, Origin& origin);
-  Result<> judge(const Request& request);
+  Duration timeout_of(const Request& request) const {
+    return request.timeout > Duration() ? request.timeout : options_.request_timeout;
+  }
   Token add(const Request& request, PartitionId partition, Origin origin);
   void serve(Request& request, PartitionId partition, Origin origin);
-  void ask_part(Request& request, PartitionId partition, Origin origin);
-  // Of a request that waits for no lock.
-  bool passes_locks(PartitionId partition, const Request& request);
   void propose(Token token, PartitionId partition, partition::Command& command);
   void apply_ephemeral(Token token, PartitionId partition, partition::Command& command);
   void forward(Request& request, PartitionId partition, NodeId leader, Origin origin);
-  void move_leader(Request& request, Origin origin);
-  void issue_timestamp(Request& request, Origin origin);
-  void list(Request& request, Origin origin);
-  void run_script(Request& request, Origin origin);
-  void change_meta(Request& request, Origin origin);
-  void fulfil(Token token, const Request& request);
+  // A request whose kind has only a handler.
+  void dispatch(const Handler& handler, Request& request, Origin origin);
+  void call_at_leader(const Handler& handler, Request& request, PartitionId partition,
+                      Origin origin);
+  void call(const Handler& handler, Token token, Request& request);
   void read(Token token, ReadRequest request);
   void read_at_new_time(Request& request, PartitionId partition, Origin origin);
   void on_write(Token token, Result<partition::Reply> reply);
@@ -268,27 +210,28 @@ class Service {
 
   Host& host_;
   Partitions& partitions_;
-  Hooks& hooks_;
+  HighWater& high_water_;
+  Links links_;
+  Handlers handlers_;
+  FrontendChannel frontends_{handlers_};
   const Options& options_;
-  const CountedPtr<MemoryBudget> budget_ = make_counted<MemoryBudget>(options_.request_memory_bytes);
-  LeaderHints hints_{
-      [this](PartitionId id, bool widely) { return hooks_.possible_leaders(id, widely); }};
+  const CountedPtr<MemoryBudget> budget_ =
+      make_counted<MemoryBudget>(options_.request_memory_bytes);
+  LeaderHints hints_{[this](PartitionId id, bool widely) {
+    return links_.possible_leaders ? links_.possible_leaders(id, widely) : std::vector<NodeId>();
+  }};
   NodeId self_;
   const partition::Map* map_ = nullptr;  // none until open()
-  Heard heard_;
 
   Waiting<Pending> pending_;
   std::map<PartitionId, Held> held_;
   Time holds_until_;
-  AnswerDoor answer_door_;
-  Gate* gate_ = nullptr;
   bool closed_ = false;
   Callback<void()> idle_;  // to be told when closed
   std::map<Time, std::vector<Token>>
       deadlines_;     // rounded up to the grain; of some that have ended, too
   size_t dated_ = 0;  // tokens there
-  TimerId timer_ = 0;
-  Time timer_at_ = Time::max();
+  Timer timer_{*host_.clock};
   Meter meter_;
   std::array<Meter::Operation*, 256> native_{};  // by kind
 };

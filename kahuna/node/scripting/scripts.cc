@@ -52,7 +52,21 @@ std::string told_of(const script::Program& program, std::string_view hash) {
 }  // namespace
 
 Scripts::Scripts(World world)
-    : world_(std::move(world)), client_(world_.host.random("scripts").next() | 1) {}
+    : world_(std::move(world)), client_(world_.host.random("scripts").next() | 1) {
+  auto serve = [this](Call&& call) {
+    run(std::move(call.request), [this, done = std::move(call.done)](Response&& response) mutable {
+      world_.service.hear({response.stamp, response.version});
+      done(std::move(response));
+    });
+  };
+  world_.service.handlers().add(kScriptRequest,
+                                {.name = "script",
+                                 .permission = partition::Permission::kReadSomewhere,
+                                 .runs_on = Place::kAnyNode,
+                                 .effect = Effect::kWrites,
+                                 .is_limited = true,
+                                 .serve = serve});
+}
 
 // --- texts ---
 
@@ -258,7 +272,7 @@ void Scripts::plan_in_one_turn(const Shared& asked, PartitionId home) {
       return;
     commit(asked, *std::move(both->plan), both->now.value_or(Timestamp()));
   };
-  world_.timestamps.ask(
+  world_.timestamps.request(
       [both, go_on](Timestamp now) {
         both->now = now;
         go_on();
@@ -404,7 +418,7 @@ Response Scripts::carry_out(Suspend s, const Asked& asked) {
                             .heard = [this] { return world_.service.heard().version; },
                             .ask_time =
                                 [this, &asked](Callback<void(Timestamp)> done) {
-                                  world_.timestamps.ask(std::move(done), asked.deadline);
+                                  world_.timestamps.request(std::move(done), asked.deadline);
                                 },
                             .deadline = asked.deadline};
   return run_script(

@@ -21,6 +21,14 @@ bool is_short(const partition::SequenceState& state) {
 
 }  // namespace
 
+Blocks::Blocks(Host& host, Service& service)
+    : host_(host), service_(service), ids_(host, "blocks") {
+  service.handlers().add(
+      partition::kSequenceNext,
+      {.accepts = [](const Request& request, PartitionId) { return !request.own; },
+       .serve = [this](Call&& call) { next(std::move(call.request), std::move(call.done)); }});
+}
+
 Blocks::Block& Blocks::block_of(const std::string& name) {
   if (blocks_.size() >= kSequencesMax && !blocks_.contains(name))
     std::erase_if(blocks_, [](const auto& each) { return !each.second.reserving; });
@@ -99,7 +107,7 @@ void Blocks::reserve(const std::string& name, Block& block, uint64_t count) {
   Request request;
   request.command.kind = partition::kSequenceNext;
   request.command.key = name;
-  request.command.operation = {client_, ++sequence_, service_.watermark()};
+  request.command.operation = ids_.next(service_.watermark());
   request.command.body =
       partition::write_next({.count = std::max(block.size, count), .as_many = true});
   request.own = request.forwarded = true;

@@ -16,6 +16,7 @@
 #include <memory>
 #include <string>
 
+#include "kahuna/node/api/operation_ids.h"
 #include "kahuna/node/routing/service.h"
 #include "kahuna/partition/sequence.h"
 
@@ -30,8 +31,7 @@ class Blocks {
   using Done = Callback<void(Response&&)>;
 
   // All outlive it.
-  Blocks(Host& host, Service& service)
-      : host_(host), service_(service), client_(host.random("blocks").next() | 1) {}
+  Blocks(Host& host, Service& service);
 
   void next(Request&& request, Done done);
   size_t waiters() const {
@@ -66,8 +66,7 @@ class Blocks {
 
   Host& host_;
   Service& service_;
-  const uint64_t client_;  // of its own operations' ids
-  uint64_t sequence_ = 0;
+  OperationIds ids_;
   std::map<std::string, Block> blocks_;
   std::shared_ptr<char> alive_ = std::make_shared<char>();
 };

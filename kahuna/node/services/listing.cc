@@ -82,6 +82,18 @@ struct Listing::Asked {
   }
 };
 
+Listing::Listing(Host& host, Handlers& handlers, Router& router, Timestamps& timestamps,
+                 const partition::Map& map)
+    : host_(host), router_(router), timestamps_(timestamps), map_(map) {
+  handlers.add(kListRequest, {.name = "list",
+                              .permission = partition::Permission::kList,
+                              .runs_on = Place::kAnyNode,
+                              .is_limited = true,
+                              .serve = [this](Call&& call) {
+                                ask(std::move(call.request), std::move(call.done));
+                              }});
+}
+
 void Listing::ask(Request request, Callback<void(Response&&)> done) {
   auto asked = std::make_shared<Asked>();
   const auto body = Body<keys::List>::read(request.command.body);
@@ -93,7 +105,7 @@ void Listing::ask(Request request, Callback<void(Response&&)> done) {
   asked->done = std::move(done);
   asked->request = std::move(request);
   if (asked->request.at != kLatest || asked->request.ephemeral) return ask_partitions(asked);
-  timestamps_.ask(
+  timestamps_.request(
       [this, asked](Timestamp now) {
         asked->request.at = now;
         ask_partitions(asked);

@@ -14,8 +14,8 @@ namespace kahuna::node {
 class Listing {
  public:
   // All outlive it.
-  Listing(Host& host, Router& router, Timestamps& timestamps, const partition::Map& map)
-      : host_(host), router_(router), timestamps_(timestamps), map_(map) {}
+  Listing(Host& host, Handlers& handlers, Router& router, Timestamps& timestamps,
+          const partition::Map& map);
 
   // `done` runs once, unless the node ends. The answer names the time that it shows.
   void ask(Request request, Callback<void(Response&&)> done);

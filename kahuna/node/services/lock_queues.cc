@@ -16,6 +16,34 @@ static Response connection_closed() {
   return {.error = {ErrorCode::kUnavailable, "the waiter's connection has closed"}};
 }
 
+LockQueues::LockQueues(Host& host, Service& service) : host_(host), service_(service) {
+  const auto serve = [this](Call&& call) {
+    add(std::move(call.request), std::move(call.responder), std::move(call.done));
+  };
+  const auto check = [](const Request& request, PartitionId) -> std::optional<Response> {
+    if (request.own || !partition::is_attempt(request.command.body)) return std::nullopt;
+    return Response{.error = {ErrorCode::kInvalid, "only a leader tries again"}};
+  };
+  const auto waits = [](const Request& request, PartitionId) {
+    return !request.own && partition::lock_wait_ms(request.command.body) > 0;
+  };
+  Handlers& handlers = service.handlers();
+  handlers.add(partition::kLock,
+               {.ends_with_leader = true, .check = check, .accepts = waits, .serve = serve});
+  handlers.add(kWithdrawRequest, {.permission = partition::Permission::kAdmin,
+                                  .sender = Sender::kNode,
+                                  .level = SemanticLevel(6),
+                                  .serve = serve});
+  handlers.add(partition::kLockShow,
+               {.before_read = [this](partition::Query& query, bool ephemeral) {
+                 query.waiting = waiting(id_of(query.key, ephemeral));
+               }});
+  handlers.add(partition::kUnlock, {.on_proposed = [this](const std::string& lock,
+                                                          const std::string& body, bool ephemeral) {
+                 on_unlock(id_of(lock, ephemeral), body);
+               }});
+}
+
 LockQueues::~LockQueues() {
   for (auto& [lock, queue] : queues_)
     for (auto& waiter : queue.waiters) host_.clock->cancel(waiter->timer);
@@ -284,7 +312,8 @@ void LockQueues::leader_changed() {
   std::vector<std::string> lost;
   for (const auto& [lock, queue] : queues_) {
     const bool ephemeral = lock.starts_with(kEphemeralMark);
-    if (!leads_(service_.partition_of(std::string_view(lock).substr(ephemeral ? 1 : 0), ephemeral)))
+    if (!service_.leads(
+            service_.partition_of(std::string_view(lock).substr(ephemeral ? 1 : 0), ephemeral)))
       lost.push_back(lock);
   }
   for (const std::string& lock : lost) {

@@ -22,23 +22,24 @@
 #include <string_view>
 
 #include "kahuna/node/routing/service.h"
+#include "kahuna/partition/kinds.h"
 #include "kahuna/partition/lock.h"
 
 namespace kahuna::node {
 
 // From the node that lost a waiter's connection to the lock's leader. Key, body and operation are the waiter's.
-inline constexpr partition::CommandKind kWithdrawRequest{77};
-inline constexpr SemanticLevel kWithdrawLevel{6};
+inline constexpr partition::CommandKind kWithdrawRequest =
+    partition::kind_of(partition::RequestKind::Withdraw);
 
 class LockQueues {
  public:
+  static constexpr char kEphemeralMark = '\x01';  // precedes the id of an ephemeral lock
   static constexpr Duration kPlaceKept = Duration::seconds(10);
   static constexpr Duration kReturn = Duration::seconds(2);
   using Done = Callback<void(Response&&)>;
 
-  // `leads`: whether a partition is led here. All outlive it.
-  LockQueues(Host& host, Service& service, std::function<bool(PartitionId)> leads)
-      : host_(host), service_(service), leads_(std::move(leads)) {}
+  // Both outlive it.
+  LockQueues(Host& host, Service& service);
   ~LockQueues();
 
   // Names a lock here, of either half of its partition.
@@ -111,7 +112,6 @@ class LockQueues {
 
   Host& host_;
   Service& service_;
-  const std::function<bool(PartitionId)> leads_;
   Queues queues_;
   uint64_t next_ = 1;
   bool closed_ = false;

@@ -4,10 +4,11 @@
 #include <map>
 #include <utility>
 
-#include "kahuna/node/clock/oracle.h"
+#include "kahuna/node/api/timeline_record.h"
 #include "kahuna/node/cluster/identity.h"
 #include "kahuna/node/loops/shards.h"
 #include "kahuna/node/peers/peers.h"
+#include "kahuna/partition/keyspaces.h"
 #include "kahuna/partition/position.h"
 #include "kahuna/partition/restored.h"
 #include "runtime/probe.h"
@@ -160,6 +161,33 @@ struct Watches::Asked {
                     "again, or try another node"}});
   }
 };
+
+Watches::Watches(Host& host, Service& service, Shards& shards, const partition::Map& map,
+                 const Peers& peers, Meta& meta, const std::unique_ptr<Identity>& identity)
+    : host_(host),
+      service_(service),
+      shards_(shards),
+      map_(map),
+      peers_(peers),
+      meta_(meta),
+      identity_(identity),
+      review_(*host.clock, [this] { review(); }),
+      next_((host.random("watches").next() / 2) + 1) {
+  const auto serve = [this](Call&& call) {
+    if (call.request.ephemeral)
+      return call.done({.error = {ErrorCode::kInvalid, "ephemeral keys cannot be watched"}});
+    ask(std::move(call.request), std::move(call.done));
+  };
+  service.handlers().add(kWatchRequest, {.name = "watch",
+                                         .permission = partition::Permission::kWatch,
+                                         .runs_on = Place::kAnyNode,
+                                         .is_limited = true,
+                                         .is_long_poll = true,
+                                         .serve = serve});
+  // The watches of a keyspace wait at its leader (ReadIndex).
+  service.handlers().add(partition::kKeyspaceAwait,
+                         {.is_long_poll = true, .ends_with_leader = true});
+}
 
 Watches::~Watches() {
   for (const auto& [round, asked] : rounds_) host_.clock->cancel(asked->timer);

@@ -40,16 +40,7 @@ class Watches {
 
   // All outlive it.
   Watches(Host& host, Service& service, Shards& shards, const partition::Map& map,
-          const Peers& peers, Meta& meta, const std::unique_ptr<Identity>& identity)
-      : host_(host),
-        service_(service),
-        shards_(shards),
-        map_(map),
-        peers_(peers),
-        meta_(meta),
-        identity_(identity),
-        review_(*host.clock, [this] { review(); }),
-        next_(host.random("watches").next() / 2 + 1) {}
+          const Peers& peers, Meta& meta, const std::unique_ptr<Identity>& identity);
   ~Watches();
 
   void ask(Request&& request, Done done);

@@ -21,7 +21,7 @@ using partition::StepResult;
 using partition::Verdict;
 using Bytes = flatbuffers::Vector<uint8_t>;
 
-constexpr partition::CommandKind kRead{20};
+constexpr partition::CommandKind kRead = partition::kind_of(partition::RequestKind::Read);
 constexpr ptrdiff_t kReadAtOnce = 16;
 constexpr size_t kReadBytesMax = size_t{4} << 20;
 constexpr size_t kEarlierReadsMax = 4096;

@@ -12,7 +12,7 @@
 #include <optional>
 
 #include "kahuna/node/api/door.h"
-#include "kahuna/node/node.h"
+#include "kahuna/node/api/options.h"
 #include "kahuna/node/transport/wire.h"
 
 namespace kahuna::node {

@@ -25,7 +25,7 @@
 #include <vector>
 
 #include "kahuna/engine/engine.h"
-#include "kahuna/node/node.h"
+#include "kahuna/node/api/options.h"
 #include "kahuna/node/transport/snapshot.h"
 #include "kahuna/partition/state_machine.h"
 #include "kahuna/raft/flight_limit.h"

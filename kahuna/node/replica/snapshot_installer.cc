@@ -1,10 +1,20 @@
-// Replacing the state of a replica by that of its leader (G6), and the log beside it.
-#include <algorithm>
+#include "kahuna/node/replica/snapshot_installer.h"
 
-#include "kahuna/node/replica/groups_group.h"
+#include <algorithm>
+#include <utility>
+
+#include "kahuna/node/api/meta.h"
+#include "kahuna/node/replica/applier.h"
+#include "kahuna/node/replica/log_writer.h"
+#include "kahuna/node/replica/maintenance.h"
+#include "kahuna/node/replica/proposer.h"
+#include "kahuna/node/replica/read_index.h"
+#include "kahuna/node/replica/reconfigurer.h"
+#include "kahuna/node/replica/replica_lifecycle.h"
+#include "kahuna/node/replica/split_merge.h"
+#include "kahuna/node/replica/state_saver.h"
 #include "kahuna/partition/reshape.h"
 #include "kahuna/partition/rows.h"
-#include "runtime/check.h"
 #include "runtime/probe.h"
 
 namespace kahuna::node {
@@ -31,41 +41,7 @@ bool read_rows(const SnapshotPart& part, const partition::Descriptor& descriptor
 
 }  // namespace
 
-// --- leading ---
-
-void Groups::stream_ended(PartitionId id, ReplicaId to, Term term) {
-  Group* group = find(id);
-  group->replica.snapshot_ended(to, term);
-  touch(*group);
-}
-
-void Groups::was_committed(PartitionId id, raft::LogPosition position) {
-  Group* group = find(id);
-  group->replica.heard_committed(position);
-  touch(*group);
-}
-
-// Nobody else may ever read what cannot be read.
-void Groups::read_failed(const Error& error) {
-  host_.scheduler->post(guarded([this, error] {
-    if (!stopped_) engine_failed(error);
-  }));
-}
-
-uint64_t Groups::log_bytes(PartitionId id) const {
-  const Group* group = find(id);
-  return group ? group->replica.log_bytes() : 0;
-}
-
-void Groups::receive(const SnapshotReply& reply) {
-  Group* group = find(reply.group);
-  if (group && !stopped_ && reply.to == group->replica.status().self) streams_.on_reply(reply);
-}
-
-// --- following ---
-
-// What an engine says of an install that a crash cut short.
-Result<> Groups::recover_install(const partition::Descriptor& descriptor,
+Result<> SnapshotInstaller::recover_install(const partition::Descriptor& descriptor,
                                  std::optional<Install>& install) {
   std::string value;
   ASSIGN_OR_RETURN(bool found, engine_.get(partition::make_install_row(descriptor.id), value));
@@ -86,16 +62,16 @@ Result<> Groups::recover_install(const partition::Descriptor& descriptor,
   return {};
 }
 
-void Groups::answer(Group& group, const SnapshotPart& part, SnapshotAnswer answer, uint64_t parts,
+void SnapshotInstaller::answer(Group& group, const SnapshotPart& part, SnapshotAnswer answer, uint64_t parts,
                     const std::string& row, raft::LogPosition position) {
   hooks_.send(SnapshotReply{group.id, group.replica.status().self, part.from, part.stream, answer,
                             parts, row, position});
-  schedule();  // ends the turn's messages
+  groups_.schedule();  // ends the turn's messages
 }
 
-void Groups::receive(SnapshotPart part) {
-  if (stopped_ || placement_of(part.group).absorbed) return;
-  Group* group = &find_or_add(part.group);
+void SnapshotInstaller::receive(SnapshotPart part) {
+  if (groups_.stopped() || members_.placement_of(part.group).absorbed) return;
+  Group* group = &lifecycle_.find_or_add(part.group);
   if (part.to != group->replica.status().self) return;
   if (checksum_of(part) != part.checksum && !MUTANT(snapshot_checksum_ignored)) {
     SOMETIMES(snapshot_part_was_damaged);
@@ -104,7 +80,7 @@ void Groups::receive(SnapshotPart part) {
   if (part.stream == 0 || part.position.term < Term(1)) return;
   raft::Offer offer =
       group->replica.snapshot_offered(host_.clock->now(), part.from, part.term, part.position);
-  touch(*group);
+  groups_.touch(*group);
   if (offer == raft::Offer::kStale) {
     SOMETIMES(snapshot_refused_as_stale);
     return answer(*group, part, SnapshotAnswer::kStale, 0, {});
@@ -113,11 +89,11 @@ void Groups::receive(SnapshotPart part) {
     return answer(*group, part, SnapshotAnswer::kHave, 0, {});
   std::optional<Install>& install = group->install;
   if (!install || install->stream != part.stream || install->position != part.position) {
-    // A state that is all here is finished first, as are a removal and a split.
-    if ((install && (install->last || install->vacates)) || owes_a_birth(*group))
+    // A complete snapshot, a removal or a split finishes first.
+    if ((install && (install->last || install->vacates)) || splits_.has_unfinished_split(*group))
       return answer(*group, part, SnapshotAnswer::kBusy, 0, {});
-    // Nor does one give way to an older state: the engine would not miss what that holds of the
-    // same keys (E7). A new leader's applied state may be older for a moment.
+    // An older snapshot does not replace a newer one, whose rows may stay visible (E7 of engine.h).
+    // A new leader's applied state may be older for a moment.
     if (install && part.position.index < install->position.index &&
         !MUTANT(older_state_installed)) {
       SOMETIMES(snapshot_refused_as_older);
@@ -141,20 +117,20 @@ void Groups::receive(SnapshotPart part) {
   accept_part(*group, std::move(part));
 }
 
-// False: as many as may be are under way, or another replica has a part of the range.
-bool Groups::begin_install(Group& group, const SnapshotPart& part) {
+// False: too many installs are in progress, or another replica owns a part of the range.
+bool SnapshotInstaller::begin_install(Group& group, const SnapshotPart& part) {
   const Time now = host_.clock->now();
-  const Duration patience = options_.raft.election_timeout_max * kSnapshotPatience;
+  const Duration timeout = options_.raft.election_timeout_max * kSnapshotPatience;
   auto busy = std::count_if(groups_.begin(), groups_.end(), [&](const auto& other) {
     return other.get() != &group && other->install && other->install->from &&
-           now - other->install->heard < patience;
+           now - other->install->heard < timeout;
   });
   if (size_t(busy) >= kSnapshotStreamsMax) return false;
   const partition::Descriptor& known = group.claim ? *group.claim : group.state.descriptor();
   auto descriptor = partition::decode_descriptor(part.descriptor);
   if (part.descriptor.empty() && known.generation == 1) descriptor = known;
-  if (!descriptor || descriptor->id != group.id || !claim(group, *descriptor)) return false;
-  tell_described(*descriptor);
+  if (!descriptor || descriptor->id != group.id || !lifecycle_.claim(group, *descriptor)) return false;
+  hooks_.publish(RangeChanged{*descriptor});
   if (group.install) {
     SOMETIMES(snapshot_install_begins_anew);
   } else {
@@ -165,18 +141,17 @@ bool Groups::begin_install(Group& group, const SnapshotPart& part) {
   group.install->stream = part.stream;
   group.install->position = part.position;
   group.install->descriptor = *std::move(descriptor);
-  release_reads(group);
+  reads_.release_reads(group);
   return true;
 }
 
-// In the turn of the offer that was taken.
-void Groups::discard(Group& group) {
+void SnapshotInstaller::discard(Group& group) {
   group.replica.discard_state(host_.clock->now());
   group.stalled_entries.clear();
-  forget_unsaved(group);
+  saver_.forget_unsaved(group);
 }
 
-void Groups::accept_part(Group& group, SnapshotPart part) {
+void SnapshotInstaller::accept_part(Group& group, SnapshotPart part) {
   Install& install = *group.install;
   std::string last_row;
   if (!read_rows(part, install.descriptor, install.accepted_row, last_row))
@@ -185,39 +160,36 @@ void Groups::accept_part(Group& group, SnapshotPart part) {
   install.accepted = part.number + 1;
   install.accepted_row = std::move(last_row);
   install.last = part.last;
-  if (!std::exchange(group.install_due, true)) installs_due_.push_back(&group);
-  consider_save();
-  if (FAULT_POINT(snapshot_part_is_flushed)) start_flush();
+  save_soon(group);
+  saver_.consider_save();
+  if (FAULT_POINT(snapshot_part_is_flushed)) saver_.start_flush();
 }
 
-Result<> Groups::reseed(PartitionId id) {
-  Group* group = find(id);
+Result<> SnapshotInstaller::reseed(PartitionId id) {
+  Group* group = groups_.find(id);
   if (!group) return fail(ErrorCode::kWrongPartition, "this node does not host the partition");
   if (std::ranges::all_of(group->replica.configuration().voters,
                           [this](ReplicaId voter) { return voter.node == self_; }))
     return fail(ErrorCode::kUnavailable, "no other replica of the partition has its state");
   if (group->install) return {};
   group->replica.resign(host_.clock->now());
-  process_group(*group);
-  finish_applied();
-  if (stopped_ || group->unborn) return fail(ErrorCode::kUnavailable, "the replica is busy");
+  groups_.process_now(*group);
+  applier_.finish_applied();
+  if (groups_.stopped() || group->unsaved_split) return fail(ErrorCode::kUnavailable, "the replica is busy");
   discard(*group);
   group->install.emplace();
-  release_reads(*group);
-  group->install_due = true;
-  installs_due_.push_back(group);
-  touch(*group);
+  reads_.release_reads(*group);
+  save_soon(*group);
+  groups_.touch(*group);
   return {};
 }
 
-// --- in the engine ---
-
-void Groups::collect_installs() {
+void SnapshotInstaller::collect_installs(engine::WriteBatch& batch) {
   for (Group* group : installs_due_) {
     group->install_due = false;
     Install& install = *group->install;
     if (install.vacates) {
-      collect_vacancy(*group);
+      collect_vacancy(*group, batch);
       continue;
     }
     const std::string row = partition::make_install_row(group->id);
@@ -225,22 +197,22 @@ void Groups::collect_installs() {
     parts.swap(install.waiting);
     if (!parts.empty() && std::exchange(install.begins, false)) {
       const bool only_new = MUTANT(install_leaves_the_old_range);
-      partition::remove_state(only_new ? install.descriptor : *group->claim, *batch_);
-      // After a crash the descriptor row tells the claim.
-      if (install.descriptor.generation > 1) partition::put_descriptor(install.descriptor, *batch_);
+      partition::remove_state(only_new ? install.descriptor : *group->claim, batch);
+      // After a crash, the descriptor row restores the claim.
+      if (install.descriptor.generation > 1) partition::put_descriptor(install.descriptor, batch);
     }
     for (const std::string& rows : parts)
       engine::WriteBatch::for_each_in(rows, [&](const engine::WriteBatch::Operation& operation) {
-        batch_->put(operation.row, operation.value);
+        batch.put(operation.row, operation.value);
       });
     if (install.last) {
-      batch_->remove(row);
-      batch_->set_applied({group->id, install.position});
+      batch.remove(row);
+      batch.set_applied({group->id, install.position});
     } else if (!MUTANT(install_row_not_written)) {
       std::string value;
       partition::make_install_value(
           {install.stream, install.position, install.accepted, install.accepted_row}, value);
-      batch_->put(row, value);
+      batch.put(row, value);
     }
     installs_saving_.push_back(
         {group, install.stream, install.accepted, install.accepted_row, install.last});
@@ -248,41 +220,53 @@ void Groups::collect_installs() {
   installs_due_.clear();
 }
 
-void Groups::installs_saved() {
+void SnapshotInstaller::collect_vacancy(Group& group, engine::WriteBatch& batch) {
+  const Install& install = *group.install;
+  if (!MUTANT(vacated_rows_stay)) partition::remove_state(*group.claim, batch);
+  partition::put_descriptor(*group.claim, batch);
+  std::string value;
+  partition::make_install_value({.position = install.position, .vacant = true}, value);
+  if (!MUTANT(vacancy_not_noted)) batch.put(partition::make_install_row(group.id), value);
+  // Once this mark is flushed, the journal releases the log before it.
+  if (install.had_state) batch.set_applied({group.id, install.position});
+  installs_saving_.push_back({.group = &group, .vacates = true});
+}
+
+void SnapshotInstaller::installs_saved() {
   std::vector<InstallSaving> saved;
   saved.swap(installs_saving_);
   for (InstallSaving& each : saved) {
     std::optional<Install>& install = each.group->install;
-    if (each.vacates) vacated(*each.group);
+    if (each.vacates) lifecycle_.vacated(*each.group);
     if (each.vacates || !install || install->stream != each.stream) continue;
     if (each.parts > 0 && each.group->claim != install->descriptor)
-      holdings_->narrow(each.group->claim.emplace(install->descriptor));
+      lifecycle_.holdings().narrow(each.group->claim.emplace(install->descriptor));
     install->written = each.parts;
     install->written_row = std::move(each.row);
     install->whole = each.whole;
-    if (install->whole) start_flush();
+    if (install->whole) saver_.start_flush();
     if (!install->from) continue;
     hooks_.send(SnapshotReply{each.group->id, each.group->replica.status().self, install->from,
                               install->stream, SnapshotAnswer::kParts, install->written,
                               install->written_row});
-    schedule();
+    groups_.schedule();
   }
 }
 
-void Groups::finish_installs() {
+void SnapshotInstaller::finish_installs() {
   for (auto& group : groups_) {
     if (!group->install || !group->install->whole) continue;
     auto mark = engine_.flushed().find(group->id);
     if (mark == engine_.flushed().end() || mark->second != group->install->position) continue;
     finish_install(*group);
-    if (stopped_) return;
+    if (groups_.stopped()) return;
   }
 }
 
-void Groups::finish_install(Group& group) {
+void SnapshotInstaller::finish_install(Group& group) {
   const Install install = std::move(*group.install);
   restore(group, install.position);
-  if (stopped_) return;
+  if (groups_.stopped()) return;
   SOMETIMES(snapshot_installed);
   if (install.from)
     hooks_.send(SnapshotReply{group.id,
@@ -294,58 +278,30 @@ void Groups::finish_install(Group& group) {
                               {}});
 }
 
-void Groups::restore(Group& group, raft::LogPosition position) {
-  auto state = open_state(*group.claim);
-  if (!state) return engine_failed(state.error());
+void SnapshotInstaller::restore(Group& group, raft::LogPosition position) {
+  auto state = lifecycle_.open_state(*group.claim);
+  if (!state) return groups_.engine_failed(state.error());
   if (std::exchange(group.state_lost, false)) group.stop_told = false;
-  process_group(group);  // what the log has to tell the journal goes first
-  if (stopped_) return;
+  groups_.process_now(group);  // pending appends go first
+  if (groups_.stopped()) return;
   const bool held = group.replica.term_at(position.index) == position.term;
   const raft::FaultyTail& tail = group.replica.tail();
-  // What is lost behind the position was promised; the journal must go on saying so.
+  // The replica has acknowledged the lost entries behind the position. The journal must keep that record.
   const bool in_place = tail.term_at(position.index) == position.term || (held && !tail.empty());
-  group.replica.restore(position, configuration_of(*state, false));
-  if (!MUTANT(restore_without_journal_cut)) cut_journal(group, position, held, in_place);
-  if (stopped_) return;
+  group.replica.restore(position, members_.configuration_of(*state, false));
+  if (!MUTANT(restore_without_journal_cut)) log_.cut_journal(group, position, held, in_place);
+  if (groups_.stopped()) return;
   group.install.reset();
   if (!MUTANT(state_kept_after_install)) group.state = std::move(*state);
   group.applied = position.index;
   group.released = std::max(group.released, position.index);
-  heard_.add({group.state.last_stamp(), group.state.last_version()});
+  proposer_.observe({group.state.last_stamp(), group.state.last_version()});
   events_.begin(group.id, group.applied, group.state.last_version());
-  if (!group.state.is_derived()) work_soon();
-  hooks_.on_applied(group.id);
+  if (!group.state.is_derived()) maintenance_.work_soon();
+  if (group.id == kMetaPartition) hooks_.publish(MetaApplied{});
   if (observer_) observer_->on_state(self_, group.id, group.state);
-  if (group.id == kMetaPartition) hooks_.tell([](ReplicaNews& news) { news.on_map_record({}); });
-  touch(group);
-}
-
-// Makes the journal hold `position`, and nothing of before that was not true of it, before anything
-// is appended behind it. `held`: the log holds it, so the journal may. `in_place`: what the journal
-// has behind it stays, and the position takes the place of an entry.
-void Groups::cut_journal(Group& group, raft::LogPosition position, bool held, bool in_place) {
-  bool journaled = held && position.index <= group.journaled;
-  for (const raft::Persist& stalled : group.stalled_persists)
-    if (!stalled.entries.empty() && stalled.entries.front().index <= position.index)
-      journaled = false;
-  journal_.release(group.id, position.index.prev());
-  if (journaled) return;
-  SOMETIMES(snapshot_cuts_the_journal);
-  raft::Persist cut;  // completes nothing of the replica's
-  cut.hard_state = group.journaled_hard_state;
-  raft::Entry base;
-  base.index = position.index;
-  base.term = position.term;
-  base.kind = raft::EntryKind::kBase;
-  cut.entries.push_back(std::move(base));
-  group.replica.copy_log(position.index, group.replica.status().last.index, cut.entries);
-  if (in_place) {
-    SOMETIMES(snapshot_joins_a_faulty_log);
-    cut.restored = cut.entries.back().index;
-  }
-  if (group.stalled_persists.empty()) return persist(group, cut);
-  for (raft::Persist& stalled : group.stalled_persists) stalled.entries.clear();
-  group.stalled_persists.push_front(std::move(cut));
+  if (group.id == kMetaPartition) hooks_.publish(MapRecordWritten{});
+  groups_.touch(group);
 }
 
 }  // namespace kahuna::node

@@ -1,10 +1,12 @@
-// A leader's part in ordering read-only transactions with plain writes: certain_versions.h and read_barriers.h.
+// The leader's part in ordering read-only transactions with plain writes: certain_versions.h and read_barriers.h.
 #include <algorithm>
 #include <utility>
 
 #include "kahuna/node/api/meta.h"
-#include "kahuna/node/clock/timestamps.h"
-#include "kahuna/node/replica/groups_group.h"
+#include "kahuna/node/api/timeline_record.h"
+#include "kahuna/node/replica/proposer.h"
+#include "kahuna/partition/kinds.h"
+#include "kahuna/partition/transactions.h"
 #include "runtime/probe.h"
 #include "schemas/body.h"
 #include "schemas/tables.h"
@@ -12,59 +14,56 @@
 
 namespace kahuna::node {
 
-// --- certain versions ---
-
-bool Groups::is_uncertain(PartitionId id, const partition::Answer& answer, Timestamp at) {
-  Group& group = *find(id);
+bool Proposer::is_uncertain(PartitionId id, const partition::Answer& answer, Timestamp at) {
+  Group& group = *groups_.find(id);
   if (level_of(group) < partition::kConfirmLevel || MUTANT(all_versions_are_certain) ||
       group.certain.is_certain(std::max(answer.version, answer.page.drawn), at))
     return false;
   SOMETIMES(read_is_uncertain);
-  mark_soon(group);
+  certify_soon(group);
   return true;
 }
 
-void Groups::note_versions(Group& group, bool was_reshaped) {
-  // Absorbed rows were written in another partition, of which the marks say nothing.
-  if (was_reshaped) group.certain = {};
+void Proposer::note_versions(Group& group, bool has_new_range) {
+  // Absorbed rows were written in another partition, so their versions are uncertain.
+  if (has_new_range) group.certain = {};
   const auto& changed = group.state.changed();
   const Timestamp last = group.state.last_version();
   if (std::ranges::find(changed, last, &partition::StateMachine::Changed::version) != changed.end())
     group.certain.applied(last);
-  if (was_reshaped || !changed.empty()) mark_soon(group);
+  if (has_new_range || !changed.empty()) certify_soon(group);
 }
 
-void Groups::mark_soon(Group& group) {
-  if (group.unmarked || group.id == kMetaPartition || level_of(group) < partition::kConfirmLevel)
+void Proposer::certify_soon(Group& group) {
+  if (group.is_uncertified || group.id == kMetaPartition ||
+      level_of(group) < partition::kConfirmLevel)
     return;
-  group.unmarked = true;
-  unmarked_.push_back(&group);
-  if (unmarked_.size() == 1 && marking_.empty()) request_mark_soon();
+  group.is_uncertified = true;
+  uncertified_.push_back(&group);
+  if (uncertified_.size() == 1 && certifying_.empty()) request_certification();
 }
 
 // One request serves all partitions of the loop. It is never shared with an earlier one of the same turn, because the
 // timestamp must be issued after the versions were applied.
-void Groups::request_mark_soon() {
-  host_.clock->call_at(host_.clock->now() + Timestamps::kFreshness, guarded([this] {
-                         if (stopped_) return;
-                         marking_ = std::exchange(unmarked_, {});
-                         for (Group* group : marking_) {
-                           group->unmarked = false;
-                           if (group->replica.role() == raft::Role::kLeader && !group->install)
-                             group->certain.requested(group->state.last_version());
-                         }
-                         hooks_.ask_timestamp(mark_question_ = ++questions_);
-                       }));
+void Proposer::request_certification() {
+  host_.clock->call_at(host_.clock->now() + kTimestampFreshness, groups_.guard([this] {
+    if (groups_.stopped()) return;
+    certifying_ = std::exchange(uncertified_, {});
+    for (Group* group : certifying_) {
+      group->is_uncertified = false;
+      if (group->replica.role() == raft::Role::kLeader && !group->install)
+        group->certain.requested(group->state.last_version());
+    }
+    hooks_.request_timestamp(certify_request_ = ++requests_);
+  }));
 }
 
-void Groups::mark_versions(Timestamp issued) {
-  for (Group* group : std::exchange(marking_, {})) group->certain.issued(issued);
-  if (!unmarked_.empty()) request_mark_soon();
+void Proposer::certify(Timestamp issued) {
+  for (Group* group : std::exchange(certifying_, {})) group->certain.issued(issued);
+  if (!uncertified_.empty()) request_certification();
 }
 
-// --- barriers ---
-
-Result<> Groups::serve_barrier(Group& group, const partition::Query& query) {
+Result<> Proposer::serve_barrier(Group& group, const partition::Query& query) {
   const auto body = Body<txn::Barrier>::read(query.body);
   if (!body || !(*body)->id()) return fail(ErrorCode::kInvalid, "the barrier is not understood");
   const ReadBarriers::Name name = partition::name_of(
@@ -81,16 +80,16 @@ Result<> Groups::serve_barrier(Group& group, const partition::Query& query) {
     ASSIGN_OR_RETURN(until,
                      group.barriers.raise(name, reads, group.replica.status().last.index, now));
   }
-  host_.clock->call_at(until, guarded([this, &group] {
-                         group.barriers.expire(host_.clock->now());
-                         if (!stopped_) propose_barred(group);
-                       }));
+  host_.clock->call_at(until, groups_.guard([this, &group] {
+    group.barriers.expire(host_.clock->now());
+    if (!groups_.stopped()) propose_barred(group);
+  }));
   if (stands) return {};
   SOMETIMES(read_barrier_is_lost);
   return fail(ErrorCode::kWrongPartition, "a write has passed the barrier");
 }
 
-bool Groups::waits_at_barrier(Group& group, const partition::Command& command, Token token) {
+bool Proposer::waits_at_barrier(Group& group, const partition::Command& command, Token token) {
   if (group.barriers.covers(command)) {
     if (hold(group.barred, command, token)) {
       SOMETIMES(write_waits_for_a_reader);
@@ -104,7 +103,7 @@ bool Groups::waits_at_barrier(Group& group, const partition::Command& command, T
   return false;
 }
 
-void Groups::propose_barred(Group& group) {
+void Proposer::propose_barred(Group& group) {
   for (const Held& each : take_held(group.barred))
     if (auto accepted = propose(group.id, each.command, each.token); !accepted)
       hooks_.on_write(each.token, fail(std::move(accepted.error())));

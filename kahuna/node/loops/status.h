@@ -47,14 +47,17 @@ struct NodeStatus {
     Latencies latencies;
   };
   std::vector<Requests> requests;  // of clients, since the start
-  std::vector<LoopStatus> parts;  // of each loop that answered
+  std::vector<LoopStatus> parts;   // of each loop that answered
   std::string zone;
   bool drained = false;
   size_t cluster_partitions = 0;  // meta included
   std::set<PartitionId> passing;  // replicas that come or go, and need not know a leader
-  std::map<PartitionId, std::vector<ReplicaId>> coming;  // members that partitions led here still lack
+  std::map<PartitionId, std::vector<ReplicaId>>
+      coming;  // members that partitions led here still lack
 };
 
+// Of all loops together.
+StageTimes stages_of(const NodeStatus& status);
 std::string to_json(const NodeStatus& status);
 
 }  // namespace kahuna::node

@@ -1,4 +1,4 @@
-#include "kahuna/node/status.h"
+#include "kahuna/node/loops/status.h"
 
 #include <algorithm>
 
@@ -95,6 +95,14 @@ std::string requests_json(const NodeStatus& status) {
 }
 
 }  // namespace
+
+StageTimes stages_of(const NodeStatus& status) {
+  StageTimes all;
+  for (const LoopStatus& part : status.parts)
+    for (size_t i = 0; i < all.size(); ++i) all[i].add(part.counters.stages[i]);
+  all[static_cast<size_t>(Stage::kSent)].add(status.writes_sent);
+  return all;
+}
 
 std::string to_json(const NodeStatus& status) {
   std::string out = "{\"name\":\"" + status.name + "\",\"node\":\"" + number(status.node.value()) +

@@ -1,0 +1,52 @@
+// The three interfaces through which the path of a request calls parts that lie in higher folders.
+#pragma once
+
+#include <string>
+#include <string_view>
+
+#include "kahuna/node/api/request.h"
+#include "kahuna/node/api/waiting.h"
+#include "runtime/callback.h"
+
+namespace kahuna::node {
+
+// The connections to other nodes. Peers implements it.
+class Forwarder {
+ public:
+  virtual ~Forwarder() = default;
+  // Ends in Service::on_response(token) or on_node_down(). kUnavailable: there is no connection.
+  // kOverloaded: the request would wait in it.
+  virtual Result<> forward(NodeId to, Token token, const Request& request) = 0;
+  // Sends an encoded PeerBatch, or drops it.
+  virtual void send_frame(NodeId to, ByteView frame) = 0;
+  virtual std::string address_of(NodeId node) const = 0;
+};
+
+// The cluster's clock. Timestamps implements it.
+class TimeSource {
+ public:
+  virtual ~TimeSource() = default;
+  // `done` gets a timestamp that is issued after this call, in a later turn. It is dropped after `until`.
+  virtual void request(Callback<void(Timestamp)> done, Time until) = 0;
+  // False: the node's last timestamp is old, and a write should wait until freshen() runs `done`.
+  virtual bool is_fresh() const = 0;
+  virtual void freshen(Callback<void()> done) = 0;
+  // A write is proposed on this node.
+  virtual void on_proposed() = 0;
+};
+
+// The locks and intents of transactions, which block other requests. TxnService implements it.
+class WriteBarrier {
+ public:
+  virtual ~WriteBarrier() = default;
+  // False: a transaction has locked a key that the command writes.
+  virtual bool passes(PartitionId partition, const partition::Command& command, bool ephemeral) = 0;
+  // In these two, `retry` runs when the request may pass. False: too many requests wait already.
+  virtual bool await_lock(PartitionId partition, const partition::Command& command,
+                          Callback<void()> retry) = 0;
+  // `age` is that of the waiting transaction, if any. `bytes` stay in memory meanwhile.
+  virtual bool await_intent(std::string_view intent, Timestamp age, size_t bytes,
+                            Callback<void()> retry) = 0;
+};
+
+}  // namespace kahuna::node

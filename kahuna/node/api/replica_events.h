@@ -1,0 +1,104 @@
+// The events that replicas publish, and their subscribers on the main loop.
+//
+// An event of the main loop reaches its subscribers at once, while its replica is on the stack. An event of
+// another loop arrives with that loop's next batch. Subscribers run in the order of subscription.
+#pragma once
+
+#include <array>
+#include <functional>
+#include <string>
+#include <variant>
+#include <vector>
+
+#include "kahuna/partition/state_machine.h"
+
+namespace kahuna::node {
+
+struct LeaderChanged {
+  PartitionId partition;
+  NodeId leader;  // none: no leader is known
+};
+struct MetaServing {};  // this node has begun to lead meta, and may read and write it
+struct MetaApplied {};  // this node's replica of meta has applied entries, or a snapshot
+struct MapRecordWritten {
+  std::string key;  // in meta; empty: a snapshot has replaced all records
+};
+
+// Leaders publish these three.
+struct LeaseExpired {
+  std::string lease;
+};
+struct LockExpired {
+  std::string lock;
+  bool ephemeral = false;
+};
+struct AbandonedTransaction {
+  std::string intent;  // a txn::Intent; without a key, it stands for the transaction's record
+};
+
+struct RangeChanged {
+  partition::Descriptor descriptor;
+};
+// The engine has the state of a split's child.
+struct SplitSaved {
+  partition::Reshaped split;
+  bool campaigns = false;  // the parent is led here
+  PartitionId parent = {};
+};
+// A frozen partition is led here. The event repeats until the merge ends.
+struct PartitionFrozen {
+  partition::Descriptor descriptor;
+};
+// A replica here blocks the range of another one, and its partition was merged away.
+struct PartitionAbsorbed {
+  PartitionId partition;
+};
+struct ShapeChanged {};  // a leader here is new, or has applied another range or other members
+
+// The node must stop.
+struct StorageFailed {
+  Error reason;
+  bool is_engine_damaged = false;
+};
+// These three carry a sentence for the node's log.
+struct DiskFull {
+  std::string why;  // empty: the disk has room again
+};
+struct DamageNotice {
+  std::string text;
+};
+struct SlowDiskNotice {
+  std::string text;
+};
+
+using ReplicaEvent = std::variant<LeaderChanged, MetaServing, MetaApplied, MapRecordWritten,
+                                  LeaseExpired, LockExpired, AbandonedTransaction, RangeChanged,
+                                  SplitSaved, PartitionFrozen, PartitionAbsorbed, ShapeChanged,
+                                  StorageFailed, DiskFull, DamageNotice, SlowDiskNotice>;
+
+class ReplicaEvents {
+ public:
+  // Subscribe before the replicas start. `call` takes a const Event&.
+  template <class Event, class Call>
+  void subscribe(Call call) {
+    subscribers_[index_of<Event>()].push_back(
+        [call](const ReplicaEvent& event) { call(std::get<Event>(event)); });
+  }
+  void publish(const ReplicaEvent& event) const {
+    for (const auto& subscriber : subscribers_[event.index()]) subscriber(event);
+  }
+
+ private:
+  template <class Event, size_t kIndex = 0>
+  static constexpr size_t index_of() {
+    if constexpr (std::is_same_v<Event, std::variant_alternative_t<kIndex, ReplicaEvent>>)
+      return kIndex;
+    else
+      return index_of<Event, kIndex + 1>();
+  }
+
+  using Subscribers = std::vector<std::function<void(const ReplicaEvent&)>>;
+  std::array<Subscribers, std::variant_size_v<ReplicaEvent>> subscribers_;
+};
+
+}  // namespace kahuna::node

@@ -1,0 +1,42 @@
+// The handlers of the two requests to the cluster's clock: for a timestamp, and for a hold on a snapshot.
+#pragma once
+
+#include <functional>
+#include <utility>
+
+#include "kahuna/node/clock/horizon.h"
+#include "kahuna/node/clock/oracle.h"
+#include "kahuna/node/routing/service.h"
+
+namespace kahuna::node {
+
+// All outlive the service's last request.
+inline void add_clock_handlers(Service& service, Oracle& oracle, Horizon& horizon,
+                               std::function<bool()> has_timeline) {
+  auto issue = [&, has_timeline = std::move(has_timeline)](Call&& call) {
+    if (!has_timeline())
+      return call.done({.error = {ErrorCode::kUnavailable,
+                                  "this cluster has no timeline yet: it will once all of its "
+                                  "members run a version that knows of it"}});
+    oracle.issue(service.heard().version,
+                 [&horizon, done = std::move(call.done)](Result<Timestamp> issued) mutable {
+                   if (!issued) return done({.error = std::move(issued.error())});
+                   horizon.move(*issued);
+                   done({.answer = Answer::kDone, .version = *issued});
+                 });
+  };
+  auto hold = [&](Call&& call) { service.write_meta(call, horizon.hold_command(call.request)); };
+  service.handlers().add(kTimestampRequest, {.name = "timestamp",
+                                             .permission = partition::Permission::kSignedIn,
+                                             .runs_on = Place::kMetaLeader,
+                                             .effect = Effect::kControls,
+                                             .serve = issue});
+  service.handlers().add(kHoldRequest, {.name = "hold",
+                                        .permission = partition::Permission::kHold,
+                                        .runs_on = Place::kMetaLeader,
+                                        .effect = Effect::kWrites,
+                                        .reads_meta = true,
+                                        .serve = hold});
+}
+
+}  // namespace kahuna::node

@@ -1,0 +1,94 @@
+// Connects the parts of a node: the handlers that no single part owns, and the subscribers of replica events.
+
+#include "kahuna/node/clock/clock_handlers.h"
+#include "kahuna/node/node_impl.h"
+
+namespace kahuna::node {
+
+void NodeImpl::connect() {
+  shards_.connect(peers_, timestamps_);
+  service_.links().possible_leaders = std::bind_front(&Tenancy::possible_leaders, &tenancy_);
+  service_.links().collect_status = std::bind_front(&NodeImpl::collect_status, this);
+  add_clock_handlers(service_, oracle_, horizon_, has_timeline());
+
+  auto status = [this](Call&& call) {
+    collect_status([done = std::move(call.done)](const NodeStatus& its) mutable {
+      done({.status = to_json(its)});
+    });
+  };
+  auto scrub = [this](Call&& call) {
+    if (call.request.command.key == options_.name && started()) scrubber_.begin();
+    call.done({.status = scrubber_.to_json(options_.name)});
+  };
+  service_.handlers().add(kStatusRequest, {.name = "status",
+                                           .permission = partition::Permission::kSignedIn,
+                                           .runs_on = Place::kAnyNode,
+                                           .serves_while_starting = true,
+                                           .has_deadline = false,
+                                           .serve = status});
+  service_.handlers().add(kScrubRequest, {.name = "scrub",
+                                          .permission = partition::Permission::kScrub,
+                                          .runs_on = Place::kAnyNode,
+                                          .has_deadline = false,
+                                          .serve = scrub});
+  subscribe();
+}
+
+void NodeImpl::subscribe() {
+  tenancy_.subscribe(events_);
+  events_.subscribe<LeaderChanged>([this](const LeaderChanged& event) {
+    if (event.partition == kMetaPartition) {
+      timestamps_.look_again();
+      placing_->on_meta();
+    }
+    service_.on_leader(event.partition);
+    notify_waiters_soon();
+  });
+  events_.subscribe<MetaServing>([this](const auto&) {
+    peers_.on_meta_serving();
+    placing_->on_meta();
+  });
+  events_.subscribe<MetaApplied>([this](const auto&) {
+    peers_.on_meta_applied();
+    horizon_.update();
+    placing_->on_meta();
+    gate_.directory.update();
+  });
+  events_.subscribe<ShapeChanged>([this](const auto&) { placing_->on_shape(); });
+  events_.subscribe<LeaseExpired>([this](const auto& event) { leases_.finish(event.lease); });
+  events_.subscribe<LockExpired>([this](const auto& event) {
+    lock_queues_.freed(LockQueues::id_of(event.lock, event.ephemeral));
+  });
+  events_.subscribe<AbandonedTransaction>(
+      [this](const auto& event) { transactions_.coordinator().see_to(event.intent); });
+  events_.subscribe<StorageFailed>([this](const auto& event) {
+    event.is_engine_damaged ? on_engine_damaged(event.reason) : stop(event.reason);
+  });
+  events_.subscribe<DamageNotice>([this](const auto& event) { on_damage(event.text); });
+  events_.subscribe<DiskFull>([this](const auto& event) {
+    if (options_.on_disk_full) options_.on_disk_full(event.why);
+  });
+  events_.subscribe<SlowDiskNotice>([this](const auto& event) {
+    placing_->on_slow_disk();
+    if (options_.on_slow_disk) options_.on_slow_disk(event.text);
+  });
+}
+
+void NodeImpl::on_map() {
+  service_.on_map();
+  notify_waiters_soon();
+}
+
+// Thousands of partitions may change their leader at once, and each notification visits all waiters.
+void NodeImpl::notify_waiters_soon() {
+  constexpr Duration kDelay = Duration::millis(20);
+  if (waiters_timer_.is_pending()) return;
+  waiters_timer_.start_after(kDelay, [this] {
+    lock_queues_.leader_changed();
+    transactions_.locks().leader_changed();
+    service_.on_leaders();
+    watches_.on_map();
+  });
+}
+
+}  // namespace kahuna::node

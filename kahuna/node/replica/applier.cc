@@ -1,0 +1,134 @@
+#include "kahuna/node/replica/applier.h"
+
+#include <algorithm>
+#include <utility>
+
+#include "kahuna/node/api/meta.h"
+#include "kahuna/node/cluster/partition_map.h"
+#include "kahuna/node/replica/ephemeral_stores.h"
+#include "kahuna/node/replica/log_writer.h"
+#include "kahuna/node/replica/maintenance.h"
+#include "kahuna/node/replica/proposer.h"
+#include "kahuna/node/replica/read_index.h"
+#include "kahuna/node/replica/split_merge.h"
+#include "kahuna/node/replica/state_saver.h"
+#include "kahuna/partition/kinds.h"
+#include "kahuna/partition/reshape.h"
+#include "runtime/check.h"
+#include "runtime/probe.h"
+
+namespace kahuna::node {
+
+void Applier::apply(Group& group, std::vector<raft::Entry>& entries) {
+  size_t next = 0;
+  if (group.stalled_entries.empty()) {
+    if (MUTANT(apply_out_of_order) && entries.size() >= 2) std::swap(entries[0], entries[1]);
+    for (; next < entries.size() && !saver_.too_much_unsaved(); ++next) {
+      const bool applied = apply_one(group, entries[next]);
+      if (groups_.stopped()) return;
+      if (!applied) break;
+    }
+  }
+  if (next > 0) {
+    group.stages.reached(Stage::kApplied, group.applied, host_.clock->now(),
+                         groups_.counters.stages);
+    if (std::find(applied_.begin(), applied_.end(), &group) == applied_.end())
+      applied_.push_back(&group);
+    saver_.on_applied(group);
+  }
+  if (next == entries.size()) return;
+  SOMETIMES(apply_waits_for_the_engine);
+  apply_stalled_ = true;
+  group.stalled_entries.insert(
+      group.stalled_entries.end(),
+      std::make_move_iterator(entries.begin() + static_cast<ptrdiff_t>(next)),
+      std::make_move_iterator(entries.end()));
+}
+
+bool Applier::apply_one(Group& group, const raft::Entry& entry) {
+  if (!MUTANT(apply_out_of_order)) CHECK_EQ(entry.index, group.applied.next());
+  const size_t unsaved = group.state.unsaved_bytes(), entries = group.state.unsaved_entries();
+  const uint64_t generation = group.state.descriptor().generation;
+  const bool was_frozen = group.state.is_frozen();
+  auto reply = group.state.apply(entry);
+  if (!reply) {
+    reply.error().code == ErrorCode::kInUse ? log_.retry_soon()
+                                            : groups_.engine_failed(reply.error());
+    return false;
+  }
+  group.applied = std::max(group.applied, entry.index);
+  saver_.count(group.state.unsaved_entries() - entries, group.state.unsaved_bytes() - unsaved);
+  proposer_.observe({reply->stamp, reply->version});
+  events_.add(group.id, entry.index, group.state);
+  if (group.replica.role() == raft::Role::kLeader) {
+    for (const auto& change : group.state.changed()) group.expiry.changed(entry.index, change);
+    if (!group.writes.empty() && group.writes.back().at.index > entry.index)
+      group.expiry.held_up_writes(entry.index, group.state.changed().size(), host_.clock->now());
+    group.expiry.applied(entry.index);
+    proposer_.note_versions(group, group.state.descriptor().generation != generation);
+    if (!group.state.transactions().empty()) maintenance_.check_transactions_soon();
+    ephemeral_.on_applied(group, entry.index);
+  } else {
+    (void)group.state.take_ephemeral();
+  }
+  if (observer_) observer_->on_apply(self_, group.id, entry, *reply, group.state);
+  while (!group.writes.empty() && group.writes.front().at.index <= entry.index) {
+    const auto& write = group.writes.front();
+    // proposer_.fail_writes() comes before another leader's entry is durable here.
+    CHECK_EQ(write.at.index, entry.index);
+    CHECK_EQ(write.at.term, entry.term);
+    answers_.push_back({write.token, *reply});
+    if (reply->outcome == partition::Outcome::kBlocked)
+      answers_.back().reply.body = refused_body(reply->body, entry.payload.view());
+    group.writes.pop_front();
+  }
+  // Such an entry announces a split (SplitMerge::begin).
+  if (entry.kind == raft::EntryKind::kNoop && entry.level >= partition::kReshapeLevel)
+    saver_.save_first(group);
+  splits_.on_applied(group, generation, was_frozen);
+  publish_applied(group, entry);
+  return true;
+}
+
+void Applier::finish_applied() {
+  std::vector<Group*> groups;
+  groups.swap(applied_);
+  for (Group* group : groups) {
+    group->replica.applied(group->applied);
+    reads_.release_reads(*group);
+    if (!group->state.is_derived()) maintenance_.work_soon();
+    if (group->replica.has_ready()) groups_.touch(*group);
+    if (group->id == kMetaPartition) hooks_.publish(MetaApplied{});
+  }
+  use_again(applied_, groups);
+  std::vector<Answer> answers;
+  answers.swap(answers_);
+  for (const Answer& answer : answers) hooks_.on_write(answer.token, answer.reply);
+  events_.tell();
+  use_again(answers_, answers);
+}
+
+void Applier::apply_stalled() {
+  if (!std::exchange(apply_stalled_, false)) return;
+  for (auto& group : groups_) {
+    if (group->stalled_entries.empty()) continue;
+    std::vector<raft::Entry> entries;
+    entries.swap(group->stalled_entries);
+    apply(*group, entries);
+    if (groups_.stopped()) return;
+    groups_.touch(*group);  // the entries may have set an earlier deadline
+  }
+  finish_applied();
+}
+
+void Applier::publish_applied(const Group& group, const raft::Entry& entry) {
+  if (entry.kind != raft::EntryKind::kCommand && group.replica.role() == raft::Role::kLeader)
+    hooks_.publish(ShapeChanged{});
+  if (group.id != kMetaPartition) return;
+  for (const auto& change : group.state.changed())
+    if (std::string key = partition::key_of(change.position);
+        key.starts_with(PartitionMap::kKeyPrefix))
+      hooks_.publish(MapRecordWritten{std::move(key)});
+}
+
+}  // namespace kahuna::node

@@ -1,0 +1,35 @@
+// Applies committed entries to the state machines, and then releases the replies to their writes (G1 of groups.h).
+#pragma once
+
+#include <vector>
+
+#include "kahuna/node/replica/groups_part.h"
+
+namespace kahuna::node {
+
+class Applier : GroupsPart {
+ public:
+  explicit Applier(const GroupsPart& all) : GroupsPart(all) {}
+
+  // Entries stall in the group while too much state is unsaved, or while a split's range is not free.
+  void apply(Group& group, std::vector<raft::Entry>& entries);
+  void apply_stalled();
+  // Ends a pass: releases reads, replies and watch events.
+  void finish_applied();
+
+ private:
+  struct Answer {
+    Token token;
+    partition::Reply reply;
+  };
+
+  // False: the entry must wait.
+  bool apply_one(Group& group, const raft::Entry& entry);
+  void publish_applied(const Group& group, const raft::Entry& entry);
+
+  std::vector<Answer> answers_;
+  std::vector<Group*> applied_;  // groups that applied entries in this pass
+  bool apply_stalled_ = false;   // some group has stalled entries
+};
+
+}  // namespace kahuna::node

@@ -1,0 +1,150 @@
+#include "kahuna/node/replica/ephemeral_stores.h"
+
+#include <algorithm>
+#include <utility>
+
+#include "kahuna/node/replica/leader_transfer.h"
+#include "kahuna/node/replica/proposer.h"
+#include "kahuna/partition/kinds.h"
+#include "kahuna/partition/reshape.h"
+#include "runtime/probe.h"
+
+namespace kahuna::node {
+namespace {
+
+using partition::EphemeralBegin;
+
+constexpr size_t kPartBytes = size_t{128} << 10;
+constexpr size_t kWaitingMax = 10'000;
+
+}  // namespace
+
+void EphemeralStores::serve(ReadRequest request, Callback<void(Result<ReadAnswer>)> done) {
+  Group* group = groups_.find(request.partition);
+  if (!group || group->replica.role() != raft::Role::kLeader)
+    return done(fail(ErrorCode::kNotLeader, "this node does not lead the partition"));
+  const bool begins = group->begins_ephemeral.has_value();
+  if (group->state.is_frozen()) return done(fail(being_merged()));
+  const bool pauses = group->ephemeral_transfer ||
+                      (group->split_or_merge &&
+                       group->split_or_merge->phase == Group::SplitOrMerge::Phase::kProposing);
+  if (group->ephemeral && !pauses && !begins) return done(group->ephemeral->serve(request));
+  // A store that began now would be lost with the leadership.
+  if (!group->ephemeral && group->replica.transferring())
+    return done(fail(ErrorCode::kUnavailable, "leadership of this partition is being handed over"));
+  if (group->ephemeral_requests.size() >= kWaitingMax)
+    return done(fail(ErrorCode::kOverloaded, "too many requests wait for the partition's leader"));
+  group->ephemeral_requests.push_back({std::move(request), std::move(done)});
+  // A command that waited for a timestamp may have been refused afterwards.
+  const Time now = host_.clock->now();
+  if (pauses || (begins && now - *group->begins_ephemeral < options_.raft.election_timeout_max))
+    return;
+  if (group->ephemeral) return begin(*group, EphemeralBegin::kGoesOn);
+  begin(*group,
+        group->state.has_whole_ephemeral() ? EphemeralBegin::kTakesOver : EphemeralBegin::kAnew);
+}
+
+// The first entry of a term records whether the previous leader's store is lost.
+void EphemeralStores::begin(Group& group, EphemeralBegin how) {
+  group.begins_ephemeral = host_.clock->now();
+  const partition::Command begin{.kind = partition::kEphemeralBegin,
+                                 .body = partition::ephemeral_begin(how)};
+  if (auto proposed = proposer_.propose(group.id, begin, groups_.next_own_token()); !proposed)
+    close(group, proposed.error());
+}
+
+void EphemeralStores::on_applied(Group& group, Index applied) {
+  if (group.ephemeral_transfer) return write_next_part(group);
+  if (group.state.ephemeral_begin() != raft::LogPosition{applied, group.replica.term()}) return;
+  if (applied <= group.begins_outdated) return;
+  group.begins_ephemeral.reset();
+  const std::vector<std::string> parts = group.state.take_ephemeral();
+  if (!group.ephemeral) {
+    SOMETIMES(ephemeral_half_begins);
+    const uint64_t losses =
+        MUTANT(ephemeral_losses_not_counted) ? 0 : group.state.ephemeral_losses();
+    group.ephemeral = std::make_unique<Ephemeral>(
+        host_, ephemeral_memory_, partition::whole_spaces(group.state.descriptor()),
+        proposer_.level_of(group), losses, parts,
+        [this, &group] { return proposer_.log_time(group); },
+        [this](const std::string& lock) {
+          hooks_.publish(LockExpired{lock, /*ephemeral=*/true});
+        });
+  }
+  auto requests = std::exchange(group.ephemeral_requests, {});
+  for (auto& [request, done] : requests) done(group.ephemeral->serve(request));
+}
+
+void EphemeralStores::close(Group& group, const Error& error) {
+  if (group.ephemeral) SOMETIMES(ephemeral_half_ends);
+  // The log of a deposed leader may be cut, and the term distinguishes its begin entries.
+  if (group.replica.role() != raft::Role::kLeader)
+    group.begins_outdated = {};
+  else if (group.ephemeral)
+    group.begins_outdated = group.replica.status().last.index;
+  if (!MUTANT(ephemeral_half_outlives_its_term)) group.ephemeral.reset();
+  group.begins_ephemeral.reset();
+  if (auto leaving = std::exchange(group.ephemeral_transfer, {}); leaving && leaving->then)
+    leaving->then();
+  auto requests = std::exchange(group.ephemeral_requests, {});
+  for (auto& [request, done] : requests) done(fail(error));
+}
+
+void EphemeralStores::write_to_log(Group& group, Callback<void()> then) {
+  if (group.ephemeral_transfer && group.ephemeral_transfer->then) {
+    // Another move is under way: both continue when the store is in the log.
+    group.ephemeral_transfer->then = [first = std::move(group.ephemeral_transfer->then),
+                                      second = std::move(then)]() mutable {
+      first();
+      second();
+    };
+    return;
+  }
+  if (!group.ephemeral || group.ephemeral_transfer || group.replica.role() != raft::Role::kLeader)
+    return then();
+  group.begins_outdated = group.replica.status().last.index;
+  group.ephemeral_transfer.emplace(Group::EphemeralTransfer{
+      .parts = group.ephemeral->leave(std::min(kPartBytes, options_.value_bytes_max),
+                                      proposer_.level_of(group)),
+      .then = std::move(then)});
+  write_next_part(group);
+}
+
+void EphemeralStores::write_next_part(Group& group) {
+  Group::EphemeralTransfer& leaving = *group.ephemeral_transfer;
+  if (!leaving.then || (leaving.proposed > 0 && group.state.ephemeral_parts() != leaving.proposed))
+    return;
+  if (leaving.proposed < leaving.parts.size()) {
+    const size_t number = leaving.proposed++;
+    const partition::Command part{
+        .kind = partition::kEphemeralPart,
+        .body = partition::ephemeral_part(number, leaving.proposed == leaving.parts.size(),
+                                          leaving.parts[number])};
+    if (proposer_.propose(group.id, part, groups_.next_own_token())) return;
+    SOMETIMES(ephemeral_half_not_left);
+  }
+  // In a turn of its own, for an entry may be in the middle of being applied.
+  host_.scheduler->post(groups_.guard([&group, then = std::exchange(leaving.then, {})]() mutable {
+    then();
+    if (group.ephemeral_transfer) group.ephemeral_transfer->given = true;
+  }));
+}
+
+void EphemeralStores::resume_if_still_leader(Group& group) {
+  if (!group.ephemeral_transfer || !group.ephemeral_transfer->given || group.split_or_merge ||
+      group.replica.transferring() || group.replica.role() != raft::Role::kLeader ||
+      transfers_.is_stopping())
+    return;
+  SOMETIMES(ephemeral_half_stays);
+  group.ephemeral_transfer.reset();
+  begin(group, EphemeralBegin::kGoesOn);
+}
+
+// Only the present replicas hold the logged store, so the leader loads it before the members change.
+void EphemeralStores::take_over_if_logged(Group& group) {
+  if (group.state.has_whole_ephemeral() && !group.ephemeral && !group.begins_ephemeral &&
+      !group.split_or_merge && group.replica.can_serve() && !group.replica.transferring())
+    begin(group, EphemeralBegin::kTakesOver);
+}
+
+}  // namespace kahuna::node

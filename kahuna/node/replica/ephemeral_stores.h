@@ -1,0 +1,34 @@
+// Opens, serves and passes on the ephemeral stores (memory/ephemeral.h) of the partitions that a loop leads.
+//
+// A store opens with a log entry at the first request of a term. Before a transfer of leadership or a split, the
+// leader writes the store to the log for its successor.
+#pragma once
+
+#include "kahuna/node/replica/groups_part.h"
+
+namespace kahuna::node {
+
+class EphemeralStores : GroupsPart {
+ public:
+  explicit EphemeralStores(const GroupsPart& all) : GroupsPart(all) {}
+
+  // Serves a request that ReadIndex has granted. `done` runs once, unless the loop ends.
+  void serve(ReadRequest request, Callback<void(Result<ReadAnswer>)> done);
+  void on_applied(Group& group, Index applied);
+  // Drops the store, and fails the requests that wait for it.
+  void close(Group& group, const Error& error);
+
+  // Runs `then` once the store is in the log, or at once if there is none.
+  void write_to_log(Group& group, Callback<void()> then);
+  void take_over_if_logged(Group& group);
+  // After a failed transfer, the leader continues with its store and voids the logged copy.
+  void resume_if_still_leader(Group& group);
+
+ private:
+  void begin(Group& group, partition::EphemeralBegin how);
+  void write_next_part(Group& group);
+
+  EphemeralMemory ephemeral_memory_{options_.ephemeral_bytes};
+};
+
+}  // namespace kahuna::node

@@ -1,0 +1,225 @@
+#include "kahuna/node/replica/read_index.h"
+
+#include <algorithm>
+#include <utility>
+
+#include "kahuna/node/replica/group_timers.h"
+#include "kahuna/node/replica/proposer.h"
+#include "kahuna/node/replica/reconfigurer.h"
+#include "kahuna/partition/keyspaces.h"
+#include "kahuna/partition/kinds.h"
+#include "kahuna/partition/reshape.h"
+#include "runtime/probe.h"
+
+namespace kahuna::node {
+namespace {
+
+constexpr Duration kRoundTimeout = Duration::millis(2), kAwaitTimeout = Duration::seconds(2);
+constexpr size_t kReadsWaitingMax = 65'536;  // of one group, for its state machine
+
+}  // namespace
+
+Result<> ReadIndex::read(PartitionId id, Token token, Timestamp at, const partition::Query* query) {
+  Group* group = groups_.find(id);
+  if (!group) return fail(ErrorCode::kWrongPartition, "this node does not host the partition");
+  if (groups_.stopped()) return fail(ErrorCode::kUnavailable, "this node is stopping");
+  if (group->replica.role() != raft::Role::kLeader) {
+    timers_.wake(*group);
+    return fail(ErrorCode::kNotLeader, "this node does not lead the partition");
+  }
+  if (disk_.is_full() && !group->stalled_entries.empty())
+    return fail(ErrorCode::kNoSpace,
+                "the disk of node '" + options_.name +
+                    "' is full: it could not apply all that was "
+                    "written and answers no reads until there is room; free some space there");
+  // Clients retry reads that time out, and a full disk or a busy engine may last.
+  if (group->reads.size() >= kReadsWaitingMax)
+    return fail(ErrorCode::kOverloaded,
+                "too many reads wait until this node has applied what was written");
+  if (query && query->kind == partition::kKeyspaceAwait && await_revision(*group, token, *query))
+    return {};
+  if (query && query->kind != partition::kReplicas && query->kind != partition::kListPart)
+    group->load.note(query->key);
+  // A read of a transaction that is validated again at its commit need not be confirmed now.
+  if (query && query->kind == partition::kTxnRead && query->limit == 0) {
+    group->reads.push_back({group->applied, token});
+    groups_.touch(*group);
+    return {};
+  }
+  if (at != kLatest) RETURN_IF_ERROR(begin_snapshot(*group, token, at, query));
+  if (auto index = group->replica.lease_read(host_.clock->now())) {
+    SOMETIMES(read_needs_no_round);
+    group->reads.push_back({needed_by(*group, token, *index), token});
+    groups_.touch(*group);
+    return {};
+  }
+  queued_reads_.push_back({id, token});
+  groups_.touch(*group);
+  return {};
+}
+
+void ReadIndex::start_round() {
+  round_timer_.cancel();
+  round_outstanding_ = 0;
+  round_deadline_ = host_.clock->now() + kRoundTimeout;
+  std::vector<QueuedRead> reads;
+  reads.swap(queued_reads_);
+  for (const QueuedRead& read : reads) {
+    Group* group = groups_.find(read.group);
+    auto started = group->replica.read(host_.clock->now(), read.token);
+    if (!started) {
+      end_read(*group, read.token, fail(started.error()));
+      continue;
+    }
+    ++round_outstanding_;
+    groups_.touch(*group);
+  }
+}
+
+void ReadIndex::round_part_done() {
+  // A late answer of an abandoned round may be counted for the next: it only starts one earlier.
+  if (round_outstanding_ > 0) --round_outstanding_;
+  if (queued_reads_.empty()) return;
+  if (round_outstanding_ == 0) {
+    // Another pass of this turn starts the next round.
+    groups_.touch(*groups_.find(queued_reads_.front().group));
+  }
+}
+
+void ReadIndex::release_reads(Group& group) {
+  if (!group.awaited.empty()) release_awaited(group);
+  if (group.reads.empty()) return;
+  std::vector<Group::WaitingRead> waiting;
+  waiting.swap(group.reads);
+  if (group.install) {
+    for (const auto& read : waiting)
+      end_read(group, read.token,
+               fail(ErrorCode::kNotLeader, "this node's state is being replaced by a newer one"));
+    return;
+  }
+  for (const auto& read : waiting) {
+    if (group.applied >= read.index || MUTANT(read_before_applied)) {
+      end_read(group, read.token, {});
+    } else {
+      SOMETIMES(read_waits_for_the_state);
+      group.reads.push_back(read);
+    }
+  }
+}
+
+void ReadIndex::end_read(Group& group, Token token, Result<> granted) {
+  if (!group.snapshots.empty()) group.snapshots.erase(token);
+  if (!members_.on_confirmed(token, granted)) hooks_.on_read(token, std::move(granted));
+}
+
+Result<> ReadIndex::begin_snapshot(Group& group, Token token, Timestamp at,
+                                   const partition::Query* query) {
+  if (proposer_.level_of(group) <= kFirstSemanticLevel)
+    return fail(ErrorCode::kVersion,
+                "this cluster keeps no earlier versions yet: it will once all of its members run a "
+                "version that does");
+  if (!horizon_)
+    return fail(
+        ErrorCode::kUnavailable,
+        "this node does not know yet how far back versions are kept; try again in a moment");
+  RETURN_IF_ERROR(has_versions(group.id, at));
+  if (group.state.level() <= kFirstSemanticLevel) {
+    // A later leader must find the level in the log. Otherwise it could write below this snapshot.
+    SOMETIMES(snapshot_brings_the_level);
+    partition::Command nothing{.kind = partition::kExpire, .body = partition::expiry_of({})};
+    (void)proposer_.propose(group.id, nothing, groups_.next_own_token());
+    return fail(ErrorCode::kUnavailable,
+                "the partition has not written anything since the upgrade; try again in a moment");
+  }
+  if (!MUTANT(snapshot_not_heard)) proposer_.observe({.version = at});
+  if (query && query->kind == partition::kTxnBarrier)
+    RETURN_IF_ERROR(proposer_.serve_barrier(group, *query));
+  const Index last = group.replica.status().last.index;
+  group.snapshots[token] = MUTANT(snapshot_waits_for_commits_only) ? Index()
+                           : query ? group.last_writes.before(*query, last)
+                                   : last;
+  if (group.snapshots[token] > group.applied) SOMETIMES(snapshot_waits_for_a_write);
+  return {};
+}
+
+Index ReadIndex::needed_by(const Group& group, Token token, Index index) {
+  const auto snapshot = group.snapshots.find(token);
+  return snapshot == group.snapshots.end() ? index : std::max(index, snapshot->second);
+}
+
+Result<> ReadIndex::has_versions(PartitionId id, Timestamp at) const {
+  if (at == kLatest) return {};
+  const Timestamp known = std::max(engine_.kept().horizon, groups_.find(id)->state.horizon());
+  if (at >= std::max(horizon_, known) || MUTANT(snapshots_below_the_horizon)) return {};
+  SOMETIMES(snapshot_below_the_horizon);
+  return fail(
+      ErrorCode::kInvalid,
+      "versions of that time are not kept any more: read at a later time, or hold a snapshot "
+      "while you need it ('kahuna hold')");
+}
+
+void ReadIndex::fail_snapshots(Group& group) {
+  std::vector<Group::WaitingRead> waiting;
+  waiting.swap(group.reads);
+  for (const auto& read : waiting) {
+    if (!group.snapshots.contains(read.token))
+      group.reads.push_back(read);
+    else
+      end_read(group, read.token,
+               fail(ErrorCode::kNotLeader, "leadership was lost before all was applied"));
+  }
+}
+
+bool ReadIndex::await_revision(Group& group, Token token, const partition::Query& query) {
+  const auto call = keyspace::decode_ask(query.body);
+  // A stale leader may not know of a new keyspace yet.
+  if (!call || group.install || !partition::is_keyspace_below(group.state, query.key, INT64_MAX))
+    return false;
+  const TimerId timer =
+      host_.clock->call_at(host_.clock->now() + kAwaitTimeout, groups_.guard([this, &group, token] {
+        if (groups_.stopped()) return;
+        std::erase_if(group.awaited, [token](const auto& each) { return each.token == token; });
+        confirm(group, token);
+      }));
+  group.awaited.push_back({token, query.key, call->revision, timer});
+  groups_.touch(group);
+  return true;
+}
+
+void ReadIndex::release_awaited(Group& group) {
+  const bool leads = group.replica.role() == raft::Role::kLeader && !group.install;
+  std::erase_if(group.awaited, [&](Group::Awaited& each) {
+    if (leads && (std::exchange(each.looked_at, group.applied) == group.applied ||
+                  (!group.state.is_frozen() &&
+                   partition::is_keyspace_below(group.state, each.key, each.revision))))
+      return false;
+    host_.clock->cancel(each.timer);
+    if (leads) {
+      group.reads.push_back({group.applied, each.token});
+    } else {
+      confirm(group, each.token);
+    }
+    return true;
+  });
+}
+
+void ReadIndex::on_ready(Group& group, const raft::Ready& ready) {
+  for (const raft::ReadGrant& grant : ready.granted_reads) {
+    group.reads.push_back({needed_by(group, grant.token, grant.index), grant.token});
+    round_part_done();
+  }
+  for (const raft::ReadToken token : ready.refused_reads) {
+    round_part_done();
+    end_read(group, token,
+             fail(ErrorCode::kNotLeader, "leadership was lost before it was confirmed"));
+  }
+}
+
+void ReadIndex::arm_round_timer() {
+  if (queued_reads_.empty() || round_outstanding_ == 0 || round_timer_.is_pending()) return;
+  round_timer_.start_at(round_deadline_, [this] {
+    if (!queued_reads_.empty()) groups_.touch(*groups_.find(queued_reads_.front().group));
+  });
+}
+
+}  // namespace kahuna::node

@@ -1,0 +1,66 @@
+// Grants linearizable reads at a leader, by Raft's ReadIndex or by its lease (G2, G3 and G8 of groups.h).
+//
+// A read that waits for the next revision of a keyspace needs no confirmation, because applied events are true on
+// any replica. If its wait ends in another way, it becomes an ordinary read, which a deposed leader refuses.
+#pragma once
+
+#include <vector>
+
+#include "kahuna/node/replica/groups_part.h"
+
+namespace kahuna::node {
+
+class ReadIndex : GroupsPart {
+ public:
+  explicit ReadIndex(const GroupsPart& all) : GroupsPart(all) {}
+
+  // Ends in GroupHooks::on_read(token), unless it returns an error. `at`: a snapshot. Without `query`, the read
+  // may concern any key.
+  Result<> read(PartitionId id, Token token, Timestamp at = kLatest,
+                const partition::Query* query = nullptr);
+  // Confirms leadership in the next round.
+  void confirm(Group& group, Token token) {
+    queued_reads_.push_back({group.id, token});
+    groups_.touch(group);
+  }
+  // Fails if the engine may have dropped versions that a read at `at` shows.
+  Result<> has_versions(PartitionId id, Timestamp at) const;
+  // No snapshot below it is read from now on. Before the first call, none is read.
+  void set_horizon(Timestamp horizon) { horizon_ = std::max(horizon_, horizon); }
+
+  void start_round_if_due() {
+    if (!queued_reads_.empty() &&
+        (round_outstanding_ == 0 || host_.clock->now() >= round_deadline_))
+      start_round();
+  }
+  void arm_round_timer();
+  void on_ready(Group& group, const raft::Ready& ready);
+  // Grants the confirmed reads whose index is applied.
+  void release_reads(Group& group);
+  // Leadership is lost, so the entries that snapshot reads wait for may never commit.
+  void fail_snapshots(Group& group);
+
+ private:
+  struct QueuedRead {
+    PartitionId group;
+    Token token;
+  };
+
+  void start_round();
+  void round_part_done();
+  void end_read(Group& group, Token token, Result<> granted);
+  Result<> begin_snapshot(Group& group, Token token, Timestamp at, const partition::Query* query);
+  // The index that must be applied before a read that Raft has granted at `index`.
+  static Index needed_by(const Group& group, Token token, Index index);
+  // False: the query is an ordinary read.
+  bool await_revision(Group& group, Token token, const partition::Query& query);
+  void release_awaited(Group& group);
+
+  std::vector<QueuedRead> queued_reads_;  // for the next round
+  size_t round_outstanding_ = 0;
+  Time round_deadline_;
+  Timer round_timer_{*host_.clock};
+  Timestamp horizon_;
+};
+
+}  // namespace kahuna::node

@@ -1,0 +1,229 @@
+#include "kahuna/node/replica/replica_lifecycle.h"
+
+#include <algorithm>
+#include <utility>
+
+#include "kahuna/node/replica/applier.h"
+#include "kahuna/node/replica/leader_transfer.h"
+#include "kahuna/node/replica/log_writer.h"
+#include "kahuna/node/replica/maintenance.h"
+#include "kahuna/node/replica/read_index.h"
+#include "kahuna/node/replica/reconfigurer.h"
+#include "kahuna/node/replica/snapshot_installer.h"
+#include "kahuna/node/replica/split_merge.h"
+#include "kahuna/node/replica/state_saver.h"
+#include "kahuna/raft/recovery.h"
+#include "runtime/check.h"
+#include "runtime/probe.h"
+
+namespace kahuna::node {
+namespace {
+
+Error lost_for_good(PartitionId id, Index reached) {
+  return {ErrorCode::kDamaged, "partition " + std::to_string(id.value()) +
+                                   ": its state up to entry " + std::to_string(reached.value()) +
+                                   " is lost, and no other replica has it; restore a backup"};
+}
+
+Error promises_lost(PartitionId id, Index reached) {
+  return {ErrorCode::kDamaged,
+          "partition " + std::to_string(id.value()) +
+              ": neither its state nor its log is here any more, which reached entry " +
+              std::to_string(reached.value()) +
+              ": what this node has promised of it is not known; remove it from the cluster and "
+              "start a new one on an empty directory"};
+}
+
+}  // namespace
+
+Result<partition::StateMachine> ReplicaLifecycle::open_state(
+    const partition::Descriptor& descriptor) {
+  auto state =
+      partition::StateMachine::open(engine_, descriptor, options_.limits,
+                                    host_.random("hash tables", descriptor.id.value()).next());
+  if (state && !state->members().empty() && !raft::decode_configuration(as_bytes(state->members())))
+    return fail(ErrorCode::kDamaged,
+                "partition " + std::to_string(descriptor.id.value()) + ": malformed members row");
+  if (state)
+    state->ask_before_reshapes(
+        [this](const auto& next) { return splits_.may_apply(*groups_.find(next.id), next); });
+  return state;
+}
+
+Result<> ReplicaLifecycle::add(const partition::Descriptor& descriptor, bool alone,
+                               Duration promise, journal::RecoveredGroup found) {
+  const PartitionId id = descriptor.id;
+  // A mark of an unknown range is that of a child that this loop is about to open.
+  const bool is_known = descriptor.generation > 0;
+  const bool marked = is_known && engine_.applied().contains(id);
+  const bool nothing = found.entries.empty() && found.faulty.empty();
+  const Index before = is_known ? std::max(found.released, found.commit) : found.commit;
+  raft::Recovered recovered = raft::recover(
+      found.hard_state, std::move(found.entries), found.commit,
+      marked ? engine_.applied().at(id) : raft::kFoundingBase, std::move(found.faulty));
+  std::optional<Install> install;
+  if (is_known) RETURN_IF_ERROR(installer_.recover_install(descriptor, install));
+  const bool vacant = install && std::exchange(install->vacates, false);
+
+  // A child's log begins in the founding term. If a crash has taken the split, its parent applies the split again.
+  const bool is_unopened_child = !is_known && recovered.base.term == raft::kFoundingBase.term;
+  if (is_unopened_child && !nothing) holdings_->expect_birth(id, recovered.base.index);
+  const bool state_lost = recovered.stateless && !is_unopened_child && !vacant;
+  const auto founder = std::ranges::find(members_.founders(), self_, &ReplicaId::node);
+  // Only founders have the state in which a founded group begins.
+  const bool comes =
+      !marked && (founder == members_.founders().end() || descriptor.generation != 1);
+  // Entries leave a journal only by a release. A commit index alone proves no loss: earlier
+  // versions wrote it ahead of a log's first entries, and a crash could come between the two.
+  const bool had_entries =
+      found.released > raft::kFoundingBase.index || MUTANT(commit_noted_before_its_entries);
+  const bool gone = !marked && nothing && had_entries && before > raft::kFoundingBase.index;
+  // A newcomer may be the last member before its first state has come. The removed members still serve, and send it.
+  if (alone && (state_lost || gone))
+    return fail(lost_for_good(id, std::max(recovered.applied, before)));
+  if (gone && !MUTANT(lost_state_counts_as_held)) return fail(promises_lost(id, before));
+  recovered.stateless |= install || (comes && !(is_known && MUTANT(comes_with_the_founding_state)));
+  // After damage to the engine, a later partition may have a part of a founded range.
+  const bool claims = !vacant && (marked || install || !recovered.stateless) &&
+                      holdings_->claim(descriptor).granted;
+  recovered.stateless |= !claims;
+  ASSIGN_OR_RETURN(partition::StateMachine state,
+                   recovered.stateless ? partition::StateMachine::make_empty(engine_, descriptor)
+                                       : open_state(descriptor));
+
+  recovered.promise = promise;
+  if (install && !MUTANT(committed_by_index_alone)) recovered.seen = install->position.term;
+  recovered.configuration = members_.configuration_of(state, recovered.stateless);
+  const raft::LogPosition base = recovered.base;
+  const Index applied = recovered.applied;
+  const Index journaled = recovered.entries.empty() ? base.index : recovered.entries.back().index;
+  const bool cut = recovered.cut_journal;
+  Group& group = groups_.add(std::make_unique<Group>(
+      groups_.size(), id,
+      raft::Replica(options_.raft, id,
+                    founder == members_.founders().end() ? ReplicaId{self_, 1} : *founder,
+                    std::move(recovered), host_.random("raft", id.value()), host_.clock->now()),
+      std::move(state), applied));
+  if (claims) group.claim = descriptor;
+  group.journaled = journaled;
+  group.journaled_hard_state = found.hard_state;
+  group.install = std::move(install);
+  if (cut) log_.cut_journal(group, base, false, false);
+  group.faulty = !group.replica.is_whole();
+  group.damage = std::move(found.damage);
+  if (state_lost) report_lost_state(group);
+  if (group.replica.status().stateless) begin_without_state(group);
+  members_.acquaint(group, members_.founders());
+  return {};
+}
+
+Group& ReplicaLifecycle::find_or_add(PartitionId id) {
+  if (Group* group = groups_.find(id)) return *group;
+  SOMETIMES(replica_comes);
+  CHECK(add({.id = id, .generation = 0}, /*alone=*/false, {}, {}).has_value());  // it reads nothing
+  Group& group = *groups_.find(id);
+  if (transfers_.is_retired()) group.replica.retire();
+  members_.acquaint(group, members_.placement_of(id).wanted.voters);
+  return group;
+}
+
+void ReplicaLifecycle::open_child(SplitSaved saved) {
+  if (groups_.stopped()) return;
+  const partition::Descriptor& child = saved.split.right;
+  Group& group = find_or_add(child.id);
+  CHECK(!group.claim);
+  group.claim = child;
+  holdings_->born(child);
+  if (group.replica.status().applied > saved.split.index) {
+    // The engine was lost, and the child's log does not go back so far any more.
+    SOMETIMES(child_is_born_behind_its_log);
+    group.install.reset();
+    begin_without_state(group);
+    return groups_.touch(group);
+  }
+  if (group.replica.status().last.index > saved.split.index) SOMETIMES(child_is_born_again);
+  maintenance_.postpone_work();
+  const bool has_events = events_.has(child.id);
+  installer_.restore(group, {saved.split.index, raft::kFoundingBase.term});
+  if (groups_.stopped()) return;
+  if (!has_events) events_.born(child, saved.parent);
+  splits_.recover_splits(group);
+  if (!MUTANT(child_without_its_ephemeral_half))
+    group.state.inherit_ephemeral(std::move(saved.split.ephemeral));
+  const Time now = host_.clock->now();
+  group.young_until = now + options_.raft.election_timeout_min;
+  if (saved.campaigns) group.replica.campaign(now);
+}
+
+bool ReplicaLifecycle::claim(Group& group, const partition::Descriptor& descriptor,
+                             bool* outdated) {
+  const Holdings::Verdict verdict = holdings_->claim(descriptor);
+  for (const PartitionId id : verdict.absorbed) hooks_.publish(PartitionAbsorbed{id});
+  if (outdated) *outdated = verdict.outdated;
+  if (verdict.granted)
+    group.claim = widened(descriptor, group.claim.value_or(descriptor));
+  else
+    SOMETIMES(range_is_held_by_another_replica);
+  return verdict.granted;
+}
+
+void ReplicaLifecycle::report_lost_state(Group& group) {
+  SOMETIMES(replica_starts_without_its_state);
+  group.state_lost = true;
+  hooks_.publish(DamageNotice{"partition " + std::to_string(group.id.value()) +
+                              ": the state on node '" + options_.name +
+                              "' is lost; it is fetched from the leader"});
+  if (observer_) observer_->on_state_lost(self_, group.id);
+}
+
+void ReplicaLifecycle::begin_without_state(Group& group) {
+  if (group.install) return;  // it was being replaced
+  group.install.emplace();
+  if (group.claim) installer_.save_soon(group);
+}
+
+void ReplicaLifecycle::dismiss(PartitionId id, const std::string& members, raft::LogPosition at) {
+  Group* group = groups_.find(id);
+  if (!group || groups_.stopped()) return;
+  const raft::Status status = group->replica.status();
+  const auto configuration = raft::decode_configuration(as_bytes(members))
+                                 .value_or(raft::Configuration{members_.founders(), {}, {}});
+  if (configuration.contains(status.self) && !MUTANT(member_is_vacated)) return;
+  // The replica may have been added again since.
+  const auto is_later = [at](raft::LogPosition its) {
+    return std::pair(its.term, its.index) > std::pair(at.term, at.index);
+  };
+  if (is_later(status.promised) || (group->install && is_later(group->install->position))) return;
+  vacate(*group);
+}
+
+void ReplicaLifecycle::vacate(Group& group) {
+  if (!group.claim || (group.install && (group.install->last || group.install->vacates))) return;
+  group.replica.resign(host_.clock->now());
+  groups_.process_now(group);
+  applier_.finish_applied();
+  groups_.touch(group);
+  if (groups_.stopped() || splits_.has_unfinished_split(group)) return;
+  SOMETIMES(replica_is_vacated);
+  Install vacancy{.position = group.install ? group.install->position : group.state.applied(),
+                  .vacates = true};
+  vacancy.had_state = !group.install && vacancy.position.index;
+  if (!group.install) installer_.discard(group);
+  group.install = std::move(vacancy);
+  group.state_lost = false;
+  reads_.release_reads(group);
+  installer_.save_soon(group);
+  events_.end(group.id);
+  if (observer_) observer_->on_vacated(self_, group.id);
+}
+
+void ReplicaLifecycle::vacated(Group& group) {
+  const partition::Descriptor gone = *std::exchange(group.claim, {});
+  holdings_->vacate(gone);
+  group.install->vacates = false;
+  group.state = partition::StateMachine::make_empty(engine_, gone);
+  group.load.sample = {};
+  saver_.flush_soon();
+}
+
+}  // namespace kahuna::node

@@ -1,0 +1,224 @@
+#include "kahuna/node/replica/state_saver.h"
+
+#include <algorithm>
+#include <utility>
+
+#include "kahuna/node/replica/applier.h"
+#include "kahuna/node/replica/log_writer.h"
+#include "kahuna/node/replica/snapshot_installer.h"
+#include "kahuna/node/replica/split_merge.h"
+#include "runtime/check.h"
+#include "runtime/probe.h"
+
+namespace kahuna::node {
+namespace {
+
+constexpr size_t kSaveParts = 16;
+// The loop serves no request while it collects a partition's entries, so a busy partition is saved in steps.
+constexpr size_t kSaveStepEntries = 1024;
+// Refused writes and a fault point add at most so many flushes to each regular one. Without a bound, the
+// engine would do little but compact.
+constexpr int64_t kExtraFlushes = 16;
+
+}  // namespace
+
+bool StateSaver::too_much_unsaved() const {
+  return unsaved_entries_ >= options_.save_entries * options_.unsaved_factor ||
+         unsaved_bytes_ >= options_.save_bytes * options_.unsaved_factor;
+}
+
+bool StateSaver::states_due() const {
+  return !unsaved_.empty() &&
+         (save_derived_ || unsaved_before_flush_ > 0 || unsaved_entries_ >= options_.save_entries ||
+          unsaved_bytes_ >= options_.save_bytes || streams_.wants_save());
+}
+
+void StateSaver::consider_save() {
+  if (!batch_ && (states_due() || !installer_.due().empty() || !save_first_.empty())) save();
+}
+
+void StateSaver::save_first(Group& group) {
+  if (std::ranges::find(save_first_, &group) == save_first_.end()) save_first_.push_back(&group);
+  groups_.schedule();
+}
+
+void StateSaver::save() {
+  CHECK(!batch_ && saving_.empty());
+  batch_ = std::make_shared<engine::WriteBatch>();
+  for (Group* group : std::exchange(save_first_, {})) {
+    if (group->install) continue;
+    forget_unsaved(*group);
+    group->state.collect(*batch_);
+    group->saves_split = group->unsaved_split.has_value();
+    saving_.push_back(group);
+  }
+  if (saving_.empty() && states_due()) collect_states();
+  flush_follows_ = flush_wanted_ && unsaved_before_flush_ == 0;
+  collect_events();
+  installer_.collect_installs(*batch_);
+  write_batch();
+}
+
+void StateSaver::collect_events() {
+  for (const Group* group : saving_) events_.collect_rows(group->id, *batch_);
+  // These replicas give up their states, so no replay could rebuild their events.
+  for (const Group* group : installer_.due())
+    if (events_.waive_budget(group->id)) events_.collect_rows(group->id, *batch_);
+  events_.collect_other_rows(*batch_);
+}
+
+// For a loop that is not busy, or that stops.
+void StateSaver::flush_with_all_events() {
+  for (const PartitionId id : events_.backlog())
+    if (Group* group = groups_.find(id); !group->install && !std::exchange(group->unsaved, true))
+      unsaved_.push_back(group);
+  for (const Group* group : unsaved_) events_.waive_budget(group->id);
+  start_flush();
+}
+
+// Collects the groups that have waited longest, and only a part of the backlog, because the loop serves
+// no request meanwhile.
+void StateSaver::collect_states() {
+  save_derived_ = false;
+  const size_t entries =
+      unsaved_entries_ - std::min(unsaved_entries_, options_.save_entries / kSaveParts);
+  const size_t bytes = unsaved_bytes_ - std::min(unsaved_bytes_, options_.save_bytes / kSaveParts);
+  do {
+    Group& group = *unsaved_.front();
+    forget_unsaved(group);
+    group.state.collect(*batch_);
+    saving_.push_back(&group);
+  } while (!unsaved_.empty() && unsaved_entries_ > entries && unsaved_bytes_ > bytes);
+  if (!unsaved_.empty()) SOMETIMES(states_are_saved_in_parts);
+}
+
+void StateSaver::forget_unsaved(Group& group) {
+  if (!std::exchange(group.unsaved, false)) return;
+  const auto at = std::find(unsaved_.begin(), unsaved_.end(), &group);
+  if (size_t(at - unsaved_.begin()) < unsaved_before_flush_) --unsaved_before_flush_;
+  unsaved_.erase(at);
+  unsaved_entries_ -= std::min(unsaved_entries_, group.state.unsaved_entries());
+  unsaved_bytes_ -= std::min(unsaved_bytes_, group.state.unsaved_bytes());
+}
+
+void StateSaver::write_batch() {
+  if (FAULT_POINT(engine_refuses_a_write))
+    return on_saved(fail(ErrorCode::kOverloaded, "fault point"));
+  engine_.start_write(batch_,
+                      groups_.guard([this](Result<> result) { on_saved(std::move(result)); }));
+}
+
+void StateSaver::on_saved(Result<> result) {
+  if (groups_.stopped()) return;
+  if (!result) {
+    if (result.error().code != ErrorCode::kOverloaded && result.error().code != ErrorCode::kNoSpace)
+      return groups_.engine_failed(result.error());
+    SOMETIMES(engine_refused_a_write);
+    save_refused_ = true;
+    // A flush without the refused batch makes room.
+    bool retried = disk_.is_full(DiskWatch::Part::kEngine);
+    if (!flushing_ && !retried && host_.clock->now() >= extra_flush_from_) flush_engine();
+    return log_.retry_soon();
+  }
+  batch_.reset();
+  std::vector<Group*> groups;
+  groups.swap(saving_);
+  for (Group* group : groups) group->state.saved();
+  for (Group* group : groups) splits_.on_state_saved(*group);
+  // A flush was requested during the last batch, so no later batch will start it.
+  bool nothing_left = flush_wanted_ && unsaved_before_flush_ == 0 && !MUTANT(last_flush_forgotten);
+  if (nothing_left && !flush_follows_) SOMETIMES(flush_asked_for_while_saving);
+  if ((flush_follows_ || nothing_left) && !flushing_) flush_engine();
+  installer_.installs_saved();
+  streams_.saved();
+  consider_save();  // makes room for stalled entries
+  if (groups_.stopped()) return;
+  if (!MUTANT(stalled_entries_forgotten)) applier_.apply_stalled();
+  if (groups_.stopped()) return;
+  consider_save();
+}
+
+void StateSaver::consider_flush() {
+  if (flushing_ || flush_wanted_ || disk_.is_full(DiskWatch::Part::kEngine)) return;
+  bool unflushed =
+      !unsaved_.empty() || batch_ || engine_.unflushed_bytes() > 0 || !events_.backlog().empty();
+  if (unflushed_bytes_ >= options_.flush_bytes ||
+      engine_.unflushed_bytes() >= options_.flush_bytes ||
+      (unflushed && host_.clock->now() >= extra_flush_from_ && FAULT_POINT(engine_flushes_early))) {
+    start_flush();
+  } else if (unflushed && !flush_timer_.is_pending()) {
+    flush_timer_.start_after(options_.flush_interval, [this] { flush_with_all_events(); });
+  }
+}
+
+void StateSaver::start_flush() {
+  unsaved_before_flush_ = unsaved_.size();
+  if (flush_wanted_) return;
+  flush_timer_.cancel();
+  flush_wanted_ = true;
+  if (flushing_ || batch_) return;
+  if (unsaved_before_flush_ == 0) return flush_engine();
+  save();
+}
+
+void StateSaver::flush_soon() {
+  if (flush_soon_timer_.is_pending()) return;
+  flush_soon_timer_.start_after(options_.raft.election_timeout_min, [this] {
+    if (!groups_.stopped()) start_flush();
+  });
+}
+
+void StateSaver::flush_engine() {
+  std::vector<Callback<void()>> waiters;
+  if (!batch_) {
+    flush_wanted_ = flush_follows_ = false;
+    unflushed_bytes_ = unsaved_bytes_;
+    waiters.swap(flush_waiters_);
+  }
+  flushing_ = true;
+  extra_flush_from_ = host_.clock->now() + options_.flush_interval / kExtraFlushes;
+  engine_.flush(groups_.guard([this, waiters = std::move(waiters)](Result<> flushed) mutable {
+    on_flushed(std::move(flushed));
+    if (groups_.stopped()) return;
+    for (auto& waiter : waiters) waiter();
+  }));
+}
+
+void StateSaver::on_flushed(Result<> flushed) {
+  flushing_ = false;
+  if (flushed) {
+    disk_.found_room(DiskWatch::Part::kEngine);
+  } else if (flushed.error().code == ErrorCode::kNoSpace) {
+    disk_.found_full(DiskWatch::Part::kEngine, flushed.error().text);
+  } else if (flushed.error().code != ErrorCode::kOverloaded) {
+    return groups_.engine_failed(flushed.error());
+  }
+  log_.release_flushed();
+  installer_.finish_installs();
+  if (groups_.stopped()) return;
+  if (flush_wanted_ && !batch_) unsaved_before_flush_ == 0 ? flush_engine() : save();
+}
+
+void StateSaver::flushed() {
+  if (groups_.stopped()) return;
+  log_.release_flushed();
+  installer_.finish_installs();
+}
+
+void StateSaver::flush(Callback<void()> done) {
+  flush_waiters_.push_back(std::move(done));
+  flush_with_all_events();
+}
+
+void StateSaver::on_applied(Group& group) {
+  if (!std::exchange(group.unsaved, true)) unsaved_.push_back(&group);
+  if (group.state.unsaved_entries() >= kSaveStepEntries && !states_due()) save_first(group);
+}
+
+void StateSaver::save_derived(Group& group) {
+  if (!std::exchange(group.unsaved, true)) unsaved_.push_back(&group);
+  save_derived_ = true;
+  consider_save();
+}
+
+}  // namespace kahuna::node

@@ -1,0 +1,85 @@
+// Saves the applied state of a loop's replicas to the engine, and flushes the engine.
+//
+// Applied state is first unsaved in its state machine, then in the one batch in progress, then in the
+// engine. The journal holds the entries until the engine has flushed their effects.
+#pragma once
+
+#include <deque>
+#include <memory>
+#include <vector>
+
+#include "kahuna/node/replica/groups_part.h"
+
+namespace kahuna::node {
+
+class StateSaver : GroupsPart {
+ public:
+  explicit StateSaver(const GroupsPart& all) : GroupsPart(all) {}
+
+  // An entry has added so much unsaved state.
+  void count(size_t entries, size_t bytes) {
+    unsaved_entries_ += entries;
+    unsaved_bytes_ += bytes;
+    unflushed_bytes_ += bytes;
+  }
+  void on_applied(Group& group);
+  // True: no entry may be applied until a batch is written.
+  bool too_much_unsaved() const;
+  // The group's state is being saved, or is discarded.
+  void forget_unsaved(Group& group);
+
+  void consider_save();
+  // The next batch holds this group's state, and starts as soon as it can.
+  void save_first(Group& group);
+  bool saves_first(const Group& group) const { return std::ranges::count(save_first_, &group) > 0; }
+  // Saves the rows that the group has derived from its records.
+  void save_derived(Group& group);
+  bool is_saving() const { return batch_ != nullptr; }
+  void retry_refused() {
+    if (std::exchange(save_refused_, false)) write_batch();
+  }
+
+  void consider_flush();
+  // The flush covers all state that is applied now, so that state is saved first.
+  void start_flush();
+  // Flushes after an election timeout. A flush at once would lengthen the pause of a split.
+  void flush_soon();
+  // `done` runs when the flush has ended, also with an error.
+  void flush(Callback<void()> done);
+  // Another loop has flushed the engine.
+  void flushed();
+  bool is_flushing() const { return flushing_; }
+  void retry_full_disk() {
+    if (!flushing_) batch_ ? flush_engine() : start_flush();
+  }
+
+ private:
+  bool states_due() const;
+  void save();
+  void collect_states();
+  void collect_events();
+  void write_batch();
+  void on_saved(Result<> result);
+  void flush_with_all_events();
+  void flush_engine();
+  void on_flushed(Result<> flushed);
+
+  size_t unsaved_entries_ = 0, unsaved_bytes_ = 0;
+  std::deque<Group*> unsaved_;  // in the order of their first unsaved entries
+  std::vector<Group*> save_first_;
+  std::vector<Group*> saving_;                 // groups in batch_
+  std::shared_ptr<engine::WriteBatch> batch_;  // null: no save is in progress
+  bool save_refused_ = false;                  // batch_ waits for a retry
+  bool save_derived_ = false;
+
+  Timer flush_timer_{*host_.clock}, flush_soon_timer_{*host_.clock};
+  bool flush_wanted_ = false;
+  size_t unsaved_before_flush_ = 0;  // the wanted flush waits for the first so many of unsaved_
+  bool flush_follows_ = false;       // the wanted flush waits for batch_ alone
+  bool flushing_ = false;
+  Time extra_flush_from_;       // no extra flush starts earlier
+  size_t unflushed_bytes_ = 0;  // applied since the last flush started
+  std::vector<Callback<void()>> flush_waiters_;
+};
+
+}  // namespace kahuna::node

@@ -1,0 +1,44 @@
+// A node's part in transactions: it coordinates commits, keeps locks, and resolves the intents that block requests.
+#pragma once
+
+#include "kahuna/node/transactions/coordinator.h"
+#include "kahuna/node/transactions/obstacles.h"
+#include "kahuna/node/transactions/txn_locks.h"
+
+namespace kahuna::node {
+
+class TxnService final : public WriteBarrier {
+ public:
+  // All outlive it. `bytes_max` bounds a transaction over several partitions.
+  TxnService(Host& host, Fibers& fibers, Service& service, Router& router, Timestamps& timestamps,
+             const partition::Map& map, size_t bytes_max);
+
+  Coordinator& coordinator() { return coordinator_; }
+  TxnLocks& locks() { return locks_; }
+  const TxnLocks& locks() const { return locks_; }
+  const Obstacles& intents() const { return intents_; }
+
+ private:
+  bool passes(PartitionId partition, const partition::Command& command, bool ephemeral) override;
+  bool await_lock(PartitionId partition, const partition::Command& command,
+                  Callback<void()> retry) override {
+    return locks_.await(partition, command, std::move(retry));
+  }
+  bool await_intent(std::string_view intent, Timestamp age, size_t bytes,
+                    Callback<void()> retry) override {
+    return intents_.clear(intent, age, bytes, std::move(retry));
+  }
+
+  // Whether all keys of a `commit` or a `txn-read` lie in that partition.
+  bool is_single_partition(const Request& request, PartitionId partition) const;
+  std::optional<Response> refuse_split_ephemeral(const Request& request,
+                                                 PartitionId partition) const;
+
+  const partition::Map& map_;
+  TxnMessages messages_;
+  Obstacles intents_;
+  Coordinator coordinator_;
+  TxnLocks locks_;
+};
+
+}  // namespace kahuna::node
