@@ -5,7 +5,7 @@
 
 #include "sim/checkers/checker.h"
 #include "sim/checkers/checker_key.h"
-#include "sim/workloads/family.h"
+#include "sim/history/family_description.h"
 
 namespace kahuna::sim {
 namespace {

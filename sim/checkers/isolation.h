@@ -35,7 +35,7 @@ std::optional<Isolation> isolation_named(std::string_view name);
 
 struct IsolationOptions {
   Isolation level = Isolation::kStrictSerializable;
-  const Family* family = nullptr;  // null: all transactions, those without a family, too
+  const FamilyDescription* family = nullptr;  // null: all transactions, those without a family, too
 };
 
 // Judgement::kind is one of docs/history-format.md, and `checked` the number of transactions.

@@ -34,7 +34,7 @@ class VersionOrder::AppendIndex {
   std::vector<uint32_t> slots_;
 };
 
-VersionOrder::VersionOrder(const History& history, const Family* family)
+VersionOrder::VersionOrder(const History& history, const FamilyDescription* family)
     : history_(history),
       shown_(history.names().size()),
       longest_(history.names().size()),
@@ -51,7 +51,7 @@ VersionOrder::VersionOrder(const History& history, const Family* family)
     if (!check_own(transaction)) return;
 }
 
-void VersionOrder::collect(const Family* family) {
+void VersionOrder::collect(const FamilyDescription* family) {
   for (OperationNumber i = 0; i < history_.operations().size(); ++i) {
     const Operation& op = history_.operations()[i];
     if (!op.is_transaction() || (family && op.family != family)) continue;

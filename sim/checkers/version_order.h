@@ -48,7 +48,7 @@ class VersionOrder {
   };
 
   // Null: all families, and transactions without one.
-  VersionOrder(const History& history, const Family* family);
+  VersionOrder(const History& history, const FamilyDescription* family);
 
   const Judgement& judgement() const { return judgement_; }
 
@@ -79,7 +79,7 @@ class VersionOrder {
     return history_.transactions()[operation(transaction).transaction];
   }
 
-  void collect(const Family* family);
+  void collect(const FamilyDescription* family);
   void take_effect(uint32_t transaction);
   // The append that `reader` shows; kNone: it shows what it must not, and judgement() is complete.
   uint32_t append_of(const Access& reader, ValueId value, const AppendIndex& appends);

@@ -37,4 +37,10 @@ std::span<const Family* const> families() {
   return all;
 }
 
+std::optional<Operation> family_operation_named(std::string_view name) {
+  for (const Family* family : families())
+    if (const auto operation = family->operation_named(name)) return operation;
+  return std::nullopt;
+}
+
 }  // namespace kahuna::sim

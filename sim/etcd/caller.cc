@@ -81,15 +81,13 @@ void Caller::end(Call& call, Connection::End how, std::string_view body) {
   revision_ = std::max(revision_, answer.revision);
   if (call.is_ok() && (request.rpc == Rpc::kLock || request.rpc == Rpc::kCampaign))
     transcript_.claims.push_back({request.name, request.lease, call.begun, call.ended});
-  Issuer::Done none;
   if (call.is_ok())
-    return issuer_.end(call.operation,
-                       {has_written(request.step, answer.step), answer.revision, answer.step.count},
-                       none);
+    return issuer_.end(call.operation, {has_written(request.step, answer.step), answer.revision,
+                                        answer.step.count});
   const ErrorCode code = answer.outcome == Outcome::kRefused  ? ErrorCode::kInvalid
                          : answer.outcome == Outcome::kFailed ? ErrorCode::kUnavailable
                                                               : ErrorCode::kUnknown;
-  issuer_.fail(call.operation, {code, answer.error}, none);
+  issuer_.fail(call.operation, {code, answer.error});
 }
 
 void Caller::watch(Watch watch, Duration span, std::function<bool(const Notice&)> on_notice,

@@ -51,9 +51,9 @@ class Examination {
   bool is_stuck_ = false;
 };
 
-class EtcdPlayer final : public Player {
+class EtcdGenerator final : public Generator {
  public:
-  explicit EtcdPlayer(Issuer& issuer) : issuer_(issuer) {}
+  using Generator::Generator;
 
   void issue(uint64_t arrival) override {
     RandomStream& random = issuer_.draws();
@@ -91,7 +91,7 @@ class EtcdPlayer final : public Player {
     caller_->call({.step = draws.step()}, kNoArrival);
   }
 
-  void let_go() override {
+  void release_client() override {
     caller_.reset();
     competitors_ = 0;
   }
@@ -131,7 +131,6 @@ class EtcdPlayer final : public Player {
     });
   }
 
-  Issuer& issuer_;
   std::optional<Caller> caller_;
   std::optional<Caller> observer_;  // watches all keys for the whole run
   std::optional<Examination> examination_;
@@ -140,34 +139,17 @@ class EtcdPlayer final : public Player {
   uint64_t starts_ = 0;  // of nodes
 };
 
-class EtcdFamily final : public Family {
- public:
-  std::string_view name() const override { return "etcd"; }
-  uint32_t draw_share(Spec& spec) const override {
-    return static_cast<uint32_t>(spec.pick(name(), {{0, 84}, {60, 10}, {400, 6}}));
-  }
-  bool keeps_versions() const override { return false; }
-  std::unique_ptr<Player> play(Issuer& issuer) const override {
-    return std::make_unique<EtcdPlayer>(issuer);
-  }
-  std::string_view function_of(const Operation& operation) const override {
-    return operation.writes ? "etcd-write" : "etcd-read";
-  }
-  bool has_function(std::string_view name, Operation& operation) const override {
-    if (name != "etcd-write" && name != "etcd-read") return false;
-    operation.writes = name == "etcd-write";
-    operation.function = operation.writes ? Function::kWrite : Function::kRead;
-    return true;
-  }
-  Judgement judge(const History& history) const override {
-    return history.transcript() ? etcd::judge(*history.transcript()) : Judgement();
-  }
-};
+Judgement check_history(const History& history, const Family*) {
+  return history.transcript() ? judge(*history.transcript()) : Judgement();
+}
 
 }  // namespace
 
 const Family* family() {
-  static const EtcdFamily family;
+  static const FamilyOf<EtcdGenerator> family(
+      {.name = "etcd",
+       .functions = {{"etcd-write", Function::kWrite, true}, {"etcd-read", Function::kRead}}},
+      {{0, 84}, {60, 10}, {400, 6}}, check_history);
   return &family;
 }
 

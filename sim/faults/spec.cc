@@ -111,7 +111,7 @@ uint64_t Spec::number(std::string_view name, uint64_t low, uint64_t high) {
 }
 
 uint64_t Spec::pick(std::string_view name,
-                    std::initializer_list<std::pair<uint64_t, uint32_t>> choices) {
+                    const std::vector<std::pair<uint64_t, uint32_t>>& choices) {
   uint64_t total = 0;
   for (const auto& choice : choices) total += choice.second;
   uint64_t dice = stream(name).below(total);

@@ -33,9 +33,7 @@ OperationNumber Arrival::begin(const Family* family, Function function, const st
 }
 
 void Arrival::end(OperationNumber operation, const Result<Reply>& reply) {
-  Issuer::Done none;
-  reply ? caller.issuer().end(operation, *reply, none)
-        : caller.issuer().fail(operation, reply.error(), none);
+  reply ? caller.issuer().end(operation, *reply) : caller.issuer().fail(operation, reply.error());
 }
 
 Fields swap_request(const std::string& key, std::string value, const Message& found) {

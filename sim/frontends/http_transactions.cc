@@ -116,9 +116,8 @@ class Recorded {
   }
 
   void end(const Result<>& result) {
-    Issuer::Done none;
     Issuer& issuer = arrival_.caller.issuer();
-    result ? issuer.end_transaction(number_, none) : issuer.fail(number_, result.error(), none);
+    result ? issuer.end_transaction(number_) : issuer.fail(number_, result.error());
   }
   void forget_steps() { steps_.clear(); }
 

@@ -24,9 +24,9 @@ constexpr std::array kPlays{Play{36, play_session},       Play{6, play_script},
                             Play{5, play_sequence},       Play{8, play_expiry},
                             Play{5, play_counter},        Play{6, play_model}};
 
-class HttpPlayer final : public Player {
+class HttpGenerator final : public Generator {
  public:
-  HttpPlayer(Issuer& issuer, const Family* family) : issuer_(issuer), family_(family) {}
+  using Generator::Generator;
 
   void issue(uint64_t arrival) override {
     if (!is_within_rate()) return;
@@ -66,7 +66,7 @@ class HttpPlayer final : public Player {
   }
 
   // Sessions need time, so they survive replacements that follow each other quickly.
-  void let_go() override {
+  void release_client() override {
     if (!caller_ || caller_->now() < next_disconnect_) return;
     caller_->disconnect();
     next_disconnect_ = caller_->now() + Duration::seconds(6);
@@ -123,8 +123,6 @@ class HttpPlayer final : public Player {
     });
   }
 
-  Issuer& issuer_;
-  const Family* const family_;
   Time next_arrival_, next_disconnect_;
   std::vector<WatchPlan> idle_watches_;
   uint64_t watches_ = 0;
@@ -135,41 +133,26 @@ class HttpPlayer final : public Player {
 class HttpFamily final : public Family {
  public:
   explicit HttpFamily(const std::string& name)
-      : name_(name), overdue_(name + "-overdue"), violation_(name + "-violation") {}
+      : Family({.name = name,
+                .functions = {{name + "-overdue", kOverdue}, {name + "-violation", kViolation}}},
+               {{0, 82}, {60, 10}, {200, 8}}) {}
 
-  std::string_view name() const override { return name_; }
-  uint32_t draw_share(Spec& spec) const override {
-    return static_cast<uint32_t>(spec.pick(name_, {{0, 82}, {60, 10}, {200, 8}}));
-  }
-  std::unique_ptr<Player> play(Issuer& issuer) const override {
-    return std::make_unique<HttpPlayer>(issuer, this);
+  std::unique_ptr<Generator> make_generator(Issuer& issuer) const override {
+    return std::make_unique<HttpGenerator>(issuer, this);
   }
   uint16_t port() const override { return kHttpPort; }
-  bool keeps_versions() const override { return false; }
   bool is_work(const Operation& operation) const override {
     return operation.argument == kIsSession;
   }
-  std::string_view function_of(const Operation& operation) const override {
-    if (operation.is_transaction()) return "txn";
-    return operation.function == kOverdue ? overdue_ : violation_;
-  }
-  bool has_function(std::string_view name, Operation& operation) const override {
-    if (name != overdue_ && name != violation_) return false;
-    operation.function = name == overdue_ ? kOverdue : kViolation;
-    return true;
-  }
-
-  Judgement judge(const History& history) const override {
+  Judgement check(const History& history) const override {
     for (OperationNumber i = 0; i < history.operations().size(); ++i) {
       const Operation& op = history.operations()[i];
       if (op.family == this && !op.is_transaction() && op.function == kViolation)
-        return {Finding::kViolation, name_, history.text(op.key) + "\n  " + history.describe(i)};
+        return {Finding::kViolation, std::string(name()),
+                history.text(op.key) + "\n  " + history.describe(i)};
     }
     return check_isolation(history, {.family = this});
   }
-
- private:
-  const std::string name_, overdue_, violation_;
 };
 
 }  // namespace

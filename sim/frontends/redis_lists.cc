@@ -97,9 +97,8 @@ void Lists::check_and_set(Suspend s, uint64_t arrival, RandomStream& random) {
       issuer_.begin_transaction({.family = family(), .arrival = arrival, .value = value});
   std::unique_ptr<Connection> connection = pool_.take(random);
   const std::vector<Value> found = connection->call(s, reads);
-  Issuer::Done none;
   if (std::ranges::any_of(found, [](const Value& v) { return v.is_error() || v.is_unknown(); }))
-    return issuer_.fail(number, {ErrorCode::kUnavailable, "a read failed"}, none);
+    return issuer_.fail(number, {ErrorCode::kUnavailable, "a read failed"});
   Command write{"MSET"};
   for (size_t i = 0; i < keys.size(); ++i) {
     const NameId key = history.name(keys[i]);
@@ -168,11 +167,10 @@ OperationNumber Lists::begin(uint64_t arrival, int64_t pipeline, const std::vect
 }
 
 void Lists::end(OperationNumber number, Unit& unit, const Value& reply) {
-  Issuer::Done none;
-  if (reply.is_unknown()) return issuer_.fail(number, {ErrorCode::kUnknown, reply.text}, none);
-  if (reply.is_error()) return issuer_.fail(number, {ErrorCode::kUnavailable, reply.text}, none);
+  if (reply.is_unknown()) return issuer_.fail(number, {ErrorCode::kUnknown, reply.text});
+  if (reply.is_error()) return issuer_.fail(number, {ErrorCode::kUnavailable, reply.text});
   if (unit.commands.back()[0] == "EXEC" && reply.type == Value::Type::kNil)
-    return issuer_.fail(number, {ErrorCode::kTimeout, "a watched key has changed"}, none);
+    return issuer_.fail(number, {ErrorCode::kTimeout, "a watched key has changed"});
   std::vector<Value> values;
   flatten(reply, values);
   values.resize(unit.steps.size());
@@ -183,20 +181,13 @@ void Lists::end(OperationNumber number, Unit& unit, const Value& reply) {
     step.answered = true;
   }
   issuer_.state().history.set_steps(number, std::move(unit.steps));
-  issuer_.end_transaction(number, none);
+  issuer_.end_transaction(number);
 }
 
 void Lists::read(std::string_view key, Issuer::Done done) {
   const NameId name = issuer_.state().history.name(key);
   const OperationNumber number = begin(kNoArrival, 0, {{.key = name}});
-  auto on_found = [this, number, name,
-                   done = std::move(done)](Result<std::optional<client::Value>> found) mutable {
-    if (!found) return issuer_.fail(number, found.error(), done);
-    issuer_.state().history.set_steps(
-        number, {{.key = name, .seen = list_of(*found ? (*found)->value : ""), .answered = true}});
-    issuer_.end_transaction(number, done);
-  };
-  issuer_.client().get(key, std::nullopt, std::move(on_found));
+  read_list(issuer_, issuer_.client(), number, key, std::move(done));
 }
 
 // Each command appends to an imaginary list of its pipeline, after it has read the earlier ones there.

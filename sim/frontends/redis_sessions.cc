@@ -100,14 +100,12 @@ void Sessions::end(const Pipeline& pipeline) {
   const auto has_failed = [](const Value& reply) {
     return reply.is_unknown() || (reply.is_error() && !is_command_error(reply));
   };
-  Issuer::Done none;
   if (std::ranges::none_of(pipeline.replies, has_failed))
-    return issuer_.end(pipeline.operation, Reply{.done = true}, none);
+    return issuer_.end(pipeline.operation, Reply{.done = true});
   const bool did_nothing = std::ranges::all_of(
       pipeline.replies, [](const Value& reply) { return reply.is_error() && !reply.is_unknown(); });
   issuer_.fail(pipeline.operation,
-               {did_nothing ? ErrorCode::kUnavailable : ErrorCode::kUnknown, "a command failed"},
-               none);
+               {did_nothing ? ErrorCode::kUnavailable : ErrorCode::kUnknown, "a command failed"});
 }
 
 void Sessions::read(std::string_view key, Issuer::Done done) {

@@ -13,10 +13,10 @@
 namespace kahuna::sim::redis {
 namespace {
 
-class RedisPlayer final : public Player {
+class RedisGenerator final : public Generator {
  public:
-  explicit RedisPlayer(Issuer& issuer)
-      : issuer_(issuer), fibers_(*issuer.host().clock, *issuer.host().scheduler) {}
+  RedisGenerator(Issuer& issuer, const Family* family)
+      : Generator(issuer, family), fibers_(*issuer.host().clock, *issuer.host().scheduler) {}
 
   void issue(uint64_t arrival) override {
     fibers_.spawn("redis", [this, arrival, random = issuer_.draws()](Suspend s) mutable {
@@ -38,14 +38,13 @@ class RedisPlayer final : public Player {
   void read(std::string_view key, Issuer::Done done) override {
     session_of(key) ? sessions_.read(key, std::move(done)) : lists_.read(key, std::move(done));
   }
-  void let_go() override {
+  void release_client() override {
     fibers_.cancel_all();
     pool_.close_idle();
   }
   void stop() override { pool_.stop(); }
 
  private:
-  Issuer& issuer_;
   Pool pool_{issuer_};
   Sessions sessions_{issuer_, pool_};
   Lists lists_{issuer_, pool_};
@@ -55,29 +54,20 @@ class RedisPlayer final : public Player {
 
 class RedisFamily final : public Family {
  public:
-  std::string_view name() const override { return "redis"; }
-  uint32_t draw_share(Spec& spec) const override {
-    return static_cast<uint32_t>(spec.pick(name(), {{0, 84}, {60, 10}, {400, 6}}));
-  }
+  RedisFamily()
+      : Family({.name = "redis",
+                .functions = {{"redis-write", Function::kWrite, true},
+                              {"redis-read", Function::kRead}}},
+               {{0, 84}, {60, 10}, {400, 6}}) {}
+
   uint16_t port() const override { return kRedisPort; }
-  bool keeps_versions() const override { return false; }
-  std::unique_ptr<Player> play(Issuer& issuer) const override {
-    return std::make_unique<RedisPlayer>(issuer);
+  std::unique_ptr<Generator> make_generator(Issuer& issuer) const override {
+    return std::make_unique<RedisGenerator>(issuer, this);
   }
   bool is_work(const Operation& operation) const override {
     return operation.is_transaction() ? operation.value != kNothing : operation.writes;
   }
-  std::string_view function_of(const Operation& operation) const override {
-    if (operation.is_transaction()) return "txn";
-    return operation.writes ? "redis-write" : "redis-read";
-  }
-  bool has_function(std::string_view name, Operation& operation) const override {
-    if (name != "redis-write" && name != "redis-read") return false;
-    operation.writes = name == "redis-write";
-    operation.function = operation.writes ? Function::kWrite : Function::kRead;
-    return true;
-  }
-  Judgement judge(const History& history) const override {
+  Judgement check(const History& history) const override {
     if (!history.redis_transcript()) return {};
     Judgement replies = check_replies(*history.redis_transcript());
     return replies.finding == Finding::kOk ? check_lists(history) : replies;

@@ -7,7 +7,7 @@
 #include "kahuna/console/names.h"
 #include "runtime/check.h"
 #include "sim/history/steps.h"
-#include "sim/workloads/family.h"
+#include "sim/history/family_description.h"
 
 namespace kahuna::sim {
 

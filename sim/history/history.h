@@ -91,7 +91,7 @@ struct Step {
 };
 inline constexpr uint32_t kNoTransaction = UINT32_MAX;
 
-class Family;
+class FamilyDescription;
 namespace etcd {
 struct Transcript;
 }
@@ -102,7 +102,7 @@ struct Transcript;
 struct Operation {
   // Null: registers, and `function` says what it does. Otherwise it does what its family says
   // (sim/workloads/family.h), whose are `writes` and `argument`, and Reply::value is any number.
-  const Family* family = nullptr;
+  const FamilyDescription* family = nullptr;
   // Index into History::transactions(): it is a transaction, of a family or not, and has neither key
   // nor function.
   uint32_t transaction = kNoTransaction;

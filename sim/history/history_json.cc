@@ -11,7 +11,7 @@
 #include "sim/history/history_fields.h"
 #include "sim/history/json.h"
 #include "sim/history/steps.h"
-#include "sim/workloads/family.h"
+#include "sim/history/family_description.h"
 
 namespace kahuna::sim {
 namespace {
@@ -224,15 +224,9 @@ std::optional<Operation> operation_named(std::string_view name) {
     op.transaction = 0;  // which one, History will say
     return op;
   }
-  for (const Family* family : families()) {
-    op = Operation();
-    if (!family->has_function(name, op)) continue;
-    op.family = family;
-    return op;
-  }
+  if (const auto of_family = family_operation_named(name)) return of_family;
   const auto function = function_of(name);
   if (!function) return std::nullopt;
-  op = Operation();
   op.function = *function;
   return op;
 }

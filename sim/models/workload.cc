@@ -4,6 +4,7 @@
 #include <utility>
 
 #include "runtime/probe.h"
+#include "runtime/timer.h"
 #include "sim/models/model_test.h"
 
 namespace kahuna::sim {
@@ -26,17 +27,16 @@ constexpr int kRepeatsOfADelay = 3;
 constexpr uint64_t kSplittingTestsMax = 2;  // of a client host
 
 // kRead is a test; it ends when its first replies have matched. kExists records a mismatch in its note.
-class ModelsPlayer final : public Player {
+class ModelsGenerator final : public Generator {
  public:
-  explicit ModelsPlayer(Issuer& issuer)
-      : issuer_(issuer), fibers_(*issuer.host().clock, *issuer.host().scheduler) {}
-  ~ModelsPlayer() override { issuer_.host().clock->cancel(timer_); }
+  ModelsGenerator(Issuer& issuer, const Family* family)
+      : Generator(issuer, family), fibers_(*issuer.host().clock, *issuer.host().scheduler) {}
 
   void issue(uint64_t arrival) override {
     if (fibers_.live() > 0 || issuer_.state().now() < next_test_) return;
     const ModelSubject& subject =
         kModelSubjects.at(issuer_.draws().below(kModelSubjects.size() - 1));
-    open_ = issuer_.begin(operation(Function::kRead, arrival));
+    open_ = issuer_.begin(operation("models", arrival, Function::kRead));
     ModelTest::Setup setup = setup_of(issuer_.fresh_value(arrival), issuer_.draws());
     setup.may_split = tests_++ < kSplittingTestsMax;
     setup.on_progress = [this] { end_open(true); };
@@ -58,7 +58,7 @@ class ModelsPlayer final : public Player {
 
   // Other checks decide whether the cluster serves, so this read always succeeds.
   void read(std::string_view, Issuer::Done done) override {
-    open_ = issuer_.begin(operation(Function::kRead, kNoArrival));
+    open_ = issuer_.begin(operation("models", kNoArrival, Function::kRead));
     done_ = std::move(done);
     running_ = kModelSubjects.size();
     for (const ModelSubject& subject : kModelSubjects)
@@ -70,15 +70,6 @@ class ModelsPlayer final : public Player {
   }
 
  private:
-  Operation operation(Function function, uint64_t arrival) {
-    Operation op;
-    op.family = models_family();
-    op.arrival = arrival;
-    op.function = function;
-    op.key = issuer_.state().history.name("models");
-    return op;
-  }
-
   ModelTest::Setup setup_of(ValueId serial, RandomStream random) {
     const client::Options& shared = issuer_.client_options();
     return {.host = &issuer_.host(),
@@ -114,9 +105,7 @@ class ModelsPlayer final : public Player {
   }
 
   void finish_at(Time time) {
-    issuer_.host().clock->cancel(timer_);
-    timer_ = issuer_.host().clock->call_at(time, [this] {
-      timer_ = 0;
+    timer_.start_at(time, [this] {
       fibers_.cancel_all();
       end_open(true);
     });
@@ -131,63 +120,42 @@ class ModelsPlayer final : public Player {
   }
 
   void record_mismatch(const ModelSubject& subject, const ModelTest& test) {
-    const OperationNumber number = issuer_.begin(operation(Function::kExists, kNoArrival));
+    const OperationNumber number =
+        issuer_.begin(operation("models", kNoArrival, Function::kExists));
     issuer_.state().history.set_note(number, fmt::format("{}: {}", subject.name, test.report()));
-    Issuer::Done none;
-    issuer_.end(number, Reply(), none);
+    issuer_.end(number, Reply());
   }
 
-  Issuer& issuer_;
   std::optional<OperationNumber> open_;
   Issuer::Done done_;
   Time next_test_;
-  TimerId timer_ = 0;
+  Timer timer_{*issuer_.host().clock};
   uint64_t tests_ = 0;
   size_t running_ = 0;
   Fibers fibers_;  // the last member, since its fibers use the others
 };
 
-class Models final : public Family {
- public:
-  std::string_view name() const override { return "models"; }
-  uint32_t draw_share(Spec& spec) const override {
-    return static_cast<uint32_t>(spec.pick(name(), {{0, 70}, {20, 30}}));
+Judgement check_models(const History& history, const Family* family) {
+  Judgement judgement;
+  for (OperationNumber number = 0; number < history.operations().size(); ++number) {
+    const Operation& op = history.operations()[number];
+    if (op.family != family) continue;
+    ++judgement.checked;
+    if (op.function == Function::kExists)
+      return {Finding::kViolation, "model", std::string(history.note(number))};
   }
-  std::unique_ptr<Player> play(Issuer& issuer) const override {
-    return std::make_unique<ModelsPlayer>(issuer);
-  }
-  bool is_work(const Operation& operation) const override {
-    return operation.function == Function::kRead;
-  }
-  std::string_view function_of(const Operation& operation) const override {
-    return operation.function == Function::kRead ? "model-test" : "model-mismatch";
-  }
-  bool has_function(std::string_view name, Operation& operation) const override {
-    if (name != "model-test" && name != "model-mismatch") return false;
-    operation = Operation();
-    operation.function = name == "model-test" ? Function::kRead : Function::kExists;
-    return true;
-  }
-
-  Judgement judge(const History& history) const override {
-    Judgement judgement;
-    for (OperationNumber number = 0; number < history.operations().size(); ++number) {
-      const Operation& op = history.operations()[number];
-      if (op.family != this) continue;
-      ++judgement.checked;
-      if (op.function == Function::kExists)
-        return {.finding = Finding::kViolation,
-                .kind = "model",
-                .text = std::string(history.note(number))};
-    }
-    return judgement;
-  }
-};
+  return judgement;
+}
 
 }  // namespace
 
 const Family* models_family() {
-  static const Models family;
+  static const FamilyOf<ModelsGenerator> family(
+      {.name = "models",
+       .functions = {{"model-test", Function::kRead}, {"model-mismatch", Function::kExists}},
+       .work = Function::kRead,
+       .keeps_versions = true},
+      {{0, 70}, {20, 30}}, check_models);
   return &family;
 }
 

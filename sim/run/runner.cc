@@ -493,7 +493,7 @@ class Run {
         clock.finding == Finding::kViolation)
       return verdict(Verdict::kFail, clock.kind, clock.text);
     for (const Family* family : families()) {
-      const Judgement judgement = family->judge(state_.history);
+      const Judgement judgement = family->check(state_.history);
       if (judgement.finding == Finding::kViolation)
         return verdict(Verdict::kFail, judgement.kind, judgement.text);
       if (judgement.finding == Finding::kUndecided)

@@ -8,9 +8,9 @@
 #include <charconv>
 #include <map>
 
-#include "kahuna/client/keys.h"
 #include "kahuna/client/transactions.h"
 #include "kahuna/partition/dump.h"
+#include "sim/workloads/anomaly.h"
 #include "sim/workloads/workload.h"
 
 namespace kahuna::sim {
@@ -27,9 +27,9 @@ std::string saved_twin(std::string key) {
 }
 
 // kWrite writes a key and its twin; kScan is a backup, and its page's `after` is the moment that it shows.
-class BackupsPlayer final : public Player {
+class BackupsGenerator final : public Generator {
  public:
-  explicit BackupsPlayer(Issuer& issuer) : issuer_(issuer) {}
+  using Generator::Generator;
 
   void issue(uint64_t arrival) override {
     RandomStream& draws = issuer_.draws();
@@ -45,21 +45,10 @@ class BackupsPlayer final : public Player {
     walk->ask.bytes = draws.chance(1, 3) ? 100 : 4000;
     walk->number = issuer_.begin(operation(key, arrival, Function::kScan));
     client::now(issuer_.client(), std::nullopt, [this, walk](Result<Timestamp> now) {
-      if (!now) return give_up(walk->number, now.error());
+      if (!now) return issuer_.fail(walk->number, now.error());
       walk->at = *now;
       next_page(walk);
     });
-  }
-
-  void read(std::string_view key, Issuer::Done done) override {
-    const OperationNumber number =
-        issuer_.begin(operation(std::string(key), kNoArrival, Function::kRead));
-    issuer_.client().get(
-        key, std::nullopt,
-        [this, number, done = std::move(done)](Result<std::optional<client::Value>> found) mutable {
-          if (!found) return issuer_.fail(number, found.error(), done);
-          issuer_.end(number, {.done = found->has_value()}, done);
-        });
   }
 
  private:
@@ -73,32 +62,15 @@ class BackupsPlayer final : public Player {
     Timestamp middle() const { return Timestamp((ask.since.value() + at.value()) / 4 * 2); }
   };
 
-  Operation operation(const std::string& key, uint64_t arrival, Function function) {
-    Operation op;
-    op.family = backups_family();
-    op.arrival = arrival;
-    op.function = function;
-    op.writes = function == Function::kWrite;
-    op.key = issuer_.state().history.name(key);
-    return op;
-  }
-  void give_up(OperationNumber number, const Error& error) {
-    Issuer::Done none;
-    issuer_.fail(number, error, none);
-  }
-
   void write(const std::string& key, uint64_t arrival) {
     const OperationNumber number = issuer_.begin(operation(key, arrival, Function::kWrite));
     client::Plan plan;
     for (const std::string& each : {key, saved_twin(key)})
       plan.then.push_back({.what = client::Step::What::kPut, .key = each, .value = "here"});
     client::carry_out(issuer_.host(), issuer_.client(), std::move(plan), std::nullopt,
-                      [this, number](Result<client::PlanReply> reply) {
-                        if (!reply) return give_up(number, reply.error());
-                        Issuer::Done none;
-                        issuer_.end(number, {.done = true, .version = version_of(reply->version)},
-                                    none);
-                      });
+                      record(number, [](const client::PlanReply& reply) {
+                        return Reply{.done = true, .version = version_of(reply.version)};
+                      }));
   }
 
   void next_page(const std::shared_ptr<Walk>& walk) {
@@ -107,7 +79,7 @@ class BackupsPlayer final : public Player {
                           .body = partition::encode_dump_ask(walk->ask),
                           .at = walk->at},
                          [this, walk](Result<client::Reply> reply) {
-                           if (!reply) return give_up(walk->number, reply.error());
+                           if (!reply) return issuer_.fail(walk->number, reply.error());
                            take(*walk, partition::decode_dump_page(reply->body).value());
                            walk->ask.from.empty() ? finish(*walk) : next_page(walk);
                          });
@@ -134,18 +106,16 @@ class BackupsPlayer final : public Player {
     for (const auto& [key, version] : walk.has_history ? walk.midway : walk.newest)
       seen.items.push_back(
           {.key = issuer_.state().history.name(key), .version = version_of(version)});
-    Issuer::Done none;
-    issuer_.end(walk.number, std::move(seen), none);
+    issuer_.end(walk.number, std::move(seen));
   }
 
-  Issuer& issuer_;
   std::weak_ptr<Walk> walking_;
   Versions saved_;  // by the last backup
   Timestamp saved_at_;
 };
 
-using SavedWrites =
-    std::map<std::string, std::map<uint64_t, OperationNumber>>;  // by key and version
+// By key and version.
+using SavedWrites = std::map<std::string, std::map<uint64_t, const Operation*>>;
 
 // Empty: the backup is right.
 std::string flaw_of_backup(const History& history, const SeenPage& page,
@@ -163,64 +133,37 @@ std::string flaw_of_backup(const History& history, const SeenPage& page,
   for (const auto& [key, versions] : writes)
     if (const auto missed = versions.upper_bound(seen[key]);
         missed != versions.end() && missed->first <= moment)
-      return "lacks a write\n  " + history.describe(missed->second);
+      return "lacks a write" + line_about(history, missed->second);
   return {};
 }
 
-class Backups final : public Family {
- public:
-  std::string_view name() const override { return "backups"; }
-  // A backup reads the keys of all families, so only runs with that focus have it (sim/workloads/focus.h).
-  uint32_t draw_share(Spec&) const override { return 0; }
-  bool keeps_versions() const override { return false; }
-  std::unique_ptr<Player> play(Issuer& issuer) const override {
-    return std::make_unique<BackupsPlayer>(issuer);
+Judgement check_backups(const History& history, const Family* family) {
+  Operations answered = operations_of(history, family);
+  std::erase_if(answered, [](const Operation* op) { return !op->is_ok(); });
+  SavedWrites writes;
+  for (const Operation* op : answered)
+    if (op->writes && op->reply.version != kNoStamp)
+      writes[history.text(op->key)][op->reply.version] = op;
+  for (const Operation* op : answered) {
+    if (op->function != Function::kScan || op->page >= history.pages().size()) continue;
+    const std::string flaw = flaw_of_backup(history, history.pages()[op->page], writes);
+    if (!flaw.empty())
+      return judgement_of(history, answered.size(), "backup", Anomaly{"a backup " + flaw, op});
   }
-  bool is_work(const Operation& operation) const override {
-    return operation.function == Function::kScan;
-  }
-  std::string_view function_of(const Operation& operation) const override {
-    if (operation.function == Function::kWrite) return "write-pair";
-    return operation.function == Function::kScan ? "back-up" : "read-pair";
-  }
-  bool has_function(std::string_view name, Operation& operation) const override {
-    for (const Function function : {Function::kWrite, Function::kScan, Function::kRead}) {
-      operation.function = function;
-      operation.writes = function == Function::kWrite;
-      if (function_of(operation) == name) return true;
-    }
-    operation = Operation();
-    return false;
-  }
-  Judgement judge(const History& history) const override {
-    Judgement judgement;
-    SavedWrites writes;
-    std::vector<OperationNumber> backups;
-    for (OperationNumber i = 0; i < history.operations().size(); ++i) {
-      const Operation& op = history.operations()[i];
-      if (op.family != this || !op.is_ok()) continue;
-      ++judgement.checked;
-      if (op.writes && op.reply.version != kNoStamp)
-        writes[history.text(op.key)][op.reply.version] = i;
-      if (op.function == Function::kScan && op.page < history.pages().size()) backups.push_back(i);
-    }
-    for (const OperationNumber number : backups) {
-      const std::string flaw =
-          flaw_of_backup(history, history.pages()[history.operations()[number].page], writes);
-      if (flaw.empty()) continue;
-      judgement.finding = Finding::kViolation;
-      judgement.kind = "backup";
-      judgement.text = "a backup " + flaw + "\n  " + history.describe(number);
-      break;
-    }
-    return judgement;
-  }
-};
+  return {.checked = answered.size()};
+}
 
 }  // namespace
 
 const Family* backups_family() {
-  static const Backups family;
+  // A backup reads the keys of all families, so only runs with that focus have it (focus.h).
+  static const FamilyOf<BackupsGenerator> family(
+      {.name = "backups",
+       .functions = {{"write-pair", Function::kWrite, true},
+                     {"back-up", Function::kScan},
+                     {"read-pair", Function::kRead}},
+       .work = Function::kScan},
+      {}, check_backups);
   return &family;
 }
 

@@ -9,9 +9,8 @@
 #include <map>
 #include <vector>
 
-#include "kahuna/client/keys.h"
 #include "kahuna/client/leases.h"
-#include "runtime/probe.h"
+#include "sim/workloads/anomaly.h"
 #include "sim/workloads/workload.h"
 
 namespace kahuna::sim {
@@ -19,13 +18,12 @@ namespace {
 
 constexpr uint64_t kLeasedKeys = 5;
 constexpr uint64_t kTtlMsMin = 1'000, kTtlMsMax = 4'000;
-constexpr int64_t kLeaseClockErrorPercent = 35;  // see mortals.cc
 
 // kExists grants or renews a lease for `argument` milliseconds, kDelete revokes it; their key is its
 // name. kWrite writes a key under the lease in `argument`, kRead reads one.
-class LeasesPlayer final : public Player {
+class LeasesGenerator final : public Generator {
  public:
-  explicit LeasesPlayer(Issuer& issuer) : issuer_(issuer) {}
+  using Generator::Generator;
 
   void issue(uint64_t arrival) override {
     RandomStream& draws = issuer_.draws();
@@ -47,16 +45,6 @@ class LeasesPlayer final : public Player {
   }
 
  private:
-  Operation operation(const std::string& key, uint64_t arrival, Function function) {
-    Operation op;
-    op.family = leases_family();
-    op.arrival = arrival;
-    op.function = function;
-    op.writes = function != Function::kRead;
-    op.key = issuer_.state().history.name(key);
-    return op;
-  }
-
   // Puts the key under the new lease, which might end before the next arrival.
   void grant(const std::string& key, uint64_t arrival, uint64_t ttl_ms) {
     const auto lease = static_cast<uint64_t>(issuer_.fresh_value(arrival));
@@ -66,9 +54,8 @@ class LeasesPlayer final : public Player {
     const OperationNumber number = issuer_.begin(op);
     client::grant_lease(issuer_.client(), lease, Duration::millis(op.argument), std::nullopt,
                         [this, number, key, arrival, lease, ends](Result<> granted) {
-                          Issuer::Done none;
-                          if (!granted) return issuer_.fail(number, granted.error(), none);
-                          issuer_.end(number, {.done = true}, none);
+                          if (!granted) return issuer_.fail(number, granted.error());
+                          issuer_.end(number, {.done = true});
                           lease_ = lease;
                           lease_ends_ = ends;
                           if (!is_stopped_) put(key, arrival, lease);
@@ -83,22 +70,16 @@ class LeasesPlayer final : public Player {
     if (const Time now = issuer_.state().now(); now < lease_ends_)
       lease_ends_ = now + Duration::millis(ttl_ms);
     client::renew_lease(issuer_.client(), lease, Duration::millis(ttl_ms), std::nullopt,
-                        [this, number](Result<std::optional<Duration>> renewed) {
-                          Issuer::Done none;
-                          if (!renewed) return issuer_.fail(number, renewed.error(), none);
-                          issuer_.end(number, {.done = renewed->has_value()}, none);
-                        });
+                        record(number, [](std::optional<Duration> left) {
+                          return done_reply_of(left.has_value());
+                        }));
   }
 
   void revoke(uint64_t arrival, uint64_t lease) {
     lease_ends_ = issuer_.state().now();
     const OperationNumber number =
         issuer_.begin(operation(client::lease_name(lease), arrival, Function::kDelete));
-    client::revoke_lease(issuer_.client(), lease, std::nullopt, [this, number](Result<bool> done) {
-      Issuer::Done none;
-      if (!done) return issuer_.fail(number, done.error(), none);
-      issuer_.end(number, {.done = *done}, none);
-    });
+    client::revoke_lease(issuer_.client(), lease, std::nullopt, record(number, done_reply_of));
   }
 
   void put(const std::string& key, uint64_t arrival, uint64_t lease) {
@@ -107,15 +88,11 @@ class LeasesPlayer final : public Player {
     op.value = issuer_.fresh_value(arrival);
     const OperationNumber number = issuer_.begin(op);
     client::put_under_lease(issuer_.client(), key, value_bytes(op.value, kValueBytesMin), lease, {},
-                            [this, number](Result<client::WriteReply> written) {
-                              Issuer::Done none;
-                              if (!written) return issuer_.fail(number, written.error(), none);
-                              issuer_.end(number,
-                                          {.done = written->done,
-                                           .revision = written->revision.value(),
-                                           .version = version_of(written->version)},
-                                          none);
-                            });
+                            record(number, [](const client::WriteReply& written) {
+                              return Reply{.done = written.done,
+                                           .revision = written.revision.value(),
+                                           .version = version_of(written.version)};
+                            }));
   }
 
   void begin_read(const std::string& key, uint64_t arrival, Issuer::Done done) {
@@ -127,154 +104,100 @@ class LeasesPlayer final : public Player {
           // The last word on a key is waited for.
           if (done && *found)
             return issuer_.fail(number, {ErrorCode::kUnavailable, "it has not gone"}, done);
-          Reply reply;
-          reply.done = found->has_value();
-          if (reply.done) {
-            reply.value = value_of((*found)->value.value);
-            reply.revision = (*found)->value.revision.value();
-            reply.version = version_of((*found)->value.version);
-          }
-          issuer_.end(number, reply, done);
+          issuer_.end(number, read_reply_of(*found), done);
         });
   }
 
-  Issuer& issuer_;
   uint64_t lease_ = 0;  // the newest of this client host
   Time lease_ends_;     // about
   bool is_stopped_ = false;
 };
 
-class Leases final : public Family {
- public:
-  std::string_view name() const override { return "leases"; }
-  uint32_t draw_share(Spec& spec) const override {
-    return static_cast<uint32_t>(spec.pick(name(), {{0, 70}, {10, 20}, {60, 10}}));
+std::optional<Anomaly> use_after_revocation(const History& history, const Operations& operations) {
+  std::map<std::string, const Operation*> revocations;  // by lease
+  for (const Operation* op : operations) {
+    if (!op->writes || !op->is_ok() || !op->reply.done) continue;
+    const std::string lease = op->function == Function::kWrite
+                                  ? client::lease_name(static_cast<uint64_t>(op->argument))
+                                  : history.text(op->key);
+    const auto revoked = revocations.find(lease);
+    if (revoked != revocations.end() && revoked->second->completed < op->invoked)
+      return Anomaly{fmt::format("lease {}: takes a request after its revocation", lease),
+                     revoked->second, op};
+    if (op->function == Function::kDelete) revocations.emplace(lease, op);
   }
-  std::unique_ptr<Player> play(Issuer& issuer) const override {
-    return std::make_unique<LeasesPlayer>(issuer);
-  }
-  bool is_work(const Operation& operation) const override {
-    return operation.function == Function::kWrite;
-  }
-  std::string_view function_of(const Operation& operation) const override {
-    switch (operation.function) {
-      case Function::kWrite: return "put-under-lease";
-      case Function::kDelete: return "revoke";
-      case Function::kExists: return "lease";
-      default: return "see";
-    }
-  }
-  bool has_function(std::string_view name, Operation& operation) const override {
-    for (Function function :
-         {Function::kWrite, Function::kDelete, Function::kExists, Function::kRead}) {
-      operation.function = function;
-      operation.writes = function != Function::kRead;
-      if (function_of(operation) == name) return true;
-    }
-    operation = Operation();
-    return false;
-  }
+  return std::nullopt;
+}
 
-  // Finds a revoked lease that is used, and a key that is gone although its lease cannot have ended.
-  Judgement judge(const History& history) const override {
-    struct Key {
-      std::vector<const Operation*> writes, reads;
-    };
-    std::map<NameId, Key> keys;
-    std::map<std::string, std::vector<const Operation*>> leases;
-    Judgement judgement;
-    for (const Operation& op : history.operations()) {
-      if (op.family != this) continue;
-      ++judgement.checked;
-      if (op.function == Function::kWrite)
-        keys[op.key].writes.push_back(&op);
-      else if (op.function == Function::kRead)
-        keys[op.key].reads.push_back(&op);
-      else
-        leases[history.text(op.key)].push_back(&op);
-    }
-    if (auto text = use_after_revocation(history))
-      return {.finding = Finding::kViolation, .kind = "lease", .text = *std::move(text)};
-    for (const auto& [name, key] : keys) {
-      for (const Operation* read : key.reads) {
-        if (!read->is_ok() || read->reply.done || !history.clocks_are_sound()) continue;
-        const Operation* last = last_write(key.writes, *read);
-        if (!last ||
-            !lives(leases[client::lease_name(static_cast<uint64_t>(last->argument))], *read))
-          continue;
-        const auto number = [&](const Operation* op) {
-          return static_cast<OperationNumber>(op - history.operations().data());
-        };
-        judgement.finding = Finding::kViolation;
-        judgement.kind = "lease";
-        judgement.text =
-            fmt::format("key {}: is gone before its lease\n  {}\n  {}", history.text(name),
-                        history.describe(number(read)), history.describe(number(last)));
-        return judgement;
-      }
-    }
-    return judgement;
+// Null: another write may have come in between.
+const Operation* last_write(const Operations& writes, const Operation& read) {
+  const Operation* last = nullptr;
+  for (const Operation* write : writes) {
+    if (write->invoked > read.completed || write->completion == Completion::kFail) continue;
+    if (!write->is_ok() || write->completed > read.invoked) return nullptr;
+    if (write->reply.done && (!last || write->reply.revision > last->reply.revision)) last = write;
   }
+  return last;
+}
 
- private:
-  std::optional<std::string> use_after_revocation(const History& history) const {
-    std::map<std::string, OperationNumber> revocations;  // by lease
-    for (OperationNumber number = 0; number < history.operations().size(); ++number) {
-      const Operation& op = history.operations()[number];
-      if (op.family != this || !op.writes || !op.is_ok() || !op.reply.done) continue;
-      const std::string lease = op.function == Function::kWrite
-                                    ? client::lease_name(static_cast<uint64_t>(op.argument))
-                                    : history.text(op.key);
-      const auto revoked = revocations.find(lease);
-      if (revoked != revocations.end() &&
-          history.operations()[revoked->second].completed < op.invoked)
-        return fmt::format("lease {}: takes a request after its revocation\n  {}\n  {}", lease,
-                           history.describe(revoked->second), history.describe(number));
-      if (op.function == Function::kDelete) revocations.emplace(lease, number);
+// Whether a later one, which was answered before the read, decides about the lease's end.
+bool is_followed(const Operation& op, const Operations& lease, const Operation& read) {
+  return op.completed != 0 && std::any_of(lease.begin(), lease.end(), [&](const Operation* next) {
+           return next->is_ok() && next->reply.done && next->invoked > op.completed &&
+                  next->completed < read.invoked;
+         });
+}
+
+// The lease cannot have ended when the read did.
+bool lives(const Operations& lease, const Operation& read) {
+  bool granted = false;
+  for (const Operation* op : lease) {
+    const bool happened = op->is_doubtful() || (op->is_ok() && op->reply.done);
+    if (op->invoked > read.completed || !happened) continue;
+    if (op->function == Function::kDelete) return false;
+    if (earliest_expiry(*op) <= read.completed_at && !is_followed(*op, lease, read)) return false;
+    granted = granted || (op->is_ok() && op->completed < read.invoked);
+  }
+  return granted;
+}
+
+// Finds a revoked lease that is used, and a key that is gone although its lease cannot have ended.
+Judgement check_leases(const History& history, const Family* family) {
+  const Operations all = operations_of(history, family);
+  if (const auto anomaly = use_after_revocation(history, all))
+    return judgement_of(history, all.size(), "lease", anomaly);
+  std::map<std::string, Operations> leases;
+  for (const Operation* op : all)
+    if (op->function != Function::kWrite && op->function != Function::kRead)
+      leases[history.text(op->key)].push_back(op);
+  const auto check_key = [&](const Operations& operations) -> std::optional<Anomaly> {
+    Operations writes = operations;
+    std::erase_if(writes, [](const Operation* op) { return op->function != Function::kWrite; });
+    for (const Operation* read : operations) {
+      if (read->function != Function::kRead || !read->is_ok() || read->reply.done ||
+          !history.clocks_are_sound())
+        continue;
+      const Operation* last = last_write(writes, *read);
+      if (last && lives(leases[client::lease_name(static_cast<uint64_t>(last->argument))], *read))
+        return Anomaly{"is gone before its lease", read, last};
     }
     return std::nullopt;
-  }
-
-  // Null: another write may have come in between.
-  static const Operation* last_write(const std::vector<const Operation*>& writes,
-                                     const Operation& read) {
-    const Operation* last = nullptr;
-    for (const Operation* write : writes) {
-      if (write->invoked > read.completed || write->completion == Completion::kFail) continue;
-      if (!write->is_ok() || write->completed > read.invoked) return nullptr;
-      if (write->reply.done && (!last || write->reply.revision > last->reply.revision))
-        last = write;
-    }
-    return last;
-  }
-  // Whether a later one, which was answered before the read, decides about the lease's end.
-  static bool is_followed(const Operation& op, const std::vector<const Operation*>& lease,
-                          const Operation& read) {
-    return op.completed != 0 && std::any_of(lease.begin(), lease.end(), [&](const Operation* next) {
-             return next->is_ok() && next->reply.done && next->invoked > op.completed &&
-                    next->completed < read.invoked;
-           });
-  }
-  // The lease cannot have ended when the read did.
-  static bool lives(const std::vector<const Operation*>& lease, const Operation& read) {
-    bool granted = false;
-    for (const Operation* op : lease) {
-      const bool happened = op->is_doubtful() || (op->is_ok() && op->reply.done);
-      if (op->invoked > read.completed || !happened) continue;
-      if (op->function == Function::kDelete) return false;
-      const Time end =
-          op->invoked_at + Duration::micros(op->argument * 10 * (100 - kLeaseClockErrorPercent));
-      if (end <= read.completed_at && !is_followed(*op, lease, read)) return false;
-      granted = granted || (op->is_ok() && op->completed < read.invoked);
-    }
-    return granted;
-  }
-};
+  };
+  return check_each_key(history, family, "lease", "key", check_key);
+}
 
 }  // namespace
 
 const Family* leases_family() {
-  static const Leases family;
+  static const FamilyOf<LeasesGenerator> family(
+      {.name = "leases",
+       .functions = {{"put-under-lease", Function::kWrite, true},
+                     {"revoke", Function::kDelete, true},
+                     {"lease", Function::kExists, true},
+                     {"see", Function::kRead}},
+       .work = Function::kWrite,
+       .keeps_versions = true},
+      {{0, 70}, {10, 20}, {60, 10}}, check_leases);
   return &family;
 }
 

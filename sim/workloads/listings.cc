@@ -11,7 +11,7 @@
 #include <memory>
 #include <vector>
 
-#include "kahuna/client/keys.h"
+#include "sim/workloads/anomaly.h"
 #include "sim/workloads/workload.h"
 
 namespace kahuna::sim {
@@ -24,9 +24,9 @@ constexpr uint64_t kLimitMax = 4;
 
 // kWrite and kDelete change a key; kScan lists what begins with its key, and its page's `after` is the
 // time that it shows; kRead reads a key.
-class ListingsPlayer final : public Player {
+class ListingsGenerator final : public Generator {
  public:
-  explicit ListingsPlayer(Issuer& issuer) : issuer_(issuer) {}
+  using Generator::Generator;
 
   void issue(uint64_t arrival) override {
     RandomStream& draws = issuer_.draws();
@@ -38,46 +38,15 @@ class ListingsPlayer final : public Player {
     next_page(issuer_.begin(operation(prefix, arrival, Function::kScan)), prefix, std::move(pages));
   }
 
-  void read(std::string_view key, Issuer::Done done) override {
-    const OperationNumber number =
-        issuer_.begin(operation(std::string(key), kNoArrival, Function::kRead));
-    issuer_.client().get(
-        key, std::nullopt,
-        [this, number, done = std::move(done)](Result<std::optional<client::Value>> found) mutable {
-          if (!found) return issuer_.fail(number, found.error(), done);
-          issuer_.end(number, {.done = found->has_value()}, done);
-        });
-  }
-
  private:
   struct Pages {
     client::ListOptions how;
     SeenPage seen;
   };
 
-  Operation operation(const std::string& key, uint64_t arrival, Function function) {
-    Operation op;
-    op.family = listings_family();
-    op.arrival = arrival;
-    op.function = function;
-    op.key = issuer_.state().history.name(key);
-    return op;
-  }
-
   void write(const std::string& key, uint64_t arrival, bool removes) {
-    Operation op = operation(key, arrival, removes ? Function::kDelete : Function::kWrite);
-    op.writes = true;
-    const OperationNumber number = issuer_.begin(op);
-    auto done = [this, number](Result<client::WriteReply> result) {
-      Issuer::Done none;
-      if (!result) return issuer_.fail(number, result.error(), none);
-      issuer_.end(number,
-                  {.done = result->done,
-                   .revision = result->revision.value(),
-                   .replayed = result->replayed,
-                   .version = version_of(result->version)},
-                  none);
-    };
+    const Operation op = operation(key, arrival, removes ? Function::kDelete : Function::kWrite);
+    auto done = record(issuer_.begin(op), unstamped_reply_of);
     if (removes) return issuer_.client().remove(key, std::nullopt, std::move(done));
     issuer_.client().set(key, "here", {}, std::move(done));
   }
@@ -86,8 +55,7 @@ class ListingsPlayer final : public Player {
     const client::ListOptions how = pages->how;
     client::list(issuer_.client(), prefix, how,
                  [this, number, prefix, pages](Result<client::Listing> page) {
-                   Issuer::Done none;
-                   if (!page) return issuer_.fail(number, page.error(), none);
+                   if (!page) return issuer_.fail(number, page.error());
                    for (const client::Listed& item : page->items)
                      pages->seen.items.push_back({.key = issuer_.state().history.name(item.key),
                                                   .revision = item.revision.value(),
@@ -96,148 +64,87 @@ class ListingsPlayer final : public Player {
                    pages->how.at = page->at;
                    pages->seen.after = std::to_string(page->at.value());
                    if (!page->next.empty()) return next_page(number, prefix, pages);
-                   issuer_.end(number, std::move(pages->seen), none);
+                   issuer_.end(number, std::move(pages->seen));
                  });
   }
-
-  Issuer& issuer_;
 };
 
-class Names {
- public:
-  Names(const History& history, const Family* family) : history_(history) {
-    for (OperationNumber i = 0; i < history.operations().size(); ++i) {
-      const Operation& op = at(i);
-      if (op.family != family) continue;
-      ++checked;
-      if (op.writes && op.is_ok() && op.reply.done)
-        keys_[op.key].writes.push_back(i);
-      else if (op.writes && op.is_doubtful())
-        keys_[op.key].doubtful.push_back(i);
-      else if (op.function == Function::kScan && op.is_ok())
-        listings_.push_back(i);
-    }
-    for (auto& [key, changes] : keys_)
-      std::sort(changes.writes.begin(), changes.writes.end(),
-                [&](OperationNumber a, OperationNumber b) {
-                  return at(a).reply.revision < at(b).reply.revision;
-                });
-  }
-
-  std::optional<std::string> judge() const {
-    for (OperationNumber number : listings_) {
-      const Operation& op = at(number);
-      if (op.page >= history_.pages().size()) continue;  // of a history made elsewhere
-      const SeenPage& page = history_.pages()[op.page];
-      const std::string& prefix = history_.text(op.key);
-      for (size_t i = 1; i < page.items.size(); ++i)
-        if (history_.text(page.items[i - 1].key) >= history_.text(page.items[i].key))
-          return say("is not in order", number);
-      for (const SeenItem& item : page.items)
-        if (!history_.text(item.key).starts_with(prefix)) return say("shows another name", number);
-      for (const auto& [key, changes] : keys_)
-        if (history_.text(key).starts_with(prefix))
-          if (auto wrong = judge_key(number, page, key, changes)) return wrong;
-    }
-    return std::nullopt;
-  }
-
-  uint64_t checked = 0;
-
- private:
-  struct Changes {
-    std::vector<OperationNumber> writes, doubtful;
+// Checks one key against a listing of its prefix. `Anomaly::one` is the write that it contradicts.
+std::optional<Anomaly> check_listed_key(const Operation& listing, const SeenPage& page, NameId key,
+                                        const std::string& name, const KeyOperations& changes) {
+  uint64_t time = 0;
+  std::from_chars(page.after.data(), page.after.data() + page.after.size(), time);
+  const Operation* last = nullptr;
+  for (const Operation* write : changes.writes)
+    if (write->reply.version <= time) last = write;
+  const auto seen = std::ranges::find(page.items, key, &SeenItem::key);
+  const auto doubtful = [&](Function function) {
+    return std::ranges::any_of(changes.doubtful, [&](const Operation* op) {
+      return op->function == function && op->invoked < listing.completed;
+    });
   };
-  const Operation& at(OperationNumber number) const { return history_.operations()[number]; }
+  const bool there = last && last->function == Function::kWrite;
+  if (seen == page.items.end()) {
+    if (!there || doubtful(Function::kDelete)) return std::nullopt;
+    return Anomaly{"lacks " + name, last};
+  }
+  if (seen->version != kNoStamp && seen->version > time)
+    return Anomaly{"shows a later write of " + name};
+  if (last && seen->revision < last->reply.revision)
+    return Anomaly{"shows an earlier " + name, last};
+  if (there || doubtful(Function::kWrite)) return std::nullopt;
+  return Anomaly{"shows " + name, last};
+}
 
-  std::optional<std::string> judge_key(OperationNumber number, const SeenPage& page, NameId key,
-                                       const Changes& changes) const {
-    uint64_t time = 0;
-    std::from_chars(page.after.data(), page.after.data() + page.after.size(), time);
-    const Operation* last = nullptr;
-    OperationNumber last_number = 0;
-    for (OperationNumber write : changes.writes)
-      if (at(write).reply.version <= time) last = &at(write), last_number = write;
-    const auto seen = std::find_if(page.items.begin(), page.items.end(),
-                                   [key](const SeenItem& item) { return item.key == key; });
-    const auto doubtful = [&](Function function) {
-      return std::any_of(changes.doubtful.begin(), changes.doubtful.end(), [&](OperationNumber i) {
-        return at(i).function == function && at(i).invoked < at(number).completed;
-      });
-    };
-    const bool there = last && last->function == Function::kWrite;
-    if (seen == page.items.end()) {
-      if (!there || doubtful(Function::kDelete)) return std::nullopt;
-      return say("lacks " + history_.text(key), number, last_number);
-    }
-    if (seen->version != kNoStamp && seen->version > time)
-      return say("shows what was written later: " + history_.text(key), number);
-    if (last && seen->revision < last->reply.revision)
-      return say("shows an earlier " + history_.text(key), number, last_number);
-    if (there || doubtful(Function::kWrite)) return std::nullopt;
-    return say("shows " + history_.text(key), number, last_number);
-  }
+std::optional<Anomaly> check_listing(const History& history, const Operation& listing,
+                                     const std::map<NameId, KeyOperations>& keys) {
+  const SeenPage& page = history.pages()[listing.page];
+  const std::string& prefix = history.text(listing.key);
+  for (size_t i = 1; i < page.items.size(); ++i)
+    if (history.text(page.items[i - 1].key) >= history.text(page.items[i].key))
+      return Anomaly{"is not in order"};
+  for (const SeenItem& item : page.items)
+    if (!history.text(item.key).starts_with(prefix)) return Anomaly{"shows another name"};
+  for (const auto& [key, changes] : keys)
+    if (history.text(key).starts_with(prefix))
+      if (auto anomaly = check_listed_key(listing, page, key, history.text(key), changes))
+        return anomaly;
+  return std::nullopt;
+}
 
-  std::string say(const std::string& what, OperationNumber number,
-                  std::optional<OperationNumber> other = std::nullopt) const {
-    std::string text = fmt::format("a listing {}\n  {}", what, history_.describe(number));
-    for (const SeenItem& item : history_.pages()[at(number).page].items)
-      text += fmt::format("\n    {} r{}", history_.text(item.key), item.revision);
-    if (other) text += "\n  " + history_.describe(*other);
-    return text;
+Judgement check_listings(const History& history, const Family* family) {
+  const Operations all = operations_of(history, family);
+  std::map<NameId, Operations> changes;
+  for (const Operation* op : all)
+    if (op->writes && (op->is_doubtful() || (op->is_ok() && op->reply.done)))
+      changes[op->key].push_back(op);
+  const std::map<NameId, KeyOperations> keys(changes.begin(), changes.end());
+  for (const Operation* op : all) {
+    // A history made elsewhere may lack the page.
+    if (op->function != Function::kScan || !op->is_ok() || op->page >= history.pages().size())
+      continue;
+    std::optional<Anomaly> anomaly = check_listing(history, *op, keys);
+    if (!anomaly) continue;
+    anomaly->text = "a listing " + anomaly->text + line_about(history, op);
+    for (const SeenItem& item : history.pages()[op->page].items)
+      anomaly->text += fmt::format("\n    {} r{}", history.text(item.key), item.revision);
+    return judgement_of(history, all.size(), "listing", anomaly);
   }
-
-  const History& history_;
-  std::map<NameId, Changes> keys_;
-  std::vector<OperationNumber> listings_;
-};
-
-class Listings final : public Family {
- public:
-  std::string_view name() const override { return "listings"; }
-  uint32_t draw_share(Spec& spec) const override {
-    return static_cast<uint32_t>(spec.pick(name(), {{0, 70}, {10, 20}, {60, 10}}));
-  }
-  std::unique_ptr<Player> play(Issuer& issuer) const override {
-    return std::make_unique<ListingsPlayer>(issuer);
-  }
-  bool is_work(const Operation& operation) const override {
-    return operation.function == Function::kScan;
-  }
-  std::string_view function_of(const Operation& operation) const override {
-    switch (operation.function) {
-      case Function::kWrite: return "file";
-      case Function::kDelete: return "unfile";
-      case Function::kScan: return "list";
-      default: return "look-up";
-    }
-  }
-  bool has_function(std::string_view name, Operation& operation) const override {
-    for (Function function :
-         {Function::kWrite, Function::kDelete, Function::kScan, Function::kRead}) {
-      operation.function = function;
-      operation.writes = function == Function::kWrite || function == Function::kDelete;
-      if (function_of(operation) == name) return true;
-    }
-    operation = Operation();
-    return false;
-  }
-  Judgement judge(const History& history) const override {
-    const Names names(history, this);
-    Judgement judgement{.checked = names.checked};
-    const auto wrong = names.judge();
-    if (!wrong) return judgement;
-    judgement.finding = Finding::kViolation;
-    judgement.kind = "listing";
-    judgement.text = *wrong;
-    return judgement;
-  }
-};
+  return {.checked = all.size()};
+}
 
 }  // namespace
 
 const Family* listings_family() {
-  static const Listings family;
+  static const FamilyOf<ListingsGenerator> family(
+      {.name = "listings",
+       .functions = {{"file", Function::kWrite, true},
+                     {"unfile", Function::kDelete, true},
+                     {"list", Function::kScan},
+                     {"look-up", Function::kRead}},
+       .work = Function::kScan,
+       .keeps_versions = true},
+      {{0, 70}, {10, 20}, {60, 10}}, check_listings);
   return &family;
 }
 

@@ -6,22 +6,8 @@
 #include "runtime/check.h"
 
 namespace kahuna::sim {
-namespace {
 
-using OperationDone = Issuer::Done;
-
-Reply reply_of(const client::WriteReply& from) {
-  Reply reply;
-  reply.done = from.done;
-  reply.revision = from.revision.value();
-  reply.stamp = from.stamp.value() == 0 ? kNoStamp : from.stamp.value();
-  reply.replayed = from.replayed;
-  reply.version = version_of(from.version);
-  return reply;
-}
-}  // namespace
-
-class RegistersPlayer::Impl {
+class RegistersGenerator::Impl {
  public:
   explicit Impl(Issuer& issuer) : issuer_(issuer), state_(issuer.state()) {}
 
@@ -31,18 +17,13 @@ class RegistersPlayer::Impl {
     const OperationMix& mix = workload().mix;
     uint64_t dice = draws().below(mix.total());
     uint64_t key = draw_key();
-    auto falls_in = [&](uint32_t weight) {
-      bool inside = dice < weight;
-      dice -= inside ? 0 : weight;
-      return inside;
-    };
-    if (falls_in(mix.set))
+    if (falls_in(dice, mix.set))
       op.function = Function::kWrite;
-    else if (falls_in(mix.remove))
+    else if (falls_in(dice, mix.remove))
       op.function = Function::kDelete;
-    else if (falls_in(mix.get))
+    else if (falls_in(dice, mix.get))
       op.function = Function::kRead;
-    else if (falls_in(mix.exists))
+    else if (falls_in(dice, mix.exists))
       op.function = Function::kExists;
     else
       op.function = Function::kScan;
@@ -59,7 +40,7 @@ class RegistersPlayer::Impl {
     issue(op, {});
   }
 
-  void issue(const Operation& op, OperationDone done) {
+  void issue(const Operation& op, Issuer::Done done) {
     const OperationNumber number = issuer_.begin(op);
     // The name's storage may move while the client works: it is given a copy.
     const std::string key = state_.history.text(op.key);
@@ -78,6 +59,13 @@ class RegistersPlayer::Impl {
   const Workload& workload() const { return state_.workload; }
   RandomStream& draws() { return issuer_.draws(); }
 
+  // Otherwise it subtracts the weight, for the next alternative.
+  static bool falls_in(uint64_t& dice, uint32_t weight) {
+    if (dice < weight) return true;
+    dice -= weight;
+    return false;
+  }
+
   uint64_t draw_key() {
     if (draws().below(100) < workload().hot_percent) return 0;
     return draws().below(workload().keys);
@@ -88,20 +76,15 @@ class RegistersPlayer::Impl {
     const OperationMix& mix = workload().mix;
     uint64_t dice = draws().below(100);
     WorkloadState::Seen seen = seen_of(key);
-    auto falls_in = [&](uint32_t weight) {
-      bool inside = dice < weight;
-      dice -= inside ? 0 : weight;
-      return inside;
-    };
-    if (falls_in(mix.if_absent / 2)) {
+    if (falls_in(dice, mix.if_absent / 2)) {
       c.if_absent = true;
-    } else if (falls_in(mix.if_exists / 2)) {
+    } else if (falls_in(dice, mix.if_exists / 2)) {
       c.if_exists = true;
-    } else if (falls_in(mix.compare_value / 2)) {
+    } else if (falls_in(dice, mix.compare_value / 2)) {
       c.compare_value = true;
-    } else if (falls_in(mix.compare_revision / 2)) {
+    } else if (falls_in(dice, mix.compare_revision / 2)) {
       c.compare_revision = true;
-    } else if (falls_in(mix.both_compares / 2)) {
+    } else if (falls_in(dice, mix.both_compares / 2)) {
       c.compare_value = c.compare_revision = true;
     }
     if (c.compare_value) c.value = draws().chance(9, 10) ? seen.value : kBlank;
@@ -123,7 +106,7 @@ class RegistersPlayer::Impl {
   }
 
   void send_set(OperationNumber number, const Operation& op, const std::string& key,
-                OperationDone done) {
+                Issuer::Done done) {
     client::SetOptions options;
     options.if_absent = op.conditions.if_absent;
     options.if_exists = op.conditions.if_exists;
@@ -133,7 +116,7 @@ class RegistersPlayer::Impl {
                               on_write(number, std::move(done)));
   }
 
-  Callback<void(Result<client::WriteReply>)> on_write(OperationNumber number, OperationDone done) {
+  Callback<void(Result<client::WriteReply>)> on_write(OperationNumber number, Issuer::Done done) {
     return [this, number, done = std::move(done)](Result<client::WriteReply> result) mutable {
       if (!result) return issuer_.fail(number, result.error(), done);
       Reply reply = reply_of(*result);
@@ -145,7 +128,7 @@ class RegistersPlayer::Impl {
   }
 
   void send_get(OperationNumber number, const Operation& op, const std::string& key,
-                OperationDone done) {
+                Issuer::Done done) {
     issuer_.client_of(op).get(
         key, std::nullopt,
         [this, number,
@@ -165,7 +148,7 @@ class RegistersPlayer::Impl {
   }
 
   void send_exists(OperationNumber number, const Operation& op, const std::string& key,
-                   OperationDone done) {
+                   Issuer::Done done) {
     issuer_.client_of(op).exists(
         key, std::nullopt,
         [this, number, done = std::move(done)](Result<client::ExistsReply> result) mutable {
@@ -178,7 +161,7 @@ class RegistersPlayer::Impl {
   }
 
   // One page, from the start of the bucket or from a cursor that an earlier page left.
-  void send_scan(OperationNumber number, const std::string& bucket, OperationDone done) {
+  void send_scan(OperationNumber number, const std::string& bucket, Issuer::Done done) {
     uint32_t limit = static_cast<uint32_t>(draws().between(1, workload().scan_limit_max));
     std::string after;
     std::string cursor;
@@ -196,7 +179,7 @@ class RegistersPlayer::Impl {
   }
 
   void finish_scan(OperationNumber number, const std::string& bucket, std::string after,
-                   const client::Page& from, OperationDone& done) {
+                   const client::Page& from, Issuer::Done& done) {
     SeenPage page;
     page.after = std::move(after);
     page.complete = from.cursor.empty();
@@ -227,22 +210,22 @@ class RegistersPlayer::Impl {
   std::map<std::string, Cursor> cursors_;  // by bucket: where the last page ended
 };
 
-RegistersPlayer::RegistersPlayer(Issuer& issuer)
-    : issuer_(issuer), impl_(std::make_unique<Impl>(issuer)) {}
-RegistersPlayer::~RegistersPlayer() = default;
+RegistersGenerator::RegistersGenerator(Issuer& issuer)
+    : Generator(issuer, nullptr), impl_(std::make_unique<Impl>(issuer)) {}
+RegistersGenerator::~RegistersGenerator() = default;
 
-void RegistersPlayer::issue(uint64_t arrival) {
+void RegistersGenerator::issue(uint64_t arrival) {
   impl_->issue_drawn(arrival);
 }
 
-void RegistersPlayer::read(std::string_view key, Issuer::Done done) {
+void RegistersGenerator::read(std::string_view key, Issuer::Done done) {
   Operation op;
   op.function = Function::kRead;
   op.key = issuer_.state().history.name(key);
   impl_->issue(op, std::move(done));
 }
 
-void RegistersPlayer::write(std::string_view key, ValueId value, Issuer::Done done) {
+void RegistersGenerator::write(std::string_view key, ValueId value, Issuer::Done done) {
   Operation op;
   op.function = Function::kWrite;
   op.key = issuer_.state().history.name(key);

@@ -8,17 +8,16 @@
 
 namespace kahuna::sim {
 
-class RegistersPlayer final : public Player {
+class RegistersGenerator final : public Generator {
  public:
-  explicit RegistersPlayer(Issuer& issuer);
-  ~RegistersPlayer() override;
+  explicit RegistersGenerator(Issuer& issuer);
+  ~RegistersGenerator() override;
   void issue(uint64_t arrival) override;
   void read(std::string_view key, Issuer::Done done) override;
   void write(std::string_view key, ValueId value, Issuer::Done done);
 
  private:
   class Impl;
-  Issuer& issuer_;
   std::unique_ptr<Impl> impl_;
 };
 

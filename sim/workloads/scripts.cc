@@ -61,10 +61,9 @@ std::string text_for(std::string_view script, bool ephemeral) {
   return text;
 }
 
-class ScriptsPlayer final : public Player {
+class ScriptsGenerator final : public Generator {
  public:
-  ScriptsPlayer(Issuer& issuer, const Family* family, bool ephemeral)
-      : issuer_(issuer), family_(family), ephemeral_(ephemeral) {}
+  using Generator::Generator;
 
   void issue(uint64_t arrival) override {
     RandomStream random = issuer_.draws();
@@ -82,22 +81,9 @@ class ScriptsPlayer final : public Player {
   }
 
   void read(std::string_view key, Issuer::Done done) override {
-    Operation op;
-    op.family = family_;
-    op.arrival = kNoArrival;
-    const OperationNumber number = issuer_.begin_transaction(op);
-    const NameId name = issuer_.state().history.name(key);
-    client::Client& client = ephemeral_ ? issuer_.ephemeral_client() : issuer_.client();
-    client.get(key, std::nullopt,
-               [this, number, name,
-                done = std::move(done)](Result<std::optional<client::Value>> found) mutable {
-                 if (!found) return issuer_.fail(number, found.error(), done);
-                 issuer_.state().history.set_steps(
-                     number, {{.key = name,
-                               .seen = *found ? list_of((*found)->value) : std::vector<ValueId>(),
-                               .answered = true}});
-                 issuer_.end_transaction(number, done);
-               });
+    const OperationNumber number = issuer_.begin_transaction({.family = family_});
+    read_list(issuer_, ephemeral_ ? issuer_.ephemeral_client() : issuer_.client(), number, key,
+              std::move(done));
   }
 
  private:
@@ -109,10 +95,8 @@ class ScriptsPlayer final : public Player {
 
   void run(uint64_t arrival, uint64_t which, const std::string& a, const std::string& b) {
     constexpr std::array kScripts{kBoth, kAside, kPerhaps, kReads};
-    Operation op;
-    op.family = family_;
-    op.arrival = arrival;
-    const OperationNumber number = issuer_.begin_transaction(op);
+    const OperationNumber number =
+        issuer_.begin_transaction({.family = family_, .arrival = arrival});
     const ValueId value = which == 3 ? kNothing : issuer_.fresh_value(arrival);
     History& history = issuer_.state().history;
     const NameId first = history.name(a), second = history.name(b);
@@ -129,10 +113,8 @@ class ScriptsPlayer final : public Player {
     client::run_script(
         issuer_.host(), issuer_.client(), std::move(script),
         [=, this](Result<ScriptOutcome> outcome) {
-          Issuer::Done done;
-          if (!outcome) return issuer_.fail(number, outcome.error(), done);
-          if (!outcome->ok())
-            return issuer_.fail(number, {ErrorCode::kTimeout, outcome->reason}, done);
+          if (!outcome) return issuer_.fail(number, outcome.error());
+          if (!outcome->ok()) return issuer_.fail(number, {ErrorCode::kTimeout, outcome->reason});
           if (outcome->replayed) SOMETIMES(script_answer_was_lost);
           std::vector<Step> steps;
           const auto item = [&](size_t place) {
@@ -147,42 +129,23 @@ class ScriptsPlayer final : public Player {
           if (which == 1) steps.push_back(to_second);
           if (which == 2 && item(0) == "yes") steps.push_back(to_first);
           issuer_.state().history.set_steps(number, std::move(steps));
-          issuer_.end_transaction(number, done);
+          issuer_.end_transaction(number);
         });
   }
 
-  Issuer& issuer_;
-  const Family* const family_;
-  const bool ephemeral_;
+  const bool ephemeral_ = family_->name() == "turns";
 };
 
-class ScriptFamily final : public Family {
- public:
-  explicit ScriptFamily(bool ephemeral) : ephemeral_(ephemeral) {}
-
-  std::string_view name() const override { return ephemeral_ ? "turns" : "scripts"; }
-  uint32_t draw_share(Spec& spec) const override {
-    if (ephemeral_) return 0;
-    return static_cast<uint32_t>(spec.pick(name(), {{0, 80}, {10, 10}, {60, 8}, {400, 2}}));
-  }
-  std::unique_ptr<Player> play(Issuer& issuer) const override {
-    return std::make_unique<ScriptsPlayer>(issuer, this, ephemeral_);
-  }
-  std::string_view function_of(const Operation&) const override { return "txn"; }
-  bool has_function(std::string_view, Operation&) const override { return false; }
-  bool keeps_versions() const override { return false; }
-  Judgement judge(const History& history) const override {
-    return check_isolation(history, {.family = this});
-  }
-
- private:
-  const bool ephemeral_;
-};
+Judgement check_scripts(const History& history, const Family* family) {
+  return check_isolation(history, {.family = family});
+}
 
 }  // namespace
 
 std::span<const Family* const> script_families() {
-  static const ScriptFamily scripts(false), turns(true);
+  static const FamilyOf<ScriptsGenerator> scripts(
+      {.name = "scripts"}, {{0, 80}, {10, 10}, {60, 8}, {400, 2}}, check_scripts);
+  static const FamilyOf<ScriptsGenerator> turns({.name = "turns"}, {}, check_scripts);
   static const std::array<const Family*, 2> all{&scripts, &turns};
   return all;
 }

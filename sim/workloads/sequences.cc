@@ -11,7 +11,7 @@
 
 #include "kahuna/client/sequences.h"
 #include "kahuna/partition/position.h"
-#include "runtime/probe.h"
+#include "sim/workloads/anomaly.h"
 #include "sim/workloads/workload.h"
 
 namespace kahuna::sim {
@@ -22,9 +22,9 @@ constexpr uint64_t kCountMax = 5, kWords = 4;
 
 // kDelete creates a sequence; kWrite takes `argument` numbers, for the idempotency key in `value` if that is
 // above 0. The reply has the first of them.
-class SequencesPlayer final : public Player {
+class SequencesGenerator final : public Generator {
  public:
-  explicit SequencesPlayer(Issuer& issuer) : issuer_(issuer) {}
+  using Generator::Generator;
 
   void issue(uint64_t arrival) override {
     RandomStream& draws = issuer_.draws();
@@ -43,25 +43,11 @@ class SequencesPlayer final : public Player {
   }
 
  private:
-  Operation operation(const std::string& name, uint64_t arrival, Function function) {
-    Operation op;
-    op.family = sequences_family();
-    op.arrival = arrival;
-    op.function = function;
-    op.writes = true;
-    op.key = issuer_.state().history.name(name);
-    return op;
-  }
-
   void create(const std::string& name, uint64_t arrival, bool gapless) {
     missing_.erase(name);
     const OperationNumber number = issuer_.begin(operation(name, arrival, Function::kDelete));
     client::create_sequence(issuer_.client(), name, {.gapless = gapless},
-                            [this, number](Result<bool> created) {
-                              Issuer::Done none;
-                              if (!created) return issuer_.fail(number, created.error(), none);
-                              issuer_.end(number, {.done = *created}, none);
-                            });
+                            record(number, done_reply_of));
   }
 
   void take(const std::string& name, uint64_t arrival, int64_t count, ValueId word,
@@ -85,151 +71,99 @@ class SequencesPlayer final : public Player {
                          });
   }
 
-  Issuer& issuer_;
   std::set<std::string> missing_;  // by the last reply
 };
 
-class Sequences final : public Family {
- public:
-  std::string_view name() const override { return "sequences"; }
-  uint32_t draw_share(Spec& spec) const override {
-    return static_cast<uint32_t>(spec.pick(name(), {{0, 70}, {10, 15}, {60, 15}}));
-  }
-  std::unique_ptr<Player> play(Issuer& issuer) const override {
-    return std::make_unique<SequencesPlayer>(issuer);
-  }
-  std::string stored_key(std::string_view name) const override {
-    return std::string(partition::kSequencePrefix).append(name);
-  }
-  bool is_work(const Operation& operation) const override {
-    return operation.function == Function::kWrite;
-  }
-  std::string_view function_of(const Operation& operation) const override {
-    return operation.function == Function::kWrite ? "next" : "create";
-  }
-  bool has_function(std::string_view name, Operation& operation) const override {
-    operation.writes = true;
-    for (Function function : {Function::kWrite, Function::kDelete}) {
-      operation.function = function;
-      if (function_of(operation) == name) return true;
-    }
-    operation = Operation();
-    return false;
-  }
-  bool keeps_versions() const override { return false; }
+std::string list_numbers(const Operations& taken) {
+  std::string text;
+  for (const Operation* op : taken)
+    text += fmt::format("{}+{}{} ", op->reply.value, op->argument,
+                        op->value != 0 ? fmt::format("({})", op->value) : "");
+  return text + ": ";
+}
 
-  Judgement judge(const History& history) const override {
-    std::map<NameId, std::vector<const Operation*>> sequences;
-    Judgement judgement;
-    for (const Operation& op : history.operations()) {
-      if (op.family != this) continue;
-      ++judgement.checked;
-      if (op.function == Function::kWrite) sequences[op.key].push_back(&op);
-    }
-    for (const auto& [name, taken] : sequences) {
-      const bool gapless = history.text(name) == "seq0";
-      if (const auto wrong = judge_sequence(taken, gapless, history.clocks_are_sound())) {
-        judgement.finding = Finding::kViolation;
-        judgement.kind = "sequence";
-        judgement.text = fmt::format("sequence {}: {}", history.text(name), wrong->text);
-        for (const Operation* op : {wrong->one, wrong->other})
-          if (op)
-            judgement.text +=
-                "\n  " +
-                history.describe(static_cast<OperationNumber>(op - history.operations().data()));
-        return judgement;
-      }
-    }
-    return judgement;
+// A request that repeats an idempotency key soon gets the same numbers.
+std::optional<Anomaly> check_idempotency(const Operations& taken) {
+  std::map<std::pair<ValueId, int64_t>, const Operation*> words;
+  for (const Operation* op : taken) {
+    if (op->value == 0) continue;
+    const Operation* first = words.try_emplace({op->value, op->argument}, op).first->second;
+    const bool soon = op->completed_at - first->invoked_at < Duration::seconds(300);
+    if (soon && first->reply.value != op->reply.value)
+      return Anomaly{"an idempotency key got other numbers", first, op};
   }
+  return std::nullopt;
+}
 
- private:
-  struct Wrong {
-    std::string text;
-    const Operation *one = nullptr, *other = nullptr;
-  };
+// In the order of their numbers, none ended before an earlier one began. Those with a word aside: they may
+// tell of a number that was given before.
+std::optional<Anomaly> check_number_order(const Operations& taken) {
+  const Operation* last_to_begin = nullptr;
+  for (const Operation* op : taken) {
+    if (op->value != 0) continue;
+    if (last_to_begin && op->completed < last_to_begin->invoked)
+      return Anomaly{"a later request got an earlier number", op, last_to_begin};
+    if (!last_to_begin || op->invoked > last_to_begin->invoked) last_to_begin = op;
+  }
+  return std::nullopt;
+}
 
-  static std::optional<Wrong> judge_sequence(const std::vector<const Operation*>& all, bool gapless,
-                                             bool clocks_are_sound) {
-    std::vector<const Operation*> taken, open;
-    uint64_t doubtful = 0;
-    std::set<std::pair<ValueId, int64_t>> doubtful_words;
-    for (const Operation* op : all) {
-      if (op->is_ok() && op->reply.done) taken.push_back(op);
-      if (op->is_doubtful()) open.push_back(op);
-      if (op->value != 0 && !clocks_are_sound && !op->is_doubtful())
-        doubtful += static_cast<uint64_t>(op->argument);
-      if (op->is_doubtful() &&
-          (op->value == 0 || doubtful_words.emplace(op->value, op->argument).second))
-        doubtful += static_cast<uint64_t>(op->argument);
+std::optional<Anomaly> check_sequence(const Operations& all, bool gapless, bool clocks_are_sound) {
+  Operations taken, open;
+  uint64_t doubtful = 0;
+  std::set<std::pair<ValueId, int64_t>> doubtful_words;
+  for (const Operation* op : all) {
+    if (op->function != Function::kWrite) continue;
+    if (op->is_ok() && op->reply.done) taken.push_back(op);
+    if (op->is_doubtful()) open.push_back(op);
+    if (op->value != 0 && !clocks_are_sound && !op->is_doubtful())
+      doubtful += static_cast<uint64_t>(op->argument);
+    if (op->is_doubtful() &&
+        (op->value == 0 || doubtful_words.emplace(op->value, op->argument).second))
+      doubtful += static_cast<uint64_t>(op->argument);
+  }
+  // A clock that leaps has idempotency keys forgotten early.
+  if (clocks_are_sound)
+    if (auto wrong = check_idempotency(taken)) return wrong;
+  std::sort(taken.begin(), taken.end(),
+            [](const Operation* a, const Operation* b) { return a->reply.value < b->reply.value; });
+  int64_t given = 0, highest = 0;  // how many, and the last
+  for (size_t i = 0; i < taken.size(); ++i) {
+    const Operation& op = *taken[i];
+    const int64_t last = op.reply.value + op.argument - 1;
+    if (op.reply.value > highest) {
+      given += op.argument;
+    } else {
+      // A word that was repeated gets the same numbers.
+      const Operation& before = *taken[i - 1];
+      const bool repeats = op.value != 0 && op.value == before.value &&
+                           op.argument == before.argument && op.reply.value == before.reply.value;
+      if (!repeats) return Anomaly{"a number was given twice", &before, &op};
     }
-    // A clock that leaps has idempotency keys forgotten early.
-    if (clocks_are_sound)
-      if (auto wrong = judge_words(taken)) return wrong;
-    std::sort(taken.begin(), taken.end(), [](const Operation* a, const Operation* b) {
-      return a->reply.value < b->reply.value;
-    });
-    int64_t given = 0, highest = 0;  // how many, and the last
-    for (size_t i = 0; i < taken.size(); ++i) {
-      const Operation& op = *taken[i];
-      const int64_t last = op.reply.value + op.argument - 1;
-      if (op.reply.value > highest) {
-        given += op.argument;
-      } else {
-        // A word that was repeated gets the same numbers.
-        const Operation& before = *taken[i - 1];
-        const bool repeats = op.value != 0 && op.value == before.value &&
-                             op.argument == before.argument && op.reply.value == before.reply.value;
-        if (!repeats) return Wrong{"a number was given twice", &before, &op};
-      }
-      highest = std::max(highest, last);
-    }
-    if (gapless && highest > given + static_cast<int64_t>(doubtful))
-      return Wrong{describe(taken) + "doubtful: " + describe(open) +
+    highest = std::max(highest, last);
+  }
+  if (gapless && highest > given + static_cast<int64_t>(doubtful))
+    return Anomaly{list_numbers(taken) + "doubtful: " + list_numbers(open) +
                    fmt::format("{} was given, but {} numbers at most were taken", highest,
                                given + static_cast<int64_t>(doubtful))};
-    return judge_order(taken);
-  }
+  return check_number_order(taken);
+}
 
-  static std::string describe(const std::vector<const Operation*>& taken) {
-    std::string text;
-    for (const Operation* op : taken)
-      text += fmt::format("{}+{}{} ", op->reply.value, op->argument,
-                          op->value != 0 ? fmt::format("({})", op->value) : "");
-    return text + ": ";
-  }
-
-  // A request that repeats an idempotency key soon gets the same numbers.
-  static std::optional<Wrong> judge_words(const std::vector<const Operation*>& taken) {
-    std::map<std::pair<ValueId, int64_t>, const Operation*> words;
-    for (const Operation* op : taken) {
-      if (op->value == 0) continue;
-      const Operation* first = words.try_emplace({op->value, op->argument}, op).first->second;
-      const bool soon = op->completed_at - first->invoked_at < Duration::seconds(300);
-      if (soon && first->reply.value != op->reply.value)
-        return Wrong{"an idempotency key got other numbers", first, op};
-    }
-    return std::nullopt;
-  }
-
-  // In the order of their numbers, none ended before an earlier one began. Those with a word aside: they may
-  // tell of a number that was given before.
-  static std::optional<Wrong> judge_order(const std::vector<const Operation*>& taken) {
-    const Operation* last_to_begin = nullptr;
-    for (const Operation* op : taken) {
-      if (op->value != 0) continue;
-      if (last_to_begin && op->completed < last_to_begin->invoked)
-        return Wrong{"a later request got an earlier number", op, last_to_begin};
-      if (!last_to_begin || op->invoked > last_to_begin->invoked) last_to_begin = op;
-    }
-    return std::nullopt;
-  }
-};
+Judgement check_sequences(const History& history, const Family* family) {
+  return check_each_key(history, family, "sequence", "sequence", [&](const Operations& ops) {
+    return check_sequence(ops, history.text(ops[0]->key) == "seq0", history.clocks_are_sound());
+  });
+}
 
 }  // namespace
 
 const Family* sequences_family() {
-  static const Sequences family;
+  static const FamilyOf<SequencesGenerator> family(
+      {.name = "sequences",
+       .functions = {{"next", Function::kWrite, true}, {"create", Function::kDelete, true}},
+       .work = Function::kWrite,
+       .key_prefix = partition::kSequencePrefix},
+      {{0, 70}, {10, 15}, {60, 15}}, check_sequences);
   return &family;
 }
 

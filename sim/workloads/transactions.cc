@@ -188,11 +188,10 @@ struct Shape {
   uint64_t plain_tenths = 0;  // of its operations are plain writes, beside the usual ones
 };
 
-class TransactionsPlayer final : public Player {
+class TransactionsGenerator final : public Generator {
  public:
-  TransactionsPlayer(Issuer& issuer, const Family* family, const Shape& shape)
-      : issuer_(issuer),
-        family_(family),
+  TransactionsGenerator(Issuer& issuer, const Family* family, const Shape& shape)
+      : Generator(issuer, family),
         shape_(shape),
         fibers_(std::make_unique<Fibers>(*issuer.host().clock, *issuer.host().scheduler)) {}
 
@@ -218,30 +217,16 @@ class TransactionsPlayer final : public Player {
 
   void read(std::string_view key, Issuer::Done done) override {
     const OperationNumber number = begin(kNoArrival);
-    const NameId name = issuer_.state().history.name(key);
-    its_client().get(key, std::nullopt,
-                     [this, number, name,
-                      done = std::move(done)](Result<std::optional<client::Value>> found) mutable {
-                       if (!found) return issuer_.fail(number, found.error(), done);
-                       issuer_.state().history.set_steps(
-                           number,
-                           {{.key = name,
-                             .seen = *found ? list_of((*found)->value) : std::vector<ValueId>(),
-                             .answered = true}});
-                       issuer_.end_transaction(number, done);
-                     });
+    read_list(issuer_, its_client(), number, key, std::move(done));
   }
 
   // Nothing of it may call the client any more.
-  void let_go() override { fibers_->cancel_all(); }
+  void release_client() override { fibers_->cancel_all(); }
 
  private:
   OperationNumber begin(uint64_t arrival, bool runs_body = false) {
-    Operation op;
-    op.argument = runs_body ? 1 : 0;
-    op.family = family_;
-    op.arrival = arrival;
-    return issuer_.begin_transaction(op);
+    return issuer_.begin_transaction(
+        {.family = family_, .argument = runs_body ? 1 : 0, .arrival = arrival});
   }
   // Ephemeral keys of one transaction lie in one bucket.
   uint64_t era_of(uint64_t arrival) const {
@@ -254,9 +239,8 @@ class TransactionsPlayer final : public Player {
   }
 
   void end(OperationNumber number, const Result<>& result) {
-    Issuer::Done none;
-    if (!result) return issuer_.fail(number, result.error(), none);
-    issuer_.end_transaction(number, none);
+    if (!result) return issuer_.fail(number, result.error());
+    issuer_.end_transaction(number);
   }
 
   // With `retries` the client library begins anew on a conflict. Else that is the end, and nobody may ever see
@@ -359,33 +343,26 @@ class TransactionsPlayer final : public Player {
     end(number, {});
   }
 
-  Issuer& issuer_;
-  const Family* const family_;
   const Shape& shape_;
   std::unique_ptr<Fibers> fibers_;
 };
 
 class TransactionFamily final : public Family {
  public:
-  explicit TransactionFamily(const Shape& shape) : shape_(shape) {}
+  explicit TransactionFamily(const Shape& shape)
+      : Family({.name = std::string(shape.name)},
+               shape.ephemeral ? Shares() : Shares{{0, 80}, {10, 10}, {60, 8}, {400, 2}}),
+        shape_(shape) {}
 
-  std::string_view name() const override { return shape_.name; }
-  uint32_t draw_share(Spec& spec) const override {
-    if (shape_.ephemeral) return 0;
-    return static_cast<uint32_t>(spec.pick(name(), {{0, 80}, {10, 10}, {60, 8}, {400, 2}}));
-  }
-  std::unique_ptr<Player> play(Issuer& issuer) const override {
-    return std::make_unique<TransactionsPlayer>(issuer, this, shape_);
+  std::unique_ptr<Generator> make_generator(Issuer& issuer) const override {
+    return std::make_unique<TransactionsGenerator>(issuer, this, shape_);
   }
   // Its own transactions count, and not the plain writes among them. Only those of `order` never write.
   bool is_work(const Operation& operation) const override {
     const bool has_only_read = operation.is_ok() && !operation.reply.done;
     return operation.argument == 1 && (!has_only_read || shape_.body == order);
   }
-  std::string_view function_of(const Operation&) const override { return "txn"; }
-  bool has_function(std::string_view, Operation&) const override { return false; }
-  bool keeps_versions() const override { return false; }
-  Judgement judge(const History& history) const override {
+  Judgement check(const History& history) const override {
     return check_isolation(history, {.level = shape_.level, .family = this});
   }
 

@@ -11,9 +11,10 @@
 #include <optional>
 #include <vector>
 
-#include "kahuna/client/keys.h"
 #include "kahuna/client/watch.h"
 #include "runtime/probe.h"
+#include "runtime/timer.h"
+#include "sim/workloads/anomaly.h"
 #include "sim/workloads/workload.h"
 
 namespace kahuna::sim {
@@ -26,9 +27,9 @@ constexpr Duration kWatchRetention = Duration::seconds(600);
 // kWrite writes a key, kDelete deletes it. kExists is an event that a watch has told: `argument` is the
 // watch, the reply what was told. kRead waits until a new watch has told of a write. With a watch as its
 // `argument`, kRead records that this watch has ended as compacted within the retention.
-class WatchesPlayer final : public Player {
+class WatchesGenerator final : public Generator {
  public:
-  explicit WatchesPlayer(Issuer& issuer) : issuer_(issuer) {}
+  using Generator::Generator;
 
   void issue(uint64_t arrival) override {
     RandomStream& draws = issuer_.draws();
@@ -47,12 +48,11 @@ class WatchesPlayer final : public Player {
     const OperationNumber number = issuer_.begin(op);
     const int64_t watch = token_.empty() || !key.starts_with(watched_) ? 0 : number_;
     auto done = [this, number, key, watch](Result<client::WriteReply> written) {
-      Issuer::Done none;
-      if (!written) return issuer_.fail(number, written.error(), none);
+      if (!written) return issuer_.fail(number, written.error());
       if (written->done && watch != 0 && watch == number_ && !owed_ &&
           told_[key] < written->revision)
         owed_ = {key, written->revision, now()};
-      issuer_.end(number, {.done = written->done, .revision = written->revision.value()}, none);
+      issuer_.end(number, {.done = written->done, .revision = written->revision.value()});
     };
     if (writes)
       issuer_.client().set(key, value_bytes(op.value, kValueBytesMin), {}, std::move(done));
@@ -76,7 +76,7 @@ class WatchesPlayer final : public Player {
     write_again(key, last);
   }
 
-  void let_go() override {
+  void release_client() override {
     watch_.reset();
     lasts_.clear();
   }
@@ -109,20 +109,8 @@ class WatchesPlayer final : public Player {
     issuer_.client().set(key, "", {}, [this, key, last](const Result<client::WriteReply>&) {
       Clock& clock = *issuer_.host().clock;
       clock.call_at(clock.now() + Duration::millis(200),
-                    [this, key, last, weak = std::weak_ptr<char>(alive_)] {
-                      if (!weak.expired()) write_again(key, last);
-                    });
+                    lifetime_.guard([this, key, last] { write_again(key, last); }));
     });
-  }
-
-  Operation operation(const std::string& key, uint64_t arrival, Function function) {
-    Operation op;
-    op.family = watches_family();
-    op.arrival = arrival;
-    op.function = function;
-    op.writes = function == Function::kWrite || function == Function::kDelete;
-    op.key = issuer_.state().history.name(key);
-    return op;
   }
 
   // Another watch takes the place of the one there is: it goes on behind it, or begins anew.
@@ -168,8 +156,7 @@ class WatchesPlayer final : public Player {
     if (now() - token_time_ > kWatchRetention) return;
     Operation op = operation(watched_, kNoArrival, Function::kRead);
     op.argument = number_;
-    Issuer::Done none;
-    issuer_.end(issuer_.begin(op), Reply(), none);
+    issuer_.end(issuer_.begin(op), Reply());
   }
 
   void tell(const client::Event& event) {
@@ -181,11 +168,9 @@ class WatchesPlayer final : public Player {
     Reply reply{.done = event.what == client::Event::What::kPut,
                 .revision = event.revision.value()};
     reply.value = reply.done ? value_of(event.value) : kNothing;
-    Issuer::Done none;
-    issuer_.end(number, reply, none);
+    issuer_.end(number, reply);
   }
 
-  Issuer& issuer_;
   std::unique_ptr<client::Watch> watch_;
   std::map<std::string, std::unique_ptr<client::Watch>> lasts_;
   std::string watched_, token_;
@@ -194,83 +179,40 @@ class WatchesPlayer final : public Player {
   Time away_until_, token_time_;
   int64_t number_ = 0;
   bool has_ended_ = false;
-  std::shared_ptr<char> alive_ = std::make_shared<char>();
+  Lifetime lifetime_;
 };
 
-class Watches final : public Family {
- public:
-  std::string_view name() const override { return "watches"; }
-  uint32_t draw_share(Spec& spec) const override {
-    return static_cast<uint32_t>(spec.pick(name(), {{0, 70}, {10, 15}, {60, 15}}));
+Judgement check_watches(const History& history, const Family* family) {
+  const Operations all = operations_of(history, family);
+  std::map<std::pair<NameId, int64_t>, const Operation*> writes;  // by key and revision
+  std::map<std::pair<int64_t, NameId>, const Operation*> last;    // by watch and key
+  const auto wrong = [&](const char* text, const Operation* one, const Operation* other) {
+    return judgement_of(
+        history, all.size(), "watch",
+        Anomaly{fmt::format("key {}: {}", history.text(other->key), text), one, other});
+  };
+  for (const Operation* op : all)
+    if (op->writes && op->is_ok() && op->reply.done) writes[{op->key, op->reply.revision}] = op;
+  for (const Operation* each : all) {
+    const Operation& op = *each;
+    if (op.function == Function::kRead && op.argument != 0)
+      return wrong("a watch ends as compacted within the retention", nullptr, &op);
+    if (op.function != Function::kExists) continue;
+    const Operation*& before = last[{op.argument, op.key}];
+    if (before && op.reply.revision != before->reply.revision + 1)
+      return wrong(op.reply.revision > before->reply.revision ? "a watch has left something out"
+                                                              : "a watch goes back",
+                   before, &op);
+    before = &op;
+    const auto write = writes.find({op.key, op.reply.revision});
+    if (write == writes.end()) continue;
+    const bool same = write->second->function == Function::kWrite
+                          ? op.reply.done && op.reply.value == write->second->value
+                          : !op.reply.done;
+    if (!same) return wrong("a watch tells something else than was written", write->second, &op);
   }
-  std::unique_ptr<Player> play(Issuer& issuer) const override {
-    return std::make_unique<WatchesPlayer>(issuer);
-  }
-  bool is_work(const Operation& operation) const override {
-    return operation.function == Function::kExists;
-  }
-  std::string_view function_of(const Operation& operation) const override {
-    switch (operation.function) {
-      case Function::kWrite: return "put-watched";
-      case Function::kDelete: return "delete-watched";
-      case Function::kExists: return "event";
-      default: return operation.argument != 0 ? "watch-compacted" : "watch";
-    }
-  }
-  bool has_function(std::string_view name, Operation& operation) const override {
-    for (Function function :
-         {Function::kWrite, Function::kDelete, Function::kExists, Function::kRead}) {
-      operation.function = function;
-      operation.writes = function == Function::kWrite || function == Function::kDelete;
-      if (function_of(operation) == name) return true;
-    }
-    operation.argument = 1;
-    if (function_of(operation) == name) return true;
-    operation = Operation();
-    return false;
-  }
-  bool keeps_versions() const override { return false; }
-
-  Judgement judge(const History& history) const override {
-    std::map<std::pair<NameId, int64_t>, const Operation*> writes;  // by key and revision
-    std::map<std::pair<int64_t, NameId>, const Operation*> last;    // by watch and key
-    Judgement judgement;
-    const auto wrong = [&](const char* text, const Operation* one, const Operation* other) {
-      judgement.finding = Finding::kViolation;
-      judgement.kind = "watch";
-      judgement.text = fmt::format("key {}: {}", history.text(other->key), text);
-      for (const Operation* op : {one, other})
-        if (op)
-          judgement.text +=
-              "\n  " +
-              history.describe(static_cast<OperationNumber>(op - history.operations().data()));
-      return judgement;
-    };
-    for (const Operation& op : history.operations())
-      if (op.family == this && op.writes && op.is_ok() && op.reply.done)
-        writes[{op.key, op.reply.revision}] = &op;
-    for (const Operation& op : history.operations()) {
-      if (op.family != this) continue;
-      ++judgement.checked;
-      if (op.function == Function::kRead && op.argument != 0)
-        return wrong("a watch ends as compacted within the retention", nullptr, &op);
-      if (op.function != Function::kExists) continue;
-      const Operation*& before = last[{op.argument, op.key}];
-      if (before && op.reply.revision != before->reply.revision + 1)
-        return wrong(op.reply.revision > before->reply.revision ? "a watch has left something out"
-                                                                : "a watch goes back",
-                     before, &op);
-      before = &op;
-      const auto write = writes.find({op.key, op.reply.revision});
-      if (write == writes.end()) continue;
-      const bool same = write->second->function == Function::kWrite
-                            ? op.reply.done && op.reply.value == write->second->value
-                            : !op.reply.done;
-      if (!same) return wrong("a watch tells something else than was written", write->second, &op);
-    }
-    return judgement;
-  }
-};
+  return {.checked = all.size()};
+}
 
 }  // namespace
 
@@ -286,7 +228,15 @@ bool may_have_lost_events() {
 }
 
 const Family* watches_family() {
-  static const Watches family;
+  static const FamilyOf<WatchesGenerator> family(
+      {.name = "watches",
+       .functions = {{"put-watched", Function::kWrite, true},
+                     {"delete-watched", Function::kDelete, true},
+                     {"event", Function::kExists},
+                     {"watch-compacted", Function::kRead, false, /*needs_argument=*/true},
+                     {"watch", Function::kRead}},
+       .work = Function::kExists},
+      {{0, 70}, {10, 15}, {60, 15}}, check_watches);
   return &family;
 }
 

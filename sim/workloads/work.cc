@@ -10,7 +10,7 @@
 namespace kahuna::sim {
 
 std::vector<Work> count_work(const Workload& workload, const History& history) {
-  std::map<const Family*, Work> by_family;
+  std::map<const FamilyDescription*, Work> by_family;
   for (const Operation& op : history.operations()) {
     if (op.host >= workload.clients || !(op.family ? op.family->is_work(op) : op.mutates()))
       continue;

@@ -27,6 +27,7 @@
 
 namespace kahuna::sim {
 
+class Family;
 class World;
 
 // The bytes of a value. At least kValueBytesMin long unless it is blank; the same (value, bytes)
@@ -159,7 +160,7 @@ class ClientDriver {
   void know(std::vector<Address> endpoints);
   // A client that knows them takes the place of the one there is, when nothing is in flight.
   void renew();
-  // See Player::on_node_start(). It also acts before run(), but not after stop().
+  // See Generator::on_node_start(). It also acts before run(), but not after stop().
   void on_node_start(const std::string& host);
   // No new operations from now on.
   void stop();

@@ -30,7 +30,7 @@ class ClientDriver::Impl final : public Issuer {
         number_(number),
         name_(fmt::format("c{}", number + 1)),
         random_(host.random("workload", number)) {
-    for (const Family* family : families()) players_.push_back(family->play(*this));
+    for (const Family* family : families()) generators_.push_back(family->make_generator(*this));
     connect();
   }
   ~Impl() override {
@@ -48,7 +48,7 @@ class ClientDriver::Impl final : public Issuer {
     host_.clock->cancel(replacement_);
     arrival_ = replacement_ = 0;
     is_stopped_ = true;
-    for (const auto& player : players_) player->stop();
+    for (const auto& generator : generators_) generator->stop();
   }
 
   void know(std::vector<Address> endpoints) { endpoints_ = std::move(endpoints); }
@@ -58,8 +58,8 @@ class ClientDriver::Impl final : public Issuer {
 
   void on_node_start(const std::string& host) {
     if (is_stopped_ || workload().rate == 0) return;
-    for (size_t i = 0; i < players_.size(); ++i)
-      if (workload().shares[i] > 0) players_[i]->on_node_start(host);
+    for (size_t i = 0; i < generators_.size(); ++i)
+      if (workload().shares[i] > 0) generators_[i]->on_node_start(host);
   }
 
   size_t open() const { return open_; }
@@ -71,8 +71,8 @@ class ClientDriver::Impl final : public Issuer {
     registers_.write(key, fresh_value(kValuesPerHost / 2 + values_++), std::move(done));
   }
   void read(const Family* family, std::string_view key, OperationDone done) {
-    for (size_t i = 0; i < players_.size(); ++i)
-      if (families()[i] == family) return players_[i]->read(key, std::move(done));
+    for (size_t i = 0; i < generators_.size(); ++i)
+      if (families()[i] == family) return generators_[i]->read(key, std::move(done));
     registers_.read(key, std::move(done));
   }
   void members(std::string_view wish, Callback<void(bool)> done) {
@@ -88,7 +88,7 @@ class ClientDriver::Impl final : public Issuer {
   const Workload& workload() const { return state_.workload; }
 
   void connect() {
-    for (const auto& player : players_) player->let_go();
+    for (const auto& generator : generators_) generator->release_client();
     client::Options options;
     options.endpoints = endpoints_;
     options.timeout = patience_.timeout;
@@ -185,7 +185,7 @@ class ClientDriver::Impl final : public Issuer {
     const Workload& w = workload();
     uint64_t dice = w.shares.empty() ? 0 : random_.split("family", arrival).below(w.total());
     for (size_t i = 0; i < w.shares.size(); ++i) {
-      if (dice < w.shares[i]) return players_[i]->issue(arrival);
+      if (dice < w.shares[i]) return generators_[i]->issue(arrival);
       dice -= w.shares[i];
     }
     registers_.issue(arrival);
@@ -280,8 +280,8 @@ class ClientDriver::Impl final : public Issuer {
   std::vector<uint32_t> free_processes_;
   size_t open_ = 0, wishes_ = 0;
   TimerId arrival_ = 0, replacement_ = 0;
-  RegistersPlayer registers_{*this};
-  std::vector<std::unique_ptr<Player>> players_;  // in the order of families()
+  RegistersGenerator registers_{*this};
+  std::vector<std::unique_ptr<Generator>> generators_;  // in the order of families()
 };
 
 ClientDriver::ClientDriver(Host& host, WorkloadState& state, std::vector<Address> endpoints,

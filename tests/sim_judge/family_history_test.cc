@@ -44,7 +44,7 @@ TEST(FamilyHistory, ReadsBackEveryFamily) {
   const auto read = History::from_json_lines(written.to_json_lines());
   ASSERT_TRUE(read) << read.error().text;
   ASSERT_EQ(read->operations().size(), written.operations().size());
-  std::set<const Family*> seen;
+  std::set<const FamilyDescription*> seen;
   for (OperationNumber i = 0; i < written.operations().size(); ++i) {
     const Operation &op = written.operations()[i], &again = read->operations()[i];
     if (!op.family || op.is_transaction()) continue;
@@ -63,9 +63,9 @@ TEST(LeaseChecker, RejectsAPutAfterTheRevocation) {
   add_finished(history, put, "leased/0", {.done = true, .revision = 0});
   add_finished(history, {.family = leases_family(), .function = Function::kDelete},
                client::lease_name(7), {.done = true});
-  EXPECT_EQ(leases_family()->judge(history).finding, Finding::kOk);
+  EXPECT_EQ(leases_family()->check(history).finding, Finding::kOk);
   add_finished(history, put, "leased/0", {.done = true, .revision = 2});
-  EXPECT_EQ(leases_family()->judge(history).finding, Finding::kViolation);
+  EXPECT_EQ(leases_family()->check(history).finding, Finding::kViolation);
 }
 
 }  // namespace
