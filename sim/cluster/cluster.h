@@ -270,7 +270,7 @@ class Cluster final : public FaultTarget {
   // The first phase is over: no crashes of the cluster's own any more.
   void calm_down();
 
-  // --- splits, merges and moves (cluster_reshapes.cc, cluster_placement.cc) ---
+  // --- splits, merges and moves (cluster_split_merge.cc, cluster_placement.cc) ---
   bool reshapes() const { return options_.reshapes.on; }
   bool reshape(RandomStream& dice, std::string& text) override;
   // The node sends the wish to the leader of meta. False: the node does not run.

@@ -2,7 +2,7 @@
 // election, or the end of a lease. A cause serves one revision at most.
 #pragma once
 
-#include "sim/etcd/chronicle.h"
+#include "sim/etcd/keyspace_history.h"
 
 namespace kahuna::sim::etcd {
 

@@ -4,7 +4,7 @@
 #include <utility>
 
 #include "sim/etcd/draws.h"
-#include "sim/etcd/judge.h"
+#include "sim/etcd/checker.h"
 #include "sim/etcd/recipes.h"
 #include "sim/workloads/arrivals.h"
 #include "sim/workloads/workload.h"

@@ -2,7 +2,7 @@
 // first error. Ephemeral requests for the same name come in between, and must change nothing.
 #include <fmt/core.h>
 
-#include "sim/frontends/http_players.h"
+#include "sim/frontends/http_operations.h"
 #include "sim/workloads/workload.h"
 #include "sim/world/world.h"
 

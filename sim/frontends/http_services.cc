@@ -4,7 +4,7 @@
 
 #include <cstdlib>
 
-#include "sim/frontends/http_players.h"
+#include "sim/frontends/http_operations.h"
 #include "sim/workloads/counters.h"
 #include "sim/workloads/locks.h"
 #include "sim/workloads/mortals.h"

@@ -13,7 +13,7 @@
 #include <set>
 
 #include "runtime/probe.h"
-#include "sim/frontends/http_players.h"
+#include "sim/frontends/http_operations.h"
 #include "sim/workloads/lists.h"
 #include "sim/workloads/workload.h"
 #include "sim/world/world.h"

@@ -11,7 +11,7 @@
 #include <map>
 
 #include "runtime/probe.h"
-#include "sim/frontends/http_players.h"
+#include "sim/frontends/http_operations.h"
 #include "sim/workloads/watches.h"
 #include "sim/workloads/workload.h"
 #include "sim/world/world.h"

@@ -6,7 +6,7 @@
 #include <vector>
 
 #include "sim/checkers/isolation.h"
-#include "sim/frontends/http_players.h"
+#include "sim/frontends/http_operations.h"
 #include "sim/workloads/lists.h"
 #include "sim/workloads/workload.h"
 #include "sim/world/world.h"

@@ -235,7 +235,7 @@ class Stage final : private ClusterListener {
   void soon(Callback<void()> task) { world_.call_soon(std::move(task)); }
   TrueTime now() const { return world_.now(); }
 
-  // --- splits, merges and moves (scenario_reshapes.cc); they need reshapes=on ---
+  // --- splits, merges and moves (scenario_split_merge.cc); they need reshapes=on ---
   const Lineage::Life& life(uint64_t group) const {
     return cluster_.lineage().life(PartitionId(group));
   }

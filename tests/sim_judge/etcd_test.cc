@@ -1,7 +1,7 @@
 // The judge of the workload `etcd`. Each test builds a transcript that passes, and then spoils it.
 #include <gtest/gtest.h>
 
-#include "sim/etcd/judge.h"
+#include "sim/etcd/checker.h"
 
 namespace kahuna::sim::etcd {
 namespace {

@@ -1,4 +1,4 @@
-#include "sim/etcd/chronicle.h"
+#include "sim/etcd/keyspace_history.h"
 
 #include <algorithm>
 

@@ -1,4 +1,4 @@
-#include "sim/etcd/judge.h"
+#include "sim/etcd/checker.h"
 
 #include <fmt/core.h>
 

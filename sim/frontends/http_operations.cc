@@ -1,4 +1,4 @@
-#include "sim/frontends/http_players.h"
+#include "sim/frontends/http_operations.h"
 
 #include <fmt/core.h>
 
