@@ -38,7 +38,7 @@ class ValueRules {
     size_t life;
     EventNumber invoked;
   };
-  // Tells the largest value among pairs whose key lies below a bound.
+  // Finds the largest value among pairs whose key lies below a bound.
   class Maxima {
    public:
     explicit Maxima(std::vector<std::pair<EventNumber, EventNumber>> pairs)

@@ -1,5 +1,5 @@
-// The judge of registers whose replies name no revisions, as those of Redis. It goes by values: no two writes have the
-// same one, unless it is blank.
+// Checks registers whose replies name no revisions, such as those of Redis. It compares values: no two
+// writes have the same value, unless it is blank.
 //
 //   V1 a value that was seen has a write that began in time and may have taken effect;
 //   V2 of two states of a key, one ends before the other begins;
@@ -7,7 +7,7 @@
 //   V4 no two writes replace the same value that they compared;
 //   V5 a revision that a native read names is not above the number of writes. It may be below: a pipeline shares one.
 //
-// A violation is certain. kOk is weaker than that of check_registers(): refused writes and `exists` are fully judged
+// A violation is certain. kOk is weaker than that of check_registers(): refused writes and `exists` are fully checked
 // only where checker_search.h decides, and Judgement::undecided counts the other keys. Scans count as reads of each key.
 #pragma once
 

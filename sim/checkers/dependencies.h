@@ -1,6 +1,6 @@
-// Which transactions of a history must come before which others, and why.
+// The dependencies between the transactions of a history: each orders two of them, with a reason.
 //
-// Keeps references to the history and to the order of its values.
+// It keeps references to the history and to the order of its values.
 #pragma once
 
 #include <array>
@@ -36,7 +36,7 @@ class Witness {
   bool precedes(const Witness& other, Dependency dependency) const {
     return reason(other, dependency).has_value();
   }
-  // The reason in words, "#15 read the 7 of #12 in x". Adds the values that it names.
+  // The reason as text, "#15 read the 7 of #12 in x". Adds the values that it names.
   std::string reason_text(const Witness& other, Dependency dependency,
                           std::vector<Spot>& spots) const;
 
@@ -60,7 +60,7 @@ class Witness {
   std::map<NameId, Uses> uses_;
 };
 
-// Two transactions, the first of which read a key, and appended to it behind what the second had
+// Two transactions, the first of which read a key, and appended to it after the second had
 // appended meanwhile. nullopt: there are none.
 std::optional<std::array<uint32_t, 2>> lost_update(const History& history,
                                                    const VersionOrder& order);

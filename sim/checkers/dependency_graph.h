@@ -1,5 +1,5 @@
-// Transactions as nodes, with an edge from each to those that must come after it, and the search
-// for cycles. Knows nothing of keys and values.
+// The dependency graph of transactions, and the search for its cycles. An edge leads from a
+// transaction to one that must come after it. The graph holds no keys or values.
 //
 // A helper node stands for many transactions, so that "before all that began later" is one edge.
 // Time and memory are in proportion to nodes and edges. Only a wrong history needs the search for a
@@ -17,10 +17,10 @@ namespace kahuna::sim {
 enum Dependency : uint8_t {
   kOnward = 0,         // from a helper node, or between two: the way goes on as it began
   kAppendedFirst = 1,  // the other appended to the same key later (ww)
-  kWasRead = 2,        // the other read what this one had appended (wr)
-  // It read a key without what the other appended to it, and appended to it itself.
+  kWasRead = 2,        // the other read this one's append (wr)
+  // It read a key without the other's append, and appended to it itself.
   kUpdatedFirst = 4,
-  kReadWithout = 8,   // it read a key without what the other appended to it (rw)
+  kReadWithout = 8,   // it read a key without the other's append (rw)
   kEndedBefore = 16,  // it ended before the other began
 };
 
@@ -81,7 +81,7 @@ class CycleSearch {
 
  private:
   // A node, doubled for rules that keep kReadWithout apart: there, a transaction has a beginning,
-  // which fixes what it reads, and an end, at which its appends appear.
+  // which fixes its snapshot, and an end, at which its appends appear.
   using State = uint32_t;
   static constexpr uint32_t kNone = UINT32_MAX;
 

@@ -44,7 +44,7 @@ constexpr std::array<CycleClass, 8> kClasses{{
     {{kData | kEndedBefore}, kStrict},
 }};
 
-// Of several reasons why a transaction comes before another, the first one is told.
+// Of several reasons why a transaction comes before another, the first one is reported.
 constexpr std::array kReasons{kAppendedFirst, kWasRead, kEndedBefore, kUpdatedFirst, kReadWithout};
 
 constexpr size_t kWitnessesMax = 40;  // each is compared with each
@@ -58,7 +58,7 @@ struct Anomaly {
 struct Cycle {
   std::vector<Witness> witnesses;
   std::vector<Dependency> reasons;  // of each to come before the next
-  std::optional<Anomaly> anomaly;   // none: the reasons tell
+  std::optional<Anomaly> anomaly;   // none: the reasons decide
 
   const Witness& next(size_t i) const { return witnesses[(i + 1) % witnesses.size()]; }
   size_t count(Dependency reason) const {
@@ -99,16 +99,16 @@ std::string text_of(const History& history, const Cycle& cycle) {
   return text;
 }
 
-class Judge {
+class IsolationChecker {
  public:
-  Judge(const History& history, IsolationOptions options)
+  IsolationChecker(const History& history, IsolationOptions options)
       : history_(history),
         level_(options.level),
         order_(history, options.family),
         dependencies_{.unseen_are_last = level_ != Isolation::kReadCommitted,
                       .real_time = (bit(level_) & kTimed) != 0} {}
 
-  Judgement judge() {
+  Judgement check() {
     judgement_ = order_.judgement();
     if (judgement_.finding != Finding::kOk) return permitted();
     const DependencyGraph graph = dependencies_of(history_, order_, dependencies_);
@@ -128,7 +128,7 @@ class Judge {
   }
 
  private:
-  // Updates may get lost where only reads of what took effect are promised.
+  // Updates may get lost where only committed reads are promised.
   Judgement permitted() {
     if (judgement_.kind != kLostUpdate || level_ != Isolation::kReadCommitted) return judgement_;
     judgement_.finding = Finding::kUndecided;
@@ -219,7 +219,7 @@ std::optional<Isolation> isolation_named(std::string_view name) {
 }
 
 Judgement check_isolation(const History& history, IsolationOptions options) {
-  return Judge(history, options).judge();
+  return IsolationChecker(history, options).check();
 }
 
 }  // namespace kahuna::sim

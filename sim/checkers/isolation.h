@@ -1,8 +1,8 @@
-// The judge of transactions that append to lists and read them (sim/history/history.h). A pure function of
-// a History.
+// Checks the isolation of transactions that append to lists and read them. It is a pure function of a
+// History (sim/history/history.h).
 //
-// The lists that were read give the order of the appends (version_order.h), and that says which
-// transactions must come before which others (dependencies.h). A cycle among them is an anomaly, in
+// The lists that were read give the order of the appends (version_order.h), and that gives the
+// dependencies between transactions (dependencies.h). A cycle among them is an anomaly, in
 // Adya's definitions. The method is that of Elle, Jepsen's checker.
 //
 //   I1 kViolation is certain, provided that all that was ever appended to the keys is in the
@@ -11,7 +11,7 @@
 //      explains all that they read. At the other levels, appends that no read shows may hide an
 //      anomaly;
 //   I3 kUndecided: one value was appended to a key twice, or updates of a key got lost where the
-//      level permits it, so that reads do not tell the order.
+//      level permits it, so that reads do not show the order.
 #pragma once
 
 #include <optional>
@@ -25,9 +25,9 @@ namespace kahuna::sim {
 enum class Isolation : uint8_t {
   kStrictSerializable,  // as if one by one, each between its invocation and its completion
   kSerializable,        // as if one by one
-  kStrongSnapshot,      // kSnapshot, and each reads at least what had completed when it was invoked
+  kStrongSnapshot,      // kSnapshot, and each sees all that had completed at its invocation
   kSnapshot,  // each reads one snapshot, and of two that overlap and append to one key, one fails
-  kReadCommitted,  // reads show only what took effect, and the whole of it
+  kReadCommitted,  // reads show only committed transactions, and each of them whole
 };
 // "strict-serializable"
 std::string_view name_of(Isolation isolation);

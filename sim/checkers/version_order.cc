@@ -92,7 +92,7 @@ bool VersionOrder::index(AppendIndex& appends) {
       slot = number;
     } else if (!failed(number)) {
       violation("",
-                fmt::format("{} was appended to {} twice, so reads do not tell whose it is",
+                fmt::format("{} was appended to {} twice, so reads do not identify its writer",
                             access.value, history_.text(access.key)),
                 std::array{accesses_[slot].transaction, access.transaction},
                 std::array{Spot{access.key, access.value}});
@@ -159,7 +159,8 @@ uint32_t VersionOrder::append_of(const Access& reader, ValueId value, const Appe
   const std::array spots{Spot{reader.key, value}};
   const uint32_t found = appends.find(reader.key, value);
   if (found == kNone) {
-    violation("garbage", fmt::format("a read shows a value in {} that nobody appended", key),
+    violation("garbage",
+              fmt::format("a read shows a value in {} that no transaction appended", key),
               std::array{reader.transaction}, spots);
     return kNone;
   }
@@ -247,7 +248,7 @@ bool VersionOrder::check_own(uint32_t transaction) {
     const Access& earlier = accesses_[access.earlier];
     if (access.place != kUnseen && earlier.place >= access.place)
       return wrong("incompatible-order",
-                   "{} is missing in {}, or stands behind what the same transaction appended later",
+                   "{} is missing in {}, or follows a later append of the same transaction",
                    earlier);
   }
   for (uint32_t number = first; number < end; ++number) {

@@ -5,9 +5,9 @@
 // without a look at how transactions depend on each other are found on the way: judgement().
 //
 //   V1 a transaction of unknown outcome took effect exactly if one that did has read a value of it;
-//   V2 values that no read shows come after those that reads show, in an order that nobody knows.
+//   V2 values that no read shows come after those that reads show, in an unknown order.
 //
-// Keeps references to the history.
+// It keeps references to the history.
 #pragma once
 
 #include <array>
@@ -81,7 +81,7 @@ class VersionOrder {
 
   void collect(const FamilyDescription* family);
   void take_effect(uint32_t transaction);
-  // The append that `reader` shows; kNone: it shows what it must not, and judgement() is complete.
+  // The append that `reader` shows; kNone: the read is an anomaly, and judgement() is complete.
   uint32_t append_of(const Access& reader, ValueId value, const AppendIndex& appends);
   // These return false when judgement() is complete.
   bool index(AppendIndex& appends);

@@ -19,16 +19,16 @@ namespace {
 constexpr size_t kInputMax = size_t{4} << 30;
 
 constexpr const char* kHelp =
-    R"(kahuna check: judge what clients of a store asked for and were told.
+    R"(kahuna check: check a history of the requests and replies of a store's clients.
 
   kahuna check FILE          a history file (docs/history-format.md); - reads standard input
 
-  --isolation LEVEL          what transactions must keep to:
+  --isolation LEVEL          the level that transactions must meet:
                                strict-serializable   one by one, in the order of real time (default)
                                serializable          one by one, in any order
                                strong-snapshot       snapshots that hold all that had ended before
                                snapshot              snapshots
-                               read-committed        reads of what took effect
+                               read-committed        reads of committed writes
   --json                     print JSON
 
 Reads, writes and deletes of single keys must be linearizable.
@@ -62,22 +62,22 @@ Result<CheckOptions> parse(int argc, char** argv) {
   std::vector<std::string> files;
   bool only_files = false;
   for (int i = 1; i < argc; ++i) {
-    const std::string word = argv[i];
-    if (only_files || word == "-" || !word.starts_with('-')) {
-      files.push_back(word);
-    } else if (word == "--") {
+    const std::string argument = argv[i];
+    if (only_files || argument == "-" || !argument.starts_with('-')) {
+      files.push_back(argument);
+    } else if (argument == "--") {
       only_files = true;
-    } else if (word == "--json") {
+    } else if (argument == "--json") {
       options.json = true;
-    } else if (word == "--help" || word == "-h") {
+    } else if (argument == "--help" || argument == "-h") {
       options.help = true;
-    } else if (word == kIsolation) {
+    } else if (argument == kIsolation) {
       if (++i == argc) return usage("--isolation needs a level");
       ASSIGN_OR_RETURN(options.level, level_of(argv[i]));
-    } else if (word.starts_with(std::string(kIsolation) + "=")) {
-      ASSIGN_OR_RETURN(options.level, level_of(word.substr(kIsolation.size() + 1)));
+    } else if (argument.starts_with(std::string(kIsolation) + "=")) {
+      ASSIGN_OR_RETURN(options.level, level_of(argument.substr(kIsolation.size() + 1)));
     } else {
-      return usage("unknown option " + word);
+      return usage("unknown option " + argument);
     }
   }
   if (options.help) return options;
@@ -111,7 +111,7 @@ bool times_contradict_lines(const History& history) {
   return false;
 }
 
-const char* words_for(Finding finding) {
+const char* summary_of(Finding finding) {
   switch (finding) {
     case Finding::kOk: return "nothing is wrong";
     case Finding::kViolation: return "violation";
@@ -123,12 +123,12 @@ const char* words_for(Finding finding) {
 void print_text(const HistoryJudgement& judgement, Isolation level) {
   if (judgement.operations > 0)
     console::print("{} operations: {}\n", judgement.operations,
-                   words_for(judgement.of_operations.finding));
+                   summary_of(judgement.of_operations.finding));
   if (judgement.transactions > 0)
     console::print("{} transactions, {}: {}\n", judgement.transactions, name_of(level),
-                   words_for(judgement.of_transactions.finding));
+                   summary_of(judgement.of_transactions.finding));
   if (judgement.others > 0)
-    console::print("{} operations of other families: not judged\n", judgement.others);
+    console::print("{} operations of other families: not checked\n", judgement.others);
   if (judgement.operations + judgement.transactions + judgement.others == 0)
     console::print("the history is empty\n");
   console::print("{}{}\n", judgement.text(), verdict_of(judgement.finding()));
@@ -170,13 +170,14 @@ std::string HistoryJudgement::text() const {
     if (each->kind != kCausality) continue;
     text +=
         "note: this is wrong only if that number stands for one client library instance. When\n"
-        "      several share it, as do commands that each connect anew, the history may be right:\n"
+        "      several share it, as do commands that each open a new connection, the history may "
+        "be right:\n"
         "      give each a number of its own, or leave \"client\" out\n";
   }
   return text;
 }
 
-HistoryJudgement judge_history(const History& history, Isolation level) {
+HistoryJudgement check_history(const History& history, Isolation level) {
   HistoryJudgement judgement;
   for (const Operation& op : history.operations())
     ++(op.is_transaction() ? judgement.transactions
@@ -216,8 +217,9 @@ int status_of(Finding finding) {
 }
 
 int run_check_command(int argc, char** argv) {
-  const bool json = std::any_of(
-      argv, argv + argc, [](const char* word) { return std::string_view(word) == "--json"; });
+  const bool json = std::any_of(argv, argv + argc, [](const char* argument) {
+    return std::string_view(argument) == "--json";
+  });
   const auto options = parse(argc, argv);
   if (!options) return refuse(options.error(), json);
   if (options->help) {
@@ -226,7 +228,7 @@ int run_check_command(int argc, char** argv) {
   }
   const auto history = read_history(options->file);
   if (!history) return refuse(history.error(), json);
-  const HistoryJudgement judgement = judge_history(*history, options->level);
+  const HistoryJudgement judgement = check_history(*history, options->level);
   if (judgement.finding() == Finding::kViolation && times_contradict_lines(*history))
     console::print_error(
         "kahuna check: warning: the order of the lines counts, and the field \"time\" gives "

@@ -1,4 +1,4 @@
-// The verb `kahuna check`, and `kahuna sim --check`: both judge the history in a file.
+// The verb `kahuna check`, and `kahuna sim --check`: both check the history in a file.
 #pragma once
 
 #include <string>
@@ -9,16 +9,16 @@
 
 namespace kahuna::sim {
 
-// Of the operations of one history. Those of families have judges that need more than a file.
+// The result for one history. The checkers of families need more than a file.
 struct HistoryJudgement {
-  uint64_t operations = 0, transactions = 0, others = 0;  // others: not judged
+  uint64_t operations = 0, transactions = 0, others = 0;  // others: not checked
   Judgement of_operations, of_transactions;
 
   Finding finding() const;
   // The violations and open questions, for people: "", or whole lines.
   std::string text() const;
 };
-HistoryJudgement judge_history(const History& history, Isolation level);
+HistoryJudgement check_history(const History& history, Isolation level);
 
 // "-" is standard input. Errors name the file, and the line.
 Result<History> read_history(const std::string& path);

@@ -204,7 +204,7 @@ Result<CommandOptions> parse_options(int argc, char** argv) {
 }
 
 const char* help_text() {
-  return R"(kahuna sim: run a whole cluster in virtual time, under faults, and judge what it did.
+  return R"(kahuna sim: run a whole cluster in virtual time, under faults, and check its guarantees.
 
   kahuna sim --seed N                 replay one seed; the last line says PASS, FAIL or UNKNOWN
   kahuna sim --seeds A..B [--jobs J]  run many; a line per seed that does not pass, a summary last
@@ -213,10 +213,10 @@ const char* help_text() {
   kahuna sim --scenario NAME          steer a run into a known bad situation, and prove that it got there
   kahuna sim --scenarios              list them
   kahuna sim --twin --seeds A..B      run each twice in fresh processes and compare every event
-  kahuna sim --check FILE             judge a history file (docs/history-format.md)
+  kahuna sim --check FILE             check a history file (docs/history-format.md)
   kahuna sim --mutants                score the simulator against planted bugs (mutants builds)
 
-What is not pinned is drawn from the seed:
+The seed draws each choice that is not pinned:
   --nodes N --groups N                server nodes, 1..25; user partitions (a scenario has its own)
   --loops N                           event loops of a node, at most
   --rate OPS                          operations per virtual second; 0 = idle

@@ -1,5 +1,5 @@
 // Damage to what was durable, in a node's journals or its engine. What may be damaged is the
-// atlas's to say (fault_atlas.h; reference: traps 21, 22, 44).
+// atlas's to say (fault_atlas.h).
 #pragma once
 
 #include <functional>

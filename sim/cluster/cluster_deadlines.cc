@@ -92,7 +92,7 @@ std::optional<std::string> Deadlines::on_step(size_t node, PartitionId id, const
   seen.leader = leader;
   seen.next_deadline = next;
   seen.excuses = excuses;
-  const auto say = [&](const std::string& what) {
+  const auto violation = [&](const std::string& what) {
     return fmt::format("node n{}, partition {}, at log time {} ms: {}", node + 1, id.value(),
                        now.value(), what);
   };
@@ -101,19 +101,20 @@ std::optional<std::string> Deadlines::on_step(size_t node, PartitionId id, const
                           !before.leader.is_handing_over;
   if (hands_over) SOMETIMES(sim_partition_with_deadlines_is_handed_over);
   if (hands_over && last_stamp < before.leader.time.now && excuses == before.excuses)
-    return say(fmt::format("it hands over with a last stamp of {} ms", last_stamp.value()));
+    return violation(fmt::format("it hands over with a last stamp of {} ms", last_stamp.value()));
 
   const bool is_unstamped =
       next && now.value() - last_stamp.value() >
                   std::max<uint64_t>(1000, (next.value() - last_stamp.value()) / 100);
   if (seen.stamp.note(is_unstamped ? std::optional(last_stamp) : std::nullopt, now, excuses))
-    return say(fmt::format("its last stamp is {} ms, and a record has the deadline {} ms",
-                           last_stamp.value(), next.value()));
+    return violation(fmt::format("its last stamp is {} ms, and a record has the deadline {} ms",
+                                 last_stamp.value(), next.value()));
 
   const LogTime first = *group.deadlines.begin();
   const bool is_over = leader.can_expire && first < now;
   if (seen.expiry.note(is_over ? std::optional(first) : std::nullopt, now, excuses))
-    return say(fmt::format("a record with the deadline {} ms does not expire", first.value()));
+    return violation(
+        fmt::format("a record with the deadline {} ms does not expire", first.value()));
   return std::nullopt;
 }
 

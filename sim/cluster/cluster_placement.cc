@@ -1,4 +1,4 @@
-// Judges the maps of a healed cluster, and the places of its replicas and rows.
+// Checks the partition maps of a healed cluster, and the places of its replicas and rows.
 #include <fmt/core.h>
 
 #include <algorithm>

@@ -1,4 +1,4 @@
-// Wishes for splits, merges and moves, and the crashes that aim at their steps.
+// Admin commands for splits, merges and moves, and the crashes that aim at their steps.
 #include <fmt/core.h>
 
 #include <algorithm>
@@ -11,7 +11,7 @@
 namespace kahuna::sim {
 namespace {
 
-constexpr size_t kChildrenMax = 12;  // beyond them, wishes for splits become wishes for merges
+constexpr size_t kChildrenMax = 12;  // beyond them, merges replace splits
 constexpr size_t kSafeVoters = 3;    // a group of so many can lose one
 
 }  // namespace

@@ -4,25 +4,14 @@
 #include "sim/frontends/http_workload.h"
 #include "sim/frontends/redis_workload.h"
 #include "sim/models/workload.h"
-#include "sim/workloads/backups.h"
-#include "sim/workloads/counters.h"
-#include "sim/workloads/ephemerals.h"
 #include "sim/workloads/family.h"
-#include "sim/workloads/leases.h"
-#include "sim/workloads/listings.h"
-#include "sim/workloads/locks.h"
-#include "sim/workloads/mortals.h"
-#include "sim/workloads/scripts.h"
-#include "sim/workloads/sequences.h"
-#include "sim/workloads/snapshots.h"
-#include "sim/workloads/transactions.h"
-#include "sim/workloads/watches.h"
+#include "sim/workloads/native_families.h"
 
 namespace kahuna::sim {
 
 std::span<const Family* const> families() {
   static const std::vector all = [] {
-    std::vector<const Family*> each{counters_family(),   snapshots_family(), mortals_family(),
+    std::vector<const Family*> each{counters_family(),   snapshots_family(), expiry_family(),
                                     listings_family(),   leases_family(),    locks_family(),
                                     ephemerals_family(), sequences_family(), watches_family()};
     each.insert(each.end(), transaction_families().begin(), transaction_families().end());

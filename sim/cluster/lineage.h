@@ -1,4 +1,5 @@
-// The true partitions of a run, as the first replica to apply each entry shows them.
+// Checks splits and merges. It tracks the true partitions of a run, as shown by the first replica
+// that applies each entry.
 //
 //   G1 the living partitions tile the space, and a position's owner changes only to a higher generation;
 //   G2 no id is used twice;

@@ -19,7 +19,7 @@
 
 namespace kahuna::sim {
 
-// A backup, and what a restore from it must show.
+// A backup, and the expected state after its restore.
 struct TakenBackup {
   Timestamp at;
   std::vector<std::string> pages;  // encoded (partition/dump.h)

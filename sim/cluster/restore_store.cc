@@ -1,4 +1,4 @@
-// What `kahuna restore` does to real directories, on simulated disks.
+// Writes restored stores to simulated disks, as `kahuna restore` does to real directories.
 #include "kahuna/backup/restored_state.h"
 #include "kahuna/journal/journal.h"
 #include "sim/cluster/restore.h"

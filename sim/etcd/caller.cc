@@ -22,10 +22,10 @@ Operation operation_of(const Request& request, uint64_t arrival, History& histor
           .key = history.name(std::string(keyspace::kNamePrefix) + "default")};
 }
 
-Caller::Caller(Issuer& issuer, Duration patience, RandomStream random)
+Caller::Caller(Issuer& issuer, Duration timeout, RandomStream random)
     : issuer_(issuer),
       transcript_(*issuer.state().history.transcript()),
-      patience_(patience),
+      timeout_(timeout),
       random_(random) {}
 
 Moment Caller::moment() {
@@ -67,7 +67,7 @@ void Caller::call(Request request, uint64_t arrival, Done done) {
   const Rpc rpc = call.request.rpc;
   post({.path = "/v3/" + std::string(path_of(call.request)),
         .body = body_of(call.request),
-        .patience = patience_,
+        .timeout = timeout_,
         .on_end = std::move(on_end),
         .must_be_answered = rpc != Rpc::kLock && rpc != Rpc::kCampaign && !node_});
 }

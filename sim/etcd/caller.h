@@ -13,7 +13,7 @@ class Caller {
  public:
   using Done = std::function<void(const Call&)>;
 
-  Caller(Issuer& issuer, Duration patience, RandomStream random);
+  Caller(Issuer& issuer, Duration timeout, RandomStream random);
   // From now on it talks to this node only. Otherwise it draws a node for each request.
   void stay_with(size_t node) { node_ = node; }
   void send_next_to(std::string host) { next_host_ = std::move(host); }
@@ -30,7 +30,7 @@ class Caller {
 
   Transcript& transcript() { return transcript_; }
   Moment moment();
-  int64_t revision() const { return revision_; }  // the highest that it has heard of
+  int64_t revision() const { return revision_; }  // the highest that it has seen
 
  private:
   void post(Connection::Post post);
@@ -38,7 +38,7 @@ class Caller {
 
   Issuer& issuer_;
   Transcript& transcript_;
-  const Duration patience_;
+  const Duration timeout_;
   RandomStream random_;
   std::optional<size_t> node_;
   std::string next_host_;  // of the next request; empty: drawn

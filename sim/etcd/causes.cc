@@ -5,8 +5,8 @@
 namespace kahuna::sim::etcd {
 namespace {
 
-// The steps that the call may have executed without telling their revisions.
-std::vector<Step> untold_steps(const Call& call) {
+// The steps that the call may have executed without reporting their revisions.
+std::vector<Step> unreported_steps(const Call& call) {
   const Request& request = call.request;
   const bool is_unknown = call.answer.outcome == Outcome::kUnknown;
   const Step leave{.what = Step::What::kDelete, .keys = {contender(request.name, request.lease)}};
@@ -38,9 +38,9 @@ bool could_make(const Step& step, const Pair& made) {
 // A bipartite matching, by augmenting paths.
 class Causes {
  public:
-  explicit Causes(const Chronicle& chronicle) : chronicle_(chronicle) {
-    for (const Call& call : chronicle.transcript.calls)
-      for (Step& step : untold_steps(call)) attempts_.push_back({&call, std::move(step)});
+  explicit Causes(const KeyspaceHistory& past) : past_(past) {
+    for (const Call& call : past.transcript.calls)
+      for (Step& step : unreported_steps(call)) attempts_.push_back({&call, std::move(step)});
   }
 
   bool explain(int64_t revision) {
@@ -60,24 +60,24 @@ class Causes {
 
   bool fits(const Attempt& attempt, int64_t revision) const {
     const Call& call = *attempt.call;
-    const std::vector<Pair>& changes = chronicle_.changes.at(revision);
-    if (!could_make(attempt.step, changes[0]) || revision <= chronicle_.at_least(call.begun) ||
-        (call.is_ok() && revision > chronicle_.at_most(call.ended)))
+    const std::vector<Pair>& changes = past_.changes.at(revision);
+    if (!could_make(attempt.step, changes[0]) || revision <= past_.at_least(call.begun) ||
+        (call.is_ok() && revision > past_.at_most(call.ended)))
       return false;
-    const Effect effect = effect_of(attempt.step, chronicle_.states, revision - 1);
+    const Effect effect = effect_of(attempt.step, past_.states, revision - 1);
     return !effect.lacks_key && effect.changes == changes;
   }
 
   const LeaseLife* lease_ended_by(int64_t revision) const {
-    const State& before = chronicle_.states.at(revision - 1);
-    const std::vector<Pair>& changes = chronicle_.changes.at(revision);
+    const State& before = past_.states.at(revision - 1);
+    const std::vector<Pair>& changes = past_.changes.at(revision);
     if (!before.contains(changes[0].key)) return nullptr;
-    const auto lease = chronicle_.leases.find(before.at(changes[0].key).lease);
-    if (lease == chronicle_.leases.end()) return nullptr;
+    const auto lease = past_.leases.find(before.at(changes[0].key).lease);
+    if (lease == past_.leases.end()) return nullptr;
     std::vector<Pair> deletions;
     for (const auto& [key, pair] : before)
       if (pair.lease == lease->first) deletions.push_back({.key = key, .modified = revision});
-    const bool is_due = lease->second.may_have_ended(chronicle_.first_heard(revision));
+    const bool is_due = lease->second.may_have_ended(past_.first_observed(revision));
     return is_due && deletions == changes ? &lease->second : nullptr;
   }
 
@@ -91,7 +91,7 @@ class Causes {
     return false;
   }
 
-  const Chronicle& chronicle_;
+  const KeyspaceHistory& past_;
   std::vector<Attempt> attempts_;
   std::map<int64_t, std::vector<Cause>> possible_;  // by revision
   std::map<Cause, int64_t> served_;                 // never iterated
@@ -99,10 +99,10 @@ class Causes {
 
 }  // namespace
 
-std::optional<int64_t> first_revision_without_cause(const Chronicle& chronicle) {
-  Causes causes(chronicle);
-  for (const auto& [revision, changes] : chronicle.changes)
-    if (!chronicle.writers.contains(revision) && chronicle.states.contains(revision - 1) &&
+std::optional<int64_t> first_revision_without_cause(const KeyspaceHistory& past) {
+  Causes causes(past);
+  for (const auto& [revision, changes] : past.changes)
+    if (!past.writers.contains(revision) && past.states.contains(revision - 1) &&
         !causes.explain(revision))
       return revision;
   return std::nullopt;

@@ -6,6 +6,6 @@
 
 namespace kahuna::sim::etcd {
 
-std::optional<int64_t> first_revision_without_cause(const Chronicle& chronicle);
+std::optional<int64_t> first_revision_without_cause(const KeyspaceHistory& past);
 
 }  // namespace kahuna::sim::etcd

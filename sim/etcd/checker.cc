@@ -27,9 +27,9 @@ std::vector<Pair> keys_with_lease(const State& state, int64_t lease) {
   return keys;
 }
 
-class Judge {
+class TranscriptChecker {
  public:
-  explicit Judge(const Transcript& transcript) : past_(transcript) {}
+  explicit TranscriptChecker(const Transcript& transcript) : past_(transcript) {}
 
   Judgement run() {
     const Transcript& transcript = past_.transcript;
@@ -57,7 +57,7 @@ class Judge {
   // --- replies ---
 
   void check_order(const Call& call) {
-    const auto basis = Chronicle::basis_of(call);
+    const auto basis = KeyspaceHistory::basis_of(call);
     if (!basis) return;
     const int64_t revision = call.answer.revision, known = past_.at_least(call.begun);
     if (*basis < revision && past_.writers.at(revision) != &call)
@@ -74,7 +74,8 @@ class Judge {
       reject("reply", "etcd gives no such answer" + line_of(call));
     if (call.answer.outcome == Outcome::kRefused && !is_refusal_right(call))
       reject("reply", "a refusal has no reason" + line_of(call));
-    const auto state = past_.states.find(Chronicle::basis_of(call).value_or(call.answer.revision));
+    const auto state =
+        past_.states.find(KeyspaceHistory::basis_of(call).value_or(call.answer.revision));
     if (!call.is_ok() || state == past_.states.end()) return;
     const auto expect = [&](const std::vector<Pair>& pairs) {
       if (pairs != call.answer.step.pairs)
@@ -106,9 +107,9 @@ class Judge {
                           "\n  not " + text_of(effect.reply));
     if (basis == call.answer.revision) return;
     has_checked_write_ = true;
-    if (const auto& told = past_.changes.at(basis + 1); told != effect.changes)
+    if (const auto& reported = past_.changes.at(basis + 1); reported != effect.changes)
       reject("watch", "the events of a revision differ from its write" + line_of(call) + "\n  " +
-                          text_of(told));
+                          text_of(reported));
   }
 
   bool is_refusal_right(const Call& call) const {
@@ -118,7 +119,7 @@ class Judge {
       return refusal == Refusal::kCompacted
                  ? request.revision <= past_.compacted_at_most(call.ended)
                  : request.revision > past_.at_least(call.begun);
-    if (request.rpc != Rpc::kStep) return says_gone(call);
+    if (request.rpc != Rpc::kStep) return reports_lease_gone(call);
     return past_.at_some_revision(call.begun, call.ended, [&](int64_t basis) {
       const Effect effect = effect_of(request.step, past_.states, basis);
       if (refusal == Refusal::kKeyNotFound) return effect.lacks_key;
@@ -157,17 +158,18 @@ class Judge {
       return fmt::format("at revision {} ends for a compaction at {}", next, notice.revision);
     auto event = notice.events.begin();
     for (const int64_t end = Watch::next_after(notice, next); next < end; ++next) {
-      std::vector<Pair> told;
+      std::vector<Pair> reported;
       for (; event != notice.events.end() && event->pair.modified == next; ++event) {
-        told.push_back(event->pair);
-        if (!is_previous_right(watch, *event)) return "has a wrong prev_kv for " + text_of(told);
+        reported.push_back(event->pair);
+        if (!is_previous_right(watch, *event))
+          return "has a wrong prev_kv for " + text_of(reported);
       }
       if (event != notice.events.end() && event->pair.modified < next) break;
-      std::vector<Pair> owed = past_.changes.contains(next) ? past_.changes.at(next) : told;
-      std::erase_if(owed, [&](const Pair& pair) { return !watch.shows(pair); });
-      if (told.empty() && (!owed.empty() || (watch.shows_everything() && next > 1)))
+      std::vector<Pair> expected = past_.changes.contains(next) ? past_.changes.at(next) : reported;
+      std::erase_if(expected, [&](const Pair& pair) { return !watch.shows(pair); });
+      if (reported.empty() && (!expected.empty() || (watch.shows_everything() && next > 1)))
         return fmt::format("leaves out revision {}", next);
-      if (told != owed) return "shows " + text_of(told) + " for " + text_of(owed);
+      if (reported != expected) return "shows " + text_of(reported) + " for " + text_of(expected);
     }
     if (event == notice.events.end()) return {};
     return fmt::format("shows revision {} again or out of order", event->pair.modified);
@@ -190,7 +192,7 @@ class Judge {
     const auto lease = past_.leases.find(call.request.lease);
     if (lease == past_.leases.end()) return;
     const LeaseLife& life = lease->second;
-    if (says_gone(call) && !life.may_have_ended(call.ended))
+    if (reports_lease_gone(call) && !life.may_have_ended(call.ended))
       reject("lease",
              fmt::format("a lease ends {} ms early{}",
                          (life.promised - call.ended.clock).nanos() / 1'000'000, line_of(call)));
@@ -225,15 +227,15 @@ class Judge {
                                  key, past_.at_least(claim.begun), past_.at_most(claim.ended)));
   }
 
-  const Chronicle past_;
+  const KeyspaceHistory past_;
   Judgement judgement_;
   bool has_checked_write_ = false, has_checked_event_ = false;
 };
 
 }  // namespace
 
-Judgement judge(const Transcript& transcript) {
-  return Judge(transcript).run();
+Judgement check_transcript(const Transcript& transcript) {
+  return TranscriptChecker(transcript).run();
 }
 
 }  // namespace kahuna::sim::etcd

@@ -1,4 +1,4 @@
-// Judges the transcript of a keyspace. docs/simulation.md lists the rules.
+// Checks the transcript of an etcd keyspace. docs/simulation.md lists the rules.
 #pragma once
 
 #include "sim/checkers/checker.h"
@@ -7,6 +7,6 @@
 namespace kahuna::sim::etcd {
 
 // kUndecided, of the kind "vacuous": no write could be compared with the model, or no watch has shown an event.
-Judgement judge(const Transcript& transcript);
+Judgement check_transcript(const Transcript& transcript);
 
 }  // namespace kahuna::sim::etcd

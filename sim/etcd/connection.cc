@@ -29,7 +29,7 @@ Connection::~Connection() {
 
 void Connection::post(Post post) {
   codec_->begin(post.path, post.body);
-  arm_timeout(post.patience);
+  arm_timeout(post.timeout);
   post_ = std::move(post);
   on_writable();
 }

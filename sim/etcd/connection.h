@@ -14,7 +14,7 @@ class Connection final : private StreamHandler {
   enum class End : uint8_t { kAnswered, kNotSent, kBroken };
   struct Post {
     std::string path, body;
-    Duration patience;  // for the whole answer
+    Duration timeout;  // for the whole answer
     // If set, it gets each line of the body as it comes. False closes the connection.
     std::function<bool(std::string_view line)> on_line;
     std::function<void(End end, std::string_view body)> on_end;  // runs once, in a later turn

@@ -1,4 +1,4 @@
-// Random requests over a few keys.
+// Draws random etcd requests over a few keys.
 #pragma once
 
 #include "runtime/random.h"

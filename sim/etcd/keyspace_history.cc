@@ -21,16 +21,16 @@ bool may_have_happened(const Call& call) {
 
 }  // namespace
 
-bool says_gone(const Call& call) {
+bool reports_lease_gone(const Call& call) {
   const Rpc rpc = call.request.rpc;
   if (!call.is_ok()) return rpc != Rpc::kStep && call.answer.refusal == Refusal::kLeaseNotFound;
   return rpc == Rpc::kRevoke ||
          ((rpc == Rpc::kKeepAlive || rpc == Rpc::kTimeToLive) && call.answer.seconds == 0);
 }
 
-Chronicle::Chronicle(const Transcript& heard) : transcript(heard) {
-  for (const Call& call : transcript.calls) hear(call);
-  for (const Watch& watch : transcript.watches) hear(watch);
+KeyspaceHistory::KeyspaceHistory(const Transcript& recorded) : transcript(recorded) {
+  for (const Call& call : transcript.calls) observe(call);
+  for (const Watch& watch : transcript.watches) observe(watch);
   std::ranges::sort(lower_, std::less(), &Bound::at);
   for (size_t i = 1; i < lower_.size(); ++i)
     lower_[i].revision = std::max(lower_[i].revision, lower_[i - 1].revision);
@@ -39,16 +39,16 @@ Chronicle::Chronicle(const Transcript& heard) : transcript(heard) {
   derive_states();
 }
 
-std::optional<int64_t> Chronicle::basis_of(const Call& call) {
+std::optional<int64_t> KeyspaceHistory::basis_of(const Call& call) {
   const Rpc rpc = call.request.rpc;
   if (!call.is_ok() || (rpc != Rpc::kStep && rpc != Rpc::kLeader && rpc != Rpc::kTimeToLive))
     return std::nullopt;
   return call.answer.revision - (has_written(call.request.step, call.answer.step) ? 1 : 0);
 }
 
-void Chronicle::hear(const Call& call) {
+void KeyspaceHistory::observe(const Call& call) {
   const int64_t revision = call.answer.revision;
-  hear_of_lease(call);
+  observe_lease(call);
   if (call.request.rpc == Rpc::kCompact && may_have_happened(call)) compactions_.push_back(&call);
   if (call.is_ok()) lower_.push_back({call.ended, revision});
   const auto basis = basis_of(call);
@@ -60,7 +60,7 @@ void Chronicle::hear(const Call& call) {
   for (const Pair& pair : call.answer.step.pairs) change(state, pair);
 }
 
-void Chronicle::hear_of_lease(const Call& call) {
+void KeyspaceHistory::observe_lease(const Call& call) {
   const Rpc rpc = call.request.rpc;
   const int64_t id = rpc == Rpc::kGrant ? call.answer.lease : call.request.lease;
   if (id == 0) return;
@@ -70,22 +70,22 @@ void Chronicle::hear_of_lease(const Call& call) {
                              call.begun.clock + Duration::seconds(call.answer.seconds) - kRounding);
   if (rpc == Rpc::kRevoke && may_have_happened(call))
     life.revoked = std::min(life.revoked, call.begun);
-  if (says_gone(call)) life.gone = std::min(life.gone, call.ended);
+  if (reports_lease_gone(call)) life.gone = std::min(life.gone, call.ended);
 }
 
-void Chronicle::hear(const Watch& watch) {
+void KeyspaceHistory::observe(const Watch& watch) {
   for (const Notice& notice : watch.notices) {
     const int64_t last = notice.events.empty() ? 0 : notice.events.back().pair.modified;
     lower_.push_back({notice.at, std::max(notice.revision, last)});
     if (!watch.shows_everything()) continue;
-    std::map<int64_t, std::vector<Pair>> told;
-    for (const Event& event : notice.events) told[event.pair.modified].push_back(event.pair);
-    changes.merge(told);
+    std::map<int64_t, std::vector<Pair>> reported;
+    for (const Event& event : notice.events) reported[event.pair.modified].push_back(event.pair);
+    changes.merge(reported);
   }
 }
 
 // The loop also visits the states that it adds.
-void Chronicle::derive_states() {
+void KeyspaceHistory::derive_states() {
   states[1] = {};
   for (const auto& [revision, state] : states) {
     const int64_t next = revision + 1;
@@ -97,22 +97,22 @@ void Chronicle::derive_states() {
   }
 }
 
-int64_t Chronicle::at_least(Moment moment) const {
+int64_t KeyspaceHistory::at_least(Moment moment) const {
   const auto later = std::ranges::lower_bound(lower_, moment, std::less(), &Bound::at);
   return later == lower_.begin() ? 1 : std::max<int64_t>(std::prev(later)->revision, 1);
 }
 
-int64_t Chronicle::at_most(Moment moment) const {
+int64_t KeyspaceHistory::at_most(Moment moment) const {
   const auto later = std::ranges::lower_bound(upper_, moment, std::less(), &Bound::at);
   return later == upper_.end() ? INT64_MAX : later->revision;
 }
 
-Moment Chronicle::first_heard(int64_t revision) const {
+Moment KeyspaceHistory::first_observed(int64_t revision) const {
   const auto first = std::ranges::lower_bound(lower_, revision, {}, &Bound::revision);
   return first == lower_.end() ? Moment() : first->at;
 }
 
-int64_t Chronicle::compacted_at_least(Moment moment) const {
+int64_t KeyspaceHistory::compacted_at_least(Moment moment) const {
   int64_t revision = 0;
   for (const Call* call : compactions_)
     if (call->is_ok() && call->ended < moment)
@@ -120,7 +120,7 @@ int64_t Chronicle::compacted_at_least(Moment moment) const {
   return revision;
 }
 
-int64_t Chronicle::compacted_at_most(Moment moment) const {
+int64_t KeyspaceHistory::compacted_at_most(Moment moment) const {
   int64_t revision = 0;
   for (const Call* call : compactions_)
     if (call->begun < moment) revision = std::max(revision, call->request.revision);

@@ -1,5 +1,6 @@
-// The past of a keyspace, pieced together from a transcript. Where witnesses differ it takes the first, and the judge
-// finds the others wrong. A compaction that overtakes all watches leaves a gap, up to the next list of all keys.
+// The states of a keyspace at each revision, reconstructed from a transcript. Where replies differ it
+// takes the first, and the checker rejects the others. A compaction that overtakes all watches leaves
+// a gap, up to the next list of all keys.
 #pragma once
 
 #include "sim/etcd/model.h"
@@ -13,10 +14,10 @@ struct LeaseLife {
   bool may_have_ended(Moment at) const { return revoked < at || at.clock >= promised; }
 };
 
-class Chronicle {
+class KeyspaceHistory {
  public:
   // The transcript outlives it.
-  explicit Chronicle(const Transcript& transcript);
+  explicit KeyspaceHistory(const Transcript& transcript);
 
   // The revision on which a linearizable call has worked. None: it is another call, or has no reply.
   static std::optional<int64_t> basis_of(const Call& call);
@@ -24,7 +25,7 @@ class Chronicle {
   int64_t at_least(Moment moment) const;
   int64_t at_most(Moment moment) const;
   // The first moment at which a client knew of this revision or a later one.
-  Moment first_heard(int64_t revision) const;
+  Moment first_observed(int64_t revision) const;
   // Bounds of the compact revision at a moment.
   int64_t compacted_at_least(Moment moment) const;
   int64_t compacted_at_most(Moment moment) const;
@@ -47,9 +48,9 @@ class Chronicle {
     Moment at;
     int64_t revision;
   };
-  void hear(const Call& call);
-  void hear_of_lease(const Call& call);
-  void hear(const Watch& watch);
+  void observe(const Call& call);
+  void observe_lease(const Call& call);
+  void observe(const Watch& watch);
   void derive_states();
 
   std::vector<Bound> lower_, upper_;  // ascending in both fields
@@ -57,6 +58,6 @@ class Chronicle {
 };
 
 // Whether the answer says that the request's lease does not exist any more.
-bool says_gone(const Call& call);
+bool reports_lease_gone(const Call& call);
 
 }  // namespace kahuna::sim::etcd

@@ -1,4 +1,4 @@
-// The rules of etcd over plain maps, with a copy of all keys for each revision. It uses none of the product's evaluation.
+// A model of etcd's rules over plain maps, with a copy of all keys for each revision. It uses none of the product's evaluation.
 #pragma once
 
 #include <map>

@@ -23,7 +23,7 @@ class Follower : public std::enable_shared_from_this<Follower> {
     if (is_compacted_)
       return caller_.call({.step = {.keys = watch_.keys}}, kNoArrival,
                           [self](const Call& list) { self->on_list(list); });
-    watch_.asks_for_progress = random_.chance(1, 2);
+    watch_.requests_progress = random_.chance(1, 2);
     caller_.watch(
         watch_, up_to_ms(random_, 6000),
         [self](const Notice& notice) { return self->on_notice(notice); },
@@ -61,11 +61,11 @@ class Competitor : public std::enable_shared_from_this<Competitor> {
       : caller_(caller), arrival_(arrival), random_(random), done_(std::move(done)) {}
 
   void begin() {
-    ask({.rpc = Rpc::kGrant, .seconds = int64_t(random_.between(2, 4))}, &Competitor::on_granted);
+    send({.rpc = Rpc::kGrant, .seconds = int64_t(random_.between(2, 4))}, &Competitor::on_granted);
   }
 
  private:
-  void ask(Request request, void (Competitor::*next)(const Call&)) {
+  void send(Request request, void (Competitor::*next)(const Call&)) {
     caller_.call(std::move(request), arrival_, [self = shared_from_this(), next](const Call& call) {
       call.is_ok() && next ? (*self.*next)(call) : self->done_();
     });
@@ -75,9 +75,9 @@ class Competitor : public std::enable_shared_from_this<Competitor> {
   void on_granted(const Call& grant) {
     lease_ = grant.answer.lease;
     const uint64_t way = random_.below(3);
-    if (way == 0) return ask({Rpc::kLock, {}, kLockName, lease_}, &Competitor::on_locked);
-    if (way == 1) return ask({Rpc::kCampaign, {}, kElectionName, lease_}, &Competitor::on_elected);
-    ask({.step = contend(kLockName, lease_)}, &Competitor::on_queued);
+    if (way == 0) return send({Rpc::kLock, {}, kLockName, lease_}, &Competitor::on_locked);
+    if (way == 1) return send({Rpc::kCampaign, {}, kElectionName, lease_}, &Competitor::on_elected);
+    send({.step = contend(kLockName, lease_)}, &Competitor::on_queued);
   }
   void on_locked(const Call&) { hold({Rpc::kUnlock, {}, kLockName, lease_}); }
   void on_elected(const Call& call) {
@@ -92,11 +92,11 @@ class Competitor : public std::enable_shared_from_this<Competitor> {
   void look_ahead() {
     const Selection last{
         .limit = 1, .order = Field::kCreated, .descending = true, .created_max = created_ - 1};
-    ask({.step = {.keys = contenders(kLockName), .selection = last}}, &Competitor::on_ahead);
+    send({.step = {.keys = contenders(kLockName), .selection = last}}, &Competitor::on_ahead);
   }
   void on_ahead(const Call& call) {
     const std::vector<Pair>& ahead = call.answer.step.pairs;
-    if (ahead.empty()) return ask({.step = {.keys = own()}}, &Competitor::on_first);
+    if (ahead.empty()) return send({.step = {.keys = own()}}, &Competitor::on_first);
     caller_.watch(
         {.keys = {ahead[0].key}, .start = call.answer.revision, .omits_puts = true}, kWaitMax,
         [](const Notice& notice) { return notice.events.empty(); },
@@ -112,7 +112,7 @@ class Competitor : public std::enable_shared_from_this<Competitor> {
     if (random_.chance(1, 8)) return done_();
     if (random_.chance(1, 4)) release = {.rpc = Rpc::kRevoke, .lease = lease_};
     caller_.after(up_to_ms(random_, 800),
-                  [self = shared_from_this(), release] { self->ask(release, nullptr); });
+                  [self = shared_from_this(), release] { self->send(release, nullptr); });
   }
 
   Caller& caller_;
@@ -125,7 +125,7 @@ class Competitor : public std::enable_shared_from_this<Competitor> {
 void await_revision(Caller& caller, int64_t revision, std::function<void(Health)> done) {
   const auto health = std::make_shared<Health>(Health::kStuck);
   const auto on_notice = [health](const Notice& notice) {
-    if (!notice.events.empty()) *health = Health::kSound;
+    if (!notice.events.empty()) *health = Health::kHealthy;
     return notice.events.empty();
   };
   caller.watch({all_keys(), revision}, kWaitMax, on_notice, [health, done] { done(*health); });
@@ -141,7 +141,7 @@ void compete(Caller& caller, uint64_t arrival, RandomStream random, std::functio
   std::make_shared<Competitor>(caller, arrival, random, std::move(done))->begin();
 }
 
-void examine(Caller& caller, std::function<void(Health)> done) {
+void check_health(Caller& caller, std::function<void(Health)> done) {
   const auto on_lock = [&caller, done](const Call& lock) {
     caller.call({.rpc = Rpc::kRevoke, .lease = lock.request.lease}, kNoArrival,
                 [&caller, &lock, done](const Call& revoke) {

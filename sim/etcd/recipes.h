@@ -1,4 +1,5 @@
-// Stories of several requests, as the clients of etcd play them. Each lives in its caller's callbacks.
+// The usual sequences of requests of etcd's clients: resumed watches, locks and elections. Each
+// sequence lives in the callbacks of its Caller.
 #pragma once
 
 #include "sim/etcd/caller.h"
@@ -14,7 +15,7 @@ void follow(Caller& caller, Watch watch, uint64_t connections, RandomStream rand
 void compete(Caller& caller, uint64_t arrival, RandomStream random, std::function<void()> done);
 
 // Tries a node after healing: a lease, a lock, a revocation, and a watch that must show it.
-enum class Health : uint8_t { kUnreachable, kStuck, kSound };
-void examine(Caller& caller, std::function<void(Health)> done);
+enum class Health : uint8_t { kUnreachable, kStuck, kHealthy };
+void check_health(Caller& caller, std::function<void(Health)> done);
 
 }  // namespace kahuna::sim::etcd

@@ -1,4 +1,4 @@
-// All that the clients of a keyspace have asked and heard. It is the judge's only input.
+// The record of all requests, replies and watch events of a keyspace. It is the checker's only input.
 #pragma once
 
 #include <deque>
@@ -87,7 +87,7 @@ struct Watch {
   Keys keys;
   int64_t start = 0;  // 0: after the revision of kCreated
   bool wants_previous = false, omits_puts = false, omits_deletions = false;
-  bool asks_for_progress = false;
+  bool requests_progress = false;
   std::vector<Notice> notices;
 
   bool shows(const Pair& change) const;

@@ -1,4 +1,4 @@
-// Requests and answers in the JSON of etcd's gateway.
+// Encodes requests and decodes replies in the JSON of etcd's gateway.
 #pragma once
 
 #include "sim/etcd/transcript.h"

@@ -21,14 +21,14 @@ class Message {
     fields_.append(fields_.empty() ? "\"" : ",\"").append(name).append("\":").append(json);
     return *this;
   }
-  Message& word(std::string_view name, std::string_view word) {
-    return word.empty() ? *this : raw(name, fmt::format("\"{}\"", word));
+  Message& quoted(std::string_view name, std::string_view text) {
+    return text.empty() ? *this : raw(name, fmt::format("\"{}\"", text));
   }
   Message& bytes(std::string_view name, std::string_view bytes) {
-    return word(name, spelling_(bytes));
+    return quoted(name, spelling_(bytes));
   }
   Message& number(std::string_view name, int64_t number) {
-    return number == 0 ? *this : word(name, std::to_string(number));
+    return number == 0 ? *this : quoted(name, std::to_string(number));
   }
   Message& flag(std::string_view name, bool on) { return on ? raw(name, "true") : *this; }
   Message& keys(const Keys& keys) { return bytes("key", keys.key).bytes("range_end", keys.end); }
@@ -48,8 +48,8 @@ class Message {
   Message& selection(const Selection& s) {
     number("revision", s.revision).number("limit", s.limit);
     if (s.order != Field::kKey || s.descending)
-      word("sort_target", kTargets[size_t(s.order)])
-          .word("sort_order", s.descending ? "DESCEND" : "ASCEND");
+      quoted("sort_target", kTargets[size_t(s.order)])
+          .quoted("sort_order", s.descending ? "DESCEND" : "ASCEND");
     number("min_mod_revision", s.modified_min).number("max_mod_revision", s.modified_max);
     number("min_create_revision", s.created_min).number("max_create_revision", s.created_max);
     return flag("keys_only", s.keys_only).flag("count_only", s.count_only);
@@ -58,8 +58,8 @@ class Message {
     constexpr std::string_view kRelations[] = {"EQUAL", "GREATER", "LESS", "NOT_EQUAL"};
     constexpr std::string_view kNames[] = {"",      "version", "create_revision", "mod_revision",
                                            "value", "lease"};
-    keys(compare.keys).word("target", kTargets[size_t(compare.field)]);
-    word("result", kRelations[size_t(compare.relation)]);
+    keys(compare.keys).quoted("target", kTargets[size_t(compare.field)]);
+    quoted("result", kRelations[size_t(compare.relation)]);
     const std::string_view name = kNames[size_t(compare.field)];
     return compare.field == Field::kValue ? bytes(name, compare.value)
                                           : number(name, compare.number);
@@ -108,7 +108,7 @@ std::string spell(const Watch& watch, Spelling spelling) {
   if (watch.omits_puts || watch.omits_deletions)
     create.raw("filters", watch.omits_puts ? R"(["NOPUT"])" : R"(["NODELETE"])");
   return create.inner().raw("create_request", create.text()).text() +
-         (watch.asks_for_progress ? R"( {"progress_request":{}})" : "");
+         (watch.requests_progress ? R"( {"progress_request":{}})" : "");
 }
 
 }  // namespace

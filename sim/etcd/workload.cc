@@ -3,8 +3,8 @@
 #include <algorithm>
 #include <utility>
 
-#include "sim/etcd/draws.h"
 #include "sim/etcd/checker.h"
+#include "sim/etcd/draws.h"
 #include "sim/etcd/recipes.h"
 #include "sim/workloads/arrivals.h"
 #include "sim/workloads/workload.h"
@@ -12,31 +12,32 @@
 namespace kahuna::sim::etcd {
 namespace {
 
-// The last word of a run: every node that answers must be sound, and all keys with leases must have gone.
-class Examination {
+// After healing, every node that answers must be healthy, and all keys with leases must have expired.
+class FinalCheck {
  public:
-  Examination(Issuer& issuer, Issuer::Done done)
+  FinalCheck(Issuer& issuer, Issuer::Done done)
       : issuer_(issuer),
         done_(std::move(done)),
         number_(issuer.begin(operation_of({}, kNoArrival, issuer.state().history))) {
     for (size_t node = 0; node < issuer.endpoints().size(); ++node) {
       Caller& caller = callers_.emplace_back(issuer, Duration::seconds(12), RandomStream());
       caller.stay_with(node);
-      examine(caller, [this, &caller](Health health) { on_examined(caller, health); });
+      check_health(caller, [this, &caller](Health health) { on_checked(caller, health); });
     }
   }
 
  private:
-  void on_examined(Caller& caller, Health health) {
-    if (health == Health::kSound) sound_ = &caller;
+  void on_checked(Caller& caller, Health health) {
+    if (health == Health::kHealthy) healthy_ = &caller;
     is_stuck_ |= health == Health::kStuck;
-    if (++examined_ < callers_.size()) return;
+    if (++checked_ < callers_.size()) return;
     if (is_stuck_) return issuer_.fail(number_, {ErrorCode::kTimeout, "a node is stuck"}, done_);
-    if (!sound_) return issuer_.fail(number_, {ErrorCode::kUnavailable, "no node answers"}, done_);
-    sound_->call({.step = {.keys = all_keys()}}, kNoArrival, [this](const Call& list) {
+    if (!healthy_)
+      return issuer_.fail(number_, {ErrorCode::kUnavailable, "no node answers"}, done_);
+    healthy_->call({.step = {.keys = all_keys()}}, kNoArrival, [this](const Call& list) {
       if (list.is_ok() && std::ranges::none_of(list.answer.step.pairs, &Pair::lease))
         return issuer_.end(number_, Reply{.done = true}, done_);
-      sound_->after(Duration::seconds(2), [this] {
+      healthy_->after(Duration::seconds(2), [this] {
         issuer_.fail(number_, {ErrorCode::kInUse, "a lease has not expired"}, done_);
       });
     });
@@ -46,8 +47,8 @@ class Examination {
   Issuer::Done done_;
   const OperationNumber number_;
   std::deque<Caller> callers_;
-  Caller* sound_ = nullptr;
-  size_t examined_ = 0;
+  Caller* healthy_ = nullptr;
+  size_t checked_ = 0;
   bool is_stuck_ = false;
 };
 
@@ -79,7 +80,7 @@ class EtcdGenerator final : public Generator {
   }
 
   void read(std::string_view, Issuer::Done done) override {
-    examination_.emplace(issuer_, std::move(done));
+    final_check_.emplace(issuer_, std::move(done));
   }
 
   void on_node_start(const std::string& host) override {
@@ -104,10 +105,10 @@ class EtcdGenerator final : public Generator {
   static constexpr size_t kLeasesMax = 2, kCompetitorsMax = 2;
 
   void connect(RandomStream& random) {
-    const Duration patience = issuer_.client_options().timeout;
-    caller_.emplace(issuer_, patience, random.split("nodes"));
+    const Duration timeout = issuer_.client_options().timeout;
+    caller_.emplace(issuer_, timeout, random.split("nodes"));
     if (observer_) return;
-    observer_.emplace(issuer_, patience, random.split("observer"));
+    observer_.emplace(issuer_, timeout, random.split("observer"));
     follow(*observer_, {.keys = all_keys(), .start = 1, .wants_previous = random.chance(1, 2)},
            UINT64_MAX, random.split("spans"));
   }
@@ -133,14 +134,14 @@ class EtcdGenerator final : public Generator {
 
   std::optional<Caller> caller_;
   std::optional<Caller> observer_;  // watches all keys for the whole run
-  std::optional<Examination> examination_;
+  std::optional<FinalCheck> final_check_;
   std::vector<int64_t> leases_;  // the last that were granted; they may have ended
   size_t competitors_ = 0;
   uint64_t starts_ = 0;  // of nodes
 };
 
-Judgement check_history(const History& history, const Family*) {
-  return history.transcript() ? judge(*history.transcript()) : Judgement();
+Judgement check_keyspace(const History& history, const Family*) {
+  return history.transcript() ? check_transcript(*history.transcript()) : Judgement();
 }
 
 }  // namespace
@@ -149,7 +150,7 @@ const Family* family() {
   static const FamilyOf<EtcdGenerator> family(
       {.name = "etcd",
        .functions = {{"etcd-write", Function::kWrite, true}, {"etcd-read", Function::kRead}}},
-      {{0, 84}, {60, 10}, {400, 6}}, check_history);
+      {{0, 84}, {60, 10}, {400, 6}}, check_keyspace);
   return &family;
 }
 

@@ -1,4 +1,4 @@
-// The workload `etcd`: clients of the keyspace `default`, through the nodes' doors for etcd. See README.md.
+// The workload `etcd`: clients of the keyspace `default`, through the nodes' etcd frontends. See README.md.
 #pragma once
 
 #include "sim/workloads/family.h"
@@ -8,7 +8,7 @@ namespace kahuna::sim::etcd {
 const Family* family();
 // The key that decides the partition of the list of keyspaces.
 std::string directory_key();
-// Draws the door's settings and gives the history a transcript. Does nothing in runs without this family.
+// Draws the frontend's settings and gives the history a transcript. Does nothing in runs without this family.
 void prepare(Spec& spec, WorkloadState& state);
 
 }  // namespace kahuna::sim::etcd

@@ -1,5 +1,5 @@
 // Where a run may damage what is durable. With an atlas, for every entry and every row some quorum
-// of replicas keeps it whole, so whatever the faults, all must be repaired and served (DESIGN §10);
+// of replicas keeps it whole, so whatever the faults, all must be repaired and served;
 // without one anything may be damaged anywhere: the cluster may then stop, and say why, but not
 // lie.
 //
@@ -13,7 +13,7 @@
 //      index that was damaged is so in all terms;
 //   M2 an intact copy may still be out of reach, or of an entry that a node never had. Whether a
 //   wait is
-//      excused by that is not the atlas's to say (Cluster::beyond_repair, reference: trap 44).
+//      excused by that is not the atlas's to say (Cluster::beyond_repair).
 #pragma once
 
 #include <cstdint>

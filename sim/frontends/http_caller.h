@@ -35,7 +35,7 @@ struct Route {
 // A request that was sent.
 struct Call {
   const Method* method = nullptr;
-  Route route;  // its flags tell how this request travels
+  Route route;  // its flags say how this request travels
   std::shared_ptr<Exchange> exchange;
 };
 
@@ -47,7 +47,7 @@ class Caller {
   Caller(Issuer& issuer, const Family* family, bool is_grpc);
 
   Route draw_route(RandomStream& random);
-  // A connection that nobody shares.
+  // An unshared connection.
   std::unique_ptr<Connection> connect(size_t node, bool is_http2);
 
   Call start(Route route, const Method& method, const Fields& request);

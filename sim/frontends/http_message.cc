@@ -180,7 +180,7 @@ std::optional<Message> from_protobuf(std::string_view type, std::string_view byt
 }
 
 std::string to_json(std::string_view type, const Fields& fields) {
-  std::map<std::string, std::pair<char, std::string>> members;  // a bracket, and what it holds
+  std::map<std::string, std::pair<char, std::string>> members;  // a bracket, and its contents
   for (const Message& field : fields) {
     const FieldType* known = find_field(type, field.name);
     std::string name = field.name, value = json_of(known, field);

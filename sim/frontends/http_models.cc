@@ -141,8 +141,8 @@ class LockModel {
 
 }  // namespace
 
-void play_model(Arrival& arrival) {
-  play_counter(arrival);  // a plan keeps only the arrivals that have an operation
+void run_model(Arrival& arrival) {
+  run_counter(arrival);  // a plan keeps only the arrivals that have an operation
   KeyModel key(arrival);
   LockModel lock(arrival);
   const bool is_lock = arrival.random.chance(1, 2);

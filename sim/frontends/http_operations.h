@@ -44,27 +44,27 @@ Fields script_request(std::string_view text,
 
 // http_transactions.cc. Operation::argument is kIsSession for a session.
 inline constexpr int64_t kIsSession = 1;
-void play_session(Arrival& arrival);
-void play_script(Arrival& arrival);
-void play_plain_append(Arrival& arrival);
-void play_listing(Arrival& arrival);
+void run_session(Arrival& arrival);
+void run_script(Arrival& arrival);
+void run_plain_append(Arrival& arrival);
+void run_listing(Arrival& arrival);
 
 // http_services.cc
-void play_lock(Arrival& arrival);
-void play_sequence(Arrival& arrival);
-void play_expiry(Arrival& arrival);
-void play_counter(Arrival& arrival);
+void run_lock(Arrival& arrival);
+void run_sequence(Arrival& arrival);
+void run_expiry(Arrival& arrival);
+void run_counter(Arrival& arrival);
 
 // http_models.cc
-void play_model(Arrival& arrival);
+void run_model(Arrival& arrival);
 
 // http_watches.cc
 struct WatchPlan {
   bool has_ids = false;        // server-sent events of /v1/keys, and no frames
   std::optional<size_t> node;  // it stays there; otherwise it moves often
 };
-void play_watched_write(Arrival& arrival);
+void run_watched_write(Arrival& arrival);
 // Follows one watch over a few connections. `number` names it in the history.
-void play_watch(Arrival& arrival, const WatchPlan& plan, int64_t number);
+void run_watch(Arrival& arrival, const WatchPlan& plan, int64_t number);
 
 }  // namespace kahuna::sim::http

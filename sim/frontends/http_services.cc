@@ -5,10 +5,7 @@
 #include <cstdlib>
 
 #include "sim/frontends/http_operations.h"
-#include "sim/workloads/counters.h"
-#include "sim/workloads/locks.h"
-#include "sim/workloads/mortals.h"
-#include "sim/workloads/sequences.h"
+#include "sim/workloads/native_families.h"
 #include "sim/workloads/workload.h"
 #include "sim/world/world.h"
 
@@ -16,9 +13,9 @@ namespace kahuna::sim::http {
 namespace {
 
 // One owner's use of a lock.
-class LockPlay {
+class LockOwner {
  public:
-  explicit LockPlay(Arrival& arrival)
+  explicit LockOwner(Arrival& arrival)
       : arrival_(arrival),
         name_(fmt::format("http-lock{}", arrival.random.below(2))),
         owner_(fmt::format("owner{}", arrival.fresh_value())),
@@ -114,20 +111,21 @@ Result<Reply> read_counter(Arrival& arrival, const std::string& key, Message& fo
 
 }  // namespace
 
-void play_lock(Arrival& arrival) {
-  LockPlay(arrival).run();
+void run_lock(Arrival& arrival) {
+  LockOwner(arrival).run();
 }
 
 // The checker takes seq0 for gapless, as all sequences of these frontends are. Native clients use it too.
-void play_sequence(Arrival& arrival) {
+void run_sequence(Arrival& arrival) {
   const std::string name = "seq0";
   const int64_t count = arrival.random.chance(1, 2) ? 1 : arrival.draw(1, 5);
-  const int64_t word = arrival.random.chance(1, 8) ? arrival.draw(1, 4) : 0;
+  const int64_t idempotency_key = arrival.random.chance(1, 8) ? arrival.draw(1, 4) : 0;
   Fields request{{"Name", name}, {"Durability", kPersistent}};
-  if (word != 0) request.emplace_back("IdempotencyKey", fmt::format("{}:{}", word, count));
+  if (idempotency_key != 0)
+    request.emplace_back("IdempotencyKey", fmt::format("{}:{}", idempotency_key, count));
   if (count > 1) request.emplace_back("Count", count);
-  const OperationNumber next =
-      arrival.begin(sequences_family(), Function::kWrite, name, {.argument = count, .value = word});
+  const OperationNumber next = arrival.begin(sequences_family(), Function::kWrite, name,
+                                             {.argument = count, .value = idempotency_key});
   const Result<Message> reply = arrival.call(count > 1 ? kReserveValues : kNextValue, request);
   if (!reply) return arrival.end(next, fail(reply.error()));
   if (reply->type() == kSequenceDone) {
@@ -145,7 +143,7 @@ void play_sequence(Arrival& arrival) {
 }
 
 // Each item of a request with many keys is an operation of its own.
-void play_expiry(Arrival& arrival) {
+void run_expiry(Arrival& arrival) {
   constexpr uint64_t kKeys = 3, kTtlMsMax = 4'000;
   const uint64_t dice = arrival.random.below(5), first = arrival.random.below(kKeys);
   const bool extends = dice == 0, reads = dice > 2;
@@ -166,7 +164,7 @@ void play_expiry(Arrival& arrival) {
                   : write_request(key, value_bytes(arrival.fresh_value(), kValueBytesMin)));
     if (!reads) item.emplace_back("ExpiresMs", ttl_ms);
     numbers.push_back(arrival.begin(
-        mortals_family(), function, key,
+        expiry_family(), function, key,
         {.writes = !reads, .argument = ttl_ms, .value = reads ? kNothing : arrival.fresh_value()}));
   }
   const std::vector<Result<Message>> replies =
@@ -177,7 +175,7 @@ void play_expiry(Arrival& arrival) {
 }
 
 // These frontends have no addition: a client reads, and writes the sum if the revision still holds.
-void play_counter(Arrival& arrival) {
+void run_counter(Arrival& arrival) {
   const std::string key = "http-count/0";
   Message found;
   const OperationNumber read = arrival.begin(counters_family(), Function::kRead, key);

@@ -136,9 +136,9 @@ class Recorded {
 };
 
 // A random sequence of the calls of a session.
-class SessionPlay {
+class SessionClient {
  public:
-  explicit SessionPlay(Arrival& arrival)
+  explicit SessionClient(Arrival& arrival)
       : arrival_(arrival),
         random_(arrival.random),
         txn_(arrival, random_.chance(1, 2) ? 's' : 'p', kIsSession),
@@ -146,10 +146,10 @@ class SessionPlay {
         roams_(random_.chance(1, 3)),
         begun_(arrival.caller.issuer().state().now()) {}
 
-  void run() { txn_.end(play()); }
+  void run() { txn_.end(transact()); }
 
  private:
-  Result<> play() {
+  Result<> transact() {
     RETURN_IF_ERROR(begin());
     Result<> done;
     for (uint64_t left = random_.between(1, 6); left > 0 && done; --left) done = take_step();
@@ -275,7 +275,7 @@ class SessionPlay {
     if (!reply && reply.error().code != ErrorCode::kUnknown) return fail(reply.error());
     std::optional<bool> is_committed;
     if (reply) is_committed = reply->type() == kCommitted;
-    // With the anchor any node tells the outcome, also after the session's node has ended.
+    // With the anchor any node reports the outcome, also after the session's node has ended.
     for (int i = 0; i < 2 && !anchor_.empty() && (!is_committed || random_.chance(1, 4)); ++i) {
       move();
       const auto again =
@@ -290,7 +290,7 @@ class SessionPlay {
     return *is_committed ? Result<>() : fail(ErrorCode::kTimeout, "a conflict");
   }
 
-  // Whether the session is committed. Nothing: the reply does not tell.
+  // Whether the session is committed. Nothing: the reply leaves it open.
   std::optional<bool> end_with(const Method& method, bool names_anchor) {
     const Result<Message> reply = arrival_.call(method, end_request(names_anchor));
     return reply ? std::optional(reply->type() == kCommitted) : std::nullopt;
@@ -337,7 +337,7 @@ Result<> run_script(Arrival& arrival, Recorded& txn) {
                              kReturn = "return [to_string(a), to_string(b)]";
   const std::string a = txn.draw_key(kLists), b = txn.draw_key(kMarkedList);
   const bool appends = arrival.random.chance(2, 3);
-  if (appends) txn.note_append(b);  // until the reply tells more
+  if (appends) txn.note_append(b);  // until the reply is known
   const std::string text = fmt::format("{}{}{}", kRead, appends ? kAppend : "", kReturn);
   ASSIGN_OR_RETURN(
       const Message reply,
@@ -401,21 +401,21 @@ Result<> list_all(Arrival& arrival, Recorded& txn, const Method& method,
 
 }  // namespace
 
-void play_session(Arrival& arrival) {
-  SessionPlay(arrival).run();
+void run_session(Arrival& arrival) {
+  SessionClient(arrival).run();
 }
 
-void play_script(Arrival& arrival) {
+void run_script(Arrival& arrival) {
   Recorded txn(arrival, arrival.random.chance(1, 2) ? 's' : 'p');
   txn.end(run_script(arrival, txn));
 }
 
-void play_plain_append(Arrival& arrival) {
+void run_plain_append(Arrival& arrival) {
   Recorded txn(arrival, 'p');
   txn.end(append_plainly(arrival, txn));
 }
 
-void play_listing(Arrival& arrival) {
+void run_listing(Arrival& arrival) {
   const uint64_t dice = arrival.random.below(4);
   Recorded txn(arrival, dice < 2 ? 's' : 'p');
   if (dice == 0) return txn.end(list_all(arrival, txn, kListPrefix, txn.table()));

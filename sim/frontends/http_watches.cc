@@ -12,7 +12,7 @@
 
 #include "runtime/probe.h"
 #include "sim/frontends/http_operations.h"
-#include "sim/workloads/watches.h"
+#include "sim/workloads/native_families.h"
 #include "sim/workloads/workload.h"
 #include "sim/world/world.h"
 
@@ -38,9 +38,9 @@ std::string line_of(const std::string& event, const std::string& name) {
 }
 
 // One watch, over several connections.
-class WatchPlay {
+class WatchClient {
  public:
-  WatchPlay(Arrival& arrival, const WatchPlan& plan, int64_t number)
+  WatchClient(Arrival& arrival, const WatchPlan& plan, int64_t number)
       : arrival_(arrival),
         caller_(arrival.caller),
         node_(plan.node),
@@ -217,7 +217,7 @@ class WatchPlay {
 
 }  // namespace
 
-void play_watched_write(Arrival& arrival) {
+void run_watched_write(Arrival& arrival) {
   const std::string value = std::to_string(arrival.fresh_value());
   const uint64_t dice = arrival.random.below(4);
   const bool is_pair = dice < 2, deletes = dice == 2;
@@ -242,8 +242,8 @@ void play_watched_write(Arrival& arrival) {
                       : fail(reply.error()));
 }
 
-void play_watch(Arrival& arrival, const WatchPlan& plan, int64_t number) {
-  WatchPlay(arrival, plan, number).run();
+void run_watch(Arrival& arrival, const WatchPlan& plan, int64_t number) {
+  WatchClient(arrival, plan, number).run();
 }
 
 }  // namespace kahuna::sim::http

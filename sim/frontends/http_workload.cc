@@ -14,15 +14,15 @@
 namespace kahuna::sim::http {
 namespace {
 
-struct Play {
+struct MixEntry {
   uint64_t percent;
   void (*run)(Arrival&);
 };
-constexpr std::array kPlays{Play{36, play_session},       Play{6, play_script},
-                            Play{6, play_plain_append},   Play{8, play_listing},
-                            Play{14, play_watched_write}, Play{6, play_lock},
-                            Play{5, play_sequence},       Play{8, play_expiry},
-                            Play{5, play_counter},        Play{6, play_model}};
+constexpr std::array kMix{MixEntry{36, run_session},       MixEntry{6, run_script},
+                          MixEntry{6, run_plain_append},   MixEntry{8, run_listing},
+                          MixEntry{14, run_watched_write}, MixEntry{6, run_lock},
+                          MixEntry{5, run_sequence},       MixEntry{8, run_expiry},
+                          MixEntry{5, run_counter},        MixEntry{6, run_model}};
 
 class HttpGenerator final : public Generator {
  public:
@@ -32,16 +32,16 @@ class HttpGenerator final : public Generator {
     if (!is_within_rate()) return;
     RandomStream& random = issuer_.draws();
     uint64_t dice = random.below(100);
-    const Play* play = kPlays.data();
-    while (dice >= play->percent) dice -= play++->percent;
-    spawn(caller(), arrival, random.split("play"), [play](Arrival& its) {
+    const MixEntry* task = kMix.data();
+    while (dice >= task->percent) dice -= task++->percent;
+    spawn(caller(), arrival, random.split("play"), [task](Arrival& its) {
       its.route = its.caller.draw_route(its.random);
-      play->run(its);
+      task->run(its);
     });
     if (!watcher_) plan_watches();
     for (const WatchPlan& plan : std::exchange(idle_watches_, {}))
       spawn(*watcher_, arrival, random.split("watch", ++watches_), [this, plan](Arrival& its) {
-        play_watch(its, plan, issuer_.fresh_value(2 * watches_ + (is_grpc() ? 1 : 0)));
+        run_watch(its, plan, issuer_.fresh_value(2 * watches_ + (is_grpc() ? 1 : 0)));
         idle_watches_.push_back(plan);
       });
   }
@@ -110,10 +110,10 @@ class HttpGenerator final : public Generator {
 
   // The fiber starts at once, so that the driver counts its operation before the next arrival.
   static void spawn(Caller& caller, uint64_t number, RandomStream random,
-                    std::function<void(Arrival&)> play) {
-    caller.fibers().start("http", [&caller, number, random, play = std::move(play)](Suspend s) {
+                    std::function<void(Arrival&)> task) {
+    caller.fibers().start("http", [&caller, number, random, task = std::move(task)](Suspend s) {
       Arrival arrival{s, caller, number, random, {}};
-      play(arrival);
+      task(arrival);
     });
   }
 

@@ -1,4 +1,4 @@
-// Random pipelines over the six private keys of a session, from the whole vocabulary of docs/redis.md.
+// Draws random pipelines over the six private keys of a session, from all commands of docs/redis.md.
 #pragma once
 
 #include "runtime/random.h"

@@ -31,7 +31,7 @@ class Execution {
  public:
   Execution(Store& store, const Command& command, Moment& moment)
       : store_(store),
-        words_(command),
+        arguments_(command),
         name_(command[0]),
         key_(command[command.size() > 1 ? 1 : 0]),
         entry_(store.find(key_)),
@@ -53,28 +53,30 @@ class Execution {
   Value set() {
     const auto ttl = ttl_option(3);
     if ((has("NX", 3) && has("XX", 3)) || (ttl && has("KEEPTTL", 3))) return Value::error(kSyntax);
-    if (ttl && std::stoll(words_[*ttl + 1]) <= 0) return Value::error(kBadExpiry);
+    if (ttl && std::stoll(arguments_[*ttl + 1]) <= 0) return Value::error(kBadExpiry);
     const auto if_equal = has("IFEQ", 3), if_other = has("IFNE", 3);
     if (holds_hash() && (has("GET", 3) || if_equal || if_other)) return Value::error(kWrongType);
     Value before = get();
     const bool is_allowed = has("NX", 3)   ? !entry_
                             : has("XX", 3) ? entry_ != nullptr
                             : if_equal
-                                ? entry_ && entry_->text == words_[*if_equal + 1]
-                                : !if_other || !entry_ || entry_->text != words_[*if_other + 1];
+                                ? entry_ && entry_->text == arguments_[*if_equal + 1]
+                                : !if_other || !entry_ || entry_->text != arguments_[*if_other + 1];
     if (is_allowed) {
       const auto kept = entry_ && has("KEEPTTL", 3) ? entry_->expiry : std::nullopt;
-      store_.write(key_) = {.text = words_[2], .expiry = kept};
-      if (ttl) expire_as(expiry_of(words_[*ttl], words_[*ttl + 1]));
+      store_.write(key_) = {.text = arguments_[2], .expiry = kept};
+      if (ttl) expire_as(expiry_of(arguments_[*ttl], arguments_[*ttl + 1]));
     }
     if (has("GET", 3)) return before;
     return is_allowed ? Value::status("OK") : Value::nil();
   }
   Value setnx() {
-    return Value::integer(run({"SET", key_, words_[2], "NX"}).type == Value::Type::kStatus);
+    return Value::integer(run({"SET", key_, arguments_[2], "NX"}).type == Value::Type::kStatus);
   }
-  Value setex() { return run({"SET", key_, words_[3], name_ == "SETEX" ? "EX" : "PX", words_[2]}); }
-  Value getset() { return run({"SET", key_, words_[2], "GET"}); }
+  Value setex() {
+    return run({"SET", key_, arguments_[3], name_ == "SETEX" ? "EX" : "PX", arguments_[2]});
+  }
+  Value getset() { return run({"SET", key_, arguments_[2], "GET"}); }
   Value getdel() {
     Value before = get();
     store_.erase(key_);
@@ -83,30 +85,32 @@ class Execution {
   Value getex() {
     Value before = get();
     if (has("PERSIST", 2)) persist();
-    if (entry_ && ttl_option(2)) expire_as(expiry_of(words_[2], words_[3]));
+    if (entry_ && ttl_option(2)) expire_as(expiry_of(arguments_[2], arguments_[3]));
     return before;
   }
   Value mset() {
-    for (size_t i = 1; i < words_.size(); i += 2) run({"SET", words_[i], words_[i + 1]});
+    for (size_t i = 1; i < arguments_.size(); i += 2)
+      run({"SET", arguments_[i], arguments_[i + 1]});
     return Value::status("OK");
   }
   Value msetnx() {
-    for (size_t i = 1; i < words_.size(); i += 2)
-      if (store_.find(words_[i])) return Value::integer(0);
+    for (size_t i = 1; i < arguments_.size(); i += 2)
+      if (store_.find(arguments_[i])) return Value::integer(0);
     mset();
     return Value::integer(1);
   }
-  Value append() { return Value::integer(std::ssize(store_.write(key_).text += words_[2])); }
+  Value append() { return Value::integer(std::ssize(store_.write(key_).text += arguments_[2])); }
   Value delex() {
-    if (words_.size() == 2 || !entry_) return del_one();
+    if (arguments_.size() == 2 || !entry_) return del_one();
     if (holds_hash()) return Value::error(kWrongType);
-    return (entry_->text == words_[3]) == (words_[2] == "IFEQ") ? del_one() : Value::integer(0);
+    return (entry_->text == arguments_[3]) == (arguments_[2] == "IFEQ") ? del_one()
+                                                                        : Value::integer(0);
   }
 
   // --- numbers ---
 
   Value incr() {
-    const std::optional<int64_t> amount = words_.size() > 2 ? integer_in(words_[2]) : 1;
+    const std::optional<int64_t> amount = arguments_.size() > 2 ? integer_in(arguments_[2]) : 1;
     if (!amount) return Value::error(kNoInteger);
     if (holds_hash()) return Value::error(kWrongType);
     Value sum = add(get(), name_.starts_with("DECR") ? -*amount : *amount, kNoInteger);
@@ -116,7 +120,7 @@ class Execution {
   Value incrbyfloat() {
     const std::string before = entry_ ? entry_->text : "0";
     char* end = nullptr;
-    const long double sum = std::strtold(before.c_str(), &end) + std::stold(words_[2]);
+    const long double sum = std::strtold(before.c_str(), &end) + std::stold(arguments_[2]);
     if (before.empty() || *end != '\0') return Value::error(kNoFloat);
     std::string text = fmt::format("{:.17f}", sum);
     text.erase(text.find_last_not_of('0') + 1);
@@ -136,12 +140,12 @@ class Execution {
   }
   Value type() { return Value::status(!entry_ ? "none" : holds_hash() ? "hash" : "string"); }
   Value keys() {
-    const std::string& pattern = words_[has("MATCH", 1).value_or(0) + 1];
+    const std::string& pattern = arguments_[has("MATCH", 1).value_or(0) + 1];
     const auto type = has("TYPE", 1);
     std::vector<Value> found;
     for (const auto& [key, entry] : store_.keys)
       if (fnmatch(pattern.c_str(), key.c_str(), 0) == 0 &&
-          (!type || run({"TYPE", key}).text == words_[*type + 1]))
+          (!type || run({"TYPE", key}).text == arguments_[*type + 1]))
         found.push_back(Value::bulk(key));
     return Value::list(std::move(found));
   }
@@ -152,7 +156,7 @@ class Execution {
 
   Value expire() {
     const std::string unit = name_.starts_with('P') ? "PX" : "EX";
-    const Expiry wanted = expiry_of(unit + (name_.ends_with("AT") ? "AT" : ""), words_[2]);
+    const Expiry wanted = expiry_of(unit + (name_.ends_with("AT") ? "AT" : ""), arguments_[2]);
     if (!entry_) return Value::integer(0);
     const std::optional<Expiry>& present = entry_->expiry;
     if ((has("NX", 3) && present) || (has("XX", 3) && !present) ||
@@ -177,7 +181,7 @@ class Execution {
 
   // --- hashes ---
 
-  Value hget() { return field(words_[2]); }
+  Value hget() { return field(arguments_[2]); }
   Value hmget() {
     std::vector<Value> values;
     for (const std::string& name : rest(2)) values.push_back(field(name));
@@ -197,16 +201,16 @@ class Execution {
   Value hset() {
     auto& fields = store_.write(key_).fields;
     const int64_t before = std::ssize(fields);
-    for (size_t i = 2; i < words_.size(); i += 2) {
-      const auto found = std::ranges::find(fields, words_[i], &Field::first);
-      (found == fields.end() ? fields.emplace_back() : *found) = {words_[i], words_[i + 1]};
+    for (size_t i = 2; i < arguments_.size(); i += 2) {
+      const auto found = std::ranges::find(fields, arguments_[i], &Field::first);
+      (found == fields.end() ? fields.emplace_back() : *found) = {arguments_[i], arguments_[i + 1]};
     }
     return name_ == "HMSET" ? Value::status("OK") : Value::integer(std::ssize(fields) - before);
   }
   Value hsetnx() { return hexists().number == 1 ? Value::integer(0) : hset(); }
   Value hincrby() {
-    Value sum = add(hget(), std::stoll(words_[3]), kNoHashInteger);
-    if (!sum.is_error()) run({"HSET", key_, words_[2], std::to_string(sum.number)});
+    Value sum = add(hget(), std::stoll(arguments_[3]), kNoHashInteger);
+    if (!sum.is_error()) run({"HSET", key_, arguments_[2], std::to_string(sum.number)});
     return sum;
   }
   Value hdel() {
@@ -221,19 +225,21 @@ class Execution {
 
   // --- others ---
 
-  Value eval() { return run_script(store_, words_, moment_); }
-  Value script_load() { return Value::bulk(sha_of(words_[2])); }
+  Value eval() { return run_script(store_, arguments_, moment_); }
+  Value script_load() { return Value::bulk(sha_of(arguments_[2])); }
   Value ping() { return Value::status("PONG"); }
-  Value echo() { return Value::bulk(words_[1]); }
+  Value echo() { return Value::bulk(arguments_[1]); }
 
  private:
   using Field = std::pair<std::string, std::string>;
 
-  std::span<const std::string> rest(size_t from) const { return std::span(words_).subspan(from); }
+  std::span<const std::string> rest(size_t from) const {
+    return std::span(arguments_).subspan(from);
+  }
   // The place of an option.
   std::optional<size_t> has(std::string_view option, size_t from) const {
-    for (size_t i = from; i < words_.size(); ++i)
-      if (words_[i] == option) return i;
+    for (size_t i = from; i < arguments_.size(); ++i)
+      if (arguments_[i] == option) return i;
     return std::nullopt;
   }
   std::optional<size_t> ttl_option(size_t from) const {
@@ -277,7 +283,7 @@ class Execution {
   }
 
   Store& store_;
-  const Command& words_;
+  const Command& arguments_;
   const std::string &name_, &key_;
   const Entry* const entry_;  // of key_; null if it was absent at the start
   Moment& moment_;
@@ -286,7 +292,7 @@ class Execution {
 enum class Needs : uint8_t { kAnyType, kString, kHash };
 struct Definition {
   std::string_view names;  // between blanks
-  size_t words_min;
+  size_t arguments_min;
   Needs needs;
   bool writes;
   Value (Execution::*body)();
@@ -364,7 +370,7 @@ void Store::set_expiry(const std::string& key, std::optional<Expiry> expiry) {
 
 bool is_well_formed(const Command& command) {
   const Definition* definition = definition_of(command[0]);
-  return definition && command.size() >= definition->words_min;
+  return definition && command.size() >= definition->arguments_min;
 }
 
 bool is_write(const Command& command) {

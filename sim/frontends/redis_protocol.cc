@@ -15,7 +15,8 @@ Command command_of(std::string_view text) {
 
 std::string encode(const Command& command) {
   std::string bytes = fmt::format("*{}\r\n", command.size());
-  for (const std::string& word : command) bytes += fmt::format("${}\r\n{}\r\n", word.size(), word);
+  for (const std::string& argument : command)
+    bytes += fmt::format("${}\r\n{}\r\n", argument.size(), argument);
   return bytes;
 }
 
@@ -53,9 +54,9 @@ std::optional<Value> decode(std::string_view& bytes, bool is_resp3) {
 
 std::string describe(const Command& command) {
   std::string text;
-  for (const std::string& word : command) {
-    const bool needs_quotes = word.empty() || word.contains(' ');
-    text += (text.empty() ? "" : " ") + (needs_quotes ? '"' + word + '"' : word);
+  for (const std::string& argument : command) {
+    const bool needs_quotes = argument.empty() || argument.contains(' ');
+    text += (text.empty() ? "" : " ") + (needs_quotes ? '"' + argument + '"' : argument);
   }
   std::ranges::replace(text, '\n', ' ');
   return text;

@@ -8,7 +8,8 @@ namespace kahuna::sim::redis {
 class ScriptRun;
 
 struct Script {
-  std::string_view arguments;  // what follows the text in EVAL, as a pattern of redis_draws.cc
+  std::string_view
+      arguments;  // the arguments after the text in EVAL, as a pattern of redis_draws.cc
   std::string text;
   Value (*body)(ScriptRun& run);
 };

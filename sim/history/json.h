@@ -1,4 +1,4 @@
-// JSON as history files use it. Numbers are whole: those with a fraction, an exponent or more than
+// Reads and writes the JSON of history files. Numbers are whole: those with a fraction, an exponent or more than
 // 64 bits are kFraction. Texts are UTF-8; the escapes \udc80 to \udcff stand for single bytes, as in Python.
 #pragma once
 

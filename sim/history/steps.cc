@@ -53,7 +53,7 @@ std::optional<std::vector<ValueId>> values_of(const Json& json) {
   return values;
 }
 
-// The text says what is wrong.
+// The text describes the error.
 Result<Step> step_of(History& history, const Json& json) {
   const auto wrong = [](const char* why) { return fail(ErrorCode::kInvalid, why); };
   const bool is_list = json.kind == Json::kList && json.list.size() >= 2 && json.list.size() <= 3;
@@ -122,7 +122,7 @@ std::string transaction_text(const History& history, OperationNumber number,
 void add_steps(std::string& out, const History& history, const Operation& transaction,
                bool completes) {
   // The steps of one that has never ended stand in its invocation only.
-  const bool tells = completes || transaction.completion == Completion::kOpen;
+  const bool shows_reads = completes || transaction.completion == Completion::kOpen;
   out += '[';
   for (const Step& step : history.transactions()[transaction.transaction]) {
     if (out.back() != '[') out += ',';
@@ -131,7 +131,7 @@ void add_steps(std::string& out, const History& history, const Operation& transa
     out += ',';
     if (step.appends)
       out += std::to_string(step.value);
-    else if (tells && is_answered(transaction, step))
+    else if (shows_reads && is_answered(transaction, step))
       add_list(out, step.seen);
     else
       out += "null";
@@ -155,16 +155,18 @@ Result<std::vector<Step>> steps_of(History& history, const Json* value) {
   return steps;
 }
 
-Result<std::vector<Step>> completed_steps(std::vector<Step> asked, std::vector<Step> told,
+Result<std::vector<Step>> completed_steps(std::vector<Step> invoked, std::vector<Step> completed,
                                           bool is_ok) {
-  for (size_t i = 0; i < asked.size() && i < told.size(); ++i)
-    if (asked[i].appends != told[i].appends || asked[i].key != told[i].key ||
-        asked[i].value != told[i].value)
+  for (size_t i = 0; i < invoked.size() && i < completed.size(); ++i)
+    if (invoked[i].appends != completed[i].appends || invoked[i].key != completed[i].key ||
+        invoked[i].value != completed[i].value)
       return fail(ErrorCode::kInvalid, fmt::format("step {} differs from invoke's", i + 1));
-  if (is_ok && told.size() < asked.size())
-    return fail(ErrorCode::kInvalid, "an ok txn lists all steps of its invoke, and what they read");
-  for (size_t i = told.size(); i < asked.size(); ++i) told.push_back(std::move(asked[i]));
-  return told;
+  if (is_ok && completed.size() < invoked.size())
+    return fail(ErrorCode::kInvalid,
+                "an ok txn lists all steps of its invoke, with the results of its reads");
+  for (size_t i = completed.size(); i < invoked.size(); ++i)
+    completed.push_back(std::move(invoked[i]));
+  return completed;
 }
 
 }  // namespace kahuna::sim

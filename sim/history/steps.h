@@ -1,4 +1,4 @@
-// The steps of transactions as text: for people, and in history files (docs/history-format.md).
+// Writes and parses the steps of transactions, for reports and for history files (docs/history-format.md).
 #pragma once
 
 #include <span>
@@ -31,12 +31,12 @@ std::string transaction_text(const History& history, OperationNumber number,
 void add_steps(std::string& out, const History& history, const Operation& transaction,
                bool completes);
 
-// The inverse, of either. kInvalid says what is wrong with which step.
+// The inverse, of either. kInvalid names the step and its error.
 Result<std::vector<Step>> steps_of(History& history, const Json* value);
 
 // The steps of a transaction, given those of its invocation and of its completion. Only an ok
 // completion must name all. kInvalid: they differ.
-Result<std::vector<Step>> completed_steps(std::vector<Step> asked, std::vector<Step> told,
+Result<std::vector<Step>> completed_steps(std::vector<Step> invoked, std::vector<Step> completed,
                                           bool is_ok);
 
 }  // namespace kahuna::sim

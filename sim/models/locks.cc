@@ -13,7 +13,7 @@ namespace kahuna::sim {
 namespace {
 
 constexpr int kEphemeralLossBits = 32;  // above them a token counts the losses (node/ephemeral.h)
-constexpr Duration kPatientWait = Duration::seconds(60);
+constexpr Duration kLongWait = Duration::seconds(60);
 
 class LockModel {
  public:
@@ -54,7 +54,7 @@ class LockModel {
     test_.assume_calm();
     const uint64_t dice = waiters_.size() < 2 ? random.below(4) : random.below(12);
     if (dice < 3)
-      enqueue(random.chance(1, 2), kPatientWait);
+      enqueue(random.chance(1, 2), kLongWait);
     else if (dice < 4)
       time_out();
     else if (dice < 7)
@@ -108,7 +108,7 @@ class LockModel {
   };
   struct Waiter {
     client::LockOptions options;
-    Duration asked;
+    Duration requested;
     std::unique_ptr<client::Client> client;  // null: it uses the test's
     std::shared_ptr<std::optional<Result<client::Grant>>> reply;
   };
@@ -280,7 +280,7 @@ class LockModel {
       SOMETIMES(sim_model_waiter_gets_the_lock);
       together[first.options.owner] = {grant->token.value(),
                                        first.options.shared,
-                                       {first.options.ttl, first.asked, test_.now()}};
+                                       {first.options.ttl, first.requested, test_.now()}};
       admitted.emplace_back(grant->token.value(), first.options.owner);
       waiters_.pop_front();
     }
@@ -310,13 +310,13 @@ class LockModel {
     // The client would send the request again when its id is too old, with the whole wait.
     if (test_.limits().drops_operation_records) return;
     const Duration wait = test_.tolerance() * 3;
-    const Time asked = test_.now();
+    const Time requested = test_.now();
     enqueue(false, wait);
     const auto impatient = std::prev(waiters_.end());
     settle();
-    enqueue(true, kPatientWait);
+    enqueue(true, kLongWait);
     const auto grant = await_reply(*impatient, wait * 2);
-    test_.expect(grant && !grant->granted && test_.now() - asked >= wait / 2,
+    test_.expect(grant && !grant->granted && test_.now() - requested >= wait / 2,
                  "a waiter is refused when its wait is over");
     waiters_.erase(impatient);
   }
@@ -334,7 +334,7 @@ class LockModel {
     waiters_.erase(waiter);
   }
 
-  // A holder does not queue behind those who wait for it.
+  // A holder does not queue behind its own waiters.
   void reenter_with_a_wait() {
     const std::string owner = draw_owner(1, 1);
     acquire(owner, holders_[owner].shared, Duration::seconds(3) + test_.tolerance() * 2);

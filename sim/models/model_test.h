@@ -102,7 +102,7 @@ class ModelTest {
     if (actual == expected) return expect(true, what);
     expect(false, what, fmt::format("'{}', but the model has '{}'", actual, expected));
   }
-  // For what faults may delay or prevent. Ignored until the cluster is healed.
+  // For effects that faults may delay or prevent. Ignored until the cluster is healed.
   void expect_when_calm(bool holds, std::string_view expectation);
   // From now on the model assumes that no leader changes, so every failure is only suspect.
   void assume_calm() { assumes_calm_ = true; }

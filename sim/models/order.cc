@@ -1,6 +1,6 @@
 // One order: two unrelated clients write one after the other while a third one reads both keys. The
 // reader must not show the later write without the earlier one. The later write can get a version
-// below the reader's snapshot if its leader has not heard of that snapshot.
+// below the reader's snapshot if its leader has not observed that snapshot.
 #include "kahuna/client/partitions.h"
 #include "kahuna/client/transactions.h"
 #include "runtime/probe.h"
@@ -21,7 +21,7 @@ class OrderModel {
     const bool deletes = test_.random().chance(1, 2), scans = test_.random().chance(1, 2);
     if (deletes) write(*other_, later, "old");
     client::Transaction txn(test_.client(), {});
-    test_.expect(!get(txn, earlier), "a key that nobody wrote is absent");
+    test_.expect(!get(txn, earlier), "a key that was never written is absent");
     write(test_.client(), earlier, "new");
     write(*other_, later, deletes ? "" : "new");
     const bool is_there = scans

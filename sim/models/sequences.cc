@@ -82,14 +82,14 @@ class SequenceModel {
                       .cycle = options.cycle,
                       .gapless = options.gapless,
                       .next = options.start};
-    const bool created = test_.call<bool>("create " + in_words(state), [&](auto done) {
+    const bool created = test_.call<bool>("create " + settings_text(state), [&](auto done) {
       client::create_sequence(test_.client(), name_, options, std::move(done));
     });
     test_.expect_equal(created, !state_, "whether a sequence is created");
     if (!state_) state_ = state;
   }
 
-  static std::string in_words(const State& state) {
+  static std::string settings_text(const State& state) {
     return fmt::format("next={} increment={} in [{}, {}] cycle={} gapless={} exhausted={}",
                        state.next, state.increment, state.min, state.max, state.cycle,
                        state.gapless, state.exhausted);
@@ -167,7 +167,7 @@ class SequenceModel {
       state.next = change.next ? *change.next : state.next + state.increment;
       state.exhausted = state.has_block = false;
     }
-    const auto reply = test_.attempt<bool>("alter to " + in_words(state), [&](auto done) {
+    const auto reply = test_.attempt<bool>("alter to " + settings_text(state), [&](auto done) {
       client::alter_sequence(test_.client(), name_, change, std::move(done));
     });
     if (!state_) return test_.expect(reply && !*reply, "a missing sequence is not altered");
@@ -182,9 +182,9 @@ class SequenceModel {
     test_.expect_equal(info.has_value(), state_.has_value(), "whether a sequence exists");
     if (!info || !state_) return;
     expect_next(info->next, state_->next);
-    test_.expect_equal(in_words({info->increment, info->min, info->max, info->cycle, info->gapless,
-                                 state_->next, info->exhausted}),
-                       in_words(*state_), "the settings of a sequence");
+    test_.expect_equal(settings_text({info->increment, info->min, info->max, info->cycle,
+                                      info->gapless, state_->next, info->exhausted}),
+                       settings_text(*state_), "the settings of a sequence");
   }
 
   void remove() {

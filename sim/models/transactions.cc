@@ -32,7 +32,7 @@ int64_t compared_number(const KeyModel::Key& key, client::Condition::Of of) {
   return of == Of::kRevision ? key.revision : static_cast<int64_t>(key.lease);
 }
 
-std::string steps_in_words(const std::vector<client::Step>& steps) {
+std::string request_steps_text(const std::vector<client::Step>& steps) {
   constexpr std::array kVerbs{"get", "put", "del"};
   std::string text;
   for (const client::Step& step : steps)
@@ -122,7 +122,7 @@ void KeyModel::run_plan() {
   }
   plan.then = draw_steps();
   plan.otherwise = draw_steps();
-  call += " then" + steps_in_words(plan.then) + " else" + steps_in_words(plan.otherwise);
+  call += " then" + request_steps_text(plan.then) + " else" + request_steps_text(plan.otherwise);
   const auto reply = test_.call<client::PlanReply>(call, [&](auto done) {
     client::carry_out(test_.host(), test_.client(), plan, {}, std::move(done));
   });

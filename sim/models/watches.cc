@@ -1,11 +1,10 @@
 // Watches of a key or a prefix: from now, from a version and from tokens. Their events come from
 // writes, expiries, leases and transactions.
-#include "sim/workloads/watches.h"
-
 #include <algorithm>
 
 #include "runtime/probe.h"
 #include "sim/models/key_model.h"
+#include "sim/workloads/native_families.h"
 
 namespace kahuna::sim {
 namespace {
@@ -62,8 +61,8 @@ class EventStream {
   bool has_begun_ = false;
 };
 
-std::string event_in_words(client::Event::What what, int64_t revision, const std::string& value,
-                           Timestamp version) {
+std::string event_text(client::Event::What what, int64_t revision, const std::string& value,
+                       Timestamp version) {
   if (what == client::Event::What::kPut)
     return fmt::format("put r{} {} @{}; ", revision, value, version.value());
   return fmt::format("{} r{}; ", what == client::Event::What::kDelete ? "delete" : "expire",
@@ -112,7 +111,7 @@ class WatchModel {
     const std::vector<KeyModel::Row>& rows = model_.keys().at(name).rows;
     for (size_t i = before_.at(name).rows.size(); i < rows.size() && stream_.covers(name); ++i)
       if (const KeyModel::Row& row = rows[i]; row.event)
-        text += event_in_words(*row.event, row.revision, row.value, row.version);
+        text += event_text(*row.event, row.revision, row.value, row.version);
     return text;
   }
 
@@ -121,14 +120,14 @@ class WatchModel {
     for (const client::Event& event : stream_.events) {
       if (event.key != name) continue;
       const int64_t revision = event.revision.value();
-      const std::string words = event_in_words(event.what, revision, event.value, event.version);
+      const std::string line = event_text(event.what, revision, event.value, event.version);
       const bool is_repeat =
-          may_repeat_ && words == last &&
+          may_repeat_ && line == last &&
           std::ranges::any_of(model_.keys().at(name).rows, [&](const KeyModel::Row& row) {
             return row.of_transaction && row.revision == revision;
           });
-      if (!is_repeat) text += words;
-      last = words;
+      if (!is_repeat) text += line;
+      last = line;
     }
     return text;
   }

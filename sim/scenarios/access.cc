@@ -1,5 +1,5 @@
-// Users and certificates. Root changes the rights of one user, who tries requests through all doors. A model of those
-// rights, which shares no code with the nodes, judges each answer.
+// Users and certificates. Root changes the rights of one user, and that user sends requests through all
+// frontends. A model of the rights checks each reply. It shares no code with the nodes.
 #include <fmt/format.h>
 
 #include "kahuna/access/secrets.h"
@@ -29,7 +29,7 @@ using Wanted = access::Wish::What;
 constexpr const char* kUser = "ada";
 constexpr std::array kPrefixes{"own/", "own/a/", "own/b/", "owner/"};
 
-// Clients of a scenario, on the judge's machine. Each call runs the world until it has its answer.
+// Clients of a scenario, on the checker's host. Each call runs the world until it has its answer.
 class Visit {
  public:
   // `absent`: that node crashes before the first user is made.
@@ -64,13 +64,14 @@ class Visit {
   }
 
   // With a password, a token or a certificate.
-  Client* connect_user(Door door, size_t node) {
+  Client* connect_user(Door frontend, size_t node) {
     const uint64_t means = s_.random().below(3);
-    if (means == 0) return connect(door, node, {kUser, "secret"});
-    return means == 1 ? connect(door, node, {"", token_}) : connect(door, node, {}, {kUser});
+    if (means == 0) return connect(frontend, node, {kUser, "secret"});
+    return means == 1 ? connect(frontend, node, {"", token_})
+                      : connect(frontend, node, {}, {kUser});
   }
 
-  Client* connect(Door door, size_t node, access::Credentials credentials,
+  Client* connect(Door frontend, size_t node, access::Credentials credentials,
                   const Certified& subject = {}) {
     constexpr uint64_t kFirstEntity = uint64_t{1} << 40;  // apart from the workload's clients
     client::Options options{.endpoints = {s_.address(node)},
@@ -78,13 +79,13 @@ class Visit {
                             .entity = kFirstEntity + clients_.size(),
                             .tls = s_.authority().context(subject),
                             .credentials = std::move(credentials)};
-    if (door != Door::kNative)
-      options.endpoints[0].port = door == Door::kRedis ? kRedisPort : kHttpPort;
+    if (frontend != Door::kNative)
+      options.endpoints[0].port = frontend == Door::kRedis ? kRedisPort : kHttpPort;
     s_.as_client([&](Host& host) {
-      if (door == Door::kNative) clients_.push_back(Client::create(host, options));
-      if (door == Door::kHttp) clients_.push_back(client::make_http_client(host, options));
-      if (door == Door::kGrpc) clients_.push_back(client::make_grpc_client(host, options));
-      if (door == Door::kRedis) clients_.push_back(client::make_redis_client(host, options));
+      if (frontend == Door::kNative) clients_.push_back(Client::create(host, options));
+      if (frontend == Door::kHttp) clients_.push_back(client::make_http_client(host, options));
+      if (frontend == Door::kGrpc) clients_.push_back(client::make_grpc_client(host, options));
+      if (frontend == Door::kRedis) clients_.push_back(client::make_redis_client(host, options));
     });
     return clients_.back().get();
   }
@@ -97,12 +98,12 @@ class Visit {
   std::vector<std::unique_ptr<Client>> clients_;
 };
 
-// The workload of the user, and its judge.
+// The workload of the user, and its checker.
 class Trial {
  public:
-  Trial(Stage& s, std::initializer_list<Door> doors) : s_(s), visit_(s) {
+  Trial(Stage& s, std::initializer_list<Door> frontends) : s_(s), visit_(s) {
     for (size_t node = 0; node < s.nodes(); ++node)
-      for (const Door door : doors) clients_.push_back(visit_.connect_user(door, node));
+      for (const Door frontend : frontends) clients_.push_back(visit_.connect_user(frontend, node));
   }
 
   void run(bool of_all_kinds) {
@@ -285,10 +286,11 @@ void node_has_missed_the_users(Stage& s) {
     Client* client = visit.connect(Door::kNative, kNode, {});
     return visit.call([&](Host&, auto done) { client->scrub(s.address(kNode), "another", done); });
   };
-  s.must("a node that cannot tell lets no stranger in", scrub() == ErrorCode::kUnavailable);
+  s.must("a node that cannot check credentials admits no anonymous client",
+         scrub() == ErrorCode::kUnavailable);
   s.heal();
-  for (const Door door : {Door::kHttp, Door::kGrpc, Door::kNative}) {
-    Client* client = visit.connect(door, kNode, {});
+  for (const Door frontend : {Door::kHttp, Door::kGrpc, Door::kNative}) {
+    Client* client = visit.connect(frontend, kNode, {});
     s.must("a stranger writes nothing", visit.call([&](Host&, auto done) {
       client->set("stranger", "v", {}, done);
     }) != ErrorCode::kOk);
@@ -303,8 +305,8 @@ void node_has_missed_the_users(Stage& s) {
   s.restart(kNode);
 }
 
-// Greets a node and keeps its answer.
-struct Greeter final : codec::FrameConnection::Owner {
+// Sends a handshake to a node and keeps its reply.
+struct Handshake final : codec::FrameConnection::Owner {
   void on_frame(codec::FrameConnection&, codec::FrameKind kind, ByteView payload) override {
     if (kind != codec::FrameKind::kHello) return;
     if (const auto hello = node::decode_hello(payload)) answer = hello->refused_code;
@@ -315,45 +317,46 @@ struct Greeter final : codec::FrameConnection::Owner {
   bool is_closed = false;
 };
 
-std::shared_ptr<Greeter> greet_first_node(Stage& s, const Certified& subject,
-                                          const node::Hello& hello) {
-  const auto greeter = std::make_shared<Greeter>();
+std::shared_ptr<Handshake> handshake_with_first_node(Stage& s, const Certified& subject,
+                                                     const node::Hello& hello) {
+  const auto handshake = std::make_shared<Handshake>();
   s.as_client([&](Host& host) {
-    auto greet = [&host, greeter, hello, context = s.authority().context(subject)](
-                     Result<std::unique_ptr<Stream>> stream) {
+    auto send_hello = [&host, handshake, hello, context = s.authority().context(subject)](
+                          Result<std::unique_ptr<Stream>> stream) {
       if (!stream) return;
-      greeter->connection = std::make_unique<codec::FrameConnection>(
+      handshake->connection = std::make_unique<codec::FrameConnection>(
           *host.scheduler, tls::as_client(host, std::move(*stream), *context, std::nullopt),
-          *greeter, codec::FrameConnection::Options());
-      (void)greeter->connection->send(codec::FrameKind::kHello,
-                                      as_bytes(node::encode_hello(hello)));
+          *handshake, codec::FrameConnection::Options());
+      (void)handshake->connection->send(codec::FrameKind::kHello,
+                                        as_bytes(node::encode_hello(hello)));
     };
-    host.network->connect(s.address(0), Duration::seconds(5), std::move(greet));
+    host.network->connect(s.address(0), Duration::seconds(5), std::move(send_hello));
   });
-  s.until("the node answers", [&] { return greeter->answer.has_value(); });
-  return greeter;
+  s.until("the node answers", [&] { return handshake->answer.has_value(); });
+  return handshake;
 }
 
 void must_be_refused(Stage& s, const Certified& subject, const node::Hello& hello) {
   const uint64_t lines = s.authority().audited["forged-node"];
-  const auto greeter = greet_first_node(s, subject, hello);
+  const auto handshake = handshake_with_first_node(s, subject, hello);
   s.must(
       fmt::format("the certificate of '{}' does not pass for node n2", subject.name),
-      greeter->answer == ErrorCode::kDenied && s.authority().audited["forged-node"] == lines + 1);
-  s.as_client([&](Host&) { greeter->connection.reset(); });
+      handshake->answer == ErrorCode::kDenied && s.authority().audited["forged-node"] == lines + 1);
+  s.as_client([&](Host&) { handshake->connection.reset(); });
 }
 
 void client_claims_to_forward(Stage& s) {
-  const auto greeter = greet_first_node(s, {}, {});
+  const auto handshake = handshake_with_first_node(s, {}, {});
   if (!s.going()) return;
   s.as_client([&](Host&) {
     flatbuffers::FlatBufferBuilder builder;
     const node::Request request{.command = {.kind = node::kStatusRequest}, .forwarded = true};
-    (void)greeter->connection->send(codec::FrameKind::kRequest,
-                                    node::encode(request, 1, {}, builder));
+    (void)handshake->connection->send(codec::FrameKind::kRequest,
+                                      node::encode(request, 1, {}, builder));
   });
   s.must(
-      "the client loses its connection", [&] { return greeter->is_closed; }, Duration::seconds(5));
+      "the client loses its connection", [&] { return handshake->is_closed; },
+      Duration::seconds(5));
 }
 
 void node_joins_under_another_name(Stage& s) {
@@ -396,7 +399,7 @@ constexpr Scenario kScenarios[] = {
     {"A-4", "a right is revoked while a node is cut off",
      "secure=on,rate=20,sessions-spare=0,operation-records-max=65536", "",
      right_is_revoked_behind_a_node},
-    {"A-5", "clients and nodes greet under the name of another node",
+    {"A-5", "clients and nodes connect under the name of another node",
      "secure=on,rate=20,sessions-spare=0,operation-records-max=65536", "", names_are_forged},
     {"A-6", "a node without root's password starts, and has missed the first users",
      "secure=on,door=http,rate=20,sessions-spare=0,operation-records-max=65536", "",

@@ -60,18 +60,18 @@ class User {
   }
 
   // One question after the other, while the scenario goes on.
-  void ask_the_clock_for(Duration length) {
-    const bool asks = s_.now() < asks_until_;
-    asks_until_ = s_.now() + length;
-    if (!asks) s_.as_client([this](Host&) { ask_the_clock(); });
+  void poll_the_clock_for(Duration length) {
+    const bool polls = s_.now() < polls_until_;
+    polls_until_ = s_.now() + length;
+    if (!polls) s_.as_client([this](Host&) { poll_the_clock(); });
   }
 
-  enum Mortal : uint8_t { kKey, kLease, kLock, kEphemeralKey };
+  enum Expiring : uint8_t { kKey, kLease, kLock, kEphemeralKey };
   static constexpr const char* kName = "idle/name";
-  void create(Mortal mortal, Duration ttl) {
-    if (mortal == kLock) lock(false, kName, ttl);
-    if (mortal == kKey || mortal == kEphemeralKey) put(mortal == kEphemeralKey, kName, ttl);
-    if (mortal != kLease) return;
+  void create(Expiring expiring, Duration ttl) {
+    if (expiring == kLock) lock(false, kName, ttl);
+    if (expiring == kKey || expiring == kEphemeralKey) put(expiring == kEphemeralKey, kName, ttl);
+    if (expiring != kLease) return;
     call<bool>([&](auto done) {
       client::grant_lease(*durable_, kLeaseId, ttl, {}, [done](Result<> granted) {
         done(granted ? Result<bool>(true) : fail(granted.error()));
@@ -79,28 +79,28 @@ class User {
     });
   }
   // Zero when it has ended.
-  Duration left(Mortal mortal) {
-    if (mortal == kLease) {
+  Duration left(Expiring expiring) {
+    if (expiring == kLease) {
       const auto lease = call<std::optional<client::LeaseInfo>>(
           [&](auto done) { client::show_lease(*durable_, kLeaseId, {}, done); });
       return lease ? lease->left : Duration();
     }
-    if (mortal == kLock) {
+    if (expiring == kLock) {
       const auto lock =
           call<client::LockInfo>([&](auto done) { client::show_lock(*durable_, kName, done); });
       return lock.holders.empty() ? Duration() : lock.holders.front().left;
     }
     const auto key = call<std::optional<client::Found>>(
-        [&](auto done) { client::read(of(mortal == kEphemeralKey), kName, {}, done); });
+        [&](auto done) { client::read(of(expiring == kEphemeralKey), kName, {}, done); });
     return key ? key->ttl.value_or(Duration()) : Duration();
   }
 
  private:
   static constexpr uint64_t kLeaseId = 7;
 
-  void ask_the_clock() {
+  void poll_the_clock() {
     client::now(*durable_, {}, [this](const Result<Timestamp>&) {
-      if (s_.now() < asks_until_) ask_the_clock();
+      if (s_.now() < polls_until_) poll_the_clock();
     });
   }
   client::Client& of(bool ephemeral) { return ephemeral ? *ephemeral_ : *durable_; }
@@ -118,7 +118,7 @@ class User {
 
   Stage& s_;
   std::unique_ptr<client::Client> durable_, ephemeral_;
-  TrueTime asks_until_;
+  TrueTime polls_until_;
 };
 
 void wait_up_to(Stage& s, Duration longest) {
@@ -138,22 +138,22 @@ Duration time_without_a_leader(Stage& s, const std::function<void()>& change) {
 }
 
 // Fails the run if `change` gives back more time than it returns, or takes any away.
-void must_keep_time(Stage& s, User& user, User::Mortal mortal,
+void must_keep_time(Stage& s, User& user, User::Expiring expiring,
                     const std::function<Duration()>& change) {
-  const TrueTime asked = s.now();
-  const Duration before = user.left(mortal);
+  const TrueTime requested = s.now();
+  const Duration before = user.left(expiring);
   const TrueTime answered = s.now();
   const Duration allowed = change();
-  const TrueTime asked_again = s.now();
-  const Duration after = user.left(mortal);
+  const TrueTime requested_again = s.now();
+  const Duration after = user.left(expiring);
   constexpr Duration kRounding = 5_ms;
   const Duration passed = before - after;
-  s.must(
-      fmt::format("no time is lost early: {} of {}", to_string(passed), to_string(s.now() - asked)),
-      passed <= s.now() - asked + kRounding);
+  s.must(fmt::format("no time is lost early: {} of {}", to_string(passed),
+                     to_string(s.now() - requested)),
+         passed <= s.now() - requested + kRounding);
   s.must(fmt::format("at most {} is added: {} of {} have counted", to_string(allowed),
-                     to_string(passed), to_string(asked_again - answered)),
-         passed + allowed + kRounding >= asked_again - answered);
+                     to_string(passed), to_string(requested_again - answered)),
+         passed + allowed + kRounding >= requested_again - answered);
 }
 
 // A planned change takes a few round trips and syncs, and those may be added.
@@ -161,10 +161,10 @@ constexpr Duration kPlannedChange = 1_s;
 
 void planned_changes_add_no_time(Stage& s) {
   User user(s);
-  const auto mortal = User::Mortal(s.random().below(4));
-  user.create(mortal, 36'000_s);
+  const auto expiring = User::Expiring(s.random().below(4));
+  user.create(expiring, 36'000_s);
   const auto after_a_while = [&](const std::function<void()>& change) {
-    must_keep_time(s, user, mortal, [&] {
+    must_keep_time(s, user, expiring, [&] {
       s.run(5_s);
       wait_up_to(s, 20_s);
       change();
@@ -177,7 +177,7 @@ void planned_changes_add_no_time(Stage& s) {
   }
   uint64_t child = 0;
   after_a_while([&] { child = s.split("idle/a"); });
-  if (mortal == User::kEphemeralKey) return;  // it would prevent the merge
+  if (expiring == User::kEphemeralKey) return;  // it would prevent the merge
   after_a_while([&] {
     s.wish_until(fmt::format("merge {}", child), [&] { return s.life(child).absorbed; });
   });
@@ -185,11 +185,11 @@ void planned_changes_add_no_time(Stage& s) {
 
 void crashes_add_little_time(Stage& s) {
   User user(s);
-  const auto mortal = User::Mortal(s.random().below(3));
+  const auto expiring = User::Expiring(s.random().below(3));
   const Duration ttl = s.random().chance(1, 2) ? 100_s : 600_s;
-  user.create(mortal, ttl);
+  user.create(expiring, ttl);
   for (int round = 0; round < 5; ++round) {
-    must_keep_time(s, user, mortal, [&] {
+    must_keep_time(s, user, expiring, [&] {
       s.settle();
       wait_up_to(s, 15_s);
       std::vector<size_t> crashed{s.settle()};
@@ -200,8 +200,8 @@ void crashes_add_little_time(Stage& s) {
              });
     });
   }
-  s.run(user.left(mortal) + 500_ms);
-  s.must("it has ended on time", user.left(mortal) == Duration());
+  s.run(user.left(expiring) + 500_ms);
+  s.must("it has ended on time", user.left(expiring) == Duration());
   s.must(
       "the partition falls silent without deadlines",
       [&] { return s.status(s.leader().value_or(0)).quiet; }, 10_s);
@@ -212,10 +212,10 @@ void crashes_add_little_time(Stage& s) {
 
 void a_stop_of_the_only_node_adds_its_downtime(Stage& s) {
   User user(s);
-  const auto mortal = User::Mortal(s.random().below(3));
-  user.create(mortal, 36'000_s);
+  const auto expiring = User::Expiring(s.random().below(3));
+  user.create(expiring, 36'000_s);
   for (int round = 0; round < 3; ++round) {
-    must_keep_time(s, user, mortal, [&] {
+    must_keep_time(s, user, expiring, [&] {
       wait_up_to(s, 60_s);
       return time_without_a_leader(s, [&] { s.restart(0); });
     });
@@ -236,7 +236,7 @@ void the_clock_stays_near_the_wall_clock(Stage& s) {
   for (int round = 0; round < 10; ++round) {
     must_be_within(5_ms);
     wait_up_to(s, 300_ms);
-    if (s.random().chance(1, 2)) user.ask_the_clock_for(100_ms);
+    if (s.random().chance(1, 2)) user.poll_the_clock_for(100_ms);
     if (s.random().chance(2, 3))
       hand_over_to_another(s, kMeta);
     else

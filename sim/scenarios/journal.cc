@@ -1,4 +1,4 @@
-// What the journals of single nodes go through: appends of several batches, segments that are read.
+// Scenarios for the journal of one node: appends of several batches, segments that are read.
 #include <optional>
 
 #include "sim/scenarios/scenario.h"
@@ -7,7 +7,7 @@ namespace kahuna::sim {
 namespace {
 
 // The tail of a deposed leader is replaced by an append that takes several batches, and power fails
-// between two of them. What the first says of its group must hold without the second.
+// between two of them. The first batch's state of the group must hold without the second.
 void dies_inside_an_append(Stage& s) {
   constexpr int kDeaths = 5;
   int died = 0;
@@ -43,7 +43,7 @@ uint64_t idle_partition(const Stage& s, size_t node, uint64_t partitions) {
 }
 
 // A node is elected by a partition that is idle otherwise, and cut off with the first entry of its
-// term, which nobody else gets. Another leader's takes its place. Nothing when it went otherwise.
+// term, which no other node gets. Another leader's takes its place. Nothing when it went otherwise.
 std::optional<raft::LogPosition> replace_an_entry(Stage& s, size_t node, uint64_t group) {
   bool sends = false;
   s.on_message([&](size_t from, const raft::Message& m) {
@@ -75,8 +75,8 @@ std::optional<raft::LogPosition> replace_an_entry(Stage& s, size_t node, uint64_
   return now.index == orphan.index ? std::optional(now) : std::nullopt;
 }
 
-// The entry that replaced a deposed leader's is lost on the disk while the node runs; then what is
-// live in its segment is copied forward, and the node restarts.
+// The entry that replaced a deposed leader's is lost on the disk while the node runs; then the live
+// entries of its segment are copied forward, and the node restarts.
 void copies_around_a_lost_entry(Stage& s) {
   constexpr size_t kBits = 20;
   size_t copied = 0;
@@ -157,11 +157,10 @@ void one_partition_stops(Stage& s) {
 }
 
 constexpr Scenario kJournalScenarios[] = {
-    {"J-1",
-     "power fails between two batches of an append that replaces what a deposed leader wrote",
+    {"J-1", "power fails between two batches of an append that replaces a deposed leader's entries",
      "disk.kind=fast,journal-batch-bytes=512,append-bytes-max=1,value-bytes-max=1000", "batching",
      dies_inside_an_append},
-    {"J-2", "what a lost entry had replaced is not copied out of its segment",
+    {"J-2", "the entry that a lost one had replaced is not copied out of its segment",
      "nodes=5,groups=3,keys=1,rate=300,segment-bytes=1048576,copy-forward-segments=2,save-entries="
      "16,flush-bytes=4096,flush-interval=200ms,log-keep-bytes=8000,log-keep-entries=1000000,"
      "log-keep-total-bytes=1073741824,operation-records-max=1000,quiesce=off",

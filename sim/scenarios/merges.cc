@@ -49,7 +49,7 @@ void absorb_is_not_answered(Stage& s) {
   begin_merge(s, right);
   s.run(Duration::millis(static_cast<int64_t>(s.random().between(5000, 8000))));
   s.must("the partition stays frozen", s.life(right).frozen());
-  // Meta's record of the merge would vacate the partition before it asks again.
+  // Meta's record of the merge would vacate the partition before its next request.
   for (const size_t node : {3, 4}) s.hold("entries_are_lost", node);
   end_merge(s, right);
   s.run(Duration::seconds(3));
@@ -173,7 +173,7 @@ constexpr Scenario kMergeScenarios[] = {
      "reshapes=on,nodes=5,buckets=1", "", absorb_is_not_answered, false, "absorb_arrives_again"},
     {"P-14", "an absorb arrives after the neighbour has refused the merge", "reshapes=on,buckets=1",
      "", refusal_is_final, false, "merge_is_refused"},
-    {"P-15", "clients ask a frozen partition that has not heard of its merge",
+    {"P-15", "clients call a frozen partition that has not learnt of its merge",
      "reshapes=on,nodes=5,buckets=1,attempt-timeout=200ms,timeout=1s", "",
      frozen_side_misses_the_merge},
     {"P-16", "keys with deadlines are absorbed by a partition of another log time",

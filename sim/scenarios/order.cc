@@ -146,8 +146,8 @@ Result<std::string> read_by_snapshot(Suspend s, Host&, client::Client& client) {
 
 constexpr std::array kOrderReaders{read_by_transaction, read_by_plan, read_by_script, read_by_scan};
 
-// While n3 is cut off, a reader takes its snapshot and reads x. Then x is written, and afterwards y at n3, which has not heard
-// of the snapshot. Returns whether the reader shows the later write alone.
+// While n3 is cut off, a reader takes its snapshot and reads x. Then x is written, and afterwards y at n3, which has not
+// observed the snapshot. Returns whether the reader shows the later write alone.
 bool shows_later_write_alone(Stage& s, OwnClients& clients, auto reader, auto later_write,
                              const std::string& later) {
   constexpr size_t kReader = 0, kFirst = 1, kSecond = 2;
@@ -245,7 +245,7 @@ constexpr std::array kOrderScenarios{
              "reshapes=on,rate=5,slow-disk-after-ms=0", "", later_write_gets_an_earlier_version},
     Scenario{"X-12", "slow readers read keys that are written all the time", "groups=3,rate=5", "",
              readers_of_hot_keys_end},
-    Scenario{"X-13", "a script writes at a leader that has not heard of a snapshot",
+    Scenario{"X-13", "a script writes at a leader that has not observed a snapshot",
              "reshapes=on,rate=5,slow-disk-after-ms=0", "", script_takes_a_timestamp}};
 
 }  // namespace

@@ -1,6 +1,6 @@
 // A scenario's own connection to the Redis port of one node (door=redis), without TLS.
 //
-// It stays with that node and repeats nothing, so the scenario sees what the node answers.
+// It stays with that node and repeats nothing, so the scenario sees the node's own replies.
 #pragma once
 
 #include <functional>

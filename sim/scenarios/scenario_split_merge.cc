@@ -16,16 +16,16 @@ void Stage::withhold_answers() {
 }
 
 void Stage::wish(const std::string& text) {
-  if (going() && cluster_.wish(leader(kMeta).value_or(0), text)) tell("wish: " + text);
+  if (going() && cluster_.wish(leader(kMeta).value_or(0), text)) tell("command: " + text);
 }
 
 void Stage::wish_until(const std::string& text, const std::function<bool()>& reached) {
-  constexpr int kWishesMax = 40;
-  for (int i = 0; i < kWishesMax && going() && !reached(); ++i) {
+  constexpr int kCommandsMax = 40;
+  for (int i = 0; i < kCommandsMax && going() && !reached(); ++i) {
     wish(text);
     happens(reached, Duration::millis(1500));
   }
-  prove(fmt::format("the wish '{}' took effect", text), reached());
+  prove(fmt::format("the command '{}' took effect", text), reached());
 }
 
 uint64_t Stage::split(const std::string& key) {

@@ -39,7 +39,7 @@ void parent_leaves_after_a_crashed_split(Stage& s) {
   s.start(0);
   s.until("node 0 runs again", [&] { return s.hosts(0); });
   s.prove("the crash has taken the child's state", !s.state(0, child));
-  s.run(Duration::seconds(3));  // node 0 hears that the parent does without it
+  s.run(Duration::seconds(3));  // node 0 learns that the parent does without it
   s.hold(kReshapeWaits, 0, false);
   s.must("node 0 applies the split again", [&] { return s.moments(Moment::kSplit, 0) == 2; });
 }
@@ -110,7 +110,7 @@ void retries_reach_the_child(Stage& s) {
 void ephemeral_keys_outlive_splits(Stage& s) {
   s.run(Duration::millis(500));
   lose_power_everywhere(s);
-  s.until("the first half is counted as lost",
+  s.until("the first ephemeral store is counted as lost",
           [&] { return s.state(0, 1) && s.state(0, 1)->ephemeral_losses() > 0; });
   for (const char* key : {"fleeting1", "fleeting4"}) {
     const uint64_t parent = s.owner(key);
@@ -122,7 +122,7 @@ void ephemeral_keys_outlive_splits(Stage& s) {
     s.settle_partitions();
     s.run(Duration::seconds(1));
     for (const uint64_t group : {parent, child})
-      s.must("the split loses no ephemeral half",
+      s.must("the split loses no ephemeral store",
              s.state(leader, group) && s.state(leader, group)->ephemeral_losses() == losses);
   }
 }

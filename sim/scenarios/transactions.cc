@@ -36,7 +36,7 @@ void until_hit(Stage& s, std::string_view probe, uint64_t times = 2) {
       times);
 }
 
-// Between the check of what was read and the decision, the leader dies of a partition that was read.
+// The leader of a partition that was read dies between the check of the reads and the decision.
 void leaders_die_after_the_check(Stage& s) {
   for (int round = 0; round < 6 && s.going(); ++round) {
     s.settle();
@@ -52,7 +52,7 @@ void leaders_die_after_the_check(Stage& s) {
   s.writes_go_on("transactions go on");
 }
 
-// Who issued timestamps does not know yet that another node does.
+// The former issuer of timestamps does not know yet that it has a successor.
 void oracles_are_deposed(Stage& s) {
   const uint64_t before = s.probe("timeline_has_another_leader");
   for (int round = 0; round < 5 && s.going(); ++round) {
@@ -65,7 +65,8 @@ void oracles_are_deposed(Stage& s) {
 }
 
 constexpr Scenario kTransactionsScenarios[] = {
-    {"X-1", "a partition that has heard of nothing is written by a transaction that read elsewhere",
+    {"X-1",
+     "a partition that has observed no timestamp is written by a transaction that read elsewhere",
      "groups=3,append=200,skew=100,rate=60", "delay",
      [](Stage& s) { until_hit(s, "client_has_heard_more_than_its_node"); }, false,
      "client_has_heard_more_than_its_node"},
@@ -77,11 +78,11 @@ constexpr Scenario kTransactionsScenarios[] = {
      "groups=3,append=300,bank=300,rate=300", "delay,clog",
      [](Stage& s) { until_hit(s, "transaction_aborted_before_it_is_prepared", 1); }, false,
      "transaction_aborted_before_it_is_prepared"},
-    {"X-4", "a transaction is settled and forgotten while somebody asks about its intent",
+    {"X-4", "a transaction is resolved and forgotten during a query about its intent",
      "groups=3,append=300,counter=300,rate=400", "delay",
      [](Stage& s) { until_hit(s, "intent_is_gone_when_it_is_settled"); }, false,
      "intent_is_gone_when_it_is_settled"},
-    {"X-5", "a client asks two coordinators to carry out one transaction",
+    {"X-5", "a client sends one transaction to two coordinators",
      "groups=3,append=300,bank=300,rate=300,attempt-timeout=100ms,timeout=5s", "delay,clog",
      [](Stage& s) { until_hit(s, "earlier_run_has_ended_the_transaction", 1); }, false,
      "earlier_run_has_ended_the_transaction"},
@@ -89,9 +90,9 @@ constexpr Scenario kTransactionsScenarios[] = {
      "groups=3,counter=300,append=300,rate=300,attempt-timeout=100ms,timeout=5s", "delay,clog",
      [](Stage& s) { until_hit(s, "transaction_is_sent_again"); }, false,
      "transaction_is_sent_again"},
-    {"X-7", "two transactions write what the other one has read", "groups=3,skew=600,rate=400",
-     "delay", [](Stage& s) { until_hit(s, "check_meets_an_intent"); }, false,
-     "check_meets_an_intent"},
+    {"X-7", "two transactions each write a key that the other has read",
+     "groups=3,skew=600,rate=400", "delay", [](Stage& s) { until_hit(s, "check_meets_an_intent"); },
+     false, "check_meets_an_intent"},
     {"X-8", "a leader dies after its partition was checked, and before the decision",
      "groups=3,skew=300,append=300,rate=300", "delay", leaders_die_after_the_check, false,
      "reads_hold_at_the_commit_time"},

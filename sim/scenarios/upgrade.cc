@@ -15,7 +15,7 @@ void replaced_one_by_one(Stage& s) {
   s.must("the level rises", [&] { return s.probe("level_rises") > 0; });
   s.writes_go_on("clients write");
   s.settle();
-  // What was written at the new level is read back.
+  // The writes of the new level are read back.
   s.restart(s.random().below(s.nodes()));
   s.writes_go_on("clients write");
 }

@@ -1,6 +1,5 @@
 // Clients write pairs of keys in transactions, and take chains of backups in small pages. The state
 // that a chain gives for a moment must hold all pairs that were written by then, and no half of one.
-#include "sim/workloads/backups.h"
 
 #include <fmt/core.h>
 
@@ -11,6 +10,7 @@
 #include "kahuna/client/transactions.h"
 #include "kahuna/partition/dump.h"
 #include "sim/workloads/anomaly.h"
+#include "sim/workloads/native_families.h"
 #include "sim/workloads/workload.h"
 
 namespace kahuna::sim {
@@ -38,11 +38,11 @@ class BackupsGenerator final : public Generator {
     const auto walk = std::make_shared<Walk>();
     walking_ = walk;
     if (draws.chance(3, 4)) {
-      walk->ask.since = saved_at_;
+      walk->request.since = saved_at_;
       walk->newest = walk->midway = saved_;
-      walk->ask.history = walk->has_history = draws.chance(1, 2);
+      walk->request.history = walk->has_history = draws.chance(1, 2);
     }
-    walk->ask.bytes = draws.chance(1, 3) ? 100 : 4000;
+    walk->request.bytes = draws.chance(1, 3) ? 100 : 4000;
     walk->number = issuer_.begin(operation(key, arrival, Function::kScan));
     client::now(issuer_.client(), std::nullopt, [this, walk](Result<Timestamp> now) {
       if (!now) return issuer_.fail(walk->number, now.error());
@@ -55,11 +55,11 @@ class BackupsGenerator final : public Generator {
   using Versions = std::map<std::string, Timestamp>;
   struct Walk {
     OperationNumber number = 0;
-    partition::DumpAsk ask;
+    partition::DumpAsk request;
     Timestamp at;
     bool has_history = false;
     Versions newest, midway;
-    Timestamp middle() const { return Timestamp((ask.since.value() + at.value()) / 4 * 2); }
+    Timestamp middle() const { return Timestamp((request.since.value() + at.value()) / 4 * 2); }
   };
 
   void write(const std::string& key, uint64_t arrival) {
@@ -75,13 +75,13 @@ class BackupsGenerator final : public Generator {
 
   void next_page(const std::shared_ptr<Walk>& walk) {
     issuer_.client().ask({.kind = uint8_t(partition::kDump),
-                          .key = partition::dump_key(walk->ask),
-                          .body = partition::encode_dump_ask(walk->ask),
+                          .key = partition::dump_key(walk->request),
+                          .body = partition::encode_dump_ask(walk->request),
                           .at = walk->at},
                          [this, walk](Result<client::Reply> reply) {
                            if (!reply) return issuer_.fail(walk->number, reply.error());
                            take(*walk, partition::decode_dump_page(reply->body).value());
-                           walk->ask.from.empty() ? finish(*walk) : next_page(walk);
+                           walk->request.from.empty() ? finish(*walk) : next_page(walk);
                          });
   }
 
@@ -95,8 +95,8 @@ class BackupsGenerator final : public Generator {
         walk.midway[key] = std::max(walk.midway[key], record.version);
     }
     walk.has_history = walk.has_history && page.has_history;
-    walk.ask.from = page.next;
-    walk.ask.below = page.below;
+    walk.request.from = page.next;
+    walk.request.below = page.below;
   }
 
   void finish(const Walk& walk) {

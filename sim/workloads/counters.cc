@@ -2,7 +2,8 @@
 // key, so the replies give the order, and sums are checked from one revision that was seen to the
 // next. Amounts are large random numbers: from a sum follows which additions of unknown outcome are
 // in it. Where too many are unknown, only their number is checked.
-#include "sim/workloads/counters.h"
+
+#include "kahuna/client/counters.h"
 
 #include <fmt/core.h>
 
@@ -10,8 +11,8 @@
 #include <charconv>
 #include <map>
 
-#include "kahuna/client/counters.h"
 #include "sim/workloads/anomaly.h"
+#include "sim/workloads/native_families.h"
 #include "sim/workloads/workload.h"
 
 namespace kahuna::sim {
@@ -130,7 +131,7 @@ class CounterChecker {
   }
 
   // Whether `count` of the doubtful additions that may have come before `until` make that sum; they
-  // are used up then. nullopt: so many may be, and the search for the sum was given up.
+  // are used up then. nullopt: the count is possible, and the search for the sum gave up.
   std::optional<bool> explain(int64_t count, int64_t sum, const Operation& until) {
     if (count == 0) return sum == 0;
     Operations candidates;
@@ -143,7 +144,7 @@ class CounterChecker {
     return !found->empty();
   }
 
-  // Calls visit(chosen, sum) for each choice of so many. False: there are too many, or visit() was.
+  // Calls visit(chosen, sum) for each choice of `count`. False: there are too many, or visit() returned false.
   template <class Visit>
   bool each_choice(const Operations& from, size_t next, size_t count, Operations& chosen,
                    int64_t sum, uint64_t& steps, const Visit& visit) const {

@@ -1,7 +1,6 @@
-// Clients write, delete and read ephemeral keys, which may be lost when their leader dies. Whatever is lost,
-// revisions never go back; and where the revisions around a read show that nothing was lost, the read must
-// have seen the last write.
-#include "sim/workloads/ephemerals.h"
+// Clients write, delete and read ephemeral keys, which may be lost when their leader dies. Revisions
+// never go back, even after a loss. If the revisions around a read show no loss, the read must see the
+// last write.
 
 #include <fmt/core.h>
 
@@ -10,13 +9,14 @@
 #include <vector>
 
 #include "sim/workloads/anomaly.h"
+#include "sim/workloads/native_families.h"
 #include "sim/workloads/workload.h"
 
 namespace kahuna::sim {
 namespace {
 
 constexpr uint64_t kEphemeralKeys = 6;
-constexpr int64_t kLossBits = 32;  // above them stands how many halves were lost (node/ephemeral.h)
+constexpr int64_t kLossBits = 32;  // a revision's higher bits count the lost ephemeral stores
 
 class EphemeralsGenerator final : public Generator {
  public:
@@ -73,21 +73,21 @@ std::optional<Anomaly> check_revision_order(const std::map<int64_t, const Operat
   return std::nullopt;
 }
 
-// Unless a later write shows that the same half went on, and nobody may have deleted the key.
+// Unless a later write shows that the ephemeral store survived, and no delete may have run.
 bool may_be_gone(const Operation& last, const Operation& read, const Operations& ops,
                  const std::map<int64_t, const Operation*>& writes) {
-  const int64_t half = last.reply.revision >> kLossBits;
-  const bool goes_on = std::any_of(writes.begin(), writes.end(), [&](const auto& each) {
-    return each.second->invoked > read.completed && each.first >> kLossBits == half;
+  const int64_t store = last.reply.revision >> kLossBits;
+  const bool survives = std::any_of(writes.begin(), writes.end(), [&](const auto& each) {
+    return each.second->invoked > read.completed && each.first >> kLossBits == store;
   });
-  // A delete without an answer consumes a revision as well, so the next write tells of it.
+  // A delete without an answer consumes a revision as well, so the next write reveals it.
   const auto next = writes.upper_bound(last.reply.revision);
   const bool in_turn = next != writes.end() && next->first == last.reply.revision + 1;
   const bool deleted = std::any_of(ops.begin(), ops.end(), [&](const Operation* op) {
     return op->function == Function::kDelete && op->completed > last.invoked &&
            op->invoked < read.completed;
   });
-  return !goes_on || !in_turn || deleted;
+  return !survives || !in_turn || deleted;
 }
 
 std::optional<Anomaly> check_ephemeral_key(const Operations& all) {

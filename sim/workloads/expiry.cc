@@ -1,6 +1,5 @@
-// Clients write keys that expire, have them live longer or for ever, and read them. True time judges: no
-// key may go before its time to live is over. At the end of a run each must go, or live for ever.
-#include "sim/workloads/mortals.h"
+// Clients write keys with a time to live, extend or remove it, and read the keys. No key may expire
+// early, by true time. At the end of a run each key must expire, or have no time to live.
 
 #include <fmt/core.h>
 
@@ -9,27 +8,28 @@
 #include <vector>
 
 #include "sim/workloads/anomaly.h"
+#include "sim/workloads/native_families.h"
 #include "sim/workloads/workload.h"
 
 namespace kahuna::sim {
 namespace {
 
-constexpr uint64_t kMortalKeys = 5;
-constexpr int64_t kMortalTtlMsMax = 4'000;
+constexpr uint64_t kExpiringKeys = 5;
+constexpr int64_t kExpiryTtlMsMax = 4'000;
 
-// kWrite writes a key that lives for `argument` milliseconds (0: for ever), kExists has one live so
-// long from now on; both change it. kRead reads it.
-class MortalsGenerator final : public Generator {
+// kWrite writes a key that lives for `argument` milliseconds (0: for ever), kExists sets that time
+// to live from now on; both change the key. kRead reads it.
+class ExpiryGenerator final : public Generator {
  public:
   using Generator::Generator;
 
   void issue(uint64_t arrival) override {
     RandomStream& draws = issuer_.draws();
-    const std::string key = fmt::format("mortal/{}", draws.below(kMortalKeys));
+    const std::string key = fmt::format("mortal/{}", draws.below(kExpiringKeys));
     if (draws.chance(1, 2)) return begin_read(key, arrival, {});
     const bool writes = draws.chance(2, 3);
     Operation op = operation(key, arrival, writes ? Function::kWrite : Function::kExists);
-    op.argument = draws.chance(1, 6) ? 0 : static_cast<int64_t>(draws.between(1, kMortalTtlMsMax));
+    op.argument = draws.chance(1, 6) ? 0 : static_cast<int64_t>(draws.between(1, kExpiryTtlMsMax));
     op.value = issuer_.fresh_value(arrival);
     auto done = record(issuer_.begin(op), unstamped_reply_of);
     const auto ttl = op.argument > 0 ? std::optional(Duration::millis(op.argument)) : std::nullopt;
@@ -51,7 +51,7 @@ class MortalsGenerator final : public Generator {
         issuer_.client(), key, {},
         [this, number, done = std::move(done)](Result<std::optional<client::Found>> found) mutable {
           if (!found) return issuer_.fail(number, found.error(), done);
-          // The last word on a key is waited for.
+          // The final read is repeated until the key has expired.
           if (done && *found && (*found)->ttl)
             return issuer_.fail(number, {ErrorCode::kUnavailable, "it has not gone"}, done);
           issuer_.end(number, read_reply_of(*found), done);
@@ -116,14 +116,14 @@ Judgement check_expiry(const History& history, const Family* family) {
 
 }  // namespace
 
-const Family* mortals_family() {
+const Family* expiry_family() {
   // It does not keep versions, since an extension changes the version alone.
-  static const FamilyOf<MortalsGenerator> family({.name = "expiry",
-                                                  .functions = {{"lend", Function::kWrite, true},
-                                                                {"extend", Function::kExists, true},
-                                                                {"find", Function::kRead}}},
-                                                 {{0, 60}, {10, 20}, {60, 15}, {400, 5}},
-                                                 check_expiry);
+  static const FamilyOf<ExpiryGenerator> family({.name = "expiry",
+                                                 .functions = {{"lend", Function::kWrite, true},
+                                                               {"extend", Function::kExists, true},
+                                                               {"find", Function::kRead}}},
+                                                {{0, 60}, {10, 20}, {60, 15}, {400, 5}},
+                                                check_expiry);
   return &family;
 }
 

@@ -36,7 +36,7 @@ bool pins_a_fault(const Spec& spec) {
   for (size_t kind = 0; kind < kFaultKinds; ++kind)
     if (spec.pinned("fault." + std::string(name_of(static_cast<FaultKind>(kind)))) == "on")
       return true;
-  return spec.pinned("faults.level") || spec.pinned("nodes");  // many nodes need reshapes
+  return spec.pinned("faults.level") || spec.pinned("nodes");  // many nodes need splits and moves
 }
 
 bool pins_another_workload(const Spec& spec) {

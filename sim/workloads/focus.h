@@ -12,7 +12,7 @@ namespace kahuna::sim {
 enum class Focus : uint8_t {
   kNone,
   kForgetting,      // deleted records are forgotten soon, and ephemeral keys are evicted
-  kSingleReplicas,  // few messages pass between nodes, so leaders hear of timestamps late
+  kSingleReplicas,  // few messages pass between nodes, so leaders observe timestamps late
   kSplitRanges,     // transactions scan buckets that are split
   kNoFaults,        // no node is lost, so transactions over ephemeral keys can be checked
   kBackups,         // little data, so that chains of backups are cheap
@@ -24,7 +24,7 @@ Focus draw_focus(Spec& spec, bool names_workloads, std::string& faults);
 // Adds the workloads that need the focus, and removes those whose checkers it would mislead.
 void apply_focus(Focus focus, Workload& workload);
 
-// Pins what the named workloads and kinds of faults need. Call it after draw_focus().
+// Pins the choices that the named workloads and faults need. Call it after draw_focus().
 // kInvalid: a workload would fail under these faults although nothing is wrong.
 Result<> pin_prerequisites(Spec& spec, const std::string& workloads, std::string& faults);
 

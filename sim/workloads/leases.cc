@@ -1,7 +1,8 @@
-// Clients take leases, renew or revoke them, and write keys under them. No key may go before its lease
-// has ended; and at the end of a run, when nobody renews any more, all of them must go, whatever writes
-// and ends of leases have crossed each other.
-#include "sim/workloads/leases.h"
+// Clients grant, renew and revoke leases, and write keys under them. No key may expire before its
+// lease. Renewals stop at the end of a run. All keys must expire then, however writes raced with the
+// ends of leases.
+
+#include "kahuna/client/leases.h"
 
 #include <fmt/core.h>
 
@@ -9,8 +10,8 @@
 #include <map>
 #include <vector>
 
-#include "kahuna/client/leases.h"
 #include "sim/workloads/anomaly.h"
+#include "sim/workloads/native_families.h"
 #include "sim/workloads/workload.h"
 
 namespace kahuna::sim {
@@ -101,7 +102,7 @@ class LeasesGenerator final : public Generator {
         issuer_.client(), key, {},
         [this, number, done = std::move(done)](Result<std::optional<client::Found>> found) mutable {
           if (!found) return issuer_.fail(number, found.error(), done);
-          // The last word on a key is waited for.
+          // The final read is repeated until the key has expired.
           if (done && *found)
             return issuer_.fail(number, {ErrorCode::kUnavailable, "it has not gone"}, done);
           issuer_.end(number, read_reply_of(*found), done);

@@ -1,6 +1,5 @@
 // Clients write and delete keys whose names lie inside and beside each other, and list them by prefix
 // as they were at one time, in small pages. Versions say which keys must be in a listing.
-#include "sim/workloads/listings.h"
 
 #include <fmt/core.h>
 
@@ -12,6 +11,7 @@
 #include <vector>
 
 #include "sim/workloads/anomaly.h"
+#include "sim/workloads/native_families.h"
 #include "sim/workloads/workload.h"
 
 namespace kahuna::sim {
@@ -22,7 +22,7 @@ constexpr std::array<std::string_view, 9> kNames{"t/a",     "t/a/1", "t/a/2", "t
 constexpr std::array<std::string_view, 6> kPrefixes{"t", "t/", "t/a", "t/a/", "t/a/b", "t-"};
 constexpr uint64_t kLimitMax = 4;
 
-// kWrite and kDelete change a key; kScan lists what begins with its key, and its page's `after` is the
+// kWrite and kDelete change a key; kScan lists the prefix in its key, and its page's `after` is the
 // time that it shows; kRead reads a key.
 class ListingsGenerator final : public Generator {
  public:

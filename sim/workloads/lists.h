@@ -1,4 +1,4 @@
-// Keys that hold lists of numbers, as texts: "3 17 4 ".
+// Encodes the lists of numbers that transactional workloads keep in keys: "3 17 4 ".
 #pragma once
 
 #include <charconv>

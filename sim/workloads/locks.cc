@@ -1,6 +1,7 @@
-// Clients take locks, alone or together, hold them for a while, and put them down or vanish. True time
-// judges: nobody may believe to hold a lock while another does who shares it not.
-#include "sim/workloads/locks.h"
+// Clients take exclusive and shared locks, hold them for a while, and release or abandon them. In true
+// time, two owners must never believe that they hold one lock, unless both share it.
+
+#include "kahuna/client/locks.h"
 
 #include <fmt/core.h>
 
@@ -9,10 +10,10 @@
 #include <memory>
 #include <vector>
 
-#include "kahuna/client/locks.h"
 #include "kahuna/partition/position.h"
 #include "runtime/probe.h"
 #include "sim/workloads/anomaly.h"
+#include "sim/workloads/native_families.h"
 #include "sim/workloads/workload.h"
 
 namespace kahuna::sim {
@@ -20,10 +21,10 @@ namespace {
 
 constexpr uint64_t kLocks = 3;
 constexpr uint64_t kTtlMsMin = 500, kTtlMsMax = 3'000, kWaitMsMax = 4'000;
-constexpr Duration kLastPatience = Duration::seconds(5);
+constexpr Duration kFinalLockWait = Duration::seconds(5);
 
-// kWrite takes a lock for the owner in `value`; `argument` is 1 if it is shared. kDelete puts it down.
-// kExists says that the owner believes no more that it holds the lock.
+// kWrite takes a lock for the owner in `value`; `argument` is 1 if it is shared. kDelete releases it.
+// kExists records that the owner no longer believes that it holds the lock.
 class LocksGenerator final : public Generator {
  public:
   using Generator::Generator;
@@ -36,13 +37,13 @@ class LocksGenerator final : public Generator {
     client::LockOptions options{.ttl = Duration::millis(draws.between(kTtlMsMin, kTtlMsMax))};
     options.shared = draws.chance(1, 4);
     if (draws.chance(2, 3)) options.wait = Duration::millis(draws.between(1, kWaitMsMax));
-    // Some vanish and let it run out; some do not renew it in time.
+    // Some owners let it expire; some do not renew it in time.
     const Duration hold = Duration::millis(draws.between(0, 2 * kTtlMsMax));
     take(name, arrival, options, hold, draws.chance(1, 4), {});
   }
 
   void read(std::string_view name, Issuer::Done done) override {
-    take(std::string(name), kNoArrival, {.wait = kLastPatience}, {}, false, std::move(done));
+    take(std::string(name), kNoArrival, {.wait = kFinalLockWait}, {}, false, std::move(done));
   }
 
   void release_client() override {
@@ -67,7 +68,7 @@ class LocksGenerator final : public Generator {
   static std::string owner_of(ValueId value) { return fmt::format("owner{}", value); }
 
   void take(const std::string& name, uint64_t arrival, client::LockOptions options, Duration hold,
-            bool vanishes, Issuer::Done last) {
+            bool abandons, Issuer::Done last) {
     const ValueId owner = last ? issuer_.fresh_value(issuer_.state().history.events() + 1'000'000)
                                : issuer_.fresh_value(arrival);
     options.owner = owner_of(owner);
@@ -81,11 +82,11 @@ class LocksGenerator final : public Generator {
         std::make_unique<client::Lock>(issuer_.host(), issuer_.client(), name, std::move(options),
                                        [this, owner](const std::string&) {
                                          SOMETIMES(sim_lock_lost);
-                                         believe_no_more(owner);
+                                         record_loss(owner);
                                          forget_soon(owner);
                                        });
     added.lock->take(
-        [this, owner, number, hold, vanishes, last = std::move(last)](Result<bool> taken) mutable {
+        [this, owner, number, hold, abandons, last = std::move(last)](Result<bool> taken) mutable {
           const auto found = held_.find(owner);
           if (found == held_.end()) return;
           if (!taken) {
@@ -101,18 +102,18 @@ class LocksGenerator final : public Generator {
             return issuer_.end(number, {.done = false});
           }
           issuer_.end(number, {.done = true, .revision = found->second.lock->token().value()});
-          if (last) return put_down(owner, std::move(last));
+          if (last) return release(owner, std::move(last));
           found->second.timer = issuer_.host().clock->call_at(issuer_.host().clock->now() + hold,
-                                                              [this, owner, vanishes] {
-                                                                if (!vanishes)
-                                                                  return put_down(owner, {});
-                                                                believe_no_more(owner);
+                                                              [this, owner, abandons] {
+                                                                if (!abandons)
+                                                                  return release(owner, {});
+                                                                record_loss(owner);
                                                                 held_.erase(owner);
                                                               });
         });
   }
 
-  // In a turn of its own, since the lock is in the middle of telling.
+  // In a turn of its own, since the lock is still running its callback.
   void forget_soon(ValueId owner) {
     const auto found = held_.find(owner);
     if (found == held_.end()) return;
@@ -121,13 +122,13 @@ class LocksGenerator final : public Generator {
     found->second.timer = clock.call_at(clock.now(), [this, owner] { held_.erase(owner); });
   }
 
-  void believe_no_more(ValueId owner) {
+  void record_loss(ValueId owner) {
     const OperationNumber number =
         issuer_.begin(owner_operation(held_.at(owner).name, kNoArrival, Function::kExists, owner));
     issuer_.end(number, {.done = true});
   }
 
-  void put_down(ValueId owner, Issuer::Done last) {
+  void release(ValueId owner, Issuer::Done last) {
     const auto found = held_.find(owner);
     if (found == held_.end()) return;
     const OperationNumber number =

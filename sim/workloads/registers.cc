@@ -1,4 +1,4 @@
-// Keys as registers: set, deleted, read and scanned, with conditions. Their judge is checker.h.
+// Keys as registers: set, deleted, read and scanned, with conditions. sim/checkers/checker.h checks them.
 #include "sim/workloads/registers.h"
 
 #include <algorithm>

@@ -1,4 +1,5 @@
-// Registers: the family that every run has, and that shows whether a cluster works.
+// The generator of operations on registers: plain keys with conditional writes. Every run has it, and
+// uses it to find out whether the cluster serves.
 #pragma once
 
 #include <memory>

@@ -1,22 +1,23 @@
 // Clients run scripts over keys that hold lists of numbers, as the families of transactions.cc do, and the same
-// judge tells from the lists in which order everything happened.
+// checker derives their order from the lists.
 //
 //   scripts   over persistent keys, in one partition or in several;
 //   turns     over ephemeral keys of one bucket, each in one turn of its leader: for runs in which no node goes
 //             (--faults off --spec heal-all=on).
 //
 // If a script were run a second time after a lost answer, its number would be in a list twice.
-#include "sim/workloads/scripts.h"
+
+#include "kahuna/client/scripts.h"
 
 #include <fmt/core.h>
 
 #include <algorithm>
 #include <array>
 
-#include "kahuna/client/scripts.h"
 #include "runtime/probe.h"
 #include "sim/checkers/isolation.h"
 #include "sim/workloads/lists.h"
+#include "sim/workloads/native_families.h"
 #include "sim/workloads/workload.h"
 
 namespace kahuna::sim {
@@ -35,7 +36,7 @@ let b = GET @b
 SET @a concat(to_string(a), @value)
 SET @b concat(to_string(b), @value)
 return [to_string(a), to_string(b)])";
-// Which key it writes first depends on what it reads, and so may differ from run to run.
+// Its first write depends on its first read, so the key may differ between attempts.
 constexpr std::string_view kAside = R"(
 let a = GET @a
 if length(to_string(a)) % 2 = 0 then SET @aside 1 end

@@ -1,6 +1,7 @@
 // Clients take numbers of sequences. No number may be given twice, a request that begins after another has
 // ended gets the later number, and a gapless sequence leaves none out.
-#include "sim/workloads/sequences.h"
+
+#include "kahuna/client/sequences.h"
 
 #include <fmt/core.h>
 
@@ -9,16 +10,16 @@
 #include <set>
 #include <vector>
 
-#include "kahuna/client/sequences.h"
 #include "kahuna/partition/position.h"
 #include "sim/workloads/anomaly.h"
+#include "sim/workloads/native_families.h"
 #include "sim/workloads/workload.h"
 
 namespace kahuna::sim {
 namespace {
 
 constexpr uint64_t kSequences = 3;  // the first of them is gapless
-constexpr uint64_t kCountMax = 5, kWords = 4;
+constexpr uint64_t kCountMax = 5, kIdempotencyKeys = 4;
 
 // kDelete creates a sequence; kWrite takes `argument` numbers, for the idempotency key in `value` if that is
 // above 0. The reply has the first of them.
@@ -34,8 +35,9 @@ class SequencesGenerator final : public Generator {
       return create(name, arrival, which == 0);
     const int64_t count =
         draws.chance(2, 3) ? 1 : static_cast<int64_t>(draws.between(1, kCountMax));
-    const bool with_word = draws.chance(1, 10);
-    take(name, arrival, count, with_word ? static_cast<ValueId>(draws.between(1, kWords)) : 0, {});
+    const bool is_idempotent = draws.chance(1, 10);
+    take(name, arrival, count,
+         is_idempotent ? static_cast<ValueId>(draws.between(1, kIdempotencyKeys)) : 0, {});
   }
 
   void read(std::string_view name, Issuer::Done done) override {
@@ -50,14 +52,15 @@ class SequencesGenerator final : public Generator {
                             record(number, done_reply_of));
   }
 
-  void take(const std::string& name, uint64_t arrival, int64_t count, ValueId word,
+  void take(const std::string& name, uint64_t arrival, int64_t count, ValueId idempotency_key,
             Issuer::Done done) {
     Operation op = operation(name, arrival, Function::kWrite);
     op.argument = count;
-    op.value = word;
+    op.value = idempotency_key;
     const OperationNumber number = issuer_.begin(op);
-    // One word is for one count.
-    const std::string idempotency = word == 0 ? "" : fmt::format("{}:{}", word, count);
+    // Each count has its own idempotency keys.
+    const std::string idempotency =
+        idempotency_key == 0 ? "" : fmt::format("{}:{}", idempotency_key, count);
     client::next_numbers(issuer_.client(), name, static_cast<uint64_t>(count), idempotency,
                          [this, number, name, done = std::move(done)](
                              Result<std::optional<client::Numbers>> numbers) mutable {
@@ -84,10 +87,10 @@ std::string list_numbers(const Operations& taken) {
 
 // A request that repeats an idempotency key soon gets the same numbers.
 std::optional<Anomaly> check_idempotency(const Operations& taken) {
-  std::map<std::pair<ValueId, int64_t>, const Operation*> words;
+  std::map<std::pair<ValueId, int64_t>, const Operation*> firsts;
   for (const Operation* op : taken) {
     if (op->value == 0) continue;
-    const Operation* first = words.try_emplace({op->value, op->argument}, op).first->second;
+    const Operation* first = firsts.try_emplace({op->value, op->argument}, op).first->second;
     const bool soon = op->completed_at - first->invoked_at < Duration::seconds(300);
     if (soon && first->reply.value != op->reply.value)
       return Anomaly{"an idempotency key got other numbers", first, op};
@@ -95,8 +98,8 @@ std::optional<Anomaly> check_idempotency(const Operations& taken) {
   return std::nullopt;
 }
 
-// In the order of their numbers, none ended before an earlier one began. Those with a word aside: they may
-// tell of a number that was given before.
+// In the order of their numbers, none ended before an earlier one began. Requests with an
+// idempotency key are exempt: they may repeat an earlier number.
 std::optional<Anomaly> check_number_order(const Operations& taken) {
   const Operation* last_to_begin = nullptr;
   for (const Operation* op : taken) {
@@ -111,7 +114,7 @@ std::optional<Anomaly> check_number_order(const Operations& taken) {
 std::optional<Anomaly> check_sequence(const Operations& all, bool gapless, bool clocks_are_sound) {
   Operations taken, open;
   uint64_t doubtful = 0;
-  std::set<std::pair<ValueId, int64_t>> doubtful_words;
+  std::set<std::pair<ValueId, int64_t>> doubtful_keys;
   for (const Operation* op : all) {
     if (op->function != Function::kWrite) continue;
     if (op->is_ok() && op->reply.done) taken.push_back(op);
@@ -119,7 +122,7 @@ std::optional<Anomaly> check_sequence(const Operations& all, bool gapless, bool 
     if (op->value != 0 && !clocks_are_sound && !op->is_doubtful())
       doubtful += static_cast<uint64_t>(op->argument);
     if (op->is_doubtful() &&
-        (op->value == 0 || doubtful_words.emplace(op->value, op->argument).second))
+        (op->value == 0 || doubtful_keys.emplace(op->value, op->argument).second))
       doubtful += static_cast<uint64_t>(op->argument);
   }
   // A clock that leaps has idempotency keys forgotten early.
@@ -134,7 +137,7 @@ std::optional<Anomaly> check_sequence(const Operations& all, bool gapless, bool 
     if (op.reply.value > highest) {
       given += op.argument;
     } else {
-      // A word that was repeated gets the same numbers.
+      // A repeated idempotency key gets the same numbers.
       const Operation& before = *taken[i - 1];
       const bool repeats = op.value != 0 && op.value == before.value &&
                            op.argument == before.argument && op.reply.value == before.reply.value;

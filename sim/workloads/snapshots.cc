@@ -1,6 +1,5 @@
-// Clients write keys that lie in several partitions, ask for the time, and read the keys as they were
-// then, now and later. Versions give the order of writes, so the judge knows what each read must find.
-#include "sim/workloads/snapshots.h"
+// Clients write keys in several partitions, request timestamps, and read the keys at those timestamps,
+// at once and later. Versions order the writes, so the checker knows the result of each read.
 
 #include <fmt/core.h>
 
@@ -9,6 +8,7 @@
 #include <vector>
 
 #include "sim/workloads/anomaly.h"
+#include "sim/workloads/native_families.h"
 #include "sim/workloads/workload.h"
 
 namespace kahuna::sim {
@@ -17,7 +17,7 @@ namespace {
 constexpr uint64_t kSnapshotKeys = 6;
 constexpr size_t kTimesKept = 8;
 
-// What an operation does is in its function: kWrite, kDelete; kExists asks for the time, kRead reads
+// kWrite and kDelete change a key. kExists requests a timestamp, and kRead reads
 // at the time in its argument.
 class SnapshotsGenerator final : public Generator {
  public:
@@ -29,7 +29,7 @@ class SnapshotsGenerator final : public Generator {
         fmt::format("snap{}/k", draws.chance(1, 2) ? 0 : draws.below(kSnapshotKeys));
     const uint64_t dice = draws.below(10);
     if (dice < 3) return write(key, arrival, draws.chance(1, 5));
-    if (dice < 5) return ask_time(key, arrival);
+    if (dice < 5) return request_time(key, arrival);
     const std::vector<Timestamp>& times = issuer_.state().times;
     // Writes are under way near the last one.
     const uint64_t back = draws.chance(1, 2) ? 1 : draws.between(1, kTimesKept);
@@ -49,7 +49,7 @@ class SnapshotsGenerator final : public Generator {
     issuer_.client().set(key, value_bytes(op.argument, kValueBytesMin), {}, std::move(done));
   }
 
-  void ask_time(const std::string& key, uint64_t arrival) {
+  void request_time(const std::string& key, uint64_t arrival) {
     const OperationNumber number = issuer_.begin(operation(key, arrival, Function::kExists));
     client::now(issuer_.client(), std::nullopt, [this, number](Result<Timestamp> now) {
       if (!now) return issuer_.fail(number, now.error());

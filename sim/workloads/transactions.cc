@@ -1,6 +1,5 @@
-// Clients run transactions over keys that hold lists of numbers: each appends a number that no other has, and
-// what the lists show gives away in which order everything happened (sim/checkers/isolation.h). The families differ in
-// what their transactions do:
+// Clients run transactions over keys that hold lists of numbers. Each appends a unique number, so the
+// lists reveal the order of the transactions (sim/checkers/isolation.h). The families:
 //
 //   bank      moves money between two accounts, or reads all of them;
 //   append    reads and appends to any keys;
@@ -14,7 +13,8 @@
 //
 // Some of them are one request that is known beforehand, some are plain writes with a condition. In every second
 // era all keys of a family lie in one bucket, and some transactions make use of that.
-#include "sim/workloads/transactions.h"
+
+#include "kahuna/client/transactions.h"
 
 #include <fmt/core.h>
 
@@ -23,11 +23,11 @@
 #include <map>
 
 #include "kahuna/client/keys.h"
-#include "kahuna/client/transactions.h"
 #include "runtime/fiber.h"
 #include "runtime/probe.h"
 #include "sim/checkers/isolation.h"
 #include "sim/workloads/lists.h"
+#include "sim/workloads/native_families.h"
 #include "sim/workloads/workload.h"
 
 namespace kahuna::sim {
@@ -43,8 +43,13 @@ constexpr uint64_t kAccounts = 4, kPairs = 2, kSlots = 12, kOrderPauseMillis = 2
 class Attempt {
  public:
   Attempt(Issuer& issuer, Transaction& txn, RandomStream& random, uint64_t era, ValueId value,
-          bool near)
-      : random(random), era(era), near(near), issuer_(issuer), txn_(txn), value_(value) {}
+          bool one_bucket)
+      : random(random),
+        era(era),
+        one_bucket(one_bucket),
+        issuer_(issuer),
+        txn_(txn),
+        value_(value) {}
 
   Result<std::vector<ValueId>> read(Suspend s, const std::string& key) {
     ASSIGN_OR_RETURN(const std::optional<client::Value> found, txn_.get(s, key));
@@ -69,7 +74,7 @@ class Attempt {
 
   RandomStream& random;
   const uint64_t era;
-  const bool near;  // it keeps to one bucket
+  const bool one_bucket;  // it keeps to one bucket
   std::vector<Step> steps;
 
  private:
@@ -86,7 +91,7 @@ class Attempt {
 
 using Body = Result<> (*)(Suspend s, Attempt& attempt);
 
-bool is_near_era(uint64_t era) {
+bool is_one_bucket_era(uint64_t era) {
   return era % 2 == 1;
 }
 std::string bucket_of(std::string_view family, uint64_t era) {
@@ -94,7 +99,7 @@ std::string bucket_of(std::string_view family, uint64_t era) {
 }
 // Keys without a common bucket lie in any partitions.
 std::string key_of(std::string_view family, uint64_t era, uint64_t number) {
-  return fmt::format("{}{}{}", bucket_of(family, era), is_near_era(era) ? "/" : "-", number);
+  return fmt::format("{}{}{}", bucket_of(family, era), is_one_bucket_era(era) ? "/" : "-", number);
 }
 
 Result<> bank(Suspend s, Attempt& attempt) {
@@ -157,7 +162,7 @@ Result<> inserts(Suspend s, Attempt& attempt) {
   const std::string bucket = bucket_of("inserts", attempt.era);
   std::vector<std::string> slots;
   for (uint64_t i = 0; i < kSlots; ++i) slots.push_back(fmt::format("{}/{:02}", bucket, i));
-  const std::string elsewhere = attempt.near ? slots[0] : key_of("inserted", attempt.era, 0);
+  const std::string elsewhere = attempt.one_bucket ? slots[0] : key_of("inserted", attempt.era, 0);
   if (attempt.random.chance(1, 3)) {
     ASSIGN_OR_RETURN(std::vector<ValueId> list, attempt.read(s, elsewhere));
     RETURN_IF_ERROR(attempt.scan(s, bucket, slots));
@@ -200,19 +205,19 @@ class TransactionsGenerator final : public Generator {
         shape_.plain_tenths > 0 && issuer_.draws().chance(shape_.plain_tenths, 10);
     const uint64_t dice = is_plain ? 1 : issuer_.draws().below(10);
     const OperationNumber number = begin(arrival, /*runs_body=*/dice > 1);
-    fibers_->spawn(
-        "transaction", [this, number, arrival, dice, random = issuer_.draws()](Suspend s) mutable {
-          const bool planned = dice == 0 && (!shape_.ephemeral || is_near_era(era_of(arrival)));
-          // Only after now() does a snapshot order a plain write with those of other clients.
-          if ((planned || dice == 1) && reads_snapshots()) {
-            const auto now = await<Result<Timestamp>>(
-                s, [&](auto done) { client::now(its_client(), std::nullopt, std::move(done)); });
-            if (!now) return end(number, fail(now.error()));
-          }
-          if (planned) return plan(s, number, arrival, random);
-          if (dice == 1) return plain(s, number, arrival, random);
-          transact(s, number, arrival, random, dice < 6);
-        });
+    fibers_->spawn("transaction", [this, number, arrival, dice,
+                                   random = issuer_.draws()](Suspend s) mutable {
+      const bool planned = dice == 0 && (!shape_.ephemeral || is_one_bucket_era(era_of(arrival)));
+      // Only after now() does a snapshot order a plain write with those of other clients.
+      if ((planned || dice == 1) && reads_snapshots()) {
+        const auto now = await<Result<Timestamp>>(
+            s, [&](auto done) { client::now(its_client(), std::nullopt, std::move(done)); });
+        if (!now) return end(number, fail(now.error()));
+      }
+      if (planned) return plan(s, number, arrival, random);
+      if (dice == 1) return plain(s, number, arrival, random);
+      transact(s, number, arrival, random, dice < 6);
+    });
   }
 
   void read(std::string_view key, Issuer::Done done) override {
@@ -220,7 +225,7 @@ class TransactionsGenerator final : public Generator {
     read_list(issuer_, its_client(), number, key, std::move(done));
   }
 
-  // Nothing of it may call the client any more.
+  // No fiber may call the client any more.
   void release_client() override { fibers_->cancel_all(); }
 
  private:
@@ -243,20 +248,20 @@ class TransactionsGenerator final : public Generator {
     issuer_.end_transaction(number);
   }
 
-  // With `retries` the client library begins anew on a conflict. Else that is the end, and nobody may ever see
-  // what it would have written.
+  // With `retries` the client library begins again on a conflict. Otherwise the transaction fails, and no
+  // read may ever see its writes.
   void transact(Suspend s, OperationNumber number, uint64_t arrival, RandomStream& random,
                 bool retries) {
     client::TransactionOptions options;
     if (reads_snapshots()) options.isolation = client::Isolation::kSnapshot;
     const uint64_t era = era_of(arrival);
-    const bool near =
-        is_near_era(era) && !reads_snapshots() && (shape_.ephemeral || random.chance(1, 2));
-    if (near) options.bucket = bucket_of(shape_.name, era);
-    options.locks = !near && random.chance(1, 4);
+    const bool one_bucket =
+        is_one_bucket_era(era) && !reads_snapshots() && (shape_.ephemeral || random.chance(1, 2));
+    if (one_bucket) options.bucket = bucket_of(shape_.name, era);
+    options.locks = !one_bucket && random.chance(1, 4);
     const ValueId value = issuer_.fresh_value(arrival);
     const auto body = [&](Suspend suspend, Transaction& txn) -> Result<> {
-      Attempt attempt(issuer_, txn, random, era, value, near);
+      Attempt attempt(issuer_, txn, random, era, value, one_bucket);
       const Result<> done = shape_.body(suspend, attempt);
       issuer_.state().history.set_steps(number, std::move(attempt.steps));
       return done;

@@ -1,7 +1,6 @@
-// Clients write and delete keys while others watch them. A watch tells all that happens to a key, in order:
-// each write and each delete of one that is there has the next revision, so the revisions that a watch tells
-// leave none out. A watch ends as compacted only after something has destroyed events.
-#include "sim/workloads/watches.h"
+// Clients write and delete keys while others watch them. A watch reports every change of a key in
+// order. Each write, and each delete of an existing key, takes the next revision, so the reported
+// revisions have no gap. A watch ends as compacted only after events were destroyed.
 
 #include <fmt/core.h>
 
@@ -15,6 +14,7 @@
 #include "runtime/probe.h"
 #include "runtime/timer.h"
 #include "sim/workloads/anomaly.h"
+#include "sim/workloads/native_families.h"
 #include "sim/workloads/workload.h"
 
 namespace kahuna::sim {
@@ -24,8 +24,8 @@ constexpr uint64_t kWatchedKeys = 4;
 constexpr Duration kWatchLagMax = Duration::seconds(1);  // without faults
 constexpr Duration kWatchRetention = Duration::seconds(600);
 
-// kWrite writes a key, kDelete deletes it. kExists is an event that a watch has told: `argument` is the
-// watch, the reply what was told. kRead waits until a new watch has told of a write. With a watch as its
+// kWrite writes a key, kDelete deletes it. kExists is an event that a watch has reported: `argument` is
+// the watch, and the reply is the event. kRead waits until a new watch reports a write. With a watch as its
 // `argument`, kRead records that this watch has ended as compacted within the retention.
 class WatchesGenerator final : public Generator {
  public:
@@ -40,7 +40,7 @@ class WatchesGenerator final : public Generator {
       watch_.reset();
       away_until_ = now() + Duration::millis(static_cast<int64_t>(draws.below(3000)));
     }
-    if (watch_ && owed_ && now() > owed_->since + kWatchLagMax) SOMETIMES(sim_watch_lags);
+    if (watch_ && pending_ && now() > pending_->since + kWatchLagMax) SOMETIMES(sim_watch_lags);
     const std::string key = fmt::format("watched/{}", draws.below(kWatchedKeys));
     const bool writes = draws.chance(4, 5);
     Operation op = operation(key, arrival, writes ? Function::kWrite : Function::kDelete);
@@ -49,9 +49,9 @@ class WatchesGenerator final : public Generator {
     const int64_t watch = token_.empty() || !key.starts_with(watched_) ? 0 : number_;
     auto done = [this, number, key, watch](Result<client::WriteReply> written) {
       if (!written) return issuer_.fail(number, written.error());
-      if (written->done && watch != 0 && watch == number_ && !owed_ &&
-          told_[key] < written->revision)
-        owed_ = {key, written->revision, now()};
+      if (written->done && watch != 0 && watch == number_ && !pending_ &&
+          reported_[key] < written->revision)
+        pending_ = {key, written->revision, now()};
       issuer_.end(number, {.done = written->done, .revision = written->revision.value()});
     };
     if (writes)
@@ -60,36 +60,36 @@ class WatchesGenerator final : public Generator {
       issuer_.client().remove(key, std::nullopt, std::move(done));
   }
 
-  // A write that a watch must tell of, whatever has been.
+  // A new watch must report a write, whatever faults came before.
   void read(std::string_view name, Issuer::Done done) override {
     const std::string key(name);
     const OperationNumber number = issuer_.begin(operation(key, kNoArrival, Function::kRead));
-    // Older members keep no time, and so nobody can watch from now on.
+    // Older members keep no time, so no watch can begin at the present.
     if (issuer_.state().workload.has_older_members) return issuer_.end(number, Reply(), done);
-    auto last = std::make_shared<Last>(Last{number, std::move(done)});
+    auto last = std::make_shared<FinalRead>(FinalRead{number, std::move(done)});
     auto seen = [this, last](const std::vector<client::Event>& events, const std::string&) {
       if (!events.empty()) finish(*last, nullptr);
     };
     auto ended = [this, last](const Error& error) { finish(*last, &error); };
-    lasts_[key] = std::make_unique<client::Watch>(issuer_.client(), key, client::WatchOptions(),
-                                                  std::move(seen), std::move(ended));
+    final_watches_[key] = std::make_unique<client::Watch>(
+        issuer_.client(), key, client::WatchOptions(), std::move(seen), std::move(ended));
     write_again(key, last);
   }
 
   void release_client() override {
     watch_.reset();
-    lasts_.clear();
+    final_watches_.clear();
   }
 
  private:
-  struct Last {
+  struct FinalRead {
     OperationNumber number;
     Issuer::Done done;
     bool ended = false;
   };
 
-  // A write of this client that its watch has not told yet.
-  struct Owed {
+  // A write of this client that its watch has not reported yet.
+  struct Pending {
     std::string key;
     Revision revision;
     Time since;
@@ -97,14 +97,14 @@ class WatchesGenerator final : public Generator {
 
   Time now() const { return issuer_.host().clock->now(); }
 
-  void finish(Last& last, const Error* error) {
+  void finish(FinalRead& last, const Error* error) {
     if (std::exchange(last.ended, true)) return;
     if (error) return issuer_.fail(last.number, *error, last.done);
     issuer_.end(last.number, {.done = error == nullptr}, last.done);
   }
 
   // Its watch may begin later than the first of these.
-  void write_again(const std::string& key, const std::shared_ptr<Last>& last) {
+  void write_again(const std::string& key, const std::shared_ptr<FinalRead>& last) {
     if (last->ended) return;
     issuer_.client().set(key, "", {}, [this, key, last](const Result<client::WriteReply>&) {
       Clock& clock = *issuer_.host().clock;
@@ -113,23 +113,23 @@ class WatchesGenerator final : public Generator {
     });
   }
 
-  // Another watch takes the place of the one there is: it goes on behind it, or begins anew.
-  void begin(uint64_t arrival, bool goes_on) {
+  // Replaces the watch. The new one resumes from its token, or begins at the present.
+  void begin(uint64_t arrival, bool resumes) {
     client::WatchOptions options{.idle = Duration::seconds(2)};
     // A token that has not been served for a while is the kind that restarts may lose.
     const bool is_old = now() - token_time_ > options.idle;
-    if ((goes_on || is_old) && !token_.empty()) {
+    if ((resumes || is_old) && !token_.empty()) {
       SOMETIMES(sim_watch_goes_on);
       options.from = token_;
-      if (owed_) owed_->since = now();
+      if (pending_) pending_->since = now();
     } else {
       number_ = issuer_.fresh_value(arrival);
       const uint64_t key = issuer_.draws().below(3 * kWatchedKeys);
       watched_ = "watched/" + (key < kWatchedKeys ? std::to_string(key) : "");
       token_.clear();
       token_time_ = now();
-      owed_.reset();
-      told_.clear();
+      pending_.reset();
+      reported_.clear();
     }
     options.prefix = watched_.ends_with('/');
     has_ended_ = false;
@@ -137,7 +137,7 @@ class WatchesGenerator final : public Generator {
     auto seen = [this](const std::vector<client::Event>& events, const std::string& token) {
       token_ = token;
       token_time_ = now();
-      for (const client::Event& event : events) tell(event);
+      for (const client::Event& event : events) record_event(event);
     };
     auto ended = [this](const Error& error) {
       has_ended_ = true;
@@ -159,9 +159,9 @@ class WatchesGenerator final : public Generator {
     issuer_.end(issuer_.begin(op), Reply());
   }
 
-  void tell(const client::Event& event) {
-    told_[event.key] = event.revision;
-    if (owed_ && told_[owed_->key] >= owed_->revision) owed_.reset();
+  void record_event(const client::Event& event) {
+    reported_[event.key] = event.revision;
+    if (pending_ && reported_[pending_->key] >= pending_->revision) pending_.reset();
     Operation op = operation(event.key, kNoArrival, Function::kExists);
     op.argument = number_;
     const OperationNumber number = issuer_.begin(op);
@@ -172,10 +172,10 @@ class WatchesGenerator final : public Generator {
   }
 
   std::unique_ptr<client::Watch> watch_;
-  std::map<std::string, std::unique_ptr<client::Watch>> lasts_;
+  std::map<std::string, std::unique_ptr<client::Watch>> final_watches_;
   std::string watched_, token_;
-  std::map<std::string, Revision> told_;
-  std::optional<Owed> owed_;
+  std::map<std::string, Revision> reported_;
+  std::optional<Pending> pending_;
   Time away_until_, token_time_;
   int64_t number_ = 0;
   bool has_ended_ = false;
@@ -209,7 +209,8 @@ Judgement check_watches(const History& history, const Family* family) {
     const bool same = write->second->function == Function::kWrite
                           ? op.reply.done && op.reply.value == write->second->value
                           : !op.reply.done;
-    if (!same) return wrong("a watch tells something else than was written", write->second, &op);
+    if (!same)
+      return wrong("a watch reports an event that differs from the write", write->second, &op);
   }
   return {.checked = all.size()};
 }

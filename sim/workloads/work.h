@@ -1,4 +1,4 @@
-// How much of each workload's work succeeded. A run in which one workload has no success shows
+// Counts the successful operations of each workload. A run in which one workload has no success shows
 // nothing about that workload, so it does not pass.
 #pragma once
 
@@ -12,7 +12,7 @@
 
 namespace kahuna::sim {
 
-// Counts the operations that Family::is_work() names, and the writes of registers.
+// Counts the operations that is_work() names, and the writes of registers.
 struct Work {
   std::string workload;
   uint64_t attempts = 0, successes = 0;

@@ -1,5 +1,5 @@
 // What the simulated devices and the world share: true time, the event queue, the trace.
-// Private to sim/world*, sim/sim_*: users include sim/world/world.h.
+// Private to sim/world: users include sim/world/world.h.
 #pragma once
 
 #include <cstdint>

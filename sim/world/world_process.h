@@ -1,5 +1,5 @@
 // One incarnation of a simulated process: its event loop, and the Host it is given. Private to
-// sim/world*.cc.
+// sim/world.
 //
 // A turn: inputs, then now() is sampled, then their callbacks, due timers, posted tasks, deferred
 // tasks, then what was written to streams is sent. By default every input has a turn of its own;

@@ -1,4 +1,4 @@
-// The judge of the workload `etcd`. Each test builds a transcript that passes, and then spoils it.
+// The checker of the workload `etcd`. Each test builds a transcript that passes, and then spoils it.
 #include <gtest/gtest.h>
 
 #include "sim/etcd/checker.h"
@@ -6,12 +6,12 @@
 namespace kahuna::sim::etcd {
 namespace {
 
-class EtcdJudge : public testing::Test {
+class EtcdChecker : public testing::Test {
  protected:
   static constexpr int64_t kLease = 7;
 
   // The key "a" is created at revision 2, and a watch of all keys shows it.
-  EtcdJudge() { create("a", 2); }
+  EtcdChecker() { create("a", 2); }
 
   Moment now() { return {++transcript.moments, clock}; }
   Call& call(Request request, Answer answer) {
@@ -26,7 +26,7 @@ class EtcdJudge : public testing::Test {
   static Step put(const std::string& key, int64_t lease = 0) {
     return {Step::What::kPut, {key}, "v", lease};
   }
-  static Pair born(const std::string& key, int64_t revision, int64_t lease = 0) {
+  static Pair new_pair(const std::string& key, int64_t revision, int64_t lease = 0) {
     return {key, "v", revision, revision, 1, lease};
   }
   static Pair deleted(const std::string& key, int64_t revision) {
@@ -48,7 +48,7 @@ class EtcdJudge : public testing::Test {
   }
   void create(const std::string& key, int64_t revision, int64_t lease = 0) {
     call({.step = put(key, lease)}, ok(revision));
-    show(all, {born(key, revision, lease)});
+    show(all, {new_pair(key, revision, lease)});
   }
   Call& lease(Rpc rpc, int64_t seconds) {
     return call({.rpc = rpc, .lease = kLease},
@@ -56,11 +56,11 @@ class EtcdJudge : public testing::Test {
   }
 
   void passes() const {
-    const Judgement judgement = judge(transcript);
+    const Judgement judgement = check_transcript(transcript);
     EXPECT_EQ(judgement.finding, Finding::kOk) << judgement.text;
   }
   void fails(std::string_view reason) const {
-    const Judgement judgement = judge(transcript);
+    const Judgement judgement = check_transcript(transcript);
     EXPECT_EQ(judgement.finding, Finding::kViolation) << reason;
     EXPECT_TRUE(judgement.text.contains(reason)) << judgement.text;
   }
@@ -70,26 +70,26 @@ class EtcdJudge : public testing::Test {
   Watch& all = watch(all_keys(), 1);
 };
 
-TEST_F(EtcdJudge, CallsARunWithoutEventsOrWritesVacuous) {
+TEST_F(EtcdChecker, CallsARunWithoutEventsOrWritesVacuous) {
   passes();
   Transcript unwatched = transcript;
   unwatched.watches.clear();
-  EXPECT_EQ(judge(unwatched).finding, Finding::kUndecided);
+  EXPECT_EQ(check_transcript(unwatched).finding, Finding::kUndecided);
   transcript.calls[0].answer = {};
-  EXPECT_EQ(judge(transcript).finding, Finding::kUndecided);
+  EXPECT_EQ(check_transcript(transcript).finding, Finding::kUndecided);
 }
 
-TEST_F(EtcdJudge, RejectsARevisionThatIsSharedOrLeftOut) {
+TEST_F(EtcdChecker, RejectsARevisionThatIsSharedOrLeftOut) {
   Call& second = call({.step = put("b")}, ok(3));
   passes();
   second.answer = ok(2);
   fails("share a revision");
   second.answer = ok(4);
-  show(all, {born("b", 4)});
+  show(all, {new_pair("b", 4)});
   fails("leaves out revision 3");
 }
 
-TEST_F(EtcdJudge, RejectsAStaleReadUnlessItIsConcurrent) {
+TEST_F(EtcdChecker, RejectsAStaleReadUnlessItIsConcurrent) {
   Call& write = call({.step = put("b")}, ok(3));
   call(get("b"), ok(2));
   fails("misses revision 3");
@@ -97,15 +97,15 @@ TEST_F(EtcdJudge, RejectsAStaleReadUnlessItIsConcurrent) {
   passes();
 }
 
-TEST_F(EtcdJudge, RejectsAReplyOfAnotherRevision) {
+TEST_F(EtcdChecker, RejectsAReplyOfAnotherRevision) {
   create("b", 3);
   Call& read = call(get("b", 2), ok(3));
   passes();
-  read.answer = ok(3, {born("b", 3)});
+  read.answer = ok(3, {new_pair("b", 3)});
   fails("differs from the state");
 }
 
-TEST_F(EtcdJudge, RejectsANestedCompareThatSeesAnEarlierStep) {
+TEST_F(EtcdChecker, RejectsANestedCompareThatSeesAnEarlierStep) {
   const Step if_absent{.what = Step::What::kTxn, .compares = {{{"b"}}}};
   Call& txn = call({.step = {.what = Step::What::kTxn, .then = {put("b"), if_absent}}}, ok(3));
   txn.answer.step = {.succeeded = true, .replies = {{3}, {.succeeded = true}}};
@@ -114,9 +114,9 @@ TEST_F(EtcdJudge, RejectsANestedCompareThatSeesAnEarlierStep) {
   fails("differs from the state");
 }
 
-TEST_F(EtcdJudge, LetsAnUnknownWriteAppearOnceAndAFailedOneNever) {
+TEST_F(EtcdChecker, LetsAnUnknownWriteAppearOnceAndAFailedOneNever) {
   Call& write = call({.step = put("b")}, {});
-  show(all, {born("b", 3)});
+  show(all, {new_pair("b", 3)});
   passes();
   show(all, {{"b", "v", 3, 4, 2}});
   fails("explains revision 4");
@@ -124,7 +124,7 @@ TEST_F(EtcdJudge, LetsAnUnknownWriteAppearOnceAndAFailedOneNever) {
   fails("explains revision 3");
 }
 
-TEST_F(EtcdJudge, FindsTheOnlyOrderOfUnknownWritesThatFits) {
+TEST_F(EtcdChecker, FindsTheOnlyOrderOfUnknownWritesThatFits) {
   call({.step = {Step::What::kDelete, {"a", "c"}}}, {});
   call({.step = {Step::What::kDelete, {"a"}}}, {});
   show(all, {deleted("a", 3)});
@@ -135,19 +135,19 @@ TEST_F(EtcdJudge, FindsTheOnlyOrderOfUnknownWritesThatFits) {
   fails("explains revision 5");
 }
 
-TEST_F(EtcdJudge, RejectsEventsThatComeTwiceOrOutOfOrder) {
+TEST_F(EtcdChecker, RejectsEventsThatComeTwiceOrOutOfOrder) {
   create("b", 3);
   Watch& some = watch({"a", "c"}, 2);
-  show(some, {born("a", 2), born("b", 3)});
+  show(some, {new_pair("a", 2), new_pair("b", 3)});
   passes();
-  show(some, {born("b", 3)});
+  show(some, {new_pair("b", 3)});
   fails("again or out of order");
   some.notices.resize(1);
-  show(some, {born("b", 3), born("a", 2)});
+  show(some, {new_pair("b", 3), new_pair("a", 2)});
   fails("leaves out revision 2");
 }
 
-TEST_F(EtcdJudge, RejectsAPartOfARevision) {
+TEST_F(EtcdChecker, RejectsAPartOfARevision) {
   create("b", 3);
   call({.step = {Step::What::kDelete, {"a", "c"}}}, ok(4)).answer.step.count = 2;
   Notice& first = show(all, {deleted("a", 4), deleted("b", 4)});
@@ -159,18 +159,18 @@ TEST_F(EtcdJudge, RejectsAPartOfARevision) {
   fails("differ from its write");
 }
 
-TEST_F(EtcdJudge, RejectsAWrongPreviousPair) {
+TEST_F(EtcdChecker, RejectsAWrongPreviousPair) {
   all.wants_previous = true;
   call({.step = put("a")}, ok(3));
   Event& event = show(all, {{"a", "v", 2, 3, 2}}).events[0];
   fails("prev_kv");
-  event.previous = born("a", 2);
+  event.previous = new_pair("a", 2);
   passes();
   event.previous->value = "w";
   fails("prev_kv");
 }
 
-TEST_F(EtcdJudge, ExcusesAMissingPreviousPairOnlyAtTheCompactRevision) {
+TEST_F(EtcdChecker, ExcusesAMissingPreviousPairOnlyAtTheCompactRevision) {
   call({.step = put("a")}, ok(3));
   Call& compaction = call({.rpc = Rpc::kCompact, .revision = 3}, ok(3));
   Watch& late = watch({"a"}, 3);
@@ -181,14 +181,14 @@ TEST_F(EtcdJudge, ExcusesAMissingPreviousPairOnlyAtTheCompactRevision) {
   fails("prev_kv");
 }
 
-TEST_F(EtcdJudge, RejectsProgressBeyondAnOwedEvent) {
+TEST_F(EtcdChecker, RejectsProgressBeyondAPendingEvent) {
   watch({"b"}, 1).notices.push_back({Notice::What::kProgress, 2, {}, now()});
   passes();
   watch({"a"}, 1).notices.push_back({Notice::What::kProgress, 2, {}, now()});
   fails("leaves out revision 2");
 }
 
-TEST_F(EtcdJudge, RejectsACompactionThatIsEarlyOrIgnored) {
+TEST_F(EtcdChecker, RejectsACompactionThatIsEarlyOrIgnored) {
   transcript.history_seconds = 4;
   clock = Duration::seconds(5);
   Call& read = call(get("a", 1), {Outcome::kRefused, Refusal::kCompacted});
@@ -206,14 +206,14 @@ TEST_F(EtcdJudge, RejectsACompactionThatIsEarlyOrIgnored) {
   fails("should have been refused");
 }
 
-TEST_F(EtcdJudge, GoesOnFromAListBehindAGap) {
-  call({.step = {.keys = all_keys()}}, ok(9, {born("b", 8)}));
+TEST_F(EtcdChecker, GoesOnFromAListBehindAGap) {
+  call({.step = {.keys = all_keys()}}, ok(9, {new_pair("b", 8)}));
   passes();
   call(get("b"), ok(9));
   fails("differs from the state");
 }
 
-TEST_F(EtcdJudge, RejectsALeaseThatEndsEarlyOrLivesAgain) {
+TEST_F(EtcdChecker, RejectsALeaseThatEndsEarlyOrLivesAgain) {
   lease(Rpc::kGrant, 2);
   clock = Duration::seconds(1);
   lease(Rpc::kKeepAlive, 2);
@@ -226,7 +226,7 @@ TEST_F(EtcdJudge, RejectsALeaseThatEndsEarlyOrLivesAgain) {
   fails("lives again");
 }
 
-TEST_F(EtcdJudge, LetsTheKeysOfALeaseGoOnlyTogetherAndInTime) {
+TEST_F(EtcdChecker, LetsTheKeysOfALeaseGoOnlyTogetherAndInTime) {
   lease(Rpc::kGrant, 2);
   create("b", 3, kLease);
   create("c", 4, kLease);
@@ -238,7 +238,7 @@ TEST_F(EtcdJudge, LetsTheKeysOfALeaseGoOnlyTogetherAndInTime) {
   fails("explains revision 5");
 }
 
-TEST_F(EtcdJudge, RejectsAKeyThatOutlivesItsLease) {
+TEST_F(EtcdChecker, RejectsAKeyThatOutlivesItsLease) {
   lease(Rpc::kGrant, 2);
   lease(Rpc::kRevoke, 0);
   passes();
@@ -246,7 +246,7 @@ TEST_F(EtcdJudge, RejectsAKeyThatOutlivesItsLease) {
   fails("outlives its lease");
 }
 
-TEST_F(EtcdJudge, RejectsASecondHolderOfALock) {
+TEST_F(EtcdChecker, RejectsASecondHolderOfALock) {
   create("lock/2", 3);
   create("lock/1", 4);
   transcript.claims.push_back({"lock", 2, now(), now()});

@@ -5,8 +5,7 @@
 
 #include "kahuna/client/leases.h"
 #include "sim/run/runner.h"
-#include "sim/workloads/leases.h"
-#include "sim/workloads/locks.h"
+#include "sim/workloads/native_families.h"
 
 namespace kahuna::sim {
 namespace {

@@ -13,7 +13,7 @@ namespace {
 
 class HttpWorkload : public testing::TestWithParam<const char*> {};
 
-// A run is judged by its sessions alone, so it would pass with a frontend that refuses the rest.
+// Only sessions count as a run's work, so it would pass with a frontend that refuses the rest.
 TEST_P(HttpWorkload, EachKindOfOperationMostlySucceedsWithoutFaults) {
   RunOptions options;
   options.seed = 1;

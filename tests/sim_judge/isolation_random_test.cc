@@ -1,4 +1,4 @@
-// The judge of transactions against stores that keep to a level, against stores with bugs, and
+// The checker of transactions against stores that keep to a level, against stores with bugs, and
 // against a search through all orders.
 #include <gtest/gtest.h>
 #include <rapidcheck.h>
@@ -42,7 +42,7 @@ TEST(RandomTransactions, OfCorrectStoresAreAccepted) {
         if (!implies(store, level)) continue;
         const Judgement judgement = check_isolation(history, {.level = level});
         ASSERT_EQ(judgement.finding, Finding::kOk)
-            << name_of(store) << " judged as " << name_of(level) << ", seed " << seed << "\n"
+            << name_of(store) << " checked as " << name_of(level) << ", seed " << seed << "\n"
             << judgement.kind << ": " << judgement.text << "\n"
             << history.to_json_lines();
       }
@@ -110,7 +110,7 @@ History with_lie(const History& history, RandomStream random) {
   return *History::from_json_lines(text.replace(begin, end - begin, list));
 }
 
-TEST(RandomTransactions, AreJudgedAsASearchThroughAllOrdersDoes) {
+TEST(RandomTransactions, GetTheVerdictOfASearchThroughAllOrders) {
   int refused = 0, missed = 0;
   for (uint64_t seed = 0; seed < 1500; ++seed) {
     RandomStream draw(seed, "small");

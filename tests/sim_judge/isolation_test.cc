@@ -1,4 +1,4 @@
-// Each anomaly in a small history, judged at the levels that forbid it and at those that do not.
+// Each anomaly in a small history, checked at the levels that forbid it and at those that do not.
 #include "sim/checkers/isolation.h"
 
 #include <gtest/gtest.h>
@@ -256,7 +256,7 @@ TEST(Isolation, FindsWriteSkewInRealTime) {
   expect(h.history, "G2-item-realtime", {kStrict});
 }
 
-TEST(Isolation, TakesUnknownOutcomesAsTheReadsTellThem) {
+TEST(Isolation, InfersUnknownOutcomesFromReads) {
   HistoryBuilder h;
   h.unknown(h.begin({h.append("x", 1), h.append("y", 1)}));
   h.unknown(h.begin({h.append("x", 2)}));
@@ -316,7 +316,7 @@ TEST(Isolation, LeavesOtherOperationsAlone) {
   EXPECT_EQ(check_stamps(h.history).finding, Finding::kOk);
 }
 
-TEST(Isolation, TellsTheCycleInWords) {
+TEST(Isolation, DescribesTheCycle) {
   HistoryBuilder h;
   for (ValueId value = 1; value <= 20; ++value) h.transact({h.append("x", value)});
   std::vector<ValueId> seen;

@@ -1,4 +1,4 @@
-// The judge of splits and merges, against the histories that it must refuse.
+// The checker of splits and merges, against the histories that it must refuse.
 #include "sim/cluster/lineage.h"
 
 #include <gtest/gtest.h>

@@ -1,4 +1,4 @@
-// Transactions in history files: what is read and written, and what is refused.
+// Transactions in history files: reading, writing, and invalid lines.
 #include <gtest/gtest.h>
 
 #include "sim/checkers/isolation.h"
@@ -107,8 +107,9 @@ TEST(TransactionFile, NamesTheLineThatIsWrong) {
             "history line 1: step 1: it reads neither a list of numbers nor null");
   EXPECT_EQ(completed(R"("type":"ok","value":[["append","x",2]])"),
             "history line 2: step 1 differs from invoke's");
-  EXPECT_EQ(completed(R"("type":"ok","value":null)"),
-            "history line 2: an ok txn lists all steps of its invoke, and what they read");
+  EXPECT_EQ(
+      completed(R"("type":"ok","value":null)"),
+      "history line 2: an ok txn lists all steps of its invoke, with the results of its reads");
   EXPECT_EQ(completed(R"("type":"done","value":null)"),
             "history line 2: type is none of invoke, ok, fail, info");
   EXPECT_EQ(refusal(invoke + R"({"process":0,"type":"ok","f":"read","key":"x","value":null})"),

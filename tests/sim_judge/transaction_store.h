@@ -1,4 +1,4 @@
-// A store of lists in memory, and clients that do to it what a list of moves says. It keeps to a
+// A store of lists in memory, and clients that follow a list of moves. It keeps to a
 // level of isolation, or has a bug. Any part of the moves is a run, too, so that RapidCheck can
 // shrink them.
 #pragma once
@@ -17,13 +17,13 @@ namespace kahuna::sim {
 enum class Action : uint8_t {
   kAppend,
   kRead,
-  kCommit,  // and the client hears of it at its next move
+  kCommit,  // and the client learns of it at its next move
   kAbort,
-  kLose,    // commits, but the client never hears of it
+  kLose,    // commits, but the client never learns of it
   kVanish,  // the same, and it commits when another transaction does, or never
 };
 
-// Of one client: an idle one begins a transaction, and one that has committed hears of it first.
+// Of one client: an idle one begins a transaction, and one that has committed gets its reply first.
 struct Move {
   uint64_t client = 0;
   Action action = Action::kAppend;
@@ -55,7 +55,7 @@ class TransactionStore {
     return std::move(history_);
   }
 
-  // `doubtful`: percent of the commits of which the client hears nothing.
+  // `doubtful`: percent of the commits for which the client gets no reply.
   static std::vector<Move> random_moves(RandomStream random, size_t count, uint64_t clients,
                                         uint64_t keys, uint64_t doubtful) {
     std::vector<Move> moves;
@@ -188,7 +188,7 @@ class TransactionStore {
     }
   }
 
-  // The client hears that it has committed.
+  // The client learns that it has committed.
   void answer(Open& open) {
     for (const auto& [key, values] : open.later) add(lists_, key, values);
     history_.set_steps(open.number, open.steps);

@@ -43,7 +43,7 @@ TEST_F(WithoutRevisions, AWriteCountsOnce) {
   EXPECT_TRUE(is_rejected("more writes"));
 }
 
-TEST_F(WithoutRevisions, TheSearchJudgesOtherConditions) {
+TEST_F(WithoutRevisions, TheSearchChecksOtherConditions) {
   done(begin_set("k", 2, {.if_absent = true}), kNoRevision);
   EXPECT_EQ(check_values(history).finding, Finding::kViolation);
 }

@@ -1,4 +1,4 @@
-// Which places of a journal may still be damaged.
+// The places of a journal that a run may still damage.
 #include <gtest/gtest.h>
 
 #include <vector>
