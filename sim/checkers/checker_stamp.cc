@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <map>
 
+#include "runtime/ids.h"
 #include "sim/checkers/checker.h"
 #include "sim/checkers/checker_key.h"
 #include "sim/history/family_description.h"

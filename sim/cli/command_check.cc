@@ -170,8 +170,7 @@ std::string HistoryJudgement::text() const {
     if (each->kind != kCausality) continue;
     text +=
         "note: this is wrong only if that number stands for one client library instance. When\n"
-        "      several share it, as do commands that each open a new connection, the history may "
-        "be right:\n"
+        "      several share it, as do commands that each reconnect, the history may be right:\n"
         "      give each a number of its own, or leave \"client\" out\n";
   }
   return text;

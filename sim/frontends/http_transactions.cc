@@ -331,7 +331,7 @@ class SessionClient {
   std::string anchor_;
 };
 
-Result<> run_script(Arrival& arrival, Recorded& txn) {
+Result<> send_script(Arrival& arrival, Recorded& txn) {
   constexpr std::string_view kRead = "let a = GET @a\nlet b = GET @b\n",
                              kAppend = "SET @b to_string(b) + @suffix\n",
                              kReturn = "return [to_string(a), to_string(b)]";
@@ -407,7 +407,7 @@ void run_session(Arrival& arrival) {
 
 void run_script(Arrival& arrival) {
   Recorded txn(arrival, arrival.random.chance(1, 2) ? 's' : 'p');
-  txn.end(run_script(arrival, txn));
+  txn.end(send_script(arrival, txn));
 }
 
 void run_plain_append(Arrival& arrival) {

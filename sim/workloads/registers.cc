@@ -59,7 +59,7 @@ class RegistersGenerator::Impl {
   const Workload& workload() const { return state_.workload; }
   RandomStream& draws() { return issuer_.draws(); }
 
-  // Otherwise it subtracts the weight, for the next alternative.
+  // Whether `dice` is below `weight`. If not, it subtracts the weight for the next alternative.
   static bool falls_in(uint64_t& dice, uint32_t weight) {
     if (dice < weight) return true;
     dice -= weight;
