@@ -3,9 +3,10 @@
 #include <algorithm>
 #include <map>
 
+#include "runtime/ids.h"
 #include "sim/checkers/checker.h"
 #include "sim/checkers/checker_key.h"
-#include "sim/workloads/family.h"
+#include "sim/history/family_description.h"
 
 namespace kahuna::sim {
 namespace {

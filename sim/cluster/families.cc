@@ -4,25 +4,14 @@
 #include "sim/frontends/http_workload.h"
 #include "sim/frontends/redis_workload.h"
 #include "sim/models/workload.h"
-#include "sim/workloads/backups.h"
-#include "sim/workloads/counters.h"
-#include "sim/workloads/ephemerals.h"
 #include "sim/workloads/family.h"
-#include "sim/workloads/leases.h"
-#include "sim/workloads/listings.h"
-#include "sim/workloads/locks.h"
-#include "sim/workloads/mortals.h"
-#include "sim/workloads/scripts.h"
-#include "sim/workloads/sequences.h"
-#include "sim/workloads/snapshots.h"
-#include "sim/workloads/transactions.h"
-#include "sim/workloads/watches.h"
+#include "sim/workloads/native_families.h"
 
 namespace kahuna::sim {
 
 std::span<const Family* const> families() {
   static const std::vector all = [] {
-    std::vector<const Family*> each{counters_family(),   snapshots_family(), mortals_family(),
+    std::vector<const Family*> each{counters_family(),   snapshots_family(), expiry_family(),
                                     listings_family(),   leases_family(),    locks_family(),
                                     ephemerals_family(), sequences_family(), watches_family()};
     each.insert(each.end(), transaction_families().begin(), transaction_families().end());
@@ -35,6 +24,12 @@ std::span<const Family* const> families() {
     return each;
   }();
   return all;
+}
+
+std::optional<Operation> family_operation_named(std::string_view name) {
+  for (const Family* family : families())
+    if (const auto operation = family->operation_named(name)) return operation;
+  return std::nullopt;
 }
 
 }  // namespace kahuna::sim

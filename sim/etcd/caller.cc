@@ -22,10 +22,10 @@ Operation operation_of(const Request& request, uint64_t arrival, History& histor
           .key = history.name(std::string(keyspace::kNamePrefix) + "default")};
 }
 
-Caller::Caller(Issuer& issuer, Duration patience, RandomStream random)
+Caller::Caller(Issuer& issuer, Duration timeout, RandomStream random)
     : issuer_(issuer),
       transcript_(*issuer.state().history.transcript()),
-      patience_(patience),
+      timeout_(timeout),
       random_(random) {}
 
 Moment Caller::moment() {
@@ -67,7 +67,7 @@ void Caller::call(Request request, uint64_t arrival, Done done) {
   const Rpc rpc = call.request.rpc;
   post({.path = "/v3/" + std::string(path_of(call.request)),
         .body = body_of(call.request),
-        .patience = patience_,
+        .timeout = timeout_,
         .on_end = std::move(on_end),
         .must_be_answered = rpc != Rpc::kLock && rpc != Rpc::kCampaign && !node_});
 }
@@ -81,15 +81,13 @@ void Caller::end(Call& call, Connection::End how, std::string_view body) {
   revision_ = std::max(revision_, answer.revision);
   if (call.is_ok() && (request.rpc == Rpc::kLock || request.rpc == Rpc::kCampaign))
     transcript_.claims.push_back({request.name, request.lease, call.begun, call.ended});
-  Issuer::Done none;
   if (call.is_ok())
-    return issuer_.end(call.operation,
-                       {has_written(request.step, answer.step), answer.revision, answer.step.count},
-                       none);
+    return issuer_.end(call.operation, {has_written(request.step, answer.step), answer.revision,
+                                        answer.step.count});
   const ErrorCode code = answer.outcome == Outcome::kRefused  ? ErrorCode::kInvalid
                          : answer.outcome == Outcome::kFailed ? ErrorCode::kUnavailable
                                                               : ErrorCode::kUnknown;
-  issuer_.fail(call.operation, {code, answer.error}, none);
+  issuer_.fail(call.operation, {code, answer.error});
 }
 
 void Caller::watch(Watch watch, Duration span, std::function<bool(const Notice&)> on_notice,

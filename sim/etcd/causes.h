@@ -2,10 +2,10 @@
 // election, or the end of a lease. A cause serves one revision at most.
 #pragma once
 
-#include "sim/etcd/chronicle.h"
+#include "sim/etcd/keyspace_history.h"
 
 namespace kahuna::sim::etcd {
 
-std::optional<int64_t> first_revision_without_cause(const Chronicle& chronicle);
+std::optional<int64_t> first_revision_without_cause(const KeyspaceHistory& past);
 
 }  // namespace kahuna::sim::etcd

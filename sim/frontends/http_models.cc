@@ -2,7 +2,7 @@
 // first error. Ephemeral requests for the same name come in between, and must change nothing.
 #include <fmt/core.h>
 
-#include "sim/frontends/http_players.h"
+#include "sim/frontends/http_operations.h"
 #include "sim/workloads/workload.h"
 #include "sim/world/world.h"
 
@@ -141,8 +141,8 @@ class LockModel {
 
 }  // namespace
 
-void play_model(Arrival& arrival) {
-  play_counter(arrival);  // a plan keeps only the arrivals that have an operation
+void run_model(Arrival& arrival) {
+  run_counter(arrival);  // a plan keeps only the arrivals that have an operation
   KeyModel key(arrival);
   LockModel lock(arrival);
   const bool is_lock = arrival.random.chance(1, 2);

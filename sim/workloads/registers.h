@@ -1,4 +1,5 @@
-// Registers: the family that every run has, and that shows whether a cluster works.
+// The generator of operations on registers: plain keys with conditional writes. Every run has it, and
+// uses it to find out whether the cluster serves.
 #pragma once
 
 #include <memory>
@@ -8,17 +9,16 @@
 
 namespace kahuna::sim {
 
-class RegistersPlayer final : public Player {
+class RegistersGenerator final : public Generator {
  public:
-  explicit RegistersPlayer(Issuer& issuer);
-  ~RegistersPlayer() override;
+  explicit RegistersGenerator(Issuer& issuer);
+  ~RegistersGenerator() override;
   void issue(uint64_t arrival) override;
   void read(std::string_view key, Issuer::Done done) override;
   void write(std::string_view key, ValueId value, Issuer::Done done);
 
  private:
   class Impl;
-  Issuer& issuer_;
   std::unique_ptr<Impl> impl_;
 };
 

@@ -1,7 +1,6 @@
-// Clients write and delete keys while others watch them. A watch tells all that happens to a key, in order:
-// each write and each delete of one that is there has the next revision, so the revisions that a watch tells
-// leave none out. A watch ends as compacted only after something has destroyed events.
-#include "sim/workloads/watches.h"
+// Clients write and delete keys while others watch them. A watch reports every change of a key in
+// order. Each write, and each delete of an existing key, takes the next revision, so the reported
+// revisions have no gap. A watch ends as compacted only after events were destroyed.
 
 #include <fmt/core.h>
 
@@ -11,9 +10,11 @@
 #include <optional>
 #include <vector>
 
-#include "kahuna/client/keys.h"
 #include "kahuna/client/watch.h"
 #include "runtime/probe.h"
+#include "runtime/timer.h"
+#include "sim/workloads/anomaly.h"
+#include "sim/workloads/native_families.h"
 #include "sim/workloads/workload.h"
 
 namespace kahuna::sim {
@@ -23,12 +24,12 @@ constexpr uint64_t kWatchedKeys = 4;
 constexpr Duration kWatchLagMax = Duration::seconds(1);  // without faults
 constexpr Duration kWatchRetention = Duration::seconds(600);
 
-// kWrite writes a key, kDelete deletes it. kExists is an event that a watch has told: `argument` is the
-// watch, the reply what was told. kRead waits until a new watch has told of a write. With a watch as its
+// kWrite writes a key, kDelete deletes it. kExists is an event that a watch has reported: `argument` is
+// the watch, and the reply is the event. kRead waits until a new watch reports a write. With a watch as its
 // `argument`, kRead records that this watch has ended as compacted within the retention.
-class WatchesPlayer final : public Player {
+class WatchesGenerator final : public Generator {
  public:
-  explicit WatchesPlayer(Issuer& issuer) : issuer_(issuer) {}
+  using Generator::Generator;
 
   void issue(uint64_t arrival) override {
     RandomStream& draws = issuer_.draws();
@@ -39,7 +40,7 @@ class WatchesPlayer final : public Player {
       watch_.reset();
       away_until_ = now() + Duration::millis(static_cast<int64_t>(draws.below(3000)));
     }
-    if (watch_ && owed_ && now() > owed_->since + kWatchLagMax) SOMETIMES(sim_watch_lags);
+    if (watch_ && pending_ && now() > pending_->since + kWatchLagMax) SOMETIMES(sim_watch_lags);
     const std::string key = fmt::format("watched/{}", draws.below(kWatchedKeys));
     const bool writes = draws.chance(4, 5);
     Operation op = operation(key, arrival, writes ? Function::kWrite : Function::kDelete);
@@ -47,12 +48,11 @@ class WatchesPlayer final : public Player {
     const OperationNumber number = issuer_.begin(op);
     const int64_t watch = token_.empty() || !key.starts_with(watched_) ? 0 : number_;
     auto done = [this, number, key, watch](Result<client::WriteReply> written) {
-      Issuer::Done none;
-      if (!written) return issuer_.fail(number, written.error(), none);
-      if (written->done && watch != 0 && watch == number_ && !owed_ &&
-          told_[key] < written->revision)
-        owed_ = {key, written->revision, now()};
-      issuer_.end(number, {.done = written->done, .revision = written->revision.value()}, none);
+      if (!written) return issuer_.fail(number, written.error());
+      if (written->done && watch != 0 && watch == number_ && !pending_ &&
+          reported_[key] < written->revision)
+        pending_ = {key, written->revision, now()};
+      issuer_.end(number, {.done = written->done, .revision = written->revision.value()});
     };
     if (writes)
       issuer_.client().set(key, value_bytes(op.value, kValueBytesMin), {}, std::move(done));
@@ -60,36 +60,36 @@ class WatchesPlayer final : public Player {
       issuer_.client().remove(key, std::nullopt, std::move(done));
   }
 
-  // A write that a watch must tell of, whatever has been.
+  // A new watch must report a write, whatever faults came before.
   void read(std::string_view name, Issuer::Done done) override {
     const std::string key(name);
     const OperationNumber number = issuer_.begin(operation(key, kNoArrival, Function::kRead));
-    // Older members keep no time, and so nobody can watch from now on.
+    // Older members keep no time, so no watch can begin at the present.
     if (issuer_.state().workload.has_older_members) return issuer_.end(number, Reply(), done);
-    auto last = std::make_shared<Last>(Last{number, std::move(done)});
+    auto last = std::make_shared<FinalRead>(FinalRead{number, std::move(done)});
     auto seen = [this, last](const std::vector<client::Event>& events, const std::string&) {
       if (!events.empty()) finish(*last, nullptr);
     };
     auto ended = [this, last](const Error& error) { finish(*last, &error); };
-    lasts_[key] = std::make_unique<client::Watch>(issuer_.client(), key, client::WatchOptions(),
-                                                  std::move(seen), std::move(ended));
+    final_watches_[key] = std::make_unique<client::Watch>(
+        issuer_.client(), key, client::WatchOptions(), std::move(seen), std::move(ended));
     write_again(key, last);
   }
 
-  void let_go() override {
+  void release_client() override {
     watch_.reset();
-    lasts_.clear();
+    final_watches_.clear();
   }
 
  private:
-  struct Last {
+  struct FinalRead {
     OperationNumber number;
     Issuer::Done done;
     bool ended = false;
   };
 
-  // A write of this client that its watch has not told yet.
-  struct Owed {
+  // A write of this client that its watch has not reported yet.
+  struct Pending {
     std::string key;
     Revision revision;
     Time since;
@@ -97,51 +97,39 @@ class WatchesPlayer final : public Player {
 
   Time now() const { return issuer_.host().clock->now(); }
 
-  void finish(Last& last, const Error* error) {
+  void finish(FinalRead& last, const Error* error) {
     if (std::exchange(last.ended, true)) return;
     if (error) return issuer_.fail(last.number, *error, last.done);
     issuer_.end(last.number, {.done = error == nullptr}, last.done);
   }
 
   // Its watch may begin later than the first of these.
-  void write_again(const std::string& key, const std::shared_ptr<Last>& last) {
+  void write_again(const std::string& key, const std::shared_ptr<FinalRead>& last) {
     if (last->ended) return;
     issuer_.client().set(key, "", {}, [this, key, last](const Result<client::WriteReply>&) {
       Clock& clock = *issuer_.host().clock;
       clock.call_at(clock.now() + Duration::millis(200),
-                    [this, key, last, weak = std::weak_ptr<char>(alive_)] {
-                      if (!weak.expired()) write_again(key, last);
-                    });
+                    lifetime_.guard([this, key, last] { write_again(key, last); }));
     });
   }
 
-  Operation operation(const std::string& key, uint64_t arrival, Function function) {
-    Operation op;
-    op.family = watches_family();
-    op.arrival = arrival;
-    op.function = function;
-    op.writes = function == Function::kWrite || function == Function::kDelete;
-    op.key = issuer_.state().history.name(key);
-    return op;
-  }
-
-  // Another watch takes the place of the one there is: it goes on behind it, or begins anew.
-  void begin(uint64_t arrival, bool goes_on) {
+  // Replaces the watch. The new one resumes from its token, or begins at the present.
+  void begin(uint64_t arrival, bool resumes) {
     client::WatchOptions options{.idle = Duration::seconds(2)};
     // A token that has not been served for a while is the kind that restarts may lose.
     const bool is_old = now() - token_time_ > options.idle;
-    if ((goes_on || is_old) && !token_.empty()) {
+    if ((resumes || is_old) && !token_.empty()) {
       SOMETIMES(sim_watch_goes_on);
       options.from = token_;
-      if (owed_) owed_->since = now();
+      if (pending_) pending_->since = now();
     } else {
       number_ = issuer_.fresh_value(arrival);
       const uint64_t key = issuer_.draws().below(3 * kWatchedKeys);
       watched_ = "watched/" + (key < kWatchedKeys ? std::to_string(key) : "");
       token_.clear();
       token_time_ = now();
-      owed_.reset();
-      told_.clear();
+      pending_.reset();
+      reported_.clear();
     }
     options.prefix = watched_.ends_with('/');
     has_ended_ = false;
@@ -149,7 +137,7 @@ class WatchesPlayer final : public Player {
     auto seen = [this](const std::vector<client::Event>& events, const std::string& token) {
       token_ = token;
       token_time_ = now();
-      for (const client::Event& event : events) tell(event);
+      for (const client::Event& event : events) record_event(event);
     };
     auto ended = [this](const Error& error) {
       has_ended_ = true;
@@ -168,109 +156,64 @@ class WatchesPlayer final : public Player {
     if (now() - token_time_ > kWatchRetention) return;
     Operation op = operation(watched_, kNoArrival, Function::kRead);
     op.argument = number_;
-    Issuer::Done none;
-    issuer_.end(issuer_.begin(op), Reply(), none);
+    issuer_.end(issuer_.begin(op), Reply());
   }
 
-  void tell(const client::Event& event) {
-    told_[event.key] = event.revision;
-    if (owed_ && told_[owed_->key] >= owed_->revision) owed_.reset();
+  void record_event(const client::Event& event) {
+    reported_[event.key] = event.revision;
+    if (pending_ && reported_[pending_->key] >= pending_->revision) pending_.reset();
     Operation op = operation(event.key, kNoArrival, Function::kExists);
     op.argument = number_;
     const OperationNumber number = issuer_.begin(op);
     Reply reply{.done = event.what == client::Event::What::kPut,
                 .revision = event.revision.value()};
     reply.value = reply.done ? value_of(event.value) : kNothing;
-    Issuer::Done none;
-    issuer_.end(number, reply, none);
+    issuer_.end(number, reply);
   }
 
-  Issuer& issuer_;
   std::unique_ptr<client::Watch> watch_;
-  std::map<std::string, std::unique_ptr<client::Watch>> lasts_;
+  std::map<std::string, std::unique_ptr<client::Watch>> final_watches_;
   std::string watched_, token_;
-  std::map<std::string, Revision> told_;
-  std::optional<Owed> owed_;
+  std::map<std::string, Revision> reported_;
+  std::optional<Pending> pending_;
   Time away_until_, token_time_;
   int64_t number_ = 0;
   bool has_ended_ = false;
-  std::shared_ptr<char> alive_ = std::make_shared<char>();
+  Lifetime lifetime_;
 };
 
-class Watches final : public Family {
- public:
-  std::string_view name() const override { return "watches"; }
-  uint32_t draw_share(Spec& spec) const override {
-    return static_cast<uint32_t>(spec.pick(name(), {{0, 70}, {10, 15}, {60, 15}}));
+Judgement check_watches(const History& history, const Family* family) {
+  const Operations all = operations_of(history, family);
+  std::map<std::pair<NameId, int64_t>, const Operation*> writes;  // by key and revision
+  std::map<std::pair<int64_t, NameId>, const Operation*> last;    // by watch and key
+  const auto wrong = [&](const char* text, const Operation* one, const Operation* other) {
+    return judgement_of(
+        history, all.size(), "watch",
+        Anomaly{fmt::format("key {}: {}", history.text(other->key), text), one, other});
+  };
+  for (const Operation* op : all)
+    if (op->writes && op->is_ok() && op->reply.done) writes[{op->key, op->reply.revision}] = op;
+  for (const Operation* each : all) {
+    const Operation& op = *each;
+    if (op.function == Function::kRead && op.argument != 0)
+      return wrong("a watch ends as compacted within the retention", nullptr, &op);
+    if (op.function != Function::kExists) continue;
+    const Operation*& before = last[{op.argument, op.key}];
+    if (before && op.reply.revision != before->reply.revision + 1)
+      return wrong(op.reply.revision > before->reply.revision ? "a watch has left something out"
+                                                              : "a watch goes back",
+                   before, &op);
+    before = &op;
+    const auto write = writes.find({op.key, op.reply.revision});
+    if (write == writes.end()) continue;
+    const bool same = write->second->function == Function::kWrite
+                          ? op.reply.done && op.reply.value == write->second->value
+                          : !op.reply.done;
+    if (!same)
+      return wrong("a watch reports an event that differs from the write", write->second, &op);
   }
-  std::unique_ptr<Player> play(Issuer& issuer) const override {
-    return std::make_unique<WatchesPlayer>(issuer);
-  }
-  bool is_work(const Operation& operation) const override {
-    return operation.function == Function::kExists;
-  }
-  std::string_view function_of(const Operation& operation) const override {
-    switch (operation.function) {
-      case Function::kWrite: return "put-watched";
-      case Function::kDelete: return "delete-watched";
-      case Function::kExists: return "event";
-      default: return operation.argument != 0 ? "watch-compacted" : "watch";
-    }
-  }
-  bool has_function(std::string_view name, Operation& operation) const override {
-    for (Function function :
-         {Function::kWrite, Function::kDelete, Function::kExists, Function::kRead}) {
-      operation.function = function;
-      operation.writes = function == Function::kWrite || function == Function::kDelete;
-      if (function_of(operation) == name) return true;
-    }
-    operation.argument = 1;
-    if (function_of(operation) == name) return true;
-    operation = Operation();
-    return false;
-  }
-  bool keeps_versions() const override { return false; }
-
-  Judgement judge(const History& history) const override {
-    std::map<std::pair<NameId, int64_t>, const Operation*> writes;  // by key and revision
-    std::map<std::pair<int64_t, NameId>, const Operation*> last;    // by watch and key
-    Judgement judgement;
-    const auto wrong = [&](const char* text, const Operation* one, const Operation* other) {
-      judgement.finding = Finding::kViolation;
-      judgement.kind = "watch";
-      judgement.text = fmt::format("key {}: {}", history.text(other->key), text);
-      for (const Operation* op : {one, other})
-        if (op)
-          judgement.text +=
-              "\n  " +
-              history.describe(static_cast<OperationNumber>(op - history.operations().data()));
-      return judgement;
-    };
-    for (const Operation& op : history.operations())
-      if (op.family == this && op.writes && op.is_ok() && op.reply.done)
-        writes[{op.key, op.reply.revision}] = &op;
-    for (const Operation& op : history.operations()) {
-      if (op.family != this) continue;
-      ++judgement.checked;
-      if (op.function == Function::kRead && op.argument != 0)
-        return wrong("a watch ends as compacted within the retention", nullptr, &op);
-      if (op.function != Function::kExists) continue;
-      const Operation*& before = last[{op.argument, op.key}];
-      if (before && op.reply.revision != before->reply.revision + 1)
-        return wrong(op.reply.revision > before->reply.revision ? "a watch has left something out"
-                                                                : "a watch goes back",
-                     before, &op);
-      before = &op;
-      const auto write = writes.find({op.key, op.reply.revision});
-      if (write == writes.end()) continue;
-      const bool same = write->second->function == Function::kWrite
-                            ? op.reply.done && op.reply.value == write->second->value
-                            : !op.reply.done;
-      if (!same) return wrong("a watch tells something else than was written", write->second, &op);
-    }
-    return judgement;
-  }
-};
+  return {.checked = all.size()};
+}
 
 }  // namespace
 
@@ -286,7 +229,15 @@ bool may_have_lost_events() {
 }
 
 const Family* watches_family() {
-  static const Watches family;
+  static const FamilyOf<WatchesGenerator> family(
+      {.name = "watches",
+       .functions = {{"put-watched", Function::kWrite, true},
+                     {"delete-watched", Function::kDelete, true},
+                     {"event", Function::kExists},
+                     {"watch-compacted", Function::kRead, false, /*needs_argument=*/true},
+                     {"watch", Function::kRead}},
+       .work = Function::kExists},
+      {{0, 70}, {10, 15}, {60, 15}}, check_watches);
   return &family;
 }
 
