@@ -1,4 +1,4 @@
-// await() of runtime/fiber.h with a deadline, for what may never answer.
+// await() of runtime/fiber.h with a deadline, for operations that may never complete.
 #pragma once
 
 #include <memory>
@@ -9,7 +9,7 @@
 
 namespace kahuna {
 
-// Runs `start(done)`, and returns what done is called with; nothing: it was not called in time.
+// Runs `start(done)`, and returns the argument of `done`; nullopt: it was not called in time.
 template <class T, class Start>
 std::optional<T> await_until(Suspend s, Clock& clock, Time deadline, Start start) {
   struct Slot {

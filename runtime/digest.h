@@ -1,4 +1,4 @@
-// A digest that nobody can find two texts for, unlike the hashes of hash.h.
+// Cryptographic digests, for uses that need more than the hashes of hash.h.
 #pragma once
 
 #include <string>
@@ -6,9 +6,9 @@
 
 namespace kahuna {
 
-std::string sha256(std::string_view text);  // 32 bytes
+std::string sha256(std::string_view text);  // 32 bytes; collision resistant
 
-// For names that other programs make: two texts with one SHA-1 can be found.
+// Only for names that other programs make: SHA-1 is not collision resistant.
 std::string sha1(std::string_view text);  // 20 bytes
 
 }  // namespace kahuna

@@ -1,4 +1,4 @@
-// Lengths of time as people write them, for the command line and for HTTP.
+// Parses durations such as "1h30m", for the command line and for HTTP.
 #pragma once
 
 #include <optional>

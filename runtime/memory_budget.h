@@ -59,7 +59,7 @@ class MemoryAccount final : public Counted {
     return admit(more, bytes_ + more, 0);
   }
 
-  // How long its client may take none of its replies: `usual`, or a few seconds while the budget is
+  // How long its client may leave its replies unread: `usual`, or a few seconds while the budget is
   // short and this account holds much of it.
   Duration output_timeout(Duration usual) const;
 

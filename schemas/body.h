@@ -1,5 +1,5 @@
-// The `body` of a request, a response or a command: a FlatBuffers table of its own, written by one
-// piece of code and read by its counterpart. Whatever passes it on does not look inside.
+// The `body` of a request, a response or a command: a nested FlatBuffers table. Only its writer and
+// its reader know its type. The layers between them forward it as bytes.
 #pragma once
 
 #include <flatbuffers/flatbuffers.h>

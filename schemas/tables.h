@@ -1,4 +1,4 @@
-// Texts and lists inside FlatBuffers tables, in which an absent one is an empty one.
+// Helpers for texts and lists in FlatBuffers tables. They treat an absent field as empty.
 #pragma once
 
 #include <flatbuffers/flatbuffers.h>
@@ -26,7 +26,7 @@ inline flatbuffers::Offset<flatbuffers::Vector<uint8_t>> bytes_in(
   return builder.CreateVector(reinterpret_cast<const uint8_t*>(text.data()), text.size());
 }
 
-// Writes an empty text too, for readers that tell it from an absent one.
+// Writes an empty text too, for readers that distinguish it from an absent one.
 inline flatbuffers::Offset<flatbuffers::Vector<uint8_t>> present_bytes_in(
     flatbuffers::FlatBufferBuilder& builder, std::string_view text) {
   return builder.CreateVector(reinterpret_cast<const uint8_t*>(text.data()), text.size());

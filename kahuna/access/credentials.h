@@ -1,4 +1,5 @@
-// A client presents these to a node. Without them its certificate names the user, or it is anonymous.
+// The credentials that a client presents to a node. Without them its certificate names the user, or
+// it is anonymous.
 #pragma once
 
 #include <string>

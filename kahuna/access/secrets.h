@@ -1,4 +1,4 @@
-// Passwords and tokens. A cluster stores only their hashes.
+// Creates and hashes passwords and tokens. A cluster stores only their hashes.
 #pragma once
 
 #include <optional>

@@ -1,8 +1,8 @@
 // The users and roles of a cluster, as a value.
 //
-//   U1 a role grants rights on prefixes. Rights only add up: no grant takes any away;
-//   U2 every role that a user has exists;
-//   U3 the record holds no user "root": each node has root's password from a file.
+//   UR1 a role grants rights on prefixes. Rights only add up: no grant takes any away;
+//   UR2 every role that a user has exists;
+//   UR3 the record holds no user "root": each node has root's password from a file.
 #pragma once
 
 #include <array>
@@ -44,7 +44,7 @@ struct Users {
   std::map<std::string, User> users;
   std::map<std::string, Grants> roles;
 
-  // Of all roles of that user and of the anonymous role.
+  // The grants of all roles of that user and of the anonymous role.
   Grants grants_of(const std::string& user) const;
   // Each password hash becomes "set", and each digest empty.
   Users without_secrets() const;

@@ -1,4 +1,4 @@
-// One request about users and roles.
+// An admin command about users and roles.
 #pragma once
 
 #include "kahuna/access/users.h"
@@ -10,7 +10,7 @@ namespace kahuna::access {
 inline constexpr uint8_t kWishKind = 70;  // among the kinds of requests
 
 struct Wish {
-  // The numbers travel.
+  // The numbers are part of the protocol.
   enum class What : uint8_t {
     kList = 0,
     kAddUser = 1,  // `secret`: a password hash (secrets.h), or empty
@@ -34,13 +34,13 @@ struct Wish {
 };
 
 inline constexpr size_t kUserNameBytesMax = 256;
-// Of a user or a role. kInvalid states the rule.
+// Validates the name of a user or a role. kInvalid states the rule.
 Result<> check_user_name(std::string_view name);
 
 std::string encode(const Wish& wish);
 Result<Wish> decode_wish(std::string_view bytes);
 
-// As the command line says it, without secrets.
+// The command in the syntax of the command line, without secrets.
 std::string describe(const Wish& wish);
 
 // The users after the change. kInvalid says why it cannot be made.

@@ -1,4 +1,4 @@
-// One backup, as a file or a stream. Numbers are little endian. All calls block.
+// Reads and writes one backup, as a file or a stream. Numbers are little endian. All calls block.
 //
 //   backup = "KAHUNAB1" · frame(Summary) · frame(dump::Page)… · frame(Summary)
 //   frame  = length u32 · kind u32 (1 summary, 2 page) · read_ms u64 · XXH3 u64 · payload

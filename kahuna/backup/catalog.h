@@ -14,7 +14,7 @@ using Catalog = std::vector<Stored>;  // the oldest first
 
 std::string path_of(const std::string& directory, const std::string& id);
 bool is_directory(const std::string& path);
-// Makes the directory and locks it until the file is closed. kInUse: another command has it.
+// Makes the directory and locks it until the file is closed. kInUse: another command holds it.
 Result<OpenFile> lock_directory(const std::string& directory);
 
 // Reads the summaries only.

@@ -86,7 +86,7 @@ Result<Founded> NewCluster::finish(Timestamp at) {
     RETURN_IF_ERROR(copy_engine(engine, staging(i) + "/node/engine", /*links=*/false));
   RETURN_IF_ERROR(move_durably(engine, staging(0) + "/node/engine"));
   for (size_t i = 0; i < target_.founders.size(); ++i) {
-    for (const char* part : {"/engine", "/journal", "/identity"})  // N2
+    for (const char* part : {"/engine", "/journal", "/identity"})  // NC2
       RETURN_IF_ERROR(move_durably(staging(i) + "/node" + part,
                                    target_.home_of(target_.founders[i].first) + part));
     remove_tree(staging(i));

@@ -1,7 +1,8 @@
 // Writes the data directories of a new cluster from pages of records. All calls block.
 //
-//   N1 the cluster and its nodes have new ids, so no node of the earlier cluster is let in;
-//   N2 a directory gets its identity last. Until then it holds "unfinished-restore", and a server refuses it.
+//   NC1 the cluster and its nodes have new ids, so no node of the earlier cluster is admitted;
+//   NC2 a directory gets its identity last. Until then it holds "unfinished-restore", and a server
+//      refuses it.
 #pragma once
 
 #include "kahuna/backup/archive.h"
@@ -18,7 +19,7 @@ class NewCluster {
 
   // kInUse: a directory is not empty.
   Result<> begin();
-  // A directory for the caller's own files. It goes with this object.
+  // A directory for the caller's own files. It is removed with this object.
   std::string scratch() const { return staging(0) + "/scratch"; }
   Result<bool> has(std::string_view position);
   // Adds some records of a page that was read `late_ms` after the restored moment.

@@ -1,4 +1,4 @@
-// Directories of this machine that no server runs on. All calls block.
+// Access to local data directories on which no server runs. All calls block.
 #pragma once
 
 #include <functional>

@@ -1,4 +1,4 @@
-// Makes a new cluster from the stopped nodes that are left of one without a majority. Blocks.
+// Builds a new cluster from the surviving, stopped nodes of one that lost its majority. Blocks.
 //
 //   R1 each position comes from the replica with the latest descriptor and the latest log;
 //   R2 an intent becomes a record if its anchor knows of the commit. All others are dropped;

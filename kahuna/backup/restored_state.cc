@@ -17,7 +17,7 @@
 namespace kahuna::backup {
 namespace {
 
-constexpr raft::LogPosition kRestoredBase{Index(1000), raft::kFoundingBase.term};  // N3
+constexpr raft::LogPosition kRestoredBase{Index(1000), raft::kFoundingBase.term};  // NC3
 constexpr LogTime kRestoredLogTime{1000};
 constexpr size_t kRestoredReplicas = 3;
 

@@ -1,8 +1,11 @@
 // Turns pages of records into the rows of a new cluster's store. It touches no file, so the simulator uses it too.
 //
-//   N3 the logs begin above the founding's index, so no replica takes an empty state for their start;
-//   N4 records keep their versions, and the timeline goes on above them and above the time of the restore;
-//   N5 fencing tokens and the revisions of keyspaces go on at the floors of that time (partition/restored.h).
+//   NC3 the logs begin above the founding's index, so no replica takes an empty state for their
+//      start;
+//   NC4 records keep their versions, and the timeline continues above them and above the time of
+//      the restore;
+//   NC5 fencing tokens and the revisions of keyspaces continue at the floors of that time
+//      (partition/restored.h).
 #pragma once
 
 #include "kahuna/engine/engine.h"
@@ -30,7 +33,7 @@ struct Founded {
   Timestamp at = {};
   uint64_t records = 0;
   bool has_users = false;
-  bool is_clock_behind = false;  // of this machine, behind `at`: N5 may not hold
+  bool is_clock_behind = false;  // this machine's clock is behind `at`: NC5 may fail
   // Sequences that may give out numbers again, and those that Target::skipped_numbers has used up.
   std::vector<std::string> repeating_sequences = {}, exhausted_sequences = {};
 };
@@ -49,7 +52,7 @@ class RestoredState {
   node::Founding founding() const;
 
  private:
-  // The record's value in the new cluster; nullopt: it stays.
+  // The record's value in the new cluster; nullopt: unchanged.
   Result<std::optional<std::string>> moved_ahead(std::string_view position,
                                                  const partition::RecordRow& record);
   std::optional<std::string> skip_numbers(std::string_view name, std::string_view value);

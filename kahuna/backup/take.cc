@@ -15,7 +15,7 @@ namespace {
 
 // The hold of a killed backup ends by itself.
 constexpr Duration kHoldTime = Duration::seconds(600), kHoldRenewal = Duration::seconds(60);
-// A limited backup asks for small pages, since a node serves nobody else while it reads one.
+// A limited backup requests small pages, since a node serves no other request while it reads one.
 constexpr uint64_t kPagesPerSecond = 256, kPageBytesMin = 16 << 10;
 
 // An empty summary: the backup is a full one.

@@ -18,7 +18,7 @@ struct TakeOptions {
   Duration keep_history = {};
 };
 
-// Asks the cluster, and waits out changes of leaders.
+// Sends a request to the cluster, and retries across changes of leader.
 using Ask = std::function<Result<txn::Reply>(Suspend, txn::Request)>;
 
 Result<Summary> take(Suspend s, Host& host, const Ask& ask, const TakeOptions& options);

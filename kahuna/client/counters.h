@@ -13,9 +13,9 @@ struct AddReply {
   Timestamp version;
 };
 
-// Adds to the key's value in one step, once, however often the request has to be sent; an absent key
-// counts as 0. kInvalid, and the value is as it was: it is no integer of 64 bits in decimal, or the
-// sum would be none. kVersion: some member of the cluster runs a version that cannot add.
+// Adds to the key's value atomically and exactly once; an absent key counts as 0. kInvalid leaves
+// the value unchanged: it is no 64-bit decimal integer, or the sum would overflow. kVersion: some
+// member runs a version that cannot add.
 void add(Client& client, std::string_view key, int64_t amount, std::optional<Duration> timeout,
          Callback<void(Result<AddReply>)> done);
 

@@ -1,5 +1,5 @@
-// Requests about keys beside the calls of client.h: keys that expire, earlier versions, parts of a bucket,
-// listings. Each begins one request; `done` runs once, as with the calls there.
+// Key requests beyond those of client.h: expiry, earlier versions, ranges of a bucket, listings.
+// Each function starts one request, and `done` runs once.
 //
 // Versions are times: 48 bits of milliseconds since 1970 by the cluster's clock, then 16 of a counter.
 #pragma once
@@ -24,7 +24,7 @@ constexpr Timestamp timestamp_of(uint64_t millis) {
 struct PutOptions {
   SetOptions conditions;
   std::optional<Duration> ttl;  // the key expires so long after it is written; none: never
-  bool keep_ttl = false;        // ... or when it would have before
+  bool keep_ttl = false;        // or it keeps its present expiry
 };
 void put(Client& client, std::string_view key, std::string_view value, PutOptions options,
          Callback<void(Result<WriteReply>)> done);
@@ -38,15 +38,15 @@ void remove_if(Client& client, std::string_view key, SetOptions conditions,
                Callback<void(Result<WriteReply>)> done);
 
 struct ReadOptions {
-  Timestamp at = kLatest;            // what was there then
-  std::optional<Revision> revision;  // or what had that revision
+  Timestamp at = kLatest;            // the snapshot to read
+  std::optional<Revision> revision;  // or the revision to read
   std::optional<Duration> timeout;
 };
 struct Found {
   Value value;
-  std::optional<Duration> ttl;  // what is left of it; none: it does not expire
+  std::optional<Duration> ttl;  // remaining; none: it does not expire
   uint64_t lease = 0;
-  // The write since which the key has been there.
+  // The write that created the key.
   Timestamp created;
   Revision created_revision;
 };
@@ -79,10 +79,10 @@ struct Range {
 void range(Client& client, std::string_view bucket, RangeOptions options,
            Callback<void(Result<Range>)> done);
 
-// Keys that begin with `prefix`, over all partitions, in order, and all as they were at one time.
+// Lists the keys that begin with `prefix`, over all partitions, in order and from one snapshot.
 struct ListOptions {
-  bool folders = false;    // what lies behind another '/' is shown as a folder, once
-  std::string from;        // where to go on: Listing::next
+  bool folders = false;    // keys with a further '/' are shown as one folder
+  std::string from;        // where to resume: Listing::next
   Timestamp at = kLatest;  // and Listing::at
   uint32_t limit = 0;      // 0: 100
   std::optional<Duration> timeout;
@@ -101,12 +101,12 @@ struct Listing {
 void list(Client& client, std::string_view prefix, ListOptions options,
           Callback<void(Result<Listing>)> done);
 
-// The cluster's time: everything that was written before this call is there then, and nothing that this
-// client writes afterwards.
+// The cluster's time. Its snapshot holds every write before this call, and no later write of this
+// client.
 void now(Client& client, std::optional<Duration> timeout, Callback<void(Result<Timestamp>)> done);
 
-// Keeps versions since `at` readable for so long, under a name; zero: no longer. `renew`: only if it is
-// held still.
+// Keeps versions since `at` readable for so long, under a name; zero releases the hold. `renew`:
+// only if it is still held.
 void hold(Client& client, std::string_view name, Timestamp at, Duration ttl, bool renew,
           std::optional<Duration> timeout, Callback<void(Result<WriteReply>)> done);
 

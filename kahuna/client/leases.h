@@ -1,6 +1,6 @@
-// Leases: keys that go together when a time is over that was not renewed. A lease survives its client,
-// any node's death and a change of leaders; its time counts by the log of its partition, so a failover can
-// make it longer and never shorter.
+// Leases: keys that are deleted together when a shared time to live runs out. A lease survives its
+// client, any node's death and a change of leaders. It is measured in its partition's log time, so
+// a failover can lengthen it but never shorten it.
 #pragma once
 
 #include <cstdint>
@@ -17,15 +17,15 @@ namespace kahuna::client {
 std::string lease_name(uint64_t id);
 std::optional<uint64_t> lease_id(std::string_view name);
 
-// kInvalid when there is a lease of that id, or was.
+// kInvalid: a lease of that id exists or has existed.
 void grant_lease(Client& client, uint64_t id, Duration ttl, std::optional<Duration> timeout,
                  Callback<void(Result<>)> done);
-// Its time begins anew; none: as long as it was granted for. The answer is that time, or none when the
-// lease has ended.
+// Restarts its time to live; none: the granted one. Returns that time, or none if the lease has
+// ended.
 void renew_lease(Client& client, uint64_t id, std::optional<Duration> ttl,
                  std::optional<Duration> timeout,
                  Callback<void(Result<std::optional<Duration>>)> done);
-// Its keys go now. False: it had ended already.
+// Deletes its keys now. False: it had ended already.
 void revoke_lease(Client& client, uint64_t id, std::optional<Duration> timeout,
                   Callback<void(Result<bool>)> done);
 
@@ -37,7 +37,7 @@ struct LeaseInfo {
 void show_lease(Client& client, uint64_t id, std::optional<Duration> timeout,
                 Callback<void(Result<std::optional<LeaseInfo>>)> done);
 
-// Writes a key that goes when the lease ends. kInvalid when it has ended.
+// Writes a key that is deleted when the lease ends. kInvalid when it has ended.
 void put_under_lease(Client& client, std::string_view key, std::string_view value, uint64_t lease,
                      SetOptions conditions, Callback<void(Result<WriteReply>)> done);
 

@@ -1,4 +1,4 @@
-// What servers refuse whatever else they are asked.
+// The size limits that servers enforce on every request.
 #pragma once
 
 #include <cstddef>

@@ -152,9 +152,9 @@ struct Lock::State {
   Callback<void(std::string)> lost;
 
   bool held = false;
-  uint64_t round = 0;  // counts up with each take() and release()
+  uint64_t round = 0;  // rises with each take() and release()
   Revision token;
-  Time ends;  // by this clock, from when the last request left that was granted
+  Time ends;  // by this clock, counted from the sending of the last granted request
   TimerId renewal = 0, end = 0;
 
   State(Host& h, Client& c, std::string n, LockOptions o, Callback<void(std::string)> l)
@@ -224,7 +224,7 @@ struct Keeper {
   static void hold(const Shared& state, Time ends) {
     state->ends = ends;
     state->stop_timers();
-    // Also when little is left of it.
+    // Also when little of the hold is left.
     const Time now = state->now();
     const Time renew_at =
         std::min(now + state->options.ttl / 3, now + (state->safe_until() - now) / 2);
@@ -240,7 +240,7 @@ struct Keeper {
         });
   }
 
-  // False: the hold that was granted is as good as over. Asking again makes it longer.
+  // False: the granted hold has almost expired. Another request extends it.
   static bool begin(const Shared& state, Time ends) {
     state->ends = ends;
     if (state->safe_until() <= state->now() && !MUTANT(lock_held_past_its_time)) return false;
@@ -259,7 +259,7 @@ struct Keeper {
           if (!alive || alive->round != round || !alive->held) return;
           if (renewed && renewed->granted) return hold(alive, sent + alive->options.ttl);
           if (renewed) return alive->lose("its time was over, or somebody has unlocked it");
-          // Until its end it may be renewed yet.
+          // A renewal can succeed until the hold expires.
           alive->renewal =
               alive->host.clock->call_at(alive->now() + alive->options.ttl / 20, [weak, round] {
                 if (const Shared again = weak.lock(); again && again->round == round) renew(again);
@@ -308,7 +308,7 @@ struct Keeper {
                      if (begin(alive, (waited ? alive->now() : sent) +
                                           std::min(answer->left, alive->options.ttl)))
                        return done(true);
-                     if (!goes_on) return done(false);  // answers take longer than the lock's time
+                     if (!goes_on) return done(false);  // replies take longer than the time to live
                    } else if (!goes_on) {
                      return done(false);
                    }
@@ -316,7 +316,7 @@ struct Keeper {
                  });
   }
 
-  // The answer may have been long under way: what is left of the hold is asked for anew.
+  // The reply may have been delayed, so this requests the hold's remaining time again.
   static void confirm(const Shared& state, std::optional<Time> until,
                       Callback<void(Result<bool>)> done) {
     const Time sent = state->now();

@@ -1,9 +1,9 @@
-// Locks: exclusive or shared, held for a time that the holder renews. Requests that wait for one queue at the
-// server, which tells each when it is its turn. Each new holder gets a higher fencing token: a store that
-// refuses lower tokens than it has seen is safe from a holder that was stopped for long.
+// Locks: exclusive or shared, with a time to live that the holder renews. Waiting requests queue at
+// the server, which grants them in turn. Each new holder gets a higher fencing token. A store that
+// refuses tokens below the highest it has seen is safe from a holder that was paused for long.
 //
-// A lock is not held by two at a time as long as the clocks of the machines run at rates that differ by less
-// than a tenth. The tokens need no clock.
+// Mutual exclusion holds while the machines' clock rates differ by less than a tenth. The tokens
+// need no clock.
 #pragma once
 
 #include <cstdint>
@@ -17,17 +17,17 @@
 
 namespace kahuna::client {
 
-inline constexpr Duration kLockTtl = Duration::seconds(10);  // unless told otherwise
+inline constexpr Duration kLockTtl = Duration::seconds(10);  // the default
 
 struct LockOptions {
-  // 1 to 256 bytes. The owner of a lock that asks for it again gets the same token, so each holder needs a
-  // name of its own; empty: one is made up.
+  // 1 to 256 bytes. An owner that requests its lock again gets the same token, so each holder needs
+  // a name of its own; empty: one is generated.
   std::string owner;
-  std::string about;  // what others are shown of the holder; up to 256 bytes
+  std::string about;  // describes the holder to others; up to 256 bytes
   Duration ttl = kLockTtl;
   bool shared = false;                        // with others that share it
   std::optional<Duration> wait = Duration();  // none: without limit
-  // By so much may the rates of two machines' clocks differ: Lock gives up its lock so much earlier.
+  // The most by which two machines' clock rates may differ. Lock gives up its lock so much earlier.
   int clock_error_percent = 10;
 };
 
@@ -38,13 +38,13 @@ struct Grant {
   Revision token;        // the fencing token; of the newest holder when it was not granted
   Duration left;         // of the hold, when the server answered
 };
-// May answer earlier than it was to wait, without the lock: then ask again, as Lock does.
+// May return without the lock before the wait is over. Then call it again, as Lock does.
 void acquire_lock(Client& client, std::string_view name, const LockOptions& options,
                   Callback<void(Result<Grant>)> done);
 // The hold lasts so long from now on. Not granted: this owner does not hold the lock.
 void renew_lock(Client& client, std::string_view name, std::string_view owner, Duration ttl,
                 Callback<void(Result<Grant>)> done);
-// False: this owner does not hold it. An empty owner stands for all who do.
+// False: this owner does not hold it. An empty owner stands for all holders.
 void unlock(Client& client, std::string_view name, std::string_view owner,
             Callback<void(Result<bool>)> done);
 
@@ -61,18 +61,18 @@ struct LockInfo {
 };
 void show_lock(Client& client, std::string_view name, Callback<void(Result<LockInfo>)> done);
 
-// Locks that are held and whose names begin so, in order of their names.
+// Held locks whose names begin with a prefix, ordered by name.
 struct LockPage {
   std::vector<LockInfo> locks;
-  std::string next;  // where to go on; empty: complete
+  std::string next;  // where to resume; empty: complete
 };
 void list_locks(Client& client, std::string_view prefix, std::string_view from,
                 Callback<void(Result<LockPage>)> done);
 
 // --- a lock that is kept ---
 
-// Takes one lock, renews it until it is released, and says so when it is lost. `host` and `client` outlive
-// it. Its destructor releases nothing: the lock is free when its time is over.
+// Takes one lock, renews it until it is released, and reports its loss. `host` and `client` outlive
+// it. Its destructor releases nothing: the lock is free when it expires.
 class Lock {
  public:
   // `lost` runs at most once for each time that the lock was taken: when it was not renewed in time, or when
@@ -81,15 +81,15 @@ class Lock {
        Callback<void(std::string why)> lost);
   ~Lock();
 
-  // False: others held it until the time to wait was over.
+  // False: others held it until the wait was over.
   void take(Callback<void(Result<bool>)> done);
-  // Also while it waits. False: it was not held any more.
+  // Also cancels a wait. False: the lock was no longer held.
   void release(Callback<void(Result<bool>)> done);
 
   bool held() const;
   Revision token() const;
   const std::string& owner() const;
-  // When `lost` runs unless it is renewed, and when another may have the lock.
+  // When `lost` runs unless the lock is renewed, and when another owner may get the lock.
   Time safe_until() const;
   Time ends() const;
 

@@ -7,10 +7,10 @@
 namespace kahuna::client {
 namespace {
 
-constexpr size_t kAtOnce = 256;  // requests on their way
+constexpr size_t kAtOnce = 256;  // concurrent requests
 constexpr uint32_t kPageKeys = 1000;
 
-// Calls ask(i, done) for each place, so many at a time.
+// Calls ask(i, done) for each index, so many at a time.
 template <class T, class Ask>
 class Gathering : public std::enable_shared_from_this<Gathering<T, Ask>> {
  public:

@@ -1,5 +1,5 @@
-// Many keys at once: one request each, on their way at the same time, each judged by itself. For all or
-// none there are transactions.
+// Operations on many keys: one concurrent request for each key, which succeeds or fails by itself.
+// Use a transaction for atomicity.
 #pragma once
 
 #include <string>
@@ -11,7 +11,7 @@
 
 namespace kahuna::client {
 
-// The results are in the order of the keys. `done` runs once, when all are there.
+// The results are in the order of the keys. `done` runs once, when all have arrived.
 template <class T>
 using All = Callback<void(std::vector<Result<T>>)>;
 
@@ -21,8 +21,8 @@ void set_many(Client& client, std::vector<std::pair<std::string, std::string>> i
               PutOptions options, All<WriteReply> done);
 void remove_many(Client& client, std::vector<std::string> keys, All<WriteReply> done);
 
-// Deletes the keys that begin so, a page at a time; those that are written meanwhile stay. How many went.
-// After an error some may be there still: the same call goes on.
+// Deletes the keys with that prefix, a page at a time, and returns their number. Keys written
+// meanwhile stay. After an error some may remain: repeat the call to continue.
 void remove_all(Client& client, std::string prefix, Callback<void(Result<uint64_t>)> done);
 
 }  // namespace kahuna::client

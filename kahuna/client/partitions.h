@@ -1,5 +1,6 @@
-// Shows and changes the partitions of a cluster (docs/partitions.md). Every change names a goal, so it may be asked for
-// again after kUnknown. kVersion: some member runs a version whose partitions are fixed.
+// Shows and changes the partitions of a cluster (docs/partitions.md). Every change names a goal, so
+// it may be repeated after kUnknown. kVersion: some member runs a version whose partitions are
+// fixed.
 #pragma once
 
 #include "kahuna/client/client.h"
@@ -11,9 +12,9 @@ using placement::Survey;
 
 void list_partitions(Client& client, Callback<void(Result<Survey>)> done);
 
-// Lets a partition begin at `key`, and answers with that partition. "BUCKET/" names the start of a bucket.
+// Starts a partition at `key`, and returns that partition. "BUCKET/" names the start of a bucket.
 void split_at(Client& client, std::string_view key, Callback<void(Result<PartitionId>)> done);
-// Splits a listed partition in the middle of its bytes, and answers with the right half.
+// Splits a listed partition in the middle of its bytes, and returns the right half.
 void halve_partition(Client& client, const Survey::Partition& partition,
                      Callback<void(Result<PartitionId>)> done);
 // Merges the partition into its left neighbour. kTooLarge: it holds more than a value may.
@@ -24,9 +25,9 @@ void merge_partition(Client& client, PartitionId partition, Callback<void(Result
 // The number of `nodes` becomes the partition's replication factor.
 void move_partition(Client& client, PartitionId partition, const std::vector<std::string>& nodes,
                     Callback<void(Result<>)> done);
-// Of the cluster: 1 to 9, or 0 for a replica on every member.
+// Sets the cluster's factor: 1 to 9, or 0 for a replica on every member.
 void set_replicas(Client& client, uint32_t factor, Callback<void(Result<>)> done);
-// Of one partition; nullopt: it follows the cluster again.
+// Sets one partition's factor; nullopt: it follows the cluster's again.
 void set_replicas(Client& client, PartitionId partition, std::optional<uint32_t> factor,
                   Callback<void(Result<>)> done);
 // A drained node stays a member, and gives up its replicas and leaders.

@@ -1,4 +1,4 @@
-// When to begin a transaction anew that others have overtaken, and when to give up.
+// The back-off and the deadline for retries of a transaction after conflicts.
 #pragma once
 
 #include <algorithm>
@@ -19,7 +19,7 @@ class Patience {
         deadline_(host_.clock->now() + std::min(timeout, kTimeoutMax)) {}
 
   Duration left() const { return deadline_ - host_.clock->now(); }
-  // Nothing: its time is over.
+  // nullopt: the deadline has passed.
   std::optional<Time> next() {
     const auto half = static_cast<uint64_t>(pause_.nanos() / 2);
     const Time at =

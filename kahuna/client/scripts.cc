@@ -49,7 +49,7 @@ struct Running : std::enable_shared_from_this<Running> {
   Script script;
   Callback<void(Result<ScriptOutcome>)> done;
   Patience patience;
-  std::string key;  // that of the node to ask
+  std::string key;  // selects the node to call
   Timestamp age;
   bool with_text;
 

@@ -2,9 +2,9 @@
 //
 //   run_script(host, client, {.text = "let n = get visits return n"}, done);
 //
-//   Z1 a script takes place at one instant, or changes nothing: when another transaction was faster it is run
-//      again, until the time is over;
-//   Z2 after a lost answer it is not run a second time. The error kUnknown means that it may have been run.
+//   Z1 a script takes effect at one instant, or changes nothing. After a conflict it runs again,
+//      until its timeout;
+//   Z2 a lost reply does not make it run twice. The error kUnknown means that it may have run.
 #pragma once
 
 #include <optional>
@@ -19,23 +19,23 @@ namespace kahuna::client {
 
 struct Script {
   std::string text;
-  // What prepare_script() has told: a node that has seen the text needs it no more.
+  // From prepare_script(). A node that has seen the text needs only the hash.
   std::string hash;
   // Names begin with @, as in the text.
   std::vector<std::pair<std::string, std::string>> parameters;
-  // Of all runs together; 300 seconds at most. `begin (timeout=…)` is about a single one.
+  // Of all runs together; 300 seconds at most. `begin (timeout=…)` limits a single one.
   Duration timeout = Duration::seconds(10);
-  // False: if another transaction was faster, the outcome is kAborted.
+  // False: a conflict ends the script with kAborted.
   bool again = true;
 };
 
 struct ScriptOutcome {
-  // The numbers are those of the first Kahuna.
+  // The numbers are those of Kahuna for .NET.
   enum class Kind : uint8_t {
     kSet = 0,
     kNotSet = 1,  // a condition did not hold
     kExtended = 2,
-    kGet = 3,  // also of what the script returns
+    kGet = 3,  // also for a returned value
     kDeleted = 4,
     kExists = 10,
     kErrored = 99,  // the script is wrong, or threw: `reason` says what and where
@@ -48,14 +48,14 @@ struct ScriptOutcome {
     std::optional<std::string> value;
     int64_t revision = -1;
     int64_t expires_ms = 0;   // since 1970; 0: never
-    int64_t modified_ms = 0;  // likewise; 0: not told
+    int64_t modified_ms = 0;  // likewise; 0: not reported
   };
   Kind kind = Kind::kGet;
-  std::vector<Item> items;   // what the last command found or did, or what the script returns
+  std::vector<Item> items;   // the last command's result, or the returned value
   std::string reason;        // if it is not ok()
-  bool can_succeed = false;  // kAborted because others were faster, or its time was over: try again
-  bool replayed = false;     // an answer was lost on the way
-  bool forgotten = false;  // ... and what it said was too long to be remembered: there are no items
+  bool can_succeed = false;  // kAborted by a conflict or a timeout: try again
+  bool replayed = false;     // a reply was lost on the way
+  bool forgotten = false;  // the lost reply was too long to record: there are no items
 
   // False: nothing was changed.
   bool ok() const {
@@ -67,7 +67,8 @@ struct ScriptOutcome {
 void run_script(Host& host, Client& client, Script script,
                 Callback<void(Result<ScriptOutcome>)> done);
 
-// Has a node read the text, and tells its hash, for scripts that are run often. kInvalid: what is wrong with it.
+// Compiles the text on a node and returns its hash, for scripts that run often. kInvalid describes
+// the script's error.
 void prepare_script(Client& client, std::string_view text, std::optional<Duration> timeout,
                     Callback<void(Result<std::string>)> done);
 

@@ -1,6 +1,6 @@
-// Sequences: numbers that are given out once each. A request that begins after another has ended gets the
-// later number. Numbers are handed to nodes in blocks, so some are left out when a node stops, unless the
-// sequence is gapless, where each request is a write.
+// Sequences: counters that issue each number once. A request that starts after another has ended
+// gets the later number. Nodes reserve numbers in blocks, so a stopped node leaves a gap. A gapless
+// sequence avoids that, and makes each request a write.
 #pragma once
 
 #include <cstdint>
@@ -16,11 +16,11 @@ namespace kahuna::client {
 struct SequenceOptions {
   int64_t start = 1;  // the first number given out
   int64_t increment = 1;
-  std::optional<int64_t> min, max;  // none: as far as numbers of its direction go, from the start
-  bool cycle = false;               // begins anew at its other bound when there are no more
+  std::optional<int64_t> min, max;  // none: from the start to the limit in its direction
+  bool cycle = false;               // wraps to its other bound when it is exhausted
   bool gapless = false;
 };
-// False: there is one of that name.
+// False: the name exists already.
 void create_sequence(Client& client, std::string_view name, SequenceOptions options,
                      Callback<void(Result<bool>)> done);
 
@@ -53,10 +53,10 @@ void alter_sequence(Client& client, std::string_view name, SequenceChange change
                     Callback<void(Result<bool>)> done);
 void delete_sequence(Client& client, std::string_view name, Callback<void(Result<bool>)> done);
 
-// Names that begin so, in order.
+// Names that begin with a prefix, in order.
 struct SequenceNames {
   std::vector<std::string> names;
-  std::string next;  // where to go on; empty: complete
+  std::string next;  // where to resume; empty: complete
 };
 void list_sequences(Client& client, std::string_view prefix, std::string_view from,
                     Callback<void(Result<SequenceNames>)> done);

@@ -2,19 +2,19 @@
 //
 //   run(host, client, {}, [](Transaction& t, Callback<void(Result<>)> end) { … }, done);
 //
-// The body may run several times: when somebody else has changed what it has read, it begins anew, and older
-// attempts come first. So it should do nothing but read and write through `t`. Code that runs in a fiber
-// (runtime/fiber.h) passes its Suspend, and is written without callbacks.
+// The body may run several times: it restarts when another transaction has changed what it read,
+// and older attempts have priority. So it should only read and write through `t`. Code on a fiber
+// (runtime/fiber.h) passes its Suspend, and needs no callbacks.
 //
 //   T1 all reads of an attempt show one instant, and its own writes;
-//   T2 a committed transaction took place at one instant between its begin and its end, as if alone
-//      (serializable), or has at least read at one and written at another, where nobody else has written the
-//      same keys in between (snapshot);
+//   T2 a serializable transaction commits at one instant between its begin and its end, as if
+//      alone. A snapshot transaction reads at one instant and writes at another, and no other
+//      transaction writes the same keys in between;
 //   T3 the error kUnknown means that it may have been committed. All others mean that it was not;
-//   T4 serializable transactions, Plans and plain writes have one order, which is that of real time. For that a
-//      transaction that only reads may have to begin again, too (docs/guarantees.md).
+//   T4 serializable transactions, Plans and plain writes have one order, which is that of real
+//      time. For that a transaction that only reads may have to restart too (docs/guarantees.md).
 //
-// The client outlives its transactions. If it goes while one runs, `done` is dropped.
+// The client outlives its transactions. If it is destroyed while one runs, `done` is dropped.
 #pragma once
 
 #include <functional>
@@ -36,8 +36,8 @@ using txn::LockMode;
 using txn::TransactionOptions;
 using Transaction = txn::Attempt;
 
-// Runs `body`, commits what it wrote, and begins anew on a conflict, until the time is over: then the error is
-// kTimeout. A body that ends with an error gives up, and that is the answer. `host` is the client's.
+// Runs `body` and commits its writes. Retries on a conflict until the timeout, and then fails with
+// kTimeout. An error of the body aborts the transaction and is returned. `host` is the client's.
 using TransactionBody = std::function<void(Transaction&, Callback<void(Result<>)> end)>;
 void run(Host& host, Client& client, TransactionOptions options, TransactionBody body,
          Callback<void(Result<Committed>)> done);
@@ -51,7 +51,7 @@ struct Condition {
     kValue = 0,     // never holds when there is no such key
     kVersion = 1,   // when it was written last; 0: there is no such key
     kCreated = 2,   // ... when it was created; 0 likewise
-    kWrites = 3,    // since it was created, with that one; 0 likewise
+    kWrites = 3,    // since its creation, inclusive; 0 likewise
     kRevision = 4,  // -1: there is no such key
     kLease = 5
   };
@@ -71,8 +71,8 @@ struct Step {
   std::optional<Duration> ttl;
 };
 
-// `then` is done when all conditions hold, else `otherwise`. Steps see what those before them did; a key is
-// written once.
+// Runs `then` if all conditions hold, else `otherwise`. A step sees the effects of earlier steps. A
+// key is written once.
 struct Plan {
   std::vector<Condition> conditions;
   std::vector<Step> then, otherwise;
@@ -85,10 +85,10 @@ struct PlanReply {
     Timestamp created;
     Revision created_revision;
   };
-  bool held = false;  // `then` was done
-  Timestamp version;  // of what was written
-  // Of the steps that were done, in their order. After a lost answer (`replayed`) there are none: it is known
-  // what was done, and not any more what was read.
+  bool held = false;  // `then` ran
+  Timestamp version;  // of the writes
+  // The results of the steps that ran, in order. Empty after a lost reply (`replayed`): the branch
+  // is recorded, but its reads are not.
   std::vector<Found> results;
   bool replayed = false;
 };

@@ -9,7 +9,8 @@ namespace kahuna::client {
 // Without their secrets.
 void list_users(Client& client, Callback<void(Result<access::Users>)> done);
 
-// Every connected node goes by the change when `done` runs. kahuna/access/secrets.h makes the wish's secret.
+// Every connected node enforces the change when `done` runs. kahuna/access/secrets.h makes the
+// command's secret.
 void change_users(Client& client, const access::Wish& wish, Callback<void(Result<>)> done);
 
 }  // namespace kahuna::client

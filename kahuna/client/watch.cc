@@ -80,7 +80,7 @@ struct Watch::State : std::enable_shared_from_this<State> {
     const bool sound = text.starts_with('w')
                            ? read_token(text, from, positions)
                            : read_number(text, 10, from) && text.empty() && from > 1;
-    // That of a write may be shared by later ones: better to tell of it again.
+    // Later writes may share a write's version, so the watch rather reports that write again.
     from -= from % 2;
     if (sound) return ask();
     // A turn later, as all callbacks.
@@ -112,7 +112,7 @@ struct Watch::State : std::enable_shared_from_this<State> {
   void on_reply(Result<Reply> reply) {
     if (!reply) {
       const ErrorCode code = reply.error().code;
-      // kClosed: the client itself was closed, and answers so at once for good.
+      // kClosed: the client itself was closed, and fails every request at once.
       const bool passes =
           has_begun && code != ErrorCode::kClosed && may_retry(code) != Retry::kNever;
       if (!passes) return ended(std::move(reply.error()));

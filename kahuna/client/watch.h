@@ -1,6 +1,6 @@
-// Watches keys: what happens to them is told in the order of each key, and nothing is left out. A watch goes
-// on when nodes die or the client was away, as long as the servers keep what was missed; otherwise it ends
-// and says so. A slow client gets more events at a time, and misses the oldest when it is too slow.
+// Watches keys: delivers every change of each key, in order. A watch survives dead nodes and
+// disconnections as long as the servers keep the missed events; otherwise it ends with an error. A
+// slow client gets larger batches, and misses the oldest events when it is too slow.
 #pragma once
 
 #include <cstdint>
@@ -21,12 +21,12 @@ struct Event {
   std::string key, value;
   Revision revision;
   Timestamp version;
-  std::string token;  // goes on behind this event, or with it again if it is one of several at once
+  std::string token;  // resumes after this event, or repeats it if it is one of several at once
 };
 
 struct WatchOptions {
-  bool prefix = false;  // all keys that begin so
-  // Empty: from now on. Otherwise a token, or a version: what was written later.
+  bool prefix = false;  // all keys with that prefix
+  // Empty: from now on. Otherwise a token, or a version after which the watch starts.
   std::string from;
   bool tokens = true;                     // each event has one
   Duration idle = Duration::seconds(15);  // `seen` runs so often even if nothing happens
@@ -36,10 +36,10 @@ struct WatchOptions {
 
 class Watch {
  public:
-  // `seen(events, token)` runs with what has happened. `ended` runs once: kTooOld when the servers do not
-  // keep what is asked for or the token is from before a restore, kWrongCluster when another cluster has taken the
-  // endpoints, kInvalid for a wrong token, or the first request's error. Neither runs after
-  // this is destroyed, which both may do. `client` outlives it.
+  // `seen(events, token)` receives the changes. `ended` runs once: kTooOld when the servers no
+  // longer keep the requested events or the token is from before a restore, kWrongCluster when
+  // another cluster has taken the endpoints, kInvalid for a wrong token, or the first request's
+  // error. Neither runs after this is destroyed, which both may do. `client` outlives it.
   Watch(Client& client, std::string key, WatchOptions options,
         Callback<void(const std::vector<Event>& events, const std::string& token)> seen,
         Callback<void(Error)> ended);

@@ -9,7 +9,7 @@ namespace {
 using rocksdb::Cache;
 using rocksdb::Slice;
 
-thread_local int64_t missing = 0;  // blocks that were looked for in vain, less those put in
+thread_local int64_t missing = 0;  // cache misses minus insertions
 
 // The calls for a second tier of cache, which we do not have, end in the plain ones here.
 class BlockCache final : public Cache {

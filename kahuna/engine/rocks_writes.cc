@@ -15,7 +15,7 @@ using rocksdb::IOOptions;
 using rocksdb::IOStatus;
 using rocksdb::Slice;
 
-// Of an errno value that it does not know RocksDB keeps the system's words alone, at the end.
+// For an unknown errno value RocksDB keeps only the system's message, at the end of its own.
 IOStatus judged(IOStatus status) {
   if (!status.IsIOError() || status.IsNoSpace()) return status;
   const std::string text = status.ToString();

@@ -1,5 +1,5 @@
-// A file system that calls a used-up quota (EDQUOT) and a limit on the size of files (EFBIG) what
-// they are to a server: a full disk. RocksDB knows ENOSPC only, and would report an I/O error.
+// A file system that reports an exhausted quota (EDQUOT) and a file size limit (EFBIG) as a full
+// disk. RocksDB knows only ENOSPC, and would report an I/O error.
 #pragma once
 
 #include <rocksdb/file_system.h>

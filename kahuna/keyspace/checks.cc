@@ -1,4 +1,4 @@
-// Judges a request by itself, before a keyspace is looked at.
+// Validates a request without reading the keyspace.
 #include <algorithm>
 #include <set>
 

@@ -1,4 +1,5 @@
-// The ports and users of keyspaces are keys of a reserved keyspace. `kahuna keyspace` writes them, and the doors follow them.
+// The ports and users of keyspaces are keys of a reserved keyspace. `kahuna keyspace` writes them,
+// and the frontends follow them.
 #pragma once
 
 #include <cstdint>

@@ -8,15 +8,15 @@ namespace kahuna::keyspace {
 class Editor : public View {
  public:
   explicit Editor(MutableRecords& records) : View(records), records_(records), saved_(root_) {}
-  // Last: writes the root if it has changed.
+  // Call it last. Writes the root if it has changed.
   void save(Term term);
 
   Refusal create(uint64_t id, int64_t revision, int64_t history_seconds);
   void destroy();
-  // For a restore: goes on at that revision, which is above the present one.
+  // For a restore: continues at that revision, which is above the present one.
   void jump_to(int64_t revision);
   void set_history(int64_t seconds);
-  // Makes them the next revision, unless there are none.
+  // Commits the changes as the next revision, unless there are none.
   void commit(const std::vector<Pair>& changes);
   Refusal compact(int64_t revision);
 

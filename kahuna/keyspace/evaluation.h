@@ -1,5 +1,5 @@
-// Works out the reply and the changes of a step, against one revision. It writes nothing, so a refusal leaves no trace,
-// and a repeated command finds its first reply again.
+// Computes the reply and the changes of a step, against one revision. It writes nothing, so a
+// refusal leaves no trace, and a repeated command finds its first reply again.
 #pragma once
 
 #include <concepts>
@@ -12,8 +12,8 @@ namespace kahuna::keyspace {
 // From this level on a revision may have shared places (layout.h), and a step has the wider limits.
 inline constexpr SemanticLevel kLargeStepLevel{6};
 
-// Of one step, a transaction as a whole. Its partition serves nobody else while it runs, and each
-// replica holds all its changes in memory.
+// The limits of one step; a transaction counts as one. Its partition serves no other request while
+// it runs, and each replica holds all its changes in memory.
 struct StepLimits {
   size_t keys_read, changes;
   size_t changed_key_bytes;  // of a step with more than kChangesMax changes
@@ -33,7 +33,7 @@ class Evaluation {
         limits_(level >= kLargeStepLevel ? kStepLimits : kFormerStepLimits),
         is_repeat_(is_repeat) {}
 
-  // Once. A range outside a transaction yields a page (pages.h).
+  // Call it once. A range outside a transaction yields a page (pages.h).
   void run(const Ask& ask, Reply& reply);
   // In order, each key once. They make up the next revision.
   const std::vector<Pair>& changes() const { return changes_; }

@@ -1,4 +1,5 @@
-// The records of a keyspace. README.md has the table. The structs are stored as they are, little-endian.
+// The layout of the records of a keyspace. README.md has the table. The structs are stored as they
+// are, little-endian.
 #pragma once
 
 #include <array>
@@ -10,7 +11,8 @@
 
 namespace kahuna::keyspace {
 
-// Of a change in the history: its revision, then 16 bits for its order within the revision. 0: none.
+// The place of a change in the history: its revision, then 16 bits for its order within the
+// revision. 0: none.
 using Place = uint64_t;
 constexpr Place first_place_of(int64_t revision) {
   return Place(revision) << 16;
@@ -43,8 +45,9 @@ struct Root {
   uint64_t is_destroyed = 0;
 };
 
-// A restore has skipped the revisions above `from` and below `to`. The revision `to` has the keys of `from`, and no
-// change. The root's record holds one behind the Root for each restore, the oldest first.
+// A restore has skipped the revisions above `from` and below `to`. The revision `to` has the keys
+// of `from`, and no change. The root's record holds one after the Root for each restore, the oldest
+// first.
 struct Jump {
   int64_t from = 0, to = 0;
 };
@@ -62,7 +65,7 @@ struct Mark {
   uint16_t is_last = 0;  // of its revision
 
   Shelf shelf() const { return version > 0 ? Shelf::kKey : Shelf::kDeleted; }
-  // Of the last change at a place.
+  // For the last change at a place.
   Place next_place() const { return is_last ? first_place_of(revision_at(place) + 1) : place + 1; }
   Pair pair(std::string key) const {
     return {std::move(key), {}, created, revision_at(place), version, lease};
@@ -99,7 +102,7 @@ std::string number_part(uint64_t number);
 std::string key_part(std::string_view key);
 uint64_t number_in(std::string_view part);
 std::string key_in(std::string_view part);
-// The first name behind all that begin with `prefix`.
+// The first name after all that begin with `prefix`.
 std::string behind(std::string prefix);
 
 }  // namespace kahuna::keyspace

@@ -11,7 +11,7 @@
 
 namespace kahuna::keyspace {
 
-// All that the partition must remember of an executed command.
+// The record that the partition keeps of an executed command.
 struct Receipt {
   uint64_t keyspace = 0;
   int64_t before = 0, after = 0;  // revisions
@@ -30,8 +30,8 @@ struct LogEntry {
 Reply execute(MutableRecords& records, const Ask& ask, const LogEntry& entry, Receipt& receipt);
 // Not for kRenew, which is executed again.
 Reply repeat(Records& records, const Ask& ask, const Receipt& receipt);
-// The record's deadline has passed. It is removed, or gets a later one. `work` counts the keys of all such calls for one
-// entry, and too much of it puts the rest off.
+// The record's deadline has passed. It is removed, or gets a later one. `work` counts the keys of
+// all such calls for one entry, and too much of it defers the rest.
 void on_deadline(MutableRecords& records, std::string_view name, Term term, size_t& work);
 // For a restore: the root's record with a revision of at least `floor`, and at least `distance` above its own.
 // nullopt: the record is malformed.

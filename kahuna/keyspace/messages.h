@@ -21,7 +21,7 @@ inline constexpr size_t kBranchStepsMax = 128, kStepsMax = 4096, kDepthMax = 32;
 // Keys that one revision deletes for a lease, and that it changes below level 6 (evaluation.h).
 inline constexpr size_t kChangesMax = 16'384;
 inline constexpr size_t kRenewalsMax = 1024;
-// Of a transaction or a deletion, which is answered in one piece.
+// The reply to a transaction or a deletion is not paged.
 inline constexpr size_t kTxnReplyBytesMax = 6 << 20;
 inline constexpr int64_t kLeaseSecondsMin = 2, kSecondsMax = 9'000'000'000;
 inline constexpr int64_t kFirstRevisionMax = int64_t{1} << 46;
@@ -83,7 +83,7 @@ struct Ask {
     kRevoke,      // leases[0]
     kCreate,      // at `revision`, or at 1; it keeps `seconds` of history, or all of it for 0
     kSetHistory,  // to `seconds`
-    kDestroy,     // the keyspace is gone at once, and its records go in the background
+    kDestroy,     // the keyspace is gone at once, and its records are removed in the background
     kStatus,
     kShowLease,  // leases[0]
     kLeaseKeys,  // likewise, with its keys in Reply::step.pairs
@@ -124,7 +124,7 @@ enum class Refusal : uint8_t {
 };
 
 struct Status {
-  uint64_t id = 0;  // never 0, and another one when the name is used again
+  uint64_t id = 0;  // never 0; a reused name gets a new id
   int64_t revision = 0, compacted = -1;
   uint64_t term = 0;            // rises when another leader writes
   int64_t keys = 0, bytes = 0;  // bytes of the history too
@@ -152,19 +152,19 @@ struct Event {
 
 struct Reply {
   Refusal refusal = Refusal::kNone;
-  Status status;  // of refusals too, if the keyspace has judged them
+  Status status;  // of refusals too, if the keyspace has evaluated them
   StepReply step;
   std::vector<Lease> leases;
   // All events up to the revision `through`, which may lie below Status::revision.
   std::vector<Event> events;
   int64_t through = 0;
   std::string cursor;  // pages.h
-  // Of events that are refused as compacted: the revision at which the last restore went on; 0: there was none.
+  // For events refused as compacted: the revision at which the last restore continued; 0: none.
   int64_t restored = 0;
 };
 
 uint8_t kind_of(const Ask& ask);
-// The refusal that needs no look at the keyspace, or kNone.
+// Validates the request without reading the keyspace. kNone: it is valid.
 Refusal check(const Ask& ask);
 
 std::string encode(const Ask& ask);

@@ -89,7 +89,7 @@ std::optional<Reply> Pages::add_to_deletion(Reply page) {
 
 std::optional<Reply> Pages::add_to_read(Reply page) {
   const bool is_range = ask_.what == Ask::What::kStep && ask_.step.what == Step::What::kRange;
-  // A client that reads the newest revision must not hear of a compaction.
+  // A client that reads the newest revision must not get a compaction error.
   const bool is_overtaken =
       is_range && page.refusal == Refusal::kCompacted && selection_.revision <= 0;
   if (whole_ && (is_overtaken || page.status.id != whole_->status.id)) {

@@ -1,4 +1,5 @@
-// A leader answers a long read in pages, so that it serves others in between. This class joins them.
+// Joins the pages of a long read. A leader replies in pages, so that it can serve other requests in
+// between.
 //
 // All pages of a range are read at the revision of the first. Pages of events are joined up to the end of a revision.
 // A request for the keys of a lease that has a limit gets its first page only. Older leaders ignore that limit.

@@ -1,7 +1,8 @@
-// The storage under one keyspace: small ordered records, each with a deadline perhaps. A partition provides it.
+// The storage under one keyspace: small ordered records, each with an optional deadline. A
+// partition provides it.
 //
-// No name is a prefix of another, but for the empty one. After an error of the storage all records seem absent, and the
-// provider discards the outcome.
+// No name is a prefix of another, except the empty one. After an error of the storage all records
+// seem absent, and the provider discards the outcome.
 #pragma once
 
 #include <functional>

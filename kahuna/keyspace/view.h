@@ -41,7 +41,7 @@ class View {
  protected:
   std::string name(Shelf shelf, std::string_view rest = {}) const;
   std::string change_name(Place place, std::string_view key) const;
-  // `place`, or the first place behind the jumps in which it lies.
+  // `place`, or the first place after the jumps in which it lies.
   Place past_jumps(Place place) const;
   std::string stored_root() const;
   Root root_;

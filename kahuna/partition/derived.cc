@@ -21,7 +21,7 @@ Result<> Derived::load(engine::Engine& engine, const Descriptor& descriptor) {
   return {};
 }
 
-// The walk sees what the engine has; what it does not have yet is among the names.
+// The walk covers the engine's records. The names already cover the unsaved ones.
 void Derived::begin(bool fresh) {
   kept_ = true;
   complete_ = fresh;
@@ -42,7 +42,7 @@ void Derived::shrink(const Descriptor& descriptor, engine::WriteBatch& batch) {
 
 void Derived::add_space(std::string_view position) {
   const std::string key = key_of(position);
-  if (key.empty()) return;  // what lies there is no key
+  if (key.empty()) return;  // the record is not a key
   const std::string_view space = space_of(key);
   if (space.size() < key.size()) {
     std::string& recent = recent_[hash64(as_bytes(space)) % kRecent];
@@ -114,7 +114,7 @@ Result<> Derived::walk(engine::Engine& engine, size_t records) {
     if (malformed) return false;
     const std::string_view position = position_in_record_row(row);
     add_space(position);
-    // A change that came meanwhile counts more.
+    // A change made during the walk takes precedence.
     if (record->fields.deadline) deadlines_.add(position, record->fields.deadline);
     return true;
   };
@@ -136,7 +136,7 @@ Result<std::vector<Mortal>> Derived::first_mortal(engine::Engine& engine, const 
     first.push_back({deadline, std::string(position)});
     return first.size() < count;
   }));
-  // What is not saved yet, as far as it belongs to the first ones.
+  // Adds the unsaved deadlines that belong among the first ones.
   const bool whole = first.size() < count;
   const Mortal last = whole ? Mortal{LogTime(UINT64_MAX), {}} : first.back();
   for (const Deadlines* unsaved : {&deadlines_saving_, &deadlines_})
@@ -149,7 +149,7 @@ Result<std::vector<Mortal>> Derived::first_mortal(engine::Engine& engine, const 
 
 Result<> Derived::visit_spaces(engine::Engine& engine, std::string_view from,
                                const std::function<bool(std::string_view)>& visit) const {
-  // The engine's, with those that it does not have yet in between.
+  // Merges the engine's names with the unsaved ones.
   auto unsaved = unsaved_.lower_bound(from), saving = saving_.lower_bound(from);
   const auto next_pending = [&]() -> std::optional<std::string_view> {
     if (unsaved == unsaved_.end() && saving == saving_.end()) return std::nullopt;

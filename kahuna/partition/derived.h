@@ -1,8 +1,8 @@
-// Rows that follow from a partition's records: the names of the spaces in which keys were written, in
-// order, and what has a deadline. They are kept as records change. After an upgrade, or when another node
-// has sent the state, a walk through all records makes them, in steps.
+// Indexes derived from a partition's records: the ordered names of the spaces that have keys, and
+// the records that have a deadline. Writes maintain them. After an upgrade or a snapshot from
+// another node, an incremental walk over all records rebuilds them.
 //
-//   V1 no answer but that of a listing depends on them, and that one is not given before they are
+//   V1 only the replies of listings depend on them, and a listing is not answered before they are
 //      complete;
 //   V2 a name stays until the last key of its space was forgotten.
 #pragma once
@@ -25,15 +25,15 @@ namespace kahuna::partition {
 class Derived {
  public:
   Result<> load(engine::Engine& engine, const Descriptor& descriptor);
-  // The partition is above the first release's level from now on: below it no rows of this are kept.
-  // `fresh`: it has no records yet.
+  // Starts to maintain the rows, once the partition is above the first release's level. `fresh`: it
+  // has no records yet.
   void begin(bool fresh);
   // The partition was split: `batch` removes the rows, and a walk makes those of the smaller range.
   void shrink(const Descriptor& descriptor, engine::WriteBatch& batch);
 
   // `before` is about to be replaced by `after`.
   void on_write(std::string_view position, const Head& before, const Head& after);
-  // The last trace of the last key of a space goes.
+  // The last record of the last key of a space is purged.
   void on_forget(const std::string& space);
   void collect(engine::WriteBatch& batch);
   void saved() {
@@ -42,9 +42,9 @@ class Derived {
   }
 
   bool complete() const { return complete_; }
-  // Records are to be looked at.
+  // Whether the walk has records left.
   bool walks() const { return kept_ && !complete_; }
-  // Looks at so many records more, as the engine has them. What is unsaved is known already.
+  // Walks over so many more records of the engine. Unsaved records are already indexed.
   Result<> walk(engine::Engine& engine, size_t records);
 
   // Contract: StateMachine::first_mortal.
@@ -65,12 +65,12 @@ class Derived {
   std::string walked_, end_;  // record rows: where the walk goes on, and where it ends
   bool kept_ = false;
   bool complete_ = false;
-  bool marked_ = false;  // ... and the engine says so
+  bool marked_ = false;  // the engine records the completion
   Names unsaved_, saving_;
   std::vector<std::string> gone_;  // names
-  // By hash: names that have a row or will get one, so that a bucket's keys ask for it once.
+  // By hash: names that have a row or will get one, so that a bucket's keys request it once.
   std::array<std::string, kRecent> recent_;
-  // What has got another deadline since the last collect(), in order of the first change.
+  // The records whose deadline changed since the last collect(), in order of first change.
   class Deadlines {
    public:
     struct Change {
@@ -78,7 +78,7 @@ class Derived {
       LogTime saved, now;  // that of the engine's row, and of the next one
     };
     void note(std::string_view position, LogTime saved, LogTime now);
-    // Unless it is there.
+    // Does nothing if the position is present.
     void add(std::string_view position, LogTime now);
     void clear() {
       places_.clear();

@@ -3,8 +3,8 @@
 //
 //   U1 the pages of a walk tile all positions. Of meta's records they hold only the users;
 //   U2 a page waits for the intents in its range, as every read does;
-//   U3 a page of changes holds all records written after `since`, tombstones included, and all living
-//      records with a deadline. If the partition has forgotten a later deletion, the page is whole.
+//   U3 a page of changes holds all records written after `since`, tombstones included, and all live
+//      records with a deadline. If the partition has purged a later deletion, the page is whole.
 #pragma once
 
 #include "kahuna/partition/kinds.h"
@@ -24,12 +24,12 @@ struct DumpAsk {
 };
 std::string encode_dump_ask(const DumpAsk& ask);
 std::optional<DumpAsk> decode_dump_ask(std::string_view body);
-// The key of the request. It only leads a client to the right node.
+// The key of the request. It only routes a client to the right node.
 std::string dump_key(const DumpAsk& ask);
 
 struct DumpPage {
   std::string from = {}, next = {};  // `next` is empty in the last page
-  Timestamp below = {};              // for the next ask
+  Timestamp below = {};              // for the next request
   std::string rows = {};
   bool is_whole = false;  // earlier backups do not count for [from, next)
   bool has_history = false;

@@ -35,7 +35,7 @@ void Gaps::cut(std::string_view position) {
 
 Result<> Gaps::visit(engine::Engine& engine, const HeadCache& heads, const PositionRange& range,
                      const RecordVisitor& visitor) {
-  Gap run{range.start};  // since the last living record
+  Gap run{range.start};  // since the last live record
   bool goes_on = true;
   const RecordVisitor take = [&](std::string_view position, const Head& head) {
     if (!head.alive) return ++run.tombstones, true;

@@ -1,5 +1,6 @@
-// Keyspaces (kahuna/keyspace) inside a partition. The root of one is the record of the key kNamePrefix + name. Its other
-// records follow that key, where no boundary can lie. So splits, merges, snapshots and backups treat them as any records.
+// Stores keyspaces (kahuna/keyspace) inside a partition. The root of one is the record of the key
+// kNamePrefix + name. Its other records follow that key, where no boundary can lie. So splits,
+// merges, snapshots and backups treat them as any records.
 #pragma once
 
 #include "kahuna/keyspace/messages.h"

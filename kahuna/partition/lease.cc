@@ -7,7 +7,7 @@ namespace {
 
 constexpr size_t kNameBytes = 16;
 constexpr size_t kHashPrefixBytes = 1 + 1 + 8;
-// No key's position goes on like this behind its hash: a byte 00 of a key is followed by FF.
+// No key's position continues like this after its hash: a byte 00 of a key is followed by FF.
 constexpr std::string_view kMark("\x00\x02", 2), kEnd("\x00\x01", 2), kKeys("\x00\x03", 2);
 
 std::string base_of(std::string_view name) {

@@ -1,12 +1,13 @@
-// Leases: keys that go together when a time is over that was not renewed. A lease lies where a key of its
-// id would, under a position that no key has, and so do the keys that were attached to it.
+// Leases: keys that are deleted together when a shared time to live runs out. A lease and its
+// attachments are stored where a key named as its id would be, under positions that no key has.
 //
 //   J1 a key is attached before it is written, so the lease knows of every key that may name it;
-//   J2 when a lease ends its row says so, and stays until each attached key has been told (Leases,
-//      kahuna/node/services/leases.h). The partition of a key remembers that, as an operation of the lease: a
-//      write that comes later, under the lease, is refused;
-//   J3 a write names the stamp of its attachment. What was told to the key is stamped above that: when
-//      the partition has forgotten it, the floor is above the attachment too, and the write is refused.
+//   J2 an ended lease keeps its row until each attached key has been dropped
+//      (kahuna/node/services/leases.h). The key's partition records the drop as an operation of the
+//      lease, and refuses any later write under the lease;
+//   J3 a write names the stamp of its attachment, and the drop has a higher stamp. Once the
+//      partition has evicted the drop's record, its floor is above the attachment, so it still
+//      refuses the write.
 #pragma once
 
 #include <cstdint>
@@ -20,7 +21,7 @@
 namespace kahuna::partition {
 
 inline constexpr uint8_t kLeaseType = 1;  // of a record (record.h)
-inline constexpr LogTime kLeaseEnded{1};  // the deadline of one whose keys are to be told
+inline constexpr LogTime kLeaseEnded{1};  // the deadline of a lease whose keys await the drop
 inline constexpr size_t kLeaseKeysMax = 100'000;
 
 // Ids are written as 16 hexadecimal digits.
@@ -29,11 +30,11 @@ std::optional<uint64_t> lease_id(std::string_view name);
 
 std::string lease_position(std::string_view name);
 std::string attachment_position(std::string_view name, std::string_view key);
-// Of all attachments from that key on.
+// The range of all attachments from that key on.
 PositionRange attachments(std::string_view name, std::string_view from);
 // The key in the position of an attachment.
 std::string attached_key(std::string_view name, std::string_view position);
-// The lease at a position; nothing: another record is there.
+// The lease at a position; nullopt for another kind of record.
 std::optional<std::string> lease_at(std::string_view position);
 
 }  // namespace kahuna::partition

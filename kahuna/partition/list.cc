@@ -16,7 +16,7 @@ constexpr size_t kRecordsPerSpaceMax = 2'000;
 constexpr size_t kSpacesMax = 5'000;
 constexpr size_t kNamesAtOnce = 64;
 
-// The smallest keys from `from` on. What lies at or behind `bound` was not all looked at.
+// The smallest keys from `from` on. Keys at or after `bound` were not all examined.
 class Finder {
  public:
   Finder(engine::Engine& engine, const HeadCache& heads, const Derived& derived,
@@ -31,13 +31,13 @@ class Finder {
         limit_(limit) {}
 
   Result<> run() {
-    // A space whose name is shorter than `from` may have keys behind it: one that `from` would be in,
-    // or inside, or beside, as "a" is to "a-b".
+    // A space whose name is shorter than `from` may have keys after it: one that `from` would be
+    // in, or inside, or beside, as "a" is to "a-b".
     for (size_t end = 0; end < from_.size(); ++end)
       if (from_[end] <= '/' && may_match(from_.substr(0, end)) &&
           !MUTANT(listing_skips_shorter_spaces))
         RETURN_IF_ERROR(look_into(from_.substr(0, end)));
-    // Names come first, since an engine is not asked while it shows rows.
+    // Names come first, since the engine cannot be called during a scan.
     std::string from = from_;
     for (size_t spaces = 0;;) {
       ASSIGN_OR_RETURN(const std::vector<std::string> names, names_from(from));
@@ -57,7 +57,7 @@ class Finder {
   }
 
   std::map<std::string, ListItem> found;
-  std::optional<std::string> bounded;  // nothing: all was looked at
+  std::optional<std::string> bounded;  // nullopt: all keys were examined
 
  private:
   Result<std::vector<std::string>> names_from(std::string_view from) const {
@@ -70,7 +70,7 @@ class Finder {
     return names;
   }
 
-  // No key, and not asked for.
+  // The name is not a key, and was not requested.
   bool is_hidden(std::string_view name) const {
     return name.starts_with(kNamedPrefix) && !request_.prefix.starts_with(kNamedPrefix);
   }
@@ -127,7 +127,7 @@ class Finder {
   const size_t limit_;
 };
 
-// The folder that the key is in, seen from the prefix; none when it is beside.
+// The folder that the key is in, seen from the prefix; none when it is in no folder.
 std::optional<std::string> folder_of(std::string_view key, std::string_view prefix) {
   const size_t slash = key.find('/', prefix.size());
   if (slash == std::string_view::npos) return std::nullopt;
@@ -156,7 +156,7 @@ Result<ListPage> list_keys(engine::Engine& engine, const HeadCache& heads, const
   ListPage page;
   page.next = std::string(request.from);
   do {
-    // Folders are found one by one: what lies in one is skipped.
+    // Folders are found one by one: the keys inside one are skipped.
     Finder finder(engine, heads, derived, descriptor, request, page.next,
                   request.folders ? 1 : request.limit);
     RETURN_IF_ERROR(finder.run());

@@ -1,5 +1,5 @@
-// Keys of one partition by prefix, in the order of their names, whatever their spaces. A page reads the
-// names of matching spaces and keys that match, and nothing else.
+// Lists the keys of one partition by prefix, ordered by name across all spaces. A page reads only
+// the names of matching spaces and the matching keys.
 #pragma once
 
 #include <string>
@@ -16,7 +16,7 @@ struct ListRequest {
   std::string_view prefix;
   std::string_view from;  // the first key that may be in the page
   size_t limit = 0;       // 1..1000
-  // Keys with a '/' behind the prefix are shown as folders: their name up to there, once.
+  // Keys with a '/' after the prefix are shown as folders: their name up to there, once.
   bool folders = false;
   Timestamp at = kLatest;
 };
@@ -29,10 +29,10 @@ struct ListItem {
 };
 struct ListPage {
   std::vector<ListItem> items;
-  std::string next;  // where to go on; empty: complete
+  std::string next;  // where to resume; empty: complete
 };
 
-// The first key that is behind all that `item` stands for.
+// The first key after all keys that `item` stands for.
 std::string after(const ListItem& item);
 
 Result<ListPage> list_keys(engine::Engine& engine, const HeadCache& heads, const Derived& derived,

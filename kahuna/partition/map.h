@@ -1,5 +1,6 @@
-// Which partition owns which positions. A value; the map tiles the whole space without gap or
-// overlap: a position belongs to the partition with the greatest start at or below it.
+// The partition map: a value that gives the owner of each position. It tiles the whole space
+// without gap or overlap. A position belongs to the partition with the greatest start at or below
+// it.
 #pragma once
 
 #include <map>
@@ -19,9 +20,9 @@ class Map {
   Map() = default;  // empty: not known yet
   explicit Map(const std::vector<Descriptor>& founded);
 
-  // Takes in a descriptor that a partition has had, in any order: generations tell the later one (reshape.h). Partitions
-  // that it has absorbed go. Until a child is learned, its parent stands for it. False: the descriptor is no news.
-  // References into the map end here.
+  // Adds a past or present descriptor. Order is irrelevant, since the higher generation wins
+  // (reshape.h). Removes the partitions that it has absorbed. A parent stands for its child until
+  // the child is learned. False: the descriptor adds nothing. Invalidates references into the map.
   bool learn(const Descriptor& descriptor);
   // Whether that partition is known to have been absorbed.
   bool is_absorbed(const Descriptor& descriptor) const;

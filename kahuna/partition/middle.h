@@ -1,4 +1,5 @@
-// Where to split a partition. A boundary between two spaces is preferred, since a whole bucket is cheaper to use.
+// Chooses the point at which a partition is split. A boundary between two spaces is preferred,
+// since a whole bucket is cheaper to use.
 #pragma once
 
 #include <string>

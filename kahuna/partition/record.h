@@ -1,4 +1,4 @@
-// What a key has beside its value. For now all values are bytes.
+// The metadata of a key. For now all values are bytes.
 #pragma once
 
 #include <cstdint>
@@ -9,12 +9,12 @@ namespace kahuna::partition {
 
 struct Fields {
   LogTime deadline;    // it expires when log time is greater; 0: never
-  uint64_t lease = 0;  // it goes when that lease ends; 0: none
+  uint64_t lease = 0;  // it is deleted when that lease ends; 0: none
   uint8_t type = 0;    // 0: bytes
   friend bool operator==(const Fields&, const Fields&) = default;
 };
 
-// The write since which the key has been there: its first, or the first after a deletion.
+// The write that created the key: its first, or the first after a deletion.
 struct Origin {
   Timestamp version;
   Revision revision;

@@ -20,7 +20,7 @@ Judgement judge_absorb(const reshape::Reshape& absorb, Descriptor own, const Mer
   }
   if (own.generation > absorb.left_generation() && !MUTANT(absorb_ignores_the_generation))
     return {};
-  // No final answer: the frozen partition asks again.
+  // The reply is not final: the frozen partition retries.
   if (merges.frozen_for != 0 || own.end != right.start || own.generation < absorb.left_generation())
     return {Outcome::kOutOfRange};
   if (!absorb.content()) {

@@ -1,4 +1,4 @@
-// Splits and merges, as a partition's log has them.
+// The log commands that split and merge partitions.
 //
 // A split is one entry: the partition ends at the boundary, and a child begins there with a copy of its small state.
 // The records stay where they lie. A merge moves a small partition by value: the right partition freezes, and its left
@@ -8,9 +8,10 @@
 //   S2 the generation of a position's owner rises with every change of that owner's range. Of two descriptors that
 //      share a position, the higher generation is the later one;
 //   S3 every command names a generation, so a command that arrives twice changes nothing;
-//   S4 a frozen partition applies and reads nothing. It unfreezes only after a refusal, and a refusal is final: the
-//      generation that the freeze has named is over;
-//   S5 the owner of the position before an absorbed partition's start remembers the merge for good.
+//   S4 a frozen partition applies and reads nothing. It unfreezes only after a refusal, and a
+//      refusal is final: the generation that the freeze has named has passed;
+//   S5 the owner of the position before an absorbed partition's start remembers the merge
+//      permanently.
 #pragma once
 
 #include <optional>
@@ -25,9 +26,11 @@ namespace kahuna::partition {
 
 inline constexpr SemanticLevel kReshapeLevel{4};
 
-// The commands name their partition (node::Request::partition), and no key. A refused command is answered kNotSet.
+// The commands name their partition (node::Request::partition), and no key. A refused command gets
+// kNotSet.
 inline constexpr CommandKind kSplit{80}, kFreeze{81}, kUnfreeze{82}, kAbsorb{83};
-// Queries. kContent answers with the body of the `absorb` of a frozen partition, of at most Query::limit bytes.
+// Queries. kContent returns the body of the `absorb` of a frozen partition, of at most Query::limit
+// bytes.
 inline constexpr CommandKind kContent{84}, kReplicas{85};
 constexpr bool is_reshape(CommandKind kind) {
   return kind >= kSplit && kind <= kAbsorb;
@@ -37,11 +40,11 @@ struct Split {
   uint64_t generation = 0;  // of the parent
   PartitionId child;        // an id that was never used
   std::string at;        // a boundary (position.h); empty: the parent's leader chooses the middle
-  bool by_load = false;  // ... of recent requests, and not of the bytes
+  bool by_load = false;  // the middle of recent requests, not of the bytes
 };
 Command split_command(const Split& split);
 Split read_split(std::string_view body);  // of a valid command
-// Begins a merge. The leaders of `right` see to the rest (node/merges.h).
+// Begins a merge. The leaders of `right` complete it (node/balancer/merges.h).
 Command freeze_command(const Descriptor& left, const Descriptor& right);
 Command unfreeze_command(uint64_t left_generation);
 
@@ -56,7 +59,7 @@ std::optional<Merges> decode_merges(std::string_view bytes);
 std::string encode_descriptor(const Descriptor& descriptor);
 std::optional<Descriptor> decode_descriptor(std::string_view bytes);
 
-// The range of a partition's ephemeral half: the spaces that begin in the partition.
+// The range of a partition's ephemeral store: the spaces that begin in the partition.
 Descriptor whole_spaces(Descriptor descriptor);
 // Whether `later` shows that the partition `earlier` was absorbed (S1, S2).
 inline bool was_absorbed(const Descriptor& earlier, const Descriptor& later) {
@@ -64,7 +67,7 @@ inline bool was_absorbed(const Descriptor& earlier, const Descriptor& later) {
          later.contains(earlier.start);
 }
 
-// How a partition answers a valid command, and the descriptor that follows if the command takes effect.
+// A partition's reply to a valid command, and its new descriptor if the command takes effect.
 struct Judgement {
   Outcome outcome = Outcome::kNotSet;
   std::optional<Descriptor> next = {};

@@ -1,4 +1,4 @@
-// Descriptors inside the tables of schemas/reshape.fbs.
+// Converts descriptors to and from the tables of schemas/reshape.fbs.
 #pragma once
 
 #include "kahuna/partition/state_machine.h"

@@ -1,9 +1,11 @@
-// The floors of a restored cluster. Its backup lacks the tokens and revisions that the old cluster gave out later, so
-// both go on from a number that grows with the time, faster than any cluster counts. A fixed jump would repeat when
-// one backup is restored twice.
+// The lowest fencing tokens and revisions of a restored cluster. Its backup lacks those that the
+// old cluster issued later, so both continue from a floor that grows with the time, faster than any
+// cluster counts. A fixed jump would repeat numbers when one backup is restored twice.
 //
-//   J1 a partition of a restored cluster has a first token of at least kTokenFloorMin, and no other partition has;
-//   J2 tokens stay below 2^53 until the year 2085, and the revisions of keyspaces below 2^48 until 2094.
+//   RF1 a partition of a restored cluster has a first token of at least kTokenFloorMin, and no
+//      other partition has;
+//   RF2 tokens stay below 2^53 until the year 2085, and the revisions of keyspaces below 2^48 until
+//      2094.
 #pragma once
 
 #include <algorithm>

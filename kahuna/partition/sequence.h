@@ -1,11 +1,11 @@
-// Sequences: numbers of which none is given twice. A sequence is the record of a key of its own, which no
-// request about keys reaches. Values are reserved there, one block after the other: by leaders, which give
-// them out from memory (node/blocks.h), or for a single request.
+// Sequences: counters that issue each number once. A sequence is a record under a reserved key that
+// key requests cannot reach. Values are reserved from it in consecutive blocks, either for a single
+// request or by a leader that issues them from memory (node/services/blocks.h).
 //
-//   N1 what is reserved is never reserved again, unless the sequence cycles, is created anew, or is told to
-//      go on elsewhere;
-//   N2 every reservation gives the record another version, by which leaders know whether a block of theirs
-//      is the latest.
+//   SQ1 a value is reserved once, unless the sequence cycles, is created again, or is set to
+//      continue from another value;
+//   SQ2 every reservation changes the record's version, so a leader can check whether its block is
+//      the latest.
 #pragma once
 
 #include <cstdint>
@@ -34,7 +34,7 @@ struct SequenceValues {
   uint64_t count = 0;
 };
 
-// Takes that many values, in a row; `as_many`: or as many as there are before the bound. Nothing: they do
+// Takes that many consecutive values; with `as_many`, fewer if the bound is near. nullopt: they do
 // not fit.
 std::optional<SequenceValues> take(SequenceState& state, uint64_t count, bool as_many);
 

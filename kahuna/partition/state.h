@@ -1,4 +1,5 @@
-// The inside of a StateMachine. Included by state_machine.cc, state_reshape.cc and commands/dump.cc only.
+// The private state of a StateMachine. Included by state_machine.cc, state_reshape.cc and
+// commands/dump.cc only.
 #pragma once
 
 #include <deque>
@@ -49,8 +50,8 @@ struct StateMachine::State {
   Revision first_token;              // of locks (lock.h), or of all keys
   uint64_t ephemeral_begins = 0;
   raft::LogPosition ephemeral_begin;
-  bool ephemeral_left = false;   // the former leader has left one whole ...
-  bool ephemeral_whole = false;  // ... and so are its parts here
+  bool ephemeral_left = false;   // the former leader logged a complete store
+  bool ephemeral_whole = false;  // all its parts are here
   std::vector<std::string> ephemeral_parts, ephemeral_taken;
   Derived derived;
   Gaps gaps;
@@ -58,7 +59,7 @@ struct StateMachine::State {
   Timestamp purged;              // as in the header
   std::vector<Changed> changed;  // by the last entry
   StateRow saved_state;
-  raft::LogPosition applied;              // index 0 = the engine has no mark of this group
+  raft::LogPosition applied;              // index 0 = the engine has no applied index of this group
   std::deque<Watermark> operations_rows;  // stamps of the rows collected, ascending
   size_t unsaved_operations = 0;          // newest of `operations` that no row holds
   std::string members;                    // as in the header
@@ -76,12 +77,13 @@ struct StateMachine::State {
                             size_t& rows, std::string& next);
   Result<uint64_t> sum_of(const PositionRange& range, size_t& rows, Timestamp at = kLatest,
                           uint64_t sum = 0);
-  // How a command ends that is answered from a record, or whose record may be gone; nothing: it may begin.
+  // The reply to a command that has an exactly-once record, or whose record may be evicted.
+  // nullopt: the command may run.
   std::optional<Reply> known(const OperationId& id);
   Result<Reply> execute(const CommandView& command, const raft::Entry& entry);
   void rise(SemanticLevel to);
   Timestamp draw_version(const CommandView& command, Watermark stamp);
-  // The stamp that is told to whoever reads that version.
+  // The stamp that a reader of that version receives.
   Watermark stamp_of(Timestamp of) const {
     return level > kFirstSemanticLevel ? last : Watermark(of.value());
   }

@@ -145,7 +145,7 @@ void StateMachine::State::absorb(const reshape::Content& content, const Descript
   horizon = std::max(horizon, Timestamp(content.horizon()));
   purged = std::max(purged, theirs.purged);
   first_token = std::max(first_token, theirs.first_token);
-  // New ephemeral keys and locks begin above the revisions that both halves have given out.
+  // New ephemeral keys and locks begin above the revisions that both stores have issued.
   if (theirs.ephemeral_begins > 0)
     ephemeral_begins =
         count_after_ephemeral_loss(std::max(ephemeral_begins, theirs.ephemeral_begins), version);

@@ -1,5 +1,5 @@
-// Transactions that are known beforehand: conditions, and what is done when all of them hold, or else. Judged
-// by a partition in one entry, or by a coordinator that has read the keys.
+// One-shot transactions: conditions, the steps to run if all hold, and the steps to run otherwise.
+// A partition evaluates one in a single entry, or a coordinator does after it has read the keys.
 #pragma once
 
 #include <cstdint>
@@ -17,7 +17,7 @@ struct Condition {
     kValue = 0,     // never holds when there is no such key
     kVersion = 1,   // 0: there is no such key
     kCreated = 2,   // likewise
-    kWrites = 3,    // since it was created, with that one; 0: likewise
+    kWrites = 3,    // since its creation, inclusive; 0: likewise
     kRevision = 4,  // -1: likewise
     kLease = 5
   };
@@ -29,7 +29,7 @@ struct Step {
 
 bool holds(const txn::Condition& condition, const Head& found);
 
-// Of a get all that was found; of others whether it changed something.
+// A get has all that it found. Other steps report only whether they changed something.
 struct StepResult {
   bool done = false;
   std::string value;

@@ -1,12 +1,12 @@
-// Transactions that are under way in a partition: intents, which say what a key will hold, and records of
-// those whose anchor lies here, the first key that they may write.
+// The open transactions of a partition: their intents (the pending writes of keys), and the records
+// of the transactions anchored here. The anchor is the first key that a transaction may write.
 //
-//   I1 an intent lies on a key from Prepare to Settle, and nobody else writes the key meanwhile. Its
-//      transaction is committed above the version that its entry drew, if at all;
-//   I2 a record names every key that its transaction writes, wherever that lies, and goes when all their
-//      intents are settled;
-//   I3 a transaction's fate is what the anchor's log says first. It is remembered like any operation;
-//   I4 all of this is in memory. The engine has it for a restart, and for other replicas.
+//   I1 a key has an intent from Prepare to Settle, and no other write to it succeeds meanwhile. The
+//      transaction commits, if at all, above the version that the intent's entry drew;
+//   I2 a record names every key that its transaction writes, in any partition. It is removed when
+//      all their intents are resolved;
+//   I3 the first decision in the anchor's log is the outcome. It is recorded like any operation;
+//   I4 all of this is in memory. The engine stores it for restarts and for other replicas.
 #pragma once
 
 #include <cstdint>
@@ -32,20 +32,20 @@ struct Descriptor;
 
 // The only byte of a reply's body, and of rows.
 enum class Verdict : uint8_t {
-  kUndecided = 0,  // also of what the anchor does not know
+  kUndecided = 0,  // also for a transaction unknown to the anchor
   kCommitted = 1,
   kAborted = 2,
   kPrepared = 3,
-  kConflict = 4,  // of a Prepare: somebody has written there since
-  kTooMuch = 5,   // of a Commit: it rests on too many rows for one entry
-  kInTheWay = 6,  // an intent is; the body's rest says whose
+  kConflict = 4,  // of a Prepare: the key was written since
+  kTooMuch = 5,   // of a Commit: it depends on too many rows for one entry
+  kInTheWay = 6,  // an intent blocks; the rest of the body names its owner
 };
 
-// What a write leaves as it was.
+// The part of a key that a write leaves unchanged.
 enum class Keeps : uint8_t {
   kNothing = 0,
   kExpiry = 1,
-  kValue = 2  // only the expiry changes; a key that is not there stays so
+  kValue = 2  // only the expiry changes; an absent key stays absent
 };
 
 struct Intent {
@@ -70,14 +70,14 @@ struct TransactionRecord {
   Timestamp commit;
 };
 
-// Keys in a range that a transaction rests on, at most, when it takes several partitions.
+// The most keys in a range that a transaction over several partitions may depend on.
 inline constexpr size_t kCheckedRowsMax = 100'000;
 
-// The revision in a reply to `decide`: the run that asks is the committed one. Two runs of one operation may ask
-// for the same time.
+// The revision in a reply to `decide`: the requesting run is the committed one. Two runs of one
+// operation may request the same time.
 inline constexpr Revision kThisRun{0};
 
-// Transactions are told apart by client and sequence.
+// Transactions are identified by client and sequence.
 using TransactionName = std::pair<uint64_t, uint64_t>;
 constexpr TransactionName name_of(const OperationId& id) {
   return {id.client, id.sequence};
@@ -94,17 +94,18 @@ class Transactions {
   const Intents& intents() const { return intents_; }
   const Records& records() const { return records_; }
   const Intent* find(std::string_view position) const;
-  // The first in that range that a read at `at` must mind, but for those of `own`; end empty: no end.
+  // The first intent in the range that blocks a read at `at`, ignoring those of `own`. An empty
+  // end: no bound.
   const Intents::value_type* in_the_way(const PositionRange& range, Timestamp at,
                                         const TransactionName& own = {}) const;
   const TransactionRecord* record(const TransactionName& name) const;
 
   void lay(const std::string& position, Intent intent);
-  Intent take(const std::string& position);  // there is one
+  Intent take(const std::string& position);  // it must exist
   void put(TransactionRecord record);
   void forget(const TransactionName& name);
 
-  // Adds what has changed since the last call.
+  // Adds the changes since the last call.
   void collect(engine::WriteBatch& batch);
   // After collect(): intents and records from that position on belong to another partition. Their rows stay.
   void end_at(const std::string& position);
@@ -117,21 +118,21 @@ class Transactions {
   std::map<TransactionName, std::string> changed_records_;  // their rows
 };
 
-// In the body of a reply that was refused for that intent.
+// Names the owner of an intent, for the body of a reply that the intent blocked.
 std::string whose(std::string_view position, const Intent& intent);
 
-// Whether all that a `commit` concerns lies in that partition.
+// Whether all keys of a `commit` lie in that partition.
 bool lies_in(const Descriptor& partition, std::string_view body);
 // Whether the earlier reads that a `txn-read` names lie in that partition.
 bool earlier_reads_lie_in(const Descriptor& partition, std::string_view body);
 // Whether it writes nothing, whatever its conditions say.
 bool only_reads(std::string_view body);
-// When the first attempt began of a transaction that a `commit` or a `prepare` belongs to; 0: another command.
+// The start of the first attempt of the transaction of a `commit` or `prepare`; 0: another command.
 Timestamp age_of(const Command& command);
-// Of such a command: whose locks it needs no more, and where it writes.
+// For such a command: the session whose locks it releases, and the positions that it writes.
 std::pair<uint64_t, uint64_t> session_of(const Command& command);  // client, session
 std::vector<std::string> positions_written(const Command& command);
-// Of a `txn-check`; nothing: it is about ranges, too.
+// The keys of a `txn-check`; nullopt: it also checks ranges.
 std::optional<std::vector<std::string>> keys_checked(const Query& query);
 
 // An intent or a record as a row's value; for tests and repairs.

@@ -18,7 +18,7 @@ class Balancer {
     }
     mean_ /= std::max<size_t>(members_.size(), 1);
     for (const Partition& each : draft.view.partitions) {
-      // A move of next to nothing gains next to nothing.
+      // Moving a tiny partition gains almost nothing.
       if (each.recorded.empty() || each.factor == 0 || each.keeps_replicas ||
           draft.weight(each) * 10 < draft.mean_weight())
         continue;
@@ -52,7 +52,7 @@ class Balancer {
         if (!is_open(*to)) continue;
         if (const Partition* best = choose(**from, *to)) return move(*best, **from, *to);
       }
-      // A move from a less full member might have to be made up for later.
+      // A move from a less full member might have to be compensated later.
       if (waits_) return false;
     }
     return false;

@@ -1,4 +1,5 @@
-// A plan in the making: the steps so far, and the load that the members will have after them. Private to this folder.
+// A plan under construction: the steps so far, and the members' load after them. Private to this
+// folder.
 #pragma once
 
 #include <map>

@@ -1,11 +1,12 @@
-// The next steps towards a cluster in good order.
+// The planner: computes the next steps that repair and balance the placement of partitions.
 //
-//   P1 a plan has at most one step for a partition, and each step has a reason;
-//   P2 one partition is copied at a time. Moves that copy at most kLightBytes run beside it, up to kMovesMax in all;
-//   P3 no step leaves a partition with fewer replicas than both its factor and its present number;
-//   P4 a move for balance narrows the gap between two members, and never lessens the spread over zones. So moves end
-//      while the data stays as it is;
-//   P5 factors, drains and zones come before balance.
+//   PL1 a plan has at most one step for a partition, and each step has a reason;
+//   PL2 one partition is copied at a time. Moves that copy at most kLightBytes run beside it, up to
+//      kMovesMax in all;
+//   PL3 no step leaves a partition with fewer replicas than both its factor and its present number;
+//   PL4 a move for balance narrows the gap between two members, and never lessens the spread over
+//      zones. So moves end while the data stays as it is;
+//   PL5 factors, drains and zones come before balance.
 #pragma once
 
 #include "kahuna/placement/policy.h"

@@ -1,4 +1,5 @@
-// Gives each partition as many replicas as its factor asks for, on fit members, in as many zones as there are.
+// Gives each partition as many replicas as its factor requires, on fit members, in as many zones as
+// there are.
 #include <tuple>
 
 #include "kahuna/placement/draft.h"

@@ -1,4 +1,5 @@
-// The partitions of a cluster as the leader of meta knows them, for operators. Members go by their names.
+// The list of a cluster's partitions that meta's leader reports to operators. It identifies members
+// by name.
 #pragma once
 
 #include <string>

@@ -1,4 +1,5 @@
-// The cluster as the planner sees it. It has no clock: the placer has turned all patience into flags.
+// The planner's input: the cluster's members and partitions. It has no clock, since the placer has
+// turned all timeouts into flags.
 #pragma once
 
 #include <algorithm>
@@ -49,7 +50,7 @@ struct Partition {
   bool idle = false;     // for Policy::merge_after
   bool refuses = false;  // it has refused a split or a merge lately
   bool just_moved = false, just_elected = false;
-  bool keeps_start = false, keeps_replicas = false, keeps_leader = false;  // as people have chosen
+  bool keeps_start = false, keeps_replicas = false, keeps_leader = false;  // as operators chose
 
   bool is_meta() const { return !id; }
   bool is_steady() const { return leader && !moving && !busy; }

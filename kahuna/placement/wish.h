@@ -1,4 +1,4 @@
-// The requests of operators about partitions, as text. A wish names a goal, so it may be sent again.
+// Parses the admin commands about partitions. A command names a goal, so it is safe to resend.
 //
 //   split KEY               a partition begins at KEY, which is all the rest of the text
 //   halve ID [GENERATION]   that generation of the partition is split in the middle; none: the present one
@@ -39,7 +39,7 @@ struct Wish {
   std::vector<std::string> names = {};
 };
 
-// kInvalid says what to write.
+// kInvalid gives the correct syntax.
 Result<Wish> read_wish(std::string_view text);
 
 }  // namespace kahuna::placement

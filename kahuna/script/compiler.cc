@@ -83,7 +83,7 @@ bool Compiler::name(std::string_view of) {
   ++next_;
   return true;
 }
-// True: no.
+// True: the limit is exceeded.
 bool Compiler::too_deep() {
   if (depth_ <= kDepthMax) return true;
   return wrong(token(), "brackets and blocks stand more than 256 deep in each other");
@@ -114,7 +114,7 @@ bool Compiler::is_variable(const std::string& name) const {
   return variables_.contains(name) || (scope_ && scope_->places.contains(name));
 }
 void Compiler::load(const std::string& name) {
-  // Whether a variable is one of the function shows only at its end: function() mends the others.
+  // Whether a variable is one of the function shows only at its end: function() patches the others.
   const auto local = scope_ ? scope_->places.find(name) : variables_.end();
   if (scope_ && local != scope_->places.end())
     emit(Op::kLoadLocal, local->second);
@@ -195,7 +195,7 @@ bool Compiler::contextual() {
   return no_statement();
 }
 
-// Says what people may have meant.
+// Suggests what the author may have meant.
 bool Compiler::no_statement() {
   std::string hint;
   if (at(Token::Kind::kName) && (token(1).is("=") || token(1).is("==")))
@@ -385,7 +385,7 @@ bool Compiler::begins_expression() const {
       return token().is("(") || token().is("[") || token().is("{") || token().is("-") ||
              token().is("!");
     case Token::Kind::kName: {
-      // A function may stand behind the last RETURN.
+      // A function may stand after the last RETURN.
       const bool name_follows = token(1).kind == Token::Kind::kName;
       return !(is_word("function") && name_follows);
     }
@@ -428,7 +428,7 @@ bool Compiler::function() {
   ++next_;
   push(Value());
   emit(Op::kLeave);
-  // What it sets anywhere is its own everywhere in it, also before that.
+  // A variable that a function sets anywhere is local throughout it, even before the assignment.
   for (uint32_t i = begin; i < here(); ++i) {
     Instruction& it = program_->code[i];
     if (it.op != Op::kLoad) continue;
@@ -449,8 +449,8 @@ bool Compiler::call_statement() {
   return true;
 }
 
-// Functions may be called before they are defined. Those of the script come first, so that it goes on working
-// when a later version has a function of that name.
+// Functions may be called before they are defined. Those of the script come first, so that it keeps
+// working when a later version has a function of that name.
 bool Compiler::resolve_calls() {
   for (const Call& call : calls_) {
     const std::string& name = call.name.text;
@@ -473,7 +473,7 @@ bool Compiler::resolve_calls() {
     if (call.is_statement)
       return wrong(call.name, "nothing is done with what '" + name + "' returns");
     if (call.arguments < function->least || call.arguments > function->most) {
-      // As the first Kahuna does, only a call that is reached is an error.
+      // As in Kahuna for .NET, only a call that is reached is an error.
       program_->constants.emplace_back("Invalid number of arguments for '" + name + "' function",
                                        nullptr);
       instruction.op = Op::kThrow;
@@ -526,7 +526,7 @@ Result<std::shared_ptr<const Program>> compile(std::string_view text) {
   ASSIGN_OR_RETURN(const std::vector<Token> tokens, tokens_of(text));
   Compiler nested(tokens, /*chains=*/false);
   if (auto program = nested.run(text)) return program;
-  // The two readings need different numbers of ENDs, so only one of them can succeed.
+  // The two parses need different numbers of ENDs, so only one of them can succeed.
   const auto is_else_if = [&](const Token& token) {
     return token.is(Word::kElse) && (&token + 1)->is(Word::kIf);
   };

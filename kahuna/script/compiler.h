@@ -1,11 +1,12 @@
-// The grammar, read from the top down, and the instructions that it becomes. compiler.cc has blocks and functions,
-// compiler_commands.cc what concerns keys, compiler_values.cc expressions.
+// The recursive-descent compiler from tokens to instructions. compiler.cc has blocks and functions,
+// compiler_commands.cc the commands on keys, compiler_values.cc expressions.
 //
-//   G1 scripts of the first Kahuna mean here what they mean there, so everything that came later has a place in
-//      which they had a syntax error;
-//   G2 it calls itself at most kDepthMax levels deep, and takes little of the stack for each: fibers compile, too.
+//   G1 scripts of Kahuna for .NET keep their meaning, so new syntax appears only where they had a
+//      syntax error;
+//   G2 it recurses at most kDepthMax levels, with little stack for each, since it also runs on
+//      fibers.
 //
-// Functions that read a part of the script return false when it is wrong; `error_` says why.
+// Functions that parse a part of the script return false on an error; `error_` says why.
 #pragma once
 
 #include <cstdint>
@@ -23,17 +24,18 @@ namespace kahuna::script {
 
 class Compiler {
  public:
-  // `chains`: one END closes an IF and all its ELSE IFs. In scripts of the first Kahuna each IF has its own.
+  // `chains`: one END closes an IF and all its ELSE IFs. In scripts of Kahuna for .NET each IF has
+  // its own.
   Compiler(const std::vector<Token>& tokens, bool chains) : tokens_(tokens), chains_(chains) {}
 
-  // Once. Null: `error` says why.
+  // Call it once. Null: `error` says why.
   std::shared_ptr<Program> run(std::string_view text);
   const std::string& error() const { return error_; }
-  // How far it came: of two readings, the error of the longer one is told.
+  // How far it parsed. Of two failed parses, the longer one's error is reported.
   size_t reached() const { return next_; }
 
  private:
-  static constexpr int kDepthMax = 256;  // of brackets and blocks in each other
+  static constexpr int kDepthMax = 256;  // of nested brackets and blocks
 
   struct Call {
     Token name;
@@ -42,9 +44,9 @@ class Compiler {
     bool is_statement;
   };
   struct Loop {
-    std::vector<size_t> ends;  // jumps to behind it
+    std::vector<size_t> ends;  // jumps to its end
     size_t again;              // where `continue` goes
-    bool is_for;               // the array and the place in it stand on the stack
+    bool is_for;               // the array and the index are on the stack
   };
   struct Binary;
   struct Operation {  // its right side is being read
@@ -56,7 +58,7 @@ class Compiler {
     std::vector<std::string> variables;
     std::unordered_map<std::string, uint32_t> places;
   };
-  // Counts how deep the grammar is in itself.
+  // Counts the depth of recursion.
   class Deeper {
    public:
     explicit Deeper(int& depth) : depth_(depth) { ++depth_; }
@@ -71,7 +73,7 @@ class Compiler {
 
   const Token& token(size_t ahead = 0) const;
   bool at(Token::Kind kind) const { return token().kind == kind; }
-  // Of names that have a meaning in some places.
+  // For contextual keywords.
   bool is_word(std::string_view word, size_t ahead = 0) const;
   bool take(Word word);
   bool take(std::string_view sign);
@@ -99,7 +101,7 @@ class Compiler {
   // --- blocks and functions ---
 
   bool ends(std::initializer_list<Word> words) const;
-  // Until one of these words, which is left there. `opener`: null: until the end of the script.
+  // Parses up to one of these keywords, and leaves it. A null `opener`: up to the script's end.
   bool statements(std::initializer_list<Word> until, const Token* opener);
   bool statement();
   bool contextual();

@@ -105,7 +105,7 @@ void Compiler::put(Command command) {
   emit(Op::kCommand, static_cast<uint32_t>(program_->commands.size() - 1));
 }
 
-// Which moment a read is about.
+// Parses the time of a read.
 bool Compiler::past(Command& command) {
   const bool one_key =
       command.what == Command::What::kGet || command.what == Command::What::kExists;

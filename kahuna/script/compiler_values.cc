@@ -5,7 +5,7 @@
 namespace kahuna::script {
 namespace {
 
-// Members may be called like keywords.
+// Members may be named like keywords.
 bool names_member(const Token& token) {
   return token.kind == Token::Kind::kName ||
          (token.kind == Token::Kind::kWord && token.text != "@");
@@ -13,7 +13,7 @@ bool names_member(const Token& token) {
 
 }  // namespace
 
-// What has a higher level is done first.
+// A higher level binds more tightly.
 struct Compiler::Binary {
   std::string_view sign;
   int level;
@@ -76,7 +76,7 @@ bool Compiler::unary() {
   const Deeper deeper(depth_);
   if (!too_deep()) return false;
   if (!take("-")) return inverse();
-  // The smallest number has no opposite.
+  // The smallest number has no negation.
   constexpr uint64_t kLowest = uint64_t{1} << 63;
   if (at(Token::Kind::kInteger) && token().integer == kLowest) {
     ++next_;
@@ -89,7 +89,7 @@ bool Compiler::unary() {
   return true;
 }
 
-// What the last command has not done, or the opposite of a truth.
+// `not`: tests that the last command failed, or negates a boolean.
 bool Compiler::inverse() {
   const uint32_t line = token().line;
   ++next_;

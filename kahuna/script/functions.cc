@@ -191,7 +191,7 @@ size_t byte_of(std::string_view text, int64_t character) {
   return at;
 }
 
-// std::string::find takes very long when much of the part is there again and again.
+// std::string::find takes very long when long prefixes of the part occur repeatedly.
 size_t place_in(std::string_view text, std::string_view part, size_t from = 0) {
   if (part.empty()) return from;
   const void* found = memmem(text.data() + from, text.size() - from, part.data(), part.size());
@@ -265,7 +265,7 @@ Result<Value> contains(Arguments a, Surroundings& around) {
   }
   if (a[0].type() == Type::kArray) {
     for (const Value& item : a[0].items()) {
-      // Texts of other sizes are told apart at once.
+      // Texts of different sizes compare at once.
       const bool is_long = a[1].type() == Type::kText && item.type() == Type::kText &&
                            item.text().size() == a[1].text().size();
       around.work += 1 + (is_long ? a[1].text().size() / kArgumentBytesAStep : 0);

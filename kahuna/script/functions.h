@@ -1,4 +1,4 @@
-// The functions that every script has.
+// The built-in functions of scripts.
 #pragma once
 
 #include <span>
@@ -13,7 +13,7 @@ inline constexpr uint64_t kStepsMax = 10'000'000;         // of a run
 inline constexpr size_t kItemsMax = 100'000;              // of a list
 inline constexpr size_t kTextValueMax = size_t{4} << 20;  // of a text that a script makes
 
-// What a function may know of its run.
+// The state of a run that its functions can access.
 struct Surroundings {
   Memory& memory;
   int64_t now_ms = 0;      // since 1970
@@ -25,7 +25,7 @@ struct Surroundings {
 struct Function {
   std::string_view name;
   size_t least, most;  // arguments
-  // Errors say what is wrong, without a place.
+  // Errors say what is wrong, without a source position.
   Result<Value> (*call)(std::span<const Value> arguments, Surroundings& around);
   std::string_view help;  // "(text, start, length?): …"
 };

@@ -1,6 +1,6 @@
 // JSON of values.
 #include <boost/json/src.hpp>
-// Behind it.
+// After it.
 #include <boost/json/basic_parser_impl.hpp>
 #include <charconv>
 #include <cmath>
@@ -42,7 +42,8 @@ Result<> put_text(std::string_view text, std::string& out, size_t bytes_max) {
   return {};
 }
 
-// Makes values of what the parser reads. What it holds is counted at once: a short text may have many values.
+// Builds values from the parser's events. Their memory is counted at once: a short text may have
+// many values.
 class Reader {
  public:
   static constexpr size_t max_array_size = kItemsMax, max_object_size = kItemsMax;

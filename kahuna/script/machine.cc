@@ -31,7 +31,7 @@ std::unexpected<Error> too_long_answer() {
               "A script returns at most " + std::to_string(kAnswerBytesMax >> 20) + " MiB");
 }
 
-// What a variable gets from a command.
+// The value that a command assigns to a variable.
 Value value_of(const Command& command, const Outcome& outcome, Memory& memory) {
   const auto from = [&](const Item& item) {
     Value value = item.value ? Value(*item.value, &memory) : Value();
@@ -121,7 +121,7 @@ Result<Outcome> Machine::run() {
   return std::move(outcome_);
 }
 
-// Whether it may go on.
+// Whether the run may continue.
 Result<bool> Machine::look_around() {
   const uint32_t line = program_.code[next_ - 1].line;
   if (memory_.is_over()) {
@@ -315,7 +315,7 @@ Machine::Next Machine::compute(const Instruction& at) {
 
 // --- lists ---
 
-// Both ends are in it.
+// Both ends are inclusive.
 Machine::Next Machine::range(const Instruction& at) {
   const Value right = pop(), left = pop();
   if (left.type() != Type::kInteger || right.type() != Type::kInteger)

@@ -1,9 +1,9 @@
-// Runs a program. Everything outside of it is behind Commands: keys, time and patience.
+// The stack machine that runs a program. It reaches keys, time and timeouts only through Commands.
 //
-//   M1 a run ends: it takes so many steps, so much memory and so many calls in each other at most, and each end
-//      has its own error. What takes longer than a step counts as several of them;
-//   M2 it uses no more of the caller's stack, whatever the script does;
-//   M3 the same program, parameters and answers of Commands give the same outcome.
+//   M1 every run ends: its steps, memory and call depth are limited, and each limit has its own
+//      error. A slow operation counts as several steps;
+//   M2 its use of the caller's stack is constant, whatever the script does;
+//   M3 the same program, parameters and replies of Commands give the same outcome.
 #pragma once
 
 #include <optional>
@@ -16,15 +16,15 @@
 namespace kahuna::script {
 
 inline constexpr size_t kMemoryMax = size_t{32} << 20;
-inline constexpr size_t kCallsMax = 200;  // of functions in each other
+inline constexpr size_t kCallsMax = 200;  // of nested calls
 inline constexpr int64_t kSleepMsMax = 300'000;
 inline constexpr uint64_t kStepsBetweenPauses = 2'000;
-// Of a script's answer, which a node sends in one frame of 8 MiB. Each value counts as so much more.
+// Of a script's reply, which a node sends in one frame of 8 MiB. Each value adds a fixed overhead.
 inline constexpr size_t kAnswerBytesMax = size_t{7} << 20;
 inline constexpr size_t kAnswerItemBytes = 64;
 inline constexpr size_t kReasonBytesMax = size_t{64} << 10;
 
-// What became of a command, or of a script. The numbers are those of the first Kahuna's answers.
+// The result of a command or a script. The numbers are those of Kahuna for .NET.
 enum class Kind : uint8_t {
   kSet = 0,
   kNotSet = 1,  // a condition did not hold
@@ -34,7 +34,7 @@ enum class Kind : uint8_t {
   kExists = 10,
   kErrored = 99,  // the script is wrong, or threw: `reason` says what and where
   kInvalidInput = 100,
-  kAborted = 102,  // nothing was changed: another transaction was faster, or it was not committed
+  kAborted = 102,  // nothing changed: it lost a conflict, or did not commit
   kDoesNotExist = 103
 };
 constexpr bool is_failure(Kind kind) {
@@ -46,7 +46,7 @@ struct Item {
   std::optional<std::string> value;
   int64_t revision = -1;
   int64_t expires_ms = 0;   // since 1970; 0: never
-  int64_t modified_ms = 0;  // likewise; 0: not told
+  int64_t modified_ms = 0;  // likewise; 0: not reported
 };
 
 struct Outcome {
@@ -58,26 +58,27 @@ struct Outcome {
 class Commands {
  public:
   virtual ~Commands() = default;
-  // `values`: Command says which is which. A failure among outcomes stops the script. Errors of kInvalid and
-  // kTooLarge are the script's, and are told with their place; others are the cluster's.
+  // `values`: in the order that Command gives. A failed outcome stops the script. kInvalid and
+  // kTooLarge are the script's errors, reported with their source position; others are the
+  // cluster's.
   virtual Result<Outcome> carry_out(const Command& command, const std::string& key,
                                     std::span<const Value> values) = 0;
   virtual Result<> sleep(int64_t ms) = 0;
-  // Now and then, before it goes on: others may want to run.
+  // Called periodically, so that other work can run.
   virtual Result<> pause() = 0;
   virtual void tell_time(Surroundings& around) = 0;
 };
 
-// How a run has come to its end.
+// How a run ended.
 enum class End : uint8_t { kReached, kReturned, kCommitted, kRolledBack };
 
 class Machine {
  public:
-  // All outlive it.
+  // All arguments outlive it.
   Machine(const Program& program, const std::vector<Parameter>& parameters, Commands& commands,
           Memory& memory);
 
-  // Once. Errors are the cluster's.
+  // Call it once. Errors are the cluster's.
   Result<Outcome> run();
   End end() const { return end_; }
   uint64_t steps() const { return steps_; }
@@ -85,10 +86,10 @@ class Machine {
  private:
   struct Frame {
     const OwnFunction* function;
-    uint32_t back;  // where to go on
+    uint32_t back;  // the return address
     size_t base;    // its first variable on the stack
   };
-  // What an instruction may say beside "go on".
+  // Whether the run continues after an instruction.
   enum class Next : uint8_t { kOn, kStop };
 
   Result<Next> step(const Instruction& at);
@@ -127,13 +128,13 @@ class Machine {
   Surroundings around_;
   std::vector<Value> stack_, variables_;
   std::vector<std::optional<Value>>
-      given_;  // parameters that were read, by the place of their name
+      given_;  // parameters that were read, by the index of their name
   std::vector<Frame> frames_;
   uint32_t next_ = 0;
   uint64_t steps_ = 0, pause_at_ = kStepsBetweenPauses;
   Outcome outcome_;              // of the last command
-  std::optional<Value> result_;  // ... or what came later
-  // Of the last command that writes, reads, deletes or extends: whether it did.
+  std::optional<Value> result_;  // a result set after it
+  // Whether the last set, get, delete or extend succeeded.
   std::optional<bool> was_set_, was_found_, was_deleted_, was_extended_;
   End end_ = End::kReached;
 };

@@ -1,5 +1,5 @@
-// A script that was understood: instructions for a machine with a stack (machine.h). Immutable, and shared by all
-// that run it.
+// A compiled script: instructions for the stack machine (machine.h). It is immutable, and all its
+// runs share it.
 #pragma once
 
 #include <memory>
@@ -40,17 +40,17 @@ enum class Op : uint8_t {
   kMember,       // a: a name
   kArray,        // a: how many items
   kObject,       // a: how many members; their names and values stand on the stack
-  kJump,         // a: where to
-  kJumpIfFalse,  // ... ; b: for what (Op's own messages)
+  kJump,         // a: the target
+  kJumpIfFalse,  // a: the target; b: the construct, for error messages
   kAndThen,
-  kOrElse,   // a: where to when the first side decides
+  kOrElse,   // a: the target if the left side decides
   kTruth,    // the second side must be a boolean; b: of which operator
-  kEach,     // a: where to when no item is left; otherwise the next one is pushed
+  kEach,     // a: the target if no item is left; otherwise pushes the next one
   kCall,     // a: a function of functions(); b: how many arguments
   kCallOwn,  // a: a function of the script
   kLeave,    // a function of the script returns
   kCommand,  // a: a command; the values that it needs stand on the stack
-  kWas,      // b: Told: whether the last command did so
+  kWas,      // b: Tested; pushes whether the last such command succeeded
   kResult,   // what is on the stack is the script's result so far, and stays there
   kReturn,   // b: 1: with a value
   kThrow,
@@ -67,7 +67,7 @@ struct Instruction {
   uint32_t line = 0;
 };
 
-// What `not set` and the like ask for.
+// The outcome that `not set` and the like test.
 enum class Told : uint8_t { kSet, kFound, kDeleted, kExtended };
 
 struct KeyName {
@@ -92,8 +92,7 @@ struct Command {
   bool ephemeral = false;
   KeyName key;  // kBucket, kPrefix: that; kNext: the sequence; kRequire: the lock
   bool if_absent = false, if_exists = false;
-  // Its values stand on the stack in the order of the text: so each has a number there, from 1 on; 0: there is
-  // none.
+  // Its values are on the stack in source order. Each field is an index there, from 1; 0: absent.
   uint8_t values = 0;                          // how many
   uint8_t value = 0;                           // that is set, added, or the token
   uint8_t compare = 0, revision = 0, ttl = 0;  // cmp, cmprev, ex
@@ -131,7 +130,7 @@ struct Program {
   std::vector<OwnFunction> functions;
   std::vector<Option> options;
 
-  bool has_begin = false;  // BEGIN … END: what is not committed is undone
+  bool has_begin = false;  // BEGIN … END: uncommitted writes are undone
   bool is_single = false;  // one command and nothing else
   bool may_write = false;  // persistent keys
   bool may_write_ephemeral = false;
@@ -139,7 +138,7 @@ struct Program {
   bool has_next = false;    // it takes values of sequences
   bool has_prefix = false;  // it scans by prefix
 
-  size_t bytes() const;  // about, in memory
+  size_t bytes() const;  // an estimate, in memory
 };
 
 // Errors are kInvalid, and begin with "Syntax error". Takes up to 128 KiB of the stack.

@@ -18,7 +18,7 @@ std::unexpected<Error> wrong(const Option& option, const std::string& value,
                                        std::string(expected));
 }
 
-// Which of the words it is.
+// The index of the value among the choices.
 Result<size_t> choice(const Option& option, const std::string& value,
                       std::initializer_list<std::string_view> words) {
   const std::string lower = lowered(value);

@@ -1,4 +1,4 @@
-// What stands in `begin (…)`.
+// The options of a script's `begin (…)`.
 #pragma once
 
 #include <string>
@@ -13,7 +13,7 @@ inline constexpr int64_t kTimeoutMsMax = 300'000;
 struct Settings {
   int64_t timeout_ms = 5'000;
   bool locks = false;         // locking=pessimistic
-  bool auto_commit = true;    // what is not committed is committed at the end
+  bool auto_commit = true;    // uncommitted writes are committed at the end
   bool only_durable = false;  // decisionDurability=durable: no ephemeral key may be written
   int64_t snapshot_ms = 0;    // 0: none
 };

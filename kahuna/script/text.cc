@@ -119,7 +119,8 @@ class Lexer {
     return fail(ErrorCode::kInvalid, syntax_error(at, what));
   }
 
-  // Two minus signs begin a comment, but in an expression on one line: 5--3, 5 --3, a--b and (--1).
+  // Two minus signs begin a comment, except in an expression on one line: 5--3, 5 --3, a--b and
+  // (--1).
   bool begins_comment(const Token* before, bool touches) const {
     if (peek() == '#') return true;
     if (peek() != '-' || peek(1) != '-') return false;
@@ -129,7 +130,7 @@ class Lexer {
     const bool begins_value = begins_name(next) || (next != '\0' && kFirst.contains(next));
     return !is_digit(next) && next != '(' && !(touches && begins_value);
   }
-  // No expression goes on behind these keywords.
+  // No expression continues after these keywords.
   static bool ends_part(const Token& token) {
     constexpr Word kAll[] = {Word::kThen,   Word::kElse,     Word::kDo, Word::kEnd, Word::kBegin,
                              Word::kCommit, Word::kRollback, Word::kNx, Word::kXx,  Word::kNorev};
@@ -392,7 +393,7 @@ Result<std::vector<Token>> tokens_of(std::string_view text) {
 }
 
 std::string first_key(std::string_view text, const std::vector<Parameter>& parameters) {
-  // Keys come early: what follows need not be read.
+  // Keys come early, so the rest need not be read.
   constexpr size_t kLooked = 2048;
   std::vector<Token> tokens;
   (void)Lexer(text.substr(0, kLooked)).run(tokens);

@@ -1,4 +1,4 @@
-// The words of a script. Needs nothing else of the folder, so that clients can use it, too.
+// The tokenizer of scripts. It needs nothing else of the folder, so clients can use it too.
 #pragma once
 
 #include <cstdint>
@@ -12,8 +12,8 @@ namespace kahuna::script {
 
 inline constexpr size_t kTextBytesMax = size_t{64} << 10;
 
-// Keywords are known in capitals and small letters, and are no names. The others are names with a meaning in
-// some places only (compiler.cc), so that scripts which use them as names go on working.
+// Keywords are case-insensitive and reserved. Contextual keywords have a meaning only in some
+// places (compiler.cc), so scripts that use them as names keep working.
 enum class Word : uint8_t {
   kNone,
   kLet,
@@ -77,7 +77,7 @@ struct Token {
   bool is_quoted = false;     // a name in backticks, which is never a contextual word
   bool touches_next = false;  // nothing stands between it and what follows
   uint32_t line = 1, column = 1;
-  std::string text;  // as it is meant: escapes are decoded
+  std::string text;  // with escapes decoded
   uint64_t integer = 0;
 
   bool is(Word its) const { return kind == Kind::kWord && word == its; }
@@ -92,7 +92,7 @@ std::string syntax_error(const Token& at, std::string_view what);
 // For messages: "'x'", or "the end of the script".
 std::string quoted(const Token& token);
 
-// The text with its ASCII capitals as small letters.
+// The text in ASCII lower case.
 std::string lowered(std::string_view text);
 // The size of the character that the text begins with; 0: it is not UTF-8.
 size_t character_size(std::string_view text);
@@ -103,10 +103,10 @@ struct Parameter {
   std::string name;  // with its @
   std::string value;
 };
-// The key that a script names first, or nothing: a client asks the node that leads it.
+// The first key that a script names, or empty. A client sends the script to its leader.
 std::string first_key(std::string_view text, const std::vector<Parameter>& parameters);
 
-// All keywords and contextual words, in small letters: for completion.
+// All keywords and contextual words, in lower case: for completion.
 const std::vector<std::string>& words();
 
 }  // namespace kahuna::script

@@ -211,7 +211,7 @@ Result<Value> calculate(Arithmetic what, const Value& a, const Value& b) {
     switch (what) {
       case Arithmetic::kSubtract: return Value(wrapped(u - v));
       case Arithmetic::kMultiply: return Value(wrapped(u * v));
-      // The smallest number has no opposite.
+      // The smallest number has no negation.
       case Arithmetic::kDivide:
         return Value(y.integer() == -1 ? wrapped(0 - u) : x.integer() / y.integer());
       case Arithmetic::kRemainder:

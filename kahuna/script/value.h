@@ -1,5 +1,5 @@
-// Values of a script: nothing, truth, whole and decimal numbers, text, lists and objects. They never change;
-// what they hold is counted, so that a script cannot use more memory than it is given.
+// The values of a script: null, booleans, integers, floats, text, lists and objects. They are
+// immutable. Their memory is counted, so a script cannot exceed its limit.
 #pragma once
 
 #include <cstdint>
@@ -13,7 +13,7 @@
 
 namespace kahuna::script {
 
-// Of one run, inside that of all runs of a node. Outlives the values that are made with it.
+// The memory of one run, within that of all runs of a node. It outlives its values.
 class Memory {
  public:
   explicit Memory(size_t bytes_max, Memory* around = nullptr)
@@ -42,7 +42,7 @@ class Memory {
     return charge.account() || !around_ ? charge.admit(0) : around_->admitted();
   }
   size_t used() const { return used_; }
-  uint64_t taken() const { return taken_; }  // since it began: what was copied costs time, too
+  uint64_t taken() const { return taken_; }  // in total, since copying costs time too
   size_t bytes_max() const { return bytes_max_; }
 
   MemoryCharge charge;  // follows used(); its account is set before the first take()
@@ -57,7 +57,7 @@ class Memory {
 class Value {
  public:
   enum class Type : uint8_t { kNull, kBool, kInteger, kDecimal, kText, kArray, kObject };
-  static constexpr int kDepthMax = 64;  // of lists in lists: they end one in the other
+  static constexpr int kDepthMax = 64;  // of nested lists, whose destructors recurse
 
   Value() = default;
   explicit Value(bool truth) : type_(Type::kBool), integer_(truth ? 1 : 0) {}
@@ -84,7 +84,7 @@ class Value {
   // Null: there is no such member.
   const Value* member(std::string_view name) const;
 
-  // Where it was read: -1 and 0 of what was computed.
+  // The metadata of the key that was read; -1 and 0 for a computed value.
   int64_t revision = -1;
   int64_t expires_ms = 0;  // since 1970; 0: never
 
@@ -106,15 +106,16 @@ std::string text_of(double decimal);
 // As it is stored and returned. Not of lists.
 std::string text_of(const Value& value);
 
-// Numbers in texts; false: it is none.
+// Parses a number; false: the text is none.
 bool read_number(std::string_view text, Value& number);
 
-// JSON. Errors: it is longer than so many bytes, or has a number or text that JSON does not know.
+// Appends JSON. Errors: it is longer than so many bytes, or has a number or text that JSON cannot
+// represent.
 Result<> put_json(const Value& value, std::string& out, size_t bytes_max);
 Result<Value> read_json(std::string_view text, Memory& memory);
 
-// Operators. The error's text says what is wrong, without a place.
-// `text_max`: the longest text that it may make.
+// Operators. The error's text says what is wrong, without a source position. `text_max`: the
+// longest text that it may make.
 Result<Value> add(const Value& a, const Value& b, size_t text_max, Memory& memory);
 enum class Arithmetic : uint8_t { kSubtract, kMultiply, kDivide, kRemainder };
 Result<Value> calculate(Arithmetic what, const Value& a, const Value& b);

@@ -226,7 +226,7 @@ Result<Outcome> Workspace::set(const Command& command, const std::string& key,
   write(entry, std::move(value));
   entry.ttl_ms = ttl_ms;
   last_set_ = name;
-  // complete() says the revision if anybody is told of it.
+  // complete() fills in the revision if it is reported.
   return outcome_of(Kind::kSet, key, entry.before ? entry.before->revision + 1 : -1);
 }
 
@@ -258,7 +258,7 @@ Result<Outcome> Workspace::add(const Command& command, const std::string& key,
   if (__builtin_add_overflow(*before, amount.integer(), &sum))
     return fail(ErrorCode::kInvalid, "The sum would not fit into 64 bits");
   Entry& entry = entry_of(name);
-  // A key that begins anew does not expire.
+  // A newly created key does not expire.
   if (!seen.exists) entry.ttl_ms = 0;
   write(entry, std::to_string(sum));
   Outcome done = outcome_of(Kind::kSet, key, entry.before->revision + 1);
@@ -305,7 +305,7 @@ Result<Outcome> Workspace::list(const Command& command, const std::string& key,
   const auto is_listed = [&](const Name& name) {
     return name.first == command.ephemeral && name.second.starts_with(begin);
   };
-  // Over them, what the script has written.
+  // Overlays the script's writes.
   for (auto it = entries_.lower_bound({command.ephemeral, begin});
        command.as_of == 0 && it != entries_.end() && is_listed(it->first); ++it) {
     const std::string& name = it->first.second;
@@ -328,7 +328,7 @@ std::vector<Workspace::Write> Workspace::writes() const {
   std::vector<Write> writes;
   for (const auto& [name, entry] : entries_) {
     if (!entry.written) continue;
-    // What it has made itself, and deleted again.
+    // The script created the key and deleted it again.
     if (!entry.exists && entry.before && !entry.before->exists) continue;
     Write write{.ephemeral = name.first, .key = name.second};
     write.what = !entry.exists  ? Write::What::kDelete

@@ -1,5 +1,5 @@
-// What the commands of a script see and do: the keys behind Store, and over them what the script has written. It
-// changes nothing by itself: whoever runs the script carries out its writes at the end.
+// A script's view of the keys: the Store, overlaid with the script's own writes. It changes nothing
+// itself: the script's runner applies the writes at the end.
 #pragma once
 
 #include <map>
@@ -25,7 +25,7 @@ class Store {
     std::string key;
     Seen seen;
   };
-  // Which moment a read is about; nothing: that of the transaction.
+  // The time of a read; empty: that of the transaction.
   struct Past {
     std::optional<int64_t> revision;
     int64_t as_of_ms = 0;
@@ -50,7 +50,8 @@ inline constexpr size_t kValueBytesMax = size_t{1} << 20;
 
 class Workspace final : public Commands {
  public:
-  // `snapshot_ms`: all reads are about that time, and nothing is written; 0: not so. Both outlive it.
+  // `snapshot_ms`: unless 0, all reads are at that time, and nothing is written. Both references
+  // outlive it.
   Workspace(Store& store, Memory& memory, int64_t snapshot_ms = 0)
       : store_(store), memory_(memory), snapshot_ms_(snapshot_ms) {}
   ~Workspace() override { memory_.give(bytes_held_ + bytes_listed_); }
@@ -79,7 +80,7 @@ class Workspace final : public Commands {
   };
   // By key.
   std::vector<Write> writes() const;
-  // Says the revision of a key that the last command has set without looking.
+  // Fills in the revision of a key that the last command set without reading it.
   Result<> complete(Outcome& outcome);
 
  private:
@@ -87,7 +88,7 @@ class Workspace final : public Commands {
   struct Entry {
     std::optional<Store::Seen> before;
     bool written = false;
-    bool exists = false;               // from here on: once it is written
+    bool exists = false;               // this and the next fields: once it is written
     std::optional<std::string> value;  // none: as before
     std::optional<int64_t> ttl_ms;     // none: as before
   };
@@ -124,7 +125,7 @@ class Workspace final : public Commands {
   Memory& memory_;
   const int64_t snapshot_ms_;
   int64_t now_ms_ = 0;
-  // Counts what was read, or is to be written.
+  // Counts the bytes of reads and of pending writes.
   void hold(size_t bytes) {
     bytes_held_ += bytes;
     memory_.take(bytes);
@@ -139,7 +140,7 @@ class Workspace final : public Commands {
   Name last_set_;
 };
 
-// What is written for a value. Errors: it is a list, or too large.
+// The text that is stored for a value. Errors: it is a list, or too large.
 Result<std::string> stored_text(const Value& value);
 // Of `ex` and `extend`: in milliseconds. Below 0: the outcome is kInvalidInput.
 Result<int64_t> ttl_of(const Value& value, std::string_view command);

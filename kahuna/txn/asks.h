@@ -1,5 +1,6 @@
-// What transactions are told of their world: a way to ask whoever leads a key. The C++ client is one
-// (kahuna/client/client.h), and a node that runs a script another (kahuna/node/scripting/scripts.h).
+// The interface through which a transaction sends requests to the leader of a key. The C++ client
+// implements it (kahuna/client/client.h), and so does a node that runs a script
+// (kahuna/node/scripting/scripts.h).
 #pragma once
 
 #include <cstdint>
@@ -28,7 +29,7 @@ struct WriteReply {
   Revision revision;  // new, or the current one when not done
   Watermark stamp;
   bool replayed = false;
-  Timestamp version;  // of what was written, or of what was found
+  Timestamp version;  // of the written or found value
 };
 
 struct Value {
@@ -42,7 +43,7 @@ struct Item {
   std::string key;
   Value value;
   Duration ttl =
-      {};  // what is left of it; zero: it does not expire. Not told by scans of the first release
+      {};  // remaining; zero: no expiry, or a scan of the first release
 };
 
 struct Page {
@@ -50,20 +51,20 @@ struct Page {
   std::string cursor;  // empty: complete
 };
 
-// A request of any kind that concerns a key, for the code that knows that kind: its number
-// (kahuna/partition/kinds.cc) and the tables of its bodies (schemas/). Programs call that code, such
-// as add() of counters.h, and not ask().
+// A request of any kind about a key. Its sender must know the kind's number
+// (kahuna/partition/kinds.cc) and the tables of its bodies (schemas/). So programs call wrappers,
+// such as add() of counters.h, and not ask().
 struct Request {
   uint8_t kind = 0;
-  bool writes = false;  // then it is executed once, however often it is sent
+  bool writes = false;  // a write is executed once, however often it is sent
   std::string key, value, body;
   std::optional<Duration> timeout;
-  SetOptions conditions;     // its timeout does not count
+  SetOptions conditions;     // its timeout is ignored
   bool of_a_bucket = false;  // the key names a bucket
   std::string cursor;
-  uint32_t limit = 0;      // 0: as many as is usual
-  Timestamp at = kLatest;  // reads what was there then
-  Duration waits = {};     // the server may have it wait so long, on top of the usual times
+  uint32_t limit = 0;      // 0: the default
+  Timestamp at = kLatest;  // the snapshot to read
+  Duration waits = {};     // the server's wait, added to the usual timeouts
   Timestamp age = {};      // of the transaction that reads (attempt.h)
 };
 
@@ -75,7 +76,7 @@ struct Reply {
   std::string value, body;
   Timestamp version;
   Page page;
-  Timestamp at;  // of a read at a time: which one
+  Timestamp at;  // the timestamp of a snapshot read
   // The read may show a write that was applied after `at` was issued.
   bool uncertain = false;
 };

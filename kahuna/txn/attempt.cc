@@ -44,7 +44,7 @@ struct Attempt::State : std::enable_shared_from_this<State> {
   using Range = std::pair<std::string, std::string>;  // positions; one alone: no end
   struct Read {
     Timestamp at;       // when it was read first
-    Timestamp version;  // of one key
+    Timestamp version;  // of a single key
     // Of a transaction in one bucket: the key's revision, -1 if there was none; or the sum of a range.
     int64_t revision = kAnyRevision;
     std::optional<uint64_t> sum;
@@ -60,9 +60,9 @@ struct Attempt::State : std::enable_shared_from_this<State> {
   Timestamp at;  // of the next reads; 0: a new time
   bool read_at_several_times = false;
   bool overtaken = false;                      // it has seen that it cannot be committed
-  bool expects = false;                        // something that is judged at the end
+  bool expects = false;                        // a condition is checked at commit
   uint64_t session = 0;                        // of its locks
-  std::vector<std::string> locked;             // keys in what it has locked
+  std::vector<std::string> locked;             // keys inside its locks
   std::map<Range, std::string> locked_ranges;  // each with a key of its bucket
   std::string first_read;
   bool has_snapshot = false;  // a read at a time was sent
@@ -83,7 +83,7 @@ struct Attempt::State : std::enable_shared_from_this<State> {
         age(its_age),
         at(its_restart.at),
         restart(std::move(its_restart)) {}
-  // Nobody waits for an answer: what is not put down ends by itself.
+  // The reply is not awaited: an unreleased lock expires.
   void release() {
     for (const std::string& key : std::exchange(locked, {}))
       asks.ask(lock_request(kUnlock, key, partition::position_of(key), {}, {}),
@@ -103,7 +103,7 @@ struct Attempt::State : std::enable_shared_from_this<State> {
   }
   void lock(const std::string& key, std::string from, std::string to, LockMode how,
             Callback<void(Result<>)> done) {
-    // The oldest goes first: so it must know how old it is.
+    // The oldest transaction wins, so a lock needs an age.
     if (!age) {
       asks.ask({.kind = kTimestamp, .timeout = options.timeout},
                [self = shared_from_this(), key, from, to, how,
@@ -141,7 +141,8 @@ struct Attempt::State : std::enable_shared_from_this<State> {
     ++locks_taken;
   }
 
-  // A key that was read before keeps its time; another version of it means that somebody was faster.
+  // A key that was read before keeps its time; another version of it means that another transaction
+  // has written it.
   Result<> note(Range range, Read read, bool uncertain) {
     is_uncertain |= uncertain && !restart.certain.contains(range);
     const auto [before, is_new] = reads.try_emplace(std::move(range), read);
@@ -153,7 +154,7 @@ struct Attempt::State : std::enable_shared_from_this<State> {
     overtaken = true;
     return overtaken_by_others();
   }
-  // A write there rests on the first read of the key, perhaps in a range.
+  // A write there depends on the first read of the key, perhaps in a range.
   Read read_of(const std::string& position) const {
     const auto read = reads.find({position, {}});
     if (read != reads.end()) return read->second;
@@ -175,7 +176,7 @@ struct Attempt::State : std::enable_shared_from_this<State> {
     TimeClaim claim;
   };
 
-  // Sends a read. The first one finds out what time it is, and others wait for it.
+  // Sends a read. The first one obtains the timestamp, and others wait for it.
   void ask(Request request, Callback<void(Result<Reply>)> done) {
     if (!at && !asks_time && !restart.certain.empty())
       take_certain_time(request.of_a_bucket ? request.key + "/" : request.key);
@@ -224,7 +225,7 @@ struct Attempt::State : std::enable_shared_from_this<State> {
       return CreateConfirm(builder, read_at.value(), builder.CreateVector(all), 0, attempt);
     });
   }
-  // Many begin at one moment; their ages differ all the same.
+  // Many transactions begin at one moment, but their ages must differ.
   void grow_old(Timestamp now) {
     constexpr uint64_t kTie = 0xffff;
     if (!age && now) age = Timestamp((now.value() & ~kTie) | (asks.draw() & kTie));
@@ -267,7 +268,7 @@ struct Attempt::State : std::enable_shared_from_this<State> {
     }
     return builder.CreateVector(all);
   }
-  // The newest value of a key, or nothing at all, while all that was read before is as it was.
+  // Reads the newest value of a key, or nothing, and checks that all earlier reads still hold.
   void ask_near(const std::string& key, bool checks_only, Callback<void(Result<Reply>)> done) {
     const bool names_earlier = checks_only || !options.checks_at_commit;
     if (reads.size() >= kNearReadsMax && !checks_only && names_earlier)
@@ -496,7 +497,7 @@ void Attempt::scan(std::string_view bucket, ScanOptions options,
       State::Range range{
           position(scan.options.from.empty() ? scan.bucket + "/" : scan.options.from),
           position(scan.options.to.empty() ? scan.bucket + "0" : scan.options.to)};
-      // Keys behind the last one that was seen do not matter to it.
+      // Keys after the last one that was seen do not matter to it.
       const bool whole = scan.cursor.empty();
       const std::string last = scan.cursor;
       if (!whole) range.second = position(last) + std::string("\0\2", 2);
@@ -574,7 +575,7 @@ void Attempt::remove(std::string_view key) {
 }
 
 void Attempt::expect(std::string_view name, Revision revision) {
-  // Whatever it has read there: what counts is that it is so at the end.
+  // Any earlier read of the key is irrelevant: only the revision at commit counts.
   state_->reads.insert_or_assign({partition::position_of(name), {}},
                                  State::Read{.at = kLatest, .revision = revision.value()});
   if (state_->first_read.empty()) state_->first_read = name;
@@ -583,7 +584,7 @@ void Attempt::expect(std::string_view name, Revision revision) {
 
 void Attempt::commit(CommitAs how, Callback<void(Result<std::optional<Committed>>)> done) {
   State& state = *state_;
-  // All that it has read was there at one time.
+  // All its reads held at one time.
   const bool checked = state.read_at_several_times && !state.reads.empty();
   for (const auto& [key, write] : state.writes)
     if (auto sound = state.judge(key); !sound) return done(fail(std::move(sound.error())));
@@ -622,7 +623,7 @@ void Attempt::commit(CommitAs how, Callback<void(Result<std::optional<Committed>
                   .timeout = state.options.timeout};
   state.asks.ask(std::move(request), [its = state_,
                                       done = std::move(done)](Result<Reply> reply) mutable {
-    // Locks went where it has written.
+    // The commit released the locks where it wrote.
     if (reply && reply->done)
       std::erase_if(its->locked, [&](const std::string& key) { return its->writes.contains(key); });
     its->release();

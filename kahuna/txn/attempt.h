@@ -1,5 +1,5 @@
-// One attempt at a transaction, which whoever begins it holds: the C++ client
-// (kahuna/client/transactions.h says what it promises), or a node that runs a script.
+// One attempt at a transaction. Its owner is the C++ client (kahuna/client/transactions.h lists the
+// guarantees), or a node that runs a script.
 #pragma once
 
 #include <functional>
@@ -22,19 +22,19 @@ enum class LockMode : uint8_t { kShared, kExclusive };
 
 struct TransactionOptions {
   Isolation isolation = Isolation::kSerializable;
-  // All its keys lie directly in this bucket. Then it asks the cluster's clock nothing, and is faster, unless the
+  // All its keys lie directly in this bucket. Then it needs no timestamp, and is faster, unless the
   // bucket is split. Ephemeral keys need it. Not with locks.
   std::string bucket;
-  // All its keys lie in one partition, as the caller knows: likewise, and a bucket need not be named.
+  // The caller knows that all its keys lie in one partition: likewise, without naming a bucket.
   bool one_partition = false;
-  // Each key that get() reads is locked first: others who want it wait, and do not begin anew. Then it is
-  // serializable in any case.
+  // get() locks each key before it reads it, so other transactions wait instead of restarting. The
+  // transaction is then always serializable.
   bool locks = false;
   Duration timeout = Duration::seconds(5);  // of all attempts together; 300 seconds at most
   // Beyond these a write or a commit ends with kTooLarge. Servers have limits of their own.
   size_t keys_max = 4096;              // written, and as many reads
   size_t bytes_max = size_t{2} << 20;  // of keys and values written
-  int priority = 0;                    // accepted for programs that name one; it changes nothing
+  int priority = 0;                    // accepted for compatibility; it has no effect
   // In one bucket or partition: a read does not check the earlier ones, so only commit() finds a conflict.
   bool checks_at_commit = false;
   // No attempt follows at once, so a failed commit requests no timestamp for its Restart.
@@ -43,19 +43,20 @@ struct TransactionOptions {
 
 struct Committed {
   Timestamp
-      version;  // of all that it wrote; of one that wrote nothing, the time at which it read (0: in a bucket)
-  bool replayed = false;  // an answer was lost on the way
+      version;  // of its writes; if read-only, of its reads (0: in a bucket)
+  bool replayed = false;  // a reply was lost on the way
   std::string note;       // CommitAs
 };
 
-// How to commit a transaction that another node may carry out again, and then write other keys (node/scripts.h).
+// Commit options for a transaction that another node may run again, with different writes
+// (node/scripting/scripts.h).
 struct CommitAs {
   std::string anchor;  // the same each time; empty: the first key written
-  std::string note;    // told by Committed, also of an earlier one that has taken its place
-  // Its end is remembered although it writes nothing.
+  std::string note;    // returned in Committed; an earlier run's, if that one committed
+  // Its outcome is recorded even if it writes nothing.
   bool is_last_word = false;
-  // Of one in a bucket or partition that has written nothing: what it has read was there at one time of the
-  // cluster's clock, so that it has a place among all transactions.
+  // For a read-only transaction in a bucket or partition: confirms that its reads held at one time
+  // of the cluster's clock, which orders it among all transactions.
   bool takes_place = false;
 };
 
@@ -66,63 +67,63 @@ struct Restart {
   std::set<std::pair<std::string, std::string>> certain;  // reads that need no confirmation at `at`
 };
 
-// One attempt at a transaction: what it has read, and what it is to write.
+// One attempt at a transaction: its reads and its buffered writes.
 class Attempt {
  public:
-  // `age`: that of the first attempt. `asks` outlives it, or is told nothing more.
+  // `age`: that of the first attempt. `asks` outlives it, or receives no further call.
   Attempt(Asks& asks, TransactionOptions options, Timestamp age = {}, Restart restart = {});
   ~Attempt();
   Attempt(Attempt&&) noexcept;
 
-  // What lies under a key, whatever this attempt has written there.
+  // The stored state of a key, ignoring this attempt's writes.
   struct Seen {
     bool exists = false;
-    Value value;        // its revision is told of a deleted key, too
-    Duration ttl = {};  // what is left of it; zero: it does not expire
+    Value value;        // a deleted key has a revision too
+    Duration ttl = {};  // remaining; zero: it does not expire
   };
   void look(std::string_view key, Callback<void(Result<Seen>)> done);
-  // A key that it has written itself is answered at once, inside the call.
+  // For a key that this attempt has written, `done` runs inside the call.
   void get(std::string_view key, Callback<void(Result<std::optional<Value>>)> done);
   struct ScanOptions {
     std::string from, to;   // keys of the bucket, [from, to); empty: no bound
     size_t limit = 0;       // 0: all
-    size_t bytes = 0;       // of keys and values; more are kTooLarge. 0: whatever there is
+    size_t bytes = 0;       // of keys and values; more are kTooLarge. 0: no limit
     bool is_exact = false;  // the bucket "a/" never means "a"
   };
   // Keys directly inside `bucket`, ascending. The bucket "a/" means "a", unless it has keys such as "a//1".
   void scan(std::string_view bucket, ScanOptions options,
             Callback<void(Result<std::vector<Item>>)> done);
-  // Others wait who want to write there, or to lock it: for a shared lock only writers and exclusive ones.
-  // Older transactions take locks from younger ones, and wait for none of them. Later reads are as
-  // new as the lock, so T1 holds from one lock to the next.
+  // Makes writers and other lock requests wait; a shared lock blocks only writers and exclusive
+  // locks. An older transaction takes the locks of younger ones, and never waits for them. Later
+  // reads are as new as the lock, so T1 of client/transactions.h holds from one lock to the next.
   void lock(std::string_view key, LockMode how, Callback<void(Result<>)> done);
   // Keys of the bucket, [from, to); empty: no bound.
   void lock_bucket(std::string_view bucket, std::string_view from, std::string_view to,
                    LockMode how, Callback<void(Result<>)> done);
 
-  // Its holder has taken a lock itself, as that session (schemas/txn.fbs). Later reads are as new as the lock, and
-  // commit() passes the locks of that session, which its holder puts down.
+  // The caller has taken a lock itself, as that session (schemas/txn.fbs). Later reads are as new
+  // as the lock. The session's locks do not block commit(), and the caller releases them.
   void took_lock(uint64_t session);
 
-  // Nothing is sent before commit(). The last word on a key counts.
+  // Nothing is sent before commit(). The last write of a key wins.
   void put(std::string_view key, std::string_view value, std::optional<Duration> ttl = {});
   void remove(std::string_view key);
-  // Its expiry stays as it is. These two take the place of earlier writes of the key, and get() does not see
-  // them right.
+  // Keeps the key's expiry. replace() and extend() discard earlier writes of the key, and get()
+  // does not reflect them correctly.
   void replace(std::string_view key, std::string_view value);
   // Only its expiry changes; none: it does not expire.
   void extend(std::string_view key, std::optional<Duration> ttl);
 
-  // It is not committed unless the key or lock `name` has that revision still.
+  // The commit succeeds only if the key or lock `name` still has that revision.
   void expect(std::string_view name, Revision revision);
 
-  // Nothing in the answer: somebody else has changed what it read or writes; begin anew, with age() and restart().
-  // Afterwards it may not be used further.
+  // nullopt: another transaction changed a key that this one read or writes. Start a new attempt
+  // with age() and restart(). This attempt cannot be used afterwards.
   void commit(Callback<void(Result<std::optional<Committed>>)> done) {
     commit({}, std::move(done));
   }
   void commit(CommitAs how, Callback<void(Result<std::optional<Committed>>)> done);
-  // Puts down its locks, which end after 15 seconds otherwise. One without locks may just be let go.
+  // Releases its locks, which otherwise expire after 15 seconds. Optional without locks.
   void give_up();
   Timestamp age() const;
   // For the next attempt. With it, writers cannot starve a transaction that only reads.

@@ -1,13 +1,14 @@
-// Locks that transactions hold on positions of a partition, in the memory of its leader. They make others wait
-// who would otherwise have to begin anew; correctness rests on validation at commit, and never on them.
+// The locks of transactions on a partition's positions, in the memory of its leader. They make
+// transactions wait that would otherwise restart. Correctness rests on validation at commit, never
+// on these locks.
 //
-//   L1 an older transaction takes a lock from younger holders without a word, and waits for older ones; so
-//      nobody waits in a circle;
-//   L2 at each change all who wait are judged anew, the oldest first: in the order of arrival they could wait
-//      in a circle all the same;
-//   L3 a firm lock is taken from nobody, and ends with its time or its holder's word. It is for sessions that
-//      wait for nobody either;
-//   L4 a lock lasts as long as its holder gives a sign of life.
+//   TL1 an older transaction silently takes a lock from younger holders, and waits for older ones
+//      (wound-wait), so no deadlock arises;
+//   TL2 each change evaluates all waiters again, the oldest first. The order of arrival could still
+//      deadlock;
+//   TL3 a firm lock is never taken away: it expires or is released. It is for sessions that never
+//      wait;
+//   TL4 a lock lasts as long as its holder stays active.
 #pragma once
 
 #include <cstdint>
@@ -38,7 +39,7 @@ struct LockWish {
   LockOwner owner;  // none: a plain write
   Timestamp age;    // of the first attempt; 0: none, which is younger than all
   Duration lasts = Duration::seconds(15);
-  std::string piece = {};  // the position by which the lock has come to this partition
+  std::string piece = {};  // the position that routed the lock to this partition
 };
 
 class LockTable {
@@ -49,26 +50,26 @@ class LockTable {
   bool empty() const { return held_.empty() && waiting_.empty(); }
   size_t size() const { return held_.size() + waiting_.size(); }
 
-  // Whether it is granted now; what is in the way and may be taken goes.
+  // Whether the lock is granted now. Removes the conflicting locks that it may preempt.
   bool lock(const LockWish& wish, Time now);
-  // Somebody else whose lock is in the way; nobody: none.
+  // Another owner of a conflicting lock; an empty owner if there is none.
   LockOwner in_the_way(const LockWish& wish) const;
-  // Whether a write there may go ahead. It holds nothing.
+  // Whether a write there may proceed. Takes no lock.
   bool may_write(const LockWish& wish, Time now);
-  // The wish waits under that number, until resolve() grants it or drop() ends it. `holds`: it is for a lock, not
-  // for a write.
+  // The request waits under that number, until resolve() grants it or drop() ends it. `holds`: it
+  // is for a lock, not for a write.
   void wait(uint64_t number, LockWish wish, bool holds);
   void drop(uint64_t number);
   // Waiters that are granted by now, in order.
   std::vector<uint64_t> resolve(Time now);
 
-  // All that the owner holds; a write under its own locks needs them no more.
+  // Releases all locks of the owner, as after its write under them.
   void release(const LockOwner& owner);
-  // One lock, as it was asked for.
+  // Releases one lock, named as it was requested.
   void release(const LockOwner& owner, const LockRange& range);
   void release_if(const std::function<bool(const LockWish&)>& is_gone);
   void renew(const LockOwner& owner, Time now);
-  // When the next lock ends by itself; max: none does.
+  // When the next lock expires; max: never.
   Time next_end() const;
 
  private:
@@ -82,7 +83,7 @@ class LockTable {
     bool holds;
   };
   void expire(Time now);
-  // Whether nothing is in the way that may not be taken; and takes it.
+  // Whether all conflicting locks may be preempted. If so, removes them.
   bool take(const LockWish& wish);
 
   std::vector<Held> held_;

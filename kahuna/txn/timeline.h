@@ -1,15 +1,14 @@
-// The timeline of a cluster: timestamps that rise, as the leader of meta issues them.
+// The cluster's timeline: the increasing timestamps that the leader of meta issues.
 //
-//   T1 each is issued once, is even, and is above all that were issued before, by whatever leader: a
-//      leader issues below the end of a window that it has recorded, and begins above the end that it
-//      found on record;
-//   T2 its milliseconds follow a wall clock. They go forward at once when that is ahead, and at nine
-//      tenths of its pace when it is behind; a wall clock that is wrong changes what a time means, and
-//      nothing else;
+//   T1 each timestamp is unique, even, and above all that any leader issued before. A leader issues
+//      below the end of a window that it has recorded, and starts above the last recorded end;
+//   T2 the milliseconds follow a wall clock. They jump forward when it is ahead, and advance at
+//      nine tenths of its pace when it is behind. A wrong wall clock only changes which time a
+//      timestamp stands for;
 //   T3 a window ends at most kWindowMillis ahead of the wall clock, or as far ahead as its leader
 //      began. So the leads of successive leaders do not add up.
 //
-// A value; whoever drives it has made sure that it leads.
+// A value. Its caller has confirmed that it leads.
 #pragma once
 
 #include <algorithm>
@@ -20,7 +19,7 @@
 
 namespace kahuna::txn {
 
-// Of a timestamp, as milliseconds since 1970, and back: the first of that millisecond.
+// Converts a timestamp to milliseconds since 1970, and back to the first of that millisecond.
 constexpr uint64_t millis_of(Timestamp timestamp) {
   return timestamp.value() >> 16;
 }
@@ -33,15 +32,14 @@ class Timeline {
   // The longest window. The next one is recorded when a third of its length is left.
   static constexpr uint64_t kWindowMillis = 3000;
 
-  // `recorded`: the end of the last window, by whatever leader. It is this one's from now on; there is
-  // nothing in it.
+  // `recorded`: the end of any leader's last window. This leader's window starts empty there.
   void begin(Timestamp recorded, Time now) {
     issued_ = end_ = std::max(recorded, kTimelineBegins);
     reading_ = static_cast<int64_t>(millis_of(issued_)) * kNanosPerMilli;
     began_ = read_at_ = now;
     waits_ = false;
   }
-  // The window goes on to there, durably.
+  // The window's extension to `end` is durable.
   void recorded(Timestamp end) { end_ = std::max(end_, end); }
 
   // Gives up the rest of the window, and returns its new end: the next leader can begin there.
@@ -51,13 +49,13 @@ class Timeline {
     return static_cast<int64_t>(millis_of(end_)) >= wall.nanos() / kNanosPerMilli;
   }
 
-  // The next one, above `above`; none: the window must be recorded further first.
+  // The next timestamp above `above`; nullopt: a longer window must be recorded first.
   std::optional<Timestamp> issue(Time now, WallTime wall, Timestamp above);
-  // What is to be recorded as the end of the window.
+  // The end to record for the next window.
   Timestamp next_end() const {
     return std::max(end_, timestamp_of(millis_of(wanted_) + window_millis()));
   }
-  // The end of the shortest window that holds the timestamp that was asked for last.
+  // The end of the shortest window that holds the last requested timestamp.
   Timestamp least_end() const { return std::max(end_, timestamp_of(millis_of(wanted_) + 1)); }
   bool ends_soon() const { return millis_of(issued_) + (window_millis() / 3) > millis_of(end_); }
 
@@ -68,7 +66,7 @@ class Timeline {
   uint64_t window_millis() const;
 
   Timestamp issued_, end_;
-  Timestamp wanted_;     // that was asked for last
+  Timestamp wanted_;     // the last requested timestamp
   int64_t reading_ = 0;  // nanoseconds since 1970, at read_at_
   WallTime wall_;        // at read_at_
   Time read_at_, began_;

@@ -1,8 +1,10 @@
 // TLS over any host's streams. OpenSSL sees buffers only, so the same code runs in the simulator.
 //
-//   T1 a secured stream keeps the contract of Stream. It takes and delivers no bytes before its handshake has ended;
-//   T2 a certificate that does not verify ends the connection. A server also accepts a client without any;
-//   T3 a connection keeps the certificates with which it began.
+//   TLS1 a secured stream keeps the contract of Stream. It takes and delivers no bytes before its
+//      handshake has ended;
+//   TLS2 a certificate that does not verify ends the connection. A server also accepts a client
+//      without any;
+//   TLS3 a connection keeps the certificates with which it began.
 #pragma once
 
 #include <functional>
@@ -26,7 +28,7 @@ struct Pem {
   std::string certificate;  // intermediate certificates may follow; a client may have none
   std::string key;          // not encrypted
   std::string
-      authorities;  // empty: a server asks for no certificates, and a client trusts no server
+      authorities;  // empty: a server requests no certificates, and a client trusts no server
   friend bool operator==(const Pem&, const Pem&) = default;
 };
 

@@ -20,7 +20,7 @@ std::unique_ptr<BIO, decltype(&BIO_free)> source_of(const std::string& text) {
   return {BIO_new_mem_buf(text.data(), static_cast<int>(text.size())), BIO_free};
 }
 
-// OpenSSL would ask at the terminal.
+// OpenSSL would prompt at the terminal.
 int no_passphrase(char*, int, int, void*) {
   return -1;
 }

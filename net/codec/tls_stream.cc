@@ -15,7 +15,7 @@ namespace kahuna::tls {
 namespace {
 
 constexpr size_t kRecordBytes = 16 * 1024;
-// A peer can ask for new keys again and again, and never read the answers.
+// A peer can request new keys again and again, and never read the replies.
 constexpr size_t kUnsentRecordsBytesMax = 1024 * 1024;
 constexpr std::byte kHandshakeRecord{22};
 // A refused connection stays open for so long, so that its peer receives the reason.
@@ -166,7 +166,7 @@ class SecuredStream final : public Stream, private StreamHandler {
     offer_room();
   }
   void on_closed(Error reason) override {
-    if (state_ == State::kEnded) return;  // the timer tells the first reason
+    if (state_ == State::kEnded) return;  // the timer reports the first reason
     if (state_ == State::kHandshake)
       reason.text += " during the TLS handshake; does that port speak TLS?";
     end(std::move(reason));

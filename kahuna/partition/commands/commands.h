@@ -1,4 +1,5 @@
-// What the table of kinds names (partition/kinds.h): one file a family of commands.
+// The functions in the table of kinds (partition/kinds.h), with one file for each family of
+// commands.
 #pragma once
 
 #include "kahuna/partition/kinds.h"
@@ -20,7 +21,7 @@ Result<Answer> read_bucket(StateMachine& state, const Query& query);
 inline uint32_t limit_of(const Query& query) {
   return query.limit ? query.limit : 100;
 }
-// A key that lives so long from now on goes when log time is greater than this.
+// The deadline of a key with this time to live. The key expires when log time exceeds it.
 LogTime deadline_of(uint64_t ttl_ms, const Change& change);
 uint64_t time_left(LogTime deadline, LogTime now);  // in milliseconds; 0: there is no deadline
 Result<> validate_ttl(uint64_t ttl_ms);
@@ -65,7 +66,7 @@ Result<> validate_lock_owner(const CommandView& command);
 Result<Reply> apply_lock_renew(const CommandView& command, Change& change);
 Result<Reply> apply_unlock(const CommandView& command, Change& change);
 Result<Answer> read_lock(StateMachine& state, const Query& query);
-// Those whose time is over hold it no longer.
+// Removes the holders whose time to live has run out.
 void end_holders(Change& change, std::string_view position, const Head& found);
 
 // sequences.cc

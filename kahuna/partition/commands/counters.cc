@@ -1,4 +1,4 @@
-// Atomic addition. A key's value is judged as Redis' INCRBY does: an integer of 64 bits in decimal,
+// Atomic addition. A key's value is parsed as by Redis' INCRBY: an integer of 64 bits in decimal,
 // with no sign but '-', no leading zero and no white space; an absent key counts as 0.
 #include <charconv>
 

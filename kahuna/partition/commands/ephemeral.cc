@@ -1,5 +1,5 @@
-// What replicas know of their partition's ephemeral half (node/ephemeral.h): how often one was lost, and what
-// the next leader is to take over.
+// The replicated state of a partition's ephemeral store (node/memory/ephemeral.h): the number of
+// lost stores, and the content that the next leader takes over.
 #include "kahuna/partition/change.h"
 #include "kahuna/partition/commands/commands.h"
 #include "schemas/body.h"

@@ -1,6 +1,6 @@
-// Keys that live for a while (partition/log_time.h is their clock). A leader that finds keys' time over
-// names them to its partition, and each is judged there: so no replica lets a key go early, nor one that
-// was written anew meanwhile.
+// Expiry of keys, measured in log time (partition/log_time.h). The leader proposes the keys that it
+// finds expired, and the partition checks each at apply. So no replica removes a key early, or one
+// that was written again meanwhile.
 #include <algorithm>
 
 #include "kahuna/partition/change.h"
@@ -73,7 +73,7 @@ Result<Reply> apply_expire(const CommandView& command, Change& change) {
     const std::string position(reinterpret_cast<const char*>(each->bytes()->data()),
                                each->bytes()->size());
     if (!change.owns(position) || !position.ends_with('\x01')) continue;
-    // Its transaction is settled first, and the partition then reminds its leader.
+    // Its intent is resolved first, and the partition then schedules the expiry again.
     if (change.transactions().find(position) && !MUTANT(expiry_passes_over_intents)) continue;
     ASSIGN_OR_RETURN(const Head* found, change.newest(position));
     if ((*body)->drops()) {

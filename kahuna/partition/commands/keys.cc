@@ -58,7 +58,7 @@ Result<Reply> put(const CommandView& command, Change& change, const keys::Put* o
   return done(change.put(change.position(), *found, command.value, fields), change);
 }
 
-// What Get says of a key beside its fields; "" when there is nothing to say.
+// The details of a key in a Get's reply, beyond its fields; "" if there are none.
 std::string details_of(const Record& record, LogTime now) {
   const Fields& fields = record.fields;
   // Writes of one moment share a version.
@@ -79,7 +79,7 @@ LogTime deadline_of(uint64_t ttl_ms, const Change& change) {
 
 uint64_t time_left(LogTime deadline, LogTime now) {
   if (!deadline) return 0;
-  // A key whose time is over is there until its partition has said so.
+  // An expired key exists until its partition has applied the expiry.
   return deadline > now ? deadline.value() - now.value() : 1;
 }
 

@@ -9,7 +9,7 @@
 namespace kahuna::partition {
 namespace {
 
-// A removed record is forgotten so much later, unless a backup still reads it.
+// A removed record is purged so much later, unless a backup still reads it.
 constexpr uint64_t kKeyspaceTombstoneMs = 15 * 60 * 1000;
 constexpr std::string_view kBehindRoot("\0\2", 2);
 

@@ -53,7 +53,7 @@ Reply granted(uint64_t ttl_ms, const Change& change) {
           .body = make_body([&](auto& builder) { return leases::CreateGranted(builder, ttl_ms); })};
 }
 
-// Its lease; null: there is none.
+// The command's lease; null: there is none.
 Result<const Head*> living(const CommandView& command, Change& change) {
   ASSIGN_OR_RETURN(const Head* found, change.newest(lease_position(command.key)));
   return found->alive && (!is_ended(*found) || MUTANT(ended_lease_counts_as_living)) ? found
@@ -71,7 +71,7 @@ Result<> validate_body(const CommandView& command) {
 
 }  // namespace
 
-// What becomes of a lease when its time is over.
+// Ends a lease whose time to live has run out.
 void end_lease(Change& change, std::string_view position, const Head& found) {
   SOMETIMES(lease_ends);
   change.change_fields(position, found, fields_of(kLeaseEnded));

@@ -36,7 +36,7 @@ std::vector<Holder> read_holders(std::string_view value) {
   return holders;
 }
 
-// Nothing for `now`: as the record has them; otherwise as people are shown them.
+// Without `now`: in the form of the record. Otherwise in the form that clients see.
 std::string write_holders(const std::vector<Holder>& holders, std::optional<LogTime> now = {},
                           uint32_t waiting = 0) {
   return make_body([&](auto& builder) {
@@ -55,7 +55,7 @@ std::string write_holders(const std::vector<Holder>& holders, std::optional<LogT
   });
 }
 
-// Those who hold it now: a holder whose time is over is no obstacle.
+// The present holders, without the expired ones.
 Result<std::vector<Holder>> holders_of(const Head& found, const Change& change) {
   std::vector<Holder> holders;
   if (found.alive) holders = read_holders(found.value);
@@ -218,7 +218,7 @@ Result<> validate_lock_owner(const CommandView& command) {
   return validate_lock_ttl((*body)->ttl_ms());
 }
 
-// kNotFound: nobody holds it; kNotSet: another owner does.
+// kNotFound: the lock is free; kNotSet: another owner holds it.
 Result<Reply> apply_lock_renew(const CommandView& command, Change& change) {
   const auto body = Body<locks::Owner>::read(command.body);
   ASSIGN_OR_RETURN(const Head* found, change.newest(change.position()));
@@ -241,7 +241,7 @@ Result<Reply> apply_lock_renew(const CommandView& command, Change& change) {
 Result<Reply> apply_unlock(const CommandView& command, Change& change) {
   const auto body = Body<locks::Owner>::read(command.body);
   ASSIGN_OR_RETURN(const Head* found, change.newest(change.position()));
-  // One whose time is over may put it down still.
+  // An expired holder may still release it.
   std::vector<Holder> holders;
   if (found->alive) holders = read_holders(found->value);
   Reply reply{
@@ -282,7 +282,7 @@ Result<Answer> read_lock(StateMachine& state, const Query& query) {
     holders = read_holders(found->value);
     answer.revision = found->revision;
   }
-  // A leader has its partition say so soon.
+  // The leader will soon log their expiry.
   std::erase_if(holders, [&](const Holder& each) { return query.now > each.deadline; });
   answer.body = write_holders(holders, query.now, query.waiting);
   return answer;

@@ -49,7 +49,8 @@ Revision created_of(std::string_view kept) {
   return values ? Revision((*values)->created()) : Revision();
 }
 
-// Where the values of a request with that word are kept: behind the sequence, and before the next key.
+// The position of the values of a request with that idempotency key: after the sequence, and before
+// the next key.
 std::string position_of_word(const std::string& sequence, std::string_view word) {
   std::string position = sequence.substr(0, sequence.size() - 2) + std::string("\x00\x03", 2);
   for (const char c : word) {
@@ -170,7 +171,7 @@ Result<Reply> apply_sequence_alter(const CommandView& command, Change& change) {
     state.next = *wish.next();
     state.exhausted = wish.exhausted().value_or(false);
   } else if (state.exhausted) {
-    // A wider bound lets it go on behind its last value.
+    // A wider bound lets it continue after its last value.
     const Wide next = Wide{state.next} + state.increment;
     state.exhausted = next > state.max || next < state.min;
     if (!state.exhausted) state.next = static_cast<int64_t>(next);
@@ -198,7 +199,8 @@ Result<Reply> apply_sequence_next(const CommandView& command, Change& change) {
   if (!next.idempotency.empty() && !MUTANT(idempotency_ignored)) {
     word = position_of_word(change.position(), next.idempotency);
     ASSIGN_OR_RETURN(const Head* known, change.newest(word));
-    // Those of an earlier sequence of this name count no more. Revisions begin again when a deletion is forgotten.
+    // The values of an earlier sequence of this name are void. Revisions restart when a tombstone
+    // is purged.
     if (known->alive && created_of(known->value) == sequence.created.revision &&
         known->version >= sequence.created.version) {
       const auto values = read_values(known->value);

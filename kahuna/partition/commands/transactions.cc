@@ -1,7 +1,8 @@
-// Transactions (partition/transactions.h). One that lies in a single partition is one command, `commit`. Others
-// take `prepare` in each partition, `decide` at the anchor, and `settle` and `txn-forget` behind the answer.
+// Transactions (partition/transactions.h). One that lies in a single partition is one command,
+// `commit`. Others take `prepare` in each partition, `decide` at the anchor, and `settle` and
+// `txn-forget` after the client has its reply.
 //
-// The order of judgement is that of the design's table: what comes first in a function is the answer.
+// The order of the checks in a function matters: the first that applies decides the reply.
 #include <algorithm>
 #include <unordered_set>
 
@@ -18,7 +19,7 @@ namespace kahuna::partition {
 namespace {
 
 constexpr size_t kKeysMax = 4096;                   // written, and read
-constexpr size_t kRangesMax = 16, kRowsMax = 4096;  // that every replica looks at to judge one
+constexpr size_t kRangesMax = 16, kRowsMax = 4096;  // that every replica reads to validate one
 constexpr size_t kResultBytesMax = size_t{4} << 20;
 constexpr int64_t kAnyRevision = -2;
 
@@ -113,7 +114,7 @@ Reply verdict(Outcome outcome, Verdict verdict, Timestamp version = {}) {
 Reply blocked(std::string_view position, const Intent& by) {
   return {.outcome = Outcome::kBlocked, .body = whose(position, by)};
 }
-// It needs more than one entry, or is being carried out so already.
+// It needs more than one entry, or is being executed that way already.
 Reply blocked_by_itself() {
   return {.outcome = Outcome::kBlocked};
 }
@@ -132,7 +133,8 @@ bool has_read(const Descriptor& partition, const txn::Read& read) {
   return read.to() ? partition.covers(range_of(read)) : partition.contains(view_of(read.from()));
 }
 
-// Whether what is there was there at the time that the transaction goes by, or is what it has seen.
+// Whether the newest record existed at the transaction's read time, or has the revision that it
+// saw.
 bool is_as_read(const Head& newest, uint64_t at, int64_t revision) {
   if (revision == -1 && newest.alive) return false;
   if (revision >= 0 && (!newest.alive || newest.revision.value() != revision)) return false;
@@ -165,7 +167,7 @@ Result<std::vector<StepResult>> carry_out(const List<txn::Step>* steps, Change& 
     if (what == Step::What::kGet) {
       ASSIGN_OR_RETURN(const Head* found, change.newest(position));
       results.push_back(result_of(*found));
-      // Several partitions could not say more of it either.
+      // A commit over several partitions could not validate it either.
       if (written.contains(position))
         results.back() = {.done = found->alive, .value = results.back().value};
       continue;
@@ -179,7 +181,7 @@ Result<std::vector<StepResult>> carry_out(const List<txn::Step>* steps, Change& 
   return results;
 }
 
-// What its gets would answer with.
+// The size of the results of its gets.
 Result<size_t> result_bytes(const List<txn::Step>* steps, Change& change) {
   size_t bytes = 0;
   for (const txn::Step* step : all(steps)) {
@@ -191,7 +193,7 @@ Result<size_t> result_bytes(const List<txn::Step>* steps, Change& change) {
   return bytes;
 }
 
-// Everything that a commit concerns, beside its ranges.
+// All positions of a commit, except its ranges.
 std::vector<std::string> positions_in(const txn::Transaction& transaction) {
   std::vector<std::string> positions;
   for (const txn::Write* write : all(transaction.writes()))
@@ -205,7 +207,7 @@ std::vector<std::string> positions_in(const txn::Transaction& transaction) {
   return positions;
 }
 
-// Whether all that it has read and will write is as it was; kNotSet, kBlocked.
+// Whether the keys that it has read and will write are unchanged; else kNotSet or kBlocked.
 Result<std::optional<Reply>> judge(const txn::Transaction& transaction, Change& change) {
   size_t rows = kRowsMax;
   for (const txn::Read* read : all(transaction.reads())) {
@@ -235,7 +237,7 @@ Result<std::optional<Reply>> judge(const txn::Transaction& transaction, Change& 
   return std::nullopt;
 }
 
-// The outcome as far as it is known, or why it can be known no more; nothing: it is open.
+// The recorded outcome, or why it can no longer be known; nullopt: the transaction is open.
 std::optional<Reply> known(const OperationId& id, Change& change) {
   if (const Reply* reply = change.executed(id); reply && !MUTANT(dedup_ignored))
     return replayed(*reply);
@@ -250,7 +252,7 @@ std::optional<Reply> known(const OperationId& id, Change& change) {
   return std::nullopt;
 }
 
-// An intent of `id` there becomes what it says, or goes.
+// Applies or discards the intent of `id` at that position.
 Result<> settle(Change& change, const std::string& position, const OperationId& id,
                 Timestamp commit) {
   const Intent* intent = change.transactions().find(position);
@@ -261,7 +263,7 @@ Result<> settle(Change& change, const std::string& position, const OperationId& 
     if (change.version() > commit) SOMETIMES(settled_behind_later_versions);
     change.write_at(commit);
     ASSIGN_OR_RETURN(const Head* found, change.newest(position));
-    // Nobody has written there since Prepare, unless a coordinator names times that never were.
+    // The key was not written since Prepare, unless a coordinator names invalid timestamps.
     if (found->version > commit) return {};
     RETURN_IF_ERROR(write(change, position, its.value, its.deletes, its.ttl_ms, its.keeps));
     return {};
@@ -419,7 +421,7 @@ Result<Reply> apply_commit(const CommandView& command, Change& change) {
   ASSIGN_OR_RETURN(const std::vector<StepResult> results, carry_out(steps, change));
   Reply reply = committed(change.version());
   const bool has_steps = transaction.then() || transaction.otherwise() || transaction.conditions();
-  // The results are told once.
+  // Only the first reply has the results.
   if (has_steps) reply.body = results_of(held, {});
   if (transaction.note()) reply.body = view_of(transaction.note());
   change.remember(reply);
@@ -493,13 +495,13 @@ Result<> validate_decide(const CommandView& command) {
   return {};
 }
 
-// Each run of a coordinator is a transaction of its own. That a client's operation is carried out once is
-// judged here, when one of its runs comes to an end.
+// Each run of a coordinator is a separate transaction. This decision, at the end of a run, makes
+// the client's operation execute once.
 Result<Reply> apply_decide(const CommandView& command, Change& change) {
   const OperationId& id = command.operation;
   const auto body = Body<txn::Decide>::read(command.body);
   const bool is_last_word =
-      (*body)->of() != nullptr;  // and what others ask for is about the run alone
+      (*body)->of() != nullptr;  // requests of others concern the run alone
   const auto run = known(id, change);
   const bool lost = run && run->outcome != Outcome::kDone;
   if (run && !(lost && is_last_word) &&
@@ -517,7 +519,7 @@ Result<Reply> apply_decide(const CommandView& command, Change& change) {
   }
   Reply reply = commit ? committed(commit) : aborted();
   if (commit) reply.body = view_of((*body)->note());
-  // Its client is told so, and no later run may have it otherwise.
+  // The client receives this outcome, so no later run may change it.
   if (is_last_word && !outcome) change.remember(id_of(*(*body)->of()), reply);
   if (commit) reply.revision = kThisRun;
   if (!run) change.remember(reply);
@@ -661,7 +663,7 @@ Result<Answer> read_near(StateMachine& state, const Query& query) {
   return answer;
 }
 
-// The barrier itself is in the leader's memory (node/read_barriers.h).
+// The barrier itself is in the leader's memory (node/memory/read_barriers.h).
 Result<Answer> read_barrier(StateMachine& state, const Query& query) {
   const auto body = Body<txn::Barrier>::read(query.body);
   if (!body) return malformed();

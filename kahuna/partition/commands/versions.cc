@@ -33,7 +33,7 @@ Result<Answer> read_version(StateMachine& state, const Query& query) {
     }
     return newest;
   }
-  // An extension leaves the revision as it is: the newest row with it says the most.
+  // An extension leaves the revision as it is: the newest row with it is the most complete.
   ASSIGN_OR_RETURN(std::vector<Version> versions, state.history(query.key, revision, 2));
   Answer answer;
   for (Version& version : versions) {
@@ -89,7 +89,7 @@ namespace {
 
 constexpr std::string_view kHolds = "__kahuna:hold/";  // kahuna/node/clock/horizon.h
 
-// The names of what the meta partition holds for its clients. There are few.
+// The names of the snapshot holds in meta. There are few.
 Result<Answer> list_holds(StateMachine& state) {
   ASSIGN_OR_RETURN(const std::vector<ScanItem> holds, state.reserved(kHolds));
   Answer answer;
