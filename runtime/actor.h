@@ -1,4 +1,5 @@
-// Actors: state that only its own messages touch, on the fibers of one loop (DESIGN §3).
+// Actors: state that only its own messages touch, on the fibers of one loop.
+// See docs/architecture.md, "Fibers and actors".
 //
 //   struct Get { std::string key; Reply<std::string> reply; };
 //   struct Put { std::string key, value; };

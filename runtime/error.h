@@ -1,6 +1,6 @@
 // Errors. A code exists only if some caller would act differently because of it. Two traits per
 // code answer the two questions a caller has: may I retry, and did it happen? An unknown outcome is
-// never reported as failure (DESIGN §8, reference H/K19).
+// never reported as failure.
 #pragma once
 
 #include <cstdint>
@@ -19,7 +19,7 @@ enum class ErrorCode : uint8_t {
   kOverloaded = 5,      // a bounded queue is full; provably not done
   kTimeout = 6,         // the deadline passed before anything was sent or done
   kUnknown = 7,         // sent, outcome not known: it may have happened or may yet happen
-  kTooOld = 8,          // operation id below the partition's floor; outcome unknown (trap 40)
+  kTooOld = 8,          // operation id below the partition's floor; outcome unknown
   kWrongPartition = 9,  // stale map; carries the newer descriptor
   kWrongCluster = 10,   // the peer or directory belongs to another cluster
   kDamaged = 11,        // stored bytes fail their checksum

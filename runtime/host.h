@@ -1,5 +1,5 @@
 // THE SEAM. Everything the product asks of a machine, as small interfaces that are built in main
-// (net/: epoll, io_uring) or in sim/, and handed down. No globals, no singletons (DESIGN §3).
+// (net/: epoll, io_uring) or in sim/, and handed down. No globals, no singletons.
 //
 // One Host serves one event loop of one node and is used from that loop's thread only; loops of one
 // node reach each other through Loops.
@@ -7,7 +7,7 @@
 // 1. Turns. A host collects inputs (completions, timers, other loops' messages), then samples
 // now(),
 //    then runs the callbacks, then the deferred ones, then submits. now() is constant in a turn and
-//    never older than any input of that turn (trap 18).
+//    never older than any input of that turn.
 // 2. A completion never runs inside the call that started the operation; it runs in a later
 // callback
 //    of this or a later turn.

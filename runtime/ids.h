@@ -42,7 +42,7 @@ inline constexpr Timestamp kFresh{UINT64_MAX - 1};  // ... at a new time, which 
 // Milliseconds of a partition's log time (kahuna/partition/log_time.h); 0 = nothing was stamped
 // yet.
 using LogTime = Id<struct LogTimeTag>;
-// The rules under which an entry is evaluated (DESIGN §6), and which kinds of commands there are:
+// The rules under which an entry is evaluated, and which kinds of commands there are:
 //   1  commands carry no log time, and leave it as it is;
 //   2  they do;
 //   3  kinds of commands with a body (kahuna/partition/kinds.h), whose replies are remembered with
@@ -71,7 +71,7 @@ class Revision {
 };
 
 // One replica of a group: a node in one of its incarnations. A wiped node has a new node id; a
-// replica that was removed and re-added has a new incarnation (DESIGN §4, trap 25).
+// replica that was removed and re-added has a new incarnation.
 struct ReplicaId {
   NodeId node;
   uint64_t incarnation = 0;
@@ -79,7 +79,7 @@ struct ReplicaId {
   friend constexpr auto operator<=>(ReplicaId, ReplicaId) = default;
 };
 
-// Names one client operation for exactly-once execution (DESIGN §8, trap 40). `client` is random
+// Names one client operation for exactly-once execution. `client` is random
 // per client object, `sequence` counts from 1. `birth` is the watermark the client knew when it
 // first sent the operation; a retry carries the same three values.
 struct OperationId {

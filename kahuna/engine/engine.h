@@ -53,7 +53,7 @@ enum class RowKind : uint8_t {
   kInstall = 0x38,  // while a snapshot replaces a partition's rows; 0x38 · partition id
   kEvents = 0x40,   // this node's events for watches; 0x40 · partition id, and perhaps a log index
 };
-// version, log index, ordinal: each inverted, big endian, so that newest sorts first (trap 10).
+// version, log index, ordinal: each inverted, big endian, so that newest sorts first.
 inline constexpr size_t kVersionSuffixBytes = 8 + 8 + 4;
 
 // Which record rows outlast the next one of their position. A row may be dropped when `revisions`

@@ -1,7 +1,7 @@
 // The write-ahead log shared by all Raft groups of an event loop: one sync per batch, whatever the
 // number of groups. While a sync is in flight everything that arrives joins the next batch.
 //
-// Disk shape: journal/format.md. Recovery rules: DESIGN §4, reference/protocol-traps.md 21-24, 31.
+// Disk shape: journal/format.md. See also docs/architecture.md, "Durability".
 //
 //   J1 a completion reported by append() means: body and header of its batch were synced, and so
 //      was every batch before it;
@@ -55,7 +55,7 @@ struct RecoveredGroup {
   std::vector<raft::Entry> entries;
   Index commit;    // highest commit index noted
   Index released;  // release(group, index) known to recovery (may lag; safe)
-  // What follows `entries`, when content is lost that was perhaps acknowledged (traps 21, 22):
+  // What follows `entries`, when content is lost that was perhaps acknowledged:
   // begins with a lost entry; intact ones may follow. kahuna/raft/repair.h says what that means.
   // Reported again at every open, until append() puts the content back, or something else in its
   // place.
@@ -114,7 +114,7 @@ class Journal {
 
   // The group's records up to `index` are no longer needed: the engine has flushed past them.
   // Lazy: takes effect with later batches. Segments with nothing live are recycled; when the oldest
-  // is pinned by little, its live records are copied forward (trap 31).
+  // is pinned by little, its live records are copied forward.
   virtual void release(PartitionId group, Index index) = 0;
 
   // Takes over groups as another journal's recovery returned them, faulty tails included. Once it

@@ -1,6 +1,6 @@
 // Log time: a partition's own, in milliseconds from its founding, the clock of leases and of all
-// that expires (DESIGN §7). Whoever leads stamps every command it proposes; what is applied is
-// state (P7).
+// that expires (docs/architecture.md, "Time"). Whoever leads stamps every command it proposes;
+// what is applied is state (P7).
 //
 //   L1 stamps never decrease along the log;
 //   L2 between two stamps no more log time passes than the monotonic clocks of those who led

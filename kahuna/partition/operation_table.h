@@ -1,7 +1,7 @@
 // The exactly-once records of a partition, all in memory, oldest first. Their rows are in
 // the engine.
 //
-// Why a bounded table is enough (trap 40). An operation executes with stamp > birth, and stamps
+// Why a bounded table is enough. An operation executes with stamp > birth, and stamps
 // only grow, so records are evicted in stamp order and the floor is the highest stamp evicted:
 //   - executed and evicted: birth < stamp <= floor, so a retry is refused as too old;
 //   - birth >= floor and no record: had it executed, its record, with stamp > birth >= floor,

@@ -1,4 +1,4 @@
-// Where a key lives: one ordered space for all keys of all tenants (DESIGN §6). Clients route by it,
+// Where a key lives: one ordered space for all keys of all tenants. Clients route by it,
 // too, so this header needs nothing of the folder.
 //
 //   hash-routed (default): tenant · 01 · hash64(space), 8 bytes big endian · key

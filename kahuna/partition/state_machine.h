@@ -3,17 +3,17 @@
 //
 //   P1 conditions (NX, XX, CMP, CMPREV) are evaluated here, at apply, never at propose;
 //   P2 exactly-once: an operation id that was applied above the floor is answered from its record
-//      and changes nothing; one whose birth is below the floor is refused with kTooOld (trap 40);
-//   P3 versions of one key never decrease in log order (trap 2): each command draws the odd timestamp
+//      and changes nothing; one whose birth is below the floor is refused with kTooOld;
+//   P3 versions of one key never decrease in log order: each command draws the odd timestamp
 //      max(last, heard) | 1, where `last` is the highest drawn in this partition and `heard` the
 //      highest that its leader had heard of when it proposed the command. For exactly-once records it
 //      has a stamp as well, max(last, birth, watermark) + 1, which was the version before level 3;
-//   P4 a key outside the partition's range at this log position is refused (trap 34);
+//   P4 a key outside the partition's range at this log position is refused;
 //   P5 reads judge by applied state only;
 //   P6 the result does not depend on when applied state is saved to the engine, nor on what is
 //   cached; P7 log time is the greatest stamp applied (log_time.h): it never goes back, it is saved
 //   and travels
-//      with the rows, and whoever asks what has expired asks it, never a running clock (trap 7).
+//      with the rows, and whoever asks what has expired asks it, never a running clock.
 //
 // P2 needs only a bounded table because stamps are Lamport's: an operation's stamp exceeds its
 // birth, so one that was executed and whose record is gone was born below the floor
@@ -63,7 +63,7 @@ struct Descriptor {
 // kinds.h. Nobody but that table and commands/ needs a name for one that came later than these.
 enum class CommandKind : uint8_t { kSet = 1, kDelete = 2, kGet = 3, kExists = 4, kScan = 5 };
 
-// Flags are ANDed (reference/kahuna-api.md §3.2).
+// Flags are ANDed.
 struct Conditions {
   bool if_exists = false;  // XX
   bool if_absent = false;  // NX: absent or deleted
@@ -317,7 +317,7 @@ class StateMachine {
   Result<> derive(size_t records);
   // Of versions below it some may be missing, since another node has sent the state so.
   Timestamp horizon() const;
-  // The entry with which the newest ephemeral half began (node/ephemeral.h), and how many were lost before.
+  // The entry with which the newest ephemeral half began (node/memory/ephemeral.h), and how many were lost before.
   raft::LogPosition ephemeral_begin() const;
   uint64_t ephemeral_losses() const;
   // One that another leader has left: so many parts have come; `whole`: all of them, and this replica has

@@ -1,4 +1,4 @@
-// A leader's lease (thesis §6.4.1; traps 17-20): while it holds nobody else can have become leader,
+// A leader's lease (thesis §6.4.1): while it holds nobody else can have become leader,
 // and a read needs no round. Options::reads chooses; quorum rounds stay for when there is none.
 //
 // By the answer to a heartbeat a follower promises to let nobody else lead for a time after it

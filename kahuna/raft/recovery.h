@@ -17,7 +17,7 @@ namespace kahuna::raft {
 // The result is well formed (Replica's constructor CHECKs it). The base is the oldest position
 // whose term is known, so that as much as possible can still be sent to a replica that lags; when
 // the engine is ahead of the journal, or the journal contradicts it at the applied index, the base
-// is the engine's position and nothing follows (trap 26); then the journal must be cut there before
+// is the engine's position and nothing follows; then the journal must be cut there before
 // it is used.
 //
 // Stateless when the journal begins behind the engine's position: the engine has lost its state,

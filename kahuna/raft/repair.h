@@ -1,5 +1,5 @@
 // The end of a log whose content is partly lost on its own disk, though the identity (index, term)
-// of every entry in it is known (reference/protocol-traps.md 21, 22; the idea of telling "lost"
+// of every entry in it is known (the idea of telling "lost"
 // from "never had" is that of Alagappan et al. 2018, CTRL).
 //
 // Such an entry was perhaps acknowledged. So it *counts as present when votes are granted, and as

@@ -115,7 +115,7 @@ Replica::Replica(Options options, PartitionId group, ReplicaId self, Recovered r
   unwritten_ = log_.last().index.next();
   trim_told_ = trim_;
 
-  // The engine may hold entries of a later term than the journal knows (trap 26), or a part of such
+  // The engine may hold entries of a later term than the journal knows, or a part of such
   // a state. No vote of that term can have been told: it would have been durable first.
   if (const Term seen = std::max(promised().term, recovered.seen); seen > hard_state_.term) {
     SOMETIMES(raft_term_from_log);
@@ -449,7 +449,7 @@ Message& Replica::send(MessageKind kind, ReplicaId to) {
 }
 
 // An engine that ran ahead of its journal would, after a crash, make a leader whose log starts
-// above what others still need (trap 26).
+// above what others still need.
 Index Replica::applicable() const {
   if (stateless_ && !MUTANT(stateless_applies)) return handed_;
   return MUTANT(apply_before_durable) ? commit_ : std::min(commit_, durability_.index());

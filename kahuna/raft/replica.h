@@ -1,8 +1,7 @@
 // One replica of one Raft group, as a value: inputs in, effects out. No I/O, no fiber, no clock.
 //
 // Source: Ongaro & Ousterhout 2014 (figure 2) and Ongaro's thesis (§3.8 persistence order, §6.4
-// read-index, §9.6 pre-vote, §10.2.1 parallel leader write); reference/protocol-traps.md 20,
-// 26, 35.
+// read-index, §9.6 pre-vote, §10.2.1 parallel leader write).
 //
 // The driver (node/) calls inputs in any order, then take_ready() once a turn, then carries out the
 // effects. Duties of the driver, all of them:
@@ -46,7 +45,7 @@
 // snapshot_offered(), and, told to take it, calls discard_state() before the first row of the old
 // state is touched, makes the new state durable, cuts the journal where it does not hold the
 // position, and calls restore(). Between offer and discard_state() nothing may happen: else it asks
-// again. A replica without a state (trap 27) votes and acknowledges with its log, which stays true,
+// again. A replica without a state votes and acknowledges with its log, which stays true,
 // and neither applies nor campaigns.
 //
 // Damage. Recovery may know the identity of entries whose content the disk has lost: raft/repair.h
@@ -124,7 +123,7 @@ enum class Role : uint8_t { kFollower, kPreCandidate, kCandidate, kLeader };
 // Everything the replica knows after recovery. The driver keeps the record of the base itself (it
 // releases the journal one entry short), because the term of the base must be known. When the
 // engine is ahead of the journal, or the journal's entry at the applied index has another term, the
-// base is the engine's applied position and no entries follow it (trap 26; raft/recovery.h does
+// base is the engine's applied position and no entries follow it (raft/recovery.h does
 // it).
 struct Recovered {
   HardState hard_state;

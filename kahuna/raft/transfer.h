@@ -1,4 +1,4 @@
-// Handing leadership to another replica (thesis §3.10; trap 20): what the leader that does so
+// Handing leadership to another replica (thesis §3.10): what the leader that does so
 // knows.
 //
 //   T1 a follower is told to take over (kTimeoutNow) only when its log holds, durably, all that the

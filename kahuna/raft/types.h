@@ -49,7 +49,7 @@ struct HardState {
 };
 
 // Every group's log begins as if compacted here, so that an empty replica can only start from a
-// snapshot (trap 35): the first real entry of a founded group has index 2.
+// snapshot: the first real entry of a founded group has index 2.
 inline constexpr LogPosition kFoundingBase{Index(1), Term(1)};
 
 enum class MessageKind : uint8_t {

@@ -1,4 +1,4 @@
-// The scripts and answers that were recorded from the first Kahuna: recorded.jsonl, a line each. `ours` says where
+// The scripts and answers that were recorded from Kahuna for .NET: recorded.jsonl, a line each. `ours` says where
 // this one answers otherwise on purpose.
 #pragma once
 

@@ -1,4 +1,4 @@
-// What the first Kahuna has answered stays as it was.
+// Scripts give the answers that were recorded from Kahuna for .NET.
 #include "tests/script/recorded.h"
 
 #include <gtest/gtest.h>
