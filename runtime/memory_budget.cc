@@ -36,9 +36,9 @@ bool is_beyond_memory_budget(const Error& error) {
 
 Duration MemoryAccount::output_timeout(Duration usual) const {
   constexpr Duration kShortTimeout = Duration::seconds(5);
-  const bool is_in_the_way =
+  const bool crowds_others =
       budget_->used_ > budget_->capacity_ / 16 * 11 && bytes_ > budget_->capacity_ / 1024;
-  return is_in_the_way ? std::min(usual, kShortTimeout) : usual;
+  return crowds_others ? std::min(usual, kShortTimeout) : usual;
 }
 
 void MemoryAccount::sign_in() {

@@ -25,13 +25,13 @@ std::string NewCluster::staging(size_t founder) const {
 Result<> NewCluster::begin() {
   ASSIGN_OR_RETURN(lock_, lock_directory(target_.directory));
   for (const auto& [name, address] : target_.founders) {
-    const std::string home = target_.home_of(name);
-    RETURN_IF_ERROR(make_directories(home));
-    ASSIGN_OR_RETURN(const auto names, names_in(home));
+    const std::string directory = target_.home_of(name);
+    RETURN_IF_ERROR(make_directories(directory));
+    ASSIGN_OR_RETURN(const auto names, names_in(directory));
     for (const std::string& found : names)
       if (found != kUnfinished && found != "lock" && found != "lost+found")
         return fail(ErrorCode::kInUse,
-                    home + " holds '" + found + "'; a new cluster needs an empty directory");
+                    directory + " holds '" + found + "'; a new cluster needs an empty directory");
   }
   has_begun_ = true;
   for (size_t i = 0; i < target_.founders.size(); ++i) {

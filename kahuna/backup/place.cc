@@ -11,7 +11,7 @@
 namespace kahuna::backup {
 namespace {
 
-constexpr Duration kEnginePause = Duration::millis(5), kEnginePatience = Duration::seconds(600);
+constexpr Duration kEnginePause = Duration::millis(5), kEngineTimeout = Duration::seconds(600);
 
 std::unexpected<Error> failure_of(std::error_code code, const std::string& action) {
   return fail(code.value() == ENOENT ? ErrorCode::kNotFound : ErrorCode::kIo,
@@ -112,7 +112,7 @@ Result<> Place::open_engine(bool is_rocks) {
 
 Result<> Place::write(const engine::WriteBatch& batch) {
   return run([&](Suspend s) {
-    const Time until = host().clock->now() + kEnginePatience;
+    const Time until = host().clock->now() + kEngineTimeout;
     while (true) {
       Result<> written = engine_->write(batch);
       if (written || written.error().code != ErrorCode::kOverloaded || host().clock->now() > until)

@@ -28,17 +28,18 @@ Result<std::string> name_of_node(const std::string& directory) {
 
 Result<> Survivor::open(const std::string& directory, const std::string& scratch) {
   ASSIGN_OR_RETURN(const std::string name, name_of_node(directory));
-  ASSIGN_OR_RETURN(home_, Place::open(directory));
-  if (auto loaded = home_->load_identity(name); !loaded) {
+  ASSIGN_OR_RETURN(directory_, Place::open(directory));
+  if (auto loaded = directory_->load_identity(name); !loaded) {
     if (loaded.error().code == ErrorCode::kInUse)
       loaded.error().text = "the directory is in use; stop its server, and name it only once";
     return loaded;
   }
-  if (!home_->identity().founding())
+  if (!directory_->identity().founding())
     return fail(ErrorCode::kInvalid, "the node never belonged to a cluster");
-  RETURN_IF_ERROR(home_->run([&](Suspend s) -> Result<> {
-    ASSIGN_OR_RETURN(logs_, node::read_journals(s, home_->host(), {}, home_->identity().layout(),
-                                                /*must_exist=*/true));
+  RETURN_IF_ERROR(directory_->run([&](Suspend s) -> Result<> {
+    ASSIGN_OR_RETURN(logs_,
+                     node::read_journals(s, directory_->host(), {}, directory_->identity().layout(),
+                                         /*must_exist=*/true));
     return {};
   }));
   RETURN_IF_ERROR(copy_engine(directory + "/engine", scratch + "/engine", /*links=*/true));
@@ -56,7 +57,8 @@ Result<std::vector<partition::Descriptor>> Survivor::stored_partitions() {
   engine::Engine& engine = store_->engine();
   std::map<PartitionId, partition::Descriptor> known;
   for (const auto& [id, mark] : engine.applied()) known[id] = {.id = id, .generation = 0};
-  for (const auto& each : partition::founding_descriptors(home_->identity().founding()->partitions))
+  for (const auto& each :
+       partition::founding_descriptors(directory_->identity().founding()->partitions))
     known[each.id] = each;
   std::vector<partition::Descriptor> whole;
   for (const auto& [id, founded] : known) {
@@ -104,7 +106,8 @@ void Survivor::close_store() {
 }
 
 Result<> Survivor::retire() {
-  return home_->run([&](Suspend s) { return home_->identity().mark_removed(s, home_->host()); });
+  return directory_->run(
+      [&](Suspend s) { return directory_->identity().mark_removed(s, directory_->host()); });
 }
 
 }  // namespace kahuna::backup

@@ -18,7 +18,7 @@ class Survivor {
 
   // Locks the directory. kInUse: its server runs.
   Result<> open(const std::string& directory, const std::string& scratch);
-  ClusterId cluster() const { return home_->identity().founding()->cluster; }
+  ClusterId cluster() const { return directory_->identity().founding()->cluster; }
   std::deque<Replica>& replicas() { return replicas_; }
   size_t damaged_logs() const { return damaged_logs_; }
   // Closes the copy, and ends replicas().
@@ -31,7 +31,7 @@ class Survivor {
   Result<> replay(const partition::Descriptor& descriptor);
   Result<> save(partition::StateMachine& state);
 
-  std::unique_ptr<Place> home_, store_;
+  std::unique_ptr<Place> directory_, store_;
   node::RecoveredGroups logs_;
   std::deque<Replica> replicas_;
   size_t damaged_logs_ = 0;

@@ -36,12 +36,12 @@ Result<Summary> choose_parent(const TakeOptions& options, ClusterId cluster) {
 class Taking {
  public:
   Taking(Host& host, const Ask& ask, const TakeOptions& options)
-      : host_(host), ask_(ask), options_(options) {}
+      : host_(host), call_(ask), options_(options) {}
 
   Result<Summary> run(Suspend s) {
     RETURN_IF_ERROR(prepare(s));
     began_ = host_.clock->now();
-    ASSIGN_OR_RETURN(const txn::Reply now, ask_(s, {.kind = uint8_t(node::kTimestampRequest)}));
+    ASSIGN_OR_RETURN(const txn::Reply now, call_(s, {.kind = uint8_t(node::kTimestampRequest)}));
     summary_.at = now.version;
     RETURN_IF_ERROR(hold(s, summary_, kHoldTime));
     Result<Summary> written = write(s);
@@ -68,10 +68,10 @@ class Taking {
   }
 
   Result<txn::Reply> read(Suspend s, const partition::DumpAsk& page, Timestamp at) {
-    return ask_(s, {.kind = uint8_t(partition::kDump),
-                    .key = partition::dump_key(page),
-                    .body = partition::encode_dump_ask(page),
-                    .at = at});
+    return call_(s, {.kind = uint8_t(partition::kDump),
+                     .key = partition::dump_key(page),
+                     .body = partition::encode_dump_ask(page),
+                     .at = at});
   }
 
   Result<txn::Reply> hold(Suspend s, const Summary& backup, Duration time) {
@@ -79,10 +79,10 @@ class Taking {
     const std::string body = make_body([&](auto& builder) {
       return keys::CreateHold(builder, backup.at.value(), static_cast<uint64_t>(time.millis()));
     });
-    return ask_(s, {.kind = uint8_t(node::kHoldRequest),
-                    .writes = true,
-                    .key = "backup-" + backup.id(),
-                    .body = body});
+    return call_(s, {.kind = uint8_t(node::kHoldRequest),
+                     .writes = true,
+                     .key = "backup-" + backup.id(),
+                     .body = body});
   }
 
   Result<Summary> write(Suspend s) {
@@ -131,7 +131,7 @@ class Taking {
   }
 
   Host& host_;
-  const Ask& ask_;
+  const Ask& call_;
   const TakeOptions& options_;
   OpenFile lock_;
   const std::shared_ptr<ArchiveWriter> out_ = std::make_shared<ArchiveWriter>();

@@ -10,12 +10,12 @@ namespace {
 constexpr size_t kAtOnce = 256;  // concurrent requests
 constexpr uint32_t kPageKeys = 1000;
 
-// Calls ask(i, done) for each index, so many at a time.
-template <class T, class Ask>
-class Gathering : public std::enable_shared_from_this<Gathering<T, Ask>> {
+// Calls send(i, done) for each index, so many at a time.
+template <class T, class Send>
+class Gathering : public std::enable_shared_from_this<Gathering<T, Send>> {
  public:
-  Gathering(size_t count, Ask ask, All<T> done)
-      : count_(count), ask_(std::move(ask)), done_(std::move(done)), results_(count) {}
+  Gathering(size_t count, Send send, All<T> done)
+      : count_(count), send_(std::move(send)), done_(std::move(done)), results_(count) {}
 
   void begin() {
     if (count_ == 0) return done_({});
@@ -24,15 +24,15 @@ class Gathering : public std::enable_shared_from_this<Gathering<T, Ask>> {
 
  private:
   void next() {
-    if (asked_ == count_) return;
-    const size_t place = asked_++;
-    ask_(place, [self = this->shared_from_this(), place](Result<T> result) {
+    if (started_ == count_) return;
+    const size_t place = started_++;
+    send_(place, [self = this->shared_from_this(), place](Result<T> result) {
       self->take(place, std::move(result));
     });
   }
   void take(size_t place, Result<T> result) {
     results_[place].emplace(std::move(result));
-    if (++answered_ < count_) return next();
+    if (++finished_ < count_) return next();
     std::vector<Result<T>> all;
     all.reserve(count_);
     for (std::optional<Result<T>>& each : results_) all.push_back(*std::move(each));
@@ -40,15 +40,15 @@ class Gathering : public std::enable_shared_from_this<Gathering<T, Ask>> {
   }
 
   const size_t count_;
-  Ask ask_;
+  Send send_;
   All<T> done_;
   std::vector<std::optional<Result<T>>> results_;
-  size_t asked_ = 0, answered_ = 0;
+  size_t started_ = 0, finished_ = 0;
 };
 
-template <class T, class Ask>
-void gather(size_t count, Ask ask, All<T> done) {
-  std::make_shared<Gathering<T, Ask>>(count, std::move(ask), std::move(done))->begin();
+template <class T, class Send>
+void gather(size_t count, Send send, All<T> done) {
+  std::make_shared<Gathering<T, Send>>(count, std::move(send), std::move(done))->begin();
 }
 
 class Removal : public std::enable_shared_from_this<Removal> {
@@ -73,10 +73,10 @@ class Removal : public std::enable_shared_from_this<Removal> {
  private:
   void remove(std::vector<Listed> items) {
     const size_t count = items.size();
-    auto ask = [this, items = std::move(items)](size_t place, auto done) {
+    auto send = [this, items = std::move(items)](size_t place, auto done) {
       remove_if(client_, items[place].key, {.if_revision = items[place].revision}, std::move(done));
     };
-    gather<WriteReply>(count, std::move(ask),
+    gather<WriteReply>(count, std::move(send),
                        [self = shared_from_this()](std::vector<Result<WriteReply>> results) {
                          self->count(std::move(results));
                        });

@@ -7,7 +7,7 @@ namespace {
 
 constexpr uint8_t kWish = 86, kSurvey = 87;  // kahuna/node/api/request.h
 
-void send_wish(Client& client, std::string wish, Callback<void(Result<>)> done) {
+void send_partition_command(Client& client, std::string wish, Callback<void(Result<>)> done) {
   client.ask({.kind = kWish, .writes = true, .key = std::move(wish)},
              [done = std::move(done)](Result<Reply> reply) mutable {
                if (!reply) return done(fail(std::move(reply.error())));
@@ -60,29 +60,30 @@ void halve_partition(Client& client, const Survey::Partition& partition,
 }
 
 void merge_partition(Client& client, PartitionId partition, Callback<void(Result<>)> done) {
-  send_wish(client, "merge " + std::to_string(partition.value()), std::move(done));
+  send_partition_command(client, "merge " + std::to_string(partition.value()), std::move(done));
 }
 
 void move_partition(Client& client, PartitionId partition, const std::vector<std::string>& nodes,
                     Callback<void(Result<>)> done) {
   std::string wish = "move " + std::to_string(partition.value());
   for (size_t i = 0; i < nodes.size(); ++i) wish += (i == 0 ? " " : ",") + nodes[i];
-  send_wish(client, std::move(wish), std::move(done));
+  send_partition_command(client, std::move(wish), std::move(done));
 }
 
 void set_replicas(Client& client, uint32_t factor, Callback<void(Result<>)> done) {
-  send_wish(client, "replicas " + std::to_string(factor), std::move(done));
+  send_partition_command(client, "replicas " + std::to_string(factor), std::move(done));
 }
 
 void set_replicas(Client& client, PartitionId partition, std::optional<uint32_t> factor,
                   Callback<void(Result<>)> done) {
   const std::string goal = factor ? "replicas " + std::to_string(*factor) : "inherit";
-  send_wish(client, goal + " " + std::to_string(partition.value()), std::move(done));
+  send_partition_command(client, goal + " " + std::to_string(partition.value()), std::move(done));
 }
 
 void set_drained(Client& client, std::string_view node, bool drained,
                  Callback<void(Result<>)> done) {
-  send_wish(client, (drained ? "drain " : "undrain ") + std::string(node), std::move(done));
+  send_partition_command(client, (drained ? "drain " : "undrain ") + std::string(node),
+                         std::move(done));
 }
 
 }  // namespace kahuna::client

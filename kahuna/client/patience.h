@@ -6,6 +6,7 @@
 #include <string>
 
 #include "kahuna/client/client.h"
+#include "runtime/backoff.h"
 
 namespace kahuna::client {
 
@@ -21,10 +22,9 @@ class Patience {
   Duration left() const { return deadline_ - host_.clock->now(); }
   // nullopt: the deadline has passed.
   std::optional<Time> next() {
-    const auto half = static_cast<uint64_t>(pause_.nanos() / 2);
+    const auto half = static_cast<uint64_t>(backoff_.next().nanos() / 2);
     const Time at =
         host_.clock->now() + Duration::nanos(static_cast<int64_t>(half + random_.below(half + 1)));
-    pause_ = std::min(pause_ * 2, Duration::millis(100));
     if (at >= deadline_) return std::nullopt;
     return at;
   }
@@ -39,7 +39,7 @@ class Patience {
   Host& host_;
   RandomStream random_;
   const Time deadline_;
-  Duration pause_ = Duration::millis(1);
+  Backoff backoff_{Duration::millis(1), Duration::millis(100)};
 };
 
 }  // namespace kahuna::client

@@ -48,7 +48,7 @@ struct Running : std::enable_shared_from_this<Running> {
   Client& client;
   Script script;
   Callback<void(Result<ScriptOutcome>)> done;
-  Patience patience;
+  Patience retries;
   std::string key;  // selects the node to call
   Timestamp age;
   bool with_text;
@@ -58,7 +58,7 @@ struct Running : std::enable_shared_from_this<Running> {
         client(c),
         script(std::move(s)),
         done(std::move(d)),
-        patience(h, c, script.timeout),
+        retries(h, c, script.timeout),
         with_text(script.hash.empty()) {
     std::vector<kahuna::script::Parameter> parameters;
     for (const auto& [name, value] : script.parameters) parameters.push_back({name, value});
@@ -66,7 +66,7 @@ struct Running : std::enable_shared_from_this<Running> {
   }
 
   void begin() {
-    const Duration left = std::max(patience.left(), Duration::millis(1));
+    const Duration left = std::max(retries.left(), Duration::millis(1));
     Request request{.kind = kScript,
                     .writes = true,
                     .key = key,
@@ -90,7 +90,7 @@ struct Running : std::enable_shared_from_this<Running> {
     const auto ran = Body<scripts::Ran>::read(reply->body);
     if (!ran) return done(fail(ErrorCode::kVersion, "the server's answer is not understood"));
     if (!(*ran)->conflict() || !script.again) return done(outcome_of(**ran, reply->replayed));
-    const auto next = patience.next();
+    const auto next = retries.next();
     if (!next) return done(outcome_of(**ran, reply->replayed));
     age = Timestamp((*ran)->age());
     host.clock->call_at(*next, [self = shared_from_this(), alive = client.alive()] {

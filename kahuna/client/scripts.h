@@ -55,7 +55,7 @@ struct ScriptOutcome {
   std::string reason;        // if it is not ok()
   bool can_succeed = false;  // kAborted by a conflict or a timeout: try again
   bool replayed = false;     // a reply was lost on the way
-  bool forgotten = false;  // the lost reply was too long to record: there are no items
+  bool forgotten = false;    // the lost reply was too long to record: there are no items
 
   // False: nothing was changed.
   bool ok() const {

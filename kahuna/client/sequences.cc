@@ -51,11 +51,11 @@ void next_numbers(Client& client, std::string_view name, uint64_t count,
                   Callback<void(Result<std::optional<Numbers>>)> done) {
   Request request{.kind = kNext, .writes = true, .key = key_of(name)};
   request.body = make_body([&](auto& builder) {
-    flatbuffers::Offset<flatbuffers::Vector<uint8_t>> word;
+    flatbuffers::Offset<flatbuffers::Vector<uint8_t>> idempotency_bytes;
     if (!idempotency.empty())
-      word = builder.CreateVector(reinterpret_cast<const uint8_t*>(idempotency.data()),
-                                  idempotency.size());
-    return sequences::CreateNext(builder, count, word);
+      idempotency_bytes = builder.CreateVector(reinterpret_cast<const uint8_t*>(idempotency.data()),
+                                               idempotency.size());
+    return sequences::CreateNext(builder, count, idempotency_bytes);
   });
   client.ask(std::move(request), [done = std::move(done)](Result<Reply> reply) mutable {
     if (!reply) return done(fail(std::move(reply.error())));

@@ -30,7 +30,7 @@ struct Run : std::enable_shared_from_this<Run> {
   TransactionOptions options;
   TransactionBody body;
   Callback<void(Result<Committed>)> done;
-  Patience patience;
+  Patience retries;
   std::optional<Transaction> attempt;
 
   Run(Host& h, Client& c, TransactionOptions o, TransactionBody b,
@@ -40,10 +40,10 @@ struct Run : std::enable_shared_from_this<Run> {
         options(std::move(o)),
         body(std::move(b)),
         done(std::move(d)),
-        patience(h, c, options.timeout) {}
+        retries(h, c, options.timeout) {}
 
   void begin(Timestamp age, txn::Restart restart) {
-    options.timeout = std::max(patience.left(), Duration::millis(1));
+    options.timeout = std::max(retries.left(), Duration::millis(1));
     attempt.emplace(client, options, age, std::move(restart));
     body(*attempt, [self = shared_from_this()](Result<> ended) {
       if (!ended) self->attempt->give_up();
@@ -57,8 +57,8 @@ struct Run : std::enable_shared_from_this<Run> {
     });
   }
   void again() {
-    const auto next = patience.next();
-    if (!next) return finish(fail(patience.over()));
+    const auto next = retries.next();
+    if (!next) return finish(fail(retries.over()));
     host.clock->call_at(*next, [self = shared_from_this(), alive = client.alive()] {
       if (!alive.expired()) self->begin(self->attempt->age(), self->attempt->restart());
     });
@@ -79,10 +79,10 @@ void run(Host& host, Client& client, TransactionOptions options, TransactionBody
 
 Result<Committed> run(Suspend s, Host& host, Client& client, TransactionOptions options,
                       const std::function<Result<>(Suspend s, Transaction&)>& body) {
-  Patience patience(host, client, options.timeout);
+  Patience retries(host, client, options.timeout);
   txn::Restart restart;
   for (Timestamp age;;) {
-    options.timeout = std::max(patience.left(), Duration::millis(1));
+    options.timeout = std::max(retries.left(), Duration::millis(1));
     Transaction attempt(client, options, age, std::move(restart));
     Result<> ended = body(s, attempt);
     if (!ended) attempt.give_up();
@@ -91,8 +91,8 @@ Result<Committed> run(Suspend s, Host& host, Client& client, TransactionOptions 
       ASSIGN_OR_RETURN(std::optional<Committed> committed, attempt.commit(s));
       if (committed) return *committed;
     }
-    const auto again = patience.next();
-    if (!again) return fail(patience.over());
+    const auto again = retries.next();
+    if (!again) return fail(retries.over());
     age = attempt.age();
     restart = attempt.restart();
     s.sleep_until(*again);
@@ -158,7 +158,7 @@ struct Planned : std::enable_shared_from_this<Planned> {
   Client& client;
   const std::string anchor, body;
   Callback<void(Result<PlanReply>)> done;
-  Patience patience;
+  Patience retries;
 
   Planned(Host& h, Client& c, const Plan& plan, Duration timeout,
           Callback<void(Result<PlanReply>)> d)
@@ -167,19 +167,19 @@ struct Planned : std::enable_shared_from_this<Planned> {
         anchor(anchor_of(plan)),
         body(body_of(plan)),
         done(std::move(d)),
-        patience(h, c, timeout) {}
+        retries(h, c, timeout) {}
 
   void begin() {
     Request request{.kind = kCommit,
                     .writes = true,
                     .key = anchor,
                     .body = body,
-                    .timeout = std::max(patience.left(), Duration::millis(1))};
+                    .timeout = std::max(retries.left(), Duration::millis(1))};
     client.ask(std::move(request), [self = shared_from_this()](Result<Reply> reply) {
       if (!reply) return self->done(fail(std::move(reply.error())));
       if (reply->done) return self->done(plan_reply(*reply));
-      const auto again = self->patience.next();
-      if (!again) return self->done(fail(self->patience.over()));
+      const auto again = self->retries.next();
+      if (!again) return self->done(fail(self->retries.over()));
       self->host.clock->call_at(*again, [self, alive = self->client.alive()] {
         if (!alive.expired()) self->begin();
       });

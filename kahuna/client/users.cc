@@ -4,16 +4,16 @@ namespace kahuna::client {
 namespace {
 
 // Of changes that arrive together one succeeds, and the others are sent again.
-constexpr int kWishAttemptsMax = 64;
+constexpr int kUserCommandAttemptsMax = 64;
 
-void send_wish(Client& client, const std::string& body, int attempts,
-               Callback<void(Result<>)> done) {
+void send_user_command(Client& client, const std::string& body, int attempts,
+                       Callback<void(Result<>)> done) {
   client.ask(
       {.kind = access::kWishKind, .writes = true, .body = body},
       [&client, body, attempts, done = std::move(done)](Result<Reply> reply) mutable {
         if (!reply) return done(fail(std::move(reply.error())));
         if (reply->done) return done({});
-        if (attempts > 1) return send_wish(client, body, attempts - 1, std::move(done));
+        if (attempts > 1) return send_user_command(client, body, attempts - 1, std::move(done));
         done(fail(ErrorCode::kOverloaded, "others change the users all the time; try again"));
       });
 }
@@ -32,7 +32,7 @@ void list_users(Client& client, Callback<void(Result<access::Users>)> done) {
 }
 
 void change_users(Client& client, const access::Wish& wish, Callback<void(Result<>)> done) {
-  send_wish(client, access::encode(wish), kWishAttemptsMax, std::move(done));
+  send_user_command(client, access::encode(wish), kUserCommandAttemptsMax, std::move(done));
 }
 
 }  // namespace kahuna::client

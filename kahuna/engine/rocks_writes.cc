@@ -16,7 +16,7 @@ using rocksdb::IOStatus;
 using rocksdb::Slice;
 
 // For an unknown errno value RocksDB keeps only the system's message, at the end of its own.
-IOStatus judged(IOStatus status) {
+IOStatus translated(IOStatus status) {
   if (!status.IsIOError() || status.IsNoSpace()) return status;
   const std::string text = status.ToString();
   if (!text.ends_with(std::strerror(EDQUOT)) && !text.ends_with(std::strerror(EFBIG)))
@@ -31,42 +31,42 @@ class WritableFile final : public rocksdb::FSWritableFileOwnerWrapper {
   using Base = rocksdb::FSWritableFileOwnerWrapper;
   using Base::Base;
   IOStatus Append(const Slice& data, const IOOptions& options, IODebugContext* debug) override {
-    return judged(Base::Append(data, options, debug));
+    return translated(Base::Append(data, options, debug));
   }
   IOStatus Append(const Slice& data, const IOOptions& options, const DataVerificationInfo& info,
                   IODebugContext* debug) override {
-    return judged(Base::Append(data, options, info, debug));
+    return translated(Base::Append(data, options, info, debug));
   }
   IOStatus PositionedAppend(const Slice& data, uint64_t offset, const IOOptions& options,
                             IODebugContext* debug) override {
-    return judged(Base::PositionedAppend(data, offset, options, debug));
+    return translated(Base::PositionedAppend(data, offset, options, debug));
   }
   IOStatus PositionedAppend(const Slice& data, uint64_t offset, const IOOptions& options,
                             const DataVerificationInfo& info, IODebugContext* debug) override {
-    return judged(Base::PositionedAppend(data, offset, options, info, debug));
+    return translated(Base::PositionedAppend(data, offset, options, info, debug));
   }
   IOStatus Truncate(uint64_t size, const IOOptions& options, IODebugContext* debug) override {
-    return judged(Base::Truncate(size, options, debug));
+    return translated(Base::Truncate(size, options, debug));
   }
   IOStatus Close(const IOOptions& options, IODebugContext* debug) override {
-    return judged(Base::Close(options, debug));
+    return translated(Base::Close(options, debug));
   }
   IOStatus Flush(const IOOptions& options, IODebugContext* debug) override {
-    return judged(Base::Flush(options, debug));
+    return translated(Base::Flush(options, debug));
   }
   IOStatus Sync(const IOOptions& options, IODebugContext* debug) override {
-    return judged(Base::Sync(options, debug));
+    return translated(Base::Sync(options, debug));
   }
   IOStatus Fsync(const IOOptions& options, IODebugContext* debug) override {
-    return judged(Base::Fsync(options, debug));
+    return translated(Base::Fsync(options, debug));
   }
   IOStatus RangeSync(uint64_t offset, uint64_t bytes, const IOOptions& options,
                      IODebugContext* debug) override {
-    return judged(Base::RangeSync(offset, bytes, options, debug));
+    return translated(Base::RangeSync(offset, bytes, options, debug));
   }
   IOStatus Allocate(uint64_t offset, uint64_t bytes, const IOOptions& options,
                     IODebugContext* debug) override {
-    return judged(Base::Allocate(offset, bytes, options, debug));
+    return translated(Base::Allocate(offset, bytes, options, debug));
   }
 };
 
@@ -75,11 +75,11 @@ class Directory final : public rocksdb::FSDirectoryWrapper {
   using Base = rocksdb::FSDirectoryWrapper;
   using Base::Base;
   IOStatus Fsync(const IOOptions& options, IODebugContext* debug) override {
-    return judged(Base::Fsync(options, debug));
+    return translated(Base::Fsync(options, debug));
   }
   IOStatus FsyncWithDirOptions(const IOOptions& options, IODebugContext* debug,
                                const rocksdb::DirFsyncOptions& how) override {
-    return judged(Base::FsyncWithDirOptions(options, debug, how));
+    return translated(Base::FsyncWithDirOptions(options, debug, how));
   }
 };
 
@@ -107,31 +107,31 @@ class QuotasAsFullDisks final : public rocksdb::FileSystemWrapper {
   IOStatus NewDirectory(const std::string& name, const IOOptions& options,
                         std::unique_ptr<rocksdb::FSDirectory>* result,
                         IODebugContext* debug) override {
-    IOStatus status = judged(FileSystemWrapper::NewDirectory(name, options, result, debug));
+    IOStatus status = translated(FileSystemWrapper::NewDirectory(name, options, result, debug));
     if (status.ok()) *result = std::make_unique<Directory>(std::move(*result));
     return status;
   }
   IOStatus CreateDir(const std::string& name, const IOOptions& options,
                      IODebugContext* debug) override {
-    return judged(FileSystemWrapper::CreateDir(name, options, debug));
+    return translated(FileSystemWrapper::CreateDir(name, options, debug));
   }
   IOStatus CreateDirIfMissing(const std::string& name, const IOOptions& options,
                               IODebugContext* debug) override {
-    return judged(FileSystemWrapper::CreateDirIfMissing(name, options, debug));
+    return translated(FileSystemWrapper::CreateDirIfMissing(name, options, debug));
   }
   IOStatus RenameFile(const std::string& from, const std::string& to, const IOOptions& options,
                       IODebugContext* debug) override {
-    return judged(FileSystemWrapper::RenameFile(from, to, options, debug));
+    return translated(FileSystemWrapper::RenameFile(from, to, options, debug));
   }
   IOStatus LockFile(const std::string& name, const IOOptions& options, rocksdb::FileLock** lock,
                     IODebugContext* debug) override {
-    return judged(FileSystemWrapper::LockFile(name, options, lock, debug));
+    return translated(FileSystemWrapper::LockFile(name, options, lock, debug));
   }
 
  private:
   static IOStatus wrapped(IOStatus status, std::unique_ptr<rocksdb::FSWritableFile>* result) {
     if (status.ok()) *result = std::make_unique<WritableFile>(std::move(*result));
-    return judged(std::move(status));
+    return translated(std::move(status));
   }
 };
 

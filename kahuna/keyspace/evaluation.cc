@@ -66,12 +66,14 @@ void Evaluation::scan(const Keys& keys, int64_t revision, bool sees_changes,
   }
 }
 
-bool Evaluation::holds(const Compare& asked) {
-  const Pair other{{}, asked.value, asked.number, asked.number, asked.number, asked.number};
+bool Evaluation::holds(const Compare& condition) {
+  const Pair other{
+      {}, condition.value, condition.number, condition.number, condition.number, condition.number};
   const auto holds_for = [&](const View::Entry& entry) {
-    const int order = compare(
-        asked.field, asked.field == Field::kValue ? whole(entry) : entry.mark.pair({}), other);
-    switch (asked.relation) {
+    const int order =
+        compare(condition.field,
+                condition.field == Field::kValue ? whole(entry) : entry.mark.pair({}), other);
+    switch (condition.relation) {
       case Compare::Relation::kEqual: return order == 0;
       case Compare::Relation::kGreater: return order > 0;
       case Compare::Relation::kLess: return order < 0;
@@ -80,10 +82,12 @@ bool Evaluation::holds(const Compare& asked) {
     return order != 0;
   };
   std::optional<bool> all_hold;  // none: the range is empty
-  scan(asked.keys, revision_, MUTANT(keyspace_compares_after_steps), [&](const Entries& entries) {
-    all_hold = all_hold.value_or(true) && std::ranges::all_of(entries, holds_for);
-  });
-  return !is_refused() && (all_hold ? *all_hold : asked.field != Field::kValue && holds_for({}));
+  scan(condition.keys, revision_, MUTANT(keyspace_compares_after_steps),
+       [&](const Entries& entries) {
+         all_hold = all_hold.value_or(true) && std::ranges::all_of(entries, holds_for);
+       });
+  return !is_refused() &&
+         (all_hold ? *all_hold : condition.field != Field::kValue && holds_for({}));
 }
 
 void Evaluation::put(const Step& step, StepReply& reply) {

@@ -37,7 +37,7 @@ void conclude(const Selection& selection, StepReply& reply) {
 
 Pages::Pages(Ask ask) : ask_(std::move(ask)), selection_(ask_.step.selection) {}
 
-void Pages::begin_anew() {
+void Pages::restart() {
   whole_.reset();
   bytes_ = 0;
   ask_.cursor.clear();
@@ -93,7 +93,7 @@ std::optional<Reply> Pages::add_to_read(Reply page) {
   const bool is_overtaken =
       is_range && page.refusal == Refusal::kCompacted && selection_.revision <= 0;
   if (whole_ && (is_overtaken || page.status.id != whole_->status.id)) {
-    begin_anew();
+    restart();
     return std::nullopt;
   }
   if (page.refusal != Refusal::kNone) return page;

@@ -30,7 +30,7 @@ class Pages {
   std::optional<Reply> add_to_deletion(Reply page);
   std::optional<Reply> add_to_read(Reply page);
   void join(Reply page);
-  void begin_anew();
+  void restart();
 
   Ask ask_;
   Selection selection_;  // of the whole range

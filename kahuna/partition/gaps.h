@@ -1,4 +1,4 @@
-// Ranges of positions that hold many tombstones and no living record, so that a scan can step over them. Without this, a lock
+// Ranges of positions that hold many tombstones and no live record, so that a scan can step over them. Without this, a lock
 // of an etcd client would read the keys of all its recent holders.
 //
 // Scans find the gaps, and writes cut them. They are in memory only and change no answer.
@@ -15,7 +15,7 @@ class Gaps {
  public:
   static constexpr size_t kTombstonesMin = 64, kGapsMax = 1024;
 
-  // As visit_records() at the latest version, for living records only.
+  // As visit_records() at the latest version, for live records only.
   Result<> visit(engine::Engine& engine, const HeadCache& heads, const PositionRange& range,
                  const RecordVisitor& visitor);
   // A record begins to live there.

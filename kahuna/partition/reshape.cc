@@ -9,7 +9,8 @@
 namespace kahuna::partition {
 namespace {
 
-Judgement judge_absorb(const reshape::Reshape& absorb, Descriptor own, const Merges& merges) {
+RangeDecision evaluate_absorb(const reshape::Reshape& absorb, Descriptor own,
+                              const Merges& merges) {
   const Descriptor right = descriptor_of(*absorb.right());
   if (right.start <= own.start || (!own.end.empty() && right.start > own.end))
     return {Outcome::kOutOfRange};
@@ -93,22 +94,22 @@ Descriptor whole_spaces(Descriptor descriptor) {
   return descriptor;
 }
 
-Judgement judge_reshape(const CommandView& command, const Descriptor& own, const Merges& merges,
-                        bool has_transactions) {
+RangeDecision evaluate_split_or_merge(const CommandView& command, const Descriptor& own,
+                                      const Merges& merges, bool has_transactions) {
   const auto body = Body<reshape::Reshape>::read(command.body);
-  const reshape::Reshape& asked = **body;
+  const reshape::Reshape& request = **body;
   if (own.start < user_positions()) return {};  // meta
-  if (command.kind == kAbsorb) return judge_absorb(asked, own, merges);
+  if (command.kind == kAbsorb) return evaluate_absorb(request, own, merges);
   if (command.kind == kUnfreeze)
-    return merges.frozen_for == asked.left_generation() ? Judgement{Outcome::kDone, own}
-                                                        : Judgement{};
-  if (asked.generation() != own.generation || merges.frozen_for != 0) return {};
+    return merges.frozen_for == request.left_generation() ? RangeDecision{Outcome::kDone, own}
+                                                          : RangeDecision{};
+  if (request.generation() != own.generation || merges.frozen_for != 0) return {};
   if (command.kind == kFreeze) {
     if (own.start == user_positions()) return {};
     if (has_transactions && !MUTANT(freeze_ignores_intents)) return {};
     return {Outcome::kDone, own};
   }
-  const std::string_view at = view_of(asked.at());
+  const std::string_view at = view_of(request.at());
   if (at <= own.start || !own.contains(at)) return {};
   return {Outcome::kDone, Descriptor{own.id, own.generation + 1, own.start, std::string(at)}};
 }

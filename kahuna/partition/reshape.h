@@ -68,11 +68,11 @@ inline bool was_absorbed(const Descriptor& earlier, const Descriptor& later) {
 }
 
 // A partition's reply to a valid command, and its new descriptor if the command takes effect.
-struct Judgement {
+struct RangeDecision {
   Outcome outcome = Outcome::kNotSet;
   std::optional<Descriptor> next = {};
 };
-Judgement judge_reshape(const CommandView& command, const Descriptor& own, const Merges& merges,
-                        bool has_transactions);
+RangeDecision evaluate_split_or_merge(const CommandView& command, const Descriptor& own,
+                                      const Merges& merges, bool has_transactions);
 
 }  // namespace kahuna::partition

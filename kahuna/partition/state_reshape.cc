@@ -11,25 +11,27 @@
 namespace kahuna::partition {
 
 bool StateMachine::State::must_wait(const CommandView& command) const {
-  const auto next = judge_reshape(command, descriptor, merges, !transactions.empty()).next;
+  const auto next =
+      evaluate_split_or_merge(command, descriptor, merges, !transactions.empty()).next;
   return next && *next != descriptor && may_reshape && !may_reshape(*next);
 }
 
 Reply StateMachine::State::reshape(const CommandView& command, Index index, Timestamp drawn) {
-  auto [outcome, next] = judge_reshape(command, descriptor, merges, !transactions.empty());
+  auto [outcome, next] =
+      evaluate_split_or_merge(command, descriptor, merges, !transactions.empty());
   if (!next) return {.outcome = outcome};
   const auto body = Body<reshape::Reshape>::read(command.body);
-  const reshape::Reshape& asked = **body;
+  const reshape::Reshape& request = **body;
   const Descriptor before = std::exchange(descriptor, *std::move(next));
   descriptor_saved = false;
   merges_unsaved = true;
   version = std::max(version, drawn);
   if (command.kind == kSplit)
-    split({PartitionId(asked.child()), descriptor.generation, descriptor.end, before.end}, index);
-  if (command.kind == kFreeze) merges.frozen_for = asked.left_generation();
+    split({PartitionId(request.child()), descriptor.generation, descriptor.end, before.end}, index);
+  if (command.kind == kFreeze) merges.frozen_for = request.left_generation();
   if (command.kind == kUnfreeze) merges.frozen_for = 0;
-  if (command.kind == kAbsorb && asked.content())
-    absorb(*asked.content(), descriptor_of(*asked.right()));
+  if (command.kind == kAbsorb && request.content())
+    absorb(*request.content(), descriptor_of(*request.right()));
   return {.outcome = outcome, .stamp = last, .version = version};
 }
 

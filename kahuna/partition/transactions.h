@@ -38,7 +38,7 @@ enum class Verdict : uint8_t {
   kPrepared = 3,
   kConflict = 4,  // of a Prepare: the key was written since
   kTooMuch = 5,   // of a Commit: it depends on too many rows for one entry
-  kInTheWay = 6,  // an intent blocks; the rest of the body names its owner
+  kBlocked = 6,   // an intent blocks; the rest of the body names its owner
 };
 
 // The part of a key that a write leaves unchanged.

@@ -30,7 +30,7 @@ class Balancer {
   void run() {
     while (move_one()) {
     }
-    if (coarse_ && !waits_ && !draft_.has_moves() && !draft_.has_errands())
+    if (coarse_ && !waits_ && !draft_.has_moves() && !draft_.has_in_place_steps())
       draft_.send(
           {Step::Kind::kSplitBySize, coarse_->id, {}, "it was too large to even out the members"});
   }

@@ -14,7 +14,7 @@ bool copies_much(const Partition& partition, const Nodes& nodes) {
 Draft::Draft(const View& its_view, const Policy& its_policy) : view(its_view), policy(its_policy) {
   uint64_t bytes = 0, replicas = 0;
   for (const Partition& each : view.partitions) {
-    errands_ += each.busy && each.leader;
+    in_place_steps_ += each.busy && each.leader;
     if (each.moving && each.leader && !each.overdue) {
       ++moves_;
       copies_ += copies_much(each, each.wanted);
@@ -75,8 +75,8 @@ bool Draft::place(const Partition& partition, const Nodes& nodes, std::string re
 bool Draft::send(Step step) {
   const bool splits =
       step.kind == Step::Kind::kSplitBySize || step.kind == Step::Kind::kSplitByLoad;
-  if (errands_ >= kErrandsMax || (splits && splits_ >= view.room)) return false;
-  ++errands_;
+  if (in_place_steps_ >= kInPlaceStepsMax || (splits && splits_ >= view.room)) return false;
+  ++in_place_steps_;
   splits_ += splits;
   taken_.insert(step.partition);
   steps.push_back(std::move(step));

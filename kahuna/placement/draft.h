@@ -30,7 +30,7 @@ class Draft {
     return partition.is_steady() && !taken_.contains(partition.id);
   }
   bool has_moves() const { return moves_ > 0; }
-  bool has_errands() const { return errands_ > 0; }
+  bool has_in_place_steps() const { return in_place_steps_ > 0; }
 
   // Each of these adds a step, or returns false because too much is under way.
   // With `on_all`, the record names no members.
@@ -49,7 +49,7 @@ class Draft {
   std::map<NodeId, uint64_t> loads_;
   std::set<PartitionId> taken_;
   uint64_t padding_ = 1, mean_weight_ = 1;
-  size_t moves_ = 0, copies_ = 0, errands_ = 0, splits_ = 0;
+  size_t moves_ = 0, copies_ = 0, in_place_steps_ = 0, splits_ = 0;
 };
 
 inline bool is_open(const Member& member) {

@@ -72,7 +72,7 @@ void drain_leaders(Draft& draft) {
 
 void balance_leaders(Draft& draft) {
   spread_leaders(draft, /*of_busy=*/true);
-  if (!draft.has_errands()) spread_leaders(draft, /*of_busy=*/false);
+  if (!draft.has_in_place_steps()) spread_leaders(draft, /*of_busy=*/false);
 }
 
 }  // namespace kahuna::placement

@@ -15,7 +15,7 @@ std::vector<Step> plan(const View& view, const Policy& policy) {
   });
   if (policy.balances && is_in_place && !awaits_member) {
     balance_replicas(draft);
-    if (!draft.has_moves() && !draft.has_errands()) balance_leaders(draft);
+    if (!draft.has_moves() && !draft.has_in_place_steps()) balance_leaders(draft);
   }
   return std::move(draft.steps);
 }

@@ -16,7 +16,7 @@ namespace kahuna::placement {
 
 inline constexpr uint64_t kLightBytes = uint64_t{256} << 10;
 inline constexpr size_t kMovesMax = 16;
-inline constexpr size_t kErrandsMax = 8;  // splits, merges and hand-overs at a time
+inline constexpr size_t kInPlaceStepsMax = 8;  // splits, merges and hand-overs at a time
 inline constexpr size_t kMetaVotersMax = 5;
 // A drain leaves at least so many replicas of a partition that is on all members.
 inline constexpr size_t kDrainFloor = 3;

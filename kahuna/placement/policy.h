@@ -9,9 +9,8 @@ namespace kahuna::placement {
 
 // All is off by default. Replication factors, drains and admin commands work under every policy.
 struct Policy {
-  bool balances = false;  // replicas and leaders move for the sake of balance alone
-  uint64_t little_bytes =
-      0;  // below this mean size, balance increasingly goes by replica count
+  bool balances = false;      // replicas and leaders move for the sake of balance alone
+  uint64_t little_bytes = 0;  // below this mean size, balance increasingly goes by replica count
   // Zero turns each of these off.
   uint64_t split_bytes = 0;                       // a larger partition is split
   uint64_t split_requests_per_second = 0;         // a busier partition is split

@@ -8,16 +8,16 @@
 namespace kahuna::placement {
 namespace {
 
-constexpr size_t kWordsBytesMax = 1024;
+constexpr size_t kCommandBytesMax = 1024;
 
-struct WishForm {
+struct CommandForm {
   std::string_view verb;
   Wish::Kind kind;
   std::string_view words;  // p: a partition; n: a number; m: a member; l: a list of members
   size_t required;
   std::string_view usage;
 };
-constexpr std::array<WishForm, 8> kWishForms{
+constexpr std::array<CommandForm, 8> kCommandForms{
     {{"halve", Wish::Kind::kHalve, "pn", 1, "ID [GENERATION]"},
      {"merge", Wish::Kind::kMerge, "p", 1, "ID"},
      {"move", Wish::Kind::kMove, "pl", 2, "ID NAME,NAME,…"},
@@ -57,13 +57,13 @@ bool take_word(char kind, const std::string& word, Wish& wish) {
 Result<Wish> read_wish(std::string_view text) {
   if (constexpr std::string_view kSplit = "split "; text.starts_with(kSplit))
     return Wish{.key = std::string(text.substr(kSplit.size()))};
-  if (text.size() > kWordsBytesMax)
-    return fail(ErrorCode::kInvalid, "a wish about partitions has at most 1024 bytes");
+  if (text.size() > kCommandBytesMax)
+    return fail(ErrorCode::kInvalid, "a command about partitions has at most 1024 bytes");
   const std::vector<std::string> words = cut_at(text, ' ');
-  const auto form = std::ranges::find(kWishForms, words[0], &WishForm::verb);
-  if (form == kWishForms.end())
+  const auto form = std::ranges::find(kCommandForms, words[0], &CommandForm::verb);
+  if (form == kCommandForms.end())
     return fail(ErrorCode::kInvalid,
-                "unknown wish about partitions; this server may be older than its client");
+                "unknown command about partitions; this server may be older than its client");
   Wish wish{.kind = form->kind};
   bool fits = words.size() > form->required && words.size() <= form->words.size() + 1;
   for (size_t i = 1; fits && i < words.size(); ++i)

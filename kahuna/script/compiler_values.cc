@@ -94,18 +94,18 @@ bool Compiler::inverse() {
   const uint32_t line = token().line;
   ++next_;
   // These two may be variables of older scripts.
-  const auto asks = [&](std::string_view word) {
+  const auto is_test = [&](std::string_view word) {
     const bool is_value = token(1).is("(") || token(1).is("[") || token(1).is(".");
     return is_word(word) && !is_value && !is_variable(token().text);
   };
-  std::optional<Told> told;
-  if (token().is(Word::kSet)) told = Told::kSet;
-  if (token().is(Word::kFound)) told = Told::kFound;
-  if (asks("deleted")) told = Told::kDeleted;
-  if (asks("extended")) told = Told::kExtended;
-  if (told) {
+  std::optional<Tested> tested;
+  if (token().is(Word::kSet)) tested = Tested::kSet;
+  if (token().is(Word::kFound)) tested = Tested::kFound;
+  if (is_test("deleted")) tested = Tested::kDeleted;
+  if (is_test("extended")) tested = Tested::kExtended;
+  if (tested) {
     ++next_;
-    emit(Op::kWas, 0, static_cast<uint8_t>(*told));
+    emit(Op::kWas, 0, static_cast<uint8_t>(*tested));
   } else {
     if (!unary()) return false;
   }

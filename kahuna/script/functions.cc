@@ -410,7 +410,7 @@ const std::vector<Function>& functions() {
       {"floor", 1, 1, floored, "(number): rounded down"},
       {"from_json", 1, 1, from_json, "(text): the value that the JSON text describes"},
       {"hlc", 0, 0, cluster_time, "(): milliseconds since 1970, by the clock of the cluster"},
-      {"hlc_counter", 0, 0, cluster_counter, "(): tells moments within one millisecond apart"},
+      {"hlc_counter", 0, 0, cluster_counter, "(): distinguishes moments within one millisecond"},
       {"index_of", 2, 2, index_of, "(text, part): where the part begins, from 0; -1: nowhere"},
       {"is_array", 1, 1, is_type<Type::kArray>, "(value)"},
       {"is_bool", 1, 1, is_type<Type::kBool>, "(value)"},

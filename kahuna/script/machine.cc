@@ -110,19 +110,19 @@ Result<Outcome> Machine::run() {
     const Instruction& at = program_.code[next_++];
     ++steps_;
     if (work() >= pause_at_ || memory_.is_over()) {
-      ASSIGN_OR_RETURN(const bool goes_on, look_around());
+      ASSIGN_OR_RETURN(const bool goes_on, check_limits());
       if (!goes_on) break;
     }
     ASSIGN_OR_RETURN(const Next next, step(at));
     if (next == Next::kStop) break;
   }
-  const Result<> told = result_ ? tell(*result_) : check_answer();
-  if (!told) fail_at(program_.code[next_ - 1].line, told.error().text);
+  const Result<> is_sendable = result_ ? set_outcome(*result_) : check_answer();
+  if (!is_sendable) fail_at(program_.code[next_ - 1].line, is_sendable.error().text);
   return std::move(outcome_);
 }
 
 // Whether the run may continue.
-Result<bool> Machine::look_around() {
+Result<bool> Machine::check_limits() {
   const uint32_t line = program_.code[next_ - 1].line;
   if (memory_.is_over()) {
     if (memory_.used() <= memory_.bytes_max()) RETURN_IF_ERROR(memory_.admitted());
@@ -476,23 +476,23 @@ Result<Machine::Next> Machine::carry_out(const Instruction& at) {
 }
 
 Machine::Next Machine::was(const Instruction& at) {
-  struct Asked {
+  struct LastCommand {
     std::string_view name;
     const std::optional<bool>& did;
   };
-  const Asked all[] = {{"SET", was_set_},
-                       {"FOUND", was_found_},
-                       {"DELETED", was_deleted_},
-                       {"EXTENDED", was_extended_}};
-  const Asked& asked = all[at.b];
-  if (!asked.did)
-    return fail_at(at.line, "Invalid NOT " + std::string(asked.name) +
+  const LastCommand all[] = {{"SET", was_set_},
+                             {"FOUND", was_found_},
+                             {"DELETED", was_deleted_},
+                             {"EXTENDED", was_extended_}};
+  const LastCommand& last = all[at.b];
+  if (!last.did)
+    return fail_at(at.line, "Invalid NOT " + std::string(last.name) +
                                 " expression: no command before it says so");
-  stack_.emplace_back(*asked.did);
+  stack_.emplace_back(*last.did);
   return Next::kOn;
 }
 
-Result<> Machine::tell(const Value& value) {
+Result<> Machine::set_outcome(const Value& value) {
   outcome_ = {};
   size_t bytes = 0;
   const auto put = [&](const Value& each) -> Result<> {

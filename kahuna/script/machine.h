@@ -108,12 +108,12 @@ class Machine {
   Next parameter(const Instruction& at);
   Next was(const Instruction& at);
   // Makes a value the outcome, unless it is too large for one.
-  Result<> tell(const Value& value);
+  Result<> set_outcome(const Value& value);
   Result<> check_answer() const;
   uint64_t work() const;
   void count(const Value& value);
   Result<Next> sleep(const Instruction& at);
-  Result<bool> look_around();
+  Result<bool> check_limits();
 
   Value pop() {
     Value value = std::move(stack_.back());

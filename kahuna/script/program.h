@@ -68,7 +68,7 @@ struct Instruction {
 };
 
 // The outcome that `not set` and the like test.
-enum class Told : uint8_t { kSet, kFound, kDeleted, kExtended };
+enum class Tested : uint8_t { kSet, kFound, kDeleted, kExtended };
 
 struct KeyName {
   std::string text;  // or the name of a parameter

@@ -42,8 +42,7 @@ struct Value {
 struct Item {
   std::string key;
   Value value;
-  Duration ttl =
-      {};  // remaining; zero: no expiry, or a scan of the first release
+  Duration ttl = {};  // remaining; zero: no expiry, or a scan of the first release
 };
 
 struct Page {

@@ -16,7 +16,7 @@ namespace {
 
 constexpr uint8_t kRead = 20, kRange = 22, kCommit = 42, kLock = 49, kUnlock = 50, kReadNear = 51,
                   kConfirm = 60, kTimestamp = 10;  // kahuna/partition/kinds.cc
-constexpr size_t kNearReadsMax = 256;              // each names those before it
+constexpr size_t kSinglePartitionReadsMax = 256;   // each names those before it
 constexpr int64_t kAnyRevision = -2;
 constexpr uint32_t kPageMax = 1000;
 constexpr Duration kTimeoutMax = Duration::seconds(300);
@@ -34,7 +34,7 @@ std::unexpected<Error> too_much(std::string_view verb, size_t limit, std::string
                   "; do it in parts, or in C++ raise the limit in TransactionOptions");
 }
 
-std::unexpected<Error> overtaken_by_others() {
+std::unexpected<Error> conflict_error() {
   return fail(ErrorCode::kTimeout, "another transaction has changed what this one has read");
 }
 
@@ -59,7 +59,7 @@ struct Attempt::State : std::enable_shared_from_this<State> {
   Timestamp age;
   Timestamp at;  // of the next reads; 0: a new time
   bool read_at_several_times = false;
-  bool overtaken = false;                      // it has seen that it cannot be committed
+  bool has_conflict = false;                   // it has seen that it cannot be committed
   bool expects = false;                        // a condition is checked at commit
   uint64_t session = 0;                        // of its locks
   std::vector<std::string> locked;             // keys inside its locks
@@ -67,7 +67,7 @@ struct Attempt::State : std::enable_shared_from_this<State> {
   std::string first_read;
   bool has_snapshot = false;  // a read at a time was sent
   // A read that takes a new timestamp is under way. Only then do others wait, and its answer always releases them.
-  bool asks_time = false;
+  bool awaits_timestamp = false;
   std::vector<Callback<void()>> waiting;
   uint64_t locks_taken = 0;
   Restart restart, next;      // from the attempt before, and for the next one
@@ -110,7 +110,7 @@ struct Attempt::State : std::enable_shared_from_this<State> {
                 done = std::move(done)](Result<Reply> now) mutable {
                  if (!now) return done(fail(std::move(now.error())));
                  if (!now->version) return done(strange());
-                 self->grow_old(now->version);
+                 self->assign_age(now->version);
                  self->lock(key, from, to, how, std::move(done));
                });
       return;
@@ -125,8 +125,8 @@ struct Attempt::State : std::enable_shared_from_this<State> {
                  reply.error().code = ErrorCode::kUnavailable;
                if (!reply) return done(fail(std::move(reply.error())));
                if (!reply->done) {  // it does not wait
-                 self->overtaken = true;
-                 return done(overtaken_by_others());
+                 self->has_conflict = true;
+                 return done(conflict_error());
                }
                self->locked.push_back(key);
                self->on_locked();
@@ -151,14 +151,14 @@ struct Attempt::State : std::enable_shared_from_this<State> {
     const bool is_same =
         !options.checks_at_commit || (first.revision == read.revision && first.sum == read.sum);
     if (is_new || (first.version == read.version && is_same)) return {};
-    overtaken = true;
-    return overtaken_by_others();
+    has_conflict = true;
+    return conflict_error();
   }
   // A write there depends on the first read of the key, perhaps in a range.
   Read read_of(const std::string& position) const {
     const auto read = reads.find({position, {}});
     if (read != reads.end()) return read->second;
-    if (is_near()) return {};
+    if (is_single_partition()) return {};
     Read first{.at = at};
     for (const auto& [range, its] : reads)
       if (range.first <= position && position < range.second && (!first.at || its.at < first.at))
@@ -178,9 +178,9 @@ struct Attempt::State : std::enable_shared_from_this<State> {
 
   // Sends a read. The first one obtains the timestamp, and others wait for it.
   void ask(Request request, Callback<void(Result<Reply>)> done) {
-    if (!at && !asks_time && !restart.certain.empty())
+    if (!at && !awaits_timestamp && !restart.certain.empty())
       take_certain_time(request.of_a_bucket ? request.key + "/" : request.key);
-    if (!at && asks_time) {
+    if (!at && awaits_timestamp) {
       waiting.push_back(
           [self = shared_from_this(), request = std::move(request),
            done = std::move(done)]() mutable { self->ask(std::move(request), std::move(done)); });
@@ -191,7 +191,7 @@ struct Attempt::State : std::enable_shared_from_this<State> {
     request.age = age;
     request.timeout = options.timeout;
     has_snapshot = true;
-    asks_time |= takes_time || MUTANT(every_read_claims_the_time);
+    awaits_timestamp |= takes_time || MUTANT(every_read_claims_the_time);
     asks.ask(std::move(request),
              [pending = Pending{shared_from_this(), TimeClaim(takes_time ? this : nullptr)},
               locks = locks_taken, done = std::move(done)](Result<Reply> reply) mutable {
@@ -205,7 +205,7 @@ struct Attempt::State : std::enable_shared_from_this<State> {
   void take_certain_time(std::string key) {
     Request request{.kind = kConfirm, .key = std::move(key), .timeout = options.timeout};
     request.body = confirm_body({}, restart.certain, restart.failures);
-    asks_time = true;
+    awaits_timestamp = true;
     asks.ask(std::move(request), [pending = Pending{shared_from_this(), TimeClaim(this)},
                                   locks = locks_taken](const Result<Reply>& reply) mutable {
       State* self = pending.claim.release();
@@ -226,14 +226,14 @@ struct Attempt::State : std::enable_shared_from_this<State> {
     });
   }
   // Many transactions begin at one moment, but their ages must differ.
-  void grow_old(Timestamp now) {
+  void assign_age(Timestamp now) {
     constexpr uint64_t kTie = 0xffff;
     if (!age && now) age = Timestamp((now.value() & ~kTie) | (asks.draw() & kTie));
   }
   void begin(Timestamp now, uint64_t locks_before) {
     if (locks_before == locks_taken) at = now;  // otherwise it may be older than a lock
-    grow_old(now);
-    asks_time = false;
+    assign_age(now);
+    awaits_timestamp = false;
     for (Callback<void()>& each : std::exchange(waiting, {})) each();
   }
 
@@ -250,9 +250,9 @@ struct Attempt::State : std::enable_shared_from_this<State> {
     writes.insert_or_assign(std::string(key), std::move(write));
   }
 
-  bool is_near() const { return !options.bucket.empty() || options.one_partition; }
+  bool is_single_partition() const { return !options.bucket.empty() || options.one_partition; }
   // A transaction in one bucket takes no keys of others.
-  Result<> judge(std::string_view key) const {
+  Result<> check_bucket(std::string_view key) const {
     if (options.bucket.empty() || partition::space_of(key) == options.bucket) return {};
     return fail(ErrorCode::kInvalid, "the transaction is about keys in the bucket '" +
                                          options.bucket + "' alone; '" + std::string(key) +
@@ -269,12 +269,13 @@ struct Attempt::State : std::enable_shared_from_this<State> {
     return builder.CreateVector(all);
   }
   // Reads the newest value of a key, or nothing, and checks that all earlier reads still hold.
-  void ask_near(const std::string& key, bool checks_only, Callback<void(Result<Reply>)> done) {
+  void read_single_partition(const std::string& key, bool checks_only,
+                             Callback<void(Result<Reply>)> done) {
     const bool names_earlier = checks_only || !options.checks_at_commit;
-    if (reads.size() >= kNearReadsMax && !checks_only && names_earlier)
+    if (reads.size() >= kSinglePartitionReadsMax && !checks_only && names_earlier)
       return done(fail(ErrorCode::kTooLarge,
                        "a transaction that keeps to one bucket reads it " +
-                           std::to_string(kNearReadsMax) +
+                           std::to_string(kSinglePartitionReadsMax) +
                            " times at most; without naming a bucket it may read more"));
     Request request{.kind = kReadNear, .key = key, .timeout = options.timeout, .age = age};
     request.body = make_body([&](auto& builder) {
@@ -287,8 +288,8 @@ struct Attempt::State : std::enable_shared_from_this<State> {
                const auto checked = Body<Checked>::read(reply->body);
                if (!checked) return done(strange());
                if ((*checked)->holds()) return done(std::move(reply));
-               self->overtaken = true;
-               done(overtaken_by_others());
+               self->has_conflict = true;
+               done(conflict_error());
              });
   }
 
@@ -318,7 +319,8 @@ struct Attempt::State : std::enable_shared_from_this<State> {
 
   // Reads of several times are no snapshot: so they must still hold at the end.
   bool validates_reads() const {
-    return options.isolation == Isolation::kSerializable || read_at_several_times || is_near();
+    return options.isolation == Isolation::kSerializable || read_at_several_times ||
+           is_single_partition();
   }
 
   std::string body(const CommitAs& how) const {
@@ -355,12 +357,12 @@ void Attempt::give_up() {
   state_->release();
 }
 bool Attempt::is_overtaken() const {
-  return state_->overtaken;
+  return state_->has_conflict;
 }
 
 void Attempt::look(std::string_view key, Callback<void(Result<Seen>)> done) {
   State& state = *state_;
-  if (auto sound = state.judge(key); !sound) return done(fail(std::move(sound.error())));
+  if (auto sound = state.check_bucket(key); !sound) return done(fail(std::move(sound.error())));
   if (state.reads.size() >= state.options.keys_max)
     return done(too_much("reads", state.options.keys_max, "keys and ranges"));
   if (state.options.locks && !state.holds(key)) {
@@ -391,11 +393,12 @@ void Attempt::State::look(const std::string& key, Callback<void(Result<Seen>)> d
                    done = std::move(done)](Result<Reply> reply) mutable {
     if (!reply) return done(fail(std::move(reply.error())));
     Read read{reply->at, reply->version};
-    if (self->is_near()) read = {kLatest, {}, reply->done ? reply->revision.value() : -1, {}};
+    if (self->is_single_partition())
+      read = {kLatest, {}, reply->done ? reply->revision.value() : -1, {}};
     if (auto noted = self->note({partition::position_of(key), {}}, read, reply->uncertain); !noted)
       return done(fail(std::move(noted.error())));
     uint64_t ttl_ms = 0;
-    if (self->is_near()) {
+    if (self->is_single_partition()) {
       if (const auto checked = Body<Checked>::read(reply->body)) ttl_ms = (*checked)->ttl_ms();
     } else if (const auto details = Body<keys::Details>::read(reply->body)) {
       ttl_ms = (*details)->ttl_ms();
@@ -407,7 +410,7 @@ void Attempt::State::look(const std::string& key, Callback<void(Result<Seen>)> d
                         .version = reply->version},
               .ttl = Duration::millis(static_cast<int64_t>(ttl_ms))});
   };
-  if (is_near()) return ask_near(key, false, std::move(on_reply));
+  if (is_single_partition()) return read_single_partition(key, false, std::move(on_reply));
   Request request{.kind = kRead, .key = key};
   request.body = make_body([](auto& builder) { return keys::CreateRead(builder); });
   ask(std::move(request), std::move(on_reply));
@@ -483,7 +486,7 @@ void Attempt::scan(std::string_view bucket, ScanOptions options,
           return finish(state, scan);
         page(state, scan, wanted);
       };
-      if (!state->is_near()) return state->ask(std::move(request), std::move(on_reply));
+      if (!state->is_single_partition()) return state->ask(std::move(request), std::move(on_reply));
       request.timeout = state->options.timeout;
       state->asks.ask(std::move(request), std::move(on_reply));
     }
@@ -502,7 +505,7 @@ void Attempt::scan(std::string_view bucket, ScanOptions options,
       const std::string last = scan.cursor;
       if (!whole) range.second = position(last) + std::string("\0\2", 2);
       State::Read read{scan.at, {}};
-      if (state.is_near()) {
+      if (state.is_single_partition()) {
         uint64_t sum = 0;
         for (const auto& [key, item] : scan.found)
           sum = partition::add_to_sum(sum, key, item.value.revision.value());
@@ -521,17 +524,19 @@ void Attempt::scan(std::string_view bucket, ScanOptions options,
         if (scan.options.limit > 0 && items.size() == scan.options.limit) break;
         items.push_back(std::move(item));
       }
-      if (!state.is_near()) return scan.done(std::move(items));
+      if (!state.is_single_partition()) return scan.done(std::move(items));
       // Its pages may be of several times, and what was read before of another.
-      state.ask_near(scan.bucket + "/", true, [its_state, its_scan, items](Result<Reply> reply) {
-        // With checks_at_commit only the limits of a check count here.
-        if (its_state->options.checks_at_commit && std::exchange(its_state->overtaken, false))
-          return its_scan->done(items);
-        reply ? its_scan->done(items) : its_scan->done(fail(std::move(reply.error())));
-      });
+      state.read_single_partition(
+          scan.bucket + "/", true, [its_state, its_scan, items](Result<Reply> reply) {
+            // With checks_at_commit only the limits of a check count here.
+            if (its_state->options.checks_at_commit &&
+                std::exchange(its_state->has_conflict, false))
+              return its_scan->done(items);
+            reply ? its_scan->done(items) : its_scan->done(fail(std::move(reply.error())));
+          });
     }
   };
-  if (auto sound = state_->judge(scan->bucket + "/"); !sound)
+  if (auto sound = state_->check_bucket(scan->bucket + "/"); !sound)
     return scan->done(fail(std::move(sound.error())));
   if (state_->reads.size() >= state_->options.keys_max)
     return scan->done(too_much("reads", state_->options.keys_max, "keys and ranges"));
@@ -587,8 +592,9 @@ void Attempt::commit(CommitAs how, Callback<void(Result<std::optional<Committed>
   // All its reads held at one time.
   const bool checked = state.read_at_several_times && !state.reads.empty();
   for (const auto& [key, write] : state.writes)
-    if (auto sound = state.judge(key); !sound) return done(fail(std::move(sound.error())));
-  if (how.takes_place && state.writes.empty() && state.is_near() && !state.reads.empty()) {
+    if (auto sound = state.check_bucket(key); !sound) return done(fail(std::move(sound.error())));
+  if (how.takes_place && state.writes.empty() && state.is_single_partition() &&
+      !state.reads.empty()) {
     // A range is compared by its sum, for which its partition needs an entry.
     const auto has_sum = [](const auto& read) { return read.second.sum.has_value(); };
     how.is_last_word |= std::any_of(state.reads.begin(), state.reads.end(), has_sum);
@@ -598,13 +604,14 @@ void Attempt::commit(CommitAs how, Callback<void(Result<std::optional<Committed>
   const bool only_reads =
       state.writes.empty() && !how.is_last_word && !state.expects && !how.takes_place;
   // Its reads were not confirmed while it might still write.
-  if (only_reads && state.is_near() && !state.reads.empty())
-    return state.ask_near(state.first_read, true,
-                          [its = state_, done = std::move(done)](Result<Reply> reply) mutable {
-                            if (reply) return done(Committed{.version = reply->version});
-                            if (its->overtaken) return done(std::nullopt);
-                            done(fail(std::move(reply.error())));
-                          });
+  if (only_reads && state.is_single_partition() && !state.reads.empty())
+    return state.read_single_partition(
+        state.first_read, true,
+        [its = state_, done = std::move(done)](Result<Reply> reply) mutable {
+          if (reply) return done(Committed{.version = reply->version});
+          if (its->has_conflict) return done(std::nullopt);
+          done(fail(std::move(reply.error())));
+        });
   if (only_reads && !checked && state.needs_confirmation()) return state.confirm(std::move(done));
   if (only_reads && (!checked || MUTANT(reads_of_several_times))) {
     state.release();

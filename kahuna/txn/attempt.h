@@ -42,8 +42,7 @@ struct TransactionOptions {
 };
 
 struct Committed {
-  Timestamp
-      version;  // of its writes; if read-only, of its reads (0: in a bucket)
+  Timestamp version;      // of its writes; if read-only, of its reads (0: in a bucket)
   bool replayed = false;  // a reply was lost on the way
   std::string note;       // CommitAs
 };

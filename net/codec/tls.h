@@ -21,7 +21,7 @@ namespace kahuna::tls {
 
 // The organisational unit (OU) in the certificates of nodes. Their common name (CN) is the node's name.
 inline constexpr std::string_view kNodeUnit = "kahuna-node";
-inline constexpr Duration kHandshakePatience = Duration::seconds(10);
+inline constexpr Duration kHandshakeTimeout = Duration::seconds(10);
 
 // Texts in PEM format.
 struct Pem {

@@ -35,7 +35,7 @@ class SecuredStream final : public Stream, private StreamHandler {
     SSL_set_bio(ssl_.get(), buffers, buffers);
     X509_VERIFY_PARAM_set_time(SSL_get0_param(ssl_.get()), seconds_of(clock_.wall()));
     plain_->set_handler(this);
-    end_after(kHandshakePatience, {ErrorCode::kClosed, "the TLS handshake took too long"});
+    end_after(kHandshakeTimeout, {ErrorCode::kClosed, "the TLS handshake took too long"});
   }
   ~SecuredStream() override {
     *alive_ = false;
@@ -147,7 +147,7 @@ class SecuredStream final : public Stream, private StreamHandler {
 
   void on_data(ByteView bytes) override {
     if (state_ == State::kEnded || input_ended_ || output_ended_) return;
-    if (serving_ && !bytes.empty() && !std::exchange(has_heard_, true) &&
+    if (serving_ && !bytes.empty() && !std::exchange(has_received_, true) &&
         bytes[0] != kHandshakeRecord) {
       send(serving_->plain_refusal);
       return refuse("the client does not speak TLS");
@@ -255,7 +255,7 @@ class SecuredStream final : public Stream, private StreamHandler {
   std::string_view input_;  // encrypted; empty outside of on_data()
   std::string held_;        // encrypted input that arrived before a pause
   std::string unsent_;      // encrypted output that the plain stream has not taken
-  bool expects_node_ = false, has_heard_ = false, paused_ = false, owes_room_ = false;
+  bool expects_node_ = false, has_received_ = false, paused_ = false, owes_room_ = false;
   Callback<void()> on_input_end_;  // empty: the end of the peer's data closes the stream
   bool input_ended_ = false, output_ended_ = false;
   TimerId timer_ = 0;

@@ -119,7 +119,7 @@ TEST_F(TransactionsTest, APrepareLaysAllItsIntentsOrNone) {
             Verdict::kConflict);
   prepared({"c"});
   EXPECT_EQ(prepare(id(), {"else", {{"a", "1", time(15)}, {"c", "1", time(15)}}}),
-            Verdict::kInTheWay);
+            Verdict::kBlocked);
   EXPECT_EQ(intents(), 1u);
 }
 

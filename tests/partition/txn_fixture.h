@@ -58,7 +58,7 @@ class TransactionsTest : public testing::Test {
   }
   Verdict prepare(const OperationId& id, const TxnPrepare& prepare) {
     const Reply reply = apply(prepare_command(id, prepare));
-    return reply.outcome == Outcome::kBlocked ? Verdict::kInTheWay
+    return reply.outcome == Outcome::kBlocked ? Verdict::kBlocked
            : reply.body.empty()               ? Verdict::kUndecided
                                               : Verdict(reply.body[0]);
   }

@@ -54,7 +54,7 @@ Reply granted(uint64_t ttl_ms, const Change& change) {
 }
 
 // The command's lease; null: there is none.
-Result<const Head*> living(const CommandView& command, Change& change) {
+Result<const Head*> live_lease(const CommandView& command, Change& change) {
   ASSIGN_OR_RETURN(const Head* found, change.newest(lease_position(command.key)));
   return found->alive && (!is_ended(*found) || MUTANT(ended_lease_counts_as_living)) ? found
                                                                                      : nullptr;
@@ -96,7 +96,7 @@ Result<Reply> apply_grant(const CommandView& command, Change& change) {
 }
 
 Result<Reply> apply_renew(const CommandView& command, Change& change) {
-  ASSIGN_OR_RETURN(const Head* found, living(command, change));
+  ASSIGN_OR_RETURN(const Head* found, live_lease(command, change));
   if (!found) return no_lease();
   Lease lease = read<Lease>(found->value);
   if (const uint64_t ttl_ms = (*Body<leases::Grant>::read(command.body))->ttl_ms(); ttl_ms > 0)
@@ -108,7 +108,7 @@ Result<Reply> apply_renew(const CommandView& command, Change& change) {
 }
 
 Result<Reply> apply_revoke(const CommandView& command, Change& change) {
-  ASSIGN_OR_RETURN(const Head* found, living(command, change));
+  ASSIGN_OR_RETURN(const Head* found, live_lease(command, change));
   if (!found) return no_lease();
   end_lease(change, lease_position(command.key), *found);
   return Reply{.outcome = Outcome::kDone, .version = change.version()};
@@ -121,7 +121,7 @@ Result<> validate_attach(const CommandView& command) {
 
 // J1.
 Result<Reply> apply_attach(const CommandView& command, Change& change) {
-  ASSIGN_OR_RETURN(const Head* found, living(command, change));
+  ASSIGN_OR_RETURN(const Head* found, live_lease(command, change));
   if (!found) return no_lease();
   Lease lease = read<Lease>(found->value);
   const Fields fields = MUTANT(attach_renews_the_lease)

@@ -164,7 +164,7 @@ Result<> validate_lock(const CommandView& command) {
     return fail(ErrorCode::kInvalid, "the request's body is not understood");
   RETURN_IF_ERROR(validate_owner(view_of((*body)->owner())));
   if (view_of((*body)->about()).size() > kOwnerBytesMax)
-    return fail(ErrorCode::kInvalid, "what is said about a lock's owner has at most 256 bytes");
+    return fail(ErrorCode::kInvalid, "the description of a lock's owner has at most 256 bytes");
   return validate_lock_ttl((*body)->ttl_ms());
 }
 

@@ -21,13 +21,13 @@ bool is_sound_content(const reshape::Content& content, const Descriptor& right) 
   return sound && whole;
 }
 
-bool is_sound_reshape(CommandKind kind, const reshape::Reshape& asked) {
+bool is_sound_reshape(CommandKind kind, const reshape::Reshape& request) {
   if (kind == kSplit)
-    return asked.child() != 0 && (!asked.at() || is_boundary(view_of(asked.at())));
-  if (asked.left_generation() == 0) return false;
+    return request.child() != 0 && (!request.at() || is_boundary(view_of(request.at())));
+  if (request.left_generation() == 0) return false;
   if (kind != kAbsorb) return true;
-  return asked.right() &&
-         (!asked.content() || is_sound_content(*asked.content(), descriptor_of(*asked.right())));
+  return request.right() && (!request.content() ||
+                             is_sound_content(*request.content(), descriptor_of(*request.right())));
 }
 
 }  // namespace

@@ -14,7 +14,7 @@ namespace {
 
 using Wide = __int128;
 
-Result<> judge(const SequenceState& state) {
+Result<> validate_sequence_state(const SequenceState& state) {
   if (state.increment == 0) return fail(ErrorCode::kInvalid, "a sequence's increment is not 0");
   if (state.min > state.max)
     return fail(ErrorCode::kInvalid, "a sequence's least value is above its greatest");
@@ -51,9 +51,9 @@ Revision created_of(std::string_view kept) {
 
 // The position of the values of a request with that idempotency key: after the sequence, and before
 // the next key.
-std::string position_of_word(const std::string& sequence, std::string_view word) {
+std::string idempotency_position(const std::string& sequence, std::string_view idempotency) {
   std::string position = sequence.substr(0, sequence.size() - 2) + std::string("\x00\x03", 2);
-  for (const char c : word) {
+  for (const char c : idempotency) {
     position.push_back(c);
     if (c == '\0') position.push_back('\xff');
   }
@@ -121,24 +121,24 @@ std::optional<NextRequest> read_next(std::string_view body) {
   const auto next = Body<sequences::Next>::read(body);
   // The view is of the caller's bytes, even if those of the table were copied.
   if (!next) return std::nullopt;
-  const std::string_view word = view_of((*next)->idempotency());
-  const size_t at = word.empty() ? 0 : body.find(word);
-  return NextRequest{(*next)->count(), body.substr(at, word.size()), (*next)->as_many()};
+  const std::string_view idempotency = view_of((*next)->idempotency());
+  const size_t at = idempotency.empty() ? 0 : body.find(idempotency);
+  return NextRequest{(*next)->count(), body.substr(at, idempotency.size()), (*next)->as_many()};
 }
 std::string write_next(const NextRequest& next) {
   return make_body([&](auto& builder) {
-    flatbuffers::Offset<flatbuffers::Vector<uint8_t>> word;
+    flatbuffers::Offset<flatbuffers::Vector<uint8_t>> idempotency;
     if (!next.idempotency.empty())
-      word = builder.CreateVector(reinterpret_cast<const uint8_t*>(next.idempotency.data()),
-                                  next.idempotency.size());
-    return sequences::CreateNext(builder, next.count, word, next.as_many);
+      idempotency = builder.CreateVector(reinterpret_cast<const uint8_t*>(next.idempotency.data()),
+                                         next.idempotency.size());
+    return sequences::CreateNext(builder, next.count, idempotency, next.as_many);
   });
 }
 
 Result<> validate_sequence(const CommandView& command) {
   const auto state = read_sequence(command.body);
   if (!state) return fail(ErrorCode::kInvalid, "the request's body is not understood");
-  return judge(*state);
+  return validate_sequence_state(*state);
 }
 
 Result<Reply> apply_sequence_create(const CommandView& command, Change& change) {
@@ -176,7 +176,7 @@ Result<Reply> apply_sequence_alter(const CommandView& command, Change& change) {
     state.exhausted = next > state.max || next < state.min;
     if (!state.exhausted) state.next = static_cast<int64_t>(next);
   }
-  if (const Result<> sound = judge(state); !sound)
+  if (const Result<> sound = validate_sequence_state(state); !sound)
     return unfit(*found, sound.error().text.substr(0, kReplyBodyBytesMax));
   return done_with(write(change, *found, state), change);
 }
@@ -195,10 +195,10 @@ Result<Reply> apply_sequence_next(const CommandView& command, Change& change) {
   ASSIGN_OR_RETURN(const Head* found, change.newest(change.position()));
   if (!found->alive) return Reply{.outcome = Outcome::kNotFound, .revision = found->revision};
   const Head sequence = *found;
-  std::string word;
+  std::string kept_at;
   if (!next.idempotency.empty() && !MUTANT(idempotency_ignored)) {
-    word = position_of_word(change.position(), next.idempotency);
-    ASSIGN_OR_RETURN(const Head* known, change.newest(word));
+    kept_at = idempotency_position(change.position(), next.idempotency);
+    ASSIGN_OR_RETURN(const Head* known, change.newest(kept_at));
     // The values of an earlier sequence of this name are void. Revisions restart when a tombstone
     // is purged.
     if (known->alive && created_of(known->value) == sequence.created.revision &&
@@ -218,9 +218,9 @@ Result<Reply> apply_sequence_next(const CommandView& command, Change& change) {
   if (MUTANT(sequence_reserves_too_little) && next.as_many) state.next -= state.increment;
   const std::string body = write_values(*values);
   const Revision revision = write(change, sequence, state);
-  if (!word.empty()) {
-    ASSIGN_OR_RETURN(const Head* known, change.newest(word));
-    change.put_copy(word, *known, kept_values(*values, sequence.created.revision),
+  if (!kept_at.empty()) {
+    ASSIGN_OR_RETURN(const Head* known, change.newest(kept_at));
+    change.put_copy(kept_at, *known, kept_values(*values, sequence.created.revision),
                     {.deadline = deadline_of(kIdempotencyMs, change), .type = kSequenceType});
   }
   return done_with(revision, change, body);

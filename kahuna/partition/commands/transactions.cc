@@ -208,7 +208,7 @@ std::vector<std::string> positions_in(const txn::Transaction& transaction) {
 }
 
 // Whether the keys that it has read and will write are unchanged; else kNotSet or kBlocked.
-Result<std::optional<Reply>> judge(const txn::Transaction& transaction, Change& change) {
+Result<std::optional<Reply>> check_conflicts(const txn::Transaction& transaction, Change& change) {
   size_t rows = kRowsMax;
   for (const txn::Read* read : all(transaction.reads())) {
     if (Timestamp(read->at()) < change.purged()) return aborted();
@@ -398,7 +398,7 @@ Result<Reply> apply_commit(const CommandView& command, Change& change) {
         if (const auto* found = transactions.in_the_way(range_of(*read), kLatest))
           return blocked(found->first, found->second);
   }
-  ASSIGN_OR_RETURN(std::optional<Reply> refused, judge(transaction, change));
+  ASSIGN_OR_RETURN(std::optional<Reply> refused, check_conflicts(transaction, change));
   if (refused) {
     if (refused->outcome != Outcome::kBlocked) change.remember(*refused);
     return *std::move(refused);
@@ -500,8 +500,7 @@ Result<> validate_decide(const CommandView& command) {
 Result<Reply> apply_decide(const CommandView& command, Change& change) {
   const OperationId& id = command.operation;
   const auto body = Body<txn::Decide>::read(command.body);
-  const bool is_last_word =
-      (*body)->of() != nullptr;  // requests of others concern the run alone
+  const bool is_last_word = (*body)->of() != nullptr;  // requests of others concern the run alone
   const auto run = known(id, change);
   const bool lost = run && run->outcome != Outcome::kDone;
   if (run && !(lost && is_last_word) &&
