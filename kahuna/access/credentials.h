@@ -1,5 +1,4 @@
-// The credentials that a client presents to a node. Without them its certificate names the user, or
-// it is anonymous.
+// A client's credentials. Without them its certificate names the user, or it is anonymous.
 #pragma once
 
 #include <string>

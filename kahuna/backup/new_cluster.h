@@ -1,8 +1,7 @@
 // Writes the data directories of a new cluster from pages of records. All calls block.
 //
 //   NC1 the cluster and its nodes have new ids, so no node of the earlier cluster is admitted;
-//   NC2 a directory gets its identity last. Until then it holds "unfinished-restore", and a server
-//      refuses it.
+//   NC2 a directory gets its identity last. Until then servers refuse it for "unfinished-restore".
 #pragma once
 
 #include "kahuna/backup/archive.h"

@@ -1,10 +1,8 @@
 // Turns pages of records into the rows of a new cluster's store. It touches no file, so the simulator uses it too.
 //
-//   NC3 the logs begin above the founding's index, so no replica takes an empty state for their
-//      start;
-//   NC4 records keep their versions, and the timeline continues above them and above the time of
-//      the restore;
-//   NC5 fencing tokens and the revisions of keyspaces continue at the floors of that time
+//   NC3 the logs begin above the founding index, so no replica takes an empty state for a start;
+//   NC4 records keep their versions. The timeline continues above them and the restore's time;
+//   NC5 fencing tokens and keyspace revisions continue at that time's floors
 //      (partition/restored.h).
 #pragma once
 

@@ -13,9 +13,8 @@ struct AddReply {
   Timestamp version;
 };
 
-// Adds to the key's value atomically and exactly once; an absent key counts as 0. kInvalid leaves
-// the value unchanged: it is no 64-bit decimal integer, or the sum would overflow. kVersion: some
-// member runs a version that cannot add.
+// Adds to the key's value atomically and once; an absent key counts as 0. kInvalid changes nothing:
+// the value or the sum is no 64-bit decimal integer. kVersion: a member's version cannot add.
 void add(Client& client, std::string_view key, int64_t amount, std::optional<Duration> timeout,
          Callback<void(Result<AddReply>)> done);
 

@@ -101,7 +101,7 @@ struct Listing {
 void list(Client& client, std::string_view prefix, ListOptions options,
           Callback<void(Result<Listing>)> done);
 
-// The cluster's time. Its snapshot holds every write before this call, and no later write of this
+// The cluster's time: its snapshot has all writes before this call, and no later one of this
 // client.
 void now(Client& client, std::optional<Duration> timeout, Callback<void(Result<Timestamp>)> done);
 

@@ -20,8 +20,7 @@ std::optional<uint64_t> lease_id(std::string_view name);
 // kInvalid: a lease of that id exists or has existed.
 void grant_lease(Client& client, uint64_t id, Duration ttl, std::optional<Duration> timeout,
                  Callback<void(Result<>)> done);
-// Restarts its time to live; none: the granted one. Returns that time, or none if the lease has
-// ended.
+// Restarts its time to live (none: the granted one) and returns it; none: the lease has ended.
 void renew_lease(Client& client, uint64_t id, std::optional<Duration> ttl,
                  std::optional<Duration> timeout,
                  Callback<void(Result<std::optional<Duration>>)> done);

@@ -2,8 +2,7 @@
 // the server, which grants them in turn. Each new holder gets a higher fencing token. A store that
 // refuses tokens below the highest it has seen is safe from a holder that was paused for long.
 //
-// Mutual exclusion holds while the machines' clock rates differ by less than a tenth. The tokens
-// need no clock.
+// Mutual exclusion needs clock rates that differ by less than a tenth. The tokens need no clock.
 #pragma once
 
 #include <cstdint>

@@ -1,6 +1,5 @@
-// Shows and changes the partitions of a cluster (docs/partitions.md). Every change names a goal, so
-// it may be repeated after kUnknown. kVersion: some member runs a version whose partitions are
-// fixed.
+// Shows and changes a cluster's partitions (docs/partitions.md). Every change names a goal, so it
+// may be repeated after kUnknown. kVersion: some member runs a version whose partitions are fixed.
 #pragma once
 
 #include "kahuna/client/client.h"

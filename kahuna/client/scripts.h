@@ -2,8 +2,7 @@
 //
 //   run_script(host, client, {.text = "let n = get visits return n"}, done);
 //
-//   Z1 a script takes effect at one instant, or changes nothing. After a conflict it runs again,
-//      until its timeout;
+//   Z1 a script takes effect at one instant, or not at all. Conflicts rerun it until its timeout;
 //   Z2 a lost reply does not make it run twice. The error kUnknown means that it may have run.
 #pragma once
 
@@ -67,8 +66,7 @@ struct ScriptOutcome {
 void run_script(Host& host, Client& client, Script script,
                 Callback<void(Result<ScriptOutcome>)> done);
 
-// Compiles the text on a node and returns its hash, for scripts that run often. kInvalid describes
-// the script's error.
+// Compiles the text on a node, and returns a hash for repeated runs. kInvalid: the script's error.
 void prepare_script(Client& client, std::string_view text, std::optional<Duration> timeout,
                     Callback<void(Result<std::string>)> done);
 

@@ -1,6 +1,6 @@
-// Sequences: counters that issue each number once. A request that starts after another has ended
-// gets the later number. Nodes reserve numbers in blocks, so a stopped node leaves a gap. A gapless
-// sequence avoids that, and makes each request a write.
+// Sequences: counters that issue each number once, in the real-time order of requests. Nodes
+// reserve blocks, so a stopped node leaves a gap. A gapless sequence writes for each request
+// instead.
 #pragma once
 
 #include <cstdint>

@@ -36,7 +36,7 @@ using txn::LockMode;
 using txn::TransactionOptions;
 using Transaction = txn::Attempt;
 
-// Runs `body` and commits its writes. Retries on a conflict until the timeout, and then fails with
+// Runs `body` and commits its writes. Retries conflicts until the timeout, then fails with
 // kTimeout. An error of the body aborts the transaction and is returned. `host` is the client's.
 using TransactionBody = std::function<void(Transaction&, Callback<void(Result<>)> end)>;
 void run(Host& host, Client& client, TransactionOptions options, TransactionBody body,
@@ -71,8 +71,8 @@ struct Step {
   std::optional<Duration> ttl;
 };
 
-// Runs `then` if all conditions hold, else `otherwise`. A step sees the effects of earlier steps. A
-// key is written once.
+// Runs `then` if all conditions hold, else `otherwise`. Steps see earlier steps' effects. A key is
+// written once.
 struct Plan {
   std::vector<Condition> conditions;
   std::vector<Step> then, otherwise;

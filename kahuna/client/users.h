@@ -9,8 +9,7 @@ namespace kahuna::client {
 // Without their secrets.
 void list_users(Client& client, Callback<void(Result<access::Users>)> done);
 
-// Every connected node enforces the change when `done` runs. kahuna/access/secrets.h makes the
-// command's secret.
+// All connected nodes enforce the change when `done` runs. access/secrets.h makes the secret.
 void change_users(Client& client, const access::Wish& wish, Callback<void(Result<>)> done);
 
 }  // namespace kahuna::client

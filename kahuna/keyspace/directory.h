@@ -1,5 +1,5 @@
-// The ports and users of keyspaces are keys of a reserved keyspace. `kahuna keyspace` writes them,
-// and the frontends follow them.
+// Stores the ports and users of keyspaces as keys of a reserved keyspace. `kahuna keyspace` writes
+// them, and the frontends follow them.
 #pragma once
 
 #include <cstdint>

@@ -140,8 +140,7 @@ Refusal Editor::compact(int64_t revision) {
   return Refusal::kNone;
 }
 
-// Reads one step's changes in one scan, and moves `swept` past them. A step takes a shared place
-// whole.
+// Scans one step's changes once, and moves `swept` past them. A step takes a shared place whole.
 std::vector<std::pair<Mark, std::string>> Editor::take_compacted() {
   std::vector<std::pair<Mark, std::string>> changes;
   if (revision_at(root_.swept) >= root_.status.compacted) return changes;

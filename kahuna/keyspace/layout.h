@@ -1,5 +1,4 @@
-// The layout of the records of a keyspace. README.md has the table. The structs are stored as they
-// are, little-endian.
+// The layout of a keyspace's records (README.md). Structs are stored as they are, little-endian.
 #pragma once
 
 #include <array>
@@ -11,8 +10,7 @@
 
 namespace kahuna::keyspace {
 
-// The place of a change in the history: its revision, then 16 bits for its order within the
-// revision. 0: none.
+// A change's place in the history: its revision, then 16 bits for its order within it. 0: none.
 using Place = uint64_t;
 constexpr Place first_place_of(int64_t revision) {
   return Place(revision) << 16;
@@ -45,9 +43,8 @@ struct Root {
   uint64_t is_destroyed = 0;
 };
 
-// A restore has skipped the revisions above `from` and below `to`. The revision `to` has the keys
-// of `from`, and no change. The root's record holds one after the Root for each restore, the oldest
-// first.
+// A restore skipped the revisions above `from` and below `to`. The revision `to` has the keys of
+// `from`, and no change. The root's record holds one after the Root for each restore, oldest first.
 struct Jump {
   int64_t from = 0, to = 0;
 };

@@ -1,5 +1,4 @@
-// The storage under one keyspace: small ordered records, each with an optional deadline. A
-// partition provides it.
+// The storage that a partition gives one keyspace: small ordered records with optional deadlines.
 //
 // No name is a prefix of another, except the empty one. After an error of the storage all records
 // seem absent, and the provider discards the outcome.

@@ -1,6 +1,5 @@
-// The interface through which a command reads and changes its partition while it is applied. The
-// state machine checks the range, the exactly-once records and the floor beforehand, draws the
-// stamp, and records the reply afterwards.
+// A command's access to its partition while it is applied. The state machine checks the range,
+// exactly-once records and floor and draws the stamp beforehand, and records the reply afterwards.
 #pragma once
 
 #include <string>
@@ -57,8 +56,8 @@ class Change {
   // The recorded reply of an operation, or null; and whether it may have run without a record.
   virtual const Reply* executed(const OperationId& id) const = 0;
   virtual bool is_too_old(const OperationId& id) const = 0;
-  // Records the reply for retries of this command; at most kReplyBodyBytesMax of body. Kinds that
-  // detect their own retries call it. The state machine calls it for all others.
+  // Records the reply for retries of this command; at most kReplyBodyBytesMax of body. Only kinds
+  // that detect their own retries call it. The state machine records the others.
   virtual void remember(Reply reply) = 0;
   // Records the reply of another operation.
   virtual void remember(const OperationId& id, Reply reply) = 0;

@@ -1,9 +1,7 @@
-// Indexes derived from a partition's records: the ordered names of the spaces that have keys, and
-// the records that have a deadline. Writes maintain them. After an upgrade or a snapshot from
-// another node, an incremental walk over all records rebuilds them.
+// Indexes derived from a partition's records: the ordered names of spaces, and the deadlines.
+// Writes maintain them. After an upgrade or a snapshot, an incremental walk rebuilds them.
 //
-//   V1 only the replies of listings depend on them, and a listing is not answered before they are
-//      complete;
+//   V1 only listings depend on them, and a listing is not answered before they are complete;
 //   V2 a name stays until the last key of its space was forgotten.
 #pragma once
 
@@ -25,8 +23,7 @@ namespace kahuna::partition {
 class Derived {
  public:
   Result<> load(engine::Engine& engine, const Descriptor& descriptor);
-  // Starts to maintain the rows, once the partition is above the first release's level. `fresh`: it
-  // has no records yet.
+  // Starts to keep the rows, which exist only above the first release's level. `fresh`: no records.
   void begin(bool fresh);
   // The partition was split: `batch` removes the rows, and a walk makes those of the smaller range.
   void shrink(const Descriptor& descriptor, engine::WriteBatch& batch);

@@ -1,13 +1,12 @@
 // Leases: keys that are deleted together when a shared time to live runs out. A lease and its
-// attachments are stored where a key named as its id would be, under positions that no key has.
+// attachments lie where a key named as its id would, at positions that no key has.
 //
 //   J1 a key is attached before it is written, so the lease knows of every key that may name it;
 //   J2 an ended lease keeps its row until each attached key has been dropped
 //      (kahuna/node/services/leases.h). The key's partition records the drop as an operation of the
 //      lease, and refuses any later write under the lease;
-//   J3 a write names the stamp of its attachment, and the drop has a higher stamp. Once the
-//      partition has evicted the drop's record, its floor is above the attachment, so it still
-//      refuses the write.
+//   J3 a write names its attachment's stamp, and the drop has a higher one. Once the drop's record
+//      is evicted, the floor is above the attachment, so the write is still refused.
 #pragma once
 
 #include <cstdint>

@@ -1,13 +1,11 @@
-// Locks, as a partition stores them. A lock is a record under a reserved key that key requests
-// cannot reach. The record is alive while the lock is held, and its value lists the holders.
+// Stored locks. A lock is a record under a reserved key that key requests cannot reach. The record
+// is alive while the lock is held, and its value lists the holders.
 //
 //   X1 the record's revision is the newest fencing token. Only a new holder raises it. A release
 //      keeps it, so the next token is one higher;
-//   X2 the tombstone of a free lock is purged after a day. An unknown lock starts above all purged
-//      tokens;
+//   X2 a free lock's tombstone is purged after a day. Unknown locks start above all purged tokens;
 //   X3 a hold is measured in log time, so it may end later than agreed, but never earlier;
-//   X4 a waiting request is evaluated again, against the applied state, whenever the lock may be
-//      free.
+//   X4 a waiting request is checked again against the applied state whenever the lock may be free.
 #pragma once
 
 #include <cstddef>

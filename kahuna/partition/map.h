@@ -1,6 +1,5 @@
-// The partition map: a value that gives the owner of each position. It tiles the whole space
-// without gap or overlap. A position belongs to the partition with the greatest start at or below
-// it.
+// The partition map: a value with the owner of each position. It tiles the whole space without gap
+// or overlap. A position belongs to the partition with the greatest start at or below it.
 #pragma once
 
 #include <map>

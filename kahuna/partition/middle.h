@@ -1,5 +1,4 @@
-// Chooses the point at which a partition is split. A boundary between two spaces is preferred,
-// since a whole bucket is cheaper to use.
+// Chooses a split point. It prefers one between two spaces, since a whole bucket is cheaper to use.
 #pragma once
 
 #include <string>

@@ -10,8 +10,7 @@
 //   S3 every command names a generation, so a command that arrives twice changes nothing;
 //   S4 a frozen partition applies and reads nothing. It unfreezes only after a refusal, and a
 //      refusal is final: the generation that the freeze has named has passed;
-//   S5 the owner of the position before an absorbed partition's start remembers the merge
-//      permanently.
+//   S5 the owner of the position before an absorbed partition's start never forgets the merge.
 #pragma once
 
 #include <optional>
@@ -26,11 +25,9 @@ namespace kahuna::partition {
 
 inline constexpr SemanticLevel kReshapeLevel{4};
 
-// The commands name their partition (node::Request::partition), and no key. A refused command gets
-// kNotSet.
+// Commands name their partition (node::Request::partition), not a key. A refused one gets kNotSet.
 inline constexpr CommandKind kSplit{80}, kFreeze{81}, kUnfreeze{82}, kAbsorb{83};
-// Queries. kContent returns the body of the `absorb` of a frozen partition, of at most Query::limit
-// bytes.
+// Queries. kContent returns the `absorb` body of a frozen partition, of at most Query::limit bytes.
 inline constexpr CommandKind kContent{84}, kReplicas{85};
 constexpr bool is_reshape(CommandKind kind) {
   return kind >= kSplit && kind <= kAbsorb;

@@ -2,10 +2,8 @@
 // old cluster issued later, so both continue from a floor that grows with the time, faster than any
 // cluster counts. A fixed jump would repeat numbers when one backup is restored twice.
 //
-//   RF1 a partition of a restored cluster has a first token of at least kTokenFloorMin, and no
-//      other partition has;
-//   RF2 tokens stay below 2^53 until the year 2085, and the revisions of keyspaces below 2^48 until
-//      2094.
+//   RF1 exactly the partitions of a restored cluster have a first token of kTokenFloorMin or more;
+//   RF2 tokens stay below 2^53 until 2085, and the revisions of keyspaces below 2^48 until 2094.
 #pragma once
 
 #include <algorithm>

@@ -4,8 +4,8 @@
 //
 //   SQ1 a value is reserved once, unless the sequence cycles, is created again, or is set to
 //      continue from another value;
-//   SQ2 every reservation changes the record's version, so a leader can check whether its block is
-//      the latest.
+//   SQ2 each reservation changes the record's version, so leaders know if their block is the
+//      latest.
 #pragma once
 
 #include <cstdint>
@@ -34,8 +34,7 @@ struct SequenceValues {
   uint64_t count = 0;
 };
 
-// Takes that many consecutive values; with `as_many`, fewer if the bound is near. nullopt: they do
-// not fit.
+// Takes `count` consecutive values; `as_many`: fewer at the bound. nullopt: they do not fit.
 std::optional<SequenceValues> take(SequenceState& state, uint64_t count, bool as_many);
 
 std::optional<SequenceState> read_sequence(std::string_view value);

@@ -1,5 +1,4 @@
-// The private state of a StateMachine. Included by state_machine.cc, state_reshape.cc and
-// commands/dump.cc only.
+// A StateMachine's private state, for state_machine.cc, state_reshape.cc and commands/dump.cc only.
 #pragma once
 
 #include <deque>
@@ -77,8 +76,7 @@ struct StateMachine::State {
                             size_t& rows, std::string& next);
   Result<uint64_t> sum_of(const PositionRange& range, size_t& rows, Timestamp at = kLatest,
                           uint64_t sum = 0);
-  // The reply to a command that has an exactly-once record, or whose record may be evicted.
-  // nullopt: the command may run.
+  // The reply to a command that has a record, or whose record may be evicted. nullopt: it may run.
   std::optional<Reply> known(const OperationId& id);
   Result<Reply> execute(const CommandView& command, const raft::Entry& entry);
   void rise(SemanticLevel to);

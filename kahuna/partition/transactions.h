@@ -1,5 +1,5 @@
-// The open transactions of a partition: their intents (the pending writes of keys), and the records
-// of the transactions anchored here. The anchor is the first key that a transaction may write.
+// A partition's open transactions: their intents (pending writes of keys), and the records of those
+// anchored here. The anchor is the first key that a transaction may write.
 //
 //   I1 a key has an intent from Prepare to Settle, and no other write to it succeeds meanwhile. The
 //      transaction commits, if at all, above the version that the intent's entry drew;
@@ -94,8 +94,7 @@ class Transactions {
   const Intents& intents() const { return intents_; }
   const Records& records() const { return records_; }
   const Intent* find(std::string_view position) const;
-  // The first intent in the range that blocks a read at `at`, ignoring those of `own`. An empty
-  // end: no bound.
+  // The first intent in the range that blocks a read at `at`, except `own`'s. Empty end: no bound.
   const Intents::value_type* in_the_way(const PositionRange& range, Timestamp at,
                                         const TransactionName& own = {}) const;
   const TransactionRecord* record(const TransactionName& name) const;

@@ -1,5 +1,4 @@
-// A plan under construction: the steps so far, and the members' load after them. Private to this
-// folder.
+// A plan in progress: the steps so far, and the members' load afterwards. Private to this folder.
 #pragma once
 
 #include <map>

@@ -1,5 +1,4 @@
-// Gives each partition as many replicas as its factor requires, on fit members, in as many zones as
-// there are.
+// Gives each partition the replicas that its factor requires, on fit members, spread over zones.
 #include <tuple>
 
 #include "kahuna/placement/draft.h"

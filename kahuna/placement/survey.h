@@ -1,5 +1,4 @@
-// The list of a cluster's partitions that meta's leader reports to operators. It identifies members
-// by name.
+// The list of partitions that meta's leader reports to operators. It identifies members by name.
 #pragma once
 
 #include <string>

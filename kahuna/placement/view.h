@@ -1,5 +1,4 @@
-// The planner's input: the cluster's members and partitions. It has no clock, since the placer has
-// turned all timeouts into flags.
+// The planner's view of the cluster. It has no clock: the placer turns all timeouts into flags.
 #pragma once
 
 #include <algorithm>

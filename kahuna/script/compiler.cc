@@ -83,7 +83,7 @@ bool Compiler::name(std::string_view of) {
   ++next_;
   return true;
 }
-// True: the limit is exceeded.
+// False: the nesting is too deep.
 bool Compiler::too_deep() {
   if (depth_ <= kDepthMax) return true;
   return wrong(token(), "brackets and blocks stand more than 256 deep in each other");

@@ -1,10 +1,8 @@
 // The recursive-descent compiler from tokens to instructions. compiler.cc has blocks and functions,
 // compiler_commands.cc the commands on keys, compiler_values.cc expressions.
 //
-//   G1 scripts of Kahuna for .NET keep their meaning, so new syntax appears only where they had a
-//      syntax error;
-//   G2 it recurses at most kDepthMax levels, with little stack for each, since it also runs on
-//      fibers.
+//   G1 scripts of Kahuna for .NET keep their meaning: all new syntax was a syntax error there;
+//   G2 it recurses at most kDepthMax levels, with little stack for each: it runs on fibers too.
 //
 // Functions that parse a part of the script return false on an error; `error_` says why.
 #pragma once
@@ -24,8 +22,7 @@ namespace kahuna::script {
 
 class Compiler {
  public:
-  // `chains`: one END closes an IF and all its ELSE IFs. In scripts of Kahuna for .NET each IF has
-  // its own.
+  // `chains`: one END closes an IF and all its ELSE IFs. In Kahuna for .NET each IF has its own.
   Compiler(const std::vector<Token>& tokens, bool chains) : tokens_(tokens), chains_(chains) {}
 
   // Call it once. Null: `error` says why.

@@ -1,6 +1,6 @@
 // JSON of values.
 #include <boost/json/src.hpp>
-// After it.
+// Must follow src.hpp.
 #include <boost/json/basic_parser_impl.hpp>
 #include <charconv>
 #include <cmath>

@@ -58,9 +58,8 @@ struct Outcome {
 class Commands {
  public:
   virtual ~Commands() = default;
-  // `values`: in the order that Command gives. A failed outcome stops the script. kInvalid and
-  // kTooLarge are the script's errors, reported with their source position; others are the
-  // cluster's.
+  // `values`: in Command's order. A failed outcome stops the script. kInvalid and kTooLarge are the
+  // script's errors, reported with their source position; others are the cluster's.
   virtual Result<Outcome> carry_out(const Command& command, const std::string& key,
                                     std::span<const Value> values) = 0;
   virtual Result<> sleep(int64_t ms) = 0;

@@ -1,5 +1,4 @@
-// A compiled script: instructions for the stack machine (machine.h). It is immutable, and all its
-// runs share it.
+// A compiled script: immutable instructions for the stack machine (machine.h), shared by all runs.
 #pragma once
 
 #include <memory>

@@ -119,8 +119,7 @@ class Lexer {
     return fail(ErrorCode::kInvalid, syntax_error(at, what));
   }
 
-  // Two minus signs begin a comment, except in an expression on one line: 5--3, 5 --3, a--b and
-  // (--1).
+  // Two minus signs begin a comment, except in a one-line expression: 5--3, 5 --3, a--b and (--1).
   bool begins_comment(const Token* before, bool touches) const {
     if (peek() == '#') return true;
     if (peek() != '-' || peek(1) != '-') return false;

@@ -12,8 +12,8 @@ namespace kahuna::script {
 
 inline constexpr size_t kTextBytesMax = size_t{64} << 10;
 
-// Keywords are case-insensitive and reserved. Contextual keywords have a meaning only in some
-// places (compiler.cc), so scripts that use them as names keep working.
+// Keywords are case-insensitive and reserved. Contextual keywords are not reserved (compiler.cc),
+// so scripts that use them as names keep working.
 enum class Word : uint8_t {
   kNone,
   kLet,

@@ -109,8 +109,7 @@ std::string text_of(const Value& value);
 // Parses a number; false: the text is none.
 bool read_number(std::string_view text, Value& number);
 
-// Appends JSON. Errors: it is longer than so many bytes, or has a number or text that JSON cannot
-// represent.
+// Appends JSON. Errors: it exceeds `bytes_max`, or has a number or text that JSON cannot represent.
 Result<> put_json(const Value& value, std::string& out, size_t bytes_max);
 Result<Value> read_json(std::string_view text, Memory& memory);
 

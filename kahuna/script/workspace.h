@@ -50,8 +50,8 @@ inline constexpr size_t kValueBytesMax = size_t{1} << 20;
 
 class Workspace final : public Commands {
  public:
-  // `snapshot_ms`: unless 0, all reads are at that time, and nothing is written. Both references
-  // outlive it.
+  // A nonzero `snapshot_ms` is the time of all reads, and forbids writes. Both references outlive
+  // it.
   Workspace(Store& store, Memory& memory, int64_t snapshot_ms = 0)
       : store_(store), memory_(memory), snapshot_ms_(snapshot_ms) {}
   ~Workspace() override { memory_.give(bytes_held_ + bytes_listed_); }

@@ -1,6 +1,5 @@
-// The interface through which a transaction sends requests to the leader of a key. The C++ client
-// implements it (kahuna/client/client.h), and so does a node that runs a script
-// (kahuna/node/scripting/scripts.h).
+// The interface through which a transaction sends requests to a key's leader. The C++ client
+// (client/client.h) and a node that runs a script (node/scripting/scripts.h) implement it.
 #pragma once
 
 #include <cstdint>
@@ -50,9 +49,8 @@ struct Page {
   std::string cursor;  // empty: complete
 };
 
-// A request of any kind about a key. Its sender must know the kind's number
-// (kahuna/partition/kinds.cc) and the tables of its bodies (schemas/). So programs call wrappers,
-// such as add() of counters.h, and not ask().
+// A request of any kind about a key. Its sender knows the kind's number (partition/kinds.cc) and
+// its bodies' tables (schemas/). Programs call wrappers, such as add() of counters.h, not ask().
 struct Request {
   uint8_t kind = 0;
   bool writes = false;  // a write is executed once, however often it is sent

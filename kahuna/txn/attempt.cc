@@ -141,8 +141,7 @@ struct Attempt::State : std::enable_shared_from_this<State> {
     ++locks_taken;
   }
 
-  // A key that was read before keeps its time; another version of it means that another transaction
-  // has written it.
+  // A key that was read before keeps its time. Another version of it means a conflict.
   Result<> note(Range range, Read read, bool uncertain) {
     is_uncertain |= uncertain && !restart.certain.contains(range);
     const auto [before, is_new] = reads.try_emplace(std::move(range), read);

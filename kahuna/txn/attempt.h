@@ -47,8 +47,7 @@ struct Committed {
   std::string note;       // CommitAs
 };
 
-// Commit options for a transaction that another node may run again, with different writes
-// (node/scripting/scripts.h).
+// For a transaction that another node may rerun with different writes (node/scripting/scripts.h).
 struct CommitAs {
   std::string anchor;  // the same each time; empty: the first key written
   std::string note;    // returned in Committed; an earlier run's, if that one committed

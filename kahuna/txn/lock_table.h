@@ -1,13 +1,10 @@
-// The locks of transactions on a partition's positions, in the memory of its leader. They make
-// transactions wait that would otherwise restart. Correctness rests on validation at commit, never
-// on these locks.
+// Transactions' locks on a partition's positions, in its leader's memory. They make transactions
+// wait that would otherwise restart. Correctness rests on validation at commit alone.
 //
 //   TL1 an older transaction silently takes a lock from younger holders, and waits for older ones
 //      (wound-wait), so no deadlock arises;
-//   TL2 each change evaluates all waiters again, the oldest first. The order of arrival could still
-//      deadlock;
-//   TL3 a firm lock is never taken away: it expires or is released. It is for sessions that never
-//      wait;
+//   TL2 each change reevaluates all waiters, the oldest first. The order of arrival could deadlock;
+//   TL3 a firm lock is never preempted: it expires or is released. Its session never waits;
 //   TL4 a lock lasts as long as its holder stays active.
 #pragma once
 

@@ -2,9 +2,8 @@
 //
 //   T1 each timestamp is unique, even, and above all that any leader issued before. A leader issues
 //      below the end of a window that it has recorded, and starts above the last recorded end;
-//   T2 the milliseconds follow a wall clock. They jump forward when it is ahead, and advance at
-//      nine tenths of its pace when it is behind. A wrong wall clock only changes which time a
-//      timestamp stands for;
+//   T2 the milliseconds follow a wall clock: they jump when it is ahead, and run at nine tenths of
+//      its pace when it is behind. A wrong clock only changes the time that a timestamp stands for;
 //   T3 a window ends at most kWindowMillis ahead of the wall clock, or as far ahead as its leader
 //      began. So the leads of successive leaders do not add up.
 //

@@ -1,9 +1,7 @@
 // TLS over any host's streams. OpenSSL sees buffers only, so the same code runs in the simulator.
 //
-//   TLS1 a secured stream keeps the contract of Stream. It takes and delivers no bytes before its
-//      handshake has ended;
-//   TLS2 a certificate that does not verify ends the connection. A server also accepts a client
-//      without any;
+//   TLS1 a secured stream keeps Stream's contract. No bytes pass before its handshake has ended;
+//   TLS2 an unverified certificate ends the connection. A server also accepts clients without one;
 //   TLS3 a connection keeps the certificates with which it began.
 #pragma once
 

@@ -1,5 +1,4 @@
-// The functions in the table of kinds (partition/kinds.h), with one file for each family of
-// commands.
+// The functions in the table of kinds (partition/kinds.h). Each family of commands has a file.
 #pragma once
 
 #include "kahuna/partition/kinds.h"

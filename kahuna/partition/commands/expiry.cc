@@ -1,6 +1,5 @@
-// Expiry of keys, measured in log time (partition/log_time.h). The leader proposes the keys that it
-// finds expired, and the partition checks each at apply. So no replica removes a key early, or one
-// that was written again meanwhile.
+// Expiry of keys, in log time (partition/log_time.h). The leader proposes the expired keys, and
+// apply checks each again. So no replica removes a key early, or one that was rewritten meanwhile.
 #include <algorithm>
 
 #include "kahuna/partition/change.h"

@@ -49,8 +49,7 @@ Revision created_of(std::string_view kept) {
   return values ? Revision((*values)->created()) : Revision();
 }
 
-// The position of the values of a request with that idempotency key: after the sequence, and before
-// the next key.
+// The position of an idempotency key's values: after the sequence, and before the next key.
 std::string idempotency_position(const std::string& sequence, std::string_view idempotency) {
   std::string position = sequence.substr(0, sequence.size() - 2) + std::string("\x00\x03", 2);
   for (const char c : idempotency) {
@@ -199,8 +198,7 @@ Result<Reply> apply_sequence_next(const CommandView& command, Change& change) {
   if (!next.idempotency.empty() && !MUTANT(idempotency_ignored)) {
     kept_at = idempotency_position(change.position(), next.idempotency);
     ASSIGN_OR_RETURN(const Head* known, change.newest(kept_at));
-    // The values of an earlier sequence of this name are void. Revisions restart when a tombstone
-    // is purged.
+    // Values of an earlier sequence of this name are void. Revisions restart after a purge.
     if (known->alive && created_of(known->value) == sequence.created.revision &&
         known->version >= sequence.created.version) {
       const auto values = read_values(known->value);

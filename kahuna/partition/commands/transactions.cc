@@ -1,6 +1,6 @@
-// Transactions (partition/transactions.h). One that lies in a single partition is one command,
-// `commit`. Others take `prepare` in each partition, `decide` at the anchor, and `settle` and
-// `txn-forget` after the client has its reply.
+// Transactions (partition/transactions.h). One within a partition is one command, `commit`. Others
+// take `prepare` in each partition, `decide` at the anchor, and `settle` and `txn-forget` after the
+// client's reply.
 //
 // The order of the checks in a function matters: the first that applies decides the reply.
 #include <algorithm>
@@ -133,8 +133,7 @@ bool has_read(const Descriptor& partition, const txn::Read& read) {
   return read.to() ? partition.covers(range_of(read)) : partition.contains(view_of(read.from()));
 }
 
-// Whether the newest record existed at the transaction's read time, or has the revision that it
-// saw.
+// Whether the newest record existed at the read's time, or has the revision that was read.
 bool is_as_read(const Head& newest, uint64_t at, int64_t revision) {
   if (revision == -1 && newest.alive) return false;
   if (revision >= 0 && (!newest.alive || newest.revision.value() != revision)) return false;
