@@ -1,4 +1,4 @@
-// A client presents these to a node. Without them its certificate names the user, or it is anonymous.
+// A client's credentials. Without them its certificate names the user, or it is anonymous.
 #pragma once
 
 #include <string>

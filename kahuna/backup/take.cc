@@ -15,7 +15,7 @@ namespace {
 
 // The hold of a killed backup ends by itself.
 constexpr Duration kHoldTime = Duration::seconds(600), kHoldRenewal = Duration::seconds(60);
-// A limited backup asks for small pages, since a node serves nobody else while it reads one.
+// A limited backup requests small pages, since a node serves no other request while it reads one.
 constexpr uint64_t kPagesPerSecond = 256, kPageBytesMin = 16 << 10;
 
 // An empty summary: the backup is a full one.
@@ -36,12 +36,12 @@ Result<Summary> choose_parent(const TakeOptions& options, ClusterId cluster) {
 class Taking {
  public:
   Taking(Host& host, const Ask& ask, const TakeOptions& options)
-      : host_(host), ask_(ask), options_(options) {}
+      : host_(host), call_(ask), options_(options) {}
 
   Result<Summary> run(Suspend s) {
     RETURN_IF_ERROR(prepare(s));
     began_ = host_.clock->now();
-    ASSIGN_OR_RETURN(const txn::Reply now, ask_(s, {.kind = uint8_t(node::kTimestampRequest)}));
+    ASSIGN_OR_RETURN(const txn::Reply now, call_(s, {.kind = uint8_t(node::kTimestampRequest)}));
     summary_.at = now.version;
     RETURN_IF_ERROR(hold(s, summary_, kHoldTime));
     Result<Summary> written = write(s);
@@ -68,10 +68,10 @@ class Taking {
   }
 
   Result<txn::Reply> read(Suspend s, const partition::DumpAsk& page, Timestamp at) {
-    return ask_(s, {.kind = uint8_t(partition::kDump),
-                    .key = partition::dump_key(page),
-                    .body = partition::encode_dump_ask(page),
-                    .at = at});
+    return call_(s, {.kind = uint8_t(partition::kDump),
+                     .key = partition::dump_key(page),
+                     .body = partition::encode_dump_ask(page),
+                     .at = at});
   }
 
   Result<txn::Reply> hold(Suspend s, const Summary& backup, Duration time) {
@@ -79,10 +79,10 @@ class Taking {
     const std::string body = make_body([&](auto& builder) {
       return keys::CreateHold(builder, backup.at.value(), static_cast<uint64_t>(time.millis()));
     });
-    return ask_(s, {.kind = uint8_t(node::kHoldRequest),
-                    .writes = true,
-                    .key = "backup-" + backup.id(),
-                    .body = body});
+    return call_(s, {.kind = uint8_t(node::kHoldRequest),
+                     .writes = true,
+                     .key = "backup-" + backup.id(),
+                     .body = body});
   }
 
   Result<Summary> write(Suspend s) {
@@ -131,7 +131,7 @@ class Taking {
   }
 
   Host& host_;
-  const Ask& ask_;
+  const Ask& call_;
   const TakeOptions& options_;
   OpenFile lock_;
   const std::shared_ptr<ArchiveWriter> out_ = std::make_shared<ArchiveWriter>();

@@ -13,9 +13,8 @@ struct AddReply {
   Timestamp version;
 };
 
-// Adds to the key's value in one step, once, however often the request has to be sent; an absent key
-// counts as 0. kInvalid, and the value is as it was: it is no integer of 64 bits in decimal, or the
-// sum would be none. kVersion: some member of the cluster runs a version that cannot add.
+// Adds to the key's value atomically and once; an absent key counts as 0. kInvalid changes nothing:
+// the value or the sum is no 64-bit decimal integer. kVersion: a member's version cannot add.
 void add(Client& client, std::string_view key, int64_t amount, std::optional<Duration> timeout,
          Callback<void(Result<AddReply>)> done);
 

@@ -1,4 +1,4 @@
-// A leader answers a long read in pages, so that it serves others in between. This class joins them.
+// Joins the pages of a long read. A leader replies in pages, to serve other requests in between.
 //
 // All pages of a range are read at the revision of the first. Pages of events are joined up to the end of a revision.
 // A request for the keys of a lease that has a limit gets its first page only. Older leaders ignore that limit.
@@ -29,7 +29,7 @@ class Pages {
   std::optional<Reply> add_to_deletion(Reply page);
   std::optional<Reply> add_to_read(Reply page);
   void join(Reply page);
-  void begin_anew();
+  void restart();
 
   Ask ask_;
   Selection selection_;  // of the whole range

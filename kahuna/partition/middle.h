@@ -1,4 +1,4 @@
-// Where to split a partition. A boundary between two spaces is preferred, since a whole bucket is cheaper to use.
+// Chooses a split point. It prefers one between two spaces, since a whole bucket is cheaper to use.
 #pragma once
 
 #include <string>

@@ -1,4 +1,4 @@
-// The partitions of a cluster as the leader of meta knows them, for operators. Members go by their names.
+// The list of partitions that meta's leader reports to operators. It identifies members by name.
 #pragma once
 
 #include <string>

@@ -5,7 +5,7 @@
 namespace kahuna::script {
 namespace {
 
-// Members may be called like keywords.
+// Members may be named like keywords.
 bool names_member(const Token& token) {
   return token.kind == Token::Kind::kName ||
          (token.kind == Token::Kind::kWord && token.text != "@");
@@ -13,7 +13,7 @@ bool names_member(const Token& token) {
 
 }  // namespace
 
-// What has a higher level is done first.
+// A higher level binds more tightly.
 struct Compiler::Binary {
   std::string_view sign;
   int level;
@@ -76,7 +76,7 @@ bool Compiler::unary() {
   const Deeper deeper(depth_);
   if (!too_deep()) return false;
   if (!take("-")) return inverse();
-  // The smallest number has no opposite.
+  // The smallest number has no negation.
   constexpr uint64_t kLowest = uint64_t{1} << 63;
   if (at(Token::Kind::kInteger) && token().integer == kLowest) {
     ++next_;
@@ -89,23 +89,23 @@ bool Compiler::unary() {
   return true;
 }
 
-// What the last command has not done, or the opposite of a truth.
+// `not`: tests that the last command failed, or negates a boolean.
 bool Compiler::inverse() {
   const uint32_t line = token().line;
   ++next_;
   // These two may be variables of older scripts.
-  const auto asks = [&](std::string_view word) {
+  const auto is_test = [&](std::string_view word) {
     const bool is_value = token(1).is("(") || token(1).is("[") || token(1).is(".");
     return is_word(word) && !is_value && !is_variable(token().text);
   };
-  std::optional<Told> told;
-  if (token().is(Word::kSet)) told = Told::kSet;
-  if (token().is(Word::kFound)) told = Told::kFound;
-  if (asks("deleted")) told = Told::kDeleted;
-  if (asks("extended")) told = Told::kExtended;
-  if (told) {
+  std::optional<Tested> tested;
+  if (token().is(Word::kSet)) tested = Tested::kSet;
+  if (token().is(Word::kFound)) tested = Tested::kFound;
+  if (is_test("deleted")) tested = Tested::kDeleted;
+  if (is_test("extended")) tested = Tested::kExtended;
+  if (tested) {
     ++next_;
-    emit(Op::kWas, 0, static_cast<uint8_t>(*told));
+    emit(Op::kWas, 0, static_cast<uint8_t>(*tested));
   } else {
     if (!unary()) return false;
   }

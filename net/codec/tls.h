@@ -1,8 +1,8 @@
 // TLS over any host's streams. OpenSSL sees buffers only, so the same code runs in the simulator.
 //
-//   T1 a secured stream keeps the contract of Stream. It takes and delivers no bytes before its handshake has ended;
-//   T2 a certificate that does not verify ends the connection. A server also accepts a client without any;
-//   T3 a connection keeps the certificates with which it began.
+//   TLS1 a secured stream keeps Stream's contract. No bytes pass before its handshake has ended;
+//   TLS2 an unverified certificate ends the connection. A server also accepts clients without one;
+//   TLS3 a connection keeps the certificates with which it began.
 #pragma once
 
 #include <functional>
@@ -19,14 +19,14 @@ namespace kahuna::tls {
 
 // The organisational unit (OU) in the certificates of nodes. Their common name (CN) is the node's name.
 inline constexpr std::string_view kNodeUnit = "kahuna-node";
-inline constexpr Duration kHandshakePatience = Duration::seconds(10);
+inline constexpr Duration kHandshakeTimeout = Duration::seconds(10);
 
 // Texts in PEM format.
 struct Pem {
   std::string certificate;  // intermediate certificates may follow; a client may have none
   std::string key;          // not encrypted
   std::string
-      authorities;  // empty: a server asks for no certificates, and a client trusts no server
+      authorities;  // empty: a server requests no certificates, and a client trusts no server
   friend bool operator==(const Pem&, const Pem&) = default;
 };
 
