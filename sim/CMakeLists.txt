@@ -1,6 +1,6 @@
 # The simulated world and the judge. May include: runtime, schemas, client, node and below; never net's loops.
 kahuna_library(kahuna_sim SUBFOLDERS DEPENDS kahuna_console kahuna_runtime kahuna_raft kahuna_journal kahuna_engine kahuna_partition
-               kahuna_gateway kahuna_node kahuna_client_doors kahuna_client kahuna_codec kahuna_schemas fmt::fmt
+               kahuna_gateway kahuna_node kahuna_client_frontends kahuna_client kahuna_codec kahuna_schemas fmt::fmt
                kahuna_access kahuna_backup OpenSSL::Crypto
                ALONE libc_guard.cc authority.cc)
 # Which probes there are, for --coverage.

@@ -2,9 +2,9 @@
 
 #include <algorithm>
 
-#include "kahuna/client/doors/grpc_client.h"
-#include "kahuna/client/doors/http_client.h"
-#include "kahuna/client/doors/redis_client.h"
+#include "kahuna/client/frontends/grpc_client.h"
+#include "kahuna/client/frontends/http_client.h"
+#include "kahuna/client/frontends/redis_client.h"
 #include "runtime/check.h"
 #include "sim/workloads/registers.h"
 #include "sim/workloads/workload.h"

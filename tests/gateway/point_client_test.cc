@@ -3,8 +3,8 @@
 
 #include <deque>
 
-#include "kahuna/client/doors/grpc_client.h"
-#include "kahuna/client/doors/http_client.h"
+#include "kahuna/client/frontends/grpc_client.h"
+#include "kahuna/client/frontends/http_client.h"
 #include "kahuna/gateway/server/server.h"
 #include "net/codec/grpc/frames.h"
 #include "net/codec/grpc/message.h"

@@ -5,7 +5,7 @@
 #include <string>
 #include <string_view>
 
-#include "kahuna/client/doors/point_request.h"
+#include "kahuna/client/frontends/point_request.h"
 
 namespace kahuna::client {
 

@@ -1,10 +1,10 @@
-#include "kahuna/client/doors/http_routes.h"
+#include "kahuna/client/frontends/http_routes.h"
 
 #include <algorithm>
 #include <array>
 #include <charconv>
 
-#include "kahuna/client/doors/original_type.h"
+#include "kahuna/client/frontends/original_type.h"
 #include "kahuna/text/encoding.h"
 
 namespace kahuna::client {

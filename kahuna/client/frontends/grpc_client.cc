@@ -1,4 +1,4 @@
-#include "kahuna/client/doors/grpc_client.h"
+#include "kahuna/client/frontends/grpc_client.h"
 
 #include <nghttp2/nghttp2.h>
 
@@ -9,7 +9,7 @@
 #include <unordered_map>
 #include <utility>
 
-#include "kahuna/client/doors/original_type.h"
+#include "kahuna/client/frontends/original_type.h"
 #include "runtime/bytes.h"
 
 namespace kahuna::client {

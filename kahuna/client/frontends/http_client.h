@@ -3,7 +3,7 @@
 
 #include <memory>
 
-#include "kahuna/client/doors/point_client.h"
+#include "kahuna/client/frontends/point_client.h"
 
 namespace kahuna::client {
 

@@ -1,4 +1,4 @@
-#include "kahuna/client/doors/point_client.h"
+#include "kahuna/client/frontends/point_client.h"
 
 #include <algorithm>
 

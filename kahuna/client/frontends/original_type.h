@@ -4,7 +4,7 @@
 #include <string>
 #include <utility>
 
-#include "kahuna/client/doors/point_request.h"
+#include "kahuna/client/frontends/point_request.h"
 #include "kahuna/txn/timeline.h"
 
 namespace kahuna::client {
