@@ -5,10 +5,10 @@ if(NOT KAHUNA_FUZZ)
 endif()
 # The gateway's sources that each reader needs. With libFuzzer they spare an instrumented build of the whole node.
 set(http_reader_fuzz_parts http/h1.cc http/exchange.cc)
-set(json_reader_fuzz_parts rest/reader.cc rest/writer.cc)
+set(json_reader_fuzz_parts "")
 set(protobuf_reader_fuzz_parts grpc/entries.cc grpc/frames.cc grpc/message.cc)
-set(etcd_reader_fuzz_parts etcd/failures.cc etcd/json.cc etcd/protobuf.cc etcd/shapes.cc grpc/message.cc rest/reader.cc
-  rest/writer.cc ../keyspace/checks.cc ../keyspace/messages.cc)
+set(etcd_reader_fuzz_parts etcd/failures.cc etcd/json.cc etcd/protobuf.cc etcd/shapes.cc grpc/message.cc
+  ../keyspace/checks.cc ../keyspace/messages.cc)
 file(GLOB sources CONFIGURE_DEPENDS *_fuzz.cc)
 foreach(source ${sources})
   get_filename_component(name ${source} NAME_WE)
@@ -27,7 +27,7 @@ foreach(source ${sources})
   if(KAHUNA_FUZZ AND DEFINED ${name}_parts)
     list(TRANSFORM ${name}_parts PREPEND ${PROJECT_SOURCE_DIR}/kahuna/gateway/)
     list(APPEND source ${${name}_parts})
-    set(deps kahuna_script kahuna_runtime kahuna_schemas)  # kahuna_script holds Boost.JSON
+    set(deps kahuna_text kahuna_runtime kahuna_schemas)
   endif()
   if(name STREQUAL etcd_reader_fuzz)
     set(runs 30000)

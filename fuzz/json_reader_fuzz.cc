@@ -6,6 +6,7 @@
 // 3. Any bytes, written as a text and in base64, are read again.
 #include <string>
 
+#include "kahuna/gateway/compat/operations.h"
 #include "kahuna/text/reader.h"
 #include "kahuna/text/writer.h"
 #include "runtime/check.h"
@@ -20,7 +21,7 @@ constexpr int64_t kAbsent = -7;
 
 void check_absent(const Reader& in, std::string_view name) {
   CHECK(!in.text_if(name) && !in.bytes(name) && !in.objects(name));
-  CHECK(!in.truth(name) && !in.moment(name));
+  CHECK(!in.truth(name) && !in.moment<original::Moment>(name));
   CHECK_EQ(in.long_integer(name, kAbsent), kAbsent);
   CHECK_EQ(in.natural(name), 0u);
 }
@@ -42,9 +43,9 @@ void check_field(const Reader& in, std::string_view name) {
   const auto same = Reader::parse(Object().number(name, number).json());
   CHECK(same && same->long_integer(name) == number && same->wrong().empty());
   if (number >= 0) CHECK_EQ(in.natural(name), same->natural(name));
-  const original::Moment moment = in.moment(name);
+  const original::Moment moment = in.moment<original::Moment>(name);
   const auto again = Reader::parse(Object().moment(name, moment).json());
-  CHECK(again && again->moment(name) == moment && again->wrong().empty());
+  CHECK(again && again->moment<original::Moment>(name) == moment && again->wrong().empty());
   (void)in.truth(name);
   (void)in.integer(name);
 }

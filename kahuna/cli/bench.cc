@@ -354,26 +354,27 @@ class Bench {
             short_duration(h.max())};
   }
 
-  static std::string latencies(const Histogram& h) {
-    return fmt::format(
-        "{{\"count\":{},\"mean\":{},\"p50\":{},\"p90\":{},\"p99\":{},\"p99.9\":{},\"p99.99\":{},"
-        "\"max\":{}}}",
-        h.count(), micros(h.mean()), micros(h.percentile(50, 100)), micros(h.percentile(90, 100)),
-        micros(h.percentile(99, 100)), micros(h.percentile(999, 1000)),
-        micros(h.percentile(9999, 10'000)), micros(h.max()));
+  static Object latencies(const Histogram& h) {
+    Object out;
+    out.number("count", h.count()).raw("mean", micros(h.mean()));
+    out.raw("p50", micros(h.percentile(50, 100))).raw("p90", micros(h.percentile(90, 100)));
+    out.raw("p99", micros(h.percentile(99, 100))).raw("p99.9", micros(h.percentile(999, 1000)));
+    return out.raw("p99.99", micros(h.percentile(9999, 10'000))).raw("max", micros(h.max()));
   }
 
   void print_json(const Histogram& all, double seconds, double rate, double cpu) const {
-    console::print(
-        "{{\"workload\":\"{}\",\"connections\":{},\"pipeline\":{},\"value_bytes\":{},\"keys\":{},"
-        "\"rate\":{},\"seconds\":{:.3f},\"operations\":{},\"failed\":{},\"unknown\":{},"
-        "\"ops_per_second\":{:.1f},\"client_cpu_seconds\":{:.3f},\"latency_us\":{},"
-        "\"put_latency_us\":{},\"get_latency_us\":{}{}{}}}\n",
-        kWorkloadNames[static_cast<size_t>(options_.workload)], options_.connections, options_.pipeline,
-        options_.value_bytes, options_.keys, options_.rate, seconds, all.count(), tally_.failed,
-        tally_.unknown, rate, cpu, latencies(all), latencies(tally_.puts), latencies(tally_.gets),
-        stages_ ? ",\"stages\":" + stages_->json() : "",
-        first_error_ && all.count() == 0 ? "," + error_members(*first_error_) : "");
+    Object out;
+    out.text("workload", kWorkloadNames[static_cast<size_t>(options_.workload)]);
+    out.number("connections", options_.connections).number("pipeline", options_.pipeline);
+    out.number("value_bytes", options_.value_bytes).number("keys", options_.keys);
+    out.number("rate", options_.rate).fixed("seconds", seconds, 3).number("operations", all.count());
+    out.number("failed", tally_.failed).number("unknown", tally_.unknown);
+    out.fixed("ops_per_second", rate, 1).fixed("client_cpu_seconds", cpu, 3);
+    out.object("latency_us", latencies(all)).object("put_latency_us", latencies(tally_.puts));
+    out.object("get_latency_us", latencies(tally_.gets));
+    if (stages_) out.raw("stages", stages_->json());
+    if (first_error_ && all.count() == 0) out.append(error_fields(*first_error_));
+    cli::print_json(out);
   }
 
   World& world_;

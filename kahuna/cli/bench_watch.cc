@@ -50,11 +50,15 @@ class WatchBench {
     const double seconds = static_cast<double>(options_.duration.nanos()) / 1e9;
     const double rate = static_cast<double>(latencies_.count()) / seconds;
     if (connect.json)
-      console::print(
-          "{{\"workload\":\"watch\",\"watches\":{},\"writes\":{},\"events_per_second\":{:.1f},"
-          "\"latency_us\":{{\"p50\":{},\"p99\":{}}}}}\n",
-          options_.connections, written_, rate, micros(latencies_.percentile(50, 100)),
-          micros(latencies_.percentile(99, 100)));
+      print_json(
+          Object()
+              .text("workload", "watch")
+              .number("watches", options_.connections)
+              .number("writes", written_)
+              .fixed("events_per_second", rate, 1)
+              .object("latency_us", Object()
+                                        .raw("p50", micros(latencies_.percentile(50, 100)))
+                                        .raw("p99", micros(latencies_.percentile(99, 100)))));
     else
       console::print(
           "{} watches were told of {:.0f} events a second; {} after a write (median), {} (99%)\n",

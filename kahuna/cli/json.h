@@ -1,28 +1,40 @@
-// Reads the JSON that nodes send in their status. Numbers are kept as their text.
+// The JSON that verbs read from nodes, and print with --json.
 #pragma once
 
 #include <string>
 #include <string_view>
-#include <vector>
 
-#include "runtime/error.h"
+#include "kahuna/text/json.h"
+#include "kahuna/text/writer.h"
 
 namespace kahuna::cli {
 
-struct Json {
-  enum class Kind : uint8_t { kNull, kBool, kNumber, kString, kArray, kObject };
-  Kind kind = Kind::kNull;
-  std::string text;                // of a string or number; "true" or "false"
-  std::vector<Json> items;         // of an array, or the values of an object
-  std::vector<std::string> names;  // of an object's members, as many as items
+using text::Json;
+using text::Object;
+using text::parse_json;
 
-  // The member's value; a null when there is none.
-  const Json& operator[](std::string_view name) const;
-  bool is_true() const { return kind == Kind::kBool && text == "true"; }
+struct ConnectOptions;
+
+// Writes one line to stdout.
+void print_json(const Object& object);
+// "error" and "text".
+Object error_fields(const Error& error);
+
+// Prints {"NAME":[…],…} while its items still arrive. Without --json it prints no JSON.
+class JsonListing {
+ public:
+  // Prints the opening.
+  JsonListing(const ConnectOptions& connect, std::string_view name);
+  // The text that the caller prints for the next item.
+  std::string next(const Object& item);
+  // Closes the array, and prints `fields` behind it.
+  void finish(const Object& fields = {}) const;
+  // Closes the listing as incomplete and reports the error. Returns the exit status.
+  int fail_midway(const Error& cause) const;
+
+ private:
+  const ConnectOptions& connect_;
+  bool is_empty_ = true;
 };
-
-inline constexpr int kJsonDepthMax = 32;
-// kInvalid says at which byte.
-Result<Json> parse_json(std::string_view text);
 
 }  // namespace kahuna::cli

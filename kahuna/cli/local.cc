@@ -296,9 +296,9 @@ class LocalCluster {
       if (child.redis) redis += (redis.empty() ? "redis://" : " redis://") + to_string(*child.redis);
     }
     if (json_) {
-      console::print("{{\"ready\":true,\"endpoints\":{},\"http\":{},\"redis\":{}{}}}\n",
-                     json_string(endpoints), json_string(http), json_string(redis),
-                     options_.etcd ? ",\"etcd\":" + json_string(etcd) : "");
+      Object out;
+      out.truth("ready", true).text("endpoints", endpoints).text("http", http).text("redis", redis);
+      print_json(options_.etcd ? out.text("etcd", etcd) : out);
     } else {
       if (!http.empty()) console::print("HTTP: {}\n", http);
       if (!redis.empty()) console::print("Redis: {}\n", redis);

@@ -25,7 +25,7 @@ std::string log_line(WallTime time, Level level, std::string_view event, Log::Fi
   for (const auto& [key, value] : fields) {
     const bool plain =
         value.find_first_of(" \"=\\") == std::string::npos && console::shown(value) == value;
-    line += fmt::format(" {}={}", key, plain ? value : json_string(value));
+    line += fmt::format(" {}={}", key, plain ? value : text::quoted(value));
   }
   return line;
 }

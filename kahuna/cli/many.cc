@@ -31,15 +31,15 @@ int print_all(World& world, const ConnectOptions& connect, const std::vector<std
           [done = std::move(done)](std::vector<Result<T>> all) mutable { done(std::move(all)); });
   });
   int status = kSuccess;
-  if (connect.json) console::print("{{\"items\":[");
+  JsonListing listing(connect, "items");
   for (size_t i = 0; i < keys.size(); ++i) {
     const Result<T>& result = (*results)[i];
-    const char* comma = i == 0 ? "" : ",";
+    Object item;
+    item.text_or_bytes("key", keys[i]);
     if (!result) {
       status = std::max(status, status_of(result.error().code));
       if (connect.json)
-        console::print("{}{{{},{}}}", comma, json_bytes("key", keys[i]),
-                       error_members(result.error()));
+        console::write(listing.next(item.append(error_fields(result.error()))));
       else
         console::print_error("kahuna: {}: {}\n", console::shown(keys[i]),
                              one_message(result.error().text));
@@ -48,25 +48,23 @@ int print_all(World& world, const ConnectOptions& connect, const std::vector<std
     const auto [text, json, good] = show(*result);
     if (!good) status = std::max<int>(status, kNegative);
     if (connect.json)
-      console::print("{}{{{},{}}}", comma, json_bytes("key", keys[i]), json);
+      console::write(listing.next(item.append(json)));
     else if (text)
       console::print("{}\t{}\n", console::listed(keys[i]), console::listed_value(*text));
   }
-  if (connect.json) console::print("]}}\n");
+  listing.finish();
   return status;
 }
 
 struct Shown {
   std::optional<std::string> text;  // none: there is no line
-  std::string json;
+  Object json;
   bool good = true;
 };
 
 Shown show_write(const client::WriteReply& reply) {
   return {reply.done ? fmt::format("revision {}", reply.revision.value()) : "not done",
-          fmt::format("\"done\":{},\"revision\":{}{}", reply.done, reply.revision.value(),
-                      version_members(reply.version)),
-          reply.done};
+          write_fields(reply), reply.done};
 }
 
 }  // namespace
@@ -96,11 +94,12 @@ int run_many(World& world, const ConnectOptions& connect, const GetOptions& opti
       world, connect, keys,
       [&](auto& client, auto done) { client::get_many(client, keys, std::move(done)); },
       [](const std::optional<client::Value>& value) {
-        if (!value) return Shown{std::nullopt, "\"found\":false", false};
-        return Shown{
-            value->value,
-            fmt::format("\"found\":true,{},\"revision\":{}{}", json_bytes("value", value->value),
-                        value->revision.value(), version_members(value->version))};
+        if (!value) return Shown{std::nullopt, Object().truth("found", false), false};
+        return Shown{value->value, Object()
+                                       .truth("found", true)
+                                       .text_or_bytes("value", value->value)
+                                       .number("revision", value->revision.value())
+                                       .append(version_fields(value->version))};
       });
 }
 
@@ -110,7 +109,7 @@ int run_many(World& world, const ConnectOptions& connect, const ExistsOptions& o
       world, connect, keys,
       [&](auto& client, auto done) { client::exists_many(client, keys, std::move(done)); },
       [](const client::ExistsReply& reply) {
-        return Shown{reply.exists ? "yes" : "no", fmt::format("\"exists\":{}", reply.exists),
+        return Shown{reply.exists ? "yes" : "no", Object().truth("exists", reply.exists),
                      reply.exists};
       });
 }
@@ -122,7 +121,7 @@ int run_many(World& world, const ConnectOptions& connect, const DeleteOptions& o
     });
     if (!removed) return failed(removed.error(), connect);
     if (connect.json)
-      console::print("{{\"deleted\":{}}}\n", *removed);
+      print_json(Object().number("deleted", *removed));
     else
       console::print("{}\n", *removed);
     return *removed > 0 ? kSuccess : kNegative;

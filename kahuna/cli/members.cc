@@ -115,19 +115,17 @@ int list(World& world, client::Client& client, const ConnectOptions& connect) {
   const auto roster = survey(world, client, connect, Ask::kAll);
   if (!roster) return failed(roster.error(), connect);
   std::vector<std::vector<std::string>> rows = {{"NAME", "ADDRESS", "STATE", "VOTES IN", "NODE"}};
-  std::string json;
+  std::vector<std::string> json;
   for (const Roster::Member& m : roster->members) {
     rows.push_back({m.name, m.address, state_of(m),
                     fmt::format("{} of {}", m.votes, roster->partitions), m.node});
-    json += fmt::format(
-        "{}{{\"name\":{},\"address\":{},\"state\":\"{}\",\"votes\":{},\"learns\":{},\"partitions\":"
-        "{},"
-        "\"node\":\"{}\"}}",
-        json.empty() ? "" : ",", json_string(m.name), json_string(m.address),
-        state_of(m), m.votes, m.learns, roster->partitions, m.node);
+    Object out;
+    out.text("name", m.name).text("address", m.address).text("state", state_of(m));
+    out.number("votes", m.votes).number("learns", m.learns).number("partitions", roster->partitions);
+    json.push_back(out.text("node", m.node).take());
   }
   if (connect.json)
-    console::print("[{}]\n", json);
+    console::print("{}\n", text::list_of(json));
   else
     console::print("{}", table(rows));
   return kSuccess;
@@ -201,7 +199,7 @@ int run_verb(World& world, const ConnectOptions& connect, const MembersOptions& 
   // What is recorded has a stamp.
   const bool already = reply->done && !reply->stamp;
   if (connect.json)
-    console::print("{{\"done\":{},\"already\":{}}}\n", reply->done, already);
+    print_json(Object().truth("done", reply->done).truth("already", already));
   else if (already)
     console::print("nothing to do: it is so already; 'kahuna members list' shows it\n");
   else if (reply->done)

@@ -498,7 +498,7 @@ class Parser {
       console::write(out.str());
       if (status == 0) return std::unexpected(kSuccess);
       const std::string guess = suggestion(typed_words);
-      if (json_) print_json_error({ErrorCode::kInvalid, error.what() + ("\n" + guess)});
+      if (json_) print_json(error_fields({ErrorCode::kInvalid, error.what() + ("\n" + guess)}));
       console::write_error(err.str() + guess);
       return std::unexpected(kUsage);
     }
@@ -537,7 +537,7 @@ class Parser {
   }
 
   int refuse(const Error& error) const {
-    if (json_) print_json_error(error);
+    if (json_) print_json(error_fields(error));
     console::print_error("kahuna: {}\n", one_message(error.text));
     return error.code == ErrorCode::kIo ? kUnavailable : kUsage;
   }

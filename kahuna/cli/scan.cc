@@ -34,11 +34,11 @@ class Scan {
     while (!how_.cursor.empty() && bucket.ends_with('/') && !how_.cursor.starts_with(bucket + "/"))
       bucket.pop_back();
     left_ = options_.limit == 0 ? UINT64_MAX : options_.limit;
-    if (connect_.json) console::print("{{\"items\":[");
+    listing_.emplace(connect_, "items");
     bool again = false;
     do {
       const auto page = ask_page(bucket);
-      if (!page) return fail_midway(page.error());
+      if (!page) return listing_->fail_midway(page.error());
       show(*page);
       again =
           count_ == 0 && how_.cursor.empty() && options_.cursor.empty() && bucket.ends_with('/');
@@ -80,7 +80,7 @@ class Scan {
     std::string text;
     for (const client::Item& item : range.page.items) {
       if (connect_.json)
-        text += (first_ ? "" : ",") + to_json(item);
+        text += listing_->next(to_json(item));
       else if (options_.keys_only)
         text += console::listed(item.key) + "\n";
       else
@@ -94,24 +94,19 @@ class Scan {
     pager_.write(text);
   }
 
-  std::string to_json(const client::Item& item) const {
-    const std::string value = options_.keys_only ? "" : "," + json_bytes("value", item.value.value);
-    return fmt::format("{{{}{},\"revision\":{},\"stamp\":{}{}}}", json_bytes("key", item.key),
-                       value, item.value.revision.value(), item.value.stamp.value(),
-                       version_members(item.value.version));
-  }
-
-  int fail_midway(const Error& found) const {
-    const Error error = with_advice(found, connect_);
-    if (connect_.json) console::print("],\"incomplete\":true,{}}}\n", error_members(error));
-    report_error(error, false);
-    return status_of(error.code);
+  Object to_json(const client::Item& item) const {
+    Object out;
+    out.text_or_bytes("key", item.key);
+    if (!options_.keys_only) out.text_or_bytes("value", item.value.value);
+    out.number("revision", item.value.revision.value()).number("stamp", item.value.stamp.value());
+    return out.append(version_fields(item.value.version));
   }
 
   void finish() const {
     if (connect_.json) {
-      const std::string count = options_.count ? fmt::format(",\"count\":{}", count_) : "";
-      console::print("],{}{}}}\n", json_bytes("cursor", how_.cursor), count);
+      Object rest;
+      rest.text_or_bytes("cursor", how_.cursor);
+      listing_->finish(options_.count ? rest.number("count", count_) : rest);
     } else if (options_.count) {
       console::print("{}\n", count_);
     } else if (!how_.cursor.empty()) {
@@ -132,6 +127,7 @@ class Scan {
   const ScanOptions& options_;
   const std::shared_ptr<client::Client> client_;
   Pager pager_{world_, *client_};
+  std::optional<JsonListing> listing_;
   client::RangeOptions how_;
   uint64_t left_ = 0, count_ = 0;
   bool first_ = true;

@@ -13,24 +13,22 @@ using Kind = client::ScriptOutcome::Kind;
 using Item = client::ScriptOutcome::Item;
 
 std::string to_json(const Item& item) {
-  std::string members;
-  const auto add = [&](const std::string& member) {
-    members += (members.empty() ? "" : ",") + member;
-  };
-  if (item.key) add(json_bytes("key", *item.key));
-  add(item.value ? json_bytes("value", *item.value) : "\"value\":null");
-  if (item.revision >= 0) add(fmt::format("\"revision\":{}", item.revision));
-  if (item.expires_ms > 0) add(fmt::format("\"expires_ms\":{}", item.expires_ms));
-  return "{" + members + "}";
+  Object out;
+  if (item.key) out.text_or_bytes("key", *item.key);
+  item.value ? out.text_or_bytes("value", *item.value) : out.null("value");
+  if (item.revision >= 0) out.number("revision", item.revision);
+  if (item.expires_ms > 0) out.number("expires_ms", item.expires_ms);
+  return out.take();
 }
 
-void print_json(const client::ScriptOutcome& outcome) {
+Object to_json(const client::ScriptOutcome& outcome) {
   const std::string reason = reason_of(outcome);
-  std::string values;
-  for (const Item& item : outcome.items) values += (values.empty() ? "" : ",") + to_json(item);
-  console::print("{{\"kind\":\"{}\",\"values\":[{}],\"reason\":{},\"replayed\":{}}}\n",
-                 name_of(outcome.kind), values, reason.empty() ? "null" : json_string(reason),
-                 outcome.replayed);
+  std::vector<std::string> values;
+  for (const Item& item : outcome.items) values.push_back(to_json(item));
+  Object out;
+  out.text("kind", name_of(outcome.kind)).list("values", std::move(values));
+  reason.empty() ? out.null("reason") : out.text("reason", reason);
+  return out.truth("replayed", outcome.replayed);
 }
 
 }  // namespace
@@ -85,7 +83,7 @@ void print_outcome(const client::ScriptOutcome& outcome, Form form) {
         "kahuna: an answer was lost on the way: the script was run, and its values are not known "
         "any "
         "more\n");
-  if (form == Form::kJson) return print_json(outcome);
+  if (form == Form::kJson) return print_json(to_json(outcome));
   const bool is_list = outcome.items.size() > 1;
   for (const Item& item : outcome.items) {
     if (!item.value) continue;

@@ -54,7 +54,7 @@ Result<std::string> read_script(const std::string& file) {
                                  : console::read_file(file, kFileBytesMax);
   if (!bytes && bytes.error().code == ErrorCode::kTooLarge) return too_large();
   if (!bytes) return wrong(bytes.error().text);
-  const auto text = console::decode_text(*bytes);
+  const auto text = text::decode_text(*bytes);
   if (!text) return wrong(name + ": " + text.error().text);
   if (text->size() > script::kTextBytesMax) return too_large();
   return *text;

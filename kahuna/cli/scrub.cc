@@ -96,11 +96,10 @@ Result<std::vector<Scrubbed>> begin_all(World& world, client::Client& client,
 
 std::string json_of(const Scrubbed& node) {
   if (node.last) return node.text;
-  const std::string name =
-      node.name.empty() ? "" : fmt::format("\"name\":{},", json_string(node.name));
-  return fmt::format("{{{}\"address\":{},\"error\":\"{}\",\"text\":{}}}", name,
-                     json_string(to_string(node.address)), name_of(node.last.error().code),
-                     json_string(node.last.error().text));
+  Object out;
+  if (!node.name.empty()) out.text("name", node.name);
+  out.text("address", to_string(node.address)).text("error", name_of(node.last.error().code));
+  return out.text("text", node.last.error().text).take();
 }
 
 double mib_of(const Json& bytes) {
@@ -152,16 +151,16 @@ int run_verb(World& world, const ConnectOptions& connect, const ScrubOptions& op
       if (!node.ended()) poll(world, *client, node);
   }
   int status = kSuccess;
-  std::string json;
+  std::vector<std::string> json;
   for (const Scrubbed& node : *nodes) {
-    json += (json.empty() ? "" : ",") + json_of(node);
+    json.push_back(json_of(node));
     if (!connect.json) print(node);
     if (!node.last)
       status = kUnavailable;
     else if (status == kSuccess && !(*node.last)["damaged"].items.empty())
       status = kNegative;
   }
-  if (connect.json) console::print("[{}]\n", json);
+  if (connect.json) console::print("{}\n", text::list_of(json));
   return status;
 }
 

@@ -31,7 +31,7 @@ Result<std::string> read_secret_text(const std::string& path, const std::string&
   if (path != "-") return console::read_text_file(path, kSecretFileBytesMax);
   if (isatty(STDIN_FILENO) == 0) {
     ASSIGN_OR_RETURN(const std::string bytes, console::read_standard_input(kSecretFileBytesMax));
-    return console::decode_text(bytes);
+    return text::decode_text(bytes);
   }
   const char* typed = getpass((prompt + ": ").c_str());
   return typed ? typed : "";

@@ -23,11 +23,6 @@ std::vector<uint64_t> counters_in(const Json& list) {
   return all;
 }
 
-std::string node_names_json(std::vector<std::string> names) {
-  for (std::string& name : names) name = json_string(name);
-  return fmt::format("[{}]", fmt::join(names, ","));
-}
-
 }  // namespace
 
 StageFigures::StageFigures(const StatusByName& before, const StatusByName& after) {
@@ -111,17 +106,19 @@ std::string StageFigures::text() const {
 }
 
 std::string StageFigures::json() const {
-  std::vector<std::string> members;
+  Object stages;
   for (const Stage& stage : stages_) {
     const std::vector<Duration> times = times_of(stage);
-    members.push_back(
-        fmt::format(R"({}:{{"count":{},"mean":{},"p50":{},"p90":{},"p99":{},"p99.9":{}}})",
-                    json_string(stage.name), stage.count, micros(times[0]), micros(times[1]),
-                    micros(times[2]), micros(times[3]), micros(times[4])));
+    Object out;
+    out.number("count", stage.count).raw("mean", micros(times[0])).raw("p50", micros(times[1]));
+    out.raw("p90", micros(times[2])).raw("p99", micros(times[3])).raw("p99.9", micros(times[4]));
+    stages.object(stage.name, out);
   }
-  return fmt::format(R"({{"nodes":{},"left_out":{},"since_received_us":{{{}}}}})",
-                     node_names_json(counted_), node_names_json(left_out_),
-                     fmt::join(members, ","));
+  return Object()
+      .values("nodes", counted_)
+      .values("left_out", left_out_)
+      .object("since_received_us", stages)
+      .take();
 }
 
 }  // namespace kahuna::cli

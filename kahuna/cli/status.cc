@@ -67,12 +67,12 @@ std::vector<std::string> row_of(const RollCall& call, const RollCall::Node& node
 }
 
 std::string json_of(const RollCall& call, const RollCall::Node& node) {
-  const std::string address = json_string(to_string(node.address));
-  if (node.text) return fmt::format(R"({{"address":{},"status":{}}})", address, *node.text);
-  const RollCall::Member* member = call.member_at(node);
-  return fmt::format(R"({{"address":{},{}"error":"{}","text":{}}})", address,
-                     member ? "\"name\":" + json_string(member->name) + "," : "",
-                     name_of(node.text.error().code), json_string(node.text.error().text));
+  Object out;
+  out.text("address", to_string(node.address));
+  if (node.text) return out.raw("status", *node.text).take();
+  if (const RollCall::Member* member = call.member_at(node)) out.text("name", member->name);
+  const Error& error = node.text.error();
+  return out.text("error", name_of(error.code)).text("text", error.text).take();
 }
 
 // Why the cluster cannot serve all keys; "": it can.
@@ -97,13 +97,13 @@ int run_verb(World& world, const ConnectOptions& connect, const StatusOptions&) 
       return failed(node.text.error(), connect);
   std::vector<std::vector<std::string>> rows = {
       {"NAME", "ADDRESS", "STATE", "LEADS", "PEERS", "LOOPS", "BOOT", "NOTE"}};
-  std::string json;
+  std::vector<std::string> json;
   for (const RollCall::Node& node : call.nodes) {
     rows.push_back(row_of(call, node));
-    json += (json.empty() ? "" : ",") + json_of(call, node);
+    json.push_back(json_of(call, node));
   }
   if (connect.json) {
-    console::print("[{}]\n", json);
+    console::print("{}\n", text::list_of(json));
   } else {
     console::print("{}", table(rows));
   }

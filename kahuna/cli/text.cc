@@ -6,7 +6,6 @@
 #include <utility>
 
 #include "kahuna/console/output.h"
-#include "kahuna/console/setting.h"
 
 namespace kahuna::cli {
 
@@ -23,11 +22,6 @@ size_t edit_distance(std::string_view a, std::string_view b) {
     }
   }
   return row[b.size()];
-}
-
-std::string json_bytes(std::string_view name, std::string_view bytes) {
-  if (is_utf8(bytes)) return fmt::format("\"{}\":{}", name, json_string(bytes));
-  return fmt::format("\"{}_base64\":\"{}\"", name, base64(bytes));
 }
 
 std::string nearest(std::string_view word, const std::vector<std::string>& candidates) {
@@ -102,17 +96,8 @@ std::string one_message(std::string_view text) {
   return out;
 }
 
-std::string error_members(const Error& error) {
-  return fmt::format("\"error\":\"{}\",\"text\":{}", name_of(error.code),
-                     json_string(console::trimmed(error.text)));
-}
-
-void print_json_error(const Error& error) {
-  console::print("{{{}}}\n", error_members(error));
-}
-
 void report_error(const Error& error, bool json) {
-  if (json) print_json_error(error);
+  if (json) print_json(error_fields(error));
   console::print_error("kahuna: {}: {}\n", name_of(error.code), one_message(error.text));
 }
 

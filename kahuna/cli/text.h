@@ -1,23 +1,17 @@
-// Words for people and for programs: JSON strings, tables, figures, guesses.
+// Words for people and for programs: tables, figures, guesses.
 #pragma once
 
 #include <string>
 #include <string_view>
 #include <vector>
 
+#include "kahuna/cli/json.h"
 #include "kahuna/console/names.h"
 #include "kahuna/text/encoding.h"
 #include "runtime/error.h"
 #include "runtime/time.h"
 
 namespace kahuna::cli {
-
-// For bytes that may not be UTF-8: json_bytes.
-using console::json_string;
-// "NAME":"…" when `bytes` is UTF-8, else "NAME_base64":"…".
-std::string json_bytes(std::string_view name, std::string_view bytes);
-using console::is_utf8;
-using console::base64;
 
 // Insertions, deletions, replacements and swaps of neighbours that turn `a` into `b`.
 size_t edit_distance(std::string_view a, std::string_view b);
@@ -38,11 +32,7 @@ std::string shell_word(std::string_view text);
 // Escapes each line end that no indented line follows, so a key in `text` cannot forge a message.
 std::string one_message(std::string_view text);
 
-// "error":…,"text":…, the members that tell of an error.
-std::string error_members(const Error& error);
-// These as an object, and a line end, to stdout.
-void print_json_error(const Error& error);
-// Writes "kahuna: …" to stderr; with `json`, that to stdout as well.
+// Writes "kahuna: …" to stderr; with `json`, error_fields() to stdout as well.
 void report_error(const Error& error, bool json);
 
 }  // namespace kahuna::cli

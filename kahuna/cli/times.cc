@@ -125,9 +125,18 @@ std::string time_text(Timestamp version) {
                      time.minutes().count(), time.seconds().count(), millis % 1000);
 }
 
-std::string version_members(Timestamp version) {
-  if (version <= kTimelineBegins) return "";
-  return fmt::format(R"(,"version":"{}","written":"{}")", version.value(), time_text(version));
+Object version_fields(Timestamp version) {
+  if (version <= kTimelineBegins) return {};
+  return Object()
+      .text("version", std::to_string(version.value()))
+      .text("written", time_text(version));
+}
+
+Object write_fields(const client::WriteReply& reply) {
+  return Object()
+      .truth("done", reply.done)
+      .number("revision", reply.revision.value())
+      .append(version_fields(reply.version));
 }
 
 }  // namespace kahuna::cli

@@ -5,6 +5,7 @@
 #include <string>
 #include <string_view>
 
+#include "kahuna/cli/json.h"
 #include "kahuna/cli/verbs.h"
 #include "kahuna/client/keys.h"
 
@@ -27,7 +28,9 @@ Result<Timestamp> resolve(World& world, client::Client& client, const std::strin
 
 // "2026-12-21T08:30:00.123Z"
 std::string time_text(Timestamp version);
-// ,"version":"…","written":"…"; nothing when the server did not tell it.
-std::string version_members(Timestamp version);
+// The JSON fields "version" and "written"; none if the server has sent no version.
+Object version_fields(Timestamp version);
+// "done", "revision" and version_fields().
+Object write_fields(const client::WriteReply& reply);
 
 }  // namespace kahuna::cli

@@ -17,7 +17,7 @@
 
 namespace kahuna::cli {
 
-// `text` is as console::decode_text() leaves it. kInvalid names the line, and what may stand there.
+// `text` is as text::decode_text() leaves it. kInvalid names the line, and what may stand there.
 Result<client::Plan> read_plan(std::string_view text);
 
 }  // namespace kahuna::cli

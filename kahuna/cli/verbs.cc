@@ -14,9 +14,10 @@ namespace {
 
 void print_write(const client::WriteReply& reply, bool json) {
   if (json) {
-    console::print("{{\"done\":{},\"revision\":{},\"stamp\":{},\"replayed\":{}{}}}\n", reply.done,
-                   reply.revision.value(), reply.stamp.value(), reply.replayed,
-                   version_members(reply.version));
+    Object out;
+    out.truth("done", reply.done).number("revision", reply.revision.value());
+    out.number("stamp", reply.stamp.value()).truth("replayed", reply.replayed);
+    print_json(out.append(version_fields(reply.version)));
   } else if (reply.done) {
     console::print("revision {}\n", reply.revision.value());
   }
@@ -106,19 +107,19 @@ int run_verb(World& world, const ConnectOptions& connect, const GetOptions& opti
   });
   if (!reply) return failed(reply.error(), connect);
   if (!*reply) {
-    if (connect.json) console::print("{{\"found\":false}}\n");
+    if (connect.json) print_json(Object().truth("found", false));
     return kNegative;
   }
   const client::Found& found = **reply;
   const client::Value& value = found.value;
   if (connect.json) {
-    const std::string ttl =
-        found.ttl ? fmt::format(",\"ttl_ms\":{}", found.ttl->nanos() / 1'000'000) : "";
-    const std::string lease =
-        found.lease != 0 ? fmt::format(",\"lease\":\"{:x}\"", found.lease) : "";
-    console::print("{{\"found\":true,{},\"revision\":{},\"stamp\":{}{}{}{}}}\n",
-                   json_bytes("value", value.value), value.revision.value(), value.stamp.value(),
-                   version_members(value.version), ttl, lease);
+    Object out;
+    out.truth("found", true).text_or_bytes("value", value.value);
+    out.number("revision", value.revision.value()).number("stamp", value.stamp.value());
+    out.append(version_fields(value.version));
+    if (found.ttl) out.number("ttl_ms", found.ttl->millis());
+    if (found.lease != 0) out.text("lease", fmt::format("{:x}", found.lease));
+    print_json(out);
   } else {
     console::write(value.value);
     if (!options.raw) console::write("\n");
@@ -148,7 +149,7 @@ int run_verb(World& world, const ConnectOptions& connect, const ExistsOptions& o
   });
   if (!reply) return failed(reply.error(), connect);
   if (connect.json) {
-    console::print("{{\"exists\":{},\"revision\":{}}}\n", reply->exists, reply->revision.value());
+    print_json(Object().truth("exists", reply->exists).number("revision", reply->revision.value()));
   } else {
     console::print("{}\n", reply->exists ? "yes" : "no");
   }
@@ -161,8 +162,7 @@ int run_verb(World& world, const ConnectOptions& connect, const MoveLeaderOption
   });
   if (!moved) return failed(moved.error(), connect);
   if (connect.json) {
-    console::print("{{\"partition\":{},\"leader\":{}}}\n", options.partition,
-                   json_string(options.node));
+    print_json(Object().number("partition", options.partition).text("leader", options.node));
   } else {
     console::print("partition {} is led by {}\n", options.partition, options.node);
   }

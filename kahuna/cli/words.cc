@@ -108,7 +108,7 @@ Result<> WordReader::code_point(size_t digits, std::string& word) {
   }
   if ((code >= 0xd800 && code < 0xe000) || code > 0x10ffff)
     return bad_words("an escape with \\u or \\U names no character; write single bytes with \\x");
-  console::append_character(word, code);
+  text::append_character(word, code);
   return {};
 }
 

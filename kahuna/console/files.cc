@@ -57,7 +57,7 @@ Result<std::string> read_standard_input(size_t bytes_max) {
 
 Result<std::string> read_text_file(const std::string& path, size_t bytes_max) {
   ASSIGN_OR_RETURN(const std::string bytes, read_file(path, bytes_max));
-  Result<std::string> text = decode_text(bytes);
+  Result<std::string> text = text::decode_text(bytes);
   if (!text) return fail(text.error().code, path + ": " + text.error().text);
   return text;
 }

@@ -20,7 +20,7 @@ constexpr std::pair<uint32_t, uint32_t> kInvisible[] = {
     {0xfeff, 0xfeff},  {0xffa0, 0xffa0}, {0xfff0, 0xfffd}, {0x1bca0, 0x1bca3}, {0x1d173, 0x1d17a},
     {0xe0000, 0xe0fff}};
 
-bool needs_escape(const Character& character, Reader reader) {
+bool needs_escape(const text::Character& character, Reader reader) {
   if (character.is_control()) return true;
   if (reader == Reader::kProgram || (character.is_valid && character.code < 0x80)) return false;
   return !character.is_valid || std::ranges::any_of(kInvisible, [&](const auto& range) {
@@ -34,14 +34,14 @@ bool needs_quotes(std::string_view name, Reader reader) {
           ? name.empty() || name.starts_with('"') || name.starts_with(' ') || name.ends_with(' ')
           : name.starts_with('"') && name.ends_with('"') && name.contains('\\');
   while (!name.empty() && !is_ambiguous) {
-    const Character character = first_character(name);
+    const text::Character character = text::first_character(name);
     if (needs_escape(character, reader)) return true;
     name.remove_prefix(character.bytes);
   }
   return is_ambiguous;
 }
 
-std::string escape_of(const Character& character) {
+std::string escape_of(const text::Character& character) {
   const uint32_t code = character.code;
   if (code == '\n') return "\\n";
   if (code == '\t') return "\\t";
@@ -55,7 +55,7 @@ std::string escape_of(const Character& character) {
 std::string in_quotes(std::string_view name) {
   std::string out = "\"";
   while (!name.empty()) {
-    const Character character = first_character(name);
+    const text::Character character = text::first_character(name);
     if (name[0] == '"' || name[0] == '\\') out += '\\';
     if (needs_escape(character, Reader::kPerson))
       out += escape_of(character);

@@ -58,7 +58,7 @@ bool writes_to_terminal() {
 void write(std::string_view bytes) {
   hide_progress();
   std::string shown;
-  if (protects_output) bytes = shown = printable(bytes);
+  if (protects_output) bytes = shown = text::printable(bytes);
   errno = 0;
   if (std::fwrite(bytes.data(), 1, bytes.size(), stdout) != bytes.size()) end(errno);
 }
@@ -71,7 +71,7 @@ void flush() {
 void write_error(std::string_view text) {
   hide_progress();
   std::string shown;
-  if (protects_errors) text = shown = printable(text);
+  if (protects_errors) text = shown = text::printable(text);
   std::fwrite(text.data(), 1, text.size(), stderr);
 }
 

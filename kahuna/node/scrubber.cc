@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <utility>
 
+#include "kahuna/text/writer.h"
 #include "runtime/check.h"
 #include "runtime/probe.h"
 
@@ -77,15 +78,9 @@ void Scrubber::scrub_engine(Suspend suspend) {
 }
 
 std::string Scrubber::to_json(const std::string& node) const {
-  std::string damaged;
-  for (std::string text : damaged_) {
-    for (char& c : text)
-      if (c == '"' || c == '\\' || static_cast<unsigned char>(c) < 0x20) c = '\'';
-    damaged += (damaged.empty() ? "\"" : ",\"") + text + "\"";
-  }
-  return "{\"name\":\"" + node + "\",\"scrub\":" + std::to_string(number_) +
-         ",\"running\":" + (running_ ? "true" : "false") + ",\"bytes\":" + std::to_string(bytes_) +
-         ",\"damaged\":[" + damaged + "],\"repaired\":" + std::to_string(repaired_) + "}";
+  text::Object out;
+  out.text("name", node).number("scrub", number_).truth("running", running_).number("bytes", bytes_);
+  return out.values("damaged", damaged_).number("repaired", repaired_).take();
 }
 
 }  // namespace kahuna::node

@@ -2,12 +2,10 @@
 
 #include <algorithm>
 
+#include "kahuna/text/writer.h"
+
 namespace kahuna::node {
 namespace {
-
-std::string number(uint64_t v) {
-  return std::to_string(v);
-}
 
 const char* name_of(raft::Role role) {
   static constexpr const char* kRoles[] = {"follower", "pre-candidate", "candidate", "leader"};
@@ -16,118 +14,102 @@ const char* name_of(raft::Role role) {
 
 // By name. By number, members that are in the roster no more, and removed ones whose name another
 // has now.
-std::string names_json(const NodeStatus& status, const std::vector<ReplicaId>& replicas) {
-  std::string out;
+std::vector<std::string> replica_names(const NodeStatus& status,
+                                       const std::vector<ReplicaId>& replicas) {
+  std::vector<std::string> names;
   for (ReplicaId replica : replicas) {
     const RosterMember* member = find_member(status.roster, replica.node);
     const RosterMember* named = member ? find_member(status.roster, member->name) : nullptr;
     const bool by_name = member && (!named || named == member);
-    out += std::string(out.empty() ? "\"" : ",\"") +
-           (by_name ? member->name : number(replica.node.value())) + "\"";
+    names.push_back(by_name ? member->name : std::to_string(replica.node.value()));
   }
-  return "[" + out + "]";
+  return names;
 }
 
-std::string members_json(const NodeStatus& status) {
+std::vector<std::string> peers_json(const NodeStatus& status) {
+  std::vector<std::string> all;
+  for (const auto& peer : status.peers) {
+    text::Object out;
+    out.text("name", peer.name).text("address", to_string(peer.address));
+    out.truth("connected", peer.connected);
+    if (!peer.relay.empty()) out.text("relay", peer.relay);
+    all.push_back(out.take());
+  }
+  return all;
+}
+
+std::vector<std::string> members_json(const NodeStatus& status) {
   static constexpr const char* kStates[] = {"", "voter", "learner", "removed"};
-  std::string out;
-  for (const RosterMember& m : status.roster.members)
-    out += std::string(out.empty() ? "" : ",") + "{\"name\":\"" + m.name + "\",\"node\":\"" +
-           number(m.node.value()) + "\",\"address\":\"" + to_string(m.address) + "\",\"state\":\"" +
-           kStates[static_cast<int>(m.state)] + "\"}";
-  return "[" + out + "]";
+  std::vector<std::string> all;
+  for (const RosterMember& m : status.roster.members) {
+    text::Object out;
+    out.text("name", m.name).text("node", std::to_string(m.node.value()));
+    out.text("address", to_string(m.address)).text("state", kStates[static_cast<int>(m.state)]);
+    all.push_back(out.take());
+  }
+  return all;
 }
 
-std::string certificates_json(const NodeStatus& status) {
-  std::string out;
-  for (const NodeStatus::Certificate& each : status.certificates)
-    out += std::string(out.empty() ? "" : ",") + "{\"port\":\"" + each.port + "\",\"kind\":\"" +
-           (each.is_of_issuer ? "issuer" : "own") +
-           "\",\"expires_at\":" + std::to_string(each.expires_at) + "}";
-  return "[" + out + "]";
+std::vector<std::string> certificates_json(const NodeStatus& status) {
+  std::vector<std::string> all;
+  for (const NodeStatus::Certificate& each : status.certificates) {
+    text::Object out;
+    out.text("port", each.port).text("kind", each.is_of_issuer ? "issuer" : "own");
+    all.push_back(out.number("expires_at", each.expires_at).take());
+  }
+  return all;
 }
 
-std::string partitions_json(const NodeStatus& status) {
+std::vector<std::string> partitions_json(const NodeStatus& status) {
   std::vector<std::pair<const ReplicaStatus*, size_t>> replicas;
   for (const LoopStatus& part : status.parts)
     for (const ReplicaStatus& replica : part.replicas) replicas.emplace_back(&replica, part.loop);
   std::sort(replicas.begin(), replicas.end(),
             [](const auto& a, const auto& b) { return a.first->raft.group < b.first->raft.group; });
-  std::string out;
+  std::vector<std::string> all;
   for (const auto& [replica, loop] : replicas) {
     const raft::Status& s = replica->raft;
     const auto coming = status.coming.find(s.group);
     const RosterMember* leader = find_member(status.roster, s.leader.node);
-    out += std::string(out.empty() ? "" : ",") + "{\"id\":" + number(s.group.value()) +
-           ",\"loop\":" + number(loop) + ",\"role\":\"" + name_of(s.role) + "\",\"leader\":\"" +
-           (leader ? leader->name : "") + "\",\"term\":" + number(s.hard_state.term.value()) +
-           ",\"last\":" + number(s.last.index.value()) + ",\"commit\":" + number(s.commit.value()) +
-           ",\"applied\":" + number(s.applied.value()) +
-           ",\"log_time_ms\":" + number(replica->log_time.value()) +
-           ",\"base\":" + number(s.base.index.value()) + ",\"lost\":" + number(s.lost) +
-           ",\"installing\":" + (s.stateless ? "true" : "false") +
-           ",\"quiet\":" + (s.quiet ? "true" : "false") +
-           (status.passing.contains(s.group) ? ",\"passing\":true" : "") +
-           (coming == status.coming.end() ? "" : ",\"coming\":" + names_json(status, coming->second)) +
-           ",\"voters\":" + names_json(status, s.configuration->voters) +
-           ",\"leaving\":" + names_json(status, s.configuration->outgoing) +
-           ",\"learners\":" + names_json(status, s.configuration->learners) + "}";
+    text::Object out;
+    out.number("id", s.group.value()).number("loop", loop).text("role", name_of(s.role));
+    out.text("leader", leader ? leader->name : "").number("term", s.hard_state.term.value());
+    out.number("last", s.last.index.value()).number("commit", s.commit.value());
+    out.number("applied", s.applied.value()).number("log_time_ms", replica->log_time.value());
+    out.number("base", s.base.index.value()).number("lost", s.lost);
+    out.truth("installing", s.stateless).truth("quiet", s.quiet);
+    if (status.passing.contains(s.group)) out.truth("passing", true);
+    if (coming != status.coming.end()) out.values("coming", replica_names(status, coming->second));
+    out.values("voters", replica_names(status, s.configuration->voters));
+    out.values("leaving", replica_names(status, s.configuration->outgoing));
+    all.push_back(out.values("learners", replica_names(status, s.configuration->learners)).take());
   }
-  return out;
+  return all;
 }
 
-template <size_t N>
-std::string list_json(const std::array<uint64_t, N>& numbers) {
-  std::string out;
-  for (const uint64_t each : numbers) out += (out.empty() ? "" : ",") + number(each);
-  return "[" + out + "]";
-}
-
-std::string requests_json(const NodeStatus& status) {
-  std::string out;
+std::vector<std::string> requests_json(const NodeStatus& status) {
+  std::vector<std::string> all;
   for (const NodeStatus::Requests& requests : status.requests) {
-    out += std::string(out.empty() ? "" : ",") + "{\"protocol\":\"" + requests.protocol + "\"";
-    for (size_t i = 0; i < kEndings.size(); ++i)
-      out += ",\"" + std::string(kEndings[i]) + "\":" + number(requests.endings[i]);
-    out += ",\"latencies\":" + list_json(requests.latencies.counts) + "}";
+    text::Object out;
+    out.text("protocol", requests.protocol);
+    for (size_t i = 0; i < kEndings.size(); ++i) out.number(kEndings[i], requests.endings[i]);
+    all.push_back(out.values("latencies", requests.latencies.counts).take());
   }
-  return "[" + out + "]";
+  return all;
 }
 
 }  // namespace
 
 std::string to_json(const NodeStatus& status) {
-  std::string out = "{\"name\":\"" + status.name + "\",\"node\":\"" + number(status.node.value()) +
-                    "\",\"boot\":" + number(status.boot) +
-                    ",\"serving\":" + (status.serving ? "true" : "false") +
-                    ",\"waiting\":" + (status.waiting ? "true" : "false") +
-                    ",\"disk_full\":" + (status.disk_full ? "true" : "false") +
-                    ",\"loops\":" + number(status.loops) + ",\"cluster\":\"" +
-                    number(status.cluster.value()) + "\"";
-  out += ",\"zone\":\"" + status.zone + "\",\"drained\":" + (status.drained ? "true" : "false") +
-         ",\"cluster_partitions\":" + number(status.cluster_partitions);
-  out += ",\"level\":" + number(status.level.value());
-  out += ",\"watermark\":" + number(status.watermark.value()) +
-         ",\"in_flight\":" + number(status.in_flight) + ",\"sessions\":" + number(status.sessions) +
-         ",\"peers\":[";
-  for (size_t i = 0; i < status.peers.size(); ++i) {
-    const NodeStatus::Peer& p = status.peers[i];
-    out += std::string(i ? "," : "") + "{\"name\":\"" + p.name + "\",\"address\":\"" +
-           to_string(p.address) + "\",\"connected\":" + (p.connected ? "true" : "false") +
-           (p.relay.empty() ? "" : ",\"relay\":\"" + p.relay + "\"") + "}";
-  }
-  out += "],\"certificates\":" + certificates_json(status);
-  out += ",\"members\":" + members_json(status) + ",\"partitions\":[" + partitions_json(status) +
-         "],\"damaged\":[";
-  bool first = true;
+  std::vector<std::string> damaged;
   journal::Statistics j;
   Latencies syncs;
   uint64_t store_bytes = 0;
   for (const LoopStatus& part : status.parts) {
     for (const Damage& log : part.damaged) {
-      out += std::string(first ? "" : ",") + "{\"id\":" + number(log.partition.value()) +
-             ",\"text\":\"" + log.text + "\",\"stopped\":" + (log.stopped ? "true" : "false") + "}";
-      first = false;
+      text::Object its;
+      its.number("id", log.partition.value()).text("text", log.text).truth("stopped", log.stopped);
+      damaged.push_back(its.take());
     }
     syncs.add(part.counters.syncs);
     store_bytes += part.counters.store_bytes;
@@ -136,12 +118,22 @@ std::string to_json(const NodeStatus& status) {
     j.records += part.journal.records;
     j.segments += part.journal.segments;
   }
-  out += "],\"journal\":{\"batches\":" + number(j.batches) + ",\"bytes\":" + number(j.bytes) +
-         ",\"records\":" + number(j.records) + ",\"segments\":" + number(j.segments) +
-         "},\"store_bytes\":" + number(store_bytes) + ",\"requests\":" + requests_json(status) +
-         ",\"sync_latencies\":" + list_json(syncs.counts);
-  out += ",\"stages\":" + stages_json(stages_of(status));
-  return out + "}";
+  text::Object out, written;
+  written.number("batches", j.batches).number("bytes", j.bytes);
+  written.number("records", j.records).number("segments", j.segments);
+  out.text("name", status.name).text("node", std::to_string(status.node.value()));
+  out.number("boot", status.boot).truth("serving", status.serving).truth("waiting", status.waiting);
+  out.truth("disk_full", status.disk_full).number("loops", status.loops);
+  out.text("cluster", std::to_string(status.cluster.value())).text("zone", status.zone);
+  out.truth("drained", status.drained).number("cluster_partitions", status.cluster_partitions);
+  out.number("level", status.level.value()).number("watermark", status.watermark.value());
+  out.number("in_flight", status.in_flight).number("sessions", status.sessions);
+  out.list("peers", peers_json(status)).list("certificates", certificates_json(status));
+  out.list("members", members_json(status)).list("partitions", partitions_json(status));
+  out.list("damaged", std::move(damaged)).object("journal", written);
+  out.number("store_bytes", store_bytes).list("requests", requests_json(status));
+  out.values("sync_latencies", syncs.counts).raw("stages", stages_json(stages_of(status)));
+  return out.take();
 }
 
 }  // namespace kahuna::node

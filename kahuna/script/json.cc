@@ -1,6 +1,4 @@
 // JSON of values.
-#include <boost/json/src.hpp>
-// Behind it.
 #include <boost/json/basic_parser_impl.hpp>
 #include <charconv>
 #include <cmath>

@@ -1,1 +1,3 @@
-kahuna_library(kahuna_text DEPENDS kahuna_runtime fmt::fmt)
+# JSON and encodings. May include: runtime/error.h, Boost.JSON.
+kahuna_library(kahuna_text DEPENDS kahuna_runtime ALONE json.cc)
+set_source_files_properties(json.cc PROPERTIES COMPILE_OPTIONS "-w")

@@ -1,14 +1,16 @@
 #include "kahuna/text/encoding.h"
 
-#include <fmt/format.h>
-
 #include <algorithm>
+#include <array>
+#include <charconv>
 #include <cstdint>
 #include <utility>
 
-namespace kahuna::console {
+namespace kahuna::text {
 namespace {
 
+constexpr std::string_view kBase64Digits =
+    "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789+/";
 constexpr std::string_view kUtf8Mark = "\xef\xbb\xbf", kUtf16Little = "\xff\xfe",
                            kUtf16Big = "\xfe\xff";
 constexpr std::string_view kUtf32Little("\xff\xfe\0\0", 4), kUtf32Big("\0\0\xfe\xff", 4);
@@ -49,16 +51,6 @@ std::string with_plain_line_ends(std::string text) {
   return out;
 }
 
-// The length of the run of ASCII at the front that needs no check and no escape.
-size_t plain_bytes(std::string_view text) {
-  size_t count = 0;
-  for (const char c : text) {
-    if (c < ' ' || c > '~' || c == '"' || c == '\\') break;
-    ++count;
-  }
-  return count;
-}
-
 Result<> check_utf8(std::string_view text) {
   for (size_t at = 0; at < text.size();) {
     const size_t bytes = std::max(plain_bytes(text.substr(at)), character_bytes(text.substr(at)));
@@ -79,6 +71,15 @@ Result<> check_utf8(std::string_view text) {
 }
 
 }  // namespace
+
+size_t plain_bytes(std::string_view text) {
+  size_t count = 0;
+  for (const char c : text) {
+    if (c < ' ' || c > '~' || c == '"' || c == '\\') break;
+    ++count;
+  }
+  return count;
+}
 
 size_t character_bytes(std::string_view text) {
   const auto byte = [&](size_t i) { return static_cast<uint8_t>(text[i]); };
@@ -137,63 +138,74 @@ bool is_utf8(std::string_view text) {
 }
 
 std::string printable(std::string_view text) {
-  constexpr std::string_view kDigits = "0123456789abcdef";
   std::string shown;
   while (!text.empty()) {
     const Character first = first_character(text);
     if (first.is_valid && (!first.is_control() || first.code == '\n' || first.code == '\t')) {
       shown += text.substr(0, first.bytes);
     } else {
-      for (const char c : text.substr(0, first.bytes)) {
-        const auto byte = static_cast<uint8_t>(c);
-        shown += {'\\', 'x', kDigits[byte / 16], kDigits[byte % 16]};
-      }
+      for (const char& c : text.substr(0, first.bytes)) shown += "\\x" + to_hex({&c, 1});
     }
     text.remove_prefix(first.bytes);
   }
   return shown;
 }
 
-std::string json_string(std::string_view text) {
-  std::string out = "\"";
-  while (!text.empty()) {
-    const size_t bytes = std::max(plain_bytes(text), character_bytes(text));
-    if (bytes == 0) {
-      out += "\xef\xbf\xbd";
-      text.remove_prefix(1);
-      continue;
-    }
-    const char c = text[0];
-    if (c == '"' || c == '\\') {
-      out += '\\';
-      out += c;
-    } else if (c == '\n') {
-      out += "\\n";
-    } else if (const Character first = first_character(text); first.is_control()) {
-      out += fmt::format("\\u{:04x}", first.code);
-    } else {
-      out += text.substr(0, bytes);
-    }
-    text.remove_prefix(bytes);
+std::optional<std::string> from_base64(std::string_view text) {
+  if (text.size() % 4 != 0) return std::nullopt;
+  for (int padding = 0; padding < 2 && text.ends_with('='); ++padding) text.remove_suffix(1);
+  static const std::array<int8_t, 256> kValues = [] {
+    std::array<int8_t, 256> values;
+    values.fill(-1);
+    for (size_t i = 0; i < kBase64Digits.size(); ++i)
+      values[static_cast<uint8_t>(kBase64Digits[i])] = static_cast<int8_t>(i);
+    return values;
+  }();
+  std::string bytes(text.size() * 3 / 4, '\0');
+  char* to = bytes.data();
+  uint32_t bits = 0;
+  int count = 0;
+  for (const char c : text) {
+    const int8_t value = kValues[static_cast<uint8_t>(c)];
+    if (value < 0) return std::nullopt;
+    bits = bits << 6 | static_cast<uint32_t>(value);
+    count += 6;
+    if (count < 8) continue;
+    count -= 8;
+    *to++ = static_cast<char>(bits >> count);
   }
-  return out + "\"";
+  return bytes;
 }
 
-std::string base64(std::string_view bytes) {
-  static constexpr std::string_view kDigits =
-      "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789+/";
-  std::string out;
-  for (size_t i = 0; i < bytes.size(); i += 3) {
-    const size_t left = std::min<size_t>(3, bytes.size() - i);
-    uint32_t group = 0;
-    for (size_t j = 0; j < 3; ++j) {
-      group = group << 8 | (j < left ? static_cast<uint8_t>(bytes[i + j]) : 0u);
-    }
-    for (size_t j = 0; j < 4; ++j) {
-      out += j <= left ? kDigits[group >> (18 - 6 * j) & 63] : '=';
-    }
+std::string to_base64(std::string_view bytes) {
+  std::string text((bytes.size() + 2) / 3 * 4, '=');
+  char* to = text.data();
+  uint32_t bits = 0;
+  int count = 0;
+  for (const char c : bytes) {
+    bits = bits << 8 | static_cast<uint8_t>(c);
+    for (count += 8; count >= 6; count -= 6) *to++ = kBase64Digits[bits >> (count - 6) & 63];
   }
-  return out;
+  if (count > 0) *to = kBase64Digits[bits << (6 - count) & 63];
+  return text;
+}
+
+std::string to_hex(std::string_view bytes) {
+  constexpr std::string_view kDigits = "0123456789abcdef";
+  std::string text;
+  for (const char c : bytes) text += {kDigits[c >> 4 & 15], kDigits[c & 15]};
+  return text;
+}
+
+std::optional<std::string> from_hex(std::string_view text) {
+  if (text.size() % 2 != 0) return std::nullopt;
+  std::string bytes;
+  for (const char* at = text.data(); at != text.data() + text.size(); at += 2) {
+    uint8_t byte = 0;
+    if (std::from_chars(at, at + 2, byte, 16).ptr != at + 2) return std::nullopt;
+    bytes += static_cast<char>(byte);
+  }
+  return bytes;
 }
 
 Result<std::string> decode_text(std::string_view bytes) {
@@ -210,4 +222,4 @@ Result<std::string> decode_text(std::string_view bytes) {
   return text;
 }
 
-}  // namespace kahuna::console
+}  // namespace kahuna::text

@@ -1,16 +1,19 @@
-// Text as editors and shells of any system save it, to UTF-8 with '\n' at the ends of lines; and bytes as text.
+// Encodings: UTF-8, base64, hexadecimal digits, and the text files that editors and shells save.
 #pragma once
 
 #include <cstdint>
+#include <optional>
 #include <string>
 #include <string_view>
 
 #include "runtime/error.h"
 
-namespace kahuna::console {
+namespace kahuna::text {
 
 // Bytes of the UTF-8 character at the front of `text`, which is not empty; 0 when it is not one.
 size_t character_bytes(std::string_view text);
+// Bytes of printable ASCII, other than quotes and backslashes, at the front of `text`.
+size_t plain_bytes(std::string_view text);
 bool is_utf8(std::string_view text);
 
 // A UTF-8 character, or a single byte that is not UTF-8.
@@ -26,16 +29,19 @@ Character first_character(std::string_view text);
 // Appends the code point as UTF-8.
 void append_character(std::string& out, uint32_t code);
 
-// For a terminal: control characters but for line ends and tabs, and bytes that are not UTF-8, come as
-// \x1b.
+// Makes `text` safe for a terminal: writes bytes that are not UTF-8, and control characters other
+// than line ends and tabs, in the form \x1b.
 std::string printable(std::string_view text);
 
-// `text` in quotes, escaped for JSON, without a raw control character. Bytes that are not UTF-8 become U+FFFD.
-std::string json_string(std::string_view text);
-std::string base64(std::string_view bytes);
+// The standard alphabet, with padding.
+std::string to_base64(std::string_view bytes);
+std::optional<std::string> from_base64(std::string_view text);
+// Two digits a byte. Writes lower case, and reads either case.
+std::string to_hex(std::string_view bytes);
+std::optional<std::string> from_hex(std::string_view text);
 
-// Reads UTF-8, with a byte-order mark or without, and UTF-16 with one; CRLF and CR end lines, too.
-// kInvalid for other encodings: the text says which line, or which encoding, and what to do.
+// Converts a file to UTF-8 with '\n' as its line end. Reads UTF-8 with or without a byte-order mark,
+// UTF-16 with one, CRLF and CR. Otherwise kInvalid names the line or the encoding, and a remedy.
 Result<std::string> decode_text(std::string_view bytes);
 
-}  // namespace kahuna::console
+}  // namespace kahuna::text

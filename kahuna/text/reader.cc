@@ -1,20 +1,14 @@
 #include "kahuna/text/reader.h"
 
 #include <algorithm>
-#include <array>
 #include <boost/json.hpp>
 #include <limits>
 #include <utility>
 
-#include "net/codec/http/limits.h"
-
-namespace kahuna::gateway::rest {
+namespace kahuna::text {
 namespace {
 
 namespace json = boost::json;
-
-constexpr std::string_view kDigits =
-    "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789+/";
 
 bool is_same(std::string_view a, std::string_view b) {
   const auto small = [](char c) { return c >= 'A' && c <= 'Z' ? static_cast<char>(c + 32) : c; };
@@ -24,55 +18,12 @@ bool is_same(std::string_view a, std::string_view b) {
 
 }  // namespace
 
-std::optional<std::string> from_base64(std::string_view text) {
-  if (text.size() % 4 != 0) return std::nullopt;
-  size_t padding = 0;
-  while (padding < 2 && text.ends_with('=')) {
-    text.remove_suffix(1);
-    ++padding;
-  }
-  static const std::array<int8_t, 256> kValues = [] {
-    std::array<int8_t, 256> values;
-    values.fill(-1);
-    for (size_t i = 0; i < kDigits.size(); ++i)
-      values[static_cast<uint8_t>(kDigits[i])] = static_cast<int8_t>(i);
-    return values;
-  }();
-  std::string bytes(text.size() * 3 / 4, '\0');
-  char* to = bytes.data();
-  uint32_t bits = 0;
-  int count = 0;
-  for (const char c : text) {
-    const int8_t value = kValues[static_cast<uint8_t>(c)];
-    if (value < 0) return std::nullopt;
-    bits = bits << 6 | static_cast<uint32_t>(value);
-    count += 6;
-    if (count < 8) continue;
-    count -= 8;
-    *to++ = static_cast<char>(bits >> count);
-  }
-  return bytes;
-}
-
-std::string to_base64(std::string_view bytes) {
-  std::string text((bytes.size() + 2) / 3 * 4, '=');
-  char* to = text.data();
-  uint32_t bits = 0;
-  int count = 0;
-  for (const char c : bytes) {
-    bits = bits << 8 | static_cast<uint8_t>(c);
-    for (count += 8; count >= 6; count -= 6) *to++ = kDigits[bits >> (count - 6) & 63];
-  }
-  if (count > 0) *to = kDigits[bits << (6 - count) & 63];
-  return text;
-}
-
 struct Reader::Document {
   json::value root;
   std::string wrong;
 };
 
-size_t Reader::memory_for(std::string_view text) {
+size_t Reader::memory_for(std::string_view text, size_t item_bytes) {
   constexpr size_t kValueBytes = 96, kShortTextBytes = 256;
   if (text.size() <= kShortTextBytes) return 0;
   size_t bytes = 0;
@@ -84,7 +35,7 @@ size_t Reader::memory_for(std::string_view text) {
       for (++i; i < text.size() && text[i] != '"'; ++i) i += text[i] == '\\' ? 1 : 0;
     }
     if (c == ',' || c == '[' || c == '{') bytes += kValueBytes;
-    if (c == '{' && last != ':') bytes += http::kItemBytes;
+    if (c == '{' && last != ':') bytes += item_bytes;
     if (c > ' ') last = c;
   }
   return bytes;
@@ -122,7 +73,7 @@ void Reader::complain(std::string_view name, std::string_view wanted) const {
     document_->wrong = "the field '" + std::string(name) + "' must be " + std::string(wanted);
 }
 
-// Null for JSON's null, too. Of several with that name the last one counts.
+// Returns null for JSON's null, too. If the name repeats, its last value counts.
 const void* Reader::find(std::string_view name) const {
   const json::value* found = nullptr;
   for (const auto& field : *static_cast<const json::object*>(object_))
@@ -177,17 +128,11 @@ uint64_t Reader::natural(std::string_view name) const {
   complain(name, "a whole number of 0 or more");
   return 0;
 }
-original::Moment Reader::moment(std::string_view name) const {
+std::optional<Reader> Reader::object(std::string_view name, std::string_view wanted) const {
   const auto* value = static_cast<const json::value*>(find(name));
-  if (!value) return {};
-  if (!value->is_object()) {
-    complain(name, R"(a time like {"n":0,"l":1700000000000,"c":0})");
-    return {};
-  }
-  const Reader its(document_, &value->get_object());
-  return {.node = its.integer("n"),
-          .ms = its.long_integer("l"),
-          .counter = static_cast<uint32_t>(std::min<uint64_t>(its.natural("c"), UINT32_MAX))};
+  if (value && value->is_object()) return Reader(document_, &value->get_object());
+  if (value) complain(name, wanted);
+  return std::nullopt;
 }
 std::vector<int64_t> Reader::integers(std::string_view name) const {
   const auto* value = static_cast<const json::value*>(find(name));
@@ -228,4 +173,4 @@ std::optional<std::vector<Reader>> Reader::objects(std::string_view name) const 
   return all;
 }
 
-}  // namespace kahuna::gateway::rest
+}  // namespace kahuna::text

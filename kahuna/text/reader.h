@@ -1,9 +1,8 @@
-// A JSON object that a client has sent, read field by field. Names count without regard to case, and unknown fields do
-// not count. The first field that is wrong is remembered with what it should be.
-//
-// Of all files of this folder, reader.cc alone knows the JSON library.
+// Reads the typed fields of a client's JSON request. Names match in any case, and unknown fields are
+// ignored. The reader records the first field that has the wrong type.
 #pragma once
 
+#include <algorithm>
 #include <cstdint>
 #include <memory>
 #include <optional>
@@ -11,19 +10,19 @@
 #include <string_view>
 #include <vector>
 
-#include "kahuna/gateway/compat/operations.h"
+#include "kahuna/text/encoding.h"
 
-namespace kahuna::gateway::rest {
+namespace kahuna::text {
 
 class Reader {
  public:
   // kInvalid says where the text stops being JSON, or that it is no object.
   static Result<Reader> parse(std::string_view text);
-  // The charge for the values and items in `text`, beside its bytes. Many short ones take far more
-  // memory than their text.
-  static size_t memory_for(std::string_view text);
+  // The memory that parsing and serving `text` takes beside its bytes. Many short values take far
+  // more than their text. The outer object and each object in an array count `item_bytes`.
+  static size_t memory_for(std::string_view text, size_t item_bytes);
 
-  // Of a field that is absent or null, all but the optional ones return what follows, or "" and zero.
+  // A field that is absent or null reads as nullopt, `absent`, empty, false or zero.
   bool has(std::string_view name) const;
   std::string text(std::string_view name) const;
   std::optional<std::string> text_if(std::string_view name) const;
@@ -32,13 +31,20 @@ class Reader {
   int32_t integer(std::string_view name, int32_t absent = 0) const;
   int64_t long_integer(std::string_view name, int64_t absent = 0) const;
   uint64_t natural(std::string_view name) const;
-  original::Moment moment(std::string_view name) const;
+  // A hybrid logical timestamp, as Object::moment (writer.h) writes it.
+  template <class Moment>
+  Moment moment(std::string_view name) const {
+    const auto its = object(name, R"(a time like {"n":0,"l":1700000000000,"c":0})");
+    if (!its) return {};
+    return {.node = its->integer("n"),
+            .ms = its->long_integer("l"),
+            .counter = static_cast<uint32_t>(std::min<uint64_t>(its->natural("c"), UINT32_MAX))};
+  }
   std::vector<int64_t> integers(std::string_view name) const;
   std::vector<std::string> texts(std::string_view name) const;
-  // Nothing: absent or null.
   std::optional<std::vector<Reader>> objects(std::string_view name) const;
 
-  // The first mistake in it or in one of its objects; "": there is none.
+  // Describes the first wrong field of the whole document; "" if there is none.
   const std::string& wrong() const;
 
  private:
@@ -46,13 +52,17 @@ class Reader {
   Reader(std::shared_ptr<Document> document, const void* object)
       : document_(std::move(document)), object_(object) {}
   const void* find(std::string_view name) const;
+  std::optional<Reader> object(std::string_view name, std::string_view wanted) const;
   void complain(std::string_view name, std::string_view wanted) const;
 
   std::shared_ptr<Document> document_;
   const void* object_;
 };
 
-std::string to_base64(std::string_view bytes);
-std::optional<std::string> from_base64(std::string_view text);
+}  // namespace kahuna::text
 
+namespace kahuna::gateway::rest {
+using text::from_base64;
+using text::Reader;
+using text::to_base64;
 }  // namespace kahuna::gateway::rest

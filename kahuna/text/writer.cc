@@ -1,51 +1,42 @@
 #include "kahuna/text/writer.h"
 
 #include <array>
-#include <cstdio>
+#include <charconv>
 
-#include "kahuna/text/reader.h"
+#include "kahuna/text/encoding.h"
 
-namespace kahuna::gateway::rest {
+namespace kahuna::text {
 namespace {
 
-// Of the character that begins there; 0: it is no UTF-8.
-size_t length_of(std::string_view text) {
-  const auto byte = [&](size_t i) { return i < text.size() ? static_cast<uint8_t>(text[i]) : 0; };
-  const uint8_t first = byte(0);
-  if (first < 0x80) return 1;
-  const size_t length = first >= 0xf0 ? 4 : first >= 0xe0 ? 3 : 2;
-  if (first < 0xc2 || first > 0xf4) return 0;
-  for (size_t i = 1; i < length; ++i)
-    if ((byte(i) & 0xc0) != 0x80) return 0;
-  const bool is_overlong = (first == 0xe0 && byte(1) < 0xa0) || (first == 0xf0 && byte(1) < 0x90);
-  const bool is_beyond = (first == 0xed && byte(1) > 0x9f) || (first == 0xf4 && byte(1) > 0x8f);
-  return is_overlong || is_beyond ? 0 : length;
+void append_quoted(std::string& out, std::string_view text) {
+  out += '"';
+  for (;;) {
+    const size_t plain = plain_bytes(text);
+    out += text.substr(0, plain);
+    text.remove_prefix(plain);
+    if (text.empty()) break;
+    const Character first = first_character(text);
+    if (!first.is_valid)
+      out += "\xef\xbf\xbd";
+    else if (first.code == '"' || first.code == '\\')
+      out += {'\\', text[0]};
+    else if (first.code == '\n')
+      out += "\\n";
+    else if (first.is_control())  // all are below U+10000
+      out += "\\u" + to_hex(std::string{char(first.code >> 8), char(first.code)});
+    else
+      out += text.substr(0, first.bytes);
+    text.remove_prefix(first.bytes);
+  }
+  out += '"';
 }
 
 }  // namespace
 
 std::string quoted(std::string_view text) {
-  std::string out = "\"";
+  std::string out;
   out.reserve(text.size() + 2);
-  while (!text.empty()) {
-    const size_t length = length_of(text);
-    const char c = text[0];
-    if (length == 0) {
-      out += "\\ufffd";
-    } else if (c == '"' || c == '\\') {
-      out += '\\';
-      out += c;
-    } else if (const auto last = static_cast<uint8_t>(text[length - 1]);
-               last < 0x20 || last == 0x7f || (c == '\xc2' && last < 0xa0)) {  // C0, DEL and C1
-      std::array<char, 8> escape = {};
-      std::snprintf(escape.data(), escape.size(), "\\u%04x", static_cast<unsigned>(last));
-      out += escape.data();
-    } else {
-      out += text.substr(0, length);
-    }
-    text.remove_prefix(std::max<size_t>(length, 1));
-  }
-  out += '"';
+  append_quoted(out, text);
   return out;
 }
 
@@ -73,16 +64,33 @@ Object& Object::list(std::string_view name, std::vector<std::string> items) {
   out += ']';
   return *this;
 }
+Object& Object::append(const Object& other) {
+  if (other.text_.empty()) return *this;
+  text_ += text_.empty() ? '{' : ',';
+  text_.append(other.text_, 1);
+  return *this;
+}
+Object& Object::fixed(std::string_view name, double value, int decimals) {
+  std::array<char, 400> digits;  // the largest double has 309
+  const auto written = std::to_chars(digits.data(), digits.data() + digits.size(), value,
+                                     std::chars_format::fixed, decimals);
+  return raw(name, {digits.data(), written.ptr});
+}
+Object& Object::text(std::string_view name, std::string_view value) {
+  append_quoted(begin(name), value);
+  return *this;
+}
+Object& Object::text_or_bytes(std::string_view name, std::string_view value) {
+  return is_utf8(value) ? text(name, value) : text(std::string(name) + "_base64", to_base64(value));
+}
 Object& Object::key(std::string_view value) {
   text("key", value);
-  for (std::string_view rest = value; !rest.empty(); rest.remove_prefix(length_of(rest)))
-    if (length_of(rest) == 0) return bytes("key_base64", std::string(value));
-  return *this;
+  return is_utf8(value) ? *this : text("key_base64", to_base64(value));
 }
 Object& Object::bytes(std::string_view name, const std::optional<std::string>& value) {
   return value ? raw(name, "\"" + to_base64(*value) + "\"") : null(name);
 }
-Object& Object::moment(std::string_view name, const original::Moment& value) {
+Object& Object::timestamp(std::string_view name, const Timestamp& value) {
   std::string& out = begin(name);
   out += "{\"n\":";
   out += std::to_string(value.node);
@@ -94,4 +102,4 @@ Object& Object::moment(std::string_view name, const original::Moment& value) {
   return *this;
 }
 
-}  // namespace kahuna::gateway::rest
+}  // namespace kahuna::text

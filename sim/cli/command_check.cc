@@ -11,6 +11,7 @@
 #include "kahuna/console/output.h"
 #include "kahuna/console/setting.h"
 #include "kahuna/text/encoding.h"
+#include "kahuna/text/writer.h"
 #include "sim/cli/command.h"
 
 namespace kahuna::sim {
@@ -88,9 +89,8 @@ Result<CheckOptions> parse(int argc, char** argv) {
 
 int refuse(const Error& error, bool json) {
   if (json)
-    console::print(R"({{"error":"{}","text":{}}})"
-                   "\n",
-                   name_of(error.code), console::json_string(error.text));
+    console::write(
+        text::Object().text("error", name_of(error.code)).text("text", error.text).take() + "\n");
   console::print_error("kahuna check: {}\n", error.text);
   return kExitUsage;
 }
@@ -138,19 +138,19 @@ void print_json(const HistoryJudgement& judgement, Isolation level) {
   std::string verdict = verdict_of(judgement.finding());
   std::transform(verdict.begin(), verdict.end(), verdict.begin(),
                  [](char c) { return static_cast<char>(c | 0x20); });
-  std::string found;
+  std::vector<std::string> found;
   for (const Judgement* each : {&judgement.of_operations, &judgement.of_transactions}) {
     if (each->finding == Finding::kOk) continue;
     const bool is_open = each->finding == Finding::kUndecided;
-    found += fmt::format(R"({}{{"kind":{},"text":{}}})", found.empty() ? "" : ",",
-                         console::json_string(is_open ? "undecided" : each->kind),
-                         console::json_string(each->text));
+    found.push_back(text::Object()
+                        .text("kind", is_open ? "undecided" : each->kind)
+                        .text("text", each->text)
+                        .take());
   }
-  console::print(
-      R"({{"verdict":"{}","operations":{},"transactions":{},"not_judged":{},"isolation":"{}","found":[{}]}})"
-      "\n",
-      verdict, judgement.operations, judgement.transactions, judgement.others, name_of(level),
-      found);
+  text::Object out;
+  out.text("verdict", verdict).number("operations", judgement.operations);
+  out.number("transactions", judgement.transactions).number("not_judged", judgement.others);
+  console::write(out.text("isolation", name_of(level)).list("found", found).take() + "\n");
 }
 
 }  // namespace
@@ -196,7 +196,7 @@ Result<History> read_history(const std::string& path) {
   const std::string name = path == "-" ? "standard input" : path;
   if (path == "-") {
     ASSIGN_OR_RETURN(content, console::read_standard_input(kInputMax));
-    ASSIGN_OR_RETURN(content, console::decode_text(content));
+    ASSIGN_OR_RETURN(content, text::decode_text(content));
   } else {
     ASSIGN_OR_RETURN(content, console::read_text_file(path, kInputMax));
   }

@@ -16,7 +16,7 @@ std::string line_of(const Call& call) {
   return fmt::format("\n  #{} {} {} -> {} [{}..{} ms]", call.operation, path_of(call.request),
                      readable_body_of(call.request),
                      call.is_ok() ? fmt::format("r{} {}", answer.revision, text_of(answer.step))
-                                  : console::printable(answer.error),
+                                  : text::printable(answer.error),
                      call.begun.clock.nanos() / 1'000'000, call.ended.clock.nanos() / 1'000'000);
 }
 

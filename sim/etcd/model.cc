@@ -140,7 +140,7 @@ std::string text_of(const std::vector<Pair>& pairs) {
     text += fmt::format("{}{}='{}' created {} modified {} version {} lease {}",
                         text.empty() ? "" : ", ", pair.key, pair.value, pair.created, pair.modified,
                         pair.version, pair.lease);
-  return "[" + console::printable(text) + "]";
+  return "[" + text::printable(text) + "]";
 }
 
 std::string text_of(const StepReply& reply) {

@@ -1,6 +1,6 @@
 #include <charconv>
 
-#include "kahuna/text/reader.h"
+#include "kahuna/text/encoding.h"
 #include "sim/etcd/wire.h"
 #include "sim/history/json.h"
 
@@ -32,7 +32,7 @@ int64_t revision_in(const Json& reply) {
 }
 
 std::string bytes_in(const Json& text) {
-  return gateway::rest::from_base64(text.text).value_or("(not base64)");
+  return text::from_base64(text.text).value_or("(not base64)");
 }
 
 Pair pair_in(const Json& kv) {

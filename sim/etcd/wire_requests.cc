@@ -131,16 +131,16 @@ std::string_view path_of(const Request& request) {
 }
 
 std::string body_of(const Request& request) {
-  return spell(request, console::base64);
+  return spell(request, text::to_base64);
 }
 std::string body_of(const Watch& watch) {
-  return spell(watch, console::base64);
+  return spell(watch, text::to_base64);
 }
 std::string readable_body_of(const Request& request) {
-  return spell(request, console::printable);
+  return spell(request, text::printable);
 }
 std::string readable_body_of(const Watch& watch) {
-  return spell(watch, console::printable);
+  return spell(watch, text::printable);
 }
 
 }  // namespace kahuna::sim::etcd

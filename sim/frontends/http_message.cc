@@ -8,7 +8,7 @@
 #include <map>
 
 #include "kahuna/gateway/grpc/descriptors.h"
-#include "kahuna/text/reader.h"
+#include "kahuna/text/encoding.h"
 #include "net/codec/grpc/frames.h"
 #include "net/codec/grpc/message.h"
 #include "runtime/check.h"
@@ -86,7 +86,7 @@ std::string json_of(const FieldType* type, const Message& field) {
   if (type ? !type->is_text() : field.text.empty()) return std::to_string(field.number);
   const bool is_bytes = type && type->kind == FieldType::kBytes;
   std::string quoted;
-  add_json_text(quoted, is_bytes ? gateway::rest::to_base64(field.text) : field.text);
+  add_json_text(quoted, is_bytes ? text::to_base64(field.text) : field.text);
   return quoted;
 }
 
@@ -106,8 +106,8 @@ Fields fields_in(std::string_view type, const Json& object) {
           fields.emplace_back(name + std::string(suffix), number->number);
     } else if (value.kind == Json::kText) {
       const bool is_bytes = known && known->kind == FieldType::kBytes;
-      fields.emplace_back(
-          name, is_bytes ? gateway::rest::from_base64(value.text).value_or("?") : value.text);
+      fields.emplace_back(name,
+                          is_bytes ? text::from_base64(value.text).value_or("?") : value.text);
     } else if (value.kind != Json::kNull) {
       fields.emplace_back(name, value.kind == Json::kBool ? int64_t{value.flag} : value.number);
     }

@@ -4,6 +4,7 @@
 
 #include <algorithm>
 
+#include "kahuna/text/encoding.h"
 #include "runtime/check.h"
 #include "runtime/digest.h"
 
@@ -173,9 +174,7 @@ std::span<const Script> scripts() {
 }
 
 std::string sha_of(std::string_view text) {
-  std::string hex;
-  for (const char byte : sha1(text)) hex += fmt::format("{:02x}", static_cast<uint8_t>(byte));
-  return hex;
+  return text::to_hex(sha1(text));
 }
 
 Value run_script(Store& store, const Command& command, Moment& moment) {

@@ -130,7 +130,7 @@ class JsonReader {
       if (low < 0xdc00 || low >= 0xe000) return false;
       code = 0x10000 + ((*code & 0x3ff) << 10 | (low & 0x3ff));
     }
-    console::append_character(out, *code);
+    text::append_character(out, *code);
     return true;
   }
 
@@ -199,7 +199,7 @@ std::optional<Json> parse_json(std::string_view text, int levels_max) {
 void add_json_text(std::string& out, std::string_view text) {
   out += '"';
   while (!text.empty()) {
-    const auto [code, bytes, is_valid] = console::first_character(text);
+    const auto [code, bytes, is_valid] = text::first_character(text);
     if (code == '"' || code == '\\')
       (out += '\\') += text[0];
     else if (code > 0xffff)

@@ -6,29 +6,14 @@
 #include <algorithm>
 #include <set>
 
+#include "kahuna/text/writer.h"
+
 namespace kahuna::sim {
 namespace {
 
 constexpr size_t kOperationsMax = 12'000, kMessagesMax = 25'000, kFaultsMax = 6'000,
                  kRolesMax = 20'000, kTextMax = 300;
 constexpr Duration kNear = Duration::seconds(2);
-
-// Inside a script element: no "</", and whatever is not plain text escaped.
-std::string quoted(std::string_view text) {
-  std::string out = "\"";
-  for (char c : text) {
-    auto byte = static_cast<unsigned char>(c);
-    if (c == '"' || c == '\\')
-      (out += '\\') += c;
-    else if (c == '\n')
-      out += "\\n";
-    else if (byte < 0x20 || c == '<' || byte == 0x7f)
-      out += fmt::format("\\u{:04x}", byte);
-    else
-      out += c;
-  }
-  return out + "\"";
-}
 
 const char* name_of_message(raft::MessageKind kind) {
   switch (kind) {
@@ -100,27 +85,24 @@ class Page {
   }
 
   std::string data(std::string_view replay) {
-    std::string out = "{";
-    out += fmt::format("\"verdict\":{},\"reason\":{},\"details\":{},\"line\":{},\"replay\":{},",
-                       quoted(name_of(report_.verdict)), quoted(report_.reason),
-                       quoted(cut(report_.details, 20'000)), quoted(report_.last_line(run_.seed)),
-                       quoted(replay));
-    out +=
-        fmt::format("\"spec\":{},\"plan\":{},\"scenario\":{},\"mutant\":{},", quoted(report_.spec),
-                    quoted(report_.plan), quoted(run_.scenario), quoted(run_.mutant));
-    out += fmt::format(
-        "\"end\":{},\"faultsFrom\":{},\"healedFrom\":{},\"from\":{},\"to\":{},\"group\":{},", end_,
-        report_.faults_from.nanos(), report_.healed_from.nanos(), from_, to_, group_of(report_));
-    out += fmt::format("\"judge\":{},\"work\":{},", judge(), quoted(to_string(report_.work)));
-    out += "\"nodes\":" + list(report_.recording.nodes, [](const auto& n) { return quoted(n); });
-    out +=
-        ",\n\"roles\":" + roles() + ",\n\"processes\":" + processes() + ",\n\"faults\":" + faults();
-    out += ",\n\"steps\":" + list(report_.recording.steps, [](const Recording::Step& step) {
-             return fmt::format("[{},{}]", step.at.nanos(), quoted(step.text));
-           });
-    out += ",\n\"messages\":" + messages() + ",\n\"ops\":" + operations() +
-           ",\n\"checkpoints\":" + checkpoints();
-    return out + "}";
+    text::Object out;
+    out.text("verdict", name_of(report_.verdict)).text("reason", report_.reason);
+    out.text("details", cut(report_.details, 20'000)).text("line", report_.last_line(run_.seed));
+    out.text("replay", replay).text("spec", report_.spec).text("plan", report_.plan);
+    out.text("scenario", run_.scenario).text("mutant", run_.mutant).number("end", end_);
+    out.number("faultsFrom", report_.faults_from.nanos());
+    out.number("healedFrom", report_.healed_from.nanos()).number("from", from_).number("to", to_);
+    out.number("group", group_of(report_)).number("judge", judge());
+    out.text("work", to_string(report_.work)).values("nodes", report_.recording.nodes);
+    out.raw("roles", roles()).raw("processes", processes()).raw("faults", faults());
+    out.raw("steps", list(report_.recording.steps, [](const Recording::Step& step) {
+              return text::tuple_of(step.at.nanos(), step.text);
+            }));
+    out.raw("messages", messages()).raw("ops", operations()).raw("checkpoints", checkpoints());
+    // Inside a script element: no "</".
+    std::string data;
+    for (const char& c : out.take()) data += c == '<' ? "\\u003c" : std::string_view(&c, 1);
+    return data;
   }
 
  private:
@@ -129,14 +111,10 @@ class Page {
   }
   template <class Items, class Write>
   static std::string list(const Items& items, Write write) {
-    std::string out = "[";
-    for (const auto& item : items) {
-      std::string text = write(item);
-      if (text.empty()) continue;
-      if (out.size() > 1) out += ",";
-      out += text;
-    }
-    return out + "]";
+    std::vector<std::string> kept;
+    for (const auto& item : items)
+      if (std::string text = write(item); !text.empty()) kept.push_back(std::move(text));
+    return text::list_of(kept);
   }
   bool near(int64_t at) const { return at >= from_ && at <= to_; }
 
@@ -153,14 +131,13 @@ class Page {
     return list(roles, [&](const Recording::Role& role) -> std::string {
       if (i++ % step != 0 && role.role != raft::Role::kLeader) return {};
       int kind = role.role == raft::Role::kLeader ? 2 : role.role == raft::Role::kFollower ? 0 : 1;
-      return fmt::format("[{},{},{},{},{}]", role.at.nanos(), role.node, role.group, kind,
-                         role.term);
+      return text::tuple_of(role.at.nanos(), role.node, role.group, kind, role.term);
     });
   }
 
   std::string processes() const {
     return list(report_.recording.processes, [](const Recording::Process& process) {
-      return fmt::format("[{},{},{}]", process.at.nanos(), process.node, int(process.up));
+      return text::tuple_of(process.at.nanos(), process.node, int(process.up));
     });
   }
 
@@ -168,8 +145,8 @@ class Page {
     size_t step = report_.fault_log.size() / kFaultsMax + 1, i = 0;
     return list(report_.fault_log, [&](const FaultRecord& fault) -> std::string {
       if (i++ % step != 0 && !near(fault.at.nanos())) return {};
-      return fmt::format("[{},{},{},{},{}]", fault.at.nanos(), length_of(fault.text).nanos(),
-                         quoted(name_of(fault.kind)), fault.number, quoted(fault.text));
+      return text::tuple_of(fault.at.nanos(), length_of(fault.text).nanos(),
+                         name_of(fault.kind), fault.number, fault.text);
     });
   }
 
@@ -189,8 +166,8 @@ class Page {
           fmt::format("{}{} t{}{}{}", name_of_message(m.kind), m.rejected ? ", rejected" : "",
                       m.term, m.entries ? fmt::format(" {} entries", m.entries) : "",
                       m.index ? fmt::format(" to {}", m.index) : "");
-      return fmt::format("[{},{},{},{},{},{}]", m.at.nanos(), m.from, m.to, m.group,
-                         is_heartbeat(m.kind) ? 1 : 0, quoted(text));
+      return text::tuple_of(m.at.nanos(), m.from, m.to, m.group,
+                         is_heartbeat(m.kind) ? 1 : 0, text);
     });
   }
 
@@ -220,9 +197,9 @@ class Page {
       int outcome = static_cast<int>(operation.completion);
       int64_t until = operation.completed ? operation.completed_at.nanos() : end_;
       auto text = report_.history.describe(static_cast<OperationNumber>(number));
-      return fmt::format("[{},{},{},{},{},{}]", operation.invoked_at.nanos(), until, operation.host,
+      return text::tuple_of(operation.invoked_at.nanos(), until, operation.host,
                          outcome, witnesses_.contains(static_cast<OperationNumber>(number)) ? 1 : 0,
-                         quoted(cut(text, kTextMax)));
+                         cut(text, kTextMax));
     });
   }
 
@@ -231,7 +208,7 @@ class Page {
     size_t step = all.size() / 500 + 1, i = 0;
     return list(all, [&](const TraceCheckpoint& checkpoint) -> std::string {
       if (i++ % step != 0) return {};
-      return fmt::format("[{},\"{}\"]", checkpoint.number, to_string(checkpoint.hash));
+      return text::tuple_of(checkpoint.number, to_string(checkpoint.hash));
     });
   }
 

@@ -55,7 +55,7 @@ TEST(Names, AreQuotedOnlyWhereTheyCouldBeMistaken) {
 RC_GTEST_PROP(Names, TheShellReadsTheQuotedFormBack, ()) {
   const std::string name = tricky_name(), quoted = console::in_quotes(name);
   RC_ASSERT(WordReader(quoted).word().value() == name);
-  RC_ASSERT(console::printable(quoted) == quoted);
+  RC_ASSERT(text::printable(quoted) == quoted);
   RC_ASSERT(quoted.find_first_of("\n\t") == std::string::npos);
 }
 
@@ -71,11 +71,11 @@ RC_GTEST_PROP(Names, NoTwoLookAlike, ()) {
 RC_GTEST_PROP(Names, ReachNoLogAndNoJsonRaw, ()) {
   const std::string name = tricky_name();
   for (const std::string& line : {log_line({}, Level::kInfo, "e", {{"user", name}}),
-                                  json_bytes("key", name), shell_word(name)}) {
-    RC_ASSERT(console::printable(line) == line);
+                                  Object().text_or_bytes("key", name).json(), shell_word(name)}) {
+    RC_ASSERT(text::printable(line) == line);
     RC_ASSERT(!line.contains('\n'));
   }
-  if (is_utf8(name)) RC_ASSERT(parse_json(json_string(name)).value().text == name);
+  if (text::is_utf8(name)) RC_ASSERT(parse_json(text::quoted(name)).value().text == name);
 }
 
 TEST(Names, ForgeNoMessage) {

@@ -104,11 +104,10 @@ TEST(ScriptOutcome, FailuresHaveAStatusAndAReason) {
 }
 
 TEST(Printable, EscapesWhatWouldMoveATerminal) {
-  EXPECT_EQ(console::printable("a\tb\nc"), "a\tb\nc");
-  EXPECT_EQ(console::printable("\x1b[31m\r\x07\x7f"), "\\x1b[31m\\x0d\\x07\\x7f");
-  EXPECT_EQ(console::printable("gr\xc3\xbc\xc3\x9f \xe2\x82\xac"),
-            "gr\xc3\xbc\xc3\x9f \xe2\x82\xac");
-  EXPECT_EQ(console::printable("\xff\xc2\x9b\xc2"), "\\xff\\xc2\\x9b\\xc2") << "C1 controls, too";
+  EXPECT_EQ(text::printable("a\tb\nc"), "a\tb\nc");
+  EXPECT_EQ(text::printable("\x1b[31m\r\x07\x7f"), "\\x1b[31m\\x0d\\x07\\x7f");
+  EXPECT_EQ(text::printable("gr\xc3\xbc\xc3\x9f \xe2\x82\xac"), "gr\xc3\xbc\xc3\x9f \xe2\x82\xac");
+  EXPECT_EQ(text::printable("\xff\xc2\x9b\xc2"), "\\xff\\xc2\\x9b\\xc2") << "C1 controls, too";
 }
 
 }  // namespace

@@ -10,22 +10,29 @@ namespace kahuna::cli {
 namespace {
 
 TEST(Text, EscapesJson) {
-  EXPECT_EQ(json_string("a\"b\\c\nd\x01"), "\"a\\\"b\\\\c\\nd\\u0001\"");
-  EXPECT_EQ(json_string("aloha \xe2\x80\xa6"), "\"aloha \xe2\x80\xa6\"");
-  EXPECT_EQ(json_string("\xff"), "\"\xef\xbf\xbd\"");
+  EXPECT_EQ(text::quoted("a\"b\\c\nd\x01"), "\"a\\\"b\\\\c\\nd\\u0001\"");
+  EXPECT_EQ(text::quoted("aloha \xe2\x80\xa6"), "\"aloha \xe2\x80\xa6\"");
+  EXPECT_EQ(text::quoted("\xff"), "\"\xef\xbf\xbd\"");
 }
 
 TEST(Text, TellsUtf8FromOtherBytes) {
-  EXPECT_TRUE(is_utf8("\xf0\x9f\x8c\xba"));
-  EXPECT_FALSE(is_utf8("\xc0\x80")) << "overlong";
-  EXPECT_FALSE(is_utf8("\xed\xa0\x80")) << "surrogate";
-  EXPECT_FALSE(is_utf8("\xe2\x80")) << "cut short";
+  EXPECT_TRUE(text::is_utf8("\xf0\x9f\x8c\xba"));
+  EXPECT_FALSE(text::is_utf8("\xc0\x80")) << "overlong";
+  EXPECT_FALSE(text::is_utf8("\xed\xa0\x80")) << "surrogate";
+  EXPECT_FALSE(text::is_utf8("\xe2\x80")) << "cut short";
 }
 
 TEST(Text, BytesThatAreNoTextBecomeBase64) {
-  EXPECT_EQ(json_bytes("value", "x"), "\"value\":\"x\"");
-  EXPECT_EQ(json_bytes("value", std::string("\xff\x00", 2)), "\"value_base64\":\"/wA=\"");
-  EXPECT_EQ(base64("any carnal pleas"), "YW55IGNhcm5hbCBwbGVhcw==");
+  EXPECT_EQ(Object().text_or_bytes("value", "x").json(), R"({"value":"x"})");
+  EXPECT_EQ(Object().text_or_bytes("value", std::string("\xff\x00", 2)).json(),
+            R"({"value_base64":"/wA="})");
+  EXPECT_EQ(text::to_base64("any carnal pleas"), "YW55IGNhcm5hbCBwbGVhcw==");
+}
+
+TEST(Text, WritesAndReadsHex) {
+  EXPECT_EQ(text::to_hex("\x01\xfe"), "01fe");
+  EXPECT_EQ(text::from_hex("01Fe"), "\x01\xfe");
+  for (const char* bad : {"1", "0g", "-1", "+1"}) EXPECT_FALSE(text::from_hex(bad)) << bad;
 }
 
 TEST(Text, QuotesAWordForAShell) {
@@ -56,12 +63,20 @@ TEST(Text, ShortensDurations) {
 RC_GTEST_PROP(Json, ReadsBackWhatWasWritten, (std::string text)) {
   for (char& c : text) c &= 0x7f;
   text += "\xf0\x9f\x8c\xba";
-  const Result<Json> value = parse_json("{\"k\": [" + json_string(text) + ", -1.5e3, true, null]}");
+  const Result<Json> value = parse_json("{\"k\": [" + text::quoted(text) + ", -1.5e3, true, null]}");
   RC_ASSERT(value.has_value());
   RC_ASSERT((*value)["k"].items[0].text == text);
   RC_ASSERT((*value)["k"].items[1].text == "-1.5e3");
   RC_ASSERT((*value)["k"].items[2].is_true());
   RC_ASSERT((*value)["none"].kind == Json::Kind::kNull);
+}
+
+TEST(Json, KeepsTheTextOfNumbersAndRepeatedNames) {
+  const Json value = parse_json(R"({"a":1.50,"a":123456789012345678901234,"b":-0})").value();
+  EXPECT_EQ(value.names, (std::vector<std::string>{"a", "a", "b"}));
+  EXPECT_EQ(value["a"].text, "1.50");
+  EXPECT_EQ(value.items[1].text, "123456789012345678901234");
+  EXPECT_EQ(value["b"].text, "-0");
 }
 
 TEST(Json, RefusesWhatIsNotJson) {

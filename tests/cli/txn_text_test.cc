@@ -165,7 +165,7 @@ TEST(TxnText, IsTheSameFromAnyEditor) {
   const std::string expected = shown(plan_in(text));
   for (const std::string& bytes :
        {windows, "\xef\xbb\xbf" + windows, "\xef\xbb\xbf" + text, utf16}) {
-    const auto decoded = console::decode_text(bytes);
+    const auto decoded = text::decode_text(bytes);
     ASSERT_TRUE(decoded.has_value()) << decoded.error().text;
     EXPECT_EQ(shown(plan_in(*decoded)), expected);
   }

@@ -50,21 +50,21 @@ TEST(Setting, WhatCannotBeMeantIsRefusedWithTheReason) {
 // "é\nü" and a character beyond the first plane, as editors save it.
 TEST(Encoding, ReadsWhatEditorsSave) {
   const std::string text = "\xc3\xa9 = 1\n\xf0\x9f\x8c\xba\n";
-  EXPECT_EQ(decode_text(text), text);
-  EXPECT_EQ(decode_text("\xef\xbb\xbf" + text), text);
-  EXPECT_EQ(decode_text("\xc3\xa9 = 1\r\n\xf0\x9f\x8c\xba\r\n"), text);
-  EXPECT_EQ(decode_text("\xc3\xa9 = 1\r\xf0\x9f\x8c\xba\r"), text);
+  EXPECT_EQ(text::decode_text(text), text);
+  EXPECT_EQ(text::decode_text("\xef\xbb\xbf" + text), text);
+  EXPECT_EQ(text::decode_text("\xc3\xa9 = 1\r\n\xf0\x9f\x8c\xba\r\n"), text);
+  EXPECT_EQ(text::decode_text("\xc3\xa9 = 1\r\xf0\x9f\x8c\xba\r"), text);
   const std::string little("\xff\xfe\xe9\0 \0=\0 \0001\0\r\0\n\0\x3c\xd8\x3a\xdf\n\0", 22);
   std::string big = little;
   for (size_t i = 0; i < big.size(); i += 2) std::swap(big[i], big[i + 1]);
-  EXPECT_EQ(decode_text(little), text);
-  EXPECT_EQ(decode_text(big), text);
-  EXPECT_EQ(decode_text(""), "");
+  EXPECT_EQ(text::decode_text(little), text);
+  EXPECT_EQ(text::decode_text(big), text);
+  EXPECT_EQ(text::decode_text(""), "");
 }
 
 TEST(Encoding, RefusesTheRestWithTheCause) {
   const auto refused = [](std::string_view bytes, std::string_view why) {
-    const Result<std::string> text = decode_text(bytes);
+    const Result<std::string> text = text::decode_text(bytes);
     ASSERT_FALSE(text.has_value()) << why;
     EXPECT_NE(text.error().text.find(why), std::string::npos) << text.error().text;
   };

@@ -1,5 +1,6 @@
 #include <gtest/gtest.h>
 
+#include "kahuna/gateway/compat/operations.h"
 #include "kahuna/text/reader.h"
 #include "kahuna/text/writer.h"
 
@@ -58,16 +59,24 @@ TEST(RestWriter, GoesThereAndBack) {
         Object().bytes("value", bytes).moment("at", {3, 1700000000000, 9}).json();
     const Reader in = read(text);
     EXPECT_EQ(in.bytes("value"), bytes);
-    EXPECT_EQ(in.moment("at"), (original::Moment{3, 1700000000000, 9}));
+    EXPECT_EQ(in.moment<original::Moment>("at"), (original::Moment{3, 1700000000000, 9}));
     EXPECT_EQ(in.wrong(), "");
   }
 }
 
 TEST(RestWriter, WritesTextThatEveryParserTakes) {
-  EXPECT_EQ(quoted("a\"b\\c\n\x01"), R"("a\"b\\c\u000a\u0001")");
+  EXPECT_EQ(quoted("a\"b\\c\n\x01"), R"("a\"b\\c\n\u0001")");
   EXPECT_EQ(quoted("ключ 🙂"), "\"ключ 🙂\"");
-  EXPECT_EQ(quoted("a\xff\xc0\x80z"), R"("a\ufffd\ufffd\ufffdz")");
-  EXPECT_EQ(quoted("\xed\xa0\x80"), R"("\ufffd\ufffd\ufffd")");
+  EXPECT_EQ(quoted("a\xff\xc0\x80z"), "\"a\ufffd\ufffd\ufffdz\"");
+  EXPECT_EQ(quoted("\xed\xa0\x80"), "\"\ufffd\ufffd\ufffd\"");
+  EXPECT_EQ(quoted("\x7f\u009b\u2028"), R"("\u007f\u009b\u2028")");
+}
+
+TEST(RestWriter, JoinsFieldsAndLists) {
+  const Object inner = Object().fixed("f", 0.25, 3).values("v", std::vector<int>{1, 2});
+  EXPECT_EQ(Object().append({}).append(inner).object("o", {}).json(),
+            R"({"f":0.250,"v":[1,2],"o":{}})");
+  EXPECT_EQ(text::tuple_of(1, "a", true), R"([1,"a",true])");
 }
 
 }  // namespace

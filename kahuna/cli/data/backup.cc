@@ -19,14 +19,13 @@ std::string kind_of(const backup::Summary& summary) {
 }
 
 std::string json_of(const backup::Stored& stored) {
-  if (!stored.flaw.empty())
-    return fmt::format(R"({{"id":{},"flaw":{}}})", json_string(stored.id),
-                       json_string(stored.flaw));
+  Object out;
+  out.text("id", stored.id);
+  if (!stored.flaw.empty()) return out.text("flaw", stored.flaw).take();
   const backup::Summary& its = stored.summary;
-  return fmt::format(
-      R"({{"id":"{}","kind":"{}","parent":"{}","earliest":"{}","records":{},"bytes":{}{}}})",
-      stored.id, kind_of(its), its.parent_id(), time_text(its.earliest()), its.records, its.bytes,
-      version_members(its.at));
+  out.text("kind", kind_of(its)).text("parent", its.parent_id());
+  out.text("earliest", time_text(its.earliest())).number("records", its.records);
+  return out.number("bytes", its.bytes).append(version_fields(its.at)).take();
 }
 
 // Whether the word is more likely a command, or the address of a node, than a new directory.
@@ -140,11 +139,11 @@ class Backup final : public Verb {
     if (!catalog) return failed_with_files(catalog.error(), connect);
     std::vector<std::vector<std::string>> rows{
         {"ID", "KIND", "MOMENTS", "RECORDS", "SIZE", "NOTE"}};
-    std::string json;
+    std::vector<std::string> json;
     bool is_sound = true;
     for (const backup::Stored& each : *catalog) {
       const backup::Summary& its = each.summary;
-      json += (json.empty() ? "" : ",") + json_of(each);
+      json.push_back(json_of(each));
       is_sound = is_sound && each.flaw.empty();
       const std::string from = its.has_history != 0 ? time_text(its.since) + " to " : "";
       if (each.flaw.empty())
@@ -154,7 +153,7 @@ class Backup final : public Verb {
       else
         rows.push_back({each.id, "unusable", "", "", "", each.flaw});
     }
-    console::write(connect.json ? "{\"backups\":[" + json + "]}\n" : table(rows));
+    connect.json ? print_json(Object().list("backups", json)) : console::write(table(rows));
     return is_sound ? kSuccess : kNegative;
   }
 

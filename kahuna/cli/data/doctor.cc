@@ -34,17 +34,17 @@ class Doctor final : public Verb {
     if (part_ != "cluster") examine_machine(data_, findings);
     if (part_ != "machine") examine_cluster(world, connect, findings);
     std::vector<std::vector<std::string>> rows;
-    std::string json;
+    std::vector<std::string> json;
     bool is_healthy = true;
     for (const auto& [level, check, text, advice] : findings.all) {
       const char* word = std::array{"ok", "warning", "problem"}[size_t(level)];
       is_healthy = is_healthy && level != Findings::Level::kProblem;
       rows.push_back({word, check, advice.empty() ? text : text + "; " + advice});
-      json +=
-          fmt::format(R"({}{{"level":"{}","check":"{}","text":{},"advice":{}}})",
-                      json.empty() ? "" : ",", word, check, json_string(text), json_string(advice));
+      Object out;
+      out.text("level", word).text("check", check).text("text", text).text("advice", advice);
+      json.push_back(out.take());
     }
-    console::write(connect.json ? "{\"findings\":[" + json + "]}\n" : table(rows));
+    connect.json ? print_json(Object().list("findings", json)) : console::write(table(rows));
     return is_healthy ? kSuccess : kNegative;
   }
 

@@ -23,17 +23,10 @@ std::unexpected<Error> unfit(std::string why) {
   return fail(ErrorCode::kInvalid, std::move(why));
 }
 
-Result<std::string> from_base64(std::string_view text) {
-  constexpr std::string_view kDigits =
-      "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789+/";
-  std::string bytes;
-  uint32_t bits = 0, count = 0;
-  for (const char digit : text.substr(0, text.find('='))) {
-    bits = bits << 6 | (kDigits.find(digit) & 63);
-    count += 6;
-    if (count >= 8) bytes.push_back(static_cast<char>(bits >> (count -= 8)));
-  }
-  if (base64(bytes) != text) return unfit("a field is not base64 with padding");
+// Accepts only the canonical form, whose unused bits are zero.
+Result<std::string> base64_field(std::string_view field) {
+  std::string bytes = text::from_base64(field).value_or("");
+  if (text::to_base64(bytes) != field) return unfit("a field is not base64 with padding");
   return bytes;
 }
 
@@ -41,9 +34,9 @@ Result<std::string> bytes_named(NamedFields& fields, const std::string& name) {
   const bool is_encoded = fields.contains(name + "_base64");
   if (is_encoded == fields.contains(name))
     return unfit(fmt::format("give either '{0}' or '{0}_base64'", name));
-  if (is_encoded) return from_base64(fields[name + "_base64"]);
+  if (is_encoded) return base64_field(fields[name + "_base64"]);
   const std::string_view encoding = console::trimmed(fields["encoding"]);
-  if (encoding == "base64") return from_base64(console::trimmed(fields[name]));
+  if (encoding == "base64") return base64_field(console::trimmed(fields[name]));
   if (!encoding.empty()) return unfit("'encoding' must be empty or base64");
   return std::move(fields[name]);
 }
@@ -81,7 +74,7 @@ Result<KeyEntry> entry_of(NamedFields fields, bool for_keyspace) {
   const auto [end, error] = std::from_chars(ttl.begin(), ttl.end(), entry.ttl_ms);
   if (error != std::errc() || end != ttl.end() ||
       entry.ttl_ms > (for_keyspace ? uint64_t{keyspace::kSecondsMax} * 1000 : kEntryTtlMsMax))
-    return unfit("'ttl_ms' is " + json_string(ttl.substr(0, 40)) +
+    return unfit("'ttl_ms' is " + text::quoted(ttl.substr(0, 40)) +
                  "; write milliseconds as digits only, up to 100 years");
   return entry;
 }
@@ -210,7 +203,7 @@ bool is_plain_cell(std::string_view text) {
   const bool is_formula =
       !text.empty() && std::string_view("=+-@\t").contains(text[0]) &&
       text.find_first_not_of("0123456789.", text[0] == '-' ? 1 : 0) != std::string_view::npos;
-  return !is_formula && console::printable(text) == text;
+  return !is_formula && text::printable(text) == text;
 }
 
 std::string csv_cell(const std::string& text) {
@@ -227,14 +220,16 @@ std::string csv_line(const KeyEntry& entry) {
   if (is_plain_cell(entry.key) && is_plain_cell(entry.value) &&
       !console::trimmed(entry.key).empty())
     return fmt::format("{},{},{},\n", csv_cell(entry.key), csv_cell(entry.value), ttl);
-  return fmt::format("{},{},{},base64\n", base64(entry.key), base64(entry.value), ttl);
+  return fmt::format("{},{},{},base64\n", text::to_base64(entry.key), text::to_base64(entry.value),
+                     ttl);
 }
 
 std::string json_line(const KeyEntry& entry) {
-  return fmt::format("{{{},{}{}{}}}\n", json_bytes("key", entry.key),
-                     json_bytes("value", entry.value),
-                     entry.ttl_ms > 0 ? ",\"ttl_ms\":" + std::to_string(entry.ttl_ms) : "",
-                     entry.lease != 0 ? fmt::format(",\"lease\":\"{:x}\"", entry.lease) : "");
+  Object out;
+  out.text_or_bytes("key", entry.key).text_or_bytes("value", entry.value);
+  if (entry.ttl_ms > 0) out.number("ttl_ms", entry.ttl_ms);
+  if (entry.lease != 0) out.text("lease", fmt::format("{:x}", entry.lease));
+  return out.take() + "\n";
 }
 
 Error stopped_in(std::span<const KeyEntry> entries, const Error& cause) {

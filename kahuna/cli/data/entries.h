@@ -21,7 +21,7 @@ inline constexpr std::string_view kCsvHeader = "key,value,ttl_ms,encoding\n";
 std::string csv_line(const KeyEntry& entry);
 std::string json_line(const KeyEntry& entry);
 
-// Reads either format from decoded text (console/encoding.h). The keys are distinct and within the
+// Reads either format from decoded text (text/encoding.h). The keys are distinct and within the
 // cluster's limits. kInvalid names the line.
 Result<std::vector<KeyEntry>> read_entries(std::string_view text, bool for_keyspace = false);
 

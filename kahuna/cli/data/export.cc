@@ -131,7 +131,8 @@ class Import final : public Verb {
     const Result<size_t> written = write(world, connect, *entries);
     if (!written) return failed(written.error(), connect);
     if (connect.json)
-      console::print("{{\"written\":{},\"skipped\":{}}}\n", *written, entries->size() - *written);
+      print_json(
+          Object().number("written", *written).number("skipped", entries->size() - *written));
     else
       console::print("{} written, {} skipped\n", *written, entries->size() - *written);
     return kSuccess;
@@ -141,7 +142,7 @@ class Import final : public Verb {
   Result<std::vector<KeyEntry>> read() {
     ASSIGN_OR_RETURN(std::string text, path_ == "-" ? console::read_standard_input(kImportBytesMax)
                                                     : console::read_file(path_, kImportBytesMax));
-    ASSIGN_OR_RETURN(text, console::decode_text(text));
+    ASSIGN_OR_RETURN(text, text::decode_text(text));
     ASSIGN_OR_RETURN(revision_, take_revision_line(text));
     if (revision_ != 0 && keyspace_.empty())
       return fail(ErrorCode::kInvalid,

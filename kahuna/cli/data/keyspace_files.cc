@@ -61,10 +61,11 @@ Result<> export_keyspace(KeyspaceClient& client, const std::string& name, const 
   std::map<int64_t, uint64_t> ttl_ms{{0, 0}};  // by lease
   bool has_begun = false;
   return client.read(name, prefix, revision, [&](keyspace::Reply& page) -> Result<> {
-    if (!std::exchange(has_begun, true))
-      console::write(as_csv ? std::string(kCsvHeader)
-                            : fmt::format("{{\"keyspace\":\"{}\",\"revision\":{}}}\n", name,
-                                          revision != 0 ? revision : page.status.revision));
+    if (!std::exchange(has_begun, true)) {
+      const int64_t at = revision != 0 ? revision : page.status.revision;
+      as_csv ? console::write(kCsvHeader)
+             : print_json(Object().text("keyspace", name).number("revision", at));
+    }
     for (keyspace::Pair& pair : page.step.pairs) {
       if (!ttl_ms.contains(pair.lease)) {
         ASSIGN_OR_RETURN(ttl_ms[pair.lease], granted_ms(client, name, pair.lease));

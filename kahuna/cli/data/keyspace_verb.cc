@@ -67,7 +67,7 @@ class KeyspaceVerb final : public Verb {
     Result<> done = read_directory(client);
     if (done) done = what_ == "list" ? list(client, connect.json) : change(client);
     if (!done) return failed_with_files(done.error(), connect);
-    if (connect.json && what_ != "list") console::write("{\"done\":true}\n");
+    if (connect.json && what_ != "list") print_json(Object().truth("done", true));
     return kSuccess;
   }
 
@@ -163,14 +163,13 @@ class KeyspaceVerb final : public Verb {
                       std::to_string(its.revision), std::to_string(its.keys),
                       std::to_string(its.bytes),
                       its.history_seconds == 0 ? "all" : fmt::format("{}s", its.history_seconds)});
-      objects.push_back(fmt::format(
-          R"({{"name":{},"port":{},"user":{},"revision":{},"keys":{},"bytes":{},"history_s":{}}})",
-          json_string(each), port.empty() ? "null" : port,
-          user.empty() ? "null" : json_string(user), its.revision, its.keys, its.bytes,
-          its.history_seconds));
+      Object out;
+      out.text("name", each).raw("port", port.empty() ? "null" : port);
+      user.empty() ? out.null("user") : out.text("user", user);
+      out.number("revision", its.revision).number("keys", its.keys).number("bytes", its.bytes);
+      objects.push_back(out.number("history_s", its.history_seconds).take());
     }
-    console::write(json ? fmt::format("{{\"keyspaces\":[{}]}}\n", fmt::join(objects, ","))
-                        : table(rows));
+    json ? print_json(Object().list("keyspaces", std::move(objects))) : console::write(table(rows));
     return {};
   }
 

@@ -51,11 +51,14 @@ class Founder : public Verb {
 
  protected:
   const backup::Target& target() const { return target_; }
-  static std::string members_of(const backup::Founded& founded) {
-    return fmt::format(
-        R"("cluster":"{}","records":{},"repeating_sequences":[{}],"exhausted_sequences":[{}]{})",
-        founded.cluster.value(), founded.records, names_of(founded.repeating_sequences, SIZE_MAX),
-        names_of(founded.exhausted_sequences, SIZE_MAX), version_members(founded.at));
+  static Object fields_of(backup::Founded founded) {
+    std::ranges::sort(founded.repeating_sequences);
+    std::ranges::sort(founded.exhausted_sequences);
+    Object out;
+    out.text("cluster", std::to_string(founded.cluster.value())).number("records", founded.records);
+    out.values("repeating_sequences", founded.repeating_sequences);
+    out.values("exhausted_sequences", founded.exhausted_sequences);
+    return out.append(version_fields(founded.at));
   }
   void print_starts(const backup::Founded& founded) const {
     constexpr size_t kNamesShown = 50;
@@ -92,7 +95,7 @@ class Founder : public Verb {
     std::ranges::sort(names);
     std::string text;
     for (size_t i = 0; i < std::min(names.size(), most); ++i)
-      text += (i == 0 ? "" : ", ") + json_string(names[i]);
+      text += (i == 0 ? "" : ", ") + text::quoted(names[i]);
     return names.size() > most ? fmt::format("{} and {} more", text, names.size() - most) : text;
   }
 
@@ -148,7 +151,7 @@ class Restore final : public Founder {
     const auto founded = backup::restore(source_, target());
     if (!founded) return failed_with_files(founded.error(), connect);
     if (connect.json) {
-      console::print("{{{}}}\n", members_of(*founded));
+      print_json(fields_of(*founded));
     } else {
       console::print("restored {} records as of {}\n", founded->records, time_text(founded->at));
       print_starts(*founded);
@@ -165,11 +168,9 @@ class Restore final : public Founder {
 std::string boundary_text(std::string_view position) {
   if (position.empty()) return "the end";
   const std::string_view space = partition::space_start(position);
-  std::string text;
-  for (const char byte : space.substr(partition::user_positions().size()))
-    text += fmt::format("{:02x}", uint8_t(byte));
+  std::string text = text::to_hex(space.substr(partition::user_positions().size()));
   text.resize(16, '0');
-  return space == position ? text : text + " " + json_string(position.substr(space.size()));
+  return space == position ? text : text + " " + text::quoted(position.substr(space.size()));
 }
 
 class Recover final : public Founder {
@@ -201,20 +202,19 @@ class Recover final : public Founder {
   int run(World&, const ConnectOptions& connect) override {
     const auto done = backup::recover(survivors_, target(), accepts_loss_);
     if (!done) return failed_with_files(done.error(), connect);
-    std::string lost;
+    std::vector<std::string> lost;
     for (const auto& [start, end] : done->lost) {
       const std::string text =
           start.empty() ? "the users, and keys before " + boundary_text(end)
                         : "keys from " + boundary_text(start) + " to " + boundary_text(end);
-      lost += (lost.empty() ? "" : ",") + json_string(text);
+      lost.push_back(text);
       if (!connect.json) console::print("lost: {}\n", text);
     }
-    if (connect.json)
-      console::print(
-          "{{\"lost\":[{}],\"committed_intents\":{},\"dropped_intents\":{},\"damaged_logs\":{}{}}}"
-          "\n",
-          lost, done->committed_intents, done->dropped_intents, done->damaged_logs,
-          done->founded ? "," + members_of(*done->founded) : "");
+    Object out;
+    out.values("lost", lost).number("committed_intents", done->committed_intents);
+    out.number("dropped_intents", done->dropped_intents).number("damaged_logs", done->damaged_logs);
+    if (done->founded) out.append(fields_of(*done->founded));
+    if (connect.json) print_json(out);
     if (!done->founded) {
       console::print_error(
           "kahuna: no survivor has these ranges; name more survivors, restore a backup, or add "

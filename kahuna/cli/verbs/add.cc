@@ -2,6 +2,7 @@
 
 #include <charconv>
 
+#include "kahuna/cli/json.h"
 #include "kahuna/cli/verbs.h"
 #include "kahuna/client/counters.h"
 #include "kahuna/console/output.h"
@@ -31,8 +32,11 @@ class Add final : public Verb {
     });
     if (!reply) return failed(reply.error(), connect);
     if (connect.json)
-      console::print("{{\"value\":{},\"revision\":{},\"stamp\":{},\"replayed\":{}}}\n",
-                     reply->value, reply->revision.value(), reply->stamp.value(), reply->replayed);
+      print_json(Object()
+                     .number("value", reply->value)
+                     .number("revision", reply->revision.value())
+                     .number("stamp", reply->stamp.value())
+                     .truth("replayed", reply->replayed));
     else
       console::print("{}\n", reply->value);
     return kSuccess;

@@ -36,15 +36,14 @@ class History final : public Verb {
                           done);
         });
     if (!versions) return failed(versions.error(), connect);
-    if (connect.json) console::print("{{\"versions\":[");
-    bool first = true;
+    JsonListing listing(connect, "versions");
     for (const client::Version& version : *versions) {
       const client::Value& value = version.value;
       if (connect.json) {
-        const std::string its =
-            version.alive ? json_bytes("value", value.value) : std::string("\"deleted\":true");
-        console::print("{}{{\"revision\":{},{}{}}}", std::exchange(first, false) ? "" : ",",
-                       value.revision.value(), its, version_members(value.version));
+        Object out;
+        out.number("revision", value.revision.value());
+        version.alive ? out.text_or_bytes("value", value.value) : out.truth("deleted", true);
+        console::write(listing.next(out.append(version_fields(value.version))));
       } else {
         const bool is_timed = value.version > kTimelineBegins;
         console::print("{}\t{}\t{}\n", value.revision.value(),
@@ -52,7 +51,7 @@ class History final : public Verb {
                        version.alive ? console::listed_value(value.value) : "(deleted)");
       }
     }
-    if (connect.json) console::print("]}}\n");
+    listing.finish();
     return versions->empty() ? kNegative : kSuccess;
   }
 

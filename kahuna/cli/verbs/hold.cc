@@ -57,7 +57,7 @@ class Hold final : public Verb {
     });
     if (!reply) return failed(reply.error(), connect);
     if (connect.json)
-      console::print("{{\"done\":{}{}}}\n", reply->done, version_members(at));
+      print_json(Object().truth("done", reply->done).append(version_fields(at)));
     else if (!release_)
       console::print("{}\n", at.value());
     else if (!reply->done)

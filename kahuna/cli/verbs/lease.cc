@@ -57,7 +57,7 @@ class Lease final : public Verb {
   }
   static int gone(const ConnectOptions& connect) {
     if (connect.json)
-      console::print("{{\"found\":false}}\n");
+      print_json(Object().truth("found", false));
     else
       console::print_error("kahuna: there is no such lease; it may have ended\n");
     return kNegative;
@@ -70,8 +70,7 @@ class Lease final : public Verb {
     });
     if (!granted) return failed(granted.error(), connect);
     if (connect.json)
-      console::print("{{\"lease\":\"{}\",\"ttl_ms\":{}}}\n", client::lease_name(id_),
-                     ttl_.nanos() / 1'000'000);
+      print_json(Object().text("lease", client::lease_name(id_)).number("ttl_ms", ttl_.millis()));
     else
       console::print("{}\n", client::lease_name(id_));
     return kSuccess;
@@ -84,7 +83,7 @@ class Lease final : public Verb {
     if (!left) return failed(left.error(), connect);
     if (!*left) return gone(connect);
     if (connect.json)
-      console::print("{{\"found\":true,\"ttl_ms\":{}}}\n", (*left)->nanos() / 1'000'000);
+      print_json(Object().truth("found", true).number("ttl_ms", (*left)->millis()));
     else
       console::print("{}\n", short_duration(**left));
     return kSuccess;
@@ -96,7 +95,7 @@ class Lease final : public Verb {
     });
     if (!done) return failed(done.error(), connect);
     if (!*done) return gone(connect);
-    if (connect.json) console::print("{{\"found\":true}}\n");
+    if (connect.json) print_json(Object().truth("found", true));
     return kSuccess;
   }
 
@@ -113,12 +112,13 @@ class Lease final : public Verb {
       if (info.more) console::print_error("kahuna: it has more keys\n");
       return kSuccess;
     }
-    std::string keys;
+    std::vector<std::string> keys;
     for (const std::string& key : info.keys)
-      keys += fmt::format("{}{{{}}}", keys.empty() ? "" : ",", json_bytes("key", key));
-    console::print("{{\"found\":true,\"ttl_ms\":{},\"left_ms\":{},\"keys\":[{}],\"more\":{}}}\n",
-                   info.granted.nanos() / 1'000'000, info.left.nanos() / 1'000'000, keys,
-                   info.more);
+      keys.push_back(Object().text_or_bytes("key", key).take());
+    Object out;
+    out.truth("found", true).number("ttl_ms", info.granted.millis());
+    out.number("left_ms", info.left.millis()).list("keys", std::move(keys));
+    print_json(out.truth("more", info.more));
     return kSuccess;
   }
 

@@ -50,23 +50,17 @@ class List final : public Verb {
     if (!at) return failed(at.error(), connect);
     client::ListOptions how{.folders = folders_, .from = from_, .at = *at};
     uint64_t left = limit_ == 0 ? UINT64_MAX : limit_;
-    bool first = true;
     Pager pager(world, *client);
-    if (connect.json) console::print("{{\"items\":[");
+    JsonListing listing(connect, "items");
     do {
       how.limit = static_cast<uint32_t>(std::min<uint64_t>(left, kPageLimit));
       const auto page = ask<client::Listing>(
           world, *client, [&](auto& asked, auto done) { client::list(asked, prefix_, how, done); });
-      if (!page) {
-        const Error error = with_advice(page.error(), connect);
-        if (connect.json) console::print("],\"incomplete\":true,{}}}\n", error_members(error));
-        report_error(error, false);
-        return status_of(error.code);
-      }
+      if (!page) return listing.fail_midway(page.error());
       std::string text;
       for (const client::Listed& item : page->items) {
         if (connect.json)
-          text += (std::exchange(first, false) ? "" : ",") + to_json(item);
+          text += listing.next(to_json(item));
         else
           text += console::listed(item.key) + "\n";
       }
@@ -76,18 +70,18 @@ class List final : public Verb {
       if (!how.from.empty() && left > 0 && !connect.ephemeral) pager.keep(how.at);
       pager.write(text);
     } while (!how.from.empty() && left > 0);
-    if (connect.json)
-      console::print("],{}{}}}\n", json_bytes("next", how.from), version_members(how.at));
-    else if (!how.from.empty())
+    listing.finish(Object().text_or_bytes("next", how.from).append(version_fields(how.at)));
+    if (!connect.json && !how.from.empty())
       console::print_error("kahuna: more follows; go on with --from {}\n", shell_word(how.from));
     return kSuccess;
   }
 
  private:
-  static std::string to_json(const client::Listed& item) {
-    if (item.folder) return fmt::format("{{{},\"folder\":true}}", json_bytes("key", item.key));
-    return fmt::format("{{{},\"revision\":{}{}}}", json_bytes("key", item.key),
-                       item.revision.value(), version_members(item.version));
+  static Object to_json(const client::Listed& item) {
+    Object out;
+    out.text_or_bytes("key", item.key);
+    if (item.folder) return out.truth("folder", true);
+    return out.number("revision", item.revision.value()).append(version_fields(item.version));
   }
 
   std::string prefix_, from_, as_of_, limit_text_ = "0";

@@ -103,15 +103,19 @@ class Elect final : public LockVerb {
         world, connect, [&](auto& client, auto done) { client::show_lock(client, name_, done); });
     if (!found) return failed(found.error(), connect);
     if (found->holders.empty()) {
-      if (connect.json) console::print("{{\"found\":false,\"waiting\":{}}}\n", found->waiting);
+      if (connect.json)
+        print_json(Object().truth("found", false).number("waiting", found->waiting));
       if (!connect.json) console::print_error("kahuna: nobody leads {}\n", shell_word(name_));
       return kNegative;
     }
     const client::LockHolder& leader = found->holders.front();
     if (connect.json)
-      console::print("{{\"found\":true,{},\"token\":{},\"left_ms\":{},\"waiting\":{}}}\n",
-                     json_bytes("leader", leader.about), leader.token.value(),
-                     leader.left.nanos() / 1'000'000, found->waiting);
+      print_json(Object()
+                     .truth("found", true)
+                     .text_or_bytes("leader", leader.about)
+                     .number("token", leader.token.value())
+                     .number("left_ms", leader.left.millis())
+                     .number("waiting", found->waiting));
     else
       console::print("{}\n", console::listed(leader.about));
     return kSuccess;

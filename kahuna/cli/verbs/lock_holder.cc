@@ -61,7 +61,7 @@ class Holder {
     if (releasing_) return;
     if (!taken) return end(failed(taken.error(), connect_));
     if (!*taken) {
-      if (connect_.json) console::print("{{\"taken\":false}}\n");
+      if (connect_.json) print_json(Object().truth("taken", false));
       console::print_error("kahuna: others hold the lock; 'kahuna locks' shows them\n");
       return end(kNegative);
     }
@@ -78,8 +78,10 @@ class Holder {
   // The lock stays until its time is over.
   void print_grant() {
     if (connect_.json)
-      console::print("{{\"taken\":true,{},\"token\":{}}}\n", json_bytes("owner", lock_.owner()),
-                     lock_.token().value());
+      print_json(Object()
+                     .truth("taken", true)
+                     .text_or_bytes("owner", lock_.owner())
+                     .number("token", lock_.token().value()));
     else
       console::print("{} {}\n", console::listed(lock_.owner()), lock_.token().value());
     end(kSuccess);

@@ -15,7 +15,7 @@ namespace {
 
 int not_held(const ConnectOptions& connect) {
   if (connect.json)
-    console::print("{{\"held\":false}}\n");
+    print_json(Object().truth("held", false));
   else
     console::print_error("kahuna: not held by this owner; 'kahuna locks' shows who holds it\n");
   return kNegative;
@@ -42,8 +42,10 @@ class Renew final : public Verb {
     if (!renewed) return failed(renewed.error(), connect);
     if (!renewed->granted) return not_held(connect);
     if (connect.json)
-      console::print("{{\"held\":true,\"token\":{},\"left_ms\":{}}}\n", renewed->token.value(),
-                     renewed->left.nanos() / 1'000'000);
+      print_json(Object()
+                     .truth("held", true)
+                     .number("token", renewed->token.value())
+                     .number("left_ms", renewed->left.millis()));
     return kSuccess;
   }
 
@@ -74,7 +76,7 @@ class Unlock final : public Verb {
     });
     if (!done) return failed(done.error(), connect);
     if (!*done) return not_held(connect);
-    if (connect.json) console::print("{{\"held\":true}}\n");
+    if (connect.json) print_json(Object().truth("held", true));
     return kSuccess;
   }
 
@@ -97,27 +99,21 @@ class Locks final : public Verb {
   int run(World& world, const ConnectOptions& connect) override {
     const auto client = make_client(world, connect);
     std::string from;
-    bool first = true;
-    if (connect.json) console::print("{{\"locks\":[");
+    JsonListing listing(connect, "locks");
     do {
       const auto page = ask<client::LockPage>(world, *client, [&](auto& asked, auto done) {
         client::list_locks(asked, prefix_, from, done);
       });
-      if (!page) {
-        const Error error = with_advice(page.error(), connect);
-        if (connect.json) console::print("],\"incomplete\":true,{}}}\n", error_members(error));
-        report_error(error, false);
-        return status_of(error.code);
-      }
+      if (!page) return listing.fail_midway(page.error());
       for (const client::LockInfo& lock : page->locks) {
         if (connect.json)
-          console::print("{}{}", std::exchange(first, false) ? "" : ",", to_json(lock));
+          console::write(listing.next(to_json(lock)));
         else
           print(lock);
       }
       from = page->next;
     } while (!from.empty());
-    if (connect.json) console::print("]}}\n");
+    listing.finish();
     return kSuccess;
   }
 
@@ -130,15 +126,18 @@ class Locks final : public Verb {
                      short_duration(holder.left),
                      lock.waiting == 0 ? "" : fmt::format(", {} waiting", lock.waiting));
   }
-  static std::string to_json(const client::LockInfo& lock) {
-    std::string holders;
-    for (const client::LockHolder& holder : lock.holders)
-      holders += fmt::format("{}{{{},{},\"token\":{},\"shared\":{},\"left_ms\":{}}}",
-                             holders.empty() ? "" : ",", json_bytes("owner", holder.owner),
-                             json_bytes("about", holder.about), holder.token.value(), holder.shared,
-                             holder.left.nanos() / 1'000'000);
-    return fmt::format("{{{},\"waiting\":{},\"holders\":[{}]}}", json_bytes("name", lock.name),
-                       lock.waiting, holders);
+  static Object to_json(const client::LockInfo& lock) {
+    std::vector<std::string> holders;
+    for (const client::LockHolder& holder : lock.holders) {
+      Object out;
+      out.text_or_bytes("owner", holder.owner).text_or_bytes("about", holder.about);
+      out.number("token", holder.token.value()).truth("shared", holder.shared);
+      holders.push_back(out.number("left_ms", holder.left.millis()).take());
+    }
+    return Object()
+        .text_or_bytes("name", lock.name)
+        .number("waiting", lock.waiting)
+        .list("holders", std::move(holders));
   }
 
   std::string prefix_;

@@ -32,38 +32,39 @@ std::string with_commas(const std::vector<std::string>& parts) {
   return fmt::format("{}", fmt::join(parts, ","));
 }
 
-std::string json_names(std::vector<std::string> names) {
-  for (std::string& name : names) name = json_string(name);
-  return "[" + with_commas(names) + "]";
-}
-
 std::string json_start(const Survey& survey, size_t place) {
   if (place == 0 || place == survey.partitions.size()) return "null";
   const Survey::Partition& its = survey.partitions[place];
-  return fmt::format(R"({{"hash":"{:016x}",{}}})", its.start_hash,
-                     json_bytes("key", its.start_key));
+  return Object()
+      .text("hash", fmt::format("{:016x}", its.start_hash))
+      .text_or_bytes("key", its.start_key)
+      .take();
 }
 
 void print_survey_json(const Survey& survey) {
   std::vector<std::string> nodes, partitions;
   for (const Survey::Member& each : survey.members) {
     const NodeShare share = share_of(survey, each.name);
-    nodes.push_back(fmt::format(
-        R"({{"name":{},"zone":{},"up":{},"drained":{},"replicas":{},"leads":{},"bytes":{}}})",
-        json_string(each.name), json_string(each.zone), each.up, each.drained, share.replicas,
-        share.leads, share.bytes));
+    Object out;
+    out.text("name", each.name).text("zone", each.zone).truth("up", each.up);
+    out.truth("drained", each.drained).number("replicas", share.replicas);
+    nodes.push_back(out.number("leads", share.leads).number("bytes", share.bytes).take());
   }
   for (size_t i = 0; i < survey.partitions.size(); ++i) {
     const Survey::Partition& its = survey.partitions[i];
-    partitions.push_back(fmt::format(
-        R"({{"id":{},"generation":{},"start":{},"end":{},"bytes":{},"requests_per_second":{},)"
-        R"("factor":{},"leader":{},"voters":{},"learners":{},"wanted":{},"moving":{},"reason":{}}})",
-        its.id.value(), its.generation, json_start(survey, i), json_start(survey, i + 1), its.bytes,
-        its.requests_per_second, its.factor, json_string(its.leader), json_names(its.voters),
-        json_names(its.learners), json_names(its.wanted), its.moving, json_string(its.reason)));
+    Object out;
+    out.number("id", its.id.value()).number("generation", its.generation);
+    out.raw("start", json_start(survey, i)).raw("end", json_start(survey, i + 1));
+    out.number("bytes", its.bytes).number("requests_per_second", its.requests_per_second);
+    out.number("factor", its.factor).text("leader", its.leader).values("voters", its.voters);
+    out.values("learners", its.learners).values("wanted", its.wanted);
+    partitions.push_back(out.truth("moving", its.moving).text("reason", its.reason).take());
   }
-  console::print("{{\"factor\":{},\"balances\":{},\"nodes\":[{}],\"partitions\":[{}]}}\n",
-                 survey.factor, survey.balances, with_commas(nodes), with_commas(partitions));
+  print_json(Object()
+                 .number("factor", survey.factor)
+                 .truth("balances", survey.balances)
+                 .list("nodes", std::move(nodes))
+                 .list("partitions", std::move(partitions)));
 }
 
 std::string start_cell(const Survey::Partition& partition) {
@@ -172,8 +173,8 @@ class PartitionsVerb final : public Verb {
       client::set_replicas(asked, *factor_, done);
     });
     if (!recorded) return failed(recorded.error(), connect);
-    console::write(connect.json ? "{\"recorded\":true}\n"
-                                : "recorded; 'kahuna partitions' shows the replicas follow\n");
+    connect.json ? print_json(Object().truth("recorded", true))
+                 : console::write("recorded; 'kahuna partitions' shows the replicas follow\n");
     return kSuccess;
   }
 

@@ -68,7 +68,7 @@ int MoveWait::run(World& world, client::Client& client, const ConnectOptions& co
     });
   }
   if (connect.json)
-    console::print("{{\"done\":{},\"left\":{}}}\n", left == 0, left);
+    print_json(Object().truth("done", left == 0).number("left", left));
   else if (left == 0)
     console::print("{}\n", done);
   else

@@ -63,7 +63,7 @@ class Run final : public Verb {
 
   // `error` says it all: no code stands before it.
   static int refused(const Error& error, const ConnectOptions& connect) {
-    if (connect.json) print_json_error(error);
+    if (connect.json) print_json(error_fields(error));
     console::print_error("kahuna: {}\n", error.text);
     return status_of(error.code);
   }
@@ -76,9 +76,8 @@ class Run final : public Verb {
     if (!hash && hash.error().code == ErrorCode::kInvalid)
       return refused(in_file(hash.error()), connect);
     if (!hash) return failed(hash.error(), connect);
-    std::string digits;
-    for (const char byte : *hash) digits += fmt::format("{:02x}", static_cast<uint8_t>(byte));
-    connect.json ? console::print("{{\"hash\":\"{}\"}}\n", digits) : console::write(digits + "\n");
+    const std::string digits = text::to_hex(*hash);
+    connect.json ? print_json(Object().text("hash", digits)) : console::write(digits + "\n");
     return kSuccess;
   }
 

@@ -90,7 +90,7 @@ class Seq final : public Verb {
     });
     if (!done) return failed(done.error(), connect);
     if (!*done) return missing(connect);
-    if (connect.json) console::print("{{\"found\":true}}\n");
+    if (connect.json) print_json(Object().truth("found", true));
     return kSuccess;
   }
 
@@ -110,7 +110,7 @@ class Seq final : public Verb {
 
   int missing(const ConnectOptions& connect) const {
     if (connect.json)
-      console::print("{{\"found\":false}}\n");
+      print_json(Object().truth("found", false));
     else
       console::print_error("kahuna: there is no sequence {}; 'kahuna seq create' makes one\n",
                            shell_word(name_));
@@ -128,7 +128,7 @@ class Seq final : public Verb {
       client::create_sequence(client, name_, options, finish);
     });
     if (!done) return failed(done.error(), connect);
-    if (connect.json) console::print("{{\"created\":{}}}\n", *done);
+    if (connect.json) print_json(Object().truth("created", *done));
     if (*done) return kSuccess;
     if (!connect.json) console::print_error("kahuna: there is a sequence of this name\n");
     return kNegative;
@@ -143,8 +143,11 @@ class Seq final : public Verb {
     if (!*found) return missing(connect);
     const client::Numbers& numbers = **found;
     if (connect.json)
-      console::print("{{\"found\":true,\"first\":{},\"last\":{},\"count\":{}}}\n", numbers.first,
-                     numbers.last, numbers.count);
+      print_json(Object()
+                     .truth("found", true)
+                     .number("first", numbers.first)
+                     .number("last", numbers.last)
+                     .number("count", numbers.count));
     else if (what_ == "next")
       console::print("{}\n", numbers.first);
     else
@@ -160,11 +163,10 @@ class Seq final : public Verb {
     if (!*found) return missing(connect);
     const SequenceInfo& info = **found;
     if (connect.json) {
-      console::print(
-          "{{\"found\":true,\"increment\":{},\"min\":{},\"max\":{},\"cycle\":{},"
-          "\"gapless\":{},\"next\":{}}}\n",
-          info.increment, info.min, info.max, info.cycle, info.gapless,
-          info.exhausted ? "null" : std::to_string(info.next));
+      Object out;
+      out.truth("found", true).number("increment", info.increment).number("min", info.min);
+      out.number("max", info.max).truth("cycle", info.cycle).truth("gapless", info.gapless);
+      print_json(info.exhausted ? out.null("next") : out.number("next", info.next));
       return kSuccess;
     }
     console::print("{}; {} to {} in steps of {}{}{}\n",
@@ -178,28 +180,21 @@ class Seq final : public Verb {
   int list(World& world, const ConnectOptions& connect) {
     const auto client = make_client(world, connect);
     std::string from;
-    bool first = true;
-    if (connect.json) console::print("{{\"names\":[");
+    JsonListing listing(connect, "names");
     do {
       const auto page = ask<client::SequenceNames>(world, *client, [&](auto& asked, auto done) {
         client::list_sequences(asked, name_, from, done);
       });
-      if (!page) {
-        const Error error = with_advice(page.error(), connect);
-        if (connect.json) console::print("],\"incomplete\":true,{}}}\n", error_members(error));
-        report_error(error, false);
-        return status_of(error.code);
-      }
+      if (!page) return listing.fail_midway(page.error());
       for (const std::string& each : page->names) {
         if (connect.json)
-          console::print("{}{{{}}}", std::exchange(first, false) ? "" : ",",
-                         json_bytes("name", each));
+          console::write(listing.next(Object().text_or_bytes("name", each)));
         else
           console::print("{}\n", console::listed(each));
       }
       from = page->next;
     } while (!from.empty());
-    if (connect.json) console::print("]}}\n");
+    listing.finish();
     return kSuccess;
   }
 

@@ -35,7 +35,7 @@ class SplitVerb final : public Verb {
     const auto child = split(world, *make_client(world, connect));
     if (!child) return failed(child.error(), connect);
     if (connect.json)
-      console::print("{{\"partition\":{}}}\n", child->value());
+      print_json(Object().number("partition", child->value()));
     else if (key_.empty())
       console::print("partition {} has the second half of partition {}\n", child->value(),
                      partition_);
@@ -77,7 +77,7 @@ class MergeVerb final : public Verb {
         world, connect, [&](auto& asked, auto done) { client::merge_partition(asked, id_, done); });
     if (!merged) return failed(merged.error(), connect);
     if (connect.json)
-      console::print("{{\"merged\":{}}}\n", id_.value());
+      print_json(Object().number("merged", id_.value()));
     else
       console::print("partition {} is merged into its left neighbour\n", id_.value());
     return kSuccess;

@@ -17,8 +17,7 @@ int change(World& world, const ConnectOptions& connect, const std::string& key,
   });
   if (!reply) return failed(reply.error(), connect);
   if (connect.json)
-    console::print("{{\"done\":{},\"revision\":{}{}}}\n", reply->done, reply->revision.value(),
-                   version_members(reply->version));
+    print_json(write_fields(*reply));
   else if (!reply->done)
     console::print_error("kahuna: there is no such key\n");
   return reply->done ? kSuccess : kNegative;

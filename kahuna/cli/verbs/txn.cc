@@ -44,7 +44,7 @@ class Txn final : public Verb {
     });
     if (!reply) return failed(reply.error(), connect);
     const std::vector<Step>& steps = reply->held ? plan->then : plan->otherwise;
-    connect.json ? print_json(*reply, steps) : print(*reply, steps);
+    connect.json ? print_json(to_json(*reply, steps)) : print(*reply, steps);
     return reply->held ? kSuccess : kNegative;
   }
 
@@ -53,7 +53,7 @@ class Txn final : public Verb {
     const bool is_stdin = file_.empty() || file_ == "-";
     ASSIGN_OR_RETURN(const std::string bytes, is_stdin ? console::read_standard_input(kTextBytesMax)
                                                        : console::read_file(file_, kTextBytesMax));
-    ASSIGN_OR_RETURN(const std::string text, console::decode_text(bytes));
+    ASSIGN_OR_RETURN(const std::string text, text::decode_text(bytes));
     return read_plan(text);
   }
 
@@ -76,27 +76,26 @@ class Txn final : public Verb {
     }
   }
 
-  static void print_json(const client::PlanReply& reply, const std::vector<Step>& steps) {
-    std::string results;
+  static Object to_json(const client::PlanReply& reply, const std::vector<Step>& steps) {
+    std::vector<std::string> results;
     for (size_t i = 0; i < reply.results.size() && i < steps.size(); ++i) {
       const Found& found = reply.results[i];
-      if (i > 0) results += ",";
-      results += "{" + json_bytes("key", steps[i].key);
-      if (steps[i].what == Step::What::kPut) results += ",\"step\":\"put\"";
-      if (steps[i].what == Step::What::kDelete)
-        results += fmt::format(",\"step\":\"del\",\"deleted\":{}", found.done);
-      if (steps[i].what == Step::What::kGet)
-        results += fmt::format(",\"step\":\"get\",\"found\":{}", found.done);
-      if (steps[i].what == Step::What::kGet && found.done)
-        results += "," + json_bytes("value", found.value.value);
-      // Not told of keys that the transaction has written itself.
+      const Step::What what = steps[i].what;
+      Object out;
+      out.text_or_bytes("key", steps[i].key);
+      if (what == Step::What::kPut) out.text("step", "put");
+      if (what == Step::What::kDelete) out.text("step", "del").truth("deleted", found.done);
+      if (what == Step::What::kGet) out.text("step", "get").truth("found", found.done);
+      if (what == Step::What::kGet && found.done) out.text_or_bytes("value", found.value.value);
+      // Keys that the transaction has written itself come without a revision.
       if (found.value.revision.value() >= 0)
-        results += fmt::format(",\"revision\":{}{}", found.value.revision.value(),
-                               version_members(found.value.version));
-      results += "}";
+        out.number("revision", found.value.revision.value())
+            .append(version_fields(found.value.version));
+      results.push_back(out.take());
     }
-    console::print("{{\"succeeded\":{}{},\"replayed\":{},\"results\":[{}]}}\n", reply.held,
-                   version_members(reply.version), reply.replayed, results);
+    Object out;
+    out.truth("succeeded", reply.held).append(version_fields(reply.version));
+    return out.truth("replayed", reply.replayed).list("results", std::move(results));
   }
 
   std::string file_;

@@ -4,6 +4,7 @@
 #include <unistd.h>
 
 #include <algorithm>
+#include <ranges>
 #include <span>
 
 #include "kahuna/access/secrets.h"
@@ -67,7 +68,7 @@ class WishVerb : public Verb {
   virtual Result<> complete(access::Wish& wish, const std::vector<std::string>& given) = 0;
   virtual void print_list(const access::Users& all, bool json) const = 0;
   virtual void print_done(bool json) const {
-    if (json) console::write("{\"done\":true}\n");
+    if (json) print_json(Object().truth("done", true));
   }
 
  private:
@@ -127,24 +128,21 @@ class UserVerb final : public WishVerb {
     std::vector<std::vector<std::string>> rows{{"USER", "PASSWORD", "ROLES", "TOKENS"}};
     std::vector<std::string> objects;
     for (const auto& [who, user] : all.users) {
-      std::string roles, tokens;
-      const auto add = [json](std::string& list, const std::string& item) {
-        list += (list.empty() ? "" : ",") + (json ? json_string(item) : item);
-      };
-      for (const std::string& role : user.roles) add(roles, role);
-      for (const auto& [label, digest] : user.tokens) add(tokens, label);
-      rows.push_back({who, user.password_hash.empty() ? "no" : "yes", roles, tokens});
-      objects.push_back(fmt::format(R"({{"name":{},"password":{},"roles":[{}],"tokens":[{}]}})",
-                                    json_string(who), !user.password_hash.empty(), roles, tokens));
+      const auto tokens = std::views::keys(user.tokens);
+      rows.push_back({who, user.password_hash.empty() ? "no" : "yes",
+                      fmt::format("{}", fmt::join(user.roles, ",")),
+                      fmt::format("{}", fmt::join(tokens, ","))});
+      Object out;
+      out.text("name", who).truth("password", !user.password_hash.empty());
+      objects.push_back(out.values("roles", user.roles).values("tokens", tokens).take());
     }
-    console::write(json ? fmt::format("{{\"users\":[{}]}}\n", fmt::join(objects, ","))
-                        : table(rows));
+    json ? print_json(Object().list("users", std::move(objects))) : console::write(table(rows));
   }
 
   void print_done(bool json) const override {
     if (token_.empty()) return WishVerb::print_done(json);
-    console::write(json ? fmt::format("{{\"done\":true,\"token\":\"{}\"}}\n", token_)
-                        : token_ + "\n");
+    json ? print_json(Object().truth("done", true).text("token", token_))
+         : console::write(token_ + "\n");
   }
 
   std::string password_file_ = "-", token_;
@@ -197,16 +195,15 @@ class RoleVerb final : public WishVerb {
         const auto [space, prefix] = keyspace::split_grant(stored);
         rows.push_back({role, access::name_of(right),
                         console::in_quotes(prefix) +
-                            (space.empty() ? "" : " in the keyspace " + json_string(space))});
-        its.push_back(fmt::format(R"({{"right":"{}",{}{}}})", access::name_of(right),
-                                  json_bytes("prefix", prefix),
-                                  space.empty() ? "" : "," + json_bytes("keyspace", space)));
+                            (space.empty() ? "" : " in the keyspace " + text::quoted(space))});
+        Object out;
+        out.text("right", access::name_of(right)).text_or_bytes("prefix", prefix);
+        if (!space.empty()) out.text_or_bytes("keyspace", space);
+        its.push_back(out.take());
       }
-      objects.push_back(
-          fmt::format(R"({{"name":{},"grants":[{}]}})", json_string(role), fmt::join(its, ",")));
+      objects.push_back(Object().text("name", role).list("grants", std::move(its)).take());
     }
-    console::write(json ? fmt::format("{{\"roles\":[{}]}}\n", fmt::join(objects, ","))
-                        : table(rows));
+    json ? print_json(Object().list("roles", std::move(objects))) : console::write(table(rows));
   }
 
   std::string keyspace_;

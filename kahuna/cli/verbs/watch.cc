@@ -81,11 +81,11 @@ class Watch final : public Verb {
  private:
   static void print(const Event& event, bool json) {
     if (json) {
-      const std::string value =
-          event.what == Event::What::kPut ? "," + json_bytes("value", event.value) : "";
-      console::print("{{\"event\":\"{}\",{}{},\"revision\":{}{},\"token\":\"{}\"}}\n",
-                     name_of(event.what), json_bytes("key", event.key), value,
-                     event.revision.value(), version_members(event.version), event.token);
+      Object out;
+      out.text("event", name_of(event.what)).text_or_bytes("key", event.key);
+      if (event.what == Event::What::kPut) out.text_or_bytes("value", event.value);
+      out.number("revision", event.revision.value()).append(version_fields(event.version));
+      print_json(out.text("token", event.token));
     } else {
       console::print("{}\t{}{}{}\n", name_of(event.what), console::listed(event.key),
                      event.what == Event::What::kPut ? "\t" : "",
@@ -94,7 +94,7 @@ class Watch final : public Verb {
   }
   static void print_mark(const std::string& token, bool json) {
     if (json)
-      console::print("{{\"event\":\"progress\",\"token\":\"{}\"}}\n", token);
+      print_json(Object().text("event", "progress").text("token", token));
     else
       console::print("progress\t{}\n", token);
   }

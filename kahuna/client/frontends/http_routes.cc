@@ -1,11 +1,11 @@
 #include "kahuna/client/frontends/http_routes.h"
 
 #include <algorithm>
-#include <array>
 #include <charconv>
 
 #include "kahuna/client/frontends/original_type.h"
 #include "kahuna/text/encoding.h"
+#include "kahuna/text/writer.h"
 
 namespace kahuna::client {
 namespace {
@@ -17,34 +17,6 @@ int64_t number_at(std::string_view text, int64_t absent = 0) {
   int64_t number = absent;
   std::from_chars(text.data(), text.data() + text.size(), number);
   return number;
-}
-
-// Reads up to the first character that is no digit of base64.
-std::string from_base64(std::string_view text) {
-  static const std::array<int8_t, 256> kValues = [] {
-    std::array<int8_t, 256> values;
-    values.fill(-1);
-    int8_t value = 0;
-    for (const char c : std::string_view("ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz"
-                                         "0123456789+/"))
-      values[static_cast<uint8_t>(c)] = value++;
-    return values;
-  }();
-  std::string bytes(text.size() * 3 / 4, '\0');
-  size_t size = 0;
-  uint32_t bits = 0;
-  int count = 0;
-  for (const char c : text) {
-    const int8_t value = kValues[static_cast<uint8_t>(c)];
-    if (value < 0) break;
-    bits = bits << 6 | static_cast<uint32_t>(value);
-    count += 6;
-    if (count < 8) continue;
-    count -= 8;
-    bytes[size++] = static_cast<char>(bits >> count);
-  }
-  bytes.resize(size);
-  return bytes;
 }
 
 // Takes the fields of a flat JSON object one after the other, in the order in which the server writes them.
@@ -66,7 +38,7 @@ class FieldReader {
     if (!at.starts_with('"')) return {};
     const std::string_view digits = at.substr(1, at.find('"', 1) - 1);
     rest_.remove_prefix(digits.size() + 1);
-    return from_base64(digits);
+    return text::from_base64(digits).value_or("");
   }
 
  private:
@@ -75,17 +47,18 @@ class FieldReader {
 
 class FirstRoutes final : public HttpRoutes {
  public:
-  explicit FirstRoutes(bool ephemeral) : durability_(ephemeral ? "0" : "1") {}
+  explicit FirstRoutes(bool ephemeral) : durability_(ephemeral ? 0 : 1) {}
 
   bool offers(const PointRequest&) const override { return true; }
 
   void write(const PointRequest& request, std::string_view host, std::string& out) const override {
     static constexpr std::string_view kNames[] = {"set", "delete", "get", "exists"};
-    std::string body = R"({"key":)" + console::json_string(request.key);
-    if (request.kind == Kind::kPut) body += R"(,"value":")" + console::base64(request.value) + '"';
-    if (request.conditions) add_conditions(*request.conditions, body);
-    if (!request.writes()) body += R"(,"revision":-1)";
-    body += R"(,"durability":)" + durability_ + '}';
+    text::Object fields;
+    fields.text("key", request.key);
+    if (request.kind == Kind::kPut) fields.text("value", text::to_base64(request.value));
+    if (request.conditions) add_conditions(*request.conditions, fields);
+    if (!request.writes()) fields.number("revision", -1);
+    const std::string body = fields.number("durability", durability_).take();
     out += "POST /v1/kv/try-";
     out += kNames[static_cast<size_t>(request.kind)];
     out += " HTTP/1.1\r\n";
@@ -113,17 +86,15 @@ class FirstRoutes final : public HttpRoutes {
   }
 
  private:
-  static void add_conditions(const SetOptions& conditions, std::string& body) {
+  static void add_conditions(const SetOptions& conditions, text::Object& fields) {
     const uint32_t flags = flags_of(conditions);
     if (flags == 0) return;
-    body += R"(,"flags":)" + std::to_string(flags);
-    if (conditions.if_value)
-      body += R"(,"compareValue":")" + console::base64(*conditions.if_value) + '"';
-    if (conditions.if_revision)
-      body += R"(,"compareRevision":)" + std::to_string(conditions.if_revision->value());
+    fields.number("flags", flags);
+    if (conditions.if_value) fields.bytes("compareValue", conditions.if_value);
+    if (conditions.if_revision) fields.number("compareRevision", conditions.if_revision->value());
   }
 
-  const std::string durability_;
+  const int durability_;
 };
 
 void add_encoded(std::string_view key, std::string& out) {

@@ -34,7 +34,7 @@ PointClient::~PointClient() {
 std::string PointClient::authorization() const {
   const auto& [user, secret] = options_.credentials;
   if (user.empty()) return secret.empty() ? "" : "Bearer " + secret;
-  return "Basic " + console::base64(user + ":" + secret);
+  return "Basic " + text::to_base64(user + ":" + secret);
 }
 
 // --- operations ---

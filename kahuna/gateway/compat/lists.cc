@@ -1,11 +1,11 @@
 #include <algorithm>
 #include <array>
-#include <charconv>
 #include <utility>
 
 #include "kahuna/gateway/compat/parts.h"
 #include "kahuna/gateway/compat/session_asks.h"
 #include "kahuna/partition/kinds.h"
+#include "kahuna/text/encoding.h"
 #include "kahuna/txn/attempt.h"
 #include "schemas/body.h"
 #include "schemas/keys_generated.h"
@@ -124,28 +124,16 @@ Entry listed_entry(const Asking& asking, txn::Item item, bool ephemeral) {
 
 // The mark, and all in hexadecimal digits.
 std::string write_cursor(const Cursor& cursor) {
-  constexpr std::string_view kDigits = "0123456789abcdef";
-  std::string text(kCursorMark);
-  const auto add = [&](uint8_t byte) {
-    text += kDigits[byte >> 4];
-    text += kDigits[byte & 15];
-  };
+  std::string bytes;
   for (int shift = 56; shift >= 0; shift -= 8)
-    add(static_cast<uint8_t>(cursor.at.value() >> shift));
-  for (const char c : cursor.last) add(static_cast<uint8_t>(c));
-  return text;
+    bytes += static_cast<char>(cursor.at.value() >> shift);
+  return std::string(kCursorMark) + text::to_hex(bytes + cursor.last);
 }
 
 std::optional<Cursor> read_cursor(std::string_view text) {
   constexpr size_t kTimeBytes = 8;
-  if (!text.starts_with(kCursorMark) || text.size() % 2 != 0) return std::nullopt;
-  std::string bytes;
-  for (size_t i = kCursorMark.size(); i < text.size(); i += 2) {
-    uint8_t byte = 0;
-    const char* begin = text.data() + i;
-    if (std::from_chars(begin, begin + 2, byte, 16).ptr != begin + 2) return std::nullopt;
-    bytes.push_back(static_cast<char>(byte));
-  }
+  if (!text.starts_with(kCursorMark)) return std::nullopt;
+  const std::string bytes = text::from_hex(text.substr(kCursorMark.size())).value_or("");
   if (bytes.size() <= kTimeBytes) return std::nullopt;
   uint64_t at = 0;
   for (size_t i = 0; i < kTimeBytes; ++i) at = at << 8 | static_cast<uint8_t>(bytes[i]);

@@ -3,19 +3,14 @@
 #include "kahuna/gateway/redis/commands.h"
 #include "kahuna/gateway/redis/known_scripts.h"
 #include "kahuna/gateway/redis/text.h"
+#include "kahuna/text/encoding.h"
 #include "runtime/digest.h"
 
 namespace kahuna::gateway::redis {
 namespace {
 
 std::string hash_of(std::string_view text) {
-  constexpr std::string_view kDigits = "0123456789abcdef";
-  std::string result;
-  for (const char c : sha1(text)) {
-    const auto byte = static_cast<uint8_t>(c);
-    result += {kDigits[byte >> 4], kDigits[byte & 15]};
-  }
-  return result;
+  return text::to_hex(sha1(text));
 }
 
 Reply not_known() {

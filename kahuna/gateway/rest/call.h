@@ -6,6 +6,7 @@
 #include <string>
 #include <string_view>
 
+#include "kahuna/gateway/compat/operations.h"
 #include "kahuna/text/reader.h"
 #include "kahuna/text/writer.h"
 #include "net/codec/http/exchange.h"
@@ -65,7 +66,7 @@ inline Named named(const Reader& in, std::string_view field) {
   return its;
 }
 inline original::Within within(const Reader& in) {
-  return {.session = in.moment("transactionId"),
+  return {.session = in.moment<original::Moment>("transactionId"),
           .coordinator_key = in.text("coordinatorKey"),
           .operation_high = in.natural("operationIdHigh"),
           .operation_low = in.natural("operationIdLow")};

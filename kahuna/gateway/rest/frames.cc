@@ -18,9 +18,9 @@ original::Watch read_watch(const Reader& in) {
                         .ephemeral = durability == 0,
                         .keys_only = in.truth("keysOnly"),
                         .partitions = in.integers("partitions"),
-                        .since = {in.moment("resumeFrom")}};
+                        .since = {in.moment<original::Moment>("resumeFrom")}};
   for (const Reader& cursor : in.objects("resumePartitions").value_or(std::vector<Reader>()))
-    watch.since.push_back(cursor.moment("timestamp"));
+    watch.since.push_back(cursor.moment<original::Moment>("timestamp"));
   return watch;
 }
 

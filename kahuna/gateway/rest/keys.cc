@@ -29,7 +29,7 @@ original::Read read_in(const Reader& in) {
   Named key = named(in, "key");
   return {.key = std::move(key.name),
           .revision = in.long_integer("revision", -1),
-          .at = in.moment("readTimestamp"),
+          .at = in.moment<original::Moment>("readTimestamp"),
           .ephemeral = key.ephemeral,
           .within = within(in)};
 }
@@ -133,8 +133,8 @@ Reply delete_many(Call& call) {
 }
 Reply read_many(Call& call, bool only_asks) {
   const auto items = call.in.objects("items");
-  const original::Moment at = call.in.moment("readTimestamp");
-  const bool is_within = bool(call.in.moment("transactionId"));
+  const original::Moment at = call.in.moment<original::Moment>("readTimestamp");
+  const bool is_within = bool(call.in.moment<original::Moment>("transactionId"));
   if (!items || is_within) return no_items();
   std::vector<original::Read> all;
   for (const Reader& item : *items) all.emplace_back(read_in(item)).at = at;

@@ -43,7 +43,7 @@ Reply reply_of(original::Page page) {
 original::Read prefix_in(const Reader& in) {
   Named key = named(in, "prefixKey");
   return {.key = std::move(key.name),
-          .at = in.moment("readTimestamp"),
+          .at = in.moment<original::Moment>("readTimestamp"),
           .ephemeral = key.ephemeral,
           .within = within(in)};
 }
@@ -65,7 +65,7 @@ Reply by_range(Call& call) {
       .bounds = bounds_in(call.in, std::move(prefix.name)),
       .limit = call.in.integer("limit", std::numeric_limits<int32_t>::max()),
       .cursor = call.in.text_if("cursor"),
-      .at = call.in.moment("readTimestamp"),
+      .at = call.in.moment<original::Moment>("readTimestamp"),
       .ephemeral = prefix.ephemeral,
       .within = within(call.in)};
   if (call.is_wrong()) return {};

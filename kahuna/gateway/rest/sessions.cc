@@ -20,7 +20,7 @@ Reply begin(Call& call) {
                               .is_optimistic = in.integer("lockingType") == 1,
                               .only_durable = in.integer("decisionDurability") == 1,
                               .validates_reads = in.integer("readValidation") == 1,
-                              .at = in.moment("readTimestamp")};
+                              .at = in.moment<original::Moment>("readTimestamp")};
   if (call.is_wrong()) return {};
   original::Moment session;
   const original::End begun = call.operations.begin(call.s, begin, session);
@@ -110,7 +110,7 @@ Reply told(const original::Hold& hold) {
 }
 Reply hold(Call& call) {
   const std::string holder = call.in.text("holderId");
-  const original::Moment at = call.in.moment("timestamp");
+  const original::Moment at = call.in.moment<original::Moment>("timestamp");
   const int32_t lease_ms = call.in.integer("leaseMs");
   if (call.is_wrong()) return {};
   return told(call.operations.hold(call.s, holder, at, lease_ms));
@@ -142,7 +142,7 @@ Reply hold_history(Call& call) {
           std::min<uint64_t>(in.natural("operation"), std::numeric_limits<uint8_t>::max())),
       .holder = in.text("holderId"),
       .partitions = in.integers("partitions"),
-      .at = in.moment("timestamp"),
+      .at = in.moment<original::Moment>("timestamp"),
       .lease_ms = in.integer("leaseMs"),
       .ids = in.texts("holdIds")};
   if (call.is_wrong()) return {};

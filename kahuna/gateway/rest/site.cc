@@ -7,6 +7,7 @@
 #include "kahuna/gateway/rest/call.h"
 #include "kahuna/gateway/rest/parameters.h"
 #include "kahuna/gateway/rest/people.h"
+#include "net/codec/http/limits.h"
 
 namespace kahuna::gateway::rest {
 namespace {
@@ -71,7 +72,8 @@ class Rest final : public http::Site {
       if (!fields) return refuse(*answer, 400, kBadAddress);
       body = *std::move(fields);
     }
-    if (const Result<> taken = head.charge->take(Reader::memory_for(body)); !taken)
+    if (const Result<> taken = head.charge->take(Reader::memory_for(body, http::kItemBytes));
+        !taken)
       return refuse(*answer, taken.error());
     auto reader = Reader::parse(body);
     if (!reader) return refuse(*answer, 400, reader.error().text);

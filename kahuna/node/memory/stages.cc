@@ -1,17 +1,9 @@
 #include "kahuna/node/memory/stages.h"
 
 #include "kahuna/node/status.h"
+#include "kahuna/text/writer.h"
 
 namespace kahuna::node {
-namespace {
-
-std::string numbers_json(const auto& numbers) {
-  std::string out;
-  for (const auto each : numbers) out += (out.empty() ? "" : ",") + std::to_string(each);
-  return "[" + out + "]";
-}
-
-}  // namespace
 
 StageTimes stages_of(const NodeStatus& status) {
   StageTimes all;
@@ -22,13 +14,15 @@ StageTimes stages_of(const NodeStatus& status) {
 }
 
 std::string stages_json(const StageTimes& times) {
-  std::string out =
-      "{\"bounds_us\":" + numbers_json(FineLatencies::kBoundsMicros) + ",\"reached\":{";
+  text::Object reached;
   for (size_t i = 0; i < times.size(); ++i)
-    out += (i == 0 ? "\"" : ",\"") + std::string(kStages[i]) +
-           "\":{\"sum_ns\":" + std::to_string(times[i].nanos) +
-           ",\"counts\":" + numbers_json(times[i].counts) + "}";
-  return out + "}}";
+    reached.object(
+        kStages[i],
+        text::Object().number("sum_ns", times[i].nanos).values("counts", times[i].counts));
+  return text::Object()
+      .values("bounds_us", FineLatencies::kBoundsMicros)
+      .object("reached", reached)
+      .take();
 }
 
 }  // namespace kahuna::node
