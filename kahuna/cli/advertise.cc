@@ -19,7 +19,7 @@ bool is_literal(const std::string& host) {
          inet_pton(AF_INET6, host.c_str(), &parsed) == 1;
 }
 
-// Of a network that the Internet does not route to.
+// Whether the address lies in a network that the Internet does not route to.
 bool is_private(const std::string& address) {
   in_addr parsed;
   if (inet_pton(AF_INET, address.c_str(), &parsed) != 1)
@@ -34,7 +34,7 @@ const Address* own_entry(const ServerOptions& options) {
   return nullptr;
 }
 
-// Some other node that the flags name is on another machine.
+// Whether the flags name a node on another machine.
 bool has_others_elsewhere(const ServerOptions& options, const Machine& machine) {
   std::vector<std::string> hosts;
   for (const auto& [name, address] : options.founders)
@@ -74,7 +74,7 @@ Result<> check_addresses(const ServerOptions& options) {
   if (options.joins && is_wildcard(options.listen.host) && !options.advertise)
     return fail(ErrorCode::kInvalid,
                 "--listen " + to_string(options.listen) +
-                    " does not tell the other nodes where this one is: add --advertise HOST:PORT, "
+                    " gives the other nodes no address for this one: add --advertise HOST:PORT, "
                     "or listen on one address of this machine");
   return {};
 }
@@ -85,12 +85,12 @@ Result<Advertised> choose_address(const ServerOptions& options, const Machine& m
   if (options.advertise) return Advertised{.address = options.advertise};
   if (is_wildcard(listen.host)) {
     if (entry && !is_wildcard(entry->host)) return Advertised{};
-    // A node that founds a cluster alone: members that come later are told this.
+    // This node founds a cluster alone. Later members learn this address.
     Advertised chosen;
     const auto& own = machine.addresses;
     chosen.address = Address{own.empty() ? "127.0.0.1" : own.front(), listen.port};
     if (own.size() > 1)
-      chosen.warning = "this machine has several addresses; others are told " +
+      chosen.warning = "this machine has several addresses; it advertises " +
                        to_string(*chosen.address) + ": choose with --advertise HOST:PORT";
     return chosen;
   }
@@ -114,7 +114,7 @@ Result<Advertised> choose_address(const ServerOptions& options, const Machine& m
     return Advertised{.founder_entry_outdated = true,
                       .warning = "--founders has this node at " + to_string(*entry) +
                                  ", but it listens on " + to_string(listen) +
-                                 ": a cluster that is founded already is told the latter; "
+                                 ": a cluster that is founded already uses the latter; "
                                  "--advertise HOST:PORT decides it"};
   if (only_here && !is_loopback(entry->host) && has_others_elsewhere(options, machine))
     return Advertised{.warning = means + ": the other nodes reach " + to_string(*entry) +

@@ -1,6 +1,6 @@
-// Which address of itself a server tells the other nodes and its clients: --advertise, or else its
-// own entry in --founders, or else --listen. An address that no other node could reach is
-// refused here, with the reason.
+// Chooses the address that a server advertises to other nodes and clients: --advertise, or else its own
+// entry in --founders, or else --listen. Refuses an address that no other node could reach, and gives
+// the reason.
 #pragma once
 
 #include <functional>
@@ -17,15 +17,15 @@ namespace kahuna::cli {
 Result<> check_addresses(const ServerOptions& options);
 
 struct Machine {
-  // The addresses of a name or literal; none when it is not known. May block.
+  // Resolves a name or literal; empty if it is unknown. May block.
   std::function<std::vector<std::string>(const std::string& host)> resolve;
-  std::vector<std::string> addresses;  // of its interfaces, but for loopback
+  std::vector<std::string> addresses;  // of its interfaces, except loopback
 };
 
 struct Advertised {
-  std::optional<Address> address;  // none: what --founders or --listen say
-  // The own entry in --founders is where this machine was earlier: --listen counts, once the
-  // cluster is founded.
+  std::optional<Address> address;  // none: use --founders or --listen
+  // The node's entry in --founders is an earlier address of this machine. Once the cluster is founded,
+  // the node advertises --listen.
   bool founder_entry_outdated = false;
   std::string warning;  // for people; may be empty
 };

@@ -53,7 +53,7 @@ Result<std::string> flag_with_value(const std::string& name, const std::string& 
   return bad_argument(name + " takes no value, or true or false; it has '" + value + "'");
 }
 
-// The option that "-ttl" stands for, also with the longer dashes of word processors; or "".
+// Returns the option that "-ttl" stands for, also with the longer dashes of word processors; or "".
 std::string option_behind_wrong_dash(const Grammar& grammar, std::string_view word) {
   for (const std::string_view dash : {"-", "\u2013", "\u2014", "\u2212"}) {
     if (!word.starts_with(dash)) continue;
@@ -120,7 +120,7 @@ Result<Arguments> sort_arguments(const Grammar& grammar, const std::vector<std::
       const std::string meant = option_behind_wrong_dash(grammar, word);
       if (!meant.empty() && sorted.words.size() >= grammar.required_words)
         return bad_argument("'" + word + "' is no option; write " + meant +
-                            " with two plain dashes, or put data behind --");
+                            " with two plain dashes, or put data after --");
       sorted.words.push_back(word);
     } else if (const std::optional<bool> takes_value = grammar.takes_value(name); !takes_value) {
       sorted.options.push_back(word);  // CLI11 reports it

@@ -35,18 +35,18 @@ Takes takes_named(std::string_view name);
 Result<std::string> clean_argument(std::string_view typed, Takes takes);
 
 struct Grammar {
-  // Nothing: the verb has no such option. Otherwise whether "--name" takes a value.
+  // Returns whether "--name" takes a value; nullopt if the verb has no such option.
   std::function<std::optional<bool>(const std::string& name)> takes_value;
   size_t required_words = 0;
-  bool runs_program = false;  // the words behind the required ones are a program and its arguments
+  bool runs_program = false;  // a program and its arguments follow the required arguments
 };
 struct Arguments {
   std::vector<std::string> options;  // each value follows its option as a separate element
-  std::vector<std::string> words;    // all others; only -h is a short option
+  std::vector<std::string> words;    // the positional arguments; only -h is a short option
 };
-// Sorts the arguments behind a verb. kInvalid for an option whose value was left out, for a flag
-// with a value that is no boolean, for an option with a wrong dash where it would pass as data, and
-// for an option that may be meant for the verb or for its program.
+// Separates a verb's options from its positional arguments. kInvalid for an option without its value, a
+// flag whose value is not a boolean, an option with a wrong dash that would pass as data, and an option
+// that could belong to the verb or to its program.
 Result<Arguments> sort_arguments(const Grammar& grammar, const std::vector<std::string>& typed);
 
 // kInvalid if the environment lacks `variable` and has a misspelling of it.

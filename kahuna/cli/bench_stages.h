@@ -1,4 +1,4 @@
-// `kahuna bench --stages`: reads the status of every node when the measured time begins, and when it has ended.
+// `kahuna bench --stages`: reads every node's status at the start and the end of the measurement.
 #pragma once
 
 #include <memory>

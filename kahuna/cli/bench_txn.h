@@ -1,4 +1,4 @@
-// Transactions as a load of 'kahuna bench'.
+// The transaction workloads of 'kahuna bench'.
 #pragma once
 
 #include <string>
@@ -8,13 +8,13 @@
 
 namespace kahuna::cli {
 
-// The two keys that one transaction is about: of one partition, or of any two.
+// The two keys of one transaction: in one partition, or in any two.
 struct TxnKeys {
   std::string first, second;
 };
 
-// kTxn and kTxnSpread read both keys and then write them; kTxnOnce does so in one request, on the condition that
-// neither holds something else than before.
+// kTxn and kTxnSpread read both keys and then write them. kTxnOnce does so in one request, on the
+// condition that neither key has changed.
 // kScript reads the first key and writes both; kScriptTxn does the same step by step, and kScriptTurn with
 // ephemeral keys.
 void run_txn(Host& host, client::Client& client, Workload workload, const TxnKeys& keys,

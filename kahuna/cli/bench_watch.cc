@@ -61,14 +61,14 @@ class WatchBench {
                                         .raw("p99", micros(latencies_.percentile(99, 100)))));
     else
       console::print(
-          "{} watches were told of {:.0f} events a second; {} after a write (median), {} (99%)\n",
+          "{} watches received {:.0f} events a second; {} after a write (median), {} (99%)\n",
           options_.connections, rate, short_duration(latencies_.percentile(50, 100)),
           short_duration(latencies_.percentile(99, 100)));
     return kSuccess;
   }
 
  private:
-  // The value says when it was written, by this clock.
+  // The value holds the time of its write, by this clock.
   void write() {
     const uint64_t rate = options_.rate > 0 ? options_.rate : kUsualRate;
     const std::string key = fmt::format("{}{}", options_.prefix, written_++ % options_.keys);

@@ -1,4 +1,4 @@
-// The end of a certificate, as the server's log and `kahuna doctor` describe it.
+// Describes a certificate's expiry for the server's log and `kahuna doctor`.
 #pragma once
 
 #include <string>

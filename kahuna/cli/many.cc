@@ -21,8 +21,8 @@ std::vector<std::string> keys_of(const Options& options) {
   return keys;
 }
 
-// Runs `start(client, done)` and prints each result by `show(value)`, which returns its text, its JSON
-// and whether it counts as success. The worst status of all.
+// Runs `start(client, done)` and prints each result. `show(value)` returns its text, its JSON and
+// whether it counts as success. Returns the worst exit status.
 template <class T, class Start, class Show>
 int print_all(World& world, const ConnectOptions& connect, const std::vector<std::string>& keys,
               Start start, Show show) {

@@ -1,4 +1,4 @@
-// `put`, `get`, `exists` and `delete` of several keys at once, and of all that begin alike.
+// `put`, `get`, `exists` and `delete` of several keys at once, or of all keys with a prefix.
 #pragma once
 
 #include "kahuna/cli/options.h"

@@ -11,7 +11,7 @@ namespace kahuna::cli {
 
 class Pager {
  public:
-  // Both outlive it.
+  // Both arguments outlive the pager.
   Pager(World& world, client::Client& client) : world_(world), client_(client) {}
   ~Pager();
   Pager(const Pager&) = delete;

@@ -38,7 +38,7 @@ CLI::Option* typed(CLI::Option* option, Takes takes) {
   return option->type_name(std::string(name_of(takes)));
 }
 
-// Applies clean_argument() to every argument of the verb. Verb::Word::takes states the defaults.
+// Applies clean_argument() to every argument of the verb. Verb::Argument::takes states the defaults.
 void make_strict(CLI::App& verb) {
   for (CLI::Option* option : verb.get_options()) {
     if (option->get_items_expected_max() == 0) continue;
@@ -452,7 +452,7 @@ Result<Words> with_dashes_as_data(const CLI::App& verb, const Words& typed_words
   return all;
 }
 
-// Adds a word behind the verb. Verb::Word::takes states the defaults.
+// Adds a word behind the verb. Verb::Argument::takes states the defaults.
 template <class T>
 CLI::Option* add_word(CLI::App& verb, const std::string& name, T& target, const std::string& help,
                       bool required = true, std::optional<Takes> takes = std::nullopt) {
@@ -510,7 +510,7 @@ class Parser {
     take_mark_off(put_.value);
     const std::shared_ptr<Verb> called = find(app_.get_subcommands().front()->get_name());
     if (std::vector<std::string>* rest = called ? called->rest().target : nullptr) {
-      for (const Verb::Word& word : called->words()) take_mark_off(*word.target);
+      for (const Verb::Argument& word : called->arguments()) take_mark_off(*word.target);
       for (std::string& word : *rest) take_mark_off(word);
     }
     Result<Invocation> invocation = collect();
@@ -569,12 +569,12 @@ class Parser {
 
   void declare(Verb& verb) {
     CLI::App* app = app_.add_subcommand(std::string(verb.name()), std::string(verb.help()));
-    for (const Verb::Word& word : verb.words())
+    for (const Verb::Argument& word : verb.arguments())
       add_word(*app, word.name, *word.target, word.help, word.required, word.takes);
     if (const Verb::Rest rest = verb.rest(); rest.target)
       add_word(*app, rest.name, *rest.target, rest.help, false);
     for (const Verb::Flag& flag : verb.flags()) app->add_flag(flag.name, *flag.target, flag.help);
-    for (const Verb::Word& option : verb.options())
+    for (const Verb::Argument& option : verb.options())
       typed(app->add_option(option.name, *option.target, option.help),
             option.takes.value_or(Takes::kText))
           ->capture_default_str()

@@ -40,8 +40,8 @@ class StatusRequests {
   size_t waiting_ = 0;
 };
 
-// A node that answers at several addresses ("localhost") counts once, at the one that the cluster
-// knows it by.
+// A node that answers at several addresses ("localhost") counts once, at its address in the member
+// list.
 void leave_out_aliases(CalledNodes& nodes, const std::vector<Address>& known) {
   std::map<std::string, Address> chosen;  // by the node's number
   for (const RollCall::Node& node : nodes) {
@@ -123,7 +123,7 @@ size_t RollCall::without_quorum() const {
     answered.insert(node.status["node"].text);
     const std::set<std::string> reached = reached_by(node.status);
     for (const Json& each : node.status["partitions"].items) {
-      // A replica that comes or goes may not know the voters.
+      // A replica that is being added or removed may not know the voters.
       if (each["passing"].is_true() && each["role"].text != "leader") continue;
       if (each["voters"].items.empty()) continue;
       seen.insert(each["id"].text);

@@ -1,4 +1,4 @@
-// The status of every node of a cluster, and what follows from all of them together.
+// Collects the status of every node of a cluster, and derives which members and partitions are up.
 //
 // This machine may reach fewer nodes than the nodes reach each other. So a member also counts as up
 // when a node that answers is connected to it.
@@ -16,7 +16,7 @@ struct RollCall {
   struct Node {
     Address address;
     Result<std::string> text = fail(ErrorCode::kTimeout, "no answer in time");
-    Json status = {};  // null: the node has not answered, or its answer is no JSON
+    Json status = {};  // null: no answer, or the answer is not JSON
   };
   struct Member {
     std::string name, node, address;
@@ -25,16 +25,16 @@ struct RollCall {
   std::vector<Node> nodes;      // by address
   std::vector<Member> members;  // without removed ones
 
-  // The member that belongs at the node's address, whoever answers there; null: there is none.
+  // The member that is listed at the node's address, even if another node answers there; or null.
   const Member* member_at(const Node& node) const;
   // The members that vote and are down, as "n2, n3".
   std::string voters_down() const;
-  // The partitions of which no node reaches a majority of the voters.
+  // The number of partitions in which no node reaches a majority of the voters.
   size_t without_quorum() const;
   size_t partitions() const;
 };
 
-// Asks the endpoints, then the nodes that their greetings name.
+// Queries the endpoints, then the nodes that their handshakes name.
 RollCall call_roll(World& world, client::Client& client, const std::vector<Address>& endpoints);
 
 }  // namespace kahuna::cli

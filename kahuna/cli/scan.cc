@@ -54,7 +54,7 @@ class Scan {
     return bound.empty() || bound.starts_with(bucket + "/") ? bound : bucket + "/" + bound;
   }
 
-  // Servers of the first release know nothing but scans from the start.
+  // Servers of the first release support only scans from the start.
   bool is_plain() const {
     return how_.at == kLatest && how_.from.empty() && how_.to.empty() && !how_.descending &&
            how_.only == client::RangeOptions::Only::kAll;

@@ -70,8 +70,7 @@ std::string reason_of(const client::ScriptOutcome& outcome) {
                                outcome.items[0].revision);
     case Kind::kDoesNotExist: return "there is no such key";
     case Kind::kErrored: return "the script failed";
-    case Kind::kInvalidInput:
-      return "a command was given what it cannot take, such as a time below 0";
+    case Kind::kInvalidInput: return "a command has an invalid argument, such as a time below 0";
     case Kind::kAborted: return "the script was not committed";
     default: return "";
   }
@@ -87,11 +86,11 @@ void print_outcome(const client::ScriptOutcome& outcome, Form form) {
   const bool is_list = outcome.items.size() > 1;
   for (const Item& item : outcome.items) {
     if (!item.value) continue;
-    if (form == Form::kTold && is_list && item.key)
+    if (form == Form::kInteractive && is_list && item.key)
       console::write(console::listed(*item.key) + "\t");
     console::write((is_list ? console::listed_value(*item.value) : *item.value) + "\n");
   }
-  // As the verb `exists` has it.
+  // The same as the verb `exists`.
   if (outcome.kind == Kind::kExists) console::write("yes\n");
   if (form == Form::kPlain || outcome.items.empty() || outcome.items[0].value) return;
   if (outcome.kind == Kind::kSet) console::print("revision {}\n", outcome.items[0].revision);

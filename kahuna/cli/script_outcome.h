@@ -1,4 +1,4 @@
-// The outcome of a script, for people and for programs.
+// Prints the outcome of a script as text or JSON.
 #pragma once
 
 #include <string>
@@ -14,12 +14,12 @@ std::string_view name_of(client::ScriptOutcome::Kind kind);
 // The exit status.
 int status_of(const client::ScriptOutcome& outcome);
 
-// Why it came to nothing, for people; empty if it did not.
+// The reason for a failure, as a message; empty on success.
 std::string reason_of(const client::ScriptOutcome& outcome);
 
-// To stdout. kPlain: the values alone, a line each. kTold: for people at a prompt, also what became
-// of a command without a value, and the keys of a list. kJson: all that is known.
-enum class Form : uint8_t { kPlain, kTold, kJson };
+// Prints to stdout. kPlain: only the values, one a line. kInteractive: also the result of a command
+// without a value, and the keys of a list. kJson: all fields.
+enum class Form : uint8_t { kPlain, kInteractive, kJson };
 void print_outcome(const client::ScriptOutcome& outcome, Form form);
 
 }  // namespace kahuna::cli

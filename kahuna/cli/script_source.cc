@@ -76,7 +76,7 @@ Result<ScriptParameters> read_parameters(const std::vector<std::string>& words,
     const std::string whole = "@" + name;
     for (const auto& [other, value] : parameters)
       if (other == whole) return wrong("the parameter " + whole + " is given twice");
-    // A script that cannot be read is refused by the server, which says why.
+    // The server refuses a script that does not parse, and gives the reason.
     if (tokens && std::find(used.begin(), used.end(), whole) == used.end())
       return wrong(unused(whole, used));
     parameters.emplace_back(whole, word.substr(sign + 1));

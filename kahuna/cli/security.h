@@ -1,4 +1,4 @@
-// The settings about TLS and credentials, of servers and of verbs, and the files that they name.
+// The TLS and credential settings of servers and verbs, and the reading of their files.
 #pragma once
 
 #include <memory>
@@ -20,10 +20,11 @@ Result<tls::Pem> read_pem(const TlsFiles& files);
 // The errors name the files.
 Result<tls::Context> make_context(const TlsFiles& files, const tls::Pem& pem);
 
-// One line, without its end. The path "-" means standard input; at a terminal `prompt` asks for it, without echo.
+// Reads one line, without its end. The path "-" means standard input; a terminal shows `prompt` and
+// does not echo.
 Result<std::string> read_secret(const std::string& path, const std::string& prompt);
 
-// Of a verb that asks a cluster.
+// The settings of a verb that calls a cluster.
 struct ClientSecurity {
   struct Settings {
     TlsFiles files;
@@ -43,7 +44,7 @@ struct ServerSecurity {
   std::string root_password_file, audit_log;
   bool client_cert_auth = false;
   std::string cors, host_whitelist;  // with commas
-  // Those two lists, after check_server_security(). Origins are spelled as browsers send them.
+  // Returns those two lists, after check_server_security(). Origins are spelled as browsers send them.
   std::vector<std::string> origins, hosts;
 };
 // Afterwards each port has its own files, or none. `is_alone`: the node has no peers.

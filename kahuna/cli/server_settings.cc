@@ -116,7 +116,7 @@ Result<ServerOptions> check_server(const RawServer& raw) {
                 "--join names this node's own --listen " + raw.listen +
                     " only; name nodes of the cluster, or write --join wait and have 'kahuna "
                     "members add " +
-                    raw.listen + "' asked of it");
+                    raw.listen + "' sent to it");
   if (options.founders.empty() && !options.joins)
     options.founders.emplace_back(options.name, options.listen);
   const bool listed =

@@ -1,4 +1,4 @@
-// The settings of `kahuna server`: as they are typed, and checked.
+// The settings of `kahuna server`: their raw form, and its validation.
 #pragma once
 
 #include <cstdint>

@@ -37,7 +37,7 @@ Result<Address> read_address(const std::string& where, std::string_view text, Po
   Result<Address> address = parse_address(*clean);
   if (!address) return refuse(address.error().text);
   if (address->port == 0 && port == Port::kNamed)
-    return refuse("'" + *clean + "' has port 0, where no server can be asked");
+    return refuse("'" + *clean + "' has port 0, where no server can listen");
   return address;
 }
 

@@ -1,5 +1,5 @@
-// Settings that are read the same way wherever they stand: lists, addresses, names, words, numbers.
-// `where` a setting was said (a flag, a variable, a line of a file) opens the text of its error.
+// Parses lists, addresses, names, choices and numbers alike in flags, variables and files. `where`
+// names the setting's source, and opens the text of its error.
 #pragma once
 
 #include <cstdint>
@@ -14,19 +14,19 @@
 
 namespace kahuna::cli {
 
-// A variable of the environment, trimmed; one without anything in it counts as none.
+// Returns an environment variable, trimmed. An empty one counts as unset.
 std::optional<std::string> environment(const std::string& name);
 
 // The parts of a list with commas, trimmed, without empty ones.
 std::vector<std::string> parts_of(std::string_view list);
 
-// HOST:PORT. Port 0 is for an address to listen on only: it has the system pick one.
+// HOST:PORT. Port 0 lets the system pick a port, and is valid only for listening.
 enum class Port : uint8_t { kNamed, kAny };
 Result<Address> read_address(const std::string& where, std::string_view text,
                              Port port = Port::kNamed);
 Result<std::vector<Address>> read_addresses(const std::string& where, std::string_view list);
 
-// The nodes that a client asks: addresses, or URLs without a path. https:// needs `has_tls`.
+// A client's endpoints: addresses, or URLs without a path. https:// needs `has_tls`.
 Result<std::vector<Address>> read_endpoints(const std::string& where, std::string_view list,
                                             bool has_tls);
 
@@ -34,7 +34,7 @@ Result<> check_name(const std::string& where, const std::string& name);
 Result<> one_of(const std::string& where, const std::string& value,
                 const std::vector<std::string>& allowed);
 
-// Takes over a setting of a variable or file.
+// Assigns a setting from a variable or file.
 Result<> assign(std::string& target, console::Setting kind, const std::string& text,
                 const std::string& where);
 Result<> assign(uint64_t& target, console::Setting kind, const std::string& text,

@@ -67,7 +67,7 @@ bool StageFigures::add(const Json& before, const Json& after) {
   return true;
 }
 
-// Takes the times within a range to be spread evenly.
+// Assumes that the times within a range are spread evenly.
 Duration StageFigures::percentile(const Stage& stage, double share) const {
   double rank = share * static_cast<double>(stage.count), from_us = 0;
   for (size_t i = 0; i < bounds_us_.size(); ++i) {
@@ -95,7 +95,7 @@ std::string StageFigures::text() const {
     rows.push_back({stage.name, std::to_string(stage.count)});
     for (const Duration time : times_of(stage)) rows.back().push_back(short_duration(time));
   }
-  std::string out = "no stages: the nodes told of no durable writes in that time\n";
+  std::string out = "no stages: the nodes reported no durable writes in that time\n";
   if (!stages_.empty())
     out = fmt::format("time since the leader received a write, on {}:\n{}",
                       fmt::join(counted_, ", "), table(rows));

@@ -1,4 +1,5 @@
-// The times at which writes reached each stage (kahuna/node/memory/stages.h) between two readings of the nodes' status.
+// Computes when writes reached each stage (kahuna/node/memory/stages.h), from two readings of the
+// nodes' status.
 #pragma once
 
 #include <cstdint>
@@ -15,7 +16,7 @@ using StatusByName = std::map<std::string, Json>;
 
 class StageFigures {
  public:
-  // Leaves out a node that is missing from a reading, has restarted between them, or tells no stages.
+  // Omits a node that is missing from a reading, has restarted between them, or reports no stages.
   StageFigures(const StatusByName& before, const StatusByName& after);
 
   std::string text() const;

@@ -11,7 +11,7 @@
 namespace kahuna::cli {
 namespace {
 
-// Exactly `digits` of them.
+// Reads exactly `digits` digits.
 std::optional<int> number_at(std::string_view& text, size_t digits) {
   if (text.size() < digits || text.starts_with('-')) return std::nullopt;
   const std::string_view part = text.substr(0, digits);

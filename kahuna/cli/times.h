@@ -1,4 +1,4 @@
-// Durations and moments as people write them.
+// Parses and prints the durations and times of the command line.
 #pragma once
 
 #include <optional>
@@ -23,7 +23,7 @@ struct Moment {
 };
 Result<Moment> read_moment(std::string_view name, std::string_view text);
 
-// "" for the latest; asks the cluster for its time when that is needed.
+// Converts `moment` to a version; "" means the latest. Requests the cluster's time if needed.
 Result<Timestamp> resolve(World& world, client::Client& client, const std::string& moment);
 
 // "2026-12-21T08:30:00.123Z"

@@ -1,5 +1,5 @@
-// Transactions as text, in the form that etcdctl's txn reads: conditions, steps, else other steps; an empty line
-// ends each part.
+// Parses a transaction in the text format of `etcdctl txn`: conditions, steps, and else-steps. An empty
+// line ends each part.
 //
 //   mod("config/a") = "0"
 //   value("config/b") != "old"
@@ -17,7 +17,7 @@
 
 namespace kahuna::cli {
 
-// `text` is as text::decode_text() leaves it. kInvalid names the line, and what may stand there.
+// `text` comes from text::decode_text(). kInvalid names the line and its valid forms.
 Result<client::Plan> read_plan(std::string_view text);
 
 }  // namespace kahuna::cli

@@ -1,5 +1,5 @@
-// Words of a line, as people type them in files and at a prompt: parted by blanks, in quotes where
-// they hold some.
+// Splits a line of a file or prompt into words, as a shell does: blanks separate them, and quotes
+// protect blanks.
 //
 //   put "two words" 'as "it" is: \n' one\ word "\t\x41\u00e9"
 #pragma once
@@ -22,7 +22,7 @@ class WordReader {
   bool at_end() const { return rest_.empty(); }
   void skip_blanks();
   bool take(std::string_view text);
-  // A word, in quotes or not; outside of them it ends at a blank or at one of `ends`.
+  // Reads a word. Outside quotes it ends at a blank or at one of `ends`.
   Result<std::string> word(std::string_view ends = {});
 
  private:

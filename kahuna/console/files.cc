@@ -12,7 +12,7 @@
 namespace kahuna::console {
 namespace {
 
-std::string reserved;  // why nobody may read standard input
+std::string reserved;  // the reason why standard input is unavailable
 
 Error file_error(const char* verb, const std::string& name) {
   const ErrorCode code = errno == ENOENT   ? ErrorCode::kNotFound

@@ -1,4 +1,4 @@
-// Whole files that people name. Every error names the path and the system's reason.
+// Reads and writes whole files that the user names. Every error gives the path and the system's reason.
 #pragma once
 
 #include <cstddef>
@@ -9,13 +9,14 @@
 
 namespace kahuna::console {
 
-// Its exact bytes. kNotFound; kTooLarge beyond `bytes_max`; kIo.
+// Returns the exact bytes. kNotFound; kTooLarge beyond `bytes_max`; kIo.
 Result<std::string> read_file(const std::string& path, size_t bytes_max = size_t{4} << 30);
-// The same of standard input, to its end.
+// The same for standard input, to its end.
 Result<std::string> read_standard_input(size_t bytes_max);
-// From now on read_standard_input() fails as kInvalid, with this text: somebody else reads it.
+// Reserves standard input for another reader: read_standard_input() then fails with kInvalid and this
+// text.
 void reserve_standard_input(std::string reason);
-// As decode_text() (encoding.h) leaves it.
+// Returns the file as decode_text() (kahuna/text/encoding.h) converts it.
 Result<std::string> read_text_file(const std::string& path, size_t bytes_max = size_t{4} << 30);
 
 // Replaces the content, or makes the file.

@@ -1,4 +1,4 @@
-// Keys, other names and values in listings and messages.
+// Quotes keys, other names and values for listings and messages.
 //
 // The quoted form is "a\nb\x1b\u200b". The shell and `kahuna txn` read it back. Two different names
 // never have the same form, and no form holds a control character.
@@ -12,7 +12,7 @@ namespace kahuna::console {
 
 enum class Reader : uint8_t {
   kProgram,  // a pipe or file: only control characters need quotes
-  kPerson    // a terminal or a message: so does everything that the eye would miss
+  kPerson    // a terminal or a message: invisible characters need them too
 };
 
 std::string in_quotes(std::string_view name);

@@ -17,7 +17,7 @@ namespace {
 bool protects_output = false, protects_errors = false;
 
 // Does not return for a closed pipe.
-void tell_loss(int error) {
+void report_loss(int error) {
   if (error == EPIPE) {
     ::signal(SIGPIPE, SIG_DFL);
     sigset_t pipe;
@@ -31,7 +31,7 @@ void tell_loss(int error) {
 }
 
 [[noreturn]] void end(int error) {
-  tell_loss(error);
+  report_loss(error);
   ::_exit(kOutputLost);
 }
 
@@ -80,13 +80,13 @@ int finish(int status) {
   errno = 0;
   const bool failed_before = std::ferror(stdout) != 0;
   bool written = std::fflush(stdout) == 0 && !failed_before;
-  // Some file systems tell when a file is closed that they have no room.
+  // Some file systems report a full disk only when the file is closed.
   if (written) {
     const int copy = ::dup(STDOUT_FILENO);
     written = copy < 0 || ::close(copy) == 0;
   }
   if (written) return status;
-  tell_loss(errno != 0 ? errno : EIO);
+  report_loss(errno != 0 ? errno : EIO);
   return status == 0 ? kOutputLost : status;
 }
 

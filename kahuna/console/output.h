@@ -1,7 +1,7 @@
 // Standard output and standard error of a process.
 //
-//   O1 no result is lost in silence: when standard output takes no more, the process ends. A closed
-//      pipe ends it as SIGPIPE ends other programs, without a word; any other error is told, and
+//   O1 no result is lost silently: the process ends when a write to standard output fails. A closed
+//      pipe ends it without a message, as SIGPIPE does; any other error is reported, and
 //      the exit status is kOutputLost.
 //   O2 a message to standard error that cannot be written is dropped.
 //
@@ -18,12 +18,12 @@ namespace kahuna::console {
 // Exit status: the answer could not be written. The request itself was carried out.
 inline constexpr int kOutputLost = 5;
 
-// Opens 0, 1 and 2 where the caller left them closed, so that no file or socket gets such a number
-// and reads or receives what is meant for a person. Call before anything is opened.
+// Opens descriptors 0, 1 and 2 if they are closed, so that no file or socket gets such a number and is
+// mistaken for a standard stream. Call before anything is opened.
 void open_missing_descriptors();
 
-// From now on, messages and all output to a terminal are printable() (encoding.h), so stored bytes
-// cannot change a terminal's state or spoil a log. Results in files and pipes keep all bytes.
+// From now on, messages and all output to a terminal pass through text::printable(), so stored bytes
+// cannot change a terminal's state or corrupt a log. Results in files and pipes keep all bytes.
 void protect_terminals();
 // Whether protect_terminals() has found a terminal on standard output.
 bool writes_to_terminal();

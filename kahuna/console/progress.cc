@@ -40,7 +40,7 @@ bool shows_progress() {
 void show_progress(std::string_view text) {
   if (!shows_progress()) return;
   is_showing = true;
-  flush();  // what came before is seen before
+  flush();  // earlier output appears first
   const std::string line = "\r\033[K" + std::string(text.substr(0, columns()));
   std::fwrite(line.data(), 1, line.size(), stderr);
   std::fflush(stderr);

@@ -1,5 +1,5 @@
-// One line on a terminal that says how far long work is, and goes away before anything else is
-// printed. Without a terminal on standard error, nothing is written.
+// A progress line on the terminal, which is erased before any other output. Nothing is written unless
+// standard error is a terminal.
 #pragma once
 
 #include <chrono>
@@ -9,11 +9,11 @@
 
 namespace kahuna::console {
 
-// Whether somebody sees a progress line: asked anew each time, since a child process may have other
+// Whether standard error is a terminal. Checks on every call, since a child process may have other
 // descriptors.
 bool shows_progress();
 
-// Replaces the line. Text is ASCII; what is longer than the terminal is wide is cut off.
+// Replaces the line. The text is ASCII, and is cut to the terminal's width.
 void show_progress(std::string_view text);
 void hide_progress();
 
@@ -21,7 +21,7 @@ void hide_progress();
 std::string progress_text(uint64_t done, uint64_t all, std::string_view things,
                           std::chrono::duration<double> elapsed);
 
-// A pace for lines of progress: due() is true at once, and then at most every interval.
+// Limits the rate of progress lines: due() is true at once, and then at most once an interval.
 class Pace {
  public:
   explicit Pace(std::chrono::milliseconds interval = std::chrono::milliseconds(200))

@@ -1,6 +1,6 @@
-// A setting as somebody typed it: in a flag, a variable of the environment or a file. All settings
-// go through here, so that each means the same wherever it stands. Keys and values of the store are
-// no settings: their bytes are the caller's.
+// Cleans and validates a setting from a flag, an environment variable or a file. All settings pass
+// through here, so each means the same in every source. Keys and values of the store are not settings,
+// and keep their bytes.
 #pragma once
 
 #include <cstdint>
@@ -16,10 +16,9 @@ std::string_view trimmed(std::string_view text);
 
 enum class Setting : uint8_t { kNumber, kText, kPath };
 
-// The setting, trimmed. kInvalid, with a text that begins with the setting in quotes, for what
-// cannot be meant: quotes that no shell took away, control characters; in a text or path, a dash at
-// the front, as when the value was left out; in a path, a '~' or '$' that no shell replaced,
-// or the form of a URL or of a path on another host.
+// Returns the setting, trimmed. kInvalid, with a text that begins with the quoted setting, for likely
+// mistakes: leftover quotes or control characters; a leading dash in a text or path, as when the value
+// was omitted; and in a path, an unexpanded '~' or '$', or the form of a URL or remote path.
 Result<std::string> clean_setting(std::string_view typed, Setting kind);
 
 }  // namespace kahuna::console

@@ -6,7 +6,7 @@
 namespace kahuna {
 namespace {
 
-// Standard streams, locks, directories, the listener, and files that are written anew.
+// Standard streams, locks, directories, the listener, and files that are being rewritten.
 constexpr uint64_t kOfProcess = 16;
 // An event loop's own, and those of its disk.
 constexpr uint64_t kOfLoop = 6;

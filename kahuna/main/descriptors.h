@@ -1,6 +1,5 @@
-// How a server shares out the descriptors that its process may have (ulimit -n): what journal,
-// engine and peers may need is kept back, and clients get the rest. A node without a descriptor for
-// its next log segment would have to stop.
+// Divides a server's file descriptors (ulimit -n): journal, engine and peers get a reserve, and clients
+// get the rest. A node without a descriptor for its next log segment would have to stop.
 #pragma once
 
 #include <cstddef>
@@ -12,13 +11,13 @@ namespace kahuna {
 
 struct Descriptors {
   size_t segments = 0;   // of the journals, per event loop
-  int engine_files = 0;  // RocksDB's tables and the like; -1: as many as it likes
+  int engine_files = 0;  // RocksDB's tables and other files; -1: no limit
   size_t clients = 0;    // connections
-  size_t nodes = 0;      // connections accepted beyond these, for peers and those yet to greet
+  size_t nodes = 0;      // further connections, for peers and for pending handshakes
 };
 
-// `limit`: of the process; `others`: nodes that are expected at present, of which there may come
-// more where there is room. kInvalid: the limit is too low for any server.
+// `limit` is the process's limit. `others` is the present number of peers; more may join if descriptors
+// remain. kInvalid: the limit is too low for any server.
 Result<Descriptors> share_descriptors(uint64_t limit, size_t loops, size_t others);
 
 }  // namespace kahuna

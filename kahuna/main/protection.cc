@@ -126,13 +126,13 @@ Result<> Protection::adopt(Port& port, const Result<tls::Pem>& pem) {
   if (!context.is_valid_at(host_.clock->wall()))
     return fail(ErrorCode::kInvalid,
                 path + " has expired, or is not valid yet; renew it, or set the clock");
-  // Ports that share the node's files take or refuse them together.
+  // Ports that share the node's files accept or refuse them together.
   if (port.files == native_.files) RETURN_IF_ERROR(check_for_peers(port, context));
   if (port.context->native() && !tls::is_usable_as(context, tls::Side::kServer))
     return fail(ErrorCode::kInvalid,
                 path + " is not for servers; issue it with extendedKeyUsage=serverAuth");
   if (&port == &http_ || &port == &etcd_) context.offer_http();
-  // The probes of Kubernetes present no certificate, so the AccessPolicy asks for it on that port.
+  // Kubernetes probes present no certificate, so on that port the AccessPolicy requires it instead.
   if (options_.security.client_cert_auth && &port != &http_) tls::require_peer_certificate(context);
   port.passes_peers = verify_for_both_sides(context, context, host_.clock->wall()).has_value();
   *port.context = std::move(context);
@@ -187,14 +187,14 @@ void Protection::look_later(Port& port) {
 }
 
 void Protection::consider(Port& port, const Result<tls::Pem>& pem) {
-  const std::string before = std::exchange(port.trouble, {});
+  const std::string before = std::exchange(port.last_error, {});
   // An unchanged certificate that has expired gets its warning, too.
   if (pem && *pem == port.pem && port.context->is_valid_at(host_.clock->wall())) return;
   const Result<> adopted = adopt(port, pem);
   if (adopted) return log_.info("tls-reloaded", {{"port", port.name}});
-  port.trouble = adopted.error().text;
-  if (port.trouble != before)
-    log_.warn("tls-not-reloaded", {{"port", port.name}, {"text", port.trouble}});
+  port.last_error = adopted.error().text;
+  if (port.last_error != before)
+    log_.warn("tls-not-reloaded", {{"port", port.name}, {"text", port.last_error}});
 }
 
 void Protection::warn_of_expiry(Port& port) {

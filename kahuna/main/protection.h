@@ -1,6 +1,6 @@
-// A server's certificates, root password and audit log, from and to their files. Lives on the home loop.
+// Loads a server's certificates and root password, and writes its audit log. Lives on the main loop.
 //
-//   P1 changed certificate files count for new connections within kLookInterval;
+//   P1 new connections use changed certificate files within kLookInterval;
 //   P2 files that cannot be used, or that peers would refuse, leave the earlier certificates in place, and the log says why;
 //   P3 the log warns once a day of a certificate that expires within tls::kExpiryWarning.
 #pragma once
@@ -18,7 +18,7 @@ class Protection {
  public:
   static constexpr Duration kLookInterval = Duration::seconds(1);
 
-  // All outlive it, and the loop does not run after it.
+  // All arguments outlive it, and the loop does not run after its destruction.
   Protection(Host& host, const cli::ServerOptions& options, cli::Log& log);
   // Reads the files; blocks. Warns of ports that other machines reach without TLS or users.
   Result<> open();
@@ -37,7 +37,7 @@ class Protection {
     cli::TlsFiles files;
     tls::Pem pem;                           // in use
     std::shared_ptr<tls::Context> context;  // null: no TLS
-    std::string trouble;                    // as last logged
+    std::string last_error;                 // the last error logged
     Time next_warning;                      // P3
     bool passes_peers = false;              // its CAs accepted `context` when it was adopted
   };

@@ -47,7 +47,7 @@ class Backup final : public Verb {
     return "save one moment of the whole cluster; or list or check saved ones";
   }
   bool is_about_keys() const override { return false; }
-  std::vector<Word> words() override {
+  std::vector<Argument> arguments() override {
     return {{"target", "a directory, or - for standard output; or the word list or check",
              &take_.directory, true, Takes::kPathOrStream},
             {"path", "after list or check: a directory, a file, or - for standard input", &path_,
@@ -57,7 +57,7 @@ class Backup final : public Verb {
     return {
         {"--full", "save everything, even if the directory has an earlier backup", &take_.full}};
   }
-  std::vector<Word> options() override {
+  std::vector<Argument> options() override {
     return {
         {"--mib-per-second", "read the cluster at this rate at most; 0: no limit", &rate_, false},
         {"--keep-history",

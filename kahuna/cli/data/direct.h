@@ -1,4 +1,4 @@
-// Lets a verb ask a cluster in direct style, and reports the errors of verbs that also use files.
+// Blocking calls to a cluster for verbs, and error reports for verbs that also use files.
 #pragma once
 
 #include "kahuna/cli/text.h"
@@ -39,7 +39,7 @@ Result<std::vector<T>> ask_each(World& world, size_t count, Start start) {
   return results;
 }
 
-// As failed(). An error of a file or directory gets no advice about the cluster, and status 1.
+// Like failed(), but a file error gets status 1 and no advice about the cluster.
 inline int failed_with_files(const Error& error, const ConnectOptions& connect) {
   using enum ErrorCode;
   for (const ErrorCode code : {kDamaged, kIo, kNotFound, kInUse, kVersion}) {

@@ -15,13 +15,13 @@ class Doctor final : public Verb {
  public:
   std::string_view name() const override { return "doctor"; }
   std::string_view help() const override {
-    return "check this machine and the cluster, and say how to mend each fault";
+    return "check this machine and the cluster, and say how to fix each fault";
   }
   bool is_about_keys() const override { return false; }
-  std::vector<Word> words() override {
+  std::vector<Argument> arguments() override {
     return {{"part", "machine | cluster; without it, both", &part_, false}};
   }
-  std::vector<Word> options() override {
+  std::vector<Argument> options() override {
     return {{"--data", "check the disk of this directory, with a few synced writes", &data_, false,
              Takes::kPath}};
   }

@@ -82,7 +82,7 @@ void examine_node(const Json& node, const std::set<std::string>& up, Findings& f
 // False: some partitions cannot serve.
 bool examine_partitions(const Statuses& nodes, const std::set<std::string>& up,
                         Findings& findings) {
-  std::map<std::string, const Json*> partitions;  // as their leaders see them, if they have one
+  std::map<std::string, const Json*> partitions;  // the leader's view, if there is a leader
   size_t count = 0;
   for (const auto& [number, node] : nodes) {
     count = std::max<size_t>(count,

@@ -19,38 +19,38 @@ namespace {
 using NamedFields = std::map<std::string, std::string>;
 constexpr uint64_t kEntryTtlMsMax = uint64_t{100} * 365 * 86'400'000;
 
-std::unexpected<Error> unfit(std::string why) {
+std::unexpected<Error> bad_entry(std::string why) {
   return fail(ErrorCode::kInvalid, std::move(why));
 }
 
 // Accepts only the canonical form, whose unused bits are zero.
 Result<std::string> base64_field(std::string_view field) {
   std::string bytes = text::from_base64(field).value_or("");
-  if (text::to_base64(bytes) != field) return unfit("a field is not base64 with padding");
+  if (text::to_base64(bytes) != field) return bad_entry("a field is not base64 with padding");
   return bytes;
 }
 
 Result<std::string> bytes_named(NamedFields& fields, const std::string& name) {
   const bool is_encoded = fields.contains(name + "_base64");
   if (is_encoded == fields.contains(name))
-    return unfit(fmt::format("give either '{0}' or '{0}_base64'", name));
+    return bad_entry(fmt::format("give either '{0}' or '{0}_base64'", name));
   if (is_encoded) return base64_field(fields[name + "_base64"]);
   const std::string_view encoding = console::trimmed(fields["encoding"]);
   if (encoding == "base64") return base64_field(console::trimmed(fields[name]));
-  if (!encoding.empty()) return unfit("'encoding' must be empty or base64");
+  if (!encoding.empty()) return bad_entry("'encoding' must be empty or base64");
   return std::move(fields[name]);
 }
 
 // Checks the entry against the limits of a keyspace, and reads its lease.
 Result<> fit_for_keyspace(KeyEntry& entry, std::string_view lease) {
   if (entry.key.empty() || entry.key.size() > keyspace::kKeyBytesMax)
-    return unfit("a key has 1 to 8192 bytes");
+    return bad_entry("a key has 1 to 8192 bytes");
   if (entry.key.size() + entry.value.size() > keyspace::kAskBytesMax)
-    return unfit("key and value exceed 1.5 MiB");
+    return bad_entry("key and value exceed 1.5 MiB");
   if (lease.empty()) return {};
   const auto [end, error] = std::from_chars(lease.begin(), lease.end(), entry.lease, 16);
   if (error != std::errc() || end != lease.end())
-    return unfit("'lease' must be a hexadecimal id, as etcdctl prints it");
+    return bad_entry("'lease' must be a hexadecimal id, as etcdctl prints it");
   return {};
 }
 
@@ -61,21 +61,21 @@ Result<KeyEntry> entry_of(NamedFields fields, bool for_keyspace) {
   RETURN_IF_ERROR(for_keyspace ? fit_for_keyspace(entry, console::trimmed(fields["lease"]))
                                : partition::validate_key(entry.key));
   if (!for_keyspace && entry.value.size() > partition::kValueBytesMax)
-    return unfit("the value exceeds 1 MiB");
+    return bad_entry("the value exceeds 1 MiB");
   if (fields.contains("ttl"))
-    return unfit(
+    return bad_entry(
         "a field such as 'ttl' or 'expires' has no unit; call it 'ttl_ms' and give milliseconds, "
         "or "
         "remove it");
   std::string_view ttl = console::trimmed(fields["ttl_ms"]);
-  if (ttl.empty() && entry.lease != 0) return unfit("an entry with a 'lease' needs 'ttl_ms'");
+  if (ttl.empty() && entry.lease != 0) return bad_entry("an entry with a 'lease' needs 'ttl_ms'");
   if (ttl.empty()) return entry;
   if (ttl.ends_with(".0")) ttl.remove_suffix(2);  // as data frames write a column with gaps
   const auto [end, error] = std::from_chars(ttl.begin(), ttl.end(), entry.ttl_ms);
   if (error != std::errc() || end != ttl.end() ||
       entry.ttl_ms > (for_keyspace ? uint64_t{keyspace::kSecondsMax} * 1000 : kEntryTtlMsMax))
-    return unfit("'ttl_ms' is " + text::quoted(ttl.substr(0, 40)) +
-                 "; write milliseconds as digits only, up to 100 years");
+    return bad_entry("'ttl_ms' is " + text::quoted(ttl.substr(0, 40)) +
+                     "; write milliseconds as digits only, up to 100 years");
   return entry;
 }
 
@@ -119,18 +119,18 @@ class EntryReader {
     if (text.empty()) return fields;
     Result<Json> object = parse_json(text);
     if (!object || object->kind != Json::Kind::kObject)
-      return unfit((object ? "" : object.error().text + "; ") +
-                   "each line must be one JSON object, as 'jq -c' prints it");
+      return bad_entry((object ? "" : object.error().text + "; ") +
+                       "each line must be one JSON object, as 'jq -c' prints it");
     for (size_t i = 0; i < object->names.size(); ++i) {
       const std::string name = known_name(object->names[i], for_keyspace_);
       Json& item = object->items[i];
       if (name.empty() || item.kind == Json::Kind::kNull) continue;
       if (item.kind == Json::Kind::kArray || item.kind == Json::Kind::kObject)
-        return unfit("'" + name + "' must be a string or a number");
+        return bad_entry("'" + name + "' must be a string or a number");
       if (!fields.emplace(name, std::move(item.text)).second)
-        return unfit("'" + name + "' stands twice");
+        return bad_entry("'" + name + "' stands twice");
     }
-    if (fields.empty()) return unfit("the object has no 'key'");
+    if (fields.empty()) return bad_entry("the object has no 'key'");
     return fields;
   }
 
@@ -140,12 +140,12 @@ class EntryReader {
     std::string cell;
     while (rest_.starts_with('"')) {
       const size_t quote = rest_.find('"', 1);
-      if (quote == std::string_view::npos) return unfit("a quote is never closed");
+      if (quote == std::string_view::npos) return bad_entry("a quote is never closed");
       cell += take(quote + 1).substr(1);
     }
     cell.pop_back();
     if (has_more() && !ends.contains(rest_[0]))
-      return unfit("text follows a closing quote; write a quote inside a cell as \"\"");
+      return bad_entry("text follows a closing quote; write a quote inside a cell as \"\"");
     return cell;
   }
 
@@ -167,7 +167,7 @@ class EntryReader {
     }
     while (cells.size() > columns_.size() && cells.back().empty()) cells.pop_back();
     if (cells.size() > columns_.size())
-      return unfit(fmt::format(
+      return bad_entry(fmt::format(
           "the row has more cells than the header; put cells with '{}' in quotes", separator_));
     for (size_t i = 0; i < cells.size(); ++i) fields[columns_[i]] = std::move(cells[i]);
     return fields;
@@ -179,14 +179,14 @@ class EntryReader {
     };
     for (const std::string& cell : cells) {
       const std::string name = known_name(cell, for_keyspace_);
-      if (!name.empty() && has(name)) return unfit("the column '" + name + "' stands twice");
+      if (!name.empty() && has(name)) return bad_entry("the column '" + name + "' stands twice");
       if (!name.empty() && console::trimmed(cell) != cell)
-        return unfit("the header has blanks around '" + name +
-                     "'; remove them in all rows, since blanks count in keys and values");
+        return bad_entry("the header has blanks around '" + name +
+                         "'; remove them in all rows, since blanks count in keys and values");
       columns_.push_back(name);
     }
     if ((has("key") || has("key_base64")) && (has("value") || has("value_base64"))) return {};
-    return unfit(
+    return bad_entry(
         "the first line must be a JSON object, or a CSV header with the columns key and value");
   }
 
@@ -246,14 +246,14 @@ Result<std::vector<KeyEntry>> read_entries(std::string_view text, bool for_keysp
     if (fields && fields->empty()) continue;
     Result<KeyEntry> entry =
         fields ? entry_of(*std::move(fields), for_keyspace) : fail(fields.error());
-    if (!entry) return unfit(fmt::format("line {}: {}", line, entry.error().text));
+    if (!entry) return bad_entry(fmt::format("line {}: {}", line, entry.error().text));
     entries.emplace_back(*std::move(entry)).line = line;
   }
   std::unordered_map<std::string_view, size_t> lines;
   for (const KeyEntry& entry : entries)
     if (const auto [first, is_new] = lines.emplace(entry.key, entry.line); !is_new)
-      return unfit(fmt::format("line {}: its key is on line {} too; keep one of them", entry.line,
-                               first->second));
+      return bad_entry(fmt::format("line {}: its key is on line {} too; keep one of them",
+                                   entry.line, first->second));
   return entries;
 }
 

@@ -21,14 +21,14 @@ class Export final : public Verb {
     return "print keys and values of one moment as JSON Lines or CSV";
   }
   bool is_about_keys() const override { return false; }
-  std::vector<Word> words() override {
-    return {{"prefix", "the keys begin with this; without it, every key", &prefix_, false,
+  std::vector<Argument> arguments() override {
+    return {{"prefix", "only keys with this prefix; without it, every key", &prefix_, false,
              Takes::kBytes}};
   }
-  std::vector<Word> options() override {
+  std::vector<Argument> options() override {
     return {{"--format", "jsonl | csv", &format_, false},
-            {"--as-of", "the keys of then: 10m (ago), 2026-12-21T08:30:00Z, or a version", &as_of_,
-             false},
+            {"--as-of", "the keys at this time: 10m (ago), 2026-12-21T08:30:00Z, or a version",
+             &as_of_, false},
             {"--keyspace", "the keys of this keyspace of etcd's clients", &keyspace_, false},
             {"--revision", "with --keyspace: the keys at this revision", &revision_text_, false}};
   }
@@ -103,14 +103,14 @@ class Import final : public Verb {
     return "write the keys and values of a file of JSON Lines or CSV";
   }
   bool is_about_keys() const override { return false; }
-  std::vector<Word> words() override {
+  std::vector<Argument> arguments() override {
     return {{"file", "up to 1 GiB; - reads standard input", &path_, true, Takes::kPathOrStream}};
   }
   std::vector<Flag> flags() override {
     return {{"--nx", "leave keys that have a value as they are", &if_absent_},
             {"--dry-run", "write nothing, and print the entries as JSON Lines", &is_dry_}};
   }
-  std::vector<Word> options() override {
+  std::vector<Argument> options() override {
     return {{"--keyspace",
              "write to this keyspace of etcd's clients; it is created if it is missing", &keyspace_,
              false}};

@@ -15,11 +15,12 @@ using KeyspaceAsk = keyspace::Ask::What;
 Result<uint64_t> granted_ms(KeyspaceClient& client, const std::string& name, int64_t lease) {
   ASSIGN_OR_RETURN(const auto reply,
                    client.ask(name, {.what = KeyspaceAsk::kShowLease, .leases = {lease}}));
-  // A lease that has ended since the export's revision gets the shortest time.
+  // A lease that has expired since the export's revision gets the shortest time to live.
   return std::max(reply.leases.at(0).granted_seconds, keyspace::kLeaseSecondsMin) * 1000;
 }
 
-// Entries with a time to live and no lease share a new lease for each time. `revision` tells batches apart.
+// Entries with a time to live and no lease share one new lease per time. `revision` distinguishes
+// batches.
 int64_t lease_for(const KeyEntry& entry, int64_t revision) {
   if (entry.lease != 0 || entry.ttl_ms == 0) return entry.lease;
   return int64_t(hash64(as_bytes(std::to_string(entry.ttl_ms)), revision) >> 1 | 1);

@@ -11,7 +11,7 @@ namespace kahuna::cli {
 // `revision` 0 means the newest.
 Result<> export_keyspace(KeyspaceClient& client, const std::string& name, const std::string& prefix,
                          int64_t revision, bool as_csv);
-// Tells on standard error that a plain export has left the keyspaces out.
+// Warns on standard error that a plain export omits the keyspaces.
 void warn_of_keyspaces(KeyspaceClient& client);
 
 // Erases the line with which the export of a keyspace begins, and returns its revision. 0: there is no such line.

@@ -21,11 +21,11 @@ class KeyspaceVerb final : public Verb {
     return "show or change keyspaces: each is a separate etcd for etcd's clients";
   }
   bool is_about_keys() const override { return false; }
-  std::vector<Word> words() override {
+  std::vector<Argument> arguments() override {
     return {{"what", "list | create NAME | alter NAME | delete NAME", &what_},
             {"name", "of the keyspace", &name_, false}};
   }
-  std::vector<Word> options() override {
+  std::vector<Argument> options() override {
     return {{"--port", "create, alter: every node with --etcd serves it on this port; 0: on none",
              &port_text_, false},
             {"--for-user", "create, alter: this user owns it, and gets it on the port of --etcd",
@@ -41,7 +41,7 @@ class KeyspaceVerb final : public Verb {
 
   Result<> check() override {
     RETURN_IF_ERROR(
-        one_of("the word after 'keyspace'", what_, {"list", "create", "alter", "delete"}));
+        one_of("the argument after 'keyspace'", what_, {"list", "create", "alter", "delete"}));
     const bool has_settings = !(port_text_ + user_ + history_text_).empty() || no_user_;
     if (name_.empty() != (what_ == "list") ||
         (what_ != "create" && (has_settings != (what_ == "alter") || !revision_text_.empty())))

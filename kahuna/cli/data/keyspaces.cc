@@ -11,23 +11,24 @@ namespace kahuna::cli {
 namespace {
 
 Error error_of_refusal(std::string_view name, const keyspace::Reply& reply) {
-  const auto told = [&](ErrorCode code, const std::string& text) {
+  const auto refused = [&](ErrorCode code, const std::string& text) {
     return Error(code, fmt::format("the keyspace '{}' {}", name, text));
   };
   using enum keyspace::Refusal;
   switch (reply.refusal) {
     case kNoKeyspace:
-      return told(ErrorCode::kNotFound, "does not exist; see 'kahuna keyspace list'");
-    case kBeingDestroyed: return told(ErrorCode::kInUse, "is still being deleted; try again");
-    case kReplyLost: return told(ErrorCode::kUnknown, "has lost its answer");
+      return refused(ErrorCode::kNotFound, "does not exist; see 'kahuna keyspace list'");
+    case kBeingDestroyed: return refused(ErrorCode::kInUse, "is still being deleted; try again");
+    case kReplyLost: return refused(ErrorCode::kUnknown, "has lost its answer");
     case kLeaseNotFound:
-      return told(ErrorCode::kNotFound, "has ended a lease meanwhile; try again");
+      return refused(ErrorCode::kNotFound, "has ended a lease meanwhile; try again");
     case kCompacted:
     case kFutureRevision:
-      return told(ErrorCode::kInvalid,
-                  fmt::format("has only the revisions {} to {}",
-                              std::max<int64_t>(reply.status.compacted, 1), reply.status.revision));
-    default: return told(ErrorCode::kInvalid, "refuses the request; docs/etcd.md lists its limits");
+      return refused(ErrorCode::kInvalid, fmt::format("has only the revisions {} to {}",
+                                                      std::max<int64_t>(reply.status.compacted, 1),
+                                                      reply.status.revision));
+    default:
+      return refused(ErrorCode::kInvalid, "refuses the request; docs/etcd.md lists its limits");
   }
 }
 
@@ -86,9 +87,9 @@ Result<> KeyspaceClient::read(std::string_view name, const std::string& prefix, 
 Result<bool> KeyspaceClient::create(std::string_view name, int64_t revision,
                                     int64_t history_seconds) {
   // The records of an earlier keyspace of this name go in the background.
-  constexpr Duration kPatience = Duration::seconds(10), kPause = Duration::millis(50);
+  constexpr Duration kTimeout = Duration::seconds(10), kPause = Duration::millis(50);
   Clock& clock = *world_.host().clock;
-  for (const Time deadline = clock.now() + kPatience;;) {
+  for (const Time deadline = clock.now() + kTimeout;;) {
     const Result<Reply> reply =
         ask(name, {.what = Ask::What::kCreate, .revision = revision, .seconds = history_seconds},
             Refusal::kKeyspaceExists);

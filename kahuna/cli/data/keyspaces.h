@@ -1,4 +1,4 @@
-// Asks the keyspaces of etcd's clients through the native port, in direct style. It needs the right admin on all keys.
+// A blocking client of the etcd keyspaces, over the native port. It needs the admin right on all keys.
 #pragma once
 
 #include "kahuna/cli/verbs.h"
@@ -24,7 +24,8 @@ class KeyspaceClient {
 
   // Returns one page. Any refusal but `expected` is an error: kNotFound without the keyspace, else mostly kInvalid.
   Result<Reply> ask(std::string_view name, const Ask& request, Refusal expected = Refusal::kNone);
-  // Hands over the pairs under `prefix`, page by page, all at one revision. `revision` 0 means the newest.
+  // Delivers the pairs under `prefix`, page by page, all at one revision. `revision` 0 means the
+  // newest.
   Result<> read(std::string_view name, const std::string& prefix, int64_t revision,
                 Callback<Result<>(Reply&)> on_page);
   // False: it exists already.

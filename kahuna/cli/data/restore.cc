@@ -17,7 +17,7 @@ namespace {
 class Founder : public Verb {
  public:
   bool is_about_keys() const override { return false; }
-  std::vector<Word> options() override {
+  std::vector<Argument> options() override {
     return {
         {"--data", "an empty directory for the new node; several founders get one each inside it",
          &target_.directory, true, Takes::kPath},
@@ -124,12 +124,12 @@ class Restore final : public Founder {
   std::string_view help() const override {
     return "make the data directories of a new cluster from a backup";
   }
-  std::vector<Word> words() override {
+  std::vector<Argument> arguments() override {
     return {{"source", "a directory of backups, a file, or - for standard input", &source_.path,
              true, Takes::kPathOrStream}};
   }
-  std::vector<Word> options() override {
-    std::vector<Word> all = Founder::options();
+  std::vector<Argument> options() override {
+    std::vector<Argument> all = Founder::options();
     all.push_back(
         {"--backup", "an id of 'kahuna backup list'; without it, the newest", &source_.id, false});
     all.push_back({"--as-of",
@@ -179,7 +179,7 @@ class Recover final : public Founder {
   std::string_view help() const override {
     return "make a new cluster from the stopped survivors, when a majority is gone for good";
   }
-  std::vector<Word> words() override { return {}; }
+  std::vector<Argument> arguments() override { return {}; }
   Rest rest() override {
     return {"survivors", "the data directories of all nodes that are left", &survivors_};
   }

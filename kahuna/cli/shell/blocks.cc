@@ -40,7 +40,7 @@ bool is_member(const std::vector<Token>& tokens, size_t at) {
 
 Blocks blocks_of(std::string_view text) {
   const auto read = script::tokens_of(text);
-  if (!read) return {};  // a text ends with its line at the latest
+  if (!read) return {};  // a string never spans lines
   const std::vector<Token>& tokens = *read;
   int brackets = 0, blocks = 0, else_ifs = 0;
   bool awaits_do = false;

@@ -1,4 +1,4 @@
-// Whether the text of a script ends in the middle of something.
+// Detects whether a script's text ends inside a block or bracket.
 #pragma once
 
 #include <cstddef>
@@ -8,7 +8,7 @@ namespace kahuna::cli {
 
 struct Blocks {
   bool is_open = false;  // in a block or bracket
-  // Of a text that is not open: ENDs that it would lack if each ELSE IF had one of its own.
+  // For a text that is not open: the ENDs that it would lack if each ELSE IF needed its own.
   size_t ends_left = 0;
 };
 

@@ -69,7 +69,7 @@ void Completer::add_flags(std::string_view verb, std::string_view typed, Complet
 
 void Completer::add_keys(std::string_view typed, char quote, Completion& found) const {
   for (const std::string& key : keys_(std::string(typed))) {
-    // Keys that need escapes are left for people to type.
+    // Keys that need escapes are not completed.
     const bool is_plain =
         console::shown(key) == key && key.find_first_of("'\"`\\\n\t") == std::string::npos;
     if (!is_plain || !key.starts_with(typed)) continue;

@@ -1,4 +1,4 @@
-// Finishes words at the prompt: statements, functions, verbs with their flags, and keys of the cluster.
+// Tab completion at the prompt: statements, functions, verbs with their flags, and the cluster's keys.
 #pragma once
 
 #include <functional>
@@ -13,7 +13,7 @@ namespace kahuna::cli {
 
 class Completer {
  public:
-  // Keys that begin so. Those with a further '/' are shown as a folder, which ends in it.
+  // Returns the keys with a prefix. Keys with a further '/' appear as a folder that ends in '/'.
   using Keys = std::function<std::vector<std::string>(const std::string& prefix)>;
   Completer(const std::vector<VerbInfo>& verbs, Keys keys)
       : verbs_(verbs), keys_(std::move(keys)) {}

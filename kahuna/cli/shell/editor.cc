@@ -21,7 +21,7 @@ namespace {
 constexpr int kRemembered = 1000;
 constexpr std::array<int, 5> kSignals{SIGINT, SIGTERM, SIGHUP, SIGCONT, SIGWINCH};
 
-// Of signals that came since they were last looked at.
+// The signals that have arrived since the last check.
 std::array<volatile sig_atomic_t, kSignals.size()> came{};
 
 void note(int number) {
@@ -49,7 +49,7 @@ size_t columns() {
   return size.ws_col;
 }
 
-// The longest beginning that all have, in whole characters.
+// The longest common prefix, in whole characters.
 std::string common_beginning(const std::vector<Completion::Candidate>& candidates) {
   std::string common = candidates[0].text;
   for (const Completion::Candidate& each : candidates) {
@@ -70,7 +70,7 @@ struct Editor::State {
   FILE* output = nullptr;
   std::string prompt;
   std::array<struct sigaction, kSignals.size()> before{};
-  sigset_t waiting{};  // the mask while a key is waited for
+  sigset_t waiting{};  // the mask during the wait for a key
   bool interrupted = false;
   int ended_by = 0;
 
@@ -79,9 +79,9 @@ struct Editor::State {
     el_get(editor, EL_CLIENTDATA, &state);
     return *static_cast<State*>(state);
   }
-  static char* tell_prompt(EditLine* editor) { return of(editor).prompt.data(); }
+  static char* prompt_of(EditLine* editor) { return of(editor).prompt.data(); }
 
-  // False: the line is over.
+  // False: the line has ended.
   bool look_at_signals() {
     for (const int number : {SIGTERM, SIGHUP})
       if (has_come(number)) ended_by = number;
@@ -113,7 +113,7 @@ struct Editor::State {
       if (got <= 0) return static_cast<int>(got);
       const size_t read = std::mbrtowc(key, &byte, 1, &partial);
       if (read == static_cast<size_t>(-2)) continue;
-      if (read == static_cast<size_t>(-1)) {  // no character: as if it had not been typed
+      if (read == static_cast<size_t>(-1)) {  // invalid: ignore it
         partial = {};
         continue;
       }
@@ -174,7 +174,7 @@ Editor::Editor(std::function<Completion(std::string_view)> complete)
   ::history(state.history, &event, H_SETSIZE, kRemembered);
   ::history(state.history, &event, H_SETUNIQUE, 1);
   el_set(state.editor, EL_CLIENTDATA, &state);
-  el_set(state.editor, EL_PROMPT, &State::tell_prompt);
+  el_set(state.editor, EL_PROMPT, &State::prompt_of);
   el_set(state.editor, EL_EDITOR, "emacs");
   el_set(state.editor, EL_HIST, ::history, state.history);
   el_set(state.editor, EL_GETCFN, &State::read_key);
@@ -199,8 +199,8 @@ Editor::Line Editor::read(const std::string& prompt) {
   State& state = *state_;
   state.prompt = prompt;
   state.interrupted = false;
-  (void)has_come(SIGINT);  // it was for the last request
-  // Signals come while a key is waited for, and at no other time: none is missed.
+  (void)has_come(SIGINT);  // meant for the last request
+  // Signals are delivered only during the wait for a key, so none is missed.
   sigset_t held{};
   sigemptyset(&held);
   for (const int number : kSignals) sigaddset(&held, number);

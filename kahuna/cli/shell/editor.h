@@ -1,8 +1,8 @@
-// Lines typed at a terminal: editing, history and completion. The only user of libedit.
+// The line editor of the shell: editing, history and completion. The only user of libedit.
 //
-// While read() waits, Ctrl-C, SIGTERM and SIGHUP end it; the terminal is as it was when it returns. At
-// all other times of an Editor's life these signals are noted and do not end the process, unless others
-// handle them.
+// Ctrl-C, SIGTERM and SIGHUP interrupt read(), which restores the terminal before it returns. Outside
+// read() an Editor records these signals, so they do not end the process unless another handler takes
+// them.
 #pragma once
 
 #include <functional>
@@ -15,10 +15,10 @@ namespace kahuna::cli {
 
 // Words that may stand at the cursor.
 struct Completion {
-  size_t typed = 0;  // bytes before the cursor that a candidate takes the place of
+  size_t typed = 0;  // bytes before the cursor that a candidate replaces
   struct Candidate {
     std::string text;
-    bool is_whole = true;  // false: more follows it, as behind a folder
+    bool is_whole = true;  // false: more text follows, as after a folder
   };
   std::vector<Candidate> candidates;  // sorted
 };
@@ -30,13 +30,13 @@ class Editor {
     Kind kind = Kind::kEnd;
     std::string text;
   };
-  // `complete` is given the text before the cursor. At most one object at a time.
+  // `complete` receives the text before the cursor. At most one Editor exists at a time.
   explicit Editor(std::function<Completion(std::string_view)> complete);
   ~Editor();
   Editor(const Editor&) = delete;
 
   Line read(const std::string& prompt);
-  // For the keys that bring back earlier lines.
+  // Adds a line to the history that the arrow keys recall.
   void remember(const std::string& text);
   // SIGTERM or SIGHUP, if one has come; else 0.
   int ended_by() const;

@@ -22,13 +22,14 @@ constexpr std::array kStatements{
           "eget"},
     Entry{"set", "set KEY VALUE [nx | xx] [cmp VALUE] [cmprev REVISION] [ex MS]",
           "writes a key. nx: only if it has no value; xx: only if it has one; cmp, cmprev: only if "
-          "its value or revision is this; ex: it expires after so many milliseconds",
+          "its value or revision is this; ex: it expires after MS milliseconds",
           "eset"},
     Entry{"exists", "exists KEY", "tells whether a key has a value", "eexists"},
     Entry{"delete", "delete KEY", "deletes a key; 'del' is the same", "edelete"},
-    Entry{"extend", "extend KEY MS", "has a key expire so many milliseconds after now", "eextend"},
+    Entry{"extend", "extend KEY MS", "lets a key expire in MS milliseconds", "eextend"},
     Entry{"add", "add KEY NUMBER", "adds to the number that a key holds", "eadd"},
-    Entry{"scan", "scan by prefix TEXT", "reads the keys that begin so, over all buckets", "escan"},
+    Entry{"scan", "scan by prefix TEXT", "reads the keys with this prefix, over all buckets",
+          "escan"},
     Entry{"next", "next SEQUENCE", "takes the next number of a sequence"},
     Entry{"let", "let NAME = VALUE", "names a value, or what a command finds: let n = get k"},
     Entry{"return", "return [VALUE]", "ends the script; the shell prints the value"},
@@ -45,7 +46,7 @@ constexpr std::array kStatements{
     Entry{"commit", "commit", "keeps what the 'begin' block has written, and ends it"},
     Entry{"rollback", "rollback", "drops what the 'begin' block has written, and ends it"},
     Entry{"throw", "throw TEXT", "ends the script as an error; nothing is written"},
-    Entry{"sleep", "sleep MS", "waits so many milliseconds"},
+    Entry{"sleep", "sleep MS", "waits MS milliseconds"},
     Entry{"require", "require lock NAME token NUMBER",
           "ends the script as an error unless the lock has this fencing token"},
 };
@@ -68,7 +69,7 @@ unit (extend k 30s), or a key that needs quotes in scripts (delete config/a). A 
 runs the verb: ':get a b', ':extend k 30'.
 )";
 
-// Words in lines that are not too long, each behind `gap`.
+// Wraps words into lines, each indented by `gap`.
 std::string paragraph(const std::vector<std::string>& words, std::string_view gap) {
   std::string text, line;
   for (const std::string& word : words) {

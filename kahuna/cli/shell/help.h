@@ -12,13 +12,13 @@ namespace kahuna::cli {
 // Words that begin a statement of the script language.
 std::vector<std::string> statement_words();
 
-// Whether a key stands behind this word.
+// Whether a key follows this word.
 bool takes_key(std::string_view statement);
 
-// Of a statement or function of the language; "" if there is none.
+// The help for a statement or function of the language; "" if there is none.
 std::string help_of(std::string_view word);
 
-// Of everything, in short.
+// A summary of all statements and verbs.
 std::string shell_help(const std::vector<VerbInfo>& verbs);
 
 }  // namespace kahuna::cli

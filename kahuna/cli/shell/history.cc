@@ -48,7 +48,7 @@ size_t begin_of_last(std::string_view text, size_t count) {
   return 0;
 }
 
-// The directories of a path, for this user alone where they are new.
+// Creates the directories of a path. New ones are private to this user.
 void make_directories(const std::string& path) {
   for (size_t at = path.find('/', 1); at != std::string::npos; at = path.find('/', at + 1))
     ::mkdir(path.substr(0, at).c_str(), 0700);

@@ -1,8 +1,8 @@
-// The statements that were typed, in a file that shells share.
+// The shell's history file, which concurrent shells share.
 //
-//   H1 a line a statement: a line end within it is written \n, and a backslash \\;
-//   H2 at most kLinesMax lines, the latest; the file and its directory are the user's alone;
-//   H3 shells that write at the same time lose nothing: each holds a lock on the file meanwhile.
+//   H1 each statement takes one line: a line end within it is written \n, and a backslash \\;
+//   H2 the file keeps the latest kLinesMax lines; it and its directory are private to the user;
+//   H3 concurrent shells lose no lines, since each locks the file while it writes.
 #pragma once
 
 #include <string>

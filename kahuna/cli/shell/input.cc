@@ -17,10 +17,10 @@ namespace {
 
 constexpr size_t kLineBytesMax = size_t{8} << 20;  // a value has 1 MiB, and escapes make it longer
 
-// Standard input, a line at a time, as soon as it has come.
+// Reads standard input line by line, as the lines arrive.
 class Lines {
  public:
-  // Without its end. Nothing: there are no more.
+  // Returns a line without its end; nullopt at the end of the input.
   Result<std::optional<std::string>> next() {
     for (;;) {
       const size_t end = bytes_.find('\n', read_);

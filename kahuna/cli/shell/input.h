@@ -1,4 +1,4 @@
-// Statements from a pipe or file, run one after the other, as each is complete.
+// Runs statements from a pipe or file, each as soon as it is complete.
 #pragma once
 
 #include <vector>
@@ -9,7 +9,7 @@
 
 namespace kahuna::cli {
 
-// The exit status: that of the first statement that failed, after which the others are run only if
+// Returns the exit status of the first statement that failed. Later statements run only if
 // `keeps_going`.
 int run_input(World& world, const ConnectOptions& connect, const std::vector<VerbInfo>& verbs,
               bool keeps_going);

@@ -66,7 +66,7 @@ class Prompt {
       const auto statement = statements_.add(line);
       if (!statement) continue;
       remember(statement->text);
-      // Behind the ^C that ended a program which had the terminal.
+      // Starts a new line after the ^C that ended a program on this terminal.
       if (runner_.run(*statement) == 128 + SIGINT && !session_.was_interrupted())
         console::write_error("\n");
     }
@@ -103,7 +103,7 @@ class Prompt {
   const Completer completer_;
   Editor editor_;
   History history_;
-  std::string last_;  // that was remembered
+  std::string last_;  // the last statement added to the history
   bool has_complained_ = false;
 };
 

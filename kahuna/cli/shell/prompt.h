@@ -9,7 +9,7 @@
 
 namespace kahuna::cli {
 
-// Until `exit`, Ctrl-D or a signal that ends it. The exit status.
+// Runs until `exit`, Ctrl-D or a terminating signal. Returns the exit status.
 int run_prompt(World& world, const ConnectOptions& connect, const std::vector<VerbInfo>& verbs);
 
 }  // namespace kahuna::cli

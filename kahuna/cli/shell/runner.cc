@@ -18,7 +18,7 @@ namespace {
 
 constexpr std::string_view kSyntaxError = "Syntax error";
 
-// These ask no cluster, or take all of a terminal.
+// These verbs need no cluster, or take over the terminal.
 constexpr std::array<std::string_view, 7> kOutside{"server", "local", "bench",     "sim",
                                                    "check",  "shell", "completion"};
 
@@ -85,10 +85,10 @@ int Runner::run_script(const Statement& statement) {
   });
   if (!outcome) {
     const int status = failed(outcome.error(), connect);
-    tell_place(statement, status);
+    report_line(statement, status);
     return status;
   }
-  const Form form = place_ == Place::kPrompt ? Form::kTold : Form::kPlain;
+  const Form form = place_ == Place::kPrompt ? Form::kInteractive : Form::kPlain;
   print_outcome(*outcome, connect.json ? Form::kJson : form);
   const std::string reason = one_message(reason_of(*outcome));
   if (!reason.empty()) {
@@ -101,7 +101,7 @@ int Runner::run_script(const Statement& statement) {
   return status_of(*outcome);
 }
 
-void Runner::tell_place(const Statement& statement, int status) const {
+void Runner::report_line(const Statement& statement, int status) const {
   if (place_ == Place::kInput)
     console::print_error("kahuna: line {} ended with status {}: {}\n", statement.line, status,
                          shown(statement.text));
@@ -136,7 +136,7 @@ int Runner::run_verb_of(const Statement& statement) {
   auto words = words_of(text);
   if (!words) return refuse(words.error().text);
   if (words->empty() || words->front() != "kahuna") words->insert(words->begin(), "kahuna");
-  if (words->size() < 2) return refuse("name a verb behind it, as in ':get k'");
+  if (words->size() < 2) return refuse("name a verb after it, as in ':get k'");
   std::string& verb = (*words)[1];
   if (is_outside(verb)) return refuse("'kahuna " + verb + "' does not run inside of the shell");
   if (verb == "version") verb = "--version";
@@ -152,7 +152,7 @@ int Runner::run_verb_of(const Statement& statement) {
                   return kUsage;
                 },
                 invocation->verb);
-  if (status != kSuccess) tell_place(statement, status);
+  if (status != kSuccess) report_line(statement, status);
   return status;
 }
 

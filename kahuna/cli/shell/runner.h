@@ -14,14 +14,14 @@ namespace kahuna::cli {
 
 class Runner {
  public:
-  // At a prompt, somebody sees the statement: errors name no line of the input, and commands without a
-  // value say what they did.
+  // At a prompt the user sees the statement, so errors name no input line, and commands without a value
+  // report their result.
   enum class Place : uint8_t { kPrompt, kInput };
   // `session` outlives it.
   Runner(Session& session, Place place, std::vector<VerbInfo> verbs)
       : session_(session), place_(place), verbs_(std::move(verbs)) {}
 
-  // The exit status. Errors have been told.
+  // Returns the exit status. Errors are already reported.
   int run(const Statement& statement);
   // The last statement was `exit`.
   bool is_over() const { return is_over_; }
@@ -30,8 +30,8 @@ class Runner {
   int run_script(const Statement& statement);
   int run_verb_of(const Statement& statement);
   int run_own(const Statement& statement);
-  // After an error that does not say which statement it is about.
-  void tell_place(const Statement& statement, int status) const;
+  // Names the statement after an error that does not.
+  void report_line(const Statement& statement, int status) const;
   // Advice on a statement with a syntax error, or "".
   std::string advice_for(std::string_view text) const;
 
@@ -41,8 +41,8 @@ class Runner {
   bool is_over_ = false;
 };
 
-// The reason that a node gives for its refusal of a statement counts lines from the statement's first
-// one. This counts them from the first one of the input, and names that if the reason names none.
+// A node's error counts lines from the start of the statement. This renumbers them from the start of
+// the input, and adds the statement's line if the error names none.
 std::string in_input(std::string_view reason, size_t first_line);
 
 }  // namespace kahuna::cli

@@ -22,7 +22,7 @@ std::shared_ptr<client::Client> Session::shared_client(const ConnectOptions& con
   if (kept.client && are_alike(connect, kept.connect)) return kept.client;
   const client::Options options = client_options(connect, ++clients_);
   kept = {.connect = connect, .client = client::Client::create(world_.host(), options)};
-  // The verb goes on to ask, and hears that it is over.
+  // The verb's further requests fail at once, since the client is closed.
   if (closed_) kept.client->close();
   return kept.client;
 }

@@ -1,8 +1,8 @@
-// The world of the verbs and scripts that one shell runs. They share a client, which keeps its
-// connections, and its knowledge of leaders, as long as the shell runs.
+// The World in which a shell runs its verbs and scripts. They share one client, which keeps its
+// connections and known leaders until the shell ends.
 //
-// At a prompt, Ctrl-C ends the waiting for an answer: the client is closed, and the next statement gets
-// another one. A write that was sent may have happened, and its error says so.
+// At a prompt, Ctrl-C cancels the wait for a reply: it closes the client, and the next statement gets a
+// new one. A write that was sent may have taken effect, and its error says so.
 #pragma once
 
 #include <memory>
@@ -21,7 +21,7 @@ class Session final : public World {
     kEndTheProcess,  // as for a verb alone
     kEndTheWaiting
   };
-  // Both outlive it.
+  // Both arguments outlive the session.
   Session(World& world, const ConnectOptions& connect, Signals signals)
       : world_(world), connect_(connect), signals_(signals) {}
 
@@ -34,10 +34,10 @@ class Session final : public World {
     return world_.run_job(std::move(task));
   }
 
-  // Around each statement.
+  // Call these around each statement.
   void begin();
   void end();
-  // Whether Ctrl-C came to the last statement here, and not to a program that it ran.
+  // Whether Ctrl-C interrupted the last statement itself, and not a program that it ran.
   bool was_interrupted() const { return interrupted_; }
   // The signal that is to end the shell, or 0.
   int ended_by() const { return ended_by_; }

@@ -13,7 +13,7 @@ namespace {
 
 constexpr std::string_view kLetters = "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ";
 
-// Parted by blanks, up to a remark. Quotes stay.
+// Splits at blanks, up to a comment. Keeps quotes.
 std::vector<std::string_view> parts_of(std::string_view line) {
   std::vector<std::string_view> parts;
   for (;;) {
@@ -62,7 +62,7 @@ bool means_verb(const Shared& shared, const std::vector<std::string_view>& parts
   return !is_key(parts[1]) || (shared.word == "extend" && has_unit(parts[2]));
 }
 
-// Whether a verb's words are sound as soon as a quote is closed.
+// Whether a verb's arguments become valid once a quote is closed.
 bool ends_in_quotes(std::string_view text) {
   const auto is_sound = [](const std::string& line) {
     WordReader reader(line);
@@ -102,7 +102,7 @@ Tongue Statements::tongue_of(std::string_view line) const {
                                     [&](const Shared& each) { return each.word == first; });
   if (shared != kShared.end()) return means_verb(*shared, parts) ? Tongue::kVerb : Tongue::kScript;
   if (is_verb(first)) return Tongue::kVerb;
-  // A line of the language that has nothing but a remark.
+  // A line of the script language with only a comment.
   const auto tokens = script::tokens_of(line);
   return tokens && tokens->size() == 1 ? Tongue::kNone : Tongue::kScript;
 }

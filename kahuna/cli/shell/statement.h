@@ -1,5 +1,5 @@
-// Statements of `kahuna shell`, from the lines that people type: which of its languages one is in, and
-// where it ends.
+// Splits the input lines of `kahuna shell` into statements, and classifies each as a script, a verb or
+// a shell command.
 //
 //   S1 a line that the script language and a verb of the binary both know is a script, except where
 //      only the verb can be meant: it has flags, or its key is no name of the language (get config/a);
@@ -17,7 +17,7 @@
 namespace kahuna::cli {
 
 enum class Tongue : uint8_t {
-  kNone,    // a blank line, or a remark
+  kNone,    // a blank line, or a comment
   kScript,  // run by a node
   kVerb,    // of the binary
   kShell    // help, exit, quit
@@ -26,7 +26,7 @@ enum class Tongue : uint8_t {
 struct Statement {
   Tongue tongue = Tongue::kNone;
   std::string text;
-  size_t line = 1;  // of the input, in which it begins
+  size_t line = 1;  // the input line on which it begins
 };
 
 class Statements {
@@ -36,11 +36,11 @@ class Statements {
 
   // The statement that ends with this line, if there is one.
   std::optional<Statement> add(std::string_view line);
-  // In the middle of a statement.
+  // Whether a statement is incomplete.
   bool is_open() const { return !open_.text.empty(); }
-  // Forgets it.
+  // Discards the incomplete statement.
   void drop() { open_ = {}; }
-  // The open statement, when the input is over.
+  // Returns the incomplete statement at the end of the input.
   std::optional<Statement> rest();
 
   // The language of a statement that begins with this line.

@@ -16,7 +16,7 @@ class Add final : public Verb {
   std::string_view help() const override {
     return "add to the number that a key holds, and print the sum";
   }
-  std::vector<Word> words() override {
+  std::vector<Argument> arguments() override {
     return {{"key", "the key; without a value it counts as 0", &key_},
             {"amount", "a whole number, below 0 to subtract", &text_, true, Takes::kInteger}};
   }

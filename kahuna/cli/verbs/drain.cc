@@ -14,9 +14,9 @@ class DrainVerb final : public Verb {
     return "move all replicas and leaders away from a node; it stays a member";
   }
   bool is_about_keys() const override { return false; }
-  std::vector<Word> words() override { return {{"node", "its name", &node_}}; }
+  std::vector<Argument> arguments() override { return {{"node", "its name", &node_}}; }
   std::vector<Flag> flags() override { return {{"--undo", "let it take replicas again", &undo_}}; }
-  std::vector<Word> options() override { return {wait_.option()}; }
+  std::vector<Argument> options() override { return {wait_.option()}; }
   Result<> check() override {
     RETURN_IF_ERROR(check_name("the node", node_));
     return wait_.check();
@@ -35,7 +35,7 @@ class DrainVerb final : public Verb {
   }
 
  private:
-  // A partition without a report may still have the node. Every member learns meta.
+  // A partition without a report may still have the node. Every member is at least a learner of meta.
   bool needs_node(const Survey::Partition& partition) const {
     return partition.voters.empty() || is_among(node_, partition.voters) ||
            is_among(node_, partition.wanted) ||

@@ -19,8 +19,8 @@ class History final : public Verb {
   std::string_view help() const override {
     return "print the versions of a key that are kept, the newest first";
   }
-  std::vector<Word> words() override { return {{"key", "the key", &key_}}; }
-  std::vector<Word> options() override {
+  std::vector<Argument> arguments() override { return {{"key", "the key", &key_}}; }
+  std::vector<Argument> options() override {
     return {{"--limit", "versions at most, up to 1000", &limit_text_, false}};
   }
   Result<> check() override {

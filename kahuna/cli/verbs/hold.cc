@@ -16,15 +16,15 @@ class Hold final : public Verb {
   std::string_view help() const override {
     return "keep all versions since a time readable, and print that time for --as-of";
   }
-  std::vector<Word> words() override {
-    return {{"name", "what to call it; the same name again moves it", &name_}};
+  std::vector<Argument> arguments() override {
+    return {{"name", "the hold's name; reusing a name moves the hold", &name_}};
   }
   std::vector<Flag> flags() override { return {{"--release", "end it", &release_}}; }
-  std::vector<Word> options() override {
-    return {
-        {"--ttl", "it ends by itself so long after this: up to 7d", &ttl_text_, false},
-        {"--as-of", "since then: 10m (ago), 2026-12-21T08:30:00Z, or a version; without it, now",
-         &as_of_, false}};
+  std::vector<Argument> options() override {
+    return {{"--ttl", "the hold expires after this time, up to 7d", &ttl_text_, false},
+            {"--as-of",
+             "since this time: 10m (ago), 2026-12-21T08:30:00Z, or a version; without it, now",
+             &as_of_, false}};
   }
   Result<> check() override {
     if (!as_of_.empty()) RETURN_IF_ERROR(read_moment("--as-of", as_of_));
@@ -46,7 +46,7 @@ class Hold final : public Verb {
       at = *since;
     }
     if (!as_of_.empty()) {
-      // A hold would be recorded even for a time that is gone or has not come. A read is refused.
+      // The cluster would record a hold even for an expired or future time, but refuses a read there.
       const auto readable = ask<client::Listing>(world, *client, [&](auto& asked, auto done) {
         client::list(asked, "", {.at = at, .limit = 1}, done);
       });

@@ -19,15 +19,16 @@ class Lease final : public Verb {
  public:
   std::string_view name() const override { return "lease"; }
   std::string_view help() const override {
-    return "have keys go together when a time is over that nobody renews";
+    return "manage leases: keys that expire together unless the lease is renewed";
   }
-  std::vector<Word> words() override {
+  std::vector<Argument> arguments() override {
     return {{"what", "grant | renew | revoke | show", &what_},
             {"argument", "grant: for how long (30s, 10m); otherwise the lease, as grant printed it",
              &argument_, true, Takes::kText}};
   }
   Result<> check() override {
-    RETURN_IF_ERROR(one_of("the word after 'lease'", what_, {"grant", "renew", "revoke", "show"}));
+    RETURN_IF_ERROR(
+        one_of("the argument after 'lease'", what_, {"grant", "renew", "revoke", "show"}));
     if (what_ == "grant") {
       ASSIGN_OR_RETURN(ttl_, read_duration("the lease's time", argument_));
       if (ttl_ >= Duration::seconds(1)) return {};

@@ -22,22 +22,22 @@ class List final : public Verb {
  public:
   std::string_view name() const override { return "list"; }
   std::string_view help() const override {
-    return "print the names of all keys that begin so, in order, as they were at one time";
+    return "print the names of all keys with a prefix, in order, from one snapshot";
   }
-  std::vector<Word> words() override {
-    return {{"prefix", "what the keys begin with; without it, every key", &prefix_, false,
+  std::vector<Argument> arguments() override {
+    return {{"prefix", "only keys with this prefix; without it, every key", &prefix_, false,
              Takes::kBytes}};
   }
   std::vector<Flag> flags() override {
-    return {{"--folders", "one level: what has another '/' behind the prefix is shown as a folder",
+    return {{"--folders", "one level: keys with another '/' after the prefix appear as a folder",
              &folders_}};
   }
-  std::vector<Word> options() override {
+  std::vector<Argument> options() override {
     return {{"--limit", "names at most; 0 = all", &limit_text_, false},
             {"--from", "begin with this name; an earlier listing prints where it stopped", &from_,
              false, Takes::kBytes},
-            {"--as-of", "the keys of then: 10m (ago), 2026-12-21T08:30:00Z, or a version", &as_of_,
-             false}};
+            {"--as-of", "the keys at this time: 10m (ago), 2026-12-21T08:30:00Z, or a version",
+             &as_of_, false}};
   }
   Result<> check() override {
     if (!as_of_.empty()) RETURN_IF_ERROR(read_moment("--as-of", as_of_));

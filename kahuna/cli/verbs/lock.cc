@@ -1,4 +1,4 @@
-// A lock that is held while a program runs, and an election, which is the same seen from outside.
+// `kahuna lock` holds a lock while a program runs. `kahuna elect` presents the same as an election.
 #include "kahuna/cli/verbs/lock.h"
 
 #include <fmt/format.h>
@@ -29,21 +29,21 @@ class LockVerb : public Verb {
   std::string_view help() const override {
     return "run a program while holding a lock: kahuna lock NAME -- COMMAND";
   }
-  std::vector<Word> words() override { return {{"name", "the lock's name", &name_}}; }
+  std::vector<Argument> arguments() override { return {{"name", "the lock's name", &name_}}; }
   Rest rest() override {
-    return {"command", "a program and its arguments, behind --; see docs/locks.md", &command_};
+    return {"command", "a program and its arguments, after --; see docs/locks.md", &command_};
   }
   std::vector<Flag> flags() override {
-    return {{"--shared", "together with others that share it", &shared_}, release_flag()};
+    return {{"--shared", "hold the lock together with other shared holders", &shared_},
+            release_flag()};
   }
-  std::vector<Word> options() override {
-    return {{"--ttl", "others may have the lock so long after this program was last heard of",
-             &ttl_, false},
-            {"--wait", "give up after so long; 0: try once (default: wait without limit)", &wait_,
+  std::vector<Argument> options() override {
+    return {{"--ttl", "the lock expires this long after its last renewal", &ttl_, false},
+            {"--wait", "give up after this time; 0: try once (default: wait without limit)", &wait_,
              false},
             {"--owner",
-             "who holds it: asking again by the same name gives the same token (default: "
-             "a name that nobody else has)",
+             "the holder's name: a repeated request with it gets the same token (default: "
+             "a unique name)",
              &options_.owner, false, Takes::kKey},
             {"--as", "what 'kahuna locks' shows of the holder (default: the host's name)",
              &options_.about, false, Takes::kKey}};
@@ -85,16 +85,15 @@ class Elect final : public LockVerb {
  public:
   std::string_view name() const override { return "elect"; }
   std::string_view help() const override {
-    return "run a program while leading an election; without one, print who leads";
+    return "run a program while leading an election; without one, print the leader";
   }
-  std::vector<Word> words() override { return {{"name", "the election's name", &name_}}; }
+  std::vector<Argument> arguments() override { return {{"name", "the election's name", &name_}}; }
   std::vector<Flag> flags() override { return {release_flag()}; }
-  std::vector<Word> options() override {
-    return {
-        {"--ttl", "another may lead so long after this program was last heard of", &ttl_, false},
-        {"--wait", "give up after so long (default: wait without limit)", &wait_, false},
-        {"--as", "the candidate's name, which others see when it leads (default: the host's)",
-         &options_.about, false, Takes::kKey}};
+  std::vector<Argument> options() override {
+    return {{"--ttl", "the leadership expires this long after its last renewal", &ttl_, false},
+            {"--wait", "give up after this time (default: wait without limit)", &wait_, false},
+            {"--as", "the candidate's name, which others see when it leads (default: the host's)",
+             &options_.about, false, Takes::kKey}};
   }
 
   int run(World& world, const ConnectOptions& connect) override {

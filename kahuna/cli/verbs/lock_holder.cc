@@ -70,12 +70,12 @@ class Holder {
         plan_.command, {fmt::format("KAHUNA_FENCING_TOKEN={}", lock_.token().value()),
                         "KAHUNA_LOCK=" + plan_.name, "KAHUNA_LOCK_OWNER=" + lock_.owner()});
     if (started) return;
-    constexpr int kNotRunStatus = 126;  // as shells have it
+    constexpr int kNotRunStatus = 126;  // the status that shells use
     console::print_error("kahuna: {}\n", started.error().text);
     release(kNotRunStatus, /*was_used=*/false);
   }
 
-  // The lock stays until its time is over.
+  // The lock stays until it expires.
   void print_grant() {
     if (connect_.json)
       print_json(Object()
@@ -117,7 +117,7 @@ class Holder {
     releasing_ = status;
     lock_.release([this, status, was_used](const Result<bool>& released) {
       if (!released)
-        console::print_error("kahuna: the lock is free when its time is over: {}\n",
+        console::print_error("kahuna: the lock stays until it expires: {}\n",
                              released.error().text);
       // An unlock that arrives after the expiry says nothing about the time of the hold.
       if (!was_used || !released || *released || clock_.now() >= lock_.ends()) return end(status);

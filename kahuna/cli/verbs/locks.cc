@@ -24,11 +24,11 @@ int not_held(const ConnectOptions& connect) {
 class Renew final : public Verb {
  public:
   std::string_view name() const override { return "renew"; }
-  std::string_view help() const override { return "keep a lock that 'kahuna lock' has printed"; }
-  std::vector<Word> words() override { return {{"name", "the lock's name", &name_}}; }
-  std::vector<Word> options() override {
+  std::string_view help() const override { return "renew a lock that 'kahuna lock' has printed"; }
+  std::vector<Argument> arguments() override { return {{"name", "the lock's name", &name_}}; }
+  std::vector<Argument> options() override {
     return {{"--owner", "as 'kahuna lock' printed it", &owner_, true, Takes::kKey},
-            {"--ttl", "others may have the lock so long after this", &ttl_text_, false}};
+            {"--ttl", "the lock expires after this time", &ttl_text_, false}};
   }
   Result<> check() override {
     ASSIGN_OR_RETURN(ttl_, read_duration("--ttl", ttl_text_));
@@ -57,13 +57,14 @@ class Renew final : public Verb {
 class Unlock final : public Verb {
  public:
   std::string_view name() const override { return "unlock"; }
-  std::string_view help() const override { return "put down a lock"; }
-  std::vector<Word> words() override { return {{"name", "the lock's name", &name_}}; }
-  std::vector<Word> options() override {
+  std::string_view help() const override { return "release a lock"; }
+  std::vector<Argument> arguments() override { return {{"name", "the lock's name", &name_}}; }
+  std::vector<Argument> options() override {
     return {{"--owner", "as 'kahuna lock' printed it", &owner_, false, Takes::kKey}};
   }
   std::vector<Flag> flags() override {
-    return {{"--force", "whoever holds it; the holder learns it when it renews", &force_}};
+    return {
+        {"--force", "release it for any owner; the holder notices at its next renewal", &force_}};
   }
   Result<> check() override {
     if (force_ == owner_.empty()) return {};
@@ -89,10 +90,10 @@ class Locks final : public Verb {
  public:
   std::string_view name() const override { return "locks"; }
   std::string_view help() const override {
-    return "print who holds which locks, and how many wait";
+    return "print each lock's holders and its number of waiters";
   }
-  std::vector<Word> words() override {
-    return {{"prefix", "what the locks' names begin with; without it, every lock", &prefix_, false,
+  std::vector<Argument> arguments() override {
+    return {{"prefix", "only locks with this prefix; without it, every lock", &prefix_, false,
              Takes::kBytes}};
   }
 

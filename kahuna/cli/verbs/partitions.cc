@@ -109,7 +109,7 @@ class PartitionsVerb final : public Verb {
     return "show the partitions, set their number of replicas, or move one";
   }
   bool is_about_keys() const override { return false; }
-  std::vector<Word> words() override {
+  std::vector<Argument> arguments() override {
     return {
         {"what", "list | replicas FACTOR [PARTITION] | move PARTITION NODE,NODE,…", &what_, false},
         {"first", "replicas: 1..9, all, or (of a partition) default; move: the partition", &first_,
@@ -117,12 +117,12 @@ class PartitionsVerb final : public Verb {
         {"second", "replicas: the partition (none: the cluster); move: its nodes", &second_,
          false}};
   }
-  std::vector<Word> options() override { return {wait_.option()}; }
+  std::vector<Argument> options() override { return {wait_.option()}; }
 
   Result<> check() override {
-    RETURN_IF_ERROR(one_of("the word after 'partitions'", what_, {"list", "replicas", "move"}));
+    RETURN_IF_ERROR(one_of("the argument after 'partitions'", what_, {"list", "replicas", "move"}));
     if (what_ == "list" && !first_.empty())
-      return fail(ErrorCode::kInvalid, "'partitions list' takes no further word");
+      return fail(ErrorCode::kInvalid, "'partitions list' takes no further argument");
     if (what_ == "replicas") RETURN_IF_ERROR(check_replicas());
     if (what_ == "move") RETURN_IF_ERROR(check_move());
     RETURN_IF_ERROR(wait_.check());
@@ -150,9 +150,8 @@ class PartitionsVerb final : public Verb {
     if (first_.size() == 1 && first_[0] >= '1' && first_[0] <= '9')
       factor_ = uint32_t(first_[0] - '0');
     if (factor_ || (partition_ && first_ == "default")) return {};
-    return fail(
-        ErrorCode::kInvalid,
-        "write the factor behind 'replicas': 1..9, all, or default followed by a partition");
+    return fail(ErrorCode::kInvalid,
+                "write the factor after 'replicas': 1..9, all, or default followed by a partition");
   }
 
   Result<> check_move() {

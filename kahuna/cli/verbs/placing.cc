@@ -38,7 +38,7 @@ bool is_among(const std::string& name, const std::vector<std::string>& names) {
 }
 
 Result<> MoveWait::check() {
-  ASSIGN_OR_RETURN(patience_, read_duration("--wait", text_));
+  ASSIGN_OR_RETURN(timeout_, read_duration("--wait", text_));
   return {};
 }
 
@@ -47,7 +47,7 @@ int MoveWait::run(World& world, client::Client& client, const ConnectOptions& co
                   const std::string& done) const {
   constexpr Duration kPause = Duration::millis(250);
   Clock& clock = *world.host().clock;
-  const Time until = clock.now() + patience_;
+  const Time until = clock.now() + timeout_;
   ptrdiff_t left = 0;
   for (;;) {
     const auto survey = survey_partitions(world, client);
@@ -74,7 +74,7 @@ int MoveWait::run(World& world, client::Client& client, const ConnectOptions& co
   else
     console::print("recorded; partitions still to move: {}; 'kahuna partitions' shows them\n",
                    left);
-  return left == 0 || patience_ == Duration() ? kSuccess : kUnavailable;
+  return left == 0 || timeout_ == Duration() ? kSuccess : kUnavailable;
 }
 
 }  // namespace kahuna::cli

@@ -1,4 +1,4 @@
-// The parts that the verbs about partitions share.
+// Shared code of the verbs that change partitions.
 #pragma once
 
 #include <functional>
@@ -19,11 +19,11 @@ bool is_among(const std::string& name, const std::vector<std::string>& names);
 // The option --wait of a verb that makes replicas move.
 class MoveWait {
  public:
-  Verb::Word option() {
+  Verb::Argument option() {
     return {"--wait", "how long to wait for a move or a drain; 0s: not at all", &text_, false};
   }
   Result<> check();
-  bool asks_for_a_wait() const { return text_ != kUsual && patience_ > Duration(); }
+  bool asks_for_a_wait() const { return text_ != kUsual && timeout_ > Duration(); }
   // Waits until no partition `is_left`, and prints the outcome. Returns the exit status.
   int run(World& world, client::Client& client, const ConnectOptions& connect,
           const std::function<Result<bool>(const Survey::Partition&)>& is_left,
@@ -32,7 +32,7 @@ class MoveWait {
  private:
   static constexpr const char* kUsual = "1h";
   std::string text_ = kUsual;
-  Duration patience_;
+  Duration timeout_;
 };
 
 }  // namespace kahuna::cli

@@ -1,4 +1,4 @@
-// A script file, run by a node.
+// `kahuna run`: a node runs a script file.
 #include "kahuna/cli/verbs/run.h"
 
 #include <fmt/format.h>
@@ -20,7 +20,7 @@ class Run final : public Verb {
   std::string_view help() const override {
     return "run a script next to the data, as one transaction, and print what it returns";
   }
-  std::vector<Word> words() override {
+  std::vector<Argument> arguments() override {
     return {{"file", "the script; - reads it from stdin", &file_, true, Takes::kPathOrStream}};
   }
   Rest rest() override {
@@ -30,7 +30,7 @@ class Run final : public Verb {
     return {
         {"--check", "have a node read the script, and print its hash; nothing is run", &check_}};
   }
-  // Scripts have words of their own for ephemeral keys.
+  // Scripts have their own commands for ephemeral keys.
   bool is_about_keys() const override { return false; }
 
   int run(World& world, const ConnectOptions& connect) override {
@@ -61,7 +61,7 @@ class Run final : public Verb {
     return error;
   }
 
-  // `error` says it all: no code stands before it.
+  // Prints `error` without its code.
   static int refused(const Error& error, const ConnectOptions& connect) {
     if (connect.json) print_json(error_fields(error));
     console::print_error("kahuna: {}\n", error.text);

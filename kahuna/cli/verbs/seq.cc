@@ -20,20 +20,20 @@ class Seq final : public Verb {
  public:
   std::string_view name() const override { return "seq"; }
   std::string_view help() const override { return "numbers that are given out once each"; }
-  std::vector<Word> words() override {
+  std::vector<Argument> arguments() override {
     return {{"what", "create | next | reserve | get | list | alter | delete", &what_},
-            {"name", "the sequence; list: what the names begin with", &name_, false, Takes::kBytes},
+            {"name", "the sequence; list: a prefix of the names", &name_, false, Takes::kBytes},
             {"count", "reserve: how many numbers", &count_text_, false}};
   }
   std::vector<Flag> flags() override {
-    return {
-        {"--cycle", "create, alter: begin anew at the other bound when there are no more", &cycle_},
-        {"--no-cycle", "alter: end at the bound", &no_cycle_},
-        {"--gapless", "create, alter: leave no number out; each request is a write then",
-         &gapless_},
-        {"--no-gapless", "alter: hand numbers to nodes in blocks", &no_gapless_}};
+    return {{"--cycle", "create, alter: wrap around to the other bound when the numbers run out",
+             &cycle_},
+            {"--no-cycle", "alter: end at the bound", &no_cycle_},
+            {"--gapless", "create, alter: leave no number out; each request is a write then",
+             &gapless_},
+            {"--no-gapless", "alter: hand numbers to nodes in blocks", &no_gapless_}};
   }
-  std::vector<Word> options() override {
+  std::vector<Argument> options() override {
     return {
         {"--start", "create: the first number; alter: the next one (default: 1)", &start_, false},
         {"--increment",
@@ -43,20 +43,20 @@ class Seq final : public Verb {
         {"--min", "create, alter: the least number", &min_, false},
         {"--max", "create, alter: the greatest number", &max_, false},
         {"--idempotency-key",
-         "next, reserve: the same numbers again for who repeats it within "
+         "next, reserve: a repeated request gets the same numbers within "
          "ten minutes",
          &idempotency_, false, Takes::kKey}};
   }
 
   Result<> check() override {
-    RETURN_IF_ERROR(one_of("the word after 'seq'", what_,
+    RETURN_IF_ERROR(one_of("the argument after 'seq'", what_,
                            {"create", "next", "reserve", "get", "list", "alter", "delete"}));
     if (name_.empty() && what_ != "list")
-      return fail(ErrorCode::kInvalid, "write the sequence's name behind '" + what_ + "'");
+      return fail(ErrorCode::kInvalid, "write the sequence's name after '" + what_ + "'");
     if ((what_ == "reserve") == count_text_.empty())
       return fail(ErrorCode::kInvalid, what_ == "reserve"
-                                           ? "write how many numbers behind the sequence's name"
-                                           : "'" + what_ + "' takes no number behind the name");
+                                           ? "write how many numbers after the sequence's name"
+                                           : "'" + what_ + "' takes no number after the name");
     if (!count_text_.empty())
       RETURN_IF_ERROR(assign(count_, console::Setting::kNumber, count_text_, "the count"));
     const bool shapes = what_ == "create" || what_ == "alter";

@@ -18,12 +18,12 @@ class Shell final : public Verb {
   std::string_view help() const override {
     return "run scripts and verbs, one after the other, from a prompt or from stdin";
   }
-  std::vector<Word> words() override { return {}; }
+  std::vector<Argument> arguments() override { return {}; }
   std::vector<Flag> flags() override {
     return {
         {"--keep-going", "without a prompt: go on after a statement that failed", &keeps_going_}};
   }
-  // Its statements say which keys they are about.
+  // Each statement chooses between durable and ephemeral keys itself.
   bool is_about_keys() const override { return false; }
 
   int run(World& world, const ConnectOptions& connect) override {

@@ -15,10 +15,10 @@ class SplitVerb final : public Verb {
     return "let a partition begin at a key; no data is copied";
   }
   bool is_about_keys() const override { return false; }
-  std::vector<Word> words() override {
+  std::vector<Argument> arguments() override {
     return {{"key", "the new partition's first key; BUCKET/ for a bucket's start", &key_, false}};
   }
-  std::vector<Word> options() override {
+  std::vector<Argument> options() override {
     return {{"--partition", "instead of a key: split this partition in the middle of its bytes",
              &partition_, false}};
   }
@@ -66,7 +66,7 @@ class MergeVerb final : public Verb {
     return "merge a partition of at most 1 MiB into its left neighbour";
   }
   bool is_about_keys() const override { return false; }
-  std::vector<Word> words() override { return {{"partition", "its number", &text_}}; }
+  std::vector<Argument> arguments() override { return {{"partition", "its number", &text_}}; }
   Result<> check() override {
     ASSIGN_OR_RETURN(id_, read_partition(text_));
     return {};

@@ -26,8 +26,8 @@ int change(World& world, const ConnectOptions& connect, const std::string& key,
 class Extend final : public Verb {
  public:
   std::string_view name() const override { return "extend"; }
-  std::string_view help() const override { return "have a key expire so long after now"; }
-  std::vector<Word> words() override {
+  std::string_view help() const override { return "set a key's time to live, counted from now"; }
+  std::vector<Argument> arguments() override {
     return {{"key", "the key", &key_}, {"ttl", "500ms, 30s, 10m, 2h or 7d", &text_}};
   }
   Result<> check() override {
@@ -48,8 +48,8 @@ class Extend final : public Verb {
 class Persist final : public Verb {
  public:
   std::string_view name() const override { return "persist"; }
-  std::string_view help() const override { return "have a key expire no more"; }
-  std::vector<Word> words() override { return {{"key", "the key", &key_}}; }
+  std::string_view help() const override { return "remove a key's time to live"; }
+  std::vector<Argument> arguments() override { return {{"key", "the key", &key_}}; }
   int run(World& world, const ConnectOptions& connect) override {
     return change(world, connect, key_, std::nullopt);
   }

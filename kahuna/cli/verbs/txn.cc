@@ -22,9 +22,9 @@ class Txn final : public Verb {
  public:
   std::string_view name() const override { return "txn"; }
   std::string_view help() const override {
-    return "carry out several steps as one, if some conditions hold";
+    return "run several steps as one transaction, if its conditions hold";
   }
-  std::vector<Word> words() override {
+  std::vector<Argument> arguments() override {
     return {{"file",
              "conditions, steps, and steps for else, an empty line after each part; without a file "
              "they are read from stdin",

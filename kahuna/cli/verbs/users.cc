@@ -18,10 +18,10 @@
 namespace kahuna::cli {
 namespace {
 
-// A verb whose first word chooses a wish.
-class WishVerb : public Verb {
+// A verb whose first argument selects an admin command.
+class AdminVerb : public Verb {
  public:
-  std::vector<Word> words() override {
+  std::vector<Argument> arguments() override {
     std::vector<std::string_view> all;
     for (const Form& form : forms()) all.push_back(form.usage);
     return {{"what", fmt::format("{}", fmt::join(all, " | ")), &what_}};
@@ -32,7 +32,7 @@ class WishVerb : public Verb {
   Result<> check() override {
     std::vector<std::string> known;
     for (const Form& form : forms()) known.emplace_back(form.usage.substr(0, form.usage.find(' ')));
-    RETURN_IF_ERROR(one_of(fmt::format("the word after '{}'", name()), what_, known));
+    RETURN_IF_ERROR(one_of(fmt::format("the argument after '{}'", name()), what_, known));
     const Form& form = forms()[std::ranges::find(known, what_) - known.begin()];
     if (std::ranges::count(form.usage, ' ') != std::ssize(words_))
       return fail(ErrorCode::kInvalid, fmt::format("write: kahuna {} {}", name(), form.usage));
@@ -77,7 +77,7 @@ class WishVerb : public Verb {
   access::Wish wish_;
 };
 
-class UserVerb final : public WishVerb {
+class UserVerb final : public AdminVerb {
  public:
   std::string_view name() const override { return "user"; }
   std::string_view help() const override {
@@ -87,7 +87,7 @@ class UserVerb final : public WishVerb {
     return {{"--no-password", "add, password: the user presents a token or certificate only",
              &no_password_}};
   }
-  std::vector<Word> options() override {
+  std::vector<Argument> options() override {
     return {{"--new-password-file", "add, password: the file with the password; '-' is stdin",
              &password_file_, false, Takes::kPathOrStream}};
   }
@@ -140,7 +140,7 @@ class UserVerb final : public WishVerb {
   }
 
   void print_done(bool json) const override {
-    if (token_.empty()) return WishVerb::print_done(json);
+    if (token_.empty()) return AdminVerb::print_done(json);
     json ? print_json(Object().truth("done", true).text("token", token_))
          : console::write(token_ + "\n");
   }
@@ -149,13 +149,13 @@ class UserVerb final : public WishVerb {
   bool no_password_ = false;
 };
 
-class RoleVerb final : public WishVerb {
+class RoleVerb final : public AdminVerb {
  public:
   std::string_view name() const override { return "role"; }
   std::string_view help() const override {
     return "show or change roles: rights on keys, locks and sequences, by prefix";
   }
-  std::vector<Word> options() override {
+  std::vector<Argument> options() override {
     return {{"--keyspace", "grant, revoke: the prefix is in this keyspace of etcd's clients",
              &keyspace_, false}};
   }

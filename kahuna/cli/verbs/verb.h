@@ -1,6 +1,6 @@
-// A verb that asks a cluster, in a file of its own: its words, their check, the request, the answer.
-// verbs.cc in this folder lists them; parse.cc and completion know nothing else of them. An object
-// reads one command line and runs once.
+// The interface of a verb that calls a cluster: it declares its arguments, validates them, and runs.
+// verbs/verbs.cc lists the verbs; parse.cc and completion know them only through this interface. An
+// object reads one command line and runs once.
 #pragma once
 
 #include <memory>
@@ -18,16 +18,16 @@ namespace kahuna::cli {
 
 class Verb {
  public:
-  // A word after the verb. Keys and values may begin with a dash.
-  struct Word {
+  // A positional argument, or an option with a value. Keys and values may begin with a dash.
+  struct Argument {
     std::string name, help;
     std::string* target;
     bool required = true;
-    // Without it, an option takes kText, a required word kBytes, and an optional word kKey. So an
-    // empty target always means that an option or an optional word was left out.
+    // By default an option takes kText, a required argument kBytes, and an optional argument kKey. So
+    // an empty target always means that an option or an optional argument was omitted.
     std::optional<Takes> takes;
   };
-  // Words behind those, as many as are given. Without a target the verb takes none.
+  // Any number of further arguments. Without a target the verb takes none.
   struct Rest {
     std::string name, help;
     std::vector<std::string>* target = nullptr;
@@ -40,20 +40,20 @@ class Verb {
   virtual ~Verb() = default;
   virtual std::string_view name() const = 0;
   virtual std::string_view help() const = 0;
-  virtual std::vector<Word> words() = 0;
+  virtual std::vector<Argument> arguments() = 0;
   virtual Rest rest() { return {}; }
   virtual std::vector<Flag> flags() { return {}; }
   // Options with a value, each with a default.
-  virtual std::vector<Word> options() { return {}; }
+  virtual std::vector<Argument> options() { return {}; }
   // False: there is no --ephemeral.
   virtual bool is_about_keys() const { return true; }
-  // What is wrong with the words; kInvalid says what to write.
+  // Validates the arguments. kInvalid says what to write.
   virtual Result<> check() { return {}; }
-  // The exit status.
+  // Returns the exit status.
   virtual int run(World& world, const ConnectOptions& connect) = 0;
 };
 
-// New ones, for one command line.
+// Creates all verbs, for one command line.
 std::vector<std::shared_ptr<Verb>> make_verbs();
 
 inline int run_verb(World& world, const ConnectOptions& connect, const VerbOptions& options) {

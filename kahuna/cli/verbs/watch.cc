@@ -26,20 +26,21 @@ std::string_view name_of(Event::What what) {
 class Watch final : public Verb {
  public:
   std::string_view name() const override { return "watch"; }
-  std::string_view help() const override { return "print what happens to keys, as it happens"; }
-  std::vector<Word> words() override {
-    return {{"key", "the key, or what keys begin with", &key_}};
+  std::string_view help() const override { return "print changes of keys as they happen"; }
+  std::vector<Argument> arguments() override {
+    return {{"key", "the key, or a prefix of keys", &key_}};
   }
   std::vector<Flag> flags() override {
-    return {{"--prefix", "all keys that begin so", &options_.prefix},
-            {"--progress", "also print a mark now and then when nothing happens", &progress_}};
+    return {{"--prefix", "all keys with this prefix", &options_.prefix},
+            {"--progress", "also print a progress token periodically while nothing changes",
+             &progress_}};
   }
-  std::vector<Word> options() override {
+  std::vector<Argument> options() override {
     return {{"--from",
-             "go on behind this token, which --json prints, or with what was written after this "
+             "resume after this token, which --json prints, or after this "
              "version (default: now)",
              &options_.from, false},
-            {"--count", "end after so many events; 0 = never", &count_text_, false}};
+            {"--count", "exit after this many events; 0 = never", &count_text_, false}};
   }
   Result<> check() override {
     uint64_t number = 0;
@@ -70,7 +71,7 @@ class Watch final : public Verb {
             print(event, connect.json);
             if (--left == 0) end(kSuccess);
           }
-          if (events.empty() && progress_) print_mark(token, connect.json);
+          if (events.empty() && progress_) print_progress(token, connect.json);
           console::flush();
         },
         [&](const Error& error) { end(failed(error, connect)); });
@@ -92,7 +93,7 @@ class Watch final : public Verb {
                      console::listed_value(event.value));
     }
   }
-  static void print_mark(const std::string& token, bool json) {
+  static void print_progress(const std::string& token, bool json) {
     if (json)
       print_json(Object().text("event", "progress").text("token", token));
     else

@@ -31,8 +31,8 @@ struct Call {
   std::string message;
 };
 
-// A method, and where its reply has what (kahuna/gateway/grpc/proto/keyvalues.proto). The counter of the time when the
-// key was written follows its milliseconds.
+// A method, and the field numbers of its reply (kahuna/gateway/grpc/proto/keyvalues.proto). The counter
+// of the key's write time follows its milliseconds.
 struct Method {
   std::string_view path;
   uint32_t value, revision, modified_ms;
@@ -48,7 +48,7 @@ const Method& method_of(Kind kind) {
 const uint8_t* octets(std::string_view text) {
   return reinterpret_cast<const uint8_t*>(text.data());
 }
-// Both outlive the request that has it.
+// Both strings outlive the request that uses the header.
 nghttp2_nv field(std::string_view name, std::string_view value) {
   return {const_cast<uint8_t*>(octets(name)), const_cast<uint8_t*>(octets(value)), name.size(),
           value.size(), NGHTTP2_NV_FLAG_NO_COPY_NAME | NGHTTP2_NV_FLAG_NO_COPY_VALUE};
@@ -77,7 +77,7 @@ class GrpcClient final : public PointClient {
   int64_t request(const PointRequest& request) override {
     const std::string timeout =
         std::to_string(std::clamp<int64_t>(request.timeout.millis(), 1, kTimeoutMsMax)) + "m";
-    // The names and values of a request that waits for its turn are copied.
+    // The headers of a queued request are copied.
     nghttp2_nv fields[] = {field(":method", "POST"),
                            field(":scheme", options().tls ? "https" : "http"),
                            field(":path", method_of(request.kind).path),
@@ -144,7 +144,7 @@ class GrpcClient final : public PointClient {
   static Answer read_answer(const Call& call, uint32_t code) {
     if (call.status != 0) return fail(error_of(call, code));
     const Method& method = method_of(call.kind);
-    OriginalAnswer answer;
+    CompatAnswer answer;
     try {
       const size_t head = std::min(kFrameHead, call.reply.size());
       if (head < kFrameHead) return fail(ErrorCode::kDamaged, "the server's answer is empty");
@@ -166,7 +166,7 @@ class GrpcClient final : public PointClient {
     } catch (const protozero::exception&) {
       return fail(ErrorCode::kDamaged, "the server's answer is no protobuf message");
     }
-    return read_original(std::move(answer));
+    return read_compat(std::move(answer));
   }
 
   static Error error_of(const Call& call, uint32_t code) {
@@ -174,7 +174,7 @@ class GrpcClient final : public PointClient {
     if (call.http_status == kUnavailable)
       return {ErrorCode::kUnavailable, "the server answers with 503"};
     if (call.status < 0) {
-      // A server closes streams so that it has not looked at.
+      // A server closes a stream with this code only if it has not processed it.
       const bool is_refused = code == NGHTTP2_REFUSED_STREAM;
       return {is_refused ? ErrorCode::kUnavailable : ErrorCode::kUnknown,
               "the server has reset the request: " + std::string(nghttp2_http2_strerror(code))};

@@ -7,7 +7,7 @@
 
 namespace kahuna::client {
 
-// One connection. Clients are spread over the endpoints by their `entity`.
+// Opens one connection; `entity` selects the endpoint.
 std::unique_ptr<PointClient> make_grpc_client(Host& host, const Options& options);
 
 }  // namespace kahuna::client

@@ -19,7 +19,7 @@ int64_t number_in_base(std::string_view text, int base = 10) {
   return number;
 }
 
-// The lines of an answer's head that count.
+// The relevant header lines of a response.
 struct AnswerHead {
   std::string_view length, etag, connection;
 };
@@ -39,7 +39,7 @@ AnswerHead read_head(std::string_view text) {
   return head;
 }
 
-// Takes the chunks of a body off the front of `input`. False: they are not all there.
+// Takes the chunks of a body off the front of `input`. False: the body is incomplete.
 bool read_chunks(std::string_view input, size_t& at, std::string& body) {
   for (size_t next = at;;) {
     const size_t line = input.find("\r\n", next);
@@ -62,20 +62,20 @@ class HttpClient final : public PointClient {
                     "http"),
         host_line_("host: " + to_string(endpoint()) + "\r\n" +
                    (authorization().empty() ? "" : "authorization: " + authorization() + "\r\n")),
-        first_(first_routes(options.ephemeral)),
-        routes_(by_key && !options.ephemeral ? key_routes() : first_) {}
+        compat_(compat_routes(options.ephemeral)),
+        routes_(by_key && !options.ephemeral ? key_routes() : compat_) {}
 
  private:
-  struct Asked {
+  struct Pending {
     PointRequest::Kind kind;
     const HttpRoutes& routes;
   };
 
   int64_t request(const PointRequest& request) override {
-    const HttpRoutes& routes = routes_.offers(request) ? routes_ : first_;
+    const HttpRoutes& routes = routes_.offers(request) ? routes_ : compat_;
     routes.write(request, host_line_, output());
-    asked_.push_back({request.kind, routes});
-    return answered_ + static_cast<int64_t>(asked_.size()) - 1;
+    pending_.push_back({request.kind, routes});
+    return answered_ + static_cast<int64_t>(pending_.size()) - 1;
   }
 
   Result<> read(ByteView bytes) override {
@@ -83,17 +83,17 @@ class HttpClient final : public PointClient {
     size_t at = 0;
     Result<> sound;
     std::string body;
-    while (sound && !asked_.empty()) {
+    while (sound && !pending_.empty()) {
       const std::string_view rest = std::string_view(input_).substr(at);
       const size_t head_bytes = rest.find("\r\n\r\n");
       if (head_bytes == rest.npos) break;
       if (!rest.starts_with("HTTP/1.1 "))
         return fail(ErrorCode::kDamaged, "the server does not speak HTTP/1.1");
       const AnswerHead head = read_head(rest.substr(0, head_bytes + 2));
-      const Asked& asked = asked_.front();
+      const Pending& pending = pending_.front();
       size_t end = at + head_bytes + 4;
       body.clear();
-      const bool has_body = asked.routes.has_body(asked.kind);
+      const bool has_body = pending.routes.has_body(pending.kind);
       if (has_body && head.length.empty()) {
         if (!read_chunks(input_, end, body)) break;
       } else if (has_body) {
@@ -109,10 +109,10 @@ class HttpClient final : public PointClient {
                  fail(answer.status == 401 ? ErrorCode::kUnauthenticated : ErrorCode::kDenied,
                       "the server says: " + body));
       else
-        answered(answered_++, asked.routes.read(asked.kind, answer));
+        answered(answered_++, pending.routes.read(pending.kind, answer));
       if (head.connection == "close")
         sound = fail(ErrorCode::kClosed, "the server has ended the connection");
-      asked_.pop_front();
+      pending_.pop_front();
       at = end;
     }
     input_.erase(0, at);
@@ -120,9 +120,9 @@ class HttpClient final : public PointClient {
   }
 
   const std::string host_line_;
-  const HttpRoutes &first_, &routes_;
+  const HttpRoutes &compat_, &routes_;
   std::string input_;
-  std::deque<Asked> asked_;  // not answered yet; answers come in the order of the requests
+  std::deque<Pending> pending_;  // unanswered; responses arrive in request order
   int64_t answered_ = 0;
 };
 

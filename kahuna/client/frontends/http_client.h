@@ -7,8 +7,8 @@
 
 namespace kahuna::client {
 
-// One connection. Clients are spread over the endpoints by their `entity`. `by_key`: through /v1/keys, as far as it
-// goes, else through the routes of the first Kahuna.
+// Opens one connection; `entity` selects the endpoint. With `by_key` the client prefers /v1/keys to the
+// routes of Kahuna for .NET.
 std::unique_ptr<PointClient> make_http_client(Host& host, const Options& options,
                                               bool by_key = false);
 

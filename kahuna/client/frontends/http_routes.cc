@@ -23,7 +23,7 @@ int64_t number_at(std::string_view text, int64_t absent = 0) {
 class FieldReader {
  public:
   explicit FieldReader(std::string_view json) : rest_(json) {}
-  // The text behind the name and its colon; nothing when no such field comes any more.
+  // Returns the text after the name and its colon; empty if no such field follows.
   std::string_view find(std::string_view name) {
     const std::string wanted = "\"" + std::string(name) + "\":";
     const size_t at = rest_.find(wanted);
@@ -45,9 +45,9 @@ class FieldReader {
   std::string_view rest_;
 };
 
-class FirstRoutes final : public HttpRoutes {
+class CompatRoutes final : public HttpRoutes {
  public:
-  explicit FirstRoutes(bool ephemeral) : durability_(ephemeral ? 0 : 1) {}
+  explicit CompatRoutes(bool ephemeral) : durability_(ephemeral ? 0 : 1) {}
 
   bool offers(const PointRequest&) const override { return true; }
 
@@ -72,7 +72,7 @@ class FirstRoutes final : public HttpRoutes {
   Result<PointAnswer> read(Kind kind, const HttpAnswer& answer) const override {
     if (answer.status != 200) return fail(error_of_status(answer));
     FieldReader in(answer.body);
-    OriginalAnswer read;
+    CompatAnswer read;
     const std::string_view type = in.find("type");
     if (type.empty()) return fail(ErrorCode::kDamaged, "the server's answer has no type");
     read.type = number_at(type);
@@ -82,7 +82,7 @@ class FirstRoutes final : public HttpRoutes {
       read.modified_ms = in.number("l");
       read.modified_counter = in.number("c");
     }
-    return read_original(std::move(read));
+    return read_compat(std::move(read));
   }
 
  private:
@@ -153,8 +153,8 @@ class KeyRoutes final : public HttpRoutes {
 
 }  // namespace
 
-const HttpRoutes& first_routes(bool ephemeral) {
-  static const FirstRoutes kPersistent(false), kEphemeral(true);
+const HttpRoutes& compat_routes(bool ephemeral) {
+  static const CompatRoutes kPersistent(false), kEphemeral(true);
   return ephemeral ? kEphemeral : kPersistent;
 }
 

@@ -1,5 +1,5 @@
-// How operations are asked for over HTTP, and what the answers mean. There are two sets of routes: those of the first
-// Kahuna, and /v1/keys (docs/rest.md).
+// Encodes operations as HTTP requests, and decodes the responses. There are two sets of routes: those
+// of Kahuna for .NET, and /v1/keys (docs/rest.md).
 #pragma once
 
 #include <string>
@@ -22,17 +22,19 @@ class HttpRoutes {
   // Appends the whole request. `host` is the line of that header, with its end.
   virtual void write(const PointRequest& request, std::string_view host,
                      std::string& out) const = 0;
-  // False: the answer's length is that of a body which does not come.
+  // False: the response has a content-length but no body.
   virtual bool has_body(PointRequest::Kind kind) const { return (void)kind, true; }
   virtual Result<PointAnswer> read(PointRequest::Kind kind, const HttpAnswer& answer) const = 0;
 };
 
-// Their answers tell when a key was written. `ephemeral`: the keys live in memory.
-const HttpRoutes& first_routes(bool ephemeral);
-// Conditions and revisions are ETags there. They offer no comparison with a value, and no ephemeral keys.
+// The routes of Kahuna for .NET. Their responses carry a key's write time. `ephemeral`: the keys live
+// in memory.
+const HttpRoutes& compat_routes(bool ephemeral);
+// The routes under /v1/keys. Conditions and revisions are ETags. They offer no comparison with a value,
+// and no ephemeral keys.
 const HttpRoutes& key_routes();
 
-// Of an answer with another status than 200: only 500 leaves open what has happened.
+// The error of a response whose status is not 200. Only 500 leaves the outcome unknown.
 Error error_of_status(const HttpAnswer& answer);
 
 }  // namespace kahuna::client

@@ -1,4 +1,4 @@
-// Answers of the first Kahuna about one key: types, and moments. REST and gRPC carry them alike.
+// Decodes a reply about one key in the API of Kahuna for .NET. REST and gRPC carry the same fields.
 #pragma once
 
 #include <string>
@@ -16,15 +16,15 @@ inline uint32_t flags_of(const SetOptions& conditions) {
          (conditions.if_value ? kIfValue : 0) | (conditions.if_revision ? kIfRevision : 0);
 }
 
-// An answer, as it was sent.
-struct OriginalAnswer {
+// A reply's fields, as the server sent them.
+struct CompatAnswer {
   int64_t type = 0;
   std::string value;
   int64_t revision = 0;
   int64_t modified_ms = 0, modified_counter = 0;
 };
 
-inline Result<PointAnswer> read_original(OriginalAnswer answer) {
+inline Result<PointAnswer> read_compat(CompatAnswer answer) {
   constexpr int64_t kSet = 0, kNotSet = 1, kGot = 3, kDeleted = 4, kExists = 10, kErrored = 99,
                     kMustRetry = 101, kDoesNotExist = 103;
   const int64_t type = answer.type;

@@ -128,14 +128,14 @@ void PointClient::flush() {
   if (!stream_ || broken_) return;
   collect_output();
   if (!output_.empty()) output_.erase(0, stream_->write(as_bytes(output_)));
-  tell_answers();
+  deliver_answers();
 }
 
 void PointClient::on_data(ByteView bytes) {
   if (broken_) return;
-  heard_ = host_.clock->now();
+  last_received_ = host_.clock->now();
   const Result<> sound = read(bytes);
-  if (!tell_answers()) return;
+  if (!deliver_answers()) return;
   if (!sound) return break_off(sound.error());
   request_flush();
 }
@@ -143,14 +143,14 @@ void PointClient::on_data(ByteView bytes) {
 void PointClient::answered(int64_t number, Answer answer) {
   const auto found = waiting_.find(number);
   if (found == waiting_.end()) return;
-  // An answer that cannot be read says nothing.
+  // An unreadable reply leaves the outcome unknown.
   if (found->second.writes && !answer && answer.error().code == ErrorCode::kDamaged)
     answer.error().code = ErrorCode::kUnknown;
   answers_.emplace_back(std::move(found->second.done), std::move(answer));
   waiting_.erase(found);
 }
 
-bool PointClient::tell_answers() {
+bool PointClient::deliver_answers() {
   const std::shared_ptr<bool> alive = alive_;
   auto answers = std::exchange(answers_, {});
   for (auto& [done, answer] : answers) {
@@ -180,7 +180,7 @@ void PointClient::end_overdue() {
       next = std::min(next, its.deadline);
       continue;
     }
-    if (heard_ <= its.begun) return break_off(late);
+    if (last_received_ <= its.begun) return break_off(late);
     overdue.push_back(number);
   }
   if (next != Time::max()) watch_time(next);
@@ -191,7 +191,7 @@ void PointClient::end_overdue() {
     forget(number);
   }
   request_flush();
-  tell_answers();
+  deliver_answers();
 }
 
 void PointClient::on_closed(Error reason) {

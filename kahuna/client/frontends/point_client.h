@@ -1,12 +1,12 @@
-// Operations on single keys over one connection, in a protocol other than the client library's own. 'kahuna bench'
-// measures servers of other protocols with them, and the simulator sends its workload through a node's front doors.
-// Each protocol derives a class of this one. Operations that it does not offer are refused.
+// A client for single keys over one connection, in a protocol other than the native one. 'kahuna bench'
+// measures servers with it, and the simulator sends its workload through a node's frontends. Each
+// protocol has a subclass, and refuses the operations that it does not offer.
 //
 // Lives on its host's loop.
 //   P1 all requests of a turn are written together;
 //   P2 a connection that has failed is not opened again: later operations fail after kPause;
 //   P3 a write that the server may have executed ends with kUnknown, unless the server says more;
-//   P4 an operation ends by its deadline. The connection ends with it when the server was silent all the while.
+//   P4 an operation ends by its deadline. The connection ends too if the server sent nothing meanwhile.
 #pragma once
 
 #include <map>
@@ -24,7 +24,7 @@ namespace kahuna::client {
 
 class PointClient : public Client, private StreamHandler {
  public:
-  // Connects to `endpoint`. `protocol` names it to people.
+  // Connects to `endpoint`. `protocol` is its name in messages.
   PointClient(Host& host, const Options& options, Address endpoint, std::string protocol);
   ~PointClient() override;
 
@@ -59,13 +59,14 @@ class PointClient : public Client, private StreamHandler {
   static constexpr Duration kPause = Duration::millis(100);
 
   virtual bool offers(const PointRequest& request) const { return (void)request, true; }
-  // Makes a request of it and returns a number above those of all earlier ones; below 0: the server takes no more.
+  // Encodes the request. Returns its number, which exceeds all earlier ones, or a negative number if
+  // the server accepts no more.
   virtual int64_t request(const PointRequest& request) = 0;
   // Reads what the server has sent, and calls answered() for each answer. An error ends the connection.
   virtual Result<> read(ByteView bytes) = 0;
-  // Appends to output() what a turn has left to write.
+  // Appends the turn's remaining bytes to output().
   virtual void collect_output() {}
-  // Nobody waits for the answer to this request any more.
+  // The caller no longer waits for this request.
   virtual void forget(int64_t number) { (void)number; }
 
   void answered(int64_t number, Answer answer);
@@ -92,7 +93,7 @@ class PointClient : public Client, private StreamHandler {
   void request_flush();
   void flush();
   // False: a caller has destroyed this client.
-  bool tell_answers();
+  bool deliver_answers();
   void watch_time(Time deadline);
   void end_overdue();
   void break_off(const Error& reason);
@@ -106,9 +107,9 @@ class PointClient : public Client, private StreamHandler {
   std::unique_ptr<Stream> stream_;
   std::string output_;
   std::map<int64_t, Waiting> waiting_;            // by number
-  std::vector<std::pair<Done, Answer>> answers_;  // that the callers have not heard of yet
+  std::vector<std::pair<Done, Answer>> answers_;  // not yet delivered to the callers
   std::optional<Error> broken_;
-  Time heard_;  // when the server last sent something
+  Time last_received_;  // when the server last sent something
   TimerId timer_ = 0;
   Time timer_at_;
   bool flush_requested_ = false;

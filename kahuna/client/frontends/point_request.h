@@ -1,4 +1,4 @@
-// One operation on one key, and its answer, as clients of every protocol know them.
+// A request about one key, and its reply, independent of the protocol.
 #pragma once
 
 #include <cstdint>
@@ -9,8 +9,8 @@
 
 namespace kahuna::client {
 
-// Of answers that name no revision.
-inline constexpr Revision kNotTold{INT64_MIN};
+// Stands in a reply without a revision.
+inline constexpr Revision kNoRevision{INT64_MIN};
 
 struct PointRequest {
   enum class Kind : uint8_t { kPut, kDelete, kGet, kExists };
@@ -25,8 +25,8 @@ struct PointRequest {
 struct PointAnswer {
   bool done = false;  // a write took effect, or a read has found the key
   std::string value;
-  Revision revision = kNotTold;  // of what was written, or of what was found
-  Timestamp version;             // 0: the answer names none
+  Revision revision = kNoRevision;  // of the value written or found
+  Timestamp version;                // 0: the answer names none
 };
 
 }  // namespace kahuna::client

@@ -17,7 +17,7 @@ struct RedisAnswer {
   bool is_null = false;
 };
 
-// Takes one answer off the front. False: it is not all there. `damaged`: it is none of those.
+// Takes one reply off the front. False: it is incomplete. `damaged`: its type is unknown.
 bool read_answer(std::string_view input, size_t& at, RedisAnswer& answer, bool& damaged) {
   const size_t end = input.find("\r\n", at);
   if (end == std::string::npos) return false;
@@ -41,14 +41,14 @@ bool read_answer(std::string_view input, size_t& at, RedisAnswer& answer, bool& 
 
 // Kahuna says with these codes that nothing was done (kahuna/gateway/redis/cluster.h).
 Error error_of(const std::string& text) {
-  const std::string told = "the server says: " + text;
-  if (text.starts_with("ERR outcome unknown")) return {ErrorCode::kUnknown, told};
+  const std::string message = "the server says: " + text;
+  if (text.starts_with("ERR outcome unknown")) return {ErrorCode::kUnknown, message};
   for (const std::string_view again : {"TRYAGAIN", "CLUSTERDOWN", "LOADING"})
-    if (text.starts_with(again)) return {ErrorCode::kUnavailable, told};
-  if (text.starts_with("NOPERM")) return {ErrorCode::kDenied, told};
+    if (text.starts_with(again)) return {ErrorCode::kUnavailable, message};
+  if (text.starts_with("NOPERM")) return {ErrorCode::kDenied, message};
   if (text.starts_with("NOAUTH") || text.starts_with("WRONGPASS"))
-    return {ErrorCode::kUnauthenticated, told};
-  return {ErrorCode::kInvalid, told};
+    return {ErrorCode::kUnauthenticated, message};
+  return {ErrorCode::kInvalid, message};
 }
 
 class RedisClient final : public PointClient {
@@ -68,7 +68,7 @@ class RedisClient final : public PointClient {
   bool offers(const PointRequest& request) const override {
     const SetOptions* its = request.conditions;
     if (!its) return true;
-    // IFEQ needs a value that is there, and one command takes one condition.
+    // IFEQ needs an existing value, and a command takes only one condition.
     return !its->if_revision && its->if_value != "" &&
            its->if_exists + its->if_absent + its->if_value.has_value() <= 1;
   }
@@ -88,7 +88,7 @@ class RedisClient final : public PointClient {
           write({"SET", request.key, request.value});
       }
     }
-    return asked_++;
+    return sent_++;
   }
   void write(std::initializer_list<std::string_view> words) {
     output() += "*" + std::to_string(words.size()) + "\r\n";
@@ -104,7 +104,7 @@ class RedisClient final : public PointClient {
     size_t at = 0;
     RedisAnswer answer;
     bool damaged = false;
-    while (answered_ < asked_ && read_answer(input_, at, answer, damaged)) {
+    while (answered_ < sent_ && read_answer(input_, at, answer, damaged)) {
       if (damaged) return fail(ErrorCode::kDamaged, "the server does not speak Redis' protocol");
       const int64_t number = answered_++;
       if (number == kAuth && answer.type == '-') return fail(error_of(answer.text));
@@ -120,7 +120,7 @@ class RedisClient final : public PointClient {
   }
 
   std::string input_;
-  int64_t asked_ = 0, answered_ = 0;  // answers come in the order of the requests
+  int64_t sent_ = 0, answered_ = 0;  // replies arrive in request order
 };
 
 }  // namespace

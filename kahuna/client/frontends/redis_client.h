@@ -1,4 +1,4 @@
-// Operations on single keys with the commands of Redis. It has no revisions.
+// Operations on single keys with the commands of Redis, which has no revisions.
 #pragma once
 
 #include <memory>
@@ -7,7 +7,7 @@
 
 namespace kahuna::client {
 
-// Connects to one of the endpoints: `entity` says which.
+// Opens one connection; `entity` selects the endpoint.
 std::unique_ptr<PointClient> make_redis_client(Host& host, const Options& options);
 
 }  // namespace kahuna::client
