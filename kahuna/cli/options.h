@@ -172,7 +172,7 @@ struct ServerOptions {
   EtcdOptions etcd;
 };
 
-// A verb of verbs/verb.h, which has its own words.
+// A verb of verb.h, which has its own words.
 class Verb;
 struct VerbOptions {
   std::shared_ptr<Verb> verb;

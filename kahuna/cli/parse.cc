@@ -12,7 +12,7 @@
 #include "kahuna/cli/settings.h"
 #include "kahuna/cli/text.h"
 #include "kahuna/cli/times.h"
-#include "kahuna/cli/verbs/verb.h"
+#include "kahuna/cli/verb.h"
 #include "kahuna/client/leases.h"
 #include "kahuna/client/limits.h"
 #include "kahuna/console/files.h"

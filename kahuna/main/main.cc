@@ -8,7 +8,7 @@
 #include "kahuna/cli/parse.h"
 #include "kahuna/cli/text.h"
 #include "kahuna/cli/verbs.h"
-#include "kahuna/cli/verbs/verb.h"
+#include "kahuna/cli/verb.h"
 #include "kahuna/console/output.h"
 #include "kahuna/main/loop_world.h"
 #include "kahuna/main/server.h"

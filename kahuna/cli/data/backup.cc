@@ -7,7 +7,7 @@
 #include "kahuna/cli/data/verbs.h"
 #include "kahuna/cli/settings.h"
 #include "kahuna/cli/times.h"
-#include "kahuna/cli/verbs/verb.h"
+#include "kahuna/cli/verb.h"
 #include "kahuna/console/output.h"
 #include "kahuna/placement/survey.h"
 

@@ -5,7 +5,7 @@
 #include "kahuna/cli/pager.h"
 #include "kahuna/cli/settings.h"
 #include "kahuna/cli/times.h"
-#include "kahuna/cli/verbs/verb.h"
+#include "kahuna/cli/verb.h"
 #include "kahuna/console/files.h"
 #include "kahuna/console/output.h"
 

@@ -8,7 +8,7 @@
 #include "kahuna/cli/data/keyspaces.h"
 #include "kahuna/cli/data/verbs.h"
 #include "kahuna/cli/settings.h"
-#include "kahuna/cli/verbs/verb.h"
+#include "kahuna/cli/verb.h"
 #include "kahuna/console/output.h"
 
 namespace kahuna::cli {

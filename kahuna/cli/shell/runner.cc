@@ -8,8 +8,8 @@
 #include "kahuna/cli/script_outcome.h"
 #include "kahuna/cli/shell/help.h"
 #include "kahuna/cli/text.h"
+#include "kahuna/cli/verb.h"
 #include "kahuna/cli/verbs.h"
-#include "kahuna/cli/verbs/verb.h"
 #include "kahuna/cli/words.h"
 #include "kahuna/console/output.h"
 

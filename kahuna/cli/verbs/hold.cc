@@ -2,8 +2,8 @@
 
 #include "kahuna/cli/text.h"
 #include "kahuna/cli/times.h"
+#include "kahuna/cli/verb.h"
 #include "kahuna/cli/verbs.h"
-#include "kahuna/cli/verbs/verb.h"
 #include "kahuna/client/keys.h"
 #include "kahuna/console/output.h"
 

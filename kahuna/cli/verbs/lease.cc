@@ -7,8 +7,8 @@
 #include "kahuna/cli/settings.h"
 #include "kahuna/cli/text.h"
 #include "kahuna/cli/times.h"
+#include "kahuna/cli/verb.h"
 #include "kahuna/cli/verbs.h"
-#include "kahuna/cli/verbs/verb.h"
 #include "kahuna/client/leases.h"
 #include "kahuna/console/output.h"
 

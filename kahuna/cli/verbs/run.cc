@@ -6,8 +6,8 @@
 #include "kahuna/cli/script_outcome.h"
 #include "kahuna/cli/script_source.h"
 #include "kahuna/cli/text.h"
+#include "kahuna/cli/verb.h"
 #include "kahuna/cli/verbs.h"
-#include "kahuna/cli/verbs/verb.h"
 #include "kahuna/client/scripts.h"
 #include "kahuna/console/output.h"
 

@@ -5,7 +5,7 @@
 #include "kahuna/cli/parse.h"
 #include "kahuna/cli/shell/input.h"
 #include "kahuna/cli/shell/prompt.h"
-#include "kahuna/cli/verbs/verb.h"
+#include "kahuna/cli/verb.h"
 #include "kahuna/console/files.h"
 #include "kahuna/console/output.h"
 

@@ -1,7 +1,7 @@
 // `kahuna user` and `kahuna role`.
 #pragma once
 
-#include "kahuna/cli/verbs/verb.h"
+#include "kahuna/cli/verb.h"
 
 namespace kahuna::cli {
 

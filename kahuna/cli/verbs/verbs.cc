@@ -1,5 +1,6 @@
 #include "kahuna/cli/data/verbs.h"
 
+#include "kahuna/cli/verb.h"
 #include "kahuna/cli/verbs/add.h"
 #include "kahuna/cli/verbs/drain.h"
 #include "kahuna/cli/verbs/history.h"
@@ -16,7 +17,6 @@
 #include "kahuna/cli/verbs/ttl.h"
 #include "kahuna/cli/verbs/txn.h"
 #include "kahuna/cli/verbs/users.h"
-#include "kahuna/cli/verbs/verb.h"
 #include "kahuna/cli/verbs/watch.h"
 
 namespace kahuna::cli {

@@ -2,7 +2,7 @@
 
 #include <memory>
 
-#include "kahuna/cli/verbs/verb.h"
+#include "kahuna/cli/verb.h"
 
 namespace kahuna::cli {
 

@@ -9,7 +9,7 @@
 #include <unordered_map>
 #include <utility>
 
-#include "kahuna/client/frontends/original_type.h"
+#include "kahuna/client/frontends/compat_answer.h"
 #include "runtime/bytes.h"
 
 namespace kahuna::client {

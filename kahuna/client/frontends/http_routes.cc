@@ -3,7 +3,7 @@
 #include <algorithm>
 #include <charconv>
 
-#include "kahuna/client/frontends/original_type.h"
+#include "kahuna/client/frontends/compat_answer.h"
 #include "kahuna/text/encoding.h"
 #include "kahuna/text/writer.h"
 
