@@ -146,7 +146,7 @@ class Page {
     return list(report_.fault_log, [&](const FaultRecord& fault) -> std::string {
       if (i++ % step != 0 && !near(fault.at.nanos())) return {};
       return text::tuple_of(fault.at.nanos(), length_of(fault.text).nanos(),
-                         name_of(fault.kind), fault.number, fault.text);
+                            name_of(fault.kind), fault.number, fault.text);
     });
   }
 
@@ -166,8 +166,7 @@ class Page {
           fmt::format("{}{} t{}{}{}", name_of_message(m.kind), m.rejected ? ", rejected" : "",
                       m.term, m.entries ? fmt::format(" {} entries", m.entries) : "",
                       m.index ? fmt::format(" to {}", m.index) : "");
-      return text::tuple_of(m.at.nanos(), m.from, m.to, m.group,
-                         is_heartbeat(m.kind) ? 1 : 0, text);
+      return text::tuple_of(m.at.nanos(), m.from, m.to, m.group, is_heartbeat(m.kind) ? 1 : 0, text);
     });
   }
 
@@ -197,9 +196,9 @@ class Page {
       int outcome = static_cast<int>(operation.completion);
       int64_t until = operation.completed ? operation.completed_at.nanos() : end_;
       auto text = report_.history.describe(static_cast<OperationNumber>(number));
-      return text::tuple_of(operation.invoked_at.nanos(), until, operation.host,
-                         outcome, witnesses_.contains(static_cast<OperationNumber>(number)) ? 1 : 0,
-                         cut(text, kTextMax));
+      return text::tuple_of(operation.invoked_at.nanos(), until, operation.host, outcome,
+                            witnesses_.contains(static_cast<OperationNumber>(number)) ? 1 : 0,
+                            cut(text, kTextMax));
     });
   }
 
