@@ -54,7 +54,7 @@ Result<std::string> read_script(const std::string& file) {
                                  : console::read_file(file, kFileBytesMax);
   if (!bytes && bytes.error().code == ErrorCode::kTooLarge) return too_large();
   if (!bytes) return wrong(bytes.error().text);
-  const auto text = console::decode_text(*bytes);
+  const auto text = text::decode_text(*bytes);
   if (!text) return wrong(name + ": " + text.error().text);
   if (text->size() > script::kTextBytesMax) return too_large();
   return *text;
@@ -76,7 +76,7 @@ Result<ScriptParameters> read_parameters(const std::vector<std::string>& words,
     const std::string whole = "@" + name;
     for (const auto& [other, value] : parameters)
       if (other == whole) return wrong("the parameter " + whole + " is given twice");
-    // A script that cannot be read is refused by the server, which says why.
+    // The server refuses a script that does not parse, and gives the reason.
     if (tokens && std::find(used.begin(), used.end(), whole) == used.end())
       return wrong(unused(whole, used));
     parameters.emplace_back(whole, word.substr(sign + 1));

@@ -11,7 +11,7 @@
 namespace kahuna::cli {
 namespace {
 
-// Exactly `digits` of them.
+// Reads exactly `digits` digits.
 std::optional<int> number_at(std::string_view& text, size_t digits) {
   if (text.size() < digits || text.starts_with('-')) return std::nullopt;
   const std::string_view part = text.substr(0, digits);
@@ -125,9 +125,18 @@ std::string time_text(Timestamp version) {
                      time.minutes().count(), time.seconds().count(), millis % 1000);
 }
 
-std::string version_members(Timestamp version) {
-  if (version <= kTimelineBegins) return "";
-  return fmt::format(R"(,"version":"{}","written":"{}")", version.value(), time_text(version));
+Object version_fields(Timestamp version) {
+  if (version <= kTimelineBegins) return {};
+  return Object()
+      .text("version", std::to_string(version.value()))
+      .text("written", time_text(version));
+}
+
+Object write_fields(const client::WriteReply& reply) {
+  return Object()
+      .truth("done", reply.done)
+      .number("revision", reply.revision.value())
+      .append(version_fields(reply.version));
 }
 
 }  // namespace kahuna::cli

@@ -1,10 +1,11 @@
-// Durations and moments as people write them.
+// Parses and prints the durations and times of the command line.
 #pragma once
 
 #include <optional>
 #include <string>
 #include <string_view>
 
+#include "kahuna/cli/json.h"
 #include "kahuna/cli/verbs.h"
 #include "kahuna/client/keys.h"
 
@@ -22,12 +23,14 @@ struct Moment {
 };
 Result<Moment> read_moment(std::string_view name, std::string_view text);
 
-// "" for the latest; asks the cluster for its time when that is needed.
+// Converts `moment` to a version; "" means the latest. Requests the cluster's time if needed.
 Result<Timestamp> resolve(World& world, client::Client& client, const std::string& moment);
 
 // "2026-12-21T08:30:00.123Z"
 std::string time_text(Timestamp version);
-// ,"version":"…","written":"…"; nothing when the server did not tell it.
-std::string version_members(Timestamp version);
+// The JSON fields "version" and "written"; none if the server has sent no version.
+Object version_fields(Timestamp version);
+// "done", "revision" and version_fields().
+Object write_fields(const client::WriteReply& reply);
 
 }  // namespace kahuna::cli

@@ -7,7 +7,7 @@
 #include "kahuna/cli/data/verbs.h"
 #include "kahuna/cli/settings.h"
 #include "kahuna/cli/times.h"
-#include "kahuna/cli/verbs/verb.h"
+#include "kahuna/cli/verb.h"
 #include "kahuna/console/output.h"
 #include "kahuna/placement/survey.h"
 
@@ -19,14 +19,13 @@ std::string kind_of(const backup::Summary& summary) {
 }
 
 std::string json_of(const backup::Stored& stored) {
-  if (!stored.flaw.empty())
-    return fmt::format(R"({{"id":{},"flaw":{}}})", json_string(stored.id),
-                       json_string(stored.flaw));
+  Object out;
+  out.text("id", stored.id);
+  if (!stored.flaw.empty()) return out.text("flaw", stored.flaw).take();
   const backup::Summary& its = stored.summary;
-  return fmt::format(
-      R"({{"id":"{}","kind":"{}","parent":"{}","earliest":"{}","records":{},"bytes":{}{}}})",
-      stored.id, kind_of(its), its.parent_id(), time_text(its.earliest()), its.records, its.bytes,
-      version_members(its.at));
+  out.text("kind", kind_of(its)).text("parent", its.parent_id());
+  out.text("earliest", time_text(its.earliest())).number("records", its.records);
+  return out.number("bytes", its.bytes).append(version_fields(its.at)).take();
 }
 
 // Whether the word is more likely a command, or the address of a node, than a new directory.
@@ -48,7 +47,7 @@ class Backup final : public Verb {
     return "save one moment of the whole cluster; or list or check saved ones";
   }
   bool is_about_keys() const override { return false; }
-  std::vector<Word> words() override {
+  std::vector<Argument> arguments() override {
     return {{"target", "a directory, or - for standard output; or the word list or check",
              &take_.directory, true, Takes::kPathOrStream},
             {"path", "after list or check: a directory, a file, or - for standard input", &path_,
@@ -58,7 +57,7 @@ class Backup final : public Verb {
     return {
         {"--full", "save everything, even if the directory has an earlier backup", &take_.full}};
   }
-  std::vector<Word> options() override {
+  std::vector<Argument> options() override {
     return {
         {"--mib-per-second", "read the cluster at this rate at most; 0: no limit", &rate_, false},
         {"--keep-history",
@@ -140,11 +139,11 @@ class Backup final : public Verb {
     if (!catalog) return failed_with_files(catalog.error(), connect);
     std::vector<std::vector<std::string>> rows{
         {"ID", "KIND", "MOMENTS", "RECORDS", "SIZE", "NOTE"}};
-    std::string json;
+    std::vector<std::string> json;
     bool is_sound = true;
     for (const backup::Stored& each : *catalog) {
       const backup::Summary& its = each.summary;
-      json += (json.empty() ? "" : ",") + json_of(each);
+      json.push_back(json_of(each));
       is_sound = is_sound && each.flaw.empty();
       const std::string from = its.has_history != 0 ? time_text(its.since) + " to " : "";
       if (each.flaw.empty())
@@ -154,7 +153,7 @@ class Backup final : public Verb {
       else
         rows.push_back({each.id, "unusable", "", "", "", each.flaw});
     }
-    console::write(connect.json ? "{\"backups\":[" + json + "]}\n" : table(rows));
+    connect.json ? print_json(Object().list("backups", json)) : console::write(table(rows));
     return is_sound ? kSuccess : kNegative;
   }
 

@@ -5,7 +5,7 @@
 #include "kahuna/cli/data/verbs.h"
 #include "kahuna/cli/settings.h"
 #include "kahuna/cli/text.h"
-#include "kahuna/cli/verbs/verb.h"
+#include "kahuna/cli/verb.h"
 #include "kahuna/console/output.h"
 
 namespace kahuna::cli {
@@ -15,13 +15,13 @@ class Doctor final : public Verb {
  public:
   std::string_view name() const override { return "doctor"; }
   std::string_view help() const override {
-    return "check this machine and the cluster, and say how to mend each fault";
+    return "check this machine and the cluster, and say how to fix each fault";
   }
   bool is_about_keys() const override { return false; }
-  std::vector<Word> words() override {
+  std::vector<Argument> arguments() override {
     return {{"part", "machine | cluster; without it, both", &part_, false}};
   }
-  std::vector<Word> options() override {
+  std::vector<Argument> options() override {
     return {{"--data", "check the disk of this directory, with a few synced writes", &data_, false,
              Takes::kPath}};
   }
@@ -34,17 +34,17 @@ class Doctor final : public Verb {
     if (part_ != "cluster") examine_machine(data_, findings);
     if (part_ != "machine") examine_cluster(world, connect, findings);
     std::vector<std::vector<std::string>> rows;
-    std::string json;
+    std::vector<std::string> json;
     bool is_healthy = true;
     for (const auto& [level, check, text, advice] : findings.all) {
       const char* word = std::array{"ok", "warning", "problem"}[size_t(level)];
       is_healthy = is_healthy && level != Findings::Level::kProblem;
       rows.push_back({word, check, advice.empty() ? text : text + "; " + advice});
-      json +=
-          fmt::format(R"({}{{"level":"{}","check":"{}","text":{},"advice":{}}})",
-                      json.empty() ? "" : ",", word, check, json_string(text), json_string(advice));
+      Object out;
+      out.text("level", word).text("check", check).text("text", text).text("advice", advice);
+      json.push_back(out.take());
     }
-    console::write(connect.json ? "{\"findings\":[" + json + "]}\n" : table(rows));
+    connect.json ? print_json(Object().list("findings", json)) : console::write(table(rows));
     return is_healthy ? kSuccess : kNegative;
   }
 

@@ -5,7 +5,7 @@
 #include "kahuna/cli/pager.h"
 #include "kahuna/cli/settings.h"
 #include "kahuna/cli/times.h"
-#include "kahuna/cli/verbs/verb.h"
+#include "kahuna/cli/verb.h"
 #include "kahuna/console/files.h"
 #include "kahuna/console/output.h"
 
@@ -21,14 +21,14 @@ class Export final : public Verb {
     return "print keys and values of one moment as JSON Lines or CSV";
   }
   bool is_about_keys() const override { return false; }
-  std::vector<Word> words() override {
-    return {{"prefix", "the keys begin with this; without it, every key", &prefix_, false,
+  std::vector<Argument> arguments() override {
+    return {{"prefix", "only keys with this prefix; without it, every key", &prefix_, false,
              Takes::kBytes}};
   }
-  std::vector<Word> options() override {
+  std::vector<Argument> options() override {
     return {{"--format", "jsonl | csv", &format_, false},
-            {"--as-of", "the keys of then: 10m (ago), 2026-12-21T08:30:00Z, or a version", &as_of_,
-             false},
+            {"--as-of", "the keys at this time: 10m (ago), 2026-12-21T08:30:00Z, or a version",
+             &as_of_, false},
             {"--keyspace", "the keys of this keyspace of etcd's clients", &keyspace_, false},
             {"--revision", "with --keyspace: the keys at this revision", &revision_text_, false}};
   }
@@ -103,14 +103,14 @@ class Import final : public Verb {
     return "write the keys and values of a file of JSON Lines or CSV";
   }
   bool is_about_keys() const override { return false; }
-  std::vector<Word> words() override {
+  std::vector<Argument> arguments() override {
     return {{"file", "up to 1 GiB; - reads standard input", &path_, true, Takes::kPathOrStream}};
   }
   std::vector<Flag> flags() override {
     return {{"--nx", "leave keys that have a value as they are", &if_absent_},
             {"--dry-run", "write nothing, and print the entries as JSON Lines", &is_dry_}};
   }
-  std::vector<Word> options() override {
+  std::vector<Argument> options() override {
     return {{"--keyspace",
              "write to this keyspace of etcd's clients; it is created if it is missing", &keyspace_,
              false}};
@@ -131,7 +131,8 @@ class Import final : public Verb {
     const Result<size_t> written = write(world, connect, *entries);
     if (!written) return failed(written.error(), connect);
     if (connect.json)
-      console::print("{{\"written\":{},\"skipped\":{}}}\n", *written, entries->size() - *written);
+      print_json(
+          Object().number("written", *written).number("skipped", entries->size() - *written));
     else
       console::print("{} written, {} skipped\n", *written, entries->size() - *written);
     return kSuccess;
@@ -141,7 +142,7 @@ class Import final : public Verb {
   Result<std::vector<KeyEntry>> read() {
     ASSIGN_OR_RETURN(std::string text, path_ == "-" ? console::read_standard_input(kImportBytesMax)
                                                     : console::read_file(path_, kImportBytesMax));
-    ASSIGN_OR_RETURN(text, console::decode_text(text));
+    ASSIGN_OR_RETURN(text, text::decode_text(text));
     ASSIGN_OR_RETURN(revision_, take_revision_line(text));
     if (revision_ != 0 && keyspace_.empty())
       return fail(ErrorCode::kInvalid,

@@ -15,11 +15,12 @@ using KeyspaceAsk = keyspace::Ask::What;
 Result<uint64_t> granted_ms(KeyspaceClient& client, const std::string& name, int64_t lease) {
   ASSIGN_OR_RETURN(const auto reply,
                    client.ask(name, {.what = KeyspaceAsk::kShowLease, .leases = {lease}}));
-  // A lease that has ended since the export's revision gets the shortest time.
+  // A lease that has expired since the export's revision gets the shortest time to live.
   return std::max(reply.leases.at(0).granted_seconds, keyspace::kLeaseSecondsMin) * 1000;
 }
 
-// Entries with a time to live and no lease share a new lease for each time. `revision` tells batches apart.
+// Entries with a time to live and no lease share one new lease per time. `revision` distinguishes
+// batches.
 int64_t lease_for(const KeyEntry& entry, int64_t revision) {
   if (entry.lease != 0 || entry.ttl_ms == 0) return entry.lease;
   return int64_t(hash64(as_bytes(std::to_string(entry.ttl_ms)), revision) >> 1 | 1);
@@ -61,10 +62,11 @@ Result<> export_keyspace(KeyspaceClient& client, const std::string& name, const 
   std::map<int64_t, uint64_t> ttl_ms{{0, 0}};  // by lease
   bool has_begun = false;
   return client.read(name, prefix, revision, [&](keyspace::Reply& page) -> Result<> {
-    if (!std::exchange(has_begun, true))
-      console::write(as_csv ? std::string(kCsvHeader)
-                            : fmt::format("{{\"keyspace\":\"{}\",\"revision\":{}}}\n", name,
-                                          revision != 0 ? revision : page.status.revision));
+    if (!std::exchange(has_begun, true)) {
+      const int64_t at = revision != 0 ? revision : page.status.revision;
+      as_csv ? console::write(kCsvHeader)
+             : print_json(Object().text("keyspace", name).number("revision", at));
+    }
     for (keyspace::Pair& pair : page.step.pairs) {
       if (!ttl_ms.contains(pair.lease)) {
         ASSIGN_OR_RETURN(ttl_ms[pair.lease], granted_ms(client, name, pair.lease));

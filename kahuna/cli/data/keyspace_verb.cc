@@ -8,7 +8,7 @@
 #include "kahuna/cli/data/keyspaces.h"
 #include "kahuna/cli/data/verbs.h"
 #include "kahuna/cli/settings.h"
-#include "kahuna/cli/verbs/verb.h"
+#include "kahuna/cli/verb.h"
 #include "kahuna/console/output.h"
 
 namespace kahuna::cli {
@@ -21,11 +21,11 @@ class KeyspaceVerb final : public Verb {
     return "show or change keyspaces: each is a separate etcd for etcd's clients";
   }
   bool is_about_keys() const override { return false; }
-  std::vector<Word> words() override {
+  std::vector<Argument> arguments() override {
     return {{"what", "list | create NAME | alter NAME | delete NAME", &what_},
             {"name", "of the keyspace", &name_, false}};
   }
-  std::vector<Word> options() override {
+  std::vector<Argument> options() override {
     return {{"--port", "create, alter: every node with --etcd serves it on this port; 0: on none",
              &port_text_, false},
             {"--for-user", "create, alter: this user owns it, and gets it on the port of --etcd",
@@ -41,7 +41,7 @@ class KeyspaceVerb final : public Verb {
 
   Result<> check() override {
     RETURN_IF_ERROR(
-        one_of("the word after 'keyspace'", what_, {"list", "create", "alter", "delete"}));
+        one_of("the argument after 'keyspace'", what_, {"list", "create", "alter", "delete"}));
     const bool has_settings = !(port_text_ + user_ + history_text_).empty() || no_user_;
     if (name_.empty() != (what_ == "list") ||
         (what_ != "create" && (has_settings != (what_ == "alter") || !revision_text_.empty())))
@@ -67,7 +67,7 @@ class KeyspaceVerb final : public Verb {
     Result<> done = read_directory(client);
     if (done) done = what_ == "list" ? list(client, connect.json) : change(client);
     if (!done) return failed_with_files(done.error(), connect);
-    if (connect.json && what_ != "list") console::write("{\"done\":true}\n");
+    if (connect.json && what_ != "list") print_json(Object().truth("done", true));
     return kSuccess;
   }
 
@@ -163,14 +163,13 @@ class KeyspaceVerb final : public Verb {
                       std::to_string(its.revision), std::to_string(its.keys),
                       std::to_string(its.bytes),
                       its.history_seconds == 0 ? "all" : fmt::format("{}s", its.history_seconds)});
-      objects.push_back(fmt::format(
-          R"({{"name":{},"port":{},"user":{},"revision":{},"keys":{},"bytes":{},"history_s":{}}})",
-          json_string(each), port.empty() ? "null" : port,
-          user.empty() ? "null" : json_string(user), its.revision, its.keys, its.bytes,
-          its.history_seconds));
+      Object out;
+      out.text("name", each).raw("port", port.empty() ? "null" : port);
+      user.empty() ? out.null("user") : out.text("user", user);
+      out.number("revision", its.revision).number("keys", its.keys).number("bytes", its.bytes);
+      objects.push_back(out.number("history_s", its.history_seconds).take());
     }
-    console::write(json ? fmt::format("{{\"keyspaces\":[{}]}}\n", fmt::join(objects, ","))
-                        : table(rows));
+    json ? print_json(Object().list("keyspaces", std::move(objects))) : console::write(table(rows));
     return {};
   }
 

@@ -2,6 +2,7 @@
 
 #include <charconv>
 
+#include "kahuna/cli/json.h"
 #include "kahuna/cli/verbs.h"
 #include "kahuna/client/counters.h"
 #include "kahuna/console/output.h"
@@ -15,7 +16,7 @@ class Add final : public Verb {
   std::string_view help() const override {
     return "add to the number that a key holds, and print the sum";
   }
-  std::vector<Word> words() override {
+  std::vector<Argument> arguments() override {
     return {{"key", "the key; without a value it counts as 0", &key_},
             {"amount", "a whole number, below 0 to subtract", &text_, true, Takes::kInteger}};
   }
@@ -31,8 +32,11 @@ class Add final : public Verb {
     });
     if (!reply) return failed(reply.error(), connect);
     if (connect.json)
-      console::print("{{\"value\":{},\"revision\":{},\"stamp\":{},\"replayed\":{}}}\n",
-                     reply->value, reply->revision.value(), reply->stamp.value(), reply->replayed);
+      print_json(Object()
+                     .number("value", reply->value)
+                     .number("revision", reply->revision.value())
+                     .number("stamp", reply->stamp.value())
+                     .truth("replayed", reply->replayed));
     else
       console::print("{}\n", reply->value);
     return kSuccess;

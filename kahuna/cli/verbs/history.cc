@@ -5,8 +5,8 @@
 #include "kahuna/cli/settings.h"
 #include "kahuna/cli/text.h"
 #include "kahuna/cli/times.h"
+#include "kahuna/cli/verb.h"
 #include "kahuna/cli/verbs.h"
-#include "kahuna/cli/verbs/verb.h"
 #include "kahuna/client/keys.h"
 #include "kahuna/console/output.h"
 
@@ -19,8 +19,8 @@ class History final : public Verb {
   std::string_view help() const override {
     return "print the versions of a key that are kept, the newest first";
   }
-  std::vector<Word> words() override { return {{"key", "the key", &key_}}; }
-  std::vector<Word> options() override {
+  std::vector<Argument> arguments() override { return {{"key", "the key", &key_}}; }
+  std::vector<Argument> options() override {
     return {{"--limit", "versions at most, up to 1000", &limit_text_, false}};
   }
   Result<> check() override {
@@ -36,15 +36,14 @@ class History final : public Verb {
                           done);
         });
     if (!versions) return failed(versions.error(), connect);
-    if (connect.json) console::print("{{\"versions\":[");
-    bool first = true;
+    JsonListing listing(connect, "versions");
     for (const client::Version& version : *versions) {
       const client::Value& value = version.value;
       if (connect.json) {
-        const std::string its =
-            version.alive ? json_bytes("value", value.value) : std::string("\"deleted\":true");
-        console::print("{}{{\"revision\":{},{}{}}}", std::exchange(first, false) ? "" : ",",
-                       value.revision.value(), its, version_members(value.version));
+        Object out;
+        out.number("revision", value.revision.value());
+        version.alive ? out.text_or_bytes("value", value.value) : out.truth("deleted", true);
+        console::write(listing.next(out.append(version_fields(value.version))));
       } else {
         const bool is_timed = value.version > kTimelineBegins;
         console::print("{}\t{}\t{}\n", value.revision.value(),
@@ -52,7 +51,7 @@ class History final : public Verb {
                        version.alive ? console::listed_value(value.value) : "(deleted)");
       }
     }
-    if (connect.json) console::print("]}}\n");
+    listing.finish();
     return versions->empty() ? kNegative : kSuccess;
   }
 

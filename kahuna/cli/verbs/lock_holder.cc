@@ -61,7 +61,7 @@ class Holder {
     if (releasing_) return;
     if (!taken) return end(failed(taken.error(), connect_));
     if (!*taken) {
-      if (connect_.json) console::print("{{\"taken\":false}}\n");
+      if (connect_.json) print_json(Object().truth("taken", false));
       console::print_error("kahuna: others hold the lock; 'kahuna locks' shows them\n");
       return end(kNegative);
     }
@@ -70,16 +70,18 @@ class Holder {
         plan_.command, {fmt::format("KAHUNA_FENCING_TOKEN={}", lock_.token().value()),
                         "KAHUNA_LOCK=" + plan_.name, "KAHUNA_LOCK_OWNER=" + lock_.owner()});
     if (started) return;
-    constexpr int kNotRunStatus = 126;  // as shells have it
+    constexpr int kNotRunStatus = 126;  // the status that shells use
     console::print_error("kahuna: {}\n", started.error().text);
     release(kNotRunStatus, /*was_used=*/false);
   }
 
-  // The lock stays until its time is over.
+  // The lock stays until it expires.
   void print_grant() {
     if (connect_.json)
-      console::print("{{\"taken\":true,{},\"token\":{}}}\n", json_bytes("owner", lock_.owner()),
-                     lock_.token().value());
+      print_json(Object()
+                     .truth("taken", true)
+                     .text_or_bytes("owner", lock_.owner())
+                     .number("token", lock_.token().value()));
     else
       console::print("{} {}\n", console::listed(lock_.owner()), lock_.token().value());
     end(kSuccess);
@@ -115,7 +117,7 @@ class Holder {
     releasing_ = status;
     lock_.release([this, status, was_used](const Result<bool>& released) {
       if (!released)
-        console::print_error("kahuna: the lock is free when its time is over: {}\n",
+        console::print_error("kahuna: the lock stays until it expires: {}\n",
                              released.error().text);
       // An unlock that arrives after the expiry says nothing about the time of the hold.
       if (!was_used || !released || *released || clock_.now() >= lock_.ends()) return end(status);

@@ -15,7 +15,7 @@ namespace {
 
 int not_held(const ConnectOptions& connect) {
   if (connect.json)
-    console::print("{{\"held\":false}}\n");
+    print_json(Object().truth("held", false));
   else
     console::print_error("kahuna: not held by this owner; 'kahuna locks' shows who holds it\n");
   return kNegative;
@@ -24,11 +24,11 @@ int not_held(const ConnectOptions& connect) {
 class Renew final : public Verb {
  public:
   std::string_view name() const override { return "renew"; }
-  std::string_view help() const override { return "keep a lock that 'kahuna lock' has printed"; }
-  std::vector<Word> words() override { return {{"name", "the lock's name", &name_}}; }
-  std::vector<Word> options() override {
+  std::string_view help() const override { return "renew a lock that 'kahuna lock' has printed"; }
+  std::vector<Argument> arguments() override { return {{"name", "the lock's name", &name_}}; }
+  std::vector<Argument> options() override {
     return {{"--owner", "as 'kahuna lock' printed it", &owner_, true, Takes::kKey},
-            {"--ttl", "others may have the lock so long after this", &ttl_text_, false}};
+            {"--ttl", "the lock expires after this time", &ttl_text_, false}};
   }
   Result<> check() override {
     ASSIGN_OR_RETURN(ttl_, read_duration("--ttl", ttl_text_));
@@ -42,8 +42,10 @@ class Renew final : public Verb {
     if (!renewed) return failed(renewed.error(), connect);
     if (!renewed->granted) return not_held(connect);
     if (connect.json)
-      console::print("{{\"held\":true,\"token\":{},\"left_ms\":{}}}\n", renewed->token.value(),
-                     renewed->left.nanos() / 1'000'000);
+      print_json(Object()
+                     .truth("held", true)
+                     .number("token", renewed->token.value())
+                     .number("left_ms", renewed->left.millis()));
     return kSuccess;
   }
 
@@ -55,13 +57,14 @@ class Renew final : public Verb {
 class Unlock final : public Verb {
  public:
   std::string_view name() const override { return "unlock"; }
-  std::string_view help() const override { return "put down a lock"; }
-  std::vector<Word> words() override { return {{"name", "the lock's name", &name_}}; }
-  std::vector<Word> options() override {
+  std::string_view help() const override { return "release a lock"; }
+  std::vector<Argument> arguments() override { return {{"name", "the lock's name", &name_}}; }
+  std::vector<Argument> options() override {
     return {{"--owner", "as 'kahuna lock' printed it", &owner_, false, Takes::kKey}};
   }
   std::vector<Flag> flags() override {
-    return {{"--force", "whoever holds it; the holder learns it when it renews", &force_}};
+    return {
+        {"--force", "release it for any owner; the holder notices at its next renewal", &force_}};
   }
   Result<> check() override {
     if (force_ == owner_.empty()) return {};
@@ -74,7 +77,7 @@ class Unlock final : public Verb {
     });
     if (!done) return failed(done.error(), connect);
     if (!*done) return not_held(connect);
-    if (connect.json) console::print("{{\"held\":true}}\n");
+    if (connect.json) print_json(Object().truth("held", true));
     return kSuccess;
   }
 
@@ -87,37 +90,31 @@ class Locks final : public Verb {
  public:
   std::string_view name() const override { return "locks"; }
   std::string_view help() const override {
-    return "print who holds which locks, and how many wait";
+    return "print each lock's holders and its number of waiters";
   }
-  std::vector<Word> words() override {
-    return {{"prefix", "what the locks' names begin with; without it, every lock", &prefix_, false,
+  std::vector<Argument> arguments() override {
+    return {{"prefix", "only locks with this prefix; without it, every lock", &prefix_, false,
              Takes::kBytes}};
   }
 
   int run(World& world, const ConnectOptions& connect) override {
     const auto client = make_client(world, connect);
     std::string from;
-    bool first = true;
-    if (connect.json) console::print("{{\"locks\":[");
+    JsonListing listing(connect, "locks");
     do {
       const auto page = ask<client::LockPage>(world, *client, [&](auto& asked, auto done) {
         client::list_locks(asked, prefix_, from, done);
       });
-      if (!page) {
-        const Error error = with_advice(page.error(), connect);
-        if (connect.json) console::print("],\"incomplete\":true,{}}}\n", error_members(error));
-        report_error(error, false);
-        return status_of(error.code);
-      }
+      if (!page) return listing.fail_midway(page.error());
       for (const client::LockInfo& lock : page->locks) {
         if (connect.json)
-          console::print("{}{}", std::exchange(first, false) ? "" : ",", to_json(lock));
+          console::write(listing.next(to_json(lock)));
         else
           print(lock);
       }
       from = page->next;
     } while (!from.empty());
-    if (connect.json) console::print("]}}\n");
+    listing.finish();
     return kSuccess;
   }
 
@@ -130,15 +127,18 @@ class Locks final : public Verb {
                      short_duration(holder.left),
                      lock.waiting == 0 ? "" : fmt::format(", {} waiting", lock.waiting));
   }
-  static std::string to_json(const client::LockInfo& lock) {
-    std::string holders;
-    for (const client::LockHolder& holder : lock.holders)
-      holders += fmt::format("{}{{{},{},\"token\":{},\"shared\":{},\"left_ms\":{}}}",
-                             holders.empty() ? "" : ",", json_bytes("owner", holder.owner),
-                             json_bytes("about", holder.about), holder.token.value(), holder.shared,
-                             holder.left.nanos() / 1'000'000);
-    return fmt::format("{{{},\"waiting\":{},\"holders\":[{}]}}", json_bytes("name", lock.name),
-                       lock.waiting, holders);
+  static Object to_json(const client::LockInfo& lock) {
+    std::vector<std::string> holders;
+    for (const client::LockHolder& holder : lock.holders) {
+      Object out;
+      out.text_or_bytes("owner", holder.owner).text_or_bytes("about", holder.about);
+      out.number("token", holder.token.value()).truth("shared", holder.shared);
+      holders.push_back(out.number("left_ms", holder.left.millis()).take());
+    }
+    return Object()
+        .text_or_bytes("name", lock.name)
+        .number("waiting", lock.waiting)
+        .list("holders", std::move(holders));
   }
 
   std::string prefix_;

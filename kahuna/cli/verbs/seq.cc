@@ -20,20 +20,20 @@ class Seq final : public Verb {
  public:
   std::string_view name() const override { return "seq"; }
   std::string_view help() const override { return "numbers that are given out once each"; }
-  std::vector<Word> words() override {
+  std::vector<Argument> arguments() override {
     return {{"what", "create | next | reserve | get | list | alter | delete", &what_},
-            {"name", "the sequence; list: what the names begin with", &name_, false, Takes::kBytes},
+            {"name", "the sequence; list: a prefix of the names", &name_, false, Takes::kBytes},
             {"count", "reserve: how many numbers", &count_text_, false}};
   }
   std::vector<Flag> flags() override {
-    return {
-        {"--cycle", "create, alter: begin anew at the other bound when there are no more", &cycle_},
-        {"--no-cycle", "alter: end at the bound", &no_cycle_},
-        {"--gapless", "create, alter: leave no number out; each request is a write then",
-         &gapless_},
-        {"--no-gapless", "alter: hand numbers to nodes in blocks", &no_gapless_}};
+    return {{"--cycle", "create, alter: wrap around to the other bound when the numbers run out",
+             &cycle_},
+            {"--no-cycle", "alter: end at the bound", &no_cycle_},
+            {"--gapless", "create, alter: leave no number out; each request is a write then",
+             &gapless_},
+            {"--no-gapless", "alter: hand numbers to nodes in blocks", &no_gapless_}};
   }
-  std::vector<Word> options() override {
+  std::vector<Argument> options() override {
     return {
         {"--start", "create: the first number; alter: the next one (default: 1)", &start_, false},
         {"--increment",
@@ -43,20 +43,20 @@ class Seq final : public Verb {
         {"--min", "create, alter: the least number", &min_, false},
         {"--max", "create, alter: the greatest number", &max_, false},
         {"--idempotency-key",
-         "next, reserve: the same numbers again for who repeats it within "
+         "next, reserve: a repeated request gets the same numbers within "
          "ten minutes",
          &idempotency_, false, Takes::kKey}};
   }
 
   Result<> check() override {
-    RETURN_IF_ERROR(one_of("the word after 'seq'", what_,
+    RETURN_IF_ERROR(one_of("the argument after 'seq'", what_,
                            {"create", "next", "reserve", "get", "list", "alter", "delete"}));
     if (name_.empty() && what_ != "list")
-      return fail(ErrorCode::kInvalid, "write the sequence's name behind '" + what_ + "'");
+      return fail(ErrorCode::kInvalid, "write the sequence's name after '" + what_ + "'");
     if ((what_ == "reserve") == count_text_.empty())
       return fail(ErrorCode::kInvalid, what_ == "reserve"
-                                           ? "write how many numbers behind the sequence's name"
-                                           : "'" + what_ + "' takes no number behind the name");
+                                           ? "write how many numbers after the sequence's name"
+                                           : "'" + what_ + "' takes no number after the name");
     if (!count_text_.empty())
       RETURN_IF_ERROR(assign(count_, console::Setting::kNumber, count_text_, "the count"));
     const bool shapes = what_ == "create" || what_ == "alter";
@@ -90,7 +90,7 @@ class Seq final : public Verb {
     });
     if (!done) return failed(done.error(), connect);
     if (!*done) return missing(connect);
-    if (connect.json) console::print("{{\"found\":true}}\n");
+    if (connect.json) print_json(Object().truth("found", true));
     return kSuccess;
   }
 
@@ -110,7 +110,7 @@ class Seq final : public Verb {
 
   int missing(const ConnectOptions& connect) const {
     if (connect.json)
-      console::print("{{\"found\":false}}\n");
+      print_json(Object().truth("found", false));
     else
       console::print_error("kahuna: there is no sequence {}; 'kahuna seq create' makes one\n",
                            shell_word(name_));
@@ -128,7 +128,7 @@ class Seq final : public Verb {
       client::create_sequence(client, name_, options, finish);
     });
     if (!done) return failed(done.error(), connect);
-    if (connect.json) console::print("{{\"created\":{}}}\n", *done);
+    if (connect.json) print_json(Object().truth("created", *done));
     if (*done) return kSuccess;
     if (!connect.json) console::print_error("kahuna: there is a sequence of this name\n");
     return kNegative;
@@ -143,8 +143,11 @@ class Seq final : public Verb {
     if (!*found) return missing(connect);
     const client::Numbers& numbers = **found;
     if (connect.json)
-      console::print("{{\"found\":true,\"first\":{},\"last\":{},\"count\":{}}}\n", numbers.first,
-                     numbers.last, numbers.count);
+      print_json(Object()
+                     .truth("found", true)
+                     .number("first", numbers.first)
+                     .number("last", numbers.last)
+                     .number("count", numbers.count));
     else if (what_ == "next")
       console::print("{}\n", numbers.first);
     else
@@ -160,11 +163,10 @@ class Seq final : public Verb {
     if (!*found) return missing(connect);
     const SequenceInfo& info = **found;
     if (connect.json) {
-      console::print(
-          "{{\"found\":true,\"increment\":{},\"min\":{},\"max\":{},\"cycle\":{},"
-          "\"gapless\":{},\"next\":{}}}\n",
-          info.increment, info.min, info.max, info.cycle, info.gapless,
-          info.exhausted ? "null" : std::to_string(info.next));
+      Object out;
+      out.truth("found", true).number("increment", info.increment).number("min", info.min);
+      out.number("max", info.max).truth("cycle", info.cycle).truth("gapless", info.gapless);
+      print_json(info.exhausted ? out.null("next") : out.number("next", info.next));
       return kSuccess;
     }
     console::print("{}; {} to {} in steps of {}{}{}\n",
@@ -178,28 +180,21 @@ class Seq final : public Verb {
   int list(World& world, const ConnectOptions& connect) {
     const auto client = make_client(world, connect);
     std::string from;
-    bool first = true;
-    if (connect.json) console::print("{{\"names\":[");
+    JsonListing listing(connect, "names");
     do {
       const auto page = ask<client::SequenceNames>(world, *client, [&](auto& asked, auto done) {
         client::list_sequences(asked, name_, from, done);
       });
-      if (!page) {
-        const Error error = with_advice(page.error(), connect);
-        if (connect.json) console::print("],\"incomplete\":true,{}}}\n", error_members(error));
-        report_error(error, false);
-        return status_of(error.code);
-      }
+      if (!page) return listing.fail_midway(page.error());
       for (const std::string& each : page->names) {
         if (connect.json)
-          console::print("{}{{{}}}", std::exchange(first, false) ? "" : ",",
-                         json_bytes("name", each));
+          console::write(listing.next(Object().text_or_bytes("name", each)));
         else
           console::print("{}\n", console::listed(each));
       }
       from = page->next;
     } while (!from.empty());
-    if (connect.json) console::print("]}}\n");
+    listing.finish();
     return kSuccess;
   }
 

@@ -2,8 +2,8 @@
 #include "kahuna/cli/verbs/ttl.h"
 
 #include "kahuna/cli/times.h"
+#include "kahuna/cli/verb.h"
 #include "kahuna/cli/verbs.h"
-#include "kahuna/cli/verbs/verb.h"
 #include "kahuna/client/keys.h"
 #include "kahuna/console/output.h"
 
@@ -17,8 +17,7 @@ int change(World& world, const ConnectOptions& connect, const std::string& key,
   });
   if (!reply) return failed(reply.error(), connect);
   if (connect.json)
-    console::print("{{\"done\":{},\"revision\":{}{}}}\n", reply->done, reply->revision.value(),
-                   version_members(reply->version));
+    print_json(write_fields(*reply));
   else if (!reply->done)
     console::print_error("kahuna: there is no such key\n");
   return reply->done ? kSuccess : kNegative;
@@ -27,8 +26,8 @@ int change(World& world, const ConnectOptions& connect, const std::string& key,
 class Extend final : public Verb {
  public:
   std::string_view name() const override { return "extend"; }
-  std::string_view help() const override { return "have a key expire so long after now"; }
-  std::vector<Word> words() override {
+  std::string_view help() const override { return "set a key's time to live, counted from now"; }
+  std::vector<Argument> arguments() override {
     return {{"key", "the key", &key_}, {"ttl", "500ms, 30s, 10m, 2h or 7d", &text_}};
   }
   Result<> check() override {
@@ -49,8 +48,8 @@ class Extend final : public Verb {
 class Persist final : public Verb {
  public:
   std::string_view name() const override { return "persist"; }
-  std::string_view help() const override { return "have a key expire no more"; }
-  std::vector<Word> words() override { return {{"key", "the key", &key_}}; }
+  std::string_view help() const override { return "remove a key's time to live"; }
+  std::vector<Argument> arguments() override { return {{"key", "the key", &key_}}; }
   int run(World& world, const ConnectOptions& connect) override {
     return change(world, connect, key_, std::nullopt);
   }

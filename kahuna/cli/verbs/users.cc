@@ -4,6 +4,7 @@
 #include <unistd.h>
 
 #include <algorithm>
+#include <ranges>
 #include <span>
 
 #include "kahuna/access/secrets.h"
@@ -17,10 +18,10 @@
 namespace kahuna::cli {
 namespace {
 
-// A verb whose first word chooses a wish.
-class WishVerb : public Verb {
+// A verb whose first argument selects an admin command.
+class AdminVerb : public Verb {
  public:
-  std::vector<Word> words() override {
+  std::vector<Argument> arguments() override {
     std::vector<std::string_view> all;
     for (const Form& form : forms()) all.push_back(form.usage);
     return {{"what", fmt::format("{}", fmt::join(all, " | ")), &what_}};
@@ -31,7 +32,7 @@ class WishVerb : public Verb {
   Result<> check() override {
     std::vector<std::string> known;
     for (const Form& form : forms()) known.emplace_back(form.usage.substr(0, form.usage.find(' ')));
-    RETURN_IF_ERROR(one_of(fmt::format("the word after '{}'", name()), what_, known));
+    RETURN_IF_ERROR(one_of(fmt::format("the argument after '{}'", name()), what_, known));
     const Form& form = forms()[std::ranges::find(known, what_) - known.begin()];
     if (std::ranges::count(form.usage, ' ') != std::ssize(words_))
       return fail(ErrorCode::kInvalid, fmt::format("write: kahuna {} {}", name(), form.usage));
@@ -67,7 +68,7 @@ class WishVerb : public Verb {
   virtual Result<> complete(access::Wish& wish, const std::vector<std::string>& given) = 0;
   virtual void print_list(const access::Users& all, bool json) const = 0;
   virtual void print_done(bool json) const {
-    if (json) console::write("{\"done\":true}\n");
+    if (json) print_json(Object().truth("done", true));
   }
 
  private:
@@ -76,7 +77,7 @@ class WishVerb : public Verb {
   access::Wish wish_;
 };
 
-class UserVerb final : public WishVerb {
+class UserVerb final : public AdminVerb {
  public:
   std::string_view name() const override { return "user"; }
   std::string_view help() const override {
@@ -86,7 +87,7 @@ class UserVerb final : public WishVerb {
     return {{"--no-password", "add, password: the user presents a token or certificate only",
              &no_password_}};
   }
-  std::vector<Word> options() override {
+  std::vector<Argument> options() override {
     return {{"--new-password-file", "add, password: the file with the password; '-' is stdin",
              &password_file_, false, Takes::kPathOrStream}};
   }
@@ -127,37 +128,34 @@ class UserVerb final : public WishVerb {
     std::vector<std::vector<std::string>> rows{{"USER", "PASSWORD", "ROLES", "TOKENS"}};
     std::vector<std::string> objects;
     for (const auto& [who, user] : all.users) {
-      std::string roles, tokens;
-      const auto add = [json](std::string& list, const std::string& item) {
-        list += (list.empty() ? "" : ",") + (json ? json_string(item) : item);
-      };
-      for (const std::string& role : user.roles) add(roles, role);
-      for (const auto& [label, digest] : user.tokens) add(tokens, label);
-      rows.push_back({who, user.password_hash.empty() ? "no" : "yes", roles, tokens});
-      objects.push_back(fmt::format(R"({{"name":{},"password":{},"roles":[{}],"tokens":[{}]}})",
-                                    json_string(who), !user.password_hash.empty(), roles, tokens));
+      const auto tokens = std::views::keys(user.tokens);
+      rows.push_back({who, user.password_hash.empty() ? "no" : "yes",
+                      fmt::format("{}", fmt::join(user.roles, ",")),
+                      fmt::format("{}", fmt::join(tokens, ","))});
+      Object out;
+      out.text("name", who).truth("password", !user.password_hash.empty());
+      objects.push_back(out.values("roles", user.roles).values("tokens", tokens).take());
     }
-    console::write(json ? fmt::format("{{\"users\":[{}]}}\n", fmt::join(objects, ","))
-                        : table(rows));
+    json ? print_json(Object().list("users", std::move(objects))) : console::write(table(rows));
   }
 
   void print_done(bool json) const override {
-    if (token_.empty()) return WishVerb::print_done(json);
-    console::write(json ? fmt::format("{{\"done\":true,\"token\":\"{}\"}}\n", token_)
-                        : token_ + "\n");
+    if (token_.empty()) return AdminVerb::print_done(json);
+    json ? print_json(Object().truth("done", true).text("token", token_))
+         : console::write(token_ + "\n");
   }
 
   std::string password_file_ = "-", token_;
   bool no_password_ = false;
 };
 
-class RoleVerb final : public WishVerb {
+class RoleVerb final : public AdminVerb {
  public:
   std::string_view name() const override { return "role"; }
   std::string_view help() const override {
     return "show or change roles: rights on keys, locks and sequences, by prefix";
   }
-  std::vector<Word> options() override {
+  std::vector<Argument> options() override {
     return {{"--keyspace", "grant, revoke: the prefix is in this keyspace of etcd's clients",
              &keyspace_, false}};
   }
@@ -197,16 +195,15 @@ class RoleVerb final : public WishVerb {
         const auto [space, prefix] = keyspace::split_grant(stored);
         rows.push_back({role, access::name_of(right),
                         console::in_quotes(prefix) +
-                            (space.empty() ? "" : " in the keyspace " + json_string(space))});
-        its.push_back(fmt::format(R"({{"right":"{}",{}{}}})", access::name_of(right),
-                                  json_bytes("prefix", prefix),
-                                  space.empty() ? "" : "," + json_bytes("keyspace", space)));
+                            (space.empty() ? "" : " in the keyspace " + text::quoted(space))});
+        Object out;
+        out.text("right", access::name_of(right)).text_or_bytes("prefix", prefix);
+        if (!space.empty()) out.text_or_bytes("keyspace", space);
+        its.push_back(out.take());
       }
-      objects.push_back(
-          fmt::format(R"({{"name":{},"grants":[{}]}})", json_string(role), fmt::join(its, ",")));
+      objects.push_back(Object().text("name", role).list("grants", std::move(its)).take());
     }
-    console::write(json ? fmt::format("{{\"roles\":[{}]}}\n", fmt::join(objects, ","))
-                        : table(rows));
+    json ? print_json(Object().list("roles", std::move(objects))) : console::write(table(rows));
   }
 
   std::string keyspace_;

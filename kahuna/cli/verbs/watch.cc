@@ -26,20 +26,21 @@ std::string_view name_of(Event::What what) {
 class Watch final : public Verb {
  public:
   std::string_view name() const override { return "watch"; }
-  std::string_view help() const override { return "print what happens to keys, as it happens"; }
-  std::vector<Word> words() override {
-    return {{"key", "the key, or what keys begin with", &key_}};
+  std::string_view help() const override { return "print changes of keys as they happen"; }
+  std::vector<Argument> arguments() override {
+    return {{"key", "the key, or a prefix of keys", &key_}};
   }
   std::vector<Flag> flags() override {
-    return {{"--prefix", "all keys that begin so", &options_.prefix},
-            {"--progress", "also print a mark now and then when nothing happens", &progress_}};
+    return {{"--prefix", "all keys with this prefix", &options_.prefix},
+            {"--progress", "also print a progress token periodically while nothing changes",
+             &progress_}};
   }
-  std::vector<Word> options() override {
+  std::vector<Argument> options() override {
     return {{"--from",
-             "go on behind this token, which --json prints, or with what was written after this "
+             "resume after this token, which --json prints, or after this "
              "version (default: now)",
              &options_.from, false},
-            {"--count", "end after so many events; 0 = never", &count_text_, false}};
+            {"--count", "exit after this many events; 0 = never", &count_text_, false}};
   }
   Result<> check() override {
     uint64_t number = 0;
@@ -70,7 +71,7 @@ class Watch final : public Verb {
             print(event, connect.json);
             if (--left == 0) end(kSuccess);
           }
-          if (events.empty() && progress_) print_mark(token, connect.json);
+          if (events.empty() && progress_) print_progress(token, connect.json);
           console::flush();
         },
         [&](const Error& error) { end(failed(error, connect)); });
@@ -81,20 +82,20 @@ class Watch final : public Verb {
  private:
   static void print(const Event& event, bool json) {
     if (json) {
-      const std::string value =
-          event.what == Event::What::kPut ? "," + json_bytes("value", event.value) : "";
-      console::print("{{\"event\":\"{}\",{}{},\"revision\":{}{},\"token\":\"{}\"}}\n",
-                     name_of(event.what), json_bytes("key", event.key), value,
-                     event.revision.value(), version_members(event.version), event.token);
+      Object out;
+      out.text("event", name_of(event.what)).text_or_bytes("key", event.key);
+      if (event.what == Event::What::kPut) out.text_or_bytes("value", event.value);
+      out.number("revision", event.revision.value()).append(version_fields(event.version));
+      print_json(out.text("token", event.token));
     } else {
       console::print("{}\t{}{}{}\n", name_of(event.what), console::listed(event.key),
                      event.what == Event::What::kPut ? "\t" : "",
                      console::listed_value(event.value));
     }
   }
-  static void print_mark(const std::string& token, bool json) {
+  static void print_progress(const std::string& token, bool json) {
     if (json)
-      console::print("{{\"event\":\"progress\",\"token\":\"{}\"}}\n", token);
+      print_json(Object().text("event", "progress").text("token", token));
     else
       console::print("progress\t{}\n", token);
   }

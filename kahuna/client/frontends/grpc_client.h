@@ -3,11 +3,11 @@
 
 #include <memory>
 
-#include "kahuna/client/doors/point_client.h"
+#include "kahuna/client/frontends/point_client.h"
 
 namespace kahuna::client {
 
-// One connection. Clients are spread over the endpoints by their `entity`.
+// Opens one connection; `entity` selects the endpoint.
 std::unique_ptr<PointClient> make_grpc_client(Host& host, const Options& options);
 
 }  // namespace kahuna::client
