@@ -79,7 +79,8 @@ Judgement check_causes(const History& history) {
     }
     const bool writes = op.mutates() && op.reply.done;
     const Heard& before = when_asked[event.operation];
-    if (writes && op.reply.stamp != kNoStamp && before.stamp != 0 && before.stamp >= op.reply.stamp)
+    if (writes && op.reply.stamp != kNoStamp && before.stamp != 0 &&
+        before.stamp >= op.reply.stamp)
       return violation(
           history,
           fmt::format("client {} had heard of stamp {} when it asked for a write stamped {}",

@@ -386,8 +386,7 @@ Result<History> History::from_json_lines(std::string_view text) {
       Reply reply;
       reply.done = flag_of(json->find("done"));
       reply.revision = number_of(json->find("revision"), kNoRevision);
-      if (asked.family ? returns_value(asked) : function == Function::kRead)
-        reply.value = value_of(value);
+      if (asked.family ? returns_value(asked) : function == Function::kRead) reply.value = value_of(value);
       reply.stamp = stamp_of(json->find("stamp"));
       reply.version = stamp_of(json->find("version"));
       reply.replayed = flag_of(json->find("replayed"));
