@@ -11,7 +11,7 @@ void Audit::write(const AuditLine& line) const {
 void Audit::write_refusal(const AuditLine& line) {
   if (++refusals_ <= kRefusalsPerSecondMax) write(line);
   if (refusals_ > 1) return;
-  timer_ = clock_.call_at(clock_.now() + Duration::seconds(1), [this] {
+  timer_.start_after(Duration::seconds(1), [this] {
     const size_t count = std::exchange(refusals_, 0);
     if (count > kRefusalsPerSecondMax)
       write({.action = "left-out",

@@ -4,7 +4,7 @@
 #include <set>
 
 #include "kahuna/node/api/security.h"
-#include "runtime/host.h"
+#include "runtime/timer.h"
 
 namespace kahuna::node {
 
@@ -16,7 +16,6 @@ class Audit {
 
   // Both outlive it.
   Audit(Clock& clock, const Security& security) : clock_(clock), security_(security) {}
-  ~Audit() { clock_.cancel(timer_); }
 
   void write(const AuditLine& line) const;
   // Beyond the bound, one line counts the others of that second.
@@ -28,7 +27,7 @@ class Audit {
   Clock& clock_;
   const Security& security_;
   size_t refusals_ = 0;  // since the timer was armed
-  TimerId timer_ = 0;
+  Timer timer_{clock_};
   std::set<std::string> signed_in_;
   Time forgets_at_;
 };

@@ -25,10 +25,7 @@ Request comparison(partition::CommandKind kind, Revision revision, Duration time
 }  // namespace
 
 void Directory::after(Duration wait, Callback<void()> task) {
-  clock_.call_at(clock_.now() + wait,
-                 [task = std::move(task), alive = std::weak_ptr<char>(alive_)]() mutable {
-                   if (!alive.expired()) task();
-                 });
+  clock_.call_at(clock_.now() + wait, lifetime_.guard(std::move(task)));
 }
 
 // --- the replica ---

@@ -14,6 +14,7 @@
 #include "kahuna/access/wish.h"
 #include "kahuna/node/api/meta.h"
 #include "kahuna/node/routing/service.h"
+#include "runtime/timer.h"
 
 namespace kahuna::node {
 
@@ -73,7 +74,7 @@ class Directory {
   std::optional<Time> asking_since_;  // none: no question is open
   Time wanted_;                       // when the last client came
   std::vector<Callback<void()>> waiting_;
-  std::shared_ptr<char> alive_ = std::make_shared<char>();
+  Lifetime lifetime_;
 };
 
 }  // namespace kahuna::node

@@ -29,15 +29,14 @@ void Passwords::run_first() {
       [matches, hash = checks_.front().hash, password = checks_.front().password] {
         *matches = access::matches(hash, password);
       },
-      [this, matches, alive = std::weak_ptr<char>(alive_)] {
-        if (alive.expired()) return;
+      lifetime_.guard([this, matches] {
         Check ended = std::move(checks_.front());
         checks_.pop_front();
         if (matched_.size() >= kRememberedMax) matched_.clear();
         if (*matches) matched_.insert(ended.digest);
         if (!checks_.empty()) run_first();
         for (Checked& done : ended.waiting) done(*matches);
-      });
+      }));
 }
 
 }  // namespace kahuna::node

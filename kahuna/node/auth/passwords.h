@@ -9,7 +9,7 @@
 #include <string>
 #include <vector>
 
-#include "runtime/host.h"
+#include "runtime/timer.h"
 
 namespace kahuna::node {
 
@@ -34,7 +34,7 @@ class Passwords {
   Offload& offload_;
   std::deque<Check> checks_;       // the first one runs
   std::set<std::string> matched_;  // digests of hash and password
-  std::shared_ptr<char> alive_ = std::make_shared<char>();
+  Lifetime lifetime_;
 };
 
 }  // namespace kahuna::node

@@ -108,16 +108,15 @@ void Ledger::propose(partition::Command command, Revision replaced, Callback<voi
   if (writing_.size() >= kWritesMax || !writing_.insert(key).second) return;
   command.operation = {client_, ++sequence_, std::max(meta_.watermark(), stamp_)};
   command.conditions.if_revision = replaced;
-  auto ended = [this, key, alive = std::weak_ptr<char>(alive_),
+  auto ended = [this, key,
                 written = std::move(written)](const Result<partition::Reply>& reply) mutable {
-    if (alive.expired()) return;
     writing_.erase(key);
     if (reply) stamp_ = std::max(stamp_, reply->stamp);
     if (reply && reply->outcome == partition::Outcome::kDone && !reply->replayed && written)
       written();
     on_ended_();
   };
-  if (!meta_.propose(std::move(command), std::move(ended))) writing_.erase(key);
+  if (!meta_.propose(std::move(command), lifetime_.guard(std::move(ended)))) writing_.erase(key);
 }
 
 }  // namespace kahuna::node

@@ -12,6 +12,7 @@
 #include <set>
 
 #include "kahuna/node/cluster/partition_map.h"
+#include "runtime/timer.h"
 
 namespace kahuna::node {
 
@@ -64,7 +65,7 @@ class Ledger {
   uint64_t sequence_ = 0;
   Watermark stamp_;  // the highest in a reply
   std::set<std::string> writing_;
-  const std::shared_ptr<char> alive_ = std::make_shared<char>();
+  Lifetime lifetime_;
 };
 
 }  // namespace kahuna::node

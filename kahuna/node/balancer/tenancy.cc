@@ -85,12 +85,10 @@ void Tenancy::on_absorbed(PartitionId partition) {
 // --- replicas that are needed no more ---
 
 void Tenancy::look_soon() {
-  if (!timer_)
-    timer_ = host_.clock->call_at(host_.clock->now() + kPace, [this] { look_for_strays(); });
+  if (!timer_.is_pending()) timer_.start_after(kPace, [this] { look_for_strays(); });
 }
 
 void Tenancy::look_for_strays() {
-  timer_ = 0;
   if (std::exchange(map_unread_, false)) on_map_record({});
   // A node that was removed keeps its replicas until it stops (departure.h).
   const RosterMember* self = find_member(hooks_.roster(), self_);

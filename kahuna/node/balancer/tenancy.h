@@ -14,6 +14,7 @@
 #include "kahuna/node/cluster/partition_map.h"
 #include "kahuna/node/loops/shards.h"
 #include "kahuna/node/replica/replica_news.h"
+#include "runtime/timer.h"
 
 namespace kahuna::node {
 
@@ -41,7 +42,6 @@ class Tenancy final : public ReplicaNews {
         shards_(shards),
         router_(router),
         merges_(host, router, map.map(), 2 * options.value_bytes_max) {}
-  ~Tenancy() override { host_.clock->cancel(timer_); }
 
   // The replicas are there, and about to begin.
   void open(const Founding& founding, NodeId self);
@@ -77,7 +77,7 @@ class Tenancy final : public ReplicaNews {
   bool map_unread_ = false;  // a read of meta has failed
   std::set<PartitionId> asked_, sole_;
   size_t next_claim_ = 0;  // strays take turns
-  TimerId timer_ = 0;
+  Timer timer_{*host_.clock};
 };
 
 }  // namespace kahuna::node

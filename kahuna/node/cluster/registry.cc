@@ -35,7 +35,7 @@ void Registry::open(NodeId self, Boots boots, std::string founding, SemanticLeve
                     SemanticLevel known) {
   founding_ = std::move(founding);
   founded_ = std::max(founded, kFirstSemanticLevel);
-  client_ = host_.random("registry").next() | 1;
+  ids_.emplace(host_, "registry");
   heard(self, std::move(boots), known);
 }
 
@@ -146,13 +146,13 @@ Result<std::optional<partition::Command>> Registry::missing_boot(NodeId node, co
 }
 
 void Registry::update() {
-  if (proposing_ || client_ == 0 || !meta_.leads()) return;
+  if (proposing_ || !ids_ || !meta_.leads()) return;
   auto found = missing();
   if (!found) return try_again();
   if (!*found) return;
   partition::Command& command = **found;
   command.kind = partition::CommandKind::kSet;
-  command.operation = {client_, ++sequence_, std::max(meta_.watermark(), heard_stamp_)};
+  command.operation = ids_->next(std::max(meta_.watermark(), heard_stamp_));
   proposing_ = true;
   if (meta_.propose(std::move(command), [this](auto reply) { proposal_done(reply); })) return;
   proposing_ = false;
@@ -160,11 +160,7 @@ void Registry::update() {
 }
 
 void Registry::try_again() {
-  if (timer_) return;
-  timer_ = host_.clock->call_at(host_.clock->now() + kRetry, [this] {
-    timer_ = 0;
-    update();
-  });
+  if (!timer_.is_pending()) timer_.start_after(kRetry, [this] { update(); });
 }
 
 void Registry::proposal_done(const Result<partition::Reply>& reply) {

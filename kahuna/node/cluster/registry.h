@@ -10,8 +10,7 @@
 //   Y1 a recorded boot only grows;
 //   Y2 a node whose directory cannot have been through the recorded boot (identity.h,
 //   can_have_been) has lost
-//      what it once made durable: nobody listens to it (DESIGN §4, trap 25), however often it
-//      boots.
+//      what it once made durable: nobody listens to it, however often it boots.
 //   Y3 the level rises by one step at a time, when every member has greeted with a program that
 //      knows the next one, and never falls. The command that raises it is of the new level itself:
 //      a member that cannot follow stops, and applies nothing that it does not understand.
@@ -28,8 +27,9 @@
 #include <string>
 
 #include "kahuna/node/api/meta.h"
+#include "kahuna/node/api/operation_ids.h"
 #include "kahuna/node/cluster/identity.h"
-#include "runtime/host.h"
+#include "runtime/timer.h"
 
 namespace kahuna::node {
 
@@ -46,7 +46,6 @@ class Registry {
   static constexpr Duration kRetry = Duration::seconds(1);
 
   Registry(Host& host, Meta& meta, Hooks& hooks) : host_(host), meta_(meta), hooks_(hooks) {}
-  ~Registry() { host_.clock->cancel(timer_); }
 
   // The cluster is founded, at that level: from now on its record is kept.
   void open(NodeId self, Boots boots, std::string founding,
@@ -84,13 +83,13 @@ class Registry {
   Meta& meta_;
   Hooks& hooks_;
   std::string founding_;
-  uint64_t client_ = 0, sequence_ = 0;
+  std::optional<OperationIds> ids_;  // none before open()
   SemanticLevel founded_ = kFirstSemanticLevel;
   std::map<NodeId, Boots> heard_;
   std::map<NodeId, SemanticLevel> known_;  // by the programs that greeted last
   Watermark heard_stamp_;
   bool proposing_ = false;
-  TimerId timer_ = 0;
+  Timer timer_{*host_.clock};
 };
 
 }  // namespace kahuna::node

@@ -134,7 +134,6 @@ Ephemeral::Ephemeral(Host& host, EphemeralMemory& memory, const partition::Descr
 }
 
 Ephemeral::~Ephemeral() {
-  host_.clock->cancel(timer_);
   for (auto& [position, use] : uses_) memory_.remove(use);
   forgotten_.discard();
   memory_.account(forgotten_);
@@ -306,18 +305,16 @@ void Ephemeral::expire() {
 }
 
 void Ephemeral::arm() {
-  host_.clock->cancel(std::exchange(timer_, 0));
+  timer_.cancel();
   while (expiry_.loads()) CHECK(expiry_.load(state_).has_value());
   const LogTime next = expiry_.next(), now = log_time_();
   if (!next) return;
   const uint64_t left = next >= now ? next.value() - now.value() + 1 : 0;
   constexpr uint64_t kFar = uint64_t{1} << 40;
-  timer_ = host_.clock->call_at(
-      host_.clock->now() + Duration::millis(static_cast<int64_t>(std::min(left, kFar))), [this] {
-        timer_ = 0;
-        expire();
-        arm();
-      });
+  timer_.start_after(Duration::millis(static_cast<int64_t>(std::min(left, kFar))), [this] {
+    expire();
+    arm();
+  });
 }
 
 size_t Ephemeral::drop(const std::vector<std::string>& positions) {

@@ -28,7 +28,7 @@
 #include "kahuna/node/api/reading.h"
 #include "kahuna/node/memory/expiry.h"
 #include "kahuna/partition/forgotten_names.h"
-#include "runtime/host.h"
+#include "runtime/timer.h"
 
 namespace kahuna::node {
 
@@ -121,7 +121,7 @@ class Ephemeral {
   const std::function<LogTime()> log_time_;
   const std::function<void(std::string)> ended_;
   Index last_;
-  TimerId timer_ = 0;
+  Timer timer_{*host_.clock};
   std::unordered_map<std::string_view, EphemeralMemory::Uses::iterator> uses_;  // by position
 };
 

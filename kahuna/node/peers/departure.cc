@@ -12,7 +12,7 @@ void Departure::begin(size_t founded) {
 }
 
 void Departure::ask() {
-  timer_ = host_.clock->call_at(host_.clock->now() + kPace, [this] { ask(); });
+  timer_.start_after(kPace, [this] { ask(); });
   hooks_.ask_whether_gone();
 }
 
@@ -35,7 +35,7 @@ void Departure::heard(Word word) {
   }
   if (!is_all && !MUTANT(departs_at_the_first_word)) return;
   ended_ = true;
-  host_.clock->cancel(timer_);
+  timer_.cancel();
   SOMETIMES(node_has_left);
   hooks_.on_departed();
 }

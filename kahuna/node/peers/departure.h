@@ -19,8 +19,8 @@
 #include <vector>
 
 #include "kahuna/partition/map.h"
-#include "runtime/host.h"
 #include "runtime/ids.h"
+#include "runtime/timer.h"
 
 namespace kahuna::node {
 
@@ -35,7 +35,6 @@ class Departure {
   static constexpr Duration kPace = Duration::millis(500);
 
   Departure(Host& host, Hooks& hooks) : host_(host), hooks_(hooks) {}
-  ~Departure() { host_.clock->cancel(timer_); }
 
   // This node was removed from a cluster that was founded with so many partitions.
   void begin(size_t founded);
@@ -58,7 +57,7 @@ class Departure {
   std::string covered_;  // all positions before it can do without this node
   uint64_t generation_ = 0;  // the least that counts at covered_
   std::set<Word> later_;
-  TimerId timer_ = 0;
+  Timer timer_{*host_.clock};
 };
 
 }  // namespace kahuna::node

@@ -1,12 +1,9 @@
 #include "kahuna/node/peers/joiner.h"
 
-#include <algorithm>
-
 #include "runtime/check.h"
 #include "runtime/probe.h"
 
 namespace kahuna::node {
-namespace {}  // namespace
 
 Joiner::Joiner(Host& host, Hooks& hooks, std::vector<Address> addresses, ClusterId cluster,
                std::string wish)
@@ -15,15 +12,10 @@ Joiner::Joiner(Host& host, Hooks& hooks, std::vector<Address> addresses, Cluster
       addresses_(std::move(addresses)),
       cluster_(cluster),
       wish_(std::move(wish)),
-      random_(host.random("joiner")),
-      client_(random_.next() | 1) {
+      random_(host.random("joiner")) {
   CHECK(!addresses_.empty());
   outcomes_.resize(addresses_.size());
   connect();
-}
-
-Joiner::~Joiner() {
-  host_.clock->cancel(timer_);
 }
 
 std::string Joiner::outcomes() const {
@@ -35,12 +27,10 @@ std::string Joiner::outcomes() const {
 }
 
 void Joiner::connect() {
-  timer_ = 0;
   greeted_ = false;
   host_.network->connect(
       addresses_[next_], kConnectTimeout,
-      [this, alive = std::weak_ptr<char>(alive_)](Result<std::unique_ptr<Stream>> stream) {
-        if (alive.expired()) return;
+      lifetime_.guard([this](Result<std::unique_ptr<Stream>> stream) {
         if (!stream) return try_another(stream.error().text);
         connection_ = std::make_unique<codec::FrameConnection>(
             *host_.scheduler, std::move(*stream), *this, codec::FrameConnection::Options{});
@@ -48,25 +38,22 @@ void Joiner::connect() {
         hello.cluster = cluster_;
         hello.watermark = hooks_.watermark();
         (void)connection_->send(codec::FrameKind::kHello, as_bytes(encode_hello(hello)));
-        timer_ = host_.clock->call_at(host_.clock->now() + kAnswerTimeout, [this] {
-          try_another("it accepts connections, but does not answer");
-        });
-      });
+        timer_.start_after(kAnswerTimeout,
+                           [this] { try_another("it accepts connections, but does not answer"); });
+      }));
 }
 
 void Joiner::again(Duration wait) {
   connection_.reset();
-  host_.clock->cancel(timer_);
   auto half = static_cast<uint64_t>(wait.nanos() / 2);
-  timer_ = host_.clock->call_at(
-      host_.clock->now() + Duration::nanos(static_cast<int64_t>(half + random_.below(half + 1))),
-      [this] { connect(); });
+  timer_.start_after(Duration::nanos(static_cast<int64_t>(half + random_.below(half + 1))),
+                     [this] { connect(); });
 }
 
 void Joiner::try_another(std::string why) {
   outcomes_[next_] = std::move(why);
   next_ = (next_ + 1) % addresses_.size();
-  again(std::exchange(back_off_, std::min(back_off_ * 2, kBackOffMax)));
+  again(back_off_.next());
 }
 
 void Joiner::on_frame(codec::FrameConnection&, codec::FrameKind kind, ByteView payload) {
@@ -85,7 +72,7 @@ void Joiner::on_hello(ByteView payload) {
   hooks_.hear(hello->watermark);
   if (cluster_ && hello->cluster && hello->cluster != cluster_) {
     connection_.reset();
-    host_.clock->cancel(timer_);
+    timer_.cancel();
     return hooks_.on_join_refused(
         {ErrorCode::kWrongCluster,
          "this data directory belongs to another cluster than the node at " +
@@ -96,7 +83,7 @@ void Joiner::on_hello(ByteView payload) {
   if (cluster_) hooks_.on_members_told(hello->members);
   if (wish_.empty()) {
     connection_.reset();
-    host_.clock->cancel(timer_);
+    timer_.cancel();
     return;
   }
   greeted_ = true;
@@ -106,9 +93,10 @@ void Joiner::on_hello(ByteView payload) {
   request.add_id(1);
   request.add_kind(wire::RequestKind::Members);
   request.add_key(key);
-  request.add_client(client_);
-  request.add_sequence(++sequence_);
-  request.add_birth(hooks_.watermark().value());
+  const OperationId id = ids_.next(hooks_.watermark());
+  request.add_client(id.client);
+  request.add_sequence(id.sequence);
+  request.add_birth(id.birth.value());
   request.add_watermark(hooks_.watermark().value());
   request.add_timeout_us(static_cast<uint64_t>(kAnswerTimeout.micros()));
   b.Finish(request.Finish());
@@ -124,7 +112,7 @@ void Joiner::on_response(ByteView payload) {
   const auto code = static_cast<ErrorCode>(response->error());
   if (code == ErrorCode::kOk && response->outcome() == wire::Outcome::Done) {
     SOMETIMES(node_was_let_in);
-    back_off_ = kBackOffMin;
+    back_off_.reset();
     outcomes_[next_] = "it has let this node in; the members have not come to it yet";
     return again(kPatience);
   }
@@ -133,7 +121,7 @@ void Joiner::on_response(ByteView payload) {
   if (code != ErrorCode::kRemoved && code != ErrorCode::kInvalid)
     return try_another(std::move(error.text));
   connection_.reset();
-  host_.clock->cancel(timer_);
+  timer_.cancel();
   hooks_.on_join_refused(std::move(error));
 }
 

@@ -1,5 +1,5 @@
 // Asks a cluster to take this node in, as a client would: the leader of meta records it in the
-// roster (roster.h), then its members come and bring the founding (node_peers.cc). Goes on asking
+// roster (roster.h), then its members come and bring the founding (peers_founding.cc). Goes on asking
 // until they have: whoever answered may have lost it again.
 //
 // A node that belongs to a cluster already only makes sure that it is that one.
@@ -9,9 +9,11 @@
 #include <string>
 #include <vector>
 
+#include "kahuna/node/api/operation_ids.h"
 #include "kahuna/node/transport/wire.h"
 #include "net/codec/frame.h"
-#include "runtime/host.h"
+#include "runtime/backoff.h"
+#include "runtime/timer.h"
 
 namespace kahuna::node {
 
@@ -37,7 +39,6 @@ class Joiner final : public codec::FrameConnection::Owner {
   // `wish`: roster.h; empty: only the cluster is looked at. `cluster`: none when not known.
   Joiner(Host& host, Hooks& hooks, std::vector<Address> addresses, ClusterId cluster,
          std::string wish);
-  ~Joiner() override;
 
   // What came of asking each address last, for people: "HOST:PORT: …; HOST:PORT: …".
   std::string outcomes() const;
@@ -59,15 +60,14 @@ class Joiner final : public codec::FrameConnection::Owner {
   const ClusterId cluster_;
   const std::string wish_;
   RandomStream random_;
-  const uint64_t client_;
-  uint64_t sequence_ = 0;
+  OperationIds ids_{host_, "joiner"};
   size_t next_ = 0;                    // of addresses_
   std::vector<std::string> outcomes_;  // of as many; "": not asked yet
-  Duration back_off_ = kBackOffMin;
+  Backoff back_off_{kBackOffMin, kBackOffMax};
   std::unique_ptr<codec::FrameConnection> connection_;
   bool greeted_ = false;
-  TimerId timer_ = 0;
-  std::shared_ptr<char> alive_ = std::make_shared<char>();
+  Timer timer_{*host_.clock};
+  Lifetime lifetime_;
 };
 
 }  // namespace kahuna::node

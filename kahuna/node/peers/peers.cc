@@ -24,17 +24,6 @@ Peers::Peers(Host& host, Hooks& hooks, const Options& options,
       membership_(meta, *this),
       departure_(host, *this) {}
 
-Peers::~Peers() {
-  alive_.reset();
-  host_.clock->cancel(dialers_timer_);
-}
-
-void Peers::soon(Callback<void()> task) {
-  host_.scheduler->post([task = std::move(task), alive = std::weak_ptr<char>(alive_)]() mutable {
-    if (!alive.expired()) task();
-  });
-}
-
 std::unique_ptr<Dialer> Peers::dial(const std::string& name,
                                     const std::vector<Address>& addresses) {
   auto dialer = std::make_unique<Dialer>(host_, *this, name, addresses);
@@ -154,12 +143,8 @@ void Peers::sync_dialers() {
     dialer->look_at(places);
     dialer->requests->look_at(places);
   }
-  host_.clock->cancel(std::exchange(dialers_timer_, 0));
-  if (!lingers) return;
-  dialers_timer_ = host_.clock->call_at(host_.clock->now() + kLinger, [this] {
-    dialers_timer_ = 0;
-    sync_dialers();
-  });
+  dialers_timer_.cancel();
+  if (lingers) dialers_timer_.start_after(kLinger, [this] { sync_dialers(); });
 }
 
 }  // namespace kahuna::node

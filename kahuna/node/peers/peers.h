@@ -26,6 +26,7 @@
 #include "kahuna/node/transport/dialer.h"
 #include "kahuna/node/transport/relays.h"
 #include "kahuna/node/transport/signs_of_life.h"
+#include "runtime/timer.h"
 
 namespace kahuna::node {
 
@@ -58,7 +59,7 @@ class Peers final : public Arrivals::Hooks,
   // All outlive it. `identity` is read from the directory before anything else is called.
   Peers(Host& host, Hooks& hooks, const Options& options, const std::unique_ptr<Identity>& identity,
         Meta& meta, Shards& shards, Service& service);
-  ~Peers() override;
+  ~Peers() override { lifetime_.end(); }
 
   // --- the way of a node ---
   // Its port is open: it looks for the cluster that it is to join, if any.
@@ -153,7 +154,7 @@ class Peers final : public Arrivals::Hooks,
   }
   // Runs `task` in a turn of its own, unless this is gone by then: a dialer or a group may be on the
   // stack.
-  void soon(Callback<void()> task);
+  void soon(Callback<void()> task) { host_.scheduler->post(lifetime_.guard(std::move(task))); }
 
   // Connections (peers.cc).
   std::unique_ptr<Dialer> dial(const std::string& name, const std::vector<Address>& addresses);
@@ -203,7 +204,7 @@ class Peers final : public Arrivals::Hooks,
   const std::unique_ptr<Identity>& identity_;
   Shards& shards_;
   Service& service_;
-  std::shared_ptr<char> alive_ = std::make_shared<char>();
+  Lifetime lifetime_;
 
   Arrivals arrivals_;
   Relays relays_;
@@ -219,7 +220,7 @@ class Peers final : public Arrivals::Hooks,
   flatbuffers::FlatBufferBuilder builder_{1024};
   std::unique_ptr<Joiner> joiner_;                // null when nothing is to be asked
   std::vector<std::unique_ptr<Dialer>> dialers_;  // in the founders' order, then in the roster's
-  TimerId dialers_timer_ = 0;
+  Timer dialers_timer_{*host_.clock};
   Time lingers_until_;  // members that were removed are dialed, connected or not
   SemanticLevel level_ = kFirstSemanticLevel;                  // as the replicas were told
   std::map<NodeId, std::vector<partition::Descriptor>> gone_;  // to be told to those who leave

@@ -8,6 +8,7 @@
 #include "kahuna/node/scripting/script_direct.h"
 #include "kahuna/partition/position.h"
 #include "runtime/probe.h"
+#include "runtime/timer.h"
 
 namespace kahuna::node {
 namespace {
@@ -96,11 +97,9 @@ class Run {
     Clock& clock = *runner_.host.clock;
     while (!time_->now && clock.now() < runner_.deadline) {
       time_->wake = s_.waker();
-      const TimerId timer = clock.call_at(runner_.deadline, [time = time_] {
-        if (time->wake) std::exchange(time->wake, {})();
-      });
+      Timer timeout(clock);
+      timeout.start_at(runner_.deadline, s_.waker());
       s_.park();
-      clock.cancel(timer);
     }
     if (time_->now) runner_.durable.hear(*time_->now);
     return time_->now.has_value();

@@ -434,14 +434,14 @@ void Scripts::take_turns(Suspend s) {
 }
 
 void Scripts::next_turn() {
-  world_.host.scheduler->post([this, alive = std::weak_ptr<char>(alive_)] {
-    if (alive.expired() || turns_.empty()) return;
+  world_.host.scheduler->post(lifetime_.guard([this] {
+    if (turns_.empty()) return;
     const std::shared_ptr<Turn> turn = std::move(turns_.front());
     turns_.pop_front();
     turn->has_come = true;
     turn->wake();
     if (!turns_.empty()) next_turn();
-  });
+  }));
 }
 
 }  // namespace kahuna::node

@@ -25,6 +25,7 @@
 #include "kahuna/partition/map.h"
 #include "kahuna/script/settings.h"
 #include "runtime/fiber.h"
+#include "runtime/timer.h"
 
 namespace kahuna::node {
 
@@ -107,7 +108,7 @@ class Scripts {
     Callback<void()> wake;
   };
   std::deque<std::shared_ptr<Turn>> turns_;
-  std::shared_ptr<char> alive_ = std::make_shared<char>();
+  Lifetime lifetime_;
 };
 
 }  // namespace kahuna::node

@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <utility>
 
+#include "runtime/backoff.h"
 #include "runtime/probe.h"
 
 namespace kahuna::node {
@@ -59,7 +60,7 @@ bool Obstacles::tell(const partition::TransactionName& name, const TxnOutcome& o
 
 TxnOutcome Obstacles::outcome_of(Suspend s, const Met& met) {
   const Time began = host_.clock->now();
-  for (Duration pause = kPauseMin;; pause = std::min(pause * 2, kPauseMax)) {
+  for (Backoff backoff(kPauseMin, kPauseMax);;) {
     const auto shown = messages_.show(s, met.txn, host_.clock->now() + kAskPatience);
     if (shown && shown->is_decided()) return *shown;
     const bool yields = met.oldest && met.oldest < met.txn.age;
@@ -73,7 +74,7 @@ TxnOutcome Obstacles::outcome_of(Suspend s, const Met& met) {
       if (outcome && !outcome->is_decided()) outcome->verdict = Verdict::kAborted;
       if (outcome) return *outcome;
     }
-    s.sleep_until(host_.clock->now() + pause);
+    s.sleep_until(host_.clock->now() + backoff.next());
   }
 }
 

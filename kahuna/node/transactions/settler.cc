@@ -105,9 +105,8 @@ void Settler::forget_soon(const std::shared_ptr<Decided>& txn) {
 }
 
 void Settler::arm() {
-  if (timer_) return;
-  timer_ = host_.clock->call_at(host_.clock->now() + kForgetPause, [this] {
-    timer_ = 0;
+  if (timer_.is_pending()) return;
+  timer_.start_after(kForgetPause, [this] {
     for (Part& part : std::exchange(refused_, {})) divide(std::move(part));
     for (auto& [partition, all] : std::exchange(settled_, {})) forget(std::move(all));
   });

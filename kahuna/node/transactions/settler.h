@@ -16,6 +16,7 @@
 #include "kahuna/node/routing/router.h"
 #include "kahuna/node/transactions/txn_messages.h"
 #include "kahuna/partition/map.h"
+#include "runtime/timer.h"
 
 namespace kahuna::node {
 
@@ -28,7 +29,6 @@ class Settler {
   // All outlive it.
   Settler(Host& host, Router& router, const partition::Map& map)
       : host_(host), router_(router), map_(map) {}
-  ~Settler() { host_.clock->cancel(timer_); }
 
   // `keys`: all that the transaction writes. Those beside the anchor were settled when it was decided.
   void settle(const OperationId& id, const std::string& anchor, Timestamp commit,
@@ -66,7 +66,7 @@ class Settler {
   std::map<PartitionId, std::vector<std::shared_ptr<Decided>>>
       settled_;                // by their anchors' partitions
   std::vector<Part> refused_;  // by their partitions, as out of range
-  TimerId timer_ = 0;
+  Timer timer_{*host_.clock};
 };
 
 }  // namespace kahuna::node

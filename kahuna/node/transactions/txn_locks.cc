@@ -141,9 +141,9 @@ bool TxnLocks::passes(PartitionId partition, const partition::Command& command) 
   if (!wishes.empty() && wishes[0].owner.session != 0) {
     table->second.release(wishes[0].owner);
     // Whoever waits is next in the log.
-    host_.scheduler->post([this, partition, alive = std::weak_ptr<char>(alive_)] {
-      if (!alive.expired() && tables_.contains(partition)) changed(partition);
-    });
+    host_.scheduler->post(lifetime_.guard([this, partition] {
+      if (tables_.contains(partition)) changed(partition);
+    }));
   }
   return true;
 }
@@ -208,16 +208,11 @@ void TxnLocks::arm() {
   Time next = Time::max();
   for (const auto& [partition, table] : tables_) next = std::min(next, table.next_end());
   for (const auto& [number, waiter] : waiters_) next = std::min(next, waiter.until);
-  if (next == timer_at_) return;
-  host_.clock->cancel(timer_);
-  timer_ = 0;
-  timer_at_ = next;
-  if (next != Time::max()) timer_ = host_.clock->call_at(next, [this] { on_timer(); });
+  if (next == Time::max()) return timer_.cancel();
+  if (next != timer_.deadline()) timer_.start_at(next, [this] { on_timer(); });
 }
 
 void TxnLocks::on_timer() {
-  timer_ = 0;
-  timer_at_ = Time::max();
   const Time now = host_.clock->now();
   std::vector<uint64_t> over;
   for (const auto& [number, waiter] : waiters_)

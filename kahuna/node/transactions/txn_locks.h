@@ -13,7 +13,7 @@
 #include "kahuna/node/api/request.h"
 #include "kahuna/txn/lock_table.h"
 #include "runtime/callback.h"
-#include "runtime/host.h"
+#include "runtime/timer.h"
 
 namespace kahuna::node {
 
@@ -27,7 +27,6 @@ class TxnLocks {
   TxnLocks(Host& host, std::function<PartitionId(std::string_view position)> owner_of,
            std::function<bool(PartitionId)> leads)
       : host_(host), owner_of_(std::move(owner_of)), leads_(std::move(leads)) {}
-  ~TxnLocks() { host_.clock->cancel(timer_); }
 
   // `txn-lock` and `txn-unlock`. A wish that waits is answered when it is granted, or when its time is over.
   void ask(Request&& request, Done done);
@@ -68,9 +67,8 @@ class TxnLocks {
   std::map<PartitionId, txn::LockTable> tables_;  // none is empty
   std::map<uint64_t, Waiter> waiters_;
   uint64_t next_ = 1;
-  TimerId timer_ = 0;
-  Time timer_at_ = Time::max();
-  std::shared_ptr<char> alive_ = std::make_shared<char>();
+  Timer timer_{*host_.clock};
+  Lifetime lifetime_;
 };
 
 }  // namespace kahuna::node

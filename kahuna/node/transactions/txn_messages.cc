@@ -42,10 +42,9 @@ Request txn_request(partition::CommandKind kind, const OperationId& id, std::str
 
 Result<> Regrouping::pause(Suspend s) {
   SOMETIMES(transaction_meets_another_map);
-  const Time again = s.fibers().clock().now() + pause_;
+  const Time again = s.fibers().clock().now() + backoff_.next();
   if (again >= deadline_)
     return fail(ErrorCode::kTimeout, "a partition is being split or merged; try again in a moment");
-  pause_ = std::min(pause_ * 2, Router::kPauseMax);
   s.sleep_until(again);
   return {};
 }

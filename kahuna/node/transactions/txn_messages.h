@@ -8,6 +8,7 @@
 
 #include "kahuna/node/routing/router.h"
 #include "kahuna/partition/transactions.h"
+#include "runtime/backoff.h"
 #include "runtime/fiber.h"
 
 namespace kahuna::node {
@@ -70,7 +71,7 @@ class Regrouping {
 
  private:
   const Time deadline_;
-  Duration pause_ = Router::kPauseMin;
+  Backoff backoff_{Router::kPauseMin, Router::kPauseMax};
 };
 
 Request txn_request(partition::CommandKind kind, const OperationId& id, std::string key,

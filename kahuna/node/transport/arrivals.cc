@@ -21,7 +21,7 @@ Arrivals::Arrivals(Host& host, Hooks& hooks, const Options& options)
     : host_(host), hooks_(hooks), options_(options) {}
 
 Arrivals::~Arrivals() {
-  alive_.reset();
+  lifetime_.end();
   sessions_.clear();
 }
 
@@ -134,9 +134,7 @@ void Arrivals::greet(Session& session, uint64_t id, ByteView payload) {
   if (door_)
     session.client =
         door_->open(*session.connection, hello->role != wire::Role::Client, hello->credentials,
-                    [this, id, alive = std::weak_ptr<char>(alive_)] {
-                      if (!alive.expired()) close_soon(id);
-                    });
+                    lifetime_.guard([this, id] { close_soon(id); }));
   hooks_.hear(*hello);
   if (hello->role == wire::Role::Client || news) return;
   session.node = hello->node;
@@ -186,9 +184,7 @@ void Arrivals::tell_members() {
 void Arrivals::close_soon(uint64_t session) {
   // Not at once: what was just queued is sent at the end of this turn.
   host_.clock->call_at(host_.clock->now() + Duration::millis(100),
-                       [this, session, alive = std::weak_ptr<char>(alive_)] {
-                         if (!alive.expired()) sessions_.erase(session);
-                       });
+                       lifetime_.guard([this, session] { sessions_.erase(session); }));
 }
 
 }  // namespace kahuna::node

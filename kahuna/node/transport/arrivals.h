@@ -14,6 +14,7 @@
 #include "kahuna/node/api/door.h"
 #include "kahuna/node/node.h"
 #include "kahuna/node/transport/wire.h"
+#include "runtime/timer.h"
 
 namespace kahuna::node {
 
@@ -97,7 +98,7 @@ class Arrivals final : public codec::FrameConnection::Owner {
   std::map<uint64_t, Session> sessions_;
   uint64_t next_session_ = 1;
   bool crowded_ = false;  // which is told once
-  std::shared_ptr<char> alive_ = std::make_shared<char>();
+  Lifetime lifetime_;
 };
 
 }  // namespace kahuna::node

@@ -26,10 +26,6 @@ Dialer::Dialer(Host& host, Hooks& hooks, std::string name, std::vector<Address> 
   connect();
 }
 
-Dialer::~Dialer() {
-  host_.clock->cancel(timer_);
-}
-
 Result<> Dialer::send(codec::FrameKind kind, ByteView payload) {
   if (!up_) return fail(ErrorCode::kUnavailable, "no connection to node '" + name_ + "'");
   Result<> sent = admits()
@@ -63,15 +59,14 @@ void Dialer::look_at(std::vector<Address> addresses) {
   addresses_ = std::move(addresses);
   at_ = 0;
   if (stays) return;
-  back_off_ = kBackOffMin;
-  alive_ = std::make_shared<char>();  // an attempt that is under way counts no more
+  back_off_ = kFastRetries;
+  attempt_.emplace();  // ignores a connect that is under way
   if (up_) return drop("it has moved to " + to_string(address()));
   connection_.reset();
   retry_later();
 }
 
 void Dialer::connect() {
-  timer_ = 0;
   relay_.clear();
   awaits_relay_ = false;
   connect_to(address());
@@ -82,7 +77,7 @@ bool Dialer::connect_by_relay() {
   const std::vector<const Dialer*> relays = hooks_.relays_for(*this);
   if (relays.empty()) return false;
   const Dialer& chosen = *relays[relay_attempts_++ % relays.size()];
-  host_.clock->cancel(std::exchange(timer_, 0));
+  timer_.cancel();
   relay_ = chosen.name();
   awaits_relay_ = true;
   connect_to(chosen.address());
@@ -90,15 +85,13 @@ bool Dialer::connect_by_relay() {
 }
 
 void Dialer::connect_to(const Address& address) {
-  host_.network->connect(
-      address, kConnectTimeout,
-      [this, alive = std::weak_ptr<char>(alive_)](Result<std::unique_ptr<Stream>> stream) {
-        if (alive.expired()) return;
-        if (!stream) return drop(stream.error().text);
-        if (!awaits_relay_) return greet(std::move(*stream));
-        begin(std::move(*stream), codec::FrameKind::kRelay,
-              encode_relay_request({member, hooks_.greeting(*this)}));
-      });
+  host_.network->connect(address, kConnectTimeout,
+                         attempt_->guard([this](Result<std::unique_ptr<Stream>> stream) {
+                           if (!stream) return drop(stream.error().text);
+                           if (!awaits_relay_) return greet(std::move(*stream));
+                           begin(std::move(*stream), codec::FrameKind::kRelay,
+                                 encode_relay_request({member, hooks_.greeting(*this)}));
+                         }));
 }
 
 void Dialer::greet(std::unique_ptr<Stream> stream) {
@@ -110,9 +103,7 @@ void Dialer::begin(std::unique_ptr<Stream> stream, codec::FrameKind kind,
   connection_ = std::make_unique<codec::FrameConnection>(*host_.scheduler, std::move(stream), *this,
                                                          codec::FrameConnection::Options{});
   (void)connection_->send(kind, as_bytes(payload));
-  host_.clock->cancel(timer_);
-  timer_ = host_.clock->call_at(host_.clock->now() + kGreetTimeout, [this] {
-    timer_ = 0;
+  timer_.start_after(kGreetTimeout, [this] {
     SOMETIMES(peer_never_greeted);
     drop("it takes connections, and does not answer");
   });
@@ -132,11 +123,9 @@ void Dialer::check_direct_link() {
 
 void Dialer::retry_later() {
   // Full jitter between half and whole, so that two nodes do not knock in step.
-  auto wait = Duration::nanos(static_cast<int64_t>(random_.between(
-      static_cast<uint64_t>(back_off_.nanos() / 2), static_cast<uint64_t>(back_off_.nanos()))));
-  back_off_ = std::min(back_off_ * 2, kBackOffMax);
-  host_.clock->cancel(timer_);
-  timer_ = host_.clock->call_at(host_.clock->now() + wait, [this] { connect(); });
+  const auto nanos = static_cast<uint64_t>(back_off_.next().nanos());
+  timer_.start_after(Duration::nanos(static_cast<int64_t>(random_.between(nanos / 2, nanos))),
+                     [this] { connect(); });
 }
 
 // The next place is tried at once, then a relay, and the first place again after a pause.
@@ -144,7 +133,7 @@ void Dialer::look_elsewhere() {
   if (!relay_.empty()) return retry_later();
   at_ = (at_ + 1) % addresses_.size();
   if (at_ == 0) return connect_by_relay() ? void() : retry_later();
-  const Duration pause = std::exchange(back_off_, kBackOffMin);
+  const Backoff pause = std::exchange(back_off_, kFastRetries);
   retry_later();
   back_off_ = pause;
 }
@@ -179,18 +168,17 @@ void Dialer::on_frame(codec::FrameConnection&, codec::FrameKind kind, ByteView p
     auto hello = decode_hello(payload);
     if (auto proven = hello ? hooks_.judge_certificate(*hello, *connection_) : Result<>();
         !proven) {
-      back_off_ = kBackOffMax;
+      back_off_ = kSlowRetries;
       return drop(std::move(proven.error().text));
     }
     if (hello && hello->refused.empty()) {
-      host_.clock->cancel(timer_);
-      timer_ = 0;
+      timer_.cancel();
       auto accepted = hooks_.on_greeted(*this, *hello);
       if (accepted) {
         up_ = true;
         trouble_.clear();
         liveness_.begin(*connection_);
-        back_off_ = kBackOffMin;
+        back_off_ = kFastRetries;
         if (!relay_.empty()) check_direct_link();
         return;
       }
@@ -200,7 +188,7 @@ void Dialer::on_frame(codec::FrameConnection&, codec::FrameKind kind, ByteView p
       hooks_.on_refused(*this, *hello);
       why = "it refuses: " + hello->refused;
     }
-    back_off_ = kBackOffMax;  // refused: no hurry to ask again
+    back_off_ = kSlowRetries;  // refused: no hurry to ask again
   }
   drop(std::move(why));
 }

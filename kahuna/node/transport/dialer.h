@@ -20,7 +20,8 @@
 #include "kahuna/node/transport/wire.h"
 #include "net/codec/frame.h"
 #include "net/codec/liveness.h"
-#include "runtime/host.h"
+#include "runtime/backoff.h"
+#include "runtime/timer.h"
 
 namespace kahuna::node {
 
@@ -30,7 +31,7 @@ class Dialer final : public codec::FrameConnection::Owner {
    public:
     virtual ~Hooks() = default;
     virtual Hello greeting(const Dialer& dialer) const = 0;
-    // Why the connection may not speak for the node that has answered (gate/gate.h).
+    // Why the connection may not speak for the node that has answered (auth/gate.h).
     virtual Result<> judge_certificate(const Hello& hello,
                                        const codec::FrameConnection& connection) = 0;
     // The peer's answer to our greeting; an error closes the connection (and is tried again).
@@ -45,8 +46,9 @@ class Dialer final : public codec::FrameConnection::Owner {
     // Adds TLS between the two ends of a relayed stream, if the cluster uses it.
     virtual std::unique_ptr<Stream> secure(std::unique_ptr<Stream> stream) = 0;
   };
-  static constexpr Duration kBackOffMin = Duration::millis(20);
-  static constexpr Duration kBackOffMax = Duration::seconds(1);
+  static constexpr Duration kBackOffMin = Duration::millis(20), kBackOffMax = Duration::seconds(1);
+  static constexpr Backoff kFastRetries{kBackOffMin, kBackOffMax};
+  static constexpr Backoff kSlowRetries{kBackOffMax, kBackOffMax};
   static constexpr Duration kConnectTimeout = Duration::seconds(1);
   static constexpr Duration kGreetTimeout = Duration::seconds(2);
   // A shorter outage is a restart or a reset, and needs no relay.
@@ -56,7 +58,6 @@ class Dialer final : public codec::FrameConnection::Owner {
   // have moved. `patience`: for requests; what cannot leave within it is refused.
   Dialer(Host& host, Hooks& hooks, std::string name, std::vector<Address> addresses,
          std::optional<Duration> patience = std::nullopt);
-  ~Dialer() override;
 
   const std::string& name() const { return name_; }
   // Where it is, or is looked for at the moment.
@@ -120,9 +121,9 @@ class Dialer final : public codec::FrameConnection::Owner {
   std::unique_ptr<LinkCheck> direct_;  // while up through a relay
   std::string trouble_;
   std::optional<SendBound> bound_;  // of requests
-  Duration back_off_ = kBackOffMin;
-  TimerId timer_ = 0;
-  std::shared_ptr<char> alive_ = std::make_shared<char>();
+  Backoff back_off_ = kFastRetries;
+  Timer timer_{*host_.clock};
+  std::optional<Lifetime> attempt_{std::in_place};  // of the connect under way
 };
 
 }  // namespace kahuna::node

@@ -16,29 +16,28 @@ LinkCheck::LinkCheck(Host& host, std::string name, std::function<Address()> next
 }
 
 void LinkCheck::schedule() {
-  timer_ = host_.clock->call_at(host_.clock->now() + kInterval, [this] { attempt(); });
+  timer_.start_after(kInterval, [this] { attempt(); });
 }
 
 void LinkCheck::attempt() {
   schedule();
   connection_.reset();
-  attempt_ = std::make_shared<char>();
+  attempt_.emplace();
   host_.network->connect(
-      next_address_(), kInterval,
-      [this, alive = std::weak_ptr(attempt_)](Result<std::unique_ptr<Stream>> stream) {
-        if (alive.expired() || !stream) return;
+      next_address_(), kInterval, attempt_->guard([this](Result<std::unique_ptr<Stream>> stream) {
+        if (!stream) return;
         Owner& owner = *this;
         connection_ = std::make_unique<codec::FrameConnection>(
             *host_.scheduler, std::move(*stream), owner, codec::FrameConnection::Options{});
         (void)connection_->send(codec::FrameKind::kHello, as_bytes(encode_hello({})));
-      });
+      }));
 }
 
 void LinkCheck::on_frame(codec::FrameConnection&, codec::FrameKind kind, ByteView payload) {
   const Result<Hello> hello = decode_hello(payload);
   connection_.reset();
   if (kind != codec::FrameKind::kHello || !hello || hello->name != name_) return;
-  host_.clock->cancel(std::exchange(timer_, 0));
+  timer_.cancel();
   std::exchange(on_reached_, {})();
 }
 

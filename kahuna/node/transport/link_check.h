@@ -8,10 +8,11 @@
 
 #include <functional>
 #include <memory>
+#include <optional>
 #include <string>
 
 #include "net/codec/frame.h"
-#include "runtime/host.h"
+#include "runtime/timer.h"
 
 namespace kahuna::node {
 
@@ -24,7 +25,6 @@ class LinkCheck final : private codec::FrameConnection::Owner {
   // answered there, and may destroy this.
   LinkCheck(Host& host, std::string name, std::function<Address()> next_address,
             Callback<void()> on_reached);
-  ~LinkCheck() override { host_.clock->cancel(timer_); }
 
  private:
   void schedule();
@@ -38,8 +38,8 @@ class LinkCheck final : private codec::FrameConnection::Owner {
   const std::function<Address()> next_address_;
   Callback<void()> on_reached_;
   std::unique_ptr<codec::FrameConnection> connection_;
-  TimerId timer_ = 0;
-  std::shared_ptr<char> attempt_;  // expires with the attempt
+  Timer timer_{*host_.clock};
+  std::optional<Lifetime> attempt_;
 };
 
 }  // namespace kahuna::node

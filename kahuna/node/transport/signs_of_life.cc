@@ -8,14 +8,14 @@
 namespace kahuna::node {
 
 void SignsOfLife::begin(Duration interval) {
-  CHECK(timer_ == 0);
+  CHECK(!timer_.is_pending());
   CHECK_GT(interval, Duration());
   interval_ = interval;
   arm();
 }
 
 void SignsOfLife::arm() {
-  timer_ = clock_.call_at(clock_.now() + interval_, [this] { look(); });
+  timer_.start_after(interval_, [this] { look(); });
 }
 
 void SignsOfLife::heard(NodeId peer) {

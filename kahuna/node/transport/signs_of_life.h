@@ -16,8 +16,8 @@
 #include <functional>
 #include <vector>
 
-#include "runtime/host.h"
 #include "runtime/ids.h"
+#include "runtime/timer.h"
 
 namespace kahuna::node {
 
@@ -34,9 +34,6 @@ class SignsOfLife {
 
   // Both outlive it.
   SignsOfLife(Clock& clock, Hooks& hooks) : clock_(clock), hooks_(hooks) {}
-  ~SignsOfLife() { clock_.cancel(timer_); }
-  SignsOfLife(const SignsOfLife&) = delete;
-  SignsOfLife& operator=(const SignsOfLife&) = delete;
 
   void begin(Duration interval);
   // Any frame of that node has come.
@@ -53,7 +50,7 @@ class SignsOfLife {
   Clock& clock_;
   Hooks& hooks_;
   Duration interval_;
-  TimerId timer_ = 0;
+  Timer timer_{clock_};
   std::vector<Peer> peers_;
 };
 

@@ -274,11 +274,7 @@ void SnapshotStreams::pace(PartitionId group, size_t bytes) {
 
 bool SnapshotStreams::waits_for_pace() {
   if (clock_.now() >= send_from_) return false;
-  if (!pace_timer_)
-    pace_timer_ = clock_.call_at(send_from_, [this] {
-      pace_timer_ = 0;
-      hooks_.parts_due();
-    });
+  if (!pace_timer_.is_pending()) pace_timer_.start_at(send_from_, [this] { hooks_.parts_due(); });
   return true;
 }
 
@@ -369,13 +365,11 @@ void SnapshotStreams::arm() {
     else if (stream->not_before > clock_.now())
       next = std::min(next, stream->not_before);
   }
-  clock_.cancel(timer_);
-  timer_ = 0;
-  if (next != Time::max()) timer_ = clock_.call_at(next, [this] { on_timer(); });
+  timer_.cancel();
+  if (next != Time::max()) timer_.start_at(next, [this] { on_timer(); });
 }
 
 void SnapshotStreams::on_timer() {
-  timer_ = 0;
   const Time now = clock_.now();
   for (size_t at = 0; at < streams_.size();) {
     Stream& stream = *streams_[at];

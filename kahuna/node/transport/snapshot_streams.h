@@ -29,8 +29,8 @@
 #include "kahuna/node/transport/snapshot.h"
 #include "kahuna/partition/state_machine.h"
 #include "kahuna/raft/flight_limit.h"
-#include "runtime/host.h"
 #include "runtime/random.h"
+#include "runtime/timer.h"
 
 namespace kahuna::node {
 
@@ -51,10 +51,6 @@ class SnapshotStreams {
     virtual uint64_t log_bytes(PartitionId group) const = 0;
   };
   SnapshotStreams(Host& host, Hooks& hooks, engine::Engine& engine, const Options& options);
-  ~SnapshotStreams() {
-    clock_.cancel(timer_);
-    clock_.cancel(pace_timer_);
-  }
 
   struct Wanted {
     partition::Descriptor descriptor;
@@ -132,9 +128,9 @@ class SnapshotStreams {
   RandomStream random_;
   std::vector<Receiver> receivers_;
   Time send_from_;  // nothing is sent before
-  TimerId pace_timer_ = 0;
+  Timer pace_timer_{clock_};
   std::vector<std::unique_ptr<Stream>> streams_;  // in the order in which they were asked for
-  TimerId timer_ = 0;
+  Timer timer_{clock_};
 };
 
 }  // namespace kahuna::node
