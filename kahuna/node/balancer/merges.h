@@ -10,6 +10,7 @@
 #include "kahuna/node/clock/timestamps.h"
 #include "kahuna/node/routing/router.h"
 #include "kahuna/partition/map.h"
+#include "runtime/fiber.h"
 
 namespace kahuna::node {
 
@@ -22,20 +23,20 @@ class Merges {
 
   // All outlive it. `bytes_max` is the size of the largest body of a command.
   Merges(Host& host, Router& router, const partition::Map& map, size_t bytes_max)
-      : host_(host), router_(router), map_(map), bytes_max_(bytes_max) {}
+      : router_(router), map_(map), bytes_max_(bytes_max), fibers_(*host.clock, *host.scheduler) {}
 
   void see_to(const partition::Descriptor& frozen);
 
  private:
-  // Runs `next` after an answer; an error ends this attempt.
-  void ask(PartitionId frozen, Request request, Callback<void(Response&&)> next);
-  void offer(const partition::Descriptor& frozen, partition::Command absorb);
+  // An error ends the attempt.
+  void run(Suspend s, const partition::Descriptor& frozen);
+  Response call(Suspend s, Request request);
 
-  Host& host_;
   Router& router_;
   const partition::Map& map_;
   const size_t bytes_max_;
-  std::set<PartitionId> under_way_;
+  std::set<PartitionId> running_;
+  Fibers fibers_;
 };
 
 }  // namespace kahuna::node
