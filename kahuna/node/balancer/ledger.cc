@@ -110,11 +110,12 @@ void Ledger::propose(partition::Command command, Revision replaced, Callback<voi
   command.conditions.if_revision = replaced;
   auto ended = [this, key,
                 written = std::move(written)](const Result<partition::Reply>& reply) mutable {
-    writing_.erase(key);
-    if (reply) stamp_ = std::max(stamp_, reply->stamp);
-    if (reply && reply->outcome == partition::Outcome::kDone && !reply->replayed && written)
-      written();
-    on_ended_();
+    deliver_([this, key, reply, written = std::move(written)]() mutable {
+      writing_.erase(key);
+      if (reply) stamp_ = std::max(stamp_, reply->stamp);
+      if (reply && reply->outcome == partition::Outcome::kDone && !reply->replayed && written)
+        written();
+    });
   };
   if (!meta_.propose(std::move(command), lifetime_.guard(std::move(ended)))) writing_.erase(key);
 }

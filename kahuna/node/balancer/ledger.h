@@ -45,9 +45,9 @@ class Ledger {
  public:
   static constexpr size_t kWritesMax = 128;  // under way
 
-  // `client` is for the ids of operations. `on_ended` runs after every write that was proposed.
-  Ledger(Meta& meta, uint64_t client, std::function<void()> on_ended)
-      : meta_(meta), client_(client), on_ended_(std::move(on_ended)) {}
+  // `client` is for operation ids. `deliver` gets the completion of each proposed write, and runs it later.
+  Ledger(Meta& meta, uint64_t client, std::function<void(Callback<void()>)> deliver)
+      : meta_(meta), client_(client), deliver_(std::move(deliver)) {}
 
   // A write may be dropped: callers look at meta again later. `written` runs only if this write has taken effect.
   void write(const MapRecord& record, Callback<void()> written = {});
@@ -61,7 +61,7 @@ class Ledger {
 
   Meta& meta_;
   const uint64_t client_;
-  const std::function<void()> on_ended_;
+  const std::function<void(Callback<void()>)> deliver_;
   uint64_t sequence_ = 0;
   Watermark stamp_;  // the highest in a reply
   std::set<std::string> writing_;

@@ -12,19 +12,49 @@ Placer::Placer(const Placing::Parts& parts, Term term)
       began_(now()),
       census_(*parts.host.clock, policy_, parts.map),
       ledger_(parts.meta, parts.host.random("placer", term.value()).next() | 1,
-              [this] { plan_soon(); }),
-      alarm_(*parts.host.clock, [this] { look(); }) {}
+              [this](Callback<void()> apply) {
+                deliver([this, apply = std::move(apply)]() mutable {
+                  apply();
+                  plan_soon();
+                });
+              }),
+      alarm_(*parts.host.clock, [this] { (void)self().tell_control(placer::Tick()); }) {}
+
+Result<> Placer::receive(Suspend, placer::Message message) {
+  if (std::holds_alternative<placer::MetaChanged>(message)) alarm_.within({});
+  if (std::holds_alternative<placer::Resign>(message)) self().stop();
+  if (std::holds_alternative<placer::Tick>(message)) look();
+  if (auto* completion = std::get_if<placer::Completion>(&message)) completion->apply();
+  if (auto* call = std::get_if<placer::Call>(&message)) {
+    const Request& request = call->request;
+    if (request.kind() == kWishRequest)
+      wish(request, std::move(call->done));
+    else if (request.kind() == kSurveyRequest)
+      call->done(survey(request.cursor));
+    else
+      call->done(take_report(request.command.body));
+  }
+  return {};
+}
+
+void Placer::deliver(Callback<void()> apply) {
+  (void)self().tell_control(placer::Completion{alarm_.guard(std::move(apply))});
+}
 
 void Placer::tell(const std::string& text) const {
   if (parts_.options.on_placement) parts_.options.on_placement(text);
 }
 
-void Placer::take(Report report) {
-  for (const Shape& shape : report.shapes)
+Response Placer::take_report(std::string_view body) {
+  auto report = decode_report(body);
+  if (!report || !parts_.peers.member(report->node))
+    return {.error = {ErrorCode::kInvalid, "the report is malformed, or comes from no member"}};
+  for (const Shape& shape : report->shapes)
     if (judge_recording(map(), shape.descriptor) != Recording::kNever)
       unrecorded_.insert(shape.descriptor.id);
   plan_at_ = std::min(plan_at_, planned_at_ + policy_.pace);
-  if (census_.take(std::move(report))) plan_soon();
+  if (census_.take(*std::move(report))) plan_soon();
+  return {.answer = Answer::kDone};
 }
 
 Response Placer::survey(const std::string& cursor) {
@@ -237,8 +267,8 @@ void Placer::hand_over(const placement::Step& step) {
 void Placer::send(Request request, Callback<void(Census::Sighting&, const Response&)> then) {
   Census::Sighting& asked = *census_.find(request.partition);
   asked.has_errand = true;
-  auto ended = alarm_.guard([this, before = asked.shape.descriptor,
-                               then = std::move(then)](const Response& response) mutable {
+  auto ended = [this, before = asked.shape.descriptor,
+                then = std::move(then)](const Response& response) mutable {
     Census::Sighting* seen = census_.find(before.id);
     if (!seen) return;
     seen->has_errand = false;
@@ -247,15 +277,12 @@ void Placer::send(Request request, Callback<void(Census::Sighting&, const Respon
     then(*seen, response);
     plan_at_ = std::min(plan_at_, now() + policy_.pace / 4);
     alarm_.within({});
-  });
-  // A group may be on the stack when the answer comes.
-  parts_.router.ask(
-      std::move(request), now() + kErrandPatience,
-      [scheduler = parts_.host.scheduler, ended = std::move(ended)](Response&& response) mutable {
-        scheduler->post([ended = std::move(ended), response = std::move(response)]() mutable {
-          ended(response);
-        });
-      });
+  };
+  auto on_reply = [this, ended = std::move(ended)](Response&& response) mutable {
+    deliver(
+        [ended = std::move(ended), response = std::move(response)]() mutable { ended(response); });
+  };
+  parts_.router.ask(std::move(request), now() + kErrandPatience, alarm_.guard(std::move(on_reply)));
 }
 
 }  // namespace kahuna::node

@@ -10,18 +10,41 @@
 #pragma once
 
 #include <list>
+#include <variant>
 
 #include "kahuna/node/balancer/census.h"
 #include "kahuna/node/balancer/placing.h"
 #include "kahuna/partition/reshape.h"
 #include "kahuna/placement/plan.h"
 #include "kahuna/placement/wish.h"
+#include "runtime/actor.h"
 #include "runtime/timer.h"
 
 namespace kahuna::node {
 
-class Placer {
+namespace placer {
+struct MetaChanged {};
+// An admin command, a survey or a report. A split or a merge is answered when it is done and recorded in meta; any
+// other command when it is recorded.
+struct Call {
+  Request request;
+  Callback<void(Response&&)> done;
+};
+// Fails the open commands, and stops the actor. Unlike ActorRef::stop(), it lets earlier calls get their replies.
+struct Resign {};
+// The placer sends these two to itself, as control messages.
+struct Tick {};
+struct Completion {
+  Callback<void()> apply;  // the result of a write to meta, or of a request to a leader
+};
+using Message = std::variant<MetaChanged, Call, Resign, Tick, Completion>;
+}  // namespace placer
+
+class Placer final : public Actor<placer::Message> {
  public:
+  // A completion must never be refused. Each partition has one open request at most.
+  static constexpr ActorOptions kOptions{.mailbox_capacity = 4096,
+                                         .control_capacity = 2 * kPartitionsMax};
   static constexpr size_t kWishesMax = 256;
   static constexpr Duration kErrandPatience = Duration::seconds(3);
   // In paces.
@@ -35,13 +58,8 @@ class Placer {
 
   Placer(const Placing::Parts& parts, Term term);
 
-  void on_meta() { alarm_.within({}); }
-  void take(Report report);
-  // A split or a merge is answered when it is done and on record; any other wish when it is on record.
-  void wish(const Request& request, Callback<void(Response&&)> done);
-  Response survey(const std::string& cursor);
-  // Ends the wishes.
-  void resign();
+  Result<> receive(Suspend s, placer::Message message) override;
+  void stopped() override;
 
  private:
   struct Wishing {
@@ -60,6 +78,11 @@ class Placer {
   const partition::Map& map() const { return parts_.map.recorded(); }
   const Founding& founding() const { return *parts_.identity->founding(); }
   void tell(const std::string& text) const;
+
+  void deliver(Callback<void()> apply);
+  Response take_report(std::string_view body);
+  Response survey(const std::string& cursor);
+  void wish(const Request& request, Callback<void(Response&&)> done);
 
   void look();
   // False: this node leads no more, or cannot read meta.

@@ -39,7 +39,7 @@ void Placer::wish(const Request& request, Callback<void(Response&&)> done) {
   alarm_.within({});
 }
 
-void Placer::resign() {
+void Placer::stopped() {
   for (const WishPtr& each : std::exchange(wishes_, {}))
     each->done({.error = {each->has_begun ? ErrorCode::kUnknown : ErrorCode::kNotLeader,
                           "the leader of meta has changed meanwhile"}});

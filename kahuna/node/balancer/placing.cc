@@ -59,9 +59,15 @@ class PlacingImpl final : public Placing {
     if (!is_awake_) return;
     const Term term = parts_.shards.replica(kMetaPartition)->term();
     const bool is_new_term = std::exchange(term_, term) != term;
-    if (placer_ && (is_new_term || !parts_.meta.leads())) std::exchange(placer_, {})->resign();
-    if (!placer_ && parts_.meta.leads()) placer_ = std::make_unique<Placer>(parts_, term);
-    if (placer_) placer_->on_meta();
+    if (placer_ && (is_new_term || !parts_.meta.leads())) {
+      if (!placer_.tell(placer::Resign())) placer_.stop();
+      placer_ = {};
+    }
+    if (!placer_ && parts_.meta.leads())
+      placer_ = actors_.spawn<placer::Message>("placer", Placer::kOptions, [this, term] {
+        return std::make_unique<Placer>(parts_, term);
+      });
+    if (placer_) (void)placer_.tell(placer::MetaChanged());
     reporter_.report_to(parts_.shards.leader_of(kMetaPartition), term);
   }
 
@@ -72,14 +78,9 @@ class PlacingImpl final : public Placing {
     }
     if (!placer_)
       return done({.error = {ErrorCode::kNotLeader, "this node does not lead the meta partition"}});
-    if (request.kind() == kWishRequest) return placer_->wish(request, std::move(done));
-    if (request.kind() == kSurveyRequest) return done(placer_->survey(request.cursor));
-    auto report = decode_report(request.command.body);
-    if (!report || !parts_.peers.member(report->node))
-      return done(
-          {.error = {ErrorCode::kInvalid, "the report is malformed, or comes from no member"}});
-    placer_->take(*std::move(report));
-    done({.answer = Answer::kDone});
+    placer::Message call = placer::Call{request, std::move(done)};
+    if (auto sent = placer_.tell(std::move(call)); !sent)  // a refused message is not moved from
+      std::get<placer::Call>(call).done({.error = std::move(sent.error())});
   }
 
   void describe_replica(const raft::Status& replica, const Orders& orders,
@@ -106,8 +107,10 @@ class PlacingImpl final : public Placing {
 
   const Parts parts_;
   Reporter reporter_;
-  std::unique_ptr<Placer> placer_;
-  Term term_;  // of meta
+  Fibers fibers_{*parts_.host.clock, *parts_.host.scheduler};
+  ActorSystem actors_{fibers_, [this](const std::string&, const Error&) { placer_ = {}; }};
+  ActorRef<placer::Message> placer_;  // empty unless this node leads meta
+  Term term_;                         // of meta
   bool is_awake_ = false;
   Alarm alarm_;
 };
