@@ -20,8 +20,8 @@
 #include <vector>
 
 #include "kahuna/node/clock/timestamps.h"
+#include "kahuna/node/transactions/intent_resolver.h"
 #include "kahuna/node/transactions/read_check.h"
-#include "kahuna/node/transactions/settler.h"
 #include "kahuna/node/transactions/txn_messages.h"
 #include "kahuna/partition/kinds.h"
 #include "kahuna/partition/map.h"

@@ -1,4 +1,4 @@
-#include "kahuna/node/transactions/settler.h"
+#include "kahuna/node/transactions/intent_resolver.h"
 
 #include <algorithm>
 #include <utility>
