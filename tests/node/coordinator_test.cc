@@ -116,7 +116,7 @@ TEST_F(CoordinatorTest, WhatOthersHaveWrittenSinceOutlastsARetry) {
   EXPECT_EQ(node_.value(two_), "newer");
 }
 
-// D3.
+// TXC3.
 TEST_F(CoordinatorTest, ADecisionThatNobodyAnswersIsUnknown) {
   node_.on_command = [&](const partition::Command& command) {
     const auto body = Body<txn::Decide>::read(command.body);

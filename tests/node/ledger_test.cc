@@ -10,19 +10,19 @@ namespace {
 TEST(Ledger, RecordsAChildBeforeItsParentAndNeverAnAbsorbedPartition) {
   partition::Map map(partition::founding_descriptors(2));
   const partition::Descriptor left = map[1], right = map[2], merged{left.id, 2, left.start, ""};
-  EXPECT_EQ(judge_recording(map, right), Recording::kNever);
-  EXPECT_EQ(judge_recording(map, merged), Recording::kNow);
+  EXPECT_EQ(when_to_record(map, right), Recording::kNever);
+  EXPECT_EQ(when_to_record(map, merged), Recording::kNow);
   map.learn(merged);
 
   const std::string at = partition::position_of_hash(5);
   const partition::Descriptor parent{left.id, 3, left.start, at}, child{PartitionId(3), 3, at, ""};
-  EXPECT_EQ(judge_recording(map, parent), Recording::kLater);
-  EXPECT_EQ(judge_recording(map, child), Recording::kNow);
+  EXPECT_EQ(when_to_record(map, parent), Recording::kLater);
+  EXPECT_EQ(when_to_record(map, child), Recording::kNow);
   map.learn(child);
-  EXPECT_EQ(judge_recording(map, parent), Recording::kNow);
+  EXPECT_EQ(when_to_record(map, parent), Recording::kNow);
   map.learn(parent);
   for (const auto& old : {left, right, merged, parent, child})
-    EXPECT_EQ(judge_recording(map, old), Recording::kNever);
+    EXPECT_EQ(when_to_record(map, old), Recording::kNever);
 }
 
 TEST(Ledger, PinsEndAndAreBounded) {

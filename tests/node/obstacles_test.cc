@@ -43,7 +43,7 @@ class ObstaclesTest : public testing::Test {
 TEST_F(ObstaclesTest, AnUndecidedTransactionIsAbortedAfterAWhile) {
   const auto read = node_.get(other_);
   const auto written = node_.put(anchor_, "mine");
-  node_.advance(Obstacles::kPatience - 100_ms);
+  node_.advance(Obstacles::kAbortAfter - 100_ms);
   EXPECT_FALSE(*read);
   EXPECT_FALSE(*written);
   node_.advance(1_s);

@@ -20,21 +20,21 @@ TEST(Whereabouts, WhatAMemberTellsIsTriedFirstAndRecordedWhenItWasFoundThere) {
   const Roster roster = roster_of(kOld);
   const RosterMember& n1 = roster.members[0];
   EXPECT_EQ(w.places(n1, nullptr), std::vector{kOld});
-  w.heard(NodeId(1), 5, kNew);
+  w.note_advertised(NodeId(1), 5, kNew);
   EXPECT_EQ(w.places(n1, nullptr), (std::vector{kNew, kOld}));
   EXPECT_EQ(w.address(n1, nullptr), kOld);
-  EXPECT_TRUE(w.news(roster).empty());
+  EXPECT_TRUE(w.moves(roster).empty());
   w.found(NodeId(1), 5, kFlag);
-  EXPECT_TRUE(w.news(roster).empty()) << "it did not say that it is there";
+  EXPECT_TRUE(w.moves(roster).empty()) << "it did not say that it is there";
   w.found(NodeId(1), 5, kNew);
   EXPECT_EQ(w.address(n1, nullptr), kNew);
-  const auto news = w.news(roster);
+  const auto news = w.moves(roster);
   ASSERT_EQ(news.size(), 1u);
   const auto next = relocate(roster, news);
   ASSERT_TRUE(next);
   EXPECT_EQ(next->members[0].address, kNew);
   EXPECT_EQ(next->members[0].address_boot, 5u);
-  EXPECT_TRUE(w.news(*next).empty());
+  EXPECT_TRUE(w.moves(*next).empty());
   EXPECT_FALSE(relocate(*next, news));
 }
 
@@ -42,10 +42,10 @@ TEST(Whereabouts, TheLatestBootCounts) {
   Whereabouts w;
   w.found(NodeId(1), 5, kNew);
   w.found(NodeId(1), 4, kOld);
-  EXPECT_EQ(*w.told(NodeId(1)), kNew);
-  EXPECT_TRUE(w.news(roster_of(kOld, 6)).empty());
-  w.heard(NodeId(1), 7, kOld);
-  EXPECT_TRUE(w.news(roster_of(kOld)).empty()) << "it is back where it was";
+  EXPECT_EQ(*w.advertised(NodeId(1)), kNew);
+  EXPECT_TRUE(w.moves(roster_of(kOld, 6)).empty());
+  w.note_advertised(NodeId(1), 7, kOld);
+  EXPECT_TRUE(w.moves(roster_of(kOld)).empty()) << "it is back where it was";
 }
 
 TEST(Whereabouts, FlagsCountUntilTheMemberHasToldAnotherAddress) {
@@ -58,10 +58,10 @@ TEST(Whereabouts, FlagsCountUntilTheMemberHasToldAnotherAddress) {
 
 TEST(Whereabouts, NobodyLooksForAMemberAtAWildcard) {
   Whereabouts w;
-  w.heard(NodeId(1), 5, {"0.0.0.0", 2073});
-  w.heard(NodeId(1), 5, {"a", 0});
-  EXPECT_EQ(w.told(NodeId(1)), nullptr);
-  w.heard(NodeId(1), 5, kNew);
+  w.note_advertised(NodeId(1), 5, {"0.0.0.0", 2073});
+  w.note_advertised(NodeId(1), 5, {"a", 0});
+  EXPECT_EQ(w.advertised(NodeId(1)), nullptr);
+  w.note_advertised(NodeId(1), 5, kNew);
   EXPECT_EQ(w.places(roster_of({"0.0.0.0", 2073}).members[0], nullptr), std::vector{kNew});
 }
 

@@ -1,4 +1,4 @@
-// The audit log of a node. It bounds the lines that strangers can cause. Lives on the home loop.
+// The audit log of a node. It bounds the lines that unauthenticated clients can cause. Lives on the main loop.
 #pragma once
 
 #include <set>

@@ -1,4 +1,4 @@
-// A partition may begin just before a key, and then its boundary holds that key's name.
+// Hides key names in routes. A partition may begin just before a key, and its boundary then holds that key's name.
 #pragma once
 
 #include "kahuna/node/auth/caller.h"

@@ -21,10 +21,10 @@ access::Credentials bounded(const access::Credentials& credentials) {
 
 }  // namespace
 
-Caller::Caller(Gate& gate, std::string_view door, const Address& from, Certified certified,
+Caller::Caller(Gate& gate, std::string_view frontend, const Address& from, Certified certified,
                access::Credentials credentials)
     : gate_(gate),
-      door_(door),
+      frontend_(frontend),
       from_(from.host),
       certified_(std::move(certified)),
       credentials_(bounded(credentials)) {}
@@ -158,7 +158,7 @@ Result<> Caller::identify() {
     const char* means = credentials_.empty()        ? "certificate"
                         : credentials_.user.empty() ? "token"
                                                     : "password";
-    gate_.audit.write_sign_in({"signed-in", user_, door_, from_, means});
+    gate_.audit.write_sign_in({"signed-in", user_, frontend_, from_, means});
   }
   identified_ = directory.revision();
   return {};
@@ -169,7 +169,7 @@ Result<> Caller::identify_now() {
   return may_enter();
 }
 
-// --- judgements ---
+// --- checks ---
 
 Result<> Caller::may_enter() {
   RETURN_IF_ERROR(identify());
@@ -255,14 +255,14 @@ std::unexpected<Error> Caller::lacks(Right right, const std::string& object) {
 
 std::unexpected<Error> Caller::refuse(Error error) {
   if (error.code != ErrorCode::kOverloaded)
-    gate_.audit.write_refusal({name_of(error.code), user_, door_, from_, error.text});
+    gate_.audit.write_refusal({name_of(error.code), user_, frontend_, from_, error.text});
   // Later users may allow it.
   if (!is_decidable()) return fail(Directory::not_current());
   return fail(std::move(error));
 }
 
 void Caller::note(std::string_view action, std::string text) const {
-  gate_.audit.write({action, user_, door_, from_, std::move(text)});
+  gate_.audit.write({action, user_, frontend_, from_, std::move(text)});
 }
 
 }  // namespace kahuna::node

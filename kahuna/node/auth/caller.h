@@ -1,10 +1,9 @@
-// A client as the gate sees it: its credentials, the user that they name, and that user's rights.
+// A Caller authenticates and authorizes one client: it holds the credentials, the user that they name, and that
+// user's rights. A frontend calls prepare() before any check, unless is_ready(). Lives on the main loop.
 //
-//   C1 every judgement goes by the present users, so a change reaches connections that are open;
-//   C2 wrong credentials are refused. They never fall back to the certificate or to the anonymous role;
-//   C3 every refusal for credentials or rights goes to the audit log.
-//
-// A door calls prepare() before it asks for judgements, unless is_ready(). Lives on the home loop.
+//   CLR1 every check uses the current users, so a change reaches open connections;
+//   CLR2 wrong credentials are refused. They never fall back to the certificate or to the anonymous role;
+//   CLR3 every refusal for credentials or rights goes to the audit log.
 #pragma once
 
 #include <memory>
@@ -24,8 +23,8 @@ class Caller : public std::enable_shared_from_this<Caller> {
  public:
   using Right = access::Right;
 
-  // `door` is a literal. Owned by a shared_ptr.
-  Caller(Gate& gate, std::string_view door, const Address& from, Certified certified,
+  // `frontend` is a string literal. A shared_ptr must own this.
+  Caller(Gate& gate, std::string_view frontend, const Address& from, Certified certified,
          access::Credentials credentials);
 
   // False: a password is to be checked, or the users are to be confirmed.
@@ -37,7 +36,7 @@ class Caller : public std::enable_shared_from_this<Caller> {
   void sign_in(
       const CountedPtr<MemoryAccount>& account, Callback<void()> done = [] {});
 
-  // Judgements. Errors: kUnauthenticated, kDenied; kUnavailable and kOverloaded when the node cannot tell now.
+  // Checks. Errors: kUnauthenticated, kDenied; kUnavailable and kOverloaded when the node cannot decide now.
 
   // The caller is a user, or the anonymous role has some right. That is enough to see a node's status. The last known
   // users count, because operators need the status most when there is no majority.
@@ -52,18 +51,18 @@ class Caller : public std::enable_shared_from_this<Caller> {
   // The rights in a keyspace, by the prefixes of its keys. Of the other grants only admin on all keys counts there.
   Result<access::Grants> grants_in(std::string_view name);
 
-  // For judgements of other files, after may_somewhere(): the right alone, and the refusal for lacking it.
+  // For checks in other files, after may_somewhere(): the right alone, and the refusal for lacking it.
   bool has(Right right, std::string_view name) const {
     return access::right_on(grants_, name) >= right;
   }
   std::unexpected<Error> lacks(Right right, const std::string& object);
 
-  // Whether an answer may name that key, lock or sequence. After a judgement; writes nothing to the audit log.
+  // Whether a reply may name that key, lock or sequence. Valid after a check; writes nothing to the audit log.
   bool may_see(std::string_view key) const;
-  // After a judgement, without those in keyspaces.
+  // Valid after a check. Excludes grants in keyspaces.
   const access::Grants& grants() const { return grants_; }
 
-  // After a judgement. Empty: anonymous.
+  // Valid after a check. Empty: anonymous.
   const std::string& user() const { return user_; }
   const Certified& certified() const { return certified_; }
   void note(std::string_view action, std::string text) const;
@@ -84,7 +83,7 @@ class Caller : public std::enable_shared_from_this<Caller> {
   std::unexpected<Error> refuse(Error error);
 
   Gate& gate_;
-  const std::string_view door_;
+  const std::string_view frontend_;
   const std::string from_;
   const Certified certified_;
   const access::Credentials credentials_;

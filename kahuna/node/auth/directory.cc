@@ -59,7 +59,7 @@ void Directory::trust_own_log() {
   });
 }
 
-// --- D1 ---
+// --- DIR1 ---
 
 Error Directory::not_current() {
   return {ErrorCode::kUnavailable,
@@ -74,20 +74,20 @@ bool Directory::is_current() const {
 
 bool Directory::refresh() {
   const Time now = wanted_ = clock_.now();
-  if (!asking_since_ && (!confirmed_ || now - *confirmed_ >= kRefresh)) {
-    asking_since_ = now;
+  if (!confirming_since_ && (!confirmed_ || now - *confirmed_ >= kRefresh)) {
+    confirming_since_ = now;
     after({}, [this] { confirm(); });
-    after(kPatience, [this] { release(); });
+    after(kTimeout, [this] { release(); });
   }
-  return !is_current() && now - *asking_since_ < kPatience;
+  return !is_current() && now - *confirming_since_ < kTimeout;
 }
 
 void Directory::confirm() {
-  auto on_answer = [this, asked = clock_.now()](Response&& response) {
+  auto on_answer = [this, sent_at = clock_.now()](Response&& response) {
     if (!response.ok() && clock_.now() - wanted_ < kTrust)
       return after(kConfirmPause, [this] { confirm(); });
-    if (response.ok()) confirmed_ = asked;
-    asking_since_.reset();
+    if (response.ok()) confirmed_ = sent_at;
+    confirming_since_.reset();
     release();
   };
   if (!service_.is_open()) return on_answer({.error = not_current()});
@@ -102,17 +102,17 @@ void Directory::release() {
 // --- requests ---
 
 void Directory::ask(Request&& request, Answered done) {
-  const Result<access::Wish> wish = access::decode_wish(request.command.body);
-  if (!wish) return done({.error = wish.error()});
-  if (wish->what == access::Wish::What::kList) return list(std::move(done));
-  if (wish->what == access::Wish::What::kCompare)
-    return await_revision(wish->revision, clock_.now() + kPatience, std::move(done));
+  const Result<access::Wish> action = access::decode_wish(request.command.body);
+  if (!action) return done({.error = action.error()});
+  if (action->what == access::Wish::What::kList) return list(std::move(done));
+  if (action->what == access::Wish::What::kCompare)
+    return await_revision(action->revision, clock_.now() + kTimeout, std::move(done));
   request.command.kind = kUsersRecordRequest;
   request.own = true;
   service_.ask(std::move(request), [this, done = std::move(done)](Response&& written) mutable {
     if (written.answer != Answer::kDone || MUTANT(users_change_answered_at_once))
       return done(std::move(written));
-    spread(std::move(written), std::move(done));
+    propagate(std::move(written), std::move(done));
   });
 }
 
@@ -124,22 +124,22 @@ void Directory::list(Answered done) {
                });
 }
 
-void Directory::spread(Response written, Answered done) {
-  struct Spreading {
+void Directory::propagate(Response written, Answered done) {
+  struct Propagation {
     Response written;
     Answered done;
     size_t left;
   };
   const Revision revision = written.revision;
   const std::vector<NodeId> others = connected_();
-  const auto its = std::make_shared<Spreading>(
-      Spreading{std::move(written), std::move(done), others.size() + 1});
+  const auto its = std::make_shared<Propagation>(
+      Propagation{std::move(written), std::move(done), others.size() + 1});
   const auto on_answer = [its](Response&&) {
     if (--its->left == 0) its->done(std::move(its->written));
   };
   for (const NodeId node : others)
-    service_.ask_by_way_of(node, comparison(kUsersRequest, revision, kPatience), on_answer);
-  await_revision(revision, clock_.now() + kPatience, on_answer);
+    service_.ask_by_way_of(node, comparison(kUsersRequest, revision, kTimeout), on_answer);
+  await_revision(revision, clock_.now() + kTimeout, on_answer);
 }
 
 void Directory::await_revision(Revision revision, Time until, Answered done) {
@@ -151,13 +151,13 @@ void Directory::await_revision(Revision revision, Time until, Answered done) {
 }
 
 Result<std::optional<partition::Command>> Directory::command(const Request& request) {
-  ASSIGN_OR_RETURN(const access::Wish wish, access::decode_wish(request.command.body));
+  ASSIGN_OR_RETURN(const access::Wish action, access::decode_wish(request.command.body));
   if (!meta_.state() || !read()) return fail(not_current());
-  if (wish.what == access::Wish::What::kCompare) {
-    if (wish.revision < revision_) return fail(not_current());
+  if (action.what == access::Wish::What::kCompare) {
+    if (action.revision < revision_) return fail(not_current());
     return std::nullopt;
   }
-  const Result<access::Users> changed = access::fulfil(users_, wish);
+  const Result<access::Users> changed = access::fulfil(users_, action);
   if (!changed && !request.again) return fail(changed.error());
   partition::Command write;
   write.key = kUsersKey;

@@ -1,11 +1,9 @@
-// The users and roles as this node knows them: one record of meta, read from this node's replica.
+// The directory holds the users and roles: one record of meta, read from the local replica. Lives on the main loop.
 //
-//   D1 a replica may be behind. The node trusts it only for kTrust after it has asked the leader of meta and found that
-//      no later record exists. It asks only while clients come, so an idle cluster stays quiet;
-//   D2 a change is answered when every connected node goes by it, or after kPatience;
-//   D3 a replica without users proves nothing after a start: the record may lie in the log, or on other nodes.
-//
-// Lives on the home loop.
+//   DIR1 a replica may lag. The node trusts it only for kTrust after the leader of meta has confirmed that no later
+//        record exists. It requests confirmation only while clients come, so an idle cluster stays quiet;
+//   DIR2 a change is answered when every connected node has applied it, or after kTimeout;
+//   DIR3 a replica without users proves nothing after a start: the record may lie in the log, or on other nodes.
 #pragma once
 
 #include <functional>
@@ -21,7 +19,7 @@ namespace kahuna::node {
 class Directory {
  public:
   static constexpr Duration kTrust = Duration::seconds(10), kRefresh = Duration::seconds(2);
-  static constexpr Duration kPatience = Duration::seconds(1);
+  static constexpr Duration kTimeout = Duration::seconds(1);
   using Answered = Callback<void(Response&&)>;
   using Connected = std::function<std::vector<NodeId>()>;
 
@@ -29,21 +27,21 @@ class Directory {
   Directory(Host& host, Meta& meta, Service& service, Connected connected)
       : clock_(*host.clock), meta_(meta), service_(service), connected_(std::move(connected)) {}
 
-  // This node's replica of meta may say something new.
+  // The local replica of meta has applied entries.
   void update();
   const access::Users& users() const { return users_; }
   Revision revision() const { return revision_; }
   // Empty: no user has that token.
   std::string owner_of_token(std::string_view token) const;
 
-  // D3. After doubt(), is_complete() is false until the leader confirms the record, or trust_own_log() finds none to come.
+  // DIR3. After doubt(), is_complete() is false until the leader confirms the record, or trust_own_log() finds none to come.
   void doubt() { is_complete_ = false; }
   // For a node that cannot have peers with users. Its replica of meta is open.
   void trust_own_log();
   bool is_complete() const { return is_complete_ || confirmed_; }
 
   bool is_current() const;
-  // Asks the leader when that is due. True: a client should wait for the answer, with wait().
+  // Requests the leader's confirmation when that is due. True: a client should wait() for it.
   bool refresh();
   void wait(Callback<void()> done) { waiting_.push_back(std::move(done)); }
   static Error not_current();
@@ -58,7 +56,7 @@ class Directory {
   void confirm();
   void release();
   void list(Answered done);
-  void spread(Response written, Answered done);
+  void propagate(Response written, Answered done);
   void await_revision(Revision revision, Time until, Answered done);
   void after(Duration wait, Callback<void()> task);
 
@@ -70,9 +68,9 @@ class Directory {
   Revision revision_;
   bool is_complete_ = true;
   std::map<std::string, std::string> token_owners_;  // by digest
-  std::optional<Time> confirmed_;  // when the last question was asked that the leader has confirmed
-  std::optional<Time> asking_since_;  // none: no question is open
-  Time wanted_;                       // when the last client came
+  std::optional<Time> confirmed_;                    // when the last confirmed request was sent
+  std::optional<Time> confirming_since_;             // none: no request is open
+  Time wanted_;                                      // when the last client came
   std::vector<Callback<void()>> waiting_;
   Lifetime lifetime_;
 };

@@ -6,7 +6,7 @@
 namespace kahuna::node {
 namespace {
 
-// Empty: the greeting is true.
+// Empty: the handshake is genuine.
 std::string forgery_in(const Hello& hello, const Certified& certified,
                        const std::vector<HelloMember>& members) {
   if (certified.name.empty()) return "has shown no certificate";
@@ -43,18 +43,19 @@ Host& Gate::native_host() {
   return secured_host("native", security_.tls, std::move(frame));
 }
 
-Host& Gate::secured_host(std::string_view door, std::shared_ptr<const tls::Context> context,
+Host& Gate::secured_host(std::string_view frontend, std::shared_ptr<const tls::Context> context,
                          std::string plain_refusal) {
   tls::Serving serving{
-      std::move(plain_refusal), [this, door](const Address& from, const std::string& why) {
-        audit.write_refusal({.action = "bad-tls", .door = door, .from = from.host, .text = why});
+      std::move(plain_refusal), [this, frontend](const Address& from, const std::string& why) {
+        audit.write_refusal(
+            {.action = "bad-tls", .door = frontend, .from = from.host, .text = why});
       }};
-  return hosts_.try_emplace(door, host_, std::move(context), std::move(serving))
+  return hosts_.try_emplace(frontend, host_, std::move(context), std::move(serving))
       .first->second.host();
 }
 
-Result<> Gate::judge_node(const Hello& hello, const codec::FrameConnection& connection,
-                          const std::vector<HelloMember>& members) {
+Result<> Gate::authenticate_node(const Hello& hello, const codec::FrameConnection& connection,
+                                 const std::vector<HelloMember>& members) {
   if (!security_.tls && !has_users()) return {};
   const std::string forgery = forgery_in(hello, connection.certified(), members);
   if (forgery.empty()) return {};
@@ -71,20 +72,20 @@ void Gate::ask(Request&& request, Directory::Answered done) {
         {.error = {
              ErrorCode::kInvalid,
              "users are off: start every node with --root-password-file (docs/security.md)"}});
-  auto on_answer = [caller = request.caller, wish = access::decode_wish(request.command.body),
+  auto on_answer = [caller = request.caller, action = access::decode_wish(request.command.body),
                     done = std::move(done)](Response&& response) mutable {
-    if (caller && response.answer == Answer::kDone && wish->what != access::Wish::What::kCompare)
-      caller->note("users-changed", access::describe(*wish));
+    if (caller && response.answer == Answer::kDone && action->what != access::Wish::What::kCompare)
+      caller->note("users-changed", access::describe(*action));
     done(std::move(response));
   };
   directory.ask(std::move(request), std::move(on_answer));
 }
 
-OpenFront with_tls(OpenFront open, std::string_view door,
+OpenFront with_tls(OpenFront open, std::string_view frontend,
                    std::shared_ptr<const tls::Context> context, std::string plain_refusal) {
   if (!context) return open;
   return [=](Host&, Fibers& fibers, Service& service) {
-    return open(service.gate().secured_host(door, context, plain_refusal), fibers, service);
+    return open(service.gate().secured_host(frontend, context, plain_refusal), fibers, service);
   };
 }
 

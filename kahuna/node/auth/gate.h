@@ -1,9 +1,8 @@
-// The part of a node that decides which clients and nodes get in. Front doors reach it by Service::gate().
+// The gate authenticates clients and nodes, and owns a node's TLS ports, users and audit log. Frontends reach it by
+// Service::gate(). Lives on the main loop.
 //
-//   G1 with TLS or users, a connection speaks for a node only with the certificate of that node;
-//   G2 a door judges each request of a client once, when it enters (caller.h). Nodes trust each other's requests.
-//
-// Lives on the home loop.
+//   GAT1 with TLS or users, a connection speaks for a node only with the certificate of that node;
+//   GAT2 a frontend authorizes each client request once, on entry (caller.h). Nodes trust each other's requests.
 #pragma once
 
 #include "kahuna/node/api/door.h"
@@ -26,7 +25,7 @@ class Gate {
     return !security_.root_password_hash.empty() || !directory.users().users.empty() ||
            !directory.users().roles.empty();
   }
-  // True also while a node that has started cannot tell yet. Then a Caller waits, and allows all if there are none.
+  // Also true while a starting node does not know yet. A Caller then waits, and allows all if there are no users.
   bool may_have_users() const { return has_users() || !directory.is_complete(); }
   const std::string& root_password_hash() const { return security_.root_password_hash; }
   Time now() const { return host_.clock->now(); }
@@ -37,30 +36,30 @@ class Gate {
   Host& plain_host() { return host_; }
   // The ports that speak TLS, by name.
   const std::map<std::string_view, tls::SecuredHost>& secured_ports() const { return hosts_; }
-  // The host for another port. `door` is a literal.
-  Host& secured_host(std::string_view door, std::shared_ptr<const tls::Context> context,
+  // The host for another port. `frontend` is a string literal.
+  Host& secured_host(std::string_view frontend, std::shared_ptr<const tls::Context> context,
                      std::string plain_refusal);
 
-  // G1, for a greeting on that connection. `members` are this node's.
-  Result<> judge_node(const Hello& hello, const codec::FrameConnection& connection,
-                      const std::vector<HelloMember>& members);
+  // GAT1, for a handshake on that connection. `members` is this node's member list.
+  Result<> authenticate_node(const Hello& hello, const codec::FrameConnection& connection,
+                             const std::vector<HelloMember>& members);
   // Answers a kUsersRequest.
   void ask(Request&& request, Directory::Answered done);
 
   Audit audit;
   Passwords passwords;
   Directory directory;
-  // Texts that front doors leave for the doors of other nodes. A kDoorRequest with a key reads one.
+  // Texts that frontends publish for the frontends of other nodes. A kDoorRequest with a key reads one.
   std::map<std::string, std::string> notices;
 
  private:
   Host& host_;
   const Security& security_;
-  std::map<std::string_view, tls::SecuredHost> hosts_;  // by door
+  std::map<std::string_view, tls::SecuredHost> hosts_;  // by frontend
 };
 
-// The same front door behind TLS; unchanged without a context. Clients that speak no TLS are sent `plain_refusal`.
-OpenFront with_tls(OpenFront open, std::string_view door,
+// The same frontend behind TLS; unchanged without a context. Clients that speak no TLS are sent `plain_refusal`.
+OpenFront with_tls(OpenFront open, std::string_view frontend,
                    std::shared_ptr<const tls::Context> context, std::string plain_refusal = {});
 
 }  // namespace kahuna::node

@@ -1,7 +1,7 @@
-// Checks passwords away from the loop. Lives on the home loop.
+// Checks passwords against their hashes on an offload thread. Lives on the main loop.
 //
-//   W1 one check runs at a time, so wrong passwords take one thread at most;
-//   W2 equal checks that wait together run once, and a password that has matched is not checked again.
+//   PWD1 one check runs at a time, so wrong passwords take one thread at most;
+//   PWD2 equal checks that wait together run once, and a password that has matched is not checked again.
 #pragma once
 
 #include <deque>
@@ -20,7 +20,7 @@ class Passwords {
   explicit Passwords(Offload& offload) : offload_(offload) {}
 
   bool has_matched(const std::string& hash, const std::string& password) const;
-  // `done` hears whether it matches, or at once kOverloaded.
+  // `done` gets whether the password matches, or kOverloaded at once.
   using Checked = Callback<void(Result<bool>)>;
   void check(const std::string& hash, const std::string& password, Checked done);
 

@@ -14,18 +14,18 @@ placement::Nodes nodes_of(const std::vector<ReplicaId>& replicas) {
 }
 
 bool Census::take(Report report) {
-  Attendance& member =
-      members_.try_emplace(report.node, Attendance{.since = clock_.now()}).first->second;
-  bool is_news = report.completes || member.condition != report.condition;
-  member.heard |= report.completes;
+  MemberStatus& member =
+      members_.try_emplace(report.node, MemberStatus{.since = clock_.now()}).first->second;
+  bool changed = report.completes || member.condition != report.condition;
+  member.has_reported |= report.completes;
   member.condition = std::move(report.condition);
-  for (Shape& shape : report.shapes) is_news |= take(report.node, std::move(shape));
-  return is_news;
+  for (Shape& shape : report.shapes) changed |= take(report.node, std::move(shape));
+  return changed;
 }
 
 bool Census::take(NodeId leader, Shape shape) {
   if (map_.recorded().is_absorbed(shape.descriptor)) return false;
-  Sighting& its = sightings_[shape.descriptor.id];
+  Observation& its = observations_[shape.descriptor.id];
   const Shape& old = its.shape;
   if (std::pair(shape.term, shape.applied) < std::pair(old.term, old.applied)) return false;
   const Time now = clock_.now(), calm = now + policy_.pace * kCalmPaces;
@@ -36,53 +36,54 @@ bool Census::take(NodeId leader, Shape shape) {
   if (is_reshaped) {
     its.child = {};
     its.requests_per_second = 0;
-    its.next_errand_at = {};
-    // The halves of a split first show their own sizes and loads.
+    its.next_request_at = {};
+    // Wait until both sides of a split have reported their own sizes and loads.
     if (shape.descriptor.generation > 1)
       its.replicas_calm_at = std::max(its.replicas_calm_at, now + policy_.pace * (kCalmPaces / 10));
   }
   if (is_elected || is_reshaped || shape.requests > old.requests) its.used_at = now;
-  const bool counts_anew = is_elected || is_reshaped || shape.requests < its.counted;
-  if (counts_anew || has_passed(its.counted_at, kRatePaces)) {
-    if (!counts_anew)
+  const bool restarts_count = is_elected || is_reshaped || shape.requests < its.counted;
+  if (restarts_count || has_passed(its.counted_at, kRatePaces)) {
+    if (!restarts_count)
       its.requests_per_second =
           (shape.requests - its.counted) * 1'000'000 / uint64_t((now - its.counted_at).micros());
     its.counted = shape.requests;
     its.counted_at = now;
   }
-  const bool is_news = is_elected || is_reshaped || has_moved || shape.settled != old.settled ||
+  const bool changed = is_elected || is_reshaped || has_moved || shape.settled != old.settled ||
                        shape.frozen != old.frozen;
   its.leader = leader;
   its.shape = std::move(shape);
-  return is_news;
+  return changed;
 }
 
-bool Census::call_roll(const Roster& roster, const std::vector<NodeId>& up) {
-  bool is_news = roster_.members.empty() || roster_.revision != roster.revision;
-  if (is_news) roster_ = roster;
+bool Census::update_members(const Roster& roster, const std::vector<NodeId>& up) {
+  bool changed = roster_.members.empty() || roster_.revision != roster.revision;
+  if (changed) roster_ = roster;
   std::erase_if(members_, [&](const auto& each) { return !find_member(roster, each.first); });
   for (const RosterMember& each : roster.members) {
-    Attendance& member =
-        members_.try_emplace(each.node, Attendance{.since = clock_.now()}).first->second;
+    MemberStatus& member =
+        members_.try_emplace(each.node, MemberStatus{.since = clock_.now()}).first->second;
     if (member.up == placement::has(up, each.node)) continue;
     member.up = !member.up;
-    member.heard &= member.up;
+    member.has_reported &= member.up;
     member.since = clock_.now();
-    is_news = true;
+    changed = true;
   }
-  return is_news;
+  return changed;
 }
 
 void Census::forget_absorbed() {
-  std::erase_if(sightings_, [this](const auto& each) {
+  std::erase_if(observations_, [this](const auto& each) {
     return map_.recorded().is_absorbed(each.second.shape.descriptor);
   });
 }
 
-std::vector<NodeId> Census::unheard() const {
+std::vector<NodeId> Census::unreported() const {
   std::vector<NodeId> nodes;
   for (const RosterMember& each : roster_.members)
-    if (each.state != MemberState::kRemoved && is_up(each.node) && !members_.at(each.node).heard)
+    if (each.state != MemberState::kRemoved && is_up(each.node) &&
+        !members_.at(each.node).has_reported)
       nodes.push_back(each.node);
   return nodes;
 }
@@ -92,20 +93,20 @@ bool Census::is_up(NodeId node) const {
   return found != members_.end() && found->second.up;
 }
 
-Census::Sighting* Census::find(PartitionId id) {
-  const auto found = sightings_.find(id);
-  return found == sightings_.end() ? nullptr : &found->second;
+Census::Observation* Census::find(PartitionId id) {
+  const auto found = observations_.find(id);
+  return found == observations_.end() ? nullptr : &found->second;
 }
 
-bool Census::is_busy(const Sighting& sighting) const {
-  const partition::Descriptor* recorded = map_.recorded().find(sighting.shape.descriptor.id);
-  return sighting.has_errand || clock_.now() < sighting.next_errand_at || sighting.shape.frozen ||
-         !recorded || *recorded != sighting.shape.descriptor;
+bool Census::is_busy(const Observation& observation) const {
+  const partition::Descriptor* recorded = map_.recorded().find(observation.shape.descriptor.id);
+  return observation.has_request || clock_.now() < observation.next_request_at ||
+         observation.shape.frozen || !recorded || *recorded != observation.shape.descriptor;
 }
 
 size_t Census::room() const {
-  const auto busy = size_t(
-      std::ranges::count_if(sightings_, [this](const auto& each) { return is_busy(each.second); }));
+  const auto busy = size_t(std::ranges::count_if(
+      observations_, [this](const auto& each) { return is_busy(each.second); }));
   return kPartitionsMax - std::min(kPartitionsMax, map_.recorded().size() - 1 + busy);
 }
 
@@ -113,10 +114,10 @@ size_t Census::room() const {
 
 placement::Member Census::member_of(const RosterMember& member, const Orders& orders) const {
   using placement::Presence;
-  const Attendance& its = members_.at(member.node);
+  const MemberStatus& its = members_.at(member.node);
   Presence presence = has_passed(its.since, kDownPaces) ? Presence::kDown : Presence::kAway;
   if (!its.up && has_passed(its.since, kLostPaces)) presence = Presence::kLost;
-  if (its.up) presence = its.heard ? Presence::kUp : Presence::kAway;
+  if (its.up) presence = its.has_reported ? Presence::kUp : Presence::kAway;
   return {.id = member.node,
           .name = member.name,
           .zone = its.condition.zone,
@@ -133,7 +134,7 @@ placement::Partition Census::partition_of(PartitionId id, const Orders& orders) 
                            .recorded = record.replicas,
                            .wanted = nodes_of(wanted_by(roster_, id, record.replicas).voters)};
   std::ranges::sort(its.recorded);
-  Sighting* seen = find(id);
+  Observation* seen = find(id);
   if (!seen) return its;
   const Time now = clock_.now();
   its.voters = nodes_of(seen->shape.configuration.voters);
@@ -209,7 +210,7 @@ std::string Census::survey(const Orders& orders, const std::string& cursor) {
     for (size_t i = partition::user_positions().size(); i < space.size(); ++i)
       row.start_hash = row.start_hash << 8 | uint8_t(space[i]);
     if (its.leader) row.leader = names_of({its.leader}).front();
-    if (const Sighting* seen = find(its.id)) {
+    if (const Observation* seen = find(its.id)) {
       const raft::Configuration& members = seen->shape.configuration;
       row.learners = names_of(nodes_of(members.learners));
       // Voters that leave count until the change is over.

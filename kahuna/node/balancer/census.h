@@ -1,5 +1,6 @@
-// The placer's knowledge of members and partitions, from reports and connections. It turns times into the flags of a
-// placement::View. Nothing of it is stored: a new leader of meta hears all again, and all patience begins anew.
+// The census holds the placer's knowledge of members and partitions, from load reports and connections. It turns
+// elapsed times into the flags of a placement::View. Nothing is stored: a new leader of meta collects all reports
+// again, and all timeouts restart.
 #pragma once
 
 #include "kahuna/node/balancer/ledger.h"
@@ -14,13 +15,13 @@ placement::Nodes nodes_of(const std::vector<ReplicaId>& replicas);
 
 class Census {
  public:
-  // In paces.
+  // In paces (placement::Policy::pace).
   static constexpr int64_t kDownPaces = 10, kLostPaces = 300;  // placement::Presence
   static constexpr int64_t kRatePaces = 10;                    // requests are counted over so long
   static constexpr int64_t kCalmPaces = 30;  // after a move, an election, or a member's return
   static constexpr int64_t kOverduePaces = 600;
 
-  struct Sighting {
+  struct Observation {
     Shape shape;
     NodeId leader;
     Time used_at;
@@ -29,11 +30,11 @@ class Census {
     Time counted_at;
     uint64_t counted = 0, requests_per_second = 0;
 
-    // The placer's notes.
-    bool has_errand = false;
-    Time next_errand_at, refuses_until;
+    // The placer maintains these.
+    bool has_request = false;
+    Time next_request_at, refuses_until;
     int refusals = 0;    // in a row
-    std::string reason;  // for the change of its range that was asked for last
+    std::string reason;  // for the last requested split or merge
     PartitionId child;   // for a split of this generation
     bool child_is_pinned = false;
   };
@@ -44,15 +45,15 @@ class Census {
 
   // Both return whether more than bytes and requests has changed. `up` includes this node.
   bool take(Report report);
-  bool call_roll(const Roster& roster, const std::vector<NodeId>& up);
+  bool update_members(const Roster& roster, const std::vector<NodeId>& up);
   void forget_absorbed();
 
-  // The members that are up and have not reported all since they came.
-  std::vector<NodeId> unheard() const;
+  // The members that are up and have sent no full report since they came up.
+  std::vector<NodeId> unreported() const;
   bool is_up(NodeId node) const;
-  Sighting* find(PartitionId id);  // null: no leader has reported it
-  // A split, a merge or a hand-over is under way, or not on record yet.
-  bool is_busy(const Sighting& sighting) const;
+  Observation* find(PartitionId id);  // null: no leader has reported it
+  // A split, a merge or a hand-over is under way, or not yet recorded in meta.
+  bool is_busy(const Observation& observation) const;
   size_t room() const;  // for more partitions
 
   placement::View view(const Orders& orders, size_t founded);
@@ -60,9 +61,9 @@ class Census {
   std::string survey(const Orders& orders, const std::string& cursor);
 
  private:
-  struct Attendance {
-    bool up = false, heard = false;
-    Time since;  // it is up, or not
+  struct MemberStatus {
+    bool up = false, has_reported = false;
+    Time since;  // when `up` last changed
     Condition condition = {};
   };
   bool take(NodeId leader, Shape shape);
@@ -77,8 +78,8 @@ class Census {
   const placement::Policy& policy_;
   const PartitionMap& map_;
   Roster roster_;
-  std::map<NodeId, Attendance> members_;  // of all in the roster
-  std::map<PartitionId, Sighting> sightings_;
+  std::map<NodeId, MemberStatus> members_;  // one for each member
+  std::map<PartitionId, Observation> observations_;
 };
 
 }  // namespace kahuna::node

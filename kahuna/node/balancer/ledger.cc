@@ -57,8 +57,8 @@ Result<Orders> read_orders(Meta& meta, const Founding& founding) {
   return orders;
 }
 
-Recording judge_recording(const partition::Map& recorded, const partition::Descriptor& reported) {
-  // The owner is the partition itself, its parent as before the split, or an heir of its absorber.
+Recording when_to_record(const partition::Map& recorded, const partition::Descriptor& reported) {
+  // The owner is the partition itself, its parent as before the split, or a successor of its absorber.
   if (reported.generation <= recorded.owner_of(reported.start).generation) return Recording::kNever;
   const bool meets_next =
       reported.end.empty() || recorded.owner_of(reported.end).start == reported.end;

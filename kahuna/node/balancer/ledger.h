@@ -1,12 +1,11 @@
-// The placer's writes to meta: the records of the map (partition_map.h), and the standing orders.
+// The ledger makes the placer's writes to meta: the records of the partition map (partition_map.h), and the placement
+// settings of operators (Orders). It lives on the main loop, for one term of meta's leader.
 //
-//   __kahuna:placement   the orders (schemas/placement.fbs); until the record exists, the founding gives them
+//   __kahuna:placement   the Orders (schemas/placement.fbs); until the record exists, the founding supplies them
 //
-//   L1 every write names the revision that it replaces, and a key has one write under way;
-//   L2 the descriptors on record leave no gap: a child is recorded before its narrowed parent. Otherwise a node that
-//      starts would take an absorbed founded partition in the gap for alive.
-//
-// Lives on the home loop, for one term of meta's leader.
+//   LDG1 every write names the revision that it replaces, and a key has at most one write in flight;
+//   LDG2 the recorded descriptors leave no gap: a child is recorded before its narrowed parent. Otherwise a starting
+//        node would take an absorbed initial partition in the gap for alive.
 #pragma once
 
 #include <set>
@@ -23,9 +22,9 @@ struct Orders {
   static constexpr size_t kPinsMax = 1024;  // beyond it the pin that would end first goes
 
   size_t factor = 0;           // 0: all members
-  PartitionId next_partition;  // no id from here on was given out
+  PartitionId next_partition;  // the first unallocated id
   std::set<NodeId> drained = {};
-  std::map<std::pair<PartitionId, Pin>, WallTime> pins = {};  // with their ends
+  std::map<std::pair<PartitionId, Pin>, WallTime> pins = {};  // with their expiry
   Revision revision = {};                                     // of the record
 
   bool is_stored() const { return revision != Revision(); }
@@ -37,19 +36,19 @@ struct Orders {
 };
 Result<Orders> read_orders(Meta& meta, const Founding& founding);
 
-// Whether a descriptor that a leader has reported goes on record now, after its child (L2), or never.
+// Whether a reported descriptor is recorded now, after its child (LDG2), or never.
 enum class Recording : uint8_t { kNow, kLater, kNever };
-Recording judge_recording(const partition::Map& recorded, const partition::Descriptor& reported);
+Recording when_to_record(const partition::Map& recorded, const partition::Descriptor& reported);
 
 class Ledger {
  public:
-  static constexpr size_t kWritesMax = 128;  // under way
+  static constexpr size_t kWritesMax = 128;  // in flight
 
   // `client` is for operation ids. `deliver` gets the completion of each proposed write, and runs it later.
   Ledger(Meta& meta, uint64_t client, std::function<void(Callback<void()>)> deliver)
       : meta_(meta), client_(client), deliver_(std::move(deliver)) {}
 
-  // A write may be dropped: callers look at meta again later. `written` runs only if this write has taken effect.
+  // A write may be dropped, so callers read meta again later. `written` runs only if this write has taken effect.
   void write(const MapRecord& record, Callback<void()> written = {});
   void write(const Orders& orders, Callback<void()> written = {});
   // Deletes the records of absorbed partitions. True: there are none.

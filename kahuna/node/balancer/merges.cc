@@ -22,7 +22,7 @@ void Merges::see_to(const partition::Descriptor& frozen) {
 
 Response Merges::call(Suspend s, Request request) {
   return await<Response>(s, [&](auto done) {
-    router_.ask(std::move(request), fibers_.clock().now() + kPatience, std::move(done));
+    router_.ask(std::move(request), fibers_.clock().now() + kTimeout, std::move(done));
   });
 }
 

@@ -1,8 +1,6 @@
-// Sees the merges of frozen partitions that are led here to their end (partition/reshape.h): reads the content, takes a
-// timestamp, and asks the left neighbour to absorb it. Every leader of a frozen partition does so, again and again, until
-// its replica is vacated or the neighbour refuses.
-//
-// Lives on the home loop.
+// Completes the merges of frozen partitions that this node leads (partition/reshape.h). A fiber reads the content,
+// takes a timestamp, and requests the left neighbour to absorb the content. Every leader of a frozen partition
+// repeats this until its replica is vacated or the neighbour refuses. Lives on the main loop.
 #pragma once
 
 #include <set>
@@ -19,7 +17,7 @@ Request reshape_request(PartitionId partition, partition::Command command);
 
 class Merges {
  public:
-  static constexpr Duration kPatience = Duration::seconds(2);  // of one step
+  static constexpr Duration kTimeout = Duration::seconds(2);  // of one step
 
   // All outlive it. `bytes_max` is the size of the largest body of a command.
   Merges(Host& host, Router& router, const partition::Map& map, size_t bytes_max)

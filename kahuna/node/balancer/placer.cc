@@ -23,12 +23,12 @@ Placer::Placer(const Placing::Parts& parts, Term term)
 Result<> Placer::receive(Suspend, placer::Message message) {
   if (std::holds_alternative<placer::MetaChanged>(message)) alarm_.within({});
   if (std::holds_alternative<placer::Resign>(message)) self().stop();
-  if (std::holds_alternative<placer::Tick>(message)) look();
+  if (std::holds_alternative<placer::Tick>(message)) reconcile();
   if (auto* completion = std::get_if<placer::Completion>(&message)) completion->apply();
   if (auto* call = std::get_if<placer::Call>(&message)) {
     const Request& request = call->request;
     if (request.kind() == kWishRequest)
-      wish(request, std::move(call->done));
+      accept_command(request, std::move(call->done));
     else if (request.kind() == kSurveyRequest)
       call->done(survey(request.cursor));
     else
@@ -41,7 +41,7 @@ void Placer::deliver(Callback<void()> apply) {
   (void)self().tell_control(placer::Completion{alarm_.guard(std::move(apply))});
 }
 
-void Placer::tell(const std::string& text) const {
+void Placer::log(const std::string& text) const {
   if (parts_.options.on_placement) parts_.options.on_placement(text);
 }
 
@@ -50,7 +50,7 @@ Response Placer::take_report(std::string_view body) {
   if (!report || !parts_.peers.member(report->node))
     return {.error = {ErrorCode::kInvalid, "the report is malformed, or comes from no member"}};
   for (const Shape& shape : report->shapes)
-    if (judge_recording(map(), shape.descriptor) != Recording::kNever)
+    if (when_to_record(map(), shape.descriptor) != Recording::kNever)
       unrecorded_.insert(shape.descriptor.id);
   plan_at_ = std::min(plan_at_, planned_at_ + policy_.pace);
   if (census_.take(*std::move(report))) plan_soon();
@@ -58,31 +58,31 @@ Response Placer::take_report(std::string_view body) {
 }
 
 Response Placer::survey(const std::string& cursor) {
-  if (!refresh() || is_hearing())
+  if (!refresh() || awaits_reports())
     return {.error = {ErrorCode::kUnavailable,
-                      "the leader of meta is new, and has not heard from all members yet"}};
+                      "the leader of meta is new, and not all members have reported to it yet"}};
   return {.answer = Answer::kFound, .body = census_.survey(orders_, cursor)};
 }
 
-// --- looks ---
+// --- reconciliation ---
 
-void Placer::look() {
-  alarm_.within(wishes_.empty() ? policy_.pace : policy_.pace / 10);
+void Placer::reconcile() {
+  alarm_.within(commands_.empty() ? policy_.pace : policy_.pace / 10);
   if (!refresh()) return;
-  canvass();
+  request_reports();
   std::erase_if(unrecorded_, [this](PartitionId id) { return !record(id); });
   if (!is_swept_ && !ledger_.is_writing()) {
     census_.forget_absorbed();
     is_swept_ = ledger_.sweep(map());
   }
-  pursue_wishes();
+  advance_commands();
   if (now() < plan_at_) return alarm_.by(plan_at_);
   // A plan must see the steps of the last one.
-  if (ledger_.is_writing() || is_hearing()) return;
+  if (ledger_.is_writing() || awaits_reports()) return;
   const auto steps = placement::plan(census_.view(orders_, founding().partitions), policy_);
   planned_at_ = now();
   plan_at_ = now() + policy_.pace * (steps.empty() ? kIdlePaces + int64_t(map().size() / 256) : 1);
-  for (const placement::Step& step : steps) carry_out(step);
+  for (const placement::Step& step : steps) execute(step);
 }
 
 bool Placer::refresh() {
@@ -94,21 +94,21 @@ bool Placer::refresh() {
   orders_ = *std::move(orders);
   std::vector<NodeId> up = parts_.peers.connected();
   up.push_back(parts_.identity->node());
-  if (census_.call_roll(parts_.peers.roster(), up)) plan_soon();
+  if (census_.update_members(parts_.peers.roster(), up)) plan_soon();
   return true;
 }
 
-bool Placer::is_hearing() const {
-  return now() < began_ + policy_.pace * kHearingPaces && !census_.unheard().empty();
+bool Placer::awaits_reports() const {
+  return now() < began_ + policy_.pace * kReportPaces && !census_.unreported().empty();
 }
 
-// A report without a body asks for one.
-void Placer::canvass() {
-  if (now() < canvass_at_) return;
-  for (const NodeId node : census_.unheard()) {
-    canvass_at_ = now() + policy_.pace * kHearingPaces;
+// A report without a body requests a full report.
+void Placer::request_reports() {
+  if (now() < request_reports_at_) return;
+  for (const NodeId node : census_.unreported()) {
+    request_reports_at_ = now() + policy_.pace * kReportPaces;
     Request request{
-        .command = {.kind = kReportRequest}, .timeout = kErrandPatience, .forwarded = true};
+        .command = {.kind = kReportRequest}, .timeout = kRequestTimeout, .forwarded = true};
     if (node == parts_.identity->node())
       parts_.service.ask(std::move(request), [](Response&&) {});
     else
@@ -116,7 +116,7 @@ void Placer::canvass() {
   }
 }
 
-// A plan visits every partition, so plans are the rarer the more partitions there are.
+// A plan visits every partition, so the pause between plans grows with their number.
 void Placer::plan_soon() {
   const Duration pause = policy_.pace / 50 + Duration::micros(100) * int64_t(map().size());
   plan_at_ = std::min(plan_at_, planned_at_ + pause);
@@ -126,20 +126,20 @@ void Placer::plan_soon() {
 // --- records ---
 
 bool Placer::record(PartitionId id) {
-  const Census::Sighting* seen = census_.find(id);
+  const Census::Observation* seen = census_.find(id);
   if (!seen || id >= orders_.next_partition) return false;
   const partition::Descriptor& reported = seen->shape.descriptor;
-  const Recording when = judge_recording(map(), reported);
+  const Recording when = when_to_record(map(), reported);
   if (when != Recording::kNow) return when == Recording::kLater;
   const partition::Descriptor& owner = map().owner_of(reported.start);
   MapRecord record = *parts_.map.record(owner.id);
   const bool absorbs = owner.id == id && !owner.end.empty() && reported.contains(owner.end);
   const bool is_split = owner.id != id || (!absorbs && record.descriptor.end != reported.end);
   if (absorbs || is_split) {
-    // An earlier leader of meta may have asked for the change.
-    const Census::Sighting* asked = census_.find(owner.id);
+    // An earlier leader of meta may have requested the change.
+    const Census::Observation* target = census_.find(owner.id);
     record.reason = absorbs ? "merged" : "split";
-    if (asked && asked->reason.starts_with(record.reason)) record.reason = asked->reason;
+    if (target && target->reason.starts_with(record.reason)) record.reason = target->reason;
   }
   if (owner.id != id && !record.replicas.empty())
     record.replicas = nodes_of(seen->shape.configuration.voters);
@@ -154,11 +154,11 @@ bool Placer::record(PartitionId id) {
 
 void Placer::write(const MapRecord& record) {
   ledger_.write(record, [this, id = record.descriptor.id, reason = record.reason] {
-    tell("partition " + std::to_string(id.value()) + ": " + reason);
+    log("partition " + std::to_string(id.value()) + ": " + reason);
   });
 }
 
-void Placer::carry_out(const placement::Step& step) {
+void Placer::execute(const placement::Step& step) {
   using Kind = placement::Step::Kind;
   if (step.kind == Kind::kLead) return hand_over(step);
   if (step.kind == Kind::kMerge) return merge(step.partition, step.reason, nullptr);
@@ -172,59 +172,59 @@ void Placer::carry_out(const placement::Step& step) {
   write(record);
 }
 
-// --- errands ---
+// --- requests to leaders ---
 
-Census::Sighting* Placer::find_ready(PartitionId id) {
-  Census::Sighting* seen = census_.find(id);
+Census::Observation* Placer::find_ready(PartitionId id) {
+  Census::Observation* seen = census_.find(id);
   return seen && !census_.is_busy(*seen) ? seen : nullptr;
 }
 
 void Placer::split(PartitionId id, partition::Split split, const std::string& cause,
-                   const WishPtr& wishing) {
-  Census::Sighting* seen = find_ready(id);
+                   const PendingPtr& pending) {
+  Census::Observation* seen = find_ready(id);
   if (!seen) return;
-  const bool by_hand = wishing != nullptr;
+  const bool by_hand = pending != nullptr;
   if (!seen->child || (by_hand && !seen->child_is_pinned))
-    return give_child_id(seen->shape.descriptor, by_hand);
+    return allocate_child_id(seen->shape.descriptor, by_hand);
   if (!by_hand) SOMETIMES(placer_splits_unasked);
   split.generation = seen->shape.descriptor.generation;
   split.child = seen->child;
   seen->reason = "split " + std::to_string(split.child.value()) + " off " +
                  std::to_string(id.value()) + ": " + cause;
-  reshape(id, partition::split_command(split), wishing);
+  change_range(id, partition::split_command(split), pending);
 }
 
-void Placer::give_child_id(const partition::Descriptor& parent, bool pinned) {
+void Placer::allocate_child_id(const partition::Descriptor& parent, bool pinned) {
   Orders next = orders_;
   const PartitionId child = std::exchange(next.next_partition, next.next_partition.next());
   if (pinned && policy_.merge_bytes > 0)
     next.pin(child, Pin::kStart, parts_.host.clock->wall(), policy_.merge_after * kStartPinFactor);
   ledger_.write(next, [this, parent, child, pinned] {
-    Census::Sighting* seen = census_.find(parent.id);
+    Census::Observation* seen = census_.find(parent.id);
     if (!seen || seen->shape.descriptor != parent) return;
     seen->child = child;
     seen->child_is_pinned = pinned;
   });
 }
 
-void Placer::merge(PartitionId id, const std::string& cause, const WishPtr& wishing) {
+void Placer::merge(PartitionId id, const std::string& cause, const PendingPtr& pending) {
   const auto right =
       std::ranges::lower_bound(map(), map().find(id)->start, {}, &partition::Descriptor::start);
   const partition::Descriptor& left = *std::prev(right);
-  Census::Sighting* absorber = find_ready(left.id);
+  Census::Observation* absorber = find_ready(left.id);
   // The right partition serves nothing until the left one has answered.
   if (!absorber || !census_.is_up(absorber->leader) || !find_ready(id)) return;
-  if (!wishing) SOMETIMES(placer_merges_unasked);
+  if (!pending) SOMETIMES(placer_merges_unasked);
   absorber->reason = "merged " + std::to_string(id.value()) + " into " +
                      std::to_string(left.id.value()) + ": " + cause;
-  absorber->next_errand_at = now() + policy_.pace;
-  reshape(id, partition::freeze_command(left, *right), wishing);
+  absorber->next_request_at = now() + policy_.pace;
+  change_range(id, partition::freeze_command(left, *right), pending);
 }
 
-void Placer::reshape(PartitionId id, partition::Command command, const WishPtr& wishing) {
-  if (wishing) wishing->has_begun = true;
+void Placer::change_range(PartitionId id, partition::Command command, const PendingPtr& pending) {
+  if (pending) pending->has_begun = true;
   send(reshape_request(id, std::move(command)),
-       [this, wishing](Census::Sighting& seen, const Response& response) {
+       [this, pending](Census::Observation& seen, const Response& response) {
          if (response.answer == Answer::kDone) {
            seen.refusals = 0;
            return;
@@ -233,8 +233,8 @@ void Placer::reshape(PartitionId id, partition::Command command, const WishPtr& 
              response.ok() ? Error(ErrorCode::kUnavailable,
                                    "the partition has transactions under way, or has just changed")
                            : response.error;
-         if (wishing) {
-           wishing->obstacle = refusal;
+         if (pending) {
+           pending->blocker = refusal;
            return;
          }
          SOMETIMES(placer_backs_off);
@@ -242,8 +242,8 @@ void Placer::reshape(PartitionId id, partition::Command command, const WishPtr& 
          seen.refuses_until = now() + policy_.pace * (kRefusalPaces << seen.refusals);
          if (may_retry(refusal.code) == Retry::kNever)
            seen.refusals = std::min(seen.refusals + 1, kDoublingsMax);
-         tell("partition " + std::to_string(seen.shape.descriptor.id.value()) +
-              " keeps its range: " + refusal.text);
+         log("partition " + std::to_string(seen.shape.descriptor.id.value()) +
+             " keeps its range: " + refusal.text);
        });
 }
 
@@ -253,7 +253,7 @@ void Placer::hand_over(const placement::Step& step) {
   send({.command = {.kind = kMoveLeaderRequest, .key = name},
         .partition = step.partition,
         .own = true},
-       [this, step](Census::Sighting& seen, const Response& response) {
+       [this, step](Census::Observation& seen, const Response& response) {
          // A hand-over that fails has held up the partition's writes.
          seen.leader_calm_at = now() + policy_.pace * Census::kCalmPaces * (response.ok() ? 1 : 10);
          const MapRecord* known = parts_.map.record(step.partition);
@@ -264,16 +264,16 @@ void Placer::hand_over(const placement::Step& step) {
        });
 }
 
-void Placer::send(Request request, Callback<void(Census::Sighting&, const Response&)> then) {
-  Census::Sighting& asked = *census_.find(request.partition);
-  asked.has_errand = true;
-  auto ended = [this, before = asked.shape.descriptor,
+void Placer::send(Request request, Callback<void(Census::Observation&, const Response&)> then) {
+  Census::Observation& target = *census_.find(request.partition);
+  target.has_request = true;
+  auto ended = [this, before = target.shape.descriptor,
                 then = std::move(then)](const Response& response) mutable {
-    Census::Sighting* seen = census_.find(before.id);
+    Census::Observation* seen = census_.find(before.id);
     if (!seen) return;
-    seen->has_errand = false;
+    seen->has_request = false;
     // The report of the outcome may still be on its way.
-    if (seen->shape.descriptor == before) seen->next_errand_at = now() + policy_.pace / 4;
+    if (seen->shape.descriptor == before) seen->next_request_at = now() + policy_.pace / 4;
     then(*seen, response);
     plan_at_ = std::min(plan_at_, now() + policy_.pace / 4);
     alarm_.within({});
@@ -282,7 +282,7 @@ void Placer::send(Request request, Callback<void(Census::Sighting&, const Respon
     deliver(
         [ended = std::move(ended), response = std::move(response)]() mutable { ended(response); });
   };
-  parts_.router.ask(std::move(request), now() + kErrandPatience, alarm_.guard(std::move(on_reply)));
+  parts_.router.ask(std::move(request), now() + kRequestTimeout, alarm_.guard(std::move(on_reply)));
 }
 
 }  // namespace kahuna::node

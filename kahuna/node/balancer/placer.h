@@ -1,12 +1,11 @@
-// Keeps the map of partitions: records the descriptors that leaders report, fulfils wishes (placer_wishes.cc), and
-// carries out the planner's steps (kahuna/placement/plan.h).
+// The placer maintains the partition map. It records the descriptors that leaders report, executes admin commands
+// (placer_commands.cc), and executes the planner's steps (kahuna/placement/plan.h). It is an actor on the main loop,
+// for one term in which this node leads meta. It never suspends.
 //
-//   A1 every look starts from meta and the census. So a lost write or errand is made up for by a later look, or by the
-//      next leader;
-//   A2 a child's id is committed as given out before a split names it, and serves one generation of one partition;
-//   A3 a refused split or merge is planned again only after a pause, which doubles each time.
-//
-// Lives on the home loop, for one term in which this node leads meta.
+//   PLC1 every reconciliation starts from meta and the census. So a later one, or the next leader, repeats a lost
+//        write or request;
+//   PLC2 a child's id is committed as allocated before a split names it, and serves one generation of one partition;
+//   PLC3 a refused split or merge is planned again only after a pause, which doubles each time.
 #pragma once
 
 #include <list>
@@ -45,16 +44,16 @@ class Placer final : public Actor<placer::Message> {
   // A completion must never be refused. Each partition has one open request at most.
   static constexpr ActorOptions kOptions{.mailbox_capacity = 4096,
                                          .control_capacity = 2 * kPartitionsMax};
-  static constexpr size_t kWishesMax = 256;
-  static constexpr Duration kErrandPatience = Duration::seconds(3);
-  // In paces.
-  static constexpr int64_t kHearingPaces = 3;   // a new placer waits so long for all reports
+  static constexpr size_t kCommandsMax = 256;
+  static constexpr Duration kRequestTimeout = Duration::seconds(3);
+  // In paces (placement::Policy::pace).
+  static constexpr int64_t kReportPaces = 3;    // a new placer waits so long for all reports
   static constexpr int64_t kIdlePaces = 10;     // between plans while nothing is reported
-  static constexpr int64_t kRefusalPaces = 15;  // the first pause of A3
-  static constexpr int64_t kPinPaces =
-      3600;  // replicas and leaders stay where an operator has put them
-  static constexpr int64_t kStartPinFactor =
-      144;  // a split by hand lasts so many times Policy::merge_after
+  static constexpr int64_t kRefusalPaces = 15;  // the first pause of PLC3
+  // Replicas and leaders stay so long where an operator has put them.
+  static constexpr int64_t kPinPaces = 3600;
+  // A manual split lasts so many times Policy::merge_after.
+  static constexpr int64_t kStartPinFactor = 144;
 
   Placer(const Placing::Parts& parts, Term term);
 
@@ -62,57 +61,57 @@ class Placer final : public Actor<placer::Message> {
   void stopped() override;
 
  private:
-  struct Wishing {
-    placement::Wish wish;
+  struct PendingCommand {
+    placement::Wish command;
     Time deadline;
     Callback<void(Response&&)> done;
     bool has_begun = false;  // it may take effect
     bool is_pinned = false;
     PartitionId child = {};  // of its split
-    Error obstacle{ErrorCode::kUnavailable,
-                   "the partition has no leader, or is being split, merged or moved"};
+    Error blocker{ErrorCode::kUnavailable,
+                  "the partition has no leader, or is being split, merged or moved"};
   };
-  using WishPtr = std::shared_ptr<Wishing>;
+  using PendingPtr = std::shared_ptr<PendingCommand>;
 
   Time now() const { return parts_.host.clock->now(); }
   const partition::Map& map() const { return parts_.map.recorded(); }
   const Founding& founding() const { return *parts_.identity->founding(); }
-  void tell(const std::string& text) const;
+  void log(const std::string& text) const;
 
   void deliver(Callback<void()> apply);
   Response take_report(std::string_view body);
   Response survey(const std::string& cursor);
-  void wish(const Request& request, Callback<void(Response&&)> done);
+  void accept_command(const Request& request, Callback<void(Response&&)> done);
 
-  void look();
-  // False: this node leads no more, or cannot read meta.
+  void reconcile();
+  // False: this node no longer leads meta, or cannot read it.
   bool refresh();
-  bool is_hearing() const;
-  void canvass();
-  // False: the partition's descriptor needs no record any more.
+  bool awaits_reports() const;
+  void request_reports();
+  // False: the partition's descriptor no longer needs to be recorded.
   bool record(PartitionId id);
   void write(const MapRecord& record);
   void plan_soon();
-  void carry_out(const placement::Step& step);
+  void execute(const placement::Step& step);
 
-  // Errands are requests to the leaders of partitions. Each begins only if its partitions are ready.
-  Census::Sighting* find_ready(PartitionId id);
+  // Requests to the leaders of partitions. Each starts only if its partitions are ready.
+  Census::Observation* find_ready(PartitionId id);
   void split(PartitionId id, partition::Split split, const std::string& cause,
-             const WishPtr& wishing);
-  void give_child_id(const partition::Descriptor& parent, bool pinned);
-  void merge(PartitionId id, const std::string& cause, const WishPtr& wishing);
-  void reshape(PartitionId id, partition::Command command, const WishPtr& wishing);
+             const PendingPtr& pending);
+  void allocate_child_id(const partition::Descriptor& parent, bool pinned);
+  void merge(PartitionId id, const std::string& cause, const PendingPtr& pending);
+  void change_range(PartitionId id, partition::Command command, const PendingPtr& pending);
   void hand_over(const placement::Step& step);
-  void send(Request request, Callback<void(Census::Sighting&, const Response&)> then);
+  void send(Request request, Callback<void(Census::Observation&, const Response&)> then);
 
-  // Each takes a wish one step further, and returns true when it is fulfilled.
-  Result<bool> pursue(const WishPtr& wishing);
-  Result<bool> pursue_split(const WishPtr& wishing);
-  Result<bool> pursue_move(const WishPtr& wishing);
-  Result<bool> pursue_drain(Wishing& wishing);
-  bool pursue_factor(Wishing& wishing);
-  bool pursue_pin(const WishPtr& wishing, Pin pin);
-  void pursue_wishes();
+  // Each takes a command one step further, and returns true when the command is complete.
+  Result<bool> advance(const PendingPtr& pending);
+  Result<bool> advance_split(const PendingPtr& pending);
+  Result<bool> advance_move(const PendingPtr& pending);
+  Result<bool> advance_drain(PendingCommand& pending);
+  bool advance_factor(PendingCommand& pending);
+  bool advance_pin(const PendingPtr& pending, Pin pin);
+  void advance_commands();
   Result<NodeId> voter_named(const std::string& name) const;
   Result<> may_drain(const std::string& name) const;
 
@@ -124,9 +123,9 @@ class Placer final : public Actor<placer::Message> {
   Ledger ledger_;
   Orders orders_;  // as of refresh()
   std::set<PartitionId> unrecorded_;
-  std::list<WishPtr> wishes_;
+  std::list<PendingPtr> commands_;
   bool is_swept_ = false;
-  Time planned_at_, plan_at_, canvass_at_;
+  Time planned_at_, plan_at_, request_reports_at_;
   Alarm alarm_;
 };
 

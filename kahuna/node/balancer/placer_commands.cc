@@ -1,11 +1,12 @@
-// The wishes of operators (kahuna/placement/wish.h). Every look compares each wish with meta, and takes the next step.
+// Admin commands (kahuna/placement/wish.h). Each reconciliation compares a command with meta, and takes its next
+// step.
 #include "kahuna/node/balancer/placer.h"
 #include "kahuna/partition/position.h"
 
 namespace kahuna::node {
 namespace {
 
-using WishKind = placement::Wish::Kind;
+using AdminKind = placement::Wish::Kind;
 
 constexpr const char* kByHand = "an operator asked for it";
 
@@ -24,30 +25,30 @@ std::string factor_text(uint64_t factor) {
 
 }  // namespace
 
-void Placer::wish(const Request& request, Callback<void(Response&&)> done) {
-  auto wish = placement::read_wish(request.command.key);
-  if (!wish) return done({.error = std::move(wish.error())});
-  if (wishes_.size() >= kWishesMax)
+void Placer::accept_command(const Request& request, Callback<void(Response&&)> done) {
+  auto command = placement::read_wish(request.command.key);
+  if (!command) return done({.error = std::move(command.error())});
+  if (commands_.size() >= kCommandsMax)
     return done({.error = {ErrorCode::kOverloaded,
                            "too many changes of partitions are under way; try again later"}});
-  // The obstacle is told before the request's own deadline hides it.
+  // Report the blocker before the request's own timeout hides it.
   const Duration timeout =
       request.timeout > Duration() ? request.timeout : parts_.options.request_timeout;
   const Time deadline = now() + std::min(timeout, Service::kTimeoutMax) * 3 / 4;
-  wishes_.push_back(
-      std::make_shared<Wishing>(Wishing{*std::move(wish), deadline, std::move(done)}));
+  commands_.push_back(std::make_shared<PendingCommand>(
+      PendingCommand{*std::move(command), deadline, std::move(done)}));
   alarm_.within({});
 }
 
 void Placer::stopped() {
-  for (const WishPtr& each : std::exchange(wishes_, {}))
+  for (const PendingPtr& each : std::exchange(commands_, {}))
     each->done({.error = {each->has_begun ? ErrorCode::kUnknown : ErrorCode::kNotLeader,
                           "the leader of meta has changed meanwhile"}});
 }
 
-void Placer::pursue_wishes() {
-  std::erase_if(wishes_, [this](const WishPtr& each) {
-    const Result<bool> fulfilled = pursue(each);
+void Placer::advance_commands() {
+  std::erase_if(commands_, [this](const PendingPtr& each) {
+    const Result<bool> fulfilled = advance(each);
     if (fulfilled && !*fulfilled && now() < each->deadline) return false;
     if (!fulfilled)
       each->done({.error = fulfilled.error()});
@@ -55,22 +56,23 @@ void Placer::pursue_wishes() {
       each->done({.answer = Answer::kDone, .value = std::to_string(each->child.value())});
     else
       each->done({.error = {each->has_begun ? ErrorCode::kUnknown : ErrorCode::kUnavailable,
-                            each->obstacle.text}});
+                            each->blocker.text}});
     return true;
   });
 }
 
-Result<bool> Placer::pursue(const WishPtr& wishing) {
-  const placement::Wish& wish = wishing->wish;
-  if (may_retry(wishing->obstacle.code) == Retry::kNever) return fail(wishing->obstacle);
-  if (wish.partition && !map().find(*wish.partition)) {
-    if (unrecorded_.contains(*wish.partition)) return false;
-    if (wish.kind == WishKind::kMerge && *wish.partition < orders_.next_partition) return true;
+Result<bool> Placer::advance(const PendingPtr& pending) {
+  const placement::Wish& command = pending->command;
+  if (may_retry(pending->blocker.code) == Retry::kNever) return fail(pending->blocker);
+  if (command.partition && !map().find(*command.partition)) {
+    if (unrecorded_.contains(*command.partition)) return false;
+    if (command.kind == AdminKind::kMerge && *command.partition < orders_.next_partition)
+      return true;
     return fail(ErrorCode::kInvalid, "there is no partition " +
-                                         std::to_string(wish.partition->value()) +
+                                         std::to_string(command.partition->value()) +
                                          "; 'kahuna partitions' lists them");
   }
-  if (wish.partition == kMetaPartition)
+  if (command.partition == kMetaPartition)
     return fail(ErrorCode::kInvalid,
                 "partition 0 is meta, which the cluster places itself and never splits or merges");
   // The record keeps all nodes reporting, also after their restarts (placing.h).
@@ -78,48 +80,48 @@ Result<bool> Placer::pursue(const WishPtr& wishing) {
     ledger_.write(orders_);
     return false;
   }
-  switch (wish.kind) {
-    case WishKind::kSplit:
-    case WishKind::kHalve: return pursue_split(wishing);
-    case WishKind::kMove: return pursue_move(wishing);
-    case WishKind::kDrain:
-    case WishKind::kUndrain: return pursue_drain(*wishing);
-    case WishKind::kReplicas:
-    case WishKind::kInherit: return pursue_factor(*wishing);
-    case WishKind::kKeep: return pursue_pin(wishing, Pin::kLeader);
-    case WishKind::kMerge: break;
+  switch (command.kind) {
+    case AdminKind::kSplit:
+    case AdminKind::kHalve: return advance_split(pending);
+    case AdminKind::kMove: return advance_move(pending);
+    case AdminKind::kDrain:
+    case AdminKind::kUndrain: return advance_drain(*pending);
+    case AdminKind::kReplicas:
+    case AdminKind::kInherit: return advance_factor(*pending);
+    case AdminKind::kKeep: return advance_pin(pending, Pin::kLeader);
+    case AdminKind::kMerge: break;
   }
-  if (map()[1].id == wish.partition)
+  if (map()[1].id == command.partition)
     return fail(ErrorCode::kInvalid,
                 "the first partition has no left neighbour; merge the next one into it");
-  merge(*wish.partition, kByHand, wishing);
+  merge(*command.partition, kByHand, pending);
   return false;
 }
 
-Result<bool> Placer::pursue_split(const WishPtr& wishing) {
-  placement::Wish& wish = wishing->wish;
+Result<bool> Placer::advance_split(const PendingPtr& pending) {
+  placement::Wish& command = pending->command;
   std::string at;
-  if (wish.kind == WishKind::kSplit) {
-    RETURN_IF_ERROR(check_split_key(wish.key));
-    at = partition::boundary_before(wish.key);
+  if (command.kind == AdminKind::kSplit) {
+    RETURN_IF_ERROR(check_split_key(command.key));
+    at = partition::boundary_before(command.key);
   }
   const partition::Descriptor& owner =
-      wish.partition ? *map().find(*wish.partition) : map().owner_of(at);
-  if (wish.number == 0) wish.number = owner.generation;
-  if (wish.partition && owner.generation != wish.number) {
-    if (owner.end.empty() || map().owner_of(owner.end).generation <= wish.number)
+      command.partition ? *map().find(*command.partition) : map().owner_of(at);
+  if (command.number == 0) command.number = owner.generation;
+  if (command.partition && owner.generation != command.number) {
+    if (owner.end.empty() || map().owner_of(owner.end).generation <= command.number)
       return fail(ErrorCode::kInvalid,
-                  "the partition has changed meanwhile; look at 'kahuna partitions' and ask again");
+                  "the partition has changed meanwhile; look at 'kahuna partitions' and try again");
     at = owner.end;
   }
   if (!at.empty() && map().owner_of(at).start == at) {
-    wishing->child = map().owner_of(at).id;
+    pending->child = map().owner_of(at).id;
     return true;
   }
   if (find_ready(owner.id) && census_.room() == 0)
     return fail(ErrorCode::kInvalid, "a cluster has at most " + std::to_string(kPartitionsMax) +
                                          " partitions; merge some first");
-  split(owner.id, {.at = std::move(at)}, kByHand, wishing);
+  split(owner.id, {.at = std::move(at)}, kByHand, pending);
   return false;
 }
 
@@ -133,19 +135,19 @@ Result<NodeId> Placer::voter_named(const std::string& name) const {
               "'" + name + "' is a learner, which gets every partition; promote it first");
 }
 
-bool Placer::pursue_pin(const WishPtr& wishing, Pin pin) {
-  if (wishing->is_pinned) return true;
+bool Placer::advance_pin(const PendingPtr& pending, Pin pin) {
+  if (pending->is_pinned) return true;
   Orders next = orders_;
-  next.pin(*wishing->wish.partition, pin, parts_.host.clock->wall(), policy_.pace * kPinPaces);
-  ledger_.write(next, [wishing] { wishing->is_pinned = true; });
+  next.pin(*pending->command.partition, pin, parts_.host.clock->wall(), policy_.pace * kPinPaces);
+  ledger_.write(next, [pending] { pending->is_pinned = true; });
   return false;
 }
 
-Result<bool> Placer::pursue_move(const WishPtr& wishing) {
-  MapRecord record = *parts_.map.record(*wishing->wish.partition);
+Result<bool> Placer::advance_move(const PendingPtr& pending) {
+  MapRecord record = *parts_.map.record(*pending->command.partition);
   placement::Nodes nodes;
   std::string names;
-  for (const std::string& name : wishing->wish.names) {
+  for (const std::string& name : pending->command.names) {
     ASSIGN_OR_RETURN(const NodeId node, voter_named(name));
     if (placement::has(nodes, node))
       return fail(ErrorCode::kInvalid, "'" + name + "' is named twice");
@@ -158,14 +160,14 @@ Result<bool> Placer::pursue_move(const WishPtr& wishing) {
     names += (names.empty() ? "" : ",") + name;
   }
   std::ranges::sort(nodes);
-  if (!pursue_pin(wishing, Pin::kReplicas)) return false;
+  if (!advance_pin(pending, Pin::kReplicas)) return false;
   if (orders_.factor_of(record) != nodes.size())
     record.factor = orders_.factor == nodes.size() ? -1 : int(nodes.size());
   else if (record.replicas == nodes)
     return true;
   record.replicas = std::move(nodes);
   record.reason = "placed on " + names + ": " + kByHand;
-  wishing->has_begun = true;
+  pending->has_begun = true;
   write(record);
   return false;
 }
@@ -186,9 +188,9 @@ Result<> Placer::may_drain(const std::string& name) const {
                   "'; add a node first, or lower the factor with 'kahuna partitions replicas'");
 }
 
-Result<bool> Placer::pursue_drain(Wishing& wishing) {
-  const std::string& name = wishing.wish.names.front();
-  const bool drains = wishing.wish.kind == WishKind::kDrain;
+Result<bool> Placer::advance_drain(PendingCommand& pending) {
+  const std::string& name = pending.command.names.front();
+  const bool drains = pending.command.kind == AdminKind::kDrain;
   ASSIGN_OR_RETURN(const NodeId node, voter_named(name));
   if (orders_.drained.contains(node) == drains) return true;
   Orders next = orders_;
@@ -198,27 +200,27 @@ Result<bool> Placer::pursue_drain(Wishing& wishing) {
     RETURN_IF_ERROR(may_drain(name));
     next.drained.insert(node);
   }
-  wishing.has_begun = true;
+  pending.has_begun = true;
   ledger_.write(next, [this, name, drains] {
-    tell(name + (drains ? " is being drained" : " takes replicas again"));
+    log(name + (drains ? " is being drained" : " takes replicas again"));
   });
   return false;
 }
 
-bool Placer::pursue_factor(Wishing& wishing) {
-  const placement::Wish& wish = wishing.wish;
-  wishing.has_begun = true;
-  if (!wish.partition) {
-    if (orders_.factor == wish.number) return true;
+bool Placer::advance_factor(PendingCommand& pending) {
+  const placement::Wish& command = pending.command;
+  pending.has_begun = true;
+  if (!command.partition) {
+    if (orders_.factor == command.number) return true;
     Orders next = orders_;
-    next.factor = wish.number;
-    ledger_.write(next, [this, factor = wish.number] {
-      tell("the replication factor is now " + factor_text(factor));
+    next.factor = command.number;
+    ledger_.write(next, [this, factor = command.number] {
+      log("the replication factor is now " + factor_text(factor));
     });
     return false;
   }
-  MapRecord record = *parts_.map.record(*wish.partition);
-  const int factor = wish.kind == WishKind::kInherit ? -1 : int(wish.number);
+  MapRecord record = *parts_.map.record(*command.partition);
+  const int factor = command.kind == AdminKind::kInherit ? -1 : int(command.number);
   if (std::exchange(record.factor, factor) == factor) return true;
   record.reason = "replication factor " + factor_text(orders_.factor_of(record)) + ": " + kByHand;
   write(record);

@@ -1,4 +1,4 @@
-// A node's word to the placer about itself and the partitions that it leads.
+// A node's load report to the placer: its own condition, and the partitions that it leads.
 #pragma once
 
 #include "kahuna/node/replica/replica_news.h"
@@ -15,7 +15,7 @@ struct Condition {
 struct Report {
   NodeId node;
   Condition condition;
-  bool completes = false;  // the last piece of a report of all partitions that the node leads
+  bool completes = false;  // the last piece of a full report
   std::vector<Shape> shapes = {};
 };
 

@@ -12,7 +12,7 @@ void Reporter::report_to(NodeId leader, Term term) {
 }
 
 void Reporter::report_all() {
-  owes_all_ = true;
+  needs_full_report_ = true;
   hurry();
 }
 
@@ -43,47 +43,48 @@ Condition Reporter::condition() const {
 void Reporter::collect() {
   if (!leader_ || std::exchange(is_reporting_, true)) return;
   is_hurried_ = false;
-  is_of_all_ = std::exchange(owes_all_, false);
+  is_full_report_ = std::exchange(needs_full_report_, false);
   collected_at_ = parts_.host.clock->now();
   loops_awaited_ = parts_.shards.loops();
-  parts_.shards.collect_shapes(is_of_all_, alarm_.guard([this](std::vector<Shape> shapes) {
+  parts_.shards.collect_shapes(is_full_report_, alarm_.guard([this](std::vector<Shape> shapes) {
     std::ranges::move(shapes, std::back_inserter(unsent_));
     if (--loops_awaited_ > 0) return;
-    if (unsent_.empty() && !is_of_all_ && told_ == condition()) return rest(/*was_idle=*/true);
+    if (unsent_.empty() && !is_full_report_ && reported_ == condition())
+      return finish(/*was_idle=*/true);
     send_piece();
   }));
 }
 
 void Reporter::send_piece() {
-  if (owes_all_) return rest(/*was_idle=*/false);  // the leader may be another by now
-  told_ = condition();
-  Report report{parts_.identity->node(), told_};
+  if (needs_full_report_) return finish(/*was_idle=*/false);  // the leader may have changed
+  reported_ = condition();
+  Report report{parts_.identity->node(), reported_};
   constexpr size_t kShapeBytes = 200;
   for (size_t bytes = 0; bytes < kPieceBytes && !unsent_.empty(); unsent_.pop_back()) {
     const partition::Descriptor& range =
         report.shapes.emplace_back(std::move(unsent_.back())).descriptor;
     bytes += kShapeBytes + range.start.size() + range.end.size();
   }
-  report.completes = is_of_all_ && unsent_.empty();
+  report.completes = is_full_report_ && unsent_.empty();
   Request request{.command = {.kind = kReportRequest, .body = encode_report(report)},
-                  .timeout = kPatience,
+                  .timeout = kTimeout,
                   .forwarded = true};
   auto sent = alarm_.guard([this](const Response& response) {
     if (!response.ok()) {
       SOMETIMES(report_is_lost);
-      owes_all_ = true;
+      needs_full_report_ = true;
     }
-    unsent_.empty() ? rest(/*was_idle=*/false) : send_piece();
+    unsent_.empty() ? finish(/*was_idle=*/false) : send_piece();
   });
   if (leader_ == report.node) return parts_.service.ask(std::move(request), std::move(sent));
   parts_.service.ask_by_way_of(leader_, std::move(request), std::move(sent));
 }
 
-void Reporter::rest(bool was_idle) {
+void Reporter::finish(bool was_idle) {
   unsent_ = {};
   is_reporting_ = false;
   if (is_hurried_) return hurry();
-  // An idle node looks at about a thousand partitions a pace.
+  // An idle node visits about a thousand partitions a pace.
   const auto paces = int64_t(was_idle ? 1 + parts_.map.map().size() / 1024 : 1);
   alarm_.within(parts_.options.placement.pace * paces);
 }

@@ -1,10 +1,8 @@
-// Tells the leader of meta about the partitions that this node leads.
+// The reporter sends this node's load reports (report.h) to the leader of meta. Lives on the main loop.
 //
-//   R1 a report holds only changes, so an idle node sends nothing. No report wakes meta's group;
-//   R2 all is reported again after a failure, to a new leader, and on request;
-//   R3 one piece of about kPieceBytes is on its way at a time.
-//
-// Lives on the home loop.
+//   RPT1 a report holds only changes, so an idle node sends nothing. No report wakes meta's group;
+//   RPT2 a full report is sent after a failure, to a new leader, and on request;
+//   RPT3 one piece of about kPieceBytes is in flight at a time.
 #pragma once
 
 #include "kahuna/node/balancer/placing.h"
@@ -16,8 +14,8 @@ namespace kahuna::node {
 class Reporter {
  public:
   static constexpr size_t kPieceBytes = size_t{32} << 10;
-  static constexpr Duration kPatience = Duration::seconds(2);  // with a piece
-  static constexpr int64_t kSlowPaces = 600;  // a slow disk repels leaders for so long
+  static constexpr Duration kTimeout = Duration::seconds(2);  // of a piece
+  static constexpr int64_t kSlowPaces = 600;  // a node with a slow disk takes no leaders so long
 
   explicit Reporter(const Placing::Parts& parts)
       : parts_(parts), alarm_(*parts.host.clock, [this] { collect(); }) {}
@@ -34,16 +32,16 @@ class Reporter {
   Condition condition() const;
   void collect();
   void send_piece();
-  void rest(bool was_idle);
+  void finish(bool was_idle);
 
   const Placing::Parts& parts_;
   NodeId leader_;
   Term term_;
-  bool owes_all_ = true, is_hurried_ = false, is_stopping_ = false;
+  bool needs_full_report_ = true, is_hurried_ = false, is_stopping_ = false;
   Time slow_until_, collected_at_;
-  Condition told_;
+  Condition reported_;
   // The report under way.
-  bool is_reporting_ = false, is_of_all_ = false;
+  bool is_reporting_ = false, is_full_report_ = false;
   size_t loops_awaited_ = 0;
   std::vector<Shape> unsent_;
   Alarm alarm_;

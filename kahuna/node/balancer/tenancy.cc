@@ -19,7 +19,7 @@ Wanted Tenancy::wanted(PartitionId partition) const {
 
 bool Tenancy::hosts(PartitionId partition) const {
   const MapRecord* record = map_.record(partition);
-  // Only a replica here can have told of a partition without a record.
+  // Only a local replica can have reported a partition without a record.
   return !record || (wanted(partition).has(self_) && shards_.holdings().has(record->descriptor));
 }
 
@@ -29,11 +29,11 @@ void Tenancy::on_roster() {
   place(partitions);
   const RosterMember* self = find_member(hooks_.roster(), self_);
   if (self && self->state != MemberState::kRemoved) return;
-  constexpr size_t kHeirs = 3;
-  Wanted heirs{.voters = wanted_by(hooks_.roster()).voters};
-  heirs.voters.resize(std::min(heirs.voters.size(), kHeirs));
+  constexpr size_t kSuccessors = 3;
+  Wanted successors{.voters = wanted_by(hooks_.roster()).voters};
+  successors.voters.resize(std::min(successors.voters.size(), kSuccessors));
   for (size_t loop = 0; loop < shards_.loops(); ++loop)
-    shards_.on_loop(loop, [heirs](Shard& shard) { shard.groups()->bequeath(heirs); });
+    shards_.on_loop(loop, [successors](Shard& shard) { shard.groups()->bequeath(successors); });
 }
 
 void Tenancy::on_map_record(const std::string& key) {
@@ -82,35 +82,35 @@ void Tenancy::on_absorbed(PartitionId partition) {
   });
 }
 
-// --- replicas that are needed no more ---
+// --- unneeded replicas ---
 
 void Tenancy::look_soon() {
-  if (!timer_.is_pending()) timer_.start_after(kPace, [this] { look_for_strays(); });
+  if (!timer_.is_pending()) timer_.start_after(kCheckInterval, [this] { check_strays(); });
 }
 
-void Tenancy::look_for_strays() {
+void Tenancy::check_strays() {
   if (std::exchange(map_unread_, false)) on_map_record({});
   // A node that was removed keeps its replicas until it stops (departure.h).
   const RosterMember* self = find_member(hooks_.roster(), self_);
   const bool is_member = self && self->state != MemberState::kRemoved;
   const std::vector<partition::Descriptor> claims = shards_.holdings().claims();
-  next_claim_ += kQuestionsMax;
+  next_claim_ += kQueriesMax;
   for (size_t i = 0; i < claims.size(); ++i) {
     const partition::Descriptor& claim = claims[(next_claim_ + i) % claims.size()];
     if (map_.map().is_absorbed(claim))
       on_absorbed(claim.id);
     else if (is_member && map_.record(claim.id) && !wanted(claim.id).has(self_))
-      ask_leader(claim.id);
+      query_leader(claim.id);
     else
       continue;
     look_soon();
   }
 }
 
-void Tenancy::ask_leader(PartitionId stray) {
-  if (asked_.size() == kQuestionsMax || !asked_.insert(stray).second) return;
+void Tenancy::query_leader(PartitionId stray) {
+  if (queried_.size() == kQueriesMax || !queried_.insert(stray).second) return;
   const auto answered = [this, stray](Response&& response) {
-    asked_.erase(stray);
+    queried_.erase(stray);
     const auto body = Body<reshape::Replicas>::read(response.body);
     if (!response.ok() || !body) return;
     const raft::LogPosition at{Index((*body)->index()), Term((*body)->term())};
@@ -120,7 +120,7 @@ void Tenancy::ask_leader(PartitionId stray) {
                     });
   };
   router_.ask(reshape_request(stray, {.kind = partition::kReplicas}),
-              host_.clock->now() + Merges::kPatience, answered);
+              host_.clock->now() + Merges::kTimeout, answered);
 }
 
 }  // namespace kahuna::node

@@ -1,10 +1,8 @@
-// Keeps the replicas of this node in step with the map of partitions: tells each one where meta wants it, opens the
-// children of splits on their loops, and vacates replicas that are needed no more.
+// Manages the lifecycle of this node's replicas according to the partition map. It passes meta's placement to each
+// replica, opens the children of splits on their loops, and vacates unneeded replicas. Lives on the main loop.
 //
-// A replica is vacated on one of two proofs. Either its partition was absorbed, or its leader has applied a configuration
-// without it. The map's wish alone only makes this node ask.
-//
-// Lives on the home loop.
+// A replica is vacated only if its partition was absorbed, or its leader has applied a configuration without it. If
+// the map alone omits the replica, this node queries the leader.
 #pragma once
 
 #include <functional>
@@ -20,9 +18,8 @@ namespace kahuna::node {
 
 class Tenancy final : public ReplicaNews {
  public:
-  static constexpr Duration kPace =
-      Duration::millis(500);                   // of questions about replicas that are not wanted
-  static constexpr size_t kQuestionsMax = 32;  // at a time
+  static constexpr Duration kCheckInterval = Duration::millis(500);  // for unwanted replicas
+  static constexpr size_t kQueriesMax = 32;                          // at a time
 
   class Hooks {
    public:
@@ -43,13 +40,13 @@ class Tenancy final : public ReplicaNews {
         router_(router),
         merges_(host, router, map.map(), 2 * options.value_bytes_max) {}
 
-  // The replicas are there, and about to begin.
+  // The replicas exist, and are about to start.
   void open(const Founding& founding, NodeId self);
   void on_roster();
 
   // No voters: meta has no record of the partition yet.
   Wanted wanted(PartitionId partition) const;
-  // Whether the replica here will hear of the partition's next leader.
+  // Whether the local replica will learn of the partition's next leader.
   bool hosts(PartitionId partition) const;
   // Whether meta wants a partition to have its only voter here.
   bool has_a_sole_replica() const { return !sole_.empty(); }
@@ -64,8 +61,8 @@ class Tenancy final : public ReplicaNews {
 
   void place(const std::vector<PartitionId>& partitions);
   void look_soon();
-  void look_for_strays();
-  void ask_leader(PartitionId stray);
+  void check_strays();
+  void query_leader(PartitionId stray);
 
   Host& host_;
   Hooks& hooks_;
@@ -75,7 +72,7 @@ class Tenancy final : public ReplicaNews {
   Merges merges_;
   NodeId self_;              // none before open()
   bool map_unread_ = false;  // a read of meta has failed
-  std::set<PartitionId> asked_, sole_;
+  std::set<PartitionId> queried_, sole_;
   size_t next_claim_ = 0;  // strays take turns
   Timer timer_{*host_.clock};
 };

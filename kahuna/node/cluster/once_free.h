@@ -1,5 +1,5 @@
-// What belonged to a process that was just killed: the kernel frees its port and its lock some
-// milliseconds after it is gone, later still when it used io_uring. So a quick restart waits.
+// Waits for the port or directory lock of a killed process, so that a quick restart succeeds. The kernel frees them
+// some milliseconds after the process is gone, and later still if it used io_uring.
 #pragma once
 
 #include "runtime/fiber.h"

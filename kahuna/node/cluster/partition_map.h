@@ -1,12 +1,12 @@
-// The map of partitions as this node knows it: as founded, with the records of meta and the descriptors of the replicas
-// here laid over it.
+// This node's copy of the partition map: the initial partitions, overlaid by the records of meta and by the
+// descriptors of the local replicas.
 //
 //   __kahuna:map/<id>   a partition's range, and the nodes that are to hold it (schemas/meta.fbs, MapEntry)
 //
-//   D1 a record's descriptor comes from a leader that serves the partition. So the record of a child proves that a
-//      majority of its replicas has a state;
-//   D2 the record of an absorbed partition is deleted only after its absorber's descriptor is on record;
-//   D3 a map may be behind: each partition judges by its own descriptor (partition/rows.h).
+//   MAP1 a record's descriptor comes from a leader that serves the partition. So the record of a child proves that a
+//        majority of its replicas has a state;
+//   MAP2 the record of an absorbed partition is deleted only after its absorber's descriptor is recorded;
+//   MAP3 a map may be stale, so each partition validates requests against its own descriptor (partition/rows.h).
 #pragma once
 
 #include <map>
@@ -23,7 +23,7 @@ struct MapRecord {
   partition::Descriptor descriptor;
   std::vector<NodeId> replicas = {};  // that are to vote; none: all members
   int factor = -1;                    // of this partition alone; -1: the cluster's; 0: all members
-  std::string reason = {};            // for the last change, for people
+  std::string reason = {};            // for the last change, for operators
   friend bool operator==(const MapRecord&, const MapRecord&) = default;
 };
 
@@ -40,10 +40,10 @@ class PartitionMap {
   // Reads that record of meta again, or all of them if the key is empty. Returns the partitions whose record or whose
   // place in recorded() may have changed, the absorbed ones included.
   Result<std::vector<PartitionId>> read(const std::string& key);
-  // From a replica here. False: it is no news.
+  // Takes the descriptor of a local replica. False: the map is unchanged.
   bool learn(const partition::Descriptor& descriptor) { return map_.learn(descriptor); }
 
-  // For requests. Empty before open(). It stays where it is, and changes between turns.
+  // For routing. Empty before open(). The reference stays valid, and the content changes between turns.
   const partition::Map& map() const { return map_; }
   // By the founding and meta alone.
   const partition::Map& recorded() const { return recorded_; }

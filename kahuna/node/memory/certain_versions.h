@@ -1,15 +1,14 @@
-// A leader's knowledge of which versions were applied before a timestamp was issued.
+// Tracks which versions a leader had applied before a timestamp was issued. Each led partition has one.
 //
 // A plain write takes no timestamp. It can therefore get a version below a snapshot that was issued before the write
-// began, while an earlier write to another partition gets one above. A read-only transaction that shows such a version is
-// *uncertain*, and must be confirmed (read_confirmation.h).
+// began, while an earlier write to another partition gets one above. A read-only transaction that shows such a
+// version is *uncertain*, and must be confirmed (read_confirmation.h).
 //
-//   CV1 a mark (H, v) says that every write of this partition with a version up to v was applied before H was issued;
-//   CV2 writes share versions, so a later write with a marked version lowers the marks;
+//   CV1 a bound (H, v) says that every write of this partition with a version up to v was applied before H was
+//       issued;
+//   CV2 writes share versions, so a later write with a covered version lowers the bounds;
 //   CV3 an even version is a commit timestamp. It is certain at every snapshot that shows it;
-//   CV4 old marks are thinned out: their number grows with the logarithm of the leader's term.
-//
-// A value. Groups has one for each partition that it leads (groups_order.cc).
+//   CV4 old bounds are thinned out: their number grows with the logarithm of the term's duration.
 #pragma once
 
 #include <optional>
@@ -29,13 +28,13 @@ class CertainVersions {
   void applied(Timestamp version);
   // Whether the writes with that version were applied before `snapshot` was issued.
   bool is_certain(Timestamp version, Timestamp snapshot) const;
-  size_t size() const { return marks_.size(); }
+  size_t size() const { return bounds_.size(); }
 
  private:
-  struct Mark {
+  struct Bound {
     Timestamp issued, up_to;
   };
-  std::vector<Mark> marks_;  // ascending
+  std::vector<Bound> bounds_;  // ascending
   std::optional<Timestamp> requested_;
 };
 

@@ -90,7 +90,7 @@ void EphemeralMemory::discard_tables() {
 
 bool EphemeralMemory::make_room() {
   discard_tables();
-  // Held locks that are met go to the front. When all were met, there is nothing else.
+  // Held locks move to the front. Once all entries were visited, only locks are left.
   for (size_t met = 0; is_full() && !only_locks_;) {
     std::map<Ephemeral*, std::vector<std::string>> next;
     const size_t count = std::min(kDroppedAtOnce, uses_.size());
@@ -111,7 +111,7 @@ bool EphemeralMemory::make_room() {
   return !is_full();
 }
 
-// --- a half ---
+// --- a store ---
 
 Ephemeral::Ephemeral(Host& host, EphemeralMemory& memory, const partition::Descriptor& descriptor,
                      SemanticLevel level, uint64_t losses, const std::vector<std::string>& parts,
@@ -129,7 +129,7 @@ Ephemeral::Ephemeral(Host& host, EphemeralMemory& memory, const partition::Descr
   if (!parts.empty()) take_over(parts, losses);
   last_ = state_.applied().index;
   expiry_.begin();
-  // An empty command: from now on there are lists of what is here.
+  // An empty command makes the state machine start listing its changes.
   (void)apply({.kind = partition::kExpire, .body = partition::expiry_of({})});
 }
 
@@ -227,7 +227,7 @@ std::vector<std::string> Ephemeral::leave(size_t part_bytes, SemanticLevel level
   for (const EphemeralMemory::Use& use : memory_.uses()) {
     if (use.owner != this) continue;
     bytes += use.bytes;
-    if (bytes > kLeftBytesMax) too_many.push_back(use.position);
+    if (bytes > kHandOverBytesMax) too_many.push_back(use.position);
   }
   for (size_t from = 0; from < too_many.size(); from += kDroppedAtOnce)
     drop({too_many.begin() + static_cast<ptrdiff_t>(from),
@@ -291,7 +291,7 @@ void Ephemeral::take_over(const std::vector<std::string>& parts, uint64_t losses
                      }));
 }
 
-// Keys whose time is over go before anybody looks.
+// Deletes expired keys before a request can see them.
 void Ephemeral::expire() {
   for (;;) {
     while (expiry_.loads()) CHECK(expiry_.load(state_).has_value());

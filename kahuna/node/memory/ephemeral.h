@@ -1,18 +1,16 @@
-// The ephemeral half of a partition: keys and locks in the memory of its leader, by the same code as the
-// other half (partition/state_machine.h), without log and disk. It ends with the leader's term.
+// The ephemeral store of a partition holds keys and locks in the leader's memory. It runs the ordinary state machine
+// (partition/state_machine.h) without log and disk. It lives on the partition's loop, and ends with the leader's
+// term.
 //
-//   E1 what is asked is served after leadership was confirmed, like a read;
-//   E2 the partition counts how often it has lost its ephemeral half, and each begins with revisions above
-//      all of the former ones;
-//   E5 a forgotten name goes on above its last revision. A new name begins at 0 while the table of
-//      forgotten names is complete (partition/forgotten_names.h), and otherwise above all of them.
-//      A loss or a full memory discards the table;
-//   E4 a leader that gives its partition away leaves its half in the log, and serves nothing of it any more.
-//      The next one takes it over: locks that are held, and what was used last;
-//   E3 the halves of one loop share a bound of memory. The least recently used keys go first, but
-//      never a lock that is held: then what is new is refused.
-//
-// Lives on the loop of its partition.
+//   EPH1 a request is served after leadership was confirmed, like a read;
+//   EPH2 the partition counts its lost stores, and each new store starts with revisions above all earlier ones;
+//   EPH3 the stores of one loop share a memory limit. The least recently used keys are evicted first. A held lock is
+//        never evicted: new keys are refused instead;
+//   EPH4 a leader that hands its partition over logs the store and stops serving it. The successor takes over the
+//        held locks and the most recently used keys;
+//   EPH5 a forgotten name continues above its last revision. A new name starts at 0 while the table of forgotten
+//        names is complete (partition/forgotten_names.h), and otherwise above all of them. A lost store or full
+//        memory discards the table.
 #pragma once
 
 #include <cstdint>
@@ -34,7 +32,7 @@ namespace kahuna::node {
 
 class Ephemeral;
 
-// The keys and locks of one loop's halves, the most recently used first.
+// The keys and locks of one loop's ephemeral stores, the most recently used first.
 class EphemeralMemory {
  public:
   explicit EphemeralMemory(size_t bytes_max) : bytes_max_(bytes_max) {}
@@ -55,7 +53,7 @@ class EphemeralMemory {
 
   // New keys find no room while only held locks are here.
   bool is_full() const { return bytes_ > bytes_max_; }
-  // Drops what was used least recently, until it is not full. False: only held locks are left.
+  // Evicts the least recently used keys until the memory is not full. False: only held locks are left.
   bool make_room();
   const Uses& uses() const { return uses_; }
   size_t bytes() const { return bytes_; }
@@ -73,7 +71,7 @@ class EphemeralMemory {
   std::vector<Table> tables_;  // those that take memory
   size_t bytes_ = 0;
   uint64_t dropped_ = 0;     // keys, since the start
-  bool only_locks_ = false;  // as far as make_room() found, and nothing else has come since
+  bool only_locks_ = false;  // as make_room() found; reset by any change
 };
 
 class Ephemeral {
@@ -81,10 +79,10 @@ class Ephemeral {
   static constexpr size_t kUnsavedMax = 2'000;
   static constexpr uint32_t kRevisions = 4;  // kept of each key
 
-  static constexpr size_t kLeftBytesMax = size_t{16} << 20;
+  static constexpr size_t kHandOverBytesMax = size_t{16} << 20;
 
-  // `level` is the cluster's. `losses`: how many halves the partition had before. `log_time` is the leader's clock. `ended` is told
-  // of locks whose holder's time was over. All outlive it.
+  // `level` is the cluster's. `losses` counts the partition's earlier stores. `log_time` is the leader's clock.
+  // `ended` gets the names of expired locks. All outlive it.
   Ephemeral(Host& host, EphemeralMemory& memory, const partition::Descriptor& descriptor,
             SemanticLevel level, uint64_t losses, const std::vector<std::string>& parts,
             std::function<LogTime()> log_time, std::function<void(std::string)> ended);
@@ -93,7 +91,7 @@ class Ephemeral {
 
   Result<ReadAnswer> serve(const ReadRequest& request);
   bool empty() const { return uses_.empty(); }
-  // Those that are held locks stay; the others are gone. How many.
+  // Evicts these positions, except held locks. Returns the number evicted.
   size_t drop(const std::vector<std::string>& positions);
   // The state for the next leader, in parts of about that size; at least one. `level` is the
   // cluster's present one.
@@ -111,7 +109,7 @@ class Ephemeral {
 
   Host& host_;
   EphemeralMemory& memory_;
-  partition::Descriptor descriptor_;  // with the id of the partition in which the half has begun
+  partition::Descriptor descriptor_;  // with the id of the partition that created the store
   const SemanticLevel level_;         // the cluster's
   std::unique_ptr<engine::Engine> engine_;
   partition::ForgottenNames forgotten_;

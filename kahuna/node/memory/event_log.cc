@@ -141,7 +141,7 @@ void EventLog::append(Log& log, Event&& event) {
 void EventLog::concern(const Ids& watchers, PartitionId partition, Index entry) {
   for (const uint64_t id : watchers) {
     Watcher& watcher = watchers_.at(id);
-    // Another replica may have told of it, which was ahead of this one.
+    // A replica that was ahead of this one may have delivered the entry already.
     if (!watcher.query.parts.contains(partition) ||
         (entry <= watcher.query.positions[partition] && !MUTANT(watcher_told_twice)))
       continue;
@@ -150,7 +150,7 @@ void EventLog::concern(const Ids& watchers, PartitionId partition, Index entry) 
   }
 }
 
-// The largest log gives an eighth.
+// Drops an eighth of the largest log.
 void EventLog::make_room() {
   SOMETIMES(events_dropped);
   const auto largest = std::max_element(
@@ -176,7 +176,7 @@ void EventLog::tell() {
 }
 
 bool EventLog::matches(const WatchQuery& query, const Event& event) {
-  // A replica that lags behind comes to it after the watch has begun.
+  // A lagging replica applies such an event after the watch has begun.
   if (event.version <= query.from) return false;
   return query.prefix ? event.key.starts_with(query.key) : event.key == query.key;
 }
@@ -247,7 +247,7 @@ EventLog::Kept EventLog::collect(WatchQuery& query, PartitionId partition, const
     return position ? each.index <= position : each.highest <= query.from;
   });
   for (; next != log.events.end() && next->index <= last; ++next) {
-    // An entry is told whole.
+    // The events of an entry are delivered together.
     if (found.is_full() && next->index != position) {
       last = next->index.prev();
       break;
@@ -314,7 +314,7 @@ void EventLog::hurry(uint64_t id) {
   if (watchers_.contains(id)) answer(id);
 }
 
-// Until the first entry that concerns it there was nothing for it.
+// The watcher had no events before the first entry that concerns it.
 void EventLog::answer(uint64_t id) {
   Watcher watcher = std::move(watchers_.at(id));
   clock_.cancel(watcher.timer);

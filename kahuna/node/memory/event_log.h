@@ -1,18 +1,17 @@
-// The recent events of each replica's keys, for clients that watch them. Any replica can answer, because entries
-// have the same indexes everywhere. Watches read from memory, and the engine holds a copy for restarts.
+// The event log keeps the recent changes of each local replica's keys, and serves watches from them. Any replica can
+// answer, because entries have the same indexes everywhere. Watches read from memory, and the engine holds a copy for
+// restarts. Lives on the loop of its partitions.
 //
-//   V1 events of a partition are told in the order of its log, and all of an entry at once;
-//   V2 nothing is left out: who asks for more than is kept is told so;
-//   V3 a client that is slow costs no memory here. When it asks too late, what it missed is gone;
-//   V4 keys come to a partition at its birth and with a merge. A watcher passes such an entry only after it has all
-//      events of the keys' earlier owner. So the events of a key stay in order;
-//   V5 the events of a replica that has left are kept for a while;
-//   V6 a replica that installs a snapshot keeps its earlier events, and notes the gap;
-//   V7 events reach the engine no later than the state of their entries, and the replay of the Raft log rebuilds the
-//      rest. Only a backlog may lag: a loop stores `bytes_max` at once and 1/kRefillSeconds of it a second, so that
-//      events cannot double the disk traffic of a busy loop. A crash turns a backlog into a gap.
-//
-// Lives on the loop of its partitions.
+//   EVL1 a partition's events are delivered in log order, and all events of an entry together;
+//   EVL2 no event is skipped silently: a watcher that needs dropped events is notified;
+//   EVL3 a slow client costs no memory here. If it polls too late, the events that it missed are gone;
+//   EVL4 keys come to a partition by a split or a merge. A watcher passes such an entry only after it has all events
+//        of the keys' earlier owner. So the events of a key stay in order;
+//   EVL5 the events of a replica that has left are kept for a while;
+//   EVL6 a replica that installs a snapshot keeps its earlier events, and records the gap;
+//   EVL7 events reach the engine no later than the state of their entries, and the replay of the Raft log rebuilds
+//        the rest. Only a backlog may lag: a loop stores `bytes_max` at once and 1/kRefillSeconds of it a second, so
+//        that events cannot double the disk traffic of a busy loop. A crash turns a backlog into a gap.
 #pragma once
 
 #include <cstdint>
@@ -36,11 +35,11 @@ struct WatchQuery {
   std::string key;
   bool prefix = false;
   struct Part {
-    Index
-        needed;  // the entry that another partition waits for (V4); 0: the partition is watched for itself
-    bool is_led = true;  // the replica knows a leader, so it will hear of new entries
+    // The entry that another partition waits for (EVL4); 0: the partition is watched for itself.
+    Index needed;
+    bool is_led = true;  // the replica knows a leader, so it will get new entries
   };
-  std::map<PartitionId, Part> parts;       // the partitions that are meant
+  std::map<PartitionId, Part> parts;       // the watched partitions
   std::map<PartitionId, Index> positions;  // of these and of others; none or 0: `from` counts
   Timestamp from;
   Duration wait;
@@ -62,27 +61,27 @@ class EventLog {
       : clock_(clock), bytes_max_(bytes_max), budget_(bytes_max), refilled_(clock.now()) {}
   ~EventLog();
 
-  // The replica goes on from a state, behind the entry `applied`. Events that are here already stay.
+  // The replica continues from a state, after the entry `applied`. Existing events stay.
   void begin(PartitionId partition, Index applied, Timestamp version);
   bool has(PartitionId partition) const { return logs_.contains(partition); }
   // Follows the first begin(), if a split has made the replica.
   void born(const partition::Descriptor& child, PartitionId parent);
   // The replica has left.
   void end(PartitionId partition);
-  // Of an entry that was applied.
+  // Adds the events of an applied entry.
   void add(PartitionId partition, Index entry, const partition::StateMachine& state);
-  // Those who wait for what was added are answered.
+  // Answers the watchers of the added events.
   void tell();
 
   // Answers now or later, once; `id` is the caller's.
   void watch(uint64_t id, WatchQuery query, Done done);
-  // Answers it at once, if it waits.
+  // Answers the watch at once, if it waits.
   void hurry(uint64_t id);
 
   // --- the copy in the engine (event_log_rows.cc) ---
   // Precedes begin(). Rows that cannot be read become a gap.
   void load(PartitionId partition, engine::Engine& engine);
-  // Adds the partition's new events to the batch that saves its state, if the budget allows (V7).
+  // Adds the partition's new events to the batch that saves its state, if the budget allows (EVL7).
   void collect_rows(PartitionId partition, engine::WriteBatch& batch);
   // Follows for each batch: adds the rows that belong to no saved state.
   void collect_other_rows(engine::WriteBatch& batch);
@@ -100,10 +99,10 @@ class EventLog {
     std::string_view value;
     Revision revision;
     Timestamp version;
-    Timestamp highest = {};  // of it and those before it: transactions settle at versions of before
+    Timestamp highest = {};  // up to this event; intents resolve at earlier versions
     size_t bytes = 0;        // in memory, about
   };
-  // Keys have come from another partition (V4).
+  // Keys have come from another partition (EVL4).
   struct Source {
     Index index;  // in this log
     partition::Descriptor keys;
@@ -111,7 +110,7 @@ class EventLog {
     Index last;         // in the other log
     Timestamp version;  // no earlier event of these keys is above it
   };
-  // The events of the entries in (after, last] are missing (V6).
+  // The events of the entries in (after, last] are missing (EVL6).
   struct Gap {
     Index after, last;
     Timestamp version;  // none of them is above it
@@ -121,8 +120,8 @@ class EventLog {
     std::vector<Gap> gaps;  // ascending
     std::optional<Time> ended;
     std::deque<Event> events;
-    Index floor;              // what came later is all here, except for the gaps
-    Timestamp floor_version;  // ... as is what has a higher version
+    Index floor;              // all later events are here, except for the gaps
+    Timestamp floor_version;  // ... and so are all with a higher version
     Index last;
     size_t bytes = 0;
 

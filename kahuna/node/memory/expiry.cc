@@ -80,7 +80,7 @@ partition::Command Expiry::name(LogTime now, Timestamp horizon) {
   if (positions.size() == kNamedMax) SOMETIMES(many_keys_expire_at_once);
   if (order_.empty() && known_.deadline != kAll) loads_ = true;
   // Deleted keys that a held snapshot has kept are behind known_.
-  if (now.value() > began_.value() + kLookAgainMs) {
+  if (now.value() > began_.value() + kRescanMs) {
     began_ = now;
     begin();
   }

@@ -1,9 +1,8 @@
-// The next deadlines of a partition: of keys that expire, of leases, and of deleted keys that are to be
-// forgotten. Its leader names them to the partition, which judges each itself
-// (partition/commands/expiry.cc): a key that is named too early stays. A deadline that was missed here is
-// found again within a day, or by the next leader.
+// Schedules a partition's deadlines: of expiring keys, of leases, and of tombstones. The engine has all deadlines in
+// order, and this class caches the earliest ones.
 //
-// The engine has all deadlines in order; the earliest of them are here.
+// The leader lists due positions in a command, and the state machine validates each (partition/commands/expiry.cc): a
+// key that is listed too early stays. A missed deadline is found again within a day, or by the next leader.
 #pragma once
 
 #include <optional>
@@ -24,9 +23,9 @@ class Expiry {
   static constexpr size_t kKnownMax = 256;
   static constexpr size_t kRestEntries = 200;
   static constexpr Duration kRestMax = Duration::millis(40);
-  static constexpr uint64_t kLookAgainMs = uint64_t{24} * 60 * 60 * 1000;
+  static constexpr uint64_t kRescanMs = uint64_t{24} * 60 * 60 * 1000;
 
-  // The partition is led here from now on, or no more.
+  // This node starts or stops leading the partition.
   void begin() {
     end();
     loads_ = !MUTANT(next_leader_forgets_deadlines);
@@ -40,13 +39,13 @@ class Expiry {
   }
 
   void changed(Index entry, const partition::StateMachine::Changed& change);
-  // Leases whose keys are to be told, once in a term, and locks whose holder's time was over.
+  // The names of expired leases, once in a term, and of expired locks.
   std::vector<std::string> take_ended() { return std::exchange(ended_, {}); }
-  // More of them are to be read.
+  // Whether load() must read more deadlines.
   bool loads() const { return loads_; }
   Result<> load(partition::StateMachine& state);
 
-  // The earliest deadline; 0: none, or some were named and that is not applied yet.
+  // The earliest deadline; 0: none, or an expiry command is not applied yet.
   LogTime next() const { return named_ || order_.empty() ? LogTime() : order_.begin()->deadline; }
   // False only if no record of the partition has a deadline.
   bool has_deadlines() const { return !order_.empty() || known_.deadline != kAll; }
@@ -55,7 +54,7 @@ class Expiry {
   std::optional<LogTime> first_live_deadline() const;
   Result<> skip_tombstones(partition::StateMachine& state);
 
-  // The command that names what is over; it is forgotten here.
+  // Returns the command that expires the due positions, and drops them from the cache.
   partition::Command name(LogTime now, Timestamp horizon);
   void named(Index entry) { named_ = entry; }
   void applied(Index entry) {
@@ -77,14 +76,13 @@ class Expiry {
   void add(partition::Mortal mortal);
 
   std::set<partition::Mortal> order_;
-  // Those up to here were read, and are in order_ as far as their time is not over; it knows nothing of
-  // later ones.
+  // Deadlines up to here were read, and order_ holds those that are not yet expired. Later ones are unknown.
   partition::Mortal known_;
   LogTime live_from_;  // all earlier deadlines are those of tombstones
   std::vector<std::string> ended_;
   bool loads_ = false;
-  LogTime began_;  // to look at all of them
-  Index named_;    // the entry that names some, until it is applied
+  LogTime began_;  // the last full scan
+  Index named_;    // the entry of the expiry command, until it is applied
   Index rests_to_;
   Time rests_until_;
 };

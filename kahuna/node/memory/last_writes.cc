@@ -19,20 +19,20 @@ constexpr CommandKind kRead{20}, kHistory{21};
 
 }  // namespace
 
-size_t LastWrites::place_of(std::string_view key) {
-  return hash64(as_bytes(key)) % kPlaces;
+size_t LastWrites::slot_of(std::string_view key) {
+  return hash64(as_bytes(key)) % kSlots;
 }
 
 void LastWrites::proposed(const partition::Command& command, Index at) {
-  const auto note = [&](std::string_view key) { (*places_)[place_of(key)] = at; };
+  const auto note = [&](std::string_view key) { (*slots_)[slot_of(key)] = at; };
   const partition::Kind* kind = partition::find_kind(command.kind);
   if (kind->is_inner) {
     anywhere_ = at;
     return;
   }
-  if (!places_) places_ = std::make_unique<Places>();
+  if (!slots_) slots_ = std::make_unique<Slots>();
   if (!kind->judges_itself) return note(command.key);
-  // Settle and Decide turn intents into versions: whoever reads meets either.
+  // Settle and Decide turn intents into versions, and a reader sees one or the other.
   if (command.kind != partition::kCommit && command.kind != partition::kPrepare) return;
   for (const std::string& position : partition::positions_written(command))
     note(partition::key_of(position));
@@ -40,9 +40,7 @@ void LastWrites::proposed(const partition::Command& command, Index at) {
 
 Index LastWrites::before(const partition::Query& query, Index last) const {
   if (MUTANT(snapshot_waits_for_no_write)) return {};
-  const auto at = [&](std::string_view key) {
-    return places_ ? (*places_)[place_of(key)] : Index();
-  };
+  const auto at = [&](std::string_view key) { return slots_ ? (*slots_)[slot_of(key)] : Index(); };
   if (query.kind == kRead || query.kind == kHistory || query.kind == CommandKind::kGet ||
       query.kind == CommandKind::kExists)
     return std::min(std::max(anywhere_, at(query.key)), last);

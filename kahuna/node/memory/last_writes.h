@@ -1,5 +1,5 @@
-// Where in its log a leader has written a key last, as far as that can matter: a snapshot is read once it is
-// applied. Keys share places, so the answer may be later than need be, and never earlier.
+// Tracks the log index of a leader's last write to each key. A snapshot read waits until that entry is applied. Keys
+// share hash slots, so the index may be later than necessary, but never earlier.
 #pragma once
 
 #include <array>
@@ -13,16 +13,16 @@ namespace kahuna::node {
 class LastWrites {
  public:
   void proposed(const partition::Command& command, Index at);
-  // Of what a query reads; `last`: the last entry of the log, in case it may read anything.
+  // The last write that the query can see. `last`, the end of the log, is returned if it may read any key.
   Index before(const partition::Query& query, Index last) const;
 
  private:
-  static constexpr size_t kPlaces = 1024;
-  using Places = std::array<Index, kPlaces>;
-  static size_t place_of(std::string_view key);
+  static constexpr size_t kSlots = 1024;
+  using Slots = std::array<Index, kSlots>;
+  static size_t slot_of(std::string_view key);
 
-  std::unique_ptr<Places> places_;  // none until the first write
-  Index anywhere_;                  // of a command that may write any key
+  std::unique_ptr<Slots> slots_;  // none until the first write
+  Index anywhere_;                // of a command that may write any key
 };
 
 }  // namespace kahuna::node

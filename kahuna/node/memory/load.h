@@ -1,4 +1,4 @@
-// The use that a leader sees of its partition, for decisions on splits and moves.
+// Counts a partition's requests on its leader and samples their keys, for decisions on splits and moves.
 #pragma once
 
 #include <string>
@@ -10,8 +10,8 @@
 namespace kahuna::node {
 
 struct Load {
-  static constexpr uint64_t kSampleEvery =
-      17;  // a prime, so that no short cycle of keys hides from it
+  // A prime, so that no short cycle of keys escapes the sample.
+  static constexpr uint64_t kSampleEvery = 17;
   static constexpr size_t kSamplesMax = 128;
 
   uint64_t requests = 0;

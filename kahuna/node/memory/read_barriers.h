@@ -1,11 +1,9 @@
-// Barriers behind which writes wait in a leader while a read-only transaction takes its snapshot, so that a reader of hot
-// keys cannot starve (read_confirmation.h).
+// Read barriers delay writes in a leader while a read-only transaction takes its snapshot, so that a reader of hot
+// keys cannot starve (read_confirmation.h). Each led partition has one set; its owner keeps the waiting writes.
 //
 //   RB1 no write to a barrier's positions has been proposed since it was raised: such a write removes the barrier;
 //   RB2 Prepare, Decide and Settle pass, because they write commit timestamps only;
 //   RB3 a write waits for kLasts at most, however many barriers follow each other. It is never refused.
-//
-// A value. Groups has one for each partition that it leads, and keeps the waiting writes (groups_order.cc).
 #pragma once
 
 #include <map>

@@ -33,7 +33,7 @@ std::string write(const ScriptEnd& end, bool forgotten) {
 
 }  // namespace
 
-ScriptEnd overtaken_end(Timestamp age) {
+ScriptEnd conflict_end(Timestamp age) {
   return {.outcome = {.kind = script::Kind::kAborted,
                       .reason = "Transaction aborted: another one has changed what it reads or "
                                 "writes"},

@@ -1,4 +1,4 @@
-// What a script's client is told (schemas/scripts.fbs), and what its partition remembers of that.
+// Encodes a script's outcome (schemas/scripts.fbs): in full for the client, and as a note that the partition stores.
 #pragma once
 
 #include <string>
@@ -17,7 +17,7 @@ struct ScriptEnd {
 };
 
 // Another transaction was faster; a run as old as `age` may succeed.
-ScriptEnd overtaken_end(Timestamp age = {});
+ScriptEnd conflict_end(Timestamp age = {});
 
 std::string ran_of(const ScriptEnd& end);
 // At most partition::kReplyBodyBytesMax: without the items if need be.

@@ -23,28 +23,28 @@ using Write = script::Workspace::Write;
 constexpr size_t kMemoryMax = size_t{8} << 20;  // of a script that holds the loop
 constexpr size_t kTurnPageMax = 1000;
 
-constexpr size_t kRangesMax = 16;  // of which one entry can judge
+constexpr size_t kRangesMax = 16;  // that one entry can validate
 
 class TurnStore final : public script::Store {
  public:
-  // What a script has read, for its commit.
+  // A read that the commit validates.
   struct Reading {
     std::string from, to;  // positions; `to` empty: `from` alone
     int64_t revision = 0;
     uint64_t sum = 0;  // of a range
   };
 
-  // `notes`: what is read is judged later, and must not be what a transaction is about to change.
+  // `records_reads`: the commit validates the reads, so they must not meet an intent.
   TurnStore(partition::StateMachine& state, const Host& host, LogTime now, Timestamp heard,
-            bool notes)
+            bool records_reads)
       : state_(state),
         now_(now),
         wall_ms_(host.clock->wall().nanos() / 1'000'000),
         heard_(heard),
-        notes_(notes) {}
+        records_reads_(records_reads) {}
 
   Result<Seen> read(bool, const std::string& key, const Past& past) override {
-    if (notes_ && (past.as_of_ms != 0 || past.revision)) return too_long();
+    if (records_reads_ && (past.as_of_ms != 0 || past.revision)) return too_long();
     if (past.as_of_ms != 0)
       return fail(ErrorCode::kInvalid, "Ephemeral keys have no snapshots: read them at a revision");
     if (past.revision) {
@@ -55,25 +55,25 @@ class TurnStore final : public script::Store {
       return Seen();
     }
     std::string position = partition::position_of(key);
-    if (notes_ && state_.transactions().find(position)) return too_long();
+    if (records_reads_ && state_.transactions().find(position)) return too_long();
     ASSIGN_OR_RETURN(const auto record, state_.get(key));
     int64_t revision = -1;
     if (!record) {
       ASSIGN_OR_RETURN(const auto gone, state_.seen(position, kLatest));
       revision = gone.revision.value();
     }
-    if (notes_)
+    if (records_reads_)
       readings_.push_back(
           {.from = std::move(position), .revision = record ? record->revision.value() : -1});
     return record ? seen(*record) : Seen{.revision = revision};
   }
   Result<std::vector<Listed>> bucket(bool, const std::string& bucket, const Past& past,
                                      size_t bytes) override {
-    if (notes_ && (past.as_of_ms != 0 || ++ranges_ > kRangesMax)) return too_long();
+    if (records_reads_ && (past.as_of_ms != 0 || ++ranges_ > kRangesMax)) return too_long();
     if (past.as_of_ms != 0) return fail(ErrorCode::kInvalid, "Ephemeral keys have no snapshots");
     const partition::PositionRange range{partition::position_in(bucket, bucket + "/"),
                                          partition::position_in(bucket, bucket + "0")};
-    if (notes_ && state_.transactions().in_the_way(range, kLatest)) return too_long();
+    if (records_reads_ && state_.transactions().in_the_way(range, kLatest)) return too_long();
     uint64_t sum = 0;
     std::vector<Listed> found;
     size_t taken = 0;
@@ -84,12 +84,12 @@ class TurnStore final : public script::Store {
         sum = partition::add_to_sum(sum, item.key, item.record.revision.value());
         found.push_back({std::move(item.key), seen(item.record)});
       }
-      // Others may read so much.
+      // A script in a fiber may read more.
       if (taken > std::min(bytes, kMemoryMax) || found.size() > 10 * kTurnPageMax)
         return too_long();
       cursor = std::move(page.cursor);
       if (!cursor.empty()) continue;
-      if (notes_) readings_.push_back({.from = range.start, .to = range.end, .sum = sum});
+      if (records_reads_) readings_.push_back({.from = range.start, .to = range.end, .sum = sum});
       return found;
     }
   }
@@ -133,7 +133,7 @@ class TurnStore final : public script::Store {
   const LogTime now_;
   const int64_t wall_ms_;
   const Timestamp heard_;
-  const bool notes_;
+  const bool records_reads_;
   std::vector<Reading> readings_;
   size_t ranges_ = 0;
   int pauses_ = 0;
@@ -173,7 +173,7 @@ struct Ended {
   std::vector<Write> writes;
 };
 
-// Nothing: it takes too long for one turn.
+// nullopt: the script takes too long for one turn.
 Result<std::optional<Ended>> run(const ScriptTurn& turn, TurnStore& store) {
   script::Memory memory(kMemoryMax);
   script::Workspace workspace(store, memory);
@@ -212,11 +212,12 @@ Result<partition::Reply> run_in_turn(
       if (reply.outcome != partition::Outcome::kDone) {
         // It ended with a conflict, and a conflict is remembered without an answer.
         reply.outcome = partition::Outcome::kDone;
-        reply.body = ran_of(overtaken_end());
+        reply.body = ran_of(conflict_end());
       }
       return reply;
     }
-  TurnStore store(state, host, now, std::max(turn.heard, state.last_version()), /*notes=*/false);
+  TurnStore store(state, host, now, std::max(turn.heard, state.last_version()),
+                  /*records_reads=*/false);
   ASSIGN_OR_RETURN(auto ended, run(turn, store));
   if (!ended) return partition::Reply{.outcome = partition::Outcome::kWaits};
   std::string ran = ran_of({.outcome = ended->outcome});
@@ -238,7 +239,8 @@ Result<partition::Reply> run_in_turn(
 
 Result<partition::Answer> plan_in_turn(const ScriptTurn& turn, partition::StateMachine& state,
                                        const Host& host, LogTime now) {
-  TurnStore store(state, host, now, std::max(turn.heard, state.last_version()), /*notes=*/true);
+  TurnStore store(state, host, now, std::max(turn.heard, state.last_version()),
+                  /*records_reads=*/true);
   ASSIGN_OR_RETURN(auto ended, run(turn, store));
   partition::Answer answer;
   answer.reply.emplace();

@@ -1,6 +1,6 @@
-// A script whose keys lie in one partition is run in one turn of its leader's loop, so nothing comes between its
-// reads. If they are ephemeral, its writes happen in the same turn. Otherwise they are a command, which is judged
-// by the revisions that the script has read.
+// Runs a script whose keys lie in one partition in one turn of the leader's loop, so that no write comes between its
+// reads. Writes of ephemeral keys happen in the same turn. Other writes become a commit, which validates the
+// revisions that the script has read.
 #pragma once
 
 #include <functional>
@@ -15,7 +15,7 @@
 namespace kahuna::node {
 
 struct ScriptTurn {
-  // So many times may it go on after script::kStepsBetweenPauses.
+  // How often a script may continue after script::kStepsBetweenPauses.
   static constexpr int kPausesMax = 10;
 
   std::shared_ptr<const script::Program> program;

@@ -1,5 +1,4 @@
-// The stages of durable writes that this node leads, each with its time since the node received the write.
-//
+// Measures the stages of the durable writes that this node leads, each as the time since the node received the write.
 // Lives on the loop of its partition.
 #pragma once
 
@@ -21,9 +20,9 @@ enum class Stage : uint8_t {
   kWriting,    // the journal has begun to write that batch
   kSynced,     // it is on this node's disk
   kFollowed,   // ... and on the first follower's
-  kCommitted,  // ... and on those of a majority, as this node has heard
+  kCommitted,  // ... and on those of a majority, as this node knows
   kApplied,    // the state machine has its outcome
-  kSent        // the home loop has handed the answer to its asker
+  kSent        // the main loop has passed the reply to the frontend
 };
 inline constexpr std::array<std::string_view, 8> kStages{
     "proposed", "queued", "writing", "synced", "followed", "committed", "applied", "sent"};
@@ -40,21 +39,21 @@ struct LoopCounters {
   Latencies syncs;              // from an append to the journal until it is on the disk
   uint64_t elections = 0;       // that a replica here has won
   uint64_t writes_pending = 0;  // proposed, and not answered yet
-  uint64_t store_bytes = 0;     // of the engine's files; told by the home loop
+  uint64_t store_bytes = 0;     // of the engine's files; set by the main loop
 };
 
 // The writes of one partition that are under way.
 class Stages {
  public:
   void proposed(Index at, Time now) { writes_.push_back({at, now}); }
-  // Tells when the write that was just proposed had come. Time(): the node has made it itself.
+  // Sets the arrival time of the write that was just proposed. Time(): the node has made the write itself.
   void received(Time when, StageTimes& all) {
     Time& since = writes_.back().since;
     const Time proposed = since;
     if (when != Time()) since = when;
     all[static_cast<size_t>(Stage::kProposed)].note(proposed - since);
   }
-  // All up to that one have.
+  // All writes up to `last` have reached the stage.
   void reached(Stage stage, Index last, Time now, StageTimes& all) {
     uint64_t& next = next_[static_cast<size_t>(stage)];
     if (next < first_) next = first_;

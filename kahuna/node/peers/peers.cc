@@ -73,8 +73,8 @@ void Peers::on_down(Dialer& dialer) {
 
 void Peers::probe_peers() {
   for (auto& dialer : dialers_) dialer->probe(), dialer->requests->probe();
-  tell_roster_again();
-  for (auto& dialer : dialers_) tell_moved(*dialer);
+  resend_roster();
+  for (auto& dialer : dialers_) send_moved(*dialer);
   registry_.update();  // the level may have waited for a member that is gone by now
   hooks_.on_sign_of_life();
   consider_reach();
@@ -108,14 +108,14 @@ bool Peers::is_dialed(const RosterMember& member) const {
   if (member.node == identity_->node()) return false;
   if (member.state != MemberState::kRemoved) return true;
   if (MUTANT(removed_are_not_dialed)) return false;
-  // The node that has its address now must not hear from two of us.
+  // Another member may have its address now, and must not get two connections from this node.
   for (const RosterMember& other : roster().members)
     if (other.state != MemberState::kRemoved && address_of(other) == address_of(member))
       return false;
   return host_.clock->now() < lingers_until_ || arrivals_.has_node(member.node);
 }
 
-// One for each member that is dialed, and no others. Not from within a dialer.
+// Keeps exactly one dialer for each dialed member. A dialer must not be on the stack.
 void Peers::sync_dialers() {
   std::vector<std::unique_ptr<Dialer>> before = std::move(dialers_);
   dialers_.clear();

@@ -1,9 +1,5 @@
-// This node and the others: who they are, where, and what passes between them beside the messages of
-// replicas. Lives on the home loop.
-//
-// peers.cc: connections. peers_greeting.cc: who is listened to. peers_founding.cc: how a cluster
-// begins, and how a node comes to one. peers_members.cc: what follows when the roster changes.
-// peers_places.cc: where the members are. peers_relays.cc: connections through a third node.
+// Peers manages this node's relations with the other nodes: the member list, addresses, connections, and all traffic
+// except the messages of replicas. Lives on the main loop.
 #pragma once
 
 #include <map>
@@ -38,22 +34,22 @@ class Peers final : public Arrivals::Hooks,
                     public Departure::Hooks,
                     public Joiner::Hooks {
  public:
-  // The node whose peers they are.
+  // Implemented by the node.
   class Hooks {
    public:
     virtual ~Hooks() = default;
-    // This node belongs to that cluster from now on, once that is durable: founded() follows.
+    // The node must make the founding durable, and then call founded().
     virtual void found(Founding founding, std::optional<Roster> roster) = 0;
-    // The roster changed, and is to be remembered.
+    // The member list has changed, and must be stored.
     virtual void on_roster() = 0;
     // This node was removed, and no partition needs it any more.
     virtual void on_departed() = 0;
-    // Now and then, whatever happens.
+    // Called periodically.
     virtual void on_sign_of_life() = 0;
     virtual void stop(Error reason) = 0;
   };
 
-  // A member that was removed, and is not connected, is dialed for so long: some group may need it.
+  // A removed member that is not connected is dialed for so long, because a group may still need it.
   static constexpr Duration kLinger = Duration::seconds(60);
 
   // All outlive it. `identity` is read from the directory before anything else is called.
@@ -61,38 +57,37 @@ class Peers final : public Arrivals::Hooks,
         Meta& meta, Shards& shards, Service& service);
   ~Peers() override { lifetime_.end(); }
 
-  // --- the way of a node ---
-  // Its port is open: it looks for the cluster that it is to join, if any.
+  // --- start-up ---
+  // The port is open: contacts the cluster that the node is to join, if any.
   void begin_joining();
-  // It is of no cluster yet: it looks for the other founders.
+  // The node has no cluster yet: contacts the other founders.
   void begin_founding();
-  // What came of that, for people.
+  // The progress of founding or joining, for the log.
   std::string asked() const;
-  // Its replicas are there, and about to begin.
+  // The replicas exist, and are about to start.
   Result<> open(Suspend suspend);
   void begin();
   // The founding that found() was given is durable, and the replicas run.
   void founded();
 
-  // --- who and where ---
-  // As last known; empty before the cluster is founded.
+  // --- members ---
+  // The last known member list; empty before the cluster is founded.
   const Roster& roster() const;
   const RosterMember* member(NodeId node) const { return find_member(roster(), node); }
   Address address_of(const RosterMember& member) const;
-  // The time of day: the median of what the members' clocks say, as far as they have told.
+  // The median of the members' wall clocks, as far as they are known.
   WallTime wall() const;
-  // That this node is connected to.
   std::vector<NodeId> connected() const;
-  // Where this node is, as it tells others.
+  // The address that this node announces.
   Address advertised() const;
   Result<std::optional<partition::Command>> members_command(std::string_view wish) {
     return membership_.command(wish);
   }
-  // Of the cluster, as the replicas were told.
+  // The cluster's level, as passed to the replicas.
   SemanticLevel level() const { return level_; }
-  // This node's replica of meta may say something new.
+  // The local replica of meta has applied entries.
   void on_meta_applied();
-  // It leads meta now.
+  // This node leads meta now.
   void on_meta_serving() { registry_.update(); }
 
   // --- connections ---
@@ -104,16 +99,16 @@ class Peers final : public Arrivals::Hooks,
   size_t sessions() const { return arrivals_.size(); }
 
  private:
-  // Arrivals::Hooks (peers_greeting.cc)
-  Hello greeting() const override;
+  // Arrivals::Hooks (peers_handshake.cc)
+  Hello own_hello() const override;
   Revision roster_revision() const override { return roster().revision; }
-  Result<> judge(const Hello& hello) const override;
+  Result<> validate(const Hello& hello) const override;
   Result<> judge_certificate(const Hello& hello, const codec::FrameConnection& connection) override;
-  bool brings_news(const Hello& hello) const override;
-  void on_node_greeted(const Hello& hello) override;
-  void on_node_heard(NodeId node) override { signs_.heard(node); }
+  bool has_newer_members(const Hello& hello) const override;
+  void on_node_connected(const Hello& hello) override;
+  void on_node_active(NodeId node) override { signs_.heard(node); }
   bool on_batch(NodeId from, const wire::PeerBatch& batch, ByteView bytes) override;
-  bool on_news(const wire::PeerBatch& batch) override;
+  bool on_stranger_batch(const wire::PeerBatch& batch) override;
   void on_node_gone(NodeId node, std::optional<uint64_t> boot) override;
   CountedPtr<MemoryBudget> budget() const override;
   void hear(const Hello& hello) override;
@@ -152,8 +147,7 @@ class Peers final : public Arrivals::Hooks,
   void disconnected(NodeId node) {
     if (shards_.started()) shards_.peer_disconnected(node);
   }
-  // Runs `task` in a turn of its own, unless this is gone by then: a dialer or a group may be on the
-  // stack.
+  // Runs `task` in a later turn, unless this is destroyed first: a dialer or a group may be on the stack.
   void soon(Callback<void()> task) { host_.scheduler->post(lifetime_.guard(std::move(task))); }
 
   // Connections (peers.cc).
@@ -175,25 +169,25 @@ class Peers final : public Arrivals::Hooks,
   void offer_founding(Dialer& dialer);
 
   // Members (peers_members.cc).
-  void tell_roster(Dialer& dialer);
-  void tell_roster_again();
-  void on_roster_told(NodeId from, const Roster& roster);
+  void send_roster(Dialer& dialer);
+  void resend_roster();
+  void on_roster_received(NodeId from, const Roster& roster);
   void on_leaving(NodeId node);
-  void tell_gone(NodeId node, const partition::Descriptor& partition);
-  // What is proposed here is of the cluster's level, as this node's replica of meta has it.
-  void heed_level();
+  void send_gone(NodeId node, const partition::Descriptor& partition);
+  // Passes the cluster's level from the local replica of meta to the replicas, for their proposals.
+  void update_level();
 
-  // Places (peers_places.cc). A member has greeted this node; `dialer`: the connection that this
-  // node made to it, if it did.
+  // Addresses (peers_addresses.cc). A member has sent its handshake. `dialer` is set if this node made the
+  // connection.
   void note_address(const Hello& hello, const Dialer* dialer);
   void take_moved(const wire::PeerBatch& batch);
-  // Runs `update`, and does what follows when it changes where the member is.
+  // Runs `update`. If the member's address changes, redials it and notifies the peers.
   template <class Update>
   void update_places(NodeId node, Update update);
-  // What was found and meta does not have on record, until it has: the word may be lost.
-  void tell_moved(Dialer& dialer);
-  // The log names members that are elsewhere than before, whether a peer told it or the roster.
-  void tell_people_of_moves();
+  // Sends the verified addresses that meta lacks. Repeated until meta has them, since a message may be lost.
+  void send_moved(Dialer& dialer);
+  // Logs each member whose address has changed, by a peer's message or in the member list.
+  void log_moves();
   const Address* configured_place(const RosterMember& member) const;
   std::vector<Address> places_of(const RosterMember& member) const;
   void consider_reach();
@@ -213,21 +207,21 @@ class Peers final : public Arrivals::Hooks,
   Membership membership_;
   Departure departure_;
   Whereabouts whereabouts_;
-  std::map<NodeId, Address> last_places_;  // of members, as people were told
+  std::map<NodeId, Address> last_places_;  // of members, as last logged
   std::map<NodeId, std::string> routes_;   // the relay of each peer, as last logged
-  std::map<NodeId, Duration> clocks_;      // how far the others' are ahead of this one's
+  std::map<NodeId, Duration> clocks_;      // how far each peer's clock is ahead
   Address listening_;                      // port 0: not yet
   flatbuffers::FlatBufferBuilder builder_{1024};
-  std::unique_ptr<Joiner> joiner_;                // null when nothing is to be asked
+  std::unique_ptr<Joiner> joiner_;                // null unless joining
   std::vector<std::unique_ptr<Dialer>> dialers_;  // in the founders' order, then in the roster's
   Timer dialers_timer_{*host_.clock};
   Time lingers_until_;  // members that were removed are dialed, connected or not
-  SemanticLevel level_ = kFirstSemanticLevel;                  // as the replicas were told
-  std::map<NodeId, std::vector<partition::Descriptor>> gone_;  // to be told to those who leave
+  SemanticLevel level_ = kFirstSemanticLevel;
+  std::map<NodeId, std::vector<partition::Descriptor>> gone_;  // to send to leaving nodes
   std::optional<Time> unreached_since_;                        // too few members are reached
-  bool cut_off_ = false;                                       // ... which was told
+  bool cut_off_ = false;                                       // ... and that was logged
   bool cluster_exists_ = false;                                // a founded peer has answered
-  bool founding_now_ = false;                                  // found() was asked for
+  bool founding_now_ = false;                                  // found() was called
 };
 
 }  // namespace kahuna::node

@@ -1,4 +1,4 @@
-// Where this node and the others are, and how all hear of a member that was started elsewhere.
+// The addresses of the members, and the propagation of a changed address (cluster/whereabouts.h).
 #include <algorithm>
 
 #include "kahuna/node/peers/peers.h"
@@ -7,8 +7,8 @@
 namespace kahuna::node {
 namespace {
 
-// Connections break and come back: people are told of what lasts.
-constexpr Duration kUnreachedPatience = Duration::seconds(10);
+// Connections break and come back, so only a lasting outage is logged.
+constexpr Duration kCutOffAfter = Duration::seconds(10);
 
 }  // namespace
 
@@ -23,12 +23,12 @@ Address Peers::advertised() const {
 }
 
 void Peers::note_address(const Hello& hello, const Dialer* dialer) {
-  const auto told = parse_address(hello.address);
-  if (!told || MUTANT(moved_members_stay_where_they_were)) return;
+  const auto announced = parse_address(hello.address);
+  if (!announced || MUTANT(moved_members_stay_where_they_were)) return;
   const uint64_t boot = hello.boots.back().number;
   update_places(hello.node, [&] {
-    whereabouts_.heard(hello.node, boot, *told);
-    if (dialer && dialer->address() == *told) whereabouts_.found(hello.node, boot, *told);
+    whereabouts_.note_advertised(hello.node, boot, *announced);
+    if (dialer && dialer->address() == *announced) whereabouts_.found(hello.node, boot, *announced);
   });
 }
 
@@ -47,18 +47,18 @@ void Peers::update_places(NodeId node, Update update) {
   const RosterMember* member = shards_.started() ? this->member(node) : nullptr;
   if (!member) return update();
   const std::vector<Address> places = places_of(*member);
-  const size_t news = whereabouts_.news(roster()).size();
+  const size_t moves = whereabouts_.moves(roster()).size();
   update();
-  tell_people_of_moves();
-  if (places == places_of(*member) && news == whereabouts_.news(roster()).size()) return;
+  log_moves();
+  if (places == places_of(*member) && moves == whereabouts_.moves(roster()).size()) return;
   soon([this] {
     sync_dialers();
-    for (auto& dialer : dialers_) tell_moved(*dialer);
+    for (auto& dialer : dialers_) send_moved(*dialer);
     registry_.update();
   });
 }
 
-void Peers::tell_people_of_moves() {
+void Peers::log_moves() {
   for (const RosterMember& member : roster().members) {
     const Address address = address_of(member);
     const auto [last, first] = last_places_.try_emplace(member.node, address);
@@ -72,18 +72,18 @@ void Peers::tell_people_of_moves() {
   }
 }
 
-void Peers::tell_moved(Dialer& dialer) {
+void Peers::send_moved(Dialer& dialer) {
   if (!dialer.up() || !is_founded()) return;
-  std::vector<RosterMember> news = whereabouts_.news(roster());
-  if (news.empty()) return;
-  dialer.outbox.set_moved(std::move(news));
+  std::vector<RosterMember> moves = whereabouts_.moves(roster());
+  if (moves.empty()) return;
+  dialer.outbox.set_moved(std::move(moves));
   flush(dialer);
 }
 
 Result<std::optional<partition::Command>> Peers::record_moved() {
-  const std::vector<RosterMember> news = whereabouts_.news(roster());
-  if (news.empty()) return std::nullopt;
-  return membership_.command(news);
+  const std::vector<RosterMember> moves = whereabouts_.moves(roster());
+  if (moves.empty()) return std::nullopt;
+  return membership_.command(moves);
 }
 
 void Peers::on_members_told(const std::vector<HelloMember>& members) {
@@ -138,7 +138,7 @@ void Peers::consider_reach() {
     return;
   }
   if (!unreached_since_) unreached_since_ = now;
-  if (cut_off_ || now - *unreached_since_ < kUnreachedPatience) return;
+  if (cut_off_ || now - *unreached_since_ < kCutOffAfter) return;
   cut_off_ = true;
   options_.on_cut_off(why);
 }

@@ -1,4 +1,4 @@
-// How a cluster begins, and how a node comes to one.
+// Founding a cluster, and joining one.
 #include <algorithm>
 
 #include "kahuna/node/peers/peers.h"
@@ -15,7 +15,7 @@ Error lost_directory(ErrorCode code, const std::string& name) {
 
 }  // namespace
 
-// --- founding: the first listed founder mints, when it has met all the others unfounded ---
+// --- founding: the first listed founder creates the cluster once it has met all the others without one ---
 
 void Peers::begin_founding() {
   for (const Founder& f : options_.founders)
@@ -38,8 +38,8 @@ void Peers::consider_founding() {
       if (!(*it)->up() && MUTANT(founds_without_the_others)) continue;
       if (!(*it)->up()) return;
       node = (*it)->node;
-      const Address* told = whereabouts_.told(node);
-      address = told ? *told : f.address;
+      const Address* received = whereabouts_.advertised(node);
+      address = received ? *received : f.address;
       founding.level = std::min(founding.level, (*it)->level);
     }
     founding.members.push_back({node, f.name, std::move(address), 1});
@@ -71,8 +71,7 @@ void Peers::adopt_founding(Founding founding, std::optional<Roster> roster) {
 
 void Peers::founded() {
   joiner_.reset();
-  // A node that greeted this one before it was founded, and is no member, must greet it again to be
-  // told so.
+  // A non-member that connected before the founding must connect again, and is then refused.
   arrivals_.close_nodes([this](NodeId node) {
     const bool stranger = !member(node) && !MUTANT(early_strangers_stay);
     if (stranger) SOMETIMES(stranger_greeted_before_the_founding);
@@ -94,9 +93,9 @@ void Peers::on_offer(const wire::PeerBatch& batch) {
   if (!founding) return;
   std::optional<Roster> roster;
   if (batch.roster()) {
-    auto told = decode_roster(as_bytes(view_of(batch.roster())));
-    if (!told) return;
-    roster = std::move(*told);
+    auto received = decode_roster(as_bytes(view_of(batch.roster())));
+    if (!received) return;
+    roster = std::move(*received);
   }
   const RosterMember* self = roster ? find_member(*roster, identity_->node()) : nullptr;
   if (!options_.joins) {
@@ -121,7 +120,7 @@ std::string Peers::join_request() const {
 }
 
 void Peers::begin_joining() {
-  if (options_.join.empty()) return;  // somebody will ask for it
+  if (options_.join.empty()) return;  // an operator will add this node
   const ClusterId cluster = is_founded() ? identity_->founding()->cluster : ClusterId();
   joiner_ = std::make_unique<Joiner>(host_, *this, options_.join, cluster,
                                      is_founded() ? "" : join_request());

@@ -1,4 +1,4 @@
-// Which nodes are listened to, and what their batches bring.
+// The handshake between nodes, and the handling of their batches.
 #include <algorithm>
 
 #include "kahuna/node/auth/gate.h"
@@ -7,7 +7,7 @@
 
 namespace kahuna::node {
 
-Hello Peers::greeting() const {
+Hello Peers::own_hello() const {
   Hello h;
   h.role = wire::Role::Node;
   if (identity_) h.node = identity_->node();
@@ -28,16 +28,16 @@ Hello Peers::greeting() const {
 }
 
 Hello Peers::greeting(const Dialer& dialer) const {
-  Hello hello = greeting();
+  Hello hello = own_hello();
   if (dialer.for_requests()) hello.role = wire::Role::Forwarder;
   return hello;
 }
 
 Result<> Peers::judge_certificate(const Hello& hello, const codec::FrameConnection& connection) {
-  return service_.gate().judge_node(hello, connection, greeting().members);
+  return service_.gate().authenticate_node(hello, connection, own_hello().members);
 }
 
-Result<> Peers::judge(const Hello& hello) const {
+Result<> Peers::validate(const Hello& hello) const {
   if (!identity_ || hello.node == identity_->node() || !hello.node)
     return fail(ErrorCode::kInvalid, "a node cannot be its own peer");
   const auto& founding = identity_->founding();
@@ -48,7 +48,7 @@ Result<> Peers::judge(const Hello& hello) const {
   if (founding && !member(hello.node)) {
     if (hello.roster_revision > roster().revision)
       return fail(ErrorCode::kUnavailable,
-                  "node '" + hello.name + "' knows of later members than this node");
+                  "node '" + hello.name + "' has a newer member list than this node");
     SOMETIMES(stranger_refused);
     return fail(ErrorCode::kRemoved,
                 "node '" + hello.name +
@@ -79,7 +79,7 @@ Result<> Peers::judge(const Hello& hello) const {
   return registry_.judge(hello.node, hello.name, hello.boots);
 }
 
-bool Peers::brings_news(const Hello& hello) const {
+bool Peers::has_newer_members(const Hello& hello) const {
   if (!shards_.started() || hello.role != wire::Role::Node || MUTANT(strangers_bring_no_news))
     return false;
   return hello.cluster == identity_->founding()->cluster && !member(hello.node) &&
@@ -97,40 +97,40 @@ void Peers::hear(const Hello& hello) {
     service_.hear(hello.watermark);
 }
 
-// --- what others say on the connections that they made ---
+// --- incoming connections ---
 
-// A roster is a copy of what meta has committed, whoever tells it. What else a stranger says is not
-// listened to until it comes again, as a member.
-bool Peers::on_news(const wire::PeerBatch& batch) {
+// A member list is a copy of committed state, so any node may bring it. A stranger's other messages are ignored until
+// it reconnects as a member.
+bool Peers::on_stranger_batch(const wire::PeerBatch& batch) {
   const bool known = member(NodeId(batch.from())) && !MUTANT(strangers_stay_strangers);
   if (known && !batch.roster()) SOMETIMES(stranger_is_a_member_by_now);
   if (!batch.roster()) return !known;
-  const auto told = decode_roster(as_bytes(view_of(batch.roster())));
-  if (!told || told->revision <= roster().revision) return false;
+  const auto received = decode_roster(as_bytes(view_of(batch.roster())));
+  if (!received || received->revision <= roster().revision) return false;
   SOMETIMES(stranger_brings_news_of_members);
-  membership_.heard(*told);
-  return false;  // it comes again; the news may have been lost, and have come from others
+  membership_.heard(*received);
+  return false;  // it reconnects; the list may have been lost, or come from others
 }
 
-void Peers::on_node_greeted(const Hello& hello) {
+void Peers::on_node_connected(const Hello& hello) {
   const RosterMember* peer = member(hello.node);
   if (hello.role == wire::Role::Node && shards_.started() && peer) {
     // It may be behind, or leaving and long forgotten.
     Dialer* dialer = dialer_of(hello.node);
     if (dialer) {
       dialer->roster = std::max(dialer->roster, hello.roster_revision);
-      tell_roster(*dialer);
+      send_roster(*dialer);
     } else if (peer->state == MemberState::kRemoved) {
       soon([this] { sync_dialers(); });
     }
   }
   note_address(hello, nullptr);
-  // A new boot is heard of on the connection whose end says that the earlier one is over.
+  // Record a new boot only on the connection whose end signals the end of the earlier boot.
   if (hello.role == wire::Role::Node) registry_.heard(hello.node, hello.boots, hello.level);
 }
 
 void Peers::on_node_gone(NodeId node, std::optional<uint64_t> boot) {
-  // Of a later boot there are other connections.
+  // A later boot has its own connections.
   if (!boot || registry_.met(node).number == *boot) disconnected(node);
 }
 
@@ -140,8 +140,8 @@ bool Peers::on_batch(NodeId from, const wire::PeerBatch& batch, ByteView bytes) 
     if (batch.founding() && !is_founded()) on_offer(batch);
     if (shards_.started()) {
       if (batch.roster())
-        if (auto told = decode_roster(as_bytes(view_of(batch.roster()))))
-          on_roster_told(from, *told);
+        if (auto received = decode_roster(as_bytes(view_of(batch.roster()))))
+          on_roster_received(from, *received);
       if (Dialer* dialer = dialer_of(from); dialer && batch.roster_revision() >= 0)
         dialer->roster = std::max(dialer->roster, Revision(batch.roster_revision()));
       take_moved(batch);
@@ -154,16 +154,16 @@ bool Peers::on_batch(NodeId from, const wire::PeerBatch& batch, ByteView bytes) 
       shards_.receive(from, batch, bytes);
     }
   }
-  // The peer takes us for founded, so its offer was lost: it offers again after it greeted again.
+  // The peer takes this node for founded, so its offer was lost. It offers again after the next handshake.
   if (is_founded() || founding_now_ || batch.founding()) return true;
   SOMETIMES(founding_offer_lost);
   return false;
 }
 
-// --- what others say on the connections that this node made ---
+// --- outgoing connections ---
 
 Result<> Peers::on_greeted(Dialer& dialer, const Hello& hello) {
-  RETURN_IF_ERROR(judge(hello));
+  RETURN_IF_ERROR(validate(hello));
   // An answer through a relay does not prove the dialer's address.
   const Dialer* direct = dialer.relay().empty() ? &dialer : nullptr;
   if (hello.role != wire::Role::Node || hello.name != dialer.name()) {
@@ -173,7 +173,7 @@ Result<> Peers::on_greeted(Dialer& dialer, const Hello& hello) {
   }
   if (dialer.member && dialer.member != hello.node)
     return fail(ErrorCode::kWrongCluster,
-                "node '" + hello.name + "' is another one than this cluster's member");
+                "node '" + hello.name + "' has another id than this cluster's member of that name");
   dialer.node = hello.node;
   dialer.level = hello.level;
   dialer.roster = hello.roster_revision;
@@ -188,8 +188,8 @@ Result<> Peers::on_greeted(Dialer& dialer, const Hello& hello) {
     for (auto& d : dialers_) {
       if (d->name() != name || !d->up()) continue;
       if (!founded && !MUTANT(founding_offered_once)) offer_founding(*d);
-      if (founded) tell_roster(*d);
-      tell_moved(*d);
+      if (founded) send_roster(*d);
+      send_moved(*d);
     }
     consider_founding();
   });

@@ -1,4 +1,4 @@
-// What follows when the roster changes, for those who come, those who go and those who stay.
+// Reactions to a change of the member list: for joining, leaving and remaining nodes.
 #include <algorithm>
 
 #include "kahuna/node/peers/peers.h"
@@ -18,9 +18,9 @@ Result<> Peers::open(Suspend suspend) {
   auto recorded = registry_.recorded(identity_->node());
   if (recorded && *recorded) RETURN_IF_ERROR(identity_->settle_boots(suspend, host_, **recorded));
   membership_.open(identity_->roster());
-  whereabouts_.heard(identity_->node(), identity_->boot().number, advertised());
-  tell_people_of_moves();
-  heed_level();
+  whereabouts_.note_advertised(identity_->node(), identity_->boot().number, advertised());
+  log_moves();
+  update_level();
   return {};
 }
 
@@ -30,17 +30,17 @@ void Peers::begin() {
 
 void Peers::on_meta_applied() {
   membership_.update();
-  heed_level();
+  update_level();
 }
 
-void Peers::heed_level() {
+void Peers::update_level() {
   const SemanticLevel level = registry_.level();
   if (level <= level_) return;
   level_ = level;
   shards_.set_level(level);
 }
 
-// A member that was removed may still be part of a quorum, and must understand what is proposed.
+// A removed member may still be part of a quorum, and must understand the proposed commands.
 std::vector<NodeId> Peers::members() const {
   std::vector<NodeId> nodes;
   const bool lingers = host_.clock->now() < lingers_until_;
@@ -57,12 +57,12 @@ void Peers::on_roster() {
   if (!self || self->state == MemberState::kRemoved)
     departure_.begin(identity_->founding()->partitions);
   hooks_.on_roster();
-  tell_people_of_moves();
+  log_moves();
   lingers_until_ = host_.clock->now() + kLinger;
   soon([this] {
     sync_dialers();
-    for (auto& dialer : dialers_) tell_roster(*dialer);
-    arrivals_.tell_members();
+    for (auto& dialer : dialers_) send_roster(*dialer);
+    arrivals_.notify_of_members();
   });
 }
 
@@ -79,7 +79,7 @@ void Peers::ask_whether_gone() {
 void Peers::on_leaving(NodeId node) {
   const RosterMember* leaving = member(node);
   if (!leaving || leaving->state != MemberState::kRemoved) return;  // not known here yet
-  shards_.find_without(node, [this, node](const auto& gone) { tell_gone(node, gone); });
+  shards_.find_without(node, [this, node](const auto& gone) { send_gone(node, gone); });
 }
 
 // None: the map does not know the right neighbour yet.
@@ -91,8 +91,8 @@ static std::optional<uint64_t> generation_behind(const partition::Map& map,
   return next->generation;
 }
 
-// Once a turn, for there may be thousands.
-void Peers::tell_gone(NodeId node, const partition::Descriptor& partition) {
+// Batched by turn, since there may be thousands.
+void Peers::send_gone(NodeId node, const partition::Descriptor& partition) {
   auto [at, first] = gone_.try_emplace(node);
   at->second.push_back(partition);
   if (!first) return;
@@ -107,29 +107,29 @@ void Peers::tell_gone(NodeId node, const partition::Descriptor& partition) {
   });
 }
 
-// --- news of the roster ---
+// --- distributing the member list ---
 
-// Until it is known to go by it: the word may be lost.
-void Peers::tell_roster(Dialer& dialer) {
+// Repeated until the peer confirms the revision, since a message may be lost.
+void Peers::send_roster(Dialer& dialer) {
   if (!dialer.up() || dialer.roster >= roster().revision || FAULT_POINT(members_are_not_told))
     return;
   dialer.outbox.set_roster(encode_roster(roster()));
   flush(dialer);
 }
 
-void Peers::tell_roster_again() {
+void Peers::resend_roster() {
   if (MUTANT(roster_told_once)) return;
   for (auto& dialer : dialers_) {
     if (dialer->up() && dialer->roster < roster().revision) SOMETIMES(roster_told_again);
-    tell_roster(*dialer);
+    send_roster(*dialer);
   }
 }
 
-void Peers::on_roster_told(NodeId from, const Roster& told) {
-  membership_.heard(told);
+void Peers::on_roster_received(NodeId from, const Roster& received) {
+  membership_.heard(received);
   Dialer* dialer = dialer_of(from);
   if (!dialer || !dialer->up()) return;
-  dialer->roster = std::max(dialer->roster, told.revision);
+  dialer->roster = std::max(dialer->roster, received.revision);
   dialer->outbox.set_roster_revision(roster().revision);
   flush(*dialer);
 }

@@ -1,4 +1,4 @@
-// Which connections this node relays, and which nodes it asks to relay its own (relays.h).
+// Decides which connections this node relays, and chooses relays for its own (relays.h).
 #include "kahuna/node/peers/peers.h"
 #include "net/codec/tls.h"
 
@@ -30,11 +30,11 @@ std::unique_ptr<Stream> Peers::secure(std::unique_ptr<Stream> stream) {
   return tls::as_client(host_, std::move(stream), *options_.security.tls, std::nullopt);
 }
 
-// Only a member may ask, and only for another member: the relay is no open proxy.
+// The relay is no open proxy: both ends must be members.
 void Peers::on_relay_request(codec::FrameConnection& connection, ByteView payload) {
   const Result<RelayRequest> request = decode_relay_request(payload);
   if (!request || !shards_.started() || request->sender.role == wire::Role::Client) return;
-  if (!judge_certificate(request->sender, connection) || !judge(request->sender)) return;
+  if (!judge_certificate(request->sender, connection) || !validate(request->sender)) return;
   const Dialer* target = dialer_of(request->target);
   if (target && is_direct(*target)) relays_.open(connection.release(), target->address());
 }

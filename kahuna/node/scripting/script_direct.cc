@@ -101,7 +101,7 @@ Result<Outcome> ScriptDirect::carry_out(const script::Command& command, const st
       return outcome;
     }
     default: {
-      // It reads: as in a transaction, of which nothing is left to commit.
+      // A read runs as in a transaction that has nothing to commit.
       script::Memory memory(script::kMemoryMax);
       script::Workspace workspace(store_, memory);
       return workspace.carry_out(command, key, values);

@@ -1,4 +1,4 @@
-// The only command of a script, as the request that it is: there is no transaction around it.
+// Runs a script of one command as a plain request, without a transaction.
 #pragma once
 
 #include "kahuna/node/routing/router_asks.h"
@@ -19,10 +19,10 @@ class ScriptDirect final : public script::Commands {
   Result<> pause() override { return store_.pause(); }
   void tell_time(script::Surroundings& around) override { store_.tell_time(around); }
 
-  // Of what it wrote.
+  // Of the write.
   Timestamp version() const { return version_; }
   bool replayed() const { return replayed_; }
-  // Nothing was written, since somebody has locked the key.
+  // Nothing was written, because a transaction has locked the key.
   bool is_locked() const { return locked_; }
 
  private:

@@ -33,10 +33,10 @@ class Run {
                   .timeout = runner.deadline - runner.host.clock->now()},
                  call.age, std::move(restart)) {
     if (!call.in_one_partition || call.is_ephemeral) return;
-    // What it reads needs no time, but its place among the transactions of other partitions does. So the clock
-    // is asked meanwhile.
+    // The reads need no timestamp, but the order among transactions of other partitions does. So request one
+    // meanwhile.
     time_ = std::make_shared<Answered>();
-    runner.ask_time([time = time_](Timestamp now) {
+    runner.request_time([time = time_](Timestamp now) {
       time->now = now;
       if (time->wake) std::exchange(time->wake, {})();
     });
@@ -92,7 +92,7 @@ class Run {
     Callback<void()> wake;
   };
   // False: the clock did not answer in time.
-  bool take_its_place() {
+  bool await_timestamp() {
     if (!time_ || MUTANT(script_asks_no_time)) return true;
     Clock& clock = *runner_.host.clock;
     while (!time_->now && clock.now() < runner_.deadline) {
@@ -126,12 +126,12 @@ class Run {
                          direct.replayed());
   }
 
-  // It has not come to its end.
+  // The script did not finish.
   Response failed(Error error) {
     attempt_.give_up();
-    if (attempt_.is_overtaken()) return overtaken();
+    if (attempt_.is_overtaken()) return conflicted();
     if (runner_.host.clock->now() >= runner_.deadline) {
-      // Of an earlier run nothing is known.
+      // The outcome of an earlier run is unknown.
       if (call_.again && may_write_)
         return {.error = {ErrorCode::kTimeout, "the script's time is over"}};
       return provisional({.outcome = aborted("Transaction aborted by timeout"), .timed_out = true});
@@ -139,17 +139,17 @@ class Run {
     return {.error = std::move(error)};
   }
 
-  Response overtaken() {
+  Response conflicted() {
     SOMETIMES(script_is_overtaken);
-    const ScriptEnd end = overtaken_end(attempt_.age());
+    const ScriptEnd end = conflict_end(attempt_.age());
     if (!call_.again || !may_write_) return provisional(end);
     // An earlier run may have been committed, or may be yet.
-    txn::Attempt last_word(call_.program.may_write ? runner_.durable : runner_.ephemeral,
-                           {.one_partition = true});
-    const auto said =
-        last_word.commit(s_, {.anchor = call_.anchor, .note = note_of(end), .is_last_word = true});
-    if (!said) return {.error = said.error()};
-    if (*said && (*said)->replayed) return told_before(**said);
+    txn::Attempt final_attempt(call_.program.may_write ? runner_.durable : runner_.ephemeral,
+                               {.one_partition = true});
+    const auto result = final_attempt.commit(
+        s_, {.anchor = call_.anchor, .note = note_of(end), .is_last_word = true});
+    if (!result) return {.error = result.error()};
+    if (*result && (*result)->replayed) return replayed_response(**result);
     return script_answer(ran_of(end));
   }
 
@@ -159,13 +159,13 @@ class Run {
     return response;
   }
 
-  static Response told_before(const txn::Committed& committed) {
+  static Response replayed_response(const txn::Committed& committed) {
     SOMETIMES(script_finds_its_first_run);
     return script_answer(committed.note, committed.version, /*replayed=*/true);
   }
 
   Response finish(Outcome outcome, std::vector<Write> writes) {
-    // Ephemeral keys beside others, or in several partitions, are written behind the commit.
+    // Ephemeral keys beside persistent ones, or in several partitions, are written after the commit.
     std::vector<Write> behind;
     size_t written = 0;
     for (Write& write : writes) {
@@ -178,9 +178,9 @@ class Run {
     }
     const std::string note = may_write_ ? note_of({.outcome = outcome}) : std::string();
     const bool anchor_is_behind = !call_.is_ephemeral && !call_.program.may_write;
-    // It need not write anything to be remembered.
+    // The outcome may have to be stored although the script writes nothing.
     const bool is_last_word = may_write_ && (call_.again || !behind.empty());
-    if (written > 0 && !take_its_place())
+    if (written > 0 && !await_timestamp())
       return failed({ErrorCode::kTimeout, "the cluster's clock did not answer in time"});
     const auto committed = attempt_.commit(
         s_, {.anchor = may_write_ && !anchor_is_behind && !MUTANT(script_anchor_by_what_it_writes)
@@ -190,11 +190,11 @@ class Run {
              .is_last_word = is_last_word && !anchor_is_behind && !MUTANT(script_has_no_last_word),
              .takes_place = !call_.is_ephemeral && !MUTANT(script_reads_have_no_place)});
     if (!committed) {
-      if (attempt_.is_overtaken()) return overtaken();
+      if (attempt_.is_overtaken()) return conflicted();
       return {.error = committed.error()};
     }
-    if (!*committed) return overtaken();
-    if ((*committed)->replayed && may_write_) return told_before(**committed);
+    if (!*committed) return conflicted();
+    if ((*committed)->replayed && may_write_) return replayed_response(**committed);
     if (anchor_is_behind && is_last_word) {
       txn::Attempt first(runner_.ephemeral, {.one_partition = true});
       std::erase_if(behind, [&](const Write& write) {
@@ -202,10 +202,10 @@ class Run {
         if (is_there) put(first, write);
         return is_there;
       });
-      const auto said =
+      const auto result =
           first.commit(s_, {.anchor = call_.anchor, .note = note, .is_last_word = true});
-      if (!said) return {.error = said.error()};
-      if (*said && (*said)->replayed) return told_before(**said);
+      if (!result) return {.error = result.error()};
+      if (*result && (*result)->replayed) return replayed_response(**result);
     }
     put_behind(behind);
     Response response =
@@ -225,8 +225,8 @@ class Run {
     }
   }
 
-  // Each bucket at once, since no split parts it. Nobody validates what was read there, and a node that dies meanwhile
-  // takes with it what is left.
+  // Commits each bucket atomically, since no split divides it. Reads there are not validated, and a crash of this
+  // node loses the remaining writes.
   void put_behind(const std::vector<Write>& writes) {
     if (writes.empty()) return;
     runner_.ephemeral.use_own_ids();  // several buckets may share a partition

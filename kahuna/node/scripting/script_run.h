@@ -1,4 +1,4 @@
-// One run of a script in a fiber, to its end: it reads and computes, then all that it has written is committed.
+// Runs one script in a fiber: the script reads and computes, and then all its writes are committed.
 #pragma once
 
 #include <string>
@@ -27,7 +27,7 @@ struct ScriptRunner {
   std::function<void(Suspend)> take_turns;  // lets other scripts run
   std::function<Timestamp()> heard;
   // A timestamp that is issued after this call.
-  std::function<void(Callback<void(Timestamp)>)> ask_time;
+  std::function<void(Callback<void(Timestamp)>)> request_time;
   Time deadline;
 };
 

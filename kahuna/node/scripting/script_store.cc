@@ -18,7 +18,7 @@ namespace {
 constexpr uint8_t kReadKind = 20, kRangeKind = 22;  // kahuna/partition/kinds.cc
 constexpr uint32_t kPageMax = 1000;
 
-std::unexpected<Error> strange() {
+std::unexpected<Error> malformed_reply() {
   return fail(ErrorCode::kVersion, "a node's answer is not understood");
 }
 std::unexpected<Error> too_much() {
@@ -37,17 +37,17 @@ void ScriptStore::forget_earlier_reads() {
 
 Timestamp ScriptStore::time_of(bool ephemeral, const Past& past) const {
   if (ephemeral || past.revision) return kLatest;
-  // With everything of that millisecond.
+  // Includes all writes of that millisecond.
   if (past.as_of_ms != 0)
     return Timestamp(txn::timestamp_of(static_cast<uint64_t>(past.as_of_ms)).value() | 0xfffe);
   return world_.at ? world_.at : kLatest;
 }
 
-Result<txn::Reply> ScriptStore::ask(bool ephemeral, txn::Request request) {
+Result<txn::Reply> ScriptStore::call(bool ephemeral, txn::Request request) {
   RouterAsks& asks = ephemeral ? world_.ephemeral : world_.durable;
   auto reply = await<Result<txn::Reply>>(
       s_, [&](auto done) { asks.ask(std::move(request), std::move(done)); });
-  // Alone the script's own writes may have an outcome that is not known.
+  // Only the script's own writes may have an unknown outcome.
   if (!reply && reply.error().code == ErrorCode::kTooOld) reply.error().code = ErrorCode::kInvalid;
   return reply;
 }
@@ -80,7 +80,7 @@ Result<ScriptStore::Seen> ScriptStore::read(bool ephemeral, const std::string& k
   txn::Request request{.kind = kReadKind, .key = key, .at = time_of(ephemeral, past)};
   request.body = make_body(
       [&](auto& builder) { return keys::CreateRead(builder, past.revision.value_or(-1)); });
-  ASSIGN_OR_RETURN(const txn::Reply reply, ask(ephemeral, std::move(request)));
+  ASSIGN_OR_RETURN(const txn::Reply reply, call(ephemeral, std::move(request)));
   return seen(reply);
 }
 
@@ -106,7 +106,7 @@ Result<std::vector<ScriptStore::Listed>> ScriptStore::bucket(bool ephemeral,
                          .limit = kPageMax,
                          .at = time_of(ephemeral, past)};
     request.body = make_body([](auto& builder) { return keys::CreateRange(builder); });
-    ASSIGN_OR_RETURN(txn::Reply reply, ask(ephemeral, std::move(request)));
+    ASSIGN_OR_RETURN(txn::Reply reply, call(ephemeral, std::move(request)));
     for (const txn::Item& item : reply.page.items) {
       taken += item.key.size() + item.value.value.size();
       found.push_back({item.key, seen(item.value, item.ttl)});
@@ -131,9 +131,9 @@ Result<std::vector<ScriptStore::Listed>> ScriptStore::prefix(bool ephemeral,
       const auto its = bytes_in(builder, prefix), begin = bytes_in(builder, from);
       return keys::CreateList(builder, its, begin, /*folders=*/false);
     });
-    ASSIGN_OR_RETURN(const txn::Reply reply, ask(ephemeral, std::move(request)));
+    ASSIGN_OR_RETURN(const txn::Reply reply, call(ephemeral, std::move(request)));
     const auto listing = Body<keys::Listing>::read(reply.body);
-    if (!listing) return strange();
+    if (!listing) return malformed_reply();
     for (const keys::Listed* item : all((*listing)->items())) {
       ASSIGN_OR_RETURN(Seen its, read(ephemeral, std::string(view_of(item->key())), same));
       taken += view_of(item->key()).size() + its.value.size();
@@ -151,28 +151,28 @@ Result<int64_t> ScriptStore::next(const std::string& sequence) {
                        .writes = true,
                        .key = std::string(partition::kSequencePrefix) + sequence};
   request.body = make_body([](auto& builder) { return sequences::CreateNext(builder, 1); });
-  ASSIGN_OR_RETURN(const txn::Reply reply, ask(/*ephemeral=*/false, std::move(request)));
+  ASSIGN_OR_RETURN(const txn::Reply reply, call(/*ephemeral=*/false, std::move(request)));
   if (!reply.done)
     return fail(ErrorCode::kInvalid,
                 "There is no sequence '" + sequence + "', or it has reached its end");
   const auto values = Body<sequences::Values>::read(reply.body);
-  if (!values) return strange();
+  if (!values) return malformed_reply();
   return (*values)->first();
 }
 
 Result<> ScriptStore::require(const std::string& lock, int64_t token) {
   const std::string name = std::string(partition::kLockPrefix) + lock;
   ASSIGN_OR_RETURN(const txn::Reply reply,
-                   ask(/*ephemeral=*/false, {.kind = uint8_t(partition::kLockShow), .key = name}));
+                   call(/*ephemeral=*/false, {.kind = uint8_t(partition::kLockShow), .key = name}));
   const auto held = Body<locks::Held>::read(reply.body);
-  if (!held) return strange();
+  if (!held) return malformed_reply();
   bool is_held = false;
   for (const locks::Holder* holder : all((*held)->holders()))
     is_held = is_held || holder->token() == token;
   if (!is_held)
     return fail(ErrorCode::kInvalid,
                 "The lock '" + lock + "' is not held with the token " + std::to_string(token));
-  // Until the end nobody else may get it.
+  // The commit fails if the lock changes hands.
   world_.attempt.expect(name, reply.revision);
   return {};
 }
@@ -193,7 +193,7 @@ Result<> ScriptStore::pause() {
 void ScriptStore::tell_time(script::Surroundings& around) {
   around.now_ms = now_ms();
   const Timestamp heard = world_.heard();
-  // Between two timestamps that this node hears, its own clock goes on.
+  // Between two observed timestamps the node's own clock advances the time.
   const auto heard_ms = static_cast<int64_t>(txn::millis_of(heard));
   around.cluster_ms = std::max(heard_ms, around.now_ms);
   around.cluster_counter =

@@ -1,4 +1,4 @@
-// The cluster as a script sees it that runs in a fiber of a node: transactional reads, and the past.
+// A script's access to the cluster from a fiber: transactional reads, and reads of past versions.
 #pragma once
 
 #include <functional>
@@ -17,10 +17,10 @@ class ScriptStore final : public script::Store {
     Host& host;
     RouterAsks &durable, &ephemeral;
     txn::Attempt& attempt;
-    // The attempt is about ephemeral keys; then no others are read. Otherwise ephemeral keys are read as they
-    // are, and nothing makes sure that they stay so.
+    // True: the attempt covers ephemeral keys, and no others are read. False: reads of ephemeral keys are not
+    // validated.
     bool attempt_is_ephemeral = false;
-    bool is_plain = false;  // reads show what is newest, and the attempt hears nothing of them
+    bool is_plain = false;  // reads return the latest version, outside the attempt
     Timestamp at;           // of all reads; 0: that of the attempt
     Time deadline;
     // Lets other scripts run.
@@ -45,10 +45,10 @@ class ScriptStore final : public script::Store {
     return !world_.is_plain && ephemeral == world_.attempt_is_ephemeral && !past.revision &&
            past.as_of_ms == 0 && !world_.at;
   }
-  // Empties the charge for responses. The script's memory counts what it has kept of them.
+  // Empties the charge for responses. The script's own memory counts the data that it has kept.
   void forget_earlier_reads();
   Timestamp time_of(bool ephemeral, const Past& past) const;
-  Result<txn::Reply> ask(bool ephemeral, txn::Request request);
+  Result<txn::Reply> call(bool ephemeral, txn::Request request);
   Seen seen(const txn::Reply& reply) const;
   Seen seen(const txn::Value& value, Duration ttl) const;
   int64_t now_ms() const { return world_.host.clock->wall().nanos() / 1'000'000; }

@@ -27,19 +27,19 @@ Response split_meanwhile() {
   return refused({ErrorCode::kWrongPartition, "the script's partition was split; try again"});
 }
 
-// A lock that somebody holds is a conflict, and not waited for.
-bool is_impatient(const Request& request) {
+// Whether a held lock is a conflict at once, without waiting.
+bool is_no_wait(const Request& request) {
   const auto body = Body<scripts::Run>::read(request.command.body);
   return body && (*body)->impatient();
 }
 
-// The script is wrong: that does not depend on when it runs.
-Response wrong(std::string reason) {
+// An error in the script itself, which no retry cures.
+Response script_error(std::string reason) {
   return script_answer(
       ran_of({.outcome = {.kind = script::Kind::kErrored, .reason = std::move(reason)}}));
 }
 
-std::string told_of(const script::Program& program, std::string_view hash) {
+std::string text_reply(const script::Program& program, std::string_view hash) {
   return make_body([&](auto& builder) {
     const auto its_hash = bytes_in(builder, hash), text = bytes_in(builder, program.text);
     scripts::RanBuilder ran(builder);
@@ -82,7 +82,7 @@ void Scripts::run(Request&& request, Done done) {
     const std::string hash(view_of((*body)->hash()));
     if (Program program = find(hash))
       return begin(std::move(request), hash, std::move(program), std::move(done));
-    if (hash.empty()) return done(wrong("Syntax error: the script is empty"));
+    if (hash.empty()) return done(script_error("Syntax error: the script is empty"));
     if (request.forwarded)
       return done(
           refused({ErrorCode::kNotFound, "this node does not know the script with that hash"}));
@@ -93,14 +93,14 @@ void Scripts::run(Request&& request, Done done) {
   Program program = find(hash);
   if (!program) {
     auto compiled = script::compile(text);
-    if (!compiled) return done(wrong(std::move(compiled.error().text)));
+    if (!compiled) return done(script_error(std::move(compiled.error().text)));
     program = *std::move(compiled);
     keep(hash, program);
   }
   begin(std::move(request), hash, std::move(program), std::move(done));
 }
 
-// Another node may have read it.
+// Another node may have the text in its cache.
 void Scripts::fetch(const std::string& hash, Request&& request, Done done) {
   SOMETIMES(script_is_fetched);
   struct Fetching {
@@ -111,17 +111,17 @@ void Scripts::fetch(const std::string& hash, Request&& request, Done done) {
   auto its = std::make_shared<Fetching>(Fetching{std::move(request), std::move(done), hash});
   world_.fibers.spawn("script text", [this, its](Suspend s) {
     for (const NodeId peer : world_.peers()) {
-      Request question;
-      question.command.kind = kScriptRequest;
-      question.command.body = make_body([&](auto& builder) {
+      Request query;
+      query.command.kind = kScriptRequest;
+      query.command.body = make_body([&](auto& builder) {
         const auto its_hash = bytes_in(builder, its->hash);
         return scripts::CreateRun(builder, 0, its_hash, 0, /*only_compiles=*/true);
       });
-      question.forwarded = true;
+      query.forwarded = true;
       const auto answer = await_until<Response>(
-          s, *world_.host.clock, world_.host.clock->now() + kFetchPatience, [&](auto callback) {
+          s, *world_.host.clock, world_.host.clock->now() + kFetchTimeout, [&](auto callback) {
             world_.service.ask_by_way_of(
-                peer, std::move(question),
+                peer, std::move(query),
                 [callback = std::move(callback)](Response&& r) mutable { callback(std::move(r)); });
           });
       if (!answer || !answer->ok()) continue;
@@ -141,55 +141,55 @@ void Scripts::fetch(const std::string& hash, Request&& request, Done done) {
 
 void Scripts::begin(Request&& request, const std::string& hash, Program program, Done done) {
   const auto body = Body<scripts::Run>::read(request.command.body);
-  if ((*body)->only_compiles()) return done(script_answer(told_of(*program, hash)));
-  auto asked = std::make_shared<Asked>(
-      Asked{.request = std::move(request), .done = std::move(done), .program = std::move(program)});
+  if ((*body)->only_compiles()) return done(script_answer(text_reply(*program, hash)));
+  auto job = std::make_shared<Job>(
+      Job{.request = std::move(request), .done = std::move(done), .program = std::move(program)});
   for (const scripts::Parameter* parameter : all((*body)->parameters()))
-    asked->parameters.push_back(
+    job->parameters.push_back(
         {std::string(view_of(parameter->name())), std::string(view_of(parameter->value()))});
-  auto settings = script::settings_of(*asked->program, asked->parameters);
-  if (!settings) return asked->done(wrong(std::move(settings.error().text)));
-  asked->settings = *settings;
-  if (auto sound = look_over(*asked); !sound)
-    return asked->done(wrong(std::move(sound.error().text)));
-  if (Caller* caller = asked->request.caller.get())
-    if (auto allowed = judge_rights(*caller, *asked->program, asked->parameters); !allowed)
-      return asked->done(refused(std::move(allowed.error())));
-  asked->deadline = world_.host.clock->now() +
-                    std::min(Duration::millis(settings->timeout_ms), asked->request.timeout);
+  auto settings = script::settings_of(*job->program, job->parameters);
+  if (!settings) return job->done(script_error(std::move(settings.error().text)));
+  job->settings = *settings;
+  if (auto valid = locate_keys(*job); !valid)
+    return job->done(script_error(std::move(valid.error().text)));
+  if (Caller* caller = job->request.caller.get())
+    if (auto allowed = judge_rights(*caller, *job->program, job->parameters); !allowed)
+      return job->done(refused(std::move(allowed.error())));
+  job->deadline = world_.host.clock->now() +
+                  std::min(Duration::millis(settings->timeout_ms), job->request.timeout);
 
-  const std::optional<PartitionId> home = home_of(*asked);
-  const NodeId leader = home ? world_.service.leader_of(*home) : NodeId();
-  if (leader && leader != world_.self() && !asked->request.forwarded) {
-    Request there = asked->request;
+  const std::optional<PartitionId> target = sole_partition_of(*job);
+  const NodeId leader = target ? world_.service.leader_of(*target) : NodeId();
+  if (leader && leader != world_.self() && !job->request.forwarded) {
+    Request there = job->request;
     there.forwarded = true;
     return world_.service.ask_by_way_of(leader, std::move(there),
-                                        [this, asked, home, leader](Response&& response) {
-                                          world_.service.note_answer(*home, leader, response);
+                                        [this, job, target, leader](Response&& response) {
+                                          world_.service.note_answer(*target, leader, response);
                                           if (!response.route)
-                                            response.route = world_.service.route_of(*home);
-                                          asked->done(std::move(response));
+                                            response.route = world_.service.route_of(*target);
+                                          job->done(std::move(response));
                                         });
   }
-  if (home && leader != world_.self())
-    asked->done = [this, home, done = std::move(asked->done)](Response&& response) mutable {
-      response.route = world_.service.route_of(*home);
+  if (target && leader != world_.self())
+    job->done = [this, target, done = std::move(job->done)](Response&& response) mutable {
+      response.route = world_.service.route_of(*target);
       done(std::move(response));
     };
-  if (home && leader == world_.self() && fits_one_turn(*asked))
-    return asked->durable.empty() ? run_in_one_turn(asked, *home) : plan_in_one_turn(asked, *home);
-  run_in_fiber(asked);
+  if (target && leader == world_.self() && fits_one_turn(*job))
+    return job->durable.empty() ? run_in_one_turn(job, *target) : plan_in_one_turn(job, *target);
+  run_in_fiber(job);
 }
 
-Result<> Scripts::look_over(Asked& asked) const {
+Result<> Scripts::locate_keys(Job& job) const {
   const auto add = [](std::vector<PartitionId>& to, PartitionId id) {
     if (std::find(to.begin(), to.end(), id) == to.end()) to.push_back(id);
   };
   std::string ephemeral_anchor;
-  for (const script::Command& command : asked.program->commands) {
-    ASSIGN_OR_RETURN(std::string key, script::key_of(command, asked.parameters));
+  for (const script::Command& command : job.program->commands) {
+    ASSIGN_OR_RETURN(std::string key, script::key_of(command, job.parameters));
     if (command.what == What::kPrefix || command.what == What::kNext) continue;
-    std::vector<PartitionId>& partitions = command.ephemeral ? asked.ephemeral : asked.durable;
+    std::vector<PartitionId>& partitions = command.ephemeral ? job.ephemeral : job.durable;
     if (command.what == What::kBucket) {
       const partition::PositionRange range = partition::positions_of_space(key);
       const partition::Descriptor& owner = world_.map.owner_of(range.start);
@@ -199,196 +199,194 @@ Result<> Scripts::look_over(Asked& asked) const {
       continue;
     }
     if (command.what == What::kRequire) key = std::string(partition::kLockPrefix) + key;
-    if (auto sound = command.what == What::kRequire ? Result<>() : partition::validate_key(key);
-        !sound)
+    if (auto valid = command.what == What::kRequire ? Result<>() : partition::validate_key(key);
+        !valid)
       return fail(ErrorCode::kInvalid,
-                  sound.error().text + " at line " + std::to_string(command.line));
+                  valid.error().text + " at line " + std::to_string(command.line));
     add(partitions, world_.service.partition_of(key, command.ephemeral));
-    std::string& anchor = command.ephemeral ? ephemeral_anchor : asked.anchor;
+    std::string& anchor = command.ephemeral ? ephemeral_anchor : job.anchor;
     if (command.writes() && anchor.empty()) anchor = key;
   }
-  if (asked.anchor.empty()) asked.anchor = ephemeral_anchor;
+  if (job.anchor.empty()) job.anchor = ephemeral_anchor;
   return {};
 }
 
-std::optional<PartitionId> Scripts::home_of(const Asked& asked) const {
-  if (asked.durable.size() == 1) return asked.durable[0];
-  if (asked.durable.empty() && asked.ephemeral.size() == 1) return asked.ephemeral[0];
+std::optional<PartitionId> Scripts::sole_partition_of(const Job& job) const {
+  if (job.durable.size() == 1) return job.durable[0];
+  if (job.durable.empty() && job.ephemeral.size() == 1) return job.ephemeral[0];
   return std::nullopt;
 }
 
-bool Scripts::fits_one_turn(const Asked& asked) {
-  const script::Program& program = *asked.program;
-  if (program.sleeps || program.has_next || program.has_prefix || asked.settings.snapshot_ms != 0 ||
-      asked.durable.size() + asked.ephemeral.size() != 1)
+bool Scripts::fits_one_turn(const Job& job) {
+  const script::Program& program = *job.program;
+  if (program.sleeps || program.has_next || program.has_prefix || job.settings.snapshot_ms != 0 ||
+      job.durable.size() + job.ephemeral.size() != 1)
     return false;
-  if (asked.durable.empty()) return !asked.settings.only_durable;
-  // A single command is a request of its own, and a script that only reads needs no judging.
+  if (job.durable.empty()) return !job.settings.only_durable;
+  // A single command runs as a plain request, and a read-only script needs no validation.
   const auto needs_lock = [](const script::Command& command) {
     return command.what == What::kRequire;
   };
-  return program.may_write && !program.is_single && !asked.settings.locks &&
+  return program.may_write && !program.is_single && !job.settings.locks &&
          std::none_of(program.commands.begin(), program.commands.end(), needs_lock);
 }
 
 // --- running ---
 
-std::shared_ptr<const ScriptTurn> Scripts::turn_of(const Asked& asked) const {
-  return std::make_shared<ScriptTurn>(ScriptTurn{.program = asked.program,
-                                                 .parameters = asked.parameters,
-                                                 .settings = asked.settings,
-                                                 .anchor = asked.anchor,
-                                                 .operation = asked.request.command.operation,
-                                                 .heard = asked.request.command.heard,
-                                                 .again = asked.request.again});
+std::shared_ptr<const ScriptTurn> Scripts::turn_of(const Job& job) const {
+  return std::make_shared<ScriptTurn>(ScriptTurn{.program = job.program,
+                                                 .parameters = job.parameters,
+                                                 .settings = job.settings,
+                                                 .anchor = job.anchor,
+                                                 .operation = job.request.command.operation,
+                                                 .heard = job.request.command.heard,
+                                                 .again = job.request.again});
 }
 
-// What it reads needs no time, but its place among the transactions of other partitions does. So the clock is asked
-// meanwhile.
-void Scripts::plan_in_one_turn(const Shared& asked, PartitionId home) {
+// The reads need no timestamp, but the order among transactions of other partitions does. So request one meanwhile.
+void Scripts::plan_in_one_turn(const Shared& job, PartitionId target) {
   struct Both {
     std::optional<partition::Answer> plan;
     std::optional<Timestamp> now;
     bool ended = false;
   };
   auto both = std::make_shared<Both>();
-  const auto go_on = [this, asked, both] {
+  const auto resume = [this, job, both] {
     if (!both->plan || (!both->now && !MUTANT(script_asks_no_time)) ||
         std::exchange(both->ended, true))
       return;
-    commit(asked, *std::move(both->plan), both->now.value_or(Timestamp()));
+    commit(job, *std::move(both->plan), both->now.value_or(Timestamp()));
   };
   world_.timestamps.ask(
-      [both, go_on](Timestamp now) {
+      [both, resume](Timestamp now) {
         both->now = now;
-        go_on();
+        resume();
       },
-      asked->deadline);
-  ReadRequest request{.partition = home, .script = turn_of(*asked)};
-  request.query.kind = partition::kTxnRead;  // what it reads is judged at its commit
-  request.query.key = asked->anchor;
+      job->deadline);
+  ReadRequest request{.partition = target, .script = turn_of(*job)};
+  request.query.kind = partition::kTxnRead;  // the commit validates the reads
+  request.query.key = job->anchor;
   auto accepted = world_.partitions.read(
-      std::move(request), {.done = [this, asked, both, go_on, home](Result<ReadAnswer> plan) {
+      std::move(request), {.done = [this, job, both, resume, target](Result<ReadAnswer> plan) {
         if (!plan)
-          return asked->done(
-              {.error = std::move(plan.error()), .route = world_.service.route_of(home)});
-        if (plan->reply->outcome == partition::Outcome::kWaits) return run_in_fiber(asked);
+          return job->done(
+              {.error = std::move(plan.error()), .route = world_.service.route_of(target)});
+        if (plan->reply->outcome == partition::Outcome::kWaits) return run_in_fiber(job);
         both->plan = std::move(*plan);
-        go_on();
+        resume();
       }});
   if (!accepted)
-    asked->done({.error = std::move(accepted.error()), .route = world_.service.route_of(home)});
+    job->done({.error = std::move(accepted.error()), .route = world_.service.route_of(target)});
 }
 
-void Scripts::commit(const Shared& asked, partition::Answer plan, Timestamp now) {
+void Scripts::commit(const Shared& job, partition::Answer plan, Timestamp now) {
   const bool is_remembered = plan.reply->outcome == partition::Outcome::kDone;
   if (plan.body.empty()) {
     Response response = script_answer(std::move(plan.reply->body));
     response.provisional = true;
-    return asked->done(std::move(response));
+    return job->done(std::move(response));
   }
   Request request;
   request.command = {.kind = partition::kCommit,
-                     .operation = asked->request.command.operation,
-                     .heard = std::max(asked->request.command.heard, now),
-                     .key = asked->anchor,
+                     .operation = job->request.command.operation,
+                     .heard = std::max(job->request.command.heard, now),
+                     .key = job->anchor,
                      .body = std::move(plan.body)};
   request.own = true;
-  if (is_impatient(asked->request)) request.age = kImpatient;
+  if (is_no_wait(job->request)) request.age = kImpatient;
   world_.router.ask(
-      std::move(request), asked->deadline,
-      [asked, is_remembered, ran = std::move(plan.reply->body)](Response&& said) mutable {
-        if (!said.ok()) return asked->done(refused(std::move(said.error)));
+      std::move(request), job->deadline,
+      [job, is_remembered, ran = std::move(plan.reply->body)](Response&& result) mutable {
+        if (!result.ok()) return job->done(refused(std::move(result.error)));
         // The lock has kept the commit from finding an earlier run.
-        if (asked->request.again && said.answer != Answer::kDone && said.body == "locked")
-          return asked->done(refused({ErrorCode::kUnavailable, "a transaction has locked a key"}));
-        if (said.answer != Answer::kDone) {
+        if (job->request.again && result.answer != Answer::kDone && result.body == "locked")
+          return job->done(refused({ErrorCode::kUnavailable, "a transaction has locked a key"}));
+        if (result.answer != Answer::kDone) {
           SOMETIMES(script_is_overtaken);
-          ran = ran_of(overtaken_end(asked->request.age));
-        } else if (said.replayed && is_remembered) {
+          ran = ran_of(conflict_end(job->request.age));
+        } else if (result.replayed && is_remembered) {
           SOMETIMES(script_finds_its_first_run);
-          ran = std::move(said.body);
+          ran = std::move(result.body);
         }
-        Response response = script_answer(std::move(ran), said.version, said.replayed);
-        response.provisional = !is_remembered || said.body == "locked";
-        asked->done(std::move(response));
+        Response response = script_answer(std::move(ran), result.version, result.replayed);
+        response.provisional = !is_remembered || result.body == "locked";
+        job->done(std::move(response));
       });
 }
 
-// On ephemeral keys that its text may write.
-bool Scripts::meets_locks(const Asked& asked, PartitionId home) const {
-  if (!world_.txn_locks.has_any(home)) return false;
+// Whether a transaction has locked an ephemeral key that the script may write.
+bool Scripts::meets_locks(const Job& job, PartitionId target) const {
+  if (!world_.txn_locks.has_any(target)) return false;
   const auto is_locked = [&](const script::Command& command) {
-    const auto key = script::key_of(command, asked.parameters);
+    const auto key = script::key_of(command, job.parameters);
     return command.writes() && key &&
-           !world_.txn_locks.passes(home, TxnLocks::ephemeral_write(*key));
+           !world_.txn_locks.passes(target, TxnLocks::ephemeral_write(*key));
   };
-  return std::ranges::any_of(asked.program->commands, is_locked);
+  return std::ranges::any_of(job.program->commands, is_locked);
 }
 
-void Scripts::run_in_one_turn(const Shared& asked, PartitionId home) {
-  // The turn knows no locks. Its commit does, when it runs in a fiber, and also whether it writes there at all.
-  if (is_impatient(asked->request) && meets_locks(*asked, home)) return run_in_fiber(asked);
-  ReadRequest request{.partition = home, .ephemeral = true, .script = turn_of(*asked)};
+void Scripts::run_in_one_turn(const Shared& job, PartitionId target) {
+  // A run in one turn ignores locks. A run in a fiber checks them at its commit, for the keys that it really writes.
+  if (is_no_wait(job->request) && meets_locks(*job, target)) return run_in_fiber(job);
+  ReadRequest request{.partition = target, .ephemeral = true, .script = turn_of(*job)};
   auto accepted = world_.partitions.read(
-      std::move(request), {.done = [this, asked, home](Result<ReadAnswer> answer) {
+      std::move(request), {.done = [this, job, target](Result<ReadAnswer> answer) {
         if (!answer)
-          return asked->done(
-              {.error = std::move(answer.error()), .route = world_.service.route_of(home)});
+          return job->done(
+              {.error = std::move(answer.error()), .route = world_.service.route_of(target)});
         partition::Reply& reply = *answer->reply;
         if (reply.outcome == partition::Outcome::kWaits) {
           SOMETIMES(script_is_too_long_for_one_turn);
-          return run_in_fiber(asked);
+          return run_in_fiber(job);
         }
-        if (reply.outcome == partition::Outcome::kOutOfRange) return asked->done(split_meanwhile());
+        if (reply.outcome == partition::Outcome::kOutOfRange) return job->done(split_meanwhile());
         if (reply.outcome == partition::Outcome::kTooOld)
-          return asked->done(
+          return job->done(
               refused({ErrorCode::kTooOld,
                        "the operation's id is older than what this partition remembers; "
                        "whether an earlier attempt was executed is not known"}));
         Response response = script_answer(std::move(reply.body), reply.version, reply.replayed);
         response.provisional = reply.outcome == partition::Outcome::kNotSet;
-        asked->done(std::move(response));
+        job->done(std::move(response));
       }});
   if (!accepted)
-    asked->done({.error = std::move(accepted.error()), .route = world_.service.route_of(home)});
+    job->done({.error = std::move(accepted.error()), .route = world_.service.route_of(target)});
 }
 
-void Scripts::run_in_fiber(const Shared& asked) {
+void Scripts::run_in_fiber(const Shared& job) {
   if (running_ >= kRunningMax)
-    return asked->done(
-        refused({ErrorCode::kOverloaded, "this node runs " + std::to_string(running_) +
-                                             " scripts already; try again later"}));
+    return job->done(refused({ErrorCode::kOverloaded, "this node runs " + std::to_string(running_) +
+                                                          " scripts already; try again later"}));
   ++running_;
-  world_.fibers.spawn("script", [this, asked](Suspend s) {
-    Response response = carry_out(s, *asked);
+  world_.fibers.spawn("script", [this, job](Suspend s) {
+    Response response = carry_out(s, *job);
     if (response.error.code == ErrorCode::kInvalid && response.error.text == kEphemeralKeysApart)
       response = split_meanwhile();
     --running_;
-    asked->done(std::move(response));
+    job->done(std::move(response));
   });
 }
 
-Response Scripts::carry_out(Suspend s, const Asked& asked) {
-  const OperationId& operation = asked.request.command.operation;
-  const Timestamp heard = asked.request.command.heard;
+Response Scripts::carry_out(Suspend s, const Job& job) {
+  const OperationId& operation = job.request.command.operation;
+  const Timestamp heard = job.request.command.heard;
   const auto own = [this] { return OperationId{client_, ++sequence_, world_.service.watermark()}; };
   const RandomStream random = world_.host.random("script", ++sequence_);
-  RouterAsks durable(world_.router, random, operation, own, heard, asked.deadline,
+  RouterAsks durable(world_.router, random, operation, own, heard, job.deadline,
                      /*ephemeral=*/false);
-  RouterAsks ephemeral(world_.router, random, operation, own, heard, asked.deadline,
+  RouterAsks ephemeral(world_.router, random, operation, own, heard, job.deadline,
                        /*ephemeral=*/true);
   const bool is_ephemeral =
-      asked.durable.empty() && asked.ephemeral.size() == 1 && !asked.program->has_prefix;
-  if (is_impatient(asked.request)) {
+      job.durable.empty() && job.ephemeral.size() == 1 && !job.program->has_prefix;
+  if (is_no_wait(job.request)) {
     durable.refuse_to_wait();
-    // Ephemeral keys beside others are written behind the commit, when nothing may refuse them any more.
+    // Ephemeral keys beside persistent ones are written after the commit, and must not be refused then.
     if (is_ephemeral) ephemeral.refuse_to_wait();
   }
   Timestamp at;
-  if (asked.program->has_prefix && asked.settings.snapshot_ms == 0) {
-    // Listings and the reads beside them are of one time.
-    const auto now = world_.timestamps.next(s, asked.deadline);
+  if (job.program->has_prefix && job.settings.snapshot_ms == 0) {
+    // Listings and the other reads share one snapshot.
+    const auto now = world_.timestamps.next(s, job.deadline);
     if (!now) return refused(now.error());
     at = *now;
   }
@@ -402,29 +400,29 @@ Response Scripts::carry_out(Suspend s, const Asked& asked) {
                             .memory = memory,
                             .take_turns = [this](Suspend fiber) { take_turns(fiber); },
                             .heard = [this] { return world_.service.heard().version; },
-                            .ask_time =
-                                [this, &asked](Callback<void(Timestamp)> done) {
-                                  world_.timestamps.ask(std::move(done), asked.deadline);
+                            .request_time =
+                                [this, &job](Callback<void(Timestamp)> done) {
+                                  world_.timestamps.ask(std::move(done), job.deadline);
                                 },
-                            .deadline = asked.deadline};
+                            .deadline = job.deadline};
   return run_script(
       s, runner,
-      {.program = *asked.program,
-       .parameters = asked.parameters,
-       .settings = asked.settings,
-       .anchor = asked.anchor,
-       // One that only reads has its place by the time at which it reads.
-       .in_one_partition = is_ephemeral || (asked.durable.size() == 1 && asked.program->may_write &&
-                                            !asked.settings.locks),
+      {.program = *job.program,
+       .parameters = job.parameters,
+       .settings = job.settings,
+       .anchor = job.anchor,
+       // A read-only script is ordered by its snapshot.
+       .in_one_partition = is_ephemeral || (job.durable.size() == 1 && job.program->may_write &&
+                                            !job.settings.locks),
        .is_ephemeral = is_ephemeral,
-       .again = asked.request.again,
-       .age = asked.request.age,
+       .again = job.request.again,
+       .age = job.request.age,
        .at = at});
 }
 
 // --- taking turns ---
 
-// One of those that compute goes on in each round of the loop, whoever came first.
+// Each round of the loop resumes one computing script, in order of arrival.
 void Scripts::take_turns(Suspend s) {
   SOMETIMES(scripts_take_turns);
   auto turn = std::make_shared<Turn>(Turn{.wake = s.waker()});

@@ -1,12 +1,11 @@
-// Runs scripts (kahuna/script) for clients: on any node, each as one transaction.
+// Runs the scripts of clients (kahuna/script) on any node, each as one transaction, and caches their programs. Lives
+// on the main loop.
 //
-//   N1 its anchor is the first key that its text may write, whatever a run of it writes: so a run that is sent
-//      again finds the first one, and answers as that did. Until then its answer is provisional;
-//   N2 a script whose keys lie in one partition is run by the node that leads it;
-//   N3 if these keys are ephemeral, all of it happens in one turn of the leader's loop (ephemeral.h);
-//   N4 the others run in fibers, and long ones take turns, so that requests are served between them.
-//
-// Lives on the home loop.
+//   SCR1 a script's anchor is the first key that its text may write, whatever a run writes. So a retry finds the
+//        first run, and gets its reply. A reply that the anchor has not stored is provisional;
+//   SCR2 a script whose keys lie in one partition runs on that partition's leader;
+//   SCR3 if these keys are ephemeral, the whole script runs in one turn of the leader's loop (ephemeral.h);
+//   SCR4 other scripts run in fibers. Long ones yield, so that requests are served between them.
 #pragma once
 
 #include <deque>
@@ -34,7 +33,7 @@ class Scripts {
   static constexpr size_t kRunningMax = 4'096;
   static constexpr size_t kProgramsMax = 1'000, kProgramBytesMax = size_t{16} << 20;
   static constexpr size_t kMemoryMax = size_t{512} << 20;  // of all that run here
-  static constexpr Duration kFetchPatience = Duration::millis(500);
+  static constexpr Duration kFetchTimeout = Duration::millis(500);
   using Done = Callback<void(Response&&)>;
 
   // All outlive it.
@@ -58,7 +57,7 @@ class Scripts {
 
  private:
   using Program = std::shared_ptr<const script::Program>;
-  struct Asked {
+  struct Job {
     Request request;
     Done done;
     Program program;
@@ -69,23 +68,23 @@ class Scripts {
     std::vector<PartitionId> durable, ephemeral;  // each once
     Time deadline;
   };
-  using Shared = std::shared_ptr<Asked>;
+  using Shared = std::shared_ptr<Job>;
 
   Program find(const std::string& hash);
   void keep(const std::string& hash, Program program);
   void fetch(const std::string& hash, Request&& request, Done done);
   void begin(Request&& request, const std::string& hash, Program program, Done done);
-  Result<> look_over(Asked& asked) const;
-  // The partition whose leader runs it; nothing: any node does.
-  std::optional<PartitionId> home_of(const Asked& asked) const;
-  static bool fits_one_turn(const Asked& asked);
-  std::shared_ptr<const ScriptTurn> turn_of(const Asked& asked) const;
-  bool meets_locks(const Asked& asked, PartitionId home) const;
-  void run_in_one_turn(const Shared& asked, PartitionId home);
-  void plan_in_one_turn(const Shared& asked, PartitionId home);
-  void commit(const Shared& asked, partition::Answer plan, Timestamp now);
-  void run_in_fiber(const Shared& asked);
-  Response carry_out(Suspend s, const Asked& asked);
+  Result<> locate_keys(Job& job) const;
+  // The partition whose leader runs the script; nullopt: any node may.
+  std::optional<PartitionId> sole_partition_of(const Job& job) const;
+  static bool fits_one_turn(const Job& job);
+  std::shared_ptr<const ScriptTurn> turn_of(const Job& job) const;
+  bool meets_locks(const Job& job, PartitionId target) const;
+  void run_in_one_turn(const Shared& job, PartitionId target);
+  void plan_in_one_turn(const Shared& job, PartitionId target);
+  void commit(const Shared& job, partition::Answer plan, Timestamp now);
+  void run_in_fiber(const Shared& job);
+  Response carry_out(Suspend s, const Job& job);
   void take_turns(Suspend s);
   void next_turn();
 
@@ -100,7 +99,7 @@ class Scripts {
     std::list<std::string>::iterator use;
   };
   std::map<std::string, Kept> programs_;  // by hash
-  std::list<std::string> uses_;           // the last one used first
+  std::list<std::string> uses_;           // most recently used first
   size_t program_bytes_ = 0;
 
   struct Turn {

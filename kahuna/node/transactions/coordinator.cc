@@ -56,13 +56,13 @@ struct Coordinator::Work {
   Timestamp age, heard;
   Time deadline;
   uint64_t session = 0;
-  bool is_last_word = false;  // its end is remembered although it writes nothing
-  bool is_impatient = false;  // it waits for no locks (request.h)
-  bool is_uncertain = false;  // a read of resolve() was
+  bool is_last_word = false;  // its outcome is stored although it writes nothing
+  bool no_wait = false;       // it waits for no locks (request.h)
+  bool is_uncertain = false;  // expand_plan() made an uncertain read
   std::vector<CheckedRead> reads;
   std::vector<Write> writes;
-  std::optional<Body<txn::Transaction>> steps;  // if it is known beforehand
-  std::string results, note;                    // of these
+  std::optional<Body<txn::Transaction>> steps;  // of a plan
+  std::string results, note;                    // of the steps
 
   std::vector<std::string> keys() const {
     std::vector<std::string> keys;
@@ -95,24 +95,24 @@ struct Coordinator::Work {
     Request request =
         txn_request(partition::kPrepare, id, has_anchor ? anchor : part.front()->key, body);
     request.command.heard = MUTANT(prepare_hears_the_age_only) ? age : heard;
-    if (is_impatient) request.age = kImpatient;
+    if (no_wait) request.age = kImpatient;
     request.regroups = true;
     return request;
   }
 };
 
 void Coordinator::ask(Request&& request, Done done) {
-  struct Asked {
+  struct Call {
     Request request;
     Done done;
   };
-  auto asked = std::make_shared<Asked>(Asked{std::move(request), std::move(done)});
-  fibers_.spawn("transaction", [this, asked](Suspend s) {
-    Request& its = asked->request;
+  auto call = std::make_shared<Call>(Call{std::move(request), std::move(done)});
+  fibers_.spawn("transaction", [this, call](Suspend s) {
+    Request& its = call->request;
     if (its.kind() == partition::kTxnConfirm)
-      return asked->done(
+      return call->done(
           serve_confirm(s, new_check(its.age, host_.clock->now() + its.timeout), timestamps_, its));
-    asked->done(its.kind() == partition::kCommit ? run(s, its) : read_near(s, its));
+    call->done(its.kind() == partition::kCommit ? run(s, its) : serve_txn_read(s, its));
   });
 }
 
@@ -125,7 +125,7 @@ Result<> Coordinator::read(const Request& request, Work& work) {
   work.anchor = command.key;
   work.age = Timestamp((*body)->age());
   work.heard = command.heard;
-  work.is_impatient = request.age == kImpatient;
+  work.no_wait = request.age == kImpatient;
   work.session = (*body)->session();
   work.is_last_word = (*body)->is_last_word();
   work.deadline = host_.clock->now() + request.timeout;
@@ -153,20 +153,20 @@ Response Coordinator::run(Suspend s, Request& request) {
   if (work.steps) {
     // A plan that might have written is remembered, whatever it did: a retry finds the outcome of its first run.
     if (partition::only_reads(request.command.body)) return read_plan(s, work);
-    if (auto resolved = resolve(s, work, {}); !resolved) return refuse(resolved.error());
+    if (auto expanded = expand_plan(s, work, {}); !expanded) return refuse(expanded.error());
   } else if (work.writes.empty() && !work.is_last_word) {
-    return check_alone(s, work);
+    return check_read_only(s, work);
   }
   const Result<Timestamp> early =
       MUTANT(commit_time_taken_early) ? timestamps_.next(s, work.deadline) : Timestamp();
   Timestamp commit;  // 0: it is to be aborted
   if (auto begun = begin(s, work); !begun) return refuse(begun.error());
-  // False: somebody has written what it read or writes.
-  Result<bool> sound = prepare(s, work);
-  if (sound && *sound) {
+  // False: another transaction has written a key that this one reads or writes.
+  Result<bool> valid = prepare(s, work);
+  if (valid && *valid) {
     const auto now = early && *early ? early : timestamps_.next(s, work.deadline);
-    sound = now ? check(s, work, *now) : fail(now.error());
-    if (sound && *sound) {
+    valid = now ? check(s, work, *now) : fail(now.error());
+    if (valid && *valid) {
       SOMETIMES(reads_hold_at_the_commit_time);
       commit = *now;
     }
@@ -177,16 +177,16 @@ Response Coordinator::run(Suspend s, Request& request) {
   if (!outcome)
     return refuse(
         {ErrorCode::kUnknown, "it is not known in time whether the transaction was committed"});
-  // This run, and what it was to carry out: another run may have done so.
+  // Another run of the same operation may have committed instead.
   const bool its = outcome->is_this_run;
-  settler_.settle(work.id, work.anchor, its ? commit : Timestamp(), work.keys());
+  settler_.resolve(work.id, work.anchor, its ? commit : Timestamp(), work.keys());
   if (!outcome->is_decided() && !MUTANT(too_old_taken_for_aborted))
     return refuse(
         {ErrorCode::kTooOld,
          "the transaction's id is older than what its anchor remembers; whether an earlier "
          "attempt was committed is not known"});
   if (outcome->verdict != Verdict::kCommitted) {
-    if (!sound) return refuse(std::move(sound.error()));
+    if (!valid) return refuse(std::move(valid.error()));
     return {.answer = Answer::kNotSet, .stamp = service_.watermark()};
   }
   return {.answer = Answer::kDone,
@@ -197,7 +197,7 @@ Response Coordinator::run(Suspend s, Request& request) {
 }
 
 // A transaction that has read at several times, and writes nothing.
-Response Coordinator::check_alone(Suspend s, Work& work) {
+Response Coordinator::check_read_only(Suspend s, Work& work) {
   const auto now = timestamps_.next(s, work.deadline);
   if (!now) return {.error = now.error()};
   const Result<bool> holds = check(s, work, *now);
@@ -205,8 +205,8 @@ Response Coordinator::check_alone(Suspend s, Work& work) {
   return {.answer = *holds ? Answer::kDone : Answer::kNotSet, .version = *now};
 }
 
-// Answers as a single partition would (read_near() of partition/commands), by way of a snapshot.
-Response Coordinator::read_near(Suspend s, const Request& request) {
+// Replies as a single partition would (partition/commands), from a snapshot.
+Response Coordinator::serve_txn_read(Suspend s, const Request& request) {
   SOMETIMES(near_transaction_is_spread);
   const auto body = Body<txn::Near>::read(request.command.body);  // Service has read it
   std::vector<CheckedRead> earlier;
@@ -232,8 +232,8 @@ Response Coordinator::read_near(Suspend s, const Request& request) {
   return response;
 }
 
-// A transaction that has read nothing is as old as this. By that time a partition refuses a Prepare that comes
-// after its own transaction was committed and settled.
+// Dates a transaction that has read nothing. A partition uses this time to refuse a Prepare that arrives after its
+// transaction was committed and resolved.
 Result<> Coordinator::begin(Suspend s, Work& work) {
   // A transaction in one bucket knows revisions, and no times.
   const auto is_blind = [](const Work::Write& write) { return !write.at || write.at == kLatest; };
@@ -251,14 +251,15 @@ ReadCheck Coordinator::new_check(Timestamp age, Time deadline) {
   return {messages_, map_, {client_, ++sequence_, {}}, age, {}, deadline};
 }
 
-// --- known beforehand ---
+// --- plans ---
 
 Response Coordinator::read_plan(Suspend s, Work& work) {
   Timestamp certain;  // all its reads are certain there
   for (uint32_t attempt = 1;; ++attempt) {
     work.reads.clear();
     work.is_uncertain = false;
-    if (auto resolved = resolve(s, work, certain); !resolved) return {.error = resolved.error()};
+    if (auto expanded = expand_plan(s, work, certain); !expanded)
+      return {.error = expanded.error()};
     if (certain || !work.is_uncertain || work.reads.size() == 1) break;
     const auto confirmed =
         confirm_reads(s, new_check(work.age, work.deadline), timestamps_, work.reads, attempt);
@@ -269,7 +270,7 @@ Response Coordinator::read_plan(Suspend s, Work& work) {
   return {.answer = Answer::kDone, .version = work.heard, .body = std::move(work.results)};
 }
 
-Result<> Coordinator::resolve(Suspend s, Work& work, Timestamp at) {
+Result<> Coordinator::expand_plan(Suspend s, Work& work, Timestamp at) {
   const txn::Transaction& transaction = **work.steps;
   const auto now = at ? at : timestamps_.next(s, work.deadline);
   if (!now) return fail(now.error());
@@ -372,7 +373,7 @@ Result<bool> Coordinator::prepare(Suspend s, Work& work) {
         continue;
       }
       if (!response.ok()) return fail(std::move(response.error));
-      // A known outcome is what the anchor will say again.
+      // The anchor will repeat a known outcome.
       if (response.body.empty() || Verdict(response.body.front()) != Verdict::kPrepared)
         return false;
     }
@@ -383,7 +384,7 @@ Result<bool> Coordinator::prepare(Suspend s, Work& work) {
 
 Result<bool> Coordinator::check(Suspend s, Work& work, Timestamp commit) {
   if (MUTANT(reads_not_checked)) return true;
-  std::map<std::string, int64_t> written;  // with the revision that Prepare has asked for
+  std::map<std::string, int64_t> written;  // with the revision that Prepare has required
   for (const Work::Write& write : work.writes)
     written[partition::position_of(write.key)] = write.revision;
   // An intent has guarded its key since Prepare. A script that was planned in one turn names revisions in its reads alone.
@@ -396,21 +397,21 @@ Result<bool> Coordinator::check(Suspend s, Work& work, Timestamp commit) {
                      std::move(work.reads));
 }
 
-// --- what others have left ---
+// --- recovery ---
 
 void Coordinator::see_to(std::string_view left) {
   TxnRef txn = TxnRef::read(left);
-  if (!tidied_.insert(partition::name_of(txn.id)).second) return;
+  if (!recovering_.insert(partition::name_of(txn.id)).second) return;
   SOMETIMES(transaction_is_tidied);
   auto shared = std::make_shared<TxnRef>(std::move(txn));
   fibers_.spawn("tidy", [this, shared](Suspend s) {
-    tidy(s, *shared);
-    tidied_.erase(partition::name_of(shared->id));
+    resolve_abandoned(s, *shared);
+    recovering_.erase(partition::name_of(shared->id));
   });
 }
 
-void Coordinator::tidy(Suspend s, const TxnRef& txn) {
-  const Time until = host_.clock->now() + kSeesToPatience;
+void Coordinator::resolve_abandoned(Suspend s, const TxnRef& txn) {
+  const Time until = host_.clock->now() + kRecoveryTimeout;
   const auto shown = messages_.show(s, txn, until);
   if (!shown) return;
   TxnOutcome outcome = *shown;
@@ -422,10 +423,10 @@ void Coordinator::tidy(Suspend s, const TxnRef& txn) {
     if (!outcome.is_decided()) outcome.verdict = Verdict::kAborted;
   }
   if (!txn.key.empty()) {
-    (void)messages_.settle(s, txn.id, outcome, {txn.key}, until);
+    (void)messages_.resolve(s, txn.id, outcome, {txn.key}, until);
     return;
   }
-  if (messages_.settle(s, txn.id, outcome, shown->keys, until))
+  if (messages_.resolve(s, txn.id, outcome, shown->keys, until))
     (void)messages_.forget(s, txn.id, txn.anchor, until);
 }
 

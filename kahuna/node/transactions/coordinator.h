@@ -1,17 +1,16 @@
-// Carries out transactions that one entry of one partition cannot: their keys lie in several, or they rest on
-// very many. Whoever leads the partition of a transaction's anchor coordinates it:
+// The coordinator runs two-phase commit for transactions that do not fit one log entry of one partition: their keys
+// lie in several partitions, or they have read very many. The leader of the anchor's partition coordinates. Each
+// transaction is a fiber on the main loop, with these steps:
 //
-//   prepare all partitions; take the commit time; check that what was read is still the newest then; have the
-//   anchor decide; answer; settle.
+//   prepare all partitions; take the commit time; validate the reads at that time; have the anchor decide; reply;
+//   resolve the intents.
 //
-//   D1 the commit time is asked for after the last partition has prepared, so it is above all that was read
-//      or written there before;
-//   D2 the anchor's answer to Decide is the outcome, whatever was asked for;
-//   D3 a client that has lost an answer sends its operation again, perhaps to another coordinator. Each run has
-//      an id of its own, and intents of its own; the anchor lets one of them count;
-//   D4 keys that a partition refuses as out of its range are grouped anew, by the map of that moment.
-//
-// Lives on the home loop; each transaction is a fiber.
+//   TXC1 the commit time is requested after the last partition has prepared, so it is above all earlier reads and
+//        writes there;
+//   TXC2 the anchor's reply to Decide is the outcome, whatever the coordinator proposed;
+//   TXC3 a client that has lost a reply sends its operation again, perhaps to another coordinator. Each run has its
+//        own id and intents, and the anchor commits at most one run;
+//   TXC4 keys that a partition refuses as out of its range are regrouped by the current map.
 #pragma once
 
 #include <map>
@@ -30,7 +29,7 @@ namespace kahuna::node {
 
 class Coordinator {
  public:
-  static constexpr Duration kSeesToPatience = Duration::seconds(5);
+  static constexpr Duration kRecoveryTimeout = Duration::seconds(5);
   using Done = Callback<void(Response&&)>;
 
   // All outlive it.
@@ -51,27 +50,27 @@ class Coordinator {
     return kind == partition::kCommit || kind == partition::kTxnConfirm ||
            kind == partition::kTxnRead;
   }
-  // `request.timeout` says how long it may take.
+  // `request.timeout` bounds the whole transaction.
   void ask(Request&& request, Done done);
-  // An intent or a record that was left (txn::Intent; without a key: a record).
+  // Recovers the transaction of an abandoned intent or record (txn::Intent; without a key: a record).
   void see_to(std::string_view left);
 
  private:
   struct Work;
   Response run(Suspend s, Request& request);
   Result<> read(const Request& request, Work& work);
-  // Of a transaction that is known beforehand: reads what it needs, and makes it one that reads and writes.
+  // A plan is a transaction of conditions and steps. This reads its keys, and turns it into plain reads and writes.
   // `at` 0: at a new timestamp.
-  Result<> resolve(Suspend s, Work& work, Timestamp at);
-  // ... and that writes nothing.
+  Result<> expand_plan(Suspend s, Work& work, Timestamp at);
+  // Runs a read-only plan.
   Response read_plan(Suspend s, Work& work);
   Result<> begin(Suspend s, Work& work);
-  Response check_alone(Suspend s, Work& work);
-  Response read_near(Suspend s, const Request& request);
+  Response check_read_only(Suspend s, Work& work);
+  Response serve_txn_read(Suspend s, const Request& request);
   Result<bool> prepare(Suspend s, Work& work);
   Result<bool> check(Suspend s, Work& work, Timestamp commit);
   ReadCheck new_check(Timestamp age, Time deadline);
-  void tidy(Suspend s, const TxnRef& txn);
+  void resolve_abandoned(Suspend s, const TxnRef& txn);
 
   Host& host_;
   Fibers& fibers_;
@@ -79,11 +78,11 @@ class Coordinator {
   Timestamps& timestamps_;
   TxnMessages& messages_;
   const partition::Map& map_;
-  Settler settler_;
+  IntentResolver settler_;
   const uint64_t client_;  // of its runs' ids
   uint64_t sequence_ = 0;
   const size_t bytes_max_;
-  std::set<partition::TransactionName> tidied_;  // at present
+  std::set<partition::TransactionName> recovering_;  // transactions
 };
 
 }  // namespace kahuna::node

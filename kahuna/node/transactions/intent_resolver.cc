@@ -19,19 +19,20 @@ txn::Id id_of(const OperationId& id) {
 
 }  // namespace
 
-void Settler::settle(const OperationId& id, const std::string& anchor, Timestamp commit,
-                     const std::vector<std::string>& keys) {
-  auto txn = std::make_shared<Decided>(Decided{id, anchor, commit, host_.clock->now() + kPatience});
-  const partition::Descriptor& home = map_.owner_of(partition::position_of(anchor));
+void IntentResolver::resolve(const OperationId& id, const std::string& anchor, Timestamp commit,
+                             const std::vector<std::string>& keys) {
+  auto txn = std::make_shared<Decided>(Decided{id, anchor, commit, host_.clock->now() + kTimeout});
+  const partition::Descriptor& anchor_range = map_.owner_of(partition::position_of(anchor));
   Part others{txn, {}};
   for (const std::string& key : keys)
-    (home.contains(partition::position_of(key)) ? txn->beside : others.keys).push_back(key);
+    (anchor_range.contains(partition::position_of(key)) ? txn->with_anchor : others.keys)
+        .push_back(key);
   if (MUTANT(forgotten_before_it_is_settled)) forget_soon(txn);
   txn->left = 1;
   divide(std::move(others));
 }
 
-void Settler::divide(Part part) {
+void IntentResolver::divide(Part part) {
   std::map<PartitionId, std::vector<std::string>> parts;
   for (std::string& key : part.keys) {
     const PartitionId owner = map_.owner_of(partition::position_of(key)).id;
@@ -46,14 +47,14 @@ void Settler::divide(Part part) {
   }
 }
 
-void Settler::divide_soon(Part part) {
+void IntentResolver::divide_soon(Part part) {
   SOMETIMES(settling_meets_another_map);
   if (host_.clock->now() >= part.txn->until || refused_.size() >= kQueuedMax) return;
   refused_.push_back(std::move(part));
   arm();
 }
 
-void Settler::send(PartitionId partition) {
+void IntentResolver::send(PartitionId partition) {
   Queue& queue = queues_[partition];
   if (queue.busy) return;
   if (queue.parts.empty()) return void(queues_.erase(partition));
@@ -87,7 +88,7 @@ void Settler::send(PartitionId partition) {
   Request request = txn_request(partition::kSettle, parts[0].txn->id, parts[0].keys[0], body);
   request.command.heard = heard;
   request.regroups = true;
-  router_.ask(std::move(request), host_.clock->now() + kPatience,
+  router_.ask(std::move(request), host_.clock->now() + kTimeout,
               [this, partition, parts = std::move(parts)](Response&& response) {
                 queues_[partition].busy = false;
                 if (response.error.code == ErrorCode::kWrongPartition)
@@ -99,26 +100,27 @@ void Settler::send(PartitionId partition) {
               });
 }
 
-void Settler::forget_soon(const std::shared_ptr<Decided>& txn) {
-  settled_[map_.owner_of(partition::position_of(txn->anchor)).id].push_back(txn);
+void IntentResolver::forget_soon(const std::shared_ptr<Decided>& txn) {
+  resolved_[map_.owner_of(partition::position_of(txn->anchor)).id].push_back(txn);
   arm();
 }
 
-void Settler::arm() {
+void IntentResolver::arm() {
   if (timer_.is_pending()) return;
   timer_.start_after(kForgetPause, [this] {
     for (Part& part : std::exchange(refused_, {})) divide(std::move(part));
-    for (auto& [partition, all] : std::exchange(settled_, {})) forget(std::move(all));
+    for (auto& [partition, all] : std::exchange(resolved_, {})) forget(std::move(all));
   });
 }
 
-void Settler::forget(std::vector<std::shared_ptr<Decided>> all) {
+void IntentResolver::forget(std::vector<std::shared_ptr<Decided>> all) {
   std::vector<txn::Id> names;
   std::vector<std::string> positions;
   for (const auto& txn : all) {
     names.push_back(id_of(txn->id));
     positions.push_back(partition::position_of(txn->anchor));
-    for (const std::string& key : txn->beside) positions.push_back(partition::position_of(key));
+    for (const std::string& key : txn->with_anchor)
+      positions.push_back(partition::position_of(key));
   }
   const std::string body = make_body([&](auto& builder) {
     const auto [least, most] = std::ranges::minmax_element(positions);
@@ -127,12 +129,12 @@ void Settler::forget(std::vector<std::shared_ptr<Decided>> all) {
   });
   Request request = txn_request(partition::kTxnForget, all[0]->id, all[0]->anchor, body);
   request.regroups = true;
-  router_.ask(std::move(request), host_.clock->now() + kPatience,
+  router_.ask(std::move(request), host_.clock->now() + kTimeout,
               [this, all = std::move(all)](Response&& response) {
                 if (response.error.code != ErrorCode::kWrongPartition) return;
                 for (const auto& txn : all) {
                   ++txn->left;
-                  divide_soon({txn, std::exchange(txn->beside, {})});
+                  divide_soon({txn, std::exchange(txn->with_anchor, {})});
                 }
               });
 }

@@ -1,11 +1,10 @@
-// What a coordinator does behind its answer: intents of decided transactions are settled, many in one entry,
-// and then their anchors forget them. Nobody waits for it. What is left undone, the leader of the partition
-// where it lies will find (groups_transactions.cc).
+// Resolves the intents of decided transactions after the client has its reply, many in one log entry, and then
+// deletes their records at the anchors. A partition's leader recovers any intents that remain. Lives on the main
+// loop.
 //
-// Decide has settled the keys in the anchor's partition, but this node's map may not know of a split. So the anchor forgets
-// only if it still owns those keys. A key that has left and come back has no intent, since a merge takes none.
-//
-// Lives on the home loop.
+// Decide has resolved the keys in the anchor's partition, but this node's map may miss a split. So the anchor deletes
+// the record only if it still owns those keys. A key that has left and come back has no intent, since a merge takes
+// none.
 #pragma once
 
 #include <map>
@@ -20,28 +19,28 @@
 
 namespace kahuna::node {
 
-class Settler {
+class IntentResolver {
  public:
-  static constexpr size_t kQueuedMax = 10'000;  // in a partition; leaders find what is left out
+  static constexpr size_t kQueuedMax = 10'000;  // in a partition; leaders recover the excess
   static constexpr size_t kAtOnce = 256, kBytesAtOnce = size_t{256} << 10;
-  static constexpr Duration kPatience = Duration::seconds(5), kForgetPause = Duration::millis(20);
+  static constexpr Duration kTimeout = Duration::seconds(5), kForgetPause = Duration::millis(20);
 
   // All outlive it.
-  Settler(Host& host, Router& router, const partition::Map& map)
+  IntentResolver(Host& host, Router& router, const partition::Map& map)
       : host_(host), router_(router), map_(map) {}
 
-  // `keys`: all that the transaction writes. Those beside the anchor were settled when it was decided.
-  void settle(const OperationId& id, const std::string& anchor, Timestamp commit,
-              const std::vector<std::string>& keys);
+  // `keys`: all that the transaction writes. Decide has resolved those in the anchor's partition.
+  void resolve(const OperationId& id, const std::string& anchor, Timestamp commit,
+               const std::vector<std::string>& keys);
 
  private:
   struct Decided {
     OperationId id;
     std::string anchor;
     Timestamp commit;
-    Time until;                            // then the leaders see to the rest
-    std::vector<std::string> beside = {};  // keys that Decide is taken to have settled
-    size_t left = 0;                       // parts
+    Time until;                                 // then the leaders recover the rest
+    std::vector<std::string> with_anchor = {};  // keys that Decide has presumably resolved
+    size_t left = 0;                            // parts
   };
   struct Part {
     std::shared_ptr<Decided> txn;
@@ -63,8 +62,8 @@ class Settler {
   Router& router_;
   const partition::Map& map_;
   std::map<PartitionId, Queue> queues_;
-  std::map<PartitionId, std::vector<std::shared_ptr<Decided>>>
-      settled_;                // by their anchors' partitions
+  // By the partition of the anchor.
+  std::map<PartitionId, std::vector<std::shared_ptr<Decided>>> resolved_;
   std::vector<Part> refused_;  // by their partitions, as out of range
   Timer timer_{*host_.clock};
 };

@@ -65,7 +65,7 @@ Result<bool> check_sum(Suspend s, const ReadCheck& check, CheckedRead read) {
   return read.sum == expected || MUTANT(sums_of_split_buckets_hold);
 }
 
-// Leaves the parts in `reads` that their partitions have refused.
+// Leaves the refused parts in `reads`.
 Result<bool> check_once(Suspend s, const ReadCheck& check, std::vector<CheckedRead>& reads) {
   const auto parts = by_partition(check.map, std::exchange(reads, {}));
   std::vector<Request> requests;

@@ -1,5 +1,5 @@
-// Checks that the reads of a transaction still hold at a timestamp, in whichever partitions they lie by now.
-// Runs in a fiber of the home loop.
+// Validates the reads of a transaction at a timestamp, in the partitions that now own them. Runs in a fiber of the
+// main loop.
 #pragma once
 
 #include <map>

@@ -14,7 +14,7 @@
 namespace kahuna::node {
 namespace {
 
-// RC3: 4, 16, 64 and then 256 ms.
+// RCF3: 4, 16, 64 and then 256 ms.
 uint32_t linger_ms(uint32_t attempt) {
   return attempt <= 1 ? 0 : 1u << (2 * std::min(attempt - 1, 4u));
 }
@@ -30,7 +30,7 @@ Request barrier_request(const ReadCheck& check, PartitionId partition, MakeBarri
   return request;
 }
 
-// RC2. Returns 0 if a barrier was lost.
+// RCF2. Returns 0 if a barrier was lost.
 Timestamp certain_timestamp(Suspend s, ReadCheck check, Timestamps& timestamps,
                             const std::vector<CheckedRead>& reads, uint32_t attempt) {
   const auto step_deadline = [&] {
@@ -90,7 +90,7 @@ Result<Confirmation> confirm_reads(Suspend s, ReadCheck check, Timestamps& times
                                    const std::vector<CheckedRead>& reads, uint32_t attempt) {
   ASSIGN_OR_RETURN(check.at, timestamps.next(s, check.deadline));
   const Result<bool> holds = check_reads(s, check, reads);
-  // Barriers need no look at the rows, so they also serve a range that is too large for a check.
+  // Barriers read no rows, so they also serve a range that is too large for a check.
   if (!holds && holds.error().code != ErrorCode::kTooLarge) return fail(holds.error());
   if (holds && *holds) return Confirmation{.holds = true};
   SOMETIMES(uncertain_reader_begins_again);

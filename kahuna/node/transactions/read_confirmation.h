@@ -1,12 +1,10 @@
-// Confirms a read-only transaction that has an uncertain read (certain_versions.h).
+// Confirms a read-only transaction that has an uncertain read (certain_versions.h). Runs in a fiber of the main loop.
 //
-//   RC1 if nothing that it read has changed at a new timestamp, all its values held together when that was issued;
-//   RC2 otherwise the next attempt gets a timestamp at which the same reads are certain, however long it takes over them.
-//       Barriers (read_barriers.h) stand from before that timestamp is issued until their leaders have heard it;
-//   RC3 a later attempt that fails too has read other keys. Its barriers linger, longer each time, so that the keys stay
-//       unchanged until the next attempt is confirmed.
-//
-// Runs in a fiber of the main loop.
+//   RCF1 if no key that it read has changed at a new timestamp, all its values were current when that was issued;
+//   RCF2 otherwise the next attempt gets a timestamp at which the same reads are certain, however long they take.
+//        Barriers (read_barriers.h) stand from before that timestamp is issued until their leaders have observed it;
+//   RCF3 a later attempt that fails too has read other keys. Its barriers linger, longer each time, so that the keys
+//        stay unchanged until the next attempt is confirmed.
 #pragma once
 
 #include <vector>
@@ -18,7 +16,7 @@ namespace kahuna::node {
 
 struct Confirmation {
   bool holds = false;
-  Timestamp next;  // RC2; 0 if it holds, or if a barrier was lost
+  Timestamp next;  // RCF2; 0 if it holds, or if a barrier was lost
 };
 
 // `check.at` is not used; `check.id` names the barriers. `attempt` counts from 1; 0: no attempt follows.

@@ -29,7 +29,7 @@ Response locked(uint64_t session, uint64_t client = 0) {
                                    })};
 }
 
-// What a command writes there, each as a wish that holds nothing.
+// The positions that a command writes, as lock requests that acquire nothing.
 std::vector<LockWish> writes_of(const partition::Command& command) {
   const bool is_commit = command.kind == partition::kCommit;
   if (command.kind == partition::kTxnLock)
@@ -40,14 +40,14 @@ std::vector<LockWish> writes_of(const partition::Command& command) {
     if (!kind || kind->judges_itself) return {};
     return {{.range = range_at(partition::position_of(command.key))}};
   }
-  std::vector<LockWish> wishes;
+  std::vector<LockWish> claims;
   const auto [client, session] = partition::session_of(command);
   const txn::LockOwner owner{client, session};
   for (std::string& position : partition::positions_written(command))
-    wishes.push_back({.range = range_at(std::move(position)),
+    claims.push_back({.range = range_at(std::move(position)),
                       .owner = owner,
                       .age = partition::age_of(command)});
-  return wishes;
+  return claims;
 }
 
 }  // namespace
@@ -95,36 +95,36 @@ void TxnLocks::ask(Request&& request, Done done) {
     }
     return done(locked(owner.session));
   }
-  LockWish wish{.range = range,
-                .exclusive = (*body)->exclusive(),
-                .firm = (*body)->firm(),
-                .owner = owner,
-                .age = Timestamp((*body)->age()),
-                .lasts = kLasts,
-                .piece = piece};
+  LockWish claim{.range = range,
+                 .exclusive = (*body)->exclusive(),
+                 .firm = (*body)->firm(),
+                 .owner = owner,
+                 .age = Timestamp((*body)->age()),
+                 .lasts = kLasts,
+                 .piece = piece};
   if ((*body)->lasts_ms() > 0)
-    wish.lasts = std::min(Duration::millis(static_cast<int64_t>(std::min<uint64_t>(
-                              (*body)->lasts_ms(), uint64_t(kLastsMax.nanos() / 1'000'000)))),
-                          kLastsMax);
+    claim.lasts = std::min(Duration::millis(static_cast<int64_t>(std::min<uint64_t>(
+                               (*body)->lasts_ms(), uint64_t(kLastsMax.nanos() / 1'000'000)))),
+                           kLastsMax);
   txn::LockTable& table = tables_[partition];
   if (table.size() >= txn::LockTable::kMax)
     return done(Response{
         .error = {ErrorCode::kOverloaded, "transactions hold too many locks in this partition"}});
   const Time now = host_.clock->now();
   table.renew(owner, now);
-  if (table.lock(wish, now)) {
+  if (table.lock(claim, now)) {
     changed(partition);
     return done(locked(owner.session));
   }
-  if (wish.firm || request.age == kImpatient) {
-    const txn::LockOwner holder = table.in_the_way(wish);
+  if (claim.firm || request.age == kImpatient) {
+    const txn::LockOwner holder = table.in_the_way(claim);
     Response refused = locked(holder.session, holder.client);
     refused.answer = Answer::kNotSet;
     return done(std::move(refused));
   }
   SOMETIMES(transaction_waits_for_a_lock);
   const uint64_t number = next_++;
-  table.wait(number, std::move(wish), /*holds=*/true);
+  table.wait(number, std::move(claim), /*holds=*/true);
   waiters_.emplace(
       number, Waiter{partition, piece, std::move(done), {}, now + request.timeout, owner.session});
   arm();
@@ -134,13 +134,13 @@ bool TxnLocks::passes(PartitionId partition, const partition::Command& command) 
   if (tables_.empty() || MUTANT(writes_pass_locks)) return true;
   const auto table = tables_.find(partition);
   if (table == tables_.end()) return true;
-  const std::vector<LockWish> wishes = writes_of(command);
+  const std::vector<LockWish> claims = writes_of(command);
   const Time now = host_.clock->now();
-  for (const LockWish& wish : wishes)
-    if (!table->second.may_write(wish, now)) return false;
-  if (!wishes.empty() && wishes[0].owner.session != 0) {
-    table->second.release(wishes[0].owner);
-    // Whoever waits is next in the log.
+  for (const LockWish& claim : claims)
+    if (!table->second.may_write(claim, now)) return false;
+  if (!claims.empty() && claims[0].owner.session != 0) {
+    table->second.release(claims[0].owner);
+    // Posted, so that the waiters follow this command in the log.
     host_.scheduler->post(lifetime_.guard([this, partition] {
       if (tables_.contains(partition)) changed(partition);
     }));
@@ -149,22 +149,22 @@ bool TxnLocks::passes(PartitionId partition, const partition::Command& command) 
 }
 
 bool TxnLocks::await(PartitionId partition, const partition::Command& command,
-                     Callback<void()> go_on) {
+                     Callback<void()> resume) {
   SOMETIMES(write_waits_for_a_lock);
   txn::LockTable& table = tables_[partition];
   if (table.size() >= txn::LockTable::kMax) return false;
   const Time now = host_.clock->now();
-  for (LockWish& wish : writes_of(command)) {
-    if (table.may_write(wish, now)) continue;
+  for (LockWish& claim : writes_of(command)) {
+    if (table.may_write(claim, now)) continue;
     const uint64_t number = next_++;
     waiters_.emplace(number,
-                     Waiter{partition, wish.range.from, {}, std::move(go_on), now + kWriteWaits});
-    table.wait(number, std::move(wish), /*holds=*/false);
+                     Waiter{partition, claim.range.from, {}, std::move(resume), now + kWriteWaits});
+    table.wait(number, std::move(claim), /*holds=*/false);
     arm();
     return true;
   }
   if (table.empty()) tables_.erase(partition);
-  go_on();
+  resume();
   return true;
 }
 
@@ -180,8 +180,8 @@ void TxnLocks::changed(PartitionId partition) {
 
 void TxnLocks::answer(uint64_t number, Response&& response) {
   auto waiter = waiters_.extract(number);
-  if (waiter.empty()) return;  // answered inside another's answer
-  if (waiter.mapped().go_on) return waiter.mapped().go_on();
+  if (waiter.empty()) return;  // answered during another waiter's callback
+  if (waiter.mapped().resume) return waiter.mapped().resume();
   waiter.mapped().done(std::move(response));
 }
 
@@ -203,7 +203,7 @@ void TxnLocks::leader_changed() {
 }
 
 void TxnLocks::arm() {
-  // A write may have taken the last lock of a table, which then has no time for the timer.
+  // A write may have released the last lock of a table, which then has no deadline.
   std::erase_if(tables_, [](const auto& table) { return table.second.empty(); });
   Time next = Time::max();
   for (const auto& [partition, table] : tables_) next = std::min(next, table.next_end());

@@ -1,7 +1,5 @@
-// The locks that transactions hold in partitions that are led here (txn/lock_table.h), and who waits for them.
-// A table begins empty after a change of leaders, and in the child of a split.
-//
-// Lives on the home loop.
+// Holds the lock tables of transactions (txn/lock_table.h) and their waiters, for the partitions that this node
+// leads. A table starts empty after a change of leader, and in the child of a split. Lives on the main loop.
 #pragma once
 
 #include <functional>
@@ -28,13 +26,13 @@ class TxnLocks {
            std::function<bool(PartitionId)> leads)
       : host_(host), owner_of_(std::move(owner_of)), leads_(std::move(leads)) {}
 
-  // `txn-lock` and `txn-unlock`. A wish that waits is answered when it is granted, or when its time is over.
+  // Serves `txn-lock` and `txn-unlock`. A waiting request is answered when the lock is granted, or at its timeout.
   void ask(Request&& request, Done done);
   bool has_any(PartitionId partition) const { return tables_.contains(partition); }
-  // Whether that command may be proposed now. A transaction that commits needs its locks there no more.
+  // Whether the command may be proposed now. A commit that passes releases its transaction's locks in the partition.
   bool passes(PartitionId partition, const partition::Command& command);
-  // ... and if not: `go_on` runs when it is worth another try. False: too many wait already.
-  bool await(PartitionId partition, const partition::Command& command, Callback<void()> go_on);
+  // For a command that does not pass: `resume` runs when it should be retried. False: too many wait already.
+  bool await(PartitionId partition, const partition::Command& command, Callback<void()> resume);
   // Ends the locks and waits at positions that have another leader or another partition now.
   void leader_changed();
 
@@ -50,8 +48,8 @@ class TxnLocks {
   struct Waiter {
     PartitionId partition;
     std::string position;
-    Done done;               // of a lock
-    Callback<void()> go_on;  // of a write
+    Done done;                // of a lock
+    Callback<void()> resume;  // of a write
     Time until;
     uint64_t session = 0;
   };

@@ -98,8 +98,8 @@ std::optional<TxnOutcome> TxnMessages::decide(Suspend s, const OperationId& id,
   const std::string body = make_body([&](auto& builder) {
     flatbuffers::Offset<flatbuffers::Vector<uint8_t>> its;
     if (!note.empty()) its = present_bytes_in(builder, note);
-    const txn::Id asked = id_of(of);
-    return txn::CreateDecide(builder, commit.value(), its, of.client != 0 ? &asked : nullptr);
+    const txn::Id operation = id_of(of);
+    return txn::CreateDecide(builder, commit.value(), its, of.client != 0 ? &operation : nullptr);
   });
   Request request = txn_request(partition::kDecide, id, anchor, body);
   request.command.heard = commit;
@@ -111,13 +111,13 @@ std::optional<TxnOutcome> TxnMessages::decide(Suspend s, const OperationId& id,
                       .is_this_run = response.revision == partition::kThisRun};
   if (response.answer == Answer::kNotSet && response.ok())
     return TxnOutcome{.verdict = Verdict::kAborted};
-  // Only who asks for somebody else may take that for an answer (Obstacles).
+  // Only the recovery of another node's transaction may take this for an outcome (obstacles.h).
   if (response.error.code == ErrorCode::kTooOld) return TxnOutcome{};
   return std::nullopt;
 }
 
-bool TxnMessages::settle(Suspend s, const OperationId& id, const TxnOutcome& outcome,
-                         const std::vector<std::string>& keys, Time deadline) {
+bool TxnMessages::resolve(Suspend s, const OperationId& id, const TxnOutcome& outcome,
+                          const std::vector<std::string>& keys, Time deadline) {
   std::vector<Request> requests;
   for (const std::string& key : keys) {
     const std::string body = make_body([&](auto& builder) {

@@ -1,5 +1,5 @@
-// What the parts of a transaction's protocol ask partitions for, in direct style: each function asks whoever
-// leads a key, until there is an answer or the deadline has passed (router.h).
+// The requests of the transaction protocol, as calls for fibers. Each call goes to the leader of a key, and is
+// retried until a reply or the deadline (router.h).
 #pragma once
 
 #include <optional>
@@ -13,7 +13,7 @@
 
 namespace kahuna::node {
 
-// A transaction as others know it: from an intent, or from its record.
+// Identifies a transaction, from one of its intents or from its record.
 struct TxnRef {
   OperationId id;
   std::string anchor;
@@ -29,8 +29,8 @@ struct TxnOutcome {
   Timestamp commit;               // of a committed one
   std::vector<std::string> keys;  // of its record, if there is one
   std::string note;               // of a committed one
-  bool is_this_run =
-      false;  // ... by decide(): the run that asked, and no earlier one of its operation
+  // Set by decide(): this run has committed, and not an earlier run of the same operation.
+  bool is_this_run = false;
 
   bool is_decided() const { return verdict != partition::Verdict::kUndecided; }
 };
@@ -44,17 +44,16 @@ class TxnMessages {
   std::vector<Response> ask_all(Suspend s, std::vector<Request> requests, Time deadline);
   Response ask(Suspend s, Request request, Time deadline);
 
-  // What the anchor knows; nothing: it does not answer.
+  // Reads the anchor's record. nullopt: no reply.
   std::optional<TxnOutcome> show(Suspend s, const TxnRef& txn, Time deadline);
-  // `commit` 0: abort. The anchor's answer is the outcome, whatever was asked; nothing: not known. `of`: the
-  // client's operation that it carries out, whose outcome it is then.
+  // Proposes a commit, or an abort if `commit` is 0. The anchor's reply is the outcome; nullopt: unknown. `of` is the
+  // client's operation, which gets the same outcome.
   std::optional<TxnOutcome> decide(Suspend s, const OperationId& id, const std::string& anchor,
                                    Timestamp commit, Time deadline, std::string_view note = {},
                                    const OperationId& of = {});
-  // Intents of that transaction there become what they say, or go. False: not all of them, as far as is
-  // known.
-  bool settle(Suspend s, const OperationId& id, const TxnOutcome& outcome,
-              const std::vector<std::string>& keys, Time deadline);
+  // Commits or removes the transaction's intents at these keys. False: some may remain.
+  bool resolve(Suspend s, const OperationId& id, const TxnOutcome& outcome,
+               const std::vector<std::string>& keys, Time deadline);
   bool forget(Suspend s, const OperationId& id, const std::string& anchor, Time deadline);
 
  private:

@@ -7,10 +7,9 @@
 namespace kahuna::node {
 namespace {
 
-// A connection that was silent for so long may be dead without our knowing: nothing is asked of
-// those who dialed, for they ask. Not greeted for so long, it has no business here.
+// Only the dialing side sends pings, so a connection that was silent for kSilentMax may be dead unnoticed.
 constexpr Duration kSilentMax = Duration::seconds(30);
-constexpr Duration kUngreetedMax = Duration::seconds(2);
+constexpr Duration kHandshakeTimeout = Duration::seconds(2);
 // Unsent bytes of a connection, above what reads may have left there: one page, and answers that
 // hold no values.
 constexpr size_t kSmallAnswers = 16 * 1024 * 1024;
@@ -29,10 +28,10 @@ void Arrivals::accept(std::unique_ptr<Stream> stream) {
   while (sessions_.size() >= options_.sessions_max && make_room()) {
   }
   if (sessions_.size() >= options_.sessions_max + options_.sessions_spare)
-    return tell_crowded();  // closes it
+    return report_crowded();  // closes it
   const uint64_t id = next_session_++;
   Session session;
-  session.heard = host_.clock->now();
+  session.last_frame = host_.clock->now();
   session.connection = std::make_unique<codec::FrameConnection>(
       *host_.scheduler, std::move(stream), *this,
       codec::FrameConnection::Options{options_.answer_bytes_max + kSmallAnswers});
@@ -44,7 +43,7 @@ void Arrivals::accept(std::unique_ptr<Stream> stream) {
   sessions_.emplace(id, std::move(session));
 }
 
-void Arrivals::tell_crowded() {
+void Arrivals::report_crowded() {
   if (!std::exchange(crowded_, true) && options_.on_crowded) options_.on_crowded();
 }
 
@@ -52,9 +51,11 @@ bool Arrivals::make_room() {
   auto victim = sessions_.end();
   for (auto it = sessions_.begin(); it != sessions_.end(); ++it) {
     const Session& s = it->second;
-    const Duration silent = host_.clock->now() - s.heard;
-    if (s.role != wire::Role::Client || silent < (s.greeted ? kSilentMax : kUngreetedMax)) continue;
-    if (victim == sessions_.end() || s.heard < victim->second.heard) victim = it;
+    const Duration silent = host_.clock->now() - s.last_frame;
+    if (s.role != wire::Role::Client ||
+        silent < (s.is_established ? kSilentMax : kHandshakeTimeout))
+      continue;
+    if (victim == sessions_.end() || s.last_frame < victim->second.last_frame) victim = it;
   }
   if (victim == sessions_.end() || MUTANT(silent_sessions_kept)) return false;
   SOMETIMES(silent_session_makes_room);
@@ -77,12 +78,13 @@ void Arrivals::on_frame(codec::FrameConnection& connection, codec::FrameKind kin
                         ByteView payload) {
   const uint64_t id = connection.tag;
   Session& session = sessions_.find(id)->second;
-  session.heard = host_.clock->now();
-  if (session.is_peer()) hooks_.on_node_heard(session.node);
-  if (!session.greeted && kind == codec::FrameKind::kHello) return greet(session, id, payload);
-  if (!session.greeted && kind == codec::FrameKind::kRelay)
+  session.last_frame = host_.clock->now();
+  if (session.is_peer()) hooks_.on_node_active(session.node);
+  if (!session.is_established && kind == codec::FrameKind::kHello)
+    return handshake(session, id, payload);
+  if (!session.is_established && kind == codec::FrameKind::kRelay)
     hooks_.on_relay_request(connection, payload);
-  if (!session.greeted || !take(session, kind, payload)) sessions_.erase(id);
+  if (!session.is_established || !take(session, kind, payload)) sessions_.erase(id);
 }
 
 bool Arrivals::take(Session& session, codec::FrameKind kind, ByteView payload) {
@@ -95,56 +97,59 @@ bool Arrivals::take(Session& session, codec::FrameKind kind, ByteView payload) {
   if (kind != codec::FrameKind::kPeer || session.role != wire::Role::Node) return false;
   const wire::PeerBatch* batch = decode_peer_batch(payload);
   if (!batch) return false;
-  return session.node ? hooks_.on_batch(session.node, *batch, payload) : hooks_.on_news(*batch);
+  return session.node ? hooks_.on_batch(session.node, *batch, payload)
+                      : hooks_.on_stranger_batch(*batch);
 }
 
-Result<> Arrivals::judge(const Hello& hello, const Hello& own, bool news) {
-  if (hello.role != wire::Role::Client) return news ? Result<>() : hooks_.judge(hello);
+Result<> Arrivals::validate(const Hello& hello, const Hello& own, bool has_newer_members) {
+  if (hello.role != wire::Role::Client)
+    return has_newer_members ? Result<>() : hooks_.validate(hello);
   if (hello.cluster && own.cluster && hello.cluster != own.cluster)
     return fail(ErrorCode::kWrongCluster,
                 "this node belongs to another cluster than the one this client talked to before; "
                 "check --endpoints");
   if (sessions_.size() <= options_.sessions_max) return {};
   SOMETIMES(client_refused_for_room);
-  tell_crowded();
+  report_crowded();
   return fail(ErrorCode::kOverloaded,
               "this node has as many connections as it may have; try another, or later");
 }
 
-void Arrivals::greet(Session& session, uint64_t id, ByteView payload) {
+void Arrivals::handshake(Session& session, uint64_t id, ByteView payload) {
   auto hello = decode_hello(payload);
   if (hello && hello->role != wire::Role::Client)
     if (auto proven = hooks_.judge_certificate(*hello, *session.connection); !proven)
       hello = fail(std::move(proven.error()));
-  Hello answer = hooks_.greeting();
-  const bool news = hello && hooks_.brings_news(*hello);
-  const Result<> accepted = hello ? judge(*hello, answer, news) : fail(hello.error());
+  Hello answer = hooks_.own_hello();
+  const bool has_newer_members = hello && hooks_.has_newer_members(*hello);
+  const Result<> accepted =
+      hello ? validate(*hello, answer, has_newer_members) : fail(hello.error());
   if (!accepted) {
     answer.refused = accepted.error().text;
     answer.refused_code = accepted.error().code;
   }
   (void)session.connection->send(codec::FrameKind::kHello, as_bytes(encode_hello(answer)));
   if (!accepted) return close_soon(id);
-  session.greeted = true;
+  session.is_established = true;
   session.role = hello->role;
   // A node has charged the requests that it forwards to its own budget.
   if (hello->role != wire::Role::Client) session.connection->lift_limits();
   session.hears_members = hello->hears_members && hello->role == wire::Role::Client;
-  if (!answer.members.empty()) session.told = answer.roster_revision;
+  if (!answer.members.empty()) session.notified = answer.roster_revision;
   if (door_)
     session.client =
         door_->open(*session.connection, hello->role != wire::Role::Client, hello->credentials,
                     lifetime_.guard([this, id] { close_soon(id); }));
   hooks_.hear(*hello);
-  if (hello->role == wire::Role::Client || news) return;
+  if (hello->role == wire::Role::Client || has_newer_members) return;
   session.node = hello->node;
   session.boot = hello->boots.back().number;
-  hooks_.on_node_greeted(*hello);
+  hooks_.on_node_connected(*hello);
   close_earlier(session, id);
 }
 
-// A node dials anew only when its earlier connection was lost to it, or it is from an earlier boot:
-// that one speaks for nobody any more, whether or not we were told.
+// A node dials again only after it has lost its connection or restarted. So the earlier connection is dead, even if
+// no error has shown that.
 void Arrivals::close_earlier(const Session& session, uint64_t id) {
   const NodeId node = session.node;
   const bool is_peer = session.is_peer();
@@ -156,7 +161,7 @@ void Arrivals::close_earlier(const Session& session, uint64_t id) {
     restarted |= stale && other.boot != session.boot;
     it = stale ? sessions_.erase(it) : std::next(it);
   }
-  if (restarted && is_peer) hooks_.on_node_gone(node, std::nullopt);  // what it led
+  if (restarted && is_peer) hooks_.on_node_gone(node, std::nullopt);  // its groups need leaders
 }
 
 void Arrivals::on_disconnect(codec::FrameConnection& connection, Error) {
@@ -167,22 +172,22 @@ void Arrivals::on_disconnect(codec::FrameConnection& connection, Error) {
   if (node) hooks_.on_node_gone(node, boot);
 }
 
-// Those that stay connected know then whom to turn to when this node is gone. A client that does not
-// read loses its connection, and is greeted when it comes back.
-void Arrivals::tell_members() {
+// Connected clients then know other nodes for the time when this one is gone. A client that does not read is
+// disconnected, and gets the list in its next handshake.
+void Arrivals::notify_of_members() {
   if (MUTANT(clients_not_told_of_members)) return;
-  std::string news;
+  std::string hello;
   for (auto& [id, session] : sessions_) {
-    if (!session.hears_members || session.told >= hooks_.roster_revision()) continue;
-    if (news.empty()) news = encode_hello(hooks_.greeting());
+    if (!session.hears_members || session.notified >= hooks_.roster_revision()) continue;
+    if (hello.empty()) hello = encode_hello(hooks_.own_hello());
     SOMETIMES(client_told_of_members);
-    session.told = hooks_.roster_revision();
-    if (!session.connection->send(codec::FrameKind::kHello, as_bytes(news))) close_soon(id);
+    session.notified = hooks_.roster_revision();
+    if (!session.connection->send(codec::FrameKind::kHello, as_bytes(hello))) close_soon(id);
   }
 }
 
 void Arrivals::close_soon(uint64_t session) {
-  // Not at once: what was just queued is sent at the end of this turn.
+  // Not at once: the queued output is sent at the end of this turn.
   host_.clock->call_at(host_.clock->now() + Duration::millis(100),
                        lifetime_.guard([this, session] { sessions_.erase(session); }));
 }

@@ -1,9 +1,7 @@
-// Finds out when the direct link to a peer works again, while a relay carries the connection.
+// Detects that the direct link to a peer works again, while a relay carries the connection. Lives on the main loop.
 //
-// It greets the peer as a client, because a node's greeting would close the relayed connection. A
-// completed connect alone proves nothing: a proxy or a firewall may still drop the data.
-//
-// Lives on the home loop.
+// It sends a client's handshake, because a node's would close the relayed connection. A completed connect alone
+// proves nothing: a proxy or a firewall may still drop the data.
 #pragma once
 
 #include <functional>

@@ -1,14 +1,13 @@
-// Carries connections between two other nodes whose direct link is cut.
+// Carries connections between two other nodes whose direct link is cut. Peers decides which nodes may use it
+// (peers_relays.cc). Lives on the main loop.
 //
-// The dialing node sends a kRelay frame in place of its greeting. The relay connects to the target,
-// answers with an empty kRelay frame, and then copies bytes in both directions. The target sees an
-// ordinary connection, so Raft messages and forwarded requests need no routing of their own.
+// The dialing node sends a kRelay frame in place of its handshake. The relay connects to the target, answers with an
+// empty kRelay frame, and then copies bytes in both directions. The target sees an ordinary connection, so Raft
+// messages and forwarded requests need no routing of their own.
 //
 //   RL1 the relay does not read the bytes. With TLS the two ends verify each other's certificates;
 //   RL2 the relay stops reading from one side while the other side takes no bytes;
 //   RL3 a relayed connection ends when either side closes.
-//
-// Lives on the home loop. Peers decides which nodes may use it (peers_relays.cc).
 #pragma once
 
 #include <map>
@@ -20,7 +19,7 @@
 
 namespace kahuna::node {
 
-// The payload of a kRelay frame: the target's id in 8 bytes, then the sender's greeting.
+// The payload of a kRelay frame: the target's id in 8 bytes, then the sender's handshake.
 struct RelayRequest {
   NodeId target;
   Hello sender;

@@ -66,7 +66,7 @@ void read_request(const wire::Request& r, Request& request) {
   request.at = r.at() != 0 ? Timestamp(r.at()) : kLatest;
   request.age = Timestamp(r.age());
   request.again = r.again();
-  // The node may have marked the door's previous request.
+  // The node may have set these on the frontend's previous request.
   request.own = request.regroups = request.was_held = false;
   request.caller.reset();
 }
@@ -156,9 +156,9 @@ ByteView encode(const Response& r, uint64_t id, Watermark watermark,
       r.revision.value(), value, r.stamp.value(), watermark.value(), r.replayed, route, items,
       cursor, status, body, r.version.value(), r.at.value(), r.provisional, r.uncertain));
   if (b.GetSize() <= codec::kFrameBytesMax || !r.ok()) return bytes_of(b);
-  return encode(Response{.error = {ErrorCode::kTooLarge,
-                                   "the answer is longer than an answer may be; ask for less"}},
-                id, watermark, b);
+  return encode(
+      Response{.error = {ErrorCode::kTooLarge, "the reply exceeds the size limit; request less"}},
+      id, watermark, b);
 }
 
 }  // namespace kahuna::node

@@ -1,5 +1,4 @@
-// Requests and responses in native frames (schemas/wire.fbs), between clients and nodes and among
-// nodes.
+// Encodes and decodes requests and responses in native frames (schemas/wire.fbs), for clients and for forwarding.
 #pragma once
 
 #include "kahuna/node/api/request.h"
