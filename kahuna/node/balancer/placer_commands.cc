@@ -1,5 +1,4 @@
-// Admin commands (kahuna/placement/wish.h). Each reconciliation compares a command with meta, and takes its next
-// step.
+// Admin commands (kahuna/placement/wish.h). Each reconciliation compares them with meta, and takes the next step.
 #include "kahuna/node/balancer/placer.h"
 #include "kahuna/partition/position.h"
 

@@ -11,13 +11,6 @@
 #include "schemas/txn_generated.h"
 
 namespace kahuna::node {
-namespace {
-
-txn::Id id_of(const OperationId& id) {
-  return {id.client, id.sequence, id.birth.value()};
-}
-
-}  // namespace
 
 void IntentResolver::resolve(const OperationId& id, const std::string& anchor, Timestamp commit,
                              const std::vector<std::string>& keys) {
@@ -79,7 +72,7 @@ void IntentResolver::send(PartitionId partition) {
         keys.push_back(txn::CreateKey(builder, bytes));
       }
       const auto list = builder.CreateVector(keys);
-      const txn::Id name = id_of(part.txn->id);
+      const txn::Id name = txn_id_of(part.txn->id);
       all.push_back(txn::CreateSettled(builder, &name, part.txn->commit.value(), list));
       heard = std::max(heard, part.txn->commit);
     }
@@ -117,7 +110,7 @@ void IntentResolver::forget(std::vector<std::shared_ptr<Decided>> all) {
   std::vector<txn::Id> names;
   std::vector<std::string> positions;
   for (const auto& txn : all) {
-    names.push_back(id_of(txn->id));
+    names.push_back(txn_id_of(txn->id));
     positions.push_back(partition::position_of(txn->anchor));
     for (const std::string& key : txn->with_anchor)
       positions.push_back(partition::position_of(key));

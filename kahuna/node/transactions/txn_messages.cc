@@ -9,15 +9,12 @@
 #include "schemas/txn_generated.h"
 
 namespace kahuna::node {
-namespace {
 
 using partition::Verdict;
 
-txn::Id id_of(const OperationId& id) {
+txn::Id txn_id_of(const OperationId& id) {
   return {id.client, id.sequence, id.birth.value()};
 }
-
-}  // namespace
 
 TxnRef TxnRef::read(std::string_view body) {
   const auto intent = Body<txn::Intent>::read(body);
@@ -77,7 +74,7 @@ Response TxnMessages::ask(Suspend s, Request request, Time deadline) {
 
 std::optional<TxnOutcome> TxnMessages::show(Suspend s, const TxnRef& txn, Time deadline) {
   const std::string body = make_body([&](auto& builder) {
-    const txn::Id id = id_of(txn.id);
+    const txn::Id id = txn_id_of(txn.id);
     return txn::CreateShow(builder, &id);
   });
   const Response response =
@@ -98,7 +95,7 @@ std::optional<TxnOutcome> TxnMessages::decide(Suspend s, const OperationId& id,
   const std::string body = make_body([&](auto& builder) {
     flatbuffers::Offset<flatbuffers::Vector<uint8_t>> its;
     if (!note.empty()) its = present_bytes_in(builder, note);
-    const txn::Id operation = id_of(of);
+    const txn::Id operation = txn_id_of(of);
     return txn::CreateDecide(builder, commit.value(), its, of.client != 0 ? &operation : nullptr);
   });
   Request request = txn_request(partition::kDecide, id, anchor, body);
@@ -123,7 +120,7 @@ bool TxnMessages::resolve(Suspend s, const OperationId& id, const TxnOutcome& ou
     const std::string body = make_body([&](auto& builder) {
       const std::vector its{txn::CreateKey(builder, present_bytes_in(builder, key))};
       const auto list = builder.CreateVector(its);
-      const txn::Id name = id_of(id);
+      const txn::Id name = txn_id_of(id);
       const std::vector settled{txn::CreateSettled(builder, &name, outcome.commit.value(), list)};
       return txn::CreateSettle(builder, builder.CreateVector(settled));
     });
@@ -139,7 +136,7 @@ bool TxnMessages::resolve(Suspend s, const OperationId& id, const TxnOutcome& ou
 bool TxnMessages::forget(Suspend s, const OperationId& id, const std::string& anchor,
                          Time deadline) {
   const std::string body = make_body([&](auto& builder) {
-    const std::vector<txn::Id> names{id_of(id)};
+    const std::vector<txn::Id> names{txn_id_of(id)};
     return txn::CreateForget(builder, builder.CreateVectorOfStructs(names));
   });
   return ask(s, txn_request(partition::kTxnForget, id, anchor, body), deadline).ok();

@@ -11,6 +11,10 @@
 #include "runtime/backoff.h"
 #include "runtime/fiber.h"
 
+namespace kahuna::txn {
+struct Id;  // schemas/txn.fbs
+}
+
 namespace kahuna::node {
 
 // Identifies a transaction, from one of its intents or from its record.
@@ -73,6 +77,7 @@ class Regrouping {
   Backoff backoff_{Router::kPauseMin, Router::kPauseMax};
 };
 
+txn::Id txn_id_of(const OperationId& id);
 Request txn_request(partition::CommandKind kind, const OperationId& id, std::string key,
                     std::string body);
 
