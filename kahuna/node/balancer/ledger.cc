@@ -57,8 +57,8 @@ Result<Orders> read_orders(Meta& meta, const Founding& founding) {
   return orders;
 }
 
-Recording judge_recording(const partition::Map& recorded, const partition::Descriptor& reported) {
-  // The owner is the partition itself, its parent as before the split, or an heir of its absorber.
+Recording when_to_record(const partition::Map& recorded, const partition::Descriptor& reported) {
+  // The owner is the partition itself, its parent as before the split, or a successor of its absorber.
   if (reported.generation <= recorded.owner_of(reported.start).generation) return Recording::kNever;
   const bool meets_next =
       reported.end.empty() || recorded.owner_of(reported.end).start == reported.end;
@@ -108,16 +108,16 @@ void Ledger::propose(partition::Command command, Revision replaced, Callback<voi
   if (writing_.size() >= kWritesMax || !writing_.insert(key).second) return;
   command.operation = {client_, ++sequence_, std::max(meta_.watermark(), stamp_)};
   command.conditions.if_revision = replaced;
-  auto ended = [this, key, alive = std::weak_ptr<char>(alive_),
+  auto ended = [this, key,
                 written = std::move(written)](const Result<partition::Reply>& reply) mutable {
-    if (alive.expired()) return;
-    writing_.erase(key);
-    if (reply) stamp_ = std::max(stamp_, reply->stamp);
-    if (reply && reply->outcome == partition::Outcome::kDone && !reply->replayed && written)
-      written();
-    on_ended_();
+    deliver_([this, key, reply, written = std::move(written)]() mutable {
+      writing_.erase(key);
+      if (reply) stamp_ = std::max(stamp_, reply->stamp);
+      if (reply && reply->outcome == partition::Outcome::kDone && !reply->replayed && written)
+        written();
+    });
   };
-  if (!meta_.propose(std::move(command), std::move(ended))) writing_.erase(key);
+  if (!meta_.propose(std::move(command), lifetime_.guard(std::move(ended)))) writing_.erase(key);
 }
 
 }  // namespace kahuna::node

@@ -9,15 +9,12 @@
 #include "schemas/txn_generated.h"
 
 namespace kahuna::node {
-namespace {
 
 using partition::Verdict;
 
-txn::Id id_of(const OperationId& id) {
+txn::Id txn_id_of(const OperationId& id) {
   return {id.client, id.sequence, id.birth.value()};
 }
-
-}  // namespace
 
 TxnRef TxnRef::read(std::string_view body) {
   const auto intent = Body<txn::Intent>::read(body);
@@ -42,10 +39,9 @@ Request txn_request(partition::CommandKind kind, const OperationId& id, std::str
 
 Result<> Regrouping::pause(Suspend s) {
   SOMETIMES(transaction_meets_another_map);
-  const Time again = s.fibers().clock().now() + pause_;
+  const Time again = s.fibers().clock().now() + backoff_.next();
   if (again >= deadline_)
     return fail(ErrorCode::kTimeout, "a partition is being split or merged; try again in a moment");
-  pause_ = std::min(pause_ * 2, Router::kPauseMax);
   s.sleep_until(again);
   return {};
 }
@@ -78,7 +74,7 @@ Response TxnMessages::ask(Suspend s, Request request, Time deadline) {
 
 std::optional<TxnOutcome> TxnMessages::show(Suspend s, const TxnRef& txn, Time deadline) {
   const std::string body = make_body([&](auto& builder) {
-    const txn::Id id = id_of(txn.id);
+    const txn::Id id = txn_id_of(txn.id);
     return txn::CreateShow(builder, &id);
   });
   const Response response =
@@ -99,8 +95,8 @@ std::optional<TxnOutcome> TxnMessages::decide(Suspend s, const OperationId& id,
   const std::string body = make_body([&](auto& builder) {
     flatbuffers::Offset<flatbuffers::Vector<uint8_t>> its;
     if (!note.empty()) its = present_bytes_in(builder, note);
-    const txn::Id asked = id_of(of);
-    return txn::CreateDecide(builder, commit.value(), its, of.client != 0 ? &asked : nullptr);
+    const txn::Id operation = txn_id_of(of);
+    return txn::CreateDecide(builder, commit.value(), its, of.client != 0 ? &operation : nullptr);
   });
   Request request = txn_request(partition::kDecide, id, anchor, body);
   request.command.heard = commit;
@@ -112,19 +108,19 @@ std::optional<TxnOutcome> TxnMessages::decide(Suspend s, const OperationId& id,
                       .is_this_run = response.revision == partition::kThisRun};
   if (response.answer == Answer::kNotSet && response.ok())
     return TxnOutcome{.verdict = Verdict::kAborted};
-  // Only who asks for somebody else may take that for an answer (Obstacles).
+  // Only the recovery of another node's transaction may take this for an outcome (obstacles.h).
   if (response.error.code == ErrorCode::kTooOld) return TxnOutcome{};
   return std::nullopt;
 }
 
-bool TxnMessages::settle(Suspend s, const OperationId& id, const TxnOutcome& outcome,
-                         const std::vector<std::string>& keys, Time deadline) {
+bool TxnMessages::resolve(Suspend s, const OperationId& id, const TxnOutcome& outcome,
+                          const std::vector<std::string>& keys, Time deadline) {
   std::vector<Request> requests;
   for (const std::string& key : keys) {
     const std::string body = make_body([&](auto& builder) {
       const std::vector its{txn::CreateKey(builder, present_bytes_in(builder, key))};
       const auto list = builder.CreateVector(its);
-      const txn::Id name = id_of(id);
+      const txn::Id name = txn_id_of(id);
       const std::vector settled{txn::CreateSettled(builder, &name, outcome.commit.value(), list)};
       return txn::CreateSettle(builder, builder.CreateVector(settled));
     });
@@ -140,7 +136,7 @@ bool TxnMessages::settle(Suspend s, const OperationId& id, const TxnOutcome& out
 bool TxnMessages::forget(Suspend s, const OperationId& id, const std::string& anchor,
                          Time deadline) {
   const std::string body = make_body([&](auto& builder) {
-    const std::vector<txn::Id> names{id_of(id)};
+    const std::vector<txn::Id> names{txn_id_of(id)};
     return txn::CreateForget(builder, builder.CreateVectorOfStructs(names));
   });
   return ask(s, txn_request(partition::kTxnForget, id, anchor, body), deadline).ok();

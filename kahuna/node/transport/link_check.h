@@ -1,17 +1,16 @@
-// Finds out when the direct link to a peer works again, while a relay carries the connection.
+// Detects that the direct link to a peer works again, while a relay carries the connection. Lives on the main loop.
 //
-// It greets the peer as a client, because a node's greeting would close the relayed connection. A
-// completed connect alone proves nothing: a proxy or a firewall may still drop the data.
-//
-// Lives on the home loop.
+// It sends a client's handshake, because a node's would close the relayed connection. A completed connect alone
+// proves nothing: a proxy or a firewall may still drop the data.
 #pragma once
 
 #include <functional>
 #include <memory>
+#include <optional>
 #include <string>
 
 #include "net/codec/frame.h"
-#include "runtime/host.h"
+#include "runtime/timer.h"
 
 namespace kahuna::node {
 
@@ -24,7 +23,6 @@ class LinkCheck final : private codec::FrameConnection::Owner {
   // answered there, and may destroy this.
   LinkCheck(Host& host, std::string name, std::function<Address()> next_address,
             Callback<void()> on_reached);
-  ~LinkCheck() override { host_.clock->cancel(timer_); }
 
  private:
   void schedule();
@@ -38,8 +36,8 @@ class LinkCheck final : private codec::FrameConnection::Owner {
   const std::function<Address()> next_address_;
   Callback<void()> on_reached_;
   std::unique_ptr<codec::FrameConnection> connection_;
-  TimerId timer_ = 0;
-  std::shared_ptr<char> attempt_;  // expires with the attempt
+  Timer timer_{*host_.clock};
+  std::optional<Lifetime> attempt_;
 };
 
 }  // namespace kahuna::node
