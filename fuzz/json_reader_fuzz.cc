@@ -42,7 +42,7 @@ void check_field(const Reader& in, std::string_view name) {
   const auto same = Reader::parse(Object().number(name, number).json());
   CHECK(same && same->long_integer(name) == number && same->wrong().empty());
   if (number >= 0) CHECK_EQ(in.natural(name), same->natural(name));
-  const original::Moment moment = in.moment(name);
+  const compat::Moment moment = in.moment(name);
   const auto again = Reader::parse(Object().moment(name, moment).json());
   CHECK(again && again->moment(name) == moment && again->wrong().empty());
   (void)in.truth(name);

@@ -73,12 +73,12 @@ void check_cut(std::string_view bytes, const Fields& whole, RandomStream& cuts) 
 void check_entry(const Fields& request) {
   constexpr RequestNumbers kRequest{.durability = 6, .operation = 10, .revision = 5, .at = 7};
   constexpr EntryNumbers kReply{.type = 2, .key = 1, .value = 3, .revision = 4, .modified = 11};
-  const original::Read read = read_read(request, kRequest);
-  const original::Key key = read_key(request, kRequest);
+  const compat::Read read = read_read(request, kRequest);
+  const compat::Key key = read_key(request, kRequest);
   CHECK(read.key == key.key && read.ephemeral == key.ephemeral);
-  const original::Bounds bounds = read_bounds(request);
+  const compat::Bounds bounds = read_bounds(request);
   CHECK(bounds.prefix == read.key);
-  const original::Entry entry{
+  const compat::Entry entry{
       .key = key.key, .value = bounds.end, .revision = read.revision, .modified = read.at};
   const std::string bytes = written(entry, kReply);
   const Fields reply(bytes);

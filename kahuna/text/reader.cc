@@ -177,7 +177,7 @@ uint64_t Reader::natural(std::string_view name) const {
   complain(name, "a whole number of 0 or more");
   return 0;
 }
-original::Moment Reader::moment(std::string_view name) const {
+compat::Moment Reader::moment(std::string_view name) const {
   const auto* value = static_cast<const json::value*>(find(name));
   if (!value) return {};
   if (!value->is_object()) {

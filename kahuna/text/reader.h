@@ -32,7 +32,7 @@ class Reader {
   int32_t integer(std::string_view name, int32_t absent = 0) const;
   int64_t long_integer(std::string_view name, int64_t absent = 0) const;
   uint64_t natural(std::string_view name) const;
-  original::Moment moment(std::string_view name) const;
+  compat::Moment moment(std::string_view name) const;
   std::vector<int64_t> integers(std::string_view name) const;
   std::vector<std::string> texts(std::string_view name) const;
   // Nothing: absent or null.

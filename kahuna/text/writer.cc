@@ -82,7 +82,7 @@ Object& Object::key(std::string_view value) {
 Object& Object::bytes(std::string_view name, const std::optional<std::string>& value) {
   return value ? raw(name, "\"" + to_base64(*value) + "\"") : null(name);
 }
-Object& Object::moment(std::string_view name, const original::Moment& value) {
+Object& Object::moment(std::string_view name, const compat::Moment& value) {
   std::string& out = begin(name);
   out += "{\"n\":";
   out += std::to_string(value.node);

@@ -32,7 +32,7 @@ class Object {
   Object& null(std::string_view name) { return raw(name, "null"); }
   // In base64; nothing: null.
   Object& bytes(std::string_view name, const std::optional<std::string>& value);
-  Object& moment(std::string_view name, const original::Moment& value);
+  Object& moment(std::string_view name, const compat::Moment& value);
   // JSON already.
   Object& raw(std::string_view name, std::string_view json) {
     begin(name) += json;

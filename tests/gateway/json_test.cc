@@ -58,7 +58,7 @@ TEST(RestWriter, GoesThereAndBack) {
         Object().bytes("value", bytes).moment("at", {3, 1700000000000, 9}).json();
     const Reader in = read(text);
     EXPECT_EQ(in.bytes("value"), bytes);
-    EXPECT_EQ(in.moment("at"), (original::Moment{3, 1700000000000, 9}));
+    EXPECT_EQ(in.moment("at"), (compat::Moment{3, 1700000000000, 9}));
     EXPECT_EQ(in.wrong(), "");
   }
 }

@@ -2,7 +2,7 @@
 
 #include <gtest/gtest.h>
 
-namespace kahuna::gateway::original {
+namespace kahuna::gateway::compat {
 namespace {
 
 Set example() {
@@ -60,4 +60,4 @@ TEST(Pack, BelievesNoLength) {
 }
 
 }  // namespace
-}  // namespace kahuna::gateway::original
+}  // namespace kahuna::gateway::compat

@@ -4,7 +4,7 @@
 
 #include <bit>
 
-namespace kahuna::gateway::original {
+namespace kahuna::gateway::compat {
 namespace {
 
 constexpr int64_t kMs = 1'760'000'000'123;
@@ -46,4 +46,4 @@ TEST(SessionId, NamesAnotherOperationForAnotherSession) {
 }
 
 }  // namespace
-}  // namespace kahuna::gateway::original
+}  // namespace kahuna::gateway::compat

@@ -10,7 +10,7 @@
 #include "kahuna/gateway/compat/sessions.h"
 #include "tests/node/txn_node.h"
 
-namespace kahuna::gateway::original {
+namespace kahuna::gateway::compat {
 namespace {
 
 using Contents = std::map<std::string, std::string>;
@@ -367,4 +367,4 @@ TEST(Buckets, AnUncertainListingThatHasChangedIsReadAgain) {
 }
 
 }  // namespace
-}  // namespace kahuna::gateway::original
+}  // namespace kahuna::gateway::compat

@@ -5,7 +5,7 @@
 
 #include "runtime/probe.h"
 
-namespace kahuna::gateway::original {
+namespace kahuna::gateway::compat {
 
 Result<Timestamp> Asking::now(Suspend s) {
   node::Request request;
@@ -42,4 +42,4 @@ bool is_locked(const node::Response& response) {
   return response.ok() && response.answer == node::Answer::kNotSet && response.body == "locked";
 }
 
-}  // namespace kahuna::gateway::original
+}  // namespace kahuna::gateway::compat

@@ -9,7 +9,7 @@
 #include "kahuna/gateway/server/requests.h"
 #include "kahuna/txn/timeline.h"
 
-namespace kahuna::gateway::original {
+namespace kahuna::gateway::compat {
 
 class Asking : public Requests {
  public:
@@ -42,4 +42,4 @@ inline Moment moment_of(Timestamp version) {
 Type type_of(const Error& error, bool writes);
 bool is_locked(const node::Response& response);
 
-}  // namespace kahuna::gateway::original
+}  // namespace kahuna::gateway::compat

@@ -2,7 +2,7 @@
 
 #include <utility>
 
-namespace kahuna::gateway::original {
+namespace kahuna::gateway::compat {
 
 void FailedReaders::add(std::string user, std::string first_key, txn::Restart restart, Time now) {
   size_t bytes = first_key.size();
@@ -28,4 +28,4 @@ void FailedReaders::trim(Time now) {
   }
 }
 
-}  // namespace kahuna::gateway::original
+}  // namespace kahuna::gateway::compat

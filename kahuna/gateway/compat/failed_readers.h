@@ -12,7 +12,7 @@
 
 #include "kahuna/txn/attempt.h"
 
-namespace kahuna::gateway::original {
+namespace kahuna::gateway::compat {
 
 class FailedReaders {
  public:
@@ -36,4 +36,4 @@ class FailedReaders {
   size_t bytes_ = 0;
 };
 
-}  // namespace kahuna::gateway::original
+}  // namespace kahuna::gateway::compat

@@ -8,7 +8,7 @@
 #include "kahuna/partition/position.h"
 #include "runtime/probe.h"
 
-namespace kahuna::gateway::original {
+namespace kahuna::gateway::compat {
 namespace {
 
 class Guarded final : public Operations {
@@ -248,4 +248,4 @@ std::shared_ptr<Operations> guarded(std::shared_ptr<Operations> operations,
   return std::make_shared<Guarded>(std::move(operations), std::move(admission), refusal);
 }
 
-}  // namespace kahuna::gateway::original
+}  // namespace kahuna::gateway::compat

@@ -4,7 +4,7 @@
 #include "kahuna/gateway/compat/operations.h"
 #include "kahuna/gateway/server/admission.h"
 
-namespace kahuna::gateway::original {
+namespace kahuna::gateway::compat {
 
 enum class Refusal : uint8_t {
   kEndsTheCall,
@@ -17,4 +17,4 @@ std::shared_ptr<Operations> guarded(std::shared_ptr<Operations> operations,
                                     std::shared_ptr<http::Admission> admission,
                                     Refusal refusal = Refusal::kEndsTheCall);
 
-}  // namespace kahuna::gateway::original
+}  // namespace kahuna::gateway::compat

@@ -16,7 +16,7 @@
 
 #include "kahuna/gateway/compat/parts.h"
 
-namespace kahuna::gateway::original {
+namespace kahuna::gateway::compat {
 namespace {
 
 constexpr std::string_view kPrefix = "history:";
@@ -198,4 +198,4 @@ HistoryReply hold_history(Asking& asking, Suspend s, const HistoryWish& wish) {
   return Holds(asking, s, wish).carry_out();
 }
 
-}  // namespace kahuna::gateway::original
+}  // namespace kahuna::gateway::compat

@@ -8,7 +8,7 @@
 
 #include "kahuna/gateway/compat/asking.h"
 
-namespace kahuna::gateway::original {
+namespace kahuna::gateway::compat {
 
 struct HistoryWish {
   enum class What : uint8_t { kAcquire = 0, kRenew = 1, kRelease = 2, kList = 3 };
@@ -31,4 +31,4 @@ struct HistoryReply {
 
 HistoryReply hold_history(Asking& asking, Suspend s, const HistoryWish& wish);
 
-}  // namespace kahuna::gateway::original
+}  // namespace kahuna::gateway::compat

@@ -14,7 +14,7 @@
 #include "schemas/keys_generated.h"
 #include "schemas/tables.h"
 
-namespace kahuna::gateway::original {
+namespace kahuna::gateway::compat {
 namespace {
 
 constexpr std::string_view kHolds = "__kahuna:hold/";  // kahuna/node/clock/horizon.h
@@ -128,4 +128,4 @@ Floor find_floor(Asking& asking, Suspend s) {
   return floor;
 }
 
-}  // namespace kahuna::gateway::original
+}  // namespace kahuna::gateway::compat

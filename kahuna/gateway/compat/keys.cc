@@ -8,7 +8,7 @@
 #include "schemas/body.h"
 #include "schemas/keys_generated.h"
 
-namespace kahuna::gateway::original {
+namespace kahuna::gateway::compat {
 namespace {
 
 using node::Answer;
@@ -192,4 +192,4 @@ Entry extend_key(Asking& asking, Suspend s, const Key& key, int64_t expires_ms) 
   return entry;
 }
 
-}  // namespace kahuna::gateway::original
+}  // namespace kahuna::gateway::compat

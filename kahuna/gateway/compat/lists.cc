@@ -11,7 +11,7 @@
 #include "schemas/keys_generated.h"
 #include "schemas/tables.h"
 
-namespace kahuna::gateway::original {
+namespace kahuna::gateway::compat {
 namespace {
 
 using node::Request;
@@ -268,4 +268,4 @@ Page list_prefix(Asking& asking, Suspend s, const Read& prefix) {
   }
 }
 
-}  // namespace kahuna::gateway::original
+}  // namespace kahuna::gateway::compat

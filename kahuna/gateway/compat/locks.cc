@@ -8,7 +8,7 @@
 #include "schemas/locks_generated.h"
 #include "schemas/tables.h"
 
-namespace kahuna::gateway::original {
+namespace kahuna::gateway::compat {
 namespace {
 
 using node::Answer;
@@ -87,4 +87,4 @@ LockReply show_lock(Asking& asking, Suspend s, const Lock& lock) {
           .expires = asking.expiry(holder.left_ms())};
 }
 
-}  // namespace kahuna::gateway::original
+}  // namespace kahuna::gateway::compat

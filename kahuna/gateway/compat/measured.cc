@@ -8,7 +8,7 @@
 #include "kahuna/gateway/compat/history.h"
 #include "kahuna/gateway/compat/routing.h"
 
-namespace kahuna::gateway::original {
+namespace kahuna::gateway::compat {
 namespace {
 
 using node::Ending;
@@ -196,4 +196,4 @@ std::unique_ptr<Operations> measured(std::shared_ptr<Operations> operations, nod
   return std::make_unique<Measured>(std::move(operations), meter, std::move(protocol));
 }
 
-}  // namespace kahuna::gateway::original
+}  // namespace kahuna::gateway::compat

@@ -8,7 +8,7 @@
 #include "kahuna/gateway/compat/relay.h"
 #include "kahuna/gateway/compat/routing.h"
 
-namespace kahuna::gateway::original {
+namespace kahuna::gateway::compat {
 namespace {
 
 class Original final : public Operations {
@@ -100,12 +100,12 @@ class Original final : public Operations {
     return begin_hold(asking_, s, holder, at, lease_ms);
   }
   Hold renew_hold(Suspend s, const std::string& id, int64_t lease_ms) override {
-    return original::renew_hold(asking_, s, id, lease_ms);
+    return compat::renew_hold(asking_, s, id, lease_ms);
   }
   Hold release_hold(Suspend s, const std::string& id) override { return end_hold(asking_, s, id); }
   Floor floor(Suspend s) override { return find_floor(asking_, s); }
   HistoryReply hold_history(Suspend s, const HistoryWish& wish) override {
-    return original::hold_history(asking_, s, wish);
+    return compat::hold_history(asking_, s, wish);
   }
 
   Routing find_routing(const std::string& space) override { return route_space(asking_, space); }
@@ -153,4 +153,4 @@ std::unique_ptr<Operations> make_operations(Host& host, Fibers& fibers, node::Se
   return std::make_unique<Original>(host, fibers, service);
 }
 
-}  // namespace kahuna::gateway::original
+}  // namespace kahuna::gateway::compat

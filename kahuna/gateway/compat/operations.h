@@ -23,7 +23,7 @@ class Caller;
 class Service;
 }  // namespace kahuna::node
 
-namespace kahuna::gateway::original {
+namespace kahuna::gateway::compat {
 
 enum class Type : uint8_t {
   kSet = 0,
@@ -290,4 +290,4 @@ class Operations {
 
 std::unique_ptr<Operations> make_operations(Host& host, Fibers& fibers, node::Service& service);
 
-}  // namespace kahuna::gateway::original
+}  // namespace kahuna::gateway::compat

@@ -10,7 +10,7 @@
 #include "schemas/tables.h"
 #include "schemas/txn_generated.h"
 
-namespace kahuna::gateway::original {
+namespace kahuna::gateway::compat {
 namespace {
 
 constexpr uint8_t kUnlock = 50;  // kahuna/partition/kinds.cc
@@ -42,4 +42,4 @@ End end_orphan(Asking& asking, Suspend s, const Within& session, const std::stri
           .committed = is_committed ? moment_of((*said)->version) : Moment()};
 }
 
-}  // namespace kahuna::gateway::original
+}  // namespace kahuna::gateway::compat

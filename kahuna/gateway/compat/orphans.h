@@ -8,7 +8,7 @@
 
 #include "kahuna/gateway/compat/asking.h"
 
-namespace kahuna::gateway::original {
+namespace kahuna::gateway::compat {
 
 // The anchor's note of a session that was given up so.
 inline constexpr std::string_view kGivenUp = "given up";
@@ -16,4 +16,4 @@ inline constexpr std::string_view kGivenUp = "given up";
 // kCommitted, or kAborted. kErrored: the anchor does not answer, or does not remember so much any more.
 End end_orphan(Asking& asking, Suspend s, const Within& session, const std::string& anchor);
 
-}  // namespace kahuna::gateway::original
+}  // namespace kahuna::gateway::compat

@@ -12,7 +12,7 @@
 
 #include "kahuna/gateway/compat/operations.h"
 
-namespace kahuna::gateway::original {
+namespace kahuna::gateway::compat {
 
 inline constexpr uint64_t kPackVersion = 2;
 
@@ -131,4 +131,4 @@ class Unpacker {
   std::string_view left_;
 };
 
-}  // namespace kahuna::gateway::original
+}  // namespace kahuna::gateway::compat

@@ -8,7 +8,7 @@
 #include "kahuna/gateway/compat/asking.h"
 #include "kahuna/txn/asks.h"
 
-namespace kahuna::gateway::original {
+namespace kahuna::gateway::compat {
 
 Entry set_key(Asking& asking, Suspend s, const Set& set);
 Entry read_key(Asking& asking, Suspend s, const Read& read, bool only_asks);
@@ -73,4 +73,4 @@ struct Cursor {
 std::string write_cursor(const Cursor& cursor);
 std::optional<Cursor> read_cursor(std::string_view text);
 
-}  // namespace kahuna::gateway::original
+}  // namespace kahuna::gateway::compat

@@ -6,7 +6,7 @@
 #include "kahuna/gateway/compat/routing.h"
 #include "kahuna/partition/position.h"
 
-namespace kahuna::gateway::original {
+namespace kahuna::gateway::compat {
 namespace {
 
 bool is_refusal(const Error& error) {
@@ -148,4 +148,4 @@ Placements find_placements(Suspend s, Operations& operations, const std::string&
   return all;
 }
 
-}  // namespace kahuna::gateway::original
+}  // namespace kahuna::gateway::compat

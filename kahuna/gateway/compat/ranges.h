@@ -6,7 +6,7 @@
 
 #include "kahuna/gateway/compat/routing.h"
 
-namespace kahuna::gateway::original {
+namespace kahuna::gateway::compat {
 
 struct RangeChange {
   std::string status, reason = {};
@@ -49,4 +49,4 @@ struct Placements {
 // `self` is the name of this node.
 Placements find_placements(Suspend s, Operations& operations, const std::string& self);
 
-}  // namespace kahuna::gateway::original
+}  // namespace kahuna::gateway::compat

@@ -8,7 +8,7 @@
 #include "kahuna/gateway/compat/pack.h"
 #include "kahuna/gateway/compat/session_id.h"
 
-namespace kahuna::gateway::original {
+namespace kahuna::gateway::compat {
 namespace {
 
 // The requests to a session, each with its arguments and the type of its answer.
@@ -228,4 +228,4 @@ Page Relay::range(Suspend s, const Range& range) {
   return carry_out(s, AskRange{range});
 }
 
-}  // namespace kahuna::gateway::original
+}  // namespace kahuna::gateway::compat

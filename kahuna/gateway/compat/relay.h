@@ -8,7 +8,7 @@
 
 #include "kahuna/gateway/compat/sessions.h"
 
-namespace kahuna::gateway::original {
+namespace kahuna::gateway::compat {
 
 class Relay {
  public:
@@ -44,4 +44,4 @@ class Relay {
   std::vector<uint64_t> nodes_;  // of the cluster, as far as this one has asked
 };
 
-}  // namespace kahuna::gateway::original
+}  // namespace kahuna::gateway::compat

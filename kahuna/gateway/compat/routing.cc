@@ -8,7 +8,7 @@
 #include "kahuna/partition/position.h"
 #include "runtime/hash.h"
 
-namespace kahuna::gateway::original {
+namespace kahuna::gateway::compat {
 namespace {
 
 // The first key at or behind a bound, which may be shorter than any position of a key.
@@ -44,4 +44,4 @@ Routing route_space(Asking& asking, const std::string& space) {
   return routing;
 }
 
-}  // namespace kahuna::gateway::original
+}  // namespace kahuna::gateway::compat

@@ -9,7 +9,7 @@
 
 #include "kahuna/gateway/compat/asking.h"
 
-namespace kahuna::gateway::original {
+namespace kahuna::gateway::compat {
 
 struct Routing {
   // The hash is XXH3 with 64 bits, of a key's text before its last '/'. Clients of the first Kahuna know another one,
@@ -31,4 +31,4 @@ struct Routing {
 
 Routing route_space(Asking& asking, const std::string& space);
 
-}  // namespace kahuna::gateway::original
+}  // namespace kahuna::gateway::compat

@@ -5,7 +5,7 @@
 #include "schemas/scripts_generated.h"
 #include "schemas/tables.h"
 
-namespace kahuna::gateway::original {
+namespace kahuna::gateway::compat {
 namespace {
 
 // After a conflict the script is run again for so long, and this often: clients want to hear of it soon.
@@ -70,4 +70,4 @@ ScriptReply run_script(Asking& asking, Suspend s, const Script& script) {
   }
 }
 
-}  // namespace kahuna::gateway::original
+}  // namespace kahuna::gateway::compat

@@ -10,7 +10,7 @@
 #include "schemas/body.h"
 #include "schemas/sequences_generated.h"
 
-namespace kahuna::gateway::original {
+namespace kahuna::gateway::compat {
 namespace {
 
 using node::Answer;
@@ -173,4 +173,4 @@ SequenceReply take_values(Asking& asking, Suspend s, const std::string& given, i
           .count = count};
 }
 
-}  // namespace kahuna::gateway::original
+}  // namespace kahuna::gateway::compat

@@ -7,7 +7,7 @@
 #include "kahuna/partition/state_machine.h"
 #include "runtime/probe.h"
 
-namespace kahuna::gateway::original {
+namespace kahuna::gateway::compat {
 namespace {
 
 const txn::TransactionOptions kOneAttempt{.runs_once = true};
@@ -279,4 +279,4 @@ Page Session::range(Suspend s, const Range& range) {
   return page;
 }
 
-}  // namespace kahuna::gateway::original
+}  // namespace kahuna::gateway::compat

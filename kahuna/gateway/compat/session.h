@@ -19,7 +19,7 @@
 #include "kahuna/txn/attempt.h"
 #include "runtime/sync.h"
 
-namespace kahuna::gateway::original {
+namespace kahuna::gateway::compat {
 
 class Session {
  public:
@@ -115,4 +115,4 @@ class Session {
   std::map<std::tuple<std::string, std::string, std::string>, std::vector<txn::Item>> first_scans_;
 };
 
-}  // namespace kahuna::gateway::original
+}  // namespace kahuna::gateway::compat

@@ -6,7 +6,7 @@
 #include "kahuna/node/routing/router_asks.h"
 #include "kahuna/partition/kinds.h"
 
-namespace kahuna::gateway::original {
+namespace kahuna::gateway::compat {
 
 void SessionAsks::ask(txn::Request request, Callback<void(Result<txn::Reply>)> done) {
   const auto kind = partition::CommandKind(request.kind);
@@ -24,4 +24,4 @@ void SessionAsks::ask(txn::Request request, Callback<void(Result<txn::Reply>)> d
   asks.ask(std::move(request), std::move(done));
 }
 
-}  // namespace kahuna::gateway::original
+}  // namespace kahuna::gateway::compat

@@ -4,7 +4,7 @@
 #include "kahuna/gateway/compat/asking.h"
 #include "kahuna/txn/asks.h"
 
-namespace kahuna::gateway::original {
+namespace kahuna::gateway::compat {
 
 class SessionAsks final : public txn::Asks {
  public:
@@ -31,4 +31,4 @@ class SessionAsks final : public txn::Asks {
   bool passes_locks_ = false;
 };
 
-}  // namespace kahuna::gateway::original
+}  // namespace kahuna::gateway::compat

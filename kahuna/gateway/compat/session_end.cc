@@ -10,7 +10,7 @@
 #include "schemas/tables.h"
 #include "schemas/txn_generated.h"
 
-namespace kahuna::gateway::original {
+namespace kahuna::gateway::compat {
 namespace {
 
 constexpr uint8_t kLock = 49, kUnlockAtEnd = 50;  // kahuna/partition/kinds.cc
@@ -223,4 +223,4 @@ void Session::write_behind(Suspend s) {
   }
 }
 
-}  // namespace kahuna::gateway::original
+}  // namespace kahuna::gateway::compat

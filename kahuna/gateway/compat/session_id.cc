@@ -5,7 +5,7 @@
 
 #include "runtime/hash.h"
 
-namespace kahuna::gateway::original {
+namespace kahuna::gateway::compat {
 namespace {
 
 constexpr int kNodeBits = 12, kCountBits = 10, kMantissaBits = 36, kBirthBits = 41;
@@ -65,4 +65,4 @@ Moment session_of(uint64_t number, uint64_t client) {
   return with_birth(session, lowest(client, kBirthBits));
 }
 
-}  // namespace kahuna::gateway::original
+}  // namespace kahuna::gateway::compat

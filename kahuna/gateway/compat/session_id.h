@@ -15,7 +15,7 @@
 #include "kahuna/gateway/compat/operations.h"
 #include "runtime/ids.h"
 
-namespace kahuna::gateway::original {
+namespace kahuna::gateway::compat {
 
 inline constexpr uint32_t kSessionsAtOnceMax = 1'000;  // that a node begins within one millisecond
 
@@ -29,4 +29,4 @@ OperationId operation_of(const Moment& session, const std::string& coordinator_k
 uint64_t number_of(const Moment& session);
 Moment session_of(uint64_t number, uint64_t client);
 
-}  // namespace kahuna::gateway::original
+}  // namespace kahuna::gateway::compat

@@ -10,7 +10,7 @@
 #include "runtime/hash.h"
 #include "runtime/probe.h"
 
-namespace kahuna::gateway::original {
+namespace kahuna::gateway::compat {
 namespace {
 
 auto key_of(const Moment& id) {
@@ -268,4 +268,4 @@ Page Sessions::range(Suspend s, const Range& range) {
                          [&](Session& session) { return session.range(s, range); });
 }
 
-}  // namespace kahuna::gateway::original
+}  // namespace kahuna::gateway::compat

@@ -21,7 +21,7 @@
 #include "kahuna/gateway/compat/parts.h"
 #include "runtime/timer.h"
 
-namespace kahuna::gateway::original {
+namespace kahuna::gateway::compat {
 
 class Session;
 
@@ -82,8 +82,8 @@ class Sessions {
   std::map<Id, Shared> sessions_;
   std::deque<std::pair<Id, Time>> ended_;
   Alarm sweep_;  // armed while a session has not ended
-  Moment last_;        // session's id
+  Moment last_;  // session's id
   int32_t own_number_ = 0;
 };
 
-}  // namespace kahuna::gateway::original
+}  // namespace kahuna::gateway::compat

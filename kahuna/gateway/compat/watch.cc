@@ -14,7 +14,7 @@
 #include "schemas/tables.h"
 #include "schemas/watch_generated.h"
 
-namespace kahuna::gateway::original {
+namespace kahuna::gateway::compat {
 namespace {
 
 constexpr size_t kUnsentMax = size_t{1} << 20;
@@ -184,4 +184,4 @@ void run_watch(Suspend s, node::Service& service, const Watch& watch, Watcher& w
   Run(s, service, watch, watcher).run();
 }
 
-}  // namespace kahuna::gateway::original
+}  // namespace kahuna::gateway::compat

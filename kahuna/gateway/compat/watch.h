@@ -15,7 +15,7 @@
 #include "kahuna/gateway/compat/operations.h"
 #include "kahuna/gateway/server/admission.h"
 
-namespace kahuna::gateway::original {
+namespace kahuna::gateway::compat {
 
 // A watch over HTTP or gRPC ends when its node has failed to serve it for so long. An election takes less.
 inline constexpr Duration kWatchOutageMax = Duration::seconds(5);
@@ -65,4 +65,4 @@ class Watcher {
 // Runs until the watch has ended, or nobody is there any more.
 void run_watch(Suspend s, node::Service& service, const Watch& watch, Watcher& watcher);
 
-}  // namespace kahuna::gateway::original
+}  // namespace kahuna::gateway::compat

@@ -171,7 +171,7 @@ class Batch final : public Handler, public std::enable_shared_from_this<Batch> {
 
   Scheduler& scheduler_;
   Fibers& fibers_;
-  const std::shared_ptr<original::Operations> operations_;
+  const std::shared_ptr<compat::Operations> operations_;
   const std::shared_ptr<Line> line_;
   const Service& service_;
   MemoryCharge replies_;        // for waiting_

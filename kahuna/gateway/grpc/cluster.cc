@@ -11,7 +11,7 @@
 namespace kahuna::gateway::grpc {
 namespace {
 
-using original::Operations;
+using compat::Operations;
 using rest::Reader;
 
 enum Role : uint8_t { kLearner = 0, kVoter = 1, kNotMember = 3 };
@@ -64,24 +64,24 @@ std::string membership(Suspend s, Operations& operations, const Fields&) {
 
 std::string placement(Suspend s, Operations& operations, const Fields&) {
   const Status status(s, operations);
-  original::Placements all;
-  if (status.is_serving) all = original::find_placements(s, operations, status.name);
+  compat::Placements all;
+  if (status.is_serving) all = compat::find_placements(s, operations, status.name);
   Writer reply;
   reply.number(1, all.factor).number(2, all.balances).number(3, all.is_known);
-  for (const original::Placements::Partition& each : all.partitions) {
+  for (const compat::Placements::Partition& each : all.partitions) {
     Writer its;
     its.number(1, each.id).text(2, "Active").number(3, each.generation);
-    for (const original::Placements::Replica& replica : each.replicas)
+    for (const compat::Placements::Replica& replica : each.replicas)
       its.message(6, Writer().text(1, replica.endpoint).number(2, int64_t(replica.role)).take());
     reply.message(6, its.number(4, each.factor).number(5, each.is_hosted).take());
   }
   return reply.text(4, status.endpoint).number(5, all.hosted).take();
 }
 
-std::string space_message(const std::string& space, const original::Routing& routing) {
+std::string space_message(const std::string& space, const compat::Routing& routing) {
   Writer its;
   its.text(1, space).text(2, "KeyRange");
-  for (const original::Routing::Range& range : routing.ranges)
+  for (const compat::Routing::Range& range : routing.ranges)
     its.message(3, Writer()
                        .optional_text(1, range.start)
                        .optional_text(2, range.end)
@@ -95,8 +95,8 @@ std::string ranges(Suspend s, Operations& operations, const Fields& request) {
   const Status status(s, operations);
   Writer reply;
   const auto all =
-      status.is_serving ? original::list_ranges(s, operations, request.text(1)) : std::nullopt;
-  for (const auto& [space, routing] : all.value_or(original::SpaceRanges()))
+      status.is_serving ? compat::list_ranges(s, operations, request.text(1)) : std::nullopt;
+  for (const auto& [space, routing] : all.value_or(compat::SpaceRanges()))
     reply.message(3, space_message(space, routing));
   return reply.number(1, all.has_value()).text(2, status.endpoint).take();
 }
@@ -104,11 +104,11 @@ std::string ranges(Suspend s, Operations& operations, const Fields& request) {
 std::string routing_metadata(Suspend s, Operations& operations, const Fields& request) {
   const Status status(s, operations);
   const std::string space = request.text(1);
-  const original::Routing routing = operations.find_routing(space);
+  const compat::Routing routing = operations.find_routing(space);
   Writer reply;
   reply.number(1, status.is_serving)
       .number(2, 1)
-      .text(3, original::Routing::kHashAlgorithm)
+      .text(3, compat::Routing::kHashAlgorithm)
       .text(4, "/")
       .text(7, std::string(partition::kSequencePrefix) + "{0}")
       .text(8, partition::kReservedPrefix)
@@ -116,7 +116,7 @@ std::string routing_metadata(Suspend s, Operations& operations, const Fields& re
       .number(10, routing.version)
       .number(11, 1);
   if (!space.empty()) reply.message(12, space_message(space, routing));
-  for (const original::Routing::Leader& leader : routing.leaders)
+  for (const compat::Routing::Leader& leader : routing.leaders)
     reply.message(13, Writer().number(1, leader.partition).text(2, leader.endpoint).take());
   return reply.take();
 }
@@ -124,7 +124,7 @@ std::string routing_metadata(Suspend s, Operations& operations, const Fields& re
 // The reply has the routing mode in field `kMode`, then the number of ranges and the reason.
 template <auto kChange, Number kMode>
 std::string change_space(Suspend, Operations& operations, const Fields& request) {
-  const original::RangeChange change = kChange(operations, request.text(1));
+  const compat::RangeChange change = kChange(operations, request.text(1));
   return Writer()
       .number(1, change.success)
       .text(2, change.status)
@@ -135,7 +135,7 @@ std::string change_space(Suspend, Operations& operations, const Fields& request)
 }
 
 std::string split_range(Suspend s, Operations& operations, const Fields& request) {
-  const auto change = original::split_space(s, operations, request.text(1), request.text(2));
+  const auto change = compat::split_space(s, operations, request.text(1), request.text(2));
   return Writer()
       .number(1, change.success)
       .text(2, change.status)
@@ -147,7 +147,7 @@ std::string split_range(Suspend s, Operations& operations, const Fields& request
 }
 
 std::string merge_ranges(Suspend s, Operations& operations, const Fields&) {
-  const auto change = original::merge_spaces(s, operations);
+  const auto change = compat::merge_spaces(s, operations);
   return Writer()
       .number(1, change.success)
       .text(2, change.status)
@@ -158,7 +158,7 @@ std::string merge_ranges(Suspend s, Operations& operations, const Fields&) {
 }
 
 std::string set_replication_factor(Suspend s, Operations& operations, const Fields& request) {
-  const auto change = original::set_factor(s, operations, request.small(1), request.small(2));
+  const auto change = compat::set_factor(s, operations, request.small(1), request.small(2));
   return Writer()
       .number(1, change.success)
       .text(2, change.status)
@@ -175,8 +175,8 @@ constexpr Method kClusterMethods[] = {{"GetMembership", membership},
                                       {"SetReplicationFactor", set_replication_factor},
                                       {"GetRoutingMetadata", routing_metadata}};
 constexpr Method kKeyRangeMethods[] = {
-    {"RegisterKeyRange", change_space<original::register_space, 4>},
-    {"RemoveKeyRange", change_space<original::unregister_space, 3>}};
+    {"RegisterKeyRange", change_space<compat::register_space, 4>},
+    {"RemoveKeyRange", change_space<compat::unregister_space, 3>}};
 
 }  // namespace
 

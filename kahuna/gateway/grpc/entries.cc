@@ -2,10 +2,10 @@
 
 namespace kahuna::gateway::grpc {
 
-using original::Type;
+using compat::Type;
 
-original::Within read_within(const Fields& request, const RequestNumbers& numbers) {
-  original::Within within{.session = request.moment(numbers.session)};
+compat::Within read_within(const Fields& request, const RequestNumbers& numbers) {
+  compat::Within within{.session = request.moment(numbers.session)};
   if (numbers.operation == 0) return within;
   within.coordinator_key = request.text(numbers.operation);
   within.operation_high = static_cast<uint64_t>(request.number(numbers.operation + 1));
@@ -13,13 +13,13 @@ original::Within read_within(const Fields& request, const RequestNumbers& number
   return within;
 }
 
-original::Key read_key(const Fields& request, const RequestNumbers& numbers) {
+compat::Key read_key(const Fields& request, const RequestNumbers& numbers) {
   return {.key = request.text(numbers.key),
           .ephemeral = is_ephemeral(request, numbers.durability),
           .within = read_within(request, numbers)};
 }
 
-original::Read read_read(const Fields& request, const RequestNumbers& numbers) {
+compat::Read read_read(const Fields& request, const RequestNumbers& numbers) {
   return {.key = request.text(numbers.key),
           .revision = numbers.revision ? request.number(numbers.revision) : -1,
           .at = request.moment(numbers.at),
@@ -27,7 +27,7 @@ original::Read read_read(const Fields& request, const RequestNumbers& numbers) {
           .within = read_within(request, numbers)};
 }
 
-original::Bounds read_bounds(const Fields& request) {
+compat::Bounds read_bounds(const Fields& request) {
   return {.prefix = request.text(4),
           .start = request.optional_text(5),
           .end = request.optional_text(7),
@@ -35,7 +35,7 @@ original::Bounds read_bounds(const Fields& request) {
           .end_inclusive = request.flag(8)};
 }
 
-void write(Writer& reply, const original::Entry& entry, const EntryNumbers& numbers) {
+void write(Writer& reply, const compat::Entry& entry, const EntryNumbers& numbers) {
   const bool is_set = entry.type == Type::kGot || entry.type == Type::kExists;
   reply.number(numbers.type, number_of(entry.type))
       .text(numbers.key, entry.key)
@@ -47,7 +47,7 @@ void write(Writer& reply, const original::Entry& entry, const EntryNumbers& numb
       .number(numbers.durability, entry.ephemeral ? 0 : 1);
 }
 
-std::string written(const original::Entry& entry, const EntryNumbers& numbers) {
+std::string written(const compat::Entry& entry, const EntryNumbers& numbers) {
   Writer reply;
   write(reply, entry, numbers);
   return reply.take();

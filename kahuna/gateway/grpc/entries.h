@@ -11,11 +11,11 @@ namespace kahuna::gateway::grpc {
 struct RequestNumbers {
   Number key = 4, durability = 0, session = 1, operation = 0, revision = 0, at = 0;
 };
-original::Within read_within(const Fields& request, const RequestNumbers& numbers);
-original::Key read_key(const Fields& request, const RequestNumbers& numbers);
-original::Read read_read(const Fields& request, const RequestNumbers& numbers);
+compat::Within read_within(const Fields& request, const RequestNumbers& numbers);
+compat::Key read_key(const Fields& request, const RequestNumbers& numbers);
+compat::Read read_read(const Fields& request, const RequestNumbers& numbers);
 // From the prefix at 4 to EndInclusive at 8.
-original::Bounds read_bounds(const Fields& request);
+compat::Bounds read_bounds(const Fields& request);
 inline bool is_ephemeral(const Fields& request, Number durability) {
   return request.number(durability) == 0;
 }
@@ -25,14 +25,14 @@ struct EntryNumbers {
   Number type = 0, key = 0, value = 0, revision = 0, expires = 0, modified = 0, state = 0,
          durability = 0;
 };
-void write(Writer& reply, const original::Entry& entry, const EntryNumbers& numbers);
-std::string written(const original::Entry& entry, const EntryNumbers& numbers);
+void write(Writer& reply, const compat::Entry& entry, const EntryNumbers& numbers);
+std::string written(const compat::Entry& entry, const EntryNumbers& numbers);
 
 // Of lists of keys.
 inline constexpr EntryNumbers kListedItem{
     .key = 1, .value = 2, .revision = 3, .expires = 4, .modified = 10, .state = 13};
 
-inline int64_t number_of(original::Type type) {
+inline int64_t number_of(compat::Type type) {
   return static_cast<int64_t>(type);
 }
 

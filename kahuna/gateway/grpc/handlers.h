@@ -15,7 +15,7 @@ struct Context {
   Scheduler& scheduler;
   Fibers& fibers;
   // Fibers of calls hold it, too: they may outlive the site.
-  std::shared_ptr<original::Operations> operations;
+  std::shared_ptr<compat::Operations> operations;
   node::Service& service;
   std::shared_ptr<http::Admission> admission;  // of the call; null: the node has no users
 };

@@ -5,9 +5,9 @@
 namespace kahuna::gateway::grpc {
 namespace {
 
-using original::Entry;
-using original::Operations;
-using original::Type;
+using compat::Entry;
+using compat::Operations;
+using compat::Type;
 
 // Replies in a stream stay well below the 4 MiB that clients take.
 constexpr size_t kPageBytesMax = size_t{2} << 20;
@@ -32,7 +32,7 @@ constexpr EntryNumbers kFoundItem{
 constexpr EntryNumbers kScriptValue{
     .key = 1, .value = 2, .revision = 3, .expires = 4, .modified = 7};
 
-original::Set read_set(const Fields& request, Number operation) {
+compat::Set read_set(const Fields& request, Number operation) {
   return {.key = request.text(4),
           .value = request.text(5),
           .compare_value = request.optional_text(6),
@@ -63,7 +63,7 @@ std::string set(Suspend s, Operations& operations, const Fields& request) {
 }
 
 std::string extend(Suspend s, Operations& operations, const Fields& request) {
-  const original::Key key = read_key(request, {.durability = 6, .operation = 7});
+  const compat::Key key = read_key(request, {.durability = 6, .operation = 7});
   return written(operations.extend(s, key, request.small(5)), kWritten);
 }
 
@@ -84,14 +84,14 @@ std::string exists(Suspend s, Operations& operations, const Fields& request) {
 
 std::string set_many(Suspend s, Operations& operations, const Fields& request) {
   const auto all =
-      read_all<original::Set>(request, 1, [](const Fields& item) { return read_set(item, 0); });
+      read_all<compat::Set>(request, 1, [](const Fields& item) { return read_set(item, 0); });
   return written_all(operations.set_many(s, all), 1, kWrittenItem);
 }
 
 std::string remove_many(Suspend s, Operations& operations, const Fields& request) {
-  const original::Within shared = read_within(request, {.session = 0, .operation = 2});
-  const auto all = read_all<original::Key>(request, 1, [&](const Fields& item) {
-    original::Key key = read_key(item, {.durability = 5});
+  const compat::Within shared = read_within(request, {.session = 0, .operation = 2});
+  const auto all = read_all<compat::Key>(request, 1, [&](const Fields& item) {
+    compat::Key key = read_key(item, {.durability = 5});
     key.within.coordinator_key = shared.coordinator_key;
     key.within.operation_high = shared.operation_high;
     key.within.operation_low = shared.operation_low;
@@ -100,9 +100,9 @@ std::string remove_many(Suspend s, Operations& operations, const Fields& request
   return written_all(operations.remove_many(s, all), 1, kWrittenItem);
 }
 
-std::vector<original::Read> read_reads(const Fields& request) {
-  return read_all<original::Read>(request, 4, [&](const Fields& item) {
-    original::Read read = read_read(item, {.key = 1, .durability = 3, .session = 0, .revision = 2});
+std::vector<compat::Read> read_reads(const Fields& request) {
+  return read_all<compat::Read>(request, 4, [&](const Fields& item) {
+    compat::Read read = read_read(item, {.key = 1, .durability = 3, .session = 0, .revision = 2});
     read.at = request.moment(5);
     read.within.session = request.moment(1);
     return read;
@@ -124,7 +124,7 @@ struct PageNumbers {
 constexpr PageNumbers kBucketPage{2, 3}, kScanPage{1, 2}, kRangePage{2, 3, 4, 5},
     kStreamPage{1, 2, 3, 4};
 
-std::string written_page(const original::Page& page, const PageNumbers& numbers) {
+std::string written_page(const compat::Page& page, const PageNumbers& numbers) {
   Writer reply;
   reply.number(numbers.type, number_of(page.type));
   for (const Entry& item : page.items) reply.message(numbers.items, written(item, kListedItem));
@@ -143,7 +143,7 @@ std::string scan(Suspend s, Operations& operations, const Fields& request) {
   return written_page(operations.prefix(s, read_read(request, numbers)), kScanPage);
 }
 
-original::Range read_range(const Fields& request) {
+compat::Range read_range(const Fields& request) {
   return {.bounds = read_bounds(request),
           .limit = request.small(9),
           .at = request.moment(10),
@@ -158,13 +158,13 @@ std::string range(Suspend s, Operations& operations, const Fields& request) {
 // A page of large values goes out as several.
 std::vector<std::string> next_range_page(Suspend s, Operations& operations, const Fields& request,
                                          std::optional<std::string>& cursor) {
-  original::Range range = read_range(request);
+  compat::Range range = read_range(request);
   if (range.limit <= 0) range.limit = kPageItems;
   range.cursor = cursor;
-  original::Page page = operations.range(s, range);
+  compat::Page page = operations.range(s, range);
   cursor = page.type == Type::kGot && page.has_more ? page.cursor : std::nullopt;
   std::vector<std::string> replies;
-  original::Page part{.type = page.type, .has_more = true};
+  compat::Page part{.type = page.type, .has_more = true};
   size_t bytes = 0;
   for (Entry& item : page.items) {
     const size_t size = item.key.size() + (item.value ? item.value->size() : 0);
@@ -183,13 +183,13 @@ std::vector<std::string> next_range_page(Suspend s, Operations& operations, cons
 }
 
 std::string run_script(Suspend s, Operations& operations, const Fields& request) {
-  original::Script script;
+  compat::Script script;
   if (!request.bytes(2).empty()) script.text = request.text(2);
   for (const std::string_view bytes : request.all(3)) {
     const Fields parameter(bytes);
     script.parameters.emplace_back(parameter.text(1), parameter.text(2));
   }
-  const original::ScriptReply result = operations.run(s, script);
+  const compat::ScriptReply result = operations.run(s, script);
   Writer reply;
   reply.number(2, number_of(result.type)).text(3, result.reason);
   for (size_t i = 0; i < result.items.size(); ++i) {

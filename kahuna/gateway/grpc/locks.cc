@@ -6,11 +6,11 @@
 namespace kahuna::gateway::grpc {
 namespace {
 
-using original::LockReply;
-using original::LockType;
-using original::Operations;
+using compat::LockReply;
+using compat::LockType;
+using compat::Operations;
 
-original::Lock read_lock(const Fields& request) {
+compat::Lock read_lock(const Fields& request) {
   return {.resource = request.text(1),
           .owner = request.text(2),
           .expires_ms = request.small(3),
@@ -30,7 +30,7 @@ std::string extend_lock(Suspend s, Operations& operations, const Fields& request
 }
 
 std::string unlock(Suspend s, Operations& operations, const Fields& request) {
-  const original::Lock lock{
+  const compat::Lock lock{
       .resource = request.text(1),
       .owner = request.text(2),
       .ephemeral = is_ephemeral(request, MUTANT(grpc_unlock_misreads_durability) ? 4 : 3)};

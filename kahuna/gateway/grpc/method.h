@@ -17,9 +17,9 @@ namespace kahuna::gateway::grpc {
 
 struct Method {
   // `request` outlives the call. Returns the reply.
-  using Run = std::string (*)(Suspend s, original::Operations& operations, const Fields& request);
+  using Run = std::string (*)(Suspend s, compat::Operations& operations, const Fields& request);
   // Of a stream: returns the next replies. `cursor` is none before the first call, and after the last.
-  using NextPage = std::vector<std::string> (*)(Suspend s, original::Operations& operations,
+  using NextPage = std::vector<std::string> (*)(Suspend s, compat::Operations& operations,
                                                 const Fields& request,
                                                 std::optional<std::string>& cursor);
   struct InBatch {

@@ -4,13 +4,13 @@
 namespace kahuna::gateway::grpc {
 namespace {
 
-using original::Operations;
-using original::SequenceReply;
-using original::SequenceType;
+using compat::Operations;
+using compat::SequenceReply;
+using compat::SequenceType;
 
 const SequenceReply kNotPersistent{.type = SequenceType::kInvalidInput, .revision = -1};
 
-std::string written(const original::Sequence& sequence) {
+std::string written(const compat::Sequence& sequence) {
   return Writer()
       .text(1, sequence.name)
       .number(2, sequence.current)

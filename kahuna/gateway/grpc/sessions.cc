@@ -6,41 +6,41 @@
 namespace kahuna::gateway::grpc {
 namespace {
 
-using original::LockKeys;
-using original::Operations;
-using original::Type;
+using compat::LockKeys;
+using compat::Operations;
+using compat::Type;
 
 std::string begin(Suspend s, Operations& operations, const Fields& request) {
-  const original::Begin begin{.coordinator_key = request.text(1),
-                              .timeout_ms = request.small(3),
-                              .is_optimistic = request.flag(2),
-                              .only_durable = request.flag(7),
-                              .validates_reads = request.flag(6),
-                              .at = request.moment(8)};
-  original::Moment session;
-  const original::End begun = operations.begin(s, begin, session);
+  const compat::Begin begin{.coordinator_key = request.text(1),
+                            .timeout_ms = request.small(3),
+                            .is_optimistic = request.flag(2),
+                            .only_durable = request.flag(7),
+                            .validates_reads = request.flag(6),
+                            .at = request.moment(8)};
+  compat::Moment session;
+  const compat::End begun = operations.begin(s, begin, session);
   Writer reply;
   reply.number(2, number_of(begun.type)).moment(3, session);
   return reply.text(6, begun.type == Type::kSet ? begin.coordinator_key : "").take();
 }
 
-original::Within read_session(const Fields& request) {
+compat::Within read_session(const Fields& request) {
   return {.session = request.moment(2), .coordinator_key = request.text(1)};
 }
 
 std::string commit(Suspend s, Operations& operations, const Fields& request) {
-  const original::End end = operations.commit(s, read_session(request), request.text(5));
+  const compat::End end = operations.commit(s, read_session(request), request.text(5));
   Writer reply;
   return reply.number(2, number_of(end.type)).text(3, end.anchor).moment(6, end.committed).take();
 }
 
 std::string roll_back(Suspend s, Operations& operations, const Fields& request) {
-  const original::End end = operations.roll_back(s, read_session(request), request.text(5));
+  const compat::End end = operations.roll_back(s, read_session(request), request.text(5));
   return Writer().number(2, number_of(end.type)).take();
 }
 
 std::string lock(Suspend s, Operations& operations, const LockKeys& lock) {
-  const original::Held held = operations.lock_keys(s, lock);
+  const compat::Held held = operations.lock_keys(s, lock);
   return Writer().number(2, number_of(held.type)).moment(3, held.holder).take();
 }
 
@@ -93,19 +93,19 @@ std::string unlock_range(Suspend s, Operations& operations, const Fields& reques
 }
 
 std::string hold(Suspend s, Operations& operations, const Fields& request) {
-  const original::Hold hold =
+  const compat::Hold hold =
       operations.hold(s, request.text(1), request.moment(2), request.small(5));
   return Writer().number(1, number_of(hold.type)).text(2, hold.id).moment(3, hold.expires).take();
 }
 std::string renew_hold(Suspend s, Operations& operations, const Fields& request) {
-  const original::Hold hold = operations.renew_hold(s, request.text(1), request.small(2));
+  const compat::Hold hold = operations.renew_hold(s, request.text(1), request.small(2));
   return Writer().number(1, number_of(hold.type)).moment(2, hold.expires).take();
 }
 std::string release_hold(Suspend s, Operations& operations, const Fields& request) {
   return Writer().number(1, number_of(operations.release_hold(s, request.text(1)).type)).take();
 }
 std::string snapshot_floor(Suspend s, Operations& operations, const Fields&) {
-  const original::Floor floor = operations.floor(s);
+  const compat::Floor floor = operations.floor(s);
   return Writer()
       .moment(1, floor.floor)
       .number(4, floor.holds)
@@ -114,16 +114,16 @@ std::string snapshot_floor(Suspend s, Operations& operations, const Fields&) {
 }
 
 std::string hold_history(Suspend s, Operations& operations, const Fields& request) {
-  original::HistoryWish wish{.what = static_cast<original::HistoryWish::What>(request.small(1)),
-                             .holder = request.text(2),
-                             .partitions = request.numbers(3),
-                             .at = request.moment(4),
-                             .lease_ms = request.small(7)};
+  compat::HistoryWish wish{.what = static_cast<compat::HistoryWish::What>(request.small(1)),
+                           .holder = request.text(2),
+                           .partitions = request.numbers(3),
+                           .at = request.moment(4),
+                           .lease_ms = request.small(7)};
   for (const std::string_view id : request.all(8)) wish.ids.emplace_back(id);
-  const original::HistoryReply held = operations.hold_history(s, wish);
+  const compat::HistoryReply held = operations.hold_history(s, wish);
   Writer reply;
   reply.number(1, number_of(held.type));
-  for (const original::HistoryHold& hold : held.holds)
+  for (const compat::HistoryHold& hold : held.holds)
     reply.message(2, Writer()
                          .text(1, hold.id)
                          .text(2, hold.holder)

@@ -71,17 +71,16 @@ class GrpcSite final : public http::Site {
     const Service* service = find(service_name);
     if (!service) return nullptr;
     if (!name.empty() && name == service->batch)
-      return handle_batch(context_of(head, original::Refusal::kAnswersTheOperation), line,
-                          *service);
+      return handle_batch(context_of(head, compat::Refusal::kAnswersTheOperation), line, *service);
     const auto method = std::ranges::find(service->methods, name, &Method::name);
     if (method == service->methods.end()) return nullptr;
     if (!has_deadline && method->run) line->finish_at(context_.clock.now() + kPatience);
     return handle_method(context_of(head), line, *method);
   }
   Context context_of(const http::Head& head,
-                     original::Refusal refusal = original::Refusal::kEndsTheCall) const {
+                     compat::Refusal refusal = compat::Refusal::kEndsTheCall) const {
     Context its = context_;
-    its.operations = original::guarded(std::move(its.operations), head.admission, refusal);
+    its.operations = compat::guarded(std::move(its.operations), head.admission, refusal);
     its.admission = head.admission;
     return its;
   }
@@ -111,7 +110,7 @@ bool is_grpc(const http::Head& head) {
 }
 
 std::unique_ptr<http::Site> make_site(Host& host, Fibers& fibers,
-                                      std::shared_ptr<original::Operations> operations,
+                                      std::shared_ptr<compat::Operations> operations,
                                       node::Service& service) {
   return std::make_unique<GrpcSite>(Context{.clock = *host.clock,
                                             .scheduler = *host.scheduler,

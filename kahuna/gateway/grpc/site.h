@@ -17,7 +17,7 @@ bool is_grpc(const http::Head& head);
 
 // All that is referred to outlives the site.
 std::unique_ptr<http::Site> make_site(Host& host, Fibers& fibers,
-                                      std::shared_ptr<original::Operations> operations,
+                                      std::shared_ptr<compat::Operations> operations,
                                       node::Service& service);
 
 }  // namespace kahuna::gateway::grpc

@@ -10,7 +10,7 @@ namespace {
 constexpr size_t kUnsentMax = size_t{4} << 20;
 constexpr Duration kUnsentInterval = Duration::millis(5);
 
-void reply_once(Suspend s, original::Operations& operations, const Method& method,
+void reply_once(Suspend s, compat::Operations& operations, const Method& method,
                 const Fields& request, Line& line) {
   const std::string reply = method.run(s, operations, request);
   if (reply.size() > Line::kReplyBytesMax)
@@ -20,7 +20,7 @@ void reply_once(Suspend s, original::Operations& operations, const Method& metho
   line.finish(Code::kOk);
 }
 
-void reply_in_pages(Suspend s, original::Operations& operations, const Method& method,
+void reply_in_pages(Suspend s, compat::Operations& operations, const Method& method,
                     const Fields& request, Line& line) {
   std::optional<std::string> cursor;
   do {
@@ -68,7 +68,7 @@ class OneRequest final : public Handler {
 
  private:
   Fibers& fibers_;
-  const std::shared_ptr<original::Operations> operations_;
+  const std::shared_ptr<compat::Operations> operations_;
   const std::shared_ptr<Line> line_;
   const Method& method_;
   std::string request_;

@@ -9,21 +9,21 @@
 namespace kahuna::gateway::grpc {
 namespace {
 
-using original::Frame;
-using original::Type;
+using compat::Frame;
+using compat::Type;
 
 constexpr size_t kWatchesMax =
     1000;  // of a stream, with those that were cancelled and have not noticed
 
-original::Watch read_watch(const Fields& request) {
-  original::Watch watch{.scope = static_cast<original::Watch::Scope>(request.small(3)),
-                        .name = request.text(4),
-                        .start = request.optional_text(5),
-                        .end = request.optional_text(6),
-                        .ephemeral = request.number(7) == 0,
-                        .keys_only = request.flag(8),
-                        .partitions = request.numbers(10),
-                        .since = {request.moment(11)}};
+compat::Watch read_watch(const Fields& request) {
+  compat::Watch watch{.scope = static_cast<compat::Watch::Scope>(request.small(3)),
+                      .name = request.text(4),
+                      .start = request.optional_text(5),
+                      .end = request.optional_text(6),
+                      .ephemeral = request.number(7) == 0,
+                      .keys_only = request.flag(8),
+                      .partitions = request.numbers(10),
+                      .since = {request.moment(11)}};
   for (const std::string_view cursor : request.all(14))
     watch.since.push_back(Fields(cursor).moment(2));
   return watch;
@@ -46,7 +46,7 @@ std::string written(int64_t watch, const Frame& frame) {
 }
 
 // One watch of a stream, by the client's number.
-class Named final : public original::Watcher {
+class Named final : public compat::Watcher {
  public:
   Named(std::shared_ptr<Line> line, int64_t id) : line_(std::move(line)), id_(id) {}
 
@@ -92,7 +92,7 @@ class Watches final : public Handler, public std::enable_shared_from_this<Watche
     fibers_.spawn("grpc watch", [self = shared_from_this(), id, watcher, charge = std::move(charge),
                                  watch = read_watch(request)](Suspend s) mutable {
       watch.admission = self->admission_;
-      original::run_watch(s, self->service_, watch, *watcher);
+      compat::run_watch(s, self->service_, watch, *watcher);
       --self->running_;
       if (!watcher->is_cancelled) self->open_.erase(id);
     });

@@ -21,7 +21,7 @@ inline Reply too_much_read() {
   return {413,
           Object()
               .number("status", 413)
-              .number("type", original::Type::kInvalidInput)
+              .number("type", compat::Type::kInvalidInput)
               .text("error",
                     "the keys and their values are too large for one answer; read fewer at a "
                     "time, with 'limit' and 'cursor' of /v1/kv/get-by-range, or list them with "
@@ -31,7 +31,7 @@ inline Reply too_much_read() {
 
 struct Call {
   Suspend s;
-  original::Operations& operations;
+  compat::Operations& operations;
   const Reader& in;
   node::Service& service;
   bool is_wrong() const { return !in.wrong().empty(); }
@@ -64,13 +64,13 @@ inline Named named(const Reader& in, std::string_view field) {
   if (durability != kEphemeral && durability != kPersistent) its.name.clear();
   return its;
 }
-inline original::Within within(const Reader& in) {
+inline compat::Within within(const Reader& in) {
   return {.session = in.moment("transactionId"),
           .coordinator_key = in.text("coordinatorKey"),
           .operation_high = in.natural("operationIdHigh"),
           .operation_low = in.natural("operationIdLow")};
 }
-inline int durability_of(const original::Entry& entry) {
+inline int durability_of(const compat::Entry& entry) {
   return entry.ephemeral ? 0 : 1;
 }
 

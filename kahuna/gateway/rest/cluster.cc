@@ -84,10 +84,10 @@ Reply health(Call& call) {
                       .json()};
 }
 
-std::string placement_json(const original::Placements::Partition& partition) {
+std::string placement_json(const compat::Placements::Partition& partition) {
   constexpr std::array kRoles{"Voter", "Learner", "Removing"};
   std::vector<std::string> replicas;
-  for (const original::Placements::Replica& each : partition.replicas)
+  for (const compat::Placements::Replica& each : partition.replicas)
     replicas.push_back(
         Object().text("endpoint", each.endpoint).text("role", kRoles[size_t(each.role)]).json());
   return Object()
@@ -102,9 +102,9 @@ std::string placement_json(const original::Placements::Partition& partition) {
 
 Reply placement(Call& call) {
   const Status status(call);
-  original::Placements all;
+  compat::Placements all;
   if (status.is_serving)
-    all = original::find_placements(call.s, call.operations, status.reader->text("name"));
+    all = compat::find_placements(call.s, call.operations, status.reader->text("name"));
   std::vector<std::string> partitions;
   for (const auto& each : all.partitions) partitions.push_back(placement_json(each));
   return {.body = Object()
@@ -118,10 +118,10 @@ Reply placement(Call& call) {
 }
 
 // `field` names the list of its ranges.
-std::string space_json(const std::string& space, const original::Routing& routing,
+std::string space_json(const std::string& space, const compat::Routing& routing,
                        std::string_view field) {
   std::vector<std::string> ranges;
-  for (const original::Routing::Range& range : routing.ranges) {
+  for (const compat::Routing::Range& range : routing.ranges) {
     Object its;
     range.start ? its.text("startKey", *range.start) : its.null("startKey");
     range.end ? its.text("endKey", *range.end) : its.null("endKey");
@@ -139,9 +139,9 @@ Reply ranges(Call& call) {
   const Status status(call);
   std::vector<std::string> spaces;
   const auto all = status.is_serving
-                       ? original::list_ranges(call.s, call.operations, call.in.text("keySpace"))
+                       ? compat::list_ranges(call.s, call.operations, call.in.text("keySpace"))
                        : std::nullopt;
-  for (const auto& [space, routing] : all.value_or(original::SpaceRanges()))
+  for (const auto& [space, routing] : all.value_or(compat::SpaceRanges()))
     spaces.push_back(space_json(space, routing, "descriptors"));
   return {.body = Object()
                       .truth("initialized", all.has_value())
@@ -153,9 +153,9 @@ Reply ranges(Call& call) {
 Reply routing(Call& call) {
   const std::string space = call.in.text("keySpace");
   const Status status(call);
-  const original::Routing routing = call.operations.find_routing(space);
+  const compat::Routing routing = call.operations.find_routing(space);
   std::vector<std::string> leaders, spaces;
-  for (const original::Routing::Leader& leader : routing.leaders)
+  for (const compat::Routing::Leader& leader : routing.leaders)
     leaders.push_back(
         Object().number("partitionId", leader.partition).text("endpoint", leader.endpoint).json());
   if (!space.empty()) spaces.push_back(space_json(space, routing, "ranges"));
@@ -163,7 +163,7 @@ Reply routing(Call& call) {
               Object()
                   .truth("initialized", status.is_serving)
                   .number("schemaVersion", 1)
-                  .text("hashAlgorithm", original::Routing::kHashAlgorithm)
+                  .text("hashAlgorithm", compat::Routing::kHashAlgorithm)
                   .text("prefixSeparator", "/")
                   .text("groupSeparator", "")
                   .number("hashPoolSize", 0)
@@ -178,7 +178,7 @@ Reply routing(Call& call) {
                   .json()};
 }
 
-Reply changed(const original::RangeChange& change, Object& fields) {
+Reply changed(const compat::RangeChange& change, Object& fields) {
   fields.truth("success", change.success).text("status", change.status);
   change.success ? fields.null("reason") : fields.text("reason", change.reason);
   const int refusal = change.status == "InvalidInput" ? 400 : 409;
@@ -188,7 +188,7 @@ template <auto kChange>
 Reply change_space(Call& call) {
   const std::string space = call.in.text("keySpace");
   if (call.is_wrong()) return {};
-  const original::RangeChange change = kChange(call.operations, space);
+  const compat::RangeChange change = kChange(call.operations, space);
   return changed(change, Object()
                              .truth("seeded", false)
                              .text("routingMode", space.empty() ? "Hash" : "KeyRange")
@@ -197,7 +197,7 @@ Reply change_space(Call& call) {
 Reply split_range(Call& call) {
   const std::string space = call.in.text("keySpace"), key = call.in.text("splitKey");
   if (call.is_wrong()) return {};
-  const auto change = original::split_space(call.s, call.operations, space, key);
+  const auto change = compat::split_space(call.s, call.operations, space, key);
   return changed(change, Object()
                              .truth("determinate", change.determinate)
                              .number("newPartitionId", change.partition)
@@ -205,7 +205,7 @@ Reply split_range(Call& call) {
                              .null("leaderHint"));
 }
 Reply merge(Call& call) {
-  const auto change = original::merge_spaces(call.s, call.operations);
+  const auto change = compat::merge_spaces(call.s, call.operations);
   return changed(change, Object()
                              .truth("determinate", change.determinate)
                              .number("merges", change.count)
@@ -215,7 +215,7 @@ Reply replicate(Call& call) {
   const int32_t partition = call.in.integer("partitionId"),
                 factor = call.in.integer("replicationFactor");
   if (call.is_wrong()) return {};
-  const auto change = original::set_factor(call.s, call.operations, partition, factor);
+  const auto change = compat::set_factor(call.s, call.operations, partition, factor);
   return {.status = change.success ? 200 : 409,
           .body = changed(change, Object().number("generation", change.generation)).body};
 }
@@ -240,8 +240,8 @@ constexpr std::array<Route, 11> kClusterRoutes{
      {"POST", "/v1/cluster/replication-factor", replicate},
      {"GET", "/v1/cluster/routing", routing},
      {"GET", "/v1/ranges", ranges},
-     {"POST", "/v1/ranges/register", change_space<original::register_space>},
-     {"POST", "/v1/ranges/unregister", change_space<original::unregister_space>},
+     {"POST", "/v1/ranges/register", change_space<compat::register_space>},
+     {"POST", "/v1/ranges/unregister", change_space<compat::unregister_space>},
      {"POST", "/v1/ranges/split", split_range},
      {"POST", "/v1/ranges/merge", merge}}};
 

@@ -5,20 +5,20 @@
 namespace kahuna::gateway::rest {
 namespace {
 
-using original::Frame;
+using compat::Frame;
 
-original::Watch read_watch(const Reader& in) {
+compat::Watch read_watch(const Reader& in) {
   const uint64_t scope = in.natural("scopeKind");
   const int32_t durability = in.integer("durability", 1);
   const bool exists = scope < UINT8_MAX && (durability == 0 || durability == 1);
-  original::Watch watch{.scope = static_cast<original::Watch::Scope>(exists ? scope : UINT8_MAX),
-                        .name = in.text("scopeValue"),
-                        .start = in.text_if("startKey"),
-                        .end = in.text_if("endKey"),
-                        .ephemeral = durability == 0,
-                        .keys_only = in.truth("keysOnly"),
-                        .partitions = in.integers("partitions"),
-                        .since = {in.moment("resumeFrom")}};
+  compat::Watch watch{.scope = static_cast<compat::Watch::Scope>(exists ? scope : UINT8_MAX),
+                      .name = in.text("scopeValue"),
+                      .start = in.text_if("startKey"),
+                      .end = in.text_if("endKey"),
+                      .ephemeral = durability == 0,
+                      .keys_only = in.truth("keysOnly"),
+                      .partitions = in.integers("partitions"),
+                      .since = {in.moment("resumeFrom")}};
   for (const Reader& cursor : in.objects("resumePartitions").value_or(std::vector<Reader>()))
     watch.since.push_back(cursor.moment("timestamp"));
   return watch;
@@ -42,13 +42,13 @@ std::string written(const Frame& frame) {
       .json();
 }
 
-class Events final : public original::Watcher {
+class Events final : public compat::Watcher {
  public:
   explicit Events(http::Answer& answer) : answer_(answer) {}
 
   void take(const Frame& frame) override {
     // Nothing has begun, and the client may try again.
-    if (!has_begun_ && frame.type == original::Type::kRetry) {
+    if (!has_begun_ && frame.type == compat::Type::kRetry) {
       has_ended_ = true;
       return respond(answer_, 200, Object().number("type", frame.type).json());
     }
@@ -75,11 +75,11 @@ class Events final : public original::Watcher {
 
 void answer_frames(Suspend s, node::Service& service, const Reader& in, http::Answer& answer,
                    std::shared_ptr<http::Admission> admission) {
-  original::Watch watch = read_watch(in);
+  compat::Watch watch = read_watch(in);
   watch.admission = std::move(admission);
   if (!in.wrong().empty()) return refuse(answer, 400, in.wrong());
   Events events(answer);
-  original::run_watch(s, service, watch, events);
+  compat::run_watch(s, service, watch, events);
   events.end();
 }
 

@@ -6,10 +6,10 @@
 namespace kahuna::gateway::rest {
 namespace {
 
-using original::Entry;
-using original::Type;
+using compat::Entry;
+using compat::Type;
 
-original::Set set_in(const Reader& in) {
+compat::Set set_in(const Reader& in) {
   Named key = named(in, "key");
   return {.key = std::move(key.name),
           .value = in.bytes("value"),
@@ -20,12 +20,12 @@ original::Set set_in(const Reader& in) {
           .ephemeral = key.ephemeral,
           .within = within(in)};
 }
-original::Key key_in(const Reader& in) {
+compat::Key key_in(const Reader& in) {
   Named key = named(in, "key");
   return {.key = std::move(key.name), .ephemeral = key.ephemeral, .within = within(in)};
 }
 // A revision that is left out means the latest.
-original::Read read_in(const Reader& in) {
+compat::Read read_in(const Reader& in) {
   Named key = named(in, "key");
   return {.key = std::move(key.name),
           .revision = in.long_integer("revision", -1),
@@ -44,18 +44,18 @@ Reply written(const Entry& entry) {
 }
 
 Reply try_set(Call& call) {
-  const original::Set set = set_in(call.in);
+  const compat::Set set = set_in(call.in);
   if (call.is_wrong()) return {};
   return written(call.operations.set(call.s, set));
 }
 Reply try_extend(Call& call) {
-  const original::Key key = key_in(call.in);
+  const compat::Key key = key_in(call.in);
   const int32_t expires_ms = call.in.integer("expiresMs");
   if (call.is_wrong()) return {};
   return written(call.operations.extend(call.s, key, expires_ms));
 }
 Reply try_delete(Call& call) {
-  const original::Key key = key_in(call.in);
+  const compat::Key key = key_in(call.in);
   if (call.is_wrong()) return {};
   return written(call.operations.remove(call.s, key));
 }
@@ -70,12 +70,12 @@ Reply found(const Entry& entry, bool only_asks) {
   return {.body = out.json()};
 }
 Reply try_get(Call& call) {
-  const original::Read read = read_in(call.in);
+  const compat::Read read = read_in(call.in);
   if (call.is_wrong()) return {};
   return found(call.operations.get(call.s, read), /*only_asks=*/false);
 }
 Reply try_exists(Call& call) {
-  const original::Read read = read_in(call.in);
+  const compat::Read read = read_in(call.in);
   if (call.is_wrong()) return {};
   return found(call.operations.exists(call.s, read), /*only_asks=*/true);
 }
@@ -111,7 +111,7 @@ Reply no_items() {
 Reply set_many(Call& call) {
   const auto items = call.in.objects("items");
   if (!items) return no_items();
-  std::vector<original::Set> all;
+  std::vector<compat::Set> all;
   for (const Reader& item : *items) all.push_back(set_in(item));
   if (call.is_wrong()) return {};
   return many(Type::kSet, call.operations.set_many(call.s, all), /*has_values=*/false);
@@ -119,12 +119,12 @@ Reply set_many(Call& call) {
 Reply delete_many(Call& call) {
   const auto items = call.in.objects("items");
   if (!items) return no_items();
-  const original::Within around = within(call.in);
-  std::vector<original::Key> all;
+  const compat::Within around = within(call.in);
+  std::vector<compat::Key> all;
   for (const Reader& item : *items) {
-    original::Key& key = all.emplace_back(key_in(item));
+    compat::Key& key = all.emplace_back(key_in(item));
     // Its items name the session, and the request the operation.
-    const original::Moment session = key.within.session;
+    const compat::Moment session = key.within.session;
     key.within = around;
     if (session) key.within.session = session;
   }
@@ -133,10 +133,10 @@ Reply delete_many(Call& call) {
 }
 Reply read_many(Call& call, bool only_asks) {
   const auto items = call.in.objects("items");
-  const original::Moment at = call.in.moment("readTimestamp");
+  const compat::Moment at = call.in.moment("readTimestamp");
   const bool is_within = bool(call.in.moment("transactionId"));
   if (!items || is_within) return no_items();
-  std::vector<original::Read> all;
+  std::vector<compat::Read> all;
   for (const Reader& item : *items) all.emplace_back(read_in(item)).at = at;
   if (call.is_wrong()) return {};
   return many(

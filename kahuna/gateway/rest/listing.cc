@@ -16,7 +16,7 @@ constexpr Duration kUnsentPause = Duration::millis(5);
 
 class Listing {
  public:
-  Listing(Suspend s, original::Operations& operations, http::Answer& answer, original::Read read)
+  Listing(Suspend s, compat::Operations& operations, http::Answer& answer, compat::Read read)
       : s_(s), operations_(operations), answer_(answer), read_(std::move(read)) {}
 
   void send(size_t limit) {
@@ -24,9 +24,9 @@ class Listing {
     while (read_.cursor && count_ < limit && answer_.is_there()) {
       read_.limit = std::min(page_keys_, limit - count_);
       const size_t charged = s_.charge()->bytes();
-      original::Page page = operations_.prefix(s_, read_);
+      compat::Page page = operations_.prefix(s_, read_);
       s_.charge()->set(charged);
-      if (page.type == original::Type::kGot) {
+      if (page.type == compat::Type::kGot) {
         add(std::move(page));
       } else if (page.is_too_large && page_keys_ > 1) {
         page_keys_ /= 2;
@@ -42,9 +42,9 @@ class Listing {
   }
 
  private:
-  void add(original::Page page) {
+  void add(compat::Page page) {
     const size_t before = text_.size();
-    for (const original::Entry& entry : page.items) {
+    for (const compat::Entry& entry : page.items) {
       if (count_++ > 0) text_ += ',';
       text_ += Object()
                    .key(entry.key)
@@ -69,9 +69,9 @@ class Listing {
   }
 
   Suspend s_;
-  original::Operations& operations_;
+  compat::Operations& operations_;
   http::Answer& answer_;
-  original::Read read_;
+  compat::Read read_;
   std::string text_ = "{\"keys\":[";  // not sent yet
   size_t count_ = 0, page_keys_ = kFirstPageKeys;
   bool has_begun_ = false;
@@ -79,7 +79,7 @@ class Listing {
 
 }  // namespace
 
-void answer_listing(Suspend s, original::Operations& operations, const Asked& asked) {
+void answer_listing(Suspend s, compat::Operations& operations, const Asked& asked) {
   const auto prefix = asked.query.find("prefix");
   if (prefix == asked.query.end() || prefix->second.empty())
     return refuse(*asked.answer, 400, "name what the keys begin with: /v1/keys?prefix=config/");

@@ -8,11 +8,11 @@
 namespace kahuna::gateway::rest {
 namespace {
 
-using original::Entry;
-using original::Type;
+using compat::Entry;
+using compat::Type;
 
 // Empty bounds are none.
-original::Bounds bounds_in(const Reader& in, std::string prefix) {
+compat::Bounds bounds_in(const Reader& in, std::string prefix) {
   return {.prefix = std::move(prefix),
           .start = in.text_if("startKey"),
           .end = in.text_if("endKey"),
@@ -20,7 +20,7 @@ original::Bounds bounds_in(const Reader& in, std::string prefix) {
           .end_inclusive = in.truth("endInclusive")};
 }
 
-Object page_of(original::Page& page) {
+Object page_of(compat::Page& page) {
   Object out;
   out.text("servedFrom", "").number("type", page.type);
   if (page.type != Type::kGot) return out.null("items");
@@ -36,11 +36,11 @@ Object page_of(original::Page& page) {
   out.list("items", std::move(items));
   return out;
 }
-Reply reply_of(original::Page page) {
+Reply reply_of(compat::Page page) {
   return page.is_too_large ? too_much_read() : Reply{.body = page_of(page).take()};
 }
 
-original::Read prefix_in(const Reader& in) {
+compat::Read prefix_in(const Reader& in) {
   Named key = named(in, "prefixKey");
   return {.key = std::move(key.name),
           .at = in.moment("readTimestamp"),
@@ -48,12 +48,12 @@ original::Read prefix_in(const Reader& in) {
           .within = within(in)};
 }
 Reply by_bucket(Call& call) {
-  const original::Read bucket = prefix_in(call.in);
+  const compat::Read bucket = prefix_in(call.in);
   if (call.is_wrong()) return {};
   return reply_of(call.operations.bucket(call.s, bucket));
 }
 Reply by_prefix(Call& call) {
-  const original::Read prefix = prefix_in(call.in);
+  const compat::Read prefix = prefix_in(call.in);
   if (call.is_wrong()) return {};
   return reply_of(call.operations.prefix(call.s, prefix));
 }
@@ -61,15 +61,14 @@ Reply by_prefix(Call& call) {
 // A limit that is left out means all.
 Reply by_range(Call& call) {
   Named prefix = named(call.in, "prefix");
-  const original::Range range{
-      .bounds = bounds_in(call.in, std::move(prefix.name)),
-      .limit = call.in.integer("limit", std::numeric_limits<int32_t>::max()),
-      .cursor = call.in.text_if("cursor"),
-      .at = call.in.moment("readTimestamp"),
-      .ephemeral = prefix.ephemeral,
-      .within = within(call.in)};
+  const compat::Range range{.bounds = bounds_in(call.in, std::move(prefix.name)),
+                            .limit = call.in.integer("limit", std::numeric_limits<int32_t>::max()),
+                            .cursor = call.in.text_if("cursor"),
+                            .at = call.in.moment("readTimestamp"),
+                            .ephemeral = prefix.ephemeral,
+                            .within = within(call.in)};
   if (call.is_wrong()) return {};
-  original::Page page = call.operations.range(call.s, range);
+  compat::Page page = call.operations.range(call.s, range);
   if (page.is_too_large) return too_much_read();
   Object out = page_of(page);
   page.cursor ? out.text("nextCursor", *page.cursor) : out.null("nextCursor");
@@ -83,11 +82,11 @@ bool is_failure(Type type) {
 }
 
 Reply run_script(Call& call) {
-  original::Script script{.text = call.in.bytes("script")};
+  compat::Script script{.text = call.in.bytes("script")};
   for (const Reader& parameter : call.in.objects("parameters").value_or(std::vector<Reader>()))
     script.parameters.emplace_back(parameter.text("key"), parameter.text("value"));
   if (call.is_wrong()) return {};
-  const original::ScriptReply reply = call.operations.run(call.s, script);
+  const compat::ScriptReply reply = call.operations.run(call.s, script);
   std::vector<std::string> values;
   for (size_t i = 0; i < reply.items.size(); ++i) {
     const Entry& entry = reply.items[i];

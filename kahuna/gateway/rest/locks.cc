@@ -7,21 +7,21 @@
 namespace kahuna::gateway::rest {
 namespace {
 
-using original::LockReply;
-using original::LockType;
-using original::Operations;
-using original::SequenceReply;
+using compat::LockReply;
+using compat::LockType;
+using compat::Operations;
+using compat::SequenceReply;
 
-original::Lock lock_in(const Reader& in) {
+compat::Lock lock_in(const Reader& in) {
   Named resource = named(in, "resource");
   return {.resource = std::move(resource.name),
           .owner = in.bytes("owner").value_or(""),
           .expires_ms = in.integer("expiresMs"),
           .ephemeral = resource.ephemeral};
 }
-template <LockReply (Operations::*kOperation)(Suspend, const original::Lock&)>
+template <LockReply (Operations::*kOperation)(Suspend, const compat::Lock&)>
 Reply change(Call& call) {
-  const original::Lock lock = lock_in(call.in);
+  const compat::Lock lock = lock_in(call.in);
   if (call.is_wrong()) return {};
   const LockReply reply = (call.operations.*kOperation)(call.s, lock);
   return {.body = Object()
@@ -31,7 +31,7 @@ Reply change(Call& call) {
                       .json()};
 }
 Reply get_info(Call& call) {
-  const original::Lock lock = lock_in(call.in);
+  const compat::Lock lock = lock_in(call.in);
   if (call.is_wrong()) return {};
   const LockReply reply = call.operations.get_lock(call.s, lock);
   const bool is_held = reply.type == LockType::kGot;
@@ -50,7 +50,7 @@ Reply told(const SequenceReply& reply, const std::string& name) {
   Object out;
   out.text("servedFrom", "").number("type", reply.type);
   if (reply.sequence) {
-    const original::Sequence& its = *reply.sequence;
+    const compat::Sequence& its = *reply.sequence;
     Object sequence;
     sequence.text("name", its.name)
         .number("currentValue", its.current)
@@ -87,9 +87,9 @@ std::string without_blanks(const std::string& name) {
 }
 
 Reply create(Call& call) {
-  original::Sequence sequence{.name = sequence_in(call.in),
-                              .initial = call.in.long_integer("initialValue"),
-                              .increment = call.in.long_integer("increment", 1)};
+  compat::Sequence sequence{.name = sequence_in(call.in),
+                            .initial = call.in.long_integer("initialValue"),
+                            .increment = call.in.long_integer("increment", 1)};
   if (call.in.has("maxValue")) sequence.max = call.in.long_integer("maxValue");
   if (call.is_wrong()) return {};
   return told(call.operations.create_sequence(call.s, sequence), sequence.name);
@@ -99,14 +99,14 @@ Reply update(Call& call) {
   const auto number = [&](std::string_view field) {
     return in.has(field) ? std::optional(in.long_integer(field)) : std::nullopt;
   };
-  const original::SequenceChange change{.name = sequence_in(in),
-                                        .current = number("currentValue"),
-                                        .initial = number("initialValue"),
-                                        .increment = number("increment"),
-                                        .max = number("maxValue"),
-                                        .block_size = number("blockSize"),
-                                        .removes_max = in.truth("removeMaxValue"),
-                                        .removes_block_size = in.truth("removeBlockSize")};
+  const compat::SequenceChange change{.name = sequence_in(in),
+                                      .current = number("currentValue"),
+                                      .initial = number("initialValue"),
+                                      .increment = number("increment"),
+                                      .max = number("maxValue"),
+                                      .block_size = number("blockSize"),
+                                      .removes_max = in.truth("removeMaxValue"),
+                                      .removes_block_size = in.truth("removeBlockSize")};
   if (call.is_wrong()) return {};
   return told(call.operations.change_sequence(call.s, change), change.name);
 }

@@ -14,8 +14,8 @@
 namespace kahuna::gateway::rest {
 namespace {
 
-using original::Entry;
-using original::Type;
+using compat::Entry;
+using compat::Type;
 
 constexpr std::string_view kConditionForm =
     "If-Match and If-None-Match must be * or ETags, such as \"3\"";
@@ -30,8 +30,8 @@ void not_as_wanted(http::Answer& answer, const Entry& entry) {
   refuse(answer, 412, text, std::move(headers));
 }
 
-void get(Suspend s, original::Operations& operations, const Asked& asked) {
-  original::Read read{.key = asked.key, .ephemeral = asked.query.contains("ephemeral")};
+void get(Suspend s, compat::Operations& operations, const Asked& asked) {
+  compat::Read read{.key = asked.key, .ephemeral = asked.query.contains("ephemeral")};
   if (const auto revision = asked.query.find("revision"); revision != asked.query.end()) {
     const auto number = read_revision(revision->second);
     if (!number || *number < 0)
@@ -67,7 +67,7 @@ void answer_write(http::Answer& answer, const Entry& entry) {
 
 // `write` takes simple conditions. Others are checked against a read, and the write then requires
 // the state that was read.
-void write_if(Suspend s, original::Operations& operations, const Asked& asked,
+void write_if(Suspend s, compat::Operations& operations, const Asked& asked,
               const std::invocable<const Conditions&> auto& write) {
   constexpr int kAttemptsMax = 8;
   const Conditions conditions = Conditions::of(asked.head);
@@ -89,8 +89,8 @@ void write_if(Suspend s, original::Operations& operations, const Asked& asked,
          {{"retry-after", "1"}});
 }
 
-void put(Suspend s, original::Operations& operations, const Asked& asked) {
-  original::Set set{
+void put(Suspend s, compat::Operations& operations, const Asked& asked) {
+  compat::Set set{
       .key = asked.key, .value = asked.body, .ephemeral = asked.query.contains("ephemeral")};
   if (header_of(asked.head, "content-encoding").value_or("identity") != "identity")
     return refuse(*asked.answer, 415, "Content-Encoding is not supported: send the value itself",
@@ -102,17 +102,16 @@ void put(Suspend s, original::Operations& operations, const Asked& asked) {
     set.expires_ms = time.millis();
   }
   write_if(s, operations, asked, [&](const Conditions& simple) {
-    set.flags = simple.none_match ? original::kIfAbsent : 0;
-    if (simple.match)
-      set.flags = simple.match->is_any ? original::kIfExists : original::kIfRevision;
+    set.flags = simple.none_match ? compat::kIfAbsent : 0;
+    if (simple.match) set.flags = simple.match->is_any ? compat::kIfExists : compat::kIfRevision;
     if (simple.match && !simple.match->is_any) set.compare_revision = simple.match->revisions[0];
     return operations.set(s, set);
   });
 }
 
-void remove(Suspend s, original::Operations& operations, const Asked& asked) {
+void remove(Suspend s, compat::Operations& operations, const Asked& asked) {
   write_if(s, operations, asked, [&](const Conditions& simple) {
-    original::Key key{.key = asked.key, .ephemeral = asked.query.contains("ephemeral")};
+    compat::Key key{.key = asked.key, .ephemeral = asked.query.contains("ephemeral")};
     if (simple.match && !simple.match->is_any && !MUTANT(rest_delete_ignores_if_match))
       key.if_revision = simple.match->revisions[0];
     // No key with a value has this revision, so the answer is 412 or 404.
@@ -200,7 +199,7 @@ void refuse_type(http::Answer& answer, Type type) {
   }
 }
 
-void answer_keys(Suspend s, original::Operations& operations, const Asked& asked) {
+void answer_keys(Suspend s, compat::Operations& operations, const Asked& asked) {
   const std::string& method = asked.head.method;
   const bool reads = method == "GET" || method == "HEAD";
   if (asked.key.empty()) {

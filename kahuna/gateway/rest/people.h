@@ -29,9 +29,9 @@ struct Asked {
 };
 
 // In a fiber.
-void answer_keys(Suspend s, original::Operations& operations, const Asked& asked);
+void answer_keys(Suspend s, compat::Operations& operations, const Asked& asked);
 // The keys with a prefix (listing.cc). The fiber has a charge.
-void answer_listing(Suspend s, original::Operations& operations, const Asked& asked);
+void answer_listing(Suspend s, compat::Operations& operations, const Asked& asked);
 // Sends events until the client is gone (watch.cc).
 void answer_watch(Suspend s, node::Service& service, const Asked& asked);
 std::string_view openapi();
@@ -41,7 +41,7 @@ void respond(http::Answer& answer, int status, std::string_view body, http::Head
 void refuse(http::Answer& answer, int status, std::string_view text, http::Headers headers = {});
 // For a request that has not run: 401, 403, 413 or 503.
 void refuse(http::Answer& answer, const Error& error);
-void refuse_type(http::Answer& answer, original::Type type);
+void refuse_type(http::Answer& answer, compat::Type type);
 // False: the request has another method than the route's, and was refused. HEAD counts as GET.
 bool takes_method(http::Answer& answer, const http::Head& head, std::string_view method);
 

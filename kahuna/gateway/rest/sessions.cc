@@ -10,20 +10,20 @@
 namespace kahuna::gateway::rest {
 namespace {
 
-using original::LockKeys;
-using original::Type;
+using compat::LockKeys;
+using compat::Type;
 
 Reply begin(Call& call) {
   const Reader& in = call.in;
-  const original::Begin begin{.coordinator_key = in.text("coordinatorKey"),
-                              .timeout_ms = in.integer("timeout"),
-                              .is_optimistic = in.integer("lockingType") == 1,
-                              .only_durable = in.integer("decisionDurability") == 1,
-                              .validates_reads = in.integer("readValidation") == 1,
-                              .at = in.moment("readTimestamp")};
+  const compat::Begin begin{.coordinator_key = in.text("coordinatorKey"),
+                            .timeout_ms = in.integer("timeout"),
+                            .is_optimistic = in.integer("lockingType") == 1,
+                            .only_durable = in.integer("decisionDurability") == 1,
+                            .validates_reads = in.integer("readValidation") == 1,
+                            .at = in.moment("readTimestamp")};
   if (call.is_wrong()) return {};
-  original::Moment session;
-  const original::End begun = call.operations.begin(call.s, begin, session);
+  compat::Moment session;
+  const compat::End begun = call.operations.begin(call.s, begin, session);
   return {.body = Object()
                       .text("servedFrom", "")
                       .number("type", begun.type)
@@ -31,20 +31,20 @@ Reply begin(Call& call) {
                       .json()};
 }
 
-Reply ended(const original::End& end) {
+Reply ended(const compat::End& end) {
   Object out;
   out.text("servedFrom", "").number("type", end.type);
   end.anchor.empty() ? out.null("recordAnchorKey") : out.text("recordAnchorKey", end.anchor);
   return {.body = out.json()};
 }
 Reply commit(Call& call) {
-  const original::Within session = within(call.in);
+  const compat::Within session = within(call.in);
   const std::string anchor = call.in.text("recordAnchorKey");
   if (call.is_wrong()) return {};
   return ended(call.operations.commit(call.s, session, anchor));
 }
 Reply roll_back(Call& call) {
-  const original::Within session = within(call.in);
+  const compat::Within session = within(call.in);
   const std::string anchor = call.in.text("recordAnchorKey");
   if (call.is_wrong()) return {};
   return ended(call.operations.roll_back(call.s, session, anchor));
@@ -69,7 +69,7 @@ LockKeys lock_in(const Reader& in, LockKeys::What what, std::string_view field) 
 }
 Reply acquire(Call& call, const LockKeys& lock) {
   if (call.is_wrong()) return {};
-  const original::Held held = call.operations.lock_keys(call.s, lock);
+  const compat::Held held = call.operations.lock_keys(call.s, lock);
   return {.body = Object()
                       .text("servedFrom", "")
                       .number("type", held.type)
@@ -101,7 +101,7 @@ Reply unlock_range(Call& call) {
 
 // --- snapshot holds ---
 
-Reply told(const original::Hold& hold) {
+Reply told(const compat::Hold& hold) {
   return {.body = Object()
                       .number("type", hold.type)
                       .text("holdId", hold.id)
@@ -110,7 +110,7 @@ Reply told(const original::Hold& hold) {
 }
 Reply hold(Call& call) {
   const std::string holder = call.in.text("holderId");
-  const original::Moment at = call.in.moment("timestamp");
+  const compat::Moment at = call.in.moment("timestamp");
   const int32_t lease_ms = call.in.integer("leaseMs");
   if (call.is_wrong()) return {};
   return told(call.operations.hold(call.s, holder, at, lease_ms));
@@ -127,7 +127,7 @@ Reply let_go(Call& call) {
   return {.body = Object().number("type", call.operations.release_hold(call.s, id).type).json()};
 }
 Reply floor(Call& call) {
-  const original::Floor floor = call.operations.floor(call.s);
+  const compat::Floor floor = call.operations.floor(call.s);
   return {.body = Object()
                       .number("type", Type::kGot)
                       .moment("effectiveFloor", floor.floor)
@@ -137,18 +137,17 @@ Reply floor(Call& call) {
 
 Reply hold_history(Call& call) {
   const Reader& in = call.in;
-  const original::HistoryWish wish{
-      .what = static_cast<original::HistoryWish::What>(
-          std::min<uint64_t>(in.natural("operation"), std::numeric_limits<uint8_t>::max())),
-      .holder = in.text("holderId"),
-      .partitions = in.integers("partitions"),
-      .at = in.moment("timestamp"),
-      .lease_ms = in.integer("leaseMs"),
-      .ids = in.texts("holdIds")};
+  const compat::HistoryWish wish{.what = static_cast<compat::HistoryWish::What>(std::min<uint64_t>(
+                                     in.natural("operation"), std::numeric_limits<uint8_t>::max())),
+                                 .holder = in.text("holderId"),
+                                 .partitions = in.integers("partitions"),
+                                 .at = in.moment("timestamp"),
+                                 .lease_ms = in.integer("leaseMs"),
+                                 .ids = in.texts("holdIds")};
   if (call.is_wrong()) return {};
-  const original::HistoryReply reply = call.operations.hold_history(call.s, wish);
+  const compat::HistoryReply reply = call.operations.hold_history(call.s, wish);
   std::vector<std::string> holds;
-  for (const original::HistoryHold& hold : reply.holds)
+  for (const compat::HistoryHold& hold : reply.holds)
     holds.push_back(Object()
                         .text("holdId", hold.id)
                         .text("holderId", hold.holder)

@@ -33,7 +33,7 @@ std::optional<std::string> body_of(std::string_view query) {
 
 class Rest final : public http::Site {
  public:
-  Rest(Fibers& fibers, std::shared_ptr<original::Operations> operations, node::Service& service)
+  Rest(Fibers& fibers, std::shared_ptr<compat::Operations> operations, node::Service& service)
       : fibers_(fibers), operations_(std::move(operations)), service_(service) {
     for (const auto routes :
          {key_routes(), list_routes(), session_routes(), lock_routes(), cluster_routes()})
@@ -81,7 +81,7 @@ class Rest final : public http::Site {
       if (admission && !admission->passes(admission->caller->may_enter())) return;
       if (!route.handle) return answer_frames(s, service_, in, *answer, admission);
       s.set_charge(charge);
-      const auto operations = original::guarded(operations_, admission);
+      const auto operations = compat::guarded(operations_, admission);
       Call call{s, *operations, in, service_};
       const Reply reply = route.handle(call);
       if (call.is_wrong()) return refuse(*answer, 400, in.wrong());
@@ -103,7 +103,7 @@ class Rest final : public http::Site {
     fibers_.spawn(watches ? "watch by http" : "rest", [this, asked, watches](Suspend s) {
       s.set_charge(asked->head.charge);
       watches ? answer_watch(s, service_, *asked)
-              : answer_keys(s, *original::guarded(operations_, asked->head.admission), *asked);
+              : answer_keys(s, *compat::guarded(operations_, asked->head.admission), *asked);
     });
   }
   static bool takes_no_body(std::string_view path) {
@@ -111,7 +111,7 @@ class Rest final : public http::Site {
   }
 
   Fibers& fibers_;
-  const std::shared_ptr<original::Operations> operations_;
+  const std::shared_ptr<compat::Operations> operations_;
   node::Service& service_;
   std::map<std::string_view, const Route*> routes_;  // by path
 };
@@ -119,7 +119,7 @@ class Rest final : public http::Site {
 }  // namespace
 
 std::unique_ptr<http::Site> make_site(Fibers& fibers,
-                                      std::shared_ptr<original::Operations> operations,
+                                      std::shared_ptr<compat::Operations> operations,
                                       node::Service& service) {
   return std::make_unique<Rest>(fibers, std::move(operations), service);
 }

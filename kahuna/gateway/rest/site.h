@@ -11,7 +11,7 @@ namespace kahuna::gateway::rest {
 
 // All outlive the site. It answers for every path that begins with "/v1/".
 std::unique_ptr<http::Site> make_site(Fibers& fibers,
-                                      std::shared_ptr<original::Operations> operations,
+                                      std::shared_ptr<compat::Operations> operations,
                                       node::Service& service);
 
 }  // namespace kahuna::gateway::rest

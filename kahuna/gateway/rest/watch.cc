@@ -138,14 +138,14 @@ void answer_watch(Suspend s, node::Service& service, const Asked& asked) {
     return !asked.head.admission || asked.head.admission->may_watch(s, key, is_prefix);
   };
   if (!is_allowed()) return;
-  Time gives_up = clock.now() + original::kWatchOutageMax;
+  Time gives_up = clock.now() + compat::kWatchOutageMax;
   for (bool has_begun = false; answer.is_there();) {
     const bool waits = has_begun || MUTANT(first_event_ids_lose_changes);
     node::Response response = ask(s, service, key, is_prefix, place, waits ? kIdle : Duration());
     if (!is_allowed()) return;
     if (!response.ok()) {
       const bool may_pass = may_retry(response.error.code) != Retry::kNever;
-      gives_up = std::min(gives_up, clock.now() + original::kWatchOutageMax);
+      gives_up = std::min(gives_up, clock.now() + compat::kWatchOutageMax);
       if (has_begun && MUTANT(events_silent_when_cut_off)) gives_up = Time::max();
       if (!may_pass || response.error.code == ErrorCode::kClosed || clock.now() >= gives_up)
         return end_watch(answer, has_begun, may_pass ? 503 : 400, response.error.text);

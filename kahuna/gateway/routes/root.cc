@@ -19,11 +19,11 @@ class Root final : public Site {
  public:
   Root(Host& host, Fibers& fibers, node::Service& service)
       : gate_(service.gate()),
-        operations_(original::make_operations(host, fibers, service)),
-        rest_(rest::make_site(fibers, original::measured(operations_, service.meter(), "rest"),
+        operations_(compat::make_operations(host, fibers, service)),
+        rest_(rest::make_site(fibers, compat::measured(operations_, service.meter(), "rest"),
                               service)),
-        grpc_(grpc::make_site(host, fibers,
-                              original::measured(operations_, service.meter(), "grpc"), service)),
+        grpc_(grpc::make_site(host, fibers, compat::measured(operations_, service.meter(), "grpc"),
+                              service)),
         operators_(operators::make_site(service)) {}
 
   std::unique_ptr<Exchange> open(Head head, std::shared_ptr<Answer> answer) override {
@@ -43,7 +43,7 @@ class Root final : public Site {
 
  private:
   node::Gate& gate_;
-  const std::shared_ptr<original::Operations> operations_;
+  const std::shared_ptr<compat::Operations> operations_;
   std::unique_ptr<Site> rest_, grpc_, operators_;
 };
 

@@ -31,7 +31,7 @@ Fields::Fields(std::string_view bytes, bool is_cut) : whole_(bytes) {
   }
 }
 
-original::Moment Fields::moment(Number first) const {
+compat::Moment Fields::moment(Number first) const {
   if (first == 0) return {};
   return {small(first), number(first + 1), static_cast<uint32_t>(number(first + 2))};
 }
@@ -86,7 +86,7 @@ Writer& Writer::optional_text(Number number, const std::optional<std::string>& v
   return value ? message(number, *value) : *this;
 }
 
-Writer& Writer::moment(Number first, const original::Moment& moment) {
+Writer& Writer::moment(Number first, const compat::Moment& moment) {
   if (first == 0) return *this;
   return number(first, moment.node).number(first + 1, moment.ms).number(first + 2, moment.counter);
 }

@@ -44,7 +44,7 @@ class Fields {
     return at(number).kind == Kind::kNumber ? std::optional(this->number(number)) : std::nullopt;
   }
   // Its node, milliseconds and counter stand at `first` and the two numbers behind it.
-  original::Moment moment(Number first) const;
+  compat::Moment moment(Number first) const;
   // Of a repeated, packed field.
   std::vector<int64_t> numbers(Number number) const;
   // All fields of a repeated number, in order.
@@ -76,7 +76,7 @@ class Writer {
   Writer& text(Number number, std::string_view value);
   Writer& optional_number(Number number, const std::optional<int64_t>& value);
   Writer& optional_text(Number number, const std::optional<std::string>& value);
-  Writer& moment(Number first, const original::Moment& moment);
+  Writer& moment(Number first, const compat::Moment& moment);
   Writer& numbers(Number number, const std::vector<int64_t>& values);
   // Present even if it is empty.
   Writer& message(Number number, std::string_view value);
