@@ -84,7 +84,7 @@ void check_entry(const Fields& request) {
   const Fields reply(bytes);
   CHECK(reply.is_valid() && reply.text(1) == entry.key && reply.optional_text(3) == entry.value);
   CHECK_EQ(reply.number(4), entry.revision);
-  CHECK(reply.moment(11) == entry.modified);
+  CHECK(read_moment(reply, 11) == entry.modified);
 }
 
 void check_message(std::string_view bytes, RandomStream& cuts, int depth) {

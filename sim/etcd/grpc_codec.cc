@@ -7,8 +7,8 @@
 
 #include "kahuna/gateway/etcd/json.h"
 #include "kahuna/gateway/etcd/methods.h"
-#include "kahuna/gateway/rest/people.h"
 #include "kahuna/text/writer.h"
+#include "net/codec/http/url.h"
 #include "runtime/check.h"
 #include "sim/etcd/codec.h"
 
@@ -131,7 +131,7 @@ class GrpcCodec final : public Codec {
     Rpc& call = call_of(user);
     if (its == "grpc-status") std::from_chars(text.data(), text.data() + text.size(), call.status);
     if (its == "grpc-message")
-      call.message = gateway::rest::decoded(text, /*plus_is_blank=*/false).value_or("");
+      call.message = gateway::http::decoded(text, /*plus_is_blank=*/false).value_or("");
     return 0;
   }
   static int on_chunk(nghttp2_session*, uint8_t, int32_t, const uint8_t* bytes, size_t size,

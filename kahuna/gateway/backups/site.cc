@@ -1,14 +1,15 @@
 #include "kahuna/gateway/backups/site.h"
 
 #include "kahuna/gateway/backups/replies.h"
-#include "kahuna/gateway/grpc/site.h"
-#include "kahuna/gateway/rest/people.h"
 #include "kahuna/gateway/server/admission.h"
+#include "kahuna/gateway/server/json_response.h"
 #include "kahuna/node/auth/gate.h"
 #include "kahuna/text/reader.h"
 #include "kahuna/text/writer.h"
 #include "net/codec/grpc/frames.h"
+#include "net/codec/grpc/line.h"
 #include "net/codec/grpc/message.h"
+#include "net/codec/http/url.h"
 
 namespace kahuna::gateway::backups {
 namespace {
@@ -51,7 +52,7 @@ Result<Order> order_of_json(Action action, const http::Head& head, const std::st
     order.id = head.path.substr(kBackupsPath.size(),
                                 head.path.size() - kBackupsPath.size() - kChainEnd.size());
   if (action != Action::kCollect) return order;
-  const std::string dry = rest::read_query(head.query).value_or(rest::Query())["dryRun"];
+  const std::string dry = http::read_query(head.query).value_or(http::Query())["dryRun"];
   order.is_dry = dry == "true" || dry == "True";
   if (order.is_dry || dry == "false" || dry == "False") return order;
   return fail(ErrorCode::kInvalid, "add ?dryRun=true or ?dryRun=false");
@@ -84,7 +85,7 @@ void send_refusal(http::Answer& answer, bool is_grpc, const Refusal& refusal,
                                   .text("detail", text)
                                   .text("outcome", refusal.outcome)
                                   .json();
-  rest::respond(answer, refusal.status, problem, {{"x-kahuna-backup-outcome", refusal.outcome}});
+  http::respond(answer, refusal.status, problem, {{"x-kahuna-backup-outcome", refusal.outcome}});
 }
 
 void serve_order(Suspend s, Desk& desk, const Route& route, const http::Head& head,
@@ -94,9 +95,9 @@ void serve_order(Suspend s, Desk& desk, const Route& route, const http::Head& he
     if (!admission->passes(admission->caller->may_administer(std::string(route.path)))) return;
   }
   const bool is_grpc = grpc::is_grpc(head);
-  if (!rest::takes_method(answer, head, is_grpc ? "POST" : route.method)) return;
+  if (!http::takes_method(answer, head, is_grpc ? "POST" : route.method)) return;
   if (!is_grpc && !head["content-type"].empty() && !head["content-type"].contains("json"))
-    return rest::refuse(answer, 415, "the content type must be application/json");
+    return http::refuse(answer, 415, "the content type must be application/json");
   const Result<Order> order =
       is_grpc ? order_of_protobuf(route.action, body) : order_of_json(route.action, head, body);
   if (!order || (route.action == Action::kRestore && order->target.empty()))
@@ -107,7 +108,7 @@ void serve_order(Suspend s, Desk& desk, const Route& route, const http::Head& he
   if (!outcome)
     return send_refusal(answer, is_grpc, refusal_of(outcome.error().code), outcome.error().text);
   const Encoded reply = encode(*order, *outcome, desk.settings());
-  if (!is_grpc) return rest::respond(answer, 200, reply.json);
+  if (!is_grpc) return http::respond(answer, 200, reply.json);
   end_call(answer, grpc::frame_head(reply.protobuf.size()) + reply.protobuf,
            {{"grpc-status", "0"}});
 }

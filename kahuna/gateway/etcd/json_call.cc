@@ -1,8 +1,8 @@
 #include "kahuna/gateway/etcd/json_call.h"
 
 #include "kahuna/gateway/etcd/json.h"
-#include "kahuna/gateway/rest/people.h"
 #include "kahuna/text/writer.h"
+#include "net/codec/http/url.h"
 
 namespace kahuna::gateway::etcd {
 namespace {
@@ -42,7 +42,7 @@ class JsonAnswer final : public http::Answer {
   void end(http::Headers trailers) override {
     const auto code = Code(std::stoi(trailers.front().value));
     const std::string text =
-        rest::decoded(trailers.back().value, /*plus_is_blank=*/false).value_or("");
+        http::decoded(trailers.back().value, /*plus_is_blank=*/false).value_or("");
     const int status = code == Code::kOk ? 200 : http_status_of(code);
     if (method_.span != Span::kStream) {
       if (code != Code::kOk) respond_json(*answer_, status, json_of({code, text}));

@@ -7,7 +7,6 @@
 #include "kahuna/gateway/etcd/reception.h"
 #include "kahuna/gateway/etcd/tokens.h"
 #include "kahuna/gateway/grpc/health.h"
-#include "kahuna/gateway/grpc/site.h"
 #include "kahuna/gateway/operators/probes.h"
 #include "kahuna/gateway/operators/site.h"
 #include "kahuna/gateway/server/admission.h"

@@ -4,8 +4,14 @@ namespace kahuna::gateway::grpc {
 
 using compat::Type;
 
+compat::Moment read_moment(const Fields& message, Number first) {
+  if (first == 0) return {};
+  return {message.small(first), message.number(first + 1),
+          static_cast<uint32_t>(message.number(first + 2))};
+}
+
 compat::Within read_within(const Fields& request, const RequestNumbers& numbers) {
-  compat::Within within{.session = request.moment(numbers.session)};
+  compat::Within within{.session = read_moment(request, numbers.session)};
   if (numbers.operation == 0) return within;
   within.coordinator_key = request.text(numbers.operation);
   within.operation_high = static_cast<uint64_t>(request.number(numbers.operation + 1));
@@ -22,7 +28,7 @@ compat::Key read_key(const Fields& request, const RequestNumbers& numbers) {
 compat::Read read_read(const Fields& request, const RequestNumbers& numbers) {
   return {.key = request.text(numbers.key),
           .revision = numbers.revision ? request.number(numbers.revision) : -1,
-          .at = request.moment(numbers.at),
+          .at = read_moment(request, numbers.at),
           .ephemeral = is_ephemeral(request, numbers.durability),
           .within = read_within(request, numbers)};
 }

@@ -103,8 +103,8 @@ std::string remove_many(Suspend s, Operations& operations, const Fields& request
 std::vector<compat::Read> read_reads(const Fields& request) {
   return read_all<compat::Read>(request, 4, [&](const Fields& item) {
     compat::Read read = read_read(item, {.key = 1, .durability = 3, .session = 0, .revision = 2});
-    read.at = request.moment(5);
-    read.within.session = request.moment(1);
+    read.at = read_moment(request, 5);
+    read.within.session = read_moment(request, 1);
     return read;
   });
 }
@@ -146,7 +146,7 @@ std::string scan(Suspend s, Operations& operations, const Fields& request) {
 compat::Range read_range(const Fields& request) {
   return {.bounds = read_bounds(request),
           .limit = request.small(9),
-          .at = request.moment(10),
+          .at = read_moment(request, 10),
           .ephemeral = is_ephemeral(request, 13),
           .within = read_within(request, {.operation = 14})};
 }

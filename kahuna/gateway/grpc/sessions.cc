@@ -16,7 +16,7 @@ std::string begin(Suspend s, Operations& operations, const Fields& request) {
                             .is_optimistic = request.flag(2),
                             .only_durable = request.flag(7),
                             .validates_reads = request.flag(6),
-                            .at = request.moment(8)};
+                            .at = read_moment(request, 8)};
   compat::Moment session;
   const compat::End begun = operations.begin(s, begin, session);
   Writer reply;
@@ -25,7 +25,7 @@ std::string begin(Suspend s, Operations& operations, const Fields& request) {
 }
 
 compat::Within read_session(const Fields& request) {
-  return {.session = request.moment(2), .coordinator_key = request.text(1)};
+  return {.session = read_moment(request, 2), .coordinator_key = request.text(1)};
 }
 
 std::string commit(Suspend s, Operations& operations, const Fields& request) {
@@ -94,7 +94,7 @@ std::string unlock_range(Suspend s, Operations& operations, const Fields& reques
 
 std::string hold(Suspend s, Operations& operations, const Fields& request) {
   const compat::Hold hold =
-      operations.hold(s, request.text(1), request.moment(2), request.small(5));
+      operations.hold(s, request.text(1), read_moment(request, 2), request.small(5));
   return Writer().number(1, number_of(hold.type)).text(2, hold.id).moment(3, hold.expires).take();
 }
 std::string renew_hold(Suspend s, Operations& operations, const Fields& request) {
@@ -117,7 +117,7 @@ std::string hold_history(Suspend s, Operations& operations, const Fields& reques
   compat::HistoryWish wish{.what = static_cast<compat::HistoryWish::What>(request.small(1)),
                            .holder = request.text(2),
                            .partitions = request.numbers(3),
-                           .at = request.moment(4),
+                           .at = read_moment(request, 4),
                            .lease_ms = request.small(7)};
   for (const std::string_view id : request.all(8)) wish.ids.emplace_back(id);
   const compat::HistoryReply held = operations.hold_history(s, wish);

@@ -19,12 +19,6 @@ std::vector<Method> joined(std::initializer_list<std::span<const Method>> lists)
   return all;
 }
 
-// A call that was refused: the rest of it is not read.
-class Refused final : public http::Exchange {
-  void on_body(ByteView) override {}
-  void on_end() override {}
-};
-
 class GrpcSite final : public http::Site {
  public:
   explicit GrpcSite(Context context) : context_(std::move(context)) {}
@@ -33,7 +27,7 @@ class GrpcSite final : public http::Site {
                                        std::shared_ptr<http::Answer> answer) override {
     if (head.version < 20 || head.method != "POST") {
       answer->respond(400, {{"content-type", "text/plain"}}, "gRPC needs POST and HTTP/2\n");
-      return std::make_unique<Refused>();
+      return std::make_unique<http::DiscardedBody>();
     }
     auto line = std::make_shared<Line>(context_.clock, std::move(answer), head.charge);
     const std::string_view encoding = head["grpc-encoding"], timeout = head["grpc-timeout"];
@@ -48,7 +42,7 @@ class GrpcSite final : public http::Site {
       handler = handle(head, line, patience.has_value());
       if (!handler) line->finish(Code::kUnimplemented, "there is no method " + head.path);
     }
-    if (!handler) return std::make_unique<Refused>();
+    if (!handler) return std::make_unique<http::DiscardedBody>();
     return make_call(context_.clock, std::move(line), std::move(handler));
   }
 
@@ -100,14 +94,6 @@ class GrpcSite final : public http::Site {
 };
 
 }  // namespace
-
-bool is_grpc(const http::Head& head) {
-  constexpr std::string_view kType = "application/grpc";
-  const std::string_view type = head["content-type"];
-  if (!type.starts_with(kType)) return false;
-  const std::string_view rest = type.substr(kType.size());
-  return rest.empty() || rest.starts_with('+') || rest.starts_with(';');
-}
 
 std::unique_ptr<http::Site> make_site(Host& host, Fibers& fibers,
                                       std::shared_ptr<compat::Operations> operations,

@@ -12,9 +12,6 @@
 
 namespace kahuna::gateway::grpc {
 
-// Whether the request is one for the site below, whatever its path.
-bool is_grpc(const http::Head& head);
-
 // All that is referred to outlives the site.
 std::unique_ptr<http::Site> make_site(Host& host, Fibers& fibers,
                                       std::shared_ptr<compat::Operations> operations,

@@ -4,6 +4,7 @@
 #include <map>
 #include <utility>
 
+#include "kahuna/gateway/grpc/entries.h"
 #include "kahuna/gateway/grpc/handlers.h"
 
 namespace kahuna::gateway::grpc {
@@ -23,9 +24,9 @@ compat::Watch read_watch(const Fields& request) {
                       .ephemeral = request.number(7) == 0,
                       .keys_only = request.flag(8),
                       .partitions = request.numbers(10),
-                      .since = {request.moment(11)}};
+                      .since = {read_moment(request, 11)}};
   for (const std::string_view cursor : request.all(14))
-    watch.since.push_back(Fields(cursor).moment(2));
+    watch.since.push_back(read_moment(Fields(cursor), 2));
   return watch;
 }
 

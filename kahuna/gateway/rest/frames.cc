@@ -1,6 +1,6 @@
 #include "kahuna/gateway/compat/watch.h"
 #include "kahuna/gateway/rest/call.h"
-#include "kahuna/gateway/rest/people.h"
+#include "kahuna/gateway/server/json_response.h"
 
 namespace kahuna::gateway::rest {
 namespace {

@@ -12,7 +12,7 @@ std::unexpected<Error> bad_request(std::string why) {
   return fail(ErrorCode::kInvalid, std::move(why));
 }
 
-Result<> read_switch(Query& query, const std::string& name) {
+Result<> read_switch(http::Query& query, const std::string& name) {
   const auto found = query.find(name);
   if (found == query.end()) return {};
   std::string value = found->second;

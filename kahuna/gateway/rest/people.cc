@@ -122,65 +122,6 @@ void remove(Suspend s, compat::Operations& operations, const Asked& asked) {
 
 }  // namespace
 
-std::optional<std::string> decoded(std::string_view text, bool plus_is_blank) {
-  std::string out;
-  for (size_t i = 0; i < text.size(); ++i) {
-    if (text[i] == '+' && plus_is_blank) {
-      out += ' ';
-    } else if (text[i] != '%') {
-      out += text[i];
-    } else {
-      uint8_t byte = 0;
-      const char* begin = text.data() + i + 1;
-      if (i + 2 >= text.size() || std::from_chars(begin, begin + 2, byte, 16).ptr != begin + 2)
-        return std::nullopt;
-      out += static_cast<char>(byte);
-      i += 2;
-    }
-  }
-  return out;
-}
-
-std::optional<Query> read_query(std::string_view text) {
-  Query query;
-  while (!text.empty()) {
-    const std::string_view part = text.substr(0, text.find('&'));
-    text.remove_prefix(std::min(text.size(), part.size() + 1));
-    const size_t equals = std::min(part.find('='), part.size());
-    const auto name = decoded(part.substr(0, equals), /*plus_is_blank=*/true);
-    const auto value =
-        decoded(part.substr(std::min(equals + 1, part.size())), /*plus_is_blank=*/true);
-    if (!name || !value) return std::nullopt;
-    if (!name->empty() && query.emplace(*name, *value).first->second != *value) return std::nullopt;
-  }
-  return query;
-}
-
-void respond(http::Answer& answer, int status, std::string_view body, http::Headers headers) {
-  headers.push_back({"content-type", "application/json; charset=utf-8"});
-  answer.respond(status, std::move(headers), body);
-}
-void refuse(http::Answer& answer, int status, std::string_view text, http::Headers headers) {
-  respond(answer, status, Object().number("status", status).text("error", text).json() + "\n",
-          std::move(headers));
-}
-
-bool takes_method(http::Answer& answer, const http::Head& head, std::string_view method) {
-  if (head.method == method || (head.method == "HEAD" && method == "GET")) return true;
-  refuse(answer, 405, "this route is for " + std::string(method),
-         {{"allow", method == "GET" ? "GET, HEAD" : std::string(method)}});
-  return false;
-}
-
-void refuse(http::Answer& answer, const Error& error) {
-  if (error.code == ErrorCode::kTooLarge) return refuse(answer, 413, error.text);
-  if (error.code == ErrorCode::kDenied) return refuse(answer, 403, error.text);
-  if (error.code != ErrorCode::kUnauthenticated)
-    return refuse(answer, 503, error.text, {{"retry-after", "1"}});
-  refuse(answer, 401, error.text,
-         {{"www-authenticate", R"(Basic realm="Kahuna", charset="UTF-8")"}});
-}
-
 void refuse_type(http::Answer& answer, Type type) {
   switch (type) {
     case Type::kInvalidInput:

@@ -23,7 +23,7 @@ constexpr Route kFrames{"POST", kFramesPath, nullptr};
 
 // The fields of a GET are in its address. Nothing: that is not encoded as addresses are.
 std::optional<std::string> body_of(std::string_view query) {
-  const auto fields = read_query(query);
+  const auto fields = http::read_query(query);
   if (!fields) return std::nullopt;
   std::string body = "{";
   for (const auto& [name, value] : *fields)
@@ -90,9 +90,9 @@ class Rest final : public http::Site {
   }
   void take_keys(const http::Head& head, std::string body, const Sent& answer) {
     const std::string_view path = head.path;
-    const auto key =
-        decoded(path.substr(std::min(path.size(), kKeysPath.size() + 1)), /*plus_is_blank=*/false);
-    auto query = read_query(head.query);
+    const auto key = http::decoded(path.substr(std::min(path.size(), kKeysPath.size() + 1)),
+                                   /*plus_is_blank=*/false);
+    auto query = http::read_query(head.query);
     if (!key || !query) return refuse(*answer, 400, kBadAddress);
     auto asked =
         std::make_shared<Asked>(Asked{head, std::move(body), answer, *key, *std::move(query)});

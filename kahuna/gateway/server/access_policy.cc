@@ -5,8 +5,7 @@
 #include <utility>
 
 #include "kahuna/access/users.h"
-#include "kahuna/gateway/grpc/site.h"
-#include "kahuna/gateway/rest/people.h"
+#include "kahuna/gateway/server/json_response.h"
 #include "kahuna/node/auth/gate.h"
 #include "net/codec/grpc/line.h"
 #include "net/codec/tls_checks.h"
@@ -67,12 +66,6 @@ bool is_cross_origin(const Head& head) {
   const std::string_view authority = origin.substr(scheme_end + 3);
   return authority != head["host"] && authority != head["x-forwarded-host"];
 }
-
-class DiscardedBody final : public Exchange {
- public:
-  void on_body(ByteView) override {}
-  void on_end() override {}
-};
 
 // Adds the headers that let a page read the answer.
 class CorsAnswer final : public Answer {
@@ -182,9 +175,9 @@ class PolicySite final : public Site {
     } else if (gate_.has_users() && head.method != "GET" &&
                head["sec-fetch-site"].ends_with("-site")) {
       // As Admission answers it: a browser's credentials do not count here. Bearer opens no prompt.
-      rest::refuse(answer, 401, text, {{"www-authenticate", R"(Bearer realm="Kahuna")"}});
+      http::refuse(answer, 401, text, {{"www-authenticate", R"(Bearer realm="Kahuna")"}});
     } else {
-      rest::refuse(answer, 403, text);
+      http::refuse(answer, 403, text);
     }
     return std::make_unique<DiscardedBody>();
   }

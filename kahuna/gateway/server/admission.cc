@@ -3,7 +3,7 @@
 #include <algorithm>
 #include <utility>
 
-#include "kahuna/gateway/rest/people.h"
+#include "kahuna/gateway/server/json_response.h"
 #include "kahuna/node/auth/gate.h"
 #include "kahuna/text/reader.h"
 #include "kahuna/text/writer.h"
@@ -85,7 +85,7 @@ void Admission::refuse_request(const Error& error) {
     send("event: end\ndata: " + rest::Object().text("error", error.text).json() + "\n\n");
     return end({});
   }
-  rest::refuse(*this, error);
+  http::refuse(*this, error);
 }
 
 void Admission::begin(int status, Headers headers) {

@@ -3,11 +3,14 @@
 #include <map>
 #include <utility>
 
+#include "kahuna/gateway/server/json_response.h"
 #include "kahuna/node/routing/service.h"
+#include "net/codec/grpc/line.h"
 #include "net/codec/http/connection.h"
 #include "net/codec/http/h1_carrier.h"
 #include "net/codec/http/h2.h"
 #include "runtime/probe.h"
+#include "runtime/timer.h"
 
 namespace kahuna::gateway::http {
 namespace {
@@ -17,10 +20,18 @@ constexpr Duration kIdleMin = Duration::seconds(5);
 // No method of HTTP/1.1 begins so.
 constexpr std::string_view kHttp2 = "PRI ";
 
+void refuse_for_memory(Answer& answer, bool is_grpc, const Error& error) {
+  if (!is_grpc) return refuse(answer, error);
+  const grpc::Code code = error.code == ErrorCode::kOverloaded ? grpc::Code::kUnavailable
+                          : error.code == ErrorCode::kTooLarge ? grpc::Code::kResourceExhausted
+                                                               : grpc::Code::kUnauthenticated;
+  grpc::refuse(answer, code, error.text);
+}
+
 Speak speak_http(Clock& clock, std::unique_ptr<Site> site) {
   return [&clock, site = std::shared_ptr<Site>(std::move(site))](const Limits& its) {
-    return [site, house = House{*site, its, clock}](Wire& wire, std::string_view first,
-                                                    bool is_refused) -> std::unique_ptr<Carrier> {
+    return [site, house = House{*site, its, clock, refuse_for_memory}](
+               Wire& wire, std::string_view first, bool is_refused) -> std::unique_ptr<Carrier> {
       if (first.size() < kHttp2.size() && kHttp2.starts_with(first)) return nullptr;
       if (first.starts_with(kHttp2)) return std::make_unique<H2Carrier>(wire, house, is_refused);
       return std::make_unique<H1Carrier>(wire, house, is_refused);

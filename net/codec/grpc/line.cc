@@ -6,6 +6,14 @@
 
 namespace kahuna::gateway::grpc {
 
+bool is_grpc(const http::Head& head) {
+  constexpr std::string_view kType = "application/grpc";
+  const std::string_view type = head["content-type"];
+  if (!type.starts_with(kType)) return false;
+  const std::string_view rest = type.substr(kType.size());
+  return rest.empty() || rest.starts_with('+') || rest.starts_with(';');
+}
+
 void refuse(http::Answer& answer, Code code, std::string_view text) {
   answer.begin(200, {{"content-type", "application/grpc"}});
   answer.end({{"grpc-status", std::to_string(static_cast<int>(code))},

@@ -33,6 +33,9 @@ enum class Code : uint8_t {
   kUnauthenticated = 16
 };
 
+// Whether the content type is that of gRPC, whatever the path.
+bool is_grpc(const http::Head& head);
+
 // Answers a call that has no Line with a status alone.
 void refuse(http::Answer& answer, Code code, std::string_view text);
 

@@ -31,11 +31,6 @@ Fields::Fields(std::string_view bytes, bool is_cut) : whole_(bytes) {
   }
 }
 
-compat::Moment Fields::moment(Number first) const {
-  if (first == 0) return {};
-  return {small(first), number(first + 1), static_cast<uint32_t>(number(first + 2))};
-}
-
 std::vector<int64_t> Fields::numbers(Number number) const {
   std::vector<int64_t> found;
   const std::string_view packed = bytes(number);
@@ -84,11 +79,6 @@ Writer& Writer::optional_number(Number number, const std::optional<int64_t>& val
 
 Writer& Writer::optional_text(Number number, const std::optional<std::string>& value) {
   return value ? message(number, *value) : *this;
-}
-
-Writer& Writer::moment(Number first, const compat::Moment& moment) {
-  if (first == 0) return *this;
-  return number(first, moment.node).number(first + 1, moment.ms).number(first + 2, moment.counter);
 }
 
 Writer& Writer::numbers(Number number, const std::vector<int64_t>& values) {

@@ -10,9 +10,8 @@
 #include <optional>
 #include <string>
 #include <string_view>
+#include <utility>
 #include <vector>
-
-#include "kahuna/gateway/compat/operations.h"
 
 namespace kahuna::gateway::grpc {
 
@@ -43,8 +42,6 @@ class Fields {
   std::optional<int64_t> optional_number(Number number) const {
     return at(number).kind == Kind::kNumber ? std::optional(this->number(number)) : std::nullopt;
   }
-  // Its node, milliseconds and counter stand at `first` and the two numbers behind it.
-  compat::Moment moment(Number first) const;
   // Of a repeated, packed field.
   std::vector<int64_t> numbers(Number number) const;
   // All fields of a repeated number, in order.
@@ -76,7 +73,11 @@ class Writer {
   Writer& text(Number number, std::string_view value);
   Writer& optional_number(Number number, const std::optional<int64_t>& value);
   Writer& optional_text(Number number, const std::optional<std::string>& value);
-  Writer& moment(Number first, const compat::Moment& moment);
+  // A timestamp as three fields from `first` on: its node, milliseconds and counter.
+  Writer& moment(Number first, const auto& at) {
+    if (first == 0) return *this;
+    return number(first, at.node).number(first + 1, at.ms).number(first + 2, at.counter);
+  }
   Writer& numbers(Number number, const std::vector<int64_t>& values);
   // Present even if it is empty.
   Writer& message(Number number, std::string_view value);

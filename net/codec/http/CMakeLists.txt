@@ -1,1 +1,1 @@
-kahuna_library(kahuna_http DEPENDS kahuna_runtime kahuna_text PkgConfig::nghttp2)
+kahuna_library(kahuna_http DEPENDS kahuna_runtime PkgConfig::nghttp2)

@@ -78,6 +78,8 @@ struct House {
   Site& site;
   const Limits& limits;
   Clock& clock;
+  // Responds to a request that the memory budget has no room for.
+  void (*refuse)(Answer& answer, bool is_grpc, const Error& error);
 };
 
 }  // namespace kahuna::gateway::http

@@ -2,9 +2,8 @@
 
 #include <utility>
 
-#include "kahuna/gateway/rest/people.h"
-#include "net/codec/grpc/line.h"
 #include "runtime/probe.h"
+#include "runtime/timer.h"
 
 namespace kahuna::gateway::http {
 namespace {
@@ -28,8 +27,7 @@ size_t memory_of(const Head& head) {
 class ChargedExchange final : public Exchange {
  public:
   ChargedExchange(const House& house, Head head, std::shared_ptr<Answer> answer)
-      : clock_(house.clock),
-        limits_(house.limits),
+      : house_(house),
         answer_(std::move(answer)),
         running_(head.charge),
         input_(running_->account()),
@@ -37,9 +35,6 @@ class ChargedExchange final : public Exchange {
         is_grpc_(head["content-type"].starts_with("application/grpc")) {
     if (grow(head_bytes_)) site_exchange_ = house.site.open(std::move(head), answer_);
   }
-  ~ChargedExchange() override { clock_.cancel(timer_); }
-  ChargedExchange(const ChargedExchange&) = delete;
-  ChargedExchange& operator=(const ChargedExchange&) = delete;
 
   void on_body(ByteView bytes) override {
     if (!site_exchange_ || !grow(kBufferCopies * bytes.size())) return;
@@ -47,7 +42,7 @@ class ChargedExchange final : public Exchange {
     recount();
   }
   void on_end() override {
-    runs_by_ = clock_.now() + limits_.memory_timeout;
+    runs_by_ = house_.clock.now() + house_.limits.memory_timeout;
     if (site_exchange_) run();
   }
   void on_taken() override {
@@ -73,8 +68,7 @@ class ChargedExchange final : public Exchange {
   void recount() { input_.set(head_bytes_ + kBufferCopies * kept_bytes().value_or(0)); }
 
   void run() {
-    timer_ = 0;
-    const size_t more = limits_.running_bytes + kRequestCopies * kept_bytes().value_or(0);
+    const size_t more = house_.limits.running_bytes + kRequestCopies * kept_bytes().value_or(0);
     const Result<> taken = input_.admit(more);
     if (taken) {
       running_->add(more);
@@ -85,28 +79,20 @@ class ChargedExchange final : public Exchange {
       }
       return site_exchange_->on_end();
     }
-    if (taken.error().code != ErrorCode::kOverloaded || clock_.now() >= runs_by_)
+    if (taken.error().code != ErrorCode::kOverloaded || house_.clock.now() >= runs_by_)
       return refuse(taken.error());
     SOMETIMES(http_request_waits_for_memory);
-    timer_ = clock_.call_at(clock_.now() + kRoomInterval, [this] { run(); });
+    timer_.start_after(kRoomInterval, [this] { run(); });
   }
 
   void refuse(const Error& error) {
     SOMETIMES(http_request_refused_for_memory);
-    if (is_grpc_) {
-      const grpc::Code code = error.code == ErrorCode::kOverloaded ? grpc::Code::kUnavailable
-                              : error.code == ErrorCode::kTooLarge ? grpc::Code::kResourceExhausted
-                                                                   : grpc::Code::kUnauthenticated;
-      grpc::refuse(*answer_, code, error.text);
-    } else {
-      rest::refuse(*answer_, error);
-    }
+    house_.refuse(*answer_, is_grpc_, error);
     site_exchange_.reset();
     input_.set(0);
   }
 
-  Clock& clock_;
-  const Limits& limits_;
+  const House house_;
   const std::shared_ptr<Answer> answer_;
   const std::shared_ptr<MemoryCharge> running_;  // Head::charge
   MemoryCharge input_;
@@ -114,7 +100,7 @@ class ChargedExchange final : public Exchange {
   const bool is_grpc_;
   std::unique_ptr<Exchange> site_exchange_;  // null: the request was refused
   Time runs_by_;                             // 0: the request is not whole yet
-  TimerId timer_ = 0;
+  Timer timer_{house_.clock};
 };
 
 }  // namespace

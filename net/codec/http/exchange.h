@@ -98,6 +98,12 @@ class Exchange {
   virtual std::optional<size_t> kept_bytes() const { return std::nullopt; }
 };
 
+// For a request that was refused by its head.
+class DiscardedBody final : public Exchange {
+  void on_body(ByteView) override {}
+  void on_end() override {}
+};
+
 class Site {
  public:
   virtual ~Site() = default;
