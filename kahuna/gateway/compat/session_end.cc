@@ -102,12 +102,8 @@ void Session::free_locks(Suspend s) {
     if (bucket != last) one_of_each.emplace_back(position, key);
     last = bucket;
   }
-  struct Freed {
-    size_t left;
-    Callback<void()> wake;
-  };
-  if (one_of_each.empty()) return;
-  auto freed = std::make_shared<Freed>(Freed{one_of_each.size(), s.waker()});
+  const auto pending = std::make_shared<WaitGroup>();
+  pending->add(one_of_each.size());
   for (const auto& [position, key] : one_of_each) {
     txn::Request request{.kind = kUnlockAtEnd, .writes = true, .key = key};
     request.body = make_body([&](auto& builder) {
@@ -115,11 +111,10 @@ void Session::free_locks(Suspend s) {
       const auto behind = bytes_in(builder, partition::next_space_start(position));
       return txn::CreateLock(builder, number_, 0, first, behind);
     });
-    durable_asks_.ask(std::move(request), [freed](const Result<txn::Reply>&) {
-      if (--freed->left == 0) std::exchange(freed->wake, {})();
-    });
+    durable_asks_.ask(std::move(request),
+                      [pending](const Result<txn::Reply>&) { pending->done(); });
   }
-  while (freed->left > 0) s.park();
+  pending->wait(s);
 }
 
 // --- the end ---

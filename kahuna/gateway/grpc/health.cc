@@ -18,12 +18,11 @@ class Health final : public Handler, public std::enable_shared_from_this<Health>
  public:
   Health(Clock& clock, node::Service& service, std::shared_ptr<Line> line, bool watches,
          std::function<bool(std::string_view)> has_service)
-      : clock_(clock),
-        service_(service),
+      : service_(service),
         line_(std::move(line)),
         watches_(watches),
-        has_service_(std::move(has_service)) {}
-  ~Health() override { clock_.cancel(timer_); }
+        has_service_(std::move(has_service)),
+        timer_(clock) {}
 
   void on_message(Message message) override {
     const Fields request(message.bytes);
@@ -56,8 +55,7 @@ class Health final : public Handler, public std::enable_shared_from_this<Health>
       if (!self) return;
       self->report(operators::is_ready(status) ? kServing : kNotServing);
       if (self->line_->is_open())
-        self->timer_ = self->clock_.call_at(self->clock_.now() + kInterval,
-                                            [health = self.get()] { health->check_readiness(); });
+        self->timer_.start_after(kInterval, [health = self.get()] { health->check_readiness(); });
     });
   }
   void report(Status status) {
@@ -65,14 +63,13 @@ class Health final : public Handler, public std::enable_shared_from_this<Health>
     watches_ ? line_->answer().set_open_ended() : line_->finish(Code::kOk);
   }
 
-  Clock& clock_;
   node::Service& service_;
   const std::shared_ptr<Line> line_;
   const bool watches_;
   const std::function<bool(std::string_view)> has_service_;
   bool has_request_ = false;
   int reported_ = 0;
-  TimerId timer_ = 0;
+  Timer timer_;
 };
 
 }  // namespace

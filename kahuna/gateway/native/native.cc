@@ -9,6 +9,7 @@
 #include "runtime/actor.h"
 #include "runtime/check.h"
 #include "runtime/probe.h"
+#include "runtime/timer.h"
 
 namespace kahuna::gateway {
 namespace {
@@ -25,7 +26,7 @@ struct Shared {
   node::Service& service;
   flatbuffers::FlatBufferBuilder builder{1024};
   std::vector<std::unique_ptr<node::Request>> spare;  // so that their strings keep their memory
-  std::shared_ptr<char> alive = std::make_shared<char>();
+  Lifetime lifetime;
 };
 constexpr size_t kSpareMax = 64, kSpareBytesMax = 4096;
 
@@ -122,11 +123,10 @@ class Line final : public node::Service::Asker {
     has_withdrawn_ = true;
     if (lock_waits_.empty()) return;
     // In a turn of its own, because the node may be ending.
-    shared_.host.scheduler->post([waits = std::exchange(lock_waits_, {}),
-                                  &service = shared_.service,
-                                  alive = std::weak_ptr(shared_.alive)]() mutable {
-      if (!alive.expired()) waits.withdraw_all(service);
-    });
+    shared_.host.scheduler->post(shared_.lifetime.guard(
+        [waits = std::exchange(lock_waits_, {}), &service = shared_.service]() mutable {
+          waits.withdraw_all(service);
+        }));
   }
 
   Shared& shared_;

@@ -17,20 +17,16 @@ constexpr Duration kWaitMax = Duration::millis(300);
 bool Lane::carry_out(Suspend s, const Entries& entries) {
   Clock& clock = *cluster_.host.clock;
   const Time until = clock.now() + kWaitMax;
-  const auto own = std::make_shared<Group>(Group{.entries = entries});
+  const auto own = std::make_shared<Group>(entries);
   waiting_.push_back(own);
-  TimerId timer = 0;
   while (!own->is_done) {
     if (!is_busy_) {
       lead(s);
       continue;
     }
     if (!own->is_taken && clock.now() >= until) break;
-    own->wake = s.waker();
-    if (timer == 0) timer = clock.call_at(until, [own] { own->wake_up(); });
-    s.park();
+    own->changed.wait(s, own->is_taken ? Time::max() : until);
   }
-  clock.cancel(timer);
   if (own->is_done) return *own->is_done;
   SOMETIMES(redis_pipeline_leaves_the_lane);
   std::erase(waiting_, own);
@@ -44,9 +40,9 @@ void Lane::lead(Suspend s) {
   is_busy_ = false;
   for (const std::shared_ptr<Group>& group : groups) {
     group->is_done = is_done;
-    group->wake_up();
+    group->changed.all();
   }
-  if (!waiting_.empty()) waiting_.front()->wake_up();
+  if (!waiting_.empty()) waiting_.front()->changed.all();
 }
 
 // The first that waits, and others as far as they fit.

@@ -10,6 +10,7 @@
 
 #include "kahuna/gateway/redis/cluster.h"
 #include "kahuna/gateway/redis/entry.h"
+#include "runtime/sync.h"
 
 namespace kahuna::gateway::redis {
 
@@ -25,14 +26,11 @@ class Lane {
 
  private:
   struct Group {
+    explicit Group(const Entries& its_entries) : entries(its_entries) {}
     const Entries& entries;  // of a fiber that waits
-    Callback<void()> wake;
+    Notify changed;
     bool is_taken = false;  // its transaction is under way
     std::optional<bool> is_done;
-
-    void wake_up() {
-      if (wake) std::exchange(wake, {})();
-    }
   };
   using Groups = std::vector<std::shared_ptr<Group>>;
   // Carries out those that wait, for all of them.

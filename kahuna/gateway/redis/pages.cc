@@ -6,6 +6,7 @@
 
 #include "kahuna/gateway/redis/limits.h"
 #include "runtime/probe.h"
+#include "runtime/sync.h"
 
 namespace kahuna::gateway::redis {
 namespace {
@@ -63,23 +64,21 @@ Result<> Pages::fetch(const Names& keys) {
 
 Result<> Pages::fetch_at_once(const std::vector<std::string_view>& keys) {
   // It outlives a fiber that is cancelled.
-  struct Asked {
+  struct Reads {
     std::vector<std::optional<Result<txn::Attempt::Seen>>> seen;
-    size_t left = 0;
-    Callback<void()> wake;
+    WaitGroup pending;
   };
-  const auto asked = std::make_shared<Asked>();
-  asked->seen.resize(keys.size());
-  asked->left = keys.size();
-  asked->wake = s_.waker();
+  const auto reads = std::make_shared<Reads>();
+  reads->seen.resize(keys.size());
+  reads->pending.add(keys.size());
   for (size_t i = 0; i < keys.size(); ++i)
-    attempt_.look(keys[i], [asked, i](Result<txn::Attempt::Seen> seen) {
-      asked->seen[i].emplace(std::move(seen));
-      if (--asked->left == 0) std::exchange(asked->wake, {})();
+    attempt_.look(keys[i], [reads, i](Result<txn::Attempt::Seen> seen) {
+      reads->seen[i].emplace(std::move(seen));
+      reads->pending.done();
     });
-  while (asked->left > 0) s_.park();
+  reads->pending.wait(s_);
   for (size_t i = 0; i < keys.size(); ++i) {
-    auto& seen = *asked->seen[i];
+    auto& seen = *reads->seen[i];
     if (!seen) return fail(std::move(seen.error()));
     bytes_ += seen->value.value.size();
     page_of(keys[i]).found = found_of(*std::move(seen));

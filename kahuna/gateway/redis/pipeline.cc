@@ -122,7 +122,8 @@ class Run {
     Entries left(entries_.begin() + static_cast<ptrdiff_t>(step.begin),
                  entries_.begin() + static_cast<ptrdiff_t>(step.end));
     while (!left.empty()) {
-      Outcomes outcomes = await_round(left);
+      Outcomes outcomes = await<Outcomes>(
+          s_, [&](auto done) { read_round(house_.cluster, house_.seen, left, std::move(done)); });
       const Entries reads = std::exchange(left, {});
       for (size_t i = 0; i < reads.size(); ++i) {
         if (!outcomes[i]) {
@@ -134,18 +135,6 @@ class Run {
         reads[i]->reply(*read_response(*reads[i]->command, reads[i]->words(), response));
       }
     }
-  }
-
-  Outcomes await_round(const Entries& reads) {
-    // It outlives a fiber that is cancelled.
-    const auto outcomes = std::make_shared<Outcomes>();
-    read_round(house_.cluster, house_.seen, reads,
-               [outcomes, wake = s_.waker()](Outcomes found) mutable {
-                 *outcomes = std::move(found);
-                 wake();
-               });
-    while (outcomes->empty()) s_.park();
-    return std::move(*outcomes);
   }
 
   void ask(const Step& step) {

@@ -4,6 +4,7 @@
 #include <utility>
 
 #include "kahuna/node/routing/router_asks.h"
+#include "runtime/backoff.h"
 #include "runtime/probe.h"
 
 namespace kahuna::gateway::redis {
@@ -46,8 +47,8 @@ class Run {
       return overtaken();
     Timestamp age;
     txn::Restart restart;
-    Duration pause = kPauseMin;
-    for (size_t number = 1;; ++number, pause = std::min(pause * 2, kPauseMax)) {
+    Backoff backoff(kPauseMin, kPauseMax);
+    for (size_t number = 1;; ++number) {
       node::RouterAsks asks(
           cluster_.router, random_, cluster_.next_operation(),
           [this] { return cluster_.next_operation(); }, cluster_.service.heard().version, deadline_,
@@ -67,7 +68,7 @@ class Run {
       // A transaction that reads nothing has no age yet.
       age = attempt.age() ? attempt.age() : began_;
       restart = attempt.restart();
-      const auto half = static_cast<uint64_t>(pause.nanos() / 2);
+      const auto half = static_cast<uint64_t>(backoff.next().nanos() / 2);
       const Time again = cluster_.host.clock->now() +
                          Duration::nanos(static_cast<int64_t>(half + random_.below(half + 1)));
       if (again >= deadline_ || number == attempts_max) return overtaken();

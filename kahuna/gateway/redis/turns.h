@@ -2,43 +2,38 @@
 // would have to begin anew.
 #pragma once
 
-#include <deque>
 #include <functional>
 #include <map>
-#include <memory>
 #include <string>
 #include <vector>
 
 #include "kahuna/gateway/redis/pages.h"
-#include "runtime/fiber.h"
+#include "runtime/sync.h"
 
 namespace kahuna::gateway::redis {
 
 class Turns {
+  using Mutexes = std::map<std::string, Mutex, std::less<>>;
+
  public:
-  // While it lives, no other one is there for these keys.
+  // Holds the locks that it has taken until it is destroyed.
   class Turn {
    public:
-    explicit Turn(Turns& turns) : turns_(turns) {}
+    explicit Turn(Turns& turns) : mutexes_(turns.mutexes_) {}
     ~Turn();
     Turn(const Turn&) = delete;
     Turn& operator=(const Turn&) = delete;
-    // Waits for one key after the other. False: not all came in time, and it goes on without the rest.
+
+    // Locks one key after the other. False: the deadline came first.
     bool take(Suspend s, const Pages::Names& keys, Time until);
 
    private:
-    Turns& turns_;
-    std::vector<std::string> keys_;  // it is the first there
+    Mutexes& mutexes_;
+    std::vector<Mutexes::iterator> held_;
   };
 
  private:
-  struct Place {
-    Callback<void()> wake;
-  };
-  using Line = std::deque<std::shared_ptr<Place>>;
-  void leave(const std::string& key, const Place* place);
-
-  std::map<std::string, Line, std::less<>> lines_;
+  Mutexes mutexes_;  // only locked ones
 };
 
 }  // namespace kahuna::gateway::redis

@@ -116,11 +116,10 @@ class Server final : public Ports {
 
   // In a turn of its own: the connection may be in the middle of a call.
   void drop(uint64_t id) {
-    host_.scheduler->post([this, id, alive = std::weak_ptr<char>(alive_)] {
-      if (alive.expired()) return;
+    host_.scheduler->post(lifetime_.guard([this, id] {
       connections_.erase(id);
       tell_closed();
-    });
+    }));
   }
 
   void tell_closed() {
@@ -136,7 +135,7 @@ class Server final : public Ports {
   Time room_at_;  // no connection can make room before
   Address address_;
   Callback<void()> closed_;
-  std::shared_ptr<char> alive_ = std::make_shared<char>();
+  Lifetime lifetime_;
 };
 
 }  // namespace

@@ -2,14 +2,15 @@
 
 #include <utility>
 
+#include "runtime/timer.h"
+
 namespace kahuna::gateway::grpc {
 namespace {
 
 class Call final : public http::Exchange {
  public:
   Call(Clock& clock, std::shared_ptr<Line> line, std::shared_ptr<Handler> handler)
-      : clock_(clock), line_(std::move(line)), handler_(std::move(handler)) {}
-  ~Call() override { clock_.cancel(timer_); }
+      : line_(std::move(line)), handler_(std::move(handler)), timer_(clock) {}
 
   void on_body(ByteView bytes) override {
     if (!line_->is_open()) return;
@@ -31,7 +32,7 @@ class Call final : public http::Exchange {
   static constexpr Duration kFullInterval = Duration::millis(5);
 
   void go_on() {
-    if (timer_ != 0) return;
+    if (timer_.is_pending()) return;
     while (line_->is_open()) {
       if (handler_->is_full()) return wait();
       auto message = reader_.next();
@@ -47,19 +48,17 @@ class Call final : public http::Exchange {
   }
   void wait() {
     line_->answer().pause_body();
-    timer_ = clock_.call_at(clock_.now() + kFullInterval, [this] {
-      timer_ = 0;
+    timer_.start_after(kFullInterval, [this] {
       handler_->resume();
       if (!handler_->is_full()) line_->answer().resume_body();
       go_on();
     });
   }
 
-  Clock& clock_;
   const std::shared_ptr<Line> line_;
   const std::shared_ptr<Handler> handler_;
   FrameReader reader_;
-  TimerId timer_ = 0;  // armed: messages wait for the handler
+  Timer timer_;  // pending: messages wait for the handler
   bool has_ended_ = false;
 };
 

@@ -37,14 +37,14 @@ void Line::finish(Code code, std::string_view text, http::Headers more) {
   if (is_finished_) return;
   open(std::move(more));
   is_finished_ = true;
-  clock_.cancel(std::exchange(timer_, 0));
+  timer_.cancel();
   http::Headers trailers{{"grpc-status", std::to_string(static_cast<int>(code))}};
   if (!text.empty()) trailers.push_back({"grpc-message", percent_encoded(text)});
   answer_->end(std::move(trailers));
 }
 
 void Line::finish_at(Time deadline) {
-  timer_ = clock_.call_at(deadline, [weak = weak_from_this()] {
+  timer_.start_at(deadline, [weak = weak_from_this()] {
     if (const auto line = weak.lock())
       line->finish(Code::kDeadlineExceeded, "no answer came before the deadline");
   });

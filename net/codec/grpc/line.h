@@ -11,7 +11,7 @@
 #include <string_view>
 
 #include "net/codec/http/exchange.h"
-#include "runtime/host.h"
+#include "runtime/timer.h"
 
 namespace kahuna::gateway::grpc {
 
@@ -47,10 +47,7 @@ class Line : public std::enable_shared_from_this<Line> {
   // `clock` outlives it.
   Line(Clock& clock, std::shared_ptr<http::Answer> answer,
        std::shared_ptr<MemoryCharge> its_charge = std::make_shared<MemoryCharge>())
-      : charge(std::move(its_charge)), clock_(clock), answer_(std::move(answer)) {}
-  ~Line() { clock_.cancel(timer_); }
-  Line(const Line&) = delete;
-  Line& operator=(const Line&) = delete;
+      : charge(std::move(its_charge)), answer_(std::move(answer)), timer_(clock) {}
 
   // Sends the headers; otherwise the first message does.
   void open(http::Headers more = {});
@@ -66,9 +63,8 @@ class Line : public std::enable_shared_from_this<Line> {
   const std::shared_ptr<MemoryCharge> charge;  // http::Head::charge
 
  private:
-  Clock& clock_;
   const std::shared_ptr<http::Answer> answer_;
-  TimerId timer_ = 0;
+  Timer timer_;
   bool is_begun_ = false, is_finished_ = false;
 };
 

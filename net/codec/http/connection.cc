@@ -39,7 +39,6 @@ Connection::Connection(Host& host, std::unique_ptr<Stream> stream, const Port& p
 }
 
 Connection::~Connection() {
-  host_.clock->cancel(timer_);
   gone_.reset();
   carrier_.reset();
 }
@@ -84,11 +83,10 @@ void Connection::write(std::string_view bytes) {
 
 void Connection::request_flush() {
   if (std::exchange(flush_requested_, true)) return;
-  host_.scheduler->defer([this, alive = std::weak_ptr<char>(alive_)] {
-    if (alive.expired()) return;
+  host_.scheduler->defer(lifetime_.guard([this] {
     flush_requested_ = false;
     end_turn();
-  });
+  }));
 }
 
 size_t Connection::output_memory(size_t unsent) const {
@@ -166,14 +164,7 @@ Time Connection::deadline() const {
 // A deadline that moves away leaves the timer where it is.
 void Connection::arm() {
   const Time at = deadline();
-  if (at >= timer_at_) return;
-  host_.clock->cancel(timer_);
-  timer_at_ = at;
-  timer_ = host_.clock->call_at(at, [this] {
-    timer_ = 0;
-    timer_at_ = Time::max();
-    on_time();
-  });
+  if (at < timer_.deadline()) timer_.start_at(at, [this] { on_time(); });
 }
 
 void Connection::on_time() {

@@ -7,7 +7,7 @@
 #include "net/codec/http/carrier.h"
 #include "net/codec/http/date.h"
 #include "net/codec/http/outbox.h"
-#include "runtime/host.h"
+#include "runtime/timer.h"
 
 namespace kahuna::gateway::http {
 
@@ -75,9 +75,8 @@ class Connection final : private StreamHandler, private Wire {
   bool flush_requested_ = false, reads_ = true;
   bool finishing_ = false, drops_input_ = false, lingers_ = false;
   bool input_ended_ = false;
-  TimerId timer_ = 0;
-  Time timer_at_ = Time::max();
-  std::shared_ptr<char> alive_ = std::make_shared<char>();
+  Timer timer_{*host_.clock};
+  Lifetime lifetime_;
 };
 
 }  // namespace kahuna::gateway::http
