@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <utility>
 
+#include "kahuna/node/status.h"
 #include "runtime/probe.h"
 
 namespace kahuna::gateway::compat {
@@ -13,6 +14,13 @@ Result<Timestamp> Asking::now(Suspend s) {
   node::Response response = ask(s, std::move(request));
   if (!response.ok()) return fail(std::move(response.error));
   return response.version;
+}
+
+node::NodeStatus Asking::status(Suspend s) {
+  return await<node::NodeStatus>(s, [&](auto done) {
+    service.collect_status(
+        [done = std::move(done)](const node::NodeStatus& own) mutable { done(own); });
+  });
 }
 
 Result<Timestamp> Asking::snapshot_at(Suspend s, const Moment& at) {

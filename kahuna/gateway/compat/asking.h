@@ -24,6 +24,7 @@ class Asking : public Requests {
   Result<Timestamp> snapshot_at(Suspend s, const Moment& at);
   // A new timestamp of the cluster's clock.
   Result<Timestamp> now(Suspend s);
+  node::NodeStatus status(Suspend s);  // of this node
 
   Moment in_ms(int64_t ms) const { return {.ms = wall_ms() + ms}; }
   // When the key expires that has so long to live; none for 0.

@@ -1,156 +1,425 @@
+// The table of operations. Each row gives the name in metrics, the permission and the function.
 #include "kahuna/gateway/compat/operations.h"
 
 #include <algorithm>
-#include <utility>
+#include <unordered_map>
 
 #include "kahuna/gateway/compat/history.h"
 #include "kahuna/gateway/compat/parts.h"
 #include "kahuna/gateway/compat/relay.h"
 #include "kahuna/gateway/compat/routing.h"
+#include "kahuna/gateway/server/admission.h"
+#include "kahuna/node/status.h"
+#include "kahuna/partition/position.h"
+#include "runtime/probe.h"
 
 namespace kahuna::gateway::compat {
+
+struct Backend {
+  Backend(Host& host, Fibers& fibers, node::Service& service) : cluster(host, fibers, service) {}
+  Asking cluster;
+  Relay sessions{cluster};
+};
+
 namespace {
 
-class Original final : public Operations {
- public:
-  Original(Host& host, Fibers& fibers, node::Service& service)
-      : asking_(host, fibers, service), sessions_(asking_) {}
+using node::Ending;
 
-  Entry set(Suspend s, const Set& set) override {
-    if (is_within(set.within)) return sessions_.set(s, set);
-    return set_key(asking_, s, set);
+Ending ending_of(Type type) {
+  switch (type) {
+    case Type::kRetry: return Ending::kUnavailable;
+    case Type::kErrored: return Ending::kUnknown;
+    case Type::kAborted:
+    case Type::kAlreadyLocked: return Ending::kConflict;
+    case Type::kInvalidInput:
+    case Type::kWatchOnEphemeral:
+    case Type::kHistoryHoldLimit:
+    case Type::kWatchLimit: return Ending::kRefused;
+    default: return Ending::kOk;
   }
-  Entry extend(Suspend s, const Key& key, int64_t expires_ms) override {
-    if (is_within(key.within)) return sessions_.extend(s, key, expires_ms);
-    return extend_key(asking_, s, key, expires_ms);
+}
+Ending ending_of(LockType type) {
+  switch (type) {
+    case LockType::kRetry: return Ending::kUnavailable;
+    case LockType::kErrored: return Ending::kUnknown;
+    case LockType::kBusy:
+    case LockType::kAborted: return Ending::kConflict;
+    case LockType::kInvalidInput: return Ending::kRefused;
+    default: return Ending::kOk;
   }
-  Entry remove(Suspend s, const Key& key) override {
-    if (is_within(key.within)) return sessions_.remove(s, {key})[0];
-    return std::move(remove_keys(asking_, s, {key})[0]);
+}
+Ending ending_of(SequenceType type) {
+  switch (type) {
+    case SequenceType::kRetry: return Ending::kUnavailable;
+    case SequenceType::kError: return Ending::kUnknown;
+    case SequenceType::kAborted: return Ending::kConflict;
+    case SequenceType::kInvalidInput: return Ending::kRefused;
+    default: return Ending::kOk;
   }
-  Entry get(Suspend s, const Read& read) override { return look(s, read, /*only_asks=*/false); }
-  Entry exists(Suspend s, const Read& read) override { return look(s, read, /*only_asks=*/true); }
+}
+template <class Reply>
+Ending ending_of(const Reply& reply) {
+  return ending_of(reply.type);
+}
+// The worst of them.
+Ending ending_of(const std::vector<Entry>& entries) {
+  Ending worst = Ending::kOk;
+  for (const Entry& entry : entries) worst = std::max(worst, ending_of(entry.type));
+  return worst;
+}
+Ending ending_of(const Floor&) {
+  return Ending::kOk;
+}
 
-  std::vector<Entry> set_many(Suspend s, const std::vector<Set>& all) override {
-    for (const Set& set : all)  // the first Kahuna writes none of them then
+// The counters of one protocol.
+struct Metrics {
+  std::string protocol;
+  std::unordered_map<std::string_view, node::Meter::Operation*> operations;  // keys are literals
+};
+
+class OperationTable final : public Operations,
+                             public std::enable_shared_from_this<OperationTable> {
+  using Right = access::Right;
+  static constexpr Right kRead = Right::kRead, kWrite = Right::kWrite, kAdmin = Right::kAdmin;
+
+  // --- permissions: each passes on a node without users ---
+
+  node::Caller& caller(Suspend s) {
+    caller_->prepare(s);
+    return *caller_;
+  }
+  Result<> on_key(Suspend s, Right right, const std::string& key) {
+    return caller_ ? caller(s).may(right, key) : Result<>();
+  }
+  Result<> on_prefix(Suspend s, Right right, const std::string& prefix) {
+    return caller_ ? caller(s).may_all(right, prefix) : Result<>();
+  }
+  Result<> on_bucket(Suspend s, Right right, const std::string& name) {
+    return on_prefix(s, right, bucket_of(name) + "/");
+  }
+  Result<> on_keys(Suspend s, const LockKeys& lock) {
+    const Right right = lock.shared ? kRead : kWrite;
+    return lock.what == LockKeys::What::kKey ? on_key(s, right, lock.bounds.prefix)
+                                             : on_bucket(s, right, lock.bounds.prefix);
+  }
+  Result<> on_lock(Suspend s, Right right, const Lock& lock) {
+    return on_key(s, right, std::string(partition::kLockPrefix) + lock.resource);
+  }
+  Result<> on_holder(Suspend s, const Lock& lock) {
+    return on_lock(s, lock.owner.empty() ? kAdmin : kWrite, lock);
+  }
+  Result<> on_sequence(Suspend s, Right right, const std::string& name) {
+    return on_key(s, right, std::string(partition::kSequencePrefix) + sequence_name(name));
+  }
+  Result<> on_session(Suspend s, const std::string& anchor = {}) {
+    if (!anchor.empty()) return on_key(s, kRead, anchor);
+    return caller_ ? caller(s).may_somewhere(kRead) : Result<>();
+  }
+  // False: the call has ended with a refusal.
+  bool admits(Suspend s) { return !caller_ || admission_->passes(caller(s).may_enter()); }
+
+  template <class Code>
+  Code refuse(const Error& error) {
+    if (refusal_ == Refusal::kEndsTheCall || error.code == ErrorCode::kUnauthenticated)
+      admission_->passes(fail(error));
+    return may_retry(error.code) == Retry::kNever ? Code::kInvalidInput : Code::kRetry;
+  }
+  // A session serves only the user that began it, so its requests name their user.
+  template <class Request>
+  Request with_user(Request request) const {
+    if constexpr (requires { request.within; })
+      request.within.user = caller_->user();
+    else
+      request.user = caller_->user();
+    return request;
+  }
+
+  // --- the steps that all rows share ---
+
+  template <class Work>
+  auto measure(std::string_view name, Work work) {
+    node::Meter& meter = cluster_.service.meter();
+    node::Meter::Operation*& operation = metrics_->operations[name];
+    if (!operation) operation = &meter.operation(metrics_->protocol, name);
+    const node::Meter::Begun begun = meter.begin(*operation);
+    auto reply = work();
+    begun.end(ending_of(reply));
+    return reply;
+  }
+  template <class Work>
+  auto perform(std::string_view name, const Result<>& permission, Work work) -> decltype(work()) {
+    using Reply = decltype(work());
+    if (permission) return measure(name, work);
+    if constexpr (std::is_enum_v<Reply>)
+      return refuse<Reply>(permission.error());
+    else
+      return Reply{.type = refuse<decltype(Reply::type)>(permission.error())};
+  }
+  // For a request that may belong to a session. `work` gets it with its user.
+  template <class Request, class Work>
+  auto perform(std::string_view name, const Result<>& permission, const Request& request,
+               Work work) {
+    return perform(name, permission,
+                   [&] { return caller_ ? work(with_user(request)) : work(request); });
+  }
+  // An operation on many keys is refused as a whole.
+  template <class Item, class Work>
+  std::vector<Entry> perform_all(Suspend s, std::string_view name, Right right,
+                                 const std::vector<Item>& all, Work work) {
+    if (!caller_) return measure(name, [&] { return work(all); });
+    Result<> permission = caller(s).may_enter();
+    std::vector<Item> own;
+    for (const Item& item : all) {
+      if (permission) permission = caller_->may(right, item.key);
+      own.push_back(with_user(item));
+    }
+    if (permission) return measure(name, [&] { return work(own); });
+    const Type type = refuse<Type>(permission.error());
+    std::vector<Entry> entries;
+    for (const Item& item : all)
+      entries.push_back({.key = item.key, .type = type, .ephemeral = item.ephemeral});
+    return entries;
+  }
+
+  Entry read_one(Suspend s, const Read& read, bool only_asks) {
+    return read.within.session ? sessions_.read(s, read, only_asks)
+                               : read_key(cluster_, s, read, only_asks);
+  }
+  std::vector<Entry> set_all(Suspend s, const std::vector<Set>& all) {
+    for (const Set& set : all)  // Kahuna for .NET writes none of them then
       if (set.key.empty() || set.within.session)
         return {{.key = set.key, .type = Type::kInvalidInput, .ephemeral = set.ephemeral}};
-    return set_keys(asking_, s, all);
+    return set_keys(cluster_, s, all);
+  }
+  std::vector<Entry> remove_all(Suspend s, const std::vector<Key>& all) {
+    return !all.empty() && all[0].within.session ? sessions_.remove(s, all)
+                                                 : remove_keys(cluster_, s, all);
+  }
+
+ public:
+  OperationTable(std::shared_ptr<Backend> backend, std::shared_ptr<Metrics> metrics,
+                 std::shared_ptr<http::Admission> admission = nullptr,
+                 Refusal refusal = Refusal::kEndsTheCall)
+      : backend_(std::move(backend)),
+        metrics_(std::move(metrics)),
+        admission_(std::move(admission)),
+        refusal_(refusal) {}
+
+  std::shared_ptr<Operations> for_caller(std::shared_ptr<http::Admission> admission,
+                                         Refusal refusal) override {
+    if (!admission) return shared_from_this();
+    return std::make_shared<OperationTable>(backend_, metrics_, std::move(admission), refusal);
+  }
+
+  Entry set(Suspend s, const Set& set) override {
+    const Right right = caller_ && MUTANT(door_writes_judged_as_reads) ? kRead : kWrite;
+    return perform("set", on_key(s, right, set.key), set, [&](const Set& own) {
+      return own.within.session ? sessions_.set(s, own) : set_key(cluster_, s, own);
+    });
+  }
+  Entry extend(Suspend s, const Key& key, int64_t expires_ms) override {
+    return perform("extend", on_key(s, kWrite, key.key), key, [&](const Key& own) {
+      return own.within.session ? sessions_.extend(s, own, expires_ms)
+                                : extend_key(cluster_, s, own, expires_ms);
+    });
+  }
+  Entry remove(Suspend s, const Key& key) override {
+    return perform("delete", on_key(s, kWrite, key.key), key,
+                   [&](const Key& own) { return remove_all(s, {own})[0]; });
+  }
+  Entry get(Suspend s, const Read& read) override {
+    return perform("get", on_key(s, kRead, read.key), read,
+                   [&](const Read& own) { return read_one(s, own, /*only_asks=*/false); });
+  }
+  Entry exists(Suspend s, const Read& read) override {
+    return perform("exists", on_key(s, kRead, read.key), read,
+                   [&](const Read& own) { return read_one(s, own, /*only_asks=*/true); });
+  }
+  std::vector<Entry> set_many(Suspend s, const std::vector<Set>& all) override {
+    return perform_all(s, "set-many", kWrite, all,
+                       [&](const auto& own) { return set_all(s, own); });
   }
   std::vector<Entry> remove_many(Suspend s, const std::vector<Key>& all) override {
-    if (!all.empty() && is_within(all[0].within)) return sessions_.remove(s, all);
-    return remove_keys(asking_, s, all);
+    return perform_all(s, "delete-many", kWrite, all,
+                       [&](const auto& own) { return remove_all(s, own); });
   }
   std::vector<Entry> get_many(Suspend s, const std::vector<Read>& all) override {
-    return read_keys(asking_, s, all, /*only_asks=*/false);
+    return perform_all(s, "get-many", kRead, all, [&](const auto& own) {
+      return read_keys(cluster_, s, own, /*only_asks=*/false);
+    });
   }
   std::vector<Entry> exists_many(Suspend s, const std::vector<Read>& all) override {
-    return read_keys(asking_, s, all, /*only_asks=*/true);
+    return perform_all(s, "exists-many", kRead, all, [&](const auto& own) {
+      return read_keys(cluster_, s, own, /*only_asks=*/true);
+    });
   }
+
   Page bucket(Suspend s, const Read& bucket) override {
-    if (is_within(bucket.within)) return sessions_.bucket(s, bucket);
-    return list_bucket(asking_, s, bucket);
+    return perform("bucket", on_bucket(s, kRead, bucket.key), bucket, [&](const Read& own) {
+      return own.within.session ? sessions_.bucket(s, own) : list_bucket(cluster_, s, own);
+    });
   }
   Page range(Suspend s, const Range& range) override {
-    if (is_within(range.within)) return sessions_.range(s, range);
-    return list_range(asking_, s, range);
+    return perform("range", on_bucket(s, kRead, range.bounds.prefix), range, [&](Range own) {
+      // Without its slash the prefix also names a key, which lies outside of the bucket.
+      if (caller_ && !caller_->has(kRead, own.bounds.prefix)) own.bounds.prefix += '/';
+      return own.within.session ? sessions_.range(s, own) : list_range(cluster_, s, own);
+    });
   }
-  Page prefix(Suspend s, const Read& prefix) override { return list_prefix(asking_, s, prefix); }
+  Page prefix(Suspend s, const Read& prefix) override {
+    return perform("prefix", on_prefix(s, kRead, prefix.key),
+                   [&] { return list_prefix(cluster_, s, prefix); });
+  }
   ScriptReply run(Suspend s, const Script& script) override {
-    return run_script(asking_, s, script);
+    ScriptReply reply = perform("script", on_session(s), [&] {
+      return caller_ ? run_script(cluster_, s, {script.text, script.parameters, caller_})
+                     : run_script(cluster_, s, script);
+    });
+    if (caller_ && reply.refusal) reply.type = refuse<Type>(*reply.refusal);
+    return reply;
   }
 
   End begin(Suspend s, const Begin& begin, Moment& session) override {
-    return sessions_.begin(s, begin, session);
+    return perform("begin", on_session(s), begin,
+                   [&](const Begin& own) { return sessions_.begin(s, own, session); });
   }
   End commit(Suspend s, const Within& session, const std::string& anchor) override {
-    return sessions_.commit(s, session, anchor);
+    return perform("commit", on_session(s, anchor), session,
+                   [&](const Within& own) { return sessions_.commit(s, own, anchor); });
   }
   End roll_back(Suspend s, const Within& session, const std::string& anchor) override {
-    return sessions_.roll_back(s, session, anchor);
+    return perform("roll-back", on_session(s, anchor), session,
+                   [&](const Within& own) { return sessions_.roll_back(s, own, anchor); });
   }
-  Held lock_keys(Suspend s, const LockKeys& lock) override { return sessions_.lock(s, lock); }
-  Type unlock_keys(Suspend s, const LockKeys& lock) override { return sessions_.unlock(s, lock); }
+  Held lock_keys(Suspend s, const LockKeys& lock) override {
+    return perform("lock-keys", on_keys(s, lock), lock,
+                   [&](const LockKeys& own) { return sessions_.lock(s, own); });
+  }
+  Type unlock_keys(Suspend s, const LockKeys& lock) override {
+    return perform("unlock-keys", on_session(s), lock,
+                   [&](const LockKeys& own) { return sessions_.unlock(s, own); });
+  }
 
-  LockReply lock(Suspend s, const Lock& lock) override { return acquire_lock(asking_, s, lock); }
-  LockReply extend_lock(Suspend s, const Lock& lock) override {
-    return renew_lock(asking_, s, lock);
+  LockReply lock(Suspend s, const Lock& lock) override {
+    return perform("lock", on_lock(s, kWrite, lock),
+                   [&] { return acquire_lock(cluster_, s, lock); });
   }
-  LockReply unlock(Suspend s, const Lock& lock) override { return release_lock(asking_, s, lock); }
-  LockReply get_lock(Suspend s, const Lock& lock) override { return show_lock(asking_, s, lock); }
+  LockReply extend_lock(Suspend s, const Lock& lock) override {
+    return perform("extend-lock", on_holder(s, lock),
+                   [&] { return renew_lock(cluster_, s, lock); });
+  }
+  LockReply unlock(Suspend s, const Lock& lock) override {
+    return perform("unlock", on_holder(s, lock), [&] { return release_lock(cluster_, s, lock); });
+  }
+  LockReply get_lock(Suspend s, const Lock& lock) override {
+    return perform("get-lock", on_lock(s, kRead, lock),
+                   [&] { return show_lock(cluster_, s, lock); });
+  }
 
   SequenceReply create_sequence(Suspend s, const Sequence& sequence) override {
-    return make_sequence(asking_, s, sequence);
+    return perform("sequence-create", on_sequence(s, kWrite, sequence.name),
+                   [&] { return make_sequence(cluster_, s, sequence); });
   }
   SequenceReply change_sequence(Suspend s, const SequenceChange& change) override {
-    return alter_sequence(asking_, s, change);
+    return perform("sequence-change", on_sequence(s, kAdmin, change.name),
+                   [&] { return alter_sequence(cluster_, s, change); });
   }
   SequenceReply get_sequence(Suspend s, const std::string& name) override {
-    return show_sequence(asking_, s, name);
+    return perform("sequence-get", on_sequence(s, kRead, name),
+                   [&] { return show_sequence(cluster_, s, name); });
   }
   SequenceReply delete_sequence(Suspend s, const std::string& name) override {
-    return drop_sequence(asking_, s, name);
+    return perform("sequence-delete", on_sequence(s, kAdmin, name),
+                   [&] { return drop_sequence(cluster_, s, name); });
   }
   SequenceReply take(Suspend s, const std::string& name, int32_t count,
                      const std::string& idempotency) override {
-    return take_values(asking_, s, name, count, idempotency);
+    return perform("sequence-next", on_sequence(s, kWrite, name),
+                   [&] { return take_values(cluster_, s, name, count, idempotency); });
   }
 
   Hold hold(Suspend s, const std::string& holder, Moment at, int64_t lease_ms) override {
-    return begin_hold(asking_, s, holder, at, lease_ms);
+    return perform("hold", on_prefix(s, kRead, ""),
+                   [&] { return begin_hold(cluster_, s, holder, at, lease_ms); });
   }
   Hold renew_hold(Suspend s, const std::string& id, int64_t lease_ms) override {
-    return compat::renew_hold(asking_, s, id, lease_ms);
+    return perform("hold-renew", on_prefix(s, kRead, ""),
+                   [&] { return compat::renew_hold(cluster_, s, id, lease_ms); });
   }
-  Hold release_hold(Suspend s, const std::string& id) override { return end_hold(asking_, s, id); }
-  Floor floor(Suspend s) override { return find_floor(asking_, s); }
+  Hold release_hold(Suspend s, const std::string& id) override {
+    return perform("hold-release", on_prefix(s, kRead, ""),
+                   [&] { return end_hold(cluster_, s, id); });
+  }
   HistoryReply hold_history(Suspend s, const HistoryWish& wish) override {
-    return compat::hold_history(asking_, s, wish);
+    return perform("hold-history", on_prefix(s, kRead, ""),
+                   [&] { return compat::hold_history(cluster_, s, wish); });
   }
 
-  Routing find_routing(const std::string& space) override { return route_space(asking_, space); }
+  Floor floor(Suspend s) override {
+    return admits(s) ? measure("floor", [&] { return find_floor(cluster_, s); }) : Floor();
+  }
 
+  // --- operations on the cluster, which are not counted ---
+
+  // Both sites prepare the caller before they call this.
+  Routing find_routing(const std::string& space) override {
+    if (caller_ && !admission_->passes(caller_->may_enter())) return {};
+    Routing routing = route_space(cluster_, space);
+    // Boundaries are names of keys, and each end is the next range's start. A client without ranges
+    // uses any node.
+    const auto is_hidden = [this](const Routing::Range& range) {
+      return caller_ && range.start && !caller_->may_see(*range.start);
+    };
+    if (std::ranges::any_of(routing.ranges, is_hidden)) routing.ranges.clear();
+    return routing;
+  }
+  // Boundaries of partitions show names of keys.
   Result<placement::Survey> survey(Suspend s) override {
+    const Result<> permission = on_prefix(s, kRead, "");
+    if (caller_ && !admission_->passes(permission)) return fail(permission.error());
     placement::Survey all;
     std::string cursor;
     do {
       const node::Response page =
-          asking_.ask(s, {.command = {.kind = node::kSurveyRequest}, .cursor = cursor});
+          cluster_.ask(s, {.command = {.kind = node::kSurveyRequest}, .cursor = cursor});
       if (!page.ok()) return fail(page.error);
       ASSIGN_OR_RETURN(cursor, placement::add_page(page.body, all));
     } while (!cursor.empty());
     return all;
   }
-  Result<> wish(Suspend s, const std::string& wish) override {
+  Result<> administer(Suspend s, const std::string& command) override {
+    const Result<> permission =
+        caller_ ? caller(s).may_administer(access::shown(command)) : Result<>();
+    if (caller_ && !admission_->passes(permission)) return fail(permission.error());
     const node::Response response =
-        asking_.ask(s, {.command = {.kind = node::kWishRequest, .key = wish}});
+        cluster_.ask(s, {.command = {.kind = node::kWishRequest, .key = command}});
     if (!response.ok()) return fail(response.error);
     return {};
   }
-
-  std::string status(Suspend s) override {
-    node::Request request;
-    request.command.kind = node::kStatusRequest;
-    return std::move(asking_.ask(s, std::move(request)).status);
+  node::NodeStatus status(Suspend s) override {
+    return admits(s) ? cluster_.status(s) : node::NodeStatus();
   }
 
  private:
-  // Clients send empty fields with requests that stand alone.
-  static bool is_within(const Within& within) { return bool(within.session); }
-
-  Entry look(Suspend s, const Read& read, bool only_asks) {
-    if (is_within(read.within)) return sessions_.read(s, read, only_asks);
-    return read_key(asking_, s, read, only_asks);
-  }
-
-  Asking asking_;
-  Relay sessions_;
+  const std::shared_ptr<Backend> backend_;
+  Asking& cluster_ = backend_->cluster;
+  Relay& sessions_ = backend_->sessions;
+  const std::shared_ptr<Metrics> metrics_;
+  const std::shared_ptr<http::Admission> admission_;  // null: the node has no users
+  const std::shared_ptr<node::Caller> caller_ = admission_ ? admission_->caller : nullptr;
+  const Refusal refusal_;
 };
 
 }  // namespace
 
-std::unique_ptr<Operations> make_operations(Host& host, Fibers& fibers, node::Service& service) {
-  return std::make_unique<Original>(host, fibers, service);
+std::shared_ptr<Backend> make_backend(Host& host, Fibers& fibers, node::Service& service) {
+  return std::make_shared<Backend>(host, fibers, service);
+}
+
+std::shared_ptr<Operations> make_operations(std::shared_ptr<Backend> backend,
+                                            std::string protocol) {
+  return std::make_shared<OperationTable>(std::move(backend),
+                                          std::make_shared<Metrics>(Metrics{std::move(protocol)}));
 }
 
 }  // namespace kahuna::gateway::compat

@@ -21,7 +21,12 @@
 namespace kahuna::node {
 class Caller;
 class Service;
+struct NodeStatus;
 }  // namespace kahuna::node
+
+namespace kahuna::gateway::http {
+class Admission;
+}
 
 namespace kahuna::gateway::compat {
 
@@ -84,7 +89,7 @@ struct Within {
   Moment session;
   std::string coordinator_key;
   uint64_t operation_high = 0, operation_low = 0;  // a repeated one is run once
-  std::string user;                                // that asks (guarded.h)
+  std::string user;                                // set by Operations::for_caller()
 };
 
 // --- keys ---
@@ -235,9 +240,20 @@ struct HistoryWish;  // history.h
 struct HistoryReply;
 struct Routing;  // routing.h
 
+// The effect of a missing permission.
+enum class Refusal : uint8_t {
+  kEndsTheCall,
+  // For streams that many requests share: only missing or wrong credentials end them.
+  kFailsTheOperation
+};
+
 class Operations {
  public:
   virtual ~Operations() = default;
+
+  // The same operations, limited to the permissions of one caller. A null `admission` sets no limit.
+  virtual std::shared_ptr<Operations> for_caller(std::shared_ptr<http::Admission> admission,
+                                                 Refusal refusal) = 0;
 
   virtual Entry set(Suspend s, const Set& set) = 0;
   virtual Entry extend(Suspend s, const Key& key, int64_t expires_ms) = 0;
@@ -281,13 +297,16 @@ class Operations {
   // Where the keys of that space lie; "": of none.
   virtual Routing find_routing(const std::string& space) = 0;
   virtual Result<placement::Survey> survey(Suspend s) = 0;
-  // A wish of kahuna/placement/wish.h.
-  virtual Result<> wish(Suspend s, const std::string& wish) = 0;
-
-  // The node's own, as JSON (`kahuna status --json`): members, partitions and their leaders.
-  virtual std::string status(Suspend s) = 0;
+  // Runs an admin command of the balancer, such as "split KEY".
+  virtual Result<> administer(Suspend s, const std::string& command) = 0;
+  // Of this node. It is empty if the caller was refused.
+  virtual node::NodeStatus status(Suspend s) = 0;
 };
 
-std::unique_ptr<Operations> make_operations(Host& host, Fibers& fibers, node::Service& service);
+// The cluster client and the sessions of a node. All protocols share one.
+struct Backend;
+std::shared_ptr<Backend> make_backend(Host& host, Fibers& fibers, node::Service& service);
+// The metrics count its operations under the name `protocol`.
+std::shared_ptr<Operations> make_operations(std::shared_ptr<Backend> backend, std::string protocol);
 
 }  // namespace kahuna::gateway::compat

@@ -74,7 +74,7 @@ RangeChange split_space(Suspend s, Operations& operations, const std::string& sp
             "its last '/'"};
   if (key.size() <= bucket.size() + 1)
     return {"InvalidSplitKey", "no key of the space lies before the split key"};
-  if (const auto split = operations.wish(s, "split " + key); !split)
+  if (const auto split = operations.administer(s, "split " + key); !split)
     return change_failed(split.error());
   RangeChange change{.status = "Succeeded", .success = true};
   const placement::Survey survey = operations.survey(s).value_or(placement::Survey());
@@ -96,7 +96,7 @@ RangeChange merge_spaces(Suspend s, Operations& operations) {
     if (std::exchange(left_factor, each.factor) != each.factor) continue;
     if (each.start_key.empty() || each.bytes > partition::kValueBytesMax) continue;
     if (++attempts > kRangeMergesMax) break;
-    const auto merged = operations.wish(s, "merge " + std::to_string(each.id.value()));
+    const auto merged = operations.administer(s, "merge " + std::to_string(each.id.value()));
     change.count += merged.has_value();
     if (merged || is_refusal(merged.error())) continue;
     RangeChange failure = change_failed(merged.error());
@@ -111,11 +111,23 @@ RangeChange set_factor(Suspend s, Operations& operations, int64_t partition, int
     return {"InvalidInput",
             "name a partition above 0, and a factor of 1 to 9, or 0 for that of the cluster"};
   const std::string goal = factor == 0 ? "inherit" : "replicas " + std::to_string(factor);
-  if (const auto set = operations.wish(s, goal + " " + std::to_string(partition)); !set)
+  if (const auto set = operations.administer(s, goal + " " + std::to_string(partition)); !set)
     return change_failed(set.error());
   const placement::Survey survey = operations.survey(s).value_or(placement::Survey());
   const auto* its = survey.find(PartitionId(uint64_t(partition)));
   return {.status = "Success", .success = true, .generation = its ? int64_t(its->generation) : 0};
+}
+
+Membership::Membership(const node::NodeStatus& status)
+    : name(status.name), is_serving(status.serving) {
+  for (const auto& each : status.roster.members) {
+    const Role role = each.state == node::MemberState::kVoter     ? Role::kVoter
+                      : each.state == node::MemberState::kLearner ? Role::kLearner
+                                                                  : Role::kNotMember;
+    members.push_back({to_string(each.address), uint32_t(each.node.value() & 0x7fffffff), role});
+    // A removed member may have had the same name.
+    if (each.name == name && self.role == Role::kNotMember) self = members.back();
+  }
 }
 
 Placements find_placements(Suspend s, Operations& operations, const std::string& self) {

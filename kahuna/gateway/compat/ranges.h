@@ -5,6 +5,7 @@
 #include <map>
 
 #include "kahuna/gateway/compat/routing.h"
+#include "kahuna/node/status.h"
 
 namespace kahuna::gateway::compat {
 
@@ -29,6 +30,22 @@ inline constexpr int kRangeMergesMax = 64;
 RangeChange merge_spaces(Suspend s, Operations& operations);
 // Factor 0: the partition follows the cluster again.
 RangeChange set_factor(Suspend s, Operations& operations, int64_t partition, int64_t factor);
+
+// The members, as this node knows them.
+struct Membership {
+  enum class Role : uint8_t { kLearner = 0, kVoter = 1, kNotMember = 3 };
+  struct Member {
+    std::string endpoint;
+    uint32_t id = 0;  // Kahuna for .NET numbers its nodes with 32 bits
+    Role role = Role::kNotMember;
+  };
+  explicit Membership(const node::NodeStatus& status);
+
+  std::string name;  // of this node
+  bool is_serving;
+  Member self;
+  std::vector<Member> members;
+};
 
 struct Placements {
   enum class Role : uint8_t { kVoter = 0, kLearner = 1, kRemoving = 2 };

@@ -1,12 +1,12 @@
 #include "kahuna/gateway/compat/sessions.h"
 
 #include <algorithm>
-#include <charconv>
 #include <exception>
 #include <utility>
 
 #include "kahuna/gateway/compat/session.h"
 #include "kahuna/gateway/compat/session_id.h"
+#include "kahuna/node/status.h"
 #include "runtime/hash.h"
 #include "runtime/probe.h"
 
@@ -61,22 +61,15 @@ Sessions::~Sessions() = default;
 // --- the table ---
 
 std::vector<uint64_t> Sessions::ask_nodes(Suspend s) {
-  node::Request request;
-  request.command.kind = node::kStatusRequest;
-  const std::string status = asking_.ask(s, std::move(request)).status;
-  std::vector<uint64_t> nodes;
-  constexpr std::string_view kField = "\"node\":\"";
-  for (size_t at = status.find(kField); at != std::string::npos; at = status.find(kField, at + 1)) {
-    const char* begin = status.data() + at + kField.size();
-    std::from_chars(begin, status.data() + status.size(), nodes.emplace_back());
-  }
+  const node::NodeStatus status = asking_.status(s);
+  std::vector<uint64_t> nodes{status.node.value()};
+  for (const auto& member : status.roster.members) nodes.push_back(member.node.value());
   return nodes;
 }
 
 int32_t Sessions::own_number(Suspend s) {
-  if (own_number_ != 0) return own_number_;
-  const std::vector<uint64_t> nodes = ask_nodes(s);
-  return own_number_ = nodes.empty() ? 0 : number_of_node(nodes[0]);
+  if (own_number_ == 0) own_number_ = number_of_node(ask_nodes(s)[0]);
+  return own_number_;
 }
 
 Moment Sessions::next_id() {

@@ -1,69 +1,33 @@
 // Cluster, and the key ranges of KeyValuer.
 #include <algorithm>
-#include <charconv>
 
 #include "kahuna/gateway/compat/ranges.h"
 #include "kahuna/gateway/compat/routing.h"
 #include "kahuna/gateway/grpc/method.h"
 #include "kahuna/partition/position.h"
-#include "kahuna/text/reader.h"
 
 namespace kahuna::gateway::grpc {
 namespace {
 
+using compat::Membership;
 using compat::Operations;
-using rest::Reader;
-
-enum Role : uint8_t { kLearner = 0, kVoter = 1, kNotMember = 3 };
-
-Role role_of(std::string_view state) {
-  return state == "voter" ? kVoter : state == "learner" ? kLearner : kNotMember;
-}
-
-// The first Kahuna's numbers of nodes have 32 bits.
-int64_t small_number(std::string_view text) {
-  uint64_t number = 0;
-  std::from_chars(text.data(), text.data() + text.size(), number);
-  return static_cast<int64_t>(number & 0x7fffffff);
-}
-
-// The node's own status (kahuna/node/status.h).
-struct Status {
-  Status(Suspend s, Operations& operations) {
-    const auto status = Reader::parse(operations.status(s));
-    if (!status) return;
-    is_serving = status->truth("serving");
-    members = status->objects("members").value_or(std::vector<Reader>());
-    name = status->text("name");
-    const auto self = std::ranges::find_if(
-        members, [&](const Reader& member) { return member.text("name") == name; });
-    if (self == members.end()) return;
-    endpoint = self->text("address");
-    role = role_of(self->text("state"));
-  }
-
-  bool is_serving = false;
-  std::vector<Reader> members;
-  std::string name, endpoint;
-  Role role = kNotMember;
-};
 
 std::string membership(Suspend s, Operations& operations, const Fields&) {
-  const Status status(s, operations);
+  const Membership status(operations.status(s));
   Writer reply;
   reply.number(1, 1);
-  for (const Reader& member : status.members)
+  for (const Membership::Member& member : status.members)
     reply.message(2, Writer()
-                         .text(1, member.text("address"))
-                         .number(2, small_number(member.text("node")))
-                         .number(3, role_of(member.text("state")))
+                         .text(1, member.endpoint)
+                         .number(2, member.id)
+                         .number(3, int64_t(member.role))
                          .number(4, 1)
                          .take());
-  return reply.number(3, status.role).number(4, status.is_serving).take();
+  return reply.number(3, int64_t(status.self.role)).number(4, status.is_serving).take();
 }
 
 std::string placement(Suspend s, Operations& operations, const Fields&) {
-  const Status status(s, operations);
+  const Membership status(operations.status(s));
   compat::Placements all;
   if (status.is_serving) all = compat::find_placements(s, operations, status.name);
   Writer reply;
@@ -75,7 +39,7 @@ std::string placement(Suspend s, Operations& operations, const Fields&) {
       its.message(6, Writer().text(1, replica.endpoint).number(2, int64_t(replica.role)).take());
     reply.message(6, its.number(4, each.factor).number(5, each.is_hosted).take());
   }
-  return reply.text(4, status.endpoint).number(5, all.hosted).take();
+  return reply.text(4, status.self.endpoint).number(5, all.hosted).take();
 }
 
 std::string space_message(const std::string& space, const compat::Routing& routing) {
@@ -92,17 +56,17 @@ std::string space_message(const std::string& space, const compat::Routing& routi
 }
 
 std::string ranges(Suspend s, Operations& operations, const Fields& request) {
-  const Status status(s, operations);
+  const Membership status(operations.status(s));
   Writer reply;
   const auto all =
       status.is_serving ? compat::list_ranges(s, operations, request.text(1)) : std::nullopt;
   for (const auto& [space, routing] : all.value_or(compat::SpaceRanges()))
     reply.message(3, space_message(space, routing));
-  return reply.number(1, all.has_value()).text(2, status.endpoint).take();
+  return reply.number(1, all.has_value()).text(2, status.self.endpoint).take();
 }
 
 std::string routing_metadata(Suspend s, Operations& operations, const Fields& request) {
-  const Status status(s, operations);
+  const Membership status(operations.status(s));
   const std::string space = request.text(1);
   const compat::Routing routing = operations.find_routing(space);
   Writer reply;
@@ -112,7 +76,7 @@ std::string routing_metadata(Suspend s, Operations& operations, const Fields& re
       .text(4, "/")
       .text(7, std::string(partition::kSequencePrefix) + "{0}")
       .text(8, partition::kReservedPrefix)
-      .text(9, status.endpoint)
+      .text(9, status.self.endpoint)
       .number(10, routing.version)
       .number(11, 1);
   if (!space.empty()) reply.message(12, space_message(space, routing));

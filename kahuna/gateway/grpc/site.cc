@@ -3,7 +3,6 @@
 #include <algorithm>
 #include <utility>
 
-#include "kahuna/gateway/compat/guarded.h"
 #include "kahuna/gateway/grpc/handlers.h"
 #include "kahuna/gateway/grpc/health.h"
 
@@ -65,7 +64,7 @@ class GrpcSite final : public http::Site {
     const Service* service = find(service_name);
     if (!service) return nullptr;
     if (!name.empty() && name == service->batch)
-      return handle_batch(context_of(head, compat::Refusal::kAnswersTheOperation), line, *service);
+      return handle_batch(context_of(head, compat::Refusal::kFailsTheOperation), line, *service);
     const auto method = std::ranges::find(service->methods, name, &Method::name);
     if (method == service->methods.end()) return nullptr;
     if (!has_deadline && method->run) line->finish_at(context_.clock.now() + kPatience);
@@ -74,7 +73,7 @@ class GrpcSite final : public http::Site {
   Context context_of(const http::Head& head,
                      compat::Refusal refusal = compat::Refusal::kEndsTheCall) const {
     Context its = context_;
-    its.operations = compat::guarded(std::move(its.operations), head.admission, refusal);
+    its.operations = context_.operations->for_caller(head.admission, refusal);
     its.admission = head.admission;
     return its;
   }

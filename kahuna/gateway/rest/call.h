@@ -6,6 +6,7 @@
 #include <string>
 #include <string_view>
 
+#include "kahuna/gateway/compat/operations.h"
 #include "kahuna/text/reader.h"
 #include "kahuna/text/writer.h"
 #include "net/codec/http/exchange.h"
@@ -33,7 +34,6 @@ struct Call {
   Suspend s;
   compat::Operations& operations;
   const Reader& in;
-  node::Service& service;
   bool is_wrong() const { return !in.wrong().empty(); }
 };
 

@@ -1,86 +1,54 @@
 // The cluster, its placement and its key ranges, as the first Kahuna shows them.
 #include <algorithm>
 #include <array>
-#include <charconv>
 #include <utility>
 
 #include "kahuna/gateway/compat/ranges.h"
 #include "kahuna/gateway/compat/routing.h"
 #include "kahuna/gateway/operators/probes.h"
 #include "kahuna/gateway/rest/call.h"
-#include "kahuna/node/routing/service.h"
 #include "kahuna/partition/position.h"
 
 namespace kahuna::gateway::rest {
 namespace {
 
-// This node's view of itself and of the others (kahuna/node/status.h).
-struct Status {
-  explicit Status(Call& call) {
-    if (auto parsed = Reader::parse(call.operations.status(call.s))) reader = *std::move(parsed);
-    if (!reader) return;
-    is_serving = reader->truth("serving");
-    members = reader->objects("members").value_or(std::vector<Reader>());
-    partitions = reader->objects("partitions").value_or(std::vector<Reader>());
-    for (const Reader& member : members)
-      if (member.text("name") == reader->text("name")) {
-        endpoint = member.text("address");
-        role = role_of(member);
-      }
-  }
-  static std::string role_of(const Reader& member) {
-    const std::string state = member.text("state");
-    if (state == "voter") return "Voter";
-    return state == "learner" ? "Learner" : "NotMember";
-  }
-  bool is_member() const { return is_serving && role != "NotMember"; }
+using compat::Membership;
 
-  std::optional<Reader> reader;
-  bool is_serving = false;
-  std::vector<Reader> members, partitions;
-  std::string endpoint, role = "NotMember";
-};
-
-// The first Kahuna's numbers of nodes have 32 bits.
-uint32_t number_of(const Reader& member) {
-  const std::string text = member.text("node");
-  uint64_t node = 0;
-  std::from_chars(text.data(), text.data() + text.size(), node);
-  return static_cast<uint32_t>(node & 0x7fffffff);
+std::string_view name_of(Membership::Role role) {
+  if (role == Membership::Role::kVoter) return "Voter";
+  return role == Membership::Role::kLearner ? "Learner" : "NotMember";
 }
 
 Reply membership(Call& call) {
-  const Status status(call);
+  const Membership status(call.operations.status(call.s));
   std::vector<std::string> members;
-  for (const Reader& member : status.members)
+  for (const Membership::Member& member : status.members)
     members.push_back(Object()
-                          .text("endpoint", member.text("address"))
-                          .number("nodeId", number_of(member))
-                          .text("role", Status::role_of(member))
+                          .text("endpoint", member.endpoint)
+                          .number("nodeId", member.id)
+                          .text("role", name_of(member.role))
                           .number("joinedVersion", 1)
                           .json());
   return {.body = Object()
                       .number("membershipVersion", 1)
                       .raw("members", list_of(members))
-                      .text("localRole", status.role)
+                      .text("localRole", name_of(status.self.role))
                       .truth("initialized", status.is_serving)
                       .json()};
 }
 
 Reply health(Call& call) {
-  const Status status(call);
-  const bool is_ready =
-      status.is_member() && await<bool>(call.s, [&](auto done) {
-        call.service.collect_status([done = std::move(done)](const node::NodeStatus& its) mutable {
-          done(operators::is_ready(its));
-        });
-      });
+  const node::NodeStatus status = call.operations.status(call.s);
+  const Membership::Role role = Membership(status).self.role;
+  const bool is_ready = role != Membership::Role::kNotMember && operators::is_ready(status);
+  size_t hosted = 0;
+  for (const node::LoopStatus& part : status.parts) hosted += part.replicas.size();
   return {.status = is_ready ? 200 : 503,
           .body = Object()
                       .truth("ready", is_ready)
-                      .truth("initialized", status.is_serving)
-                      .text("localRole", status.role)
-                      .number("hostedPartitions", status.partitions.size())
+                      .truth("initialized", status.serving)
+                      .text("localRole", name_of(role))
+                      .number("hostedPartitions", hosted)
                       .json()};
 }
 
@@ -101,17 +69,16 @@ std::string placement_json(const compat::Placements::Partition& partition) {
 }
 
 Reply placement(Call& call) {
-  const Status status(call);
+  const Membership status(call.operations.status(call.s));
   compat::Placements all;
-  if (status.is_serving)
-    all = compat::find_placements(call.s, call.operations, status.reader->text("name"));
+  if (status.is_serving) all = compat::find_placements(call.s, call.operations, status.name);
   std::vector<std::string> partitions;
   for (const auto& each : all.partitions) partitions.push_back(placement_json(each));
   return {.body = Object()
                       .number("replicationFactor", all.factor)
                       .truth("rebalancerEnabled", all.balances)
                       .truth("initialized", all.is_known)
-                      .text("localEndpoint", status.endpoint)
+                      .text("localEndpoint", status.self.endpoint)
                       .number("hostedPartitionCount", all.hosted)
                       .raw("partitions", list_of(partitions))
                       .json()};
@@ -136,7 +103,7 @@ std::string space_json(const std::string& space, const compat::Routing& routing,
 }
 
 Reply ranges(Call& call) {
-  const Status status(call);
+  const Membership status(call.operations.status(call.s));
   std::vector<std::string> spaces;
   const auto all = status.is_serving
                        ? compat::list_ranges(call.s, call.operations, call.in.text("keySpace"))
@@ -145,14 +112,14 @@ Reply ranges(Call& call) {
     spaces.push_back(space_json(space, routing, "descriptors"));
   return {.body = Object()
                       .truth("initialized", all.has_value())
-                      .text("localEndpoint", status.endpoint)
+                      .text("localEndpoint", status.self.endpoint)
                       .raw("keySpaces", list_of(spaces))
                       .json()};
 }
 
 Reply routing(Call& call) {
   const std::string space = call.in.text("keySpace");
-  const Status status(call);
+  const Membership status(call.operations.status(call.s));
   const compat::Routing routing = call.operations.find_routing(space);
   std::vector<std::string> leaders, spaces;
   for (const compat::Routing::Leader& leader : routing.leaders)
@@ -170,7 +137,7 @@ Reply routing(Call& call) {
                   .number("hashPartitionOffset", 0)
                   .text("sequenceStorageKeyFormat", std::string(partition::kSequencePrefix) + "{0}")
                   .text("reservedKeyPrefix", partition::kReservedPrefix)
-                  .text("localEndpoint", status.endpoint)
+                  .text("localEndpoint", status.self.endpoint)
                   .number("snapshotVersion", routing.version)
                   .truth("coherent", true)
                   .raw("keySpaces", list_of(spaces))

@@ -3,10 +3,10 @@
 #include <map>
 #include <utility>
 
-#include "kahuna/gateway/compat/guarded.h"
 #include "kahuna/gateway/rest/call.h"
 #include "kahuna/gateway/rest/parameters.h"
 #include "kahuna/gateway/rest/people.h"
+#include "kahuna/gateway/server/admission.h"
 
 namespace kahuna::gateway::rest {
 namespace {
@@ -81,8 +81,8 @@ class Rest final : public http::Site {
       if (admission && !admission->passes(admission->caller->may_enter())) return;
       if (!route.handle) return answer_frames(s, service_, in, *answer, admission);
       s.set_charge(charge);
-      const auto operations = compat::guarded(operations_, admission);
-      Call call{s, *operations, in, service_};
+      const auto operations = operations_->for_caller(admission, compat::Refusal::kEndsTheCall);
+      Call call{s, *operations, in};
       const Reply reply = route.handle(call);
       if (call.is_wrong()) return refuse(*answer, 400, in.wrong());
       respond(*answer, reply.status, reply.body);
@@ -102,8 +102,11 @@ class Rest final : public http::Site {
         asked->query.contains("watch") && (head.method == "GET" || head.method == "HEAD");
     fibers_.spawn(watches ? "watch by http" : "rest", [this, asked, watches](Suspend s) {
       s.set_charge(asked->head.charge);
-      watches ? answer_watch(s, service_, *asked)
-              : answer_keys(s, *compat::guarded(operations_, asked->head.admission), *asked);
+      watches
+          ? answer_watch(s, service_, *asked)
+          : answer_keys(
+                s, *operations_->for_caller(asked->head.admission, compat::Refusal::kEndsTheCall),
+                *asked);
     });
   }
   static bool takes_no_body(std::string_view path) {

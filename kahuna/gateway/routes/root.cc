@@ -2,7 +2,7 @@
 
 #include <utility>
 
-#include "kahuna/gateway/compat/measured.h"
+#include "kahuna/gateway/compat/operations.h"
 #include "kahuna/gateway/grpc/site.h"
 #include "kahuna/gateway/operators/site.h"
 #include "kahuna/gateway/rest/site.h"
@@ -20,11 +20,9 @@ class Root final : public Site {
  public:
   Root(Host& host, Fibers& fibers, node::Service& service)
       : gate_(service.gate()),
-        operations_(compat::make_operations(host, fibers, service)),
-        rest_(rest::make_site(fibers, compat::measured(operations_, service.meter(), "rest"),
-                              service)),
-        grpc_(grpc::make_site(host, fibers, compat::measured(operations_, service.meter(), "grpc"),
-                              service)),
+        backend_(compat::make_backend(host, fibers, service)),
+        rest_(rest::make_site(fibers, compat::make_operations(backend_, "rest"), service)),
+        grpc_(grpc::make_site(host, fibers, compat::make_operations(backend_, "grpc"), service)),
         operators_(operators::make_site(service)) {}
 
   std::unique_ptr<Exchange> open(Head head, std::shared_ptr<Answer> answer) override {
@@ -44,7 +42,7 @@ class Root final : public Site {
 
  private:
   node::Gate& gate_;
-  const std::shared_ptr<compat::Operations> operations_;
+  const std::shared_ptr<compat::Backend> backend_;
   std::unique_ptr<Site> rest_, grpc_, operators_;
 };
 
