@@ -4,7 +4,7 @@
 
 #include "kahuna/engine/memory_engine.h"
 #include "kahuna/engine/rocks_engine.h"
-#include "kahuna/gateway/etcd/front.h"
+#include "kahuna/gateway/etcd/frontend.h"
 #include "kahuna/gateway/native/native.h"
 #include "kahuna/gateway/redis/server.h"
 #include "kahuna/gateway/routes/root.h"

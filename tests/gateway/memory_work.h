@@ -4,7 +4,7 @@
 #include <map>
 #include <string>
 
-#include "kahuna/gateway/redis/work.h"
+#include "kahuna/gateway/redis/database.h"
 
 namespace kahuna::gateway::redis {
 

@@ -1,7 +1,7 @@
 // The replies about backups, in JSON and in protobuf (grpc/proto/backups.proto).
 #pragma once
 
-#include "kahuna/gateway/backups/desk.h"
+#include "kahuna/gateway/backups/runner.h"
 
 namespace kahuna::gateway::backups {
 

@@ -7,8 +7,8 @@
 #include "kahuna/text/reader.h"
 #include "kahuna/text/writer.h"
 #include "net/codec/grpc/frames.h"
-#include "net/codec/grpc/line.h"
 #include "net/codec/grpc/message.h"
+#include "net/codec/grpc/responder.h"
 #include "net/codec/http/url.h"
 
 namespace kahuna::gateway::backups {

@@ -1,7 +1,7 @@
 // /v1/backups, /v1/restore and the gRPC service Backups. They use real files, so only a real server has them.
 #pragma once
 
-#include "kahuna/gateway/backups/desk.h"
+#include "kahuna/gateway/backups/runner.h"
 #include "kahuna/gateway/server/server.h"
 
 namespace kahuna::gateway::backups {

@@ -4,7 +4,7 @@
 #include <utility>
 
 #include "kahuna/gateway/compat/parts.h"
-#include "kahuna/gateway/compat/session_asks.h"
+#include "kahuna/gateway/compat/session_client.h"
 #include "kahuna/partition/kinds.h"
 #include "kahuna/txn/attempt.h"
 #include "schemas/body.h"

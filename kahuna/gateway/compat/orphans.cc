@@ -2,7 +2,7 @@
 
 #include <utility>
 
-#include "kahuna/gateway/compat/session_asks.h"
+#include "kahuna/gateway/compat/session_client.h"
 #include "kahuna/gateway/compat/session_id.h"
 #include "kahuna/partition/position.h"
 #include "kahuna/txn/attempt.h"

@@ -6,7 +6,7 @@
 #include <string>
 #include <string_view>
 
-#include "kahuna/gateway/compat/asking.h"
+#include "kahuna/gateway/compat/cluster.h"
 
 namespace kahuna::gateway::compat {
 

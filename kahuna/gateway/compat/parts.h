@@ -5,7 +5,7 @@
 #include <string>
 #include <vector>
 
-#include "kahuna/gateway/compat/asking.h"
+#include "kahuna/gateway/compat/cluster.h"
 #include "kahuna/txn/asks.h"
 
 namespace kahuna::gateway::compat {

@@ -7,7 +7,7 @@
 #include <string>
 #include <vector>
 
-#include "kahuna/gateway/compat/asking.h"
+#include "kahuna/gateway/compat/cluster.h"
 
 namespace kahuna::gateway::compat {
 

@@ -15,7 +15,7 @@
 
 #include "kahuna/gateway/compat/failed_readers.h"
 #include "kahuna/gateway/compat/parts.h"
-#include "kahuna/gateway/compat/session_asks.h"
+#include "kahuna/gateway/compat/session_client.h"
 #include "kahuna/txn/attempt.h"
 #include "runtime/sync.h"
 

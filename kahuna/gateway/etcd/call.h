@@ -3,7 +3,7 @@
 // It may outlive its connection. Then is_open() is false, and answers are dropped.
 #pragma once
 
-#include "kahuna/gateway/etcd/house.h"
+#include "kahuna/gateway/etcd/context.h"
 
 namespace kahuna::gateway::etcd {
 

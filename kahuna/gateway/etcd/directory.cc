@@ -3,7 +3,7 @@
 #include <charconv>
 
 #include "kahuna/access/secrets.h"
-#include "kahuna/gateway/etcd/house.h"
+#include "kahuna/gateway/etcd/context.h"
 #include "kahuna/node/auth/gate.h"
 
 namespace kahuna::gateway::etcd {

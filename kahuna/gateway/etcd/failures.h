@@ -4,7 +4,7 @@
 #include <expected>
 
 #include "kahuna/keyspace/messages.h"
-#include "net/codec/grpc/line.h"
+#include "net/codec/grpc/responder.h"
 
 namespace kahuna::gateway::etcd {
 

@@ -2,7 +2,7 @@
 
 #include <algorithm>
 
-#include "kahuna/gateway/etcd/house.h"
+#include "kahuna/gateway/etcd/context.h"
 #include "runtime/probe.h"
 
 namespace kahuna::gateway::etcd {

@@ -3,8 +3,8 @@
 #include <algorithm>
 #include <ranges>
 
+#include "kahuna/gateway/etcd/dispatcher.h"
 #include "kahuna/gateway/etcd/json_call.h"
-#include "kahuna/gateway/etcd/reception.h"
 #include "kahuna/gateway/etcd/tokens.h"
 #include "kahuna/gateway/grpc/health.h"
 #include "kahuna/gateway/operators/probes.h"

@@ -1,7 +1,7 @@
 // The paths of one port of the door.
 #pragma once
 
-#include "kahuna/gateway/etcd/house.h"
+#include "kahuna/gateway/etcd/context.h"
 
 namespace kahuna::gateway::etcd {
 

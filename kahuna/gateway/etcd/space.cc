@@ -1,6 +1,6 @@
 #include "kahuna/gateway/etcd/space.h"
 
-#include "kahuna/gateway/etcd/house.h"
+#include "kahuna/gateway/etcd/context.h"
 
 namespace kahuna::gateway::etcd {
 namespace {

@@ -6,9 +6,9 @@
 // Lives on the home loop, as long as the port.
 #pragma once
 
+#include "kahuna/gateway/redis/key_locks.h"
 #include "kahuna/gateway/redis/limits.h"
 #include "kahuna/gateway/redis/reply.h"
-#include "kahuna/gateway/redis/turns.h"
 #include "kahuna/gateway/server/requests.h"
 
 namespace kahuna::gateway::redis {

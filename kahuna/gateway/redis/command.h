@@ -9,8 +9,8 @@
 #include <string_view>
 #include <vector>
 
+#include "kahuna/gateway/redis/database.h"
 #include "kahuna/gateway/redis/reply.h"
-#include "kahuna/gateway/redis/work.h"
 #include "kahuna/node/api/request.h"
 
 namespace kahuna::gateway::redis {

@@ -11,11 +11,11 @@
 #include <vector>
 
 #include "kahuna/access/credentials.h"
+#include "kahuna/gateway/redis/context.h"
 #include "kahuna/gateway/redis/entry.h"
-#include "kahuna/gateway/redis/house.h"
 #include "kahuna/gateway/redis/reader.h"
 #include "kahuna/gateway/redis/tasks.h"
-#include "net/codec/http/carrier.h"
+#include "net/codec/http/protocol.h"
 
 namespace kahuna::gateway::redis {
 

@@ -3,7 +3,7 @@
 #include <array>
 #include <utility>
 
-#include "kahuna/gateway/redis/house.h"
+#include "kahuna/gateway/redis/context.h"
 #include "kahuna/gateway/redis/text.h"
 #include "kahuna/node/auth/gate.h"
 

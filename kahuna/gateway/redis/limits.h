@@ -29,7 +29,7 @@ inline constexpr size_t kUnreadBytesMax = size_t{64} << 20;
 // Commands of a pipeline that are carried out together, reads among them, and their bytes.
 inline constexpr size_t kTogetherMax = 512, kReadsTogetherMax = 64;
 inline constexpr size_t kTogetherBytesMax = size_t{512} << 10;
-// ... and of several pipelines (lane.h).
+// ... and of several pipelines (group_commit.h).
 inline constexpr size_t kLaneMax = 2048, kLaneBytesMax = size_t{1} << 20;
 // A round of reads (read_round.h) keeps values of about so many bytes. It has so many reads at least,
 // if the client has sent them.

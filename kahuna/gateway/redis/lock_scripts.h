@@ -18,8 +18,8 @@
 #include <string_view>
 #include <unordered_map>
 
+#include "kahuna/gateway/redis/database.h"
 #include "kahuna/gateway/redis/reply.h"
-#include "kahuna/gateway/redis/work.h"
 
 namespace kahuna::gateway::redis {
 

@@ -4,8 +4,8 @@
 #include <span>
 #include <utility>
 
-#include "kahuna/gateway/redis/pages.h"
 #include "kahuna/gateway/redis/request.h"
+#include "kahuna/gateway/redis/txn_database.h"
 #include "runtime/probe.h"
 
 namespace kahuna::gateway::redis {

@@ -3,12 +3,12 @@
 //
 //   W1 commands that may be carried out at once take one step: reads (read_round.h), additions to one key, and writes that look at
 //      nothing and lie in one partition;
-//   W2 where that leaves many steps, all commands are tried as one transaction (lane.h). If others are faster, the steps
+//   W2 where that leaves many steps, all commands are tried as one transaction (group_commit.h). If others are faster, the steps
 //      are taken one after the other, which nobody can delay;
 //   W3 when a step ends because the cluster cannot carry it out, the later ones are not begun.
 #pragma once
 
-#include "kahuna/gateway/redis/house.h"
+#include "kahuna/gateway/redis/context.h"
 #include "kahuna/gateway/redis/tasks.h"
 
 namespace kahuna::gateway::redis {

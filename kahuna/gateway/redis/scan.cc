@@ -2,7 +2,7 @@
 #include <algorithm>
 #include <utility>
 
-#include "kahuna/gateway/redis/house.h"
+#include "kahuna/gateway/redis/context.h"
 #include "kahuna/gateway/redis/text.h"
 #include "kahuna/gateway/redis/values.h"
 #include "runtime/probe.h"

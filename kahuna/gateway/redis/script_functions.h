@@ -7,8 +7,8 @@
 #include <span>
 #include <string_view>
 
+#include "kahuna/gateway/redis/database.h"
 #include "kahuna/gateway/redis/reply.h"
-#include "kahuna/gateway/redis/work.h"
 
 namespace kahuna::gateway::redis::scripts {
 

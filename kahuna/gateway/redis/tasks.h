@@ -5,8 +5,8 @@
 #include <memory>
 #include <vector>
 
+#include "kahuna/gateway/redis/context.h"
 #include "kahuna/gateway/redis/entry.h"
-#include "kahuna/gateway/redis/house.h"
 #include "kahuna/gateway/redis/transaction.h"
 
 namespace kahuna::gateway::redis {

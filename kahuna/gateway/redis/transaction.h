@@ -14,7 +14,7 @@
 
 #include "kahuna/gateway/redis/cluster.h"
 #include "kahuna/gateway/redis/command.h"
-#include "kahuna/gateway/redis/pages.h"
+#include "kahuna/gateway/redis/txn_database.h"
 
 namespace kahuna::gateway::redis {
 

@@ -11,8 +11,8 @@
 #include <utility>
 #include <vector>
 
+#include "kahuna/gateway/redis/database.h"
 #include "kahuna/gateway/redis/reply.h"
-#include "kahuna/gateway/redis/work.h"
 
 namespace kahuna::gateway::redis {
 

@@ -3,7 +3,7 @@
 #include <charconv>
 #include <utility>
 
-#include "kahuna/gateway/rest/people.h"
+#include "kahuna/gateway/rest/keys_api.h"
 #include "kahuna/text/writer.h"
 #include "runtime/probe.h"
 

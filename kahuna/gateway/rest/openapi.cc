@@ -1,4 +1,4 @@
-#include "kahuna/gateway/rest/people.h"
+#include "kahuna/gateway/rest/keys_api.h"
 
 namespace kahuna::gateway::rest {
 

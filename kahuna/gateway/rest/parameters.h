@@ -6,7 +6,7 @@
 #include <string>
 #include <string_view>
 
-#include "kahuna/gateway/rest/people.h"
+#include "kahuna/gateway/rest/keys_api.h"
 
 namespace kahuna::gateway::rest {
 

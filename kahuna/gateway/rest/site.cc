@@ -4,8 +4,8 @@
 #include <utility>
 
 #include "kahuna/gateway/rest/call.h"
+#include "kahuna/gateway/rest/keys_api.h"
 #include "kahuna/gateway/rest/parameters.h"
-#include "kahuna/gateway/rest/people.h"
 #include "kahuna/gateway/server/admission.h"
 
 namespace kahuna::gateway::rest {

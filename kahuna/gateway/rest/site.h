@@ -1,4 +1,4 @@
-// REST: the routes of the first Kahuna (call.h), and the small ones that people type (people.h).
+// REST: the routes of the first Kahuna (call.h), and the small ones that people type (keys_api.h).
 #pragma once
 
 #include <memory>

@@ -7,7 +7,7 @@
 #include <map>
 #include <utility>
 
-#include "kahuna/gateway/rest/people.h"
+#include "kahuna/gateway/rest/keys_api.h"
 #include "kahuna/gateway/server/admission.h"
 #include "kahuna/node/routing/service.h"
 #include "kahuna/text/writer.h"

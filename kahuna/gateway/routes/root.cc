@@ -9,7 +9,7 @@
 #include "kahuna/gateway/server/admission.h"
 #include "kahuna/node/auth/gate.h"
 #include "kahuna/node/routing/service.h"
-#include "net/codec/grpc/line.h"
+#include "net/codec/grpc/responder.h"
 
 namespace kahuna::gateway::http {
 namespace {

@@ -7,7 +7,7 @@
 #include "kahuna/access/users.h"
 #include "kahuna/gateway/server/json_response.h"
 #include "kahuna/node/auth/gate.h"
-#include "net/codec/grpc/line.h"
+#include "net/codec/grpc/responder.h"
 #include "net/codec/tls_checks.h"
 
 namespace kahuna::gateway::http {

@@ -7,7 +7,7 @@
 #include "kahuna/node/auth/gate.h"
 #include "kahuna/text/reader.h"
 #include "kahuna/text/writer.h"
-#include "net/codec/grpc/line.h"
+#include "net/codec/grpc/responder.h"
 
 namespace kahuna::gateway::http {
 namespace {

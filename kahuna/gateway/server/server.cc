@@ -5,9 +5,9 @@
 
 #include "kahuna/gateway/server/json_response.h"
 #include "kahuna/node/routing/service.h"
-#include "net/codec/grpc/line.h"
+#include "net/codec/grpc/responder.h"
 #include "net/codec/http/connection.h"
-#include "net/codec/http/h1_carrier.h"
+#include "net/codec/http/h1_protocol.h"
 #include "net/codec/http/h2.h"
 #include "runtime/probe.h"
 #include "runtime/timer.h"

@@ -10,9 +10,9 @@
 #include <memory>
 
 #include "kahuna/node/api/door.h"
-#include "net/codec/http/carrier.h"
 #include "net/codec/http/exchange.h"
 #include "net/codec/http/limits.h"
+#include "net/codec/http/protocol.h"
 #include "runtime/host.h"
 
 namespace kahuna::gateway::http {

@@ -4,7 +4,7 @@
 #include <memory>
 
 #include "net/codec/grpc/frames.h"
-#include "net/codec/grpc/line.h"
+#include "net/codec/grpc/responder.h"
 #include "net/codec/http/exchange.h"
 
 namespace kahuna::gateway::grpc {

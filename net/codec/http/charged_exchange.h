@@ -8,7 +8,7 @@
 
 #include <memory>
 
-#include "net/codec/http/carrier.h"
+#include "net/codec/http/protocol.h"
 
 namespace kahuna::gateway::http {
 

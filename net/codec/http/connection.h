@@ -4,9 +4,9 @@
 #include <memory>
 #include <string>
 
-#include "net/codec/http/carrier.h"
 #include "net/codec/http/date.h"
 #include "net/codec/http/outbox.h"
+#include "net/codec/http/protocol.h"
 #include "runtime/timer.h"
 
 namespace kahuna::gateway::http {

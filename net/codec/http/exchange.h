@@ -1,5 +1,5 @@
 // One request over HTTP and its answer, whatever version of HTTP carries them. Sites (REST, gRPC)
-// handle them and know no sockets; connections (h1_carrier.h, h2.h) carry them and know no sites.
+// handle them and know no sockets; connections (h1_protocol.h, h2.h) carry them and know no sites.
 #pragma once
 
 #include <cstdint>

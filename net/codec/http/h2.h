@@ -11,7 +11,7 @@
 #include <string>
 #include <vector>
 
-#include "net/codec/http/carrier.h"
+#include "net/codec/http/protocol.h"
 
 struct nghttp2_session;
 

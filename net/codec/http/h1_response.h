@@ -1,7 +1,7 @@
 // Writes the answer to one request of HTTP/1.1.
 #pragma once
 
-#include "net/codec/http/h1_carrier.h"
+#include "net/codec/http/h1_protocol.h"
 
 namespace kahuna::gateway::http {
 

@@ -1,4 +1,4 @@
-#include "net/codec/grpc/line.h"
+#include "net/codec/grpc/responder.h"
 
 #include <utility>
 

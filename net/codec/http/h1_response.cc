@@ -1,4 +1,4 @@
-#include "net/codec/http/h1_answer.h"
+#include "net/codec/http/h1_response.h"
 
 #include <algorithm>
 #include <charconv>

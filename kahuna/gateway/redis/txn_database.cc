@@ -1,4 +1,4 @@
-#include "kahuna/gateway/redis/pages.h"
+#include "kahuna/gateway/redis/txn_database.h"
 
 #include <algorithm>
 #include <utility>

@@ -1,4 +1,4 @@
-#include "kahuna/gateway/compat/asking.h"
+#include "kahuna/gateway/compat/cluster.h"
 
 #include <algorithm>
 #include <utility>

@@ -8,8 +8,8 @@
 #include <string_view>
 #include <vector>
 
+#include "kahuna/gateway/redis/database.h"
 #include "kahuna/gateway/redis/reply.h"
-#include "kahuna/gateway/redis/work.h"
 #include "kahuna/txn/attempt.h"
 #include "runtime/memory_budget.h"
 

@@ -1,7 +1,7 @@
 // How a session asks the cluster: each request has a deadline of its own, and its writes are one operation.
 #pragma once
 
-#include "kahuna/gateway/compat/asking.h"
+#include "kahuna/gateway/compat/cluster.h"
 #include "kahuna/txn/asks.h"
 
 namespace kahuna::gateway::compat {

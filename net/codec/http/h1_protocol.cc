@@ -1,9 +1,9 @@
-#include "net/codec/http/h1_carrier.h"
+#include "net/codec/http/h1_protocol.h"
 
 #include <utility>
 
 #include "net/codec/http/charged_exchange.h"
-#include "net/codec/http/h1_answer.h"
+#include "net/codec/http/h1_response.h"
 #include "runtime/probe.h"
 
 namespace kahuna::gateway::http {

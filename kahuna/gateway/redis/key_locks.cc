@@ -1,4 +1,4 @@
-#include "kahuna/gateway/redis/turns.h"
+#include "kahuna/gateway/redis/key_locks.h"
 
 #include "runtime/probe.h"
 

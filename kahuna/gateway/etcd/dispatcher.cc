@@ -1,4 +1,4 @@
-#include "kahuna/gateway/etcd/reception.h"
+#include "kahuna/gateway/etcd/dispatcher.h"
 
 #include "kahuna/gateway/etcd/tokens.h"
 #include "kahuna/node/auth/gate.h"

@@ -1,4 +1,4 @@
-#include "kahuna/gateway/backups/desk.h"
+#include "kahuna/gateway/backups/runner.h"
 
 #include "kahuna/backup/restore.h"
 #include "kahuna/backup/take.h"

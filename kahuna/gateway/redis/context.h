@@ -11,7 +11,7 @@
 
 #include "kahuna/gateway/redis/cluster.h"
 #include "kahuna/gateway/redis/commands.h"
-#include "kahuna/gateway/redis/lane.h"
+#include "kahuna/gateway/redis/group_commit.h"
 #include "kahuna/gateway/redis/read_round.h"
 #include "kahuna/gateway/redis/writer.h"
 

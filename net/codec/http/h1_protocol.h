@@ -7,8 +7,8 @@
 #include <memory>
 #include <string>
 
-#include "net/codec/http/carrier.h"
 #include "net/codec/http/h1.h"
+#include "net/codec/http/protocol.h"
 
 namespace kahuna::gateway::http {
 

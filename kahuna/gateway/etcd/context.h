@@ -4,7 +4,7 @@
 #include <map>
 
 #include "kahuna/gateway/etcd/directory.h"
-#include "kahuna/gateway/etcd/front.h"
+#include "kahuna/gateway/etcd/frontend.h"
 #include "kahuna/gateway/etcd/space.h"
 #include "kahuna/node/auth/caller.h"
 #include "runtime/timer.h"

@@ -1,4 +1,4 @@
-#include "kahuna/gateway/redis/lane.h"
+#include "kahuna/gateway/redis/group_commit.h"
 
 #include <utility>
 

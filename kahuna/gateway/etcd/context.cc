@@ -1,4 +1,4 @@
-#include "kahuna/gateway/etcd/house.h"
+#include "kahuna/gateway/etcd/context.h"
 
 #include "kahuna/node/status.h"
 

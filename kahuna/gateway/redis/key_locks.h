@@ -7,7 +7,7 @@
 #include <string>
 #include <vector>
 
-#include "kahuna/gateway/redis/pages.h"
+#include "kahuna/gateway/redis/txn_database.h"
 #include "runtime/sync.h"
 
 namespace kahuna::gateway::redis {

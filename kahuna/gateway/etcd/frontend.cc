@@ -1,8 +1,8 @@
-#include "kahuna/gateway/etcd/front.h"
+#include "kahuna/gateway/etcd/frontend.h"
 
 #include <set>
 
-#include "kahuna/gateway/etcd/house.h"
+#include "kahuna/gateway/etcd/context.h"
 #include "kahuna/gateway/etcd/members.h"
 #include "kahuna/gateway/etcd/site.h"
 #include "kahuna/gateway/server/server.h"

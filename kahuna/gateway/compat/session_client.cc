@@ -1,4 +1,4 @@
-#include "kahuna/gateway/compat/session_asks.h"
+#include "kahuna/gateway/compat/session_client.h"
 
 #include <algorithm>
 #include <utility>
