@@ -17,20 +17,20 @@ namespace {
 // Answers each request in another way, some before it is here.
 class Reply final : public Exchange {
  public:
-  Reply(size_t& open, const Head& head, std::shared_ptr<Answer> answer)
-      : open_(++open), answer_(std::move(answer)), way_(head.path.size() % 4) {
-    if (way_ == 1) answer_->respond(404, {}, "nothing here");
-    if (way_ == 2) answer_->begin(200, {});
-    if (way_ == 3) answer_->pause_body();
+  Reply(size_t& open, const Head& head, std::shared_ptr<Response> response)
+      : open_(++open), response_(std::move(response)), way_(head.path.size() % 4) {
+    if (way_ == 1) response_->respond(404, {}, "nothing here");
+    if (way_ == 2) response_->begin(200, {});
+    if (way_ == 3) response_->pause_body();
   }
   ~Reply() override { --open_; }
   void on_body(ByteView bytes) override {
-    answer_->send(as_text(bytes));
-    answer_->resume_body();
+    response_->send(as_text(bytes));
+    response_->resume_body();
   }
   void on_end() override {
-    if (way_ == 2) return answer_->end({{"grpc-status", "0"}});
-    answer_->respond(200, {}, std::string(100'000, 'x'));
+    if (way_ == 2) return response_->end({{"grpc-status", "0"}});
+    response_->respond(200, {}, std::string(100'000, 'x'));
   }
   std::optional<size_t> kept_bytes() const override {
     return way_ == 0 ? std::optional<size_t>(1) : std::nullopt;
@@ -38,15 +38,15 @@ class Reply final : public Exchange {
 
  private:
   size_t& open_;
-  const std::shared_ptr<Answer> answer_;
+  const std::shared_ptr<Response> response_;
   const size_t way_;
 };
 
 class Replies final : public Site {
  public:
   explicit Replies(size_t& open) : open_(open) {}
-  std::unique_ptr<Exchange> open(Head head, std::shared_ptr<Answer> answer) override {
-    return std::make_unique<Reply>(open_, head, std::move(answer));
+  std::unique_ptr<Exchange> open(Head head, std::shared_ptr<Response> response) override {
+    return std::make_unique<Reply>(open_, head, std::move(response));
   }
 
  private:

@@ -38,13 +38,13 @@ Outcome read(std::string_view text, RandomStream* cuts) {
         return outcome;
       }
       if (*found == Reader::Found::kNothing) break;
-      auto& words = outcome.requests.emplace_back();
+      auto& args = outcome.requests.emplace_back();
       if (*found == Reader::Found::kTooLarge) {
         CHECK(!reader.refusal().empty());
         continue;
       }
-      CHECK(!reader.words().empty());
-      words.assign(reader.words().begin(), reader.words().end());
+      CHECK(!reader.args().empty());
+      args.assign(reader.args().begin(), reader.args().end());
     }
     reader.keep();
     CHECK_LE(reader.kept_bytes(), 2 * sent + 64);
@@ -52,10 +52,10 @@ Outcome read(std::string_view text, RandomStream* cuts) {
   return outcome;
 }
 
-std::string write(const std::vector<std::string>& words) {
-  std::string text = "*" + std::to_string(words.size()) + "\r\n";
-  for (const std::string& word : words)
-    text += "$" + std::to_string(word.size()) + "\r\n" + word + "\r\n";
+std::string write(const std::vector<std::string>& args) {
+  std::string text = "*" + std::to_string(args.size()) + "\r\n";
+  for (const std::string& arg : args)
+    text += "$" + std::to_string(arg.size()) + "\r\n" + arg + "\r\n";
   return text;
 }
 
@@ -63,9 +63,9 @@ void check(std::string_view text, uint64_t seed) {
   Outcome whole = read(text, nullptr);
   RandomStream cuts(seed, "fuzz.cuts");
   CHECK(whole == read(text, &cuts));
-  std::erase_if(whole.requests, [](const auto& words) { return words.empty(); });
+  std::erase_if(whole.requests, [](const auto& args) { return args.empty(); });
   std::string plain;
-  for (const auto& words : whole.requests) plain += write(words);
+  for (const auto& args : whole.requests) plain += write(args);
   const Outcome again = read(plain, nullptr);
   CHECK(again.requests == whole.requests && again.error.empty());
 }

@@ -61,7 +61,7 @@ gateway::http::Limits port_limits(const cli::ServerOptions& options,
   gateway::http::Limits limits;
   limits.connections_max = descriptors.clients / ports;
   limits.refused_max = std::min(limits.refused_max, limits.connections_max / 8);
-  limits.head_patience = limits.body_patience = options.http_patience;
+  limits.head_timeout = limits.body_timeout = options.http_patience;
   return limits;
 }
 
@@ -84,7 +84,7 @@ node::OpenFront etcd_front(const cli::ServerOptions& options,
     etcd.scheme = options.security.etcd.certificate.empty() ? "http" : "https";
     etcd.advertise.host = etcd.listen.host;
   }
-  return gateway::etcd::front(std::move(etcd));
+  return gateway::etcd::open_etcd(std::move(etcd));
 }
 
 node::Options node_options(const cli::ServerOptions& options, const cli::Advertised& advertised,
@@ -109,7 +109,7 @@ node::Options node_options(const cli::ServerOptions& options, const cli::Adverti
   result.request_memory_bytes = options.request_memory_bytes;
   result.client_limits.input_timeout = options.http_patience;
   const gateway::http::Limits limits = port_limits(options, descriptors);
-  const gateway::http::MakeSite site = gateway::backups::in_front_of(
+  const gateway::http::MakeSite site = gateway::backups::with_backups(
       gateway::http::make_root,
       {options.backup_dir, options.name, options.listen, options.partitions});
   if (options.http)

@@ -275,7 +275,7 @@ node::Options Cluster::node_options(size_t node) {
   if (workload_.workload.uses_port(kHttpPort))
     o.fronts.push_back(gateway::http::open_http({host, kHttpPort}, gateway::http::make_root, limits));
   if (const auto& etcd = workload_.workload.etcd)
-    o.fronts.push_back(gateway::etcd::front({.listen = {slots_[node].address.host, kEtcdPort},
+    o.fronts.push_back(gateway::etcd::open_etcd({.listen = {slots_[node].address.host, kEtcdPort},
                                              .history_seconds = etcd->history_seconds,
                                              .progress_interval = etcd->progress_interval}));
   // One client learns when the ports open, since polling would seldom hit the node's short start.

@@ -6,7 +6,7 @@
 namespace kahuna::gateway::grpc {
 namespace {
 
-struct TestAnswer final : http::Answer {
+struct TestAnswer final : http::Response {
   void begin(int its_status, http::Headers) override { status = its_status; }
   void send(std::string_view bytes) override { body += bytes; }
   void end(http::Headers its_trailers) override {
@@ -14,7 +14,7 @@ struct TestAnswer final : http::Answer {
     trailers = std::move(its_trailers);
   }
   size_t unsent_bytes() const override { return 0; }
-  bool is_there() const override { return true; }
+  bool is_open() const override { return true; }
   void pause_body() override { is_paused = true; }
   void resume_body() override { is_paused = false; }
 
@@ -36,10 +36,10 @@ struct TestHandler final : Handler {
 
 struct GrpcCall : ::testing::Test {
   kahuna::testing::MemoryHost host;
-  std::shared_ptr<TestAnswer> answer = std::make_shared<TestAnswer>();
-  std::shared_ptr<Line> line = std::make_shared<Line>(host, answer);
+  std::shared_ptr<TestAnswer> response = std::make_shared<TestAnswer>();
+  std::shared_ptr<Responder> responder = std::make_shared<Responder>(host, response);
   std::shared_ptr<TestHandler> handler = std::make_shared<TestHandler>();
-  std::unique_ptr<http::Exchange> call = make_call(host, line, handler);
+  std::unique_ptr<http::Exchange> call = make_call(host, responder, handler);
 };
 
 TEST_F(GrpcCall, KeepsMessagesWhileTheHandlerIsFull) {
@@ -47,12 +47,12 @@ TEST_F(GrpcCall, KeepsMessagesWhileTheHandlerIsFull) {
   call->on_body(as_bytes(frame_head(1) + "a"));
   call->on_end();
   host.advance(Duration::millis(100));
-  EXPECT_TRUE(answer->is_paused);
+  EXPECT_TRUE(response->is_paused);
   EXPECT_TRUE(handler->messages.empty());
   EXPECT_FALSE(handler->is_half_closed);
   handler->full = false;
   host.advance(Duration::millis(100));
-  EXPECT_FALSE(answer->is_paused);
+  EXPECT_FALSE(response->is_paused);
   EXPECT_EQ(handler->messages, std::vector<std::string>{"a"});
   EXPECT_TRUE(handler->is_half_closed);
 }
@@ -61,26 +61,26 @@ TEST_F(GrpcCall, EndsWhenItsLastMessageIsNotWhole) {
   call->on_body(as_bytes(frame_head(2) + "a"));
   EXPECT_EQ(call->kept_bytes(), 6u);
   call->on_end();
-  EXPECT_EQ(answer->trailers[0].value, "1");
+  EXPECT_EQ(response->trailers[0].value, "1");
   EXPECT_FALSE(handler->is_half_closed);
 }
 
 TEST_F(GrpcCall, HasOneStatusAndNothingBehindIt) {
-  line->finish_at(host.now() + Duration::seconds(5));
-  line->send("reply");
+  responder->finish_at(host.now() + Duration::seconds(5));
+  responder->send("reply");
   host.advance(Duration::seconds(4));
-  EXPECT_EQ(answer->ends, 0);
+  EXPECT_EQ(response->ends, 0);
   host.advance(Duration::seconds(2));
-  EXPECT_EQ(answer->trailers[0].value, "4");
-  line->send("late");
-  line->finish(Code::kOk);
-  EXPECT_EQ(answer->ends, 1);
-  EXPECT_EQ(answer->body, frame_head(5) + "reply");
+  EXPECT_EQ(response->trailers[0].value, "4");
+  responder->send("late");
+  responder->finish(Code::kOk);
+  EXPECT_EQ(response->ends, 1);
+  EXPECT_EQ(response->body, frame_head(5) + "reply");
 }
 
 TEST_F(GrpcCall, LeavesNoTimerBehind) {
-  line->finish_at(host.now() + Duration::seconds(5));
-  line->finish(Code::kOk);
+  responder->finish_at(host.now() + Duration::seconds(5));
+  responder->finish(Code::kOk);
   handler->full = true;
   call->on_body(as_bytes(frame_head(0)));
   call.reset();

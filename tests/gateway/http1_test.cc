@@ -37,12 +37,12 @@ TEST(Http1, AnswersPipelinedRequestsInTheirOrder) {
   Caller caller(world.host, world.address);
   caller.send(get("/late") + get("/hello") + get("/late"));
   world.host.settle();
-  EXPECT_EQ(caller.heard, "");
-  EXPECT_EQ(world.desk.asked, std::vector<std::string>{"GET /late"});
-  world.desk.late[0]->respond(200, {}, "first");
+  EXPECT_EQ(caller.received, "");
+  EXPECT_EQ(world.state.asked, std::vector<std::string>{"GET /late"});
+  world.state.late[0]->respond(200, {}, "first");
   world.host.settle();
-  EXPECT_EQ(caller.heard, "HTTP/1.1 200 OK\r\ncontent-length: 5\r\n\r\nfirst" + kHello);
-  EXPECT_EQ(world.desk.late.size(), 2u);
+  EXPECT_EQ(caller.received, "HTTP/1.1 200 OK\r\ncontent-length: 5\r\n\r\nfirst" + kHello);
+  EXPECT_EQ(world.state.late.size(), 2u);
 }
 
 TEST(Http1, DatesHaveTheFixedFormat) {
@@ -63,12 +63,12 @@ TEST(Http1, StreamsBothWaysInChunks) {
   Caller caller(world.host, world.address);
   caller.send("POST /stream HTTP/1.1\r\nhost: x\r\ntransfer-encoding: chunked\r\n\r\n3\r\nabc\r\n");
   world.host.settle();
-  EXPECT_TRUE(caller.heard.ends_with("\r\n\r\n3\r\nabc\r\n")) << caller.heard;
-  EXPECT_EQ(world.desk.taken, 1u);
+  EXPECT_TRUE(caller.received.ends_with("\r\n\r\n3\r\nabc\r\n")) << caller.received;
+  EXPECT_EQ(world.state.taken, 1u);
   caller.send("0\r\n\r\n");
   world.host.settle();
-  EXPECT_TRUE(caller.heard.ends_with("abc\r\n0\r\n\r\n")) << caller.heard;
-  EXPECT_EQ(world.desk.open, 0u);
+  EXPECT_TRUE(caller.received.ends_with("abc\r\n0\r\n\r\n")) << caller.received;
+  EXPECT_EQ(world.state.open, 0u);
 }
 
 TEST(Http1, AsksForABodyOnlyWhenItIsWanted) {
@@ -77,10 +77,10 @@ TEST(Http1, AsksForABodyOnlyWhenItIsWanted) {
   caller.send(
       "POST /hello HTTP/1.1\r\nhost: x\r\nexpect: 100-continue\r\ncontent-length: 1\r\n\r\n");
   world.host.settle();
-  EXPECT_EQ(caller.heard, "HTTP/1.1 100 Continue\r\n\r\n");
+  EXPECT_EQ(caller.received, "HTTP/1.1 100 Continue\r\n\r\n");
   caller.send("!");
   world.host.settle();
-  EXPECT_TRUE(caller.heard.ends_with("hello!"));
+  EXPECT_TRUE(caller.received.ends_with("hello!"));
 }
 
 TEST(Http1, RefusesLongBodiesAndHeads) {
@@ -88,12 +88,12 @@ TEST(Http1, RefusesLongBodiesAndHeads) {
   Caller caller(world.host, world.address);
   caller.send(post("/hello", 200'000) + std::string(150'000, 'x'));
   world.host.settle();
-  EXPECT_TRUE(caller.heard.starts_with("HTTP/1.1 413 ")) << caller.heard;
+  EXPECT_TRUE(caller.received.starts_with("HTTP/1.1 413 ")) << caller.received;
   EXPECT_FALSE(caller.closed);  // it is sending: the answer would be lost
   caller.send(std::string(50'000, 'x') + get("/hello"));
   world.host.advance(5_s);
   EXPECT_TRUE(caller.closed);
-  EXPECT_EQ(count(caller.heard, "HTTP/1.1"), 1u);
+  EXPECT_EQ(count(caller.received, "HTTP/1.1"), 1u);
   EXPECT_TRUE(world.ask(get("/hello", "a: " + std::string(40'000, 'x') + "\r\n"))
                   .starts_with("HTTP/1.1 431 "));
   EXPECT_TRUE(world.ask("hello\r\n\r\n").starts_with("HTTP/1.1 400 "));
@@ -113,14 +113,14 @@ TEST(Http1, EndsWhatDoesNotMove) {
     steady.send(std::string(500, 'x'));
     world.host.advance(1_s);
   }
-  EXPECT_TRUE(head.heard.starts_with("HTTP/1.1 408 ")) << head.heard;
-  EXPECT_TRUE(body.heard.starts_with("HTTP/1.1 408 ")) << body.heard;
+  EXPECT_TRUE(head.received.starts_with("HTTP/1.1 408 ")) << head.received;
+  EXPECT_TRUE(body.received.starts_with("HTTP/1.1 408 ")) << body.received;
   EXPECT_TRUE(head.closed && body.closed);
-  EXPECT_EQ(steady.heard, "");
+  EXPECT_EQ(steady.received, "");
   EXPECT_FALSE(steady.closed || idle.closed);
   world.host.advance(150_s);
   EXPECT_TRUE(idle.closed);
-  EXPECT_EQ(idle.heard, kHello);
+  EXPECT_EQ(idle.received, kHello);
 }
 
 // A stream is silent for as long as it likes, and so is a site.
@@ -131,10 +131,10 @@ TEST(Http1, WaitsForStreamsAndAnswers) {
   late.send(get("/late"));
   world.host.advance(3600_s);
   EXPECT_FALSE(stream.closed || late.closed);
-  world.desk.late[0]->respond(200, {}, "x");
+  world.state.late[0]->respond(200, {}, "x");
   late.leave();
   world.host.settle();
-  EXPECT_FALSE(world.desk.late[0]->is_there());
+  EXPECT_FALSE(world.state.late[0]->is_open());
 }
 
 TEST(Http1, IdleConnectionsMakeRoomAndOthersDoNot) {
@@ -166,10 +166,10 @@ TEST(Http1, RequestsUnderWayAreAnsweredBeforeThePortCloses) {
   EXPECT_TRUE(idle.closed);
   EXPECT_FALSE(busy.closed || closed);
   EXPECT_FALSE(Caller(world.host, world.address).is_connected());
-  world.desk.late[0]->respond(200, {}, "last");
+  world.state.late[0]->respond(200, {}, "last");
   world.host.settle();
   EXPECT_TRUE(busy.closed && closed);
-  EXPECT_EQ(busy.heard, "HTTP/1.1 200 OK\r\ncontent-length: 4\r\nconnection: close\r\n\r\nlast");
+  EXPECT_EQ(busy.received, "HTTP/1.1 200 OK\r\ncontent-length: 4\r\nconnection: close\r\n\r\nlast");
 }
 
 TEST(Http1, HeadersOfAnAnswerCannotBeSplit) {
@@ -177,9 +177,9 @@ TEST(Http1, HeadersOfAnAnswerCannotBeSplit) {
   Caller caller(world.host, world.address);
   caller.send(get("/late"));
   world.host.settle();
-  world.desk.late[0]->respond(200, {{"a", "b\r\nset-cookie: c"}}, "x");
+  world.state.late[0]->respond(200, {{"a", "b\r\nset-cookie: c"}}, "x");
   world.host.settle();
-  EXPECT_EQ(caller.heard, "HTTP/1.1 200 OK\r\ncontent-length: 1\r\n\r\nx");
+  EXPECT_EQ(caller.received, "HTTP/1.1 200 OK\r\ncontent-length: 1\r\n\r\nx");
 }
 
 }  // namespace

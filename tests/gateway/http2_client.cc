@@ -136,7 +136,7 @@ void Http2Client::settle() {
 
 void Http2Client::on_data(ByteView bytes) {
   ++writes;
-  heard += as_text(bytes);
+  received += as_text(bytes);
   nghttp2_session_mem_recv(session_, reinterpret_cast<const uint8_t*>(bytes.data()), bytes.size());
 }
 

@@ -24,9 +24,9 @@ TEST(Http2, AnswersManyRequestsAtOnceInOneWrite) {
   Http2Client client(world);
   for (int i = 0; i < 1'000; ++i) client.ask("GET", "/late");
   client.settle();
-  ASSERT_EQ(world.desk.late.size(), 1'000u);
+  ASSERT_EQ(world.state.late.size(), 1'000u);
   const size_t writes = client.writes;
-  for (size_t i = 1'000; i-- > 0;) world.desk.late[i]->respond(200, {}, std::to_string(i));
+  for (size_t i = 1'000; i-- > 0;) world.state.late[i]->respond(200, {}, std::to_string(i));
   client.settle();
   world.host.settle();
   EXPECT_EQ(client.writes, writes + 1);
@@ -49,13 +49,13 @@ TEST(Http2, StreamsBothWaysWithTrailers) {
   client.settle();
   EXPECT_EQ(client.replies[id].body, "abc" + large);
   EXPECT_FALSE(client.replies[id].closed);
-  EXPECT_GE(world.desk.taken, 2u);
+  EXPECT_GE(world.state.taken, 2u);
   client.add(id, "", true);
   client.settle();
   EXPECT_TRUE(client.replies[id].closed);
   EXPECT_EQ(client.replies[id].code, 0u);
   EXPECT_EQ(client.replies[id]["grpc-status"], "0");
-  EXPECT_EQ(world.desk.open, 0u);
+  EXPECT_EQ(world.state.open, 0u);
 }
 
 // gRPC's errors: one frame of headers that ends the stream.
@@ -64,15 +64,15 @@ TEST(Http2, AnAnswerWithoutBodyIsOneFrame) {
   Http2Client client(world);
   const int32_t id = client.ask("POST", "/late", "x");
   client.settle();
-  client.heard.clear();
-  world.desk.late[0]->begin(200, {{"grpc-status", "12"}});
-  world.desk.late[0]->end();
+  client.received.clear();
+  world.state.late[0]->begin(200, {{"grpc-status", "12"}});
+  world.state.late[0]->end();
   world.host.settle();
   EXPECT_TRUE(client.replies[id].closed);
-  ASSERT_GT(client.heard.size(), 9u);
-  EXPECT_EQ(client.heard[3], NGHTTP2_HEADERS);
-  EXPECT_EQ(client.heard[4], NGHTTP2_FLAG_END_HEADERS | NGHTTP2_FLAG_END_STREAM);
-  EXPECT_EQ(client.heard.size(), 9u + static_cast<uint8_t>(client.heard[2]));
+  ASSERT_GT(client.received.size(), 9u);
+  EXPECT_EQ(client.received[3], NGHTTP2_HEADERS);
+  EXPECT_EQ(client.received[4], NGHTTP2_FLAG_END_HEADERS | NGHTTP2_FLAG_END_STREAM);
+  EXPECT_EQ(client.received.size(), 9u + static_cast<uint8_t>(client.received[2]));
 }
 
 TEST(Http2, AClientThatTakesNothingIsSentNoMoreThanItsWindow) {
@@ -80,20 +80,20 @@ TEST(Http2, AClientThatTakesNothingIsSentNoMoreThanItsWindow) {
   Http2Client client(world, 1'000, false);
   const int32_t id = client.ask("POST", "/late"), other = client.ask("GET", "/hello");
   client.settle();
-  const std::shared_ptr<Answer> answer = world.desk.late[0];
-  answer->begin(200, {});
-  answer->send(std::string(5'000, 'x'));
+  const std::shared_ptr<Response> response = world.state.late[0];
+  response->begin(200, {});
+  response->send(std::string(5'000, 'x'));
   world.host.settle();
   EXPECT_EQ(client.replies[id].body.size(), 1'000u);
-  EXPECT_EQ(answer->unsent_bytes(), 4'000u);
+  EXPECT_EQ(response->unsent_bytes(), 4'000u);
   EXPECT_EQ(client.replies[other].body, "hello");
   client.take_all();
   client.settle();
-  EXPECT_EQ(answer->unsent_bytes(), 3'000u);
+  EXPECT_EQ(response->unsent_bytes(), 3'000u);
   client.reset(id);
   client.settle();
-  EXPECT_FALSE(answer->is_there());
-  EXPECT_EQ(answer->unsent_bytes(), 0u);
+  EXPECT_FALSE(response->is_open());
+  EXPECT_EQ(response->unsent_bytes(), 0u);
 }
 
 TEST(Http2, ASiteThatPausesABodyIsSentNoMoreThanAWindow) {
@@ -101,11 +101,11 @@ TEST(Http2, ASiteThatPausesABodyIsSentNoMoreThanAWindow) {
   Http2Client client(world);
   const int32_t id = client.ask("POST", "/stream", "", {}, false);
   client.settle();
-  world.desk.answers.back()->pause_body();
+  world.state.answers.back()->pause_body();
   client.add(id, std::string(3 << 20, 'x'), true);
   client.settle();
   EXPECT_EQ(client.replies[id].body.size(), size_t{1} << 20);
-  world.desk.answers.back()->resume_body();
+  world.state.answers.back()->resume_body();
   world.host.settle();
   client.settle();
   EXPECT_EQ(client.replies[id].body.size(), size_t{3} << 20);
@@ -176,7 +176,7 @@ TEST(Http2, EndlessHeadersEndTheConnection) {
   }
   world.host.advance(5_s);
   EXPECT_TRUE(caller.closed);
-  EXPECT_TRUE(world.desk.asked.empty());
+  EXPECT_TRUE(world.state.asked.empty());
 }
 
 TEST(Http2, IsUnderstoodHoweverItIsCut) {
@@ -185,14 +185,14 @@ TEST(Http2, IsUnderstoodHoweverItIsCut) {
   const std::string text = std::string(kPreface) + frame(NGHTTP2_SETTINGS, 0, 0, "") +
                            frame(NGHTTP2_HEADERS, 5, 1, std::string("\x82\x86\x84\x41\x01x", 6));
   for (size_t cut = 1; cut < text.size(); ++cut) {
-    world.desk.asked.clear();
+    world.state.asked.clear();
     Caller caller(world.host, world.address);
     caller.send(text.substr(0, cut));
     world.host.settle();
     caller.send(text.substr(cut));
     world.host.settle();
-    ASSERT_EQ(world.desk.asked, std::vector<std::string>{"GET /"}) << cut;
-    ASSERT_TRUE(caller.heard.ends_with("nothing here")) << cut;
+    ASSERT_EQ(world.state.asked, std::vector<std::string>{"GET /"}) << cut;
+    ASSERT_TRUE(caller.received.ends_with("nothing here")) << cut;
   }
   for (size_t end = 1; end < text.size(); ++end) {
     Caller caller(world.host, world.address);
@@ -226,7 +226,7 @@ TEST(Http2, AClientThatIsGoneIsNoticed) {
   client.settle();
   world.host.advance(90_s);  // in which the client answers no PING
   EXPECT_TRUE(client.closed);
-  EXPECT_EQ(world.desk.open, 0u);
+  EXPECT_EQ(world.state.open, 0u);
 }
 
 TEST(Http2, IdleConnectionsHearOfTheirEnd) {
@@ -239,11 +239,11 @@ TEST(Http2, IdleConnectionsHearOfTheirEnd) {
   world.host.advance(1_s);
   EXPECT_EQ(client.last_streams, std::vector<int32_t>{INT32_MAX});
   EXPECT_FALSE(client.closed);
-  client.heard.clear();
+  client.received.clear();
   // Those that have not heard yet have a second for a last request.
   world.host.advance(1_s);
   // nghttp2's client has no use for this frame any more, and does not read it.
-  EXPECT_EQ(client.heard, frame(NGHTTP2_GOAWAY, 0, 0, std::string("\0\0\0\1\0\0\0\0", 8)));
+  EXPECT_EQ(client.received, frame(NGHTTP2_GOAWAY, 0, 0, std::string("\0\0\0\1\0\0\0\0", 8)));
   EXPECT_TRUE(client.closed);
 }
 
@@ -260,7 +260,7 @@ TEST(Http2, RequestsUnderWayAreAnsweredBeforeThePortCloses) {
   EXPECT_EQ(client.last_streams, (std::vector<int32_t>{INT32_MAX, stream}));
   EXPECT_EQ(client.replies[stream]["grpc-status"], "14");
   EXPECT_FALSE(client.closed || closed);
-  world.desk.late[0]->respond(200, {}, "last");
+  world.state.late[0]->respond(200, {}, "last");
   client.reset(stream);
   client.settle();
   world.host.settle();
@@ -287,7 +287,7 @@ TEST(Http2, ARequestThatComesWithTheFirstBytesIsNotRunWhenItIsRefused) {
   second.send(std::string(kPreface) + frame(NGHTTP2_SETTINGS, 0, 0, "") +
               frame(NGHTTP2_HEADERS, kWholeRequest, 1, kGet));
   world.host.settle();
-  EXPECT_TRUE(world.desk.asked.empty());
+  EXPECT_TRUE(world.state.asked.empty());
   world.host.advance(5_s);  // which the client has to read why
   EXPECT_TRUE(second.closed);
 }
@@ -298,16 +298,16 @@ TEST(Http2, ARequestThatComesWithTheLastPongIsNotRun) {
   client.send(std::string(kPreface) + frame(NGHTTP2_SETTINGS, 0, 0, "") +
               frame(NGHTTP2_HEADERS, kWholeRequest, 1, kGet));
   world.host.settle();
-  EXPECT_EQ(world.desk.asked.size(), 1u);
+  EXPECT_EQ(world.state.asked.size(), 1u);
   world.front->close([] {});
   world.host.settle();
-  client.heard.clear();
+  client.received.clear();
   client.send(frame(NGHTTP2_PING, NGHTTP2_FLAG_ACK, 0, "goodbye.") +
               frame(NGHTTP2_HEADERS, kWholeRequest, 3, kGet));
   world.host.settle();
-  EXPECT_EQ(world.desk.asked.size(), 1u);
+  EXPECT_EQ(world.state.asked.size(), 1u);
   const std::string names_the_first("\0\0\0\1\0\0\0\0", 8);
-  EXPECT_TRUE(client.heard.starts_with(frame(NGHTTP2_GOAWAY, 0, 0, names_the_first)));
+  EXPECT_TRUE(client.received.starts_with(frame(NGHTTP2_GOAWAY, 0, 0, names_the_first)));
   EXPECT_TRUE(client.closed);
 }
 

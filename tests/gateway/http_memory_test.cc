@@ -43,11 +43,11 @@ TEST_F(HttpMemory, APipelineWithoutRoomLeavesTheRunningRequestUnknown) {
   Caller caller(world.host, world.address);
   caller.send("GET /late HTTP/1.1\r\nhost: a\r\n\r\n");
   world.host.settle();
-  ASSERT_EQ(world.desk.late.size(), 1u);
+  ASSERT_EQ(world.state.late.size(), 1u);
   const MemoryCharge all = exhaust();
   caller.send(post(50'000));
   world.host.settle();
-  EXPECT_TRUE(caller.heard.starts_with("HTTP/1.1 500")) << caller.heard;
+  EXPECT_TRUE(caller.received.starts_with("HTTP/1.1 500")) << caller.received;
 }
 
 TEST_F(HttpMemory, AWholeRequestWaitsForRoomUntilItsTimeout) {
@@ -56,15 +56,15 @@ TEST_F(HttpMemory, AWholeRequestWaitsForRoomUntilItsTimeout) {
   late.send(post(5'000));
   world.host.settle();
   world.host.advance(Duration::seconds(9));
-  EXPECT_EQ(late.heard, "");
+  EXPECT_EQ(late.received, "");
   served.send(post(5'000));
   world.host.settle();
   world.host.advance(Duration::seconds(2));
-  EXPECT_TRUE(late.heard.starts_with("HTTP/1.1 503")) << late.heard;
-  EXPECT_EQ(served.heard, "");
+  EXPECT_TRUE(late.received.starts_with("HTTP/1.1 503")) << late.received;
+  EXPECT_EQ(served.received, "");
   all.set(0);
   world.host.advance(Duration::seconds(1));
-  EXPECT_TRUE(served.heard.starts_with("HTTP/1.1 200"));
+  EXPECT_TRUE(served.received.starts_with("HTTP/1.1 200"));
   EXPECT_EQ(budget->used(), 0u);
 }
 
@@ -110,10 +110,10 @@ TEST_F(HttpMemory, AnAnswerWithoutRoomEndsItsStreamAlone) {
   Http2Client client(world, 1'000, false);
   const int32_t id = client.ask("POST", "/late");
   client.settle();
-  const std::shared_ptr<Answer> answer = world.desk.late[0];
-  answer->begin(200, {});
+  const std::shared_ptr<Response> response = world.state.late[0];
+  response->begin(200, {});
   for (int i = 0; i < 100; ++i) {
-    answer->send(std::string(100'000, 'x'));
+    response->send(std::string(100'000, 'x'));
     ASSERT_LE(budget->used(), budget->capacity());
   }
   world.host.settle();
@@ -128,15 +128,15 @@ TEST_F(HttpMemory, TheClientSeesThatAnAbortedAnswerIsNotWhole) {
   const int32_t id = client.ask("POST", "/late");
   caller.send("GET /late HTTP/1.1\r\nhost: a\r\n\r\n");
   client.settle();
-  for (const std::shared_ptr<Answer>& answer : world.desk.late) {
-    answer->begin(200, {});
-    answer->send("half");
+  for (const std::shared_ptr<Response>& response : world.state.late) {
+    response->begin(200, {});
+    response->send("half");
     world.host.settle();
-    answer->abort();
+    response->abort();
     world.host.settle();
   }
   EXPECT_EQ(client.replies[id].code, NGHTTP2_INTERNAL_ERROR);
-  EXPECT_TRUE(caller.heard.ends_with("half\r\n"));
+  EXPECT_TRUE(caller.received.ends_with("half\r\n"));
   EXPECT_TRUE(caller.closed);
 }
 

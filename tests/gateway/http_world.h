@@ -11,19 +11,19 @@
 namespace kahuna::gateway::http {
 
 // The requests that the site has had, and answers that the test gives later.
-struct Desk {
+struct SiteState {
   std::vector<std::string> asked;  // "GET /path"
-  std::vector<std::shared_ptr<Answer>> late;
-  std::vector<std::shared_ptr<Answer>> answers;  // of streams
-  size_t open = 0;                               // exchanges
-  size_t taken = 0;                              // times that a client had taken all of a stream
-  size_t closing = 0;                            // exchanges that heard that the node stops
+  std::vector<std::shared_ptr<Response>> late;
+  std::vector<std::shared_ptr<Response>> answers;  // of streams
+  size_t open = 0;                                 // exchanges
+  size_t taken = 0;                                // times that a client had taken all of a stream
+  size_t closing = 0;                              // exchanges that heard that the node stops
   std::string trailer = "0";
 };
 
 // /hello answers at once, /late when the test does, /stream as bytes come; others 404. Bodies of
 // all but /stream have at most 100,000 bytes.
-std::unique_ptr<Site> make_site(Desk& desk);
+std::unique_ptr<Site> make_site(SiteState& state);
 
 // The side of the client.
 class Caller : public StreamHandler {
@@ -42,11 +42,11 @@ class Caller : public StreamHandler {
   }
   void leave() { stream_.reset(); }
 
-  void on_data(ByteView bytes) override { heard += as_text(bytes); }
+  void on_data(ByteView bytes) override { received += as_text(bytes); }
   void on_writable() override {}
   void on_closed(Error) override { closed = true; }
 
-  std::string heard;
+  std::string received;
   bool closed = false;
 
  private:
@@ -55,7 +55,7 @@ class Caller : public StreamHandler {
 
 struct World {
   explicit World(Limits limits = {}) {
-    auto served = serve_http(host.host(), address, make_site(desk), limits);
+    auto served = serve_http(host.host(), address, make_site(state), limits);
     front = std::move(*served);
   }
   // Sends a text on a new connection, and returns all that comes back at once.
@@ -63,12 +63,12 @@ struct World {
     Caller caller(host, address);
     caller.send(text);
     host.settle();
-    return caller.heard + (caller.closed ? "<closed>" : "");
+    return caller.received + (caller.closed ? "<closed>" : "");
   }
 
   const Address address{"node", 8081};
   testing::MemoryHost host;
-  Desk desk;
+  SiteState state;
   std::unique_ptr<node::Front> front;
 };
 

@@ -31,12 +31,12 @@ std::string wire(const Reply& reply) {
 
 class LockScriptsTest : public testing::Test {
  protected:
-  std::string run(std::vector<std::string_view> words) {
-    const Result<Reply> reply = scripts_.run(words, work_);
+  std::string run(std::vector<std::string_view> args) {
+    const Result<Reply> reply = scripts_.run(args, work_);
     return reply ? wire(*reply) : "error " + reply.error().text;
   }
   LockScripts scripts_;
-  MemoryWork work_;
+  MemoryDatabase work_;
 };
 
 std::vector<boost::json::object> recorded_scripts() {
@@ -47,16 +47,16 @@ std::vector<boost::json::object> recorded_scripts() {
   return all;
 }
 
-MemoryWork::Seen lock_of(const boost::json::value& json) {
+MemoryDatabase::Seen lock_of(const boost::json::value& json) {
   const auto& fields = json.as_array();
-  MemoryWork::Seen seen{.exists = true, .value = std::string(fields[0].as_string())};
+  MemoryDatabase::Seen seen{.exists = true, .value = std::string(fields[0].as_string())};
   if (!fields[1].is_null()) seen.ttl_ms = fields[1].as_int64();
   return seen;
 }
 
-std::string describe(const MemoryWork& work) {
+std::string describe(const MemoryDatabase& db) {
   std::string all;
-  for (const auto& [key, seen] : work.keys)
+  for (const auto& [key, seen] : db.keys)
     all += key + "=" + seen.value + " for " + std::to_string(seen.ttl_ms.value_or(-1)) + "\n";
   return all;
 }
@@ -74,15 +74,15 @@ TEST_F(LockScriptsTest, TextsOfLibrariesDoWhatRedisDoes) {
       work_ = {};
       for (const auto& [key, lock] : each.at("before").as_object())
         work_.keys[std::string(key)] = lock_of(lock);
-      MemoryWork after;
+      MemoryDatabase after;
       for (const auto& [key, lock] : each.at("after").as_object())
         after.keys[std::string(key)] = lock_of(lock);
 
       const std::string count = std::to_string(each.at("keys").as_array().size());
-      std::vector<std::string_view> words = {"EVALSHA", hash, count};
-      for (const auto& key : each.at("keys").as_array()) words.emplace_back(key.as_string());
-      for (const auto& word : script.at("args").as_array()) words.emplace_back(word.as_string());
-      EXPECT_EQ(run(words), each.at("reply").as_string()) << text << boost::json::serialize(json);
+      std::vector<std::string_view> args = {"EVALSHA", hash, count};
+      for (const auto& key : each.at("keys").as_array()) args.emplace_back(key.as_string());
+      for (const auto& arg : script.at("args").as_array()) args.emplace_back(arg.as_string());
+      EXPECT_EQ(run(args), each.at("reply").as_string()) << text << boost::json::serialize(json);
       EXPECT_EQ(describe(work_), describe(after)) << text << boost::json::serialize(json);
     }
   }

@@ -8,9 +8,9 @@
 
 namespace kahuna::gateway::redis {
 
-class MemoryWork final : public Work {
+class MemoryDatabase final : public Database {
  public:
-  Result<Seen> look(std::string_view key) override {
+  Result<Seen> lookup(std::string_view key) override {
     ++looks;
     if (broken) return fail(*broken);
     const auto found = keys.find(key);
@@ -31,7 +31,7 @@ class MemoryWork final : public Work {
   }
 
   std::map<std::string, Seen, std::less<>> keys;
-  std::optional<Error> broken;  // the answer of look()
+  std::optional<Error> broken;  // the answer of lookup()
   int looks = 0;
 };
 

@@ -27,7 +27,7 @@ TEST(Pack, GoesThereAndBack) {
   std::vector<Entry> back;
   Unpacker in(out.bytes);
   in(set, back);
-  ASSERT_TRUE(in.is_sound);
+  ASSERT_TRUE(in.is_valid);
   EXPECT_EQ(set.value, example().value);
   EXPECT_EQ(set.compare_value, "");
   EXPECT_EQ(set.compare_revision, -1);
@@ -46,7 +46,7 @@ TEST(Pack, NoticesThatBytesAreMissing) {
     Set set;
     Unpacker in(std::string_view(out.bytes).substr(0, size));
     in(set);
-    EXPECT_FALSE(in.is_sound) << size;
+    EXPECT_FALSE(in.is_valid) << size;
   }
 }
 
@@ -55,7 +55,7 @@ TEST(Pack, BelievesNoLength) {
   std::vector<Entry> entries;
   Unpacker in(bytes);
   in(entries);
-  EXPECT_FALSE(in.is_sound);
+  EXPECT_FALSE(in.is_valid);
   EXPECT_TRUE(entries.empty());
 }
 

@@ -20,17 +20,17 @@ constexpr Duration kTimeout = Duration::seconds(4);
 struct Request {
   http::Head head;
   std::string body;
-  std::shared_ptr<http::Answer> answer;
+  std::shared_ptr<http::Response> response;
 };
 
-class Desk final : public http::Site {
+class SiteState final : public http::Site {
  public:
-  explicit Desk(std::deque<Request>& requests) : requests_(requests) {}
+  explicit SiteState(std::deque<Request>& requests) : requests_(requests) {}
   std::unique_ptr<http::Exchange> open(http::Head head,
-                                       std::shared_ptr<http::Answer> answer) override {
+                                       std::shared_ptr<http::Response> response) override {
     return http::collect(
-        std::move(head), std::move(answer), 1'000'000,
-        [this](http::Head its, std::string body, std::shared_ptr<http::Answer> back) {
+        std::move(head), std::move(response), 1'000'000,
+        [this](http::Head its, std::string body, std::shared_ptr<http::Response> back) {
           requests_.push_back({std::move(its), std::move(body), std::move(back)});
         });
   }
@@ -40,7 +40,9 @@ class Desk final : public http::Site {
 };
 
 struct World {
-  World() { front = *http::serve_http(host.host(), address, std::make_unique<Desk>(requests)); }
+  World() {
+    front = *http::serve_http(host.host(), address, std::make_unique<SiteState>(requests));
+  }
 
   Options options() const { return {.endpoints = {address}, .timeout = kTimeout}; }
   Request next() {
@@ -59,7 +61,7 @@ struct World {
 
 // The end of an operation.
 template <class T>
-struct Heard {
+struct Recorded {
   std::optional<Result<T>> result;
   Callback<void(Result<T>)> done() {
     return [this](Result<T> its) { result.emplace(std::move(its)); };
@@ -70,25 +72,25 @@ struct Heard {
 void reply(const Request& request, const gateway::grpc::Writer& message) {
   gateway::grpc::Writer copy = message;
   const std::string bytes = copy.take();
-  request.answer->begin(200, {{"content-type", "application/grpc"}});
-  request.answer->send(gateway::grpc::frame_head(bytes.size()) + bytes);
-  request.answer->end({{"grpc-status", "0"}});
+  request.response->begin(200, {{"content-type", "application/grpc"}});
+  request.response->send(gateway::grpc::frame_head(bytes.size()) + bytes);
+  request.response->end({{"grpc-status", "0"}});
 }
 
 TEST(HttpClient, WritesConditionsAsETags) {
   World world;
   const auto client = make_http_client(world.host.host(), world.options(), /*by_key=*/true);
-  Heard<WriteReply> refused, written;
+  Recorded<WriteReply> refused, written;
   client->set("a b/c", "1", {.if_revision = Revision(4)}, refused.done());
   client->set("a", "2", {.if_absent = true}, written.done());
   const Request first = world.next();
   EXPECT_EQ(first.head.method + " " + first.head.path, "PUT /v1/keys/a%20b/c");
   EXPECT_EQ(first.head["if-match"], "\"4\"");
-  first.answer->respond(412, {{"etag", "\"7\""}}, "{}");
+  first.response->respond(412, {{"etag", "\"7\""}}, "{}");
   const Request second = world.next();
   EXPECT_EQ(second.head["if-none-match"], "*");
   EXPECT_EQ(second.body, "2");
-  second.answer->respond(200, {{"etag", "\"0\""}}, "{}");
+  second.response->respond(200, {{"etag", "\"0\""}}, "{}");
   world.host.settle();
   ASSERT_TRUE(refused.result && *refused.result && written.result && *written.result);
   EXPECT_FALSE((*refused.result)->done);
@@ -100,14 +102,14 @@ TEST(HttpClient, WritesConditionsAsETags) {
 TEST(HttpClient, ReadsTheFieldsOfTheFirstKahuna) {
   World world;
   const auto client = make_http_client(world.host.host(), world.options());
-  Heard<std::optional<Value>> found, absent;
+  Recorded<std::optional<Value>> found, absent;
   client->get("a", {}, found.done());
   client->get("b", {}, absent.done());
-  world.next().answer->respond(
+  world.next().response->respond(
       200, {},
       R"({"type":3,"value":"InJldmlzaW9uIjo5","revision":2,"expires":{"n":0,"l":0,"c":0},)"
       R"("lastModified":{"n":0,"l":1700000000000,"c":5}})");
-  world.next().answer->respond(200, {}, R"({"type":103,"value":null,"revision":0})");
+  world.next().response->respond(200, {}, R"({"type":103,"value":null,"revision":0})");
   world.host.settle();
   ASSERT_TRUE(found.result && *found.result && **found.result);
   EXPECT_EQ((**found.result)->value, "\"revision\":9");
@@ -123,11 +125,11 @@ TEST(HttpClient, TellsWhatMayHaveHappened) {
   for (const auto& [status, code] : kStatuses) {
     World world;
     const auto client = make_http_client(world.host.host(), world.options(), /*by_key=*/true);
-    Heard<WriteReply> heard;
-    client->remove("a", {}, heard.done());
-    world.next().answer->respond(status, {}, "text\n");
+    Recorded<WriteReply> received;
+    client->remove("a", {}, received.done());
+    world.next().response->respond(status, {}, "text\n");
     world.host.settle();
-    EXPECT_EQ(heard.error(), code) << status;
+    EXPECT_EQ(received.error(), code) << status;
   }
 }
 
@@ -140,8 +142,8 @@ TEST(PointClient, AWriteWithoutAnAnswerMayHaveHappened) {
     for (const bool is_cut : {false, true}) {
       World world;
       const auto client = make(world.host.host(), world.options());
-      Heard<WriteReply> put;
-      Heard<std::optional<Value>> got;
+      Recorded<WriteReply> put;
+      Recorded<std::optional<Value>> got;
       client->set("a", "1", {}, put.done());
       client->get("a", {}, got.done());
       world.host.settle();
@@ -159,7 +161,7 @@ TEST(PointClient, AWriteThatWasNeverSentHasNotHappened) {
   World world;
   world.host.fault(world.address).refuse = true;
   const auto client = make_grpc_client(world.host.host(), world.options());
-  Heard<WriteReply> put;
+  Recorded<WriteReply> put;
   client->set("a", "1", {}, put.done());
   world.host.settle();
   ASSERT_TRUE(put.result);
@@ -169,7 +171,7 @@ TEST(PointClient, AWriteThatWasNeverSentHasNotHappened) {
 TEST(GrpcClient, OneLateRequestLeavesTheOthersAlone) {
   World world;
   const auto client = make_grpc_client(world.host.host(), world.options());
-  Heard<WriteReply> late, quick;
+  Recorded<WriteReply> late, quick;
   client->set("a", "1", {.if_value = "0"}, late.done());
   const Request first = world.next();
   EXPECT_EQ(first.head["grpc-timeout"], "4000m");
@@ -185,7 +187,7 @@ TEST(GrpcClient, OneLateRequestLeavesTheOthersAlone) {
   world.host.advance(kTimeout / 2);
   world.host.settle();
   EXPECT_EQ(late.error(), ErrorCode::kUnknown);
-  EXPECT_FALSE(first.answer->is_there());
+  EXPECT_FALSE(first.response->is_open());
   EXPECT_TRUE(client->is_open());
 }
 

@@ -13,10 +13,10 @@ namespace {
 class RedisCommands : public ::testing::Test {
  protected:
   // A reply as one word or two.
-  std::string run(const std::vector<std::string_view>& words) {
-    const Command* command = commands_.find(words[0]);
-    if (!command || !command->takes(words.size())) return "not a command";
-    const Result<Reply> reply = command->run(words, work_);
+  std::string run(const std::vector<std::string_view>& args) {
+    const Command* command = commands_.find(args[0]);
+    if (!command || !command->takes(args.size())) return "not a command";
+    const Result<Reply> reply = command->run(args, work_);
     if (!reply) return "failed";
     switch (reply->kind) {
       case Reply::Kind::kInteger: return std::to_string(reply->number);
@@ -27,7 +27,7 @@ class RedisCommands : public ::testing::Test {
 
   testing::MemoryHost host_;
   Commands commands_{host_};
-  MemoryWork work_;
+  MemoryDatabase work_;
 };
 
 TEST_F(RedisCommands, SetComparesTheValue) {
@@ -86,9 +86,9 @@ TEST_F(RedisCommands, HashesHaveALimit) {
 }
 
 TEST_F(RedisCommands, FindsKeysAmongTheWords) {
-  const auto keys = [&](const std::vector<std::string_view>& words) {
+  const auto keys = [&](const std::vector<std::string_view>& args) {
     std::string all;
-    each_key(*commands_.find(words[0]), words,
+    each_key(*commands_.find(args[0]), args,
              [&](std::string_view key) { all += (all.empty() ? "" : ",") + std::string(key); });
     return all;
   };
@@ -97,9 +97,9 @@ TEST_F(RedisCommands, FindsKeysAmongTheWords) {
   EXPECT_EQ(keys({"mset", "a", "1", "b", "2"}), "a,b");
   EXPECT_EQ(keys({"scan", "0"}), "");
   const Command counted{.name = "x", .arity = -3, .keys = {.first = 3, .is_counted = true}};
-  const auto counted_keys = [&](const std::vector<std::string_view>& words) {
+  const auto counted_keys = [&](const std::vector<std::string_view>& args) {
     size_t count = 0;
-    each_key(counted, words, [&](std::string_view) { ++count; });
+    each_key(counted, args, [&](std::string_view) { ++count; });
     return count;
   };
   EXPECT_EQ(counted_keys({"x", "script", "2", "a", "b", "c"}), 2u);

@@ -8,12 +8,12 @@ namespace {
 
 using Found = Reader::Found;
 
-std::string bulk(std::string_view word) {
-  return "$" + std::to_string(word.size()) + "\r\n" + std::string(word) + "\r\n";
+std::string bulk(std::string_view arg) {
+  return "$" + std::to_string(arg.size()) + "\r\n" + std::string(arg) + "\r\n";
 }
-std::string array(const std::vector<std::string>& words) {
-  std::string text = "*" + std::to_string(words.size()) + "\r\n";
-  for (const std::string& word : words) text += bulk(word);
+std::string array(const std::vector<std::string>& args) {
+  std::string text = "*" + std::to_string(args.size()) + "\r\n";
+  for (const std::string& arg : args) text += bulk(arg);
   return text;
 }
 
@@ -34,8 +34,8 @@ std::string read_pieces(std::string_view bytes, size_t piece) {
         continue;
       }
       std::string request;
-      for (const std::string_view word : reader.words())
-        request += (request.empty() ? "" : "|") + std::string(word);
+      for (const std::string_view arg : reader.args())
+        request += (request.empty() ? "" : "|") + std::string(arg);
       said += "[" + request + "]";
     }
     reader.keep();
@@ -94,7 +94,7 @@ TEST(RedisReader, RefusesLinesWithoutEnd) {
 
 // R2
 TEST(RedisReader, SkipsWhatIsTooLarge) {
-  const std::string large(kWordBytesMax + 1, 'v'), largest(kWordBytesMax, 'v');
+  const std::string large(kArgBytesMax + 1, 'v'), largest(kArgBytesMax, 'v');
   const std::string bytes = array({"SET", "a", large, "EX", "5"}) + array({"GET", "a"});
   const std::string said = "(ERR value is too long: 1048577 bytes, at most 1048576)[GET|a]";
   for (const size_t piece : {size_t{1000}, size_t{65'536}, bytes.size()})
@@ -105,7 +105,7 @@ TEST(RedisReader, SkipsWhatIsTooLarge) {
   EXPECT_EQ(read_pieces(array(much) + array({"PING"}), 65'536),
             "(ERR the command is too long: it may have 4194304 bytes)[PING]");
 
-  std::vector<std::string> many(kWordsMax + 1, "x");
+  std::vector<std::string> many(kArgsMax + 1, "x");
   EXPECT_EQ(read_pieces(array(many) + array({"PING"}), 65'536),
             "(ERR too many arguments: 100001, at most 100000)[PING]");
 }
@@ -143,7 +143,7 @@ TEST(RedisReader, SkipsTheRestOfWhatIsRefused) {
     ASSERT_EQ(*reader.next(), Found::kTooLarge) << cut;
     EXPECT_EQ(reader.refusal(), "no");
     ASSERT_EQ(*reader.next(), Found::kRequest) << cut;
-    EXPECT_EQ(reader.words(), std::vector<std::string_view>{"PING"});
+    EXPECT_EQ(reader.args(), std::vector<std::string_view>{"PING"});
   }
 }
 

@@ -22,7 +22,7 @@ struct UnusedOffload final : Offload {
   void run(Callback<void()>, Callback<void()>) override { ADD_FAILURE(); }
 };
 
-struct RedisPatience : ::testing::Test {
+struct RedisTimeout : ::testing::Test {
   static constexpr std::string_view kLate =
       "-ERR Protocol error: the rest of the command did not come in time\r\n";
 
@@ -46,34 +46,34 @@ struct RedisPatience : ::testing::Test {
   http::Caller caller{host, address};
 };
 
-TEST_F(RedisPatience, AHalfSentCommandEndsItsConnectionAndFreesItsMemory) {
+TEST_F(RedisTimeout, AHalfSentCommandEndsItsConnectionAndFreesItsMemory) {
   send_and_wait("PING\r\n*2\r\n$4\r\nECHO\r\n$9000\r\n" + std::string(8'000, 'x'), 29);
-  EXPECT_EQ(caller.heard, "+PONG\r\n");
+  EXPECT_EQ(caller.received, "+PONG\r\n");
   EXPECT_GE(charged(), 8'000u);
   host.advance(Duration::seconds(1));
-  EXPECT_EQ(caller.heard, "+PONG\r\n" + std::string(kLate));
+  EXPECT_EQ(caller.received, "+PONG\r\n" + std::string(kLate));
   EXPECT_EQ(charged(), 0u);
   host.advance(Duration::seconds(60));
   EXPECT_TRUE(caller.closed);
 }
 
-TEST_F(RedisPatience, SingleBytesGainNoTime) {
+TEST_F(RedisTimeout, SingleBytesGainNoTime) {
   for (const char* byte : {"P", "I", "N"}) send_and_wait(byte, 11);
-  EXPECT_EQ(caller.heard, kLate);
+  EXPECT_EQ(caller.received, kLate);
 }
 
-TEST_F(RedisPatience, ASlowCommandThatGrowsIsServed) {
+TEST_F(RedisTimeout, ASlowCommandThatGrowsIsServed) {
   send_and_wait("*2\r\n$4\r\nECHO\r\n$8192\r\n", 25);
   for (int i = 0; i < 2; ++i) send_and_wait(std::string(4096, 'x'), 25);
   send_and_wait("\r\n", 0);
-  EXPECT_EQ(caller.heard, "$8192\r\n" + std::string(8192, 'x') + "\r\n");
+  EXPECT_EQ(caller.received, "$8192\r\n" + std::string(8192, 'x') + "\r\n");
 }
 
-TEST_F(RedisPatience, EachCommandHasItsOwnTimeAndAnIdleClientStays) {
+TEST_F(RedisTimeout, EachCommandHasItsOwnTimeAndAnIdleClientStays) {
   send_and_wait("PI", 25);
   send_and_wait("NG\r\nPI", 25);
   send_and_wait("NG\r\n\r\n", 3600);
-  EXPECT_EQ(caller.heard, "+PONG\r\n+PONG\r\n");
+  EXPECT_EQ(caller.received, "+PONG\r\n+PONG\r\n");
   EXPECT_FALSE(caller.closed);
 }
 

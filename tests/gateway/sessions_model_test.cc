@@ -83,7 +83,7 @@ class SessionsModel {
       if (open_[slot]) commit(slot);
     for (const std::string& key : keys_) {
       const Entry found =
-          call([&](Suspend s) { return read_key(asking_, s, read_of(key, {}), false); });
+          call([&](Suspend s) { return read_key(cluster_, s, read_of(key, {}), false); });
       RC_ASSERT(found.value == value_in(history_.back(), key));
       RC_ASSERT(set_plainly(key));
     }
@@ -114,7 +114,7 @@ class SessionsModel {
 
   bool set_plainly(const std::string& key) {
     const Set set{.key = key, .value = std::to_string(++values_), .ephemeral = ephemeral_};
-    if (call([&](Suspend s) { return set_keys(asking_, s, {set})[0]; }).type != Type::kSet)
+    if (call([&](Suspend s) { return set_keys(cluster_, s, {set})[0]; }).type != Type::kSet)
       return false;
     Contents next = history_.back();
     next[key] = *set.value;
@@ -276,8 +276,8 @@ class SessionsModel {
 
   const bool ephemeral_;
   node_test::TxnNode node_;
-  Asking asking_{node_.host(), node_.fibers(), node_.service()};
-  Sessions sessions_{asking_};
+  Cluster cluster_{node_.host(), node_.fibers(), node_.service()};
+  Sessions sessions_{cluster_};
   std::array<std::string, 4> keys_{"b/0", "b/1", "b/2", "b/3"};
   std::array<std::optional<Modelled>, 2> open_;
   std::vector<Contents> history_{Contents()};
@@ -325,8 +325,8 @@ struct OneClient : ::testing::Test {
   }
 
   node_test::TxnNode node;
-  Asking asking{node.host(), node.fibers(), node.service()};
-  Sessions sessions{asking};
+  Cluster cluster{node.host(), node.fibers(), node.service()};
+  Sessions sessions{cluster};
 };
 
 TEST_F(OneClient, AReaderOfAKeyThatChangesInEachSessionIsAbortedOnce) {
@@ -352,7 +352,7 @@ TEST_F(OneClient, AnotherWriteUnderTheSameOperationIdIsRefused) {
 
 TEST(Buckets, AnUncertainListingThatHasChangedIsReadAgain) {
   node_test::TxnNode node;
-  Asking asking(node.host(), node.fibers(), node.service());
+  Cluster cluster(node.host(), node.fibers(), node.service());
   node.reads_are_uncertain = true;
   node.on_read = [&](const node::ReadRequest& read) {
     if (read.query.kind != partition::kRange) return;
@@ -360,7 +360,7 @@ TEST(Buckets, AnUncertainListingThatHasChangedIsReadAgain) {
     node.write_now("b/late", "value", /*ephemeral=*/false);
   };
   Page page;
-  node.fibers().spawn("list", [&](Suspend s) { page = list_bucket(asking, s, {.key = "b"}); });
+  node.fibers().spawn("list", [&](Suspend s) { page = list_bucket(cluster, s, {.key = "b"}); });
   node.advance(Duration::seconds(1));
   ASSERT_EQ(page.items.size(), 1u);
   EXPECT_EQ(page.items[0].key, "b/late");

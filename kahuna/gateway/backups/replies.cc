@@ -85,13 +85,13 @@ Encoded info_of(const backup::Stored& stored, Action action, const std::string& 
 
 }  // namespace
 
-Encoded encode(const Order& order, const Outcome& outcome, const Settings& settings) {
+Encoded encode(const Job& job, const Outcome& outcome, const Settings& settings) {
   std::vector<Encoded> items;
   for (const backup::Stored& each : outcome.backups)
-    items.push_back(info_of(each, order.action, settings.name));
-  if (order.action <= Action::kCoordinated) return items.front();
+    items.push_back(info_of(each, job.action, settings.name));
+  if (job.action <= Action::kCoordinated) return items.front();
   Both out;
-  if (order.action == Action::kCollect) {
+  if (job.action == Action::kCollect) {
     for (const std::string& name : outcome.leftovers.names)
       items.push_back(Both()
                           .text("name", 1, name)
@@ -100,11 +100,11 @@ Encoded encode(const Order& order, const Outcome& outcome, const Settings& setti
                           .take());
     out.list("retentionDeletions", 3, {});
     out.list("orphanReclamations", 4, items);
-    return out.truth("applied", 1, !order.is_dry)
+    return out.truth("applied", 1, !job.is_dry)
         .number("bytesReclaimed", 2, outcome.leftovers.bytes)
         .take();
   }
-  if (order.action != Action::kRestore) return {out.list("backups", 1, items), out.protobuf.take()};
+  if (job.action != Action::kRestore) return {out.list("backups", 1, items), out.protobuf.take()};
   out.list("chain", 5, items);
   out.json.number("outcome", 0);
   out.protobuf.text(6, "Ok");

@@ -8,7 +8,7 @@ namespace kahuna::gateway::backups {
 struct Encoded {
   std::string json, protobuf;
 };
-Encoded encode(const Order& order, const Outcome& outcome, const Settings& settings);
+Encoded encode(const Job& job, const Outcome& outcome, const Settings& settings);
 
 struct Refusal {
   std::string outcome, title;

@@ -18,27 +18,26 @@ Result<std::string> confined(const Settings& settings, std::string_view name) {
           root);
 }
 
-Result<Outcome> work_on_files(const Settings& settings, const Order& order) {
+Result<Outcome> work_on_files(const Settings& settings, const Job& job) {
   Outcome outcome;
-  if (order.action == Action::kCollect) {
+  if (job.action == Action::kCollect) {
     ASSIGN_OR_RETURN(const backup::OpenFile lock, backup::lock_directory(settings.directory));
-    ASSIGN_OR_RETURN(outcome.leftovers, backup::sweep(settings.directory, !order.is_dry));
+    ASSIGN_OR_RETURN(outcome.leftovers, backup::sweep(settings.directory, !job.is_dry));
     return outcome;
   }
   if (backup::is_directory(settings.directory)) {
     ASSIGN_OR_RETURN(outcome.backups, backup::read_catalog(settings.directory));
   }
-  if (order.action == Action::kList) return outcome;
-  ASSIGN_OR_RETURN(outcome.backups, backup::chain_of(outcome.backups, order.id));
-  if (order.action == Action::kValidate)
+  if (job.action == Action::kList) return outcome;
+  ASSIGN_OR_RETURN(outcome.backups, backup::chain_of(outcome.backups, job.id));
+  if (job.action == Action::kValidate)
     for (const backup::Stored& each : outcome.backups)
       RETURN_IF_ERROR(backup::read_archive(each.path));
-  if (order.action != Action::kRestore) return outcome;
-  if (order.time_ms < 0 || order.time_ms >= int64_t{1} << 47)
+  if (job.action != Action::kRestore) return outcome;
+  if (job.time_ms < 0 || job.time_ms >= int64_t{1} << 47)
     return fail(ErrorCode::kInvalid, "targetTimeMs must be 0, or milliseconds since 1970");
-  ASSIGN_OR_RETURN(outcome.target, confined(settings, order.target));
-  const backup::Source source{settings.directory, order.id,
-                              txn::timestamp_of(uint64_t(order.time_ms))};
+  ASSIGN_OR_RETURN(outcome.target, confined(settings, job.target));
+  const backup::Source source{settings.directory, job.id, txn::timestamp_of(uint64_t(job.time_ms))};
   const backup::Target target{
       outcome.target, {{settings.name, settings.address}}, settings.partitions};
   ASSIGN_OR_RETURN(outcome.founded, backup::restore(source, target));
@@ -47,36 +46,35 @@ Result<Outcome> work_on_files(const Settings& settings, const Order& order) {
 
 }  // namespace
 
-Result<Outcome> Desk::carry_out(Suspend s, const Order& order) {
+Result<Outcome> Runner::execute(Suspend s, const Job& job) {
   if (settings_.directory.empty())
     return fail(ErrorCode::kClosed, "this node takes no backups: start it with --backup-dir");
-  const auto work = [settings = settings_, order] { return work_on_files(settings, order); };
-  if (order.action == Action::kList || order.action == Action::kChain)
+  const auto work = [settings = settings_, job] { return work_on_files(settings, job); };
+  if (job.action == Action::kList || job.action == Action::kChain)
     return backup::off_loop(s, requests_.host, work);
   if (std::exchange(is_busy_, true))
     return fail(ErrorCode::kOverloaded, "this node works on another backup; try again later");
-  Result<Outcome> outcome = order.action <= Action::kCoordinated
-                                ? take(s, order)
-                                : backup::off_loop(s, requests_.host, work);
+  Result<Outcome> outcome =
+      job.action <= Action::kCoordinated ? take(s, job) : backup::off_loop(s, requests_.host, work);
   is_busy_ = false;
   return outcome;
 }
 
-Result<Outcome> Desk::take(Suspend s, const Order& order) {
-  const backup::Ask ask = [this](Suspend its, txn::Request asked) -> Result<txn::Reply> {
+Result<Outcome> Runner::take(Suspend s, const Job& job) {
+  const backup::Ask send = [this](Suspend its, txn::Request wanted) -> Result<txn::Reply> {
     node::Request request;
-    request.command.kind = partition::CommandKind(asked.kind);
-    request.command.key = std::move(asked.key);
-    request.command.body = std::move(asked.body);
-    request.at = asked.at;
+    request.command.kind = partition::CommandKind(wanted.kind);
+    request.command.key = std::move(wanted.key);
+    request.command.body = std::move(wanted.body);
+    request.at = wanted.at;
     node::Response response = requests_.ask(its, std::move(request));
     if (!response.ok()) return fail(ErrorCode::kUnavailable, std::move(response.error.text));
     return txn::Reply{.body = std::move(response.body), .version = response.version};
   };
   const backup::TakeOptions options{.directory = settings_.directory,
-                                    .full = order.action != Action::kIncremental,
-                                    .parent = order.id};
-  ASSIGN_OR_RETURN(const backup::Summary taken, backup::take(s, requests_.host, ask, options));
+                                    .full = job.action != Action::kIncremental,
+                                    .parent = job.id};
+  ASSIGN_OR_RETURN(const backup::Summary taken, backup::take(s, requests_.host, send, options));
   return Outcome{.backups = {{taken.id(), {}, taken}}};
 }
 

@@ -19,7 +19,7 @@ enum class Action : uint8_t {
   kCollect
 };
 
-struct Order {
+struct Job {
   Action action;
   std::string id = {};  // of the parent, or of the chain's last backup
   std::string target = {};
@@ -42,17 +42,17 @@ struct Settings {
   size_t partitions = 0;
 };
 
-class Desk {
+class Runner {
  public:
-  Desk(Host& host, Fibers& fibers, node::Service& service, Settings settings)
+  Runner(Host& host, Fibers& fibers, node::Service& service, Settings settings)
       : requests_(host, fibers, service, "backups", Duration::seconds(15)),
         settings_(std::move(settings)) {}
 
   const Settings& settings() const { return settings_; }
-  Result<Outcome> carry_out(Suspend s, const Order& order);
+  Result<Outcome> execute(Suspend s, const Job& job);
 
  private:
-  Result<Outcome> take(Suspend s, const Order& order);
+  Result<Outcome> take(Suspend s, const Job& job);
 
   Requests requests_;
   const Settings settings_;

@@ -14,7 +14,7 @@
 namespace kahuna::gateway::backups {
 namespace {
 
-constexpr size_t kOrderBytesMax = 16 << 10;
+constexpr size_t kBodyBytesMax = 16 << 10;
 constexpr std::string_view kBackupsPath = "/v1/backups/", kChainEnd = "/chain";
 constexpr uint8_t kGrpcInvalidArgument = 3;
 
@@ -43,39 +43,39 @@ const Route* route_of(const http::Head& head) {
   return nullptr;
 }
 
-Result<Order> order_of_json(Action action, const http::Head& head, const std::string& body) {
+Result<Job> job_of_json(Action action, const http::Head& head, const std::string& body) {
   ASSIGN_OR_RETURN(const rest::Reader in, rest::Reader::parse(body.empty() ? "{}" : body));
-  Order order{action, in.text(action == Action::kIncremental ? "parentBackupId" : "leafBackupId"),
-              in.text("targetDir"), in.long_integer("targetTimeMs")};
+  Job job{action, in.text(action == Action::kIncremental ? "parentBackupId" : "leafBackupId"),
+          in.text("targetDir"), in.long_integer("targetTimeMs")};
   if (!in.wrong().empty()) return fail(ErrorCode::kInvalid, in.wrong());
   if (action == Action::kChain)
-    order.id = head.path.substr(kBackupsPath.size(),
-                                head.path.size() - kBackupsPath.size() - kChainEnd.size());
-  if (action != Action::kCollect) return order;
+    job.id = head.path.substr(kBackupsPath.size(),
+                              head.path.size() - kBackupsPath.size() - kChainEnd.size());
+  if (action != Action::kCollect) return job;
   const std::string dry = http::read_query(head.query).value_or(http::Query())["dryRun"];
-  order.is_dry = dry == "true" || dry == "True";
-  if (order.is_dry || dry == "false" || dry == "False") return order;
+  job.is_dry = dry == "true" || dry == "True";
+  if (job.is_dry || dry == "false" || dry == "False") return job;
   return fail(ErrorCode::kInvalid, "add ?dryRun=true or ?dryRun=false");
 }
 
-Result<Order> order_of_protobuf(Action action, std::string_view body) {
+Result<Job> job_of_protobuf(Action action, std::string_view body) {
   const std::string_view message = body.substr(std::min(body.size(), grpc::frame_head(0).size()));
   const grpc::Fields in(message);
   if (!body.starts_with(grpc::frame_head(message.size())) || !in.is_valid())
     return fail(ErrorCode::kInvalid, "the method takes one uncompressed protobuf message");
-  return Order{action, in.text(1), in.text(2), in.number(3), in.flag(1)};
+  return Job{action, in.text(1), in.text(2), in.number(3), in.flag(1)};
 }
 
-void end_call(http::Answer& answer, std::string_view frame, http::Headers trailers) {
-  answer.begin(200, {{"content-type", "application/grpc"}});
-  if (!frame.empty()) answer.send(frame);
-  answer.end(std::move(trailers));
+void end_call(http::Response& response, std::string_view frame, http::Headers trailers) {
+  response.begin(200, {{"content-type", "application/grpc"}});
+  if (!frame.empty()) response.send(frame);
+  response.end(std::move(trailers));
 }
 
-void send_refusal(http::Answer& answer, bool is_grpc, const Refusal& refusal,
+void send_refusal(http::Response& response, bool is_grpc, const Refusal& refusal,
                   const std::string& text) {
   if (is_grpc)
-    return end_call(answer, {},
+    return end_call(response, {},
                     {{"grpc-status", std::to_string(refusal.grpc_code)},
                      {"grpc-message", grpc::percent_encoded(text.substr(0, 1000))},
                      {"kahuna-backup-outcome", refusal.outcome}});
@@ -85,53 +85,53 @@ void send_refusal(http::Answer& answer, bool is_grpc, const Refusal& refusal,
                                   .text("detail", text)
                                   .text("outcome", refusal.outcome)
                                   .json();
-  http::respond(answer, refusal.status, problem, {{"x-kahuna-backup-outcome", refusal.outcome}});
+  http::respond(response, refusal.status, problem, {{"x-kahuna-backup-outcome", refusal.outcome}});
 }
 
-void serve_order(Suspend s, Desk& desk, const Route& route, const http::Head& head,
-                 const std::string& body, http::Answer& answer) {
+void serve_job(Suspend s, Runner& runner, const Route& route, const http::Head& head,
+               const std::string& body, http::Response& response) {
   if (const auto& admission = head.admission) {
     admission->caller->prepare(s);
     if (!admission->passes(admission->caller->may_administer(std::string(route.path)))) return;
   }
   const bool is_grpc = grpc::is_grpc(head);
-  if (!http::takes_method(answer, head, is_grpc ? "POST" : route.method)) return;
+  if (!http::takes_method(response, head, is_grpc ? "POST" : route.method)) return;
   if (!is_grpc && !head["content-type"].empty() && !head["content-type"].contains("json"))
-    return http::refuse(answer, 415, "the content type must be application/json");
-  const Result<Order> order =
-      is_grpc ? order_of_protobuf(route.action, body) : order_of_json(route.action, head, body);
-  if (!order || (route.action == Action::kRestore && order->target.empty()))
-    return send_refusal(answer, is_grpc,
+    return http::refuse(response, 415, "the content type must be application/json");
+  const Result<Job> job =
+      is_grpc ? job_of_protobuf(route.action, body) : job_of_json(route.action, head, body);
+  if (!job || (route.action == Action::kRestore && job->target.empty()))
+    return send_refusal(response, is_grpc,
                         {"InvalidRequest", "Bad Request", 400, kGrpcInvalidArgument},
-                        order ? "targetDir is missing" : order.error().text);
-  const Result<Outcome> outcome = desk.carry_out(s, *order);
+                        job ? "targetDir is missing" : job.error().text);
+  const Result<Outcome> outcome = runner.execute(s, *job);
   if (!outcome)
-    return send_refusal(answer, is_grpc, refusal_of(outcome.error().code), outcome.error().text);
-  const Encoded reply = encode(*order, *outcome, desk.settings());
-  if (!is_grpc) return http::respond(answer, 200, reply.json);
-  end_call(answer, grpc::frame_head(reply.protobuf.size()) + reply.protobuf,
+    return send_refusal(response, is_grpc, refusal_of(outcome.error().code), outcome.error().text);
+  const Encoded reply = encode(*job, *outcome, runner.settings());
+  if (!is_grpc) return http::respond(response, 200, reply.json);
+  end_call(response, grpc::frame_head(reply.protobuf.size()) + reply.protobuf,
            {{"grpc-status", "0"}});
 }
 
 class BackupSite final : public http::Site {
  public:
-  BackupSite(Fibers& fibers, node::Gate& gate, std::shared_ptr<Desk> desk,
+  BackupSite(Fibers& fibers, node::Gate& gate, std::shared_ptr<Runner> runner,
              std::unique_ptr<http::Site> others)
-      : fibers_(fibers), gate_(gate), desk_(std::move(desk)), others_(std::move(others)) {}
+      : fibers_(fibers), gate_(gate), runner_(std::move(runner)), others_(std::move(others)) {}
 
   std::unique_ptr<http::Exchange> open(http::Head head,
-                                       std::shared_ptr<http::Answer> answer) override {
+                                       std::shared_ptr<http::Response> response) override {
     const Route* route = route_of(head);
-    if (!route) return others_->open(std::move(head), std::move(answer));
+    if (!route) return others_->open(std::move(head), std::move(response));
     if (gate_.may_have_users())
-      answer = head.admission =
-          std::make_shared<http::Admission>(gate_, head, grpc::is_grpc(head), answer);
-    return http::collect(std::move(head), std::move(answer), kOrderBytesMax,
+      response = head.admission =
+          std::make_shared<http::Admission>(gate_, head, grpc::is_grpc(head), response);
+    return http::collect(std::move(head), std::move(response), kBodyBytesMax,
                          [this, route](const http::Head& its, const std::string& body,
-                                       const std::shared_ptr<http::Answer>& back) {
-                           fibers_.spawn("backups", [desk = desk_, route, its = its, body = body,
-                                                     back = back](Suspend s) {
-                             serve_order(s, *desk, *route, its, body, *back);
+                                       const std::shared_ptr<http::Response>& back) {
+                           fibers_.spawn("backups", [runner = runner_, route, its = its,
+                                                     body = body, back = back](Suspend s) {
+                             serve_job(s, *runner, *route, its, body, *back);
                            });
                          });
   }
@@ -139,17 +139,17 @@ class BackupSite final : public http::Site {
  private:
   Fibers& fibers_;
   node::Gate& gate_;
-  const std::shared_ptr<Desk> desk_;  // fibers may outlive the site
+  const std::shared_ptr<Runner> runner_;  // fibers may outlive the site
   const std::unique_ptr<http::Site> others_;
 };
 
 }  // namespace
 
-http::MakeSite in_front_of(http::MakeSite others, Settings settings) {
+http::MakeSite with_backups(http::MakeSite others, Settings settings) {
   return [others = std::move(others), settings = std::move(settings)](Host& host, Fibers& fibers,
                                                                       node::Service& service) {
     return std::make_unique<BackupSite>(fibers, service.gate(),
-                                        std::make_shared<Desk>(host, fibers, service, settings),
+                                        std::make_shared<Runner>(host, fibers, service, settings),
                                         others(host, fibers, service));
   };
 }

@@ -7,6 +7,6 @@
 namespace kahuna::gateway::backups {
 
 // Passes all other requests on to the site of `others`.
-http::MakeSite in_front_of(http::MakeSite others, Settings settings);
+http::MakeSite with_backups(http::MakeSite others, Settings settings);
 
 }  // namespace kahuna::gateway::backups

@@ -8,7 +8,7 @@
 
 namespace kahuna::gateway::compat {
 
-Result<Timestamp> Asking::now(Suspend s) {
+Result<Timestamp> Cluster::now(Suspend s) {
   node::Request request;
   request.command.kind = node::kTimestampRequest;
   node::Response response = ask(s, std::move(request));
@@ -16,14 +16,14 @@ Result<Timestamp> Asking::now(Suspend s) {
   return response.version;
 }
 
-node::NodeStatus Asking::status(Suspend s) {
+node::NodeStatus Cluster::status(Suspend s) {
   return await<node::NodeStatus>(s, [&](auto done) {
     service.collect_status(
         [done = std::move(done)](const node::NodeStatus& own) mutable { done(own); });
   });
 }
 
-Result<Timestamp> Asking::snapshot_at(Suspend s, const Moment& at) {
+Result<Timestamp> Cluster::snapshot_at(Suspend s, const Moment& at) {
   if (!at) return kLatest;
   constexpr int64_t kMillisMax = int64_t{1} << 47;
   const auto millis = static_cast<uint64_t>(std::clamp<int64_t>(at.ms, 0, kMillisMax));

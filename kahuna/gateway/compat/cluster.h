@@ -11,13 +11,13 @@
 
 namespace kahuna::gateway::compat {
 
-class Asking : public Requests {
+class Cluster : public Requests {
  public:
   // Changes of leaders are waited out for so long. Clients of the first Kahuna set no deadline.
-  static constexpr Duration kPatience = Duration::seconds(15);
+  static constexpr Duration kRequestTimeout = Duration::seconds(15);
 
-  Asking(Host& its_host, Fibers& its_fibers, node::Service& its_service)
-      : Requests(its_host, its_fibers, its_service, "original", kPatience) {}
+  Cluster(Host& its_host, Fibers& its_fibers, node::Service& its_service)
+      : Requests(its_host, its_fibers, its_service, "original", kRequestTimeout) {}
 
   // The snapshot that holds all that was written up to the moment; kLatest for none. A moment that has not come
   // yet means now.

@@ -62,16 +62,17 @@ bool is_before(const Moment& a, const Moment& b) {
 
 class Holds {
  public:
-  Holds(Asking& asking, Suspend s, const HistoryWish& wish) : asking_(asking), s_(s), wish_(wish) {}
+  Holds(Cluster& cluster, Suspend s, const HistoryCommand& command)
+      : cluster_(cluster), s_(s), command_(command) {}
 
-  HistoryReply carry_out() {
-    using What = HistoryWish::What;
-    if (wish_.what > What::kList) return {.type = Type::kInvalidInput};
-    const auto names = list_holds(asking_, s_, kPrefix);
+  HistoryReply execute() {
+    using What = HistoryCommand::What;
+    if (command_.what > What::kList) return {.type = Type::kInvalidInput};
+    const auto names = list_holds(cluster_, s_, kPrefix);
     if (!names) return {.type = type_of(names.error(), /*writes=*/false)};
     for (const std::string& name : *names)
       if (auto hold = read_name(name)) note(name, *std::move(hold));
-    switch (wish_.what) {
+    switch (command_.what) {
       case What::kAcquire: return acquire();
       case What::kRenew: return renew();
       case What::kRelease: return release();
@@ -79,7 +80,7 @@ class Holds {
     }
     HistoryReply reply{.type = Type::kGot};
     for (const auto& [id, known] : known_)
-      if (wish_.holder.empty() || known.hold.holder == wish_.holder)
+      if (command_.holder.empty() || known.hold.holder == command_.holder)
         reply.holds.push_back(known.hold);
     return reply;
   }
@@ -100,17 +101,17 @@ class Holds {
   HistoryReply acquire() {
     std::vector<HistoryHold> holds;
     for (const int64_t partition :
-         std::set<int64_t>(wish_.partitions.begin(), wish_.partitions.end())) {
+         std::set<int64_t>(command_.partitions.begin(), command_.partitions.end())) {
       const bool exists =
           partition > 0 &&
-          asking_.service.route_of(PartitionId(static_cast<uint64_t>(partition))).has_value();
+          cluster_.service.route_of(PartitionId(static_cast<uint64_t>(partition))).has_value();
       if (!exists) return {.type = Type::kInvalidInput};
-      holds.push_back({.id = id_of(partition, wish_.holder),
-                       .holder = wish_.holder,
+      holds.push_back({.id = id_of(partition, command_.holder),
+                       .holder = command_.holder,
                        .partition = partition,
-                       .at = wish_.at});
+                       .at = command_.at});
     }
-    if (wish_.holder.empty()) return {.type = Type::kInvalidInput};
+    if (command_.holder.empty()) return {.type = Type::kInvalidInput};
     const auto is_new = [&](const HistoryHold& hold) { return !known_.contains(hold.id); };
     if (known_.size() + static_cast<size_t>(std::ranges::count_if(holds, is_new)) > kHoldsMax)
       return {.type = Type::kHistoryHoldLimit};
@@ -120,24 +121,24 @@ class Holds {
   HistoryReply renew() {
     std::vector<HistoryHold> holds;
     std::vector<node::Request> requests;
-    for (const std::string& id : std::set<std::string>(wish_.ids.begin(), wish_.ids.end())) {
+    for (const std::string& id : std::set<std::string>(command_.ids.begin(), command_.ids.end())) {
       const auto known = known_.find(id);
       if (known == known_.end()) return {.type = Type::kDoesNotExist};
       const HistoryHold& hold = known->second.hold;
       holds.push_back(hold);
-      requests.push_back(hold_request(name_of(hold), hold.at, wish_.lease_ms, /*renews=*/true));
-      if (wish_.at) holds.back().at = wish_.at;
+      requests.push_back(hold_request(name_of(hold), hold.at, command_.lease_ms, /*renews=*/true));
+      if (command_.at) holds.back().at = command_.at;
     }
-    if (!is_sound(holds)) return {.type = Type::kInvalidInput};
+    if (!is_valid(holds)) return {.type = Type::kInvalidInput};
     // A hold that ends meanwhile has let go of its history.
-    const Type type = ask(std::move(requests));
+    const Type type = send_all(std::move(requests));
     return type == Type::kSet ? write(std::move(holds)) : HistoryReply{.type = type};
   }
 
   HistoryReply release() {
     HistoryReply reply{.type = Type::kDeleted};
     std::vector<node::Request> requests;
-    for (const std::string& id : std::set<std::string>(wish_.ids.begin(), wish_.ids.end())) {
+    for (const std::string& id : std::set<std::string>(command_.ids.begin(), command_.ids.end())) {
       const auto known = known_.find(id);
       if (known == known_.end()) return {.type = Type::kDoesNotExist};
       for (const std::string& name : known->second.names)
@@ -145,13 +146,13 @@ class Holds {
       reply.holds.push_back(known->second.hold);
     }
     if (requests.empty()) return {.type = Type::kInvalidInput};
-    const Type type = ask(std::move(requests));
+    const Type type = send_all(std::move(requests));
     return type == Type::kSet ? reply : HistoryReply{.type = type};
   }
 
   // No hold moves back, where history may be gone already.
-  bool is_sound(const std::vector<HistoryHold>& holds) const {
-    return wish_.lease_ms > 0 && !holds.empty() &&
+  bool is_valid(const std::vector<HistoryHold>& holds) const {
+    return command_.lease_ms > 0 && !holds.empty() &&
            std::ranges::none_of(holds, [this](const HistoryHold& hold) {
              const auto known = known_.find(hold.id);
              return hold.at.ms < 0 ||
@@ -160,42 +161,42 @@ class Holds {
   }
 
   HistoryReply write(std::vector<HistoryHold> holds) {
-    if (!is_sound(holds)) return {.type = Type::kInvalidInput};
+    if (!is_valid(holds)) return {.type = Type::kInvalidInput};
     std::vector<node::Request> news, olds;
     for (HistoryHold& hold : holds) {
-      hold.expires = asking_.in_ms(wish_.lease_ms);
+      hold.expires = cluster_.in_ms(command_.lease_ms);
       const std::string name = name_of(hold);
       if (name.size() > kHoldNameBytesMax) return {.type = Type::kInvalidInput};
-      news.push_back(hold_request(name, hold.at, wish_.lease_ms));
+      news.push_back(hold_request(name, hold.at, command_.lease_ms));
       const auto known = known_.find(hold.id);
       if (known == known_.end()) continue;
       for (const std::string& old : known->second.names)
         if (old != name) olds.push_back(hold_request(old, {}, 0));
     }
-    if (const Type type = ask(std::move(news)); type != Type::kSet) return {.type = type};
-    (void)ask(std::move(olds));
+    if (const Type type = send_all(std::move(news)); type != Type::kSet) return {.type = type};
+    (void)send_all(std::move(olds));
     return {.holds = std::move(holds)};
   }
 
-  Type ask(std::vector<node::Request> requests) {
+  Type send_all(std::vector<node::Request> requests) {
     if (requests.empty()) return Type::kSet;
-    for (const node::Response& response : asking_.ask_all(s_, std::move(requests))) {
+    for (const node::Response& response : cluster_.ask_all(s_, std::move(requests))) {
       if (!response.ok()) return type_of(response.error, /*writes=*/true);
       if (response.answer != node::Answer::kDone) return Type::kDoesNotExist;
     }
     return Type::kSet;
   }
 
-  Asking& asking_;
+  Cluster& cluster_;
   Suspend s_;
-  const HistoryWish& wish_;
+  const HistoryCommand& command_;
   std::map<std::string, Known> known_;  // by id
 };
 
 }  // namespace
 
-HistoryReply hold_history(Asking& asking, Suspend s, const HistoryWish& wish) {
-  return Holds(asking, s, wish).carry_out();
+HistoryReply hold_history(Cluster& cluster, Suspend s, const HistoryCommand& command) {
+  return Holds(cluster, s, command).execute();
 }
 
 }  // namespace kahuna::gateway::compat

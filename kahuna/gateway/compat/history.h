@@ -10,7 +10,7 @@
 
 namespace kahuna::gateway::compat {
 
-struct HistoryWish {
+struct HistoryCommand {
   enum class What : uint8_t { kAcquire = 0, kRenew = 1, kRelease = 2, kList = 3 };
   What what = What::kAcquire;
   std::string holder;               // kAcquire, and kList: "" means all
@@ -29,6 +29,6 @@ struct HistoryReply {
   std::vector<HistoryHold> holds;  // that were touched, or found
 };
 
-HistoryReply hold_history(Asking& asking, Suspend s, const HistoryWish& wish);
+HistoryReply hold_history(Cluster& cluster, Suspend s, const HistoryCommand& command);
 
 }  // namespace kahuna::gateway::compat

@@ -46,18 +46,18 @@ std::optional<Moment> moment_in(std::string_view id) {
       .node = static_cast<int32_t>(node), .ms = static_cast<int64_t>(ms), .counter = counter};
 }
 
-node::Response hold(Asking& asking, Suspend s, const std::string& id, int64_t lease_ms,
+node::Response hold(Cluster& cluster, Suspend s, const std::string& id, int64_t lease_ms,
                     bool renews) {
-  return asking.ask(s, hold_request(id, moment_in(id).value_or(Moment()), lease_ms, renews));
+  return cluster.ask(s, hold_request(id, moment_in(id).value_or(Moment()), lease_ms, renews));
 }
 
-Hold answer(const Asking& asking, const node::Response& response, Type done, std::string id,
+Hold answer(const Cluster& cluster, const node::Response& response, Type done, std::string id,
             int64_t lease_ms) {
   if (!response.ok()) return {.type = type_of(response.error, /*writes=*/true)};
   if (response.answer != node::Answer::kDone) return {.type = Type::kDoesNotExist};
   return {.type = done,
           .id = std::move(id),
-          .expires = lease_ms > 0 ? asking.in_ms(lease_ms) : Moment()};
+          .expires = lease_ms > 0 ? cluster.in_ms(lease_ms) : Moment()};
 }
 
 }  // namespace
@@ -75,7 +75,7 @@ node::Request hold_request(const std::string& name, const Moment& at, int64_t le
   return request;
 }
 
-Result<std::vector<std::string>> list_holds(Asking& asking, Suspend s, std::string_view prefix) {
+Result<std::vector<std::string>> list_holds(Cluster& cluster, Suspend s, std::string_view prefix) {
   node::Request request;
   request.command.kind = partition::kListPart;
   request.command.body = make_body([](auto& builder) {
@@ -83,7 +83,7 @@ Result<std::vector<std::string>> list_holds(Asking& asking, Suspend s, std::stri
     return keys::CreateList(builder, holds);
   });
   request.partition = node::kMetaPartition;
-  const node::Response response = asking.ask(s, std::move(request));
+  const node::Response response = cluster.ask(s, std::move(request));
   if (!response.ok()) return fail(response.error);
   std::vector<std::string> names;
   if (const auto listing = Body<keys::Listing>::read(response.body))
@@ -93,28 +93,29 @@ Result<std::vector<std::string>> list_holds(Asking& asking, Suspend s, std::stri
   return names;
 }
 
-Hold begin_hold(Asking& asking, Suspend s, const std::string& holder, const Moment& at,
+Hold begin_hold(Cluster& cluster, Suspend s, const std::string& holder, const Moment& at,
                 int64_t lease_ms) {
   if (holder.empty()) return {.type = Type::kErrored};
   if (lease_ms <= 0) return {.type = Type::kInvalidInput};
   const std::string id = id_of(holder, at);
-  return answer(asking, hold(asking, s, id, lease_ms, /*renews=*/false), Type::kSet, id, lease_ms);
+  return answer(cluster, hold(cluster, s, id, lease_ms, /*renews=*/false), Type::kSet, id,
+                lease_ms);
 }
 
-Hold renew_hold(Asking& asking, Suspend s, const std::string& id, int64_t lease_ms) {
+Hold renew_hold(Cluster& cluster, Suspend s, const std::string& id, int64_t lease_ms) {
   if (lease_ms <= 0) return {.type = Type::kInvalidInput};
   if (!moment_in(id)) return {.type = Type::kDoesNotExist};
-  return answer(asking, hold(asking, s, id, lease_ms, /*renews=*/true), Type::kSet, id, lease_ms);
+  return answer(cluster, hold(cluster, s, id, lease_ms, /*renews=*/true), Type::kSet, id, lease_ms);
 }
 
-Hold end_hold(Asking& asking, Suspend s, const std::string& id) {
+Hold end_hold(Cluster& cluster, Suspend s, const std::string& id) {
   if (!moment_in(id)) return {.type = Type::kDoesNotExist};
-  return answer(asking, hold(asking, s, id, 0, /*renews=*/false), Type::kDeleted, id, 0);
+  return answer(cluster, hold(cluster, s, id, 0, /*renews=*/false), Type::kDeleted, id, 0);
 }
 
-Floor find_floor(Asking& asking, Suspend s) {
+Floor find_floor(Cluster& cluster, Suspend s) {
   Floor floor;
-  const auto names = list_holds(asking, s, "o");
+  const auto names = list_holds(cluster, s, "o");
   if (!names) return floor;
   const auto order = [](const Moment& a, const Moment& b) {
     return std::tie(a.ms, a.counter, a.node) < std::tie(b.ms, b.counter, b.node);

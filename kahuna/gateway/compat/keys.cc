@@ -76,20 +76,20 @@ Entry removed(const Key& key, const Response& response) {
   return entry;
 }
 
-Entry found(const Asking& asking, const Read& read, Response&& response, bool only_asks) {
+Entry found(const Cluster& cluster, const Read& read, Response&& response, bool exists_only) {
   Entry entry{.key = read.key, .type = Type::kDoesNotExist, .ephemeral = read.ephemeral};
   if (!response.ok()) entry.type = type_of(response.error, /*writes=*/false);
   if (!response.ok() || response.answer != Answer::kFound) return entry;
-  entry.type = only_asks ? Type::kExists : Type::kGot;
-  if (!only_asks) entry.value = std::move(response.value);
+  entry.type = exists_only ? Type::kExists : Type::kGot;
+  if (!exists_only) entry.value = std::move(response.value);
   entry.revision = response.revision.value();
   entry.modified = moment_of(response.version);
   if (const auto details = Body<keys::Details>::read(response.body))
-    entry.expires = asking.expiry((*details)->ttl_ms());
+    entry.expires = cluster.expiry((*details)->ttl_ms());
   return entry;
 }
 
-Result<Request> request_of(Asking& asking, Suspend s, const Read& read) {
+Result<Request> request_of(Cluster& cluster, Suspend s, const Read& read) {
   Request request;
   request.command.kind = kRead;
   request.command.key = read.key;
@@ -99,27 +99,28 @@ Result<Request> request_of(Asking& asking, Suspend s, const Read& read) {
   request.ephemeral = read.ephemeral;
   // A revision has its time already, and ephemeral keys have no snapshots.
   if (read.revision < 0 && !read.ephemeral && read.at) {
-    ASSIGN_OR_RETURN(request.at, asking.snapshot_at(s, read.at));
+    ASSIGN_OR_RETURN(request.at, cluster.snapshot_at(s, read.at));
   }
   if (MUTANT(door_reads_what_it_has_heard_of) && read.revision < 0)
-    request.at = asking.service.heard().version;
+    request.at = cluster.service.heard().version;
   return request;
 }
 
 }  // namespace
 
-Entry set_key(Asking& asking, Suspend s, const Set& set) {
+Entry set_key(Cluster& cluster, Suspend s, const Set& set) {
   if (!is_allowed(set)) return refused(set.key, set.ephemeral);
-  return written(set.key, set.ephemeral, asking.ask(s, request_of(set)), Type::kSet, Type::kNotSet);
+  return written(set.key, set.ephemeral, cluster.ask(s, request_of(set)), Type::kSet,
+                 Type::kNotSet);
 }
 
-Entry read_key(Asking& asking, Suspend s, const Read& read, bool only_asks) {
-  Result<Request> request = request_of(asking, s, read);
+Entry read_key(Cluster& cluster, Suspend s, const Read& read, bool exists_only) {
+  Result<Request> request = request_of(cluster, s, read);
   if (!request) return {.type = type_of(request.error(), /*writes=*/false)};
-  return found(asking, read, asking.ask(s, *std::move(request)), only_asks);
+  return found(cluster, read, cluster.ask(s, *std::move(request)), exists_only);
 }
 
-std::vector<Entry> set_keys(Asking& asking, Suspend s, const std::vector<Set>& all) {
+std::vector<Entry> set_keys(Cluster& cluster, Suspend s, const std::vector<Set>& all) {
   std::vector<Entry> entries(all.size());
   // Writes of one key follow each other; the others go at once.
   std::map<std::pair<std::string, bool>, size_t> times;
@@ -137,7 +138,7 @@ std::vector<Entry> set_keys(Asking& asking, Suspend s, const std::vector<Set>& a
   for (const std::vector<size_t>& round : rounds) {
     std::vector<Request> requests;
     for (const size_t i : round) requests.push_back(request_of(all[i]));
-    const std::vector<Response> responses = asking.ask_all(s, std::move(requests));
+    const std::vector<Response> responses = cluster.ask_all(s, std::move(requests));
     for (size_t i = 0; i < round.size(); ++i) {
       const Set& set = all[round[i]];
       entries[round[i]] = written(set.key, set.ephemeral, responses[i], Type::kSet, Type::kNotSet);
@@ -146,47 +147,47 @@ std::vector<Entry> set_keys(Asking& asking, Suspend s, const std::vector<Set>& a
   return entries;
 }
 
-std::vector<Entry> remove_keys(Asking& asking, Suspend s, const std::vector<Key>& all) {
+std::vector<Entry> remove_keys(Cluster& cluster, Suspend s, const std::vector<Key>& all) {
   std::vector<Request> requests;
   for (const Key& key : all) {
     Request& request =
         requests.emplace_back(write_of(CommandKind::kDelete, key.key, key.ephemeral));
     if (key.if_revision) request.command.conditions.if_revision = Revision(*key.if_revision);
   }
-  const std::vector<Response> responses = asking.ask_all(s, std::move(requests));
+  const std::vector<Response> responses = cluster.ask_all(s, std::move(requests));
   std::vector<Entry> entries;
   for (size_t i = 0; i < all.size(); ++i) entries.push_back(removed(all[i], responses[i]));
   return entries;
 }
 
-std::vector<Entry> read_keys(Asking& asking, Suspend s, const std::vector<Read>& all,
-                             bool only_asks) {
+std::vector<Entry> read_keys(Cluster& cluster, Suspend s, const std::vector<Read>& all,
+                             bool exists_only) {
   std::vector<Request> requests;
   for (const Read& read : all) {
-    Result<Request> request = request_of(asking, s, read);
+    Result<Request> request = request_of(cluster, s, read);
     if (!request) return {all.size(), Entry{.type = type_of(request.error(), /*writes=*/false)}};
     requests.push_back(*std::move(request));
   }
-  std::vector<Response> responses = asking.ask_all(s, std::move(requests), only_asks);
+  std::vector<Response> responses = cluster.ask_all(s, std::move(requests), exists_only);
   const bool is_too_large = std::ranges::any_of(
       responses, [](const Response& each) { return is_beyond_memory_budget(each.error); });
   std::vector<Entry> entries;
   entries.reserve(all.size());
   for (size_t i = 0; i < all.size(); ++i) {
     entries.push_back(is_too_large ? refused(all[i].key, all[i].ephemeral)
-                                   : found(asking, all[i], std::move(responses[i]), only_asks));
+                                   : found(cluster, all[i], std::move(responses[i]), exists_only));
     entries.back().is_too_large = is_too_large;
   }
   return entries;
 }
 
-Entry extend_key(Asking& asking, Suspend s, const Key& key, int64_t expires_ms) {
+Entry extend_key(Cluster& cluster, Suspend s, const Key& key, int64_t expires_ms) {
   if (expires_ms <= 0) return refused(key.key, key.ephemeral);
   Request request = write_of(kExtend, key.key, key.ephemeral);
   request.command.body = make_body([&](auto& builder) {
     return keys::CreateExtend(builder, static_cast<uint64_t>(expires_ms));
   });
-  Entry entry = written(key.key, key.ephemeral, asking.ask(s, std::move(request)), Type::kExtended,
+  Entry entry = written(key.key, key.ephemeral, cluster.ask(s, std::move(request)), Type::kExtended,
                         Type::kDoesNotExist);
   if (entry.type == Type::kDoesNotExist) entry.revision = 0;
   return entry;

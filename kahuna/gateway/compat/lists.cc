@@ -33,25 +33,25 @@ struct Found {
   Timestamp at;
 };
 
-Entry entry_of(const Asking& asking, partition::ScanItem&& item, bool ephemeral) {
+Entry entry_of(const Cluster& cluster, partition::ScanItem&& item, bool ephemeral) {
   return {.key = std::move(item.key),
           .type = Type::kGot,
           .value = std::move(item.record.value),
           .revision = item.record.revision.value(),
-          .expires = asking.expiry(item.ttl_ms),
+          .expires = cluster.expiry(item.ttl_ms),
           .modified = moment_of(item.record.version),
           .ephemeral = ephemeral};
 }
 
 // All pages are one read-only transaction.
-Result<Found> find_now(Asking& asking, Suspend s, const Wanted& wanted, const Span& span) {
-  SessionAsks asks(asking, asking.next_operation(), /*ephemeral=*/false);
-  asks.charge = s.charge();
-  const size_t charged = asks.charge ? asks.charge->bytes() : 0;
-  const Time deadline = asking.deadline();
-  for (txn::Restart restart; asking.host.clock->now() < deadline;) {
-    if (asks.charge) asks.charge->set(charged);  // the last attempt's pages are gone
-    txn::Attempt attempt(asks, {}, {}, std::move(restart));
+Result<Found> find_now(Cluster& cluster, Suspend s, const Wanted& wanted, const Span& span) {
+  SessionClient client(cluster, cluster.next_operation(), /*ephemeral=*/false);
+  client.charge = s.charge();
+  const size_t charged = client.charge ? client.charge->bytes() : 0;
+  const Time deadline = cluster.deadline();
+  for (txn::Restart restart; cluster.host.clock->now() < deadline;) {
+    if (client.charge) client.charge->set(charged);  // the last attempt's pages are gone
+    txn::Attempt attempt(client, {}, {}, std::move(restart));
     const size_t limit = wanted.count == SIZE_MAX ? 0 : wanted.count;
     auto items = attempt.scan(
         s, wanted.bucket,
@@ -63,18 +63,18 @@ Result<Found> find_now(Asking& asking, Suspend s, const Wanted& wanted, const Sp
     if (!committed) continue;
     Found found{.at = committed->version};
     for (txn::Item& item : *items)
-      found.entries.push_back(listed_entry(asking, std::move(item), /*ephemeral=*/false));
+      found.entries.push_back(listed_entry(cluster, std::move(item), /*ephemeral=*/false));
     return found;
   }
   return fail(ErrorCode::kTimeout, "the bucket changed during each attempt to read it");
 }
 
 // All pages show one snapshot, but for those of ephemeral keys.
-Result<Found> find(Asking& asking, Suspend s, const Wanted& wanted) {
+Result<Found> find(Cluster& cluster, Suspend s, const Wanted& wanted) {
   Found found{.at = wanted.at};
   const Span span = inside(wanted.bucket, wanted.span);
   if (span.is_empty()) return found;
-  if (wanted.at == kFresh) return find_now(asking, s, wanted, span);
+  if (wanted.at == kFresh) return find_now(cluster, s, wanted, span);
   size_t bytes = 0;
   for (std::string cursor; found.entries.size() < wanted.count;) {
     Request request;
@@ -89,12 +89,12 @@ Result<Found> find(Asking& asking, Suspend s, const Wanted& wanted) {
         static_cast<uint32_t>(std::min<size_t>(wanted.count - found.entries.size(), kPageMax));
     request.at = found.at;
     request.ephemeral = wanted.ephemeral;
-    Response response = asking.ask(s, std::move(request));
+    Response response = cluster.ask(s, std::move(request));
     if (!response.ok()) return fail(std::move(response.error));
     if (!response.page) break;
     for (partition::ScanItem& item : response.page->items) {
       bytes += item.key.size() + item.record.value.size();
-      found.entries.push_back(entry_of(asking, std::move(item), wanted.ephemeral));
+      found.entries.push_back(entry_of(cluster, std::move(item), wanted.ephemeral));
     }
     if (bytes > kBytesMax)
       return fail(ErrorCode::kTooLarge, "the keys and their values have more than 64 MiB");
@@ -109,15 +109,15 @@ Page failed(const Error& error) {
           .is_too_large = error.code == ErrorCode::kTooLarge};
 }
 
-constexpr std::string_view kCursorMark = "k1";
+constexpr std::string_view kCursorPrefix = "k1";
 
 }  // namespace
 
-Entry listed_entry(const Asking& asking, txn::Item item, bool ephemeral) {
+Entry listed_entry(const Cluster& cluster, txn::Item item, bool ephemeral) {
   return {.key = std::move(item.key),
           .value = std::move(item.value.value),
           .revision = item.value.revision.value(),
-          .expires = asking.expiry(static_cast<uint64_t>(item.ttl.millis())),
+          .expires = cluster.expiry(static_cast<uint64_t>(item.ttl.millis())),
           .modified = moment_of(item.value.version),
           .ephemeral = ephemeral};
 }
@@ -125,7 +125,7 @@ Entry listed_entry(const Asking& asking, txn::Item item, bool ephemeral) {
 // The mark, and all in hexadecimal digits.
 std::string write_cursor(const Cursor& cursor) {
   constexpr std::string_view kDigits = "0123456789abcdef";
-  std::string text(kCursorMark);
+  std::string text(kCursorPrefix);
   const auto add = [&](uint8_t byte) {
     text += kDigits[byte >> 4];
     text += kDigits[byte & 15];
@@ -138,9 +138,9 @@ std::string write_cursor(const Cursor& cursor) {
 
 std::optional<Cursor> read_cursor(std::string_view text) {
   constexpr size_t kTimeBytes = 8;
-  if (!text.starts_with(kCursorMark) || text.size() % 2 != 0) return std::nullopt;
+  if (!text.starts_with(kCursorPrefix) || text.size() % 2 != 0) return std::nullopt;
   std::string bytes;
-  for (size_t i = kCursorMark.size(); i < text.size(); i += 2) {
+  for (size_t i = kCursorPrefix.size(); i < text.size(); i += 2) {
     uint8_t byte = 0;
     const char* begin = text.data() + i;
     if (std::from_chars(begin, begin + 2, byte, 16).ptr != begin + 2) return std::nullopt;
@@ -170,19 +170,19 @@ Span inside(const std::string& bucket, Span span) {
   return is_outside ? Span{behind, behind} : span;
 }
 
-Page list_bucket(Asking& asking, Suspend s, const Read& bucket) {
+Page list_bucket(Cluster& cluster, Suspend s, const Read& bucket) {
   const std::string name = bucket_of(bucket.key);
   if (name.empty()) return {.type = Type::kInvalidInput};
-  const auto at = bucket.ephemeral ? kLatest : asking.snapshot_at(s, bucket.at);
+  const auto at = bucket.ephemeral ? kLatest : cluster.snapshot_at(s, bucket.at);
   if (!at) return failed(at.error());
   Wanted wanted{.bucket = name, .at = *at, .ephemeral = bucket.ephemeral};
   if (*at == kLatest && !bucket.ephemeral) wanted.at = kFresh;
-  auto found = find(asking, s, wanted);
+  auto found = find(cluster, s, wanted);
   if (!found) return failed(found.error());
   return {.items = std::move(found->entries)};
 }
 
-Page list_range(Asking& asking, Suspend s, const Range& range) {
+Page list_range(Cluster& cluster, Suspend s, const Range& range) {
   const std::string bucket = bucket_of(range.bounds.prefix);
   if (bucket.empty() || range.limit < 0) return {.type = Type::kInvalidInput};
   Wanted wanted{.bucket = bucket,
@@ -195,7 +195,7 @@ Page list_range(Asking& asking, Suspend s, const Range& range) {
     wanted.at = cursor->at;
     wanted.span.from = std::max(wanted.span.from, cursor->last + '\0');
   } else if (!range.ephemeral) {
-    const auto at = asking.snapshot_at(s, range.at);
+    const auto at = cluster.snapshot_at(s, range.at);
     if (!at) return failed(at.error());
     wanted.at = *at == kLatest ? kFresh : *at;
   }
@@ -204,15 +204,15 @@ Page list_range(Asking& asking, Suspend s, const Range& range) {
   // A prefix without its '/' names a key of its own, too, which comes before those of the bucket.
   wanted.with_own = !range.bounds.prefix.ends_with('/') && bucket >= wanted.span.from &&
                     (wanted.span.to.empty() || bucket < wanted.span.to);
-  auto found = find(asking, s, wanted);
+  auto found = find(cluster, s, wanted);
   if (!found) return failed(found.error());
   if (wanted.with_own) {
     const bool is_past = found->at < kFresh;
-    std::vector<Entry> own = read_keys(asking, s,
+    std::vector<Entry> own = read_keys(cluster, s,
                                        {{.key = bucket,
                                          .at = is_past ? moment_of(found->at) : Moment(),
                                          .ephemeral = range.ephemeral}},
-                                       /*only_asks=*/false);
+                                       /*exists_only=*/false);
     if (own[0].type == Type::kGot) page.items.push_back(std::move(own[0]));
   }
   std::move(found->entries.begin(), found->entries.end(), std::back_inserter(page.items));
@@ -223,12 +223,12 @@ Page list_range(Asking& asking, Suspend s, const Range& range) {
   return page;
 }
 
-Page list_prefix(Asking& asking, Suspend s, const Read& prefix) {
+Page list_prefix(Cluster& cluster, Suspend s, const Read& prefix) {
   if (prefix.key.empty()) return {.type = Type::kInvalidInput};
-  auto at = prefix.ephemeral ? kLatest : asking.snapshot_at(s, prefix.at);
+  auto at = prefix.ephemeral ? kLatest : cluster.snapshot_at(s, prefix.at);
   const std::optional<Cursor> cursor = read_cursor(prefix.cursor.value_or(""));
   if (cursor) at = cursor->at;
-  if (at && *at == kLatest && !prefix.ephemeral) at = asking.now(s);
+  if (at && *at == kLatest && !prefix.ephemeral) at = cluster.now(s);
   if (!at) return failed(at.error());
   Page page;
   size_t bytes = 0;
@@ -245,7 +245,7 @@ Page list_prefix(Asking& asking, Suspend s, const Read& prefix) {
           static_cast<uint32_t>(std::min<size_t>(kPageMax, prefix.limit - page.items.size()));
     request.at = *at;
     request.ephemeral = prefix.ephemeral;
-    const Response response = asking.ask(s, std::move(request));
+    const Response response = cluster.ask(s, std::move(request));
     if (!response.ok()) return failed(response.error);
     const auto listing = Body<keys::Listing>::read(response.body);
     if (!listing) return {.type = Type::kErrored};
@@ -254,7 +254,7 @@ Page list_prefix(Asking& asking, Suspend s, const Read& prefix) {
       reads.push_back({.key = std::string(view_of(item->key())),
                        .at = prefix.ephemeral ? Moment() : moment_of(*at),
                        .ephemeral = prefix.ephemeral});
-    for (Entry& entry : read_keys(asking, s, reads, /*only_asks=*/false)) {
+    for (Entry& entry : read_keys(cluster, s, reads, /*exists_only=*/false)) {
       if (entry.type == Type::kDoesNotExist) continue;  // an ephemeral one may be gone by now
       if (entry.type != Type::kGot) return {.type = entry.type, .is_too_large = entry.is_too_large};
       bytes += entry.key.size() + entry.value->size();

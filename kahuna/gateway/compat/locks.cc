@@ -36,7 +36,7 @@ LockType type_of_lock(const Error& error) {
 
 }  // namespace
 
-LockReply acquire_lock(Asking& asking, Suspend s, const Lock& lock) {
+LockReply acquire_lock(Cluster& cluster, Suspend s, const Lock& lock) {
   if (lock.resource.empty() || lock.owner.empty() || lock.expires_ms <= 0)
     return {.type = LockType::kInvalidInput};
   node::Request request = request_of(partition::kLock, lock);
@@ -44,38 +44,38 @@ LockReply acquire_lock(Asking& asking, Suspend s, const Lock& lock) {
     const auto owner = bytes_in(builder, lock.owner);
     return locks::CreateAcquire(builder, owner, static_cast<uint64_t>(lock.expires_ms));
   });
-  const node::Response response = asking.ask(s, std::move(request));
+  const node::Response response = cluster.ask(s, std::move(request));
   if (!response.ok()) return {.type = type_of_lock(response.error)};
   if (response.answer != Answer::kDone && !MUTANT(frontend_grants_a_busy_lock))
     return {.type = LockType::kBusy};
   return {.type = LockType::kLocked, .token = response.revision.value()};
 }
 
-LockReply renew_lock(Asking& asking, Suspend s, const Lock& lock) {
+LockReply renew_lock(Cluster& cluster, Suspend s, const Lock& lock) {
   if (lock.resource.empty() || lock.owner.empty() || lock.expires_ms <= 0)
     return {.type = LockType::kInvalidInput};
   node::Request request = request_of(kRenew, lock);
   request.command.body = owner_body(lock.owner, lock.expires_ms);
-  const node::Response response = asking.ask(s, std::move(request));
+  const node::Response response = cluster.ask(s, std::move(request));
   if (!response.ok()) return {.type = type_of_lock(response.error)};
   if (response.answer == Answer::kNotFound) return {.type = LockType::kDoesNotExist};
   if (response.answer != Answer::kDone) return {.type = LockType::kInvalidOwner};
   return {.type = LockType::kExtended, .token = response.revision.value()};
 }
 
-LockReply release_lock(Asking& asking, Suspend s, const Lock& lock) {
+LockReply release_lock(Cluster& cluster, Suspend s, const Lock& lock) {
   if (lock.resource.empty() || lock.owner.empty()) return {.type = LockType::kInvalidInput};
   node::Request request = request_of(partition::kUnlock, lock);
   request.command.body = owner_body(lock.owner, 0);
-  const node::Response response = asking.ask(s, std::move(request));
+  const node::Response response = cluster.ask(s, std::move(request));
   if (!response.ok()) return {.type = type_of_lock(response.error)};
   if (response.answer == Answer::kNotFound) return {.type = LockType::kDoesNotExist};
   return {.type = response.answer == Answer::kDone ? LockType::kUnlocked : LockType::kInvalidOwner};
 }
 
-LockReply show_lock(Asking& asking, Suspend s, const Lock& lock) {
+LockReply show_lock(Cluster& cluster, Suspend s, const Lock& lock) {
   if (lock.resource.empty()) return {.type = LockType::kInvalidInput};
-  const node::Response response = asking.ask(s, request_of(partition::kLockShow, lock));
+  const node::Response response = cluster.ask(s, request_of(partition::kLockShow, lock));
   if (!response.ok()) return {.type = type_of_lock(response.error)};
   const auto held = Body<locks::Held>::read(response.body);
   if (!held || !(*held)->holders() || (*held)->holders()->size() == 0)
@@ -84,7 +84,7 @@ LockReply show_lock(Asking& asking, Suspend s, const Lock& lock) {
   return {.type = LockType::kGot,
           .token = holder.token(),
           .owner = std::string(view_of(holder.owner())),
-          .expires = asking.expiry(holder.left_ms())};
+          .expires = cluster.expiry(holder.left_ms())};
 }
 
 }  // namespace kahuna::gateway::compat

@@ -17,7 +17,7 @@ namespace kahuna::gateway::compat {
 
 struct Backend {
   Backend(Host& host, Fibers& fibers, node::Service& service) : cluster(host, fibers, service) {}
-  Asking cluster;
+  Cluster cluster;
   Relay sessions{cluster};
 };
 
@@ -181,9 +181,9 @@ class OperationTable final : public Operations,
     return entries;
   }
 
-  Entry read_one(Suspend s, const Read& read, bool only_asks) {
-    return read.within.session ? sessions_.read(s, read, only_asks)
-                               : read_key(cluster_, s, read, only_asks);
+  Entry read_one(Suspend s, const Read& read, bool exists_only) {
+    return read.within.session ? sessions_.read(s, read, exists_only)
+                               : read_key(cluster_, s, read, exists_only);
   }
   std::vector<Entry> set_all(Suspend s, const std::vector<Set>& all) {
     for (const Set& set : all)  // Kahuna for .NET writes none of them then
@@ -229,11 +229,11 @@ class OperationTable final : public Operations,
   }
   Entry get(Suspend s, const Read& read) override {
     return perform("get", on_key(s, kRead, read.key), read,
-                   [&](const Read& own) { return read_one(s, own, /*only_asks=*/false); });
+                   [&](const Read& own) { return read_one(s, own, /*exists_only=*/false); });
   }
   Entry exists(Suspend s, const Read& read) override {
     return perform("exists", on_key(s, kRead, read.key), read,
-                   [&](const Read& own) { return read_one(s, own, /*only_asks=*/true); });
+                   [&](const Read& own) { return read_one(s, own, /*exists_only=*/true); });
   }
   std::vector<Entry> set_many(Suspend s, const std::vector<Set>& all) override {
     return perform_all(s, "set-many", kWrite, all,
@@ -245,12 +245,12 @@ class OperationTable final : public Operations,
   }
   std::vector<Entry> get_many(Suspend s, const std::vector<Read>& all) override {
     return perform_all(s, "get-many", kRead, all, [&](const auto& own) {
-      return read_keys(cluster_, s, own, /*only_asks=*/false);
+      return read_keys(cluster_, s, own, /*exists_only=*/false);
     });
   }
   std::vector<Entry> exists_many(Suspend s, const std::vector<Read>& all) override {
     return perform_all(s, "exists-many", kRead, all, [&](const auto& own) {
-      return read_keys(cluster_, s, own, /*only_asks=*/true);
+      return read_keys(cluster_, s, own, /*exists_only=*/true);
     });
   }
 
@@ -350,9 +350,9 @@ class OperationTable final : public Operations,
     return perform("hold-release", on_prefix(s, kRead, ""),
                    [&] { return end_hold(cluster_, s, id); });
   }
-  HistoryReply hold_history(Suspend s, const HistoryWish& wish) override {
+  HistoryReply hold_history(Suspend s, const HistoryCommand& command) override {
     return perform("hold-history", on_prefix(s, kRead, ""),
-                   [&] { return compat::hold_history(cluster_, s, wish); });
+                   [&] { return compat::hold_history(cluster_, s, command); });
   }
 
   Floor floor(Suspend s) override {
@@ -402,7 +402,7 @@ class OperationTable final : public Operations,
 
  private:
   const std::shared_ptr<Backend> backend_;
-  Asking& cluster_ = backend_->cluster;
+  Cluster& cluster_ = backend_->cluster;
   Relay& sessions_ = backend_->sessions;
   const std::shared_ptr<Metrics> metrics_;
   const std::shared_ptr<http::Admission> admission_;  // null: the node has no users

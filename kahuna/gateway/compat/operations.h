@@ -236,7 +236,7 @@ struct Floor {
   int32_t holds = 0;
 };
 
-struct HistoryWish;  // history.h
+struct HistoryCommand;  // history.h
 struct HistoryReply;
 struct Routing;  // routing.h
 
@@ -292,7 +292,7 @@ class Operations {
   virtual Hold renew_hold(Suspend s, const std::string& id, int64_t lease_ms) = 0;
   virtual Hold release_hold(Suspend s, const std::string& id) = 0;
   virtual Floor floor(Suspend s) = 0;
-  virtual HistoryReply hold_history(Suspend s, const HistoryWish& wish) = 0;
+  virtual HistoryReply hold_history(Suspend s, const HistoryCommand& command) = 0;
 
   // Where the keys of that space lie; "": of none.
   virtual Routing find_routing(const std::string& space) = 0;

@@ -16,30 +16,31 @@ namespace {
 constexpr uint8_t kUnlock = 50;  // kahuna/partition/kinds.cc
 
 // Those in the anchor's partition. Its other locks end with their time.
-void free_locks(Suspend s, SessionAsks& asks, const Moment& session, const std::string& anchor) {
+void free_locks(Suspend s, SessionClient& client, const Moment& session,
+                const std::string& anchor) {
   txn::Request request{.kind = kUnlock, .writes = true, .key = anchor};
   request.body = make_body([&](auto& builder) {
     const auto position = bytes_in(builder, partition::position_of(anchor));
     return txn::CreateLock(builder, number_of(session), 0, position);
   });
   (void)await<Result<txn::Reply>>(
-      s, [&](auto done) { asks.ask(std::move(request), std::move(done)); });
+      s, [&](auto done) { client.ask(std::move(request), std::move(done)); });
 }
 
 }  // namespace
 
-End end_orphan(Asking& asking, Suspend s, const Within& session, const std::string& anchor) {
-  SessionAsks asks(asking, operation_of(session.session, session.coordinator_key),
-                   /*ephemeral=*/false);
-  txn::Attempt last_word(asks, {.one_partition = true});
-  const auto said =
-      last_word.commit(s, {.anchor = anchor, .note = std::string(kGivenUp), .is_last_word = true});
-  free_locks(s, asks, session.session, anchor);
-  if (!said) return {.type = Type::kErrored, .anchor = anchor};
-  const bool is_committed = *said && (*said)->note != kGivenUp;
+End end_orphan(Cluster& cluster, Suspend s, const Within& session, const std::string& anchor) {
+  SessionClient client(cluster, operation_of(session.session, session.coordinator_key),
+                       /*ephemeral=*/false);
+  txn::Attempt fence(client, {.one_partition = true});
+  const auto outcome =
+      fence.commit(s, {.anchor = anchor, .note = std::string(kGivenUp), .is_last_word = true});
+  free_locks(s, client, session.session, anchor);
+  if (!outcome) return {.type = Type::kErrored, .anchor = anchor};
+  const bool is_committed = *outcome && (*outcome)->note != kGivenUp;
   return {.type = is_committed ? Type::kCommitted : Type::kAborted,
           .anchor = anchor,
-          .committed = is_committed ? moment_of((*said)->version) : Moment()};
+          .committed = is_committed ? moment_of((*outcome)->version) : Moment()};
 }
 
 }  // namespace kahuna::gateway::compat

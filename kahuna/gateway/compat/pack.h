@@ -87,19 +87,19 @@ class Packer {
   void add(const auto& value) { fields(*this, value); }
 };
 
-// When bytes are missing, `is_sound` becomes false, and the values that follow stay as they are.
+// When bytes are missing, `is_valid` becomes false, and the values that follow stay as they are.
 class Unpacker {
  public:
   explicit Unpacker(std::string_view bytes) : left_(bytes) {}
   void operator()(auto&... values) { (take(values), ...); }
-  bool is_sound = true;
+  bool is_valid = true;
 
  private:
   template <Number T>
   void take(T& value) {
     uint64_t number = 0;
-    is_sound = is_sound && left_.size() >= sizeof number;
-    if (!is_sound) return;
+    is_valid = is_valid && left_.size() >= sizeof number;
+    if (!is_valid) return;
     std::memcpy(&number, left_.data(), sizeof number);
     left_.remove_prefix(sizeof number);
     value = static_cast<T>(number);
@@ -108,8 +108,8 @@ class Unpacker {
   size_t take_size() {
     size_t size = 0;
     take(size);
-    is_sound = is_sound && size <= left_.size();
-    return is_sound ? size : 0;
+    is_valid = is_valid && size <= left_.size();
+    return is_valid ? size : 0;
   }
   void take(std::string& text) {
     const size_t size = take_size();
@@ -124,7 +124,7 @@ class Unpacker {
   }
   template <class T>
   void take(std::vector<T>& values) {
-    for (size_t left = take_size(); left > 0 && is_sound; --left) take(values.emplace_back());
+    for (size_t left = take_size(); left > 0 && is_valid; --left) take(values.emplace_back());
   }
   void take(auto& value) { fields(*this, value); }
 

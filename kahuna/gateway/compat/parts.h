@@ -10,46 +10,46 @@
 
 namespace kahuna::gateway::compat {
 
-Entry set_key(Asking& asking, Suspend s, const Set& set);
-Entry read_key(Asking& asking, Suspend s, const Read& read, bool only_asks);
-std::vector<Entry> set_keys(Asking& asking, Suspend s, const std::vector<Set>& all);
-std::vector<Entry> remove_keys(Asking& asking, Suspend s, const std::vector<Key>& all);
-// `only_asks`: whether they exist.
-std::vector<Entry> read_keys(Asking& asking, Suspend s, const std::vector<Read>& all,
-                             bool only_asks);
-Entry extend_key(Asking& asking, Suspend s, const Key& key, int64_t expires_ms);
+Entry set_key(Cluster& cluster, Suspend s, const Set& set);
+Entry read_key(Cluster& cluster, Suspend s, const Read& read, bool exists_only);
+std::vector<Entry> set_keys(Cluster& cluster, Suspend s, const std::vector<Set>& all);
+std::vector<Entry> remove_keys(Cluster& cluster, Suspend s, const std::vector<Key>& all);
+// `exists_only`: whether they exist.
+std::vector<Entry> read_keys(Cluster& cluster, Suspend s, const std::vector<Read>& all,
+                             bool exists_only);
+Entry extend_key(Cluster& cluster, Suspend s, const Key& key, int64_t expires_ms);
 
-Entry listed_entry(const Asking& asking, txn::Item item, bool ephemeral);
-Page list_bucket(Asking& asking, Suspend s, const Read& bucket);
-Page list_range(Asking& asking, Suspend s, const Range& range);
-Page list_prefix(Asking& asking, Suspend s, const Read& prefix);
+Entry listed_entry(const Cluster& cluster, txn::Item item, bool ephemeral);
+Page list_bucket(Cluster& cluster, Suspend s, const Read& bucket);
+Page list_range(Cluster& cluster, Suspend s, const Range& range);
+Page list_prefix(Cluster& cluster, Suspend s, const Read& prefix);
 
-LockReply acquire_lock(Asking& asking, Suspend s, const Lock& lock);
-LockReply renew_lock(Asking& asking, Suspend s, const Lock& lock);
-LockReply release_lock(Asking& asking, Suspend s, const Lock& lock);
-LockReply show_lock(Asking& asking, Suspend s, const Lock& lock);
+LockReply acquire_lock(Cluster& cluster, Suspend s, const Lock& lock);
+LockReply renew_lock(Cluster& cluster, Suspend s, const Lock& lock);
+LockReply release_lock(Cluster& cluster, Suspend s, const Lock& lock);
+LockReply show_lock(Cluster& cluster, Suspend s, const Lock& lock);
 
 // Without the blanks around it.
 std::string sequence_name(const std::string& name);
-SequenceReply make_sequence(Asking& asking, Suspend s, const Sequence& sequence);
-SequenceReply alter_sequence(Asking& asking, Suspend s, const SequenceChange& change);
-SequenceReply show_sequence(Asking& asking, Suspend s, const std::string& name);
-SequenceReply drop_sequence(Asking& asking, Suspend s, const std::string& name);
-SequenceReply take_values(Asking& asking, Suspend s, const std::string& name, int32_t count,
+SequenceReply make_sequence(Cluster& cluster, Suspend s, const Sequence& sequence);
+SequenceReply alter_sequence(Cluster& cluster, Suspend s, const SequenceChange& change);
+SequenceReply show_sequence(Cluster& cluster, Suspend s, const std::string& name);
+SequenceReply drop_sequence(Cluster& cluster, Suspend s, const std::string& name);
+SequenceReply take_values(Cluster& cluster, Suspend s, const std::string& name, int32_t count,
                           const std::string& idempotency);
 
-ScriptReply run_script(Asking& asking, Suspend s, const Script& script);
+ScriptReply run_script(Cluster& cluster, Suspend s, const Script& script);
 
-Hold begin_hold(Asking& asking, Suspend s, const std::string& holder, const Moment& at,
+Hold begin_hold(Cluster& cluster, Suspend s, const std::string& holder, const Moment& at,
                 int64_t lease_ms);
-Hold renew_hold(Asking& asking, Suspend s, const std::string& id, int64_t lease_ms);
-Hold end_hold(Asking& asking, Suspend s, const std::string& id);
-Floor find_floor(Asking& asking, Suspend s);
+Hold renew_hold(Cluster& cluster, Suspend s, const std::string& id, int64_t lease_ms);
+Hold end_hold(Cluster& cluster, Suspend s, const std::string& id);
+Floor find_floor(Cluster& cluster, Suspend s);
 // A hold of the cluster under a name (kahuna/node/clock/horizon.h). `lease_ms` 0: no longer; `renews`: only if it is held.
 node::Request hold_request(const std::string& name, const Moment& at, int64_t lease_ms,
                            bool renews = false);
 // The names of all holds that begin so.
-Result<std::vector<std::string>> list_holds(Asking& asking, Suspend s, std::string_view prefix);
+Result<std::vector<std::string>> list_holds(Cluster& cluster, Suspend s, std::string_view prefix);
 
 // Of a bucket as the first Kahuna names it, with or without its last '/'.
 inline std::string bucket_of(std::string prefix) {

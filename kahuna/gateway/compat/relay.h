@@ -12,7 +12,7 @@ namespace kahuna::gateway::compat {
 
 class Relay {
  public:
-  explicit Relay(Asking& asking);
+  explicit Relay(Cluster& cluster);
   ~Relay();
   Relay(const Relay&) = delete;
 
@@ -26,20 +26,20 @@ class Relay {
   Entry set(Suspend s, const Set& set);
   Entry extend(Suspend s, const Key& key, int64_t expires_ms);
   std::vector<Entry> remove(Suspend s, const std::vector<Key>& all);
-  Entry read(Suspend s, const Read& read, bool only_asks);
+  Entry read(Suspend s, const Read& read, bool exists_only);
   Page bucket(Suspend s, const Read& bucket);
   Page range(Suspend s, const Range& range);
 
  private:
-  template <class Ask>
-  typename Ask::Reply carry_out(Suspend s, const Ask& ask);
+  template <class Call>
+  typename Call::Reply execute(Suspend s, const Call& call);
   // If the session's node does not know its end, the anchor does.
-  End settled(Suspend s, const Within& within, const std::string& anchor, End end);
+  End resolve_outcome(Suspend s, const Within& within, const std::string& anchor, End end);
   node::Response send(Suspend s, int32_t number, std::string bytes);
   // Another node's.
-  std::string answer(Suspend s, std::string_view bytes);
+  std::string serve(Suspend s, std::string_view bytes);
 
-  Asking& asking_;
+  Cluster& cluster_;
   Sessions sessions_;
   std::vector<uint64_t> nodes_;  // of the cluster, as far as this one has asked
 };

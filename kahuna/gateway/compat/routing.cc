@@ -19,9 +19,9 @@ std::string key_at(const std::string& position) {
 
 }  // namespace
 
-Routing route_space(Asking& asking, const std::string& space) {
+Routing route_space(Cluster& cluster, const std::string& space) {
   Routing routing;
-  const partition::Map* map = asking.service.map();
+  const partition::Map* map = cluster.service.map();
   if (!map) return routing;
   const partition::PositionRange keys = partition::positions_of_space(bucket_of(space));
   Hash128 hash;
@@ -31,7 +31,7 @@ Routing route_space(Asking& asking, const std::string& space) {
     hash.add(each.id.value());
     hash.add(each.generation);
     hash.add(as_bytes(each.start));
-    const auto route = asking.service.route_of(each.id);
+    const auto route = cluster.service.route_of(each.id);
     routing.leaders.push_back({.partition = id, .endpoint = route ? route->address : ""});
     const bool has_keys = each.start < keys.end && (each.end.empty() || each.end > keys.start);
     if (space.empty() || !has_keys) continue;

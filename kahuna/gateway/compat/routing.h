@@ -29,6 +29,6 @@ struct Routing {
   std::vector<Leader> leaders;
 };
 
-Routing route_space(Asking& asking, const std::string& space);
+Routing route_space(Cluster& cluster, const std::string& space);
 
 }  // namespace kahuna::gateway::compat

@@ -11,7 +11,7 @@ namespace {
 // After a conflict the script is run again for so long, and this often: clients want to hear of it soon.
 constexpr Duration kAgainFor = Duration::millis(150), kPause = Duration::millis(10);
 
-ScriptReply reply_of(const Asking& asking, const scripts::Ran& ran) {
+ScriptReply reply_of(const Cluster& cluster, const scripts::Ran& ran) {
   ScriptReply reply{.type = Type(ran.kind()), .reason = std::string(view_of(ran.reason()))};
   for (const scripts::Value* value : all(ran.values())) {
     Entry entry{.key = std::string(view_of(value->key())),
@@ -21,7 +21,7 @@ ScriptReply reply_of(const Asking& asking, const scripts::Ran& ran) {
                 .modified = {.ms = static_cast<int64_t>(value->modified_ms())}};
     if (value->has_value()) entry.value = view_of(value->value());
     // A key that the script has written itself changes now.
-    if (value->key() && entry.value && !entry.modified) entry.modified = asking.in_ms(0);
+    if (value->key() && entry.value && !entry.modified) entry.modified = cluster.in_ms(0);
     reply.items.push_back(std::move(entry));
     reply.computed.push_back(!value->key());
   }
@@ -30,7 +30,7 @@ ScriptReply reply_of(const Asking& asking, const scripts::Ran& ran) {
 
 }  // namespace
 
-ScriptReply run_script(Asking& asking, Suspend s, const Script& script) {
+ScriptReply run_script(Cluster& cluster, Suspend s, const Script& script) {
   if (!script.text) return {.type = Type::kInvalidInput, .reason = "the script is missing"};
   const std::string body = make_body([&](auto& builder) {
     std::vector<flatbuffers::Offset<scripts::Parameter>> parameters;
@@ -44,7 +44,7 @@ ScriptReply run_script(Asking& asking, Suspend s, const Script& script) {
     return scripts::CreateRun(builder, text, 0, builder.CreateVector(parameters),
                               /*only_compiles=*/false, /*impatient=*/true);
   });
-  Clock& clock = *asking.host.clock;
+  Clock& clock = *cluster.host.clock;
   const Time last = clock.now() + kAgainFor;
   for (Timestamp age;;) {
     node::Request request;
@@ -52,7 +52,7 @@ ScriptReply run_script(Asking& asking, Suspend s, const Script& script) {
     request.command.body = body;
     request.age = age;
     request.caller = script.caller;
-    const node::Response response = asking.ask(s, std::move(request));
+    const node::Response response = cluster.ask(s, std::move(request));
     if (const ErrorCode code = response.error.code;
         code == ErrorCode::kDenied || code == ErrorCode::kUnauthenticated)
       return {
@@ -64,7 +64,7 @@ ScriptReply run_script(Asking& asking, Suspend s, const Script& script) {
     }
     const auto ran = Body<scripts::Ran>::read(response.body);
     if (!ran) return {.type = Type::kErrored, .reason = "a node's answer is not understood"};
-    if (!(*ran)->conflict() || clock.now() + kPause > last) return reply_of(asking, **ran);
+    if (!(*ran)->conflict() || clock.now() + kPause > last) return reply_of(cluster, **ran);
     age = Timestamp((*ran)->age());
     s.sleep_until(clock.now() + kPause);
   }

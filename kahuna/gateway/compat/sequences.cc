@@ -57,7 +57,7 @@ SequenceReply shown(const std::string& name, const partition::SequenceState& sta
   return {.sequence = std::move(sequence), .revision = response.revision.value()};
 }
 
-bool is_sound(const SequenceChange& change) {
+bool is_valid(const SequenceChange& change) {
   return is_name(sequence_name(change.name)) && change.increment.value_or(1) > 0 &&
          change.block_size.value_or(1) > 0 && !(change.max && change.removes_max) &&
          !(change.block_size && change.removes_block_size);
@@ -85,7 +85,7 @@ std::string sequence_name(const std::string& name) {
   return name.substr(begin, name.find_last_not_of(kBlanks) - begin + 1);
 }
 
-SequenceReply make_sequence(Asking& asking, Suspend s, const Sequence& sequence) {
+SequenceReply make_sequence(Cluster& cluster, Suspend s, const Sequence& sequence) {
   const std::string name = sequence_name(sequence.name);
   const int64_t max = sequence.max.value_or(kMost);
   if (!is_name(name) || sequence.increment <= 0 || max < sequence.initial)
@@ -98,19 +98,19 @@ SequenceReply make_sequence(Asking& asking, Suspend s, const Sequence& sequence)
                                  .next = sequence.initial + (has_values ? sequence.increment : 0)};
   node::Request request = request_of(kCreate, name);
   request.command.body = partition::write_sequence(state);
-  const node::Response response = asking.ask(s, std::move(request));
+  const node::Response response = cluster.ask(s, std::move(request));
   if (!response.ok()) return {.type = type_of_sequence(response.error)};
   if (response.answer != Answer::kDone)
     return {.type = SequenceType::kAlreadyExists, .revision = -1};
   // A sequence always has a next value: this one's is taken, and nobody gets it.
-  if (!has_values) (void)take_values(asking, s, name, 1, {});
+  if (!has_values) (void)take_values(cluster, s, name, 1, {});
   return {.revision = response.revision.value()};
 }
 
-SequenceReply show_sequence(Asking& asking, Suspend s, const std::string& given) {
+SequenceReply show_sequence(Cluster& cluster, Suspend s, const std::string& given) {
   const std::string name = sequence_name(given);
   if (!is_name(name)) return {.type = SequenceType::kInvalidInput};
-  const node::Response response = asking.ask(s, request_of(partition::kSequenceGet, name));
+  const node::Response response = cluster.ask(s, request_of(partition::kSequenceGet, name));
   if (!response.ok()) return {.type = type_of_sequence(response.error)};
   const auto state = partition::read_sequence(response.value);
   if (response.answer != Answer::kFound || !state)
@@ -118,11 +118,11 @@ SequenceReply show_sequence(Asking& asking, Suspend s, const std::string& given)
   return shown(name, *state, response);
 }
 
-SequenceReply alter_sequence(Asking& asking, Suspend s, const SequenceChange& change) {
-  if (!is_sound(change)) return {.type = SequenceType::kInvalidInput, .revision = -1};
+SequenceReply alter_sequence(Cluster& cluster, Suspend s, const SequenceChange& change) {
+  if (!is_valid(change)) return {.type = SequenceType::kInvalidInput, .revision = -1};
   const std::string name = sequence_name(change.name);
   for (int attempt = 0; attempt < kAttemptsMax; ++attempt) {
-    const node::Response found = asking.ask(s, request_of(partition::kSequenceGet, name));
+    const node::Response found = cluster.ask(s, request_of(partition::kSequenceGet, name));
     if (!found.ok()) return {.type = type_of_sequence(found.error)};
     const auto before = partition::read_sequence(found.value);
     if (found.answer != Answer::kFound || !before)
@@ -134,31 +134,31 @@ SequenceReply alter_sequence(Asking& asking, Suspend s, const SequenceChange& ch
       return sequences::CreateAlter(builder, state->increment, state->min, state->max, {}, {},
                                     state->next, state->exhausted, found.revision.value());
     });
-    const node::Response response = asking.ask(s, std::move(request));
+    const node::Response response = cluster.ask(s, std::move(request));
     if (!response.ok()) return {.type = type_of_sequence(response.error)};
     if (response.answer == Answer::kDone) return shown(name, *state, response);
   }
   return {.type = SequenceType::kRetry};
 }
 
-SequenceReply drop_sequence(Asking& asking, Suspend s, const std::string& given) {
+SequenceReply drop_sequence(Cluster& cluster, Suspend s, const std::string& given) {
   const std::string name = sequence_name(given);
   if (!is_name(name)) return {.type = SequenceType::kInvalidInput};
-  const node::Response response = asking.ask(s, request_of(kDelete, name));
+  const node::Response response = cluster.ask(s, request_of(kDelete, name));
   if (!response.ok()) return {.type = type_of_sequence(response.error)};
   return {.type =
               response.answer == Answer::kDone ? SequenceType::kSuccess : SequenceType::kNotFound};
 }
 
-SequenceReply take_values(Asking& asking, Suspend s, const std::string& given, int32_t count,
+SequenceReply take_values(Cluster& cluster, Suspend s, const std::string& given, int32_t count,
                           const std::string& idempotency) {
   const std::string name = sequence_name(given);
   if (!is_name(name) || count <= 0) return {.type = SequenceType::kInvalidInput};
-  const std::string word = sequence_name(idempotency);
+  const std::string idempotency_key = sequence_name(idempotency);
   node::Request request = request_of(partition::kSequenceNext, name);
-  request.command.body =
-      partition::write_next({.count = static_cast<uint64_t>(count), .idempotency = word});
-  const node::Response response = asking.ask(s, std::move(request));
+  request.command.body = partition::write_next(
+      {.count = static_cast<uint64_t>(count), .idempotency = idempotency_key});
+  const node::Response response = cluster.ask(s, std::move(request));
   if (!response.ok()) {
     // The texts of kahuna/partition/commands/sequences.cc.
     if (response.error.text.find("no more values") != std::string::npos)

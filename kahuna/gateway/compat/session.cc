@@ -27,27 +27,28 @@ std::string bucket_in(const std::string& key) {
 
 }  // namespace
 
-Session::Session(Asking& asking, FailedReaders& failed_readers, const Moment& id,
+Session::Session(Cluster& cluster, FailedReaders& failed_readers, const Moment& id,
                  const Begin& begin, Duration timeout, Duration lasts, MemoryCharge charge)
-    : until(asking.host.clock->now() + lasts),
-      asking_(asking),
+    : until(cluster.host.clock->now() + lasts),
+      cluster_(cluster),
       failed_readers_(failed_readers),
       options_(begin),
       number_(number_of(id)),
-      locks_until_(asking.host.clock->now() + timeout),
+      locks_until_(cluster.host.clock->now() + timeout),
       charge_(std::make_shared<MemoryCharge>(std::move(charge))),
-      durable_asks_(asking, operation_of(id, begin.coordinator_key), /*ephemeral=*/false, until),
-      ephemeral_asks_(asking, operation_of(id, begin.coordinator_key), /*ephemeral=*/true, until),
-      durable_(std::in_place, durable_asks_, kOneAttempt) {
-  durable_asks_.charge = ephemeral_asks_.charge = charge_;
+      durable_client_(cluster, operation_of(id, begin.coordinator_key), /*ephemeral=*/false, until),
+      ephemeral_client_(cluster, operation_of(id, begin.coordinator_key), /*ephemeral=*/true,
+                        until),
+      durable_(std::in_place, durable_client_, kOneAttempt) {
+  durable_client_.charge = ephemeral_client_.charge = charge_;
 }
 
-template <class Key, class Answer, class Ask>
+template <class Key, class Answer, class Fetch>
 Result<Answer> Session::repeatable(bool ephemeral, std::map<Key, Answer>& first, const Key& key,
-                                   Ask ask) {
-  if (!ephemeral || !options_.is_optimistic) return ask();
+                                   Fetch fetch) {
+  if (!ephemeral || !options_.is_optimistic) return fetch();
   if (const auto known = first.find(key); known != first.end()) return known->second;
-  Result<Answer> answer = ask();
+  Result<Answer> answer = fetch();
   if (answer) first.emplace(key, *answer);
   return answer;
 }
@@ -58,12 +59,12 @@ txn::Attempt& Session::attempt_for(const Name& name) {
     if (!first_read_.empty()) return *durable_;
     first_read_ = key;
     if (locked_.empty())
-      durable_.emplace(durable_asks_, kOneAttempt, Timestamp(),
-                       failed_readers_.find(user(), key, asking_.host.clock->now()));
+      durable_.emplace(durable_client_, kOneAttempt, Timestamp(),
+                       failed_readers_.find(user(), key, cluster_.host.clock->now()));
     return *durable_;
   }
   return ephemeral_
-      .try_emplace(bucket_in(key), ephemeral_asks_,
+      .try_emplace(bucket_in(key), ephemeral_client_,
                    txn::TransactionOptions{.one_partition = true, .checks_at_commit = true})
       .first->second;
 }
@@ -75,7 +76,7 @@ Type Session::type_of_failure(const Error& error, const Name& name) {
 
 // --- keys ---
 
-Result<Entry> Session::look(Suspend s, const Name& name) {
+Result<Entry> Session::lookup(Suspend s, const Name& name) {
   if (const auto own = writes_.find(name); own != writes_.end()) return own->second.shown;
   auto seen = repeatable(name.first, first_reads_, name.second,
                          [&] { return attempt_for(name).look(s, name.second); });
@@ -86,7 +87,7 @@ Result<Entry> Session::look(Suspend s, const Name& name) {
   entry.type = Type::kGot;
   entry.value = std::move(seen->value.value);
   entry.modified = moment_of(seen->value.version);
-  entry.expires = asking_.expiry(static_cast<uint64_t>(seen->ttl.millis()));
+  entry.expires = cluster_.expiry(static_cast<uint64_t>(seen->ttl.millis()));
   return entry;
 }
 
@@ -115,7 +116,7 @@ Entry Session::set(Suspend s, const Set& set) {
     return reply;
   reply.type = Type::kRetry;
   if (!may_write(s, name)) return reply;
-  const auto found = look(s, name);
+  const auto found = lookup(s, name);
   if (!found) {
     reply.type = type_of_failure(found.error(), name);
     return reply;
@@ -130,11 +131,11 @@ Entry Session::set(Suspend s, const Set& set) {
   const auto own = writes_.find(name);
   if (own == writes_.end() || own->second.what == Write::What::kExtend) ++reply.revision;
   reply.type = Type::kSet;
-  reply.modified = asking_.in_ms(0);
+  reply.modified = cluster_.in_ms(0);
   Write write{.value = *set.value, .ttl_ms = set.expires_ms, .shown = reply};
   write.shown.type = Type::kGot;
   write.shown.value = set.value;
-  write.shown.expires = asking_.expiry(static_cast<uint64_t>(set.expires_ms));
+  write.shown.expires = cluster_.expiry(static_cast<uint64_t>(set.expires_ms));
   writes_.insert_or_assign(name, std::move(write));
   if (!set.ephemeral && anchor_.empty()) anchor_ = set.key;
   return reply;
@@ -146,7 +147,7 @@ Entry Session::extend(Suspend s, const Key& key, int64_t expires_ms) {
   if (expires_ms <= 0 || options_.at || !partition::validate_key(key.key)) return reply;
   reply.type = Type::kRetry;
   if (!may_write(s, name)) return reply;
-  const auto found = look(s, name);
+  const auto found = lookup(s, name);
   reply.type = found ? Type::kDoesNotExist : type_of_failure(found.error(), name);
   if (!found || found->type != Type::kGot) return reply;
   Write write{.what = Write::What::kExtend, .shown = *found};
@@ -154,12 +155,12 @@ Entry Session::extend(Suspend s, const Key& key, int64_t expires_ms) {
   if (const auto refusal = reserve(name, write.value.size()))
     return {.key = key.key, .type = *refusal, .ephemeral = key.ephemeral};
   write.ttl_ms = expires_ms;
-  write.shown.expires = asking_.in_ms(expires_ms);
+  write.shown.expires = cluster_.in_ms(expires_ms);
   writes_.insert_or_assign(name, std::move(write));
   if (!key.ephemeral && anchor_.empty()) anchor_ = key.key;
   reply.type = Type::kExtended;
   reply.revision = found->revision;
-  reply.modified = asking_.in_ms(0);
+  reply.modified = cluster_.in_ms(0);
   return reply;
 }
 
@@ -169,7 +170,7 @@ Entry Session::remove(Suspend s, const Key& key) {
   if (options_.at || !partition::validate_key(key.key)) return reply;
   reply.type = Type::kRetry;
   if (!may_write(s, name)) return reply;
-  const auto found = look(s, name);
+  const auto found = lookup(s, name);
   reply.type = found ? Type::kDoesNotExist : type_of_failure(found.error(), name);
   if (found) reply.revision = std::max<int64_t>(found->revision, 0);
   if (!found || found->type != Type::kGot) return reply;
@@ -178,7 +179,7 @@ Entry Session::remove(Suspend s, const Key& key) {
   const auto own = writes_.find(name);
   if (own == writes_.end() || own->second.what == Write::What::kExtend) ++reply.revision;
   reply.type = Type::kDeleted;
-  reply.modified = asking_.in_ms(0);
+  reply.modified = cluster_.in_ms(0);
   Write write{.what = Write::What::kDelete, .shown = reply};
   write.shown.type = Type::kDoesNotExist;
   writes_.insert_or_assign(name, std::move(write));
@@ -186,23 +187,23 @@ Entry Session::remove(Suspend s, const Key& key) {
   return reply;
 }
 
-Entry Session::read(Suspend s, const Read& read, bool only_asks) {
+Entry Session::read(Suspend s, const Read& read, bool exists_only) {
   if (options_.at || read.revision >= 0) {
     Read past = read;
     if (!past.at) past.at = options_.at;
-    return std::move(read_keys(asking_, s, {past}, only_asks)[0]);
+    return std::move(read_keys(cluster_, s, {past}, exists_only)[0]);
   }
   const Name name{read.ephemeral, read.key};
   Entry entry{.key = read.key, .type = Type::kInvalidInput, .ephemeral = read.ephemeral};
   if (!partition::validate_key(read.key)) return entry;
-  auto found = look(s, name);
+  auto found = lookup(s, name);
   if (!found) {
     entry.type = type_of_failure(found.error(), name);
     return entry;
   }
   entry.type = Type::kDoesNotExist;
   if (found->type != Type::kGot) return entry;
-  if (only_asks) {
+  if (exists_only) {
     found->type = Type::kExists;
     found->value.reset();
   }
@@ -223,7 +224,7 @@ Result<std::map<std::string, Entry>> Session::scan(Suspend s, const std::string&
   std::map<std::string, Entry> found;
   for (txn::Item& item : *items) {
     std::string key = item.key;
-    found.emplace(std::move(key), listed_entry(asking_, std::move(item), ephemeral));
+    found.emplace(std::move(key), listed_entry(cluster_, std::move(item), ephemeral));
   }
   for (const auto& [name, write] : writes_) {
     const auto& [is_ephemeral, key] = name;
@@ -240,7 +241,7 @@ Page Session::bucket(Suspend s, const Read& bucket) {
   if (options_.at) {
     Read past = bucket;
     past.at = options_.at;
-    return list_bucket(asking_, s, past);
+    return list_bucket(cluster_, s, past);
   }
   const std::string name = bucket_of(bucket.key);
   if (name.empty()) return {.type = Type::kInvalidInput};
@@ -255,7 +256,7 @@ Page Session::range(Suspend s, const Range& range) {
   if (options_.at) {
     Range past = range;
     past.at = options_.at;
-    return list_range(asking_, s, past);
+    return list_range(cluster_, s, past);
   }
   const std::string bucket = bucket_of(range.bounds.prefix);
   if (bucket.empty() || range.limit < 0) return {.type = Type::kInvalidInput};

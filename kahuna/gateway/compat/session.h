@@ -24,13 +24,13 @@ namespace kahuna::gateway::compat {
 class Session {
  public:
   // `timeout`: of its locks; `lasts`: of itself.
-  Session(Asking& asking, FailedReaders& failed_readers, const Moment& id, const Begin& begin,
+  Session(Cluster& cluster, FailedReaders& failed_readers, const Moment& id, const Begin& begin,
           Duration timeout, Duration lasts, MemoryCharge charge);
 
   Entry set(Suspend s, const Set& set);
   Entry extend(Suspend s, const Key& key, int64_t expires_ms);
   Entry remove(Suspend s, const Key& key);
-  Entry read(Suspend s, const Read& read, bool only_asks);
+  Entry read(Suspend s, const Read& read, bool exists_only);
   Page bucket(Suspend s, const Read& bucket);
   Page range(Suspend s, const Range& range);
   Held lock(Suspend s, const LockKeys& lock);
@@ -75,9 +75,10 @@ class Session {
   };
   static std::optional<Area> area_of(const LockKeys& lock);
   txn::Attempt& attempt_for(const Name& name);
-  template <class Key, class Answer, class Ask>
-  Result<Answer> repeatable(bool ephemeral, std::map<Key, Answer>& first, const Key& key, Ask ask);
-  Result<Entry> look(Suspend s, const Name& name);
+  template <class Key, class Answer, class Fetch>
+  Result<Answer> repeatable(bool ephemeral, std::map<Key, Answer>& first, const Key& key,
+                            Fetch fetch);
+  Result<Entry> lookup(Suspend s, const Name& name);
   // Charges for a write of that key and value. Returns its refusal, if it has one.
   std::optional<Type> reserve(const Name& name, size_t value_bytes);
   // Whether nobody else has locked it.
@@ -91,10 +92,10 @@ class Session {
   void forget();
   Type type_of_failure(const Error& error, const Name& name);
   static void put(txn::Attempt& attempt, const std::string& key, const Write& write);
-  End settle(Suspend s, const std::string& anchor);
+  End try_commit(Suspend s, const std::string& anchor);
   void write_behind(Suspend s);
 
-  Asking& asking_;
+  Cluster& cluster_;
   FailedReaders& failed_readers_;
   const Begin options_;
   const uint64_t number_;  // of its locks
@@ -102,7 +103,7 @@ class Session {
   const std::shared_ptr<MemoryCharge> charge_;
   size_t durable_bytes_ = 0;   // of the keys and values in writes_
   bool is_too_large_ = false;  // a write was refused for its size, so the others must not commit
-  SessionAsks durable_asks_, ephemeral_asks_;
+  SessionClient durable_client_, ephemeral_client_;
   std::optional<txn::Attempt> durable_;            // none after the end
   std::map<std::string, txn::Attempt> ephemeral_;  // by bucket
   std::map<Name, Write> writes_;

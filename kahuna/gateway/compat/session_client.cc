@@ -8,20 +8,20 @@
 
 namespace kahuna::gateway::compat {
 
-void SessionAsks::ask(txn::Request request, Callback<void(Result<txn::Reply>)> done) {
+void SessionClient::ask(txn::Request request, Callback<void(Result<txn::Reply>)> done) {
   const auto kind = partition::CommandKind(request.kind);
   // Nobody waits for a lock at the end either.
   if (kind == partition::kCommit && !passes_locks_) request.age = node::kImpatient;
-  Time deadline = asking_.deadline();
+  Time deadline = cluster_.deadline();
   if (kind != partition::kCommit && kind != partition::kTxnUnlock)
     deadline = std::min(deadline, until_);
-  node::RouterAsks asks(
-      asking_.router, random_, operation_, [this] { return asking_.next_operation(); },
-      asking_.service.heard().version, deadline, ephemeral_);
+  node::RouterAsks client(
+      cluster_.router, random_, operation_, [this] { return cluster_.next_operation(); },
+      cluster_.service.heard().version, deadline, ephemeral_);
   // The steps that end a transaction return no data, and a full budget must not hold them up.
   if (kind != partition::kCommit && kind != partition::kTxnUnlock && kind != partition::kTxnConfirm)
-    asks.charge = charge;
-  asks.ask(std::move(request), std::move(done));
+    client.charge = charge;
+  client.ask(std::move(request), std::move(done));
 }
 
 }  // namespace kahuna::gateway::compat

@@ -6,15 +6,15 @@
 
 namespace kahuna::gateway::compat {
 
-class SessionAsks final : public txn::Asks {
+class SessionClient final : public txn::Asks {
  public:
-  // `asking` outlives it. Only the commit and the release of locks go on after `until`.
-  SessionAsks(Asking& asking, OperationId operation, bool ephemeral, Time until = Time::max())
-      : asking_(asking),
+  // `cluster` outlives it. Only the commit and the release of locks go on after `until`.
+  SessionClient(Cluster& cluster, OperationId operation, bool ephemeral, Time until = Time::max())
+      : cluster_(cluster),
         operation_(operation),
         ephemeral_(ephemeral),
         until_(until),
-        random_(asking.host.random("session", operation.sequence)) {}
+        random_(cluster.host.random("session", operation.sequence)) {}
   void ask(txn::Request request, Callback<void(Result<txn::Reply>)> done) override;
   uint64_t draw() override { return random_.next(); }
   // Its commits are carried out whoever has locked their keys: only of ephemeral ones.
@@ -23,7 +23,7 @@ class SessionAsks final : public txn::Asks {
   std::shared_ptr<MemoryCharge> charge;  // for the data that is read; may be null
 
  private:
-  Asking& asking_;
+  Cluster& cluster_;
   const OperationId operation_;
   const bool ephemeral_;
   const Time until_;

@@ -25,7 +25,7 @@ bool Session::may_write(Suspend s, const Name& name) {
   std::string position = partition::position_of(key);
   if (is_ephemeral) position = node::TxnLocks::ephemeral_position(std::move(position));
   if (locked_.contains(position)) return true;
-  const int64_t left_ms = (locks_until_ - asking_.host.clock->now()).millis();
+  const int64_t left_ms = (locks_until_ - cluster_.host.clock->now()).millis();
   return lock_positions(s, key, std::move(position), {}, /*exclusive=*/true, left_ms).type ==
          Type::kLocked;
 }
@@ -65,13 +65,13 @@ Type Session::unlock(Suspend s, const LockKeys& lock) {
     return txn::CreateLock(builder, number_, 0, first, last, /*exclusive=*/false, /*firm=*/true);
   });
   const auto reply = await<Result<txn::Reply>>(
-      s, [&](auto done) { durable_asks_.ask(std::move(request), std::move(done)); });
+      s, [&](auto done) { durable_client_.ask(std::move(request), std::move(done)); });
   return reply ? Type::kUnlocked : type_of(reply.error(), /*writes=*/false);
 }
 
 Held Session::lock_positions(Suspend s, const std::string& key, std::string from, std::string to,
                              bool exclusive, int64_t lasts_ms) {
-  lasts_ms = std::min(lasts_ms, (locks_until_ - asking_.host.clock->now()).millis());
+  lasts_ms = std::min(lasts_ms, (locks_until_ - cluster_.host.clock->now()).millis());
   // Its time for locks is over; what it reads and writes is validated all the same.
   if (lasts_ms <= 0) return {};
   txn::Request request{.kind = kLock, .writes = true, .key = key};
@@ -81,7 +81,7 @@ Held Session::lock_positions(Suspend s, const std::string& key, std::string from
                            static_cast<uint64_t>(lasts_ms));
   });
   const auto reply = await<Result<txn::Reply>>(
-      s, [&](auto done) { durable_asks_.ask(std::move(request), std::move(done)); });
+      s, [&](auto done) { durable_client_.ask(std::move(request), std::move(done)); });
   if (!reply) return {.type = type_of(reply.error(), /*writes=*/false)};
   if (!reply->done) {
     const auto holder = Body<txn::Locked>::read(reply->body);
@@ -111,8 +111,8 @@ void Session::free_locks(Suspend s) {
       const auto behind = bytes_in(builder, partition::next_space_start(position));
       return txn::CreateLock(builder, number_, 0, first, behind);
     });
-    durable_asks_.ask(std::move(request),
-                      [pending](const Result<txn::Reply>&) { pending->done(); });
+    durable_client_.ask(std::move(request),
+                        [pending](const Result<txn::Reply>&) { pending->done(); });
   }
   pending->wait(s);
 }
@@ -130,7 +130,7 @@ void Session::forget() {
 }
 
 void Session::expire() {
-  if (end || turn.locked() || asking_.host.clock->now() < until) return;
+  if (end || turn.locked() || cluster_.host.clock->now() < until) return;
   end = End{.type = Type::kAborted, .anchor = anchor_};
   locked_.clear();  // they have ended with their time
   forget();
@@ -152,14 +152,14 @@ void Session::put(txn::Attempt& attempt, const std::string& key, const Write& wr
 }
 
 End Session::commit(Suspend s, const std::string& anchor) {
-  const End outcome = settle(s, anchor);
+  const End outcome = try_commit(s, anchor);
   end = outcome;
   free_locks(s);
   forget();
   return outcome;
 }
 
-End Session::settle(Suspend s, const std::string& anchor) {
+End Session::try_commit(Suspend s, const std::string& anchor) {
   if (!anchor.empty()) anchor_ = anchor;
   const auto outcome = [this](Type type, Timestamp version = {}) {
     return End{.type = type, .anchor = anchor_, .committed = moment_of(version)};
@@ -190,7 +190,7 @@ End Session::settle(Suspend s, const std::string& anchor) {
                                                                                  : Type::kAborted);
   }
   if (attempt.restart().failures > 0)
-    failed_readers_.add(user(), first_read_, attempt.restart(), asking_.host.clock->now());
+    failed_readers_.add(user(), first_read_, attempt.restart(), cluster_.host.clock->now());
   if (!*committed || (*committed)->note == kGivenUp) return outcome(Type::kAborted);
   if (!is_ephemeral && writes_ephemeral) write_behind(s);
   return outcome(Type::kCommitted, (*committed)->version);
@@ -210,9 +210,9 @@ void Session::write_behind(Suspend s) {
     if (write.first.first)
       buckets[std::string(partition::space_of(write.first.second))].push_back(&write);
   for (const auto& [bucket, its] : buckets) {
-    SessionAsks asks(asking_, asking_.next_operation(), /*ephemeral=*/true);
-    asks.pass_locks();
-    txn::Attempt attempt(asks, {.one_partition = true});
+    SessionClient client(cluster_, cluster_.next_operation(), /*ephemeral=*/true);
+    client.pass_locks();
+    txn::Attempt attempt(client, {.one_partition = true});
     for (const auto* write : its) put(attempt, write->first.second, write->second);
     (void)attempt.commit(s);
   }

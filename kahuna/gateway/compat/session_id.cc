@@ -8,27 +8,27 @@
 namespace kahuna::gateway::compat {
 namespace {
 
-constexpr int kNodeBits = 12, kCountBits = 10, kMantissaBits = 36, kBirthBits = 41;
+constexpr int kNodeBits = 12, kCountBits = 10, kMantissaBits = 36, kStartBits = 41;
 constexpr int kLowerBits = 32 - kCountBits;  // of the birth, in the counter
 
 constexpr uint64_t lowest(uint64_t number, int bits) {
   return number & ((uint64_t{1} << bits) - 1);
 }
 
-uint64_t pack(Watermark birth) {
-  const int width = static_cast<int>(std::bit_width(birth.value()));
+uint64_t pack(Watermark start) {
+  const int width = static_cast<int>(std::bit_width(start.value()));
   const int shift = std::max(width - kMantissaBits, 0);
-  return static_cast<uint64_t>(shift) << kMantissaBits | birth.value() >> shift;
+  return static_cast<uint64_t>(shift) << kMantissaBits | start.value() >> shift;
 }
 Watermark unpack(uint64_t packed) {
   return Watermark(lowest(packed, kMantissaBits) << (packed >> kMantissaBits));
 }
 
-uint64_t birth_in(const Moment& session) {
+uint64_t start_in(const Moment& session) {
   return static_cast<uint64_t>(static_cast<uint32_t>(session.node) >> kNodeBits) << kLowerBits |
          session.counter >> kCountBits;
 }
-Moment with_birth(Moment session, uint64_t packed) {
+Moment with_start(Moment session, uint64_t packed) {
   session.node |= static_cast<int32_t>(packed >> kLowerBits << kNodeBits);
   session.counter |= static_cast<uint32_t>(packed << kCountBits);
   return session;
@@ -37,7 +37,7 @@ Moment with_birth(Moment session, uint64_t packed) {
 }  // namespace
 
 Moment make_session_id(int32_t node, int64_t ms, uint32_t count, Watermark known) {
-  return with_birth({.node = node, .ms = ms, .counter = count}, pack(known));
+  return with_start({.node = node, .ms = ms, .counter = count}, pack(known));
 }
 
 int32_t node_of(const Moment& session) {
@@ -47,8 +47,8 @@ int32_t node_of(const Moment& session) {
 OperationId operation_of(const Moment& session, const std::string& coordinator_key) {
   // Clients choose a key for each session, so that no two are the same after a clock was set back. Never 0.
   const uint64_t key = hash64(as_bytes(coordinator_key)) | uint64_t{1} << 63;
-  const uint64_t packed = birth_in(session);
-  return {.client = key >> kBirthBits << kBirthBits | packed,
+  const uint64_t packed = start_in(session);
+  return {.client = key >> kStartBits << kStartBits | packed,
           .sequence = number_of(session),
           .birth = unpack(packed)};
 }
@@ -62,7 +62,7 @@ Moment session_of(uint64_t number, uint64_t client) {
   const Moment session{.node = static_cast<int32_t>(lowest(number, kNodeBits)),
                        .ms = static_cast<int64_t>(number >> (kCountBits + kNodeBits)),
                        .counter = static_cast<uint32_t>(lowest(number >> kNodeBits, kCountBits))};
-  return with_birth(session, lowest(client, kBirthBits));
+  return with_start(session, lowest(client, kStartBits));
 }
 
 }  // namespace kahuna::gateway::compat

@@ -35,7 +35,7 @@ class Sessions::Turn {
       : sessions_(sessions),
         id_(within.session),
         session_(session),
-        has_come_(session.turn.lock_until(s, sessions.asking_.deadline())) {}
+        has_come_(session.turn.lock_until(s, sessions.cluster_.deadline())) {}
   ~Turn() {
     // A node that ends destroys its frontends first, and then unwinds the fibers of relayed requests.
     if (std::uncaught_exceptions() > 0) return;
@@ -54,35 +54,35 @@ class Sessions::Turn {
   const bool has_come_;
 };
 
-Sessions::Sessions(Asking& asking)
-    : asking_(asking), sweep_(*asking.host.clock, [this] { expire_all(); }) {}
+Sessions::Sessions(Cluster& cluster)
+    : cluster_(cluster), sweep_(*cluster.host.clock, [this] { expire_all(); }) {}
 Sessions::~Sessions() = default;
 
 // --- the table ---
 
-std::vector<uint64_t> Sessions::ask_nodes(Suspend s) {
-  const node::NodeStatus status = asking_.status(s);
+std::vector<uint64_t> Sessions::node_ids(Suspend s) {
+  const node::NodeStatus status = cluster_.status(s);
   std::vector<uint64_t> nodes{status.node.value()};
   for (const auto& member : status.roster.members) nodes.push_back(member.node.value());
   return nodes;
 }
 
 int32_t Sessions::own_number(Suspend s) {
-  if (own_number_ == 0) own_number_ = number_of_node(ask_nodes(s)[0]);
+  if (own_number_ == 0) own_number_ = number_of_node(node_ids(s)[0]);
   return own_number_;
 }
 
 Moment Sessions::next_id() {
-  const int64_t ms = std::max(asking_.wall_ms(), last_.ms);
+  const int64_t ms = std::max(cluster_.wall_ms(), last_.ms);
   last_.counter = ms == last_.ms ? last_.counter + 1 : 1;
   last_.ms = ms;
   if (last_.counter > kSessionsAtOnceMax) last_ = {.ms = ms + 1, .counter = 1};
-  return make_session_id(own_number_, last_.ms, last_.counter, asking_.service.watermark());
+  return make_session_id(own_number_, last_.ms, last_.counter, cluster_.service.watermark());
 }
 
 void Sessions::note_end(const Moment& id, Session& session) {
   if (session.end && !std::exchange(session.is_noted, true))
-    ended_.emplace_back(key_of(id), asking_.host.clock->now());
+    ended_.emplace_back(key_of(id), cluster_.host.clock->now());
 }
 
 // Clients that are gone end nothing. Their locks have ended with their time.
@@ -96,7 +96,7 @@ void Sessions::expire_all() {
 }
 
 void Sessions::forget_old() {
-  const Time now = asking_.host.clock->now();
+  const Time now = cluster_.host.clock->now();
   if (sessions_.size() - ended_.size() >= kSessionsMax) expire_all();
   while (!ended_.empty() &&
          (ended_.size() > kEndedMax || ended_.front().second + kRemembered < now)) {
@@ -111,7 +111,7 @@ Sessions::Shared Sessions::find(const Within& within) const {
 }
 
 template <class Reply, class Work>
-Reply Sessions::carry_out(Suspend s, const Within& within, Work work) {
+Reply Sessions::execute(Suspend s, const Within& within, Work work) {
   const bool has_operation = within.operation_high != 0 || within.operation_low != 0;
   if (within.coordinator_key.empty() == has_operation) return Reply{.type = Type::kInvalidInput};
   const Shared session = find(within);
@@ -119,7 +119,7 @@ Reply Sessions::carry_out(Suspend s, const Within& within, Work work) {
   const Turn turn(s, *this, within, *session);
   if (!turn) return Reply{.type = Type::kRetry};
   if (session->end) return Reply{.type = Type::kAborted};
-  if (asking_.host.clock->now() > session->until) {
+  if (cluster_.host.clock->now() > session->until) {
     session->give_up(s, Type::kAborted);
     return Reply{.type = Type::kAborted};
   }
@@ -142,13 +142,13 @@ End Sessions::begin(Suspend s, const Begin& begin, Moment& session) {
           ? kTimeoutUsual
           : std::min(Duration::millis(std::min<int64_t>(begin.timeout_ms, 300'000)), kTimeoutMax);
   MemoryCharge charge(
-      make_counted<MemoryAccount>(asking_.service.budget(), MemoryAccount::Kind::kSession));
+      make_counted<MemoryAccount>(cluster_.service.budget(), MemoryAccount::Kind::kSession));
   if (!charge.take(kSessionBytes + begin.coordinator_key.size())) return {.type = Type::kRetry};
   (void)own_number(s);
   sweep_.within(kSweep);
   session = next_id();
   sessions_.emplace(key_of(session),
-                    std::make_shared<Session>(asking_, failed_readers_, session, begin, timeout,
+                    std::make_shared<Session>(cluster_, failed_readers_, session, begin, timeout,
                                               timeout + kGoesOn, std::move(charge)));
   return {.type = Type::kSet};
 }
@@ -159,7 +159,7 @@ End Sessions::commit(Suspend s, const Within& within, const std::string& anchor)
   const Turn turn(s, *this, within, *session);
   if (!turn) return {.type = Type::kRetry};
   if (session->end) return *session->end;
-  if (asking_.host.clock->now() <= session->until) return session->commit(s, anchor);
+  if (cluster_.host.clock->now() <= session->until) return session->commit(s, anchor);
   session->give_up(s, Type::kAborted);
   return *session->end;
 }
@@ -180,7 +180,7 @@ End Sessions::roll_back(Suspend s, const Within& within, const std::string& anch
 // --- operations ---
 
 Held Sessions::lock(Suspend s, const LockKeys& lock) {
-  return carry_out<Held>(s, lock.within, [&](Session& session) { return session.lock(s, lock); });
+  return execute<Held>(s, lock.within, [&](Session& session) { return session.lock(s, lock); });
 }
 
 // Clients name no operation with it.
@@ -198,7 +198,7 @@ std::vector<Entry> Sessions::once(Suspend s, const Within& within, uint64_t dige
     Type type = Type::kGot;
     std::vector<Entry> entries;
   };
-  Written written = carry_out<Written>(s, within, [&](Session& session) {
+  Written written = execute<Written>(s, within, [&](Session& session) {
     const auto operation = operation_of(within);
     const auto before = session.answered.find(operation);
     if (before != session.answered.end() && !MUTANT(session_repeats_a_write))
@@ -248,17 +248,16 @@ std::vector<Entry> Sessions::remove_many(Suspend s, const std::vector<Key>& all)
   for (size_t i = 0; i < all.size(); ++i) entries[i].key = all[i].key;
   return entries;
 }
-Entry Sessions::read(Suspend s, const Read& read, bool only_asks) {
-  return carry_out<Entry>(s, read.within,
-                          [&](Session& session) { return session.read(s, read, only_asks); });
+Entry Sessions::read(Suspend s, const Read& read, bool exists_only) {
+  return execute<Entry>(s, read.within,
+                        [&](Session& session) { return session.read(s, read, exists_only); });
 }
 Page Sessions::bucket(Suspend s, const Read& bucket) {
-  return carry_out<Page>(s, bucket.within,
-                         [&](Session& session) { return session.bucket(s, bucket); });
+  return execute<Page>(s, bucket.within,
+                       [&](Session& session) { return session.bucket(s, bucket); });
 }
 Page Sessions::range(Suspend s, const Range& range) {
-  return carry_out<Page>(s, range.within,
-                         [&](Session& session) { return session.range(s, range); });
+  return execute<Page>(s, range.within, [&](Session& session) { return session.range(s, range); });
 }
 
 }  // namespace kahuna::gateway::compat

@@ -37,7 +37,7 @@ class Sessions {
   static constexpr Duration kRemembered = Duration::seconds(300);  // after its end
   static constexpr Duration kSweep = Duration::seconds(5);
 
-  explicit Sessions(Asking& asking);
+  explicit Sessions(Cluster& cluster);
   ~Sessions();
 
   End begin(Suspend s, const Begin& begin, Moment& session);
@@ -50,7 +50,7 @@ class Sessions {
   Entry extend(Suspend s, const Key& key, int64_t expires_ms);
   Entry remove(Suspend s, const Key& key);
   std::vector<Entry> remove_many(Suspend s, const std::vector<Key>& all);
-  Entry read(Suspend s, const Read& read, bool only_asks);
+  Entry read(Suspend s, const Read& read, bool exists_only);
   Page bucket(Suspend s, const Read& bucket);
   Page range(Suspend s, const Range& range);
 
@@ -58,14 +58,14 @@ class Sessions {
   static int32_t number_of_node(uint64_t node) { return static_cast<int32_t>(node % 4095 + 1); }
   int32_t own_number(Suspend s);
   // This node first, then all members.
-  std::vector<uint64_t> ask_nodes(Suspend s);
+  std::vector<uint64_t> node_ids(Suspend s);
 
  private:
   using Shared = std::shared_ptr<Session>;
   // Null: this node knows no such session.
   Shared find(const Within& within) const;
   template <class Reply, class Work>
-  Reply carry_out(Suspend s, const Within& within, Work work);
+  Reply execute(Suspend s, const Within& within, Work work);
   // A write: a repeated one gets the first one's answer. Another write under its operation id is refused.
   std::vector<Entry> once(Suspend s, const Within& within, uint64_t digest,
                           const std::function<std::vector<Entry>(Session&)>& work);
@@ -76,7 +76,7 @@ class Sessions {
   void expire_all();
   void forget_old();
 
-  Asking& asking_;
+  Cluster& cluster_;
   FailedReaders failed_readers_;
   using Id = std::tuple<int64_t, uint32_t, int32_t>;
   std::map<Id, Shared> sessions_;

@@ -57,11 +57,11 @@ class Run {
 
   void run() {
     Clock& clock = s_.fibers().clock();
-    Time gives_up = clock.now() + Asking::kPatience;
+    Time gives_up = clock.now() + Cluster::kRequestTimeout;
     if (!is_allowed()) return;
-    while (watcher_.is_there()) {
-      node::Response response = ask(is_opened_ ? kIdle : Duration::millis(1));
-      if (!watcher_.is_there() || !is_allowed()) return;
+    while (watcher_.is_open()) {
+      node::Response response = poll_events(is_opened_ ? kIdle : Duration::millis(1));
+      if (!watcher_.is_open() || !is_allowed()) return;
       const auto events = Body<watch::Events>::read(response.body);
       if (response.ok())
         gives_up = Time::max();
@@ -74,16 +74,16 @@ class Run {
       }
       if (!response.ok() || !events) return end(response.error);
       if ((*events)->compacted()) return watcher_.take({.what = Frame::What::kHistoryGone});
-      go_on_behind(**events);
-      if (!std::exchange(is_opened_, true)) tell_opened();
+      advance_past(**events);
+      if (!std::exchange(is_opened_, true)) send_opened();
       for (const watch::Event* event : all((*events)->events()))
         if (is_wanted(*event)) take(frame_of(*event));
-      if (clock.now() - told_ >= kIdle) {
+      if (clock.now() - last_sent_ >= kIdle) {
         watcher_.note_silence();
-        told_ = clock.now();
+        last_sent_ = clock.now();
       }
       std::string().swap(response.body);  // the client may take its time
-      while (watcher_.is_there() && watcher_.unsent_bytes() > kUnsentMax)
+      while (watcher_.is_open() && watcher_.unsent_bytes() > kUnsentMax)
         s_.sleep_until(clock.now() + kWatchPause);
     }
   }
@@ -99,10 +99,10 @@ class Run {
 
   void take(const Frame& frame) {
     watcher_.take(frame);
-    told_ = s_.fibers().clock().now();
+    last_sent_ = s_.fibers().clock().now();
   }
 
-  node::Response ask(Duration wait) {
+  node::Response poll_events(Duration wait) {
     node::Request request;
     request.command.kind = node::kWatchRequest;
     request.command.key = watched();
@@ -121,7 +121,7 @@ class Run {
     });
   }
 
-  void go_on_behind(const watch::Events& events) {
+  void advance_past(const watch::Events& events) {
     from_ = events.from();
     if (!events.positions()) return;
     for (const watch::Position* each : *events.positions())
@@ -149,7 +149,7 @@ class Run {
     return frame;
   }
 
-  void tell_opened() {
+  void send_opened() {
     Frame frame{.what = Frame::What::kOpened};
     for (const auto& [partition, index] : positions_)
       if (partition != 0) frame.partitions.push_back(static_cast<int64_t>(partition));
@@ -157,11 +157,11 @@ class Run {
   }
 
   void end(const Error& error) {
-    const bool can_go_on = may_retry(error.code) != Retry::kNever;
+    const bool can_resume = may_retry(error.code) != Retry::kNever;
     if (!is_opened_)
       return watcher_.take(
           {.what = Frame::What::kRefused, .type = type_of(error, /*writes=*/false)});
-    if (can_go_on) return watcher_.take({.what = Frame::What::kLagged, .lag_reason = kShutdown});
+    if (can_resume) return watcher_.take({.what = Frame::What::kLagged, .lag_reason = kShutdown});
     watcher_.take({.what = Frame::What::kHistoryGone});
   }
 
@@ -172,7 +172,7 @@ class Run {
   const std::string bucket_;
   uint64_t from_;                           // a version; 0: from now on
   std::map<uint64_t, uint64_t> positions_;  // partitions and entries of their logs
-  Time told_;                               // something, for the last time
+  Time last_sent_;                          // something, for the last time
   bool is_opened_ = false;
 };
 

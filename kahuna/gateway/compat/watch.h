@@ -58,7 +58,7 @@ class Watcher {
   virtual void take(const Frame& frame) = 0;
   // Nothing has happened for 15 seconds.
   virtual void note_silence() {}
-  virtual bool is_there() const = 0;
+  virtual bool is_open() const = 0;
   virtual size_t unsent_bytes() const = 0;
 };
 

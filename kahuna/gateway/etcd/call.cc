@@ -15,19 +15,20 @@ bool prefix_covers(const std::string& prefix, const keyspace::Keys& keys) {
 
 }  // namespace
 
-Call::Call(House& its_house, const Method& its_method, std::shared_ptr<grpc::Line> line)
-    : house(its_house), method(its_method), line_(std::move(line)) {
-  node::Meter::Operation*& operation = house.counted[&method];
+Call::Call(ServerContext& its_context, const Method& its_method,
+           std::shared_ptr<grpc::Responder> responder)
+    : context(its_context), method(its_method), responder_(std::move(responder)) {
+  node::Meter::Operation*& operation = context.counted[&method];
   if (!operation) {
-    operation = &house.service.meter().operation("etcd", method.name);
+    operation = &context.service.meter().operation("etcd", method.name);
     operation->may_last = method.span != Span::kShort;
   }
-  begun_ = house.service.meter().begin(*operation);
+  begun_ = context.service.meter().begin(*operation);
 }
 
-void Call::ask(Ask ask) {
-  this->ask(std::move(ask),
-            [](Call& call, const Reply& done) { call.reply(done.status.revision); });
+void Call::submit(Ask operation) {
+  this->submit(std::move(operation),
+               [](Call& call, const Reply& done) { call.reply(done.status.revision); });
 }
 
 std::shared_ptr<MemoryCharge> Call::charge_for_replies() const {
@@ -38,7 +39,7 @@ bool Call::accepts(const Result<Reply>& reply) {
   space->note(reply);
   if (is_served(reply)) return true;
   if (is_refused(reply, Refusal::kNoKeyspace))
-    space->look_together([self = shared_from_this()](const Result<Reply>& status) {
+    space->read_status_batched([self = shared_from_this()](const Result<Reply>& status) {
       if (!is_served(status)) self->fail(failure_of(status));
       if (self->is_open()) self->method.run(*self);
     });
@@ -49,7 +50,7 @@ bool Call::accepts(const Result<Reply>& reply) {
 
 // --- rights ---
 
-Outcome<> Call::judge(Right right, const keyspace::Keys* keys) const {
+Outcome<> Call::authorize(Right right, const keyspace::Keys* keys) const {
   if (!caller) return {};
   const Result<access::Grants> grants = caller->grants_in(space->name);
   if (!grants && grants.error().code == ErrorCode::kUnauthenticated && !token.empty())
@@ -59,7 +60,7 @@ Outcome<> Call::judge(Right right, const keyspace::Keys* keys) const {
     return std::unexpected(
         Failure{Code::kPermissionDenied, "etcdserver: permission denied: " + grants.error().text});
   if (!grants) return std::unexpected(failure_of(grants.error()));
-  if (right == Right::kNone || house.directory.keyspace_of(caller->user()) == space->name)
+  if (right == Right::kNone || context.directory.keyspace_of(caller->user()) == space->name)
     return {};
   for (const auto& [prefix, granted] : *grants)
     if (granted >= right && (!keys || prefix_covers(prefix, *keys))) return {};
@@ -70,9 +71,9 @@ Outcome<> Call::judge(Right right, const keyspace::Keys* keys) const {
       caller->lacks(right, object + " of the keyspace " + access::shown(space->name)).error()));
 }
 
-bool Call::passes(const Outcome<>& judgement) {
-  if (!judgement) fail(judgement.error());
-  return judgement.has_value();
+bool Call::passes(const Outcome<>& permission) {
+  if (!permission) fail(permission.error());
+  return permission.has_value();
 }
 
 bool Call::may(const Step& step) {
@@ -91,7 +92,7 @@ bool Call::may(const Step& step) {
 
 void Call::finish() {
   count(node::Ending::kOk);
-  line_->finish(Code::kOk);
+  responder_->finish(Code::kOk);
 }
 
 void Call::reply(int64_t revision, std::string_view fields) {
@@ -101,25 +102,25 @@ void Call::reply(int64_t revision, std::string_view fields) {
 
 void Call::reply_without_term(std::string_view fields) {
   std::string message;
-  add_header(message, {space->cluster_id(), house.self.value()});
+  add_header(message, {space->cluster_id(), context.self.value()});
   send(message.append(fields));
   finish();
 }
 
 void Call::fail(const Failure& failure) {
   count(failure.text == kTimedOut.text ? node::Ending::kUnknown
-        : is_passing(failure)          ? node::Ending::kUnavailable
+        : is_transient(failure)        ? node::Ending::kUnavailable
                                        : node::Ending::kRefused);
   // A connection of HTTP/1.1 must read the rest of this request before the next.
-  line_->answer().resume_body();
+  responder_->response().resume_body();
   const bool lacks_leader =
       needs_leader && space->is_leaderless() && failure.text == kLeaderChanged.text;
-  line_->finish(failure.code, lacks_leader ? kNoLeader.text : failure.text);
+  responder_->finish(failure.code, lacks_leader ? kNoLeader.text : failure.text);
 }
 
 void Call::end() {
   if (method.span != Span::kShort) count(node::Ending::kOk);
-  if (on_end) house.later({}, std::move(on_end));
+  if (on_end) context.later({}, std::move(on_end));
 }
 
 }  // namespace kahuna::gateway::etcd

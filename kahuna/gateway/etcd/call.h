@@ -14,33 +14,34 @@ inline constexpr size_t kChunkBytes = 1 << 20;
 
 class Call : public std::enable_shared_from_this<Call> {
  public:
-  Call(House& its_house, const Method& its_method, std::shared_ptr<grpc::Line> line);
+  Call(ServerContext& its_context, const Method& its_method,
+       std::shared_ptr<grpc::Responder> responder);
 
   // Runs `then(call, reply)` if the keyspace serves the request, and fails the call otherwise.
   // When the keyspace "default" is missing, it is created and the method runs again.
   template <std::invocable<Call&, Reply&> Then>
-  void ask(Ask ask, Then then) {
-    house.keyspaces.ask(
-        space->name, std::move(ask),
+  void submit(Ask operation, Then then) {
+    context.keyspaces.ask(
+        space->name, std::move(operation),
         [self = shared_from_this(), then = std::move(then)](Result<Reply> reply) mutable {
           if (self->accepts(reply)) then(*self, *reply);
         },
         node::Keyspaces::kPatience, charge_for_replies());
   }
   // Likewise, and answers with the header alone.
-  void ask(Ask ask);
+  void submit(Ask operation);
 
   // By the present users. Null for `keys` means any key of the keyspace.
-  Outcome<> judge(Right right, const keyspace::Keys* keys) const;
+  Outcome<> authorize(Right right, const keyspace::Keys* keys) const;
   // False: the call has failed for that reason.
-  bool passes(const Outcome<>& judgement);
-  bool may(Right right, const keyspace::Keys& keys) { return passes(judge(right, &keys)); }
+  bool passes(const Outcome<>& permission);
+  bool may(Right right, const keyspace::Keys& keys) { return passes(authorize(right, &keys)); }
   bool may(const Step& step);
 
-  void send(std::string_view message) { line_->send(message); }
+  void send(std::string_view message) { responder_->send(message); }
   void finish();
-  // See http::Answer.
-  void set_open_ended() { line_->answer().set_open_ended(); }
+  // See http::Response.
+  void set_open_ended() { responder_->response().set_open_ended(); }
   // Sends the header and `fields`, and finishes.
   void reply(int64_t revision, std::string_view fields = {});
   // For a call that has not heard from the leader. Patroni leaves a node that names an outdated term.
@@ -48,15 +49,15 @@ class Call : public std::enable_shared_from_this<Call> {
   void fail(const Failure& failure);
   // The exchange is over, with an answer or without.
   void end();
-  const std::shared_ptr<MemoryCharge>& charge() const { return line_->charge; }
-  bool is_open() const { return line_->is_open(); }
-  bool is_full(size_t bytes = kChunkBytes) const { return line_->unsent_bytes() >= bytes; }
+  const std::shared_ptr<MemoryCharge>& charge() const { return responder_->charge; }
+  bool is_open() const { return responder_->is_open(); }
+  bool is_full(size_t bytes = kChunkBytes) const { return responder_->unsent_bytes() >= bytes; }
 
-  House& house;
+  ServerContext& context;
   const Method& method;
   std::string request;     // of a method that takes one message
   Space* space = nullptr;  // set before the method runs
-  uint16_t port = 0;       // Entrance::port
+  uint16_t port = 0;       // PortBinding::port
   bool needs_leader = false;
   Callback<void()> on_end;  // runs a turn after end(), and must not own the call
 
@@ -72,7 +73,7 @@ class Call : public std::enable_shared_from_this<Call> {
   bool accepts(const Result<Reply>& reply);
   void count(node::Ending ending) { std::exchange(begun_, {}).end(ending); }
 
-  const std::shared_ptr<grpc::Line> line_;
+  const std::shared_ptr<grpc::Responder> responder_;
   node::Meter::Begun begun_;
 };
 using CallPtr = std::shared_ptr<Call>;

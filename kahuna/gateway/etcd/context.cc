@@ -4,14 +4,14 @@
 
 namespace kahuna::gateway::etcd {
 
-House::House(Host& its_host, node::Service& its_service, Options its_options)
+ServerContext::ServerContext(Host& its_host, node::Service& its_service, Options its_options)
     : host(its_host),
       service(its_service),
       options(std::move(its_options)),
       keyspaces(host, service),
       alarm_(*host.clock, [this] { run_due_tasks(); }) {}
 
-void House::start(std::function<void()> on_directory) {
+void ServerContext::start(std::function<void()> on_directory) {
   if (!service.is_open()) return later(kRetryPause, [this, on_directory] { start(on_directory); });
   service.collect_status([this, on_directory](const node::NodeStatus& status) {
     self = status.node;
@@ -20,17 +20,17 @@ void House::start(std::function<void()> on_directory) {
   });
 }
 
-Space& House::space(std::string_view name) {
+Space& ServerContext::space(std::string_view name) {
   if (const auto found = spaces_.find(name); found != spaces_.end()) return found->second;
   return spaces_.try_emplace(std::string(name), *this, name).first->second;
 }
 
-void House::later(Duration pause, Callback<void()> task) {
+void ServerContext::later(Duration pause, Callback<void()> task) {
   tasks_.emplace(now() + pause, std::move(task));
   alarm_.within(pause);
 }
 
-void House::run_due_tasks() {
+void ServerContext::run_due_tasks() {
   // Tasks that these add wait for another turn.
   for (auto due = std::distance(tasks_.begin(), tasks_.upper_bound(now())); due > 0; --due)
     tasks_.extract(tasks_.begin()).mapped()();

@@ -18,9 +18,9 @@ inline constexpr std::string_view kEtcdVersion = "3.6.8", kEtcdSeries = "3.6.0";
 // Between two attempts of a request that the door repeats.
 inline constexpr Duration kRetryPause = Duration::millis(50);
 
-class House {
+class ServerContext {
  public:
-  House(Host& its_host, node::Service& its_service, Options its_options);
+  ServerContext(Host& its_host, node::Service& its_service, Options its_options);
   // Asks nothing before this call. `on_directory` is that of Directory::follow().
   void start(std::function<void()> on_directory);
 

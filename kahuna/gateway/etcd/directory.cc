@@ -8,8 +8,8 @@
 
 namespace kahuna::gateway::etcd {
 
-void Directory::follow(std::function<void()> on_look) {
-  on_look_ = std::move(on_look);
+void Directory::follow(std::function<void()> on_refresh) {
+  on_refresh_ = std::move(on_refresh);
   read();
 }
 
@@ -18,21 +18,21 @@ std::string_view Directory::keyspace_of(const std::string& user) const {
   return found == owners_.end() ? std::string_view() : found->second;
 }
 
-void Directory::ask(Ask ask, void (Directory::*then)(const Reply&)) {
+void Directory::submit(Ask operation, void (Directory::*then)(const Reply&)) {
   auto done = [this, then](const Result<Reply>& reply) {
-    if (house_.is_closing) return;
+    if (context_.is_closing) return;
     if (is_served(reply) || is_refused(reply, Refusal::kKeyspaceExists))
       return (this->*then)(*reply);
     if (!is_refused(reply, Refusal::kNoKeyspace))
-      return house_.later(kRetryPause * 5, [this] { read(); });
-    this->ask({.what = Ask::What::kCreate, .seconds = keyspace::kDirectoryHistorySeconds},
-              &Directory::read);
+      return context_.later(kRetryPause * 5, [this] { read(); });
+    this->submit({.what = Ask::What::kCreate, .seconds = keyspace::kDirectoryHistorySeconds},
+                 &Directory::read);
   };
-  house_.keyspaces.ask(keyspace::kDirectoryName, std::move(ask), done, kPollPatience);
+  context_.keyspaces.ask(keyspace::kDirectoryName, std::move(operation), done, kPollTimeout);
 }
 
 void Directory::read(const Reply&) {
-  ask({.step = {.keys = keys_under("")}}, &Directory::adopt);
+  submit({.step = {.keys = keys_under("")}}, &Directory::adopt);
 }
 
 void Directory::adopt(const Reply& reply) {
@@ -53,15 +53,15 @@ void Directory::adopt(const Reply& reply) {
 
 void Directory::await_change(const Reply& reply) {
   if (reply.status.id != status_.id || reply.status.revision > status_.revision) return read();
-  on_look_();
-  if (!secret_.empty() || !house_.service.gate().has_users())
-    return ask({.what = Ask::What::kAwaitEvents, .revision = status_.revision + 1},
-               &Directory::await_change);
+  on_refresh_();
+  if (!secret_.empty() || !context_.service.gate().has_users())
+    return submit({.what = Ask::What::kAwaitEvents, .revision = status_.revision + 1},
+                  &Directory::await_change);
   const keyspace::Keys entry{std::string(keyspace::kSecretEntry)};
-  ask({.step = {.what = Step::What::kTxn,
-                .compares = {{.keys = entry}},
-                .then = {{Step::What::kPut, entry, access::make_token()}}}},
-      &Directory::read);
+  submit({.step = {.what = Step::What::kTxn,
+                   .compares = {{.keys = entry}},
+                   .then = {{Step::What::kPut, entry, access::make_token()}}}},
+         &Directory::read);
 }
 
 }  // namespace kahuna::gateway::etcd

@@ -10,13 +10,13 @@
 
 namespace kahuna::gateway::etcd {
 
-class House;
+class ServerContext;
 
 class Directory {
  public:
-  explicit Directory(House& house) : house_(house) {}
-  // `on_look` runs after each change, and every few seconds without one.
-  void follow(std::function<void()> on_look);
+  explicit Directory(ServerContext& context) : context_(context) {}
+  // `on_refresh` runs after each change, and every few seconds without one.
+  void follow(std::function<void()> on_refresh);
 
   const std::map<uint16_t, std::string>& ports() const { return ports_; }
   // Empty: the user owns none.
@@ -25,13 +25,13 @@ class Directory {
   const std::string& secret() const { return secret_; }
 
  private:
-  void ask(Ask ask, void (Directory::*then)(const Reply&));
+  void submit(Ask operation, void (Directory::*then)(const Reply&));
   void read(const Reply& = {});
   void adopt(const Reply& reply);
   void await_change(const Reply& reply);
 
-  House& house_;
-  std::function<void()> on_look_;
+  ServerContext& context_;
+  std::function<void()> on_refresh_;
   keyspace::Status status_;  // of the copy
   std::map<uint16_t, std::string> ports_;
   std::map<std::string, std::string> owners_;

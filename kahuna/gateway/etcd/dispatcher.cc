@@ -8,26 +8,28 @@ namespace {
 
 constexpr Duration kReviewInterval = Duration::seconds(1);
 
-class Reception final : public grpc::Handler, public std::enable_shared_from_this<Reception> {
+class Dispatcher final : public grpc::Handler, public std::enable_shared_from_this<Dispatcher> {
  public:
-  explicit Reception(CallPtr call)
-      : call_(std::move(call)), house_(call_->house), deadline_(house_.now() + Space::kPatience) {}
-  ~Reception() override { call_->end(); }
+  explicit Dispatcher(CallPtr call)
+      : call_(std::move(call)),
+        context_(call_->context),
+        deadline_(context_.now() + Space::kRequestTimeout) {}
+  ~Dispatcher() override { call_->end(); }
 
   void identify() {
-    node::Gate& gate = house_.service.gate();
+    node::Gate& gate = context_.service.gate();
     const bool has_users = gate.has_users();
     const bool awaits_users =
         !has_users && gate.may_have_users() &&
         (call_->method.right != Right::kNone || call_->method.run == authenticate);
     if (awaits_users) gate.directory.refresh();
-    if (!house_.self || awaits_users || (has_users && house_.directory.secret().empty())) {
-      if (house_.now() >= deadline_) return call_->fail(kNoLeader);
-      return house_.later(kRetryPause, while_open(&Reception::identify));
+    if (!context_.self || awaits_users || (has_users && context_.directory.secret().empty())) {
+      if (context_.now() >= deadline_) return call_->fail(kNoLeader);
+      return context_.later(kRetryPause, while_open(&Dispatcher::identify));
     }
     if (!has_users || call_->method.run == authenticate) return admit();
     call_->caller = caller_of(*call_);
-    call_->caller->sign_in(call_->charge()->account(), while_open(&Reception::admit));
+    call_->caller->sign_in(call_->charge()->account(), while_open(&Dispatcher::admit));
   }
 
   void on_message(grpc::Message message) override {
@@ -52,26 +54,26 @@ class Reception final : public grpc::Handler, public std::enable_shared_from_thi
   }
 
  private:
-  Callback<void()> while_open(void (Reception::*step)()) {
+  Callback<void()> while_open(void (Dispatcher::*step)()) {
     return [weak = weak_from_this(), step] {
       if (const auto self = weak.lock(); self && self->call_->is_open()) (*self.*step)();
     };
   }
 
   bool waits_for_events() const {
-    return call_->method.converse == watch || call_->method.run == observe;
+    return call_->method.open_stream == watch || call_->method.run == observe;
   }
 
   void admit() {
     // The judgement finds the user.
-    if (call_->caller && call_->port == 0 && call_->judge(Right::kNone, nullptr))
-      if (const auto name = house_.directory.keyspace_of(call_->caller->user()); !name.empty())
-        call_->space = &house_.space(name);
-    if (house_.is_closing) on_closing();
+    if (call_->caller && call_->port == 0 && call_->authorize(Right::kNone, nullptr))
+      if (const auto name = context_.directory.keyspace_of(call_->caller->user()); !name.empty())
+        call_->space = &context_.space(name);
+    if (context_.is_closing) on_closing();
     if (call_->needs_leader) call_->space->suspect();
     review();
     is_admitted_ = call_->is_open();
-    if (is_admitted_ && call_->method.converse) stream_ = call_->method.converse(call_);
+    if (is_admitted_ && call_->method.open_stream) stream_ = call_->method.open_stream(call_);
   }
 
   void review() {
@@ -80,17 +82,18 @@ class Reception final : public grpc::Handler, public std::enable_shared_from_thi
     // After "no leader" the Go client closes its watches. After this failure it resumes them at another endpoint.
     if (is_admitted_ && waits_for_events() && call_->space->is_cut_off())
       return call_->fail(kLeaderChanged);
-    if (method.right != Right::kNone && !call_->passes(call_->judge(method.right, nullptr))) return;
+    if (method.right != Right::kNone && !call_->passes(call_->authorize(method.right, nullptr)))
+      return;
     if (method.span != Span::kShort && (call_->caller || call_->needs_leader || waits_for_events()))
-      house_.later(kReviewInterval, while_open(&Reception::prepare_review));
+      context_.later(kReviewInterval, while_open(&Dispatcher::prepare_review));
   }
   void prepare_review() {
     if (call_->needs_leader) call_->space->suspect();
-    call_->caller ? call_->caller->prepare(while_open(&Reception::review)) : review();
+    call_->caller ? call_->caller->prepare(while_open(&Dispatcher::review)) : review();
   }
 
   const CallPtr call_;
-  House& house_;
+  ServerContext& context_;
   const Time deadline_;
   std::shared_ptr<grpc::Handler> stream_;
   size_t messages_ = 0;
@@ -99,13 +102,13 @@ class Reception final : public grpc::Handler, public std::enable_shared_from_thi
 
 }  // namespace
 
-std::shared_ptr<grpc::Handler> receive(CallPtr call) {
-  auto reception = std::make_shared<Reception>(call);
+std::shared_ptr<grpc::Handler> dispatch(CallPtr call) {
+  auto dispatcher = std::make_shared<Dispatcher>(call);
   if (const std::string_view advice = call->method.advice; advice.empty())
-    reception->identify();
+    dispatcher->identify();
   else
     call->fail({Code::kUnimplemented, "kahuna: this method is not served; " + std::string(advice)});
-  return reception;
+  return dispatcher;
 }
 
 }  // namespace kahuna::gateway::etcd

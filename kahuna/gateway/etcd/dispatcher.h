@@ -8,6 +8,6 @@
 
 namespace kahuna::gateway::etcd {
 
-std::shared_ptr<grpc::Handler> receive(CallPtr call);
+std::shared_ptr<grpc::Handler> dispatch(CallPtr call);
 
 }  // namespace kahuna::gateway::etcd

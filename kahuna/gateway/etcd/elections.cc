@@ -20,7 +20,7 @@ void act_as_leader(Call& call, Step::What what) {
             .then = {{what, own, fields.text(2), leader.number(4)}}};
   if (!call.may(step)) return;
   if_may_use_leases(call, leases_named_in(step), [what, step](Call& allowed) {
-    allowed.ask({.step = step}, [what](Call& self, const Reply& reply) {
+    allowed.submit({.step = step}, [what](Call& self, const Reply& reply) {
       if (!reply.step.succeeded && what == Step::What::kPut)
         return self.fail({Code::kUnknown, "election: not leader"});
       self.reply(reply.status.revision);
@@ -41,25 +41,27 @@ void send_leader(Call& call, int64_t revision, const keyspace::Pair& leader) {
 // Keeps a copy of all candidates, and sends the leader after each revision that changes it.
 class Observation final : public Watcher {
  public:
-  // `told`: the leader that the client has heard of.
-  Observation(Call& call, keyspace::Pair told)
-      : call_(call.shared_from_this()), told_(std::move(told)) {}
+  // `reported`: the leader that the client has heard of.
+  Observation(Call& call, keyspace::Pair reported)
+      : call_(call.shared_from_this()), reported_(std::move(reported)) {}
 
-  static void begin(Call& call, const keyspace::Pair& told) {
+  static void begin(Call& call, const keyspace::Pair& reported) {
     if (!call.may(Right::kRead, candidates_of(call))) return;
-    call.ask({.step = {.keys = candidates_of(call)}}, [told](Call& self, const Reply& reply) {
-      Hub& hub = self.space->hub;
-      if (hub.size() >= Hub::kWatchersMax) self.fail(kTooManyRequests);
-      if (!self.is_open()) return;
-      const auto observation = std::make_shared<Observation>(self, told);
-      for (const keyspace::Pair& pair : reply.step.pairs) observation->candidates_[pair.key] = pair;
-      observation->tell(reply.status.revision);
-      self.set_open_ended();
-      hub.add(observation, candidates_of(self), reply.status.revision + 1, reply.status);
-      self.on_end = [&hub, weak = std::weak_ptr(observation)] {
-        if (const auto still = weak.lock()) hub.remove(*still);
-      };
-    });
+    call.submit(
+        {.step = {.keys = candidates_of(call)}}, [reported](Call& self, const Reply& reply) {
+          Hub& hub = self.space->hub;
+          if (hub.size() >= Hub::kWatchersMax) self.fail(kTooManyRequests);
+          if (!self.is_open()) return;
+          const auto observation = std::make_shared<Observation>(self, reported);
+          for (const keyspace::Pair& pair : reply.step.pairs)
+            observation->candidates_[pair.key] = pair;
+          observation->report(reply.status.revision);
+          self.set_open_ended();
+          hub.add(observation, candidates_of(self), reply.status.revision + 1, reply.status);
+          self.on_end = [&hub, weak = std::weak_ptr(observation)] {
+            if (const auto still = weak.lock()) hub.remove(*still);
+          };
+        });
   }
 
   void take(Events events, int64_t) override {
@@ -71,26 +73,26 @@ class Observation final : public Watcher {
       else
         candidates_[pair.key] = pair;
       if (i + 1 == events.size() || events[i + 1]->pair.modified != pair.modified)
-        tell(pair.modified);
+        report(pair.modified);
     }
   }
   bool is_full() const override { return call_->is_full(); }
   void on_lost(int64_t compacted) override {
     if (compacted == 0) return call_->fail(failure_of(Refusal::kNoKeyspace));
-    call_->house.later({}, [call = call_, told = told_] { begin(*call, told); });
+    call_->context.later({}, [call = call_, reported = reported_] { begin(*call, reported); });
   }
 
  private:
-  void tell(int64_t revision) {
+  void report(int64_t revision) {
     const auto oldest = std::ranges::min_element(
         candidates_, {}, [](const auto& each) { return each.second.created; });
-    if (oldest == candidates_.end() || oldest->second == told_) return;
-    told_ = oldest->second;
-    send_leader(*call_, revision, told_);
+    if (oldest == candidates_.end() || oldest->second == reported_) return;
+    reported_ = oldest->second;
+    send_leader(*call_, revision, reported_);
   }
 
   const CallPtr call_;
-  keyspace::Pair told_;
+  keyspace::Pair reported_;
   std::map<std::string, keyspace::Pair> candidates_;
 };
 
@@ -108,7 +110,7 @@ void show_leader(Call& call) {
   Step step{.keys = candidates_of(call),
             .selection = {.limit = 1, .order = keyspace::Field::kCreated}};
   if (!call.may(step)) return;
-  call.ask({.step = std::move(step)}, [](Call& self, const Reply& reply) {
+  call.submit({.step = std::move(step)}, [](Call& self, const Reply& reply) {
     if (reply.step.pairs.empty()) return self.fail({Code::kUnknown, "election: no leader"});
     send_leader(self, reply.status.revision, reply.step.pairs[0]);
     self.finish();

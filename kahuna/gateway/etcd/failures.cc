@@ -5,24 +5,25 @@
 namespace kahuna::gateway::etcd {
 
 Failure failure_of(keyspace::Refusal refusal) {
-  const auto told = [](const std::string& text, Code code = Code::kInvalidArgument) {
+  const auto etcd_error = [](const std::string& text, Code code = Code::kInvalidArgument) {
     return Failure{code, "etcdserver: " + text};
   };
   using enum keyspace::Refusal;
   switch (refusal) {
-    case kEmptyKey: return told("key is not provided");
-    case kKeyNotFound: return told("key not found");
-    case kValueProvided: return told("value is provided");
-    case kLeaseProvided: return told("lease is provided");
-    case kTooManySteps: return told("too many operations in txn request");
-    case kDuplicateKey: return told("duplicate key given in txn request");
-    case kTooLarge: return told("request is too large");
-    case kCompacted: return told("mvcc: required revision has been compacted", Code::kOutOfRange);
+    case kEmptyKey: return etcd_error("key is not provided");
+    case kKeyNotFound: return etcd_error("key not found");
+    case kValueProvided: return etcd_error("value is provided");
+    case kLeaseProvided: return etcd_error("lease is provided");
+    case kTooManySteps: return etcd_error("too many operations in txn request");
+    case kDuplicateKey: return etcd_error("duplicate key given in txn request");
+    case kTooLarge: return etcd_error("request is too large");
+    case kCompacted:
+      return etcd_error("mvcc: required revision has been compacted", Code::kOutOfRange);
     case kFutureRevision:
-      return told("mvcc: required revision is a future revision", Code::kOutOfRange);
-    case kTooManySeconds: return told("too large lease TTL", Code::kOutOfRange);
-    case kLeaseNotFound: return told("requested lease not found", Code::kNotFound);
-    case kLeaseExists: return told("lease already exists", Code::kFailedPrecondition);
+      return etcd_error("mvcc: required revision is a future revision", Code::kOutOfRange);
+    case kTooManySeconds: return etcd_error("too large lease TTL", Code::kOutOfRange);
+    case kLeaseNotFound: return etcd_error("requested lease not found", Code::kNotFound);
+    case kLeaseExists: return etcd_error("lease already exists", Code::kFailedPrecondition);
     case kReplyLost: return kTimedOut;
     case kBeingDestroyed:
       return {Code::kUnavailable, "kahuna: the keyspace is being deleted; try again"};

@@ -30,7 +30,7 @@ Failure failure_of(const Error& error);
 Failure failure_of(const Result<keyspace::Reply>& reply);
 
 // Another attempt may succeed.
-inline bool is_passing(const Failure& failure) {
+inline bool is_transient(const Failure& failure) {
   return failure.code == Code::kUnavailable || failure.code == Code::kResourceExhausted;
 }
 inline bool is_served(const Result<keyspace::Reply>& reply) {

@@ -20,63 +20,63 @@ http::Limits fitted_for_etcd(http::Limits limits) {
   return limits;
 }
 
-class EtcdFront final : public node::Front {
+class EtcdFrontend final : public node::Front {
  public:
-  EtcdFront(Host& host, node::Service& service, const Options& options)
-      : house_(host, service, options),
+  EtcdFrontend(Host& host, node::Service& service, const Options& options)
+      : context_(host, service, options),
         ports_(http::make_ports(host, fitted_for_etcd(http::charged_to(service, options.limits)))) {
   }
 
   Result<> open() {
-    RETURN_IF_ERROR(ports_->open(house_.options.listen, make_site(house_, {})));
-    announce(house_, address());
-    house_.start([this] { follow_directory(); });
+    RETURN_IF_ERROR(ports_->open(context_.options.listen, make_site(context_, {})));
+    announce(context_, address());
+    context_.start([this] { follow_directory(); });
     return {};
   }
   Address address() const override { return ports_->address(); }
   void close(Callback<void()> done) override {
-    house_.is_closing = true;
+    context_.is_closing = true;
     ports_->close(std::move(done));
   }
 
  private:
   void follow_directory() {
-    const auto& wanted = house_.directory.ports();
-    std::erase_if(troubled_, [&](uint16_t port) { return !wanted.contains(port); });
+    const auto& wanted = context_.directory.ports();
+    std::erase_if(failed_, [&](uint16_t port) { return !wanted.contains(port); });
     std::erase_if(opened_, [&](const auto& each) {
       if (wanted.contains(each.first) && wanted.at(each.first) == each.second) return false;
-      ports_->shut(each.first + house_.options.port_offset);
+      ports_->shut(each.first + context_.options.port_offset);
       return true;
     });
     for (const auto& [port, name] : wanted) {
       if (opened_.contains(port)) continue;
       if (const Result<> opened = open_port({name, port}))
         opened_[port] = name;
-      else if (troubled_.insert(port).second && house_.options.on_port_trouble)
-        house_.options.on_port_trouble("the keyspace '" + name +
-                                       "' has no port on this node: " + opened.error().text);
+      else if (failed_.insert(port).second && context_.options.on_port_trouble)
+        context_.options.on_port_trouble("the keyspace '" + name +
+                                         "' has no port on this node: " + opened.error().text);
     }
   }
 
-  Result<> open_port(const Entrance& entrance) {
-    const int port = entrance.port + house_.options.port_offset;
+  Result<> open_port(const PortBinding& binding) {
+    const int port = binding.port + context_.options.port_offset;
     if (port > UINT16_MAX)
       return fail(ErrorCode::kInvalid, "its port plus --etcd-port-offset exceeds 65535");
-    return ports_->open({address().host, uint16_t(port)}, make_site(house_, entrance));
+    return ports_->open({address().host, uint16_t(port)}, make_site(context_, binding));
   }
 
-  House house_;
+  ServerContext context_;
   const std::unique_ptr<http::Ports> ports_;
   std::map<uint16_t, std::string> opened_;  // by the port without its offset
-  std::set<uint16_t> troubled_;
+  std::set<uint16_t> failed_;
 };
 
 }  // namespace
 
-node::OpenFront front(Options options) {
+node::OpenFront open_etcd(Options options) {
   return [options = std::move(options)](
              Host& host, Fibers&, node::Service& service) -> Result<std::unique_ptr<node::Front>> {
-    auto made = std::make_unique<EtcdFront>(host, service, options);
+    auto made = std::make_unique<EtcdFrontend>(host, service, options);
     RETURN_IF_ERROR(made->open());
     return made;
   };

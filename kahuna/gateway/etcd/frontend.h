@@ -25,6 +25,6 @@ struct Options {
 };
 
 // For node::Options::fronts, once a node.
-node::OpenFront front(Options options);
+node::OpenFront open_etcd(Options options);
 
 }  // namespace kahuna::gateway::etcd

@@ -47,7 +47,7 @@ void Hub::add(const WatcherPtr& watcher, keyspace::Keys keys, int64_t start,
     reset();
     id_ = status.id;
     skip_to(status.revision);
-    house_.defer([this, epoch = epoch_] {
+    context_.defer([this, epoch = epoch_] {
       if (epoch == epoch_) poll();
     });
   }
@@ -67,7 +67,7 @@ void Hub::remove(Watcher& watcher) {
     (watcher.keys_.end.empty() ? of_keys_ : of_ranges_).erase(*place);
 }
 
-bool Hub::is_level(const Watcher& watcher) const {
+bool Hub::is_caught_up(const Watcher& watcher) const {
   return (watcher.is_live_ || MUTANT(etcd_progress_runs_ahead)) && watcher.next_ <= through_ + 1;
 }
 
@@ -104,15 +104,15 @@ void Hub::poll() {
   if (size() == 0) return reset();
   auto done = [this, epoch = epoch_](Result<Reply> reply) {
     if (epoch != epoch_) return;
-    const bool is_sound = reply && reply->status.id == id_;
+    const bool is_valid = reply && reply->status.id == id_;
     on_poll(std::move(reply));
-    house_.later(is_sound ? Duration() : kRetryPause, [this, epoch] {
+    context_.later(is_valid ? Duration() : kRetryPause, [this, epoch] {
       if (epoch == epoch_) poll();
     });
   };
-  space_.ask(
+  space_.submit(
       {.what = Ask::What::kAwaitEvents, .step = {.wants_previous = true}, .revision = through_ + 1},
-      done, kPollPatience);
+      done, kPollTimeout);
 }
 
 void Hub::on_poll(Result<Reply> reply) {
@@ -136,7 +136,7 @@ void Hub::on_poll(Result<Reply> reply) {
 
 // A deposed leader may answer a waiting read from an earlier keyspace of this name.
 void Hub::confirm_keyspace() {
-  space_.ask({.what = Ask::What::kStatus}, [this, epoch = epoch_](const Result<Reply>& reply) {
+  space_.submit({.what = Ask::What::kStatus}, [this, epoch = epoch_](const Result<Reply>& reply) {
     if (reply && epoch == epoch_ && reply->status.id != id_) reset();
   });
 }
@@ -189,16 +189,16 @@ void Hub::fall_behind(const WatcherPtr& watcher) {
 }
 
 void Hub::enqueue(const WatcherPtr& watcher, Duration pause) {
-  house_.later(pause, [this, watcher] {
+  context_.later(pause, [this, watcher] {
     if (!watcher->place_) return;
     if (watcher->is_full()) return enqueue(watcher, kFullPause);
     if (watcher->next_ >= std::max(recent_from_, compacted_)) return join(watcher);
     behind_.push_back(watcher);
-    tend();
+    start_fetches();
   });
 }
 
-void Hub::tend() {
+void Hub::start_fetches() {
   while (!behind_.empty() && fetches_ < kFetchesMax) {
     const WatcherPtr watcher = std::move(behind_.front());
     behind_.pop_front();
@@ -217,25 +217,25 @@ void Hub::join(const WatcherPtr& watcher) {
   if (!its.empty()) watcher->take(its, through_);
 }
 
-void Hub::fetch(const WatcherPtr& watcher, Ask ask, Callback<void(Reply&)> then) {
+void Hub::fetch(const WatcherPtr& watcher, Ask operation, Callback<void(Reply&)> then) {
   ++fetches_;
   auto done = [this, watcher, then = std::move(then)](Result<Reply> reply) mutable {
-    house_.later({}, [this] {
+    context_.later({}, [this] {
       --fetches_;
-      tend();
+      start_fetches();
     });
     if (!watcher->place_) return;
     if (!reply) return enqueue(watcher, kRetryPause);
     reply->status.id == id_ ? then(*reply) : lose(watcher, 0);
   };
-  space_.ask(std::move(ask), std::move(done), kPollPatience);
+  space_.submit(std::move(operation), std::move(done), kPollTimeout);
 }
 
 void Hub::catch_up(const WatcherPtr& watcher) {
-  Ask ask{.what = Ask::What::kEvents,
-          .step = {.keys = watcher->keys_, .wants_previous = true},
-          .revision = watcher->next_};
-  fetch(watcher, std::move(ask), [this, watcher](Reply& reply) {
+  Ask operation{.what = Ask::What::kEvents,
+                .step = {.keys = watcher->keys_, .wants_previous = true},
+                .revision = watcher->next_};
+  fetch(watcher, std::move(operation), [this, watcher](Reply& reply) {
     // The watcher may have seen changes that a restore has undone.
     if (reply.refusal == Refusal::kCompacted && watcher->next_ < reply.restored)
       return lose(watcher, std::max(reply.status.compacted, reply.restored));
@@ -253,9 +253,9 @@ void Hub::catch_up(const WatcherPtr& watcher) {
 // A lock may wait for longer than history is kept. Its watcher has missed nothing if the key is older than its start.
 void Hub::pass_compaction(const WatcherPtr& watcher, int64_t compacted) {
   if (!watcher->keys_.end.empty()) return lose(watcher, compacted);
-  Ask ask{
+  Ask operation{
       .step = {.keys = watcher->keys_, .selection = {.revision = compacted, .keys_only = true}}};
-  fetch(watcher, std::move(ask), [this, watcher, compacted](Reply& reply) {
+  fetch(watcher, std::move(operation), [this, watcher, compacted](Reply& reply) {
     if (reply.refusal == Refusal::kCompacted) return enqueue(watcher, {});
     const bool is_unchanged =
         !reply.step.pairs.empty() && reply.step.pairs[0].modified < watcher->next_;

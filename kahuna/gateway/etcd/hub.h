@@ -16,7 +16,7 @@
 
 namespace kahuna::gateway::etcd {
 
-class House;
+class ServerContext;
 class Space;
 
 // An event that is encoded once for all watchers.
@@ -51,7 +51,7 @@ class Hub {
   using WatcherPtr = std::shared_ptr<Watcher>;
   static constexpr size_t kWatchersMax = 262'144;
 
-  Hub(House& house, Space& space) : house_(house), space_(space) {}
+  Hub(ServerContext& context, Space& space) : context_(context), space_(space) {}
 
   // Once for a watcher. `status` comes from a confirmed read.
   void add(const WatcherPtr& watcher, keyspace::Keys keys, int64_t start,
@@ -61,7 +61,7 @@ class Hub {
 
   int64_t through() const { return through_; }
   // The watcher would resume at through() + 1.
-  bool is_level(const Watcher& watcher) const;
+  bool is_caught_up(const Watcher& watcher) const;
 
  private:
   std::vector<WatcherPtr> all() const;
@@ -77,13 +77,13 @@ class Hub {
 
   void fall_behind(const WatcherPtr& watcher);
   void enqueue(const WatcherPtr& watcher, Duration pause);
-  void tend();
+  void start_fetches();
   void join(const WatcherPtr& watcher);
-  void fetch(const WatcherPtr& watcher, Ask ask, Callback<void(Reply&)> then);
+  void fetch(const WatcherPtr& watcher, Ask operation, Callback<void(Reply&)> then);
   void catch_up(const WatcherPtr& watcher);
   void pass_compaction(const WatcherPtr& watcher, int64_t compacted);
 
-  House& house_;
+  ServerContext& context_;
   Space& space_;
   Watcher::Index of_keys_, of_ranges_;  // by their first key
   uint64_t id_ = 0;                     // of the keyspace; 0: the hub rests

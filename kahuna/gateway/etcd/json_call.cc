@@ -26,18 +26,18 @@ int http_status_of(Code code) {
   }
 }
 
-class JsonAnswer final : public http::Answer {
+class JsonResponse final : public http::Response {
  public:
-  JsonAnswer(const Method& method, std::shared_ptr<http::Answer> answer)
-      : method_(method), answer_(std::move(answer)) {}
+  JsonResponse(const Method& method, std::shared_ptr<http::Response> response)
+      : method_(method), response_(std::move(response)) {}
 
   // The status waits for the first message or error.
   void begin(int, http::Headers) override {}
   void send(std::string_view frame) override {
     const std::string json = json_of(frame.substr(grpc::frame_head(0).size()), method_.reply);
-    if (method_.span != Span::kStream) return respond_json(*answer_, 200, json);
+    if (method_.span != Span::kStream) return respond_json(*response_, 200, json);
     begin_stream(200);
-    answer_->send("{\"result\":" + json + "}\n");
+    response_->send("{\"result\":" + json + "}\n");
   }
   void end(http::Headers trailers) override {
     const auto code = Code(std::stoi(trailers.front().value));
@@ -45,7 +45,7 @@ class JsonAnswer final : public http::Answer {
         http::decoded(trailers.back().value, /*plus_is_blank=*/false).value_or("");
     const int status = code == Code::kOk ? 200 : http_status_of(code);
     if (method_.span != Span::kStream) {
-      if (code != Code::kOk) respond_json(*answer_, status, json_of({code, text}));
+      if (code != Code::kOk) respond_json(*response_, status, json_of({code, text}));
       return;
     }
     begin_stream(status);
@@ -54,23 +54,23 @@ class JsonAnswer final : public http::Answer {
         .number("grpc_code", code)
         .number("http_code", status)
         .text("message", text);
-    if (code != Code::kOk) answer_->send("{\"error\":" + error.json() + "}\n");
-    answer_->end();
+    if (code != Code::kOk) response_->send("{\"error\":" + error.json() + "}\n");
+    response_->end();
   }
-  size_t unsent_bytes() const override { return answer_->unsent_bytes(); }
-  bool is_there() const override { return answer_->is_there(); }
-  void pause_body() override { answer_->pause_body(); }
-  void resume_body() override { answer_->resume_body(); }
-  void set_open_ended() override { answer_->set_open_ended(); }
+  size_t unsent_bytes() const override { return response_->unsent_bytes(); }
+  bool is_open() const override { return response_->is_open(); }
+  void pause_body() override { response_->pause_body(); }
+  void resume_body() override { response_->resume_body(); }
+  void set_open_ended() override { response_->set_open_ended(); }
 
  private:
   void begin_stream(int status) {
     if (!std::exchange(has_begun_, true))
-      answer_->begin(status, {{"content-type", "application/json"}});
+      response_->begin(status, {{"content-type", "application/json"}});
   }
 
   const Method& method_;
-  const std::shared_ptr<http::Answer> answer_;
+  const std::shared_ptr<http::Response> response_;
   bool has_begun_ = false;
 };
 
@@ -91,14 +91,14 @@ class JsonRequest final : public http::Exchange {
     has_ended_ = true;
     if (!call_->is_open()) return;
     if (!splitter_.kept().empty()) pass_on(splitter_.kept());
-    if (!has_object_ && !call_->method.converse) pass_on("{}");
+    if (!has_object_ && !call_->method.open_stream) pass_on("{}");
     frames_->on_end();
   }
   void on_closing() override { frames_->on_closing(); }
   std::optional<size_t> kept_bytes() const override {
     const size_t bytes = splitter_.kept().size() + call_->request.size();
-    return has_ended_ || (bytes == 0 && call_->method.converse) ? std::nullopt
-                                                                : std::optional(bytes);
+    return has_ended_ || (bytes == 0 && call_->method.open_stream) ? std::nullopt
+                                                                   : std::optional(bytes);
   }
 
  private:
@@ -117,9 +117,9 @@ class JsonRequest final : public http::Exchange {
 
 }  // namespace
 
-std::shared_ptr<http::Answer> answer_in_json(const Method& method,
-                                             std::shared_ptr<http::Answer> answer) {
-  return std::make_shared<JsonAnswer>(method, std::move(answer));
+std::shared_ptr<http::Response> response_in_json(const Method& method,
+                                                 std::shared_ptr<http::Response> response) {
+  return std::make_shared<JsonResponse>(method, std::move(response));
 }
 
 std::unique_ptr<http::Exchange> request_in_json(CallPtr call,
@@ -127,8 +127,8 @@ std::unique_ptr<http::Exchange> request_in_json(CallPtr call,
   return std::make_unique<JsonRequest>(std::move(call), std::move(frames));
 }
 
-void respond_json(http::Answer& answer, int status, std::string_view json) {
-  answer.respond(status, {{"content-type", "application/json"}}, json);
+void respond_json(http::Response& response, int status, std::string_view json) {
+  response.respond(status, {{"content-type", "application/json"}}, json);
 }
 
 std::string json_of(const Failure& failure) {

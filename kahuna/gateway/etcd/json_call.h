@@ -5,14 +5,14 @@
 
 namespace kahuna::gateway::etcd {
 
-// Takes the frames and trailers of a grpc::Line, and sends JSON to `answer`.
-std::shared_ptr<http::Answer> answer_in_json(const Method& method,
-                                             std::shared_ptr<http::Answer> answer);
+// Takes the frames and trailers of a grpc::Responder, and sends JSON to `response`.
+std::shared_ptr<http::Response> response_in_json(const Method& method,
+                                                 std::shared_ptr<http::Response> response);
 // Takes JSON, and hands frames to `frames`.
 std::unique_ptr<http::Exchange> request_in_json(CallPtr call,
                                                 std::unique_ptr<http::Exchange> frames);
 
-void respond_json(http::Answer& answer, int status, std::string_view json);
+void respond_json(http::Response& response, int status, std::string_view json);
 std::string json_of(const Failure& failure);
 
 }  // namespace kahuna::gateway::etcd

@@ -13,9 +13,9 @@ std::optional<Ask> allowed_step(Call& call, Step::What what) {
   return Ask{.step = *std::move(step)};
 }
 
-void run_step(Call& call, Ask ask) {
-  Outline outline(ask.step);
-  call.ask(std::move(ask), [outline = std::move(outline)](Call& self, Reply& reply) {
+void run_step(Call& call, Ask operation) {
+  Outline outline(operation.step);
+  call.submit(std::move(operation), [outline = std::move(outline)](Call& self, Reply& reply) {
     std::string message = self.space->header(reply.status.revision);
     add_step_reply(message, outline, std::exchange(reply.step, {}));
     self.send(message);
@@ -24,13 +24,14 @@ void run_step(Call& call, Ask ask) {
 }
 
 void take_step(Call& call, Step::What what) {
-  std::optional<Ask> ask = allowed_step(call, what);
-  if (!ask) return;
-  if (!call.caller) return run_step(call, *std::move(ask));
-  std::vector<int64_t> leases = leases_named_in(ask->step);
-  if_may_use_leases(call, std::move(leases), [ask = *std::move(ask)](Call& self) mutable {
-    run_step(self, std::move(ask));
-  });
+  std::optional<Ask> operation = allowed_step(call, what);
+  if (!operation) return;
+  if (!call.caller) return run_step(call, *std::move(operation));
+  std::vector<int64_t> leases = leases_named_in(operation->step);
+  if_may_use_leases(call, std::move(leases),
+                    [operation = *std::move(operation)](Call& self) mutable {
+                      run_step(self, std::move(operation));
+                    });
 }
 
 // Only the last chunk has the header, `more` and `count`.
@@ -48,8 +49,8 @@ void send_chunks(Call& call, Reply reply, size_t next, MemoryCharge charge) {
     call.send(Writer().message(1, chunk).take());
     if (next == pairs.size()) return call.finish();
   }
-  call.house.later(kChunkPause, [self = call.shared_from_this(), reply = std::move(reply), next,
-                                 charge = std::move(charge)]() mutable {
+  call.context.later(kChunkPause, [self = call.shared_from_this(), reply = std::move(reply), next,
+                                   charge = std::move(charge)]() mutable {
     send_chunks(*self, std::move(reply), next, std::move(charge));
   });
 }
@@ -61,8 +62,8 @@ void range(Call& call) {
 }
 
 void stream_range(Call& call) {
-  if (std::optional<Ask> ask = allowed_step(call, Step::What::kRange))
-    call.ask(*std::move(ask), [](Call& self, Reply& reply) {
+  if (std::optional<Ask> operation = allowed_step(call, Step::What::kRange))
+    call.submit(*std::move(operation), [](Call& self, Reply& reply) {
       MemoryCharge pairs(self.charge()->account());
       std::swap(pairs, *self.charge());  // the first chunk would empty the call's charge
       send_chunks(self, std::move(reply), 0, std::move(pairs));
@@ -83,7 +84,7 @@ void transact(Call& call) {
 
 void compact(Call& call) {
   if (call.may(Right::kWrite, keys_under("")))
-    call.ask({.what = Ask::What::kCompact, .revision = Fields(call.request).number(1)});
+    call.submit({.what = Ask::What::kCompact, .revision = Fields(call.request).number(1)});
 }
 
 }  // namespace kahuna::gateway::etcd

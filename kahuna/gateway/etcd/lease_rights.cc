@@ -18,13 +18,13 @@ keyspace::Keys writable_from(const access::Grants& grants, const std::string& ke
 // than one with twenty.
 struct LeaseCheck : std::enable_shared_from_this<LeaseCheck> {
   void read(int64_t lease, std::string from) {
-    call->space->ask({.what = Ask::What::kLeaseKeys,
-                      .step = {.selection = {.limit = kLeaseKeysAtOnce}},
-                      .leases = {lease},
-                      .cursor = std::move(from)},
-                     [self = shared_from_this(), lease](const Result<Reply>& reply) {
-                       self->on_keys(lease, reply);
-                     });
+    call->space->submit({.what = Ask::What::kLeaseKeys,
+                         .step = {.selection = {.limit = kLeaseKeysAtOnce}},
+                         .leases = {lease},
+                         .cursor = std::move(from)},
+                        [self = shared_from_this(), lease](const Result<Reply>& reply) {
+                          self->on_keys(lease, reply);
+                        });
   }
 
   void on_keys(int64_t lease, const Result<Reply>& reply) {
@@ -61,10 +61,10 @@ void if_may_use_leases(Call& call, std::vector<int64_t> leases, Callback<void(Ca
   // A stream outlasts the confirmation of the users.
   call.caller->prepare([call = call.shared_from_this(), leases = std::move(leases),
                         then = std::move(then)]() mutable {
-    if (!call->is_open() || !call->passes(call->judge(Right::kNone, nullptr))) return;
+    if (!call->is_open() || !call->passes(call->authorize(Right::kNone, nullptr))) return;
     access::Grants grants = call->caller->grants_in(call->space->name).value_or(access::Grants());
     if (access::right_on(grants, "") >= Right::kWrite ||
-        call->house.directory.keyspace_of(call->caller->user()) == call->space->name)
+        call->context.directory.keyspace_of(call->caller->user()) == call->space->name)
       return then(*call);
     std::ranges::sort(leases);
     leases.erase(std::ranges::unique(leases).begin(), leases.end());

@@ -24,34 +24,35 @@ class KeepAlive final : public grpc::Handler, public std::enable_shared_from_thi
 
   void on_message(grpc::Message message) override {
     waiting_.push_back(Fields(message.bytes).number(1));
-    go_on();
+    advance();
   }
   void on_half_close() override {
     has_ended_ = true;
-    go_on();
+    advance();
   }
   bool is_full() const override {
     return waiting_.size() == keyspace::kRenewalsMax || call_->is_full();
   }
 
  private:
-  void go_on() {
+  void advance() {
     if (is_renewing_ || !call_->is_open()) return;
     if (waiting_.empty()) return has_ended_ ? call_->finish() : void();
     is_renewing_ = true;
     const std::vector<int64_t> ids = std::exchange(waiting_, {});
     if_may_use_leases(*call_, ids, [self = shared_from_this(), ids](Call& call) {
-      call.space->renew(
-          ids, [self](const Result<Reply>& reply, auto leases) { self->tell(reply, leases); });
+      call.space->renew(ids, [self](const Result<Reply>& reply, auto leases) {
+        self->send_replies(reply, leases);
+      });
     });
   }
 
-  void tell(const Result<Reply>& reply, std::span<const keyspace::Lease> leases) {
+  void send_replies(const Result<Reply>& reply, std::span<const keyspace::Lease> leases) {
     if (!is_served(reply)) return call_->fail(failure_of(reply));
     for (const keyspace::Lease& lease : leases)
       call_->send(call_->space->header(reply->status.revision) + granted_fields(lease));
     is_renewing_ = false;
-    go_on();
+    advance();
   }
 
   const CallPtr call_;
@@ -63,22 +64,23 @@ class KeepAlive final : public grpc::Handler, public std::enable_shared_from_thi
 
 void grant_lease(Call& call) {
   const Fields fields(call.request);
-  call.ask({.what = Ask::What::kGrant, .leases = {fields.number(2)}, .seconds = fields.number(1)},
-           [](Call& self, const Reply& reply) {
-             self.reply(reply.status.revision, granted_fields(reply.leases.at(0)));
-           });
+  call.submit(
+      {.what = Ask::What::kGrant, .leases = {fields.number(2)}, .seconds = fields.number(1)},
+      [](Call& self, const Reply& reply) {
+        self.reply(reply.status.revision, granted_fields(reply.leases.at(0)));
+      });
 }
 
 void revoke_lease(Call& call) {
   const int64_t id = Fields(call.request).number(1);
-  if_may_use_leases(call, {id},
-                    [id](Call& self) { self.ask({.what = Ask::What::kRevoke, .leases = {id}}); });
+  if_may_use_leases(
+      call, {id}, [id](Call& self) { self.submit({.what = Ask::What::kRevoke, .leases = {id}}); });
 }
 
 void show_lease(Call& call) {
   const Fields fields(call.request);
   const auto what = fields.flag(2) ? Ask::What::kLeaseKeys : Ask::What::kShowLease;
-  call.ask({.what = what, .leases = {fields.number(1)}}, [](Call& self, const Reply& reply) {
+  call.submit({.what = what, .leases = {fields.number(1)}}, [](Call& self, const Reply& reply) {
     if (!may_read_attached(self, reply)) return;
     const keyspace::Lease& lease = reply.leases.at(0);
     Writer out;
@@ -91,7 +93,7 @@ void show_lease(Call& call) {
 // The id is enough to use a lease without keys, so only a reader of all keys may list the ids.
 void list_leases(Call& call) {
   if (!call.may(Right::kRead, keys_under(""))) return;
-  call.ask({.what = Ask::What::kListLeases}, [](Call& self, const Reply& reply) {
+  call.submit({.what = Ask::What::kListLeases}, [](Call& self, const Reply& reply) {
     Writer out;
     for (const keyspace::Lease& lease : reply.leases)
       out.message(2, Writer().number(1, lease.id).take());

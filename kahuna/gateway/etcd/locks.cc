@@ -11,15 +11,15 @@ namespace {
 
 constexpr int64_t kOwnLeaseSeconds = 60;
 
-enum class Prize : uint8_t { kLock, kLeadership };
+enum class Goal : uint8_t { kLock, kLeadership };
 
 class Contender final : public std::enable_shared_from_this<Contender> {
  public:
-  Contender(Call& call, int64_t lease, Prize prize)
+  Contender(Call& call, int64_t lease, Goal goal)
       : call_(call.shared_from_this()),
         name_(Fields(call.request).text(1)),
         lease_(lease),
-        prize_(prize) {
+        goal_(goal) {
     char digits[20];
     own_.key =
         name_ + "/" + std::string(digits, std::to_chars(digits, std::end(digits), lease, 16).ptr);
@@ -32,11 +32,12 @@ class Contender final : public std::enable_shared_from_this<Contender> {
               .value = Fields(call_->request).text(3),
               .lease = lease_,
               .wants_previous = true};
-    call_->ask({.step = std::move(step)}, [self = shared_from_this()](Call&, const Reply& reply) {
-      self->is_creator_ = reply.step.pairs.empty();
-      self->created_ = self->is_creator_ ? reply.status.revision : reply.step.pairs[0].created;
-      self->look();
-    });
+    call_->submit(
+        {.step = std::move(step)}, [self = shared_from_this()](Call&, const Reply& reply) {
+          self->is_creator_ = reply.step.pairs.empty();
+          self->created_ = self->is_creator_ ? reply.status.revision : reply.step.pairs[0].created;
+          self->check_queue();
+        });
   }
 
  private:
@@ -51,17 +52,17 @@ class Contender final : public std::enable_shared_from_this<Contender> {
     void end() {
       const auto woken = std::exchange(contender, nullptr);
       if (!woken) return;
-      woken->look_after({});
+      woken->check_queue_after({});
       woken->call_->space->hub.remove(*this);
     }
     std::shared_ptr<Contender> contender;
   };
 
-  void look_after(Duration pause) {
-    call_->house.later(pause, [self = shared_from_this()] { self->look(); });
+  void check_queue_after(Duration pause) {
+    call_->context.later(pause, [self = shared_from_this()] { self->check_queue(); });
   }
 
-  void look() {
+  void check_queue() {
     if (!call_->is_open()) return withdraw();
     const Step in_front{.keys = keys_under(name_ + "/"),
                         .selection = {.limit = 1,
@@ -73,14 +74,14 @@ class Contender final : public std::enable_shared_from_this<Contender> {
               .compares = {{.keys = own_, .field = keyspace::Field::kCreated, .number = created_}},
               .then = {in_front}};
     if (MUTANT(etcd_lock_outlives_its_key)) step.compares.clear();
-    call_->space->ask(
+    call_->space->submit(
         {.step = std::move(step)},
-        [self = shared_from_this()](const Result<Reply>& reply) { self->on_look(reply); },
-        kPollPatience);
+        [self = shared_from_this()](const Result<Reply>& reply) { self->on_queue(reply); },
+        kPollTimeout);
   }
 
-  void on_look(const Result<Reply>& reply) {
-    if (!reply) return look_after(kRetryPause);
+  void on_queue(const Result<Reply>& reply) {
+    if (!reply) return check_queue_after(kRetryPause);
     Hub& hub = call_->space->hub;
     if (!is_served(reply))
       call_->fail(failure_of(reply));
@@ -101,13 +102,13 @@ class Contender final : public std::enable_shared_from_this<Contender> {
   }
 
   void grant(int64_t revision) {
-    const std::string held = prize_ == Prize::kLock ? own_.key
-                                                    : Writer()
-                                                          .text(1, name_)
-                                                          .text(2, own_.key)
-                                                          .number(3, created_)
-                                                          .number(4, lease_)
-                                                          .take();
+    const std::string held = goal_ == Goal::kLock ? own_.key
+                                                  : Writer()
+                                                        .text(1, name_)
+                                                        .text(2, own_.key)
+                                                        .number(3, created_)
+                                                        .number(4, lease_)
+                                                        .take();
     call_->reply(revision, Writer().message(2, held).take());
   }
 
@@ -117,7 +118,7 @@ class Contender final : public std::enable_shared_from_this<Contender> {
     Step step{.what = Step::What::kTxn,
               .compares = {{.keys = own_, .field = keyspace::Field::kModified, .number = created_}},
               .then = {{Step::What::kDelete, own_}}};
-    call_->space->ask({.step = std::move(step)}, [](const Result<Reply>&) {});
+    call_->space->submit({.step = std::move(step)}, [](const Result<Reply>&) {});
   }
 
   const CallPtr call_;
@@ -126,35 +127,35 @@ class Contender final : public std::enable_shared_from_this<Contender> {
   keyspace::Keys own_;
   int64_t created_ = 0;
   bool is_creator_ = false;
-  const Prize prize_;
+  const Goal goal_;
 };
 
-void contend(Call& call, Prize prize) {
+void contend(Call& call, Goal goal) {
   const Fields fields(call.request);
   if (!call.may(Right::kWrite, keys_under(fields.text(1) + "/"))) return;
   if (const int64_t lease = fields.number(2))
-    return if_may_use_leases(call, {lease}, [lease, prize](Call& self) {
-      std::make_shared<Contender>(self, lease, prize)->enter();
+    return if_may_use_leases(call, {lease}, [lease, goal](Call& self) {
+      std::make_shared<Contender>(self, lease, goal)->enter();
     });
-  call.ask({.what = Ask::What::kGrant, .leases = {0}, .seconds = kOwnLeaseSeconds},
-           [prize](Call& self, const Reply& reply) {
-             std::make_shared<Contender>(self, reply.leases.at(0).id, prize)->enter();
-           });
+  call.submit({.what = Ask::What::kGrant, .leases = {0}, .seconds = kOwnLeaseSeconds},
+              [goal](Call& self, const Reply& reply) {
+                std::make_shared<Contender>(self, reply.leases.at(0).id, goal)->enter();
+              });
 }
 
 }  // namespace
 
 void lock(Call& call) {
-  contend(call, Prize::kLock);
+  contend(call, Goal::kLock);
 }
 
 void campaign(Call& call) {
-  contend(call, Prize::kLeadership);
+  contend(call, Goal::kLeadership);
 }
 
 void unlock(Call& call) {
   Step step{Step::What::kDelete, {Fields(call.request).text(1)}};
-  if (call.may(step)) call.ask({.step = std::move(step)});
+  if (call.may(step)) call.submit({.step = std::move(step)});
 }
 
 }  // namespace kahuna::gateway::etcd

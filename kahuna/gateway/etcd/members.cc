@@ -11,7 +11,7 @@ namespace {
 
 constexpr const char* kNoticeName = "etcd";
 // Without a quorum or with a silent member, the door answers from its last knowledge after this time.
-constexpr Duration kLookPatience = Duration::seconds(1), kNoticePatience = Duration::millis(300);
+constexpr Duration kStatusTimeout = Duration::seconds(1), kNoticeTimeout = Duration::millis(300);
 
 // A notice is "SCHEME HOST PORT OFFSET". Empty: that member has no such port.
 std::string url_in(const std::string& notice, const Address& of_node, uint16_t keyspace_port) {
@@ -27,7 +27,7 @@ std::string url_in(const std::string& notice, const Address& of_node, uint16_t k
 }
 
 void with_roster(Call& call, void (*then)(Call&, const node::Roster&)) {
-  call.house.service.collect_status(
+  call.context.service.collect_status(
       [weak = call.weak_from_this(), then](const node::NodeStatus& status) {
         node::Roster roster = status.roster;
         std::erase_if(roster.members,
@@ -36,16 +36,17 @@ void with_roster(Call& call, void (*then)(Call&, const node::Roster&)) {
       });
 }
 
-void tell_members(Call& call, const node::Roster& roster, bool knows_term) {
+void send_members(Call& call, const node::Roster& roster, bool knows_term) {
   Writer all;
   for (const node::RosterMember& member : roster.members)
-    all.message(2, Writer()
-                       .number(1, int64_t(member.node.value()))
-                       .text(2, member.name)
-                       .text(3, "kahuna://" + to_string(member.address))
-                       .text(4, url_in(call.house.notices[member.node], member.address, call.port))
-                       .number(5, member.state != node::MemberState::kVoter)
-                       .take());
+    all.message(2,
+                Writer()
+                    .number(1, int64_t(member.node.value()))
+                    .text(2, member.name)
+                    .text(3, "kahuna://" + to_string(member.address))
+                    .text(4, url_in(call.context.notices[member.node], member.address, call.port))
+                    .number(5, member.state != node::MemberState::kVoter)
+                    .take());
   knows_term ? call.reply(0, all.take()) : call.reply_without_term(all.take());
 }
 
@@ -56,36 +57,36 @@ void collect_notices(Call& call, const node::Roster& roster) {
     size_t left = 1;
     bool knows_term = false;
     void count_down() {
-      if (--left == 0) tell_members(*call, roster, knows_term);
+      if (--left == 0) send_members(*call, roster, knows_term);
     }
   };
   const auto all = std::make_shared<Collection>(Collection{call.shared_from_this(), roster});
-  House& house = call.house;
-  house.notices[house.self] = house.service.gate().notices[kNoticeName];
+  ServerContext& context = call.context;
+  context.notices[context.self] = context.service.gate().notices[kNoticeName];
   for (const node::RosterMember& member : roster.members) {
-    if (member.node == house.self) continue;
+    if (member.node == context.self) continue;
     ++all->left;
     node::Request request{
         .command = {.kind = node::kDoorRequest, .key = kNoticeName},
-        .timeout = house.notices.contains(member.node) ? kNoticePatience : kLookPatience,
+        .timeout = context.notices.contains(member.node) ? kNoticeTimeout : kStatusTimeout,
         .forwarded = true};
-    house.service.ask_by_way_of(member.node, std::move(request),
-                                [all, id = member.node](node::Response&& response) {
-                                  if (response.ok())
-                                    all->call->house.notices[id] = std::move(response.value);
-                                  all->count_down();
-                                });
+    context.service.ask_by_way_of(member.node, std::move(request),
+                                  [all, id = member.node](node::Response&& response) {
+                                    if (response.ok())
+                                      all->call->context.notices[id] = std::move(response.value);
+                                    all->count_down();
+                                  });
   }
   const auto on_status = [all](const Result<Reply>& status) {
     all->knows_term = is_served(status);
     all->count_down();
   };
-  call.space->look(on_status, kLookPatience);
+  call.space->read_status(on_status, kStatusTimeout);
 }
 
-void tell_status(Call& call, bool has_leader) {
+void send_status(Call& call, bool has_leader) {
   const keyspace::Status& known = call.space->known();
-  const auto route = call.house.service.route_of(call.space->partition());
+  const auto route = call.context.service.route_of(call.space->partition());
   const int64_t bytes = std::max<int64_t>(known.bytes, 1);  // etcdctl divides by it
   call.reply(known.revision,
              Writer()
@@ -114,7 +115,7 @@ void move_to_member(Call& call, const node::Roster& roster) {
       return call.fail(failure_of(may.error()));
   node::Request request{.command = {.kind = node::kMoveLeaderRequest, .key = target->name},
                         .partition = call.space->partition()};
-  call.house.service.ask(
+  call.context.service.ask(
       std::move(request), [self = call.shared_from_this()](node::Response&& response) {
         response.ok() ? self->reply_without_term({}) : self->fail(failure_of(response.error));
       });
@@ -122,12 +123,12 @@ void move_to_member(Call& call, const node::Roster& roster) {
 
 }  // namespace
 
-void announce(House& house, const Address& listens) {
-  const Options& options = house.options;
-  const Address& told = options.advertise;
-  house.service.gate().notices[kNoticeName] =
-      options.scheme + " " + (told.host.empty() ? listens.host : told.host) + " " +
-      std::to_string(told.port != 0 ? told.port : listens.port) + " " +
+void announce(ServerContext& context, const Address& listens) {
+  const Options& options = context.options;
+  const Address& advertised = options.advertise;
+  context.service.gate().notices[kNoticeName] =
+      options.scheme + " " + (advertised.host.empty() ? listens.host : advertised.host) + " " +
+      std::to_string(advertised.port != 0 ? advertised.port : listens.port) + " " +
       std::to_string(options.port_offset);
 }
 
@@ -138,16 +139,16 @@ void list_members(Call& call) {
 void show_status(Call& call) {
   auto done = [self = call.shared_from_this()](const Result<Reply>& status) {
     status && !is_served(status) ? self->fail(failure_of(status))
-                                 : tell_status(*self, status.has_value());
+                                 : send_status(*self, status.has_value());
   };
-  call.space->look(std::move(done), kLookPatience);
+  call.space->read_status(std::move(done), kStatusTimeout);
 }
 
 void move_leader(Call& call) {
   with_roster(call, move_to_member);
 }
 
-void answer_alarm(Call& call) {
+void serve_alarm(Call& call) {
   constexpr uint64_t kActivate = 1, kLastValue = 2;
   const Fields fields(call.request);
   const auto action = uint64_t(fields.number(1)), type = uint64_t(fields.number(3));

@@ -6,12 +6,12 @@
 namespace kahuna::gateway::etcd {
 
 // Lets the doors of other nodes learn the address of this one.
-void announce(House& house, const Address& listens);
+void announce(ServerContext& context, const Address& listens);
 
 void list_members(Call& call);
 void show_status(Call& call);
 void move_leader(Call& call);
-void answer_alarm(Call& call);
+void serve_alarm(Call& call);
 void defragment(Call& call);
 
 }  // namespace kahuna::gateway::etcd

@@ -49,7 +49,7 @@ constexpr Method kMethods[] = {
     {"status", "/etcdserverpb.Maintenance/Status", "maintenance/status", "Empty", "Status",
      kReaders, show_status},
     {"alarm", "/etcdserverpb.Maintenance/Alarm", "maintenance/alarm", "Alarm", "Done", kAnybody,
-     answer_alarm},
+     serve_alarm},
     {"defragment", "/etcdserverpb.Maintenance/Defragment", "maintenance/defragment", "Empty",
      "Done", kWriters, defragment},
     {"move-leader", "/etcdserverpb.Maintenance/MoveLeader", "maintenance/transfer-leadership",

@@ -17,7 +17,7 @@ struct Method {
   // A method takes one message, or a stream of them, or is refused with advice.
   void (*run)(Call&) = nullptr;
   Span span = Span::kShort;
-  std::shared_ptr<grpc::Handler> (*converse)(CallPtr) = nullptr;
+  std::shared_ptr<grpc::Handler> (*open_stream)(CallPtr) = nullptr;
   std::string_view advice = {};
 };
 

@@ -17,7 +17,7 @@ namespace kahuna::gateway::etcd {
 namespace {
 
 // With this parameter etcd checks the member alone, and needs no quorum. Liveness probes set it.
-bool asks_serializable(std::string_view query) {
+bool is_serializable(std::string_view query) {
   return std::ranges::any_of(std::views::split(query, '&'), [](const auto& part) {
     return std::string_view(part.begin(), part.end()) == "serializable=true";
   });
@@ -25,69 +25,71 @@ bool asks_serializable(std::string_view query) {
 
 class EtcdSite final : public http::Site {
  public:
-  EtcdSite(House& house, const Entrance& entrance)
-      : house_(house),
-        space_(house.space(entrance.port != 0 ? entrance.keyspace : keyspace::kDefaultName)),
-        port_(entrance.port),
-        operators_(operators::make_site(house.service)) {}
+  EtcdSite(ServerContext& context, const PortBinding& binding)
+      : context_(context),
+        space_(context.space(binding.port != 0 ? binding.keyspace : keyspace::kDefaultName)),
+        port_(binding.port),
+        operators_(operators::make_site(context.service)) {}
 
   std::unique_ptr<http::Exchange> open(http::Head head,
-                                       std::shared_ptr<http::Answer> answer) override {
+                                       std::shared_ptr<http::Response> response) override {
     const bool is_grpc = head.version == 20 && grpc::is_grpc(head);
     if (is_grpc && head.method == "POST" && grpc::is_health_call(head.path))
-      return open_health(head.path, std::move(answer));
+      return open_health(head.path, std::move(response));
     const Method* method = find_method(head.path, is_grpc);
     if (method && head.method == "POST")
-      return open_call(*method, head, is_grpc, std::move(answer));
+      return open_call(*method, head, is_grpc, std::move(response));
     if (head.path == "/metrics" || operators::is_probe(head.path)) {
-      if (node::Gate& gate = house_.service.gate(); gate.may_have_users())
-        answer = head.admission = std::make_shared<http::Admission>(gate, head, false, answer);
-      return operators_->open(std::move(head), std::move(answer));
+      if (node::Gate& gate = context_.service.gate(); gate.may_have_users())
+        response = head.admission = std::make_shared<http::Admission>(gate, head, false, response);
+      return operators_->open(std::move(head), std::move(response));
     }
     auto on_whole = [this, method](const http::Head& its, const std::string&,
-                                   const std::shared_ptr<http::Answer>& back) {
+                                   const std::shared_ptr<http::Response>& back) {
       if (!method) return show_page(its, back);
       back->respond(405, {{"allow", "POST"}, {"content-type", "application/json"}},
                     json_of({Code::kUnimplemented, "kahuna: this path is for POST"}));
     };
-    return http::collect(std::move(head), std::move(answer), kRequestBytesMax, on_whole);
+    return http::collect(std::move(head), std::move(response), kRequestBytesMax, on_whole);
   }
 
  private:
   std::unique_ptr<http::Exchange> open_call(const Method& method, const http::Head& head,
-                                            bool is_grpc, std::shared_ptr<http::Answer> answer) {
-    Clock& clock = *house_.host.clock;
-    auto line = std::make_shared<grpc::Line>(
-        clock, is_grpc ? std::move(answer) : answer_in_json(method, std::move(answer)),
+                                            bool is_grpc,
+                                            std::shared_ptr<http::Response> response) {
+    Clock& clock = *context_.host.clock;
+    auto responder = std::make_shared<grpc::Responder>(
+        clock, is_grpc ? std::move(response) : response_in_json(method, std::move(response)),
         head.charge);
     // A short call ends by the door's own patience, and needs no timer.
     if (method.span != Span::kShort)
       if (const auto timeout = grpc::parse_timeout(head["grpc-timeout"]))
-        line->finish_at(clock.now() + *timeout);
-    auto call = std::make_shared<Call>(house_, method, line);
+        responder->finish_at(clock.now() + *timeout);
+    auto call = std::make_shared<Call>(context_, method, responder);
     call->space = &space_;
     call->port = port_;
     call->needs_leader = head[is_grpc ? "hasleader" : "grpc-metadata-hasleader"] == "true";
     read_credentials(*call, head);
-    auto frames = grpc::make_call(clock, std::move(line), receive(call));
+    auto frames = grpc::make_call(clock, std::move(responder), dispatch(call));
     return is_grpc ? std::move(frames) : request_in_json(std::move(call), std::move(frames));
   }
 
   std::unique_ptr<http::Exchange> open_health(std::string_view path,
-                                              std::shared_ptr<http::Answer> answer) {
-    Clock& clock = *house_.host.clock;
-    auto line = std::make_shared<grpc::Line>(clock, std::move(answer));
-    return grpc::make_call(clock, line,
-                           grpc::handle_health(clock, house_.service, line, path, has_service));
+                                              std::shared_ptr<http::Response> response) {
+    Clock& clock = *context_.host.clock;
+    auto responder = std::make_shared<grpc::Responder>(clock, std::move(response));
+    return grpc::make_call(
+        clock, responder,
+        grpc::handle_health(clock, context_.service, responder, path, has_service));
   }
 
-  void show_page(const http::Head& head, const std::shared_ptr<http::Answer>& answer) {
+  void show_page(const http::Head& head, const std::shared_ptr<http::Response>& response) {
     const std::string_view path = head.path;
     if ((path == "/version" || path == "/health") && head.method != "GET" && head.method != "HEAD")
-      return answer->respond(405, {{"allow", "GET, HEAD"}, {"content-type", "application/json"}},
-                             json_of({Code::kUnimplemented, "kahuna: this path is for GET"}));
+      return response->respond(405, {{"allow", "GET, HEAD"}, {"content-type", "application/json"}},
+                               json_of({Code::kUnimplemented, "kahuna: this path is for GET"}));
     if (path == "/version")
-      return respond_json(*answer, 200,
+      return respond_json(*response, 200,
                           rest::Object()
                               .text("etcdserver", kEtcdVersion)
                               .text("etcdcluster", kEtcdSeries)
@@ -95,21 +97,21 @@ class EtcdSite final : public http::Site {
                               .json());
     if (path != "/health")
       return respond_json(
-          *answer, 404,
+          *response, 404,
           json_of(
               {Code::kNotFound, "kahuna: there is no such path; this port serves etcd's API v3"}));
-    const auto tell = [answer](const Result<Reply>& reply) {
-      respond_json(*answer, reply ? 200 : 503,
+    const auto report = [response](const Result<Reply>& reply) {
+      respond_json(*response, reply ? 200 : 503,
                    rest::Object()
                        .text("health", reply ? "true" : "false")
                        .text("reason", reply ? "" : "RAFT NO LEADER")
                        .json());
     };
-    if (asks_serializable(head.query)) return tell(Reply());
-    space_.ask({.what = Ask::What::kStatus}, tell, kPollPatience);
+    if (is_serializable(head.query)) return report(Reply());
+    space_.submit({.what = Ask::What::kStatus}, report, kPollTimeout);
   }
 
-  House& house_;
+  ServerContext& context_;
   Space& space_;
   const uint16_t port_;
   const std::unique_ptr<http::Site> operators_;
@@ -117,9 +119,9 @@ class EtcdSite final : public http::Site {
 
 }  // namespace
 
-std::unique_ptr<http::Site> make_site(House& house, const Entrance& entrance) {
-  return http::with_policy(std::make_unique<EtcdSite>(house, entrance), house.options.policy,
-                           house.service.gate());
+std::unique_ptr<http::Site> make_site(ServerContext& context, const PortBinding& binding) {
+  return http::with_policy(std::make_unique<EtcdSite>(context, binding), context.options.policy,
+                           context.service.gate());
 }
 
 }  // namespace kahuna::gateway::etcd

@@ -6,11 +6,11 @@
 namespace kahuna::gateway::etcd {
 
 // The port of a keyspace, without this node's offset. Empty: the port of --etcd, where the user decides.
-struct Entrance {
+struct PortBinding {
   std::string keyspace;
   uint16_t port = 0;
 };
 
-std::unique_ptr<http::Site> make_site(House& house, const Entrance& entrance);
+std::unique_ptr<http::Site> make_site(ServerContext& context, const PortBinding& binding);
 
 }  // namespace kahuna::gateway::etcd

@@ -6,17 +6,17 @@ namespace kahuna::gateway::etcd {
 namespace {
 
 // A renewal or a probe may be repeated, so it does not wait long for a leader that may be dead.
-constexpr Duration kShortPatience = Duration::seconds(1);
+constexpr Duration kShortTimeout = Duration::seconds(1);
 constexpr Duration kLeaderlessAfter = Duration::seconds(3), kCutOffAfter = Duration::seconds(10);
 
 }  // namespace
 
-void Space::ask(Ask ask, Done done, Duration patience) {
+void Space::submit(Ask operation, Done done, Duration timeout) {
   auto noted = [this, done = std::move(done)](Result<Reply> reply) mutable {
     note(reply);
     done(std::move(reply));
   };
-  house_.keyspaces.ask(name, std::move(ask), std::move(noted), patience);
+  context_.keyspaces.ask(name, std::move(operation), std::move(noted), timeout);
 }
 
 void Space::note(const Result<Reply>& reply) {
@@ -28,74 +28,74 @@ void Space::note(const Result<Reply>& reply) {
   if (status.id != known_.id || status.revision >= known_.revision) known_ = status;
   known_.term = std::max(term, status.term);
   if (std::exchange(has_set_history_, true) || name != keyspace::kDefaultName) return;
-  if (const int64_t seconds = house_.options.history_seconds; seconds != status.history_seconds)
-    ask({.what = Ask::What::kSetHistory, .seconds = seconds},
-        [this](const Result<Reply>& set) { has_set_history_ = set.has_value(); });
+  if (const int64_t seconds = context_.options.history_seconds; seconds != status.history_seconds)
+    submit({.what = Ask::What::kSetHistory, .seconds = seconds},
+           [this](const Result<Reply>& set) { has_set_history_ = set.has_value(); });
 }
 
 void Space::suspect() {
-  if (!house_.service.leader_of(partition())) note_silence();
+  if (!context_.service.leader_of(partition())) note_silence();
 }
 
 void Space::note_silence() {
-  if (!silent_since_) silent_since_ = house_.now();
-  if (!std::exchange(is_probing_, true)) house_.later(kRetryPause, [this] { probe(); });
+  if (!silent_since_) silent_since_ = context_.now();
+  if (!std::exchange(is_probing_, true)) context_.later(kRetryPause, [this] { probe(); });
 }
 
 void Space::probe() {
-  is_probing_ = silent_since_ && !house_.is_closing;
+  is_probing_ = silent_since_ && !context_.is_closing;
   if (!is_probing_) return;
   const auto again = [this](const Result<Reply>&) {
-    house_.later(kRetryPause, [this] { probe(); });
+    context_.later(kRetryPause, [this] { probe(); });
   };
-  ask({.what = Ask::What::kStatus}, again, kShortPatience);
+  submit({.what = Ask::What::kStatus}, again, kShortTimeout);
 }
 
 bool Space::is_leaderless() const {
-  return silent_since_ && house_.now() - *silent_since_ >= kLeaderlessAfter;
+  return silent_since_ && context_.now() - *silent_since_ >= kLeaderlessAfter;
 }
 
 bool Space::is_cut_off() const {
-  return silent_since_ && house_.now() - *silent_since_ >= kCutOffAfter;
+  return silent_since_ && context_.now() - *silent_since_ >= kCutOffAfter;
 }
 
-void Space::look(Done done, Duration patience) {
-  look_until(house_.now() + patience, std::move(done));
+void Space::read_status(Done done, Duration timeout) {
+  read_status_until(context_.now() + timeout, std::move(done));
 }
 
-void Space::look_until(Time deadline, Done done) {
+void Space::read_status_until(Time deadline, Done done) {
   auto on_status = [this, deadline, done = std::move(done)](Result<Reply> status) mutable {
     if (!is_refused(status, Refusal::kNoKeyspace) || name != keyspace::kDefaultName)
       return done(std::move(status));
     auto on_created = [this, deadline, done = std::move(done)](Result<Reply> created) mutable {
       if (is_refused(created, Refusal::kKeyspaceExists)) created->refusal = Refusal::kNone;
-      if (!is_refused(created, Refusal::kBeingDestroyed) || house_.now() >= deadline)
+      if (!is_refused(created, Refusal::kBeingDestroyed) || context_.now() >= deadline)
         return done(std::move(created));
-      house_.later(kRetryPause, [this, deadline, done = std::move(done)]() mutable {
-        look_until(deadline, std::move(done));
+      context_.later(kRetryPause, [this, deadline, done = std::move(done)]() mutable {
+        read_status_until(deadline, std::move(done));
       });
     };
-    ask({.what = Ask::What::kCreate, .seconds = house_.options.history_seconds},
-        std::move(on_created));
+    submit({.what = Ask::What::kCreate, .seconds = context_.options.history_seconds},
+           std::move(on_created));
   };
-  ask({.what = Ask::What::kStatus}, std::move(on_status), deadline - house_.now());
+  submit({.what = Ask::What::kStatus}, std::move(on_status), deadline - context_.now());
 }
 
-void Space::look_together(Shared done) {
-  lookers_.push_back(std::move(done));
-  if (lookers_.size() > 1) return;
-  house_.defer([this] {
-    look([lookers = std::exchange(lookers_, {})](const Result<Reply>& reply) mutable {
-      for (Shared& each : lookers) each(reply);
+void Space::read_status_batched(Shared done) {
+  status_waiters_.push_back(std::move(done));
+  if (status_waiters_.size() > 1) return;
+  context_.defer([this] {
+    read_status([waiters = std::exchange(status_waiters_, {})](const Result<Reply>& reply) mutable {
+      for (Shared& each : waiters) each(reply);
     });
   });
 }
 
 void Space::renew(std::span<const int64_t> leases, Renewed done) {
   if (renewals_.empty())
-    house_.defer([this] {
+    context_.defer([this] {
       for (Renewals& each : std::exchange(renewals_, {}))
-        send_renewals(std::move(each), house_.now() + kPatience);
+        send_renewals(std::move(each), context_.now() + kRequestTimeout);
     });
   if (renewals_.empty() || renewals_.back().leases.size() + leases.size() > keyspace::kRenewalsMax)
     renewals_.emplace_back();
@@ -107,12 +107,13 @@ void Space::renew(std::span<const int64_t> leases, Renewed done) {
 void Space::send_renewals(Renewals renewals, Time deadline) {
   Ask renewal{.what = Ask::What::kRenew, .leases = renewals.leases};
   // The patience grows, so that a slow leader can answer too.
-  const Duration patience = std::max(kShortPatience, house_.now() + kPatience - deadline);
+  const Duration timeout = std::max(kShortTimeout, context_.now() + kRequestTimeout - deadline);
   auto done = [this, deadline, renewals = std::move(renewals)](Result<Reply> reply) mutable {
-    if (!reply && house_.now() < deadline && !house_.is_closing)
-      return house_.later(kRetryPause, [this, deadline, renewals = std::move(renewals)]() mutable {
-        send_renewals(std::move(renewals), deadline);
-      });
+    if (!reply && context_.now() < deadline && !context_.is_closing)
+      return context_.later(kRetryPause,
+                            [this, deadline, renewals = std::move(renewals)]() mutable {
+                              send_renewals(std::move(renewals), deadline);
+                            });
     if (!reply) reply.error().code = ErrorCode::kUnknown;  // any attempt may have renewed them
     if (is_refused(reply, Refusal::kNoKeyspace)) {
       reply = Reply();
@@ -125,22 +126,22 @@ void Space::send_renewals(Renewals renewals, Time deadline) {
       first += count;
     }
   };
-  ask(std::move(renewal), std::move(done), patience);
+  submit(std::move(renewal), std::move(done), timeout);
 }
 
 PartitionId Space::partition() const {
-  return house_.service.partition_of(std::string(keyspace::kNamePrefix) + name);
+  return context_.service.partition_of(std::string(keyspace::kNamePrefix) + name);
 }
 
 uint64_t Space::cluster_id() const {
-  return house_.cluster.value() ^ known_.id;
+  return context_.cluster.value() ^ known_.id;
 }
 
 std::string Space::header(int64_t revision) const {
   constexpr size_t kUsualBytes = 480;
   std::string message;
   message.reserve(kUsualBytes);
-  add_header(message, {cluster_id(), house_.self.value(), revision, known_.term});
+  add_header(message, {cluster_id(), context_.self.value(), revision, known_.term});
   return message;
 }
 

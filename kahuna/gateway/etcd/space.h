@@ -9,7 +9,7 @@
 namespace kahuna::gateway::etcd {
 
 // A leader answers a waiting read within 2 s.
-inline constexpr Duration kPollPatience = Duration::seconds(3);
+inline constexpr Duration kPollTimeout = Duration::seconds(3);
 
 class Space {
  public:
@@ -17,17 +17,17 @@ class Space {
   using Shared = Callback<void(const Result<Reply>&)>;
   // `leases` are the caller's part of a served reply.
   using Renewed = Callback<void(const Result<Reply>&, std::span<const keyspace::Lease> leases)>;
-  static constexpr Duration kPatience = node::Keyspaces::kPatience;
+  static constexpr Duration kRequestTimeout = node::Keyspaces::kPatience;
 
-  Space(House& house, std::string_view its_name)
-      : name(its_name), hub(house, *this), house_(house) {}
+  Space(ServerContext& context, std::string_view its_name)
+      : name(its_name), hub(context, *this), context_(context) {}
 
   // As node::Keyspaces::ask().
-  void ask(Ask ask, Done done, Duration patience = kPatience);
+  void submit(Ask operation, Done done, Duration timeout = kRequestTimeout);
   // Reads the status. The keyspace "default" is created if it is missing.
-  void look(Done done, Duration patience = kPatience);
+  void read_status(Done done, Duration timeout = kRequestTimeout);
   // Likewise, with one request at the end of the turn.
-  void look_together(Shared done);
+  void read_status_batched(Shared done);
   // Up to keyspace::kRenewalsMax leases.
   void renew(std::span<const int64_t> leases, Renewed done);
 
@@ -54,14 +54,14 @@ class Space {
     std::vector<int64_t> leases;
     std::vector<std::pair<size_t, Renewed>> callers;  // each with its number of leases
   };
-  void look_until(Time deadline, Done done);
+  void read_status_until(Time deadline, Done done);
   void send_renewals(Renewals renewals, Time deadline);
   void note_silence();
   void probe();
 
-  House& house_;
+  ServerContext& context_;
   keyspace::Status known_;
-  std::vector<Shared> lookers_;
+  std::vector<Shared> status_waiters_;
   std::vector<Renewals> renewals_;
   std::optional<Time> silent_since_;
   bool is_probing_ = false, has_set_history_ = false;

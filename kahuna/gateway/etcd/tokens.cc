@@ -10,14 +10,14 @@ namespace {
 constexpr size_t kCallersMax = 4096, kTokenBytesMax = 2048;
 
 std::shared_ptr<node::Caller> make_caller(const Call& call, access::Credentials credentials) {
-  return std::make_shared<node::Caller>(call.house.service.gate(), "etcd", call.from,
+  return std::make_shared<node::Caller>(call.context.service.gate(), "etcd", call.from,
                                         call.certified, std::move(credentials));
 }
 
 // A text that is not sealed may be a token of `kahuna user add-token`.
 access::Credentials credentials_of(const Call& call) {
   const auto both =
-      access::unseal(call.house.directory.secret(), rest::from_base64(call.token).value_or(""));
+      access::unseal(call.context.directory.secret(), rest::from_base64(call.token).value_or(""));
   if (!both) return {.secret = call.token};
   const size_t begin = both->starts_with('\n') ? 1 : 0;
   const size_t end = both->find(begin == 1 ? '\n' : ':', begin);
@@ -34,7 +34,7 @@ std::string token_text(const access::Credentials& credentials) {
 
 void read_credentials(Call& call, const http::Head& head) {
   // A node that is starting may yet learn of users.
-  if (call.house.self && !call.house.service.gate().may_have_users()) return;
+  if (call.context.self && !call.context.service.gate().may_have_users()) return;
   call.from = head.stream->peer();
   // A browser adds its user's certificate to requests that pages of other sites make.
   if (head["origin"].empty()) call.certified = head.stream->certified();
@@ -44,7 +44,7 @@ void read_credentials(Call& call, const http::Head& head) {
 
 std::shared_ptr<node::Caller> caller_of(const Call& call) {
   if (call.token.empty()) return make_caller(call, {});
-  auto& callers = call.house.callers;
+  auto& callers = call.context.callers;
   if (callers.size() >= kCallersMax) callers.clear();
   auto& caller = callers[call.from.host + " " + call.token];
   if (!caller) caller = make_caller(call, credentials_of(call));
@@ -54,7 +54,7 @@ std::shared_ptr<node::Caller> caller_of(const Call& call) {
 void authenticate(Call& call) {
   static const Failure kWrong{Code::kInvalidArgument,
                               "etcdserver: authentication failed, invalid user ID or password"};
-  if (!call.house.service.gate().has_users())
+  if (!call.context.service.gate().has_users())
     return call.fail({Code::kFailedPrecondition, "etcdserver: authentication is not enabled"});
   const Fields fields(call.request);
   const access::Credentials credentials{fields.text(1), fields.text(2)};
@@ -66,16 +66,16 @@ void authenticate(Call& call) {
     if (const Result<> known = self->caller->may_enter(); !known)
       return self->fail(
           known.error().code == ErrorCode::kUnauthenticated ? kWrong : failure_of(known.error()));
-    const Directory& directory = self->house.directory;
+    const Directory& directory = self->context.directory;
     if (const auto name = directory.keyspace_of(credentials.user); self->port == 0 && !name.empty())
-      self->space = &self->house.space(name);
+      self->space = &self->context.space(name);
     const std::string sealed = access::seal(directory.secret(), token_text(credentials));
     self->reply_without_term(Writer().text(2, rest::to_base64(sealed)).take());
   });
 }
 
 void show_auth_status(Call& call) {
-  node::Gate& gate = call.house.service.gate();
+  node::Gate& gate = call.context.service.gate();
   // The users' record has the revision -1 before its first change, where etcd has 1.
   call.reply_without_term(
       Writer().number(2, gate.has_users()).number(3, gate.directory.revision().value() + 2).take());

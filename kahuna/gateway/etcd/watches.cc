@@ -11,7 +11,7 @@ constexpr int64_t kNoWatch = -1;
 constexpr size_t kQueuedRequestsMax = 1024;
 constexpr size_t kWatchBytes = 512;  // here and in the hub, beside the keys
 // A request for progress waits so long for the stream's watches to reach the present revision.
-constexpr Duration kProgressPatience = Duration::seconds(1), kProgressPause = Duration::millis(5);
+constexpr Duration kProgressTimeout = Duration::seconds(1), kProgressPause = Duration::millis(5);
 
 // The Go client compares these texts to decide whether it logs in again.
 std::string cancel_reason_of(const Failure& failure) {
@@ -27,8 +27,8 @@ class WatchStream final : public grpc::Handler, public std::enable_shared_from_t
       : call_(std::move(call)),
         space_(*call_->space),
         hub_(space_.hub),
-        idle_alarm_(*call_->house.host.clock, [this] { notify_idle_watches(); }),
-        progress_alarm_(*call_->house.host.clock, [this] { answer_progress(); }) {}
+        idle_alarm_(*call_->context.host.clock, [this] { notify_idle_watches(); }),
+        progress_alarm_(*call_->context.host.clock, [this] { report_progress(); }) {}
   ~WatchStream() override {
     for (const auto& [id, watch] : watches_) hub_.remove(*watch);
   }
@@ -37,14 +37,14 @@ class WatchStream final : public grpc::Handler, public std::enable_shared_from_t
     Outcome<WatchRequest> request = read_watch_request(message.bytes);
     if (!request) return call_->fail(request.error());
     if (request->what == WatchRequest::What::kUnknown) return;
-    if (request->what == WatchRequest::What::kCancel && !is_looking_) return cancel(request->id);
+    if (request->what == WatchRequest::What::kCancel && !is_reading_) return cancel(request->id);
     queued_bytes_ += message.bytes.size();
     queued_.push_back(*std::move(request));
-    look();
+    read_revision();
   }
   void on_half_close() override {
     is_half_closed_ = true;
-    if (!is_looking_) call_->set_open_ended();
+    if (!is_reading_) call_->set_open_ended();
   }
   // Watches that catch up keep the call full, and must not starve the requests.
   bool is_full() const override {
@@ -56,9 +56,11 @@ class WatchStream final : public grpc::Handler, public std::enable_shared_from_t
   struct Watch final : Watcher {
     Watch(WatchStream& its_stream, WatchRequest its_request)
         : stream(its_stream), request(std::move(its_request)) {}
-    void take(Events events, int64_t through) override { stream.tell(*this, events, through); }
+    void take(Events events, int64_t through) override {
+      stream.send_events(*this, events, through);
+    }
     bool is_full() const override { return stream.call_->is_full(); }
-    void on_lost(int64_t compacted) override { stream.tell_lost(request.id, compacted); }
+    void on_lost(int64_t compacted) override { stream.send_lost(request.id, compacted); }
 
     WatchStream& stream;
     const WatchRequest request;
@@ -68,19 +70,19 @@ class WatchStream final : public grpc::Handler, public std::enable_shared_from_t
   };
 
   // A watch from "now" and a request for progress need a revision that is read after they came.
-  void look() {
-    if (queued_.empty() || std::exchange(is_looking_, true)) return;
+  void read_revision() {
+    if (queued_.empty() || std::exchange(is_reading_, true)) return;
     queued_bytes_ = 0;
-    space_.look_together([weak = weak_from_this(), requests = std::exchange(queued_, {})](
-                             const Result<Reply>& reply) mutable {
+    space_.read_status_batched([weak = weak_from_this(), requests = std::exchange(queued_, {})](
+                                   const Result<Reply>& reply) mutable {
       if (const auto self = weak.lock()) self->serve(requests, reply);
     });
   }
 
   void serve(std::vector<WatchRequest>& requests, const Result<Reply>& reply) {
     if (!is_served(reply))
-      return call_->fail(reply || !is_passing(failure_of(reply)) ? failure_of(reply)
-                                                                 : kLeaderChanged);
+      return call_->fail(reply || !is_transient(failure_of(reply)) ? failure_of(reply)
+                                                                   : kLeaderChanged);
     for (WatchRequest& request : requests) {
       if (request.what == WatchRequest::What::kCreate)
         create(std::move(request), reply->status);
@@ -89,19 +91,19 @@ class WatchStream final : public grpc::Handler, public std::enable_shared_from_t
       else
         await_progress(reply->status.revision);
     }
-    is_looking_ = false;
-    look();
+    is_reading_ = false;
+    read_revision();
     if (is_half_closed_) on_half_close();
   }
 
   // Empty: the user may read the keys. When the node cannot tell, the stream ends so that the client resumes elsewhere.
   std::string denial_of(const keyspace::Keys& keys) {
-    const Outcome<> may = call_->judge(Right::kRead, &keys);
-    if (!may && is_passing(may.error())) call_->fail(kLeaderChanged);
+    const Outcome<> may = call_->authorize(Right::kRead, &keys);
+    if (!may && is_transient(may.error())) call_->fail(kLeaderChanged);
     return may ? "" : cancel_reason_of(may.error());
   }
 
-  std::string objection_to(const WatchRequest& request) {
+  std::string rejection_of(const WatchRequest& request) {
     const keyspace::Keys& keys = request.keys;
     if (request.start < 0) return failure_of(Refusal::kCompacted).text;
     if (std::max(keys.key.size(), keys.end.size()) > keyspace::kKeyBytesMax + 1)
@@ -115,7 +117,7 @@ class WatchStream final : public grpc::Handler, public std::enable_shared_from_t
 
   void create(WatchRequest request, const keyspace::Status& status) {
     MemoryCharge charge(call_->charge()->account());
-    std::string reason = objection_to(request);
+    std::string reason = rejection_of(request);
     if (reason.empty() &&
         !charge.take(kWatchBytes + 3 * (request.keys.key.size() + request.keys.end.size())))
       reason = kTooManyRequests.text;
@@ -128,7 +130,7 @@ class WatchStream final : public grpc::Handler, public std::enable_shared_from_t
     }
     if (request.start == 0)
       request.start = status.revision + (MUTANT(etcd_watch_begins_a_revision_early) ? 0 : 1);
-    if (request.wants_progress) idle_alarm_.within(call_->house.options.progress_interval);
+    if (request.wants_progress) idle_alarm_.within(call_->context.options.progress_interval);
     send(request.id, status.revision, Writer().number(3, true).take());
     const auto watch = watches_[request.id] = std::make_shared<Watch>(*this, request);
     watch->compacted = status.compacted;
@@ -143,7 +145,7 @@ class WatchStream final : public grpc::Handler, public std::enable_shared_from_t
     send(id, space_.known().revision, Writer().number(4, true).text(6, reason).take());
   }
 
-  void tell(Watch& watch, Events events, int64_t through) {
+  void send_events(Watch& watch, Events events, int64_t through) {
     const WatchRequest& request = watch.request;
     if (const std::string reason = denial_of(request.keys); !reason.empty())
       return cancel(request.id, reason);
@@ -165,7 +167,7 @@ class WatchStream final : public grpc::Handler, public std::enable_shared_from_t
     send(request.id, through, fields);
   }
 
-  void tell_lost(int64_t id, int64_t compacted) {
+  void send_lost(int64_t id, int64_t compacted) {
     if (compacted == 0) return call_->fail(failure_of(Refusal::kNoKeyspace));
     watches_.erase(id);
     send(id, 0, Writer().number(4, true).number(5, compacted).take());
@@ -177,20 +179,20 @@ class WatchStream final : public grpc::Handler, public std::enable_shared_from_t
     };
     if (std::ranges::any_of(watches_, starts_later)) return;
     if (progress_wanted_.size() < kQueuedRequestsMax)
-      progress_wanted_.emplace_back(revision, call_->house.now() + kProgressPatience);
-    answer_progress();
+      progress_wanted_.emplace_back(revision, call_->context.now() + kProgressTimeout);
+    report_progress();
   }
 
   // A client resumes all watches of the stream behind the revision that this answer names.
-  void answer_progress() {
-    const bool is_level =
+  void report_progress() {
+    const bool is_caught_up =
         !watches_.empty() && std::ranges::all_of(watches_, [this](const auto& each) {
-          return hub_.is_level(*each.second);
+          return hub_.is_caught_up(*each.second);
         });
     std::erase_if(progress_wanted_, [&](const auto& wanted) {
-      const bool is_reached = is_level && hub_.through() >= wanted.first;
+      const bool is_reached = is_caught_up && hub_.through() >= wanted.first;
       if (is_reached) send(kNoWatch, hub_.through());
-      return is_reached || watches_.empty() || call_->house.now() >= wanted.second;
+      return is_reached || watches_.empty() || call_->context.now() >= wanted.second;
     });
     if (!progress_wanted_.empty()) progress_alarm_.within(kProgressPause);
   }
@@ -198,8 +200,8 @@ class WatchStream final : public grpc::Handler, public std::enable_shared_from_t
   void notify_idle_watches() {
     for (const auto& [id, watch] : watches_) {
       if (!watch->request.wants_progress) continue;
-      idle_alarm_.within(call_->house.options.progress_interval);
-      if (std::exchange(watch->is_idle, true) && hub_.is_level(*watch) && !call_->is_full())
+      idle_alarm_.within(call_->context.options.progress_interval);
+      if (std::exchange(watch->is_idle, true) && hub_.is_caught_up(*watch) && !call_->is_full())
         send(id, hub_.through());
     }
   }
@@ -215,7 +217,7 @@ class WatchStream final : public grpc::Handler, public std::enable_shared_from_t
   int64_t next_id_ = 0;
   std::vector<WatchRequest> queued_;
   size_t queued_bytes_ = 0;
-  bool is_looking_ = false, is_half_closed_ = false;
+  bool is_reading_ = false, is_half_closed_ = false;
   std::vector<std::pair<int64_t, Time>> progress_wanted_;  // revisions, each with its deadline
   Alarm idle_alarm_, progress_alarm_;
 };

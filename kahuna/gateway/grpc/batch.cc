@@ -22,20 +22,20 @@ constexpr int64_t kErrored = 99, kInvalidInput = 100, kRetry = 101;
 
 class Batch final : public Handler, public std::enable_shared_from_this<Batch> {
  public:
-  Batch(const Context& context, std::shared_ptr<Line> line, const Service& service)
+  Batch(const Context& context, std::shared_ptr<Responder> responder, const Service& service)
       : scheduler_(context.scheduler),
         fibers_(context.fibers),
         operations_(context.operations),
-        line_(std::move(line)),
+        responder_(std::move(responder)),
         service_(service),
-        replies_(line_->charge->account()) {}
+        replies_(responder_->charge->account()) {}
 
   void on_message(Message message) override {
     const Fields envelope(message.bytes, message.is_cut);
     if (message.is_cut) return refuse_long(envelope);
     if (!envelope.is_valid()) {
       // Nobody knows which request this was, and its caller would wait for ever.
-      return line_->finish(Code::kCancelled, "a request is no protobuf message");
+      return responder_->finish(Code::kCancelled, "a request is no protobuf message");
     }
     const bool is_frame = envelope.small(kType) == kFrameType;
     if (!is_frame && try_run(envelope)) return;
@@ -47,7 +47,7 @@ class Batch final : public Handler, public std::enable_shared_from_this<Batch> {
     resume();
   }
   void resume() override {
-    while (!unstarted_.empty() && line_->is_open()) {
+    while (!unstarted_.empty() && responder_->is_open()) {
       std::string_view rest = unstarted_;
       const auto item = take_next(rest, kFrameItems);
       if (item && (is_busy() || !try_run(Fields(*item)))) return;
@@ -67,7 +67,7 @@ class Batch final : public Handler, public std::enable_shared_from_this<Batch> {
 
  private:
   bool is_busy() const {
-    return running_ + waiting_.size() >= kRunningMax || line_->unsent_bytes() > kUnsentMax;
+    return running_ + waiting_.size() >= kRunningMax || responder_->unsent_bytes() > kUnsentMax;
   }
   const Method* find(int32_t type) const {
     const auto found = std::ranges::find_if(
@@ -89,12 +89,12 @@ class Batch final : public Handler, public std::enable_shared_from_this<Batch> {
         charge->take(http::kFiberBytes + http::kRequestCopies * payload.size() + items);
     if (!taken) {
       const bool is_too_large = taken.error().code == ErrorCode::kTooLarge;
-      if (!is_too_large && (running_ > 0 || !waiting_.empty() || line_->unsent_bytes() > 0)) {
+      if (!is_too_large && (running_ > 0 || !waiting_.empty() || responder_->unsent_bytes() > 0)) {
         SOMETIMES(grpc_batch_waits_for_memory);
         return false;
       }
-      answer(*method, envelope.small(kId),
-             only_result(*method, is_too_large ? kInvalidInput : kRetry));
+      send_reply(*method, envelope.small(kId),
+                 only_result(*method, is_too_large ? kInvalidInput : kRetry));
       return true;
     }
     ++running_;
@@ -105,25 +105,25 @@ class Batch final : public Handler, public std::enable_shared_from_this<Batch> {
           const Fields request(bytes);
           std::string reply = request.is_valid() ? method->run(s, *self->operations_, request)
                                                  : only_result(*method, kInvalidInput);
-          if (reply.size() > Line::kReplyBytesMax) reply = only_result(*method, kErrored);
+          if (reply.size() > Responder::kReplyBytesMax) reply = only_result(*method, kErrored);
           charge->set(0);
           --self->running_;
-          self->answer(*method, id, reply);
+          self->send_reply(*method, id, reply);
         });
     return true;
   }
   // Its beginning tells which request it was. The others in the stream go on.
   void refuse_long(const Fields& beginning) {
     const Method* method = find(beginning.small(kType));
-    if (!method) return line_->finish(Code::kCancelled, "a request has more than 4 MiB");
-    answer(*method, beginning.small(kId), only_result(*method, kInvalidInput));
+    if (!method) return responder_->finish(Code::kCancelled, "a request has more than 4 MiB");
+    send_reply(*method, beginning.small(kId), only_result(*method, kInvalidInput));
   }
   static std::string only_result(const Method& method, int64_t type) {
     if (method.in_batch.result != 0) return Writer().number(method.in_batch.result, type).take();
     return Writer().message(1, Writer().number(2, type).take()).take();
   }
 
-  void answer(const Method& method, int32_t id, std::string_view reply) {
+  void send_reply(const Method& method, int32_t id, std::string_view reply) {
     Writer envelope;
     envelope.number(kType, method.in_batch.type)
         .number(kId, id)
@@ -134,7 +134,7 @@ class Batch final : public Handler, public std::enable_shared_from_this<Batch> {
       if (waiting_.size() == 1)
         scheduler_.defer([self = shared_from_this()] { self->send_waiting(); });
     } else {
-      line_->send(envelope.take());
+      responder_->send(envelope.take());
     }
     end_if_idle();
   }
@@ -144,7 +144,7 @@ class Batch final : public Handler, public std::enable_shared_from_this<Batch> {
     size_t items = 0;
     const auto send = [&] {
       if (items == 0) return;
-      line_->send(Writer().number(kType, kFrameType).message(kFrame, frame.take()).take());
+      responder_->send(Writer().number(kType, kFrameType).message(kFrame, frame.take()).take());
       frame = {};
       items = 0;
     };
@@ -154,7 +154,7 @@ class Batch final : public Handler, public std::enable_shared_from_this<Batch> {
       replies_.set(replies_.bytes() - envelope.size());
       if (items == kFrameItemsMax || frame.size() + envelope.size() > kFrameBytesMax) send();
       if (envelope.size() > kFrameBytesMax) {
-        line_->send(envelope);
+        responder_->send(envelope);
         continue;
       }
       frame.message(kFrameItems, envelope);
@@ -166,13 +166,13 @@ class Batch final : public Handler, public std::enable_shared_from_this<Batch> {
   }
   void end_if_idle() {
     if (is_closing_ && running_ == 0 && waiting_.empty() && unstarted_.empty())
-      line_->finish(Code::kOk);
+      responder_->finish(Code::kOk);
   }
 
   Scheduler& scheduler_;
   Fibers& fibers_;
   const std::shared_ptr<compat::Operations> operations_;
-  const std::shared_ptr<Line> line_;
+  const std::shared_ptr<Responder> responder_;
   const Service& service_;
   MemoryCharge replies_;        // for waiting_
   std::string backlog_;         // the items of a frame, as long as some have not started
@@ -185,11 +185,11 @@ class Batch final : public Handler, public std::enable_shared_from_this<Batch> {
 
 }  // namespace
 
-std::shared_ptr<Handler> handle_batch(const Context& context, std::shared_ptr<Line> line,
+std::shared_ptr<Handler> handle_batch(const Context& context, std::shared_ptr<Responder> responder,
                                       const Service& service) {
   // Clients wait for the headers before they send, and for this one before they send frames.
-  line->open({{"kahuna-batch-frames", "1"}});
-  return std::make_shared<Batch>(context, std::move(line), service);
+  responder->open({{"kahuna-batch-frames", "1"}});
+  return std::make_shared<Batch>(context, std::move(responder), service);
 }
 
 }  // namespace kahuna::gateway::grpc

@@ -21,17 +21,18 @@ struct Context {
 };
 
 // One request, and one reply or a stream of them.
-std::shared_ptr<Handler> handle_method(const Context& context, std::shared_ptr<Line> line,
+std::shared_ptr<Handler> handle_method(const Context& context, std::shared_ptr<Responder> responder,
                                        const Method& method);
 
 // Many requests, each answered in a reply of its own, in any order (batch.cc).
-std::shared_ptr<Handler> handle_batch(const Context& context, std::shared_ptr<Line> line,
+std::shared_ptr<Handler> handle_batch(const Context& context, std::shared_ptr<Responder> responder,
                                       const Service& service);
 
 // KeyValuer/Watch.
-std::shared_ptr<Handler> handle_watches(const Context& context, std::shared_ptr<Line> line);
+std::shared_ptr<Handler> handle_watches(const Context& context,
+                                        std::shared_ptr<Responder> responder);
 
 // grpc.reflection.v1.ServerReflection, and v1alpha, which is the same.
-std::shared_ptr<Handler> handle_reflection(std::shared_ptr<Line> line);
+std::shared_ptr<Handler> handle_reflection(std::shared_ptr<Responder> responder);
 
 }  // namespace kahuna::gateway::grpc

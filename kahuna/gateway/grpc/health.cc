@@ -16,10 +16,10 @@ enum Status : uint8_t { kServing = 1, kNotServing = 2, kServiceUnknown = 3 };
 
 class Health final : public Handler, public std::enable_shared_from_this<Health> {
  public:
-  Health(Clock& clock, node::Service& service, std::shared_ptr<Line> line, bool watches,
+  Health(Clock& clock, node::Service& service, std::shared_ptr<Responder> responder, bool watches,
          std::function<bool(std::string_view)> has_service)
       : service_(service),
-        line_(std::move(line)),
+        responder_(std::move(responder)),
         watches_(watches),
         has_service_(std::move(has_service)),
         timer_(clock) {}
@@ -27,22 +27,22 @@ class Health final : public Handler, public std::enable_shared_from_this<Health>
   void on_message(Message message) override {
     const Fields request(message.bytes);
     if (std::exchange(has_request_, true) || message.is_cut || !request.is_valid())
-      return line_->finish(Code::kInvalidArgument, "the method takes one protobuf message");
+      return responder_->finish(Code::kInvalidArgument, "the method takes one protobuf message");
     const std::string name = request.text(1);
     if (name == "liveness") return report(kServing);
     if (name.empty() || name == "readiness" || name == "grpc.health.v1.Health" ||
         has_service_(name))
       return check_readiness();
     if (watches_) return report(kServiceUnknown);
-    line_->finish(Code::kNotFound, "there is no service of that name");
+    responder_->finish(Code::kNotFound, "there is no service of that name");
   }
   void on_half_close() override {
-    if (!has_request_) line_->finish(Code::kInvalidArgument, "the request is missing");
+    if (!has_request_) responder_->finish(Code::kInvalidArgument, "the request is missing");
   }
   void on_closing() override {
     if (!watches_) return;
     report(kNotServing);
-    line_->finish(Code::kOk);
+    responder_->finish(Code::kOk);
   }
 
  private:
@@ -54,17 +54,18 @@ class Health final : public Handler, public std::enable_shared_from_this<Health>
       const auto self = weak.lock();
       if (!self) return;
       self->report(operators::is_ready(status) ? kServing : kNotServing);
-      if (self->line_->is_open())
+      if (self->responder_->is_open())
         self->timer_.start_after(kInterval, [health = self.get()] { health->check_readiness(); });
     });
   }
   void report(Status status) {
-    if (std::exchange(reported_, status) != status) line_->send(Writer().number(1, status).take());
-    watches_ ? line_->answer().set_open_ended() : line_->finish(Code::kOk);
+    if (std::exchange(reported_, status) != status)
+      responder_->send(Writer().number(1, status).take());
+    watches_ ? responder_->response().set_open_ended() : responder_->finish(Code::kOk);
   }
 
   node::Service& service_;
-  const std::shared_ptr<Line> line_;
+  const std::shared_ptr<Responder> responder_;
   const bool watches_;
   const std::function<bool(std::string_view)> has_service_;
   bool has_request_ = false;
@@ -79,9 +80,9 @@ bool is_health_call(std::string_view path) {
 }
 
 std::shared_ptr<Handler> handle_health(Clock& clock, node::Service& service,
-                                       std::shared_ptr<Line> line, std::string_view path,
+                                       std::shared_ptr<Responder> responder, std::string_view path,
                                        std::function<bool(std::string_view)> has_service) {
-  return std::make_shared<Health>(clock, service, std::move(line), path == kHealthWatch,
+  return std::make_shared<Health>(clock, service, std::move(responder), path == kHealthWatch,
                                   std::move(has_service));
 }
 

@@ -19,7 +19,7 @@ bool is_health_call(std::string_view path);
 
 // `has_service`: whether the port has a service of that name.
 std::shared_ptr<Handler> handle_health(Clock& clock, node::Service& service,
-                                       std::shared_ptr<Line> line, std::string_view path,
+                                       std::shared_ptr<Responder> responder, std::string_view path,
                                        std::function<bool(std::string_view)> has_service);
 
 }  // namespace kahuna::gateway::grpc

@@ -86,24 +86,24 @@ std::string reply_to(const Fields& request, std::string_view bytes) {
 
 class Reflection final : public Handler {
  public:
-  explicit Reflection(std::shared_ptr<Line> line) : line_(std::move(line)) {}
+  explicit Reflection(std::shared_ptr<Responder> responder) : responder_(std::move(responder)) {}
 
   void on_message(Message message) override {
-    line_->send(reply_to(Fields(message.bytes), message.bytes));
+    responder_->send(reply_to(Fields(message.bytes), message.bytes));
   }
-  void on_half_close() override { line_->finish(Code::kOk); }
-  void on_closing() override { line_->finish(Code::kOk); }
-  bool is_full() const override { return line_->unsent_bytes() > Line::kReplyBytesMax; }
+  void on_half_close() override { responder_->finish(Code::kOk); }
+  void on_closing() override { responder_->finish(Code::kOk); }
+  bool is_full() const override { return responder_->unsent_bytes() > Responder::kReplyBytesMax; }
 
  private:
-  const std::shared_ptr<Line> line_;
+  const std::shared_ptr<Responder> responder_;
 };
 
 }  // namespace
 
-std::shared_ptr<Handler> handle_reflection(std::shared_ptr<Line> line) {
-  line->open();
-  return std::make_shared<Reflection>(std::move(line));
+std::shared_ptr<Handler> handle_reflection(std::shared_ptr<Responder> responder) {
+  responder->open();
+  return std::make_shared<Reflection>(std::move(responder));
 }
 
 }  // namespace kahuna::gateway::grpc

@@ -114,13 +114,14 @@ std::string snapshot_floor(Suspend s, Operations& operations, const Fields&) {
 }
 
 std::string hold_history(Suspend s, Operations& operations, const Fields& request) {
-  compat::HistoryWish wish{.what = static_cast<compat::HistoryWish::What>(request.small(1)),
-                           .holder = request.text(2),
-                           .partitions = request.numbers(3),
-                           .at = read_moment(request, 4),
-                           .lease_ms = request.small(7)};
-  for (const std::string_view id : request.all(8)) wish.ids.emplace_back(id);
-  const compat::HistoryReply held = operations.hold_history(s, wish);
+  compat::HistoryCommand command{
+      .what = static_cast<compat::HistoryCommand::What>(request.small(1)),
+      .holder = request.text(2),
+      .partitions = request.numbers(3),
+      .at = read_moment(request, 4),
+      .lease_ms = request.small(7)};
+  for (const std::string_view id : request.all(8)) command.ids.emplace_back(id);
+  const compat::HistoryReply held = operations.hold_history(s, command);
   Writer reply;
   reply.number(1, number_of(held.type));
   for (const compat::HistoryHold& hold : held.holds)

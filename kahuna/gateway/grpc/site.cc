@@ -10,7 +10,7 @@ namespace kahuna::gateway::grpc {
 namespace {
 
 // Operations end earlier. Most clients name no deadline, and would wait for ever.
-constexpr Duration kPatience = Duration::seconds(60);
+constexpr Duration kDefaultTimeout = Duration::seconds(60);
 
 std::vector<Method> joined(std::initializer_list<std::span<const Method>> lists) {
   std::vector<Method> all;
@@ -23,52 +23,53 @@ class GrpcSite final : public http::Site {
   explicit GrpcSite(Context context) : context_(std::move(context)) {}
 
   std::unique_ptr<http::Exchange> open(http::Head head,
-                                       std::shared_ptr<http::Answer> answer) override {
+                                       std::shared_ptr<http::Response> response) override {
     if (head.version < 20 || head.method != "POST") {
-      answer->respond(400, {{"content-type", "text/plain"}}, "gRPC needs POST and HTTP/2\n");
+      response->respond(400, {{"content-type", "text/plain"}}, "gRPC needs POST and HTTP/2\n");
       return std::make_unique<http::DiscardedBody>();
     }
-    auto line = std::make_shared<Line>(context_.clock, std::move(answer), head.charge);
+    auto responder = std::make_shared<Responder>(context_.clock, std::move(response), head.charge);
     const std::string_view encoding = head["grpc-encoding"], timeout = head["grpc-timeout"];
-    const auto patience = parse_timeout(timeout);
+    const auto limit = parse_timeout(timeout);
     std::shared_ptr<Handler> handler;
     if (!encoding.empty() && encoding != "identity") {
-      line->finish(Code::kUnimplemented, "messages must not be compressed");
-    } else if (!timeout.empty() && !patience) {
-      line->finish(Code::kInvalidArgument, "grpc-timeout is malformed");
+      responder->finish(Code::kUnimplemented, "messages must not be compressed");
+    } else if (!timeout.empty() && !limit) {
+      responder->finish(Code::kInvalidArgument, "grpc-timeout is malformed");
     } else {
-      if (patience) line->finish_at(context_.clock.now() + *patience);
-      handler = handle(head, line, patience.has_value());
-      if (!handler) line->finish(Code::kUnimplemented, "there is no method " + head.path);
+      if (limit) responder->finish_at(context_.clock.now() + *limit);
+      handler = handle(head, responder, limit.has_value());
+      if (!handler) responder->finish(Code::kUnimplemented, "there is no method " + head.path);
     }
     if (!handler) return std::make_unique<http::DiscardedBody>();
-    return make_call(context_.clock, std::move(line), std::move(handler));
+    return make_call(context_.clock, std::move(responder), std::move(handler));
   }
 
  private:
   // Null: there is no such method.
-  std::shared_ptr<Handler> handle(const http::Head& head, const std::shared_ptr<Line>& line,
-                                  bool has_deadline) {
+  std::shared_ptr<Handler> handle(const http::Head& head,
+                                  const std::shared_ptr<Responder>& responder, bool has_deadline) {
     const std::string_view path = head.path;
     const size_t slash = path.rfind('/');
     if (slash == 0 || slash == std::string_view::npos) return nullptr;
     const std::string_view service_name = path.substr(1, slash - 1), name = path.substr(slash + 1);
     if (is_health_call(path))
-      return handle_health(context_.clock, context_.service, line, path,
+      return handle_health(context_.clock, context_.service, responder, path,
                            [this](std::string_view known) { return find(known) != nullptr; });
     if ((service_name == "grpc.reflection.v1.ServerReflection" ||
          service_name == "grpc.reflection.v1alpha.ServerReflection") &&
         name == "ServerReflectionInfo")
-      return handle_reflection(line);
-    if (path == "/KeyValuer/Watch") return handle_watches(context_of(head), line);
+      return handle_reflection(responder);
+    if (path == "/KeyValuer/Watch") return handle_watches(context_of(head), responder);
     const Service* service = find(service_name);
     if (!service) return nullptr;
     if (!name.empty() && name == service->batch)
-      return handle_batch(context_of(head, compat::Refusal::kFailsTheOperation), line, *service);
+      return handle_batch(context_of(head, compat::Refusal::kFailsTheOperation), responder,
+                          *service);
     const auto method = std::ranges::find(service->methods, name, &Method::name);
     if (method == service->methods.end()) return nullptr;
-    if (!has_deadline && method->run) line->finish_at(context_.clock.now() + kPatience);
-    return handle_method(context_of(head), line, *method);
+    if (!has_deadline && method->run) responder->finish_at(context_.clock.now() + kDefaultTimeout);
+    return handle_method(context_of(head), responder, *method);
   }
   Context context_of(const http::Head& head,
                      compat::Refusal refusal = compat::Refusal::kEndsTheCall) const {

@@ -49,28 +49,29 @@ std::string written(int64_t watch, const Frame& frame) {
 // One watch of a stream, by the client's number.
 class Named final : public compat::Watcher {
  public:
-  Named(std::shared_ptr<Line> line, int64_t id) : line_(std::move(line)), id_(id) {}
+  Named(std::shared_ptr<Responder> responder, int64_t id)
+      : responder_(std::move(responder)), id_(id) {}
 
   void take(const Frame& frame) override {
-    line_->send(Writer().message(1, written(id_, frame)).take());
+    responder_->send(Writer().message(1, written(id_, frame)).take());
   }
-  bool is_there() const override { return !is_cancelled && line_->is_open(); }
-  size_t unsent_bytes() const override { return line_->unsent_bytes(); }
+  bool is_open() const override { return !is_cancelled && responder_->is_open(); }
+  size_t unsent_bytes() const override { return responder_->unsent_bytes(); }
 
   bool is_cancelled = false;
 
  private:
-  const std::shared_ptr<Line> line_;
+  const std::shared_ptr<Responder> responder_;
   const int64_t id_;
 };
 
 class Watches final : public Handler, public std::enable_shared_from_this<Watches> {
  public:
-  Watches(const Context& context, std::shared_ptr<Line> line)
+  Watches(const Context& context, std::shared_ptr<Responder> responder)
       : fibers_(context.fibers),
         service_(context.service),
         admission_(context.admission),
-        line_(std::move(line)) {}
+        responder_(std::move(responder)) {}
 
   void on_message(Message message) override {
     const Fields request(message.bytes);
@@ -82,8 +83,8 @@ class Watches final : public Handler, public std::enable_shared_from_this<Watche
       open_.erase(old);
     }
     if (request.small(1) == kCancel) return;
-    auto watcher = std::make_shared<Named>(line_, id);
-    MemoryCharge charge(line_->charge->account());
+    auto watcher = std::make_shared<Named>(responder_, id);
+    MemoryCharge charge(responder_->charge->account());
     if (id == 0 || running_ >= kWatchesMax ||
         !charge.take(http::kFiberBytes + http::kRequestCopies * message.bytes.size()))
       return watcher->take({.what = Frame::What::kRefused,
@@ -98,23 +99,24 @@ class Watches final : public Handler, public std::enable_shared_from_this<Watche
       if (!watcher->is_cancelled) self->open_.erase(id);
     });
   }
-  void on_half_close() override { line_->finish(Code::kOk); }
-  void on_closing() override { line_->finish(Code::kOk); }
+  void on_half_close() override { responder_->finish(Code::kOk); }
+  void on_closing() override { responder_->finish(Code::kOk); }
 
  private:
   Fibers& fibers_;
   node::Service& service_;
   const std::shared_ptr<http::Admission> admission_;
-  const std::shared_ptr<Line> line_;
+  const std::shared_ptr<Responder> responder_;
   std::map<int64_t, std::shared_ptr<Named>> open_;  // by the client's number
   size_t running_ = 0;
 };
 
 }  // namespace
 
-std::shared_ptr<Handler> handle_watches(const Context& context, std::shared_ptr<Line> line) {
-  line->open();
-  return std::make_shared<Watches>(context, std::move(line));
+std::shared_ptr<Handler> handle_watches(const Context& context,
+                                        std::shared_ptr<Responder> responder) {
+  responder->open();
+  return std::make_shared<Watches>(context, std::move(responder));
 }
 
 }  // namespace kahuna::gateway::grpc

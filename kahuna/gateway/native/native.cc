@@ -14,8 +14,8 @@
 namespace kahuna::gateway {
 namespace {
 
-struct Asked {
-  uint64_t id = 0;  // of Line::begin()
+struct QueuedRequest {
+  uint64_t id = 0;  // of Responder::begin()
   bool is_small = false;
   std::unique_ptr<node::Request> request;
 };
@@ -31,9 +31,10 @@ struct Shared {
 constexpr size_t kSpareMax = 64, kSpareBytesMax = 4096;
 
 // The way back to a client. Answers may come when its connection is gone.
-class Line final : public node::Service::Asker {
+class Responder final : public node::Service::Asker {
  public:
-  Line(Shared& shared, codec::FrameConnection& connection, bool forwards, Callback<void()> close)
+  Responder(Shared& shared, codec::FrameConnection& connection, bool forwards,
+            Callback<void()> close)
       : shared_(shared),
         connection_(&connection),
         forwards_(forwards),
@@ -142,30 +143,30 @@ class Line final : public node::Service::Asker {
 };
 
 // One client.
-class Client final : public Actor<Asked> {
+class Client final : public Actor<QueuedRequest> {
  public:
-  Client(Shared& shared, CountedPtr<Line> line, std::shared_ptr<node::Caller> caller)
-      : shared_(shared), line_(std::move(line)), caller_(std::move(caller)) {}
+  Client(Shared& shared, CountedPtr<Responder> responder, std::shared_ptr<node::Caller> caller)
+      : shared_(shared), responder_(std::move(responder)), caller_(std::move(caller)) {}
 
-  Result<> receive(Suspend s, Asked asked) override {
+  Result<> receive(Suspend s, QueuedRequest queued) override {
     const node::Gate& gate = shared_.service.gate();
     // The service itself refuses requests before it opens.
     if (caller_ && (shared_.service.is_open() ? gate.may_have_users() : gate.has_users())) {
-      if (!line_->caller) line_->caller = caller_;
+      if (!responder_->caller) responder_->caller = caller_;
       caller_->prepare(s);
-      node::ask_as(caller_, shared_.service, std::move(*asked.request), line_, asked.id);
+      node::ask_as(caller_, shared_.service, std::move(*queued.request), responder_, queued.id);
     } else {
-      shared_.service.ask(std::move(*asked.request), line_, asked.id);
+      shared_.service.ask(std::move(*queued.request), responder_, queued.id);
     }
-    line_->on_dequeued();
-    if (asked.is_small && shared_.spare.size() < kSpareMax)
-      shared_.spare.push_back(std::move(asked.request));
+    responder_->on_dequeued();
+    if (queued.is_small && shared_.spare.size() < kSpareMax)
+      shared_.spare.push_back(std::move(queued.request));
     return {};
   }
 
  private:
   Shared& shared_;
-  const CountedPtr<Line> line_;
+  const CountedPtr<Responder> responder_;
   const std::shared_ptr<node::Caller> caller_;  // null: another node
 };
 
@@ -176,7 +177,7 @@ class Session final : public node::Door::Session {
       : shared_(shared),
         forwards_(forwards),
         account_(connection.account()),
-        line_(make_counted<Line>(shared, connection, forwards, std::move(close))) {
+        responder_(make_counted<Responder>(shared, connection, forwards, std::move(close))) {
     const ActorOptions options{.mailbox_capacity = shared.service.requests_max(),
                                .max_restarts = 0};
     std::shared_ptr<node::Caller> caller;
@@ -185,13 +186,14 @@ class Session final : public node::Door::Session {
                                               connection.certified(), credentials);
     caller_ = caller;
     sign_in();
-    client_ = actors.spawn<Asked>("client", options, [this, caller] {
-      return std::make_unique<Client>(shared_, line_, caller);
+    client_ = actors.spawn<QueuedRequest>("client", options, [this, caller] {
+      return std::make_unique<Client>(shared_, responder_, caller);
     });
-    if (!forwards) connection.allow_half_close([line = line_] { line->on_input_end(); });
+    if (!forwards)
+      connection.allow_half_close([responder = responder_] { responder->on_input_end(); });
   }
   ~Session() override {
-    line_->cut();
+    responder_->cut();
     client_.stop();
   }
 
@@ -201,24 +203,24 @@ class Session final : public node::Door::Session {
     if (!request || (request->forwarded() && !forwards_))
       return fail(ErrorCode::kInvalid, "not a request of a client");
     sign_in();
-    const Result<uint64_t> id = line_->begin(request->id(), payload.size());
+    const Result<uint64_t> id = responder_->begin(request->id(), payload.size());
     if (!id) {
-      line_->send(request->id(), {.error = id.error()});
+      responder_->send(request->id(), {.error = id.error()});
       return {};
     }
-    Asked asked{*id, payload.size() <= kSpareBytesMax, nullptr};
+    QueuedRequest queued{*id, payload.size() <= kSpareBytesMax, nullptr};
     if (!shared_.spare.empty()) {
-      asked.request = std::move(shared_.spare.back());
+      queued.request = std::move(shared_.spare.back());
       shared_.spare.pop_back();
     } else {
-      asked.request = std::make_unique<node::Request>();
+      queued.request = std::make_unique<node::Request>();
     }
-    read_request(*request, *asked.request);
-    line_->on_request(asked.id, *asked.request);
-    if (auto taken = client_.tell(std::move(asked)); !taken) {
+    read_request(*request, *queued.request);
+    responder_->on_request(queued.id, *queued.request);
+    if (auto taken = client_.tell(std::move(queued)); !taken) {
       SOMETIMES(mailbox_of_a_client_is_full);
-      line_->on_dequeued();
-      line_->answer(*id, node::Response{.error = std::move(taken.error())});
+      responder_->on_dequeued();
+      responder_->answer(*id, node::Response{.error = std::move(taken.error())});
     }
     return {};
   }
@@ -234,13 +236,13 @@ class Session final : public node::Door::Session {
   const bool forwards_;
   const CountedPtr<MemoryAccount> account_;  // null: another node
   std::shared_ptr<node::Caller> caller_;     // likewise
-  const CountedPtr<Line> line_;
-  ActorRef<Asked> client_;
+  const CountedPtr<Responder> responder_;
+  ActorRef<QueuedRequest> client_;
 };
 
-class NativeDoor final : public node::Door {
+class NativeFrontend final : public node::Door {
  public:
-  NativeDoor(Host& host, Fibers& fibers, node::Service& service)
+  NativeFrontend(Host& host, Fibers& fibers, node::Service& service)
       : shared_{host, service}, actors_(fibers, [](const std::string&, const Error&) {
           UNREACHABLE("what is wrong with a client's request is its answer, and no failure");
         }) {}
@@ -260,7 +262,7 @@ class NativeDoor final : public node::Door {
 }  // namespace
 
 std::unique_ptr<node::Door> open_native(Host& host, Fibers& fibers, node::Service& service) {
-  return std::make_unique<NativeDoor>(host, fibers, service);
+  return std::make_unique<NativeFrontend>(host, fibers, service);
 }
 
 }  // namespace kahuna::gateway

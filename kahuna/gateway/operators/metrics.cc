@@ -9,7 +9,7 @@ namespace {
 
 using Kind = Exposition::Kind;
 
-void tell_requests(Exposition& out, const node::Meter& meter) {
+void add_requests(Exposition& out, const node::Meter& meter) {
   out.family("kahuna_request_duration_seconds", Kind::kHistogram,
              "Requests of clients, by protocol, operation and outcome, from their arrival to their "
              "answer.");
@@ -29,7 +29,7 @@ void add_certificates(Exposition& out, const node::NodeStatus& status) {
                {{"port", each.port}, {"kind", each.is_of_issuer ? "issuer" : "own"}});
 }
 
-void tell_partitions(Exposition& out, const node::NodeStatus& status) {
+void add_partitions(Exposition& out, const node::NodeStatus& status) {
   size_t leader = 0, follower = 0, learner = 0, without = 0, damaged = 0;
   for (const node::LoopStatus& part : status.parts) {
     for (const node::ReplicaStatus& replica : part.replicas) {
@@ -61,7 +61,7 @@ void tell_partitions(Exposition& out, const node::NodeStatus& status) {
   out.sample(status.drained ? 1 : 0);
 }
 
-void tell_writes(Exposition& out, const node::NodeStatus& status) {
+void add_writes(Exposition& out, const node::NodeStatus& status) {
   node::LoopCounters all;
   journal::Statistics journal;
   for (const node::LoopStatus& part : status.parts) {
@@ -137,9 +137,9 @@ std::string metrics_of(const node::NodeStatus& status, const node::Meter& meter,
              "Times that a client had to wait, or was refused, for lack of room in that budget.");
   out.sample(budget.refusals());
   add_certificates(out, status);
-  tell_partitions(out, status);
-  tell_writes(out, status);
-  tell_requests(out, meter);
+  add_partitions(out, status);
+  add_writes(out, status);
+  add_requests(out, meter);
   return out.text();
 }
 

@@ -54,12 +54,12 @@ bool is_at_or_below(std::string_view path, std::string_view root) {
   return path.starts_with(root) && (path.size() == root.size() || path[root.size()] == '/');
 }
 
-void send_probe_text(http::Answer& answer, int status, std::string_view text) {
-  answer.respond(
+void send_probe_text(http::Response& response, int status, std::string_view text) {
+  response.respond(
       status, {{"content-type", "text/plain; charset=utf-8"}, {"cache-control", "no-store"}}, text);
 }
 
-void report_checks(http::Answer& answer, const Checks& checks, bool is_verbose,
+void report_checks(http::Response& response, const Checks& checks, bool is_verbose,
                    const node::NodeStatus* status) {
   const std::vector<FailedCheck> failed =
       status != nullptr ? failed_checks(*status) : std::vector<FailedCheck>();
@@ -72,8 +72,8 @@ void report_checks(http::Answer& answer, const Checks& checks, bool is_verbose,
     if (is_verbose)
       list.append(passes ? "[+]" : "[-]").append(check).append(passes ? " ok\n" : " failed\n");
   }
-  if (status == nullptr || reasons.empty()) return send_probe_text(answer, 200, list + "ok\n");
-  send_probe_text(answer, 503, list + "node '" + status->name + "' is not ready:\n" + reasons);
+  if (status == nullptr || reasons.empty()) return send_probe_text(response, 200, list + "ok\n");
+  send_probe_text(response, 503, list + "node '" + status->name + "' is not ready:\n" + reasons);
 }
 
 }  // namespace
@@ -86,15 +86,15 @@ bool is_probe(std::string_view path) {
   return is_at_or_below(path, kLivePath) || is_at_or_below(path, kReadyPath);
 }
 
-void answer_probe(node::Service& service, const http::Head& head,
-                  const std::shared_ptr<http::Answer>& answer) {
+void serve_probe(node::Service& service, const http::Head& head,
+                 const std::shared_ptr<http::Response>& response) {
   const bool is_liveness = is_at_or_below(head.path, kLivePath);
   Checks checks = is_liveness ? Checks{kAlive} : Checks(kAllChecks.begin(), kAllChecks.end());
   std::string_view single = head.path;
   single.remove_prefix(std::min(single.size(), (is_liveness ? kLivePath : kReadyPath).size() + 1));
   if (!single.empty()) std::erase_if(checks, [&](std::string_view each) { return each != single; });
   if (checks.empty())
-    return send_probe_text(*answer, 404, "there is no such check; ?verbose lists the checks\n");
+    return send_probe_text(*response, 404, "there is no such check; ?verbose lists the checks\n");
   bool is_verbose = false;
   for (const auto part : std::views::split(head.query, '&')) {
     constexpr std::string_view kExclude = "exclude=";
@@ -102,9 +102,9 @@ void answer_probe(node::Service& service, const http::Head& head,
     is_verbose |= parameter == "verbose" || parameter.starts_with("verbose=");
     if (parameter.starts_with(kExclude)) std::erase(checks, parameter.substr(kExclude.size()));
   }
-  if (is_liveness) return report_checks(*answer, checks, is_verbose, nullptr);
-  service.collect_status([answer, checks, is_verbose](const node::NodeStatus& status) {
-    report_checks(*answer, checks, is_verbose, &status);
+  if (is_liveness) return report_checks(*response, checks, is_verbose, nullptr);
+  service.collect_status([response, checks, is_verbose](const node::NodeStatus& status) {
+    report_checks(*response, checks, is_verbose, &status);
   });
 }
 

@@ -20,7 +20,7 @@ bool is_ready(const node::NodeStatus& status);
 
 // /livez, /readyz, or a single check below one of them.
 bool is_probe(std::string_view path);
-void answer_probe(node::Service& service, const http::Head& head,
-                  const std::shared_ptr<http::Answer>& answer);
+void serve_probe(node::Service& service, const http::Head& head,
+                 const std::shared_ptr<http::Response>& response);
 
 }  // namespace kahuna::gateway::operators

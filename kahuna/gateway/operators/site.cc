@@ -14,63 +14,63 @@
 namespace kahuna::gateway::operators {
 namespace {
 
-using Sent = std::shared_ptr<http::Answer>;
+using Sent = std::shared_ptr<http::Response>;
 
 constexpr size_t kBodyBytesMax = 1024;  // nobody needs one
 constexpr std::string_view kText = "text/plain; charset=utf-8";
 
-void respond(const Sent& answer, int status, std::string_view type, std::string_view body) {
-  answer->respond(status, {{"content-type", std::string(type)}, {"cache-control", "no-store"}},
-                  body);
+void respond(const Sent& response, int status, std::string_view type, std::string_view body) {
+  response->respond(status, {{"content-type", std::string(type)}, {"cache-control", "no-store"}},
+                    body);
 }
 
 class Operators final : public http::Site {
  public:
   explicit Operators(node::Service& service) : service_(service) {}
 
-  std::unique_ptr<http::Exchange> open(http::Head head, Sent answer) override {
+  std::unique_ptr<http::Exchange> open(http::Head head, Sent response) override {
     return http::collect(
-        std::move(head), std::move(answer), kBodyBytesMax,
+        std::move(head), std::move(response), kBodyBytesMax,
         [this](const http::Head& its, const std::string&, const Sent& back) { admit(its, back); });
   }
 
  private:
-  void admit(const http::Head& head, const Sent& answer) {
+  void admit(const http::Head& head, const Sent& response) {
     // Probes of load balancers present no credentials.
     const bool is_public =
         is_probe(head.path) || (head.path == "/" && !head["accept"].contains("text/html"));
-    if (!head.admission || is_public) return take(head, answer);
-    head.admission->caller->prepare([this, head, answer] {
-      if (answer->is_there() && head.admission->passes(head.admission->caller->may_enter()))
-        take(head, answer);
+    if (!head.admission || is_public) return take(head, response);
+    head.admission->caller->prepare([this, head, response] {
+      if (response->is_open() && head.admission->passes(head.admission->caller->may_enter()))
+        take(head, response);
     });
   }
 
-  void take(const http::Head& head, const Sent& answer) {
+  void take(const http::Head& head, const Sent& response) {
     if (head.method != "GET" && head.method != "HEAD") {
-      answer->respond(405, {{"allow", "GET, HEAD"}, {"content-type", std::string(kText)}},
-                      "this page is for GET\n");
+      response->respond(405, {{"allow", "GET, HEAD"}, {"content-type", std::string(kText)}},
+                        "this page is for GET\n");
       return;
     }
-    if (is_probe(head.path)) return answer_probe(service_, head, answer);
+    if (is_probe(head.path)) return serve_probe(service_, head, response);
     if (head.path == "/") {
       // Programs have always been answered this text, and browsers ask for HTML.
       if (head["accept"].find("text/html") == std::string_view::npos)
-        return respond(answer, 200, "text/plain", "Kahuna.Server");
-      return respond(answer, 200, "text/html; charset=utf-8", page_file("index.html"));
+        return respond(response, 200, "text/plain", "Kahuna.Server");
+      return respond(response, 200, "text/html; charset=utf-8", page_file("index.html"));
     }
     if (head.path == "/dashboard/style.css")
-      return respond(answer, 200, "text/css; charset=utf-8", page_file("style.css"));
+      return respond(response, 200, "text/css; charset=utf-8", page_file("style.css"));
     if (head.path == "/dashboard/page.js")
-      return respond(answer, 200, "text/javascript; charset=utf-8", page_file("page.js"));
+      return respond(response, 200, "text/javascript; charset=utf-8", page_file("page.js"));
     if (head.path == "/dashboard/summary")
-      return collect_summary(service_, [answer](const std::string& summary) {
-        respond(answer, 200, "application/json", summary);
+      return collect_summary(service_, [response](const std::string& summary) {
+        respond(response, 200, "application/json", summary);
       });
     if (head.path.starts_with("/dashboard/"))
-      return respond(answer, 404, kText, "there is nothing here\n");
-    service_.collect_status([this, answer](const node::NodeStatus& status) {
-      respond(answer, 200, "text/plain; version=0.0.4; charset=utf-8",
+      return respond(response, 404, kText, "there is nothing here\n");
+    service_.collect_status([this, response](const node::NodeStatus& status) {
+      respond(response, 200, "text/plain; version=0.0.4; charset=utf-8",
               metrics_of(status, service_.meter(), *service_.budget()));
     });
   }

@@ -11,22 +11,22 @@
 namespace kahuna::gateway::operators {
 namespace {
 
-constexpr Duration kPatience = Duration::seconds(1);
+constexpr Duration kStatusTimeout = Duration::seconds(1);
 
 struct Collection {
-  std::string asked;
+  std::string own_name;
   std::vector<std::string> nodes;  // as JSON, in the order of the roster
   size_t missing = 0;
   Callback<void(std::string)> done;
 
-  void answer(size_t place, std::string json) {
+  void add(size_t place, std::string json) {
     nodes[place] = std::move(json);
     if (--missing > 0) return;
     std::vector<std::string> bounds;
     for (const int64_t each : node::Latencies::kBoundsMicros)
       bounds.push_back(std::to_string(each));
     done(rest::Object()
-             .text("asked", asked)
+             .text("asked", own_name)
              .raw("bounds_us", rest::list_of(bounds))
              .raw("nodes", rest::list_of(nodes))
              .json());
@@ -42,7 +42,7 @@ std::string with_status(const std::string& name, const std::string& status) {
 void collect_summary(node::Service& service, Callback<void(std::string)> done) {
   service.collect_status([&service, done = std::move(done)](const node::NodeStatus& own) mutable {
     auto all = std::make_shared<Collection>();
-    all->asked = own.name;
+    all->own_name = own.name;
     all->done = std::move(done);
     std::vector<const node::RosterMember*> others;
     for (const node::RosterMember& member : own.roster.members)
@@ -53,18 +53,18 @@ void collect_summary(node::Service& service, Callback<void(std::string)> done) {
     for (size_t i = 0; i < others.size(); ++i) {
       node::Request request;
       request.command.kind = node::kStatusRequest;
-      request.timeout = kPatience;
+      request.timeout = kStatusTimeout;
       service.ask_by_way_of(
           others[i]->node, std::move(request),
           [all, i, name = others[i]->name](const node::Response& response) {
-            all->answer(
+            all->add(
                 i + 1,
                 response.ok()
                     ? with_status(name, response.status)
                     : rest::Object().text("name", name).text("error", response.error.text).json());
           });
     }
-    all->answer(0, with_status(own.name, to_json(own)));
+    all->add(0, with_status(own.name, to_json(own)));
   });
 }
 

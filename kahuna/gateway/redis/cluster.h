@@ -19,9 +19,9 @@ node::Ending ending_of(const Reply& reply);
 class Cluster : public Requests {
  public:
   Cluster(Host& its_host, Fibers& its_fibers, node::Service& its_service)
-      : Requests(its_host, its_fibers, its_service, "redis", kPatience) {}
+      : Requests(its_host, its_fibers, its_service, "redis", kRequestTimeout) {}
 
-  Turns turns;
+  KeyLocks key_locks;
 };
 
 Reply reply_of(const Error& error);

@@ -16,17 +16,17 @@
 namespace kahuna::gateway::redis {
 
 struct Client;
-struct House;
+struct ServerContext;
 
 // All of a command, its name first.
-using Words = std::span<const std::string_view>;
+using Args = std::span<const std::string_view>;
 
 // A command that is one request to the leader of its key, as long as nothing unusual is asked for.
-struct Plain {
+struct FastPath {
   // False: it needs a transaction, or is wrong, which the transaction will say.
-  bool (*ask)(Words words, partition::Command& command);
+  bool (*encode)(Args args, partition::Command& command);
   // None: nothing was changed, and the answer does not say all; a transaction will.
-  std::optional<Reply> (*answer)(Words words, node::Response& response);
+  std::optional<Reply> (*decode)(Args args, node::Response& response);
 };
 
 // Which words are keys, by Redis' count: from `first` to `last`, each `step`. A negative `last` counts from the end.
@@ -48,29 +48,29 @@ struct Command {
 
   // One of these four, or `control`, carries it out.
   // ... in a transaction. It may be called several times for one command.
-  std::function<Result<Reply>(Words words, Work& work)> run;
-  const Plain* plain = nullptr;  // with `run`
+  std::function<Result<Reply>(Args args, Database& db)> run;
+  const FastPath* fast_path = nullptr;  // with `run`
   // ... without the cluster.
-  Reply (*talk)(Words words, Client& client) = nullptr;
+  Reply (*run_locally)(Args args, Client& client) = nullptr;
   // ... by other requests to the cluster. Its client may be gone meanwhile.
-  Result<Reply> (*search)(Suspend s, Words words, House& house) = nullptr;
+  Result<Reply> (*search)(Suspend s, Args args, ServerContext& context) = nullptr;
   Control control = Control::kNone;
 
-  bool takes(size_t words) const {
-    return arity < 0 ? words >= static_cast<size_t>(-arity) : words == static_cast<size_t>(arity);
+  bool takes(size_t args) const {
+    return arity < 0 ? args >= static_cast<size_t>(-arity) : args == static_cast<size_t>(arity);
   }
 };
 
 // Behind the last of its keys.
-size_t end_of_keys(const Command& command, Words words);
+size_t end_of_keys(const Command& command, Args args);
 
 template <class Take>
-void each_key(const Command& command, Words words, Take take) {
+void each_key(const Command& command, Args args, Take take) {
   if (command.keys.first == 0) return;
-  const size_t end = end_of_keys(command, words);
+  const size_t end = end_of_keys(command, args);
   for (auto i = static_cast<size_t>(command.keys.first); i < end;
        i += static_cast<size_t>(command.keys.step))
-    take(words[i]);
+    take(args[i]);
 }
 
 }  // namespace kahuna::gateway::redis

@@ -13,28 +13,39 @@ constexpr size_t kNameBytesMax = 32;
 constexpr Keys kFirst{1, 1}, kAll{1, -1}, kPairs{1, -1, 2};
 constexpr Keys kCounted{.first = 3, .is_counted = true};
 
-using Run = Result<Reply> (*)(Words words, Work& work);
-using RunAt = Result<Reply> (*)(Words words, Work& work, Now now);
+using Run = Result<Reply> (*)(Args args, Database& db);
+using RunAt = Result<Reply> (*)(Args args, Database& db, Now now);
 
-Command reads(std::string_view name, int arity, Keys keys, Run run, const Plain* plain = nullptr) {
-  return {.name = name, .arity = arity, .keys = keys, .run = run, .plain = plain};
+Command reads(std::string_view name, int arity, Keys keys, Run run,
+              const FastPath* fast_path = nullptr) {
+  return {.name = name, .arity = arity, .keys = keys, .run = run, .fast_path = fast_path};
 }
-Command writes(std::string_view name, int arity, Keys keys, Run run, const Plain* plain = nullptr) {
-  return {.name = name, .arity = arity, .keys = keys, .writes = true, .run = run, .plain = plain};
+Command writes(std::string_view name, int arity, Keys keys, Run run,
+               const FastPath* fast_path = nullptr) {
+  return {.name = name,
+          .arity = arity,
+          .keys = keys,
+          .writes = true,
+          .run = run,
+          .fast_path = fast_path};
 }
 Command writes_at(std::string_view name, int arity, RunAt run, const Clock& clock,
-                  const Plain* plain = nullptr) {
-  const auto run_now = [run, &clock](Words words, Work& work) {
-    return run(words, work, clock.wall().nanos() / 1'000'000);
+                  const FastPath* fast_path = nullptr) {
+  const auto run_now = [run, &clock](Args args, Database& db) {
+    return run(args, db, clock.wall().nanos() / 1'000'000);
   };
-  return {
-      .name = name, .arity = arity, .keys = kFirst, .writes = true, .run = run_now, .plain = plain};
+  return {.name = name,
+          .arity = arity,
+          .keys = kFirst,
+          .writes = true,
+          .run = run_now,
+          .fast_path = fast_path};
 }
-Command talks(std::string_view name, int arity, Reply (*talk)(Words words, Client& client)) {
-  return {.name = name, .arity = arity, .talk = talk};
+Command local(std::string_view name, int arity, Reply (*run_locally)(Args args, Client& client)) {
+  return {.name = name, .arity = arity, .run_locally = run_locally};
 }
 Command searches(std::string_view name, int arity,
-                 Result<Reply> (*search)(Suspend s, Words words, House& house)) {
+                 Result<Reply> (*search)(Suspend s, Args args, ServerContext& context)) {
   return {.name = name, .arity = arity, .search = search};
 }
 Command controls(std::string_view name, int arity, Control control, Keys keys = {}) {
@@ -45,37 +56,37 @@ Command controls(std::string_view name, int arity, Control control, Keys keys = 
 
 Commands::Commands(const Clock& clock)
     : rows_{
-          reads("get", 2, kFirst, get, &kPlainGet),
+          reads("get", 2, kFirst, get, &kFastGet),
           reads("mget", -2, kAll, mget),
           reads("exists", -2, kAll, exists),
           reads("type", 2, kFirst, type),
           reads("strlen", 2, kFirst, strlen),
-          writes_at("set", -3, set, clock, &kPlainSet),
-          writes("setnx", 3, kFirst, setnx, &kPlainSetnx),
-          writes("setex", 4, kFirst, setex, &kPlainSetex),
-          writes("psetex", 4, kFirst, setex, &kPlainSetex),
+          writes_at("set", -3, set, clock, &kFastSet),
+          writes("setnx", 3, kFirst, setnx, &kFastSetnx),
+          writes("setex", 4, kFirst, setex, &kFastSetex),
+          writes("psetex", 4, kFirst, setex, &kFastSetex),
           writes("getset", 3, kFirst, getset),
           writes("getdel", 2, kFirst, getdel),
           writes_at("getex", -2, getex, clock),
           writes("mset", -3, kPairs, mset),
           writes("msetnx", -3, kPairs, msetnx),
-          writes("del", -2, kAll, del, &kPlainDel),
-          writes("unlink", -2, kAll, del, &kPlainDel),
-          writes("delex", -2, kFirst, delex, &kPlainDelex),
+          writes("del", -2, kAll, del, &kFastDel),
+          writes("unlink", -2, kAll, del, &kFastDel),
+          writes("delex", -2, kFirst, delex, &kFastDelex),
           writes("append", 3, kFirst, append),
 
-          writes_at("expire", -3, expire, clock, &kPlainExpire),
-          writes_at("pexpire", -3, expire, clock, &kPlainExpire),
+          writes_at("expire", -3, expire, clock, &kFastExpire),
+          writes_at("pexpire", -3, expire, clock, &kFastExpire),
           writes_at("expireat", -3, expire, clock),
           writes_at("pexpireat", -3, expire, clock),
           writes("persist", 2, kFirst, persist),
           reads("ttl", 2, kFirst, ttl),
           reads("pttl", 2, kFirst, ttl),
 
-          writes("incr", 2, kFirst, incr, &kPlainIncr),
-          writes("decr", 2, kFirst, incr, &kPlainIncr),
-          writes("incrby", 3, kFirst, incr, &kPlainIncr),
-          writes("decrby", 3, kFirst, incr, &kPlainIncr),
+          writes("incr", 2, kFirst, incr, &kFastIncr),
+          writes("decr", 2, kFirst, incr, &kFastIncr),
+          writes("incrby", 3, kFirst, incr, &kFastIncr),
+          writes("decrby", 3, kFirst, incr, &kFastIncr),
           writes("incrbyfloat", 3, kFirst, incrbyfloat),
 
           writes("hset", -4, kFirst, hset),
@@ -100,16 +111,16 @@ Commands::Commands(const Clock& clock)
           searches("dbsize", 1, dbsize),
           searches("info", -1, info),
 
-          talks("hello", -1, hello),
-          talks("auth", -2, auth),
-          talks("ping", -1, ping),
-          talks("echo", 2, echo),
-          talks("select", 2, select),
-          talks("client", -2, client),
-          talks("command", -1, command),
-          talks("config", -2, config),
-          talks("time", 1, time),
-          talks("cluster", -2, cluster),
+          local("hello", -1, hello),
+          local("auth", -2, auth),
+          local("ping", -1, ping),
+          local("echo", 2, echo),
+          local("select", 2, select),
+          local("client", -2, client),
+          local("command", -1, command),
+          local("config", -2, config),
+          local("time", 1, time),
+          local("cluster", -2, cluster),
 
           controls("multi", 1, Control::kMulti),
           controls("exec", 1, Control::kExec),
@@ -127,7 +138,7 @@ Command Commands::runs_script(std::string_view name, int arity, Keys keys, bool 
           .arity = arity,
           .keys = keys,
           .writes = writes,
-          .run = [this](Words words, Work& work) { return scripts_.run(words, work); }};
+          .run = [this](Args args, Database& db) { return scripts_.run(args, db); }};
 }
 
 const Command* Commands::find(std::string_view name) const {
@@ -139,16 +150,16 @@ const Command* Commands::find(std::string_view name) const {
   return found == by_name_.end() ? nullptr : found->second;
 }
 
-size_t end_of_keys(const Command& command, Words words) {
+size_t end_of_keys(const Command& command, Args args) {
   const Keys& keys = command.keys;
   const auto first = static_cast<size_t>(keys.first);
   if (keys.is_counted) {
-    const std::optional<int64_t> count = read_integer(words[first - 1]);
+    const std::optional<int64_t> count = read_integer(args[first - 1]);
     const bool is_wrong =
-        !count || *count < 0 || *count > static_cast<int64_t>(words.size() - first);
+        !count || *count < 0 || *count > static_cast<int64_t>(args.size() - first);
     return is_wrong ? first : first + static_cast<size_t>(*count);
   }
-  return keys.last < 0 ? words.size() + 1 - static_cast<size_t>(-keys.last)
+  return keys.last < 0 ? args.size() + 1 - static_cast<size_t>(-keys.last)
                        : static_cast<size_t>(keys.last) + 1;
 }
 

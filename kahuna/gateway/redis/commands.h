@@ -36,68 +36,68 @@ Reply not_an_integer();
 
 // --- strings.cc ---
 using Now = int64_t;  // ms since 1970
-Result<Reply> get(Words words, Work& work);
-Result<Reply> strlen(Words words, Work& work);
-Result<Reply> type(Words words, Work& work);
-Result<Reply> exists(Words words, Work& work);
-Result<Reply> mget(Words words, Work& work);
-Result<Reply> set(Words words, Work& work, Now now);
-Result<Reply> setnx(Words words, Work& work);
-Result<Reply> setex(Words words, Work& work);  // PSETEX, too
-Result<Reply> getset(Words words, Work& work);
-Result<Reply> getdel(Words words, Work& work);
-Result<Reply> getex(Words words, Work& work, Now now);
-Result<Reply> mset(Words words, Work& work);
-Result<Reply> msetnx(Words words, Work& work);
-Result<Reply> del(Words words, Work& work);
-Result<Reply> delex(Words words, Work& work);
-Result<Reply> append(Words words, Work& work);
-extern const Plain kPlainGet, kPlainSet, kPlainSetnx, kPlainSetex, kPlainDel, kPlainDelex;
+Result<Reply> get(Args args, Database& db);
+Result<Reply> strlen(Args args, Database& db);
+Result<Reply> type(Args args, Database& db);
+Result<Reply> exists(Args args, Database& db);
+Result<Reply> mget(Args args, Database& db);
+Result<Reply> set(Args args, Database& db, Now now);
+Result<Reply> setnx(Args args, Database& db);
+Result<Reply> setex(Args args, Database& db);  // PSETEX, too
+Result<Reply> getset(Args args, Database& db);
+Result<Reply> getdel(Args args, Database& db);
+Result<Reply> getex(Args args, Database& db, Now now);
+Result<Reply> mset(Args args, Database& db);
+Result<Reply> msetnx(Args args, Database& db);
+Result<Reply> del(Args args, Database& db);
+Result<Reply> delex(Args args, Database& db);
+Result<Reply> append(Args args, Database& db);
+extern const FastPath kFastGet, kFastSet, kFastSetnx, kFastSetex, kFastDel, kFastDelex;
 
 // --- expiry.cc ---
-Result<Reply> expire(Words words, Work& work, Now now);  // PEXPIRE, EXPIREAT and PEXPIREAT, too
-Result<Reply> ttl(Words words, Work& work);              // PTTL, too
-Result<Reply> persist(Words words, Work& work);
-extern const Plain kPlainExpire;
+Result<Reply> expire(Args args, Database& db, Now now);  // PEXPIRE, EXPIREAT and PEXPIREAT, too
+Result<Reply> ttl(Args args, Database& db);              // PTTL, too
+Result<Reply> persist(Args args, Database& db);
+extern const FastPath kFastExpire;
 
 // --- counting.cc ---
-Result<Reply> incr(Words words, Work& work);  // DECR, INCRBY and DECRBY, too
-Result<Reply> incrbyfloat(Words words, Work& work);
-extern const Plain kPlainIncr;
-// The number that a command with kPlainIncr adds; none: the command is wrong.
-std::optional<int64_t> amount_added(Words words);
-void ask_addition(std::string_view key, int64_t amount, partition::Command& command);
+Result<Reply> incr(Args args, Database& db);  // DECR, INCRBY and DECRBY, too
+Result<Reply> incrbyfloat(Args args, Database& db);
+extern const FastPath kFastIncr;
+// The number that a command with kFastIncr adds; none: the command is wrong.
+std::optional<int64_t> amount_added(Args args);
+void encode_addition(std::string_view key, int64_t amount, partition::Command& command);
 
 // --- hashes.cc ---
-Result<Reply> hset(Words words, Work& work);
-Result<Reply> hsetnx(Words words, Work& work);
-Result<Reply> hget(Words words, Work& work);
-Result<Reply> hmget(Words words, Work& work);
-Result<Reply> hgetall(Words words, Work& work);  // HKEYS and HVALS, too
-Result<Reply> hdel(Words words, Work& work);
-Result<Reply> hexists(Words words, Work& work);
-Result<Reply> hlen(Words words, Work& work);
-Result<Reply> hincrby(Words words, Work& work);
+Result<Reply> hset(Args args, Database& db);
+Result<Reply> hsetnx(Args args, Database& db);
+Result<Reply> hget(Args args, Database& db);
+Result<Reply> hmget(Args args, Database& db);
+Result<Reply> hgetall(Args args, Database& db);  // HKEYS and HVALS, too
+Result<Reply> hdel(Args args, Database& db);
+Result<Reply> hexists(Args args, Database& db);
+Result<Reply> hlen(Args args, Database& db);
+Result<Reply> hincrby(Args args, Database& db);
 
 // --- scan.cc ---
 // All keys that a command of this kind looks at begin so.
-std::string searched_prefix(Words words);
-Result<Reply> scan(Suspend s, Words words, House& house);
-Result<Reply> keys(Suspend s, Words words, House& house);
-Result<Reply> dbsize(Suspend s, Words words, House& house);
+std::string searched_prefix(Args args);
+Result<Reply> scan(Suspend s, Args args, ServerContext& context);
+Result<Reply> keys(Suspend s, Args args, ServerContext& context);
+Result<Reply> dbsize(Suspend s, Args args, ServerContext& context);
 
 // --- handshake.cc ---
 Reply wrong_password();
-Reply hello(Words words, Client& client);
-Reply auth(Words words, Client& client);
-Reply ping(Words words, Client& client);
-Reply echo(Words words, Client& client);
-Reply select(Words words, Client& client);
-Reply client(Words words, Client& client);
-Result<Reply> info(Suspend s, Words words, House& house);
-Reply command(Words words, Client& client);
-Reply config(Words words, Client& client);
-Reply time(Words words, Client& client);
-Reply cluster(Words words, Client& client);
+Reply hello(Args args, Client& client);
+Reply auth(Args args, Client& client);
+Reply ping(Args args, Client& client);
+Reply echo(Args args, Client& client);
+Reply select(Args args, Client& client);
+Reply client(Args args, Client& client);
+Result<Reply> info(Suspend s, Args args, ServerContext& context);
+Reply command(Args args, Client& client);
+Reply config(Args args, Client& client);
+Reply time(Args args, Client& client);
+Reply cluster(Args args, Client& client);
 
 }  // namespace kahuna::gateway::redis

@@ -18,26 +18,26 @@ constexpr size_t kKeptPlaces = 16;  // of an idle connection
 constexpr size_t kRoomBytes = size_t{256} << 10;
 
 bool is_read(const Entry& entry) {
-  return entry.command && is_single_read(*entry.command, entry.words());
+  return entry.command && is_single_read(*entry.command, entry.args());
 }
 
 }  // namespace
 
-Connection::Connection(http::Wire& wire, House& house, bool is_refused)
-    : wire_(wire),
-      house_(house),
-      client_{house, ++house.last_client, {}},
-      input_(wire.account()),
-      commands_(wire.account()) {
-  ++house_.clients;
+Connection::Connection(http::Transport& transport, ServerContext& context, bool is_refused)
+    : transport_(transport),
+      context_(context),
+      client_{context, ++context.last_client, {}},
+      input_(transport.account()),
+      commands_(transport.account()) {
+  ++context_.clients;
   if (!is_refused) return;
   is_leaving_ = has_ended_ = true;
-  wire_.write("-ERR max number of clients reached\r\n");
-  wire_.finish(/*drops_input=*/true);
+  transport_.write("-ERR max number of clients reached\r\n");
+  transport_.finish(/*drops_input=*/true);
 }
 
 Connection::~Connection() {
-  --house_.clients;
+  --context_.clients;
   for (const CountedPtr<Entry>& entry : entries_)
     if (entry) entry->end();
 }
@@ -52,12 +52,12 @@ void Connection::take(ByteView bytes) {
     caller_->sign_in(account());
   }
   reader_.add(bytes);
-  go_on();
+  advance();
   reader_.keep();
   if (const Result<> held = input_.hold(reader_.memory_bytes()); !held) {
     SOMETIMES(redis_half_a_command_refused_for_memory);
     if (wants_input()) reader_.refuse(reply_of(held.error()).text);
-    go_on();
+    advance();
     reader_.keep();
   }
   count_bytes();
@@ -67,7 +67,7 @@ void Connection::take(ByteView bytes) {
 
 void Connection::flush() {
   if (has_ended_) return;
-  go_on();
+  advance();
   reader_.keep();
   count_bytes();
   await_rest();
@@ -75,10 +75,10 @@ void Connection::flush() {
 
 void Connection::await_rest() {
   // The time does not run while this node is not reading.
-  if (!reader_.is_midway() || !wants_input() || wire_.unsent_bytes() >= kUnreadBytesMax) {
+  if (!reader_.is_midway() || !wants_input() || transport_.unsent_bytes() >= kUnreadBytesMax) {
     rest_due_ = Time::max();
-  } else if (rest_due_ == Time::max() || grown_bytes_ >= house_.limits.body_progress_bytes) {
-    rest_due_ = wire_.now() + house_.limits.body_patience;
+  } else if (rest_due_ == Time::max() || grown_bytes_ >= context_.limits.body_progress_bytes) {
+    rest_due_ = transport_.now() + context_.limits.body_timeout;
     grown_bytes_ = 0;
   }
 }
@@ -99,14 +99,14 @@ bool Connection::has_room() const {
   return !account() || account()->admit(kRoomBytes);
 }
 
-void Connection::go_on() {
-  for (bool goes_on = true; goes_on;) {
-    goes_on = read();
-    goes_on |= begin();
+void Connection::advance() {
+  for (bool has_progress = true; has_progress;) {
+    has_progress = read();
+    has_progress |= begin();
   }
   if (!is_leaving_ || has_ended_ || !entries_.empty()) return;
   has_ended_ = true;
-  wire_.finish(drops_input_);
+  transport_.finish(drops_input_);
 }
 
 bool Connection::read() {
@@ -129,46 +129,46 @@ bool Connection::read() {
 void Connection::add(Reader::Found found) {
   rest_due_ = Time::max();
   CountedPtr<Entry> entry;
-  if (house_.spare.empty()) {
+  if (context_.spare.empty()) {
     entry = make_counted<Entry>();
   } else {
-    entry = std::move(house_.spare.back());
-    house_.spare.pop_back();
+    entry = std::move(context_.spare.back());
+    context_.spare.pop_back();
   }
   size_t bytes = 0;
-  for (const std::string_view word : reader_.words()) bytes += word.size();
+  for (const std::string_view arg : reader_.args()) bytes += arg.size();
   const Result<> admitted =
-      account() ? account()->admit(Entry::memory_for(bytes, reader_.words().size())) : Result<>();
-  entry->begin(this, admitted ? Words(reader_.words()) : Words());
+      account() ? account()->admit(Entry::memory_for(bytes, reader_.args().size())) : Result<>();
+  entry->begin(this, admitted ? Args(reader_.args()) : Args());
   if (found == Reader::Found::kTooLarge) entry->refusal = reader_.refusal();
-  if (found == Reader::Found::kRequest && admitted) judge(*entry);
+  if (found == Reader::Found::kRequest && admitted) validate(*entry);
   if (found == Reader::Found::kRequest && !admitted) {
     SOMETIMES(redis_command_refused_for_memory);
     entry->refusal = reply_of(admitted.error()).text;
   }
   waiting_memory_ += entry->memory();
   commands_.add(entry->memory());
-  entry->begun = house_.begin(entry->command);
+  entry->begun = context_.begin(entry->command);
   waiting_bytes_ += entry->size();
   entries_.push_back(std::move(entry));
 }
 
-void Connection::judge(Entry& entry) const {
-  const Words words = entry.words();
-  const Command* command = house_.commands.find(words[0]);
+void Connection::validate(Entry& entry) const {
+  const Args args = entry.args();
+  const Command* command = context_.commands.find(args[0]);
   if (!command) {
-    entry.refusal = "ERR unknown command '" + printable(words[0]) + "', with args beginning with: ";
+    entry.refusal = "ERR unknown command '" + printable(args[0]) + "', with args beginning with: ";
     constexpr size_t kShownMax = 128;
-    for (size_t i = 1; i < words.size() && entry.refusal.size() < kShownMax; ++i)
-      entry.refusal += "'" + printable(words[i]) + "' ";
+    for (size_t i = 1; i < args.size() && entry.refusal.size() < kShownMax; ++i)
+      entry.refusal += "'" + printable(args[i]) + "' ";
     return;
   }
-  if (!command->takes(words.size())) {
+  if (!command->takes(args.size())) {
     entry.refusal = wrong_arity(command->name).text;
     return;
   }
   size_t keys = 0;
-  each_key(*command, words, [&](std::string_view key) {
+  each_key(*command, args, [&](std::string_view key) {
     ++keys;
     if (key.empty()) entry.refusal = "ERR key is empty: it must have 1 byte at least";
     if (key.size() > partition::kKeyBytesMax)
@@ -187,7 +187,7 @@ bool Connection::begin() {
   bool any = false;
   while (running_ == 0 && next_ < entries_.size()) {
     const CountedPtr<Entry> entry = entries_[next_];
-    const size_t unsent = wire_.unsent_bytes();
+    const size_t unsent = transport_.unsent_bytes();
     if (is_read(*entry) && (unsent >= kUnreadBytesMax || (unsent > kRoomBytes && !has_room()))) {
       SOMETIMES(redis_read_waits_for_its_client);
       break;  // flush() follows
@@ -203,7 +203,7 @@ void Connection::start(const CountedPtr<Entry>& entry) {
   ++next_;
   ++running_;
   if (signs_in(entry)) return;
-  judge_rights(*entry);
+  authorize(*entry);
   const Command* command = entry->command;
   if (!command) {
     if (queued_) queued_->is_void = true;
@@ -212,16 +212,16 @@ void Connection::start(const CountedPtr<Entry>& entry) {
   if (refuses_while_starting(*entry)) return;
   if (command->control != Control::kNone) return control(entry);
   if (queued_) return queue(*entry);
-  if (command->talk) return entry->reply(command->talk(entry->words(), client_));
-  if (command->search) return run_search(house_, entry);
+  if (command->run_locally) return entry->reply(command->run_locally(entry->args(), client_));
+  if (command->search) return run_search(context_, entry);
   if (is_read(*entry)) return start_reads(entry);
   if (command->writes) return start_writes(entry);
-  run_transaction(house_, entry);
+  run_transaction(context_, entry);
 }
 
 // The service would refuse these commands, too. But clients of Redis know LOADING, and wait it out.
 bool Connection::refuses_while_starting(Entry& entry) {
-  if (house_.cluster.service.is_open() || MUTANT(redis_serves_while_starting)) return false;
+  if (context_.cluster.service.is_open() || MUTANT(redis_serves_while_starting)) return false;
   const Command& command = *entry.command;
   const bool uses_keys = queued_ ? command.control == Control::kExec
                                  : command.run || command.control == Control::kWatch ||
@@ -237,11 +237,11 @@ void Connection::start_reads(const CountedPtr<Entry>& first) {
   const size_t begin = next_ - 1;
   size_t end = next_;
   for (; end < entries_.size() && end - begin < round_reads_max_; ++end) {
-    if (is_read(*entries_[end])) judge_rights(*entries_[end]);
+    if (is_read(*entries_[end])) authorize(*entries_[end]);
     if (!is_read(*entries_[end])) break;
   }
-  if (end == next_) return ask(first);
-  read_round(house_.cluster, house_.seen, std::span(entries_).subspan(begin, end - begin),
+  if (end == next_) return send_request(first);
+  read_round(context_.cluster, context_.seen, std::span(entries_).subspan(begin, end - begin),
              [this, first](Outcomes outcomes) {
                if (first->is_there()) end_round(std::move(outcomes));
              });
@@ -268,7 +268,7 @@ void Connection::end_round(Outcomes outcomes) {
   running_ += answered - 1;
   for (size_t i = 0; i < answered; ++i) {
     Entry& entry = *entries_[first_];
-    on_reply(entry, *read_response(*entry.command, entry.words(), *outcomes[i]));
+    on_reply(entry, *read_response(*entry.command, entry.args(), *outcomes[i]));
   }
 }
 
@@ -278,43 +278,43 @@ void Connection::start_writes(const CountedPtr<Entry>& first) {
   size_t end = next_;  // behind the last that writes
   for (size_t i = begin; i < entries_.size() && i - begin < kTogetherMax; ++i) {
     Entry& entry = *entries_[i];
-    if (entry.command && entry.command->run) judge_rights(entry);
+    if (entry.command && entry.command->run) authorize(entry);
     bytes += entry.size();
     if (!entry.command || !entry.command->run || bytes > kTogetherBytesMax) break;
     if (entry.command->writes)
       end = i + 1;
-    else if (!is_single_read(*entry.command, entry.words()) || ++reads > kReadsTogetherMax)
+    else if (!is_single_read(*entry.command, entry.args()) || ++reads > kReadsTogetherMax)
       break;
   }
-  if (end == begin && first->command->plain) return ask(first);
+  if (end == begin && first->command->fast_path) return send_request(first);
   SOMETIMES(redis_writes_go_together);
   Entries together{first};
   for (; next_ < end; ++next_, ++running_) together.push_back(entries_[next_]);
-  run_writes(house_, std::move(together));
+  run_writes(context_, std::move(together));
 }
 
-void Connection::ask(const CountedPtr<Entry>& entry) {
+void Connection::send_request(const CountedPtr<Entry>& entry) {
   node::Request request;
-  if (!make_request(*entry->command, entry->words(), request.command))
-    return run_transaction(house_, entry);
+  if (!make_request(*entry->command, entry->args(), request.command))
+    return run_transaction(context_, entry);
   if (entry->command->writes) {
-    entry->operation = house_.cluster.next_operation();
+    entry->operation = context_.cluster.next_operation();
     request.command.operation = entry->operation;
   }
-  request.timeout = kPatience;
-  entry->until = house_.cluster.deadline();
-  house_.cluster.service.ask(std::move(request), entry, 0);
+  request.timeout = kRequestTimeout;
+  entry->until = context_.cluster.deadline();
+  context_.cluster.service.ask(std::move(request), entry, 0);
 }
 
 // A request that was refused for the moment waits there for another leader, with the same id.
-void Connection::ask_again(Entry& entry) {
+void Connection::retry(Entry& entry) {
   entry.is_retried = true;
   node::Request request;
-  CHECK(make_request(*entry.command, entry.words(), request.command));
-  if (MUTANT(redis_asks_again_as_new)) entry.operation = house_.cluster.next_operation();
+  CHECK(make_request(*entry.command, entry.args(), request.command));
+  if (MUTANT(redis_asks_again_as_new)) entry.operation = context_.cluster.next_operation();
   request.command.operation = entry.operation;
   request.again = entry.is_doubtful;
-  house_.cluster.router.ask(
+  context_.cluster.router.ask(
       std::move(request), entry.until,
       [entry = CountedPtr<Entry>(&entry)](node::Response&& response) {
         entry->answer(0, std::move(response));
@@ -330,15 +330,15 @@ void Connection::on_response(Entry& entry, node::Response&& response) {
     if (!entry.is_retried) {
       // Of an operation that was never sent before it says that it was not executed.
       const bool is_too_old = code == ErrorCode::kTooOld;
-      if (is_too_old) entry.operation = house_.cluster.next_operation();
+      if (is_too_old) entry.operation = context_.cluster.next_operation();
       entry.is_doubtful = !is_too_old && did_it_happen(code) == Happened::kUnknown;
-      if (is_too_old || may_retry(code) != Retry::kNever) return ask_again(entry);
+      if (is_too_old || may_retry(code) != Retry::kNever) return retry(entry);
     } else if (entry.is_doubtful) {
       response.error.code = ErrorCode::kUnknown;
     }
   }
-  std::optional<Reply> reply = read_response(*entry.command, entry.words(), response);
-  if (!reply) return run_transaction(house_, CountedPtr<Entry>(&entry));
+  std::optional<Reply> reply = read_response(*entry.command, entry.args(), response);
+  if (!reply) return run_transaction(context_, CountedPtr<Entry>(&entry));
   on_reply(entry, *reply);
 }
 
@@ -346,10 +346,10 @@ void Connection::on_reply(Entry& entry, const Reply& reply) {
   entry.begun.end(ending_of(reply));
   --running_;
   if (&entry == entries_[first_].get()) {
-    house_.scratch.clear();
-    write(house_.scratch, reply, client_.version);
-    wire_.write(house_.scratch);
-    if (house_.scratch.capacity() > kRoomBytes) std::string().swap(house_.scratch);
+    context_.scratch.clear();
+    write(context_.scratch, reply, client_.version);
+    transport_.write(context_.scratch);
+    if (context_.scratch.capacity() > kRoomBytes) std::string().swap(context_.scratch);
     release(std::move(entries_[first_++]));
     retire();
   } else {
@@ -359,12 +359,12 @@ void Connection::on_reply(Entry& entry, const Reply& reply) {
     commands_.add(entry.written.size());
     entry.is_done = true;
   }
-  wire_.request_flush();
+  transport_.request_flush();
 }
 
 void Connection::retire() {
   for (; first_ < next_ && entries_[first_]->is_done; ++first_) {
-    wire_.write(entries_[first_]->written);
+    transport_.write(entries_[first_]->written);
     held_bytes_ -= entries_[first_]->written.size();
     release(std::move(entries_[first_]));
   }
@@ -382,9 +382,9 @@ void Connection::release(CountedPtr<Entry> entry) {
   waiting_bytes_ -= entry->size();
   waiting_memory_ -= entry->memory();
   entry->end();
-  if (house_.spare.size() < kSpareMax &&
+  if (context_.spare.size() < kSpareMax &&
       entry->capacity() + entry->written.capacity() <= kSpareBytesMax)
-    house_.spare.push_back(std::move(entry));
+    context_.spare.push_back(std::move(entry));
 }
 
 void Connection::count_bytes() {
@@ -397,7 +397,7 @@ void Connection::count_bytes() {
 
 void Connection::close() {
   is_leaving_ = true;
-  wire_.request_flush();
+  transport_.request_flush();
 }
 
 }  // namespace kahuna::gateway::redis

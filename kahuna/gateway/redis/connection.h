@@ -19,10 +19,10 @@
 
 namespace kahuna::gateway::redis {
 
-class Connection final : public http::Carrier, private Sender {
+class Connection final : public http::Protocol, private Sender {
  public:
   // `is_refused`: the client is told that there are too many.
-  Connection(http::Wire& wire, House& house, bool is_refused);
+  Connection(http::Transport& transport, ServerContext& context, bool is_refused);
   ~Connection() override;
 
   void take(ByteView bytes) override;
@@ -39,25 +39,25 @@ class Connection final : public http::Carrier, private Sender {
   void on_response(Entry& entry, node::Response&& response) override;
   void on_reply(Entry& entry, const Reply& reply) override;
 
-  const CountedPtr<MemoryAccount>& account() const override { return wire_.account(); }
+  const CountedPtr<MemoryAccount>& account() const override { return transport_.account(); }
   // Whether the budget has room for a command or reply of the usual size.
   bool has_room() const;
 
-  void go_on();
+  void advance();
   // These say whether anything has happened.
   bool read();
   bool begin();
 
   void add(Reader::Found found);
-  void judge(Entry& entry) const;
+  void validate(Entry& entry) const;
   void start(const CountedPtr<Entry>& entry);
   // The gate: true if the node does not serve yet, and the command has its refusal.
   bool refuses_while_starting(Entry& entry);
   void start_reads(const CountedPtr<Entry>& first);
   void end_round(Outcomes outcomes);
   void start_writes(const CountedPtr<Entry>& first);
-  void ask(const CountedPtr<Entry>& entry);
-  void ask_again(Entry& entry);
+  void send_request(const CountedPtr<Entry>& entry);
+  void retry(Entry& entry);
   // rights.cc
   std::shared_ptr<node::Caller> make_caller(access::Credentials credentials) const;
   // True: the next command must wait; flush() follows.
@@ -65,7 +65,7 @@ class Connection final : public http::Carrier, private Sender {
   // True: the command has credentials, and gets its reply from there.
   bool signs_in(const CountedPtr<Entry>& entry);
   // Turns a command that lacks a right into a refused entry.
-  void judge_rights(Entry& entry) const;
+  void authorize(Entry& entry) const;
   // multi.cc
   void control(const CountedPtr<Entry>& entry);
   void queue(Entry& entry);
@@ -80,8 +80,8 @@ class Connection final : public http::Carrier, private Sender {
   // Sets the deadline of C4.
   void await_rest();
 
-  http::Wire& wire_;
-  House& house_;
+  http::Transport& transport_;
+  ServerContext& context_;
   Client client_;
   std::shared_ptr<node::Caller> caller_;  // from the first command on, if the node has users
   bool is_preparing_ = false;

@@ -37,14 +37,14 @@ class Cursors {
 
 // Lives on the home loop. Outlives all connections. The fibers of commands share it, since they unwind after the port
 // has closed; `limits` is gone by then.
-struct House : std::enable_shared_from_this<House> {
-  House(Host& host, Fibers& fibers, node::Service& service, const http::Limits& its_limits);
+struct ServerContext : std::enable_shared_from_this<ServerContext> {
+  ServerContext(Host& host, Fibers& fibers, node::Service& service, const http::Limits& its_limits);
 
   // Counts a command for the node's operators. Null: it is refused.
   node::Meter::Begun begin(const Command* command);
 
   Cluster cluster;
-  Lane lane{cluster};
+  GroupCommit group_commit{cluster};
   Commands commands;
   Cursors cursors;
   SeenStates seen;
@@ -58,7 +58,7 @@ struct House : std::enable_shared_from_this<House> {
 };
 
 struct Client {
-  House& house;
+  ServerContext& context;
   const uint64_t id;
   std::string name;
   Version version = Version::kResp2;

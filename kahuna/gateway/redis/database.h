@@ -1,4 +1,4 @@
-// The keys as a Redis command sees them: all that it reads and writes through one Work happens at once, or not at all.
+// The keys as a Redis command sees them: all that it reads and writes through one Database happens at once, or not at all.
 #pragma once
 
 #include <cstdint>
@@ -10,17 +10,17 @@
 
 namespace kahuna::gateway::redis {
 
-class Work {
+class Database {
  public:
   struct Seen {
     bool exists = false;
     std::string value;
     std::optional<int64_t> ttl_ms;  // the time that is left; none: the key does not expire
   };
-  virtual ~Work() = default;
+  virtual ~Database() = default;
 
-  // With what this Work has written before. Errors are the cluster's, and end the command.
-  virtual Result<Seen> look(std::string_view key) = 0;
+  // With what this Database has written before. Errors are the cluster's, and end the command.
+  virtual Result<Seen> lookup(std::string_view key) = 0;
   // A command calls it before it adds a value to its reply, if it may add the same one many times.
   virtual Result<> reserve(size_t /*bytes*/) { return {}; }
   // None: it does not expire.

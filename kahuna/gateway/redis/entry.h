@@ -26,15 +26,15 @@ class Sender {
 class Entry final : public node::Service::Asker {
  public:
   // `sender`: null if nobody waits for its reply.
-  void begin(Sender* sender, Words words) {
+  void begin(Sender* sender, Args args) {
     sender_ = sender;
     bytes_.clear();
-    for (const std::string_view word : words) bytes_ += word;
-    words_.clear();
+    for (const std::string_view arg : args) bytes_ += arg;
+    args_.clear();
     size_t at = 0;
-    for (const std::string_view word : words) {
-      words_.push_back(std::string_view(bytes_).substr(at, word.size()));
-      at += word.size();
+    for (const std::string_view arg : args) {
+      args_.push_back(std::string_view(bytes_).substr(at, arg.size()));
+      at += arg.size();
     }
     command = nullptr;
     refusal.clear();
@@ -44,20 +44,20 @@ class Entry final : public node::Service::Asker {
   // Its client is gone, or has its answer.
   void end() { sender_ = nullptr; }
 
-  Words words() const { return words_; }
+  Args args() const { return args_; }
   size_t size() const { return bytes_.size(); }
   // The charge for the command: the copies that running it makes, and a request for each word.
-  size_t memory() const { return memory_for(size(), words_.size()); }
-  static size_t memory_for(size_t bytes, size_t words) {
-    constexpr size_t kEntryBytes = 512, kCopies = 5, kWordBytes = 128;
-    return kEntryBytes + kCopies * bytes + kWordBytes * words;
+  size_t memory() const { return memory_for(size(), args_.size()); }
+  static size_t memory_for(size_t bytes, size_t args) {
+    constexpr size_t kEntryBytes = 512, kCopies = 5, kArgBytes = 128;
+    return kEntryBytes + kCopies * bytes + kArgBytes * args;
   }
   // An empty charge on its connection's account, for the data that the command reads.
   std::shared_ptr<MemoryCharge> make_charge() const {
     return std::make_shared<MemoryCharge>(sender_ ? sender_->account() : nullptr);
   }
   size_t capacity() const {
-    return bytes_.capacity() + words_.capacity() * sizeof(std::string_view);
+    return bytes_.capacity() + args_.capacity() * sizeof(std::string_view);
   }
 
   void answer(uint64_t, node::Response&& response) override {
@@ -86,7 +86,7 @@ class Entry final : public node::Service::Asker {
  private:
   Sender* sender_ = nullptr;
   std::string bytes_;
-  std::vector<std::string_view> words_;  // in bytes_
+  std::vector<std::string_view> args_;  // in bytes_
 };
 
 }  // namespace kahuna::gateway::redis

@@ -15,9 +15,9 @@ constexpr int64_t kLongestMs = int64_t{100} * 365 * 24 * 60 * 60 * kMillisPerSec
 constexpr int64_t kLatestMs = 10'000'000'000 * kMillisPerSecond;
 
 Unit unit_of_expire(std::string_view name) {
-  if (is_word(name, "expire")) return Unit::kSeconds;
-  if (is_word(name, "pexpire")) return Unit::kMillis;
-  return is_word(name, "expireat") ? Unit::kSecondOfEpoch : Unit::kMillisOfEpoch;
+  if (is_keyword(name, "expire")) return Unit::kSeconds;
+  if (is_keyword(name, "pexpire")) return Unit::kMillis;
+  return is_keyword(name, "expireat") ? Unit::kSecondOfEpoch : Unit::kMillisOfEpoch;
 }
 
 struct ExpireOptions {
@@ -31,18 +31,18 @@ struct ExpireOptions {
   }
 };
 
-std::optional<Reply> read_options(Words words, ExpireOptions& options) {
-  for (const std::string_view word : words.subspan(3)) {
-    if (is_word(word, "nx"))
+std::optional<Reply> read_options(Args args, ExpireOptions& options) {
+  for (const std::string_view arg : args.subspan(3)) {
+    if (is_keyword(arg, "nx"))
       options.if_none = true;
-    else if (is_word(word, "xx"))
+    else if (is_keyword(arg, "xx"))
       options.if_some = true;
-    else if (is_word(word, "gt"))
+    else if (is_keyword(arg, "gt"))
       options.if_greater = true;
-    else if (is_word(word, "lt"))
+    else if (is_keyword(arg, "lt"))
       options.if_less = true;
     else
-      return Reply::error("ERR Unsupported option " + printable(word));
+      return Reply::error("ERR Unsupported option " + printable(arg));
   }
   if (options.if_none && (options.if_some || options.if_greater || options.if_less))
     return Reply::error("ERR NX and XX, GT or LT options at the same time are not compatible");
@@ -51,33 +51,33 @@ std::optional<Reply> read_options(Words words, ExpireOptions& options) {
   return std::nullopt;
 }
 
-bool ask_expire(Words words, partition::Command& command) {
-  const Unit unit = unit_of_expire(words[0]);
-  if (words.size() != 3 || unit == Unit::kSecondOfEpoch || unit == Unit::kMillisOfEpoch)
+bool encode_expire(Args args, partition::Command& command) {
+  const Unit unit = unit_of_expire(args[0]);
+  if (args.size() != 3 || unit == Unit::kSecondOfEpoch || unit == Unit::kMillisOfEpoch)
     return false;
-  const ExpiryRead read = read_expiry(words[2], unit, "", /*takes_past=*/true);
+  const ExpiryRead read = read_expiry(args[2], unit, "", /*takes_past=*/true);
   if (read.refusal || read.expiry.ms <= 0) return false;
   command.kind = kExtend;
-  command.key = words[1];
+  command.key = args[1];
   command.body = make_body([&](auto& builder) {
     return keys::CreateExtend(builder, static_cast<uint64_t>(read.expiry.ms));
   });
   return true;
 }
 
-std::optional<Reply> answer_expire(Words, node::Response& response) {
+std::optional<Reply> decode_expire(Args, node::Response& response) {
   return Reply::integer(response.answer == node::Answer::kDone ? 1 : 0);
 }
 
 }  // namespace
 
-const Plain kPlainExpire{ask_expire, answer_expire};
+const FastPath kFastExpire{encode_expire, decode_expire};
 
-std::optional<Unit> unit_of(std::string_view word) {
-  if (is_word(word, "ex")) return Unit::kSeconds;
-  if (is_word(word, "px")) return Unit::kMillis;
-  if (is_word(word, "exat")) return Unit::kSecondOfEpoch;
-  if (is_word(word, "pxat")) return Unit::kMillisOfEpoch;
+std::optional<Unit> unit_of(std::string_view arg) {
+  if (is_keyword(arg, "ex")) return Unit::kSeconds;
+  if (is_keyword(arg, "px")) return Unit::kMillis;
+  if (is_keyword(arg, "exat")) return Unit::kSecondOfEpoch;
+  if (is_keyword(arg, "pxat")) return Unit::kMillisOfEpoch;
   return std::nullopt;
 }
 
@@ -97,36 +97,36 @@ ExpiryRead read_expiry(std::string_view number, Unit unit, std::string_view comm
           .refusal = {}};
 }
 
-void set_expiry(Work& work, std::string_view key, int64_t ttl_ms) {
-  if (ttl_ms <= 0) return work.remove(key);
-  work.expire(key, ttl_ms);
+void set_expiry(Database& db, std::string_view key, int64_t ttl_ms) {
+  if (ttl_ms <= 0) return db.remove(key);
+  db.expire(key, ttl_ms);
 }
 
-Result<Reply> expire(Words words, Work& work, Now now) {
-  const ExpiryRead read = read_expiry(words[2], unit_of_expire(words[0]), lower_case(words[0]),
+Result<Reply> expire(Args args, Database& db, Now now) {
+  const ExpiryRead read = read_expiry(args[2], unit_of_expire(args[0]), lower_case(args[0]),
                                       /*takes_past=*/true);
   if (read.refusal) return *read.refusal;
   ExpireOptions options;
-  if (auto refusal = read_options(words, options)) return *std::move(refusal);
-  ASSIGN_OR_RETURN(const Work::Seen seen, work.look(words[1]));
+  if (auto refusal = read_options(args, options)) return *std::move(refusal);
+  ASSIGN_OR_RETURN(const Database::Seen seen, db.lookup(args[1]));
   const int64_t ttl_ms = read.expiry.left(now);
   if (!seen.exists || !options.allow(seen.ttl_ms, ttl_ms)) return Reply::integer(0);
-  set_expiry(work, words[1], ttl_ms);
+  set_expiry(db, args[1], ttl_ms);
   return Reply::integer(1);
 }
 
-Result<Reply> ttl(Words words, Work& work) {
-  ASSIGN_OR_RETURN(const Work::Seen seen, work.look(words[1]));
+Result<Reply> ttl(Args args, Database& db) {
+  ASSIGN_OR_RETURN(const Database::Seen seen, db.lookup(args[1]));
   if (!seen.exists) return Reply::integer(-2);
   if (!seen.ttl_ms) return Reply::integer(-1);
-  if (is_word(words[0], "pttl")) return Reply::integer(*seen.ttl_ms);
+  if (is_keyword(args[0], "pttl")) return Reply::integer(*seen.ttl_ms);
   return Reply::integer((*seen.ttl_ms + kMillisPerSecond / 2) / kMillisPerSecond);
 }
 
-Result<Reply> persist(Words words, Work& work) {
-  ASSIGN_OR_RETURN(const Work::Seen seen, work.look(words[1]));
+Result<Reply> persist(Args args, Database& db) {
+  ASSIGN_OR_RETURN(const Database::Seen seen, db.lookup(args[1]));
   if (!seen.ttl_ms) return Reply::integer(0);
-  work.expire(words[1], std::nullopt);
+  db.expire(args[1], std::nullopt);
   return Reply::integer(1);
 }
 

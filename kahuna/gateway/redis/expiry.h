@@ -11,7 +11,7 @@ namespace kahuna::gateway::redis {
 
 enum class Unit : uint8_t { kSeconds, kMillis, kSecondOfEpoch, kMillisOfEpoch };
 // EX, PX, EXAT, PXAT.
-std::optional<Unit> unit_of(std::string_view word);
+std::optional<Unit> unit_of(std::string_view arg);
 
 struct Expiry {
   int64_t ms = 0;
@@ -29,6 +29,6 @@ ExpiryRead read_expiry(std::string_view number, Unit unit, std::string_view comm
                        bool takes_past);
 
 // Gives the key that time, or removes it when the time is over.
-void set_expiry(Work& work, std::string_view key, int64_t ttl_ms);
+void set_expiry(Database& db, std::string_view key, int64_t ttl_ms);
 
 }  // namespace kahuna::gateway::redis

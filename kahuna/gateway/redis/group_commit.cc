@@ -14,7 +14,7 @@ constexpr Duration kWaitMax = Duration::millis(300);
 
 }  // namespace
 
-bool Lane::carry_out(Suspend s, const Entries& entries) {
+bool GroupCommit::execute(Suspend s, const Entries& entries) {
   Clock& clock = *cluster_.host.clock;
   const Time until = clock.now() + kWaitMax;
   const auto own = std::make_shared<Group>(entries);
@@ -33,7 +33,7 @@ bool Lane::carry_out(Suspend s, const Entries& entries) {
   return false;
 }
 
-void Lane::lead(Suspend s) {
+void GroupCommit::lead(Suspend s) {
   is_busy_ = true;
   const Groups groups = take();
   const bool is_done = run(s, groups);
@@ -46,14 +46,14 @@ void Lane::lead(Suspend s) {
 }
 
 // The first that waits, and others as far as they fit.
-Lane::Groups Lane::take() {
+GroupCommit::Groups GroupCommit::take() {
   Groups groups;
   size_t count = 0, bytes = 0;
   while (!waiting_.empty()) {
     const Entries& entries = waiting_.front()->entries;
     count += entries.size();
     for (const CountedPtr<Entry>& entry : entries) bytes += entry->size();
-    if (!groups.empty() && (count > kLaneMax || bytes > kLaneBytesMax)) break;
+    if (!groups.empty() && (count > kGroupMax || bytes > kGroupBytesMax)) break;
     waiting_.front()->is_taken = true;
     groups.push_back(std::move(waiting_.front()));
     waiting_.pop_front();
@@ -61,13 +61,13 @@ Lane::Groups Lane::take() {
   return groups;
 }
 
-bool Lane::run(Suspend s, const Groups& groups) {
+bool GroupCommit::run(Suspend s, const Groups& groups) {
   std::vector<Job> jobs;
   for (const std::shared_ptr<Group>& group : groups)
     for (const CountedPtr<Entry>& entry : group->entries)
-      jobs.push_back({entry->command, entry->words()});
+      jobs.push_back({entry->command, entry->args()});
   if (groups.size() > 1) SOMETIMES(redis_pipelines_share_a_transaction);
-  const Result<Replies> replies = redis::carry_out(s, cluster_, jobs, {}, kAttempts);
+  const Result<Replies> replies = redis::execute(s, cluster_, jobs, {}, kAttempts);
   const bool is_refused = !replies && (replies.error().code == ErrorCode::kOverloaded ||
                                        replies.error().code == ErrorCode::kTooLarge);
   if (is_refused) return false;

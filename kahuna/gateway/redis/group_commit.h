@@ -16,13 +16,13 @@ namespace kahuna::gateway::redis {
 
 using Entries = std::vector<CountedPtr<Entry>>;
 
-class Lane {
+class GroupCommit {
  public:
-  explicit Lane(Cluster& cluster) : cluster_(cluster) {}
+  explicit GroupCommit(Cluster& cluster) : cluster_(cluster) {}
 
   // Carries out all of them at one moment, and answers them. False: nothing was done, since others were faster, it was too
   // much, or the lane is held up.
-  bool carry_out(Suspend s, const Entries& entries);
+  bool execute(Suspend s, const Entries& entries);
 
  private:
   struct Group {

@@ -17,8 +17,8 @@ Reply text(std::string_view value) {
   return Reply::bulk(std::string(value));
 }
 
-Reply unknown_subcommand(std::string_view word, std::string_view command) {
-  return Reply::error("ERR unknown subcommand '" + printable(word) + "'. Try " +
+Reply unknown_subcommand(std::string_view arg, std::string_view command) {
+  return Reply::error("ERR unknown subcommand '" + printable(arg) + "'. Try " +
                       std::string(command) + " HELP.");
 }
 
@@ -51,28 +51,28 @@ Reply wrong_password() {
   return Reply::error("WRONGPASS invalid username-password pair or user is disabled.");
 }
 
-Reply hello(Words words, Client& client) {
+Reply hello(Args args, Client& client) {
   Version version = client.version;
-  if (words.size() > 1) {
-    const std::optional<int64_t> wanted = read_integer(words[1]);
+  if (args.size() > 1) {
+    const std::optional<int64_t> wanted = read_integer(args[1]);
     if (!wanted) return Reply::error("ERR Protocol version is not an integer or out of range");
     if (*wanted != 2 && *wanted != 3) return Reply::error("NOPROTO unsupported protocol version");
     version = *wanted == 3 ? Version::kResp3 : Version::kResp2;
   }
   std::string name = client.name;
-  for (size_t i = 2; i < words.size();) {
-    const size_t left = words.size() - i - 1;
-    if (is_word(words[i], "auth") && left >= 2) {
+  for (size_t i = 2; i < args.size();) {
+    const size_t left = args.size() - i - 1;
+    if (is_keyword(args[i], "auth") && left >= 2) {
       // With users, the connection has checked the credentials (rights.cc).
-      if (!client.house.cluster.service.gate().has_users() && !may_enter(words[i + 1]))
+      if (!client.context.cluster.service.gate().has_users() && !may_enter(args[i + 1]))
         return wrong_password();
       i += 3;
-    } else if (is_word(words[i], "setname") && left >= 1) {
-      if (!is_name(words[i + 1])) return bad_name();
-      name = words[i + 1];
+    } else if (is_keyword(args[i], "setname") && left >= 1) {
+      if (!is_name(args[i + 1])) return bad_name();
+      name = args[i + 1];
       i += 2;
     } else {
-      return Reply::error("ERR Syntax error in HELLO option '" + printable(words[i]) + "'");
+      return Reply::error("ERR Syntax error in HELLO option '" + printable(args[i]) + "'");
     }
   }
   client.version = version;
@@ -85,125 +85,124 @@ Reply hello(Words words, Client& client) {
                 text("role"), text("master"), text("modules"), Reply::list({})}};
 }
 
-Reply auth(Words words, Client&) {
-  if (words.size() > 3) return syntax_error();
-  if (words.size() == 2)
+Reply auth(Args args, Client&) {
+  if (args.size() > 3) return syntax_error();
+  if (args.size() == 2)
     return Reply::error(
         "ERR AUTH <password> called without any password configured for the default user. Are you "
         "sure your configuration is correct?");
-  return may_enter(words[1]) ? Reply::ok() : wrong_password();
+  return may_enter(args[1]) ? Reply::ok() : wrong_password();
 }
 
-Reply ping(Words words, Client&) {
-  if (words.size() > 2) return wrong_arity("ping");
-  return words.size() == 2 ? text(words[1]) : Reply::simple("PONG");
+Reply ping(Args args, Client&) {
+  if (args.size() > 2) return wrong_arity("ping");
+  return args.size() == 2 ? text(args[1]) : Reply::simple("PONG");
 }
 
-Reply echo(Words words, Client&) {
-  return text(words[1]);
+Reply echo(Args args, Client&) {
+  return text(args[1]);
 }
 
-Reply select(Words words, Client&) {
-  const std::optional<int64_t> number = read_integer(words[1]);
+Reply select(Args args, Client&) {
+  const std::optional<int64_t> number = read_integer(args[1]);
   if (!number) return not_an_integer();
   return *number == 0 ? Reply::ok() : Reply::error("ERR DB index is out of range");
 }
 
-Reply client(Words words, Client& client) {
-  const std::string_view what = words[1];
-  const size_t rest = words.size() - 2;
+Reply client(Args args, Client& client) {
+  const std::string_view what = args[1];
+  const size_t rest = args.size() - 2;
   const auto wrong = [&] { return wrong_arity("client|" + lower_case(what)); };
-  if (is_word(what, "id"))
+  if (is_keyword(what, "id"))
     return rest == 0 ? Reply::integer(static_cast<int64_t>(client.id)) : wrong();
-  if (is_word(what, "getname")) {
+  if (is_keyword(what, "getname")) {
     if (rest != 0) return wrong();
     return client.name.empty() ? Reply::nil() : text(client.name);
   }
-  if (is_word(what, "setname")) {
+  if (is_keyword(what, "setname")) {
     if (rest != 1) return wrong();
-    if (!is_name(words[2])) return bad_name();
-    client.name = words[2];
+    if (!is_name(args[2])) return bad_name();
+    client.name = args[2];
     return Reply::ok();
   }
-  if (is_word(what, "setinfo")) {
+  if (is_keyword(what, "setinfo")) {
     if (rest != 2) return wrong();
-    if (!is_word(words[2], "lib-name") && !is_word(words[2], "lib-ver"))
-      return Reply::error("ERR Unrecognized option '" + printable(words[2]) + "'");
-    return is_name(words[3])
+    if (!is_keyword(args[2], "lib-name") && !is_keyword(args[2], "lib-ver"))
+      return Reply::error("ERR Unrecognized option '" + printable(args[2]) + "'");
+    return is_name(args[3])
                ? Reply::ok()
-               : Reply::error("ERR " + lower_case(words[2]) +
+               : Reply::error("ERR " + lower_case(args[2]) +
                               " cannot contain spaces, newlines or special characters.");
   }
-  if (is_word(what, "help"))
+  if (is_keyword(what, "help"))
     return Reply::list(
         {Reply::simple("CLIENT ID | GETNAME | SETNAME name | SETINFO option value")});
   return unknown_subcommand(what, "CLIENT");
 }
 
-Result<Reply> info(Suspend s, Words words, House& house) {
+Result<Reply> info(Suspend s, Args args, ServerContext& context) {
   const auto shows = [&](std::string_view section) {
-    return words.size() == 1 ||
-           std::any_of(words.begin() + 1, words.end(), [&](std::string_view word) {
-             return is_word(word, section) || is_word(word, "default") || is_word(word, "all") ||
-                    is_word(word, "everything");
+    return args.size() == 1 || std::any_of(args.begin() + 1, args.end(), [&](std::string_view arg) {
+             return is_keyword(arg, section) || is_keyword(arg, "default") ||
+                    is_keyword(arg, "all") || is_keyword(arg, "everything");
            });
   };
-  const bool is_open = house.cluster.service.is_open();
-  const Duration up = house.cluster.host.clock->now() - house.began;
+  const bool is_open = context.cluster.service.is_open();
+  const Duration up = context.cluster.host.clock->now() - context.began;
   std::string text;
   if (shows("server"))
     text += "# Server\r\nredis_version:" + std::string(kVersion) +
             "\r\nredis_mode:standalone\r\nserver_name:kahuna\r\nuptime_in_seconds:" +
             std::to_string(up.millis() / 1000) + "\r\n\r\n";
   if (shows("clients"))
-    text += "# Clients\r\nconnected_clients:" + std::to_string(house.clients) + "\r\n\r\n";
+    text += "# Clients\r\nconnected_clients:" + std::to_string(context.clients) + "\r\n\r\n";
   if (shows("persistence"))
     text += std::string("# Persistence\r\nloading:") + (is_open ? "0" : "1") + "\r\n\r\n";
   if (shows("replication")) text += "# Replication\r\nrole:master\r\nconnected_slaves:0\r\n\r\n";
   if (shows("cluster")) text += "# Cluster\r\ncluster_enabled:0\r\n\r\n";
   // All keys are counted: so it is shown when it is asked for by name.
-  const auto is_keyspace = [](std::string_view word) { return is_word(word, "keyspace"); };
-  if (is_open && std::any_of(words.begin() + 1, words.end(), is_keyspace)) {
-    ASSIGN_OR_RETURN(const Reply count, dbsize(s, words, house));
+  const auto is_keyspace = [](std::string_view arg) { return is_keyword(arg, "keyspace"); };
+  if (is_open && std::any_of(args.begin() + 1, args.end(), is_keyspace)) {
+    ASSIGN_OR_RETURN(const Reply count, dbsize(s, args, context));
     text += "# Keyspace\r\n";
     if (count.number > 0) text += "db0:keys=" + std::to_string(count.number) + "\r\n";
   }
   return Reply::bulk(std::move(text));
 }
 
-Reply command(Words words, Client& client) {
-  const std::vector<Command>& all = client.house.commands.all();
+Reply command(Args args, Client& client) {
+  const std::vector<Command>& all = client.context.commands.all();
   std::vector<Reply> items;
-  if (words.size() == 1) {
+  if (args.size() == 1) {
     for (const Command& each : all) items.push_back(Reply::list(describe(each)));
     return Reply::list(std::move(items));
   }
-  if (is_word(words[1], "count")) return Reply::integer(static_cast<int64_t>(all.size()));
+  if (is_keyword(args[1], "count")) return Reply::integer(static_cast<int64_t>(all.size()));
   // There are no descriptions; programs that ask for them go on without.
-  if (is_word(words[1], "docs")) return {.kind = Reply::Kind::kMap};
-  if (is_word(words[1], "list")) {
+  if (is_keyword(args[1], "docs")) return {.kind = Reply::Kind::kMap};
+  if (is_keyword(args[1], "list")) {
     for (const Command& each : all) items.push_back(text(each.name));
     return Reply::list(std::move(items));
   }
-  if (is_word(words[1], "info")) {
-    for (const std::string_view name : words.subspan(2)) {
-      const Command* found = client.house.commands.find(name);
+  if (is_keyword(args[1], "info")) {
+    for (const std::string_view name : args.subspan(2)) {
+      const Command* found = client.context.commands.find(name);
       items.push_back(found ? Reply::list(describe(*found)) : Reply{.kind = Reply::Kind::kNilList});
     }
     return Reply::list(std::move(items));
   }
-  if (is_word(words[1], "help"))
+  if (is_keyword(args[1], "help"))
     return Reply::list({Reply::simple("COMMAND [COUNT | DOCS | LIST | INFO name …]")});
-  return unknown_subcommand(words[1], "COMMAND");
+  return unknown_subcommand(args[1], "COMMAND");
 }
 
-Reply config(Words words, Client&) {
-  if (!is_word(words[1], "get") || words.size() < 3) return unknown_subcommand(words[1], "CONFIG");
+Reply config(Args args, Client&) {
+  if (!is_keyword(args[1], "get") || args.size() < 3) return unknown_subcommand(args[1], "CONFIG");
   constexpr std::array<std::pair<std::string_view, std::string_view>, 3> kSettings{
       {{"databases", "1"}, {"replica-read-only", "yes"}, {"timeout", "0"}}};
   Reply found{.kind = Reply::Kind::kMap};
   for (const auto& [name, value] : kSettings)
-    if (std::any_of(words.begin() + 2, words.end(), [&, setting = name](std::string_view pattern) {
+    if (std::any_of(args.begin() + 2, args.end(), [&, setting = name](std::string_view pattern) {
           return fits(lower_case(pattern), setting);
         })) {
       found.items.push_back(text(name));
@@ -212,13 +211,13 @@ Reply config(Words words, Client&) {
   return found;
 }
 
-Reply time(Words, Client& client) {
+Reply time(Args, Client& client) {
   constexpr int64_t kMicros = 1'000'000;
-  const int64_t now = client.house.cluster.host.clock->wall().nanos() / 1000;
+  const int64_t now = client.context.cluster.host.clock->wall().nanos() / 1000;
   return Reply::list({text(std::to_string(now / kMicros)), text(std::to_string(now % kMicros))});
 }
 
-Reply cluster(Words, Client&) {
+Reply cluster(Args, Client&) {
   return Reply::error("ERR This instance has cluster support disabled");
 }
 

@@ -13,7 +13,7 @@ namespace {
 
 // Fields are found by an index, as there may be many.
 struct Hash {
-  Work::Seen seen;  // the fields are views into its value
+  Database::Seen seen;  // the fields are views into its value
   Fields fields;
   std::unordered_map<std::string_view, size_t> places;  // in `fields`
   std::optional<Reply> refusal;
@@ -35,8 +35,8 @@ struct Hash {
 };
 
 // An absent key is an empty hash.
-Result<> look_for_hash(Work& work, std::string_view key, Hash& hash) {
-  ASSIGN_OR_RETURN(hash.seen, work.look(key));
+Result<> lookup_hash(Database& db, std::string_view key, Hash& hash) {
+  ASSIGN_OR_RETURN(hash.seen, db.lookup(key));
   if (!hash.seen.exists) return {};
   if (auto fields = read_hash(hash.seen.value))
     hash.fields = *std::move(fields);
@@ -46,12 +46,12 @@ Result<> look_for_hash(Work& work, std::string_view key, Hash& hash) {
   return {};
 }
 
-Reply store(Work& work, std::string_view key, const Hash& hash, Reply reply) {
+Reply store(Database& db, std::string_view key, const Hash& hash, Reply reply) {
   const std::string value = write_hash(hash.fields);
   if (value.size() > kHashBytesMax)
     return Reply::error("ERR the hash is too large: " + std::to_string(value.size()) +
                         " bytes with its fields, at most " + std::to_string(kHashBytesMax));
-  work.replace(key, value);
+  db.replace(key, value);
   return reply;
 }
 
@@ -61,49 +61,50 @@ Reply value_or_nil(std::optional<std::string_view> value) {
 
 }  // namespace
 
-Result<Reply> hset(Words words, Work& work) {
-  if (words.size() % 2 != 0) return wrong_arity(lower_case(words[0]));
+Result<Reply> hset(Args args, Database& db) {
+  if (args.size() % 2 != 0) return wrong_arity(lower_case(args[0]));
   Hash hash;
-  RETURN_IF_ERROR(look_for_hash(work, words[1], hash));
+  RETURN_IF_ERROR(lookup_hash(db, args[1], hash));
   if (hash.refusal) return *hash.refusal;
   int64_t added = 0;
-  for (size_t i = 2; i < words.size(); i += 2) added += hash.set(words[i], words[i + 1]) ? 1 : 0;
-  const bool is_hmset = is_word(words[0], "hmset");
-  return store(work, words[1], hash, is_hmset ? Reply::ok() : Reply::integer(added));
+  for (size_t i = 2; i < args.size(); i += 2) added += hash.set(args[i], args[i + 1]) ? 1 : 0;
+  const bool is_hmset = is_keyword(args[0], "hmset");
+  return store(db, args[1], hash, is_hmset ? Reply::ok() : Reply::integer(added));
 }
 
-Result<Reply> hsetnx(Words words, Work& work) {
+Result<Reply> hsetnx(Args args, Database& db) {
   Hash hash;
-  RETURN_IF_ERROR(look_for_hash(work, words[1], hash));
+  RETURN_IF_ERROR(lookup_hash(db, args[1], hash));
   if (hash.refusal) return *hash.refusal;
-  if (hash.find(words[2])) return Reply::integer(0);
-  hash.set(words[2], words[3]);
-  return store(work, words[1], hash, Reply::integer(1));
+  if (hash.find(args[2])) return Reply::integer(0);
+  hash.set(args[2], args[3]);
+  return store(db, args[1], hash, Reply::integer(1));
 }
 
-Result<Reply> hget(Words words, Work& work) {
+Result<Reply> hget(Args args, Database& db) {
   Hash hash;
-  RETURN_IF_ERROR(look_for_hash(work, words[1], hash));
-  return hash.refusal ? *hash.refusal : value_or_nil(hash.find(words[2]));
+  RETURN_IF_ERROR(lookup_hash(db, args[1], hash));
+  return hash.refusal ? *hash.refusal : value_or_nil(hash.find(args[2]));
 }
 
-Result<Reply> hmget(Words words, Work& work) {
+Result<Reply> hmget(Args args, Database& db) {
   Hash hash;
-  RETURN_IF_ERROR(look_for_hash(work, words[1], hash));
+  RETURN_IF_ERROR(lookup_hash(db, args[1], hash));
   if (hash.refusal) return *hash.refusal;
   std::vector<Reply> values;
-  for (const std::string_view field : words.subspan(2)) {
+  for (const std::string_view field : args.subspan(2)) {
     values.push_back(value_or_nil(hash.find(field)));
-    RETURN_IF_ERROR(work.reserve(values.back().text.size()));
+    RETURN_IF_ERROR(db.reserve(values.back().text.size()));
   }
   return Reply::list(std::move(values));
 }
 
-Result<Reply> hgetall(Words words, Work& work) {
+Result<Reply> hgetall(Args args, Database& db) {
   Hash hash;
-  RETURN_IF_ERROR(look_for_hash(work, words[1], hash));
+  RETURN_IF_ERROR(lookup_hash(db, args[1], hash));
   if (hash.refusal) return *hash.refusal;
-  const bool shows_fields = !is_word(words[0], "hvals"), shows_values = !is_word(words[0], "hkeys");
+  const bool shows_fields = !is_keyword(args[0], "hvals"),
+             shows_values = !is_keyword(args[0], "hkeys");
   Reply reply{.kind = shows_fields && shows_values ? Reply::Kind::kMap : Reply::Kind::kList};
   for (const auto& [field, value] : hash.fields) {
     if (shows_fields) reply.items.push_back(Reply::bulk(std::string(field)));
@@ -112,49 +113,49 @@ Result<Reply> hgetall(Words words, Work& work) {
   return reply;
 }
 
-Result<Reply> hdel(Words words, Work& work) {
+Result<Reply> hdel(Args args, Database& db) {
   Hash hash;
-  RETURN_IF_ERROR(look_for_hash(work, words[1], hash));
+  RETURN_IF_ERROR(lookup_hash(db, args[1], hash));
   if (hash.refusal) return *hash.refusal;
   const size_t before = hash.fields.size();
-  const std::unordered_set<std::string_view> names(words.begin() + 2, words.end());
+  const std::unordered_set<std::string_view> names(args.begin() + 2, args.end());
   std::erase_if(hash.fields, [&](const auto& field) { return names.contains(field.first); });
   const size_t removed = before - hash.fields.size();
   Reply reply = Reply::integer(static_cast<int64_t>(removed));
   if (removed == 0) return reply;
   if (!hash.fields.empty() || MUTANT(redis_keeps_empty_hash))
-    return store(work, words[1], hash, reply);
-  work.remove(words[1]);
+    return store(db, args[1], hash, reply);
+  db.remove(args[1]);
   return reply;
 }
 
-Result<Reply> hexists(Words words, Work& work) {
+Result<Reply> hexists(Args args, Database& db) {
   Hash hash;
-  RETURN_IF_ERROR(look_for_hash(work, words[1], hash));
-  return hash.refusal ? *hash.refusal : Reply::integer(hash.find(words[2]) ? 1 : 0);
+  RETURN_IF_ERROR(lookup_hash(db, args[1], hash));
+  return hash.refusal ? *hash.refusal : Reply::integer(hash.find(args[2]) ? 1 : 0);
 }
 
-Result<Reply> hlen(Words words, Work& work) {
+Result<Reply> hlen(Args args, Database& db) {
   Hash hash;
-  RETURN_IF_ERROR(look_for_hash(work, words[1], hash));
+  RETURN_IF_ERROR(lookup_hash(db, args[1], hash));
   return hash.refusal ? *hash.refusal : Reply::integer(static_cast<int64_t>(hash.fields.size()));
 }
 
-Result<Reply> hincrby(Words words, Work& work) {
-  const std::optional<int64_t> amount = read_integer(words[3]);
+Result<Reply> hincrby(Args args, Database& db) {
+  const std::optional<int64_t> amount = read_integer(args[3]);
   if (!amount) return not_an_integer();
   Hash hash;
-  RETURN_IF_ERROR(look_for_hash(work, words[1], hash));
+  RETURN_IF_ERROR(lookup_hash(db, args[1], hash));
   if (hash.refusal) return *hash.refusal;
-  const auto found = hash.find(words[2]);
+  const auto found = hash.find(args[2]);
   const std::optional<int64_t> before = found ? read_integer(*found) : 0;
   if (!before) return Reply::error("ERR hash value is not an integer");
   int64_t sum = 0;
   if (__builtin_add_overflow(*before, *amount, &sum))
     return Reply::error("ERR increment or decrement would overflow");
   const std::string text = std::to_string(sum);
-  hash.set(words[2], text);
-  return store(work, words[1], hash, Reply::integer(sum));
+  hash.set(args[2], text);
+  return store(db, args[1], hash, Reply::integer(sum));
 }
 
 }  // namespace kahuna::gateway::redis

@@ -5,7 +5,7 @@
 namespace kahuna::gateway::redis {
 
 // All transactions lock their keys in the same order, so they cannot deadlock.
-bool Turns::Turn::take(Suspend s, const Pages::Names& keys, Time until) {
+bool KeyLocks::Guard::take(Suspend s, const TxnDatabase::Names& keys, Time until) {
   for (const std::string& key : keys) {
     const auto entry = mutexes_.try_emplace(key).first;
     if (entry->second.locked()) SOMETIMES(redis_transaction_waits_for_its_turn);
@@ -15,7 +15,7 @@ bool Turns::Turn::take(Suspend s, const Pages::Names& keys, Time until) {
   return true;
 }
 
-Turns::Turn::~Turn() {
+KeyLocks::Guard::~Guard() {
   for (const auto entry : held_) {
     entry->second.unlock();  // passes the lock to the first waiter, if there is one
     if (!entry->second.locked()) mutexes_.erase(entry);

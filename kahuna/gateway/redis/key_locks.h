@@ -12,20 +12,20 @@
 
 namespace kahuna::gateway::redis {
 
-class Turns {
+class KeyLocks {
   using Mutexes = std::map<std::string, Mutex, std::less<>>;
 
  public:
   // Holds the locks that it has taken until it is destroyed.
-  class Turn {
+  class Guard {
    public:
-    explicit Turn(Turns& turns) : mutexes_(turns.mutexes_) {}
-    ~Turn();
-    Turn(const Turn&) = delete;
-    Turn& operator=(const Turn&) = delete;
+    explicit Guard(KeyLocks& key_locks) : mutexes_(key_locks.mutexes_) {}
+    ~Guard();
+    Guard(const Guard&) = delete;
+    Guard& operator=(const Guard&) = delete;
 
     // Locks one key after the other. False: the deadline came first.
-    bool take(Suspend s, const Pages::Names& keys, Time until);
+    bool take(Suspend s, const TxnDatabase::Names& keys, Time until);
 
    private:
     Mutexes& mutexes_;

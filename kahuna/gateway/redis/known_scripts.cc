@@ -51,7 +51,7 @@ void add_redsync(Table& table) {
     if val == ARGV[1] then return redis.call('del', KEYS[1])
     elseif val == false then return -1
     else return 0 end)",
-      {release_or_tell, 1, true});
+      {release_or_report, 1, true});
   add(table, R"(
     if redis.call('get', KEYS[1]) == ARGV[1] then return redis.call('pexpire', KEYS[1], ARGV[2])
     elseif redis.call('set', KEYS[1], ARGV[1], 'PX', ARGV[2], 'NX') then return 1

@@ -8,7 +8,7 @@
 namespace kahuna::gateway::redis::scripts {
 
 struct Known {
-  Result<Reply> (*run)(Words keys, Words args, Work& work) = nullptr;
+  Result<Reply> (*run)(Args keys, Args args, Database& db) = nullptr;
   size_t args = 0;       // how many it needs, besides a key
   bool one_key = false;  // it does not look at others
 };

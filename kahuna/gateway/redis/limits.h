@@ -10,11 +10,11 @@ namespace kahuna::gateway::redis {
 
 // A word that is longer, or a request with more of them or more bytes, is skipped and refused, and its connection
 // goes on. All words of a request that is served are held until it is answered.
-inline constexpr size_t kWordBytesMax = partition::kValueBytesMax;
-inline constexpr size_t kWordsMax = 100'000;
+inline constexpr size_t kArgBytesMax = partition::kValueBytesMax;
+inline constexpr size_t kArgsMax = 100'000;
 inline constexpr size_t kRequestBytesMax = size_t{4} << 20;
 // Lengths beyond these are damage, as they are for Redis, and end the connection.
-inline constexpr size_t kAnnouncedWordsMax = size_t{1} << 20;
+inline constexpr size_t kAnnouncedArgsMax = size_t{1} << 20;
 inline constexpr size_t kAnnouncedBytesMax = size_t{512} << 20;
 inline constexpr size_t kLineBytesMax = size_t{64} << 10;  // of a request that is typed by hand
 
@@ -23,14 +23,14 @@ inline constexpr size_t kLineBytesMax = size_t{64} << 10;  // of a request that 
 inline constexpr size_t kWaitingMax = 1024, kWaitingBytesMax = size_t{8} << 20;
 // Answers that a client has not taken. Many clients send a whole pipeline before they read, so there is room for
 // what an ordinary one brings. Beyond it the connection waits for its client, and ends when that takes nothing for
-// http::Limits::unread_patience.
+// http::Limits::unread_timeout.
 inline constexpr size_t kUnreadBytesMax = size_t{64} << 20;
 
 // Commands of a pipeline that are carried out together, reads among them, and their bytes.
 inline constexpr size_t kTogetherMax = 512, kReadsTogetherMax = 64;
 inline constexpr size_t kTogetherBytesMax = size_t{512} << 10;
 // ... and of several pipelines (group_commit.h).
-inline constexpr size_t kLaneMax = 2048, kLaneBytesMax = size_t{1} << 20;
+inline constexpr size_t kGroupMax = 2048, kGroupBytesMax = size_t{1} << 20;
 // A round of reads (read_round.h) keeps values of about so many bytes. It has so many reads at least,
 // if the client has sent them.
 inline constexpr size_t kRoundBytesMax = size_t{16} << 20, kRoundReadsMin = 4;
@@ -56,6 +56,6 @@ inline constexpr size_t kCursorsMax = 10'000;
 
 // How long the cluster may take over a command when it has no leader, or others change the same keys. Clients send a
 // command again when they have waited for 3 seconds: they must have heard of an unknown outcome by then.
-inline constexpr Duration kPatience = Duration::millis(2'500);
+inline constexpr Duration kRequestTimeout = Duration::millis(2'500);
 
 }  // namespace kahuna::gateway::redis

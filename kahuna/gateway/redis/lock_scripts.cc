@@ -26,17 +26,17 @@ Reply not_known() {
 
 }  // namespace
 
-Result<Reply> LockScripts::run(std::span<const std::string_view> words, Work& work) {
-  if (lower_case(words[0]) == "script") return manage(words);
-  return evaluate(words, work);
+Result<Reply> LockScripts::run(std::span<const std::string_view> args, Database& db) {
+  if (lower_case(args[0]) == "script") return manage(args);
+  return evaluate(args, db);
 }
 
 // EVAL text N key… arg…, or EVALSHA with the text's hash.
-Result<Reply> LockScripts::evaluate(std::span<const std::string_view> words, Work& work) {
-  const std::string command = lower_case(words[0]);
-  if (words.size() < 3) return wrong_arity(command);
-  const std::optional<int64_t> count = read_integer(words[2]);
-  const auto rest = words.subspan(3);
+Result<Reply> LockScripts::evaluate(std::span<const std::string_view> args, Database& db) {
+  const std::string command = lower_case(args[0]);
+  if (args.size() < 3) return wrong_arity(command);
+  const std::optional<int64_t> count = read_integer(args[2]);
+  const auto rest = args.subspan(3);
   if (!count) return not_an_integer();
   if (*count < 0) return Reply::error("ERR Number of keys can't be negative");
   const auto keys = static_cast<size_t>(*count);
@@ -44,42 +44,42 @@ Result<Reply> LockScripts::evaluate(std::span<const std::string_view> words, Wor
     return Reply::error("ERR Number of keys can't be greater than number of args");
 
   const bool by_hash = command == "evalsha";
-  const std::string hash = by_hash ? lower_case(words[1]) : hash_of(words[1]);
+  const std::string hash = by_hash ? lower_case(args[1]) : hash_of(args[1]);
   const scripts::Known* script = find(hash);
   if (!script && by_hash) return Reply::error("NOSCRIPT No matching script. Please use EVAL.");
-  if (!script) script = learn(words[1], hash);
+  if (!script) script = learn(args[1], hash);
   if (!script) return not_known();
-  const auto args = rest.subspan(keys);
-  if (keys == 0 || args.size() < script->args)
+  const auto script_args = rest.subspan(keys);
+  if (keys == 0 || script_args.size() < script->args)
     return Reply::error("ERR this script needs a key and " + std::to_string(script->args) +
                         (script->args == 1 ? " argument" : " arguments"));
-  return script->run(rest.first(script->one_key ? 1 : keys), args, work);
+  return script->run(rest.first(script->one_key ? 1 : keys), script_args, db);
 }
 
-Reply LockScripts::manage(std::span<const std::string_view> words) {
-  if (words.size() < 2) return wrong_arity("script");
-  const std::string verb = lower_case(words[1]);
+Reply LockScripts::manage(std::span<const std::string_view> args) {
+  if (args.size() < 2) return wrong_arity("script");
+  const std::string verb = lower_case(args[1]);
   if (verb == "load") {
-    if (words.size() != 3) return wrong_arity("script|load");
-    const std::string hash = hash_of(words[2]);
-    return find(hash) || learn(words[2], hash) ? Reply::bulk(hash) : not_known();
+    if (args.size() != 3) return wrong_arity("script|load");
+    const std::string hash = hash_of(args[2]);
+    return find(hash) || learn(args[2], hash) ? Reply::bulk(hash) : not_known();
   }
   if (verb == "exists") {
-    if (words.size() < 3) return wrong_arity("script|exists");
+    if (args.size() < 3) return wrong_arity("script|exists");
     std::vector<Reply> known;
-    for (const std::string_view hash : words.subspan(2))
+    for (const std::string_view hash : args.subspan(2))
       known.push_back(Reply::integer(find(lower_case(hash)) ? 1 : 0));
     return Reply::list(std::move(known));
   }
   if (verb == "flush") {
-    const std::string how = words.size() == 3 ? lower_case(words[2]) : "sync";
-    if (words.size() > 3 || (how != "sync" && how != "async"))
+    const std::string how = args.size() == 3 ? lower_case(args[2]) : "sync";
+    if (args.size() > 3 || (how != "sync" && how != "async"))
       return Reply::error("ERR SCRIPT FLUSH only support SYNC|ASYNC option");
     by_hash_.clear();
     learned_.clear();
     return Reply::ok();
   }
-  return Reply::error("ERR unknown subcommand '" + printable(words[1]) + "'. Try SCRIPT HELP.");
+  return Reply::error("ERR unknown subcommand '" + printable(args[1]) + "'. Try SCRIPT HELP.");
 }
 
 const scripts::Known* LockScripts::find(const std::string& hash) const {

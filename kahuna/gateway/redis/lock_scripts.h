@@ -7,7 +7,7 @@
 //
 // A node has one LockScripts, on its home loop. In the table of commands, `run` of all three is
 //
-//   [&scripts](Words words, Work& work) { return scripts.run(words, work); }
+//   [&scripts](Args words, Database& work) { return scripts.run(words, work); }
 //
 // The keys of EVAL and EVALSHA begin with the fourth word, and the third says how many there are. SCRIPT has none.
 #pragma once
@@ -31,13 +31,13 @@ class LockScripts {
  public:
   static constexpr size_t kRememberedMax = 1'000;  // texts; the oldest is forgotten first
 
-  // `words`: all of the command, its name first. Errors are those of `work`; when its writes conflict with others', the
-  // same words may be run again with another one. SCRIPT, and all that is refused, leaves `work` alone.
-  Result<Reply> run(std::span<const std::string_view> words, Work& work);
+  // `args`: all of the command, its name first. Errors are those of `db`; when its writes conflict with others', the
+  // same words may be run again with another one. SCRIPT, and all that is refused, leaves `db` alone.
+  Result<Reply> run(std::span<const std::string_view> args, Database& db);
 
  private:
-  Result<Reply> evaluate(std::span<const std::string_view> words, Work& work);
-  Reply manage(std::span<const std::string_view> words);
+  Result<Reply> evaluate(std::span<const std::string_view> args, Database& db);
+  Reply manage(std::span<const std::string_view> args);
   // By its text. Null: it is not known.
   const scripts::Known* learn(std::string_view text, const std::string& hash);
   const scripts::Known* find(const std::string& hash) const;

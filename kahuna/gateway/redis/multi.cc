@@ -27,11 +27,11 @@ void Connection::control(const CountedPtr<Entry>& entry) {
         watched_ = std::make_shared<std::vector<Watched>>();
         watched_memory_ = 0;
       }
-      if (watched_->size() + entry->words().size() > kKeysMax)
+      if (watched_->size() + entry->args().size() > kKeysMax)
         return entry->reply(
             Reply::error("ERR too many keys are watched; at most " + std::to_string(kKeysMax)));
       watched_memory_ += entry->memory();
-      return run_watch(house_, entry, watched_);
+      return run_watch(context_, entry, watched_);
     case Control::kUnwatch:
       if (queued_) return queue(*entry);
       watched_.reset();
@@ -50,7 +50,7 @@ void Connection::queue(Entry& entry) {
                                              : "ERR there are too many commands since MULTI"));
   }
   auto kept = make_counted<Entry>();
-  kept->begin(nullptr, entry.words());
+  kept->begin(nullptr, entry.args());
   kept->command = entry.command;
   queued_->bytes += kept->size();
   queued_->memory += kept->memory();
@@ -63,7 +63,7 @@ void Connection::exec(const CountedPtr<Entry>& entry) {
   const std::unique_ptr<Queued> queued = std::move(queued_);
   WatchList watched = std::exchange(watched_, {});
   for (const CountedPtr<Entry>& each : queued->entries) {
-    judge_rights(*each);  // rights may have changed since it was queued
+    authorize(*each);  // rights may have changed since it was queued
     if (!each->command) return entry->reply(Reply::error(each->refusal));
   }
   if (queued->is_void && !MUTANT(redis_exec_ignores_errors))
@@ -72,10 +72,10 @@ void Connection::exec(const CountedPtr<Entry>& entry) {
   if (!watched) watched = std::make_shared<std::vector<Watched>>();
   for (const CountedPtr<Entry>& each : queued->entries) {
     std::optional<Reply>& reply = queued->replies.emplace_back();
-    if (each->command->talk) reply = each->command->talk(each->words(), client_);
+    if (each->command->run_locally) reply = each->command->run_locally(each->args(), client_);
     if (each->command->control == Control::kUnwatch) reply = Reply::ok();
   }
-  run_exec(house_, entry, std::move(*queued), std::move(watched));
+  run_exec(context_, entry, std::move(*queued), std::move(watched));
 }
 
 void Connection::reset() {

@@ -15,7 +15,7 @@ namespace {
 constexpr size_t kStepsMax = 4;
 
 struct Step {
-  enum class Kind : uint8_t { kReads, kBlind, kSum, kPlain, kTransaction };
+  enum class Kind : uint8_t { kReads, kBlind, kSum, kFastPath, kTransaction };
   Kind kind;
   size_t begin, end;      // of the entries
   PartitionId partition;  // none: its keys lie in several
@@ -23,11 +23,11 @@ struct Step {
 };
 
 bool adds(const Entry& entry) {
-  return entry.command->plain == &kPlainIncr && amount_added(entry.words());
+  return entry.command->fast_path == &kFastIncr && amount_added(entry.args());
 }
 
 // Whether `next` belongs to the same step.
-bool goes_on(Step& step, const Step& next, const Entries& entries) {
+bool extends(Step& step, const Step& next, const Entries& entries) {
   if (step.kind != next.kind) return false;
   if (step.kind == Step::Kind::kReads) return true;
   if (step.partition != next.partition) return false;
@@ -36,44 +36,44 @@ bool goes_on(Step& step, const Step& next, const Entries& entries) {
   const bool has_one_sign = (step.sum < 0) == (next.sum < 0);
   int64_t sum = 0;
   if (!has_one_sign || __builtin_add_overflow(step.sum, next.sum, &sum) ||
-      entries[step.begin]->words()[1] != entries[next.begin]->words()[1])
+      entries[step.begin]->args()[1] != entries[next.begin]->args()[1])
     return false;
   step.sum = sum;
   return true;
 }
 
 // Where all of its keys lie; none: in several.
-std::optional<PartitionId> partition_of(const House& house, const Entry& entry) {
-  std::optional<PartitionId> home;
+std::optional<PartitionId> partition_of(const ServerContext& context, const Entry& entry) {
+  std::optional<PartitionId> first;
   bool is_one = true;
-  each_key(*entry.command, entry.words(), [&](std::string_view key) {
-    const PartitionId partition = house.cluster.service.partition_of(key);
-    is_one = is_one && home.value_or(partition) == partition;
-    home = partition;
+  each_key(*entry.command, entry.args(), [&](std::string_view key) {
+    const PartitionId partition = context.cluster.service.partition_of(key);
+    is_one = is_one && first.value_or(partition) == partition;
+    first = partition;
   });
-  return is_one ? home : std::nullopt;
+  return is_one ? first : std::nullopt;
 }
 
-std::vector<Step> steps_of(const House& house, const Entries& entries) {
+std::vector<Step> steps_of(const ServerContext& context, const Entries& entries) {
   std::vector<Step> steps;
   for (size_t i = 0; i < entries.size(); ++i) {
     const Entry& entry = *entries[i];
-    Scout scout;
-    const bool is_read = is_single_read(*entry.command, entry.words());
-    if (!is_read) (void)entry.command->run(entry.words(), scout);
-    const std::optional<PartitionId> partition = partition_of(house, entry);
+    KeyRecorder recorder;
+    const bool is_read = is_single_read(*entry.command, entry.args());
+    if (!is_read) (void)entry.command->run(entry.args(), recorder);
+    const std::optional<PartitionId> partition = partition_of(context, entry);
     Step step{Step::Kind::kTransaction, i, i + 1, partition.value_or(PartitionId())};
     if (is_read) {
       step.kind = Step::Kind::kReads;
-    } else if (scout.keys.empty() && partition) {
+    } else if (recorder.keys.empty() && partition) {
       step.kind = Step::Kind::kBlind;
     } else if (adds(entry)) {
       step.kind = Step::Kind::kSum;
-      step.sum = *amount_added(entry.words());
-    } else if (entry.command->plain) {
-      step.kind = Step::Kind::kPlain;
+      step.sum = *amount_added(entry.args());
+    } else if (entry.command->fast_path) {
+      step.kind = Step::Kind::kFastPath;
     }
-    if (!steps.empty() && goes_on(steps.back(), step, entries))
+    if (!steps.empty() && extends(steps.back(), step, entries))
       ++steps.back().end;
     else
       steps.push_back(step);
@@ -83,14 +83,16 @@ std::vector<Step> steps_of(const House& house, const Entries& entries) {
 
 class Run {
  public:
-  Run(Suspend s, House& house, const Entries& entries) : s_(s), house_(house), entries_(entries) {}
+  Run(Suspend s, ServerContext& context, const Entries& entries)
+      : s_(s), context_(context), entries_(entries) {}
 
   void run() {
-    const std::vector<Step> steps = steps_of(house_, entries_);
+    const std::vector<Step> steps = steps_of(context_, entries_);
     const bool is_spread = std::any_of(steps.begin(), steps.end(), [](const Step& step) {
       return step.kind == Step::Kind::kTransaction && !step.partition;
     });
-    if ((is_spread || steps.size() > kStepsMax) && house_.lane.carry_out(s_, entries_)) return;
+    if ((is_spread || steps.size() > kStepsMax) && context_.group_commit.execute(s_, entries_))
+      return;
     for (const Step& step : steps) {
       if (failure_) {
         refuse(step);
@@ -98,19 +100,19 @@ class Run {
       }
       switch (step.kind) {
         case Step::Kind::kReads: read(step); break;
-        case Step::Kind::kPlain: ask(step); break;
+        case Step::Kind::kFastPath: send_request(step); break;
         case Step::Kind::kSum: add(step); break;
-        default: carry_out_step(step.begin, step.end);
+        default: execute_step(step.begin, step.end);
       }
     }
   }
 
  private:
-  void carry_out_step(size_t begin, size_t end) {
+  void execute_step(size_t begin, size_t end) {
     std::vector<Job> jobs;
     for (size_t i = begin; i < end; ++i)
-      jobs.push_back({entries_[i]->command, entries_[i]->words()});
-    const Result<Replies> replies = carry_out(s_, house_.cluster, jobs);
+      jobs.push_back({entries_[i]->command, entries_[i]->args()});
+    const Result<Replies> replies = execute(s_, context_.cluster, jobs);
     if (!replies && replies.error().code != ErrorCode::kInvalid &&
         replies.error().code != ErrorCode::kTooLarge)
       failure_ = replies.error();
@@ -122,8 +124,9 @@ class Run {
     Entries left(entries_.begin() + static_cast<ptrdiff_t>(step.begin),
                  entries_.begin() + static_cast<ptrdiff_t>(step.end));
     while (!left.empty()) {
-      Outcomes outcomes = await<Outcomes>(
-          s_, [&](auto done) { read_round(house_.cluster, house_.seen, left, std::move(done)); });
+      Outcomes outcomes = await<Outcomes>(s_, [&](auto done) {
+        read_round(context_.cluster, context_.seen, left, std::move(done));
+      });
       const Entries reads = std::exchange(left, {});
       for (size_t i = 0; i < reads.size(); ++i) {
         if (!outcomes[i]) {
@@ -132,35 +135,35 @@ class Run {
         }
         node::Response& response = *outcomes[i];
         if (!response.ok() && response.error.code != ErrorCode::kInvalid) failure_ = response.error;
-        reads[i]->reply(*read_response(*reads[i]->command, reads[i]->words(), response));
+        reads[i]->reply(*read_response(*reads[i]->command, reads[i]->args(), response));
       }
     }
   }
 
-  void ask(const Step& step) {
+  void send_request(const Step& step) {
     Entry& entry = *entries_[step.begin];
     node::Request request;
-    if (!make_request(*entry.command, entry.words(), request.command))
-      return carry_out_step(step.begin, step.end);
-    node::Response response = house_.cluster.ask(s_, std::move(request));
-    const std::optional<Reply> reply = read_response(*entry.command, entry.words(), response);
-    if (!reply) return carry_out_step(step.begin, step.end);
+    if (!make_request(*entry.command, entry.args(), request.command))
+      return execute_step(step.begin, step.end);
+    node::Response response = context_.cluster.ask(s_, std::move(request));
+    const std::optional<Reply> reply = read_response(*entry.command, entry.args(), response);
+    if (!reply) return execute_step(step.begin, step.end);
     if (!response.ok()) failure_ = response.error;
     entry.reply(*reply);
   }
 
   void add(const Step& step) {
     node::Request request;
-    ask_addition(entries_[step.begin]->words()[1], step.sum, request.command);
-    node::Response response = house_.cluster.ask(s_, std::move(request));
-    const std::optional<Reply> last = kPlainIncr.answer({}, response);
+    encode_addition(entries_[step.begin]->args()[1], step.sum, request.command);
+    node::Response response = context_.cluster.ask(s_, std::move(request));
+    const std::optional<Reply> last = kFastIncr.decode({}, response);
     // The value there is no number, or too large a one.
     if (response.error.code == ErrorCode::kInvalid || (response.ok() && !last))
-      return carry_out_step(step.begin, step.end);
+      return execute_step(step.begin, step.end);
     if (!response.ok()) failure_ = response.error;
     int64_t number = last ? last->number - step.sum : 0;
     for (size_t i = step.begin; i < step.end; ++i) {
-      number += *amount_added(entries_[i]->words());
+      number += *amount_added(entries_[i]->args());
       entries_[i]->reply(last ? Reply::integer(number) : reply_of(response.error));
     }
   }
@@ -174,15 +177,15 @@ class Run {
   }
 
   Suspend s_;
-  House& house_;
+  ServerContext& context_;
   const Entries& entries_;
   std::optional<Error> failure_;
 };
 
 }  // namespace
 
-void write_in_order(Suspend s, House& house, const Entries& entries) {
-  Run(s, house, entries).run();
+void write_in_order(Suspend s, ServerContext& context, const Entries& entries) {
+  Run(s, context, entries).run();
 }
 
 }  // namespace kahuna::gateway::redis

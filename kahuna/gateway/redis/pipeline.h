@@ -14,6 +14,6 @@
 namespace kahuna::gateway::redis {
 
 // Answers each entry.
-void write_in_order(Suspend s, House& house, const Entries& entries);
+void write_in_order(Suspend s, ServerContext& context, const Entries& entries);
 
 }  // namespace kahuna::gateway::redis

@@ -48,7 +48,7 @@ class ReadRound final : public node::Service::Asker {
         charge_(entries[0]->make_charge()) {
     reads_.reserve(entries.size());
     for (const CountedPtr<Entry>& entry : entries) {
-      const uint64_t hash = seen.hash_of(entry->words()[1]);
+      const uint64_t hash = seen.hash_of(entry->args()[1]);
       reads_.push_back({.entry = entry, .key_hash = hash, .before = seen.bucket_of(hash)});
     }
   }
@@ -93,9 +93,9 @@ class ReadRound final : public node::Service::Asker {
         make_body([](auto& builder) { return keys::CreateRead(builder); });
     node::Request request;
     request.command.kind = kReadWithRevision;
-    request.command.key = reads_[i].entry->words()[1];
+    request.command.key = reads_[i].entry->args()[1];
     request.command.body = kNewest;
-    request.timeout = kPatience;
+    request.timeout = kRequestTimeout;
     return request;
   }
 

@@ -29,30 +29,30 @@ bool is_blank(char c) {
 }
 
 // One word of a line, as redis-cli reads it: "a b", with escapes, or 'a b'. Nothing: its quotes do not match.
-std::optional<std::string> take_word(std::string_view& line) {
-  std::string word;
+std::optional<std::string> take_arg(std::string_view& line) {
+  std::string arg;
   while (!line.empty() && !is_blank(line.front())) {
     const char quote = line.front();
     line.remove_prefix(1);
     if (quote != '"' && quote != '\'') {
-      word += quote;
+      arg += quote;
       continue;
     }
     while (!line.empty() && line.front() != quote) {
       const bool escapes = line.front() == '\\' && line.size() > 1;
       if (escapes && quote == '"') {
-        word += take_escape(line);
+        arg += take_escape(line);
         continue;
       }
       if (escapes && line[1] == '\'') line.remove_prefix(1);
-      word += line.front();
+      arg += line.front();
       line.remove_prefix(1);
     }
     if (line.empty()) return std::nullopt;
     line.remove_prefix(1);
     if (!line.empty() && !is_blank(line.front())) return std::nullopt;
   }
-  return word;
+  return arg;
 }
 
 }  // namespace
@@ -67,7 +67,7 @@ void Reader::add(ByteView bytes) {
 }
 
 void Reader::keep() {
-  words_.clear();
+  args_.clear();
   if (ended_) {
     text_.remove_prefix(at_);
     at_ = searched_ = 0;
@@ -76,7 +76,7 @@ void Reader::keep() {
   // The lists of a command with many words must not stay with an idle connection.
   if (spans_.empty() && spans_.capacity() * sizeof(Span) > kKeptBytes) {
     decltype(spans_)().swap(spans_);
-    decltype(words_)().swap(words_);
+    decltype(args_)().swap(args_);
   }
   const bool is_kept =
       !kept_.empty() && text_.data() >= kept_.data() && text_.data() <= kept_.data() + kept_.size();
@@ -97,7 +97,7 @@ void Reader::drop_read() {
 Result<Reader::Found> Reader::next() {
   if (std::exchange(ended_, false)) {
     drop_read();
-    words_.clear();
+    args_.clear();
     spans_.clear();
     typed_.clear();
     refusal_.clear();
@@ -108,13 +108,13 @@ Result<Reader::Found> Reader::next() {
     if (!complete) return Found::kNothing;
   }
   while (left_ > 0) {
-    ASSIGN_OR_RETURN(const bool complete, read_word());
+    ASSIGN_OR_RETURN(const bool complete, read_arg());
     if (!complete) return Found::kNothing;
     --left_;
   }
   ended_ = true;
   if (!refusal_.empty()) return Found::kTooLarge;
-  for (const Span& span : spans_) words_.push_back(text_.substr(span.at, span.size));
+  for (const Span& span : spans_) args_.push_back(text_.substr(span.at, span.size));
   return Found::kRequest;
 }
 
@@ -125,27 +125,27 @@ Result<bool> Reader::begin() {
   if (!line.starts_with('*')) {
     RETURN_IF_ERROR(split(line));
     ended_ = !typed_.empty();
-    for (const std::string& word : typed_) words_.push_back(word);
+    for (const std::string& arg : typed_) args_.push_back(arg);
     if (!ended_) drop_read();
     return true;
   }
   const std::optional<int64_t> count = read_integer(line.substr(1));
-  if (!count || *count > static_cast<int64_t>(kAnnouncedWordsMax))
+  if (!count || *count > static_cast<int64_t>(kAnnouncedArgsMax))
     return damaged("invalid multibulk length");
   if (*count <= 0) {
     drop_read();
     return true;
   }
   left_ = static_cast<size_t>(*count);
-  if (left_ > kWordsMax) {
+  if (left_ > kArgsMax) {
     refusal_ = "ERR too many arguments: " + std::to_string(left_) + ", at most " +
-               std::to_string(kWordsMax);
+               std::to_string(kArgsMax);
     drop_read();
   }
   return true;
 }
 
-Result<bool> Reader::read_word() {
+Result<bool> Reader::read_arg() {
   if (size_ == kUnknown) {
     std::string_view line;
     ASSIGN_OR_RETURN(const bool complete, read_line(line, "too big bulk count string"));
@@ -156,7 +156,7 @@ Result<bool> Reader::read_word() {
     if (!size || *size < 0 || *size > static_cast<int64_t>(kAnnouncedBytesMax))
       return damaged("invalid bulk length");
     size_ = static_cast<size_t>(*size);
-    judge(size_);
+    check_size(size_);
     skips_ = refusal_.empty() ? 0 : size_ + kLineEnd.size();
   }
   if (!refusal_.empty()) {
@@ -177,11 +177,11 @@ Result<bool> Reader::read_word() {
   return true;
 }
 
-void Reader::judge(size_t size) {
+void Reader::check_size(size_t size) {
   if (!refusal_.empty()) return;
   bytes_ += size;
-  if (size > kWordBytesMax)
-    refusal_ = too_long("value", size, kWordBytesMax);
+  if (size > kArgBytesMax)
+    refusal_ = too_long("value", size, kArgBytesMax);
   else if (bytes_ > kRequestBytesMax)
     refusal_ =
         "ERR the command is too long: it may have " + std::to_string(kRequestBytesMax) + " bytes";
@@ -216,15 +216,15 @@ Result<> Reader::split(std::string_view line) {
   while (true) {
     while (!line.empty() && is_blank(line.front())) line.remove_prefix(1);
     if (line.empty()) return {};
-    std::optional<std::string> word = take_word(line);
-    if (!word) return damaged("unbalanced quotes in request");
-    typed_.push_back(std::move(*word));
+    std::optional<std::string> arg = take_arg(line);
+    if (!arg) return damaged("unbalanced quotes in request");
+    typed_.push_back(std::move(*arg));
     // A web page can make a browser send lines to any port, and these begin so.
-    if (typed_.size() == 1 && (is_word(typed_[0], "post") || is_word(typed_[0], "host:")))
+    if (typed_.size() == 1 && (is_keyword(typed_[0], "post") || is_keyword(typed_[0], "host:")))
       return damaged("this port does not speak HTTP");
     // A page may choose any method, such as DEL, once its own host name leads to this port. GET shows it nothing.
     if (typed_.size() == 3 && typed_[1].starts_with('/') && typed_[2] == "HTTP/1.1" &&
-        !is_word(typed_[0], "get"))
+        !is_keyword(typed_[0], "get"))
       return damaged("this port does not speak HTTP");
   }
 }

@@ -27,7 +27,7 @@ class Reader {
   // kNothing: the rest of a request has yet to come. An error ends the connection; its text is for the client.
   Result<Found> next();
   // Of the request that was found, at least one. Valid until the next call.
-  const std::vector<std::string_view>& words() const { return words_; }
+  const std::vector<std::string_view>& args() const { return args_; }
   // Of one that was too large: why.
   const std::string& refusal() const { return refusal_; }
 
@@ -49,11 +49,11 @@ class Reader {
 
   // These say false while bytes are missing.
   Result<bool> begin();
-  Result<bool> read_word();
+  Result<bool> read_arg();
   // The line that begins at at_, without its end, and moves on.
   Result<bool> read_line(std::string_view& line, std::string_view what);
   Result<> split(std::string_view line);
-  void judge(size_t size);
+  void check_size(size_t size);
   // Forgets what was read of the request under way.
   void drop_read();
 
@@ -65,7 +65,7 @@ class Reader {
   size_t size_ = kUnknown;  // of the next word
   size_t bytes_ = 0;        // of the words so far
   std::vector<Span> spans_;
-  std::vector<std::string_view> words_;
+  std::vector<std::string_view> args_;
   std::vector<std::string> typed_;  // words of a line
   std::string refusal_;             // not empty: the request under way is skipped
   size_t skips_ = 0;                // bytes of it that are not looked at

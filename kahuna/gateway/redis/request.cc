@@ -11,7 +11,7 @@ namespace kahuna::gateway::redis {
 namespace {
 
 // A key that was read already, for a command that only looks at it.
-class Read final : public Work {
+class Read final : public Database {
  public:
   explicit Read(node::Response& response) {
     if (response.answer != node::Answer::kFound) return;
@@ -20,7 +20,7 @@ class Read final : public Work {
     if (details && (*details)->ttl_ms() > 0)
       seen_.ttl_ms = static_cast<int64_t>((*details)->ttl_ms());
   }
-  Result<Seen> look(std::string_view) override { return seen_; }
+  Result<Seen> lookup(std::string_view) override { return seen_; }
   // Only a command that names a field many times returns more than the value holds.
   Result<> reserve(size_t bytes) override {
     reserved_ += bytes;
@@ -41,24 +41,24 @@ class Read final : public Work {
 
 }  // namespace
 
-bool is_single_read(const Command& command, Words words) {
+bool is_single_read(const Command& command, Args args) {
   if (!command.run || command.writes) return false;
-  return command.keys.last == 1 || (command.keys.first == 1 && words.size() == 2);
+  return command.keys.last == 1 || (command.keys.first == 1 && args.size() == 2);
 }
 
-bool make_request(const Command& command, Words words, partition::Command& request) {
-  if (command.plain) return command.plain->ask(words, request);
+bool make_request(const Command& command, Args args, partition::Command& request) {
+  if (command.fast_path) return command.fast_path->encode(args, request);
   request.kind = partition::CommandKind::kGet;
-  request.key = words[1];
-  return is_single_read(command, words);
+  request.key = args[1];
+  return is_single_read(command, args);
 }
 
-std::optional<Reply> read_response(const Command& command, Words words, node::Response& response) {
+std::optional<Reply> read_response(const Command& command, Args args, node::Response& response) {
   if (response.error.code == ErrorCode::kInvalid && command.writes) return std::nullopt;
   if (!response.ok()) return reply_of(response.error);
-  if (command.plain) return command.plain->answer(words, response);
+  if (command.fast_path) return command.fast_path->decode(args, response);
   Read read(response);
-  Result<Reply> reply = command.run(words, read);
+  Result<Reply> reply = command.run(args, read);
   return reply ? *std::move(reply) : reply_of(reply.error());
 }
 

@@ -12,46 +12,46 @@ namespace kahuna::gateway::redis {
 namespace {
 
 // Of AUTH, and of HELLO with the option AUTH.
-std::optional<access::Credentials> credentials_in(const Command& command, Words words) {
+std::optional<access::Credentials> credentials_in(const Command& command, Args args) {
   const auto of = [](std::string_view user, std::string_view secret) {
     // Clients that are given no user's name send this one.
     const bool is_token = user == "default" && secret.starts_with(access::kTokenPrefix);
     return access::Credentials{std::string(is_token ? "" : user), std::string(secret)};
   };
-  if (command.name == "auth" && words.size() <= 3)
-    return of(words.size() == 3 ? words[1] : "default", words.back());
+  if (command.name == "auth" && args.size() <= 3)
+    return of(args.size() == 3 ? args[1] : "default", args.back());
   if (command.name != "hello") return std::nullopt;
-  for (size_t i = 2; i + 2 < words.size(); i += 2)
-    if (is_word(words[i], "auth")) return of(words[i + 1], words[i + 2]);
+  for (size_t i = 2; i + 2 < args.size(); i += 2)
+    if (is_keyword(args[i], "auth")) return of(args[i + 1], args[i + 2]);
   return std::nullopt;
 }
 
-Result<> judge_command(node::Caller& caller, const Command& command, Words words) {
+Result<> check_permission(node::Caller& caller, const Command& command, Args args) {
   if (command.control == Control::kQuit || command.control == Control::kReset) return {};
-  const bool only_tells =
+  const bool reads_no_keys =
       command.name == "info" &&
-      std::ranges::none_of(words, [](std::string_view word) { return is_word(word, "keyspace"); });
-  if (command.search && !only_tells)
-    return caller.may_all(access::Right::kRead, searched_prefix(words));
+      std::ranges::none_of(args, [](std::string_view arg) { return is_keyword(arg, "keyspace"); });
+  if (command.search && !reads_no_keys)
+    return caller.may_all(access::Right::kRead, searched_prefix(args));
   const bool writes = command.writes && !MUTANT(redis_writes_judged_as_reads);
-  Result<> judgement = caller.may_enter();
-  each_key(command, words, [&](std::string_view key) {
-    if (judgement)
-      judgement = caller.may(writes ? access::Right::kWrite : access::Right::kRead, key);
+  Result<> permission = caller.may_enter();
+  each_key(command, args, [&](std::string_view key) {
+    if (permission)
+      permission = caller.may(writes ? access::Right::kWrite : access::Right::kRead, key);
   });
-  return judgement;
+  return permission;
 }
 
 }  // namespace
 
 std::shared_ptr<node::Caller> Connection::make_caller(access::Credentials credentials) const {
-  const Stream& stream = wire_.stream();
-  return std::make_shared<node::Caller>(house_.cluster.service.gate(), "redis", stream.peer(),
+  const Stream& stream = transport_.stream();
+  return std::make_shared<node::Caller>(context_.cluster.service.gate(), "redis", stream.peer(),
                                         stream.certified(), std::move(credentials));
 }
 
 bool Connection::awaits_caller(const CountedPtr<Entry>& next) {
-  node::Service& service = house_.cluster.service;
+  node::Service& service = context_.cluster.service;
   // Before the service opens, commands on keys get LOADING.
   if (!(service.is_open() ? service.gate().may_have_users() : service.gate().has_users())) {
     caller_.reset();
@@ -63,14 +63,14 @@ bool Connection::awaits_caller(const CountedPtr<Entry>& next) {
   caller_->prepare([this, next] {
     if (!next->is_there()) return;  // the connection is gone
     is_preparing_ = false;
-    wire_.request_flush();
+    transport_.request_flush();
   });
   return true;
 }
 
 bool Connection::signs_in(const CountedPtr<Entry>& entry) {
   if (!caller_ || !entry->command) return false;
-  std::optional<access::Credentials> credentials = credentials_in(*entry->command, entry->words());
+  std::optional<access::Credentials> credentials = credentials_in(*entry->command, entry->args());
   if (!credentials) return false;
   if (queued_) {
     queued_->is_void = true;
@@ -85,18 +85,18 @@ bool Connection::signs_in(const CountedPtr<Entry>& entry) {
       return entry->reply(is_wrong ? wrong_password() : reply_of(entered.error()));
     }
     const Reply reply =
-        entry->command->name == "auth" ? Reply::ok() : hello(entry->words(), client_);
+        entry->command->name == "auth" ? Reply::ok() : hello(entry->args(), client_);
     if (reply.kind != Reply::Kind::kError) caller_ = caller;
     entry->reply(reply);
   });
   return true;
 }
 
-void Connection::judge_rights(Entry& entry) const {
+void Connection::authorize(Entry& entry) const {
   if (!caller_ || !entry.command) return;
-  const Result<> judgement = judge_command(*caller_, *entry.command, entry.words());
-  if (judgement) return;
-  entry.refusal = reply_of(judgement.error()).text;
+  const Result<> permission = check_permission(*caller_, *entry.command, entry.args());
+  if (permission) return;
+  entry.refusal = reply_of(permission.error()).text;
   entry.command = nullptr;
 }
 

@@ -27,8 +27,8 @@ std::string prefix_of(std::string_view pattern) {
   return std::string(pattern.substr(0, pattern.find_first_of("*?[\\")));
 }
 
-Result<Page> list(Suspend s, House& house, const std::string& prefix, const std::string& from,
-                  uint32_t limit, Timestamp at = kLatest) {
+Result<Page> list(Suspend s, ServerContext& context, const std::string& prefix,
+                  const std::string& from, uint32_t limit, Timestamp at = kLatest) {
   node::Request request;
   request.command.kind = node::kListRequest;
   request.command.body = make_body([&](auto& builder) {
@@ -37,7 +37,7 @@ Result<Page> list(Suspend s, House& house, const std::string& prefix, const std:
   });
   request.limit = limit;
   request.at = at;
-  const node::Response response = house.cluster.ask(s, std::move(request));
+  const node::Response response = context.cluster.ask(s, std::move(request));
   if (!response.ok()) return fail(response.error);
   const auto listing = Body<keys::Listing>::read(response.body);
   if (!listing) return fail(ErrorCode::kVersion, "a node's listing is not understood");
@@ -48,13 +48,13 @@ Result<Page> list(Suspend s, House& house, const std::string& prefix, const std:
 }
 
 // Goes through all keys with that prefix, as they were at one moment, until `take` has had enough.
-Result<> visit(Suspend s, House& house, const std::string& prefix,
+Result<> visit(Suspend s, ServerContext& context, const std::string& prefix,
                const std::function<bool(const std::string& key)>& take) {
   std::string from;
   Timestamp at = kLatest;
   do {
     const size_t charged = s.charge()->bytes();
-    ASSIGN_OR_RETURN(const Page page, list(s, house, prefix, from, kPageMax, at));
+    ASSIGN_OR_RETURN(const Page page, list(s, context, prefix, from, kPageMax, at));
     s.charge()->set(charged);  // `take` charges for the keys that it keeps
     for (const std::string& key : page.keys)
       if (!take(key)) return {};
@@ -65,7 +65,8 @@ Result<> visit(Suspend s, House& house, const std::string& prefix,
 }
 
 // Those whose values are hashes, or are not.
-Result<> keep_type(Suspend s, House& house, std::vector<std::string>& keys, bool wants_hash) {
+Result<> keep_type(Suspend s, ServerContext& context, std::vector<std::string>& keys,
+                   bool wants_hash) {
   std::vector<std::string> kept;
   for (size_t at = 0; at < keys.size(); at += kTypedAtOnceMax) {
     const size_t end = std::min(keys.size(), at + kTypedAtOnceMax);
@@ -75,7 +76,7 @@ Result<> keep_type(Suspend s, House& house, std::vector<std::string>& keys, bool
       requests[i - at].command.key = keys[i];
     }
     s.charge()->set(0);  // the last responses are gone
-    const auto responses = house.cluster.ask_all(s, std::move(requests));
+    const auto responses = context.cluster.ask_all(s, std::move(requests));
     for (size_t i = at; i < end; ++i) {
       const node::Response& response = responses[i - at];
       if (!response.ok()) return fail(response.error);
@@ -93,15 +94,15 @@ struct ScanOptions {
   std::optional<std::string> type;
 };
 
-std::optional<Reply> read_options(Words words, ScanOptions& options) {
-  for (size_t i = 2; i < words.size(); i += 2) {
-    if (i + 1 == words.size()) return syntax_error();
-    if (is_word(words[i], "match")) {
-      options.pattern = words[i + 1];
-    } else if (is_word(words[i], "type")) {
-      options.type = lower_case(words[i + 1]);
-    } else if (is_word(words[i], "count")) {
-      const std::optional<int64_t> count = read_integer(words[i + 1]);
+std::optional<Reply> read_options(Args args, ScanOptions& options) {
+  for (size_t i = 2; i < args.size(); i += 2) {
+    if (i + 1 == args.size()) return syntax_error();
+    if (is_keyword(args[i], "match")) {
+      options.pattern = args[i + 1];
+    } else if (is_keyword(args[i], "type")) {
+      options.type = lower_case(args[i + 1]);
+    } else if (is_keyword(args[i], "count")) {
+      const std::optional<int64_t> count = read_integer(args[i + 1]);
       if (!count) return not_an_integer();
       if (*count < 1) return syntax_error();
       options.count = static_cast<uint32_t>(std::min<int64_t>(*count, kPageMax));
@@ -136,37 +137,37 @@ std::optional<std::string> Cursors::find(uint64_t cursor) const {
   return found->second;
 }
 
-std::string searched_prefix(Words words) {
+std::string searched_prefix(Args args) {
   ScanOptions options;
-  if (is_word(words[0], "keys")) options.pattern = words[1];
-  if (is_word(words[0], "scan")) (void)read_options(words, options);
+  if (is_keyword(args[0], "keys")) options.pattern = args[1];
+  if (is_keyword(args[0], "scan")) (void)read_options(args, options);
   return prefix_of(options.pattern);
 }
 
-Result<Reply> scan(Suspend s, Words words, House& house) {
-  const std::optional<int64_t> cursor = read_integer(words[1]);
-  const std::optional<std::string> from = !cursor ? std::nullopt
-                                          : *cursor == 0
-                                              ? std::string()
-                                              : house.cursors.find(static_cast<uint64_t>(*cursor));
+Result<Reply> scan(Suspend s, Args args, ServerContext& context) {
+  const std::optional<int64_t> cursor = read_integer(args[1]);
+  const std::optional<std::string> from =
+      !cursor        ? std::nullopt
+      : *cursor == 0 ? std::string()
+                     : context.cursors.find(static_cast<uint64_t>(*cursor));
   if (!from) return Reply::error("ERR invalid cursor");
   ScanOptions options;
-  if (auto refusal = read_options(words, options)) return *std::move(refusal);
+  if (auto refusal = read_options(args, options)) return *std::move(refusal);
   const bool wants_hash = options.type == "hash";
   if (options.type && !wants_hash && options.type != "string") return scanned(0, {});
-  ASSIGN_OR_RETURN(Page page, list(s, house, prefix_of(options.pattern), *from, options.count));
+  ASSIGN_OR_RETURN(Page page, list(s, context, prefix_of(options.pattern), *from, options.count));
   std::erase_if(page.keys, [&](const std::string& key) { return !fits(options.pattern, key); });
-  if (options.type) RETURN_IF_ERROR(keep_type(s, house, page.keys, wants_hash));
+  if (options.type) RETURN_IF_ERROR(keep_type(s, context, page.keys, wants_hash));
   if (MUTANT(redis_scan_ends_early)) page.next.clear();
-  return scanned(page.next.empty() ? 0 : house.cursors.add(std::move(page.next)),
+  return scanned(page.next.empty() ? 0 : context.cursors.add(std::move(page.next)),
                  std::move(page.keys));
 }
 
-Result<Reply> keys(Suspend s, Words words, House& house) {
-  const std::string_view pattern = words[1];
+Result<Reply> keys(Suspend s, Args args, ServerContext& context) {
+  const std::string_view pattern = args[1];
   std::vector<Reply> found;
   size_t bytes = 0;
-  RETURN_IF_ERROR(visit(s, house, prefix_of(pattern), [&](const std::string& key) {
+  RETURN_IF_ERROR(visit(s, context, prefix_of(pattern), [&](const std::string& key) {
     if (!fits(pattern, key)) return true;
     bytes += key.size() + sizeof(Reply);
     s.charge()->add(2 * (key.size() + sizeof(Reply)));
@@ -178,9 +179,9 @@ Result<Reply> keys(Suspend s, Words words, House& house) {
   return Reply::list(std::move(found));
 }
 
-Result<Reply> dbsize(Suspend s, Words, House& house) {
+Result<Reply> dbsize(Suspend s, Args, ServerContext& context) {
   int64_t count = 0;
-  RETURN_IF_ERROR(visit(s, house, "", [&](const std::string&) {
+  RETURN_IF_ERROR(visit(s, context, "", [&](const std::string&) {
     ++count;
     return true;
   }));

@@ -16,48 +16,49 @@ Reply no_expiry() {
 }
 
 // As PEXPIRE does: a time that is over removes the key.
-void expire(Work& work, std::string_view key, int64_t ttl_ms) {
+void expire(Database& db, std::string_view key, int64_t ttl_ms) {
   if (ttl_ms > 0)
-    work.expire(key, ttl_ms);
+    db.expire(key, ttl_ms);
   else
-    work.remove(key);
+    db.remove(key);
 }
 
-using Locks = std::vector<Work::Seen>;
+using Locks = std::vector<Database::Seen>;
 
-Result<Locks> look_at_each(Work& work, Words keys) {
+Result<Locks> lookup_each(Database& db, Args keys) {
   Locks locks;
   for (const std::string_view key : keys) {
-    ASSIGN_OR_RETURN(locks.emplace_back(), work.look(key));
+    ASSIGN_OR_RETURN(locks.emplace_back(), db.lookup(key));
   }
   return locks;
 }
 
-bool is_held(const Work::Seen& lock, std::string_view value) {
+bool is_held(const Database::Seen& lock, std::string_view value) {
   return lock.exists && (lock.value == value || MUTANT(redis_script_ignores_token));
 }
 bool are_held(const Locks& locks, std::string_view value) {
-  return std::ranges::all_of(locks, [&](const Work::Seen& lock) { return is_held(lock, value); });
+  return std::ranges::all_of(locks,
+                             [&](const Database::Seen& lock) { return is_held(lock, value); });
 }
 bool is_any_taken(const Locks& locks) {
-  return std::ranges::any_of(locks, &Work::Seen::exists);
+  return std::ranges::any_of(locks, &Database::Seen::exists);
 }
 
-Reply put_each(Words keys, std::string_view value, std::string_view ttl, Work& work) {
+Reply put_each(Args keys, std::string_view value, std::string_view ttl, Database& db) {
   const auto ttl_ms = read_integer(ttl);
   if (!ttl_ms) return not_an_integer();
   if (*ttl_ms <= 0) return no_expiry();
-  for (const std::string_view key : keys) work.put(key, value, ttl_ms);
+  for (const std::string_view key : keys) db.put(key, value, ttl_ms);
   return Reply::integer(static_cast<int64_t>(keys.size()));
 }
 
-Result<Reply> extend_if_expires(Words keys, Words args, bool adds, Work& work) {
+Result<Reply> extend_if_expires(Args keys, Args args, bool adds, Database& db) {
   auto ttl_ms = read_integer(args[1]);
   if (!ttl_ms) return not_an_integer();
-  ASSIGN_OR_RETURN(const Work::Seen lock, work.look(keys[0]));
+  ASSIGN_OR_RETURN(const Database::Seen lock, db.lookup(keys[0]));
   if (!is_held(lock, args[0]) || !lock.ttl_ms) return Reply::integer(0);
   if (adds && __builtin_add_overflow(*ttl_ms, *lock.ttl_ms, &*ttl_ms)) return not_an_integer();
-  expire(work, keys[0], *ttl_ms);
+  expire(db, keys[0], *ttl_ms);
   return Reply::integer(1);
 }
 
@@ -65,48 +66,48 @@ Result<Reply> extend_if_expires(Words keys, Words args, bool adds, Work& work) {
 
 // --- release ---
 
-Result<Reply> release(Words keys, Words args, Work& work) {
-  ASSIGN_OR_RETURN(const Work::Seen lock, work.look(keys[0]));
+Result<Reply> release(Args keys, Args args, Database& db) {
+  ASSIGN_OR_RETURN(const Database::Seen lock, db.lookup(keys[0]));
   if (!is_held(lock, args[0])) return Reply::integer(0);
-  work.remove(keys[0]);
+  db.remove(keys[0]);
   return Reply::integer(1);
 }
 
-Result<Reply> release_or_tell(Words keys, Words args, Work& work) {
-  ASSIGN_OR_RETURN(const Work::Seen lock, work.look(keys[0]));
+Result<Reply> release_or_report(Args keys, Args args, Database& db) {
+  ASSIGN_OR_RETURN(const Database::Seen lock, db.lookup(keys[0]));
   if (!is_held(lock, args[0])) return Reply::integer(lock.exists ? 0 : -1);
-  work.remove(keys[0]);
+  db.remove(keys[0]);
   return Reply::integer(1);
 }
 
-Result<Reply> release_each(Words keys, Words args, Work& work) {
+Result<Reply> release_each(Args keys, Args args, Database& db) {
   int64_t count = 0;
   for (const std::string_view key : keys) {
-    ASSIGN_OR_RETURN(const Reply released, release({&key, 1}, args, work));
+    ASSIGN_OR_RETURN(const Reply released, release({&key, 1}, args, db));
     count += released.number;
   }
   return Reply::integer(count);
 }
 
-Result<Reply> release_all(Words keys, Words args, Work& work) {
-  ASSIGN_OR_RETURN(const Locks locks, look_at_each(work, keys));
+Result<Reply> release_all(Args keys, Args args, Database& db) {
+  ASSIGN_OR_RETURN(const Locks locks, lookup_each(db, keys));
   if (!are_held(locks, args[0])) return Reply::nil();
-  for (const std::string_view key : keys) work.remove(key);
+  for (const std::string_view key : keys) db.remove(key);
   return Reply::ok();
 }
 
 // --- remaining time ---
 
-Result<Reply> time_left(Words keys, Words args, Work& work) {
-  ASSIGN_OR_RETURN(const Work::Seen lock, work.look(keys[0]));
+Result<Reply> time_left(Args keys, Args args, Database& db) {
+  ASSIGN_OR_RETURN(const Database::Seen lock, db.lookup(keys[0]));
   return Reply::integer(is_held(lock, args[0]) ? lock.ttl_ms.value_or(-1) : -3);
 }
 
-Result<Reply> least_time_left(Words keys, Words args, Work& work) {
-  ASSIGN_OR_RETURN(const Locks locks, look_at_each(work, keys));
+Result<Reply> least_time_left(Args keys, Args args, Database& db) {
+  ASSIGN_OR_RETURN(const Locks locks, lookup_each(db, keys));
   if (!are_held(locks, args[0])) return Reply::nil();
   int64_t least_ms = 0;
-  for (const Work::Seen& lock : locks) {
+  for (const Database::Seen& lock : locks) {
     const int64_t ttl_ms = lock.ttl_ms.value_or(0);
     if (ttl_ms > 0 && (least_ms == 0 || ttl_ms < least_ms)) least_ms = ttl_ms;
   }
@@ -115,75 +116,75 @@ Result<Reply> least_time_left(Words keys, Words args, Work& work) {
 
 // --- extend ---
 
-Result<Reply> extend(Words keys, Words args, Work& work) {
+Result<Reply> extend(Args keys, Args args, Database& db) {
   const auto ttl_ms = read_integer(args[1]);
   if (!ttl_ms) return not_an_integer();
-  ASSIGN_OR_RETURN(const Work::Seen lock, work.look(keys[0]));
+  ASSIGN_OR_RETURN(const Database::Seen lock, db.lookup(keys[0]));
   if (!is_held(lock, args[0])) return Reply::integer(0);
-  expire(work, keys[0], *ttl_ms);
+  expire(db, keys[0], *ttl_ms);
   return Reply::integer(1);
 }
 
-Result<Reply> extend_by(Words keys, Words args, Work& work) {
-  return extend_if_expires(keys, args, /*adds=*/true, work);
+Result<Reply> extend_by(Args keys, Args args, Database& db) {
+  return extend_if_expires(keys, args, /*adds=*/true, db);
 }
-Result<Reply> extend_by_or_to(Words keys, Words args, Work& work) {
-  return extend_if_expires(keys, args, /*adds=*/args[2] == "0", work);
+Result<Reply> extend_by_or_to(Args keys, Args args, Database& db) {
+  return extend_if_expires(keys, args, /*adds=*/args[2] == "0", db);
 }
 
-Result<Reply> extend_or_take(Words keys, Words args, Work& work) {
+Result<Reply> extend_or_take(Args keys, Args args, Database& db) {
   const auto ttl_ms = read_integer(args[1]);
   if (!ttl_ms) return not_an_integer();
-  ASSIGN_OR_RETURN(const Work::Seen lock, work.look(keys[0]));
+  ASSIGN_OR_RETURN(const Database::Seen lock, db.lookup(keys[0]));
   if (lock.exists && lock.value != args[0]) return Reply::integer(0);
   if (!lock.exists && *ttl_ms <= 0) return no_expiry();
   if (lock.exists)
-    expire(work, keys[0], *ttl_ms);
+    expire(db, keys[0], *ttl_ms);
   else
-    work.put(keys[0], args[0], ttl_ms);
+    db.put(keys[0], args[0], ttl_ms);
   return Reply::integer(1);
 }
 
-Result<Reply> extend_many(Words keys, Words args, Work& work) {
-  ASSIGN_OR_RETURN(const Locks locks, look_at_each(work, keys));
+Result<Reply> extend_many(Args keys, Args args, Database& db) {
+  ASSIGN_OR_RETURN(const Locks locks, lookup_each(db, keys));
   if (!are_held(locks, args[0])) return Reply::integer(0);
-  return put_each(keys, args[0], args[1], work);
+  return put_each(keys, args[0], args[1], db);
 }
 
-Result<Reply> extend_all(Words keys, Words args, Work& work) {
+Result<Reply> extend_all(Args keys, Args args, Database& db) {
   const auto ttl_ms = read_integer(args[1]);
   if (!ttl_ms) return not_an_integer();
-  ASSIGN_OR_RETURN(const Locks locks, look_at_each(work, keys));
+  ASSIGN_OR_RETURN(const Locks locks, lookup_each(db, keys));
   if (!are_held(locks, args[0])) return Reply::nil();
-  for (const std::string_view key : keys) expire(work, key, *ttl_ms);
+  for (const std::string_view key : keys) expire(db, key, *ttl_ms);
   return Reply::ok();
 }
 
 // --- take ---
 
-Result<Reply> take(Words keys, Words args, Work& work) {
-  ASSIGN_OR_RETURN(Reply count, take_many(keys, args, work));
+Result<Reply> take(Args keys, Args args, Database& db) {
+  ASSIGN_OR_RETURN(Reply count, take_many(keys, args, db));
   if (count.kind == Reply::Kind::kError) return count;
   return count.number > 0 ? Reply::ok() : Reply::nil();
 }
 
-Result<Reply> take_many(Words keys, Words args, Work& work) {
-  ASSIGN_OR_RETURN(const Locks locks, look_at_each(work, keys));
+Result<Reply> take_many(Args keys, Args args, Database& db) {
+  ASSIGN_OR_RETURN(const Locks locks, lookup_each(db, keys));
   if (is_any_taken(locks)) return Reply::integer(0);
-  return put_each(keys, args[0], args[1], work);
+  return put_each(keys, args[0], args[1], db);
 }
 
-Result<Reply> take_again(Words keys, Words args, Work& work) {
+Result<Reply> take_again(Args keys, Args args, Database& db) {
   const auto token_bytes = read_integer(args[1]);
   if (!token_bytes || *token_bytes < 0) return not_an_integer();
-  ASSIGN_OR_RETURN(const Locks locks, look_at_each(work, keys));
+  ASSIGN_OR_RETURN(const Locks locks, lookup_each(db, keys));
   const auto size = static_cast<size_t>(*token_bytes);
-  const auto has_token = [&](const Work::Seen& lock) {
+  const auto has_token = [&](const Database::Seen& lock) {
     // Without a token, the script compares the whole value with an empty one.
     return size == 0 ? lock.value.empty() : lock.value.substr(0, size) == args[0].substr(0, size);
   };
   if (is_any_taken(locks) && !std::ranges::all_of(locks, has_token)) return Reply::nil();
-  Reply count = put_each(keys, args[0], args[2], work);
+  Reply count = put_each(keys, args[0], args[2], db);
   if (count.kind == Reply::Kind::kError) return count;
   return Reply::ok();
 }

@@ -9,7 +9,7 @@ namespace {
 
 constexpr std::string_view kBlanks = " \t\r\n\v\f;", kOperators = "=~<>.";
 
-bool is_of_word(char c) {
+bool is_name_char(char c) {
   return (c >= 'a' && c <= 'z') || (c >= 'A' && c <= 'Z') || (c >= '0' && c <= '9') || c == '_';
 }
 
@@ -26,7 +26,7 @@ size_t token_size(std::string_view rest) {
   const auto run = [&](auto belongs) {
     return static_cast<size_t>(std::find_if_not(rest.begin(), rest.end(), belongs) - rest.begin());
   };
-  if (is_of_word(rest[0])) return run(is_of_word);
+  if (is_name_char(rest[0])) return run(is_name_char);
   return std::max<size_t>(run([](char c) { return kOperators.contains(c); }), 1);
 }
 

@@ -17,7 +17,8 @@ uint64_t first_cursor(const Host& host) {
 
 }  // namespace
 
-House::House(Host& host, Fibers& fibers, node::Service& service, const http::Limits& its_limits)
+ServerContext::ServerContext(Host& host, Fibers& fibers, node::Service& service,
+                             const http::Limits& its_limits)
     : cluster(host, fibers, service),
       commands(*host.clock),
       cursors(first_cursor(host)),
@@ -25,7 +26,7 @@ House::House(Host& host, Fibers& fibers, node::Service& service, const http::Lim
       limits(its_limits),
       began(host.clock->now()) {}
 
-node::Meter::Begun House::begin(const Command* command) {
+node::Meter::Begun ServerContext::begin(const Command* command) {
   node::Meter& meter = cluster.service.meter();
   node::Meter::Operation*& its = counted[command];
   if (!its) its = &meter.operation("redis", command ? command->name : "refused");
@@ -34,13 +35,13 @@ node::Meter::Begun House::begin(const Command* command) {
 
 node::OpenFront open_redis(Address listen, http::Limits limits) {
   return [listen = std::move(listen), limits](Host& host, Fibers& fibers, node::Service& service) {
-    const auto speak = [&](const http::Limits& its) -> http::MakeCarrier {
-      const auto house = std::make_shared<House>(host, fibers, service, its);
-      return [house](http::Wire& wire, std::string_view, bool is_refused) {
-        return std::make_unique<Connection>(wire, *house, is_refused);
+    const auto factory = [&](const http::Limits& its) -> http::MakeProtocol {
+      const auto context = std::make_shared<ServerContext>(host, fibers, service, its);
+      return [context](http::Transport& transport, std::string_view, bool is_refused) {
+        return std::make_unique<Connection>(transport, *context, is_refused);
       };
     };
-    return http::serve(host, listen, speak, http::charged_to(service, limits));
+    return http::serve(host, listen, factory, http::charged_to(service, limits));
   };
 }
 

@@ -21,7 +21,7 @@ struct SetOptions {
   std::optional<Expiry> expiry;
 
   bool has_condition() const { return if_absent || if_exists || if_value || unless_value; }
-  bool allow(const Work::Seen& found) const {
+  bool allow(const Database::Seen& found) const {
     if (if_absent) return !found.exists;
     if (if_exists) return found.exists;
     if (if_value) return found.exists && found.value == *if_value;
@@ -30,36 +30,36 @@ struct SetOptions {
 };
 
 // NX, XX, IFEQ and IFNE, of which there may be one. False: there is none at `i`.
-bool read_condition(Words words, size_t& i, SetOptions& options) {
-  const std::string_view word = words[i];
-  const bool has_next = i + 1 < words.size();
+bool read_condition(Args args, size_t& i, SetOptions& options) {
+  const std::string_view arg = args[i];
+  const bool has_next = i + 1 < args.size();
   if (options.has_condition()) return false;
-  if (is_word(word, "nx"))
+  if (is_keyword(arg, "nx"))
     options.if_absent = true;
-  else if (is_word(word, "xx"))
+  else if (is_keyword(arg, "xx"))
     options.if_exists = true;
-  else if (is_word(word, "ifeq") && has_next)
-    options.if_value = words[++i];
-  else if (is_word(word, "ifne") && has_next)
-    options.unless_value = words[++i];
+  else if (is_keyword(arg, "ifeq") && has_next)
+    options.if_value = args[++i];
+  else if (is_keyword(arg, "ifne") && has_next)
+    options.unless_value = args[++i];
   return options.has_condition();
 }
 
 // Why they cannot be followed, if so.
-std::optional<Reply> read_options(Words words, SetOptions& options) {
+std::optional<Reply> read_options(Args args, SetOptions& options) {
   std::string_view expires;
-  for (size_t i = 3; i < words.size(); ++i) {
-    const std::string_view word = words[i];
-    const bool has_next = i + 1 < words.size();
-    const auto unit = unit_of(word);
+  for (size_t i = 3; i < args.size(); ++i) {
+    const std::string_view arg = args[i];
+    const bool has_next = i + 1 < args.size();
+    const auto unit = unit_of(arg);
     if (unit && has_next && !options.keeps_expiry && options.unit.value_or(*unit) == *unit) {
       options.unit = unit;
-      expires = words[++i];
-    } else if (is_word(word, "keepttl") && !options.unit) {
+      expires = args[++i];
+    } else if (is_keyword(arg, "keepttl") && !options.unit) {
       options.keeps_expiry = true;
-    } else if (is_word(word, "get")) {
+    } else if (is_keyword(arg, "get")) {
       options.gets = true;
-    } else if (!read_condition(words, i, options)) {
+    } else if (!read_condition(args, i, options)) {
       return syntax_error();
     }
   }
@@ -69,25 +69,25 @@ std::optional<Reply> read_options(Words words, SetOptions& options) {
   return read.refusal;
 }
 
-Reply value_or_nil(Work::Seen&& seen) {
+Reply value_or_nil(Database::Seen&& seen) {
   return seen.exists ? Reply::bulk(std::move(seen.value)) : Reply::nil();
 }
 
-void put_until(Work& work, std::string_view key, std::string_view value,
+void put_until(Database& db, std::string_view key, std::string_view value,
                std::optional<int64_t> ttl_ms) {
-  if (ttl_ms && *ttl_ms <= 0) return work.remove(key);
-  work.put(key, value, ttl_ms);
+  if (ttl_ms && *ttl_ms <= 0) return db.remove(key);
+  db.put(key, value, ttl_ms);
 }
 
 // --- as one request ---
 
-bool ask_get(Words words, partition::Command& command) {
+bool encode_get(Args args, partition::Command& command) {
   command.kind = partition::CommandKind::kGet;
-  command.key = words[1];
+  command.key = args[1];
   return true;
 }
 
-std::optional<Reply> answer_get(Words, node::Response& response) {
+std::optional<Reply> decode_get(Args, node::Response& response) {
   if (response.answer != node::Answer::kFound) return Reply::nil();
   return is_hash(response.value) ? wrong_type() : Reply::bulk(std::move(response.value));
 }
@@ -107,9 +107,9 @@ bool write_text(std::string_view key, std::string_view value, partition::Command
   return true;
 }
 
-bool ask_set(Words words, partition::Command& command) {
+bool encode_set(Args args, partition::Command& command) {
   SetOptions options;
-  if (words.size() > 3 && read_options(words, options)) return false;
+  if (args.size() > 3 && read_options(args, options)) return false;
   if (options.gets || options.unless_value || (options.expiry && options.expiry->is_moment) ||
       (options.if_value && is_hash(*options.if_value)))
     return false;
@@ -117,103 +117,103 @@ bool ask_set(Words words, partition::Command& command) {
   // An empty value is that of an absent key, too.
   command.conditions.if_exists = options.if_exists || options.if_value;
   if (options.if_value) command.conditions.if_value = *options.if_value;
-  return write_text(words[1], words[2], command, options.expiry ? options.expiry->ms : 0,
+  return write_text(args[1], args[2], command, options.expiry ? options.expiry->ms : 0,
                     options.keeps_expiry);
 }
 
-std::optional<Reply> answer_set(Words words, node::Response& response) {
+std::optional<Reply> decode_set(Args args, node::Response& response) {
   if (response.answer == node::Answer::kDone) return Reply::ok();
   SetOptions options;
-  (void)read_options(words, options);
+  (void)read_options(args, options);
   // There may be a hash, which is an error.
   if (options.if_value) return std::nullopt;
   return Reply::nil();
 }
 
-bool ask_setnx(Words words, partition::Command& command) {
+bool encode_setnx(Args args, partition::Command& command) {
   command.conditions.if_absent = true;
-  return write_text(words[1], words[2], command);
+  return write_text(args[1], args[2], command);
 }
 
-std::optional<Reply> answer_setnx(Words, node::Response& response) {
+std::optional<Reply> decode_setnx(Args, node::Response& response) {
   return Reply::integer(response.answer == node::Answer::kDone ? 1 : 0);
 }
 
 Unit unit_of_setex(std::string_view name) {
-  return is_word(name, "psetex") ? Unit::kMillis : Unit::kSeconds;
+  return is_keyword(name, "psetex") ? Unit::kMillis : Unit::kSeconds;
 }
 
-bool ask_setex(Words words, partition::Command& command) {
-  const ExpiryRead read = read_expiry(words[2], unit_of_setex(words[0]), "", /*takes_past=*/false);
-  return !read.refusal && write_text(words[1], words[3], command, read.expiry.ms);
+bool encode_setex(Args args, partition::Command& command) {
+  const ExpiryRead read = read_expiry(args[2], unit_of_setex(args[0]), "", /*takes_past=*/false);
+  return !read.refusal && write_text(args[1], args[3], command, read.expiry.ms);
 }
 
-std::optional<Reply> answer_setex(Words, node::Response&) {
+std::optional<Reply> decode_setex(Args, node::Response&) {
   return Reply::ok();
 }
 
-bool ask_del(Words words, partition::Command& command) {
+bool encode_del(Args args, partition::Command& command) {
   command.kind = partition::CommandKind::kDelete;
-  command.key = words[1];
-  return words.size() == 2;
+  command.key = args[1];
+  return args.size() == 2;
 }
 
-std::optional<Reply> answer_del(Words, node::Response& response) {
+std::optional<Reply> decode_del(Args, node::Response& response) {
   return Reply::integer(response.answer == node::Answer::kDone ? 1 : 0);
 }
 
-bool ask_delex(Words words, partition::Command& command) {
+bool encode_delex(Args args, partition::Command& command) {
   command.kind = partition::CommandKind::kDelete;
-  command.key = words[1];
-  if (words.size() == 2) return true;
-  if (words.size() != 4 || !is_word(words[2], "ifeq") || is_hash(words[3])) return false;
-  command.conditions.if_value = words[3];
+  command.key = args[1];
+  if (args.size() == 2) return true;
+  if (args.size() != 4 || !is_keyword(args[2], "ifeq") || is_hash(args[3])) return false;
+  command.conditions.if_value = args[3];
   return true;
 }
 
-std::optional<Reply> answer_delex(Words words, node::Response& response) {
+std::optional<Reply> decode_delex(Args args, node::Response& response) {
   if (response.answer == node::Answer::kNotSet) return std::nullopt;
-  return answer_del(words, response);
+  return decode_del(args, response);
 }
 
 }  // namespace
 
-const Plain kPlainGet{ask_get, answer_get}, kPlainSet{ask_set, answer_set},
-    kPlainSetnx{ask_setnx, answer_setnx}, kPlainSetex{ask_setex, answer_setex},
-    kPlainDel{ask_del, answer_del}, kPlainDelex{ask_delex, answer_delex};
+const FastPath kFastGet{encode_get, decode_get}, kFastSet{encode_set, decode_set},
+    kFastSetnx{encode_setnx, decode_setnx}, kFastSetex{encode_setex, decode_setex},
+    kFastDel{encode_del, decode_del}, kFastDelex{encode_delex, decode_delex};
 
 // --- reading ---
 
-Result<Reply> get(Words words, Work& work) {
-  ASSIGN_OR_RETURN(Text found, look_for_text(work, words[1]));
+Result<Reply> get(Args args, Database& db) {
+  ASSIGN_OR_RETURN(Text found, lookup_text(db, args[1]));
   return found.refusal ? *std::move(found.refusal) : value_or_nil(std::move(found.seen));
 }
 
-Result<Reply> strlen(Words words, Work& work) {
-  ASSIGN_OR_RETURN(Text found, look_for_text(work, words[1]));
+Result<Reply> strlen(Args args, Database& db) {
+  ASSIGN_OR_RETURN(Text found, lookup_text(db, args[1]));
   if (found.refusal) return *std::move(found.refusal);
   return Reply::integer(static_cast<int64_t>(found.seen.value.size()));
 }
 
-Result<Reply> type(Words words, Work& work) {
-  ASSIGN_OR_RETURN(const Work::Seen seen, work.look(words[1]));
+Result<Reply> type(Args args, Database& db) {
+  ASSIGN_OR_RETURN(const Database::Seen seen, db.lookup(args[1]));
   return Reply::simple(!seen.exists ? "none" : is_hash(seen.value) ? "hash" : "string");
 }
 
-Result<Reply> exists(Words words, Work& work) {
+Result<Reply> exists(Args args, Database& db) {
   int64_t count = 0;
-  for (const std::string_view key : words.subspan(1)) {
-    ASSIGN_OR_RETURN(const Work::Seen seen, work.look(key));
+  for (const std::string_view key : args.subspan(1)) {
+    ASSIGN_OR_RETURN(const Database::Seen seen, db.lookup(key));
     count += seen.exists ? 1 : 0;
   }
   return Reply::integer(count);
 }
 
-Result<Reply> mget(Words words, Work& work) {
+Result<Reply> mget(Args args, Database& db) {
   std::vector<Reply> values;
-  for (const std::string_view key : words.subspan(1)) {
-    ASSIGN_OR_RETURN(Work::Seen seen, work.look(key));
-    RETURN_IF_ERROR(work.reserve(seen.value.size()));
+  for (const std::string_view key : args.subspan(1)) {
+    ASSIGN_OR_RETURN(Database::Seen seen, db.lookup(key));
+    RETURN_IF_ERROR(db.reserve(seen.value.size()));
     values.push_back(is_hash(seen.value) ? Reply::nil() : value_or_nil(std::move(seen)));
   }
   return Reply::list(std::move(values));
@@ -221,125 +221,125 @@ Result<Reply> mget(Words words, Work& work) {
 
 // --- writing ---
 
-Result<Reply> set(Words words, Work& work, Now now) {
+Result<Reply> set(Args args, Database& db, Now now) {
   SetOptions options;
-  if (auto refusal = read_options(words, options)) return *std::move(refusal);
-  if (auto refusal = refuse_text(words[2])) return *std::move(refusal);
-  const std::string_view key = words[1];
-  Work::Seen seen;
+  if (auto refusal = read_options(args, options)) return *std::move(refusal);
+  if (auto refusal = refuse_text(args[2])) return *std::move(refusal);
+  const std::string_view key = args[1];
+  Database::Seen seen;
   if (options.has_condition() || options.gets) {
-    ASSIGN_OR_RETURN(seen, work.look(key));
+    ASSIGN_OR_RETURN(seen, db.lookup(key));
   }
   const bool reads_text = options.gets || options.if_value || options.unless_value;
   if (reads_text && is_hash(seen.value)) return wrong_type();
   const bool is_allowed = options.allow(seen);
   if (is_allowed && options.keeps_expiry)
-    work.replace(key, words[2]);
+    db.replace(key, args[2]);
   else if (is_allowed)
-    put_until(work, key, words[2],
+    put_until(db, key, args[2],
               options.expiry ? std::optional(options.expiry->left(now)) : std::nullopt);
   if (options.gets) return value_or_nil(std::move(seen));
   return is_allowed ? Reply::ok() : Reply::nil();
 }
 
-Result<Reply> setnx(Words words, Work& work) {
-  if (auto refusal = refuse_text(words[2])) return *std::move(refusal);
-  ASSIGN_OR_RETURN(const Work::Seen seen, work.look(words[1]));
-  if (!seen.exists) work.put(words[1], words[2], std::nullopt);
+Result<Reply> setnx(Args args, Database& db) {
+  if (auto refusal = refuse_text(args[2])) return *std::move(refusal);
+  ASSIGN_OR_RETURN(const Database::Seen seen, db.lookup(args[1]));
+  if (!seen.exists) db.put(args[1], args[2], std::nullopt);
   return Reply::integer(seen.exists ? 0 : 1);
 }
 
-Result<Reply> setex(Words words, Work& work) {
-  const ExpiryRead read = read_expiry(words[2], unit_of_setex(words[0]), lower_case(words[0]),
+Result<Reply> setex(Args args, Database& db) {
+  const ExpiryRead read = read_expiry(args[2], unit_of_setex(args[0]), lower_case(args[0]),
                                       /*takes_past=*/false);
   if (read.refusal) return *read.refusal;
-  if (auto refusal = refuse_text(words[3])) return *std::move(refusal);
-  work.put(words[1], words[3], read.expiry.ms);
+  if (auto refusal = refuse_text(args[3])) return *std::move(refusal);
+  db.put(args[1], args[3], read.expiry.ms);
   return Reply::ok();
 }
 
-Result<Reply> getset(Words words, Work& work) {
-  if (auto refusal = refuse_text(words[2])) return *std::move(refusal);
-  ASSIGN_OR_RETURN(Text found, look_for_text(work, words[1]));
+Result<Reply> getset(Args args, Database& db) {
+  if (auto refusal = refuse_text(args[2])) return *std::move(refusal);
+  ASSIGN_OR_RETURN(Text found, lookup_text(db, args[1]));
   if (found.refusal) return *std::move(found.refusal);
-  work.put(words[1], words[2], std::nullopt);
+  db.put(args[1], args[2], std::nullopt);
   return value_or_nil(std::move(found.seen));
 }
 
-Result<Reply> getdel(Words words, Work& work) {
-  ASSIGN_OR_RETURN(Text found, look_for_text(work, words[1]));
+Result<Reply> getdel(Args args, Database& db) {
+  ASSIGN_OR_RETURN(Text found, lookup_text(db, args[1]));
   if (found.refusal) return *std::move(found.refusal);
-  if (found.seen.exists) work.remove(words[1]);
+  if (found.seen.exists) db.remove(args[1]);
   return value_or_nil(std::move(found.seen));
 }
 
-Result<Reply> getex(Words words, Work& work, Now now) {
+Result<Reply> getex(Args args, Database& db, Now now) {
   std::optional<int64_t> ttl_ms;
-  const bool persists = words.size() == 3 && is_word(words[2], "persist");
-  if (words.size() > 2 && !persists) {
-    const auto unit = unit_of(words[2]);
-    if (!unit || words.size() != 4) return syntax_error();
-    const ExpiryRead read = read_expiry(words[3], *unit, "getex", /*takes_past=*/false);
+  const bool persists = args.size() == 3 && is_keyword(args[2], "persist");
+  if (args.size() > 2 && !persists) {
+    const auto unit = unit_of(args[2]);
+    if (!unit || args.size() != 4) return syntax_error();
+    const ExpiryRead read = read_expiry(args[3], *unit, "getex", /*takes_past=*/false);
     if (read.refusal) return *read.refusal;
     ttl_ms = read.expiry.left(now);
   }
-  ASSIGN_OR_RETURN(Text found, look_for_text(work, words[1]));
+  ASSIGN_OR_RETURN(Text found, lookup_text(db, args[1]));
   if (found.refusal) return *std::move(found.refusal);
-  if (found.seen.exists && ttl_ms) set_expiry(work, words[1], *ttl_ms);
-  if (found.seen.ttl_ms && persists) work.expire(words[1], std::nullopt);
+  if (found.seen.exists && ttl_ms) set_expiry(db, args[1], *ttl_ms);
+  if (found.seen.ttl_ms && persists) db.expire(args[1], std::nullopt);
   return value_or_nil(std::move(found.seen));
 }
 
-Result<Reply> mset(Words words, Work& work) {
-  if (words.size() % 2 == 0) return wrong_arity("mset");
-  for (size_t i = 2; i < words.size(); i += 2)
-    if (auto refusal = refuse_text(words[i])) return *std::move(refusal);
-  for (size_t i = 1; i < words.size(); i += 2) work.put(words[i], words[i + 1], std::nullopt);
+Result<Reply> mset(Args args, Database& db) {
+  if (args.size() % 2 == 0) return wrong_arity("mset");
+  for (size_t i = 2; i < args.size(); i += 2)
+    if (auto refusal = refuse_text(args[i])) return *std::move(refusal);
+  for (size_t i = 1; i < args.size(); i += 2) db.put(args[i], args[i + 1], std::nullopt);
   return Reply::ok();
 }
 
-Result<Reply> msetnx(Words words, Work& work) {
-  if (words.size() % 2 == 0) return wrong_arity("msetnx");
-  for (size_t i = 1; i < words.size(); i += 2) {
-    if (auto refusal = refuse_text(words[i + 1])) return *std::move(refusal);
-    ASSIGN_OR_RETURN(const Work::Seen seen, work.look(words[i]));
+Result<Reply> msetnx(Args args, Database& db) {
+  if (args.size() % 2 == 0) return wrong_arity("msetnx");
+  for (size_t i = 1; i < args.size(); i += 2) {
+    if (auto refusal = refuse_text(args[i + 1])) return *std::move(refusal);
+    ASSIGN_OR_RETURN(const Database::Seen seen, db.lookup(args[i]));
     if (seen.exists) return Reply::integer(0);
   }
-  for (size_t i = 1; i < words.size(); i += 2) work.put(words[i], words[i + 1], std::nullopt);
+  for (size_t i = 1; i < args.size(); i += 2) db.put(args[i], args[i + 1], std::nullopt);
   return Reply::integer(1);
 }
 
-Result<Reply> del(Words words, Work& work) {
+Result<Reply> del(Args args, Database& db) {
   int64_t count = 0;
-  for (const std::string_view key : words.subspan(1)) {
-    ASSIGN_OR_RETURN(const Work::Seen seen, work.look(key));
+  for (const std::string_view key : args.subspan(1)) {
+    ASSIGN_OR_RETURN(const Database::Seen seen, db.lookup(key));
     if (!seen.exists) continue;
-    work.remove(key);
+    db.remove(key);
     ++count;
   }
   return Reply::integer(count);
 }
 
-Result<Reply> delex(Words words, Work& work) {
-  if (words.size() == 2) return del(words, work);
-  if (words.size() != 4) return wrong_arity("delex");
-  const bool if_same = is_word(words[2], "ifeq");
-  if (!if_same && !is_word(words[2], "ifne")) return syntax_error();
-  ASSIGN_OR_RETURN(const Text found, look_for_text(work, words[1]));
+Result<Reply> delex(Args args, Database& db) {
+  if (args.size() == 2) return del(args, db);
+  if (args.size() != 4) return wrong_arity("delex");
+  const bool if_same = is_keyword(args[2], "ifeq");
+  if (!if_same && !is_keyword(args[2], "ifne")) return syntax_error();
+  ASSIGN_OR_RETURN(const Text found, lookup_text(db, args[1]));
   if (found.refusal) return *found.refusal;
-  const bool is_allowed = found.seen.exists && (found.seen.value == words[3]) == if_same;
-  if (is_allowed) work.remove(words[1]);
+  const bool is_allowed = found.seen.exists && (found.seen.value == args[3]) == if_same;
+  if (is_allowed) db.remove(args[1]);
   return Reply::integer(is_allowed ? 1 : 0);
 }
 
-Result<Reply> append(Words words, Work& work) {
-  ASSIGN_OR_RETURN(Text found, look_for_text(work, words[1]));
+Result<Reply> append(Args args, Database& db) {
+  ASSIGN_OR_RETURN(Text found, lookup_text(db, args[1]));
   if (found.refusal) return *std::move(found.refusal);
   std::string& value = found.seen.value;
-  value += words[2];
+  value += args[2];
   if (auto refusal = refuse_text(value)) return *std::move(refusal);
-  work.replace(words[1], value);
-  if (MUTANT(redis_append_ends_expiry)) work.expire(words[1], std::nullopt);
+  db.replace(args[1], value);
+  if (MUTANT(redis_append_ends_expiry)) db.expire(args[1], std::nullopt);
   return Reply::integer(static_cast<int64_t>(value.size()));
 }
 

@@ -11,14 +11,14 @@
 
 namespace kahuna::gateway::redis {
 
-void run_transaction(House& house, CountedPtr<Entry> entry);
+void run_transaction(ServerContext& context, CountedPtr<Entry> entry);
 // Of commands that write. Their effects come in their order.
-void run_writes(House& house, Entries entries);
-void run_search(House& house, CountedPtr<Entry> entry);
+void run_writes(ServerContext& context, Entries entries);
+void run_search(ServerContext& context, CountedPtr<Entry> entry);
 
 using WatchList = std::shared_ptr<std::vector<Watched>>;
 // Adds the keys of `entry` to the list.
-void run_watch(House& house, CountedPtr<Entry> entry, WatchList list);
+void run_watch(ServerContext& context, CountedPtr<Entry> entry, WatchList list);
 
 // Commands that were queued between MULTI and EXEC.
 struct Queued {
@@ -28,6 +28,6 @@ struct Queued {
   size_t memory = 0;     // Entry::memory() of all
   bool is_void = false;  // a command was wrong
 };
-void run_exec(House& house, CountedPtr<Entry> exec, Queued queued, WatchList watched);
+void run_exec(ServerContext& context, CountedPtr<Entry> exec, Queued queued, WatchList watched);
 
 }  // namespace kahuna::gateway::redis

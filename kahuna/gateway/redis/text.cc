@@ -69,10 +69,9 @@ std::string float_text(long double number) {
   return shown == "-0" ? "0" : std::string(shown);
 }
 
-bool is_word(std::string_view word, std::string_view lower_one) {
-  return word.size() == lower_one.size() &&
-         std::equal(word.begin(), word.end(), lower_one.begin(),
-                    [](char a, char b) { return lower(a) == b; });
+bool is_keyword(std::string_view arg, std::string_view lower_one) {
+  return arg.size() == lower_one.size() && std::equal(arg.begin(), arg.end(), lower_one.begin(),
+                                                      [](char a, char b) { return lower(a) == b; });
 }
 
 std::string lower_case(std::string_view text) {

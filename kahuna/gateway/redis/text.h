@@ -16,7 +16,7 @@ std::optional<long double> read_float(std::string_view text);
 std::string float_text(long double number);
 
 // Whether the word is that one, in whatever case; `lower` is in lower case.
-bool is_word(std::string_view word, std::string_view lower);
+bool is_keyword(std::string_view arg, std::string_view lower);
 std::string lower_case(std::string_view text);
 // For texts of errors: on one line, 128 bytes at most.
 std::string printable(std::string_view text);

@@ -20,22 +20,21 @@ namespace kahuna::gateway::redis {
 
 struct Job {
   const Command* command;  // that has `run`
-  Words words;
+  Args args;
 };
 
 // A key that must not change before EXEC.
 struct Watched {
   std::string key;
-  Mark mark;
+  KeyState state;
 };
 
 // The replies, in the order of the jobs. None: a watched key has changed. kOverloaded: others were faster in each
 // attempt.
 using Replies = std::optional<std::vector<Reply>>;
 inline constexpr size_t kAttemptsMax = 1'000;
-Result<Replies> carry_out(Suspend s, Cluster& cluster, std::span<const Job> jobs,
-                          std::span<const Watched> watched = {},
-                          size_t attempts_max = kAttemptsMax);
+Result<Replies> execute(Suspend s, Cluster& cluster, std::span<const Job> jobs,
+                        std::span<const Watched> watched = {}, size_t attempts_max = kAttemptsMax);
 
 Result<std::vector<Watched>> watch(Suspend s, Cluster& cluster,
                                    std::span<const std::string_view> keys);

@@ -31,22 +31,22 @@ std::optional<Duration> duration_of(std::optional<int64_t> ttl_ms) {
 
 }  // namespace
 
-Pages::Found Pages::found_of(txn::Attempt::Seen&& its) {
+TxnDatabase::Found TxnDatabase::found_of(txn::Attempt::Seen&& its) {
   Found found{
       .seen = {},
-      .mark = {its.exists, its.value.revision, its.exists ? its.value.version : Timestamp()}};
+      .state = {its.exists, its.value.revision, its.exists ? its.value.version : Timestamp()}};
   if (!its.exists) return found;
   found.seen = {.exists = true, .value = std::move(its.value.value), .ttl_ms = {}};
   if (its.ttl > Duration()) found.seen.ttl_ms = its.ttl.millis();
   return found;
 }
 
-Pages::Page& Pages::page_of(std::string_view key) {
-  const auto page = pages_.find(key);
-  return page != pages_.end() ? page->second : pages_[std::string(key)];
+TxnDatabase::Slot& TxnDatabase::slot_of(std::string_view key) {
+  const auto slot = slots_.find(key);
+  return slot != slots_.end() ? slot->second : slots_[std::string(key)];
 }
 
-Result<> Pages::fetch(const Names& keys) {
+Result<> TxnDatabase::fetch(const Names& keys) {
   size_t count = 0;
   for (auto next = keys.begin(); next != keys.end();) {
     const size_t at_once = count > 0 && bytes_ / count < kSmallBytes ? kManyAtOnce : kFewAtOnce;
@@ -62,7 +62,7 @@ Result<> Pages::fetch(const Names& keys) {
   return {};
 }
 
-Result<> Pages::fetch_at_once(const std::vector<std::string_view>& keys) {
+Result<> TxnDatabase::fetch_at_once(const std::vector<std::string_view>& keys) {
   // It outlives a fiber that is cancelled.
   struct Reads {
     std::vector<std::optional<Result<txn::Attempt::Seen>>> seen;
@@ -81,88 +81,88 @@ Result<> Pages::fetch_at_once(const std::vector<std::string_view>& keys) {
     auto& seen = *reads->seen[i];
     if (!seen) return fail(std::move(seen.error()));
     bytes_ += seen->value.value.size();
-    page_of(keys[i]).found = found_of(*std::move(seen));
+    slot_of(keys[i]).found = found_of(*std::move(seen));
   }
   return {};
 }
 
-Mark Pages::mark_of(std::string_view key) const {
-  return pages_.find(key)->second.found->mark;
+KeyState TxnDatabase::state_of(std::string_view key) const {
+  return slots_.find(key)->second.found->state;
 }
 
-Result<Work::Seen> Pages::look(std::string_view key) {
-  Page& page = page_of(key);
-  if (!page.found && !page.is_whole()) {
+Result<Database::Seen> TxnDatabase::lookup(std::string_view key) {
+  Slot& slot = slot_of(key);
+  if (!slot.found && !slot.is_whole()) {
     ASSIGN_OR_RETURN(auto seen, attempt_.look(s_, key));
-    page.found = found_of(std::move(seen));
+    slot.found = found_of(std::move(seen));
   }
-  if (page.removes) return Seen();
+  if (slot.removes) return Seen();
   Seen seen =
-      page.value ? Seen{.exists = true, .value = *page.value, .ttl_ms = {}} : page.found->seen;
-  seen.ttl_ms = page.sets_expiry || !page.found ? page.ttl_ms : page.found->seen.ttl_ms;
+      slot.value ? Seen{.exists = true, .value = *slot.value, .ttl_ms = {}} : slot.found->seen;
+  seen.ttl_ms = slot.sets_expiry || !slot.found ? slot.ttl_ms : slot.found->seen.ttl_ms;
   return seen;
 }
 
-Result<> Pages::reserve(size_t bytes) {
+Result<> TxnDatabase::reserve(size_t bytes) {
   reserved_ += bytes;
   return charge_.take(kReplyCopies * bytes);
 }
 
-Result<> Pages::charge_for(const Reply& reply) {
+Result<> TxnDatabase::charge_for(const Reply& reply) {
   const size_t bytes = reply_bytes(reply);
   return charge_.take(kReplyCopies * (bytes - std::min(bytes, std::exchange(reserved_, 0))));
 }
 
-void Pages::set_value(Page& page, std::string_view value) {
-  const size_t before = page.value ? page.value->capacity() : 0;
-  page.value = value;
-  charge_.add(page.value->capacity() - before);
+void TxnDatabase::set_value(Slot& slot, std::string_view value) {
+  const size_t before = slot.value ? slot.value->capacity() : 0;
+  slot.value = value;
+  charge_.add(slot.value->capacity() - before);
 }
 
-void Pages::put(std::string_view key, std::string_view value, std::optional<int64_t> ttl_ms) {
-  Page& page = page_of(key);
-  set_value(page, value);
-  page.ttl_ms = ttl_ms;
-  page.sets_expiry = true;
-  page.removes = false;
+void TxnDatabase::put(std::string_view key, std::string_view value, std::optional<int64_t> ttl_ms) {
+  Slot& slot = slot_of(key);
+  set_value(slot, value);
+  slot.ttl_ms = ttl_ms;
+  slot.sets_expiry = true;
+  slot.removes = false;
 }
 
-void Pages::replace(std::string_view key, std::string_view value) {
-  Page& page = page_of(key);
+void TxnDatabase::replace(std::string_view key, std::string_view value) {
+  Slot& slot = slot_of(key);
   // There is no expiry left to keep.
-  if (std::exchange(page.removes, false)) page.sets_expiry = true;
-  set_value(page, value);
+  if (std::exchange(slot.removes, false)) slot.sets_expiry = true;
+  set_value(slot, value);
 }
 
-void Pages::expire(std::string_view key, std::optional<int64_t> ttl_ms) {
-  Page& page = page_of(key);
-  if (page.removes) return;
-  page.ttl_ms = ttl_ms;
-  page.sets_expiry = true;
+void TxnDatabase::expire(std::string_view key, std::optional<int64_t> ttl_ms) {
+  Slot& slot = slot_of(key);
+  if (slot.removes) return;
+  slot.ttl_ms = ttl_ms;
+  slot.sets_expiry = true;
 }
 
-void Pages::remove(std::string_view key) {
-  Page& page = page_of(key);
-  page.value.reset();
-  page.ttl_ms.reset();
-  page.sets_expiry = false;
-  page.removes = true;
+void TxnDatabase::remove(std::string_view key) {
+  Slot& slot = slot_of(key);
+  slot.value.reset();
+  slot.ttl_ms.reset();
+  slot.sets_expiry = false;
+  slot.removes = true;
 }
 
-Result<> Pages::finish() {
+Result<> TxnDatabase::finish() {
   size_t keys = 0, bytes = 0;
-  for (const auto& [key, page] : pages_) {
-    if (!page.removes && !page.value && !page.sets_expiry) continue;
+  for (const auto& [key, slot] : slots_) {
+    if (!slot.removes && !slot.value && !slot.sets_expiry) continue;
     ++keys;
-    bytes += key.size() + (page.value ? page.value->size() : 0) + kPerKeyBytes;
-    if (page.removes)
+    bytes += key.size() + (slot.value ? slot.value->size() : 0) + kPerKeyBytes;
+    if (slot.removes)
       attempt_.remove(key);
-    else if (page.value && (page.sets_expiry || MUTANT(redis_update_drops_the_expiry)))
-      attempt_.put(key, *page.value, duration_of(page.ttl_ms));
-    else if (page.value)
-      attempt_.replace(key, *page.value);
-    else if (page.sets_expiry)
-      attempt_.extend(key, duration_of(page.ttl_ms));
+    else if (slot.value && (slot.sets_expiry || MUTANT(redis_update_drops_the_expiry)))
+      attempt_.put(key, *slot.value, duration_of(slot.ttl_ms));
+    else if (slot.value)
+      attempt_.replace(key, *slot.value);
+    else if (slot.sets_expiry)
+      attempt_.extend(key, duration_of(slot.ttl_ms));
   }
   if (keys <= kKeysMax && bytes <= kWrittenBytesMax) return {};
   return fail(ErrorCode::kTooLarge,

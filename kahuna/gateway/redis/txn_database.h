@@ -16,26 +16,26 @@
 namespace kahuna::gateway::redis {
 
 // A mark that is different after each change of a key. A deleted one has another mark than one that never was.
-struct Mark {
+struct KeyState {
   bool exists = false;
   Revision revision;
   Timestamp version;
-  friend bool operator==(const Mark&, const Mark&) = default;
+  friend bool operator==(const KeyState&, const KeyState&) = default;
 };
 
 // The keys as the commands of one attempt see and change them. Their writes are sent at the end.
-class Pages final : public Work {
+class TxnDatabase final : public Database {
  public:
   // Written values and replies are added to `charge`.
-  Pages(Suspend s, txn::Attempt& attempt, MemoryCharge& charge)
+  TxnDatabase(Suspend s, txn::Attempt& attempt, MemoryCharge& charge)
       : s_(s), attempt_(attempt), charge_(charge) {}
 
   using Names = std::set<std::string, std::less<>>;
-  // Reads them together, so that look() need not wait for each.
+  // Reads them together, so that lookup() need not wait for each.
   Result<> fetch(const Names& keys);
-  Mark mark_of(std::string_view key) const;  // of a key that was fetched
+  KeyState state_of(std::string_view key) const;  // of a key that was fetched
 
-  Result<Seen> look(std::string_view key) override;
+  Result<Seen> lookup(std::string_view key) override;
   Result<> reserve(size_t bytes) override;
   void put(std::string_view key, std::string_view value, std::optional<int64_t> ttl_ms) override;
   void replace(std::string_view key, std::string_view value) override;
@@ -50,9 +50,9 @@ class Pages final : public Work {
  private:
   struct Found {
     Seen seen;
-    Mark mark;
+    KeyState state;
   };
-  struct Page {
+  struct Slot {
     std::optional<Found> found;        // the key as the cluster has it
     std::optional<std::string> value;  // written
     std::optional<int64_t> ttl_ms;     // likewise, if sets_expiry
@@ -62,21 +62,21 @@ class Pages final : public Work {
   };
   Result<> fetch_at_once(const std::vector<std::string_view>& keys);
   static Found found_of(txn::Attempt::Seen&& seen);
-  Page& page_of(std::string_view key);
-  void set_value(Page& page, std::string_view value);
+  Slot& slot_of(std::string_view key);
+  void set_value(Slot& slot, std::string_view value);
 
   Suspend s_;
   txn::Attempt& attempt_;
   MemoryCharge& charge_;
   size_t reserved_ = 0;  // by the command that runs
-  std::map<std::string, Page, std::less<>> pages_;
+  std::map<std::string, Slot, std::less<>> slots_;
   size_t bytes_ = 0;  // read
 };
 
 // Notes which keys are looked at: there are none.
-class Scout final : public Work {
+class KeyRecorder final : public Database {
  public:
-  Result<Seen> look(std::string_view key) override {
+  Result<Seen> lookup(std::string_view key) override {
     keys.emplace(key);
     return Seen();
   }
@@ -85,7 +85,7 @@ class Scout final : public Work {
   void expire(std::string_view, std::optional<int64_t>) override {}
   void remove(std::string_view) override {}
 
-  Pages::Names keys;
+  TxnDatabase::Names keys;
 };
 
 }  // namespace kahuna::gateway::redis

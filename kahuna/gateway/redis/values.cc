@@ -30,8 +30,8 @@ Reply wrong_type() {
   return Reply::error("WRONGTYPE Operation against a key holding the wrong kind of value");
 }
 
-Result<Text> look_for_text(Work& work, std::string_view key) {
-  ASSIGN_OR_RETURN(Work::Seen seen, work.look(key));
+Result<Text> lookup_text(Database& db, std::string_view key) {
+  ASSIGN_OR_RETURN(Database::Seen seen, db.lookup(key));
   Text text{.seen = std::move(seen), .refusal = {}};
   if (is_hash(text.seen.value)) text.refusal = wrong_type();
   return text;
@@ -40,9 +40,9 @@ Result<Text> look_for_text(Work& work, std::string_view key) {
 std::optional<Reply> refuse_text(std::string_view value) {
   if (is_hash(value))
     return Reply::error("ERR a value may not begin with the bytes that mark a hash");
-  if (value.size() <= kWordBytesMax) return std::nullopt;
+  if (value.size() <= kArgBytesMax) return std::nullopt;
   return Reply::error("ERR value is too long: " + std::to_string(value.size()) +
-                      " bytes, at most " + std::to_string(kWordBytesMax));
+                      " bytes, at most " + std::to_string(kArgBytesMax));
 }
 
 std::optional<Fields> read_hash(std::string_view value) {

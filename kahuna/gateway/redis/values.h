@@ -25,10 +25,10 @@ Reply wrong_type();
 
 // The text under a key, or why there is none to be had: it is a hash.
 struct Text {
-  Work::Seen seen;
+  Database::Seen seen;
   std::optional<Reply> refusal;
 };
-Result<Text> look_for_text(Work& work, std::string_view key);
+Result<Text> lookup_text(Database& db, std::string_view key);
 // Why it cannot be stored as a text, if it cannot.
 std::optional<Reply> refuse_text(std::string_view value);
 

@@ -44,41 +44,41 @@ std::string written(const Frame& frame) {
 
 class Events final : public compat::Watcher {
  public:
-  explicit Events(http::Answer& answer) : answer_(answer) {}
+  explicit Events(http::Response& response) : response_(response) {}
 
   void take(const Frame& frame) override {
     // Nothing has begun, and the client may try again.
     if (!has_begun_ && frame.type == compat::Type::kRetry) {
       has_ended_ = true;
-      return respond(answer_, 200, Object().number("type", frame.type).json());
+      return respond(response_, 200, Object().number("type", frame.type).json());
     }
     if (!has_begun_)
-      answer_.begin(200, {{"content-type", "text/event-stream"}, {"cache-control", "no-store"}});
+      response_.begin(200, {{"content-type", "text/event-stream"}, {"cache-control", "no-store"}});
     has_begun_ = true;
-    answer_.send("data: " + written(frame) + "\n\n");
-    answer_.set_open_ended();
+    response_.send("data: " + written(frame) + "\n\n");
+    response_.set_open_ended();
   }
-  void note_silence() override { answer_.send(": nothing has happened\n\n"); }
-  bool is_there() const override { return answer_.is_there(); }
-  size_t unsent_bytes() const override { return answer_.unsent_bytes(); }
+  void note_silence() override { response_.send(": nothing has happened\n\n"); }
+  bool is_open() const override { return response_.is_open(); }
+  size_t unsent_bytes() const override { return response_.unsent_bytes(); }
 
   void end() {
-    if (has_begun_ && !has_ended_) answer_.end();
+    if (has_begun_ && !has_ended_) response_.end();
   }
 
  private:
-  http::Answer& answer_;
+  http::Response& response_;
   bool has_begun_ = false, has_ended_ = false;
 };
 
 }  // namespace
 
-void answer_frames(Suspend s, node::Service& service, const Reader& in, http::Answer& answer,
-                   std::shared_ptr<http::Admission> admission) {
+void serve_frames(Suspend s, node::Service& service, const Reader& in, http::Response& response,
+                  std::shared_ptr<http::Admission> admission) {
   compat::Watch watch = read_watch(in);
   watch.admission = std::move(admission);
-  if (!in.wrong().empty()) return refuse(answer, 400, in.wrong());
-  Events events(answer);
+  if (!in.wrong().empty()) return refuse(response, 400, in.wrong());
+  Events events(response);
   compat::run_watch(s, service, watch, events);
   events.end();
 }

@@ -60,10 +60,10 @@ Reply try_delete(Call& call) {
   return written(call.operations.remove(call.s, key));
 }
 
-Reply found(const Entry& entry, bool only_asks) {
+Reply found(const Entry& entry, bool exists_only) {
   Object out;
   out.text("servedFrom", "").number("type", entry.type);
-  if (!only_asks) out.bytes("value", entry.value);
+  if (!exists_only) out.bytes("value", entry.value);
   out.number("revision", entry.revision)
       .moment("expires", entry.expires)
       .moment("lastModified", entry.modified);
@@ -72,12 +72,12 @@ Reply found(const Entry& entry, bool only_asks) {
 Reply try_get(Call& call) {
   const compat::Read read = read_in(call.in);
   if (call.is_wrong()) return {};
-  return found(call.operations.get(call.s, read), /*only_asks=*/false);
+  return found(call.operations.get(call.s, read), /*exists_only=*/false);
 }
 Reply try_exists(Call& call) {
   const compat::Read read = read_in(call.in);
   if (call.is_wrong()) return {};
-  return found(call.operations.exists(call.s, read), /*only_asks=*/true);
+  return found(call.operations.exists(call.s, read), /*exists_only=*/true);
 }
 
 // --- many at once ---
@@ -131,7 +131,7 @@ Reply delete_many(Call& call) {
   if (call.is_wrong()) return {};
   return many(Type::kDeleted, call.operations.remove_many(call.s, all), /*has_values=*/false);
 }
-Reply read_many(Call& call, bool only_asks) {
+Reply read_many(Call& call, bool exists_only) {
   const auto items = call.in.objects("items");
   const compat::Moment at = call.in.moment("readTimestamp");
   const bool is_within = bool(call.in.moment("transactionId"));
@@ -139,16 +139,16 @@ Reply read_many(Call& call, bool only_asks) {
   std::vector<compat::Read> all;
   for (const Reader& item : *items) all.emplace_back(read_in(item)).at = at;
   if (call.is_wrong()) return {};
-  return many(
-      Type::kGot,
-      only_asks ? call.operations.exists_many(call.s, all) : call.operations.get_many(call.s, all),
-      /*has_values=*/true);
+  return many(Type::kGot,
+              exists_only ? call.operations.exists_many(call.s, all)
+                          : call.operations.get_many(call.s, all),
+              /*has_values=*/true);
 }
 Reply get_many(Call& call) {
-  return read_many(call, /*only_asks=*/false);
+  return read_many(call, /*exists_only=*/false);
 }
 Reply exists_many(Call& call) {
-  return read_many(call, /*only_asks=*/true);
+  return read_many(call, /*exists_only=*/true);
 }
 
 constexpr std::array<Route, 9> kKeyRoutes{{{"POST", "/v1/kv/try-set", try_set},

@@ -15,23 +15,23 @@ namespace kahuna::gateway::rest {
 
 inline constexpr std::string_view kKeysPath = "/v1/keys";
 
-struct Asked {
+struct KeysRequest {
   http::Head head;
   std::string body;
-  std::shared_ptr<http::Answer> answer;
+  std::shared_ptr<http::Response> response;
   std::string key;  // "": the route itself
   http::Query query;
 };
 
 // In a fiber.
-void answer_keys(Suspend s, compat::Operations& operations, const Asked& asked);
+void serve_keys(Suspend s, compat::Operations& operations, const KeysRequest& request);
 // The keys with a prefix (listing.cc). The fiber has a charge.
-void answer_listing(Suspend s, compat::Operations& operations, const Asked& asked);
+void serve_listing(Suspend s, compat::Operations& operations, const KeysRequest& request);
 // Sends events until the client is gone (watch.cc).
-void answer_watch(Suspend s, node::Service& service, const Asked& asked);
+void serve_watch(Suspend s, node::Service& service, const KeysRequest& request);
 std::string_view openapi();
 
 // Sends the status and text for a failed operation.
-void refuse_type(http::Answer& answer, compat::Type type);
+void refuse_type(http::Response& response, compat::Type type);
 
 }  // namespace kahuna::gateway::rest

@@ -16,12 +16,12 @@ constexpr Duration kUnsentPause = Duration::millis(5);
 
 class Listing {
  public:
-  Listing(Suspend s, compat::Operations& operations, http::Answer& answer, compat::Read read)
-      : s_(s), operations_(operations), answer_(answer), read_(std::move(read)) {}
+  Listing(Suspend s, compat::Operations& operations, http::Response& response, compat::Read read)
+      : s_(s), operations_(operations), response_(response), read_(std::move(read)) {}
 
   void send(size_t limit) {
     read_.cursor.emplace();
-    while (read_.cursor && count_ < limit && answer_.is_there()) {
+    while (read_.cursor && count_ < limit && response_.is_open()) {
       read_.limit = std::min(page_keys_, limit - count_);
       const size_t charged = s_.charge()->bytes();
       compat::Page page = operations_.prefix(s_, read_);
@@ -31,14 +31,14 @@ class Listing {
       } else if (page.is_too_large && page_keys_ > 1) {
         page_keys_ /= 2;
       } else {
-        return has_begun_ ? answer_.abort() : refuse_type(answer_, page.type);
+        return has_begun_ ? response_.abort() : refuse_type(response_, page.type);
       }
       if (text_.size() >= kListingPageBytes) flush();
     }
     text_ += "]}\n";
-    if (!has_begun_) return respond(answer_, 200, text_, {{"cache-control", "no-cache"}});
-    answer_.send(text_);
-    answer_.end();
+    if (!has_begun_) return respond(response_, 200, text_, {{"cache-control", "no-cache"}});
+    response_.send(text_);
+    response_.end();
   }
 
  private:
@@ -61,16 +61,16 @@ class Listing {
   void flush() {
     SOMETIMES(long_listing_is_sent_in_pages);
     if (!std::exchange(has_begun_, true))
-      answer_.begin(200, {{"content-type", "application/json; charset=utf-8"},
-                          {"cache-control", "no-cache"}});
-    answer_.send(std::exchange(text_, {}));
-    while (answer_.is_there() && answer_.unsent_bytes() > kListingPageBytes)
+      response_.begin(200, {{"content-type", "application/json; charset=utf-8"},
+                            {"cache-control", "no-cache"}});
+    response_.send(std::exchange(text_, {}));
+    while (response_.is_open() && response_.unsent_bytes() > kListingPageBytes)
       s_.sleep_until(s_.fibers().clock().now() + kUnsentPause);
   }
 
   Suspend s_;
   compat::Operations& operations_;
-  http::Answer& answer_;
+  http::Response& response_;
   compat::Read read_;
   std::string text_ = "{\"keys\":[";  // not sent yet
   size_t count_ = 0, page_keys_ = kFirstPageKeys;
@@ -79,19 +79,19 @@ class Listing {
 
 }  // namespace
 
-void answer_listing(Suspend s, compat::Operations& operations, const Asked& asked) {
-  const auto prefix = asked.query.find("prefix");
-  if (prefix == asked.query.end() || prefix->second.empty())
-    return refuse(*asked.answer, 400, "name what the keys begin with: /v1/keys?prefix=config/");
+void serve_listing(Suspend s, compat::Operations& operations, const KeysRequest& request) {
+  const auto prefix = request.query.find("prefix");
+  if (prefix == request.query.end() || prefix->second.empty())
+    return refuse(*request.response, 400, "name what the keys begin with: /v1/keys?prefix=config/");
   size_t limit = SIZE_MAX;
-  if (const auto its = asked.query.find("limit"); its != asked.query.end()) {
+  if (const auto its = request.query.find("limit"); its != request.query.end()) {
     const char* const end = its->second.data() + its->second.size();
     limit = 0;
     if (std::from_chars(its->second.data(), end, limit).ptr != end || limit == 0)
-      return refuse(*asked.answer, 400, "'limit' must be a number from 1");
+      return refuse(*request.response, 400, "'limit' must be a number from 1");
   }
-  Listing(s, operations, *asked.answer,
-          {.key = prefix->second, .ephemeral = asked.query.contains("ephemeral")})
+  Listing(s, operations, *request.response,
+          {.key = prefix->second, .ephemeral = request.query.contains("ephemeral")})
       .send(limit);
 }
 

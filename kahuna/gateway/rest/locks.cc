@@ -46,7 +46,7 @@ Reply get_info(Call& call) {
 
 // --- sequences ---
 
-Reply told(const SequenceReply& reply, const std::string& name) {
+Reply encode_reply(const SequenceReply& reply, const std::string& name) {
   Object out;
   out.text("servedFrom", "").number("type", reply.type);
   if (reply.sequence) {
@@ -92,7 +92,7 @@ Reply create(Call& call) {
                             .increment = call.in.long_integer("increment", 1)};
   if (call.in.has("maxValue")) sequence.max = call.in.long_integer("maxValue");
   if (call.is_wrong()) return {};
-  return told(call.operations.create_sequence(call.s, sequence), sequence.name);
+  return encode_reply(call.operations.create_sequence(call.s, sequence), sequence.name);
 }
 Reply update(Call& call) {
   const Reader& in = call.in;
@@ -108,18 +108,18 @@ Reply update(Call& call) {
                                       .removes_max = in.truth("removeMaxValue"),
                                       .removes_block_size = in.truth("removeBlockSize")};
   if (call.is_wrong()) return {};
-  return told(call.operations.change_sequence(call.s, change), change.name);
+  return encode_reply(call.operations.change_sequence(call.s, change), change.name);
 }
 template <SequenceReply (Operations::*kOperation)(Suspend, const std::string&)>
 Reply about(Call& call) {
   const std::string name = sequence_in(call.in);
   if (call.is_wrong()) return {};
-  return told((call.operations.*kOperation)(call.s, name), name);
+  return encode_reply((call.operations.*kOperation)(call.s, name), name);
 }
 Reply take(Call& call, int32_t count) {
   const std::string name = sequence_in(call.in), idempotency = call.in.text("idempotencyKey");
   if (call.is_wrong()) return {};
-  return told(call.operations.take(call.s, name, count, idempotency), without_blanks(name));
+  return encode_reply(call.operations.take(call.s, name, count, idempotency), without_blanks(name));
 }
 Reply next(Call& call) {
   return take(call, 1);

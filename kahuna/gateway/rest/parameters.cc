@@ -24,13 +24,14 @@ Result<> read_switch(http::Query& query, const std::string& name) {
   return {};
 }
 
-Names parameters_for(const Asked& asked) {
-  const std::string& method = asked.head.method;
+Names parameters_for(const KeysRequest& request) {
+  const std::string& method = request.head.method;
   if (method == "PUT") return {"ttl", "ephemeral"};
   if (method == "DELETE") return {"ephemeral"};
-  if (asked.query.contains("watch"))
-    return asked.key.empty() ? Names{"watch", "prefix"} : Names{"watch"};
-  return asked.key.empty() ? Names{"prefix", "limit", "ephemeral"} : Names{"revision", "ephemeral"};
+  if (request.query.contains("watch"))
+    return request.key.empty() ? Names{"watch", "prefix"} : Names{"watch"};
+  return request.key.empty() ? Names{"prefix", "limit", "ephemeral"}
+                             : Names{"revision", "ephemeral"};
 }
 
 Result<> check_write_headers(const http::Head& head) {
@@ -43,14 +44,14 @@ Result<> check_write_headers(const http::Head& head) {
 
 }  // namespace
 
-Result<> check_parameters(Asked& asked) {
-  const std::string& method = asked.head.method;
-  const bool writes = (method == "PUT" || method == "DELETE") && !asked.key.empty();
+Result<> check_parameters(KeysRequest& request) {
+  const std::string& method = request.head.method;
+  const bool writes = (method == "PUT" || method == "DELETE") && !request.key.empty();
   if (!writes && method != "GET" && method != "HEAD") return {};  // it gets a 405
-  RETURN_IF_ERROR(read_switch(asked.query, "ephemeral"));
-  RETURN_IF_ERROR(read_switch(asked.query, "watch"));
-  const Names known = parameters_for(asked);
-  for (const auto& [name, value] : asked.query) {
+  RETURN_IF_ERROR(read_switch(request.query, "ephemeral"));
+  RETURN_IF_ERROR(read_switch(request.query, "watch"));
+  const Names known = parameters_for(request);
+  for (const auto& [name, value] : request.query) {
     // Libraries for browsers add "_" to get past caches.
     if (name == "_" || std::ranges::find(known, name) != known.end()) continue;
     std::string text = "this request takes no parameter '" + name + "', only";
@@ -58,7 +59,7 @@ Result<> check_parameters(Asked& asked) {
     return bad_request(writes ? text + "; conditions are the headers If-Match and If-None-Match"
                               : text);
   }
-  return writes ? check_write_headers(asked.head) : Result<>();
+  return writes ? check_write_headers(request.head) : Result<>();
 }
 
 std::optional<std::string> header_of(const http::Head& head, std::string_view name) {

@@ -10,9 +10,9 @@
 
 namespace kahuna::gateway::rest {
 
-// kInvalid gives the text of a 400. Afterwards `asked.query` has a switch, such as `ephemeral`, only
+// kInvalid gives the text of a 400. Afterwards `request.query` has a switch, such as `ephemeral`, only
 // if it is on.
-Result<> check_parameters(Asked& asked);
+Result<> check_parameters(KeysRequest& request);
 
 // All lines of the header, joined by commas. Nothing: the request has no such header.
 std::optional<std::string> header_of(const http::Head& head, std::string_view name);

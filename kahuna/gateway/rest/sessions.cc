@@ -101,7 +101,7 @@ Reply unlock_range(Call& call) {
 
 // --- snapshot holds ---
 
-Reply told(const compat::Hold& hold) {
+Reply encode_reply(const compat::Hold& hold) {
   return {.body = Object()
                       .number("type", hold.type)
                       .text("holdId", hold.id)
@@ -113,15 +113,15 @@ Reply hold(Call& call) {
   const compat::Moment at = call.in.moment("timestamp");
   const int32_t lease_ms = call.in.integer("leaseMs");
   if (call.is_wrong()) return {};
-  return told(call.operations.hold(call.s, holder, at, lease_ms));
+  return encode_reply(call.operations.hold(call.s, holder, at, lease_ms));
 }
 Reply renew(Call& call) {
   const std::string id = call.in.text("holdId");
   const int32_t lease_ms = call.in.integer("leaseMs");
   if (call.is_wrong()) return {};
-  return told(call.operations.renew_hold(call.s, id, lease_ms));
+  return encode_reply(call.operations.renew_hold(call.s, id, lease_ms));
 }
-Reply let_go(Call& call) {
+Reply release_hold(Call& call) {
   const std::string id = call.in.text("holdId");
   if (call.is_wrong()) return {};
   return {.body = Object().number("type", call.operations.release_hold(call.s, id).type).json()};
@@ -137,15 +137,16 @@ Reply floor(Call& call) {
 
 Reply hold_history(Call& call) {
   const Reader& in = call.in;
-  const compat::HistoryWish wish{.what = static_cast<compat::HistoryWish::What>(std::min<uint64_t>(
-                                     in.natural("operation"), std::numeric_limits<uint8_t>::max())),
-                                 .holder = in.text("holderId"),
-                                 .partitions = in.integers("partitions"),
-                                 .at = in.moment("timestamp"),
-                                 .lease_ms = in.integer("leaseMs"),
-                                 .ids = in.texts("holdIds")};
+  const compat::HistoryCommand command{
+      .what = static_cast<compat::HistoryCommand::What>(
+          std::min<uint64_t>(in.natural("operation"), std::numeric_limits<uint8_t>::max())),
+      .holder = in.text("holderId"),
+      .partitions = in.integers("partitions"),
+      .at = in.moment("timestamp"),
+      .lease_ms = in.integer("leaseMs"),
+      .ids = in.texts("holdIds")};
   if (call.is_wrong()) return {};
-  const compat::HistoryReply reply = call.operations.hold_history(call.s, wish);
+  const compat::HistoryReply reply = call.operations.hold_history(call.s, command);
   std::vector<std::string> holds;
   for (const compat::HistoryHold& hold : reply.holds)
     holds.push_back(Object()
@@ -169,7 +170,7 @@ constexpr std::array<Route, 13> kSessionRoutes{
      {"POST", "/v1/kv/try-release-range-lock", unlock_range},
      {"POST", "/v1/kv/snapshot-hold/acquire", hold},
      {"POST", "/v1/kv/snapshot-hold/renew", renew},
-     {"POST", "/v1/kv/snapshot-hold/release", let_go},
+     {"POST", "/v1/kv/snapshot-hold/release", release_hold},
      {"GET", "/v1/kv/snapshot-floor", floor},
      {"POST", "/v1/kv/history-holds", hold_history}}};
 

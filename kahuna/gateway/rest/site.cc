@@ -16,7 +16,7 @@ constexpr size_t kBodyBytesMax = size_t{16} << 20;  // many keys at once
 constexpr std::string_view kBadAddress =
     "the address has a % without two hexadecimal digits (write % as %25), or a parameter twice";
 
-using Sent = std::shared_ptr<http::Answer>;
+using Sent = std::shared_ptr<http::Response>;
 
 // It answers with a stream, and not with what a handler returns.
 constexpr Route kFrames{"POST", kFramesPath, nullptr};
@@ -41,72 +41,72 @@ class Rest final : public http::Site {
     routes_.emplace(kFrames.path, &kFrames);
   }
 
-  std::unique_ptr<http::Exchange> open(http::Head head, Sent answer) override {
-    return http::collect(std::move(head), std::move(answer), kBodyBytesMax,
+  std::unique_ptr<http::Exchange> open(http::Head head, Sent response) override {
+    return http::collect(std::move(head), std::move(response), kBodyBytesMax,
                          [this](const http::Head& its, std::string body, const Sent& back) {
                            take(its, std::move(body), back);
                          });
   }
 
  private:
-  void take(const http::Head& head, std::string body, const Sent& answer) {
+  void take(const http::Head& head, std::string body, const Sent& response) {
     if (head.path == kKeysPath || head.path.starts_with(std::string(kKeysPath) + "/"))
-      return take_keys(head, std::move(body), answer);
+      return take_keys(head, std::move(body), response);
     if (head.path == "/v1/openapi.json") {
-      if (takes_method(*answer, head, "GET")) respond(*answer, 200, openapi());
+      if (takes_method(*response, head, "GET")) respond(*response, 200, openapi());
       return;
     }
     const std::string_view path = head.path;
     const auto found = routes_.find(path.substr(0, path.size() - (path.ends_with('/') ? 1 : 0)));
-    if (found == routes_.end()) return refuse(*answer, 404, "there is no such route");
+    if (found == routes_.end()) return refuse(*response, 404, "there is no such route");
     const Route& route = *found->second;
-    if (!takes_method(*answer, head, route.method)) return;
+    if (!takes_method(*response, head, route.method)) return;
     const std::string_view type = head["content-type"];
     const bool has_body = route.method == "POST";
     if (has_body && !type.empty() && type.find("json") == std::string_view::npos)
-      return refuse(*answer, 415, "the content type must be application/json");
+      return refuse(*response, 415, "the content type must be application/json");
     if (body.empty() && takes_no_body(route.path)) body = "{}";
     if (!has_body) {
       auto fields = body_of(head.query);
-      if (!fields) return refuse(*answer, 400, kBadAddress);
+      if (!fields) return refuse(*response, 400, kBadAddress);
       body = *std::move(fields);
     }
     if (const Result<> taken = head.charge->take(Reader::memory_for(body)); !taken)
-      return refuse(*answer, taken.error());
+      return refuse(*response, taken.error());
     auto reader = Reader::parse(body);
-    if (!reader) return refuse(*answer, 400, reader.error().text);
-    fibers_.spawn("rest", [this, &route, answer, admission = head.admission, charge = head.charge,
+    if (!reader) return refuse(*response, 400, reader.error().text);
+    fibers_.spawn("rest", [this, &route, response, admission = head.admission, charge = head.charge,
                            in = *std::move(reader)](Suspend s) {
       if (admission) admission->caller->prepare(s);
       if (admission && !admission->passes(admission->caller->may_enter())) return;
-      if (!route.handle) return answer_frames(s, service_, in, *answer, admission);
+      if (!route.handle) return serve_frames(s, service_, in, *response, admission);
       s.set_charge(charge);
       const auto operations = operations_->for_caller(admission, compat::Refusal::kEndsTheCall);
       Call call{s, *operations, in};
       const Reply reply = route.handle(call);
-      if (call.is_wrong()) return refuse(*answer, 400, in.wrong());
-      respond(*answer, reply.status, reply.body);
+      if (call.is_wrong()) return refuse(*response, 400, in.wrong());
+      respond(*response, reply.status, reply.body);
     });
   }
-  void take_keys(const http::Head& head, std::string body, const Sent& answer) {
+  void take_keys(const http::Head& head, std::string body, const Sent& response) {
     const std::string_view path = head.path;
     const auto key = http::decoded(path.substr(std::min(path.size(), kKeysPath.size() + 1)),
                                    /*plus_is_blank=*/false);
     auto query = http::read_query(head.query);
-    if (!key || !query) return refuse(*answer, 400, kBadAddress);
-    auto asked =
-        std::make_shared<Asked>(Asked{head, std::move(body), answer, *key, *std::move(query)});
-    if (const Result<> checked = check_parameters(*asked); !checked)
-      return refuse(*answer, 400, checked.error().text);
+    if (!key || !query) return refuse(*response, 400, kBadAddress);
+    auto request = std::make_shared<KeysRequest>(
+        KeysRequest{head, std::move(body), response, *key, *std::move(query)});
+    if (const Result<> checked = check_parameters(*request); !checked)
+      return refuse(*response, 400, checked.error().text);
     const bool watches =
-        asked->query.contains("watch") && (head.method == "GET" || head.method == "HEAD");
-    fibers_.spawn(watches ? "watch by http" : "rest", [this, asked, watches](Suspend s) {
-      s.set_charge(asked->head.charge);
+        request->query.contains("watch") && (head.method == "GET" || head.method == "HEAD");
+    fibers_.spawn(watches ? "watch by http" : "rest", [this, request, watches](Suspend s) {
+      s.set_charge(request->head.charge);
       watches
-          ? answer_watch(s, service_, *asked)
-          : answer_keys(
-                s, *operations_->for_caller(asked->head.admission, compat::Refusal::kEndsTheCall),
-                *asked);
+          ? serve_watch(s, service_, *request)
+          : serve_keys(
+                s, *operations_->for_caller(request->head.admission, compat::Refusal::kEndsTheCall),
+                *request);
     });
   }
   static bool takes_no_body(std::string_view path) {

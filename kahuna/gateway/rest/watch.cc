@@ -41,8 +41,8 @@ struct Place {
       token += "." + hex(partition) + "-" + hex(index);
     return token;
   }
-  static bool take(std::string_view& text, char mark, uint64_t& number) {
-    if (!text.starts_with(mark)) return false;
+  static bool take(std::string_view& text, char separator, uint64_t& number) {
+    if (!text.starts_with(separator)) return false;
     const char* end = text.data() + text.size();
     const auto [stop, error] = std::from_chars(text.data() + 1, end, number, 16);
     if (error != std::errc()) return false;
@@ -60,8 +60,8 @@ struct Place {
   }
 };
 
-node::Response ask(Suspend s, node::Service& service, const std::string& key, bool is_prefix,
-                   const Place& place, Duration wait) {
+node::Response poll_events(Suspend s, node::Service& service, const std::string& key,
+                           bool is_prefix, const Place& place, Duration wait) {
   node::Request request;
   request.command.kind = node::kWatchRequest;
   request.command.key = key;
@@ -92,7 +92,7 @@ std::string text_of(const watch::Event& event, const std::string& token) {
 }
 
 // Moves `place` behind the events. An answer without events sends the id alone, which EventSource keeps too.
-void send_events(http::Answer& answer, const watch::Events& events, Place& place) {
+void send_events(http::Response& response, const watch::Events& events, Place& place) {
   const std::string earlier = MUTANT(first_event_ids_lose_changes) ? place.token() : "";
   place.from = events.from();
   const auto list = all(events.events());
@@ -109,65 +109,67 @@ void send_events(http::Answer& answer, const watch::Events& events, Place& place
     const bool ends = next.partition() != event.partition() || next.index() != event.index();
     place.positions[event.partition()] =
         event.index() - (ends || MUTANT(event_id_passes_its_entry) ? 0 : 1);
-    answer.send(text_of(event, earlier.empty() ? place.token() : earlier));
+    response.send(text_of(event, earlier.empty() ? place.token() : earlier));
   }
   take_positions(/*of_the_cluster=*/false);
-  answer.send(list.empty() ? ": no change\nid: " + place.token() + "\n\n"
-                           : text_of(*list.back(), place.token()));
+  response.send(list.empty() ? ": no change\nid: " + place.token() + "\n\n"
+                             : text_of(*list.back(), place.token()));
 }
 
-void end_watch(http::Answer& answer, bool has_begun, int status, const std::string& text) {
-  if (!has_begun && status == 503) return refuse(answer, status, text, {{"retry-after", "1"}});
-  if (!has_begun) return refuse(answer, status, text);
-  answer.send("event: end\ndata: " + Object().text("error", text).json() + "\n\n");
-  answer.end();
+void end_watch(http::Response& response, bool has_begun, int status, const std::string& text) {
+  if (!has_begun && status == 503) return refuse(response, status, text, {{"retry-after", "1"}});
+  if (!has_begun) return refuse(response, status, text);
+  response.send("event: end\ndata: " + Object().text("error", text).json() + "\n\n");
+  response.end();
 }
 
 }  // namespace
 
-void answer_watch(Suspend s, node::Service& service, const Asked& asked) {
-  http::Answer& answer = *asked.answer;
+void serve_watch(Suspend s, node::Service& service, const KeysRequest& request) {
+  http::Response& response = *request.response;
   Place place;
-  if (const std::string_view last = asked.head["last-event-id"]; !last.empty() && !place.read(last))
-    return refuse(answer, 400, "Last-Event-ID is not the id of an event");
-  const bool is_prefix = asked.key.empty();
-  const auto prefix = asked.query.find("prefix");
-  const std::string key = is_prefix && prefix != asked.query.end() ? prefix->second : asked.key;
+  if (const std::string_view last = request.head["last-event-id"];
+      !last.empty() && !place.read(last))
+    return refuse(response, 400, "Last-Event-ID is not the id of an event");
+  const bool is_prefix = request.key.empty();
+  const auto prefix = request.query.find("prefix");
+  const std::string key = is_prefix && prefix != request.query.end() ? prefix->second : request.key;
   Clock& clock = s.fibers().clock();
   const auto is_allowed = [&] {
-    return !asked.head.admission || asked.head.admission->may_watch(s, key, is_prefix);
+    return !request.head.admission || request.head.admission->may_watch(s, key, is_prefix);
   };
   if (!is_allowed()) return;
   Time gives_up = clock.now() + compat::kWatchOutageMax;
-  for (bool has_begun = false; answer.is_there();) {
+  for (bool has_begun = false; response.is_open();) {
     const bool waits = has_begun || MUTANT(first_event_ids_lose_changes);
-    node::Response response = ask(s, service, key, is_prefix, place, waits ? kIdle : Duration());
+    node::Response result =
+        poll_events(s, service, key, is_prefix, place, waits ? kIdle : Duration());
     if (!is_allowed()) return;
-    if (!response.ok()) {
-      const bool may_pass = may_retry(response.error.code) != Retry::kNever;
+    if (!result.ok()) {
+      const bool may_pass = may_retry(result.error.code) != Retry::kNever;
       gives_up = std::min(gives_up, clock.now() + compat::kWatchOutageMax);
       if (has_begun && MUTANT(events_silent_when_cut_off)) gives_up = Time::max();
-      if (!may_pass || response.error.code == ErrorCode::kClosed || clock.now() >= gives_up)
-        return end_watch(answer, has_begun, may_pass ? 503 : 400, response.error.text);
+      if (!may_pass || result.error.code == ErrorCode::kClosed || clock.now() >= gives_up)
+        return end_watch(response, has_begun, may_pass ? 503 : 400, result.error.text);
       s.sleep_until(clock.now() + kPause);
       continue;
     }
     gives_up = Time::max();
-    const auto events = Body<watch::Events>::read(response.body);
+    const auto events = Body<watch::Events>::read(result.body);
     if (!events || (*events)->compacted())
       return end_watch(
-          answer, has_begun, 410,
+          response, has_begun, 410,
           events && (*events)->other_cluster()
               ? "this id is from another cluster, or from before a restore; read the "
                 "keys again"
               : "not all that has happened since is kept any more; read the keys anew");
     if (!std::exchange(has_begun, true))
-      answer.begin(200, {{"content-type", "text/event-stream"}, {"cache-control", "no-store"}});
-    if (asked.head.method == "HEAD") return answer.end();
-    send_events(answer, **events, place);
-    answer.set_open_ended();
-    std::string().swap(response.body);  // the client may take its time
-    while (answer.is_there() && answer.unsent_bytes() > kUnsentMax)
+      response.begin(200, {{"content-type", "text/event-stream"}, {"cache-control", "no-store"}});
+    if (request.head.method == "HEAD") return response.end();
+    send_events(response, **events, place);
+    response.set_open_ended();
+    std::string().swap(result.body);  // the client may take its time
+    while (response.is_open() && response.unsent_bytes() > kUnsentMax)
       s.sleep_until(clock.now() + kPause);
   }
 }

@@ -25,17 +25,17 @@ class Root final : public Site {
         grpc_(grpc::make_site(host, fibers, compat::make_operations(backend_, "grpc"), service)),
         operators_(operators::make_site(service)) {}
 
-  std::unique_ptr<Exchange> open(Head head, std::shared_ptr<Answer> answer) override {
+  std::unique_ptr<Exchange> open(Head head, std::shared_ptr<Response> response) override {
     if (gate_.may_have_users())
-      answer = head.admission =
-          std::make_shared<Admission>(gate_, head, grpc::is_grpc(head), answer);
-    if (grpc::is_grpc(head)) return grpc_->open(std::move(head), std::move(answer));
-    if (head.path.starts_with("/v1/")) return rest_->open(std::move(head), std::move(answer));
+      response = head.admission =
+          std::make_shared<Admission>(gate_, head, grpc::is_grpc(head), response);
+    if (grpc::is_grpc(head)) return grpc_->open(std::move(head), std::move(response));
+    if (head.path.starts_with("/v1/")) return rest_->open(std::move(head), std::move(response));
     if (operators::is_for_operators(head.path))
-      return operators_->open(std::move(head), std::move(answer));
+      return operators_->open(std::move(head), std::move(response));
     return collect(
-        std::move(head), std::move(answer), kBodyBytesMax,
-        [](const Head&, const std::string&, const std::shared_ptr<Answer>& back) {
+        std::move(head), std::move(response), kBodyBytesMax,
+        [](const Head&, const std::string&, const std::shared_ptr<Response>& back) {
           back->respond(404, {{"content-type", "text/plain"}}, "there is nothing here\n");
         });
   }

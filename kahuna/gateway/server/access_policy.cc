@@ -68,29 +68,29 @@ bool is_cross_origin(const Head& head) {
 }
 
 // Adds the headers that let a page read the answer.
-class CorsAnswer final : public Answer {
+class CorsResponse final : public Response {
  public:
-  CorsAnswer(std::shared_ptr<Answer> answer, Headers cors)
-      : answer_(std::move(answer)), cors_(std::move(cors)) {}
+  CorsResponse(std::shared_ptr<Response> response, Headers cors)
+      : response_(std::move(response)), cors_(std::move(cors)) {}
 
   void begin(int status, Headers headers) override {
     std::string names;
     for (const Header& header : headers) names += (names.empty() ? "" : ", ") + header.name;
     headers.push_back({"access-control-expose-headers", std::move(names)});
     std::ranges::move(cors_, std::back_inserter(headers));
-    answer_->begin(status, std::move(headers));
+    response_->begin(status, std::move(headers));
   }
-  void send(std::string_view bytes) override { answer_->send(bytes); }
-  void end(Headers trailers) override { answer_->end(std::move(trailers)); }
-  void abort() override { answer_->abort(); }
-  size_t unsent_bytes() const override { return answer_->unsent_bytes(); }
-  bool is_there() const override { return answer_->is_there(); }
-  void pause_body() override { answer_->pause_body(); }
-  void resume_body() override { answer_->resume_body(); }
-  void set_open_ended() override { answer_->set_open_ended(); }
+  void send(std::string_view bytes) override { response_->send(bytes); }
+  void end(Headers trailers) override { response_->end(std::move(trailers)); }
+  void abort() override { response_->abort(); }
+  size_t unsent_bytes() const override { return response_->unsent_bytes(); }
+  bool is_open() const override { return response_->is_open(); }
+  void pause_body() override { response_->pause_body(); }
+  void resume_body() override { response_->resume_body(); }
+  void set_open_ended() override { response_->set_open_ended(); }
 
  private:
-  const std::shared_ptr<Answer> answer_;
+  const std::shared_ptr<Response> response_;
   Headers cors_;
 };
 
@@ -106,26 +106,26 @@ class PolicySite final : public Site {
       std::ranges::transform(*list, std::back_inserter(known_hosts_), host_name_in);
   }
 
-  std::unique_ptr<Exchange> open(Head head, std::shared_ptr<Answer> answer) override {
+  std::unique_ptr<Exchange> open(Head head, std::shared_ptr<Response> response) override {
     if (checks_host_ && !has_known_host(head))
-      return refuse(head, *answer, "foreign-host",
+      return refuse(head, *response, "foreign-host",
                     "this port does not answer for the host " + access::shown(head["host"]) +
                         "; add that name to --host-whitelist");
     if (is_cross_origin(head)) {
       Headers cors = allow_origin(head);
       if (cors.empty())
-        return refuse(head, *answer, "foreign-origin",
+        return refuse(head, *response, "foreign-origin",
                       "a page of another origin sent this request; to allow it, add " +
                           (head["origin"].empty() ? "its origin" : access::shown(head["origin"])) +
                           " to --cors");
-      if (head.method == "OPTIONS") return answer_preflight(head, *answer, std::move(cors));
-      answer = std::make_shared<CorsAnswer>(std::move(answer), std::move(cors));
+      if (head.method == "OPTIONS") return serve_preflight(head, *response, std::move(cors));
+      response = std::make_shared<CorsResponse>(std::move(response), std::move(cors));
     }
     if (policy_.needs_certificate && !tls::has_peer_certificate(*head.stream) &&
         !is_health_probe(head))
-      return refuse(head, *answer, "bad-tls",
+      return refuse(head, *response, "bad-tls",
                     "this node has --client-cert-auth: present a client certificate");
-    return site_->open(std::move(head), std::move(answer));
+    return site_->open(std::move(head), std::move(response));
   }
 
  private:
@@ -154,30 +154,30 @@ class PolicySite final : public Site {
     return {{"access-control-allow-origin", "*"}};
   }
 
-  static std::unique_ptr<Exchange> answer_preflight(const Head& head, Answer& answer,
-                                                    Headers cors) {
+  static std::unique_ptr<Exchange> serve_preflight(const Head& head, Response& response,
+                                                   Headers cors) {
     cors.push_back({"access-control-allow-methods", "GET, HEAD, POST, PUT, DELETE"});
     cors.push_back(
         {"access-control-allow-headers", std::string(head["access-control-request-headers"])});
     cors.push_back({"access-control-max-age", "600"});
-    answer.respond(200, std::move(cors), "");
+    response.respond(200, std::move(cors), "");
     return std::make_unique<DiscardedBody>();
   }
 
-  std::unique_ptr<Exchange> refuse(const Head& head, Answer& answer, std::string_view action,
+  std::unique_ptr<Exchange> refuse(const Head& head, Response& response, std::string_view action,
                                    const std::string& text) {
     gate_.audit.write_refusal({.action = action,
                                .door = policy_.port_name,
                                .from = head.stream->peer().host,
                                .text = text});
     if (is_grpc_call(head)) {
-      grpc::refuse(answer, grpc::Code::kPermissionDenied, text);
+      grpc::refuse(response, grpc::Code::kPermissionDenied, text);
     } else if (gate_.has_users() && head.method != "GET" &&
                head["sec-fetch-site"].ends_with("-site")) {
       // As Admission answers it: a browser's credentials do not count here. Bearer opens no prompt.
-      http::refuse(answer, 401, text, {{"www-authenticate", R"(Bearer realm="Kahuna")"}});
+      http::refuse(response, 401, text, {{"www-authenticate", R"(Bearer realm="Kahuna")"}});
     } else {
-      http::refuse(answer, 403, text);
+      http::refuse(response, 403, text);
     }
     return std::make_unique<DiscardedBody>();
   }

@@ -35,35 +35,35 @@ access::Credentials credentials_in(std::string_view header, const access::Users&
 // A browser adds the password or certificate of the dashboard's user to requests that pages of other sites make.
 // It never adds a token.
 std::shared_ptr<node::Caller> caller_of(node::Gate& gate, const Head& head, bool is_grpc) {
-  const std::string_view site = head["sec-fetch-site"], door = is_grpc ? "grpc" : "http";
+  const std::string_view site = head["sec-fetch-site"], frontend = is_grpc ? "grpc" : "http";
   const access::Credentials credentials =
       credentials_in(head["authorization"], gate.directory.users());
   if (head.method != "GET" && (site == "cross-site" || site == "same-site"))
     return std::make_shared<node::Caller>(
-        gate, door, head.stream->peer(), Certified(),
+        gate, frontend, head.stream->peer(), Certified(),
         credentials.user.empty() ? credentials : access::Credentials());
-  return std::make_shared<node::Caller>(gate, door, head.stream->peer(), head.stream->certified(),
-                                        credentials);
+  return std::make_shared<node::Caller>(gate, frontend, head.stream->peer(),
+                                        head.stream->certified(), credentials);
 }
 
 }  // namespace
 
 Admission::Admission(node::Gate& gate, const Head& head, bool is_grpc,
-                     std::shared_ptr<Answer> answer)
-    : caller(caller_of(gate, head, is_grpc)), answer_(std::move(answer)), is_grpc_(is_grpc) {
+                     std::shared_ptr<Response> response)
+    : caller(caller_of(gate, head, is_grpc)), response_(std::move(response)), is_grpc_(is_grpc) {
   if (!head.charge || !head.charge->account() || head.charge->account()->is_signed_in()) return;
   const CountedPtr<MemoryAccount>& account = head.charge->account();
   // A large body fits only after the sign-in, so it waits for the check of a password.
   const bool waits = head.method != "GET" && head.method != "HEAD" && !caller->is_ready();
-  if (waits) answer_->pause_body();
-  caller->sign_in(account, [waits, answer = answer_] {
-    if (waits) answer->resume_body();
+  if (waits) response_->pause_body();
+  caller->sign_in(account, [waits, response = response_] {
+    if (waits) response->resume_body();
   });
 }
 
-bool Admission::passes(const Result<>& judgement) {
-  if (!judgement) is_grpc_ ? refuse_call(judgement.error()) : refuse_request(judgement.error());
-  return judgement.has_value();
+bool Admission::passes(const Result<>& permission) {
+  if (!permission) is_grpc_ ? refuse_call(permission.error()) : refuse_request(permission.error());
+  return permission.has_value();
 }
 
 bool Admission::may_watch(Suspend s, std::string_view key, bool is_prefix) {
@@ -89,15 +89,15 @@ void Admission::refuse_request(const Error& error) {
 }
 
 void Admission::begin(int status, Headers headers) {
-  if (!std::exchange(has_begun_, true)) answer_->begin(status, std::move(headers));
+  if (!std::exchange(has_begun_, true)) response_->begin(status, std::move(headers));
 }
 
 void Admission::send(std::string_view bytes) {
-  if (!has_ended_) answer_->send(bytes);
+  if (!has_ended_) response_->send(bytes);
 }
 
 void Admission::end(Headers trailers) {
-  if (!std::exchange(has_ended_, true)) answer_->end(std::move(trailers));
+  if (!std::exchange(has_ended_, true)) response_->end(std::move(trailers));
 }
 
 }  // namespace kahuna::gateway::http

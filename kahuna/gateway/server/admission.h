@@ -1,7 +1,7 @@
 // The caller of one request over HTTP, on a node that has users, and the way back to it.
 //
 //   A1 a refusal answers the request: with 401, 403 or 503, or with the status of gRPC that means the same;
-//   A2 after a refusal the site's own answer is dropped, and is_there() is false.
+//   A2 after a refusal the site's own answer is dropped, and is_open() is false.
 #pragma once
 
 #include "kahuna/node/auth/caller.h"
@@ -9,26 +9,26 @@
 
 namespace kahuna::gateway::http {
 
-class Admission final : public Answer {
+class Admission final : public Response {
  public:
   // Reads the header Authorization: Basic (RFC 7617) or Bearer (RFC 6750).
-  Admission(node::Gate& gate, const Head& head, bool is_grpc, std::shared_ptr<Answer> answer);
+  Admission(node::Gate& gate, const Head& head, bool is_grpc, std::shared_ptr<Response> response);
 
   // False: the judgement is a refusal, which is sent.
-  bool passes(const Result<>& judgement);
+  bool passes(const Result<>& permission);
   bool may_watch(Suspend s, std::string_view key, bool is_prefix);
 
   void begin(int status, Headers headers) override;
   void send(std::string_view bytes) override;
   void end(Headers trailers) override;
   void abort() override {
-    if (!std::exchange(has_ended_, true)) answer_->abort();
+    if (!std::exchange(has_ended_, true)) response_->abort();
   }
-  size_t unsent_bytes() const override { return answer_->unsent_bytes(); }
-  bool is_there() const override { return !has_ended_ && answer_->is_there(); }
-  void pause_body() override { answer_->pause_body(); }
-  void resume_body() override { answer_->resume_body(); }
-  void set_open_ended() override { answer_->set_open_ended(); }
+  size_t unsent_bytes() const override { return response_->unsent_bytes(); }
+  bool is_open() const override { return !has_ended_ && response_->is_open(); }
+  void pause_body() override { response_->pause_body(); }
+  void resume_body() override { response_->resume_body(); }
+  void set_open_ended() override { response_->set_open_ended(); }
 
   const std::shared_ptr<node::Caller> caller;
 
@@ -36,7 +36,7 @@ class Admission final : public Answer {
   void refuse_call(const Error& error);
   void refuse_request(const Error& error);
 
-  const std::shared_ptr<Answer> answer_;
+  const std::shared_ptr<Response> response_;
   const bool is_grpc_;
   bool has_begun_ = false, has_ended_ = false;
 };

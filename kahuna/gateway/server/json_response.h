@@ -5,11 +5,11 @@
 
 namespace kahuna::gateway::http {
 
-void respond(Answer& answer, int status, std::string_view body, Headers headers = {});
-void refuse(Answer& answer, int status, std::string_view text, Headers headers = {});
+void respond(Response& response, int status, std::string_view body, Headers headers = {});
+void refuse(Response& response, int status, std::string_view text, Headers headers = {});
 // For a request that has not run: 401, 403, 413 or 503.
-void refuse(Answer& answer, const Error& error);
+void refuse(Response& response, const Error& error);
 // False: the request has another method than the route's, and was refused. HEAD counts as GET.
-bool takes_method(Answer& answer, const Head& head, std::string_view method);
+bool takes_method(Response& response, const Head& head, std::string_view method);
 
 }  // namespace kahuna::gateway::http

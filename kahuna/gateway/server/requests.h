@@ -6,6 +6,7 @@
 #include <string_view>
 #include <vector>
 
+#include "kahuna/node/api/operation_ids.h"
 #include "kahuna/node/routing/router.h"
 #include "runtime/fiber.h"
 
@@ -13,15 +14,15 @@ namespace kahuna::gateway {
 
 class Requests {
  public:
-  // `name`: of the door; its operations have ids of their own. Changes of leaders are waited out for `patience`.
+  // `name`: of the door; its operations have ids of their own. Changes of leaders are waited out for `timeout`.
   Requests(Host& its_host, Fibers& its_fibers, node::Service& its_service, std::string_view name,
-           Duration patience)
+           Duration timeout)
       : host(its_host),
         fibers(its_fibers),
         service(its_service),
         router(host, service),
-        patience_(patience),
-        client_(host.random(name).next() | 1) {}
+        timeout_(timeout),
+        ids_(host, name) {}
 
   // A write that has no id gets that of a new operation, so that it is executed once. Responses are
   // added to the fiber's charge.
@@ -30,8 +31,8 @@ class Requests {
   std::vector<node::Response> ask_all(Suspend s, std::vector<node::Request> requests,
                                       bool drops_values = false);
 
-  OperationId next_operation() { return {client_, ++sequence_, service.watermark()}; }
-  Time deadline() const { return host.clock->now() + patience_; }
+  OperationId next_operation() { return ids_.next(service.watermark()); }
+  Time deadline() const { return host.clock->now() + timeout_; }
   int64_t wall_ms() const { return host.clock->wall().nanos() / 1'000'000; }
 
   Host& host;
@@ -42,9 +43,8 @@ class Requests {
  private:
   void identify(node::Request& request);
 
-  const Duration patience_;
-  const uint64_t client_;
-  uint64_t sequence_ = 0;
+  const Duration timeout_;
+  node::OperationIds ids_;
 };
 
 }  // namespace kahuna::gateway

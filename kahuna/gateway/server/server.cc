@@ -20,21 +20,23 @@ constexpr Duration kIdleMin = Duration::seconds(5);
 // No method of HTTP/1.1 begins so.
 constexpr std::string_view kHttp2 = "PRI ";
 
-void refuse_for_memory(Answer& answer, bool is_grpc, const Error& error) {
-  if (!is_grpc) return refuse(answer, error);
+void refuse_for_memory(Response& response, bool is_grpc, const Error& error) {
+  if (!is_grpc) return refuse(response, error);
   const grpc::Code code = error.code == ErrorCode::kOverloaded ? grpc::Code::kUnavailable
                           : error.code == ErrorCode::kTooLarge ? grpc::Code::kResourceExhausted
                                                                : grpc::Code::kUnauthenticated;
-  grpc::refuse(answer, code, error.text);
+  grpc::refuse(response, code, error.text);
 }
 
-Speak speak_http(Clock& clock, std::unique_ptr<Site> site) {
+ProtocolFactory http_factory(Clock& clock, std::unique_ptr<Site> site) {
   return [&clock, site = std::shared_ptr<Site>(std::move(site))](const Limits& its) {
-    return [site, house = House{*site, its, clock, refuse_for_memory}](
-               Wire& wire, std::string_view first, bool is_refused) -> std::unique_ptr<Carrier> {
+    return [site, context = ServerContext{*site, its, clock, refuse_for_memory}](
+               Transport& transport, std::string_view first,
+               bool is_refused) -> std::unique_ptr<Protocol> {
       if (first.size() < kHttp2.size() && kHttp2.starts_with(first)) return nullptr;
-      if (first.starts_with(kHttp2)) return std::make_unique<H2Carrier>(wire, house, is_refused);
-      return std::make_unique<H1Carrier>(wire, house, is_refused);
+      if (first.starts_with(kHttp2))
+        return std::make_unique<H2Protocol>(transport, context, is_refused);
+      return std::make_unique<H1Protocol>(transport, context, is_refused);
     };
   };
 }
@@ -43,8 +45,8 @@ class Server final : public Ports {
  public:
   Server(Host& host, Limits limits) : host_(host), limits_(std::move(limits)) {}
 
-  Result<> listen(const Address& address, const Speak& speak) {
-    auto port = std::make_shared<const Port>(Port{limits_, speak(limits_)});
+  Result<> listen(const Address& address, const ProtocolFactory& factory) {
+    auto port = std::make_shared<const Port>(Port{limits_, factory(limits_)});
     ASSIGN_OR_RETURN(auto listener,
                      host_.network->listen(address, [this, port](std::unique_ptr<Stream> stream) {
                        accept(port, std::move(stream));
@@ -59,7 +61,7 @@ class Server final : public Ports {
   Result<> open(const Address& address, std::unique_ptr<Site> site) override {
     if (ports_.size() > limits_.connections_max / 2)
       return fail(ErrorCode::kOverloaded, "too many ports are open; raise the limit of open files");
-    return listen(address, speak_http(*host_.clock, std::move(site)));
+    return listen(address, http_factory(*host_.clock, std::move(site)));
   }
 
   void shut(uint16_t port) override {
@@ -72,7 +74,7 @@ class Server final : public Ports {
     for (auto& [number, opened] : ports_) opened.listener.reset();
     closed_ = std::move(done);
     for (auto& [id, client] : connections_) client.connection->close();
-    tell_closed();
+    notify_closed();
   }
 
  private:
@@ -88,23 +90,24 @@ class Server final : public Ports {
   void accept(const std::shared_ptr<const Port>& port, std::unique_ptr<Stream> stream) {
     // Each further port takes the descriptor of a connection.
     const size_t most = limits_.connections_max - (ports_.size() - 1);
-    const bool is_refused = connections_.size() >= most && !make_room();
+    const bool is_refused = connections_.size() >= most && !evict_idle();
     if (connections_.size() >= most + limits_.refused_max) return;  // closes it
     const uint64_t id = next_++;
     connections_[id] = {port, std::make_unique<Connection>(host_, std::move(stream), *port,
                                                            is_refused, [this, id] { drop(id); })};
   }
 
-  bool make_room() {
+  bool evict_idle() {
     const Time now = host_.clock->now();
     if (now < room_at_) return false;
     auto oldest = connections_.end();
     for (auto it = connections_.begin(); it != connections_.end(); ++it) {
-      const bool is_older = oldest == connections_.end() ||
-                            it->second.connection->heard() < oldest->second.connection->heard();
+      const bool is_older =
+          oldest == connections_.end() ||
+          it->second.connection->last_input() < oldest->second.connection->last_input();
       if (it->second.connection->is_idle() && is_older) oldest = it;
     }
-    const Time since = oldest == connections_.end() ? now : oldest->second.connection->heard();
+    const Time since = oldest == connections_.end() ? now : oldest->second.connection->last_input();
     if (since + kIdleMin > now) {
       room_at_ = since + kIdleMin;
       return false;
@@ -118,11 +121,11 @@ class Server final : public Ports {
   void drop(uint64_t id) {
     host_.scheduler->post(lifetime_.guard([this, id] {
       connections_.erase(id);
-      tell_closed();
+      notify_closed();
     }));
   }
 
-  void tell_closed() {
+  void notify_closed() {
     if (!closed_ || !connections_.empty()) return;
     host_.scheduler->post(std::exchange(closed_, {}));
   }
@@ -140,16 +143,16 @@ class Server final : public Ports {
 
 }  // namespace
 
-Result<std::unique_ptr<node::Front>> serve(Host& host, const Address& listen, const Speak& speak,
-                                           Limits limits) {
+Result<std::unique_ptr<node::Front>> serve(Host& host, const Address& listen,
+                                           const ProtocolFactory& factory, Limits limits) {
   auto server = std::make_unique<Server>(host, limits);
-  RETURN_IF_ERROR(server->listen(listen, speak));
+  RETURN_IF_ERROR(server->listen(listen, factory));
   return server;
 }
 
 Result<std::unique_ptr<node::Front>> serve_http(Host& host, const Address& listen,
                                                 std::unique_ptr<Site> site, Limits limits) {
-  return serve(host, listen, speak_http(*host.clock, std::move(site)), std::move(limits));
+  return serve(host, listen, http_factory(*host.clock, std::move(site)), std::move(limits));
 }
 
 std::unique_ptr<Ports> make_ports(Host& host, Limits limits) {

@@ -39,10 +39,10 @@ class Ports : public node::Front {
 };
 std::unique_ptr<Ports> make_ports(Host& host, Limits limits);
 
-// A port for another protocol, whose connections begin, wait and end as those of HTTP do (P3). `speak` is called
+// A port for another protocol, whose connections begin, wait and end as those of HTTP do (P3). `factory` is called
 // once; what it is given outlives all connections.
-using Speak = std::function<MakeCarrier(const Limits& limits)>;
-Result<std::unique_ptr<node::Front>> serve(Host& host, const Address& listen, const Speak& speak,
-                                           Limits limits);
+using ProtocolFactory = std::function<MakeProtocol(const Limits& limits)>;
+Result<std::unique_ptr<node::Front>> serve(Host& host, const Address& listen,
+                                           const ProtocolFactory& factory, Limits limits);
 
 }  // namespace kahuna::gateway::http

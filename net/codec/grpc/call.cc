@@ -9,17 +9,17 @@ namespace {
 
 class Call final : public http::Exchange {
  public:
-  Call(Clock& clock, std::shared_ptr<Line> line, std::shared_ptr<Handler> handler)
-      : line_(std::move(line)), handler_(std::move(handler)), timer_(clock) {}
+  Call(Clock& clock, std::shared_ptr<Responder> responder, std::shared_ptr<Handler> handler)
+      : responder_(std::move(responder)), handler_(std::move(handler)), timer_(clock) {}
 
   void on_body(ByteView bytes) override {
-    if (!line_->is_open()) return;
+    if (!responder_->is_open()) return;
     reader_.add(bytes);
-    go_on();
+    advance();
   }
   void on_end() override {
     has_ended_ = true;
-    go_on();
+    advance();
   }
   void on_closing() override { handler_->on_closing(); }
   std::optional<size_t> kept_bytes() const override {
@@ -31,31 +31,31 @@ class Call final : public http::Exchange {
   // The handler and its client say nothing when they have room again, so they are asked.
   static constexpr Duration kFullInterval = Duration::millis(5);
 
-  void go_on() {
+  void advance() {
     if (timer_.is_pending()) return;
-    while (line_->is_open()) {
+    while (responder_->is_open()) {
       if (handler_->is_full()) return wait();
       auto message = reader_.next();
-      if (!message) return line_->finish(Code::kUnimplemented, message.error().text);
+      if (!message) return responder_->finish(Code::kUnimplemented, message.error().text);
       if (!*message) break;
       handler_->on_message(std::move(**message));
     }
-    if (!has_ended_ || !line_->is_open()) return;
+    if (!has_ended_ || !responder_->is_open()) return;
     // A message that is cut off may have lost anything.
     if (reader_.kept_bytes() > 0)
-      return line_->finish(Code::kCancelled, "the last message is not whole");
+      return responder_->finish(Code::kCancelled, "the last message is not whole");
     handler_->on_half_close();
   }
   void wait() {
-    line_->answer().pause_body();
+    responder_->response().pause_body();
     timer_.start_after(kFullInterval, [this] {
       handler_->resume();
-      if (!handler_->is_full()) line_->answer().resume_body();
-      go_on();
+      if (!handler_->is_full()) responder_->response().resume_body();
+      advance();
     });
   }
 
-  const std::shared_ptr<Line> line_;
+  const std::shared_ptr<Responder> responder_;
   const std::shared_ptr<Handler> handler_;
   FrameReader reader_;
   Timer timer_;  // pending: messages wait for the handler
@@ -64,9 +64,9 @@ class Call final : public http::Exchange {
 
 }  // namespace
 
-std::unique_ptr<http::Exchange> make_call(Clock& clock, std::shared_ptr<Line> line,
+std::unique_ptr<http::Exchange> make_call(Clock& clock, std::shared_ptr<Responder> responder,
                                           std::shared_ptr<Handler> handler) {
-  return std::make_unique<Call>(clock, std::move(line), std::move(handler));
+  return std::make_unique<Call>(clock, std::move(responder), std::move(handler));
 }
 
 }  // namespace kahuna::gateway::grpc

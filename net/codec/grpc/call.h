@@ -25,7 +25,7 @@ class Handler {
   virtual void on_closing() {}
 };
 
-std::unique_ptr<http::Exchange> make_call(Clock& clock, std::shared_ptr<Line> line,
+std::unique_ptr<http::Exchange> make_call(Clock& clock, std::shared_ptr<Responder> responder,
                                           std::shared_ptr<Handler> handler);
 
 }  // namespace kahuna::gateway::grpc

@@ -14,39 +14,39 @@ bool is_grpc(const http::Head& head) {
   return rest.empty() || rest.starts_with('+') || rest.starts_with(';');
 }
 
-void refuse(http::Answer& answer, Code code, std::string_view text) {
-  answer.begin(200, {{"content-type", "application/grpc"}});
-  answer.end({{"grpc-status", std::to_string(static_cast<int>(code))},
-              {"grpc-message", percent_encoded(text)}});
+void refuse(http::Response& response, Code code, std::string_view text) {
+  response.begin(200, {{"content-type", "application/grpc"}});
+  response.end({{"grpc-status", std::to_string(static_cast<int>(code))},
+                {"grpc-message", percent_encoded(text)}});
 }
 
-void Line::open(http::Headers more) {
+void Responder::open(http::Headers more) {
   if (std::exchange(is_begun_, true) || is_finished_) return;
   http::Headers headers{{"content-type", "application/grpc"}, {"grpc-accept-encoding", "identity"}};
   for (http::Header& header : more) headers.push_back(std::move(header));
-  answer_->begin(200, std::move(headers));
+  response_->begin(200, std::move(headers));
 }
 
-void Line::send(std::string_view message) {
+void Responder::send(std::string_view message) {
   if (!is_open()) return;
   open();
-  answer_->send(frame_head(message.size()).append(message));
+  response_->send(frame_head(message.size()).append(message));
 }
 
-void Line::finish(Code code, std::string_view text, http::Headers more) {
+void Responder::finish(Code code, std::string_view text, http::Headers more) {
   if (is_finished_) return;
   open(std::move(more));
   is_finished_ = true;
   timer_.cancel();
   http::Headers trailers{{"grpc-status", std::to_string(static_cast<int>(code))}};
   if (!text.empty()) trailers.push_back({"grpc-message", percent_encoded(text)});
-  answer_->end(std::move(trailers));
+  response_->end(std::move(trailers));
 }
 
-void Line::finish_at(Time deadline) {
+void Responder::finish_at(Time deadline) {
   timer_.start_at(deadline, [weak = weak_from_this()] {
-    if (const auto line = weak.lock())
-      line->finish(Code::kDeadlineExceeded, "no answer came before the deadline");
+    if (const auto responder = weak.lock())
+      responder->finish(Code::kDeadlineExceeded, "no answer came before the deadline");
   });
 }
 

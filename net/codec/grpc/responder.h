@@ -36,18 +36,18 @@ enum class Code : uint8_t {
 // Whether the content type is that of gRPC, whatever the path.
 bool is_grpc(const http::Head& head);
 
-// Answers a call that has no Line with a status alone.
-void refuse(http::Answer& answer, Code code, std::string_view text);
+// Answers a call that has no Responder with a status alone.
+void refuse(http::Response& response, Code code, std::string_view text);
 
-class Line : public std::enable_shared_from_this<Line> {
+class Responder : public std::enable_shared_from_this<Responder> {
  public:
   // Clients take messages of up to 4 MiB.
   static constexpr size_t kReplyBytesMax = (size_t{4} << 20) - 1024;
 
   // `clock` outlives it.
-  Line(Clock& clock, std::shared_ptr<http::Answer> answer,
-       std::shared_ptr<MemoryCharge> its_charge = std::make_shared<MemoryCharge>())
-      : charge(std::move(its_charge)), answer_(std::move(answer)), timer_(clock) {}
+  Responder(Clock& clock, std::shared_ptr<http::Response> response,
+            std::shared_ptr<MemoryCharge> its_charge = std::make_shared<MemoryCharge>())
+      : charge(std::move(its_charge)), response_(std::move(response)), timer_(clock) {}
 
   // Sends the headers; otherwise the first message does.
   void open(http::Headers more = {});
@@ -56,14 +56,14 @@ class Line : public std::enable_shared_from_this<Line> {
   // Finishes with kDeadlineExceeded then.
   void finish_at(Time deadline);
 
-  bool is_open() const { return !is_finished_ && answer_->is_there(); }
-  size_t unsent_bytes() const { return answer_->unsent_bytes(); }
-  http::Answer& answer() { return *answer_; }
+  bool is_open() const { return !is_finished_ && response_->is_open(); }
+  size_t unsent_bytes() const { return response_->unsent_bytes(); }
+  http::Response& response() { return *response_; }
 
   const std::shared_ptr<MemoryCharge> charge;  // http::Head::charge
 
  private:
-  const std::shared_ptr<http::Answer> answer_;
+  const std::shared_ptr<http::Response> response_;
   Timer timer_;
   bool is_begun_ = false, is_finished_ = false;
 };

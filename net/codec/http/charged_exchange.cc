@@ -26,14 +26,14 @@ size_t memory_of(const Head& head) {
 
 class ChargedExchange final : public Exchange {
  public:
-  ChargedExchange(const House& house, Head head, std::shared_ptr<Answer> answer)
-      : house_(house),
-        answer_(std::move(answer)),
+  ChargedExchange(const ServerContext& context, Head head, std::shared_ptr<Response> response)
+      : context_(context),
+        response_(std::move(response)),
         running_(head.charge),
         input_(running_->account()),
         head_bytes_(memory_of(head)),
         is_grpc_(head["content-type"].starts_with("application/grpc")) {
-    if (grow(head_bytes_)) site_exchange_ = house.site.open(std::move(head), answer_);
+    if (grow(head_bytes_)) site_exchange_ = context.site.open(std::move(head), response_);
   }
 
   void on_body(ByteView bytes) override {
@@ -42,7 +42,7 @@ class ChargedExchange final : public Exchange {
     recount();
   }
   void on_end() override {
-    runs_by_ = house_.clock.now() + house_.limits.memory_timeout;
+    runs_by_ = context_.clock.now() + context_.limits.memory_timeout;
     if (site_exchange_) run();
   }
   void on_taken() override {
@@ -68,7 +68,7 @@ class ChargedExchange final : public Exchange {
   void recount() { input_.set(head_bytes_ + kBufferCopies * kept_bytes().value_or(0)); }
 
   void run() {
-    const size_t more = house_.limits.running_bytes + kRequestCopies * kept_bytes().value_or(0);
+    const size_t more = context_.limits.running_bytes + kRequestCopies * kept_bytes().value_or(0);
     const Result<> taken = input_.admit(more);
     if (taken) {
       running_->add(more);
@@ -79,7 +79,7 @@ class ChargedExchange final : public Exchange {
       }
       return site_exchange_->on_end();
     }
-    if (taken.error().code != ErrorCode::kOverloaded || house_.clock.now() >= runs_by_)
+    if (taken.error().code != ErrorCode::kOverloaded || context_.clock.now() >= runs_by_)
       return refuse(taken.error());
     SOMETIMES(http_request_waits_for_memory);
     timer_.start_after(kRoomInterval, [this] { run(); });
@@ -87,27 +87,27 @@ class ChargedExchange final : public Exchange {
 
   void refuse(const Error& error) {
     SOMETIMES(http_request_refused_for_memory);
-    house_.refuse(*answer_, is_grpc_, error);
+    context_.refuse(*response_, is_grpc_, error);
     site_exchange_.reset();
     input_.set(0);
   }
 
-  const House house_;
-  const std::shared_ptr<Answer> answer_;
+  const ServerContext context_;
+  const std::shared_ptr<Response> response_;
   const std::shared_ptr<MemoryCharge> running_;  // Head::charge
   MemoryCharge input_;
   const size_t head_bytes_;
   const bool is_grpc_;
   std::unique_ptr<Exchange> site_exchange_;  // null: the request was refused
   Time runs_by_;                             // 0: the request is not whole yet
-  Timer timer_{house_.clock};
+  Timer timer_{context_.clock};
 };
 
 }  // namespace
 
-std::unique_ptr<Exchange> open_charged(const House& house, Head head,
-                                       std::shared_ptr<Answer> answer) {
-  return std::make_unique<ChargedExchange>(house, std::move(head), std::move(answer));
+std::unique_ptr<Exchange> open_charged(const ServerContext& context, Head head,
+                                       std::shared_ptr<Response> response) {
+  return std::make_unique<ChargedExchange>(context, std::move(head), std::move(response));
 }
 
 }  // namespace kahuna::gateway::http

@@ -13,7 +13,7 @@
 namespace kahuna::gateway::http {
 
 // Site::open() with these rules. `head.charge` is set.
-std::unique_ptr<Exchange> open_charged(const House& house, Head head,
-                                       std::shared_ptr<Answer> answer);
+std::unique_ptr<Exchange> open_charged(const ServerContext& context, Head head,
+                                       std::shared_ptr<Response> response);
 
 }  // namespace kahuna::gateway::http

@@ -29,34 +29,34 @@ Connection::Connection(Host& host, std::unique_ptr<Stream> stream, const Port& p
       is_refused_(is_refused),
       gone_(std::move(gone)),
       output_(port.limits.open_account ? port.limits.open_account() : nullptr),
-      heard_(now()),
-      began_(heard_),
-      moved_(heard_) {
+      last_input_(now()),
+      began_(last_input_),
+      moved_(last_input_) {
   stream_->set_handler(this);
   stream_->allow_half_close([this] { on_input_end(); });
-  carrier_ = port_.make_carrier(*this, first_, is_refused_);
+  protocol_ = port_.make_protocol(*this, first_, is_refused_);
   arm();
 }
 
 Connection::~Connection() {
   gone_.reset();
-  carrier_.reset();
+  protocol_.reset();
 }
 
 void Connection::on_data(ByteView bytes) {
-  heard_ = now();
+  last_input_ = now();
   recent_bytes_ = 0;
   if (finishing_) return;
-  if (carrier_) {
-    carrier_->take(bytes);
+  if (protocol_) {
+    protocol_->take(bytes);
   } else {
-    if (first_.empty()) began_ = heard_;
+    if (first_.empty()) began_ = last_input_;
     first_ += as_text(bytes);
-    carrier_ = port_.make_carrier(*this, first_, is_refused_);
-    const std::string first = carrier_ ? std::exchange(first_, {}) : std::string();
-    if (carrier_) carrier_->take(as_bytes(first));
+    protocol_ = port_.make_protocol(*this, first_, is_refused_);
+    const std::string first = protocol_ ? std::exchange(first_, {}) : std::string();
+    if (protocol_) protocol_->take(as_bytes(first));
   }
-  if (!carrier_) return arm();
+  if (!protocol_) return arm();
   request_flush();
 }
 
@@ -66,8 +66,8 @@ void Connection::on_closed(Error) {
 
 void Connection::on_input_end() {
   input_ended_ = true;
-  if (!carrier_ || MUTANT(half_close_drops_requests)) return abort();
-  if (!finishing_) carrier_->on_input_end();
+  if (!protocol_ || MUTANT(half_close_drops_requests)) return abort();
+  if (!finishing_) protocol_->on_input_end();
   request_flush();
 }
 
@@ -104,7 +104,7 @@ void Connection::recount_output() {
 void Connection::end_turn() {
   if (buffered_ > 0) recount_output();
   for (bool is_full = false; gone_ && !is_full;) {
-    if (carrier_ && !finishing_) carrier_->flush();
+    if (protocol_ && !finishing_) protocol_->flush();
     if (unsent_.empty()) break;
     while (!unsent_.empty() && !is_full) {
       const size_t taken = stream_->write(as_bytes(unsent_.front()));
@@ -117,8 +117,8 @@ void Connection::end_turn() {
   }
   if (!gone_) return;
   if (finishing_ && unsent_.empty()) leave();
-  set_reading(finishing_ || !carrier_ ||
-              (carrier_->wants_input() && unsent_.size() < carrier_->unsent_bytes_max()));
+  set_reading(finishing_ || !protocol_ ||
+              (protocol_->wants_input() && unsent_.size() < protocol_->unsent_bytes_max()));
   arm();
 }
 
@@ -139,8 +139,8 @@ void Connection::abort() {
 }
 
 void Connection::close() {
-  if (!carrier_) return abort();
-  if (!finishing_) carrier_->close();
+  if (!protocol_) return abort();
+  if (!finishing_) protocol_->close();
   request_flush();
 }
 
@@ -155,10 +155,10 @@ Time Connection::deadline() const {
   if (holds_output())
     at = std::min(at, moved_ + unread_timeout(limits));
   else if (lingers_)
-    return moved_ + (input_ended_ ? limits.unread_patience : kLinger);
+    return moved_ + (input_ended_ ? limits.unread_timeout : kLinger);
   if (finishing_) return at;
-  if (carrier_) return std::min(at, carrier_->deadline());
-  return began_ + (first_.empty() ? limits.idle_max : limits.head_patience);
+  if (protocol_) return std::min(at, protocol_->deadline());
+  return began_ + (first_.empty() ? limits.idle_max : limits.head_timeout);
 }
 
 // A deadline that moves away leaves the timer where it is.
@@ -172,8 +172,8 @@ void Connection::on_time() {
   if (buffered_ > 0) recount_output();
   if (deadline() > now()) return arm();
   const bool is_stuck = holds_output() && moved_ + unread_timeout(port_.limits) <= now();
-  if (lingers_ || is_stuck || !carrier_) return abort();
-  carrier_->on_time();
+  if (lingers_ || is_stuck || !protocol_) return abort();
+  protocol_->on_time();
   request_flush();
 }
 

@@ -14,11 +14,11 @@ namespace kahuna::gateway::http {
 // Shared by the connections of a port, and outlives them.
 struct Port {
   const Limits& limits;
-  const MakeCarrier make_carrier;
+  const MakeProtocol make_protocol;
   mutable DateText date;
 };
 
-class Connection final : private StreamHandler, private Wire {
+class Connection final : private StreamHandler, private Transport {
  public:
   // `gone` is called once, when the connection may be destroyed: in a later turn.
   Connection(Host& host, std::unique_ptr<Stream> stream, const Port& port, bool is_refused,
@@ -27,8 +27,8 @@ class Connection final : private StreamHandler, private Wire {
 
   // Answers the requests that are under way, then ends.
   void close();
-  bool is_idle() const { return !carrier_ || carrier_->is_idle(); }
-  Time heard() const { return heard_; }
+  bool is_idle() const { return !protocol_ || protocol_->is_idle(); }
+  Time last_input() const { return last_input_; }
 
  private:
   void on_data(ByteView bytes) override;
@@ -64,12 +64,12 @@ class Connection final : private StreamHandler, private Wire {
   const bool is_refused_;
   Callback<void()> gone_;  // empty once it was called
   std::string first_;      // bytes, until they tell the protocol
-  std::unique_ptr<Carrier> carrier_;
+  std::unique_ptr<Protocol> protocol_;
   Outbox unsent_;
   MemoryCharge output_;  // for unsent_ and buffered_
   size_t buffered_ = 0;  // in the stream, when it was last asked
   Time buffered_at_;
-  Time heard_, began_;
+  Time last_input_, began_;
   Time moved_;               // when the client last took bytes, or was last given the first ones
   size_t recent_bytes_ = 0;  // sent since the client was last heard
   bool flush_requested_ = false, reads_ = true;

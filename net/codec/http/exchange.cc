@@ -8,9 +8,9 @@ namespace {
 
 class Whole final : public Exchange {
  public:
-  Whole(Head head, std::shared_ptr<Answer> answer, size_t bytes_max, OnWhole on_whole)
+  Whole(Head head, std::shared_ptr<Response> response, size_t bytes_max, OnWhole on_whole)
       : head_(std::move(head)),
-        answer_(std::move(answer)),
+        response_(std::move(response)),
         bytes_max_(bytes_max),
         on_whole_(std::move(on_whole)) {}
 
@@ -22,12 +22,12 @@ class Whole final : public Exchange {
       return;
     }
     std::string().swap(body_);
-    answer_->respond(413, {{"content-type", "text/plain"}},
-                     "the request has more than " + std::to_string(bytes_max_) + " bytes\n");
+    response_->respond(413, {{"content-type", "text/plain"}},
+                       "the request has more than " + std::to_string(bytes_max_) + " bytes\n");
   }
   void on_end() override {
     is_whole_ = true;
-    if (!is_too_long_) on_whole_(std::move(head_), std::move(body_), std::move(answer_));
+    if (!is_too_long_) on_whole_(std::move(head_), std::move(body_), std::move(response_));
   }
   std::optional<size_t> kept_bytes() const override {
     return is_whole_ || is_too_long_ ? std::nullopt : std::optional(body_.size());
@@ -36,7 +36,7 @@ class Whole final : public Exchange {
  private:
   Head head_;
   std::string body_;
-  std::shared_ptr<Answer> answer_;
+  std::shared_ptr<Response> response_;
   const size_t bytes_max_;
   OnWhole on_whole_;
   bool is_too_long_ = false, is_whole_ = false;
@@ -60,9 +60,9 @@ void Head::set_target(std::string_view target) {
   query = question == target.npos ? std::string_view() : target.substr(question + 1);
 }
 
-std::unique_ptr<Exchange> collect(Head head, std::shared_ptr<Answer> answer, size_t bytes_max,
+std::unique_ptr<Exchange> collect(Head head, std::shared_ptr<Response> response, size_t bytes_max,
                                   OnWhole on_whole) {
-  return std::make_unique<Whole>(std::move(head), std::move(answer), bytes_max,
+  return std::make_unique<Whole>(std::move(head), std::move(response), bytes_max,
                                  std::move(on_whole));
 }
 

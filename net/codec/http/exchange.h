@@ -34,7 +34,7 @@ struct Head {
   int version = 11;                      // 10: HTTP/1.0; 20: HTTP/2
   const Stream* stream = nullptr;        // valid during Site::open()
   std::shared_ptr<Admission> admission;  // null: the node has no users
-  // For the request while it runs, and for the data that it reads. Answer::send() empties it, because
+  // For the request while it runs, and for the data that it reads. Response::send() empties it, because
   // the bytes that are sent have a charge of their own.
   std::shared_ptr<MemoryCharge> charge;
 
@@ -51,9 +51,9 @@ struct Head {
 };
 
 // The way back. It may outlive its connection: then it takes everything and drops it.
-class Answer {
+class Response {
  public:
-  virtual ~Answer() = default;
+  virtual ~Response() = default;
   // Once, first.
   virtual void begin(int status, Headers headers) = 0;
   virtual void send(std::string_view bytes) = 0;
@@ -65,7 +65,7 @@ class Answer {
   // That the client has not taken yet. Whoever sends without end looks at it.
   virtual size_t unsent_bytes() const = 0;
   // False: nobody hears it any more.
-  virtual bool is_there() const = 0;
+  virtual bool is_open() const = 0;
   // Stops and resumes the body: for sites that read a stream and cannot keep up. After a pause the
   // client may still send what HTTP/2 allows a stream ahead (1 MiB).
   virtual void pause_body() {}
@@ -94,7 +94,7 @@ class Exchange {
   // The node stops: a stream that would go on for ever should end now. Others go on to their end.
   virtual void on_closing() {}
   // Bytes kept of a request, or of a message in it, that is not whole yet: the client must go on
-  // sending (Limits::body_patience). Nothing: the client may be silent for as long as it likes.
+  // sending (Limits::body_timeout). Nothing: the client may be silent for as long as it likes.
   virtual std::optional<size_t> kept_bytes() const { return std::nullopt; }
 };
 
@@ -107,13 +107,13 @@ class DiscardedBody final : public Exchange {
 class Site {
  public:
   virtual ~Site() = default;
-  virtual std::unique_ptr<Exchange> open(Head head, std::shared_ptr<Answer> answer) = 0;
+  virtual std::unique_ptr<Exchange> open(Head head, std::shared_ptr<Response> response) = 0;
 };
 
 // An exchange that hands over the whole request once it is there; longer bodies are answered with
 // 413.
-using OnWhole = Callback<void(Head head, std::string body, std::shared_ptr<Answer> answer)>;
-std::unique_ptr<Exchange> collect(Head head, std::shared_ptr<Answer> answer, size_t bytes_max,
+using OnWhole = Callback<void(Head head, std::string body, std::shared_ptr<Response> response)>;
+std::unique_ptr<Exchange> collect(Head head, std::shared_ptr<Response> response, size_t bytes_max,
                                   OnWhole on_whole);
 
 }  // namespace kahuna::gateway::http

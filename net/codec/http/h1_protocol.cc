@@ -14,51 +14,51 @@ constexpr size_t kAheadBytesMax = size_t{64} << 10;
 
 }  // namespace
 
-H1Carrier::H1Carrier(Wire& wire, const House& house, bool is_refused)
-    : wire_(wire),
-      house_(house),
+H1Protocol::H1Protocol(Transport& transport, const ServerContext& context, bool is_refused)
+    : transport_(transport),
+      context_(context),
       is_refused_(is_refused),
-      input_(wire.account()),
-      waits_since_(wire.now()) {}
+      input_(transport.account()),
+      waits_since_(transport.now()) {}
 
-H1Carrier::~H1Carrier() {
-  if (answer_) answer_->cut();
+H1Protocol::~H1Protocol() {
+  if (response_) response_->cut();
 }
 
-void H1Carrier::take(ByteView bytes) {
+void H1Protocol::take(ByteView bytes) {
   if (ended_) return;
-  if (is_idle()) waits_since_ = wire_.now();
+  if (is_idle()) waits_since_ = transport_.now();
   reader_.add(bytes);
-  go_on();
+  advance();
   if (ended_ || input_.hold(2 * reader_.buffered())) return;
   // The client takes the refusal for the answer to the request that runs.
-  if (answer_ && request_ended_)
+  if (response_ && request_ended_)
     return refuse(500,
                   "the outcome is not known: this node has no memory for the pipeline behind it");
   refuse(503, "this node has as many requests as it has memory for; try again later");
 }
 
-void H1Carrier::flush() {
-  const bool is_taken = wire_.unsent_bytes() == 0 && std::exchange(is_sending_, false);
-  if (is_taken && exchange_ && !answer_->has_ended()) exchange_->on_taken();
-  go_on();
-  if (input_ended_ && !ended_ && answer_ && answer_->is_open_ended())
+void H1Protocol::flush() {
+  const bool is_taken = transport_.unsent_bytes() == 0 && std::exchange(is_sending_, false);
+  if (is_taken && exchange_ && !response_->has_ended()) exchange_->on_taken();
+  advance();
+  if (input_ended_ && !ended_ && response_ && response_->is_open_ended())
     refuse(408, "the request had to wait, and the client has closed its sending side");
   input_.set(2 * reader_.buffered());
 }
 
-bool H1Carrier::wants_input() const {
-  return can_go_on() || reader_.buffered() < kAheadBytesMax;
+bool H1Protocol::wants_input() const {
+  return can_advance() || reader_.buffered() < kAheadBytesMax;
 }
 
-bool H1Carrier::can_go_on() const {
+bool H1Protocol::can_advance() const {
   if (ended_) return false;
   if (is_body_due()) return !body_paused_;
-  return !answer_ && wire_.unsent_bytes() < Wire::kFullBytes;
+  return !response_ && transport_.unsent_bytes() < Transport::kFullBytes;
 }
 
-void H1Carrier::go_on() {
-  while (retire() && can_go_on()) {
+void H1Protocol::advance() {
+  while (retire() && can_advance()) {
     auto event = reader_.next();
     if (!event) return refuse(reader_.refusal_status(), event.error().text);
     if (!*event && !input_ended_) return;
@@ -66,7 +66,7 @@ void H1Carrier::go_on() {
   }
 }
 
-void H1Carrier::end_input() {
+void H1Protocol::end_input() {
   if (is_idle()) return end(false);
   if (!is_body_due() || exchange_->kept_bytes())
     return refuse(400, "the connection ended in the middle of a request");
@@ -75,21 +75,21 @@ void H1Carrier::end_input() {
   handle({.kind = H1Reader::Event::Kind::kEnd});
 }
 
-bool H1Carrier::retire() {
+bool H1Protocol::retire() {
   if (ended_) return false;
-  if (!answer_ || !answer_->has_ended()) return true;
-  if (answer_->closes() || closing_) {
+  if (!response_ || !response_->has_ended()) return true;
+  if (response_->closes() || closing_) {
     end(!request_ended_);
     return false;
   }
   if (!request_ended_) return true;  // the rest of it is read and dropped
   exchange_.reset();
-  answer_.reset();
-  waits_since_ = wire_.now();
+  response_.reset();
+  waits_since_ = transport_.now();
   return true;
 }
 
-void H1Carrier::handle(H1Reader::Event event) {
+void H1Protocol::handle(H1Reader::Event event) {
   using Kind = H1Reader::Event::Kind;
   if (event.kind == Kind::kHead) return open(std::move(event));
   if (event.kind == Kind::kBody) {
@@ -100,24 +100,24 @@ void H1Carrier::handle(H1Reader::Event event) {
   exchange_->on_end();
 }
 
-void H1Carrier::open(H1Reader::Event event) {
+void H1Protocol::open(H1Reader::Event event) {
   if (is_refused_) return refuse(503, "this node has as many connections as it may have");
   request_ended_ = body_paused_ = is_sending_ = false;
   progress_bytes_ = 0;
-  waits_since_ = wire_.now();
-  answer_ = std::make_shared<H1Answer>(*this, event.head, event.keeps_alive);
-  const bool asks = event.head.expects_continue();
-  event.head.stream = &wire_.stream();
-  event.head.charge = {answer_, &answer_->charge};
-  exchange_ = open_charged(house_, std::move(event.head), answer_);
-  if (asks && !answer_->has_begun() && !reader_.has_whole_request())
-    wire_.write("HTTP/1.1 100 Continue\r\n\r\n");
+  waits_since_ = transport_.now();
+  response_ = std::make_shared<H1Response>(*this, event.head, event.keeps_alive);
+  const bool expects_continue = event.head.expects_continue();
+  event.head.stream = &transport_.stream();
+  event.head.charge = {response_, &response_->charge};
+  exchange_ = open_charged(context_, std::move(event.head), response_);
+  if (expects_continue && !response_->has_begun() && !reader_.has_whole_request())
+    transport_.write("HTTP/1.1 100 Continue\r\n\r\n");
 }
 
-void H1Carrier::refuse(int status, std::string_view text) {
-  if (answer_) answer_->cut();
-  if (!answer_ || !answer_->has_begun()) {
-    H1Answer last(*this, Head(), false);
+void H1Protocol::refuse(int status, std::string_view text) {
+  if (response_) response_->cut();
+  if (!response_ || !response_->has_begun()) {
+    H1Response last(*this, Head(), false);
     Headers headers = {{"content-type", "text/plain"}};
     if (status == 503) headers.push_back({"retry-after", "1"});
     last.respond(status, std::move(headers), std::string(text) + "\n");
@@ -125,36 +125,36 @@ void H1Carrier::refuse(int status, std::string_view text) {
   end(true);
 }
 
-void H1Carrier::end(bool drops_input) {
+void H1Protocol::end(bool drops_input) {
   ended_ = true;
   std::exchange(reader_, {});  // an assignment would keep the memory
-  wire_.finish(drops_input);
+  transport_.finish(drops_input);
 }
 
-void H1Carrier::close() {
+void H1Protocol::close() {
   if (ended_ || std::exchange(closing_, true)) return;
   if (is_idle()) return end(false);
   if (exchange_) exchange_->on_closing();
 }
 
-Time H1Carrier::deadline() const {
-  const Limits& limits = house_.limits;
+Time H1Protocol::deadline() const {
+  const Limits& limits = context_.limits;
   if (ended_) return Time::max();
   if (is_body_due())
-    return exchange_->kept_bytes() && !body_paused_ ? waits_since_ + limits.body_patience
+    return exchange_->kept_bytes() && !body_paused_ ? waits_since_ + limits.body_timeout
                                                     : Time::max();
-  if (!can_go_on()) return Time::max();
-  return waits_since_ + (reader_.buffered() > 0 ? limits.head_patience : limits.idle_max);
+  if (!can_advance()) return Time::max();
+  return waits_since_ + (reader_.buffered() > 0 ? limits.head_timeout : limits.idle_max);
 }
 
-void H1Carrier::on_time() {
+void H1Protocol::on_time() {
   if (is_idle()) {
     SOMETIMES(idle_http_connection_closed);
     return end(false);
   }
-  if (is_body_due() && progress_bytes_ >= house_.limits.body_progress_bytes) {
+  if (is_body_due() && progress_bytes_ >= context_.limits.body_progress_bytes) {
     progress_bytes_ = 0;
-    waits_since_ = wire_.now();
+    waits_since_ = transport_.now();
     return;
   }
   SOMETIMES(slow_http_request_refused);

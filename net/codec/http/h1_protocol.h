@@ -12,30 +12,30 @@
 
 namespace kahuna::gateway::http {
 
-class H1Answer;
+class H1Response;
 
-class H1Carrier final : public Carrier {
+class H1Protocol final : public Protocol {
  public:
   // `is_refused`: answers the first request with 503.
-  H1Carrier(Wire& wire, const House& house, bool is_refused);
-  ~H1Carrier() override;
+  H1Protocol(Transport& transport, const ServerContext& context, bool is_refused);
+  ~H1Protocol() override;
 
   void take(ByteView bytes) override;
   void on_input_end() override { input_ended_ = true; }
   void flush() override;
   bool wants_input() const override;
-  bool is_idle() const override { return !answer_ && reader_.buffered() == 0; }
+  bool is_idle() const override { return !response_ && reader_.buffered() == 0; }
   void close() override;
   Time deadline() const override;
   void on_time() override;
 
  private:
-  friend class H1Answer;
+  friend class H1Response;
 
   bool is_body_due() const { return exchange_ && !request_ended_; }
-  bool can_go_on() const;
+  bool can_advance() const;
   // Reads on as far as it may.
-  void go_on();
+  void advance();
   void handle(H1Reader::Event event);
   void open(H1Reader::Event event);
   // The input has ended, and the reader has no further event.
@@ -46,12 +46,12 @@ class H1Carrier final : public Carrier {
   void refuse(int status, std::string_view text);
   void end(bool drops_input);
 
-  Wire& wire_;
-  const House house_;
+  Transport& transport_;
+  const ServerContext context_;
   const bool is_refused_;
   H1Reader reader_;
   // Of the request under way, else null.
-  std::shared_ptr<H1Answer> answer_;
+  std::shared_ptr<H1Response> response_;
   std::unique_ptr<Exchange> exchange_;
   bool request_ended_ = false, body_paused_ = false;
   bool is_sending_ = false;  // the client has not taken all of the answer so far

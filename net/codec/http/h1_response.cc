@@ -36,21 +36,21 @@ std::string_view reason_of(int status) {
 
 }  // namespace
 
-H1Answer::H1Answer(H1Carrier& carrier, const Head& head, bool keeps_alive)
-    : charge(carrier.wire_.account()),
-      carrier_(&carrier),
-      is_to_head_(head.method == "HEAD"),
-      is_old_(head.version == 10),
+H1Response::H1Response(H1Protocol& protocol, const Head& head, bool keeps_alive)
+    : charge(protocol.transport_.account()),
+      protocol_(&protocol),
+      is_head_request_(head.method == "HEAD"),
+      is_http10_(head.version == 10),
       closes_(!keeps_alive) {}
 
-void H1Answer::begin(int status, Headers headers) {
-  if (!carrier_ || std::exchange(has_begun_, true)) return;
+void H1Response::begin(int status, Headers headers) {
+  if (!protocol_ || std::exchange(has_begun_, true)) return;
   constexpr size_t kUsualBytes = 256;
   std::string text;
   text.reserve(kUsualBytes);
   text.append("HTTP/1.1 ").append(std::to_string(status)).append(" ").append(reason_of(status));
   text += "\r\n";
-  if (const std::string& date = carrier_->wire_.date(); !date.empty())
+  if (const std::string& date = protocol_->transport_.date(); !date.empty())
     text.append("date: ").append(date).append("\r\n");
   bool has_length = false;
   for (const Header& header : headers) {
@@ -58,65 +58,65 @@ void H1Answer::begin(int status, Headers headers) {
     has_length |= header.name == "content-length";
     text.append(header.name).append(": ").append(header.value).append("\r\n");
   }
-  const bool has_body = status != 204 && status != 304 && !is_to_head_;
-  is_chunked_ = has_body && !has_length && !is_old_;
+  const bool has_body = status != 204 && status != 304 && !is_head_request_;
+  is_chunked_ = has_body && !has_length && !is_http10_;
   if (is_chunked_) text += "transfer-encoding: chunked\r\n";
-  closes_ |= carrier_->closing_ || (has_body && !has_length && is_old_) ||
-             (!carrier_->request_ended_ && !carrier_->reader_.has_whole_request());
+  closes_ |= protocol_->closing_ || (has_body && !has_length && is_http10_) ||
+             (!protocol_->request_ended_ && !protocol_->reader_.has_whole_request());
   if (closes_)
     text += "connection: close\r\n";
-  else if (is_old_)
+  else if (is_http10_)
     text += "connection: keep-alive\r\n";
-  carrier_->wire_.write(text.append("\r\n"));
+  protocol_->transport_.write(text.append("\r\n"));
 }
 
-void H1Answer::send(std::string_view bytes) {
-  if (!carrier_ || is_to_head_ || bytes.empty()) return;
+void H1Response::send(std::string_view bytes) {
+  if (!protocol_ || is_head_request_ || bytes.empty()) return;
   charge.set(0);
-  Wire& wire = carrier_->wire_;
-  carrier_->is_sending_ = true;
-  if (!is_chunked_) return wire.write(bytes);
+  Transport& transport = protocol_->transport_;
+  protocol_->is_sending_ = true;
+  if (!is_chunked_) return transport.write(bytes);
   char size[20];
   char* end = std::to_chars(size, size + sizeof size - 2, bytes.size(), 16).ptr;
   *end++ = '\r';
   *end++ = '\n';
-  wire.write({size, end});
-  wire.write(bytes);
-  wire.write("\r\n");
+  transport.write({size, end});
+  transport.write(bytes);
+  transport.write("\r\n");
 }
 
-void H1Answer::end(Headers) {
-  if (!carrier_) return;
+void H1Response::end(Headers) {
+  if (!protocol_) return;
   has_ended_ = true;
-  if (is_chunked_) carrier_->wire_.write("0\r\n\r\n");
-  carrier_->wire_.request_flush();
-  carrier_ = nullptr;
+  if (is_chunked_) protocol_->transport_.write("0\r\n\r\n");
+  protocol_->transport_.request_flush();
+  protocol_ = nullptr;
 }
 
 // Without its last chunk.
-void H1Answer::abort() {
+void H1Response::abort() {
   closes_ = true;
   is_chunked_ = false;
   end({});
 }
 
-size_t H1Answer::unsent_bytes() const {
-  return carrier_ ? carrier_->wire_.unsent_bytes() : 0;
+size_t H1Response::unsent_bytes() const {
+  return protocol_ ? protocol_->transport_.unsent_bytes() : 0;
 }
 
-void H1Answer::set_open_ended() {
+void H1Response::set_open_ended() {
   is_open_ended_ = true;
-  if (carrier_) carrier_->wire_.request_flush();
+  if (protocol_) protocol_->transport_.request_flush();
 }
 
-void H1Answer::pause_body() {
-  if (carrier_) carrier_->body_paused_ = true;
+void H1Response::pause_body() {
+  if (protocol_) protocol_->body_paused_ = true;
 }
 
-void H1Answer::resume_body() {
-  if (!carrier_ || !std::exchange(carrier_->body_paused_, false)) return;
-  carrier_->waits_since_ = carrier_->wire_.now();
-  carrier_->wire_.request_flush();
+void H1Response::resume_body() {
+  if (!protocol_ || !std::exchange(protocol_->body_paused_, false)) return;
+  protocol_->waits_since_ = protocol_->transport_.now();
+  protocol_->transport_.request_flush();
 }
 
 }  // namespace kahuna::gateway::http

@@ -5,22 +5,22 @@
 
 namespace kahuna::gateway::http {
 
-class H1Answer final : public Answer {
+class H1Response final : public Response {
  public:
-  H1Answer(H1Carrier& carrier, const Head& head, bool keeps_alive);
+  H1Response(H1Protocol& protocol, const Head& head, bool keeps_alive);
 
   void begin(int status, Headers headers) override;
   void send(std::string_view bytes) override;
   void end(Headers trailers) override;
   void abort() override;
   size_t unsent_bytes() const override;
-  bool is_there() const override { return carrier_ != nullptr; }
+  bool is_open() const override { return protocol_ != nullptr; }
   void pause_body() override;
   void resume_body() override;
   void set_open_ended() override;
 
   // The connection has ended.
-  void cut() { carrier_ = nullptr; }
+  void cut() { protocol_ = nullptr; }
   bool has_begun() const { return has_begun_; }
   bool has_ended() const { return has_ended_; }
   bool is_open_ended() const { return is_open_ended_ && !has_ended_; }
@@ -30,8 +30,8 @@ class H1Answer final : public Answer {
   MemoryCharge charge;  // Head::charge
 
  private:
-  H1Carrier* carrier_;              // null once it is gone, or the answer has ended
-  const bool is_to_head_, is_old_;  // HEAD: no body follows; HTTP/1.0: knows no chunks
+  H1Protocol* protocol_;                    // null once it is gone, or the answer has ended
+  const bool is_head_request_, is_http10_;  // HEAD: no body follows; HTTP/1.0: knows no chunks
   bool closes_;
   bool is_chunked_ = false, has_begun_ = false, has_ended_ = false, is_open_ended_ = false;
 };

@@ -22,10 +22,10 @@ constexpr int32_t kConnectionWindow = int32_t{8} << 20;
 constexpr size_t kRunningBytesMax = size_t{4} << 20, kLargeRequestBytes = size_t{16} << 10;
 constexpr Duration kUnreadInterval = Duration::seconds(1);
 // Payloads of our PINGs. The answer to the first says that the client has heard of the close; after
-// kGoodbyePatience it is taken for granted.
-constexpr std::string_view kGoodbye = "goodbye.", kAreYouThere = "you-on-?";
-constexpr Duration kGoodbyePatience = Duration::seconds(1);
-static_assert(kGoodbye.size() == 8 && kAreYouThere.size() == 8);
+// kGoAwayTimeout it is taken for granted.
+constexpr std::string_view kGoAwayPing = "goodbye.", kKeepAlivePing = "you-on-?";
+constexpr Duration kGoAwayTimeout = Duration::seconds(1);
+static_assert(kGoAwayPing.size() == 8 && kKeepAlivePing.size() == 8);
 // A client may send so much of a request that is already answered, and is then told to stop. curl
 // misses the answer when it is told earlier.
 constexpr size_t kDroppedBytesMax = size_t{16} << 20;
@@ -39,9 +39,9 @@ std::vector<nghttp2_nv> fields(const Headers& headers) {
   all.reserve(headers.size() + 1);
   for (const Header& each : headers) {
     // These are HTTP/1.1's own.
-    const bool is_old =
+    const bool is_hop_by_hop =
         each.name == "connection" || each.name == "transfer-encoding" || each.name == "keep-alive";
-    if (is_old || !is_sendable(each)) continue;
+    if (is_hop_by_hop || !is_sendable(each)) continue;
     all.push_back({const_cast<uint8_t*>(octets(each.name)),
                    const_cast<uint8_t*>(octets(each.value)), each.name.size(), each.value.size(),
                    NGHTTP2_NV_FLAG_NONE});
@@ -51,18 +51,18 @@ std::vector<nghttp2_nv> fields(const Headers& headers) {
 
 }  // namespace
 
-H2Carrier::H2Carrier(Wire& wire, const House& house, bool is_refused)
-    : wire_(wire),
-      house_(house),
-      memory_(wire.account()),
-      heard_(wire.now()),
-      looked_(heard_),
-      resets_left_(house.limits.resets_max),
-      resets_counted_(heard_),
+H2Protocol::H2Protocol(Transport& transport, const ServerContext& context, bool is_refused)
+    : transport_(transport),
+      context_(context),
+      memory_(transport.account()),
+      last_input_(transport.now()),
+      requests_checked_(last_input_),
+      resets_left_(context.limits.resets_max),
+      resets_counted_(last_input_),
       is_refused_(is_refused) {
   session_ = H2Callbacks::make_session(*this);
   const nghttp2_settings_entry settings[] = {
-      {NGHTTP2_SETTINGS_MAX_CONCURRENT_STREAMS, static_cast<uint32_t>(house.limits.streams_max)},
+      {NGHTTP2_SETTINGS_MAX_CONCURRENT_STREAMS, static_cast<uint32_t>(context.limits.streams_max)},
       {NGHTTP2_SETTINGS_INITIAL_WINDOW_SIZE, kStreamWindow},
       {NGHTTP2_SETTINGS_MAX_HEADER_LIST_SIZE, kHeadBytesMax},
   };
@@ -76,15 +76,15 @@ H2Carrier::H2Carrier(Wire& wire, const House& house, bool is_refused)
   closing_ = Closing::kFinal;
 }
 
-H2Carrier::~H2Carrier() {
+H2Protocol::~H2Protocol() {
   for (auto& [id, stream] : streams_)
-    if (stream->answer) stream->answer->cut();
+    if (stream->response) stream->response->cut();
   nghttp2_session_del(session_);
 }
 
-void H2Carrier::take(ByteView bytes) {
+void H2Protocol::take(ByteView bytes) {
   if (ended_) return;
-  heard_ = wire_.now();
+  last_input_ = transport_.now();
   pinged_ = Time();
   const ssize_t taken = nghttp2_session_mem_recv(
       session_, reinterpret_cast<const uint8_t*>(bytes.data()), bytes.size());
@@ -93,21 +93,21 @@ void H2Carrier::take(ByteView bytes) {
   if (taken < 0) end(true);
 }
 
-void H2Carrier::flush() {
+void H2Protocol::flush() {
   if (ended_) return;
   for (const int32_t id : std::exchange(touched_, {})) {
     const auto it = streams_.find(id);
     if (it != streams_.end()) submit(*it->second);
   }
-  while (wire_.unsent_bytes() < Wire::kFullBytes) {
+  while (transport_.unsent_bytes() < Transport::kFullBytes) {
     const uint8_t* frame = nullptr;
     const ssize_t size = nghttp2_session_mem_send(session_, &frame);
     if (size < 0) return end(true);
     if (size == 0) break;
-    wire_.write({reinterpret_cast<const char*>(frame), static_cast<size_t>(size)});
+    transport_.write({reinterpret_cast<const char*>(frame), static_cast<size_t>(size)});
   }
-  tell_taken();
-  if (input_ended_ && !owes_answer()) return end(false);
+  notify_drained();
+  if (input_ended_ && !has_pending_response()) return end(false);
   const bool is_over =
       !nghttp2_session_want_read(session_) && !nghttp2_session_want_write(session_);
   if (is_over ||
@@ -115,7 +115,7 @@ void H2Carrier::flush() {
     end(is_refused_);
 }
 
-void H2Carrier::tell_taken() {
+void H2Protocol::notify_drained() {
   for (const int32_t id : std::exchange(taken_, {})) {
     const auto it = streams_.find(id);
     if (it != streams_.end() && it->second->exchange && !it->second->has_ended)
@@ -123,19 +123,19 @@ void H2Carrier::tell_taken() {
   }
 }
 
-void H2Carrier::end(bool drops_input) {
+void H2Protocol::end(bool drops_input) {
   ended_ = true;
-  wire_.finish(drops_input);
+  transport_.finish(drops_input);
 }
 
-void H2Carrier::abort() {
+void H2Protocol::abort() {
   ended_ = true;
-  wire_.abort();
+  transport_.abort();
 }
 
 // --- requests ---
 
-void H2Carrier::open(H2Stream& stream) {
+void H2Protocol::open(H2Stream& stream) {
   Head head = std::exchange(stream.head, {});
   // Our last GOAWAY does not name it, so the client may send it again elsewhere.
   if (closing_ == Closing::kFinal && !MUTANT(http2_runs_what_it_refuses)) {
@@ -144,27 +144,27 @@ void H2Carrier::open(H2Stream& stream) {
     nghttp2_submit_rst_stream(session_, NGHTTP2_FLAG_NONE, stream.id, NGHTTP2_REFUSED_STREAM);
     return;
   }
-  stream.answer = std::make_shared<H2Answer>(*this, stream);
-  stream.is_to_head = head.method == "HEAD";
+  stream.response = std::make_shared<H2Response>(*this, stream);
+  stream.is_head_request = head.method == "HEAD";
   if (stream.is_head_too_long)
     return refuse(stream, 431, "the headers have more than 32 KiB, or there are more than 100");
   if (!head.path.starts_with('/') && head.path != "*")
     return refuse(stream, 400, "the request names no path");
   const bool expects_continue = head.expects_continue();
-  head.stream = &wire_.stream();
-  head.charge = {stream.answer, &stream.answer->charge};
-  stream.exchange = open_charged(house_, std::move(head), stream.answer);
+  head.stream = &transport_.stream();
+  head.charge = {stream.response, &stream.response->charge};
+  stream.exchange = open_charged(context_, std::move(head), stream.response);
   if (!expects_continue || stream.status != 0) return;
   const Headers interim = {{":status", "100"}};
   nghttp2_submit_headers(session_, NGHTTP2_FLAG_NONE, stream.id, nullptr, fields(interim).data(), 1,
                          nullptr);
 }
 
-void H2Carrier::refuse(H2Stream& stream, int status, std::string_view text) {
-  stream.answer->respond(status, {{"content-type", "text/plain"}}, std::string(text) + "\n");
+void H2Protocol::refuse(H2Stream& stream, int status, std::string_view text) {
+  stream.response->respond(status, {{"content-type", "text/plain"}}, std::string(text) + "\n");
 }
 
-void H2Carrier::on_body(H2Stream& stream, ByteView bytes) {
+void H2Protocol::on_body(H2Stream& stream, ByteView bytes) {
   stream.progress_bytes += bytes.size();
   if (stream.exchange) stream.exchange->on_body(bytes);
   if (stream.is_left_over()) stream.dropped_bytes += bytes.size();
@@ -181,7 +181,7 @@ void H2Carrier::on_body(H2Stream& stream, ByteView bytes) {
     nghttp2_session_consume_stream(session_, stream.id, bytes.size());
 }
 
-void H2Carrier::on_request_end(H2Stream& stream) {
+void H2Protocol::on_request_end(H2Stream& stream) {
   stream.request_ended = true;
   if (!stream.exchange) return;
   const size_t bytes = stream.exchange->kept_bytes().value_or(0);
@@ -190,31 +190,31 @@ void H2Carrier::on_request_end(H2Stream& stream) {
   stream.exchange->on_end();
 }
 
-void H2Carrier::end_running(H2Stream& stream) {
+void H2Protocol::end_running(H2Stream& stream) {
   running_bytes_ -= std::exchange(stream.running_bytes, 0);
   if (withheld_bytes_ > 0 && running_bytes_ <= kRunningBytesMax)
     nghttp2_session_consume_connection(session_, std::exchange(withheld_bytes_, 0));
 }
 
-void H2Carrier::on_stream_end(int32_t id) {
+void H2Protocol::on_stream_end(int32_t id) {
   const auto it = streams_.find(id);
   if (it == streams_.end()) return;
   H2Stream& stream = *it->second;
-  if (stream.answer) stream.answer->cut();
+  if (stream.response) stream.response->cut();
   end_running(stream);
   memory_.set(memory_.bytes() - kStreamBytes - Outbox::memory_for(stream.body.size()));
   // By the client, or by nghttp2 because the client broke a rule: it may do so on purpose.
-  const bool is_taken_back = !stream.has_ended;
+  const bool is_reset = !stream.has_ended;
   streams_.erase(it);
-  if (streams_.empty()) heard_ = wire_.now();
-  if (!is_taken_back || may_take_back()) return;
+  if (streams_.empty()) last_input_ = transport_.now();
+  if (!is_reset || allow_reset()) return;
   SOMETIMES(http2_client_resets_too_many_requests);
   nghttp2_session_terminate_session(session_, NGHTTP2_ENHANCE_YOUR_CALM);
 }
 
-bool H2Carrier::may_take_back() {
-  const Limits& limits = house_.limits;
-  const int64_t seconds = (wire_.now() - resets_counted_).millis() / 1000;
+bool H2Protocol::allow_reset() {
+  const Limits& limits = context_.limits;
+  const int64_t seconds = (transport_.now() - resets_counted_).millis() / 1000;
   if (seconds > 0) {
     const size_t more = static_cast<size_t>(seconds) * limits.resets_per_second;
     resets_left_ = std::min(limits.resets_max, resets_left_ + more);
@@ -227,19 +227,19 @@ bool H2Carrier::may_take_back() {
 
 // --- answers ---
 
-void H2Carrier::touch(H2Stream& stream) {
+void H2Protocol::touch(H2Stream& stream) {
   if (!std::exchange(stream.is_touched, true)) touched_.push_back(stream.id);
-  wire_.request_flush();
+  transport_.request_flush();
 }
 
-void H2Carrier::reset(H2Stream& stream, uint32_t code) {
+void H2Protocol::reset(H2Stream& stream, uint32_t code) {
   stream.has_ended = true;
   stream.reset_code = code;
   memory_.set(memory_.bytes() - Outbox::memory_for(std::exchange(stream.body, {}).size()));
   touch(stream);
 }
 
-void H2Carrier::submit(H2Stream& stream) {
+void H2Protocol::submit(H2Stream& stream) {
   stream.is_touched = false;
   if (!stream.is_body_paused && stream.paused_bytes > 0)
     nghttp2_session_consume_stream(session_, stream.id, std::exchange(stream.paused_bytes, 0));
@@ -267,16 +267,16 @@ void H2Carrier::submit(H2Stream& stream) {
 ssize_t H2Callbacks::read_body(nghttp2_session* session, int32_t id, uint8_t* to, size_t room,
                                uint32_t* flags, nghttp2_data_source* source, void* user) {
   auto& stream = *static_cast<H2Stream*>(source->ptr);
-  auto& carrier = *static_cast<H2Carrier*>(user);
+  auto& protocol = *static_cast<H2Protocol*>(user);
   if (stream.reset_code != 0) return NGHTTP2_ERR_DEFERRED;
   const size_t size = std::min(room, stream.body.front().size());
   const size_t held = Outbox::memory_for(stream.body.size());
   std::copy_n(octets(stream.body.front()), size, to);
   stream.body.drop(size);
-  stream.body_moved = carrier.wire_.now();
-  carrier.memory_.set(carrier.memory_.bytes() - held + Outbox::memory_for(stream.body.size()));
+  stream.body_moved = protocol.transport_.now();
+  protocol.memory_.set(protocol.memory_.bytes() - held + Outbox::memory_for(stream.body.size()));
   if (!stream.body.empty()) return static_cast<ssize_t>(size);
-  if (!stream.has_ended && size > 0) carrier.taken_.push_back(id);
+  if (!stream.has_ended && size > 0) protocol.taken_.push_back(id);
   if (!stream.has_ended && size == 0) return NGHTTP2_ERR_DEFERRED;
   if (!stream.has_ended) return static_cast<ssize_t>(size);
   *flags |= NGHTTP2_DATA_FLAG_EOF;
@@ -290,59 +290,59 @@ ssize_t H2Callbacks::read_body(nghttp2_session* session, int32_t id, uint8_t* to
 
 // --- time, and the end ---
 
-Time H2Carrier::deadline() const {
-  const Limits& limits = house_.limits;
+Time H2Protocol::deadline() const {
+  const Limits& limits = context_.limits;
   if (ended_) return Time::max();
   Time at = closing_ == Closing::kAnnounced ? closing_at_ : Time::max();
-  if (streams_.empty()) return closing_ == Closing::kNo ? heard_ + limits.idle_max : at;
-  at = std::min(at,
-                pinged_ == Time() ? heard_ + limits.ping_interval : pinged_ + limits.ping_patience);
+  if (streams_.empty()) return closing_ == Closing::kNo ? last_input_ + limits.idle_max : at;
+  at = std::min(
+      at, pinged_ == Time() ? last_input_ + limits.ping_interval : pinged_ + limits.ping_timeout);
   if (memory_.bytes() > streams_.size() * kStreamBytes)
-    at = std::min(at, answers_checked_ + kUnreadInterval);
-  return std::min(at, looked_ + limits.body_patience);
+    at = std::min(at, responses_checked_ + kUnreadInterval);
+  return std::min(at, requests_checked_ + limits.body_timeout);
 }
 
-void H2Carrier::on_time() {
-  const Time now = wire_.now();
-  const Limits& limits = house_.limits;
-  if (closing_ == Closing::kAnnounced && closing_at_ <= now) say_goodbye();
+void H2Protocol::on_time() {
+  const Time now = transport_.now();
+  const Limits& limits = context_.limits;
+  if (closing_ == Closing::kAnnounced && closing_at_ <= now) send_final_goaway();
   if (streams_.empty()) {
-    if (heard_ + limits.idle_max <= now) close();
+    if (last_input_ + limits.idle_max <= now) close();
     return;
   }
-  if (answers_checked_ + kUnreadInterval <= now) end_unread_answers();
-  if (looked_ + limits.body_patience <= now) end_slow_requests();
-  if (pinged_ != Time() && pinged_ + limits.ping_patience <= now) {
+  if (responses_checked_ + kUnreadInterval <= now) end_unread_responses();
+  if (requests_checked_ + limits.body_timeout <= now) end_slow_requests();
+  if (pinged_ != Time() && pinged_ + limits.ping_timeout <= now) {
     SOMETIMES(http2_client_gone_silently);
     return abort();
   }
-  if (pinged_ == Time() && heard_ + limits.ping_interval <= now) {
+  if (pinged_ == Time() && last_input_ + limits.ping_interval <= now) {
     pinged_ = now;
-    nghttp2_submit_ping(session_, NGHTTP2_FLAG_NONE, octets(kAreYouThere));
+    nghttp2_submit_ping(session_, NGHTTP2_FLAG_NONE, octets(kKeepAlivePing));
   }
 }
 
-void H2Carrier::end_unread_answers() {
-  answers_checked_ = wire_.now();
-  if (wire_.unsent_bytes() > 0)
+void H2Protocol::end_unread_responses() {
+  responses_checked_ = transport_.now();
+  if (transport_.unsent_bytes() > 0)
     return;  // a socket that takes nothing has the connection's deadline
-  const Duration timeout = wire_.unread_timeout(house_.limits);
+  const Duration timeout = transport_.unread_timeout(context_.limits);
   for (auto& [id, stream] : streams_) {
-    if (stream->body.empty() || stream->body_moved + timeout > answers_checked_) continue;
+    if (stream->body.empty() || stream->body_moved + timeout > responses_checked_) continue;
     SOMETIMES(unread_http2_answer_reset);
     reset(*stream, NGHTTP2_ENHANCE_YOUR_CALM);
   }
 }
 
-void H2Carrier::end_slow_requests() {
-  looked_ = wire_.now();
+void H2Protocol::end_slow_requests() {
+  requests_checked_ = transport_.now();
   for (auto& [id, stream] : streams_) {
     const size_t progress = std::exchange(stream->progress_bytes, 0);
     if (stream->is_left_over() && std::exchange(stream->is_overdue, true))
       nghttp2_submit_rst_stream(session_, NGHTTP2_FLAG_NONE, id, NGHTTP2_NO_ERROR);
     const bool is_due = stream->exchange && !stream->request_ended && !stream->has_ended &&
                         !stream->is_body_paused && stream->exchange->kept_bytes().has_value();
-    if (!is_due || progress >= house_.limits.body_progress_bytes) continue;
+    if (!is_due || progress >= context_.limits.body_progress_bytes) continue;
     SOMETIMES(slow_http2_request_refused);
     if (stream->status == 0)
       refuse(*stream, 408, "the request took too long to arrive");
@@ -352,14 +352,14 @@ void H2Carrier::end_slow_requests() {
 }
 
 // A stream of messages ends if it is between two of them. Other half requests are dropped.
-void H2Carrier::on_input_end() {
+void H2Protocol::on_input_end() {
   input_ended_ = true;
   for (auto& [id, stream] : streams_)
     if (stream->exchange && !stream->request_ended && !stream->exchange->kept_bytes())
       on_request_end(*stream);
 }
 
-bool H2Carrier::owes_answer() const {
+bool H2Protocol::has_pending_response() const {
   const auto is_due = [](const auto& each) {
     const H2Stream& stream = *each.second;
     return stream.request_ended && !stream.has_ended && !stream.is_open_ended &&
@@ -371,21 +371,21 @@ bool H2Carrier::owes_answer() const {
 
 // First the client learns that it should open no more streams; those that it has just opened are
 // still taken. After a round trip it is told which was the last.
-void H2Carrier::close() {
+void H2Protocol::close() {
   if (ended_ || closing_ != Closing::kNo) return;
   closing_ = Closing::kAnnounced;
-  closing_at_ = wire_.now() + kGoodbyePatience;
+  closing_at_ = transport_.now() + kGoAwayTimeout;
   nghttp2_submit_shutdown_notice(session_);
-  nghttp2_submit_ping(session_, NGHTTP2_FLAG_NONE, octets(kGoodbye));
+  nghttp2_submit_ping(session_, NGHTTP2_FLAG_NONE, octets(kGoAwayPing));
   for (auto& [id, stream] : streams_)
     if (stream->exchange) stream->exchange->on_closing();
 }
 
-void H2Carrier::on_pong(std::string_view payload) {
-  if (closing_ == Closing::kAnnounced && payload == kGoodbye) say_goodbye();
+void H2Protocol::on_pong(std::string_view payload) {
+  if (closing_ == Closing::kAnnounced && payload == kGoAwayPing) send_final_goaway();
 }
 
-void H2Carrier::say_goodbye() {
+void H2Protocol::send_final_goaway() {
   closing_ = Closing::kFinal;
   nghttp2_submit_goaway(session_, NGHTTP2_FLAG_NONE,
                         nghttp2_session_get_last_proc_stream_id(session_), NGHTTP2_NO_ERROR,

@@ -20,11 +20,11 @@ namespace kahuna::gateway::http {
 struct H2Callbacks;
 struct H2Stream;
 
-class H2Carrier final : public Carrier {
+class H2Protocol final : public Protocol {
  public:
   // `is_refused`: the client is told to go elsewhere.
-  H2Carrier(Wire& wire, const House& house, bool is_refused);
-  ~H2Carrier() override;
+  H2Protocol(Transport& transport, const ServerContext& context, bool is_refused);
+  ~H2Protocol() override;
 
   void take(ByteView bytes) override;
   void on_input_end() override;
@@ -37,7 +37,7 @@ class H2Carrier final : public Carrier {
 
  private:
   friend struct H2Callbacks;
-  friend class H2Answer;
+  friend class H2Response;
 
   // A stream takes so much here and in nghttp2, beside its request and its answer.
   static constexpr size_t kStreamBytes = 1024;
@@ -57,22 +57,22 @@ class H2Carrier final : public Carrier {
   // It has something for nghttp2.
   void touch(H2Stream& stream);
   void submit(H2Stream& stream);
-  void tell_taken();
+  void notify_drained();
   // After the end of the input: an answer is still to come, and flow control would let it pass.
-  bool owes_answer() const;
+  bool has_pending_response() const;
   void refuse(H2Stream& stream, int status, std::string_view text);
   // Streams whose client stopped in the middle of a request.
   void end_slow_requests();
   // Streams whose client opens no window for their answer.
-  void end_unread_answers();
-  void say_goodbye();
+  void end_unread_responses();
+  void send_final_goaway();
   // A request was taken back before it was answered. False: too many were.
-  bool may_take_back();
+  bool allow_reset();
   void end(bool drops_input);
   void abort();
 
-  Wire& wire_;
-  const House house_;
+  Transport& transport_;
+  const ServerContext context_;
   nghttp2_session* session_ = nullptr;
   std::map<int32_t, std::unique_ptr<H2Stream>> streams_;
   std::vector<int32_t> touched_;
@@ -82,10 +82,10 @@ class H2Carrier final : public Carrier {
   size_t withheld_bytes_ = 0;   // of the connection's window, until these requests have answers
 
   enum class Closing : uint8_t { kNo, kAnnounced, kFinal } closing_ = Closing::kNo;
-  Time closing_at_;      // kAnnounced: when it becomes final
-  Time heard_, pinged_;  // pinged_: when a sign of life was asked for; 0: it has come
-  Time looked_;          // for slow requests
-  Time answers_checked_;
+  Time closing_at_;           // kAnnounced: when it becomes final
+  Time last_input_, pinged_;  // pinged_: when a sign of life was asked for; 0: it has come
+  Time requests_checked_;     // for slow requests
+  Time responses_checked_;
   size_t resets_left_;
   Time resets_counted_;
   bool ended_ = false, input_ended_ = false;

@@ -8,8 +8,8 @@ namespace {
 // RFC 9113, 6.5.2: how the size of a list of headers is counted.
 constexpr size_t kFieldOverhead = 32;
 
-H2Carrier& carrier_of(void* user) {
-  return *static_cast<H2Carrier*>(user);
+H2Protocol& protocol_of(void* user) {
+  return *static_cast<H2Protocol*>(user);
 }
 std::string_view text(const uint8_t* bytes, size_t size) {
   return {reinterpret_cast<const char*>(bytes), size};
@@ -32,7 +32,7 @@ void add_field(Head& head, std::string_view name, std::string_view value) {
 
 }  // namespace
 
-nghttp2_session* H2Callbacks::make_session(H2Carrier& carrier) {
+nghttp2_session* H2Callbacks::make_session(H2Protocol& protocol) {
   nghttp2_session_callbacks* callbacks = nullptr;
   nghttp2_option* options = nullptr;
   nghttp2_session* session = nullptr;
@@ -45,12 +45,12 @@ nghttp2_session* H2Callbacks::make_session(H2Carrier& carrier) {
   nghttp2_session_callbacks_set_on_stream_close_callback(callbacks, on_stream_close);
   // The client may send more once its bytes have found a place, not when they arrive.
   nghttp2_option_set_no_auto_window_update(options, 1);
-  // The library would count resets by a clock of its own; H2Carrier counts them by the host's.
+  // The library would count resets by a clock of its own; H2Protocol counts them by the host's.
   nghttp2_option_set_stream_reset_rate_limit(options, UINT64_MAX, 0);
   // Closed streams are kept for the tree of priorities alone, which no client of ours uses.
   nghttp2_option_set_no_closed_streams(options, 1);
-  nghttp2_option_set_no_http_messaging(options, !carrier.house_.limits.checks_http2_headers);
-  CHECK_EQ(nghttp2_session_server_new2(&session, callbacks, &carrier, options), 0);
+  nghttp2_option_set_no_http_messaging(options, !protocol.context_.limits.checks_http2_headers);
+  CHECK_EQ(nghttp2_session_server_new2(&session, callbacks, &protocol, options), 0);
   nghttp2_option_del(options);
   nghttp2_session_callbacks_del(callbacks);
   return session;
@@ -59,16 +59,16 @@ nghttp2_session* H2Callbacks::make_session(H2Carrier& carrier) {
 int H2Callbacks::on_begin_headers(nghttp2_session* session, const nghttp2_frame* frame,
                                   void* user) {
   if (!opens_request(*frame)) return 0;
-  H2Carrier& carrier = carrier_of(user);
+  H2Protocol& protocol = protocol_of(user);
   const int32_t id = frame->hd.stream_id;
-  if (!carrier.hold(H2Carrier::kStreamBytes)) {
+  if (!protocol.hold(H2Protocol::kStreamBytes)) {
     nghttp2_submit_rst_stream(session, NGHTTP2_FLAG_NONE, id, NGHTTP2_REFUSED_STREAM);
     return NGHTTP2_ERR_TEMPORAL_CALLBACK_FAILURE;
   }
   auto stream = std::make_unique<H2Stream>(id);
   stream->head.version = 20;
   nghttp2_session_set_stream_user_data(session, id, stream.get());
-  carrier.streams_[id] = std::move(stream);
+  protocol.streams_[id] = std::move(stream);
   return 0;
 }
 
@@ -87,28 +87,28 @@ int H2Callbacks::on_header(nghttp2_session* session, const nghttp2_frame* frame,
 }
 
 int H2Callbacks::on_frame(nghttp2_session* session, const nghttp2_frame* frame, void* user) {
-  H2Carrier& carrier = carrier_of(user);
+  H2Protocol& protocol = protocol_of(user);
   if (frame->hd.type == NGHTTP2_PING && (frame->hd.flags & NGHTTP2_FLAG_ACK))
-    carrier.on_pong(text(frame->ping.opaque_data, sizeof frame->ping.opaque_data));
+    protocol.on_pong(text(frame->ping.opaque_data, sizeof frame->ping.opaque_data));
   if (frame->hd.type != NGHTTP2_HEADERS && frame->hd.type != NGHTTP2_DATA) return 0;
   H2Stream* stream = stream_of(session, frame->hd.stream_id);
   if (!stream) return 0;
-  if (opens_request(*frame)) carrier.open(*stream);
-  if (frame->hd.flags & NGHTTP2_FLAG_END_STREAM) carrier.on_request_end(*stream);
+  if (opens_request(*frame)) protocol.open(*stream);
+  if (frame->hd.flags & NGHTTP2_FLAG_END_STREAM) protocol.on_request_end(*stream);
   return 0;
 }
 
 int H2Callbacks::on_data(nghttp2_session* session, uint8_t, int32_t id, const uint8_t* bytes,
                          size_t size, void* user) {
   if (H2Stream* stream = stream_of(session, id))
-    carrier_of(user).on_body(*stream, as_bytes(text(bytes, size)));
+    protocol_of(user).on_body(*stream, as_bytes(text(bytes, size)));
   else
     nghttp2_session_consume(session, id, size);
   return 0;
 }
 
 int H2Callbacks::on_stream_close(nghttp2_session*, int32_t id, uint32_t, void* user) {
-  carrier_of(user).on_stream_end(id);
+  protocol_of(user).on_stream_end(id);
   return 0;
 }
 

@@ -8,7 +8,7 @@
 namespace kahuna::gateway::http {
 
 struct H2Callbacks {
-  static nghttp2_session* make_session(H2Carrier& carrier);
+  static nghttp2_session* make_session(H2Protocol& protocol);
 
   static nghttp2_data_provider body_of(H2Stream& stream) {
     return {.source = {.ptr = &stream}, .read_callback = read_body};

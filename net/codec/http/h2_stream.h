@@ -6,7 +6,7 @@
 
 namespace kahuna::gateway::http {
 
-class H2Answer;
+class H2Response;
 
 struct H2Stream {
   explicit H2Stream(int32_t number) : id(number) {}
@@ -16,22 +16,22 @@ struct H2Stream {
   size_t head_bytes = 0;
   bool is_head_too_long = false;
   std::unique_ptr<Exchange> exchange;
-  std::shared_ptr<H2Answer> answer;
+  std::shared_ptr<H2Response> response;
   // Of the body, since slow requests were last looked for. Until then new requests count as quick.
   static constexpr size_t kQuick = SIZE_MAX / 2;
   size_t progress_bytes = kQuick;
   size_t dropped_bytes = 0;  // of the body, behind the end of the answer
   size_t paused_bytes = 0;   // that the client may send again once the body is resumed
-  size_t running_bytes = 0;  // its part of H2Carrier::running_bytes_
+  size_t running_bytes = 0;  // its part of H2Protocol::running_bytes_
   bool is_body_paused = false, request_ended = false;
 
   // The answer.
   int status = 0;  // 0: it has not begun
   Headers headers, trailers;
   Outbox body;
-  Time body_moved;            // when nghttp2 last took some of it, or it was last empty
-  bool is_to_head = false;    // HEAD: no body follows
-  bool is_submitted = false;  // nghttp2 has status and headers
+  Time body_moved;               // when nghttp2 last took some of it, or it was last empty
+  bool is_head_request = false;  // HEAD: no body follows
+  bool is_submitted = false;     // nghttp2 has status and headers
   bool has_ended = false;
   bool is_open_ended = false;
   uint32_t reset_code = 0;  // not 0: the stream is reset, and the answer is dropped
@@ -42,17 +42,17 @@ struct H2Stream {
   bool is_left_over() const { return has_ended && body.empty() && !request_ended; }
 };
 
-class H2Answer final : public Answer {
+class H2Response final : public Response {
  public:
-  H2Answer(H2Carrier& carrier, H2Stream& stream)
-      : charge(carrier.wire_.account()), carrier_(&carrier), stream_(&stream) {}
+  H2Response(H2Protocol& protocol, H2Stream& stream)
+      : charge(protocol.transport_.account()), protocol_(&protocol), stream_(&stream) {}
 
   void begin(int status, Headers headers) override;
   void send(std::string_view bytes) override;
   void end(Headers trailers) override;
   void abort() override;
   size_t unsent_bytes() const override { return stream_ ? stream_->body.size() : 0; }
-  bool is_there() const override { return stream_ != nullptr; }
+  bool is_open() const override { return stream_ != nullptr; }
   void pause_body() override;
   void resume_body() override;
   void set_open_ended() override;
@@ -63,8 +63,8 @@ class H2Answer final : public Answer {
   MemoryCharge charge;  // Head::charge
 
  private:
-  H2Carrier* const carrier_;  // valid as long as there is a stream
-  H2Stream* stream_;          // null once it is gone
+  H2Protocol* const protocol_;  // valid as long as there is a stream
+  H2Stream* stream_;            // null once it is gone
 };
 
 }  // namespace kahuna::gateway::http

@@ -24,19 +24,19 @@ struct Limits {
   size_t refused_max = 32;
 
   // Time for a request's head, from its first byte. Slow lines need a second for 32 KiB.
-  Duration head_patience = Duration::seconds(30);
+  Duration head_timeout = Duration::seconds(30);
   // A request that its site keeps until it is whole (Exchange::kept_bytes) must grow by so many
   // bytes in each such period, or end. The slowest mobile networks are ten times as fast.
-  Duration body_patience = Duration::seconds(30);
+  Duration body_timeout = Duration::seconds(30);
   size_t body_progress_bytes = 4096;
   // A connection without requests is closed. The clients of .NET, Go and Java close theirs earlier,
   // so that they seldom send a request into a connection that is just being closed.
   Duration idle_max = Duration::seconds(180);
   // A client that takes none of the bytes it is sent for so long has gone, or will not read them.
-  Duration unread_patience = Duration::seconds(60);
+  Duration unread_timeout = Duration::seconds(60);
   // A silent client of HTTP/2 that has open requests is sent a PING, and must answer in time.
   Duration ping_interval = Duration::seconds(60);
-  Duration ping_patience = Duration::seconds(20);
+  Duration ping_timeout = Duration::seconds(20);
 
   // Opens the account of a new connection in the node's memory budget. Empty: nothing is charged.
   std::function<CountedPtr<MemoryAccount>()> open_account;
