@@ -4,11 +4,12 @@ if(NOT KAHUNA_FUZZ)
   target_precompile_headers(kahuna_fuzz_short_run REUSE_FROM kahuna_precompiled)
 endif()
 # The gateway's sources that each reader needs. With libFuzzer they spare an instrumented build of the whole node.
-set(http_reader_fuzz_parts http/h1.cc http/exchange.cc)
-set(json_reader_fuzz_parts rest/reader.cc rest/writer.cc)
-set(protobuf_reader_fuzz_parts grpc/entries.cc grpc/frames.cc grpc/message.cc)
-set(etcd_reader_fuzz_parts etcd/failures.cc etcd/json.cc etcd/protobuf.cc etcd/shapes.cc grpc/message.cc rest/reader.cc
-  rest/writer.cc ../keyspace/checks.cc ../keyspace/messages.cc)
+set(http_reader_fuzz_parts net/codec/http/h1.cc net/codec/http/exchange.cc)
+set(json_reader_fuzz_parts kahuna/text/reader.cc kahuna/text/writer.cc)
+set(protobuf_reader_fuzz_parts kahuna/gateway/grpc/entries.cc net/codec/grpc/frames.cc net/codec/grpc/message.cc)
+set(etcd_reader_fuzz_parts kahuna/gateway/etcd/failures.cc kahuna/gateway/etcd/json.cc kahuna/gateway/etcd/protobuf.cc
+  kahuna/gateway/etcd/shapes.cc net/codec/grpc/message.cc kahuna/text/reader.cc kahuna/text/writer.cc
+  kahuna/keyspace/checks.cc kahuna/keyspace/messages.cc)
 file(GLOB sources CONFIGURE_DEPENDS *_fuzz.cc)
 foreach(source ${sources})
   get_filename_component(name ${source} NAME_WE)
@@ -25,7 +26,7 @@ foreach(source ${sources})
     set(deps kahuna_gateway kahuna_runtime)
   endif()
   if(KAHUNA_FUZZ AND DEFINED ${name}_parts)
-    list(TRANSFORM ${name}_parts PREPEND ${PROJECT_SOURCE_DIR}/kahuna/gateway/)
+    list(TRANSFORM ${name}_parts PREPEND ${PROJECT_SOURCE_DIR}/)
     list(APPEND source ${${name}_parts})
     set(deps kahuna_script kahuna_runtime kahuna_schemas)  # kahuna_script holds Boost.JSON
   endif()

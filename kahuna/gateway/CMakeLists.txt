@@ -1,4 +1,4 @@
-# The front doors. May include: node and below, schemas, net's codecs.
+# The frontends. docs/layering.txt says what each folder may include.
 kahuna_library(kahuna_gateway SUBFOLDERS DEPENDS kahuna_grpc kahuna_http kahuna_text kahuna_keyspace kahuna_access kahuna_placement kahuna_node kahuna_partition kahuna_journal kahuna_raft kahuna_engine kahuna_codec
                kahuna_runtime kahuna_schemas flatbuffers::flatbuffers PkgConfig::nghttp2 kahuna_backup)
 

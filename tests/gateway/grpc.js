@@ -36,7 +36,7 @@ async function freePort(place) {
   return port;
 }
 
-// Texts of errors are ours, cursors are opaque, and the others help only the first Kahuna's own client.
+// Texts of errors are ours, cursors are opaque, and the others help only the .NET client.
 const OURS = new Set(['Reason', 'NextCursor', 'Observation', 'BaseObserved', 'BaseRevision']);
 
 // What differs, as "Field: wanted, got" lines. Absent and empty values are the same. `partly`: fields that `wanted` has

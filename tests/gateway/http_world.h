@@ -1,4 +1,4 @@
-// A port for HTTP in memory, a site that does as it is told, and clients that speak bytes.
+// A port for HTTP in memory, a scripted site, and clients that send raw bytes.
 #pragma once
 
 #include <memory>
@@ -17,7 +17,7 @@ struct SiteState {
   std::vector<std::shared_ptr<Response>> answers;  // of streams
   size_t open = 0;                                 // exchanges
   size_t taken = 0;                                // times that a client had taken all of a stream
-  size_t closing = 0;                              // exchanges that heard that the node stops
+  size_t closing = 0;                              // exchanges that got on_closing()
   std::string trailer = "0";
 };
 

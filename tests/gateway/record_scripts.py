@@ -3,7 +3,7 @@
 
     record_scripts.py HOST:PORT
 
-The server is emptied. Texts and arguments come from vectors/redis_scripts.jsonl, which is written anew. Times are
+The server is emptied. Texts and arguments come from vectors/redis_scripts.jsonl, which is rewritten. Times are
 rounded to 100 seconds, since some pass while the server works.
 
 The texts are those of redlock and redis-py (MIT), redsync (BSD) and redislock (Apache 2.0).

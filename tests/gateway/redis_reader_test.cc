@@ -43,7 +43,7 @@ std::string read_pieces(std::string_view bytes, size_t piece) {
   return said;
 }
 
-// R3
+// RD3
 std::string read_all(std::string_view bytes) {
   const std::string said = read_pieces(bytes, bytes.size());
   for (const size_t piece : {1, 2, 3, 7, 64}) EXPECT_EQ(read_pieces(bytes, piece), said) << piece;
@@ -92,7 +92,7 @@ TEST(RedisReader, RefusesLinesWithoutEnd) {
   EXPECT_EQ(read_pieces("*1\r\n" + line, 4096), "!Protocol error: too big bulk count string");
 }
 
-// R2
+// RD2
 TEST(RedisReader, SkipsWhatIsTooLarge) {
   const std::string large(kArgBytesMax + 1, 'v'), largest(kArgBytesMax, 'v');
   const std::string bytes = array({"SET", "a", large, "EX", "5"}) + array({"GET", "a"});
@@ -110,7 +110,7 @@ TEST(RedisReader, SkipsWhatIsTooLarge) {
             "(ERR too many arguments: 100001, at most 100000)[PING]");
 }
 
-// R1
+// RD1
 TEST(RedisReader, KeepsNoMoreThanHasCome) {
   Reader reader;
   const std::string begin = "*1000000\r\n$1048576\r\nabc";

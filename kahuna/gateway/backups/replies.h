@@ -1,4 +1,4 @@
-// The replies about backups, in JSON and in protobuf (grpc/proto/backups.proto).
+// Encodes the replies of backup operations in JSON and in protobuf (grpc/proto/backups.proto).
 #pragma once
 
 #include "kahuna/gateway/backups/runner.h"

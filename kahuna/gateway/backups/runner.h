@@ -1,5 +1,5 @@
-// The backup operations of the first Kahuna, on one directory of this node. One runs at a time, beside
-// listings. Lives on the home loop.
+// Runs the backup operations of Kahuna for .NET on one directory of this node. One runs at a time,
+// apart from listings. Runs on the main loop.
 #pragma once
 
 #include "kahuna/backup/catalog.h"

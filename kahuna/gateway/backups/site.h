@@ -1,4 +1,5 @@
-// /v1/backups, /v1/restore and the gRPC service Backups. They use real files, so only a real server has them.
+// The site for /v1/backups, /v1/restore and the gRPC service Backups. It uses real files, so the
+// simulator does not run it.
 #pragma once
 
 #include "kahuna/gateway/backups/runner.h"

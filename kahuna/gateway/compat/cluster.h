@@ -1,4 +1,4 @@
-// How the operations of the first Kahuna ask the cluster, and the conversions that all of them need.
+// The cluster client of the compat operations, and the conversions that all of them need.
 #pragma once
 
 #include <string>
@@ -13,21 +13,20 @@ namespace kahuna::gateway::compat {
 
 class Cluster : public Requests {
  public:
-  // Changes of leaders are waited out for so long. Clients of the first Kahuna set no deadline.
+  // Requests wait out leader changes for so long. Clients of Kahuna for .NET set no deadline.
   static constexpr Duration kRequestTimeout = Duration::seconds(15);
 
   Cluster(Host& its_host, Fibers& its_fibers, node::Service& its_service)
       : Requests(its_host, its_fibers, its_service, "original", kRequestTimeout) {}
 
-  // The snapshot that holds all that was written up to the moment; kLatest for none. A moment that has not come
-  // yet means now.
+  // The snapshot with all writes up to that moment; kLatest for none. A future moment means now.
   Result<Timestamp> snapshot_at(Suspend s, const Moment& at);
   // A new timestamp of the cluster's clock.
   Result<Timestamp> now(Suspend s);
   node::NodeStatus status(Suspend s);  // of this node
 
   Moment in_ms(int64_t ms) const { return {.ms = wall_ms() + ms}; }
-  // When the key expires that has so long to live; none for 0.
+  // The expiry time for that time to live; none for 0.
   Moment expiry(uint64_t ttl_ms) const {
     return ttl_ms > 0 ? in_ms(static_cast<int64_t>(ttl_ms)) : Moment();
   }

@@ -1,10 +1,11 @@
-// The reads of read-only sessions that were aborted a moment ago.
+// Remembers the reads of recently aborted read-only sessions, so that writers cannot starve them.
 //
-// A client begins such a session again under a new id, so nothing links the two. A new session of the same user that begins with
-// the same key is taken for the next attempt, and gets a timestamp at which these reads are certain (txn::Restart). Writers
-// therefore cannot starve it. A wrong guess costs that request, and changes no result.
+// A client retries such a session under a new id, so nothing links the attempts. A new session of
+// the same user with the same first key counts as the retry. It gets a timestamp at which the
+// remembered reads are certain (txn::Restart). A wrong guess costs that request, and changes no
+// result.
 //
-// Lives on the main loop.
+// Runs on the main loop.
 #pragma once
 
 #include <deque>

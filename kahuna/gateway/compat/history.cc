@@ -1,4 +1,4 @@
-// All that is known of a hold is in the name under which the cluster holds it:
+// The name under which the cluster stores a history hold contains all its fields:
 //
 //   history:PARTITION:MILLISECONDS.COUNTER.NODE:EXPIRY:HOLDER
 //
@@ -42,7 +42,7 @@ bool take(std::string_view& text, char end, Number& number) {
   return true;
 }
 
-// Nothing: somebody else has named that hold.
+// Nothing: it is not the name of a history hold.
 std::optional<HistoryHold> read_name(std::string_view text) {
   HistoryHold hold;
   if (!text.starts_with(kPrefix)) return std::nullopt;
@@ -88,7 +88,7 @@ class Holds {
  private:
   struct Known {
     HistoryHold hold;
-    std::vector<std::string> names;  // the others were to go, and will
+    std::vector<std::string> names;  // the older ones expire by themselves
   };
 
   void note(const std::string& name, HistoryHold hold) {

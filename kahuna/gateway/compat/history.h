@@ -1,5 +1,5 @@
-// Holds on history: for a holder, the versions of keys in a partition since a time. They are as good as snapshot holds
-// (holds.cc), and keep no events for watches: those live in memory (kahuna/node/memory/event_log.h).
+// History holds keep the versions of a partition's keys readable from a given time on. They work
+// like snapshot holds (holds.cc). They keep no events for watches, because those live in memory.
 #pragma once
 
 #include <cstdint>

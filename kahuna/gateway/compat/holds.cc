@@ -1,6 +1,6 @@
-// A hold's id names its moment and its holder, so that the cluster need not remember what the first Kahuna's
-// clients ask for beside the time: "o", then in hexadecimal digits 16 of milliseconds, 8 of the counter, 8 of the
-// node and 16 of the holder's hash.
+// Snapshot holds. A hold's id encodes its time and its holder, so the cluster stores nothing else:
+// "o", then in hexadecimal 16 digits of milliseconds, 8 of the counter, 8 of the node and 16 of the
+// holder's hash.
 #include <array>
 #include <charconv>
 #include <cstdio>

@@ -54,7 +54,7 @@ Request request_of(const Set& set) {
   return request;
 }
 
-// `done`, `not_done`: what the answers mean for this kind of write.
+// `done`, `not_done`: the result types of this kind of write.
 Entry written(const std::string& key, bool ephemeral, const Response& response, Type done,
               Type not_done) {
   Entry entry{.key = key, .type = done, .ephemeral = ephemeral};

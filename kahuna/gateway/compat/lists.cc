@@ -18,13 +18,13 @@ using node::Request;
 using node::Response;
 
 constexpr uint32_t kPageMax = 1000;             // keys of one request
-constexpr size_t kBytesMax = size_t{64} << 20;  // of keys and values in one answer
+constexpr size_t kBytesMax = size_t{64} << 20;  // of keys and values in one reply
 
 struct Wanted {
   std::string bucket;
   Span span;
   size_t count = SIZE_MAX;
-  Timestamp at = kLatest;  // kFresh: a new snapshot, which the answer tells
+  Timestamp at = kLatest;  // kFresh: a new snapshot, which the result names
   bool ephemeral = false;
   bool with_own = false;  // the key with the bucket's name is read at the same snapshot afterwards
 };

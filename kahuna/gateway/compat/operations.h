@@ -1,12 +1,11 @@
-// What the first Kahuna's clients ask for, whichever protocol carries it: REST (kahuna/gateway/rest) and gRPC
-// (kahuna/gateway/grpc) turn their messages into these values and back. Types and their numbers are the first
-// Kahuna's.
+// The API of Kahuna for .NET, this product's predecessor, as plain values. The REST and gRPC
+// frontends translate their messages into these values and back. The enums have its numbers.
 //
-//   P1 every function answers: there is a deadline, and changes of leaders are waited out meanwhile;
-//   P2 Type::kRetry is said only of what provably did not happen;
-//   P3 conflicts are answered at once, and locks are free before the answer leaves that ends a session.
+//   OP1 every operation returns by a deadline, and waits out leader changes until then;
+//   OP2 Type::kRetry means that the operation provably had no effect;
+//   OP3 conflicts are reported at once, and a session's locks are free before its last reply.
 //
-// Functions run in a fiber. Lives on the home loop.
+// Operations run in a fiber on the main loop.
 #pragma once
 
 #include <cstdint>
@@ -84,7 +83,7 @@ struct Moment {
   explicit operator bool() const { return node != 0 || ms != 0 || counter != 0; }
 };
 
-// Which session a request belongs to; none: it stands alone.
+// The session of a request. It is empty for a request outside of sessions.
 struct Within {
   Moment session;
   std::string coordinator_key;
@@ -119,7 +118,7 @@ struct Read {
   Moment at;              // none: now
   bool ephemeral = false;
   Within within;
-  size_t limit = 0;  // of keys that prefix() tells; 0: all
+  size_t limit = 0;  // of keys that prefix() returns; 0: all
   // With one, prefix() returns a single page and the cursor of the next. "": the first page.
   std::optional<std::string> cursor;
 };
@@ -260,7 +259,7 @@ class Operations {
   virtual Entry remove(Suspend s, const Key& key) = 0;
   virtual Entry get(Suspend s, const Read& read) = 0;
   virtual Entry exists(Suspend s, const Read& read) = 0;
-  // Each for itself, in any order; the answers are in theirs.
+  // The items run independently, in any order. The results have the order of the items.
   virtual std::vector<Entry> set_many(Suspend s, const std::vector<Set>& all) = 0;
   virtual std::vector<Entry> remove_many(Suspend s, const std::vector<Key>& all) = 0;
   virtual std::vector<Entry> get_many(Suspend s, const std::vector<Read>& all) = 0;
@@ -294,7 +293,7 @@ class Operations {
   virtual Floor floor(Suspend s) = 0;
   virtual HistoryReply hold_history(Suspend s, const HistoryCommand& command) = 0;
 
-  // Where the keys of that space lie; "": of none.
+  // The partitions of that key space; "": only the leaders.
   virtual Routing find_routing(const std::string& space) = 0;
   virtual Result<placement::Survey> survey(Suspend s) = 0;
   // Runs an admin command of the balancer, such as "split KEY".

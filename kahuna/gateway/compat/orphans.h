@@ -1,6 +1,6 @@
-// Sessions whose node is gone, has forgotten them, or does not know itself what has become of their commit. The
-// partition of the anchor remembers every commit that was carried out. If it knows of none, a last word takes the place
-// of the session's commit, which will never be carried out then.
+// Finds the outcome of a session whose node is gone, has forgotten it, or does not know the result
+// of its commit. The anchor's partition remembers every applied commit. If it has none, an abort
+// record takes the commit's place, so that the commit can never be applied later.
 #pragma once
 
 #include <string>
@@ -10,7 +10,7 @@
 
 namespace kahuna::gateway::compat {
 
-// The anchor's note of a session that was given up so.
+// The note of the abort record.
 inline constexpr std::string_view kGivenUp = "given up";
 
 // kCommitted, or kAborted. kErrored: the anchor does not answer, or does not remember so much any more.

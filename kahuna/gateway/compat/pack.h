@@ -1,5 +1,6 @@
-// The values of operations.h as bytes, for another node: whole numbers in 8 bytes, texts and lists behind their length.
-// fields() names the members of each, once for both directions. A change of these is a new kPackVersion.
+// Serializes the values of operations.h for another node. Integers take 8 bytes, and strings and
+// lists follow their length. fields() lists the members of each type for both directions, and a
+// change of such a list needs a new kPackVersion.
 #pragma once
 
 #include <concepts>

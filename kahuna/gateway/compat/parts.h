@@ -1,5 +1,5 @@
-// The operations that stand alone, by subject, each in a source of that name: keys.cc, lists.cc, locks.cc,
-// sequences.cc, scripts.cc, holds.cc. operations.h says what they mean; sessions.h has those of transactions.
+// The operations outside of sessions (sessions.h has the others). operations.h states their
+// meaning. They are defined in keys.cc, lists.cc, locks.cc, sequences.cc, scripts.cc and holds.cc.
 #pragma once
 
 #include <string>
@@ -14,7 +14,7 @@ Entry set_key(Cluster& cluster, Suspend s, const Set& set);
 Entry read_key(Cluster& cluster, Suspend s, const Read& read, bool exists_only);
 std::vector<Entry> set_keys(Cluster& cluster, Suspend s, const std::vector<Set>& all);
 std::vector<Entry> remove_keys(Cluster& cluster, Suspend s, const std::vector<Key>& all);
-// `exists_only`: whether they exist.
+// `exists_only`: returns no values.
 std::vector<Entry> read_keys(Cluster& cluster, Suspend s, const std::vector<Read>& all,
                              bool exists_only);
 Entry extend_key(Cluster& cluster, Suspend s, const Key& key, int64_t expires_ms);
@@ -51,7 +51,7 @@ node::Request hold_request(const std::string& name, const Moment& at, int64_t le
 // The names of all holds that begin so.
 Result<std::vector<std::string>> list_holds(Cluster& cluster, Suspend s, std::string_view prefix);
 
-// Of a bucket as the first Kahuna names it, with or without its last '/'.
+// Of a bucket as Kahuna for .NET names it, with or without its last '/'.
 inline std::string bucket_of(std::string prefix) {
   if (prefix.ends_with('/')) prefix.pop_back();
   return prefix;

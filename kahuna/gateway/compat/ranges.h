@@ -1,5 +1,5 @@
-// Partitions in the terms of the first Kahuna: key ranges of spaces, and placements. Every space is ordered here, so none
-// needs to be registered before a split.
+// Shows and changes the cluster in the terms of Kahuna for .NET: members, placements, and the key
+// ranges of spaces. Every space is ordered here, so a split needs no registration first.
 #pragma once
 
 #include <map>

@@ -11,7 +11,7 @@
 namespace kahuna::gateway::compat {
 namespace {
 
-// The requests to a session, each with its arguments and the type of its answer.
+// The requests to a session, each with its arguments and its reply type.
 struct SetCall {
   using Reply = Entry;
   Set set;
@@ -88,7 +88,7 @@ struct RollBackCall {
   Reply run(Sessions& sessions, Suspend s) const { return sessions.roll_back(s, session, anchor); }
   static void each(auto& pack, auto& x) { pack(x.session, x.anchor); }
 };
-// Their places are their numbers.
+// A call's index here is its number on the wire.
 using Calls = std::tuple<SetCall, ExtendCall, RemoveCall, ReadCall, BucketCall, RangeCall, LockCall,
                          UnlockCall, CommitCall, RollBackCall>;
 
@@ -143,7 +143,7 @@ typename Call::Reply Relay::execute(Suspend s, const Call& call) {
   Call::each(out, call);
   const node::Response response = send(s, number, std::move(out.bytes));
   constexpr bool ends = std::is_same_v<Reply, End>;
-  // Without its node a session has no future. Whether it was committed is not known.
+  // A session cannot continue without its node. The outcome of a commit is unknown.
   if (!response.ok()) return failed<Reply>(ends ? Type::kErrored : Type::kAborted);
   Reply reply;
   Unpacker in(response.value);

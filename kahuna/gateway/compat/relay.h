@@ -1,7 +1,5 @@
-// The sessions of all nodes: what belongs to one of another node is carried out there. Its number is in the session's
-// id (sessions.h, I1).
-//
-// Lives on the home loop.
+// Runs each request of a session on the node that holds the session, and forwards it if that is
+// another node. The session's id names that node (sessions.h, SS1). Runs on the main loop.
 #pragma once
 
 #include <vector>
@@ -33,15 +31,15 @@ class Relay {
  private:
   template <class Call>
   typename Call::Reply execute(Suspend s, const Call& call);
-  // If the session's node does not know its end, the anchor does.
+  // If the session's node does not know the outcome, the anchor does.
   End resolve_outcome(Suspend s, const Within& within, const std::string& anchor, End end);
   node::Response send(Suspend s, int32_t number, std::string bytes);
-  // Another node's.
+  // Runs a request that another node has forwarded.
   std::string serve(Suspend s, std::string_view bytes);
 
   Cluster& cluster_;
   Sessions sessions_;
-  std::vector<uint64_t> nodes_;  // of the cluster, as far as this one has asked
+  std::vector<uint64_t> nodes_;  // the members, cached
 };
 
 }  // namespace kahuna::gateway::compat

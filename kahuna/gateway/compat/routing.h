@@ -1,5 +1,5 @@
-// Where keys lie, for clients that would rather ask the right node at once. Partitions are ranges of hashes of spaces,
-// and of the keys inside one: the partition map (kahuna/partition/map.h).
+// The partitions and leaders of a key space, for clients that route their requests themselves. A
+// partition is a range of space hashes, or of the keys in one space (kahuna/partition/map.h).
 #pragma once
 
 #include <cstdint>
@@ -12,8 +12,8 @@
 namespace kahuna::gateway::compat {
 
 struct Routing {
-  // The hash is XXH3 with 64 bits, of a key's text before its last '/'. Clients of the first Kahuna know another one,
-  // see by this name that they cannot use it, and ask any node.
+  // The hash is XXH3 with 64 bits, of a key's text before its last '/'. Clients of Kahuna for .NET
+  // know another one, see by this name that they cannot use it, and use any node.
   static constexpr std::string_view kHashAlgorithm = "kahuna.xxh3-64-ranges-v1";
 
   struct Range {
@@ -25,7 +25,7 @@ struct Routing {
     std::string endpoint;  // "": not known
   };
   int64_t version = 0;        // equal maps have equal ones
-  std::vector<Range> ranges;  // of the space that was asked for
+  std::vector<Range> ranges;  // of the requested space
   std::vector<Leader> leaders;
 };
 

@@ -8,7 +8,8 @@
 namespace kahuna::gateway::compat {
 namespace {
 
-// After a conflict the script is run again for so long, and this often: clients want to hear of it soon.
+// After a conflict the script is run again for so long, and this often: clients expect a quick
+// reply.
 constexpr Duration kAgainFor = Duration::millis(150), kPause = Duration::millis(10);
 
 ScriptReply reply_of(const Cluster& cluster, const scripts::Ran& ran) {
@@ -38,7 +39,7 @@ ScriptReply run_script(Cluster& cluster, Suspend s, const Script& script) {
       const auto its_name = bytes_in(builder, name), its_value = bytes_in(builder, value);
       parameters.push_back(scripts::CreateParameter(builder, its_name, its_value));
     }
-    // An empty text is one, too.
+    // An empty script is valid too.
     const auto text = builder.CreateVector(reinterpret_cast<const uint8_t*>(script.text->data()),
                                            script.text->size());
     return scripts::CreateRun(builder, text, 0, builder.CreateVector(parameters),

@@ -1,6 +1,6 @@
-// A sequence of the first Kahuna gives out its initial value plus one increment first. Here its record has the initial
-// value as the least one, and what comes next. It is gapless: clients get the same values as from the first Kahuna,
-// also when some of them name idempotency keys and others do not, and each request costs one entry of the log.
+// In Kahuna for .NET, a sequence first gives out its initial value plus one increment. Here its
+// record stores the initial value as the minimum, and the next value. It is gapless, so clients get
+// the same values as there, with idempotency keys or without. Each request costs one log entry.
 #include <limits>
 #include <utility>
 
@@ -20,7 +20,7 @@ constexpr size_t kNameBytesMax = 1024;
 constexpr int kAttemptsMax = 16;  // of a change, while others take values
 constexpr int64_t kMost = std::numeric_limits<int64_t>::max();
 
-// As the first Kahuna does, without the blanks around it.
+// As Kahuna for .NET does, without the blanks around it.
 bool is_name(const std::string& name) {
   return !name.empty() && name.size() <= kNameBytesMax;
 }

@@ -1,9 +1,9 @@
-// A session holds its reads, the writes that it has yet to commit, and its locks. Sessions (sessions.h) carries out its
-// requests one after the other.
+// One interactive transaction: its reads, its uncommitted writes and its locks. Sessions
+// (sessions.h) runs its requests one at a time.
 //
-// Writes stay here until the end. Ephemeral keys that lie in one bucket, without persistent ones beside them, are
-// validated and written in one step. Other ephemeral keys are validated before the commit and written behind it, so they may
-// change in between.
+// Writes are buffered until the commit. If all keys are ephemeral and lie in one bucket, they are
+// validated and written in one step. Other ephemeral keys are validated before the commit and
+// written after it, so they may change in between.
 #pragma once
 
 #include <map>
@@ -35,10 +35,10 @@ class Session {
   Page range(Suspend s, const Range& range);
   Held lock(Suspend s, const LockKeys& lock);
   Type unlock(Suspend s, const LockKeys& lock);
-  // Its locks are free afterwards. `anchor`: the key whose partition remembers what has become of it, as the client says;
-  // "": the first one that it has written.
+  // Its locks are free afterwards. `anchor`: the key whose partition records the outcome, as the
+  // client names it; "": the first one that it has written.
   End commit(Suspend s, const std::string& anchor);
-  // Also when its time is over.
+  // Ends it without a commit, also after its timeout.
   void give_up(Suspend s, Type type);
   // Ends it if its time is over and no request of it is under way.
   void expire();
@@ -81,7 +81,7 @@ class Session {
   Result<Entry> lookup(Suspend s, const Name& name);
   // Charges for a write of that key and value. Returns its refusal, if it has one.
   std::optional<Type> reserve(const Name& name, size_t value_bytes);
-  // Whether nobody else has locked it.
+  // False: another session has locked the key.
   bool may_write(Suspend s, const Name& name);
   Held lock_positions(Suspend s, const std::string& key, std::string from, std::string to,
                       bool exclusive, int64_t lasts_ms);
@@ -111,7 +111,8 @@ class Session {
   std::map<std::string, std::string>
       locked_;              // positions, and a key by which their partition is found
   std::string first_read_;  // of its persistent keys; a bucket with its slash
-  // Ephemeral keys have no snapshots, so an optimistic session repeats its first answers: by key, and by bucket and bounds.
+  // Ephemeral keys have no snapshots, so an optimistic session repeats its first replies: by key,
+  // and by bucket and bounds.
   std::map<std::string, txn::Attempt::Seen> first_reads_;
   std::map<std::tuple<std::string, std::string, std::string>, std::vector<txn::Item>> first_scans_;
 };

@@ -10,7 +10,7 @@ namespace kahuna::gateway::compat {
 
 void SessionClient::ask(txn::Request request, Callback<void(Result<txn::Reply>)> done) {
   const auto kind = partition::CommandKind(request.kind);
-  // Nobody waits for a lock at the end either.
+  // A commit does not wait for locks either.
   if (kind == partition::kCommit && !passes_locks_) request.age = node::kImpatient;
   Time deadline = cluster_.deadline();
   if (kind != partition::kCommit && kind != partition::kTxnUnlock)

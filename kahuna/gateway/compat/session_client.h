@@ -1,4 +1,5 @@
-// How a session asks the cluster: each request has a deadline of its own, and its writes are one operation.
+// A session's client of the cluster. Each request has its own deadline, and all writes share one
+// operation id.
 #pragma once
 
 #include "kahuna/gateway/compat/cluster.h"
@@ -8,7 +9,7 @@ namespace kahuna::gateway::compat {
 
 class SessionClient final : public txn::Asks {
  public:
-  // `cluster` outlives it. Only the commit and the release of locks go on after `until`.
+  // `cluster` outlives it. Only the commit and the release of locks continue after `until`.
   SessionClient(Cluster& cluster, OperationId operation, bool ephemeral, Time until = Time::max())
       : cluster_(cluster),
         operation_(operation),
@@ -17,7 +18,7 @@ class SessionClient final : public txn::Asks {
         random_(cluster.host.random("session", operation.sequence)) {}
   void ask(txn::Request request, Callback<void(Result<txn::Reply>)> done) override;
   uint64_t draw() override { return random_.next(); }
-  // Its commits are carried out whoever has locked their keys: only of ephemeral ones.
+  // Makes its commits ignore locks. Only for ephemeral keys.
   void pass_locks() { passes_locks_ = true; }
 
   std::shared_ptr<MemoryCharge> charge;  // for the data that is read; may be null

@@ -72,7 +72,7 @@ Type Session::unlock(Suspend s, const LockKeys& lock) {
 Held Session::lock_positions(Suspend s, const std::string& key, std::string from, std::string to,
                              bool exclusive, int64_t lasts_ms) {
   lasts_ms = std::min(lasts_ms, (locks_until_ - cluster_.host.clock->now()).millis());
-  // Its time for locks is over; what it reads and writes is validated all the same.
+  // Its time for locks is over; its reads and writes are still validated.
   if (lasts_ms <= 0) return {};
   txn::Request request{.kind = kLock, .writes = true, .key = key};
   request.body = make_body([&](auto& builder) {
@@ -132,7 +132,7 @@ void Session::forget() {
 void Session::expire() {
   if (end || turn.locked() || cluster_.host.clock->now() < until) return;
   end = End{.type = Type::kAborted, .anchor = anchor_};
-  locked_.clear();  // they have ended with their time
+  locked_.clear();  // they have expired
   forget();
 }
 
@@ -203,7 +203,7 @@ bool Session::ephemeral_reads_hold(Suspend s) {
   });
 }
 
-// Each bucket at once. A node that dies meanwhile takes with it what is left.
+// Each bucket at once. If the node dies meanwhile, the remaining writes are lost.
 void Session::write_behind(Suspend s) {
   std::map<std::string, std::vector<const std::pair<const Name, Write>*>> buckets;
   for (const auto& write : writes_)

@@ -9,7 +9,7 @@ namespace kahuna::gateway::compat {
 namespace {
 
 constexpr int kNodeBits = 12, kCountBits = 10, kMantissaBits = 36, kStartBits = 41;
-constexpr int kLowerBits = 32 - kCountBits;  // of the birth, in the counter
+constexpr int kLowerBits = 32 - kCountBits;  // of the start, in the counter
 
 constexpr uint64_t lowest(uint64_t number, int bits) {
   return number & ((uint64_t{1} << bits) - 1);

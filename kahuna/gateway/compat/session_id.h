@@ -1,12 +1,12 @@
-// A session's id names the operation under which it is committed. So any node can ask the cluster what has become of a
-// session whose own node is gone.
+// A session's id names the operation under which it is committed. So any node can look up the
+// outcome of a session whose own node is gone.
 //
-//   node:    12 bits for the number of the session's node, and above them the upper bits of its birth
+//   node:    12 bits for the number of the session's node, and above them the upper bits of its start
 //   ms:      when it began
-//   counter: 10 bits for those of one millisecond, and above them the lower bits of its birth
+//   counter: 10 bits for those of one millisecond, and above them the lower bits of its start
 //
-// The birth is the watermark (runtime/ids.h, OperationId) that the node knew then, as a number of 36 bits and how far it
-// is shifted: rounded down, and never later than the session.
+// The start is the watermark (runtime/ids.h, OperationId) that the node knew then, as a number of
+// 36 bits and how far it is shifted: rounded down, and never later than the session.
 #pragma once
 
 #include <cstdint>

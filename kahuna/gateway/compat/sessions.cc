@@ -85,7 +85,7 @@ void Sessions::note_end(const Moment& id, Session& session) {
     ended_.emplace_back(key_of(id), cluster_.host.clock->now());
 }
 
-// Clients that are gone end nothing. Their locks have ended with their time.
+// Ends the sessions of vanished clients. Their locks have already expired.
 void Sessions::expire_all() {
   for (const auto& [id, session] : sessions_) {
     session->expire();
@@ -155,7 +155,7 @@ End Sessions::begin(Suspend s, const Begin& begin, Moment& session) {
 
 End Sessions::commit(Suspend s, const Within& within, const std::string& anchor) {
   const Shared session = find(within);
-  if (!session) return {.type = Type::kErrored};  // this node does not know what became of it
+  if (!session) return {.type = Type::kErrored};  // this node does not know the outcome
   const Turn turn(s, *this, within, *session);
   if (!turn) return {.type = Type::kRetry};
   if (session->end) return *session->end;

@@ -1,4 +1,4 @@
-// The node is asked again and again for what has happened since.
+// A watch is a loop of long polls to the node's service.
 #include "kahuna/gateway/compat/watch.h"
 
 #include <algorithm>
@@ -23,8 +23,9 @@ constexpr Duration kRepeated = Duration::seconds(10);
 constexpr Duration kIdle = Duration::seconds(15), kWatchPause = Duration::millis(100);
 constexpr int64_t kShutdown = 5;  // a reason to lag
 
-// Partitions tell their events in no common order, and the client knows no moment before which it has all of them. So
-// a watch goes on some time before the earliest that the client names. 0: from now on.
+// Partitions report their events in no common order, and the client knows no moment before which it
+// has all of them. So a watch resumes some time before the earliest that the client names. 0: from
+// now on.
 uint64_t version_before(const std::vector<Moment>& moments) {
   uint64_t first = 0;
   for (const Moment& moment : moments) {
@@ -172,7 +173,7 @@ class Run {
   const std::string bucket_;
   uint64_t from_;                           // a version; 0: from now on
   std::map<uint64_t, uint64_t> positions_;  // partitions and entries of their logs
-  Time last_sent_;                          // something, for the last time
+  Time last_sent_;                          // of a frame or a keep-alive
   bool is_opened_ = false;
 };
 

@@ -1,10 +1,10 @@
-// Watches of the first Kahuna's clients: what happens to persistent keys, as frames. REST and gRPC write them down,
-// each in its own way.
+// The watches of Kahuna for .NET: changes of persistent keys, as frames that REST and gRPC encode.
 //
-//   W1 the first frame says that the watch is opened, or why it is refused. All changes after it are told;
-//   W2 kLagged and kHistoryGone end a watch. After kLagged, from a node that stops or is cut off, another node can go
-//      on with it;
-//   W3 a client that does not take its frames delays its own watch only.
+//   CW1 the first frame says that the watch is open, or why it is refused. All later changes
+//       follow;
+//   CW2 kLagged and kHistoryGone end a watch. A node that stops or is cut off sends kLagged, and
+//       another node can resume the watch;
+//   CW3 a client that does not read its frames delays only its own watch.
 #pragma once
 
 #include <cstdint>
@@ -27,7 +27,7 @@ struct Watch {
   std::optional<std::string> start, end;  // of a range: [start, end)
   bool ephemeral = false, keys_only = false;
   std::vector<int64_t> partitions;             // none: all
-  std::vector<Moment> since;                   // it goes on from the earliest; none: from now on
+  std::vector<Moment> since;                   // it resumes at the earliest; none: from now on
   std::shared_ptr<http::Admission> admission;  // null: the node has no users
 };
 
@@ -47,7 +47,7 @@ struct Frame {
   std::optional<std::string> value;
   int64_t revision = 0;
   Moment committed;
-  int64_t lag_reason = 0;           // of the first Kahuna
+  int64_t lag_reason = 0;           // of Kahuna for .NET
   std::vector<int64_t> partitions;  // kOpened: that are watched
 };
 
@@ -62,7 +62,7 @@ class Watcher {
   virtual size_t unsent_bytes() const = 0;
 };
 
-// Runs until the watch has ended, or nobody is there any more.
+// Runs until the watch has ended, or its client is gone.
 void run_watch(Suspend s, node::Service& service, const Watch& watch, Watcher& watcher);
 
 }  // namespace kahuna::gateway::compat

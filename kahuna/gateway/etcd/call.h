@@ -1,6 +1,5 @@
-// One call of a client, as its method sees it: the request, the keyspace, the user's rights and the way back.
-//
-// It may outlive its connection. Then is_open() is false, and answers are dropped.
+// One call of an etcd client, as its method sees it: the request, the keyspace, the user's rights
+// and the response. It may outlive its connection. Then is_open() is false, and output is dropped.
 #pragma once
 
 #include "kahuna/gateway/etcd/context.h"
@@ -9,7 +8,8 @@ namespace kahuna::gateway::etcd {
 
 using access::Right;
 
-// A stream adds no message while its client has not taken so much. Long answers are cut to about this size.
+// A stream adds no message while its client has not taken so much. Long responses are cut to about
+// this size.
 inline constexpr size_t kChunkBytes = 1 << 20;
 
 class Call : public std::enable_shared_from_this<Call> {
@@ -44,10 +44,11 @@ class Call : public std::enable_shared_from_this<Call> {
   void set_open_ended() { responder_->response().set_open_ended(); }
   // Sends the header and `fields`, and finishes.
   void reply(int64_t revision, std::string_view fields = {});
-  // For a call that has not heard from the leader. Patroni leaves a node that names an outdated term.
+  // For a call that has no reply from the leader. Patroni leaves a node that names an outdated
+  // term.
   void reply_without_term(std::string_view fields);
   void fail(const Failure& failure);
-  // The exchange is over, with an answer or without.
+  // The exchange is over, with a response or without.
   void end();
   const std::shared_ptr<MemoryCharge>& charge() const { return responder_->charge; }
   bool is_open() const { return responder_->is_open(); }
@@ -68,7 +69,7 @@ class Call : public std::enable_shared_from_this<Call> {
   std::shared_ptr<node::Caller> caller;
 
  private:
-  // Null for a call that waits: it asks again and again, and keeps no reply.
+  // Null for a call that waits: it polls, and keeps no reply.
   std::shared_ptr<MemoryCharge> charge_for_replies() const;
   bool accepts(const Result<Reply>& reply);
   void count(node::Ending ending) { std::exchange(begun_, {}).end(ending); }

@@ -1,4 +1,5 @@
-// The parts that all ports and calls of the door share. It outlives the connections, and lives on the home loop.
+// The state that all ports and calls of the etcd frontend share. It outlives the connections, and
+// runs on the main loop.
 #pragma once
 
 #include <map>
@@ -13,21 +14,21 @@ namespace kahuna::gateway::etcd {
 
 struct Method;  // methods.h
 
-// The door behaves like this release of etcd. Clients choose features by it.
+// The frontend behaves like this release of etcd. Clients choose features by it.
 inline constexpr std::string_view kEtcdVersion = "3.6.8", kEtcdSeries = "3.6.0";
-// Between two attempts of a request that the door repeats.
+// Between two attempts of a request that the frontend repeats.
 inline constexpr Duration kRetryPause = Duration::millis(50);
 
 class ServerContext {
  public:
   ServerContext(Host& its_host, node::Service& its_service, Options its_options);
-  // Asks nothing before this call. `on_directory` is that of Directory::follow().
+  // No request is sent before this call. `on_directory` is that of Directory::follow().
   void start(std::function<void()> on_directory);
 
   // Its address stays.
   Space& space(std::string_view name);
   Time now() const { return host.clock->now(); }
-  // Both drop the task when the house ends first. A deferred task must own no call.
+  // Both drop the task when the context ends first. A deferred task must own no call.
   void later(Duration pause, Callback<void()> task);
   void defer(Callback<void()> task) { host.scheduler->defer(alarm_.guard(std::move(task))); }
 
@@ -39,7 +40,7 @@ class ServerContext {
   NodeId self;  // none until the node serves
   ClusterId cluster;
   bool is_closing = false;
-  std::map<NodeId, std::string> notices;  // the last that each member's door has told
+  std::map<NodeId, std::string> notices;  // the last one from each member's frontend
   std::map<std::string, std::shared_ptr<node::Caller>> callers;  // by address and token
   std::map<const Method*, node::Meter::Operation*> counted;
 

@@ -65,7 +65,7 @@ class Dispatcher final : public grpc::Handler, public std::enable_shared_from_th
   }
 
   void admit() {
-    // The judgement finds the user.
+    // The authorization finds the user.
     if (call_->caller && call_->port == 0 && call_->authorize(Right::kNone, nullptr))
       if (const auto name = context_.directory.keyspace_of(call_->caller->user()); !name.empty())
         call_->space = &context_.space(name);

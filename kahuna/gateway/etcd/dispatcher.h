@@ -1,7 +1,8 @@
-// Takes a call from its headers to its method.
+// Authenticates a call, selects its keyspace, and runs its method.
 //
-//   R1 no method runs before the node serves, and the call's user and keyspace are known;
-//   R2 a long call ends when the node stops, when its user loses the keyspace, and without a leader if it asked for one.
+//   ED1 no method runs before the node serves, and before the call's user and keyspace are known;
+//   ED2 a long call ends when the node stops, when its user loses access to the keyspace, and when
+//       it requires a leader and there is none.
 #pragma once
 
 #include "kahuna/gateway/etcd/methods.h"

@@ -41,7 +41,7 @@ void send_leader(Call& call, int64_t revision, const keyspace::Pair& leader) {
 // Keeps a copy of all candidates, and sends the leader after each revision that changes it.
 class Observation final : public Watcher {
  public:
-  // `reported`: the leader that the client has heard of.
+  // `reported`: the leader that was last sent to the client.
   Observation(Call& call, keyspace::Pair reported)
       : call_(call.shared_from_this()), reported_(std::move(reported)) {}
 

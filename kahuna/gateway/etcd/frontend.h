@@ -1,4 +1,5 @@
-// The front door for etcd's clients: gRPC and JSON on one port, and a further port for each keyspace that has one.
+// The etcd frontend. It serves gRPC and JSON on one port, and opens a further port for each
+// keyspace that has one.
 #pragma once
 
 #include <functional>

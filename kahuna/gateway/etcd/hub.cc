@@ -9,7 +9,7 @@ namespace kahuna::gateway::etcd {
 namespace {
 
 constexpr size_t kRecentBytesMax = 2 << 20, kFetchesMax = 8;
-// A connection does not tell when it has room again.
+// A connection does not signal when it has room again.
 constexpr Duration kFullPause = Duration::millis(20);
 
 std::vector<SharedEvent> shared_events(Reply& reply) {

@@ -1,9 +1,10 @@
-// Hands the events of one keyspace to all its watchers on this node.
+// Distributes the events of one keyspace to all its watchers on this node.
 //
-//   H1 a watcher gets each event of its keys once, in order, and all events of a revision in one call;
-//   H2 the hub has one waiting read at the leader, and none without watchers;
-//   H3 a live watcher has all events up to through(). Any other watcher catches up from the recent events, or else
-//      from the leader's disk. So a slow watcher delays no other, and no queue grows for it.
+//   EH1 a watcher gets each event of its keys once, in order, and all events of a revision
+//       together;
+//   EH2 the hub keeps one long poll at the leader, and none without watchers;
+//   EH3 a live watcher has all events up to through(). Any other catches up from the recent events,
+//       or from the leader's disk. So a slow watcher delays no other, and no queue grows for it.
 #pragma once
 
 #include <array>
@@ -94,7 +95,7 @@ class Hub {
   int64_t recent_from_ = 0;
   size_t recent_bytes_ = 0;
 
-  std::deque<WatcherPtr> behind_;  // wait for a turn to ask the leader
+  std::deque<WatcherPtr> behind_;  // wait to fetch from the leader
   size_t fetches_ = 0;
 };
 

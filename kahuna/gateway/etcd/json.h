@@ -11,7 +11,7 @@ namespace kahuna::gateway::etcd {
 
 // kInvalid names the wrong field. Unknown fields are ignored.
 Result<std::string> protobuf_of(std::string_view json, std::string_view shape);
-// For the door's own messages: all fields are known, and the items of a list stand together.
+// For the frontend's own messages: all fields are known, and the items of a list stand together.
 std::string json_of(std::string_view message, std::string_view shape);
 
 // Cuts a body into its JSON objects. It only counts brackets, so each piece must still be parsed.

@@ -1,4 +1,4 @@
-// Lets a request in JSON pass for a gRPC call, so that each method is written once.
+// Adapts a JSON request to a gRPC call, so that each method is written once.
 #pragma once
 
 #include "kahuna/gateway/etcd/methods.h"

@@ -14,8 +14,8 @@ keyspace::Keys writable_from(const access::Grants& grants, const std::string& ke
   return {key, key + '\0'};
 }
 
-// Reads a few keys of a lease and skips to the end of their prefix, so a lease with a million keys costs no more
-// than one with twenty.
+// Reads a few keys of a lease and skips to the end of their prefix, so a lease with a million keys
+// costs no more than one with twenty.
 struct LeaseCheck : std::enable_shared_from_this<LeaseCheck> {
   void read(int64_t lease, std::string from) {
     call->space->submit({.what = Ask::What::kLeaseKeys,

@@ -1,4 +1,5 @@
-// A lease has no owner, so the rights on its keys decide who may renew it, revoke it or put a key under it.
+// Authorizes the use of leases. A lease has no owner, so a user needs the rights on its keys to
+// renew it, revoke it or attach a key to it.
 #pragma once
 
 #include <vector>

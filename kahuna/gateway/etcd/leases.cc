@@ -17,7 +17,7 @@ bool may_read_attached(Call& call, const Reply& reply) {
   });
 }
 
-// One batch of renewals is under way at a time, so the answers keep the order of the requests.
+// One batch of renewals is under way at a time, so the responses keep the order of the requests.
 class KeepAlive final : public grpc::Handler, public std::enable_shared_from_this<KeepAlive> {
  public:
   explicit KeepAlive(CallPtr call) : call_(std::move(call)) {}

@@ -10,7 +10,8 @@ namespace kahuna::gateway::etcd {
 namespace {
 
 constexpr const char* kNoticeName = "etcd";
-// Without a quorum or with a silent member, the door answers from its last knowledge after this time.
+// Without a quorum or with a silent member, the frontend answers from its last knowledge after this
+// time.
 constexpr Duration kStatusTimeout = Duration::seconds(1), kNoticeTimeout = Duration::millis(300);
 
 // A notice is "SCHEME HOST PORT OFFSET". Empty: that member has no such port.

@@ -1,11 +1,11 @@
-// The methods about the cluster: its members, their addresses, and the leader of a keyspace.
+// etcd's methods about the cluster: its members, their addresses, and the leader of a keyspace.
 #pragma once
 
 #include "kahuna/gateway/etcd/call.h"
 
 namespace kahuna::gateway::etcd {
 
-// Lets the doors of other nodes learn the address of this one.
+// Lets the frontends of other nodes learn the address of this one.
 void announce(ServerContext& context, const Address& listens);
 
 void list_members(Call& call);

@@ -13,7 +13,7 @@ struct Method {
   std::string_view name;                               // in metrics
   std::string_view grpc_path, json_path;               // the latter below /v3/
   std::string_view request = "Empty", reply = "Done";  // shapes.h
-  Right right = Right::kNone;  // on some key of the keyspace; the method judges its own keys
+  Right right = Right::kNone;  // on some key of the keyspace; the method authorizes its own keys
   // A method takes one message, or a stream of them, or is refused with advice.
   void (*run)(Call&) = nullptr;
   Span span = Span::kShort;

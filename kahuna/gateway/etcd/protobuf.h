@@ -1,4 +1,4 @@
-// The messages about keys and watches: from etcd's protobuf to the values of a keyspace, and back.
+// Converts etcd's messages about keys and watches between protobuf and the values of a keyspace.
 // shapes.cc lists the field numbers with their names.
 #pragma once
 

@@ -1,4 +1,4 @@
-// The fields of etcd's messages, by which json.h translates between JSON and protobuf.
+// The schemas of etcd's messages, which json.h uses to translate between JSON and protobuf.
 #pragma once
 
 #include <cstdint>

@@ -61,7 +61,7 @@ class EtcdSite final : public http::Site {
     auto responder = std::make_shared<grpc::Responder>(
         clock, is_grpc ? std::move(response) : response_in_json(method, std::move(response)),
         head.charge);
-    // A short call ends by the door's own patience, and needs no timer.
+    // A short call ends by the frontend's own timeout, and needs no timer.
     if (method.span != Span::kShort)
       if (const auto timeout = grpc::parse_timeout(head["grpc-timeout"]))
         responder->finish_at(clock.now() + *timeout);

@@ -1,4 +1,4 @@
-// The paths of one port of the door.
+// Routes the HTTP requests of one etcd port by their path.
 #pragma once
 
 #include "kahuna/gateway/etcd/context.h"

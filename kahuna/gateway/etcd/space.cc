@@ -106,7 +106,7 @@ void Space::renew(std::span<const int64_t> leases, Renewed done) {
 
 void Space::send_renewals(Renewals renewals, Time deadline) {
   Ask renewal{.what = Ask::What::kRenew, .leases = renewals.leases};
-  // The patience grows, so that a slow leader can answer too.
+  // The timeout grows, so that a slow leader can answer too.
   const Duration timeout = std::max(kShortTimeout, context_.now() + kRequestTimeout - deadline);
   auto done = [this, deadline, renewals = std::move(renewals)](Result<Reply> reply) mutable {
     if (!reply && context_.now() < deadline && !context_.is_closing)

@@ -1,4 +1,4 @@
-// One keyspace as this door knows it. It joins the requests that the calls of one turn can share.
+// This node's view of one keyspace. It batches the requests that the calls of one turn can share.
 #pragma once
 
 #include <span>

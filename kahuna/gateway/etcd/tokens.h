@@ -1,5 +1,6 @@
-// Finds the user of a call. A token holds a user's name and password, sealed with the cluster's secret.
-// So every node accepts it, a new password ends it, and the secret in a backup cannot make one.
+// Finds the user of a call. A token holds a user's name and password, sealed with the cluster's
+// secret. So every node accepts it, a new password revokes it, and the secret in a backup cannot
+// make one.
 #pragma once
 
 #include "kahuna/gateway/etcd/call.h"

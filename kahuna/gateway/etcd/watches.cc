@@ -65,7 +65,7 @@ class WatchStream final : public grpc::Handler, public std::enable_shared_from_t
     WatchStream& stream;
     const WatchRequest request;
     MemoryCharge charge;
-    int64_t compacted = 0;  // at its creation; etcd tells no previous pair at that revision
+    int64_t compacted = 0;  // at its creation; etcd sends no previous pair at that revision
     bool is_idle = true;    // since the last round of notifications
   };
 
@@ -96,7 +96,8 @@ class WatchStream final : public grpc::Handler, public std::enable_shared_from_t
     if (is_half_closed_) on_half_close();
   }
 
-  // Empty: the user may read the keys. When the node cannot tell, the stream ends so that the client resumes elsewhere.
+  // Empty: the user may read the keys. When the node cannot decide, the stream ends so that the
+  // client resumes elsewhere.
   std::string denial_of(const keyspace::Keys& keys) {
     const Outcome<> may = call_->authorize(Right::kRead, &keys);
     if (!may && is_transient(may.error())) call_->fail(kLeaderChanged);
@@ -183,7 +184,7 @@ class WatchStream final : public grpc::Handler, public std::enable_shared_from_t
     report_progress();
   }
 
-  // A client resumes all watches of the stream behind the revision that this answer names.
+  // A client resumes all watches of the stream behind the revision that this response names.
   void report_progress() {
     const bool is_caught_up =
         !watches_.empty() && std::ranges::all_of(watches_, [this](const auto& each) {

@@ -1,5 +1,5 @@
-// Batch streams. All callers in a process of the first Kahuna's C# client share two of them for life, so a stream
-// ends with a bad status only if nothing in it can be understood.
+// Batch streams. All callers in a process of the .NET client share two of them for life, so a
+// stream ends with an error only if nothing in it can be understood.
 #include <algorithm>
 #include <utility>
 
@@ -34,7 +34,7 @@ class Batch final : public Handler, public std::enable_shared_from_this<Batch> {
     const Fields envelope(message.bytes, message.is_cut);
     if (message.is_cut) return refuse_long(envelope);
     if (!envelope.is_valid()) {
-      // Nobody knows which request this was, and its caller would wait for ever.
+      // The request cannot be identified, so its caller would wait for ever.
       return responder_->finish(Code::kCancelled, "a request is no protobuf message");
     }
     const bool is_frame = envelope.small(kType) == kFrameType;
@@ -78,7 +78,7 @@ class Batch final : public Handler, public std::enable_shared_from_this<Batch> {
   // False: the request waits for the memory that earlier ones of this stream hold.
   bool try_run(const Fields& envelope) {
     const Method* method = find(envelope.small(kType));
-    if (!method) return true;  // the first Kahuna does not answer either
+    if (!method) return true;  // Kahuna for .NET does not answer either
     const std::string_view payload = envelope.bytes(method->in_batch.payload);
     const size_t items =
         payload.size() > 2 * size_t{Fields::kNumberMax} && method->in_batch.result == 0
@@ -112,7 +112,7 @@ class Batch final : public Handler, public std::enable_shared_from_this<Batch> {
         });
     return true;
   }
-  // Its beginning tells which request it was. The others in the stream go on.
+  // Its first bytes identify the request. The others in the stream continue.
   void refuse_long(const Fields& beginning) {
     const Method* method = find(beginning.small(kType));
     if (!method) return responder_->finish(Code::kCancelled, "a request has more than 4 MiB");

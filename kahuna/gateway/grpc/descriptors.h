@@ -1,4 +1,4 @@
-// proto/*.proto, compiled by protoc when Kahuna is built.
+// The descriptors of proto/*.proto, which protoc compiles during the build.
 #pragma once
 
 #include <string_view>

@@ -1,4 +1,5 @@
-// Keys in messages. The same values stand at other numbers in every message, so tables say where.
+// Reads and writes keys in protobuf messages. The field numbers differ between messages, so tables
+// give them.
 #pragma once
 
 #include "kahuna/gateway/compat/operations.h"
@@ -6,8 +7,8 @@
 
 namespace kahuna::gateway::grpc {
 
-// In requests. Moments take three numbers from the one that is given, and so do operations: the coordinator's key
-// and the two halves of the id.
+// In requests. Moments take three numbers from the one that is given, and so do operations: the
+// coordinator's key and the two halves of the id.
 struct RequestNumbers {
   Number key = 4, durability = 0, session = 1, operation = 0, revision = 0, at = 0;
 };

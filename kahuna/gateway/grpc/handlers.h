@@ -1,4 +1,4 @@
-// The handlers of each kind of call. All live on the home loop.
+// The handlers for each kind of gRPC call. All run on the main loop.
 #pragma once
 
 #include <memory>

@@ -1,5 +1,5 @@
-// grpc.health.v1.Health. The service "liveness" is SERVING while the process answers. The empty name,
-// "readiness" and the names of the port's services are SERVING while the node is ready.
+// grpc.health.v1.Health. The service "liveness" is SERVING while the process answers. The empty
+// name, "readiness" and the names of the port's services are SERVING while the node is ready.
 #pragma once
 
 #include <functional>

@@ -1,5 +1,5 @@
-// The rpcs that end in an operation (kahuna/gateway/compat/operations.h). Each is a line in a table: its name, the
-// function that turns its message into values and back, and its place in the batch stream.
+// A gRPC method that runs a compat operation (kahuna/gateway/compat/operations.h). Each method is a
+// row in a table: its name, the function that decodes and encodes, and its place in a batch stream.
 #pragma once
 
 #include <optional>

@@ -1,4 +1,4 @@
-// Server reflection: tools like grpcurl ask for the services and their messages, file by file.
+// Server reflection: tools like grpcurl fetch the services and their messages, file by file.
 #include <map>
 #include <utility>
 

@@ -1,8 +1,8 @@
-// The gRPC services of the first Kahuna, for its clients and for those of every gRPC language.
+// The gRPC site. It serves the services of Kahuna for .NET to clients in any language.
 //
-//   R1 calls are told apart by their path, /Service/Method, and answered by one fiber a request;
-//   R2 a failure of one request is in its reply, and never ends a stream with others in it;
-//   R3 every call ends: by its own deadline, or by ours when it has none. Streams have none.
+//   GS1 the path, /Service/Method, selects the method, and each request runs in its own fiber;
+//   GS2 the failure of a request goes into its reply, and never ends a stream that others share;
+//   GS3 every unary call ends by its own deadline, or by a default one. Streams have no default.
 #pragma once
 
 #include <memory>

@@ -1,7 +1,5 @@
-// The lock requests of one connection that have no answer yet. When the connection closes, their
-// leaders are asked to take them out of the queues.
-//
-// Lives on the home loop.
+// The pending lock requests of one connection. When the connection closes, their leaders are asked
+// to remove them from the queues. Runs on the main loop.
 #pragma once
 
 #include <cstdint>

@@ -20,7 +20,7 @@ struct QueuedRequest {
   std::unique_ptr<node::Request> request;
 };
 
-// What all connections of a door use, one after the other.
+// The state that all connections of the frontend share.
 struct Shared {
   Host& host;
   node::Service& service;
@@ -30,7 +30,7 @@ struct Shared {
 };
 constexpr size_t kSpareMax = 64, kSpareBytesMax = 4096;
 
-// The way back to a client. Answers may come when its connection is gone.
+// Sends the responses of one client. They may arrive after its connection is gone.
 class Responder final : public node::Service::Asker {
  public:
   Responder(Shared& shared, codec::FrameConnection& connection, bool forwards,
@@ -41,7 +41,7 @@ class Responder final : public node::Service::Asker {
         close_(std::move(close)),
         charge_(connection.account()) {}
 
-  // Charges for a request of that size until its answer. Returns the id for the service.
+  // Charges for a request of that size until its response. Returns the id for the service.
   Result<uint64_t> begin(uint64_t client_id, size_t payload_bytes) {
     const size_t bytes = kRequestBytes + kPayloadCopies * payload_bytes;
     if (charge_.account()) RETURN_IF_ERROR(charge_.account()->admit(bytes));
@@ -71,15 +71,15 @@ class Responder final : public node::Service::Asker {
   void send(uint64_t id, const node::Response& response) {
     if (!connection_) return;
     const ByteView bytes = encode(response, id, shared_.service.watermark(), shared_.builder);
-    // A client that does not even read the answers to its writes must not fill our memory.
+    // A client that does not even read the responses to its writes must not fill our memory.
     if (!connection_->send(codec::FrameKind::kResponse, bytes)) close_();
   }
   Result<> admit_answer(size_t bytes) const override {
     if (!connection_) return {};
     if (connection_->unsent_bytes() >= shared_.service.answer_bytes_max())
       return fail(ErrorCode::kOverloaded,
-                  "more was read over this connection than it takes; ask for less at a time");
-    // The request's own charge covers a small answer.
+                  "this connection has too many unread responses; read less at a time");
+    // The request's own charge covers a small response.
     return charge_.account() && bytes > kRequestBytes ? charge_.account()->admit(bytes)
                                                       : Result<>();
   }
@@ -137,7 +137,7 @@ class Responder final : public node::Service::Asker {
   LockWaits lock_waits_;
   size_t queued_ = 0;  // requests in the mailbox
   bool input_ended_ = false, has_withdrawn_ = false, has_watched_ = false;
-  MemoryCharge charge_;  // for the requests that have no answer yet
+  MemoryCharge charge_;  // for the requests that have no response yet
   std::vector<Pending> pending_;
   std::vector<uint64_t> free_;  // slots of pending_
 };
@@ -244,7 +244,7 @@ class NativeFrontend final : public node::Door {
  public:
   NativeFrontend(Host& host, Fibers& fibers, node::Service& service)
       : shared_{host, service}, actors_(fibers, [](const std::string&, const Error&) {
-          UNREACHABLE("what is wrong with a client's request is its answer, and no failure");
+          UNREACHABLE("a bad request gets an error response, and never fails the actor");
         }) {}
 
   std::unique_ptr<Session> open(codec::FrameConnection& connection, bool forwards,

@@ -1,12 +1,11 @@
-// The front door for Kahuna's own protocol.
+// The frontend for Kahuna's own protocol.
 //
-//   N1 the requests of a connection are handed to the service in order, and answered in any order,
-//      each with the id that the client gave it;
-//   N2 a request that is not understood, or claims to come from a node and does not, ends the
-//      connection;
-//   N3 a client that does not take its answers loses its connection;
-//   N4 a client that closes its sending side gets an answer to each request. It waits for no lock,
-//      because it may be gone.
+//   NA1 the service gets the requests of a connection in order. Responses leave in any order, each
+//       with the id that the client chose;
+//   NA2 a malformed request, or one that falsely claims to come from a node, ends the connection;
+//   NA3 a client that does not read its responses is disconnected;
+//   NA4 a client that closes its sending side still gets a response to each request. It waits for
+//       no lock, because it may be gone.
 #pragma once
 
 #include "kahuna/node/api/door.h"

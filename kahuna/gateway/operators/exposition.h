@@ -1,4 +1,4 @@
-// The text format of Prometheus, version 0.0.4: families of samples, each family once.
+// Writes metrics in the text format of Prometheus, version 0.0.4. Each family appears once.
 #pragma once
 
 #include <concepts>

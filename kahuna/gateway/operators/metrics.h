@@ -1,4 +1,4 @@
-// The figures of a node, for /metrics.
+// Renders the metrics of a node for /metrics.
 #pragma once
 
 #include <string>

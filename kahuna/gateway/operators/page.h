@@ -1,4 +1,4 @@
-// The files of the dashboard, as the build has packed them (embed.cmake).
+// The files of the dashboard, which the build embeds (embed.cmake).
 #pragma once
 
 #include <string_view>

@@ -1,7 +1,7 @@
-// Whether a node is alive and ready: /livez and /readyz in the forms of Kubernetes and etcd.
+// The liveness and readiness probes: /livez and /readyz, in the forms of Kubernetes and etcd.
 //
-//   P1 liveness depends on no other node, so that a lost majority restarts nobody;
-//   P2 gRPC's health service and /readyz judge readiness by the same checks.
+//   PR1 liveness depends on no other node, so that a lost majority restarts no process;
+//   PR2 gRPC's health service and /readyz use the same checks for readiness.
 #pragma once
 
 #include <memory>

@@ -16,7 +16,7 @@ namespace {
 
 using Sent = std::shared_ptr<http::Response>;
 
-constexpr size_t kBodyBytesMax = 1024;  // nobody needs one
+constexpr size_t kBodyBytesMax = 1024;  // no page needs a body
 constexpr std::string_view kText = "text/plain; charset=utf-8";
 
 void respond(const Sent& response, int status, std::string_view type, std::string_view body) {

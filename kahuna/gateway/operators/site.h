@@ -1,4 +1,4 @@
-// For operators and their tools: /livez, /readyz, /metrics, and a page for browsers at /.
+// The site for operators: /livez, /readyz, /metrics, and the dashboard at /.
 #pragma once
 
 #include <memory>

@@ -15,7 +15,7 @@ constexpr Duration kStatusTimeout = Duration::seconds(1);
 
 struct Collection {
   std::string own_name;
-  std::vector<std::string> nodes;  // as JSON, in the order of the roster
+  std::vector<std::string> nodes;  // as JSON, in the order of the member list
   size_t missing = 0;
   Callback<void(std::string)> done;
 

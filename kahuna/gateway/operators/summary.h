@@ -1,4 +1,4 @@
-// How all members of the cluster are, as the dashboard wants it.
+// Collects the status of all members for the dashboard.
 #pragma once
 
 #include <string>
@@ -11,7 +11,7 @@ class Service;
 
 namespace kahuna::gateway::operators {
 
-// JSON. A member that does not answer within a second is told with the reason.
+// JSON. A member that does not answer within a second is listed with the error.
 void collect_summary(node::Service& service, Callback<void(std::string)> done);
 
 }  // namespace kahuna::gateway::operators

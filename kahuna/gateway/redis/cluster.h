@@ -1,9 +1,9 @@
-// How commands of Redis clients ask the cluster, and what its errors are called there.
+// The cluster client of the Redis frontend, and the translation of errors into Redis replies.
 //
-//   E1 an error that clients answer by sending the command again (CLUSTERDOWN, TRYAGAIN, LOADING) says that nothing
-//      was done; a command whose outcome is unknown ends with "ERR outcome unknown".
+//   RE1 an error that makes clients resend a command (CLUSTERDOWN, TRYAGAIN, LOADING) means that
+//       the command had no effect. An unknown outcome is reported as "ERR outcome unknown".
 //
-// Lives on the home loop, as long as the port.
+// Runs on the main loop, and lives as long as the port.
 #pragma once
 
 #include "kahuna/gateway/redis/key_locks.h"

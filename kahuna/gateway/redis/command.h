@@ -1,5 +1,5 @@
-// The commands of this port, as values: their names, how many words and which keys they have, and what carries them
-// out. A row stands in commands.cc for each.
+// Describes a Redis command: its name, its arity, its keys, and the function that executes it.
+// commands.cc has a row for each command.
 #pragma once
 
 #include <functional>
@@ -21,32 +21,34 @@ struct ServerContext;
 // All of a command, its name first.
 using Args = std::span<const std::string_view>;
 
-// A command that is one request to the leader of its key, as long as nothing unusual is asked for.
+// Runs the common forms of a command as one request to the leader of its key.
 struct FastPath {
-  // False: it needs a transaction, or is wrong, which the transaction will say.
+  // False: it needs a transaction, or is invalid, which the transaction will report.
   bool (*encode)(Args args, partition::Command& command);
-  // None: nothing was changed, and the answer does not say all; a transaction will.
+  // None: nothing was changed, and the response does not determine the reply. A transaction must
+  // run.
   std::optional<Reply> (*decode)(Args args, node::Response& response);
 };
 
-// Which words are keys, by Redis' count: from `first` to `last`, each `step`. A negative `last` counts from the end.
+// The positions of the keys, as Redis counts them: from `first` to `last`, each `step`. A negative
+// `last` counts from the end.
 struct Keys {
   int first = 0;  // 0: none
   int last = 0;
   int step = 1;
-  bool is_counted = false;  // the word ahead of them says how many there are
+  bool is_counted = false;  // the argument ahead of them says how many there are
 };
 
-// Commands that the connection carries out itself.
+// Commands that the connection executes itself.
 enum class Control : uint8_t { kNone, kMulti, kExec, kDiscard, kWatch, kUnwatch, kQuit, kReset };
 
 struct Command {
   std::string_view name;  // in lower case
-  int arity = 1;          // words, the name included; negative: so many or more
+  int arity = 1;          // arguments, the name included; negative: so many or more
   Keys keys;
   bool writes = false;
 
-  // One of these four, or `control`, carries it out.
+  // One of these four, or `control`, executes it.
   // ... in a transaction. It may be called several times for one command.
   std::function<Result<Reply>(Args args, Database& db)> run;
   const FastPath* fast_path = nullptr;  // with `run`

@@ -1,6 +1,5 @@
-// The table of commands, and the functions behind it, by kind.
-//
-// `Clock`: commands that name a moment go by the node's wall clock.
+// The table of Redis commands, and the functions that execute them, grouped by source file.
+// Commands with an absolute time use the node's wall clock.
 #pragma once
 
 #include <string_view>

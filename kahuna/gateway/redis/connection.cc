@@ -328,7 +328,7 @@ void Connection::on_response(Entry& entry, node::Response&& response) {
   const ErrorCode code = response.error.code;
   if (!response.ok()) {
     if (!entry.is_retried) {
-      // Of an operation that was never sent before it says that it was not executed.
+      // On a first attempt, kTooOld proves that the operation has not run.
       const bool is_too_old = code == ErrorCode::kTooOld;
       if (is_too_old) entry.operation = context_.cluster.next_operation();
       entry.is_doubtful = !is_too_old && did_it_happen(code) == Happened::kUnknown;

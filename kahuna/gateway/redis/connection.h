@@ -1,10 +1,11 @@
-// One client: its commands in order, and their replies in the same order.
+// The connection of one Redis client. It runs the commands in order, and replies in the same order.
 //
-//   C1 a command begins when all ahead of it have taken effect. Reads that follow each other take few rounds
-//      (read_round.h), and writes that follow each other take few steps (pipeline.h);
-//   C2 a client that takes no replies is not read from, and none of its reads begins, until it does;
-//   C3 the connection is never closed because an outcome is unknown: clients would send the command again;
-//   C4 a command that is half sent must grow like the body of an HTTP request (http::Limits), or its connection ends.
+//   RC1 a command begins when all earlier ones have taken effect. Consecutive reads share rounds
+//       (read_round.h), and consecutive writes share steps (pipeline.h);
+//   RC2 while a client reads no replies, its input is not read and none of its reads begins;
+//   RC3 an unknown outcome never closes the connection, because clients would resend the command;
+//   RC4 a half-sent command must keep growing like an HTTP body (http::Limits), or the connection
+//       ends.
 #pragma once
 
 #include <memory>
@@ -21,7 +22,7 @@ namespace kahuna::gateway::redis {
 
 class Connection final : public http::Protocol, private Sender {
  public:
-  // `is_refused`: the client is told that there are too many.
+  // `is_refused`: the client gets the error for too many connections.
   Connection(http::Transport& transport, ServerContext& context, bool is_refused);
   ~Connection() override;
 
@@ -44,14 +45,14 @@ class Connection final : public http::Protocol, private Sender {
   bool has_room() const;
 
   void advance();
-  // These say whether anything has happened.
+  // These return whether they made progress.
   bool read();
   bool begin();
 
   void add(Reader::Found found);
   void validate(Entry& entry) const;
   void start(const CountedPtr<Entry>& entry);
-  // The gate: true if the node does not serve yet, and the command has its refusal.
+  // True if the node does not serve yet, and the command has its refusal.
   bool refuses_while_starting(Entry& entry);
   void start_reads(const CountedPtr<Entry>& first);
   void end_round(Outcomes outcomes);
@@ -77,7 +78,7 @@ class Connection final : public http::Protocol, private Sender {
   void retire();
   void release(CountedPtr<Entry> entry);
   void count_bytes();
-  // Sets the deadline of C4.
+  // Sets the deadline of RC4.
   void await_rest();
 
   http::Transport& transport_;
@@ -103,7 +104,7 @@ class Connection final : public http::Protocol, private Sender {
   WatchList watched_;               // null: nothing
   size_t watched_memory_ = 0;       // counts while watched_ is set
   bool is_leaving_ = false;   // nothing more is read, and the connection ends after the replies
-  bool drops_input_ = false;  // then: what the client sends is not understood
+  bool drops_input_ = false;  // then: the client's input is malformed
   bool has_ended_ = false;
   bool input_ended_ = false;  // the reader has all that the client will send
 };

@@ -1,4 +1,4 @@
-// The state that all connections of the port share, and that of each client.
+// The state that all connections of the Redis port share, and the state of each client.
 #pragma once
 
 #include <cstdint>
@@ -19,8 +19,8 @@ namespace kahuna::gateway::redis {
 
 class Entry;
 
-// Where scans go on: a cursor of Redis is a number, and cannot hold a key. Any connection to this node may go on with
-// one, several times.
+// The positions of scans. A Redis cursor is a number and cannot hold a key, so the node stores the
+// key. Any connection to this node may use a cursor, several times.
 class Cursors {
  public:
   // `first`: so that the numbers of different nodes, and of a node before and after a restart, differ.
@@ -35,8 +35,8 @@ class Cursors {
   std::deque<uint64_t> order_;
 };
 
-// Lives on the home loop. Outlives all connections. The fibers of commands share it, since they unwind after the port
-// has closed; `limits` is gone by then.
+// Runs on the main loop. Outlives all connections. The fibers of commands share it, since they
+// unwind after the port has closed; `limits` is gone by then.
 struct ServerContext : std::enable_shared_from_this<ServerContext> {
   ServerContext(Host& host, Fibers& fibers, node::Service& service, const http::Limits& its_limits);
 

@@ -1,4 +1,4 @@
-// Numbers under keys.
+// Commands on numeric values.
 #include <limits>
 
 #include "kahuna/gateway/redis/commands.h"

@@ -1,4 +1,4 @@
-// The keys as a Redis command sees them: all that it reads and writes through one Database happens at once, or not at all.
+// The keys as a Redis command sees them. All reads and writes through one Database are atomic.
 #pragma once
 
 #include <cstdint>
@@ -19,7 +19,7 @@ class Database {
   };
   virtual ~Database() = default;
 
-  // With what this Database has written before. Errors are the cluster's, and end the command.
+  // Sees the earlier writes of this Database. Errors are the cluster's, and end the command.
   virtual Result<Seen> lookup(std::string_view key) = 0;
   // A command calls it before it adds a value to its reply, if it may add the same one many times.
   virtual Result<> reserve(size_t /*bytes*/) { return {}; }

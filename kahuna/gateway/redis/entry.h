@@ -1,4 +1,4 @@
-// A command of a client that is not answered yet, and the way back for its answer.
+// A pending command of a client: its arguments, its state, and the receiver of its reply.
 #pragma once
 
 #include <string>
@@ -25,7 +25,7 @@ class Sender {
 
 class Entry final : public node::Service::Asker {
  public:
-  // `sender`: null if nobody waits for its reply.
+  // `sender`: null if no client waits for its reply.
   void begin(Sender* sender, Args args) {
     sender_ = sender;
     bytes_.clear();
@@ -41,12 +41,12 @@ class Entry final : public node::Service::Asker {
     is_done = is_retried = is_doubtful = false;
     operation = {};
   }
-  // Its client is gone, or has its answer.
+  // Its client is gone, or has its reply.
   void end() { sender_ = nullptr; }
 
   Args args() const { return args_; }
   size_t size() const { return bytes_.size(); }
-  // The charge for the command: the copies that running it makes, and a request for each word.
+  // The charge for the command: the copies that running it makes, and a request for each argument.
   size_t memory() const { return memory_for(size(), args_.size()); }
   static size_t memory_for(size_t bytes, size_t args) {
     constexpr size_t kEntryBytes = 512, kCopies = 5, kArgBytes = 128;
@@ -74,7 +74,7 @@ class Entry final : public node::Service::Asker {
 
   node::Meter::Begun begun;          // for the node's operators
   const Command* command = nullptr;  // null: it is refused
-  std::string refusal;               // then why, as an error's text
+  std::string refusal;               // the error text, if it is refused
   bool is_done = false;              // it waits for those ahead of it
   std::string written;               // its reply, if it is done
   // Of the request to the service that it is, if it is one:

@@ -1,4 +1,4 @@
-// Times to live in the words of commands.
+// Parses the times to live in the arguments of commands.
 #pragma once
 
 #include <cstdint>

@@ -1,5 +1,5 @@
-// Transactions over several partitions for pipelines: one at a time on this node. Commands that come meanwhile go into
-// the next one, so they are not in each other's way, and many share its cost.
+// Runs the multi-partition transactions of pipelines, one at a time on this node. Commands that
+// arrive meanwhile share the next transaction, so they do not conflict and they share its cost.
 #pragma once
 
 #include <deque>
@@ -20,8 +20,8 @@ class GroupCommit {
  public:
   explicit GroupCommit(Cluster& cluster) : cluster_(cluster) {}
 
-  // Carries out all of them at one moment, and answers them. False: nothing was done, since others were faster, it was too
-  // much, or the lane is held up.
+  // Executes all entries atomically, and replies to them. False: nothing was done, because of
+  // conflicts, their size, or too long a wait.
   bool execute(Suspend s, const Entries& entries);
 
  private:
@@ -33,7 +33,7 @@ class GroupCommit {
     std::optional<bool> is_done;
   };
   using Groups = std::vector<std::shared_ptr<Group>>;
-  // Carries out those that wait, for all of them.
+  // Runs one transaction for the waiting groups.
   void lead(Suspend s);
   Groups take();
   bool run(Suspend s, const Groups& groups);

@@ -1,4 +1,4 @@
-// Commands that clients send when they connect, and others that ask no key.
+// Commands that clients send when they connect, and others that use no key.
 #include <algorithm>
 #include <array>
 #include <utility>
@@ -160,7 +160,7 @@ Result<Reply> info(Suspend s, Args args, ServerContext& context) {
     text += std::string("# Persistence\r\nloading:") + (is_open ? "0" : "1") + "\r\n\r\n";
   if (shows("replication")) text += "# Replication\r\nrole:master\r\nconnected_slaves:0\r\n\r\n";
   if (shows("cluster")) text += "# Cluster\r\ncluster_enabled:0\r\n\r\n";
-  // All keys are counted: so it is shown when it is asked for by name.
+  // All keys are counted: so the section appears only on explicit request.
   const auto is_keyspace = [](std::string_view arg) { return is_keyword(arg, "keyspace"); };
   if (is_open && std::any_of(args.begin() + 1, args.end(), is_keyspace)) {
     ASSIGN_OR_RETURN(const Reply count, dbsize(s, args, context));
@@ -178,7 +178,7 @@ Reply command(Args args, Client& client) {
     return Reply::list(std::move(items));
   }
   if (is_keyword(args[1], "count")) return Reply::integer(static_cast<int64_t>(all.size()));
-  // There are no descriptions; programs that ask for them go on without.
+  // There are no descriptions; clients work without them.
   if (is_keyword(args[1], "docs")) return {.kind = Reply::Kind::kMap};
   if (is_keyword(args[1], "list")) {
     for (const Command& each : all) items.push_back(text(each.name));

@@ -1,5 +1,5 @@
-// Transactions of this node that read the same keys take turns, in the order in which they came: otherwise one of them
-// would have to begin anew.
+// Node-local locks on keys, granted in order of arrival. Transactions of this node that read the
+// same keys queue here, because otherwise one of them would have to retry.
 #pragma once
 
 #include <functional>

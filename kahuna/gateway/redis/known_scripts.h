@@ -1,4 +1,4 @@
-// The scripts of lock libraries, by their texts.
+// Recognises the Lua scripts of lock libraries by their text.
 #pragma once
 
 #include <string_view>

@@ -1,4 +1,4 @@
-// The bounds of the port for Redis clients.
+// The limits of the Redis port.
 #pragma once
 
 #include <cstddef>
@@ -8,31 +8,32 @@
 
 namespace kahuna::gateway::redis {
 
-// A word that is longer, or a request with more of them or more bytes, is skipped and refused, and its connection
-// goes on. All words of a request that is served are held until it is answered.
+// An argument that is longer, or a request with more of them or more bytes, is skipped and refused,
+// and its connection continues. All arguments of a request that is served are held until it is
+// answered.
 inline constexpr size_t kArgBytesMax = partition::kValueBytesMax;
 inline constexpr size_t kArgsMax = 100'000;
 inline constexpr size_t kRequestBytesMax = size_t{4} << 20;
 // Lengths beyond these are damage, as they are for Redis, and end the connection.
 inline constexpr size_t kAnnouncedArgsMax = size_t{1} << 20;
 inline constexpr size_t kAnnouncedBytesMax = size_t{512} << 20;
-inline constexpr size_t kLineBytesMax = size_t{64} << 10;  // of a request that is typed by hand
+inline constexpr size_t kLineBytesMax = size_t{64} << 10;  // of an inline command
 
-// Requests of a connection that wait for those ahead of them, and their bytes. Beyond it no more is read until some
-// are answered.
+// Requests of a connection that wait for those ahead of them, and their bytes. Beyond it no more is
+// read until some are answered.
 inline constexpr size_t kWaitingMax = 1024, kWaitingBytesMax = size_t{8} << 20;
-// Answers that a client has not taken. Many clients send a whole pipeline before they read, so there is room for
-// what an ordinary one brings. Beyond it the connection waits for its client, and ends when that takes nothing for
-// http::Limits::unread_timeout.
+// Replies that a client has not taken. Many clients send a whole pipeline before they read, so the
+// replies of an ordinary one fit. Beyond it the connection waits for its client, and ends when that
+// takes nothing for http::Limits::unread_timeout.
 inline constexpr size_t kUnreadBytesMax = size_t{64} << 20;
 
-// Commands of a pipeline that are carried out together, reads among them, and their bytes.
+// Commands of a pipeline that are executed together, reads among them, and their bytes.
 inline constexpr size_t kTogetherMax = 512, kReadsTogetherMax = 64;
 inline constexpr size_t kTogetherBytesMax = size_t{512} << 10;
 // ... and of several pipelines (group_commit.h).
 inline constexpr size_t kGroupMax = 2048, kGroupBytesMax = size_t{1} << 20;
-// A round of reads (read_round.h) keeps values of about so many bytes. It has so many reads at least,
-// if the client has sent them.
+// A round of reads (read_round.h) keeps values of about so many bytes. It has so many reads at
+// least, if the client has sent them.
 inline constexpr size_t kRoundBytesMax = size_t{16} << 20, kRoundReadsMin = 4;
 // Keys whose last state a node remembers for these rounds, in 8 bytes each.
 inline constexpr size_t kSeenStates = size_t{1} << 19;
@@ -54,8 +55,9 @@ inline constexpr size_t kListedBytesMax = size_t{16} << 20;
 // Scans that a node remembers. The oldest are forgotten first.
 inline constexpr size_t kCursorsMax = 10'000;
 
-// How long the cluster may take over a command when it has no leader, or others change the same keys. Clients send a
-// command again when they have waited for 3 seconds: they must have heard of an unknown outcome by then.
+// How long the cluster may take over a command when it has no leader, or others change the same
+// keys. Clients send a command again when they have waited for 3 seconds: they must have learnt of
+// an unknown outcome by then.
 inline constexpr Duration kRequestTimeout = Duration::millis(2'500);
 
 }  // namespace kahuna::gateway::redis

@@ -1,15 +1,13 @@
-// Scripts of lock libraries, served without Lua: the commands EVAL, EVALSHA and SCRIPT.
+// Serves EVAL, EVALSHA and SCRIPT without Lua, for the scripts of lock libraries.
 //
-//   L1 a script is known by its text, whatever its comments, blanks and quotes (script_text.h), and does what Redis
-//      would do (known_scripts.cc). All others are refused;
-//   L2 EVALSHA knows the scripts whose texts this node has seen by EVAL or SCRIPT LOAD. Others are answered NOSCRIPT,
-//      after which libraries send the text.
+//   LS1 a script is recognised by its text, whatever its comments, blanks and quotes
+//       (script_text.h), and has the same effect as in Redis (known_scripts.cc). Other scripts are
+//       refused;
+//   LS2 EVALSHA knows the scripts that this node has seen in EVAL or SCRIPT LOAD. Others get
+//       NOSCRIPT, and libraries then send the text.
 //
-// A node has one LockScripts, on its home loop. In the table of commands, `run` of all three is
-//
-//   [&scripts](Args words, Database& work) { return scripts.run(words, work); }
-//
-// The keys of EVAL and EVALSHA begin with the fourth word, and the third says how many there are. SCRIPT has none.
+// A node has one LockScripts, on its main loop. The keys of EVAL and EVALSHA begin at the fourth
+// argument, and the third gives their number. SCRIPT has none.
 #pragma once
 
 #include <deque>
@@ -31,8 +29,9 @@ class LockScripts {
  public:
   static constexpr size_t kRememberedMax = 1'000;  // texts; the oldest is forgotten first
 
-  // `args`: all of the command, its name first. Errors are those of `db`; when its writes conflict with others', the
-  // same words may be run again with another one. SCRIPT, and all that is refused, leaves `db` alone.
+  // `args`: all of the command, its name first. Errors are those of `db`. After a conflict the same
+  // command may run again with another Database. SCRIPT, and all that is refused, leaves `db`
+  // alone.
   Result<Reply> run(std::span<const std::string_view> args, Database& db);
 
  private:

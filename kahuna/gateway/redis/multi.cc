@@ -1,5 +1,5 @@
-// Commands that concern the connection's own state: transactions of the client (MULTI, EXEC, DISCARD, WATCH and
-// UNWATCH), QUIT and RESET.
+// Commands that concern the connection's own state: transactions of the client (MULTI, EXEC,
+// DISCARD, WATCH and UNWATCH), QUIT and RESET.
 #include <utility>
 
 #include "kahuna/gateway/redis/connection.h"
@@ -10,7 +10,7 @@ namespace kahuna::gateway::redis {
 
 void Connection::control(const CountedPtr<Entry>& entry) {
   switch (entry->command->control) {
-    case Control::kNone: UNREACHABLE("the command is carried out elsewhere");
+    case Control::kNone: UNREACHABLE("not a control command");
     case Control::kMulti:
       if (queued_) return entry->reply(Reply::error("ERR MULTI calls can not be nested"));
       queued_ = std::make_unique<Queued>();
@@ -86,7 +86,7 @@ void Connection::reset() {
   client_.version = Version::kResp2;
 }
 
-// Commands that the client has sent behind it are not carried out.
+// Commands that the client has sent behind it are not executed.
 void Connection::leave() {
   is_leaving_ = true;
   for (size_t i = next_; i < entries_.size(); ++i) {

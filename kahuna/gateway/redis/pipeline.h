@@ -1,11 +1,11 @@
-// Writes that follow each other on one connection, and reads between them. A client that sees the effect of one write
-// sees those of all ahead of it.
+// Executes consecutive writes of one connection, and the reads between them. A client that sees the
+// effect of one write also sees those of all earlier ones.
 //
-//   W1 commands that may be carried out at once take one step: reads (read_round.h), additions to one key, and writes that look at
-//      nothing and lie in one partition;
-//   W2 where that leaves many steps, all commands are tried as one transaction (group_commit.h). If others are faster, the steps
-//      are taken one after the other, which nobody can delay;
-//   W3 when a step ends because the cluster cannot carry it out, the later ones are not begun.
+//   PL1 commands that can run together take one step: reads (read_round.h), additions to one key,
+//       and blind writes in one partition;
+//   PL2 if many steps remain, all commands are tried as one transaction (group_commit.h). After a
+//       conflict the steps run one by one, which no other client can delay;
+//   PL3 when the cluster fails to execute a step, the later steps do not begin.
 #pragma once
 
 #include "kahuna/gateway/redis/context.h"

@@ -25,8 +25,8 @@ constexpr size_t kSmallValueBytes = 512;
 uint64_t fingerprint_of(const Command& command, uint64_t key_hash, const node::Response& response,
                         Time now) {
   const bool is_deleted = response.answer != node::Answer::kFound && response.revision.value() >= 0;
-  // A new expiry keeps the key's revision, and may share its version. Only the stamp shows it, which
-  // rises with every write to the partition.
+  // A new expiry keeps the key's revision, and may share its version. Only the stamp shows it,
+  // which rises with every write to the partition.
   const bool shows_expiry = command.name == "ttl" || command.name == "pttl";
   const std::array<uint64_t, 4> state{
       static_cast<uint64_t>(response.revision.value()), response.version.value(),

@@ -28,7 +28,8 @@ bool is_blank(char c) {
   return c == ' ' || (c >= '\t' && c <= '\r');
 }
 
-// One word of a line, as redis-cli reads it: "a b", with escapes, or 'a b'. Nothing: its quotes do not match.
+// One argument of a line, as redis-cli reads it: "a b", with escapes, or 'a b'. Nothing: its quotes
+// do not match.
 std::optional<std::string> take_arg(std::string_view& line) {
   std::string arg;
   while (!line.empty() && !is_blank(line.front())) {
@@ -73,7 +74,7 @@ void Reader::keep() {
     at_ = searched_ = 0;
     spans_.clear();
   }
-  // The lists of a command with many words must not stay with an idle connection.
+  // The lists of a command with many arguments must not stay with an idle connection.
   if (spans_.empty() && spans_.capacity() * sizeof(Span) > kKeptBytes) {
     decltype(spans_)().swap(spans_);
     decltype(args_)().swap(args_);

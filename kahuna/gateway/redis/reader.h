@@ -1,8 +1,8 @@
-// Cuts what a client sends into requests: arrays of bulk strings, and lines that are typed by hand.
+// Parses a client's bytes into requests: arrays of bulk strings, and inline commands.
 //
-//   R1 memory grows with the bytes that have come, not with those that are announced;
-//   R2 a request that is too large is skipped, and the next one is read;
-//   R3 how the bytes are cut into pieces makes no difference.
+//   RD1 memory grows with the bytes that have arrived, not with the announced lengths;
+//   RD2 a request that is too large is skipped, and the next one is read;
+//   RD3 the result does not depend on how the bytes are split into pieces.
 #pragma once
 
 #include <cstdint>
@@ -20,7 +20,7 @@ class Reader {
  public:
   // `bytes` are read in place: they stay valid until keep().
   void add(ByteView bytes);
-  // Copies what next() has not consumed.
+  // Copies the bytes that next() has not consumed.
   void keep();
 
   enum class Found : uint8_t { kNothing, kRequest, kTooLarge };
@@ -31,12 +31,12 @@ class Reader {
   // Of one that was too large: why.
   const std::string& refusal() const { return refusal_; }
 
-  // Forgets what has come of the request under way, and skips the rest: next() finds it too large, for that reason.
-  // Lines are short, and are read all the same.
+  // Drops the bytes of the current request, and skips its rest: next() finds it too large, for that
+  // reason. Lines are short, and are read all the same.
   void refuse(std::string why);
-  // The memory that holds what is not consumed.
+  // The memory of the unconsumed bytes.
   size_t kept_bytes() const { return kept_.empty() ? 0 : kept_.capacity(); }
-  // That memory, and the lists of the words that have arrived.
+  // That memory, and the lists of the arguments that have arrived.
   size_t memory_bytes() const { return kept_bytes() + 2 * spans_.size() * sizeof(Span); }
   // After next() has found nothing: a part of a request has come.
   bool is_midway() const { return left_ > 0 || !text_.empty(); }
@@ -47,26 +47,26 @@ class Reader {
   };
   static constexpr size_t kUnknown = ~size_t{0};
 
-  // These say false while bytes are missing.
+  // These return false while bytes are missing.
   Result<bool> begin();
   Result<bool> read_arg();
   // The line that begins at at_, without its end, and moves on.
   Result<bool> read_line(std::string_view& line, std::string_view what);
   Result<> split(std::string_view line);
   void check_size(size_t size);
-  // Forgets what was read of the request under way.
+  // Drops the bytes of the current request that have been read.
   void drop_read();
 
-  std::string kept_;        // empty while what was added is read in place
+  std::string kept_;        // empty while the added bytes are read in place
   std::string_view text_;   // from the request under way on
   size_t at_ = 0;           // in text_: how far it was read
   size_t searched_ = 0;     // in text_: there is no end of a line before
-  size_t left_ = 0;         // words to come; 0: no request is under way
-  size_t size_ = kUnknown;  // of the next word
-  size_t bytes_ = 0;        // of the words so far
+  size_t left_ = 0;         // arguments to come; 0: no request is under way
+  size_t size_ = kUnknown;  // of the next argument
+  size_t bytes_ = 0;        // of the arguments so far
   std::vector<Span> spans_;
   std::vector<std::string_view> args_;
-  std::vector<std::string> typed_;  // words of a line
+  std::vector<std::string> typed_;  // arguments of a line
   std::string refusal_;             // not empty: the request under way is skipped
   size_t skips_ = 0;                // bytes of it that are not looked at
   bool ended_ = false;              // the last call has found a request

@@ -1,4 +1,4 @@
-// The answer to a Redis command, as a value: both versions of the protocol are written from it.
+// The reply to a Redis command, as a value. writer.h encodes it in RESP2 or RESP3.
 #pragma once
 
 #include <cstdint>

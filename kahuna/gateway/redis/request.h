@@ -1,4 +1,4 @@
-// Commands that are one request to the leader of a key.
+// Translates a command that needs no transaction into one request to its key's leader, and back.
 #pragma once
 
 #include <optional>
@@ -12,7 +12,7 @@ bool is_single_read(const Command& command, Args args);
 
 // False: it needs a transaction.
 bool make_request(const Command& command, Args args, partition::Command& request);
-// The reply that the answer means. None: a transaction must tell.
+// The reply for that response. None: the command needs a transaction.
 std::optional<Reply> read_response(const Command& command, Args args, node::Response& response);
 
 }  // namespace kahuna::gateway::redis

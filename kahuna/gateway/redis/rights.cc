@@ -1,4 +1,4 @@
-// The part of a connection that signs its client in and judges its commands, on a node that has users.
+// The part of a connection that authenticates its client and authorizes its commands.
 #include <algorithm>
 
 #include "kahuna/access/secrets.h"

@@ -18,8 +18,8 @@ constexpr size_t kTypedAtOnceMax = 32;  // values that are read for SCAN … TYP
 
 struct Page {
   std::vector<std::string> keys;
-  std::string next;  // where to go on; empty: complete
-  Timestamp at;      // what was there then
+  std::string next;  // the start of the next page; empty: complete
+  Timestamp at;      // the snapshot
 };
 
 // The text with which all keys begin that fit the pattern.

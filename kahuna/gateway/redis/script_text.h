@@ -1,4 +1,4 @@
-// Lua texts that differ only in how they are written down.
+// Normalises Lua source, so that scripts that differ only in formatting compare equal.
 #pragma once
 
 #include <optional>
@@ -7,9 +7,9 @@
 
 namespace kahuna::gateway::redis::scripts {
 
-// The text without comments, blanks and ";", its strings in double quotes, and names of commands in lower case: texts
-// with the same result do the same. None: it is longer than kTextBytesMax, or has what no known script has, such as
-// escapes in strings.
+// The text without comments, blanks and ";", its strings in double quotes, and names of commands in
+// lower case: texts with the same result do the same. None: it is longer than kTextBytesMax, or has
+// syntax that no known script uses, such as escapes in strings.
 std::optional<std::string> normalise(std::string_view text);
 
 inline constexpr size_t kTextBytesMax = size_t{16} << 10;

@@ -9,7 +9,7 @@
 namespace kahuna::gateway::redis {
 namespace {
 
-// Clients read cursors as numbers with a sign. Its upper half tells nodes apart.
+// Clients read cursors as numbers with a sign. Its upper half differs between nodes.
 uint64_t first_cursor(const Host& host) {
   constexpr int kCounterBits = 32;
   return host.random("redis cursors").next() >> (kCounterBits + 1) << kCounterBits;

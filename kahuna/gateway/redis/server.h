@@ -1,4 +1,4 @@
-// The port for Redis clients, in both versions of their protocol. Any node takes any command.
+// The Redis frontend, for RESP2 and RESP3. Any node takes any command.
 #pragma once
 
 #include "kahuna/node/api/door.h"
@@ -7,8 +7,8 @@
 
 namespace kahuna::gateway::redis {
 
-// For node::Options::fronts. Of the limits, those of a request's body count for a command. Idle connections are closed
-// only when others need the room.
+// For node::Options::fronts. Of the limits, those of a request's body count for a command. Idle
+// connections are closed only when others need the room.
 node::OpenFront open_redis(Address listen, http::Limits limits = {});
 
 }  // namespace kahuna::gateway::redis

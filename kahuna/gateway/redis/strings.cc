@@ -1,4 +1,4 @@
-// Commands over texts.
+// Commands on string values.
 #include <utility>
 
 #include "kahuna/gateway/redis/commands.h"
@@ -92,7 +92,7 @@ std::optional<Reply> decode_get(Args, node::Response& response) {
   return is_hash(response.value) ? wrong_type() : Reply::bulk(std::move(response.value));
 }
 
-// False: a transaction says what is wrong with it.
+// False: a transaction reports the error.
 bool write_text(std::string_view key, std::string_view value, partition::Command& command,
                 int64_t ttl_ms = 0, bool keeps_expiry = false) {
   if (refuse_text(value)) return false;

@@ -1,5 +1,5 @@
-// Commands that take more than one request to the cluster: each in a fiber of its own, which gives the reply to its
-// entry. Their client may be gone meanwhile.
+// Runs each command that needs several cluster requests in its own fiber, which passes the reply to
+// the command's Entry. The client may disconnect meanwhile.
 #pragma once
 
 #include <memory>
@@ -23,7 +23,7 @@ void run_watch(ServerContext& context, CountedPtr<Entry> entry, WatchList list);
 // Commands that were queued between MULTI and EXEC.
 struct Queued {
   Entries entries;
-  std::vector<std::optional<Reply>> replies;  // of commands that ask no key
+  std::vector<std::optional<Reply>> replies;  // of commands without keys
   size_t bytes = 0;
   size_t memory = 0;     // Entry::memory() of all
   bool is_void = false;  // a command was wrong

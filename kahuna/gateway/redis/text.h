@@ -1,4 +1,4 @@
-// Words of commands: numbers and names as Redis reads and writes them.
+// Parses and prints the numbers, keywords and patterns in arguments, as Redis does.
 #pragma once
 
 #include <cstdint>
@@ -12,10 +12,10 @@ namespace kahuna::gateway::redis {
 std::optional<int64_t> read_integer(std::string_view text);
 // A number as INCRBYFLOAT takes it. None: it is no number, or infinite.
 std::optional<long double> read_float(std::string_view text);
-// With 17 digits behind the point at most, and none that say nothing.
+// With 17 digits behind the point at most, and no trailing zeros.
 std::string float_text(long double number);
 
-// Whether the word is that one, in whatever case; `lower` is in lower case.
+// Whether the argument is that one, in whatever case; `lower` is in lower case.
 bool is_keyword(std::string_view arg, std::string_view lower);
 std::string lower_case(std::string_view text);
 // For texts of errors: on one line, 128 bytes at most.

@@ -120,7 +120,7 @@ class Run {
       }
       RETURN_IF_ERROR(db.finish());
     }
-    // Also when it writes nothing: then it hears whether what it has read was the newest.
+    // Also when it writes nothing: the commit validates its reads.
     ASSIGN_OR_RETURN(const std::optional<txn::Committed> committed, attempt.commit(s_));
     is_overtaken_ = !committed && !MUTANT(redis_overlooks_a_conflict);
     return replies;

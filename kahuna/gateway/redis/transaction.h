@@ -1,8 +1,8 @@
-// Carries out commands over keys: all of them at one moment, or none.
+// Executes commands on keys as one atomic transaction.
 //
-//   T1 what others write meanwhile makes it begin anew, as old as its first attempt, until its time is over;
-//   T2 a command that ends with an error has written nothing, and the others are carried out, as between MULTI and
-//      EXEC of Redis.
+//   RT1 after a conflict the transaction retries with the age of its first attempt, until its
+//       deadline;
+//   RT2 a command that fails has written nothing, and the others still run, as in Redis' MULTI.
 #pragma once
 
 #include <cstdint>
@@ -29,8 +29,8 @@ struct Watched {
   KeyState state;
 };
 
-// The replies, in the order of the jobs. None: a watched key has changed. kOverloaded: others were faster in each
-// attempt.
+// The replies, in the order of the jobs. None: a watched key has changed. kOverloaded: every
+// attempt met a conflict.
 using Replies = std::optional<std::vector<Reply>>;
 inline constexpr size_t kAttemptsMax = 1'000;
 Result<Replies> execute(Suspend s, Cluster& cluster, std::span<const Job> jobs,

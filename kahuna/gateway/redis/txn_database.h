@@ -1,4 +1,4 @@
-// The keys of an attempt at a transaction.
+// The Database (database.h) of one transaction attempt. It caches reads and buffers writes.
 #pragma once
 
 #include <map>
@@ -15,7 +15,7 @@
 
 namespace kahuna::gateway::redis {
 
-// A mark that is different after each change of a key. A deleted one has another mark than one that never was.
+// Differs after each change of a key. A deleted key differs from one that never existed.
 struct KeyState {
   bool exists = false;
   Revision revision;
@@ -44,7 +44,7 @@ class TxnDatabase final : public Database {
 
   // After each command. An error: the memory budget has no room for it.
   Result<> charge_for(const Reply& reply);
-  // Tells the attempt what was written. kTooLarge: it is too much.
+  // Passes the buffered writes to the attempt. kTooLarge: they exceed a limit.
   Result<> finish();
 
  private:
@@ -73,7 +73,7 @@ class TxnDatabase final : public Database {
   size_t bytes_ = 0;  // read
 };
 
-// Notes which keys are looked at: there are none.
+// Records the keys that a command reads. Every key reads as absent.
 class KeyRecorder final : public Database {
  public:
   Result<Seen> lookup(std::string_view key) override {

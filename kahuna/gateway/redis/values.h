@@ -1,7 +1,7 @@
-// The value of a key: a text, or a small hash.
+// The encoding of a Redis value: a string, or a small hash.
 //
-// A hash is one value: kHashBegin, then each field and its value, both with their length ahead (32 bits, the lowest
-// byte first), in the order in which the fields came. No text of people begins like it.
+// A hash is one value: kHashBegin, then each field and its value in insertion order. Each follows
+// its length (32 bits, little-endian). No human-readable text begins with kHashBegin.
 #pragma once
 
 #include <cstddef>
@@ -23,7 +23,7 @@ inline bool is_hash(std::string_view value) {
 }
 Reply wrong_type();
 
-// The text under a key, or why there is none to be had: it is a hash.
+// The string value of a key, or the error if it is a hash.
 struct Text {
   Database::Seen seen;
   std::optional<Reply> refusal;

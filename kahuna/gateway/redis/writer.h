@@ -1,4 +1,4 @@
-// Writes replies as bytes, in both versions of the protocol.
+// Encodes replies in RESP2 or RESP3.
 #pragma once
 
 #include <cstdint>

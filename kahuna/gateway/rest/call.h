@@ -1,5 +1,5 @@
-// A request to one of the routes of the first Kahuna, and its answer in JSON. Handlers run in a fiber. They read all
-// fields first, and do nothing if one of them is wrong: the site answers for that.
+// A request to a REST route of Kahuna for .NET, and its JSON reply. A handler runs in a fiber. It
+// reads all fields first, and does nothing if one is invalid: the site then responds with 400.
 #pragma once
 
 #include <span>
@@ -52,7 +52,8 @@ inline constexpr std::string_view kFramesPath = "/v1/kv/watch";
 void serve_frames(Suspend s, node::Service& service, const Reader& in, http::Response& response,
                   std::shared_ptr<http::Admission> admission);
 
-// A name and its half. With a durability that does not exist the name is empty, which every operation refuses.
+// A name and its durability. With a durability that does not exist the name is empty, which every
+// operation refuses.
 struct Named {
   std::string name;
   bool ephemeral = false;

@@ -1,4 +1,4 @@
-// The cluster, its placement and its key ranges, as the first Kahuna shows them.
+// The cluster, its placement and its key ranges, as Kahuna for .NET shows them.
 #include <algorithm>
 #include <array>
 #include <utility>

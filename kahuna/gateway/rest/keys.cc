@@ -102,7 +102,7 @@ Reply many(Type type, std::vector<Entry> entries, bool has_values) {
                       .number("timeElapsedMs", 0)
                       .take()};
 }
-// Without a list the first Kahuna answers as for an empty name.
+// Without a list Kahuna for .NET answers as for an empty name.
 Reply no_items() {
   const Entry none{.type = Type::kInvalidInput, .ephemeral = true};
   return many(Type::kInvalidInput, {none}, /*has_values=*/false);

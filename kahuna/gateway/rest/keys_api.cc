@@ -116,7 +116,7 @@ void remove(Suspend s, compat::Operations& operations, const KeysRequest& reques
     compat::Key key{.key = request.key, .ephemeral = request.query.contains("ephemeral")};
     if (simple.match && !simple.match->is_any && !MUTANT(rest_delete_ignores_if_match))
       key.if_revision = simple.match->revisions[0];
-    // No key with a value has this revision, so the answer is 412 or 404.
+    // No key with a value has this revision, so the response is 412 or 404.
     if (simple.none_match) key.if_revision = -1;
     return operations.remove(s, key);
   });

@@ -1,5 +1,5 @@
-// The routes that people type: /v1/keys/KEY with plain bytes as bodies, revisions as ETags, and events while keys
-// change. docs/rest.md describes them, and so does /v1/openapi.json.
+// The plain REST API for curl and browsers: /v1/keys/KEY, with raw bytes as bodies, revisions as
+// ETags, and changes as server-sent events. docs/rest.md and /v1/openapi.json describe it.
 #pragma once
 
 #include <map>

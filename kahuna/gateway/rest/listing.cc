@@ -82,7 +82,7 @@ class Listing {
 void serve_listing(Suspend s, compat::Operations& operations, const KeysRequest& request) {
   const auto prefix = request.query.find("prefix");
   if (prefix == request.query.end() || prefix->second.empty())
-    return refuse(*request.response, 400, "name what the keys begin with: /v1/keys?prefix=config/");
+    return refuse(*request.response, 400, "give a prefix: /v1/keys?prefix=config/");
   size_t limit = SIZE_MAX;
   if (const auto its = request.query.find("limit"); its != request.query.end()) {
     const char* const end = its->second.data() + its->second.size();

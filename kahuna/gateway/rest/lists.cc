@@ -105,7 +105,7 @@ Reply run_script(Call& call) {
       .number("type", reply.type)
       .bytes("value", first.value)
       .number("revision", first.revision)
-      .moment("expires", {});  // the first Kahuna tells it with the values alone
+      .moment("expires", {});  // Kahuna for .NET returns it only with the values
   reply.reason.empty() ? out.null("reason") : out.text("reason", reply.reason);
   failed ? out.null("values") : out.raw("values", list_of(values));
   return {.body = out.json()};

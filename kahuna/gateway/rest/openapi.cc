@@ -8,14 +8,14 @@ std::string_view openapi() {
   "info": {
     "title": "Kahuna",
     "version": "1",
-    "description": "Keys of a Kahuna cluster. Most routes of the first Kahuna (/v1/kv, /v1/locks, /v1/sequences, /v1/cluster) are for its client libraries, and are not listed here."
+    "description": "Keys of a Kahuna cluster. Most routes of Kahuna for .NET (/v1/kv, /v1/locks, /v1/sequences, /v1/cluster) are for its client libraries, and are not listed here."
   },
   "paths": {
     "/v1/keys": {
       "get": {
         "summary": "Lists keys, or shows their changes as server-sent events",
         "parameters": [
-          {"name": "prefix", "in": "query", "required": true, "schema": {"type": "string"}, "description": "what the keys begin with"},
+          {"name": "prefix", "in": "query", "required": true, "schema": {"type": "string"}, "description": "the prefix of the keys"},
           {"name": "limit", "in": "query", "schema": {"type": "integer", "minimum": 1}, "description": "list only so many keys"},
           {"name": "watch", "in": "query", "allowEmptyValue": true, "schema": {"type": "string"}, "description": "send events: put, delete and expire"},
           {"name": "ephemeral", "in": "query", "allowEmptyValue": true, "schema": {"type": "string"}, "description": "keys that live in memory"}
@@ -73,7 +73,7 @@ std::string_view openapi() {
     },
     "/v1/kv/watch": {
       "post": {
-        "summary": "Sends what happens to persistent keys as server-sent events",
+        "summary": "Sends the changes of persistent keys as server-sent events",
         "requestBody": {"content": {"application/json": {"schema": {"type": "object", "properties": {
           "scopeKind": {"enum": [0, 1, 2], "default": 0, "description": "0: a key, 1: keys that begin so, 2: keys of a bucket"},
           "scopeValue": {"type": "string"},
@@ -111,7 +111,7 @@ std::string_view openapi() {
     },
     "/v1/sequences/update": {
       "post": {
-        "summary": "Changes a sequence; what is left out stays",
+        "summary": "Changes a sequence; omitted fields keep their values",
         "requestBody": {"content": {"application/json": {"schema": {"type": "object", "required": ["name"], "properties": {
           "name": {"type": "string"},
           "currentValue": {"type": "integer", "description": "the next value is this plus the increment"},
@@ -128,7 +128,7 @@ std::string_view openapi() {
     },
     "/v1/cluster/routing": {
       "get": {
-        "summary": "Tells in which partitions keys lie, and who leads these",
+        "summary": "Returns the partitions of a key space, and their leaders",
         "parameters": [
           {"name": "keySpace", "in": "query", "schema": {"type": "string"}, "description": "the text of keys before their last /"}
         ],
@@ -150,7 +150,7 @@ std::string_view openapi() {
     },
     "responses": {
       "Written": {"description": "done, at this revision", "headers": {"ETag": {"$ref": "#/components/headers/Revision"}}, "content": {"application/json": {"schema": {"type": "object", "properties": {"revision": {"type": "integer"}}}}}},
-      "Error": {"description": "what is wrong", "content": {"application/json": {"schema": {"$ref": "#/components/schemas/Error"}}}}
+      "Error": {"description": "the error", "content": {"application/json": {"schema": {"$ref": "#/components/schemas/Error"}}}}
     }
   }
 }

@@ -10,8 +10,8 @@
 
 namespace kahuna::gateway::rest {
 
-// kInvalid gives the text of a 400. Afterwards `request.query` has a switch, such as `ephemeral`, only
-// if it is on.
+// kInvalid gives the text of a 400. Afterwards `request.query` has a switch, such as `ephemeral`,
+// only if it is on.
 Result<> check_parameters(KeysRequest& request);
 
 // All lines of the header, joined by commas. Nothing: the request has no such header.

@@ -1,4 +1,4 @@
-// REST: the routes of the first Kahuna (call.h), and the small ones that people type (keys_api.h).
+// The REST site. It serves the routes of Kahuna for .NET (call.h) and /v1/keys (keys_api.h).
 #pragma once
 
 #include <memory>

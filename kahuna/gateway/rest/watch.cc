@@ -1,4 +1,4 @@
-// Events of keys as server-sent events: the node is asked again and again for what has happened since.
+// Sends the changes of keys as server-sent events, from a loop of long polls to the node's service.
 #include "kahuna/gateway/compat/watch.h"
 
 #include <algorithm>
@@ -21,12 +21,13 @@ namespace {
 
 // A line is sent so often when nothing happens, which keeps the connection alive.
 constexpr Duration kIdle = Duration::seconds(15), kPause = Duration::millis(100);
-// Nothing more is asked for while the client has not taken so much.
+// Polling pauses while the client has so many unread bytes.
 constexpr size_t kUnsentMax = size_t{1} << 20;
 
 using Positions = std::map<uint64_t, uint64_t>;  // partitions and entries of their logs
 
-// Where to go on, as 'kahuna watch --from' takes it, too (kahuna/client/watch.cc).
+// The position at which a watch resumes, as 'kahuna watch --from' takes it, too
+// (kahuna/client/watch.cc).
 struct Place {
   uint64_t from = 0;
   Positions positions;
@@ -91,7 +92,8 @@ std::string text_of(const watch::Event& event, const std::string& token) {
          "\nid: " + token + "\ndata: " + data.json() + "\n\n";
 }
 
-// Moves `place` behind the events. An answer without events sends the id alone, which EventSource keeps too.
+// Moves `place` behind the events. A response without events sends the id alone, which EventSource
+// keeps too.
 void send_events(http::Response& response, const watch::Events& events, Place& place) {
   const std::string earlier = MUTANT(first_event_ids_lose_changes) ? place.token() : "";
   place.from = events.from();
@@ -162,7 +164,7 @@ void serve_watch(Suspend s, node::Service& service, const KeysRequest& request) 
           events && (*events)->other_cluster()
               ? "this id is from another cluster, or from before a restore; read the "
                 "keys again"
-              : "not all that has happened since is kept any more; read the keys anew");
+              : "some changes since that event are no longer kept; read the keys again");
     if (!std::exchange(has_begun, true))
       response.begin(200, {{"content-type", "text/event-stream"}, {"cache-control", "no-store"}});
     if (request.head.method == "HEAD") return response.end();

@@ -1,4 +1,4 @@
-// Which site answers which path.
+// The root site of the HTTP port. It routes each request to REST, gRPC or the operators' pages.
 #pragma once
 
 #include <memory>

@@ -67,7 +67,7 @@ bool is_cross_origin(const Head& head) {
   return authority != head["host"] && authority != head["x-forwarded-host"];
 }
 
-// Adds the headers that let a page read the answer.
+// Adds the headers that let a page read the response.
 class CorsResponse final : public Response {
  public:
   CorsResponse(std::shared_ptr<Response> response, Headers cors)
@@ -138,7 +138,7 @@ class PolicySite final : public Site {
   }
 
   // Empty: the origin is not allowed. A browser adds its user's password or certificate to a
-  // request. Only listed origins may use those, so the head tells Admission which kind this is.
+  // request. Only listed origins may use those, so the head shows Admission which kind this is.
   Headers allow_origin(Head& head) const {
     const std::string origin(head["origin"]);
     const bool is_listed = std::ranges::count(policy_.origins, origin) > 0;

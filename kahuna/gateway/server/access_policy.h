@@ -1,11 +1,12 @@
-// Refuses requests by their head alone, before any site sees them, on nodes with users and without.
+// Checks Origin, Host and the client certificate of each HTTP request before a site sees it. The
+// checks apply on nodes with users and without.
 //
-//   AP1 a page of another origin gets a request through only if the operator lists that origin;
-//   AP2 a page whose own host name was pointed at this node (DNS rebinding) gets none through, on a
-//       port that checks Host. IP addresses, localhost, probes and gRPC always pass that check;
+//   AP1 a request from a page of another origin passes only if the operator lists that origin;
+//   AP2 a port that checks Host refuses a page whose own host name points at this node (DNS
+//       rebinding). IP addresses, localhost, probes and gRPC always pass that check;
 //   AP3 every refusal goes to the audit log.
 //
-// Lives on the home loop.
+// Runs on the main loop.
 #pragma once
 
 #include <memory>

@@ -32,8 +32,8 @@ access::Credentials credentials_in(std::string_view header, const access::Users&
   return {both.substr(0, colon), both.substr(colon + 1)};
 }
 
-// A browser adds the password or certificate of the dashboard's user to requests that pages of other sites make.
-// It never adds a token.
+// A browser adds the password or certificate of the dashboard's user to requests that pages of
+// other sites make. It never adds a token.
 std::shared_ptr<node::Caller> caller_of(node::Gate& gate, const Head& head, bool is_grpc) {
   const std::string_view site = head["sec-fetch-site"], frontend = is_grpc ? "grpc" : "http";
   const access::Credentials credentials =

@@ -1,7 +1,8 @@
-// The caller of one request over HTTP, on a node that has users, and the way back to it.
+// Identifies the caller of one HTTP request, on a node with users. It wraps the response, so that
+// it can replace the site's output by a refusal.
 //
-//   A1 a refusal answers the request: with 401, 403 or 503, or with the status of gRPC that means the same;
-//   A2 after a refusal the site's own answer is dropped, and is_open() is false.
+//   AD1 a refusal is the status 401, 403 or 503, or the equivalent gRPC status;
+//   AD2 after a refusal the site's own response is dropped, and is_open() is false.
 #pragma once
 
 #include "kahuna/node/auth/caller.h"
@@ -14,7 +15,7 @@ class Admission final : public Response {
   // Reads the header Authorization: Basic (RFC 7617) or Bearer (RFC 6750).
   Admission(node::Gate& gate, const Head& head, bool is_grpc, std::shared_ptr<Response> response);
 
-  // False: the judgement is a refusal, which is sent.
+  // False: the permission is denied, and the refusal has been sent.
   bool passes(const Result<>& permission);
   bool may_watch(Suspend s, std::string_view key, bool is_prefix);
 

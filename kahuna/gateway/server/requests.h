@@ -1,6 +1,6 @@
-// How a front door asks the cluster from fibers: one request, or many at once, each until a deadline.
+// A frontend's client of the cluster, for fibers. It sends one request or many, with a deadline.
 //
-// Lives on the home loop, as long as its door.
+// Runs on the main loop, and lives as long as its frontend.
 #pragma once
 
 #include <string_view>
@@ -14,7 +14,8 @@ namespace kahuna::gateway {
 
 class Requests {
  public:
-  // `name`: of the door; its operations have ids of their own. Changes of leaders are waited out for `timeout`.
+  // `name` selects the random stream of the operation ids. Requests wait out leader changes for
+  // `timeout`.
   Requests(Host& its_host, Fibers& its_fibers, node::Service& its_service, std::string_view name,
            Duration timeout)
       : host(its_host),
@@ -27,7 +28,7 @@ class Requests {
   // A write that has no id gets that of a new operation, so that it is executed once. Responses are
   // added to the fiber's charge.
   node::Response ask(Suspend s, node::Request request);
-  // All at once; the answers are in the order of the requests.
+  // All at once; the responses are in the order of the requests.
   std::vector<node::Response> ask_all(Suspend s, std::vector<node::Request> requests,
                                       bool drops_values = false);
 

@@ -1,9 +1,9 @@
-// The port for HTTP: accepts connections and hands their requests to a site.
+// Listens on TCP ports, accepts connections, and passes their HTTP requests to a site.
 //
-//   P1 HTTP/1.1 and HTTP/2 share the port, told apart by their first bytes;
-//   P2 input that is not HTTP, or could be read in two ways, is refused, and its connection ends;
-//   P3 when there are too many connections, the one that was idle longest makes room; when none is
-//      idle, new clients are refused.
+//   SV1 HTTP/1.1 and HTTP/2 share a port, and the first bytes select the version;
+//   SV2 input that is not HTTP, or is ambiguous, is refused, and its connection ends;
+//   SV3 at the connection limit, the connection that was idle longest is closed. If none is idle,
+//       new clients are refused.
 #pragma once
 
 #include <functional>
@@ -39,8 +39,8 @@ class Ports : public node::Front {
 };
 std::unique_ptr<Ports> make_ports(Host& host, Limits limits);
 
-// A port for another protocol, whose connections begin, wait and end as those of HTTP do (P3). `factory` is called
-// once; what it is given outlives all connections.
+// A port for another protocol, with the same limits on connections as HTTP (SV3). `factory` is
+// called once, and its argument outlives all connections.
 using ProtocolFactory = std::function<MakeProtocol(const Limits& limits)>;
 Result<std::unique_ptr<node::Front>> serve(Host& host, const Address& listen,
                                            const ProtocolFactory& factory, Limits limits);

@@ -28,7 +28,7 @@ class Call final : public http::Exchange {
   }
 
  private:
-  // The handler and its client say nothing when they have room again, so they are asked.
+  // Neither the handler nor the client signals that it has room again, so the call polls.
   static constexpr Duration kFullInterval = Duration::millis(5);
 
   void advance() {

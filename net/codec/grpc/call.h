@@ -1,4 +1,4 @@
-// The messages of one call, as its handler sees them: whole, uncompressed, and no faster than it takes them.
+// The request side of a gRPC call. It passes whole messages to a Handler, with back pressure.
 #pragma once
 
 #include <memory>
@@ -15,13 +15,13 @@ class Handler {
   virtual void on_message(Message message) = 0;
   // No more messages come. The handler finishes the call.
   virtual void on_half_close() = 0;
-  // Messages wait as long as it is.
+  // Messages wait while this is true.
   virtual bool is_full() const { return false; }
-  // Called now and then while is_full(): the handler goes on with a message that it has kept.
+  // Called now and then while is_full(): the handler continues with a message that it has kept.
   virtual void resume() {}
   // Of messages that it keeps, such as for the half-close.
   virtual size_t kept_bytes() const { return 0; }
-  // The node stops: calls that go on for ever should end.
+  // The node stops: endless calls should end.
   virtual void on_closing() {}
 };
 

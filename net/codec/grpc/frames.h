@@ -1,5 +1,5 @@
-// The bytes of a gRPC call: messages behind a length, timeouts, and texts in trailers
-// (gRPC over HTTP/2, https://github.com/grpc/grpc/blob/master/doc/PROTOCOL-HTTP2.md).
+// The wire format of a gRPC call: length-prefixed messages, timeouts, and the text in trailers
+// (https://github.com/grpc/grpc/blob/master/doc/PROTOCOL-HTTP2.md).
 #pragma once
 
 #include <cstdint>

@@ -1,8 +1,8 @@
-// Protobuf messages without generated code: the fields of one, read by number, and a writer.
+// Reads and writes protobuf messages by field number, without generated code.
 //
-//   M1 unknown fields are skipped, and of a repeated number the last field counts;
-//   M2 a field of another kind than asked for reads as absent;
-//   M3 zeros and empty texts are left out, as proto3 wants it; optional fields are written when set.
+//   PB1 unknown fields are skipped, and the last field of a repeated number counts;
+//   PB2 a field of another wire type than the expected one reads as absent;
+//   PB3 zeros and empty strings are left out, as in proto3. Optional fields are written when set.
 #pragma once
 
 #include <array>
@@ -62,8 +62,8 @@ class Fields {
   bool is_valid_ = true;
 };
 
-// Removes the fields up to the next one with that number from `message`, which is valid, and returns
-// its bytes. Nothing: there is none.
+// Removes the fields up to the next one with that number from `message`, which is valid, and
+// returns its bytes. Nothing: there is none.
 std::optional<std::string_view> take_next(std::string_view& message, Number number);
 
 // Appends fields to a message. Those with number 0 are left out.

@@ -1,9 +1,9 @@
-// The way back of one call: headers, messages, and a status in the trailers.
+// The response side of a gRPC call. It sends headers, messages, and a status in the trailers.
 //
-//   L1 a call ends with exactly one status; what comes after it is dropped;
-//   L2 a call with a deadline ends by then, whatever its operation does.
+//   GR1 a call ends with exactly one status, and later output is dropped;
+//   GR2 a call with a deadline ends by then, whatever its operation does.
 //
-// Shared by the call and its fibers. Lives on the home loop.
+// The call and its fibers share it, on the main loop.
 #pragma once
 
 #include <memory>

@@ -1,9 +1,9 @@
-// Charges a request of any site, in either version of HTTP, to its connection's account.
+// Charges an HTTP request to the memory account of its connection, for all sites and HTTP versions.
 //
-//   CE1 the head and each part of the body are charged before the site sees them. A request that does
-//       not fit is refused at once, because requests that waited half-read could block each other;
-//   CE2 a whole request waits until there is room to run it, for Limits::memory_timeout at most;
-//   CE3 the site has not seen the end of a refused request, so the client may send it again.
+//   CE1 the head and each part of the body are charged before the site sees them. A request that
+//       does not fit is refused at once, because half-read requests could block each other;
+//   CE2 a complete request waits for memory to run in, for Limits::memory_timeout at most;
+//   CE3 the site never sees the end of a refused request, so the client may send it again.
 #pragma once
 
 #include <memory>

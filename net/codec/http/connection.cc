@@ -8,11 +8,11 @@
 namespace kahuna::gateway::http {
 namespace {
 
-// The kernel takes so much for a client at once, even on a new connection. After longer answers the
-// client is given time to close the connection itself, for what it has not taken would be lost.
+// The kernel takes so much for a client at once, even on a new connection. After a longer response
+// the client gets time to close the connection itself, because unread bytes would be lost.
 constexpr size_t kSurelySentBytes = size_t{16} << 10;
 constexpr Duration kLinger = Duration::seconds(5);
-// A stream does not report that it has emptied its buffer, so the connection asks again. A buffer of
+// A stream does not report that it has emptied its buffer, so the connection polls. A buffer of
 // this size counts as part of the connection.
 constexpr size_t kUnchargedBufferBytes = 2048;
 // So much output is never refused, so that refusals and /metrics leave a full budget, too.

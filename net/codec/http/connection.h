@@ -1,4 +1,4 @@
-// The connection of one client: moves its bytes, and ends when nothing moves for too long.
+// One client's connection. It moves bytes between the socket and a Protocol, and enforces timeouts.
 #pragma once
 
 #include <memory>
@@ -48,7 +48,7 @@ class Connection final : private StreamHandler, private Transport {
 
   void end_turn();
   size_t output_memory(size_t unsent) const;
-  // Asks the stream how much it still buffers.
+  // Reads how much the stream still buffers.
   void recount_output();
   bool holds_output() const { return !unsent_.empty() || buffered_ > 0; }
   // Ends the connection when all is sent.
@@ -63,15 +63,15 @@ class Connection final : private StreamHandler, private Transport {
   const Port& port_;
   const bool is_refused_;
   Callback<void()> gone_;  // empty once it was called
-  std::string first_;      // bytes, until they tell the protocol
+  std::string first_;      // the first bytes, until they select the protocol
   std::unique_ptr<Protocol> protocol_;
   Outbox unsent_;
   MemoryCharge output_;  // for unsent_ and buffered_
-  size_t buffered_ = 0;  // in the stream, when it was last asked
+  size_t buffered_ = 0;  // in the stream, at buffered_at_
   Time buffered_at_;
   Time last_input_, began_;
   Time moved_;               // when the client last took bytes, or was last given the first ones
-  size_t recent_bytes_ = 0;  // sent since the client was last heard
+  size_t recent_bytes_ = 0;  // sent since the client's last input
   bool flush_requested_ = false, reads_ = true;
   bool finishing_ = false, drops_input_ = false, lingers_ = false;
   bool input_ended_ = false;

@@ -1,5 +1,5 @@
-// One request over HTTP and its answer, whatever version of HTTP carries them. Sites (REST, gRPC)
-// handle them and know no sockets; connections (h1_protocol.h, h2.h) carry them and know no sites.
+// One HTTP request and its response, independent of the HTTP version. A Site (REST, gRPC) handles
+// requests and knows no socket. A Protocol (h1_protocol.h, h2.h) carries them and knows no route.
 #pragma once
 
 #include <cstdint>
@@ -17,11 +17,11 @@
 namespace kahuna::gateway::http {
 
 struct Header {
-  std::string name;  // in small letters
+  std::string name;  // in lower case
   std::string value;
 };
 using Headers = std::vector<Header>;
-// Its value cannot end the line. Other headers of an answer are left out.
+// Its value cannot end the line. Other headers of a response are left out.
 bool is_sendable(const Header& header);
 
 class Admission;  // admission.h
@@ -34,8 +34,8 @@ struct Head {
   int version = 11;                      // 10: HTTP/1.0; 20: HTTP/2
   const Stream* stream = nullptr;        // valid during Site::open()
   std::shared_ptr<Admission> admission;  // null: the node has no users
-  // For the request while it runs, and for the data that it reads. Response::send() empties it, because
-  // the bytes that are sent have a charge of their own.
+  // For the request while it runs, and for the data that it reads. Response::send() empties it,
+  // because the bytes that are sent have a charge of their own.
   std::shared_ptr<MemoryCharge> charge;
 
   // "" when there is none.
@@ -50,7 +50,7 @@ struct Head {
   void set_target(std::string_view target);
 };
 
-// The way back. It may outlive its connection: then it takes everything and drops it.
+// Writes the response. It may outlive its connection, and then drops all output.
 class Response {
  public:
   virtual ~Response() = default;
@@ -60,11 +60,11 @@ class Response {
   // Once, last. HTTP/1.1 sends no trailers. Without a body they may join the headers, which is
   // gRPC's Trailers-Only.
   virtual void end(Headers trailers = {}) = 0;
-  // Instead of end(): the client sees that the answer is not whole.
+  // Instead of end(): the client sees that the response is not whole.
   virtual void abort() { end(); }
-  // That the client has not taken yet. Whoever sends without end looks at it.
+  // Bytes that the client has not read yet. A site that streams must check it.
   virtual size_t unsent_bytes() const = 0;
-  // False: nobody hears it any more.
+  // False: further output is dropped.
   virtual bool is_open() const = 0;
   // Stops and resumes the body: for sites that read a stream and cannot keep up. After a pause the
   // client may still send what HTTP/2 allows a stream ahead (1 MiB).
@@ -88,12 +88,12 @@ class Exchange {
   virtual ~Exchange() = default;
   virtual void on_body(ByteView bytes) = 0;
   virtual void on_end() = 0;
-  // The client has taken all that was sent so far, and the answer has not ended. For sites that
-  // send much without end: they stop when unsent_bytes() grows, and go on here.
+  // The client has taken all that was sent so far, and the response has not ended. A site that
+  // streams pauses when unsent_bytes() grows, and resumes here.
   virtual void on_taken() {}
-  // The node stops: a stream that would go on for ever should end now. Others go on to their end.
+  // The node stops: an endless stream should end now. Other requests run to their end.
   virtual void on_closing() {}
-  // Bytes kept of a request, or of a message in it, that is not whole yet: the client must go on
+  // Bytes kept of a request, or of a message in it, that is not whole yet: the client must continue
   // sending (Limits::body_timeout). Nothing: the client may be silent for as long as it likes.
   virtual std::optional<size_t> kept_bytes() const { return std::nullopt; }
 };

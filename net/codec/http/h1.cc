@@ -15,7 +15,7 @@ std::unexpected<Error> wrong(std::string text) {
   return fail(ErrorCode::kInvalid, std::move(text));
 }
 
-// RFC 9110: what names and methods are made of.
+// The characters of header names and methods (RFC 9110).
 bool is_token(std::string_view text) {
   static constexpr std::string_view kOthers = "!#$%&'*+-.^_`|~";
   return !text.empty() && std::all_of(text.begin(), text.end(), [](char c) {
@@ -173,7 +173,7 @@ Result<> H1Reader::begin_body(const Head& head) {
   }
   // Two lengths are how requests are smuggled past a proxy.
   if (codings && (length || head.version == 10))
-    return wrong("the body's length is told in two ways");
+    return wrong("the body's length is given in two ways");
   if (codings && *codings != "chunked") {
     const bool is_framed = trimmed(codings->substr(codings->rfind(',') + 1)) == "chunked";
     return refuse(is_framed ? 501 : 400, "no other transfer-encoding than chunked is known");

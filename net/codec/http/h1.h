@@ -1,4 +1,4 @@
-// HTTP/1.1 over bytes, without a socket: reads requests strictly, and writes answers.
+// A strict parser of HTTP/1.1 requests. It takes bytes, and does no I/O.
 #pragma once
 
 #include <optional>
@@ -22,10 +22,10 @@ class H1Reader {
   void add(ByteView bytes) {
     buffer_.append(reinterpret_cast<const char*>(bytes.data()), bytes.size());
   }
-  // Nothing: it needs more bytes. An error: what follows cannot be understood, or the head is too
-  // long (kTooLarge).
+  // Nothing: it needs more bytes. An error: the input is malformed, or the head is too long
+  // (kTooLarge).
   Result<std::optional<Event>> next();
-  // The status that answers the error of next().
+  // The HTTP status for the error of next().
   int refusal_status() const { return refusal_status_; }
   size_t buffered() const { return buffer_.size() - at_; }
   // Of the request under way no byte is missing. False for chunked bodies, whose end is not known.

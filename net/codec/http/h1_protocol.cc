@@ -31,7 +31,7 @@ void H1Protocol::take(ByteView bytes) {
   reader_.add(bytes);
   advance();
   if (ended_ || input_.hold(2 * reader_.buffered())) return;
-  // The client takes the refusal for the answer to the request that runs.
+  // The client takes the refusal for the response to the request that runs.
   if (response_ && request_ended_)
     return refuse(500,
                   "the outcome is not known: this node has no memory for the pipeline behind it");

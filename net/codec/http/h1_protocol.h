@@ -1,7 +1,7 @@
-// A connection that speaks HTTP/1.1: one request after the other, answered in that order.
+// The server side of an HTTP/1.1 connection. It handles one request at a time, in order.
 //
-//   W1 the next request is opened when the answer to the one before it is complete;
-//   W2 an answer that begins before the whole request is here is the connection's last.
+//   HP1 the next request is opened when the previous response is complete;
+//   HP2 a response that begins before its whole request has arrived closes the connection.
 #pragma once
 
 #include <memory>
@@ -34,7 +34,7 @@ class H1Protocol final : public Protocol {
 
   bool is_body_due() const { return exchange_ && !request_ended_; }
   bool can_advance() const;
-  // Reads on as far as it may.
+  // Handles the buffered input, as far as back pressure allows.
   void advance();
   void handle(H1Reader::Event event);
   void open(H1Reader::Event event);
@@ -42,7 +42,7 @@ class H1Protocol final : public Protocol {
   void end_input();
   // Forgets the request that was answered. False: the connection ends.
   bool retire();
-  // The connection's last answer, unless one is under way.
+  // The connection's last response, unless one is under way.
   void refuse(int status, std::string_view text);
   void end(bool drops_input);
 
@@ -54,13 +54,13 @@ class H1Protocol final : public Protocol {
   std::shared_ptr<H1Response> response_;
   std::unique_ptr<Exchange> exchange_;
   bool request_ended_ = false, body_paused_ = false;
-  bool is_sending_ = false;  // the client has not taken all of the answer so far
+  bool is_sending_ = false;  // the client has not taken all of the response so far
   MemoryCharge input_;       // for reader_
 
   Time waits_since_;           // for the next head, for its first byte, or for the body to grow
   size_t progress_bytes_ = 0;  // of the body, since then
   bool ended_ = false;         // nothing more is read or written
-  bool closing_ = false;       // this answer is the last
+  bool closing_ = false;       // this response is the last
   bool input_ended_ = false;
 };
 

@@ -1,4 +1,4 @@
-// Writes the answer to one request of HTTP/1.1.
+// Writes the response to one HTTP/1.1 request.
 #pragma once
 
 #include "net/codec/http/h1_protocol.h"
@@ -30,7 +30,7 @@ class H1Response final : public Response {
   MemoryCharge charge;  // Head::charge
 
  private:
-  H1Protocol* protocol_;                    // null once it is gone, or the answer has ended
+  H1Protocol* protocol_;                    // null once it is gone, or the response has ended
   const bool is_head_request_, is_http10_;  // HEAD: no body follows; HTTP/1.0: knows no chunks
   bool closes_;
   bool is_chunked_ = false, has_begun_ = false, has_ended_ = false, is_open_ended_ = false;

@@ -17,17 +17,17 @@ namespace {
 // A client may send so much ahead: a message with one of the largest values fits.
 constexpr uint32_t kStreamWindow = uint32_t{1} << 20;
 constexpr int32_t kConnectionWindow = int32_t{8} << 20;
-// While large requests of so many bytes run, the connection's window does not open. So a client that
-// sends faster than the cluster writes is slowed, and not refused for lack of memory.
+// While large requests of so many bytes run, the connection's window does not open. So a client
+// that sends faster than the cluster writes is slowed, and not refused for lack of memory.
 constexpr size_t kRunningBytesMax = size_t{4} << 20, kLargeRequestBytes = size_t{16} << 10;
 constexpr Duration kUnreadInterval = Duration::seconds(1);
-// Payloads of our PINGs. The answer to the first says that the client has heard of the close; after
-// kGoAwayTimeout it is taken for granted.
+// Payloads of our PINGs. The ack of the first shows that the client has seen the GOAWAY. After
+// kGoAwayTimeout the server assumes so.
 constexpr std::string_view kGoAwayPing = "goodbye.", kKeepAlivePing = "you-on-?";
 constexpr Duration kGoAwayTimeout = Duration::seconds(1);
 static_assert(kGoAwayPing.size() == 8 && kKeepAlivePing.size() == 8);
-// A client may send so much of a request that is already answered, and is then told to stop. curl
-// misses the answer when it is told earlier.
+// A client may send so much of a request that is already answered, and then the stream is reset.
+// curl misses the response after an earlier reset.
 constexpr size_t kDroppedBytesMax = size_t{16} << 20;
 
 const uint8_t* octets(std::string_view text) {
@@ -88,8 +88,8 @@ void H2Protocol::take(ByteView bytes) {
   pinged_ = Time();
   const ssize_t taken = nghttp2_session_mem_recv(
       session_, reinterpret_cast<const uint8_t*>(bytes.data()), bytes.size());
-  // nghttp2 itself tells the client of what it did wrong, but when the client is no HTTP/2 at all
-  // or floods us.
+  // nghttp2 itself reports protocol errors to the client, unless the client does not use HTTP/2 or
+  // floods the server.
   if (taken < 0) end(true);
 }
 
@@ -170,7 +170,7 @@ void H2Protocol::on_body(H2Stream& stream, ByteView bytes) {
   if (stream.is_left_over()) stream.dropped_bytes += bytes.size();
   if (stream.is_left_over() && stream.dropped_bytes > kDroppedBytesMax)
     nghttp2_submit_rst_stream(session_, NGHTTP2_FLAG_NONE, stream.id, NGHTTP2_NO_ERROR);
-  // Other streams go on while this one is paused.
+  // Other streams continue while this one is paused.
   if (running_bytes_ > kRunningBytesMax)
     withheld_bytes_ += bytes.size();
   else
@@ -255,7 +255,7 @@ void H2Protocol::submit(H2Stream& stream) {
   const Headers status = {{":status", std::to_string(stream.status)}};
   std::vector<nghttp2_nv> all = fields(stream.headers);
   all.insert(all.begin(), fields(status).front());
-  // An answer that is whole and has no body is one frame: gRPC's errors come so.
+  // A response that is whole and has no body is one frame: gRPC's errors come so.
   const bool is_all = stream.has_ended && stream.body.empty() && stream.trailers.empty();
   nghttp2_data_provider body = H2Callbacks::body_of(stream);
   const int32_t id = MUTANT(http2_answers_the_latest) ? streams_.rbegin()->first : stream.id;
@@ -370,7 +370,7 @@ bool H2Protocol::has_pending_response() const {
 }
 
 // First the client learns that it should open no more streams; those that it has just opened are
-// still taken. After a round trip it is told which was the last.
+// still taken. After a round trip, a second GOAWAY names the last one.
 void H2Protocol::close() {
   if (ended_ || closing_ != Closing::kNo) return;
   closing_ = Closing::kAnnounced;

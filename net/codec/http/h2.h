@@ -1,9 +1,9 @@
-// A connection that speaks HTTP/2, by nghttp2: many requests at once, each a stream.
+// The server side of an HTTP/2 connection, built on nghttp2. Each request is a stream.
 //
-//   S1 nghttp2 is entered from take() and flush() only; what sites say in between is noted, and
-//      submitted at the end of the turn, so that all frames of a turn leave in one write;
-//   S2 a stream's exchange is destroyed when nghttp2 has closed the stream, never within a call of
-//      the exchange.
+//   HS1 only take() and flush() enter nghttp2. The output of sites is queued and submitted at the
+//       end of the turn, so that all frames of a turn leave in one write;
+//   HS2 a stream's exchange is destroyed when nghttp2 has closed the stream, never within a call of
+//       the exchange.
 #pragma once
 
 #include <map>
@@ -22,7 +22,7 @@ struct H2Stream;
 
 class H2Protocol final : public Protocol {
  public:
-  // `is_refused`: the client is told to go elsewhere.
+  // `is_refused`: the client gets a GOAWAY at once.
   H2Protocol(Transport& transport, const ServerContext& context, bool is_refused);
   ~H2Protocol() override;
 
@@ -39,34 +39,34 @@ class H2Protocol final : public Protocol {
   friend struct H2Callbacks;
   friend class H2Response;
 
-  // A stream takes so much here and in nghttp2, beside its request and its answer.
+  // A stream takes so much here and in nghttp2, beside its request and its response.
   static constexpr size_t kStreamBytes = 1024;
 
   // Adds to memory_. False: the budget has no room.
   bool hold(size_t more) { return memory_.hold(memory_.bytes() + more).has_value(); }
-  // Ends the stream without the rest of its answer. `code` is an error code of HTTP/2.
+  // Ends the stream without the rest of its response. `code` is an error code of HTTP/2.
   void reset(H2Stream& stream, uint32_t code);
   void open(H2Stream& stream);
   void on_body(H2Stream& stream, ByteView bytes);
   void on_request_end(H2Stream& stream);
-  // The request has its answer, or is gone.
+  // The request has its response, or is gone.
   void end_running(H2Stream& stream);
   void on_stream_end(int32_t id);
   void on_pong(std::string_view payload);
 
-  // It has something for nghttp2.
+  // Marks a stream that has output for nghttp2.
   void touch(H2Stream& stream);
   void submit(H2Stream& stream);
   void notify_drained();
-  // After the end of the input: an answer is still to come, and flow control would let it pass.
+  // After the end of the input: a response is still to come, and flow control would let it pass.
   bool has_pending_response() const;
   void refuse(H2Stream& stream, int status, std::string_view text);
   // Streams whose client stopped in the middle of a request.
   void end_slow_requests();
-  // Streams whose client opens no window for their answer.
+  // Streams whose client opens no window for their response.
   void end_unread_responses();
   void send_final_goaway();
-  // A request was taken back before it was answered. False: too many were.
+  // Counts a request that was reset before its response. False: there were too many.
   bool allow_reset();
   void end(bool drops_input);
   void abort();
@@ -76,14 +76,14 @@ class H2Protocol final : public Protocol {
   nghttp2_session* session_ = nullptr;
   std::map<int32_t, std::unique_ptr<H2Stream>> streams_;
   std::vector<int32_t> touched_;
-  std::vector<int32_t> taken_;  // whose answers have no more to send, and go on
-  MemoryCharge memory_;         // for the streams, and for answers that nghttp2 has not taken
-  size_t running_bytes_ = 0;    // of large requests that are whole and have no answer yet
-  size_t withheld_bytes_ = 0;   // of the connection's window, until these requests have answers
+  std::vector<int32_t> taken_;  // open responses that have nothing left to send
+  MemoryCharge memory_;         // for the streams, and for responses that nghttp2 has not taken
+  size_t running_bytes_ = 0;    // of large requests that are whole and have no response yet
+  size_t withheld_bytes_ = 0;   // of the connection's window, until these requests have responses
 
   enum class Closing : uint8_t { kNo, kAnnounced, kFinal } closing_ = Closing::kNo;
   Time closing_at_;           // kAnnounced: when it becomes final
-  Time last_input_, pinged_;  // pinged_: when a sign of life was asked for; 0: it has come
+  Time last_input_, pinged_;  // pinged_: when a PING was sent; 0: none is pending
   Time requests_checked_;     // for slow requests
   Time responses_checked_;
   size_t resets_left_;

@@ -75,7 +75,7 @@ int H2Callbacks::on_begin_headers(nghttp2_session* session, const nghttp2_frame*
 int H2Callbacks::on_header(nghttp2_session* session, const nghttp2_frame* frame,
                            const uint8_t* name, size_t name_size, const uint8_t* value,
                            size_t value_size, uint8_t, void*) {
-  if (!opens_request(*frame)) return 0;  // trailers say nothing to us
+  if (!opens_request(*frame)) return 0;  // trailers are ignored
   H2Stream* stream = stream_of(session, frame->hd.stream_id);
   if (!stream || stream->is_head_too_long) return 0;
   stream->head_bytes += name_size + value_size + kFieldOverhead;

@@ -1,4 +1,4 @@
-// One request of HTTP/2 and the answer to it, as far as nghttp2 has not taken it.
+// The state of one HTTP/2 stream: its request, and the response bytes that nghttp2 has yet to take.
 #pragma once
 
 #include "net/codec/http/h2.h"
@@ -20,12 +20,12 @@ struct H2Stream {
   // Of the body, since slow requests were last looked for. Until then new requests count as quick.
   static constexpr size_t kQuick = SIZE_MAX / 2;
   size_t progress_bytes = kQuick;
-  size_t dropped_bytes = 0;  // of the body, behind the end of the answer
+  size_t dropped_bytes = 0;  // of the body, behind the end of the response
   size_t paused_bytes = 0;   // that the client may send again once the body is resumed
   size_t running_bytes = 0;  // its part of H2Protocol::running_bytes_
   bool is_body_paused = false, request_ended = false;
 
-  // The answer.
+  // The response.
   int status = 0;  // 0: it has not begun
   Headers headers, trailers;
   Outbox body;
@@ -34,11 +34,11 @@ struct H2Stream {
   bool is_submitted = false;     // nghttp2 has status and headers
   bool has_ended = false;
   bool is_open_ended = false;
-  uint32_t reset_code = 0;  // not 0: the stream is reset, and the answer is dropped
+  uint32_t reset_code = 0;  // not 0: the stream is reset, and the response is dropped
   bool is_touched = false;
   bool is_overdue = false;  // the client was still sending when slow requests were last looked for
 
-  // The client has the whole answer, or soon, and goes on sending.
+  // The client has the whole response, or soon, and continues sending.
   bool is_left_over() const { return has_ended && body.empty() && !request_ended; }
 };
 

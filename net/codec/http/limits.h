@@ -1,4 +1,4 @@
-// The bounds of the port for HTTP: sizes, counts, and patience with clients.
+// The limits of an HTTP port: sizes, counts and timeouts.
 #pragma once
 
 #include <cstddef>
@@ -13,13 +13,13 @@ namespace kahuna::gateway::http {
 // token or cookies fits.
 inline constexpr size_t kHeadBytesMax = size_t{32} << 10, kHeadersMax = 100;
 
-// Charges for a request that runs. Its bytes are copied by the parser, the operation, the router and
-// the service. Each item of a request with many becomes a request of its own.
+// Charges for a request that runs. Its bytes are copied by the parser, the operation, the router
+// and the service. Each item of a request with many becomes a request of its own.
 inline constexpr size_t kRequestCopies = 4, kItemBytes = 1536, kFiberBytes = size_t{16} << 10;
 
 struct Limits {
   // Connections at once. When there are more, idle ones make room; when none is idle, new clients
-  // are told to come back later. So many more are accepted, only to be told so.
+  // are refused. So many more connections are accepted, only to send that refusal.
   size_t connections_max = 10'000;
   size_t refused_max = 32;
 
@@ -47,8 +47,8 @@ struct Limits {
 
   // HTTP/2. All callers of a .NET process share two connections.
   size_t streams_max = 1'000;
-  // Requests that a client takes back before they are answered: so many at once, and so many a
-  // second. A client may cancel all of its requests, twice.
+  // Requests that a client may reset before their response: so many at once, and so many a second.
+  // A client may cancel all of its requests, twice.
   size_t resets_max = 2'000;
   size_t resets_per_second = 100;
   // False: the site gets requests whose headers break the rules of HTTP, and must trust none of them.

@@ -1,5 +1,4 @@
-// Bytes on their way out, taken from the front. Long output lies in chunks, so that its memory
-// shrinks as the client takes it.
+// A queue of outgoing bytes. Long output lies in chunks, so its memory shrinks as the client reads.
 #pragma once
 
 #include <algorithm>

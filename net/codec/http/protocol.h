@@ -1,8 +1,8 @@
-// The two halves of a connection: the Transport moves bytes and knows no protocol, the Protocol speaks one
-// and knows no socket.
+// The two halves of a client's connection. The Transport moves bytes and knows no protocol. The
+// Protocol parses and writes messages, and knows no socket.
 //
-//   C1 the carrier is called by the wire only, and never from within a call to the wire;
-//   C2 the connection is destroyed in a later turn than the call that ended it.
+//   PT1 only the transport calls the protocol, and never from within a call to the transport;
+//   PT2 the connection is destroyed in a later turn than the call that ended it.
 #pragma once
 
 #include <functional>
@@ -18,7 +18,7 @@ namespace kahuna::gateway::http {
 
 class Transport {
  public:
-  // From this on a carrier that can wait should send no more until flush() is called again.
+  // Above so many unsent bytes, a protocol that can wait should pause until the next flush().
   static constexpr size_t kFullBytes = size_t{256} << 10;
 
   virtual ~Transport() = default;
@@ -29,7 +29,7 @@ class Transport {
   virtual const Stream& stream() const = 0;
   // Null: nothing is charged.
   virtual const CountedPtr<MemoryAccount>& account() const = 0;
-  // For a client that takes none of its answers.
+  // For a client that takes none of its responses.
   Duration unread_timeout(const Limits& limits) const {
     return account() ? account()->output_timeout(limits.unread_timeout) : limits.unread_timeout;
   }
@@ -40,9 +40,9 @@ class Transport {
   // Protocol::flush() is called at the end of this turn.
   virtual void request_flush() = 0;
   // Closes the connection when the client has everything. `drops_input`: the client may still be
-  // sending, and would lose the last answer if the connection were closed at once.
+  // sending, and would lose the last response if the connection were closed at once.
   virtual void finish(bool drops_input) = 0;
-  // Closes it at once: the client does not listen.
+  // Closes the connection at once, and drops unsent bytes.
   virtual void abort() = 0;
 };
 
@@ -50,10 +50,11 @@ class Protocol {
  public:
   virtual ~Protocol() = default;
   virtual void take(ByteView bytes) = 0;
-  // The client has closed its sending side, or both sides. The carrier answers the whole requests
-  // that it has, ends the open-ended ones (exchange.h), and finishes the wire. flush() follows.
+  // The client has closed its sending side, or both sides. The protocol responds to the complete
+  // requests that it has, ends the open-ended ones (exchange.h), and finishes the transport.
+  // flush() follows.
   virtual void on_input_end() = 0;
-  // The end of a turn with a request for it, or the wire has room again.
+  // The end of a turn with a request for it, or the transport has room again.
   virtual void flush() = 0;
   // False: the client must wait before it sends more.
   virtual bool wants_input() const = 0;
@@ -61,19 +62,19 @@ class Protocol {
   virtual size_t unsent_bytes_max() const { return Transport::kFullBytes; }
   // No request is under way.
   virtual bool is_idle() const = 0;
-  // Answers what is under way, takes nothing new, then finishes the wire.
+  // Completes the running requests, takes no new ones, then finishes the transport.
   virtual void close() = 0;
-  // on_time() is to be called then; asked for again after each call.
+  // The time at which on_time() is due. The transport reads it again after each call.
   virtual Time deadline() const = 0;
   virtual void on_time() = 0;
 };
 
-// Gives a client its carrier, by the first bytes that it has sent. Null: they do not tell yet.
-// `is_refused`: the client is told that there are too many, whatever it asks.
+// Chooses a client's protocol by its first bytes. Null: more bytes are needed. `is_refused`: there
+// are too many connections, and the protocol only reports that.
 using MakeProtocol = std::function<std::unique_ptr<Protocol>(
     Transport& transport, std::string_view first, bool is_refused)>;
 
-// Shared by the carriers of a port for HTTP, and outlives them.
+// Shared by the protocols of a port for HTTP, and outlives them.
 struct ServerContext {
   Site& site;
   const Limits& limits;

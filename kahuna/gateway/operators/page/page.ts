@@ -182,7 +182,7 @@ function show(summary: Summary): void {
     return its;
   }));
 
-  // A node that has started anew counts from 0.
+  // A node that has restarted counts from 0.
   const rates = new Map<string, number>(), perNode = new Map<string, number>();
   const latencies: number[][] = [];
   for (const [name, status] of statuses) {
