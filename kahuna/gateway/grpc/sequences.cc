@@ -68,12 +68,12 @@ std::string change(Suspend s, Operations& operations, const Fields& request) {
                                                 .removes_block_size = request.flag(8)}));
 }
 
-std::string get(Suspend s, Operations& operations, const Fields& request) {
+std::string get_sequence(Suspend s, Operations& operations, const Fields& request) {
   if (!request.flag(2)) return written(kNotPersistent);
   return written(operations.get_sequence(s, request.text(1)));
 }
 
-std::string remove(Suspend s, Operations& operations, const Fields& request) {
+std::string remove_sequence(Suspend s, Operations& operations, const Fields& request) {
   if (!request.flag(2)) return written(kNotPersistent);
   SequenceReply result = operations.delete_sequence(s, request.text(1));
   result.sequence.reset();
@@ -93,8 +93,9 @@ std::string reserve(Suspend s, Operations& operations, const Fields& request) {
 }
 
 constexpr Method kSequenceMethods[] = {
-    {"CreateSequence", create}, {"UpdateSequence", change},  {"GetSequence", get},
-    {"DeleteSequence", remove}, {"NextSequenceValue", next}, {"ReserveSequenceRange", reserve},
+    {"CreateSequence", create},    {"UpdateSequence", change},
+    {"GetSequence", get_sequence}, {"DeleteSequence", remove_sequence},
+    {"NextSequenceValue", next},   {"ReserveSequenceRange", reserve},
 };
 
 }  // namespace

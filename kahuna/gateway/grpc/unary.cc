@@ -7,7 +7,7 @@ namespace kahuna::gateway::grpc {
 namespace {
 
 // A page is sent when the client has taken most of those before it.
-constexpr size_t kUnsentMax = size_t{4} << 20;
+constexpr size_t kUnsentPageBytesMax = size_t{4} << 20;
 constexpr Duration kUnsentInterval = Duration::millis(5);
 
 void reply_once(Suspend s, compat::Operations& operations, const Method& method,
@@ -26,7 +26,7 @@ void reply_in_pages(Suspend s, compat::Operations& operations, const Method& met
   do {
     for (const std::string& reply : method.next_page(s, operations, request, cursor))
       responder.send(reply);
-    while (responder.is_open() && responder.unsent_bytes() > kUnsentMax)
+    while (responder.is_open() && responder.unsent_bytes() > kUnsentPageBytesMax)
       s.sleep_until(s.fibers().clock().now() + kUnsentInterval);
   } while (cursor && responder.is_open());
   responder.finish(Code::kOk);
