@@ -21,7 +21,7 @@ constexpr int64_t kAbsent = -7;
 
 void check_absent(const Reader& in, std::string_view name) {
   CHECK(!in.text_if(name) && !in.bytes(name) && !in.objects(name));
-  CHECK(!in.truth(name) && !in.moment<original::Moment>(name));
+  CHECK(!in.truth(name) && !in.moment<compat::Moment>(name));
   CHECK_EQ(in.long_integer(name, kAbsent), kAbsent);
   CHECK_EQ(in.natural(name), 0u);
 }
@@ -43,9 +43,9 @@ void check_field(const Reader& in, std::string_view name) {
   const auto same = Reader::parse(Object().number(name, number).json());
   CHECK(same && same->long_integer(name) == number && same->wrong().empty());
   if (number >= 0) CHECK_EQ(in.natural(name), same->natural(name));
-  const original::Moment moment = in.moment<original::Moment>(name);
+  const compat::Moment moment = in.moment(name);
   const auto again = Reader::parse(Object().moment(name, moment).json());
-  CHECK(again && again->moment<original::Moment>(name) == moment && again->wrong().empty());
+  CHECK(again && again->moment<compat::Moment>(name) == moment && again->wrong().empty());
   (void)in.truth(name);
   (void)in.integer(name);
 }

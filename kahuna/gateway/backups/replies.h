@@ -1,14 +1,14 @@
-// The replies about backups, in JSON and in protobuf (grpc/proto/backups.proto).
+// Encodes the replies of backup operations in JSON and in protobuf (grpc/proto/backups.proto).
 #pragma once
 
-#include "kahuna/gateway/backups/desk.h"
+#include "kahuna/gateway/backups/runner.h"
 
 namespace kahuna::gateway::backups {
 
 struct Encoded {
   std::string json, protobuf;
 };
-Encoded encode(const Order& order, const Outcome& outcome, const Settings& settings);
+Encoded encode(const Job& job, const Outcome& outcome, const Settings& settings);
 
 struct Refusal {
   std::string outcome, title;

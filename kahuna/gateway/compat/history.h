@@ -1,16 +1,16 @@
-// Holds on history: for a holder, the versions of keys in a partition since a time. They are as good as snapshot holds
-// (holds.cc), and keep no events for watches: those live in memory (kahuna/node/memory/event_log.h).
+// History holds keep the versions of a partition's keys readable from a given time on. They work
+// like snapshot holds (holds.cc). They keep no events for watches, because those live in memory.
 #pragma once
 
 #include <cstdint>
 #include <string>
 #include <vector>
 
-#include "kahuna/gateway/compat/asking.h"
+#include "kahuna/gateway/compat/cluster.h"
 
-namespace kahuna::gateway::original {
+namespace kahuna::gateway::compat {
 
-struct HistoryWish {
+struct HistoryCommand {
   enum class What : uint8_t { kAcquire = 0, kRenew = 1, kRelease = 2, kList = 3 };
   What what = What::kAcquire;
   std::string holder;               // kAcquire, and kList: "" means all
@@ -29,6 +29,6 @@ struct HistoryReply {
   std::vector<HistoryHold> holds;  // that were touched, or found
 };
 
-HistoryReply hold_history(Asking& asking, Suspend s, const HistoryWish& wish);
+HistoryReply hold_history(Cluster& cluster, Suspend s, const HistoryCommand& command);
 
-}  // namespace kahuna::gateway::original
+}  // namespace kahuna::gateway::compat

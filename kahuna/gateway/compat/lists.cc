@@ -3,7 +3,7 @@
 #include <utility>
 
 #include "kahuna/gateway/compat/parts.h"
-#include "kahuna/gateway/compat/session_asks.h"
+#include "kahuna/gateway/compat/session_client.h"
 #include "kahuna/partition/kinds.h"
 #include "kahuna/text/encoding.h"
 #include "kahuna/txn/attempt.h"
@@ -11,20 +11,20 @@
 #include "schemas/keys_generated.h"
 #include "schemas/tables.h"
 
-namespace kahuna::gateway::original {
+namespace kahuna::gateway::compat {
 namespace {
 
 using node::Request;
 using node::Response;
 
 constexpr uint32_t kPageMax = 1000;             // keys of one request
-constexpr size_t kBytesMax = size_t{64} << 20;  // of keys and values in one answer
+constexpr size_t kBytesMax = size_t{64} << 20;  // of keys and values in one reply
 
 struct Wanted {
   std::string bucket;
   Span span;
   size_t count = SIZE_MAX;
-  Timestamp at = kLatest;  // kFresh: a new snapshot, which the answer tells
+  Timestamp at = kLatest;  // kFresh: a new snapshot, which the result names
   bool ephemeral = false;
   bool with_own = false;  // the key with the bucket's name is read at the same snapshot afterwards
 };
@@ -33,25 +33,25 @@ struct Found {
   Timestamp at;
 };
 
-Entry entry_of(const Asking& asking, partition::ScanItem&& item, bool ephemeral) {
+Entry entry_of(const Cluster& cluster, partition::ScanItem&& item, bool ephemeral) {
   return {.key = std::move(item.key),
           .type = Type::kGot,
           .value = std::move(item.record.value),
           .revision = item.record.revision.value(),
-          .expires = asking.expiry(item.ttl_ms),
+          .expires = cluster.expiry(item.ttl_ms),
           .modified = moment_of(item.record.version),
           .ephemeral = ephemeral};
 }
 
 // All pages are one read-only transaction.
-Result<Found> find_now(Asking& asking, Suspend s, const Wanted& wanted, const Span& span) {
-  SessionAsks asks(asking, asking.next_operation(), /*ephemeral=*/false);
-  asks.charge = s.charge();
-  const size_t charged = asks.charge ? asks.charge->bytes() : 0;
-  const Time deadline = asking.deadline();
-  for (txn::Restart restart; asking.host.clock->now() < deadline;) {
-    if (asks.charge) asks.charge->set(charged);  // the last attempt's pages are gone
-    txn::Attempt attempt(asks, {}, {}, std::move(restart));
+Result<Found> find_now(Cluster& cluster, Suspend s, const Wanted& wanted, const Span& span) {
+  SessionClient client(cluster, cluster.next_operation(), /*ephemeral=*/false);
+  client.charge = s.charge();
+  const size_t charged = client.charge ? client.charge->bytes() : 0;
+  const Time deadline = cluster.deadline();
+  for (txn::Restart restart; cluster.host.clock->now() < deadline;) {
+    if (client.charge) client.charge->set(charged);  // the last attempt's pages are gone
+    txn::Attempt attempt(client, {}, {}, std::move(restart));
     const size_t limit = wanted.count == SIZE_MAX ? 0 : wanted.count;
     auto items = attempt.scan(
         s, wanted.bucket,
@@ -63,18 +63,18 @@ Result<Found> find_now(Asking& asking, Suspend s, const Wanted& wanted, const Sp
     if (!committed) continue;
     Found found{.at = committed->version};
     for (txn::Item& item : *items)
-      found.entries.push_back(listed_entry(asking, std::move(item), /*ephemeral=*/false));
+      found.entries.push_back(listed_entry(cluster, std::move(item), /*ephemeral=*/false));
     return found;
   }
   return fail(ErrorCode::kTimeout, "the bucket changed during each attempt to read it");
 }
 
 // All pages show one snapshot, but for those of ephemeral keys.
-Result<Found> find(Asking& asking, Suspend s, const Wanted& wanted) {
+Result<Found> find(Cluster& cluster, Suspend s, const Wanted& wanted) {
   Found found{.at = wanted.at};
   const Span span = inside(wanted.bucket, wanted.span);
   if (span.is_empty()) return found;
-  if (wanted.at == kFresh) return find_now(asking, s, wanted, span);
+  if (wanted.at == kFresh) return find_now(cluster, s, wanted, span);
   size_t bytes = 0;
   for (std::string cursor; found.entries.size() < wanted.count;) {
     Request request;
@@ -89,12 +89,12 @@ Result<Found> find(Asking& asking, Suspend s, const Wanted& wanted) {
         static_cast<uint32_t>(std::min<size_t>(wanted.count - found.entries.size(), kPageMax));
     request.at = found.at;
     request.ephemeral = wanted.ephemeral;
-    Response response = asking.ask(s, std::move(request));
+    Response response = cluster.ask(s, std::move(request));
     if (!response.ok()) return fail(std::move(response.error));
     if (!response.page) break;
     for (partition::ScanItem& item : response.page->items) {
       bytes += item.key.size() + item.record.value.size();
-      found.entries.push_back(entry_of(asking, std::move(item), wanted.ephemeral));
+      found.entries.push_back(entry_of(cluster, std::move(item), wanted.ephemeral));
     }
     if (bytes > kBytesMax)
       return fail(ErrorCode::kTooLarge, "the keys and their values have more than 64 MiB");
@@ -109,15 +109,15 @@ Page failed(const Error& error) {
           .is_too_large = error.code == ErrorCode::kTooLarge};
 }
 
-constexpr std::string_view kCursorMark = "k1";
+constexpr std::string_view kCursorPrefix = "k1";
 
 }  // namespace
 
-Entry listed_entry(const Asking& asking, txn::Item item, bool ephemeral) {
+Entry listed_entry(const Cluster& cluster, txn::Item item, bool ephemeral) {
   return {.key = std::move(item.key),
           .value = std::move(item.value.value),
           .revision = item.value.revision.value(),
-          .expires = asking.expiry(static_cast<uint64_t>(item.ttl.millis())),
+          .expires = cluster.expiry(static_cast<uint64_t>(item.ttl.millis())),
           .modified = moment_of(item.value.version),
           .ephemeral = ephemeral};
 }
@@ -127,13 +127,13 @@ std::string write_cursor(const Cursor& cursor) {
   std::string bytes;
   for (int shift = 56; shift >= 0; shift -= 8)
     bytes += static_cast<char>(cursor.at.value() >> shift);
-  return std::string(kCursorMark) + text::to_hex(bytes + cursor.last);
+  return std::string(kCursorPrefix) + text::to_hex(bytes + cursor.last);
 }
 
 std::optional<Cursor> read_cursor(std::string_view text) {
   constexpr size_t kTimeBytes = 8;
-  if (!text.starts_with(kCursorMark)) return std::nullopt;
-  const std::string bytes = text::from_hex(text.substr(kCursorMark.size())).value_or("");
+  if (!text.starts_with(kCursorPrefix)) return std::nullopt;
+  const std::string bytes = text::from_hex(text.substr(kCursorPrefix.size())).value_or("");
   if (bytes.size() <= kTimeBytes) return std::nullopt;
   uint64_t at = 0;
   for (size_t i = 0; i < kTimeBytes; ++i) at = at << 8 | static_cast<uint8_t>(bytes[i]);
@@ -158,19 +158,19 @@ Span inside(const std::string& bucket, Span span) {
   return is_outside ? Span{behind, behind} : span;
 }
 
-Page list_bucket(Asking& asking, Suspend s, const Read& bucket) {
+Page list_bucket(Cluster& cluster, Suspend s, const Read& bucket) {
   const std::string name = bucket_of(bucket.key);
   if (name.empty()) return {.type = Type::kInvalidInput};
-  const auto at = bucket.ephemeral ? kLatest : asking.snapshot_at(s, bucket.at);
+  const auto at = bucket.ephemeral ? kLatest : cluster.snapshot_at(s, bucket.at);
   if (!at) return failed(at.error());
   Wanted wanted{.bucket = name, .at = *at, .ephemeral = bucket.ephemeral};
   if (*at == kLatest && !bucket.ephemeral) wanted.at = kFresh;
-  auto found = find(asking, s, wanted);
+  auto found = find(cluster, s, wanted);
   if (!found) return failed(found.error());
   return {.items = std::move(found->entries)};
 }
 
-Page list_range(Asking& asking, Suspend s, const Range& range) {
+Page list_range(Cluster& cluster, Suspend s, const Range& range) {
   const std::string bucket = bucket_of(range.bounds.prefix);
   if (bucket.empty() || range.limit < 0) return {.type = Type::kInvalidInput};
   Wanted wanted{.bucket = bucket,
@@ -183,7 +183,7 @@ Page list_range(Asking& asking, Suspend s, const Range& range) {
     wanted.at = cursor->at;
     wanted.span.from = std::max(wanted.span.from, cursor->last + '\0');
   } else if (!range.ephemeral) {
-    const auto at = asking.snapshot_at(s, range.at);
+    const auto at = cluster.snapshot_at(s, range.at);
     if (!at) return failed(at.error());
     wanted.at = *at == kLatest ? kFresh : *at;
   }
@@ -192,15 +192,15 @@ Page list_range(Asking& asking, Suspend s, const Range& range) {
   // A prefix without its '/' names a key of its own, too, which comes before those of the bucket.
   wanted.with_own = !range.bounds.prefix.ends_with('/') && bucket >= wanted.span.from &&
                     (wanted.span.to.empty() || bucket < wanted.span.to);
-  auto found = find(asking, s, wanted);
+  auto found = find(cluster, s, wanted);
   if (!found) return failed(found.error());
   if (wanted.with_own) {
     const bool is_past = found->at < kFresh;
-    std::vector<Entry> own = read_keys(asking, s,
+    std::vector<Entry> own = read_keys(cluster, s,
                                        {{.key = bucket,
                                          .at = is_past ? moment_of(found->at) : Moment(),
                                          .ephemeral = range.ephemeral}},
-                                       /*only_asks=*/false);
+                                       /*exists_only=*/false);
     if (own[0].type == Type::kGot) page.items.push_back(std::move(own[0]));
   }
   std::move(found->entries.begin(), found->entries.end(), std::back_inserter(page.items));
@@ -211,12 +211,12 @@ Page list_range(Asking& asking, Suspend s, const Range& range) {
   return page;
 }
 
-Page list_prefix(Asking& asking, Suspend s, const Read& prefix) {
+Page list_prefix(Cluster& cluster, Suspend s, const Read& prefix) {
   if (prefix.key.empty()) return {.type = Type::kInvalidInput};
-  auto at = prefix.ephemeral ? kLatest : asking.snapshot_at(s, prefix.at);
+  auto at = prefix.ephemeral ? kLatest : cluster.snapshot_at(s, prefix.at);
   const std::optional<Cursor> cursor = read_cursor(prefix.cursor.value_or(""));
   if (cursor) at = cursor->at;
-  if (at && *at == kLatest && !prefix.ephemeral) at = asking.now(s);
+  if (at && *at == kLatest && !prefix.ephemeral) at = cluster.now(s);
   if (!at) return failed(at.error());
   Page page;
   size_t bytes = 0;
@@ -233,7 +233,7 @@ Page list_prefix(Asking& asking, Suspend s, const Read& prefix) {
           static_cast<uint32_t>(std::min<size_t>(kPageMax, prefix.limit - page.items.size()));
     request.at = *at;
     request.ephemeral = prefix.ephemeral;
-    const Response response = asking.ask(s, std::move(request));
+    const Response response = cluster.ask(s, std::move(request));
     if (!response.ok()) return failed(response.error);
     const auto listing = Body<keys::Listing>::read(response.body);
     if (!listing) return {.type = Type::kErrored};
@@ -242,7 +242,7 @@ Page list_prefix(Asking& asking, Suspend s, const Read& prefix) {
       reads.push_back({.key = std::string(view_of(item->key())),
                        .at = prefix.ephemeral ? Moment() : moment_of(*at),
                        .ephemeral = prefix.ephemeral});
-    for (Entry& entry : read_keys(asking, s, reads, /*only_asks=*/false)) {
+    for (Entry& entry : read_keys(cluster, s, reads, /*exists_only=*/false)) {
       if (entry.type == Type::kDoesNotExist) continue;  // an ephemeral one may be gone by now
       if (entry.type != Type::kGot) return {.type = entry.type, .is_too_large = entry.is_too_large};
       bytes += entry.key.size() + entry.value->size();
@@ -256,4 +256,4 @@ Page list_prefix(Asking& asking, Suspend s, const Read& prefix) {
   }
 }
 
-}  // namespace kahuna::gateway::original
+}  // namespace kahuna::gateway::compat

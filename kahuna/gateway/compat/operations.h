@@ -1,12 +1,11 @@
-// What the first Kahuna's clients ask for, whichever protocol carries it: REST (kahuna/gateway/rest) and gRPC
-// (kahuna/gateway/grpc) turn their messages into these values and back. Types and their numbers are the first
-// Kahuna's.
+// The API of Kahuna for .NET, this product's predecessor, as plain values. The REST and gRPC
+// frontends translate their messages into these values and back. The enums have its numbers.
 //
-//   P1 every function answers: there is a deadline, and changes of leaders are waited out meanwhile;
-//   P2 Type::kRetry is said only of what provably did not happen;
-//   P3 conflicts are answered at once, and locks are free before the answer leaves that ends a session.
+//   OP1 every operation returns by a deadline, and waits out leader changes until then;
+//   OP2 Type::kRetry means that the operation provably had no effect;
+//   OP3 conflicts are reported at once, and a session's locks are free before its last reply.
 //
-// Functions run in a fiber. Lives on the home loop.
+// Operations run in a fiber on the main loop.
 #pragma once
 
 #include <cstdint>
@@ -21,9 +20,14 @@
 namespace kahuna::node {
 class Caller;
 class Service;
+struct NodeStatus;
 }  // namespace kahuna::node
 
-namespace kahuna::gateway::original {
+namespace kahuna::gateway::http {
+class Admission;
+}
+
+namespace kahuna::gateway::compat {
 
 enum class Type : uint8_t {
   kSet = 0,
@@ -79,12 +83,12 @@ struct Moment {
   explicit operator bool() const { return node != 0 || ms != 0 || counter != 0; }
 };
 
-// Which session a request belongs to; none: it stands alone.
+// The session of a request. It is empty for a request outside of sessions.
 struct Within {
   Moment session;
   std::string coordinator_key;
   uint64_t operation_high = 0, operation_low = 0;  // a repeated one is run once
-  std::string user;                                // that asks (guarded.h)
+  std::string user;                                // set by Operations::for_caller()
 };
 
 // --- keys ---
@@ -114,7 +118,7 @@ struct Read {
   Moment at;              // none: now
   bool ephemeral = false;
   Within within;
-  size_t limit = 0;  // of keys that prefix() tells; 0: all
+  size_t limit = 0;  // of keys that prefix() returns; 0: all
   // With one, prefix() returns a single page and the cursor of the next. "": the first page.
   std::optional<std::string> cursor;
 };
@@ -231,20 +235,31 @@ struct Floor {
   int32_t holds = 0;
 };
 
-struct HistoryWish;  // history.h
+struct HistoryCommand;  // history.h
 struct HistoryReply;
 struct Routing;  // routing.h
+
+// The effect of a missing permission.
+enum class Refusal : uint8_t {
+  kEndsTheCall,
+  // For streams that many requests share: only missing or wrong credentials end them.
+  kFailsTheOperation
+};
 
 class Operations {
  public:
   virtual ~Operations() = default;
+
+  // The same operations, limited to the permissions of one caller. A null `admission` sets no limit.
+  virtual std::shared_ptr<Operations> for_caller(std::shared_ptr<http::Admission> admission,
+                                                 Refusal refusal) = 0;
 
   virtual Entry set(Suspend s, const Set& set) = 0;
   virtual Entry extend(Suspend s, const Key& key, int64_t expires_ms) = 0;
   virtual Entry remove(Suspend s, const Key& key) = 0;
   virtual Entry get(Suspend s, const Read& read) = 0;
   virtual Entry exists(Suspend s, const Read& read) = 0;
-  // Each for itself, in any order; the answers are in theirs.
+  // The items run independently, in any order. The results have the order of the items.
   virtual std::vector<Entry> set_many(Suspend s, const std::vector<Set>& all) = 0;
   virtual std::vector<Entry> remove_many(Suspend s, const std::vector<Key>& all) = 0;
   virtual std::vector<Entry> get_many(Suspend s, const std::vector<Read>& all) = 0;
@@ -276,18 +291,21 @@ class Operations {
   virtual Hold renew_hold(Suspend s, const std::string& id, int64_t lease_ms) = 0;
   virtual Hold release_hold(Suspend s, const std::string& id) = 0;
   virtual Floor floor(Suspend s) = 0;
-  virtual HistoryReply hold_history(Suspend s, const HistoryWish& wish) = 0;
+  virtual HistoryReply hold_history(Suspend s, const HistoryCommand& command) = 0;
 
-  // Where the keys of that space lie; "": of none.
+  // The partitions of that key space; "": only the leaders.
   virtual Routing find_routing(const std::string& space) = 0;
   virtual Result<placement::Survey> survey(Suspend s) = 0;
-  // A wish of kahuna/placement/wish.h.
-  virtual Result<> wish(Suspend s, const std::string& wish) = 0;
-
-  // The node's own, as JSON (`kahuna status --json`): members, partitions and their leaders.
-  virtual std::string status(Suspend s) = 0;
+  // Runs an admin command of the balancer, such as "split KEY".
+  virtual Result<> administer(Suspend s, const std::string& command) = 0;
+  // Of this node. It is empty if the caller was refused.
+  virtual node::NodeStatus status(Suspend s) = 0;
 };
 
-std::unique_ptr<Operations> make_operations(Host& host, Fibers& fibers, node::Service& service);
+// The cluster client and the sessions of a node. All protocols share one.
+struct Backend;
+std::shared_ptr<Backend> make_backend(Host& host, Fibers& fibers, node::Service& service);
+// The metrics count its operations under the name `protocol`.
+std::shared_ptr<Operations> make_operations(std::shared_ptr<Backend> backend, std::string protocol);
 
-}  // namespace kahuna::gateway::original
+}  // namespace kahuna::gateway::compat

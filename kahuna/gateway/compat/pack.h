@@ -1,5 +1,6 @@
-// The values of operations.h as bytes, for another node: whole numbers in 8 bytes, texts and lists behind their length.
-// fields() names the members of each, once for both directions. A change of these is a new kPackVersion.
+// Serializes the values of operations.h for another node. Integers take 8 bytes, and strings and
+// lists follow their length. fields() lists the members of each type for both directions, and a
+// change of such a list needs a new kPackVersion.
 #pragma once
 
 #include <concepts>
@@ -12,7 +13,7 @@
 
 #include "kahuna/gateway/compat/operations.h"
 
-namespace kahuna::gateway::original {
+namespace kahuna::gateway::compat {
 
 inline constexpr uint64_t kPackVersion = 2;
 
@@ -87,19 +88,19 @@ class Packer {
   void add(const auto& value) { fields(*this, value); }
 };
 
-// When bytes are missing, `is_sound` becomes false, and the values that follow stay as they are.
+// When bytes are missing, `is_valid` becomes false, and the values that follow stay as they are.
 class Unpacker {
  public:
   explicit Unpacker(std::string_view bytes) : left_(bytes) {}
   void operator()(auto&... values) { (take(values), ...); }
-  bool is_sound = true;
+  bool is_valid = true;
 
  private:
   template <Number T>
   void take(T& value) {
     uint64_t number = 0;
-    is_sound = is_sound && left_.size() >= sizeof number;
-    if (!is_sound) return;
+    is_valid = is_valid && left_.size() >= sizeof number;
+    if (!is_valid) return;
     std::memcpy(&number, left_.data(), sizeof number);
     left_.remove_prefix(sizeof number);
     value = static_cast<T>(number);
@@ -108,8 +109,8 @@ class Unpacker {
   size_t take_size() {
     size_t size = 0;
     take(size);
-    is_sound = is_sound && size <= left_.size();
-    return is_sound ? size : 0;
+    is_valid = is_valid && size <= left_.size();
+    return is_valid ? size : 0;
   }
   void take(std::string& text) {
     const size_t size = take_size();
@@ -124,11 +125,11 @@ class Unpacker {
   }
   template <class T>
   void take(std::vector<T>& values) {
-    for (size_t left = take_size(); left > 0 && is_sound; --left) take(values.emplace_back());
+    for (size_t left = take_size(); left > 0 && is_valid; --left) take(values.emplace_back());
   }
   void take(auto& value) { fields(*this, value); }
 
   std::string_view left_;
 };
 
-}  // namespace kahuna::gateway::original
+}  // namespace kahuna::gateway::compat

@@ -1,12 +1,13 @@
-// Partitions in the terms of the first Kahuna: key ranges of spaces, and placements. Every space is ordered here, so none
-// needs to be registered before a split.
+// Shows and changes the cluster in the terms of Kahuna for .NET: members, placements, and the key
+// ranges of spaces. Every space is ordered here, so a split needs no registration first.
 #pragma once
 
 #include <map>
 
 #include "kahuna/gateway/compat/routing.h"
+#include "kahuna/node/status.h"
 
-namespace kahuna::gateway::original {
+namespace kahuna::gateway::compat {
 
 struct RangeChange {
   std::string status, reason = {};
@@ -30,6 +31,22 @@ RangeChange merge_spaces(Suspend s, Operations& operations);
 // Factor 0: the partition follows the cluster again.
 RangeChange set_factor(Suspend s, Operations& operations, int64_t partition, int64_t factor);
 
+// The members, as this node knows them.
+struct Membership {
+  enum class Role : uint8_t { kLearner = 0, kVoter = 1, kNotMember = 3 };
+  struct Member {
+    std::string endpoint;
+    uint32_t id = 0;  // Kahuna for .NET numbers its nodes with 32 bits
+    Role role = Role::kNotMember;
+  };
+  explicit Membership(const node::NodeStatus& status);
+
+  std::string name;  // of this node
+  bool is_serving;
+  Member self;
+  std::vector<Member> members;
+};
+
 struct Placements {
   enum class Role : uint8_t { kVoter = 0, kLearner = 1, kRemoving = 2 };
   struct Replica {
@@ -49,4 +66,4 @@ struct Placements {
 // `self` is the name of this node.
 Placements find_placements(Suspend s, Operations& operations, const std::string& self);
 
-}  // namespace kahuna::gateway::original
+}  // namespace kahuna::gateway::compat

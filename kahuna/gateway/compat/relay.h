@@ -1,18 +1,16 @@
-// The sessions of all nodes: what belongs to one of another node is carried out there. Its number is in the session's
-// id (sessions.h, I1).
-//
-// Lives on the home loop.
+// Runs each request of a session on the node that holds the session, and forwards it if that is
+// another node. The session's id names that node (sessions.h, SS1). Runs on the main loop.
 #pragma once
 
 #include <vector>
 
 #include "kahuna/gateway/compat/sessions.h"
 
-namespace kahuna::gateway::original {
+namespace kahuna::gateway::compat {
 
 class Relay {
  public:
-  explicit Relay(Asking& asking);
+  explicit Relay(Cluster& cluster);
   ~Relay();
   Relay(const Relay&) = delete;
 
@@ -26,22 +24,22 @@ class Relay {
   Entry set(Suspend s, const Set& set);
   Entry extend(Suspend s, const Key& key, int64_t expires_ms);
   std::vector<Entry> remove(Suspend s, const std::vector<Key>& all);
-  Entry read(Suspend s, const Read& read, bool only_asks);
+  Entry read(Suspend s, const Read& read, bool exists_only);
   Page bucket(Suspend s, const Read& bucket);
   Page range(Suspend s, const Range& range);
 
  private:
-  template <class Ask>
-  typename Ask::Reply carry_out(Suspend s, const Ask& ask);
-  // If the session's node does not know its end, the anchor does.
-  End settled(Suspend s, const Within& within, const std::string& anchor, End end);
+  template <class Call>
+  typename Call::Reply execute(Suspend s, const Call& call);
+  // If the session's node does not know the outcome, the anchor does.
+  End resolve_outcome(Suspend s, const Within& within, const std::string& anchor, End end);
   node::Response send(Suspend s, int32_t number, std::string bytes);
-  // Another node's.
-  std::string answer(Suspend s, std::string_view bytes);
+  // Runs a request that another node has forwarded.
+  std::string serve(Suspend s, std::string_view bytes);
 
-  Asking& asking_;
+  Cluster& cluster_;
   Sessions sessions_;
-  std::vector<uint64_t> nodes_;  // of the cluster, as far as this one has asked
+  std::vector<uint64_t> nodes_;  // the members, cached
 };
 
-}  // namespace kahuna::gateway::original
+}  // namespace kahuna::gateway::compat

@@ -1,9 +1,9 @@
-// A session holds its reads, the writes that it has yet to commit, and its locks. Sessions (sessions.h) carries out its
-// requests one after the other.
+// One interactive transaction: its reads, its uncommitted writes and its locks. Sessions
+// (sessions.h) runs its requests one at a time.
 //
-// Writes stay here until the end. Ephemeral keys that lie in one bucket, without persistent ones beside them, are
-// validated and written in one step. Other ephemeral keys are validated before the commit and written behind it, so they may
-// change in between.
+// Writes are buffered until the commit. If all keys are ephemeral and lie in one bucket, they are
+// validated and written in one step. Other ephemeral keys are validated before the commit and
+// written after it, so they may change in between.
 #pragma once
 
 #include <map>
@@ -15,30 +15,30 @@
 
 #include "kahuna/gateway/compat/failed_readers.h"
 #include "kahuna/gateway/compat/parts.h"
-#include "kahuna/gateway/compat/session_asks.h"
+#include "kahuna/gateway/compat/session_client.h"
 #include "kahuna/txn/attempt.h"
 #include "runtime/sync.h"
 
-namespace kahuna::gateway::original {
+namespace kahuna::gateway::compat {
 
 class Session {
  public:
   // `timeout`: of its locks; `lasts`: of itself.
-  Session(Asking& asking, FailedReaders& failed_readers, const Moment& id, const Begin& begin,
+  Session(Cluster& cluster, FailedReaders& failed_readers, const Moment& id, const Begin& begin,
           Duration timeout, Duration lasts, MemoryCharge charge);
 
   Entry set(Suspend s, const Set& set);
   Entry extend(Suspend s, const Key& key, int64_t expires_ms);
   Entry remove(Suspend s, const Key& key);
-  Entry read(Suspend s, const Read& read, bool only_asks);
+  Entry read(Suspend s, const Read& read, bool exists_only);
   Page bucket(Suspend s, const Read& bucket);
   Page range(Suspend s, const Range& range);
   Held lock(Suspend s, const LockKeys& lock);
   Type unlock(Suspend s, const LockKeys& lock);
-  // Its locks are free afterwards. `anchor`: the key whose partition remembers what has become of it, as the client says;
-  // "": the first one that it has written.
+  // Its locks are free afterwards. `anchor`: the key whose partition records the outcome, as the
+  // client names it; "": the first one that it has written.
   End commit(Suspend s, const std::string& anchor);
-  // Also when its time is over.
+  // Ends it without a commit, also after its timeout.
   void give_up(Suspend s, Type type);
   // Ends it if its time is over and no request of it is under way.
   void expire();
@@ -75,12 +75,13 @@ class Session {
   };
   static std::optional<Area> area_of(const LockKeys& lock);
   txn::Attempt& attempt_for(const Name& name);
-  template <class Key, class Answer, class Ask>
-  Result<Answer> repeatable(bool ephemeral, std::map<Key, Answer>& first, const Key& key, Ask ask);
-  Result<Entry> look(Suspend s, const Name& name);
+  template <class Key, class Answer, class Fetch>
+  Result<Answer> repeatable(bool ephemeral, std::map<Key, Answer>& first, const Key& key,
+                            Fetch fetch);
+  Result<Entry> lookup(Suspend s, const Name& name);
   // Charges for a write of that key and value. Returns its refusal, if it has one.
   std::optional<Type> reserve(const Name& name, size_t value_bytes);
-  // Whether nobody else has locked it.
+  // False: another session has locked the key.
   bool may_write(Suspend s, const Name& name);
   Held lock_positions(Suspend s, const std::string& key, std::string from, std::string to,
                       bool exclusive, int64_t lasts_ms);
@@ -91,10 +92,10 @@ class Session {
   void forget();
   Type type_of_failure(const Error& error, const Name& name);
   static void put(txn::Attempt& attempt, const std::string& key, const Write& write);
-  End settle(Suspend s, const std::string& anchor);
+  End try_commit(Suspend s, const std::string& anchor);
   void write_behind(Suspend s);
 
-  Asking& asking_;
+  Cluster& cluster_;
   FailedReaders& failed_readers_;
   const Begin options_;
   const uint64_t number_;  // of its locks
@@ -102,7 +103,7 @@ class Session {
   const std::shared_ptr<MemoryCharge> charge_;
   size_t durable_bytes_ = 0;   // of the keys and values in writes_
   bool is_too_large_ = false;  // a write was refused for its size, so the others must not commit
-  SessionAsks durable_asks_, ephemeral_asks_;
+  SessionClient durable_client_, ephemeral_client_;
   std::optional<txn::Attempt> durable_;            // none after the end
   std::map<std::string, txn::Attempt> ephemeral_;  // by bucket
   std::map<Name, Write> writes_;
@@ -110,9 +111,10 @@ class Session {
   std::map<std::string, std::string>
       locked_;              // positions, and a key by which their partition is found
   std::string first_read_;  // of its persistent keys; a bucket with its slash
-  // Ephemeral keys have no snapshots, so an optimistic session repeats its first answers: by key, and by bucket and bounds.
+  // Ephemeral keys have no snapshots, so an optimistic session repeats its first replies: by key,
+  // and by bucket and bounds.
   std::map<std::string, txn::Attempt::Seen> first_reads_;
   std::map<std::tuple<std::string, std::string, std::string>, std::vector<txn::Item>> first_scans_;
 };
 
-}  // namespace kahuna::gateway::original
+}  // namespace kahuna::gateway::compat

@@ -1,14 +1,13 @@
-// Sessions: transactions of the first Kahuna's clients, which a client carries on request by request.
+// The sessions of this node. A session is an interactive transaction over several client requests.
 //
-//   I1 the node that began a session holds it. Its number is in the session's id;
-//   I2 requests of one session are carried out one after the other, and a repeated one is answered as the first was,
-//      unless that was kRetry;
-//   I3 what a session has read is as it was when it is committed, or it is not committed. Locks only save it from
-//      beginning anew;
-//   I4 its locks are free before the answer leaves that ends it, or that says kAborted;
-//   I5 every wait of a request has a deadline, that for its turn too.
+//   SS1 the node that began a session holds it, and the session's id names that node;
+//   SS2 the requests of a session run one at a time. A repeated request gets the first one's reply,
+//       unless that was kRetry;
+//   SS3 a session commits only if its reads are still current. Locks merely spare it a retry;
+//   SS4 its locks are free before the reply that ends it, or that says kAborted;
+//   SS5 every wait of a request has a deadline, including the wait for earlier requests.
 //
-// Lives on the home loop.
+// Runs on the main loop.
 #pragma once
 
 #include <deque>
@@ -21,23 +20,23 @@
 #include "kahuna/gateway/compat/parts.h"
 #include "runtime/timer.h"
 
-namespace kahuna::gateway::original {
+namespace kahuna::gateway::compat {
 
 class Session;
 
 class Sessions {
  public:
-  static constexpr size_t kSessionsMax = 10'000;    // that have not ended
-  static constexpr size_t kEndedMax = 10'000;       // remembered, so that a client may ask again
+  static constexpr size_t kSessionsMax = 10'000;  // that have not ended
+  static constexpr size_t kEndedMax = 10'000;  // remembered, so that a client may repeat its commit
   static constexpr size_t kOperationsMax = 65'536;  // remembered of a session
-  // After its timeout a session has no locks any more, and may go on for so long.
+  // After its timeout a session has no locks any more, and may continue for so long.
   static constexpr Duration kGoesOn = Duration::seconds(15);
   static constexpr Duration kTimeoutUsual = Duration::seconds(5),
                             kTimeoutMax = Duration::seconds(300);
   static constexpr Duration kRemembered = Duration::seconds(300);  // after its end
   static constexpr Duration kSweep = Duration::seconds(5);
 
-  explicit Sessions(Asking& asking);
+  explicit Sessions(Cluster& cluster);
   ~Sessions();
 
   End begin(Suspend s, const Begin& begin, Moment& session);
@@ -50,7 +49,7 @@ class Sessions {
   Entry extend(Suspend s, const Key& key, int64_t expires_ms);
   Entry remove(Suspend s, const Key& key);
   std::vector<Entry> remove_many(Suspend s, const std::vector<Key>& all);
-  Entry read(Suspend s, const Read& read, bool only_asks);
+  Entry read(Suspend s, const Read& read, bool exists_only);
   Page bucket(Suspend s, const Read& bucket);
   Page range(Suspend s, const Range& range);
 
@@ -58,15 +57,16 @@ class Sessions {
   static int32_t number_of_node(uint64_t node) { return static_cast<int32_t>(node % 4095 + 1); }
   int32_t own_number(Suspend s);
   // This node first, then all members.
-  std::vector<uint64_t> ask_nodes(Suspend s);
+  std::vector<uint64_t> node_ids(Suspend s);
 
  private:
   using Shared = std::shared_ptr<Session>;
   // Null: this node knows no such session.
   Shared find(const Within& within) const;
   template <class Reply, class Work>
-  Reply carry_out(Suspend s, const Within& within, Work work);
-  // A write: a repeated one gets the first one's answer. Another write under its operation id is refused.
+  Reply execute(Suspend s, const Within& within, Work work);
+  // Runs a write. A repeated one gets the first one's reply. Another write under its operation id
+  // is refused.
   std::vector<Entry> once(Suspend s, const Within& within, uint64_t digest,
                           const std::function<std::vector<Entry>(Session&)>& work);
   Moment next_id();
@@ -76,7 +76,7 @@ class Sessions {
   void expire_all();
   void forget_old();
 
-  Asking& asking_;
+  Cluster& cluster_;
   FailedReaders failed_readers_;
   using Id = std::tuple<int64_t, uint32_t, int32_t>;
   std::map<Id, Shared> sessions_;
@@ -86,4 +86,4 @@ class Sessions {
   int32_t own_number_ = 0;
 };
 
-}  // namespace kahuna::gateway::original
+}  // namespace kahuna::gateway::compat

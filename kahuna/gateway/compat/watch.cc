@@ -1,4 +1,4 @@
-// The node is asked again and again for what has happened since.
+// A watch is a loop of long polls to the node's service.
 #include "kahuna/gateway/compat/watch.h"
 
 #include <algorithm>
@@ -14,7 +14,7 @@
 #include "schemas/tables.h"
 #include "schemas/watch_generated.h"
 
-namespace kahuna::gateway::original {
+namespace kahuna::gateway::compat {
 namespace {
 
 constexpr size_t kUnsentMax = size_t{1} << 20;
@@ -23,8 +23,9 @@ constexpr Duration kRepeated = Duration::seconds(10);
 constexpr Duration kIdle = Duration::seconds(15), kWatchPause = Duration::millis(100);
 constexpr int64_t kShutdown = 5;  // a reason to lag
 
-// Partitions tell their events in no common order, and the client knows no moment before which it has all of them. So
-// a watch goes on some time before the earliest that the client names. 0: from now on.
+// Partitions report their events in no common order, and the client knows no moment before which it
+// has all of them. So a watch resumes some time before the earliest that the client names. 0: from
+// now on.
 uint64_t version_before(const std::vector<Moment>& moments) {
   uint64_t first = 0;
   for (const Moment& moment : moments) {
@@ -57,11 +58,11 @@ class Run {
 
   void run() {
     Clock& clock = s_.fibers().clock();
-    Time gives_up = clock.now() + Asking::kPatience;
+    Time gives_up = clock.now() + Cluster::kRequestTimeout;
     if (!is_allowed()) return;
-    while (watcher_.is_there()) {
-      node::Response response = ask(is_opened_ ? kIdle : Duration::millis(1));
-      if (!watcher_.is_there() || !is_allowed()) return;
+    while (watcher_.is_open()) {
+      node::Response response = poll_events(is_opened_ ? kIdle : Duration::millis(1));
+      if (!watcher_.is_open() || !is_allowed()) return;
       const auto events = Body<watch::Events>::read(response.body);
       if (response.ok())
         gives_up = Time::max();
@@ -74,16 +75,16 @@ class Run {
       }
       if (!response.ok() || !events) return end(response.error);
       if ((*events)->compacted()) return watcher_.take({.what = Frame::What::kHistoryGone});
-      go_on_behind(**events);
-      if (!std::exchange(is_opened_, true)) tell_opened();
+      advance_past(**events);
+      if (!std::exchange(is_opened_, true)) send_opened();
       for (const watch::Event* event : all((*events)->events()))
         if (is_wanted(*event)) take(frame_of(*event));
-      if (clock.now() - told_ >= kIdle) {
+      if (clock.now() - last_sent_ >= kIdle) {
         watcher_.note_silence();
-        told_ = clock.now();
+        last_sent_ = clock.now();
       }
       std::string().swap(response.body);  // the client may take its time
-      while (watcher_.is_there() && watcher_.unsent_bytes() > kUnsentMax)
+      while (watcher_.is_open() && watcher_.unsent_bytes() > kUnsentMax)
         s_.sleep_until(clock.now() + kWatchPause);
     }
   }
@@ -99,10 +100,10 @@ class Run {
 
   void take(const Frame& frame) {
     watcher_.take(frame);
-    told_ = s_.fibers().clock().now();
+    last_sent_ = s_.fibers().clock().now();
   }
 
-  node::Response ask(Duration wait) {
+  node::Response poll_events(Duration wait) {
     node::Request request;
     request.command.kind = node::kWatchRequest;
     request.command.key = watched();
@@ -121,7 +122,7 @@ class Run {
     });
   }
 
-  void go_on_behind(const watch::Events& events) {
+  void advance_past(const watch::Events& events) {
     from_ = events.from();
     if (!events.positions()) return;
     for (const watch::Position* each : *events.positions())
@@ -149,7 +150,7 @@ class Run {
     return frame;
   }
 
-  void tell_opened() {
+  void send_opened() {
     Frame frame{.what = Frame::What::kOpened};
     for (const auto& [partition, index] : positions_)
       if (partition != 0) frame.partitions.push_back(static_cast<int64_t>(partition));
@@ -157,11 +158,11 @@ class Run {
   }
 
   void end(const Error& error) {
-    const bool can_go_on = may_retry(error.code) != Retry::kNever;
+    const bool can_resume = may_retry(error.code) != Retry::kNever;
     if (!is_opened_)
       return watcher_.take(
           {.what = Frame::What::kRefused, .type = type_of(error, /*writes=*/false)});
-    if (can_go_on) return watcher_.take({.what = Frame::What::kLagged, .lag_reason = kShutdown});
+    if (can_resume) return watcher_.take({.what = Frame::What::kLagged, .lag_reason = kShutdown});
     watcher_.take({.what = Frame::What::kHistoryGone});
   }
 
@@ -172,7 +173,7 @@ class Run {
   const std::string bucket_;
   uint64_t from_;                           // a version; 0: from now on
   std::map<uint64_t, uint64_t> positions_;  // partitions and entries of their logs
-  Time told_;                               // something, for the last time
+  Time last_sent_;                          // of a frame or a keep-alive
   bool is_opened_ = false;
 };
 
@@ -184,4 +185,4 @@ void run_watch(Suspend s, node::Service& service, const Watch& watch, Watcher& w
   Run(s, service, watch, watcher).run();
 }
 
-}  // namespace kahuna::gateway::original
+}  // namespace kahuna::gateway::compat

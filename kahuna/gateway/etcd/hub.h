@@ -1,9 +1,10 @@
-// Hands the events of one keyspace to all its watchers on this node.
+// Distributes the events of one keyspace to all its watchers on this node.
 //
-//   H1 a watcher gets each event of its keys once, in order, and all events of a revision in one call;
-//   H2 the hub has one waiting read at the leader, and none without watchers;
-//   H3 a live watcher has all events up to through(). Any other watcher catches up from the recent events, or else
-//      from the leader's disk. So a slow watcher delays no other, and no queue grows for it.
+//   EH1 a watcher gets each event of its keys once, in order, and all events of a revision
+//       together;
+//   EH2 the hub keeps one long poll at the leader, and none without watchers;
+//   EH3 a live watcher has all events up to through(). Any other catches up from the recent events,
+//       or from the leader's disk. So a slow watcher delays no other, and no queue grows for it.
 #pragma once
 
 #include <array>
@@ -16,7 +17,7 @@
 
 namespace kahuna::gateway::etcd {
 
-class House;
+class ServerContext;
 class Space;
 
 // An event that is encoded once for all watchers.
@@ -51,7 +52,7 @@ class Hub {
   using WatcherPtr = std::shared_ptr<Watcher>;
   static constexpr size_t kWatchersMax = 262'144;
 
-  Hub(House& house, Space& space) : house_(house), space_(space) {}
+  Hub(ServerContext& context, Space& space) : context_(context), space_(space) {}
 
   // Once for a watcher. `status` comes from a confirmed read.
   void add(const WatcherPtr& watcher, keyspace::Keys keys, int64_t start,
@@ -61,7 +62,7 @@ class Hub {
 
   int64_t through() const { return through_; }
   // The watcher would resume at through() + 1.
-  bool is_level(const Watcher& watcher) const;
+  bool is_caught_up(const Watcher& watcher) const;
 
  private:
   std::vector<WatcherPtr> all() const;
@@ -77,13 +78,13 @@ class Hub {
 
   void fall_behind(const WatcherPtr& watcher);
   void enqueue(const WatcherPtr& watcher, Duration pause);
-  void tend();
+  void start_fetches();
   void join(const WatcherPtr& watcher);
-  void fetch(const WatcherPtr& watcher, Ask ask, Callback<void(Reply&)> then);
+  void fetch(const WatcherPtr& watcher, Ask operation, Callback<void(Reply&)> then);
   void catch_up(const WatcherPtr& watcher);
   void pass_compaction(const WatcherPtr& watcher, int64_t compacted);
 
-  House& house_;
+  ServerContext& context_;
   Space& space_;
   Watcher::Index of_keys_, of_ranges_;  // by their first key
   uint64_t id_ = 0;                     // of the keyspace; 0: the hub rests
@@ -94,7 +95,7 @@ class Hub {
   int64_t recent_from_ = 0;
   size_t recent_bytes_ = 0;
 
-  std::deque<WatcherPtr> behind_;  // wait for a turn to ask the leader
+  std::deque<WatcherPtr> behind_;  // wait to fetch from the leader
   size_t fetches_ = 0;
 };
 

@@ -1,87 +1,51 @@
 // Cluster, and the key ranges of KeyValuer.
 #include <algorithm>
-#include <charconv>
 
 #include "kahuna/gateway/compat/ranges.h"
 #include "kahuna/gateway/compat/routing.h"
 #include "kahuna/gateway/grpc/method.h"
 #include "kahuna/partition/position.h"
-#include "kahuna/text/reader.h"
 
 namespace kahuna::gateway::grpc {
 namespace {
 
-using original::Operations;
-using rest::Reader;
-
-enum Role : uint8_t { kLearner = 0, kVoter = 1, kNotMember = 3 };
-
-Role role_of(std::string_view state) {
-  return state == "voter" ? kVoter : state == "learner" ? kLearner : kNotMember;
-}
-
-// The first Kahuna's numbers of nodes have 32 bits.
-int64_t small_number(std::string_view text) {
-  uint64_t number = 0;
-  std::from_chars(text.data(), text.data() + text.size(), number);
-  return static_cast<int64_t>(number & 0x7fffffff);
-}
-
-// The node's own status (kahuna/node/loops/status.h).
-struct Status {
-  Status(Suspend s, Operations& operations) {
-    const auto status = Reader::parse(operations.status(s));
-    if (!status) return;
-    is_serving = status->truth("serving");
-    members = status->objects("members").value_or(std::vector<Reader>());
-    name = status->text("name");
-    const auto self = std::ranges::find_if(
-        members, [&](const Reader& member) { return member.text("name") == name; });
-    if (self == members.end()) return;
-    endpoint = self->text("address");
-    role = role_of(self->text("state"));
-  }
-
-  bool is_serving = false;
-  std::vector<Reader> members;
-  std::string name, endpoint;
-  Role role = kNotMember;
-};
+using compat::Membership;
+using compat::Operations;
 
 std::string membership(Suspend s, Operations& operations, const Fields&) {
-  const Status status(s, operations);
+  const Membership status(operations.status(s));
   Writer reply;
   reply.number(1, 1);
-  for (const Reader& member : status.members)
+  for (const Membership::Member& member : status.members)
     reply.message(2, Writer()
-                         .text(1, member.text("address"))
-                         .number(2, small_number(member.text("node")))
-                         .number(3, role_of(member.text("state")))
+                         .text(1, member.endpoint)
+                         .number(2, member.id)
+                         .number(3, int64_t(member.role))
                          .number(4, 1)
                          .take());
-  return reply.number(3, status.role).number(4, status.is_serving).take();
+  return reply.number(3, int64_t(status.self.role)).number(4, status.is_serving).take();
 }
 
 std::string placement(Suspend s, Operations& operations, const Fields&) {
-  const Status status(s, operations);
-  original::Placements all;
-  if (status.is_serving) all = original::find_placements(s, operations, status.name);
+  const Membership status(operations.status(s));
+  compat::Placements all;
+  if (status.is_serving) all = compat::find_placements(s, operations, status.name);
   Writer reply;
   reply.number(1, all.factor).number(2, all.balances).number(3, all.is_known);
-  for (const original::Placements::Partition& each : all.partitions) {
+  for (const compat::Placements::Partition& each : all.partitions) {
     Writer its;
     its.number(1, each.id).text(2, "Active").number(3, each.generation);
-    for (const original::Placements::Replica& replica : each.replicas)
+    for (const compat::Placements::Replica& replica : each.replicas)
       its.message(6, Writer().text(1, replica.endpoint).number(2, int64_t(replica.role)).take());
     reply.message(6, its.number(4, each.factor).number(5, each.is_hosted).take());
   }
-  return reply.text(4, status.endpoint).number(5, all.hosted).take();
+  return reply.text(4, status.self.endpoint).number(5, all.hosted).take();
 }
 
-std::string space_message(const std::string& space, const original::Routing& routing) {
+std::string space_message(const std::string& space, const compat::Routing& routing) {
   Writer its;
   its.text(1, space).text(2, "KeyRange");
-  for (const original::Routing::Range& range : routing.ranges)
+  for (const compat::Routing::Range& range : routing.ranges)
     its.message(3, Writer()
                        .optional_text(1, range.start)
                        .optional_text(2, range.end)
@@ -92,31 +56,31 @@ std::string space_message(const std::string& space, const original::Routing& rou
 }
 
 std::string ranges(Suspend s, Operations& operations, const Fields& request) {
-  const Status status(s, operations);
+  const Membership status(operations.status(s));
   Writer reply;
   const auto all =
-      status.is_serving ? original::list_ranges(s, operations, request.text(1)) : std::nullopt;
-  for (const auto& [space, routing] : all.value_or(original::SpaceRanges()))
+      status.is_serving ? compat::list_ranges(s, operations, request.text(1)) : std::nullopt;
+  for (const auto& [space, routing] : all.value_or(compat::SpaceRanges()))
     reply.message(3, space_message(space, routing));
-  return reply.number(1, all.has_value()).text(2, status.endpoint).take();
+  return reply.number(1, all.has_value()).text(2, status.self.endpoint).take();
 }
 
 std::string routing_metadata(Suspend s, Operations& operations, const Fields& request) {
-  const Status status(s, operations);
+  const Membership status(operations.status(s));
   const std::string space = request.text(1);
-  const original::Routing routing = operations.find_routing(space);
+  const compat::Routing routing = operations.find_routing(space);
   Writer reply;
   reply.number(1, status.is_serving)
       .number(2, 1)
-      .text(3, original::Routing::kHashAlgorithm)
+      .text(3, compat::Routing::kHashAlgorithm)
       .text(4, "/")
       .text(7, std::string(partition::kSequencePrefix) + "{0}")
       .text(8, partition::kReservedPrefix)
-      .text(9, status.endpoint)
+      .text(9, status.self.endpoint)
       .number(10, routing.version)
       .number(11, 1);
   if (!space.empty()) reply.message(12, space_message(space, routing));
-  for (const original::Routing::Leader& leader : routing.leaders)
+  for (const compat::Routing::Leader& leader : routing.leaders)
     reply.message(13, Writer().number(1, leader.partition).text(2, leader.endpoint).take());
   return reply.take();
 }
@@ -124,7 +88,7 @@ std::string routing_metadata(Suspend s, Operations& operations, const Fields& re
 // The reply has the routing mode in field `kMode`, then the number of ranges and the reason.
 template <auto kChange, Number kMode>
 std::string change_space(Suspend, Operations& operations, const Fields& request) {
-  const original::RangeChange change = kChange(operations, request.text(1));
+  const compat::RangeChange change = kChange(operations, request.text(1));
   return Writer()
       .number(1, change.success)
       .text(2, change.status)
@@ -135,7 +99,7 @@ std::string change_space(Suspend, Operations& operations, const Fields& request)
 }
 
 std::string split_range(Suspend s, Operations& operations, const Fields& request) {
-  const auto change = original::split_space(s, operations, request.text(1), request.text(2));
+  const auto change = compat::split_space(s, operations, request.text(1), request.text(2));
   return Writer()
       .number(1, change.success)
       .text(2, change.status)
@@ -147,7 +111,7 @@ std::string split_range(Suspend s, Operations& operations, const Fields& request
 }
 
 std::string merge_ranges(Suspend s, Operations& operations, const Fields&) {
-  const auto change = original::merge_spaces(s, operations);
+  const auto change = compat::merge_spaces(s, operations);
   return Writer()
       .number(1, change.success)
       .text(2, change.status)
@@ -158,7 +122,7 @@ std::string merge_ranges(Suspend s, Operations& operations, const Fields&) {
 }
 
 std::string set_replication_factor(Suspend s, Operations& operations, const Fields& request) {
-  const auto change = original::set_factor(s, operations, request.small(1), request.small(2));
+  const auto change = compat::set_factor(s, operations, request.small(1), request.small(2));
   return Writer()
       .number(1, change.success)
       .text(2, change.status)
@@ -175,8 +139,8 @@ constexpr Method kClusterMethods[] = {{"GetMembership", membership},
                                       {"SetReplicationFactor", set_replication_factor},
                                       {"GetRoutingMetadata", routing_metadata}};
 constexpr Method kKeyRangeMethods[] = {
-    {"RegisterKeyRange", change_space<original::register_space, 4>},
-    {"RemoveKeyRange", change_space<original::unregister_space, 3>}};
+    {"RegisterKeyRange", change_space<compat::register_space, 4>},
+    {"RemoveKeyRange", change_space<compat::unregister_space, 3>}};
 
 }  // namespace
 

@@ -1,4 +1,4 @@
-// The handlers of each kind of call. All live on the home loop.
+// The handlers for each kind of gRPC call. All run on the main loop.
 #pragma once
 
 #include <memory>
@@ -15,23 +15,24 @@ struct Context {
   Scheduler& scheduler;
   Fibers& fibers;
   // Fibers of calls hold it, too: they may outlive the site.
-  std::shared_ptr<original::Operations> operations;
+  std::shared_ptr<compat::Operations> operations;
   node::Service& service;
   std::shared_ptr<http::Admission> admission;  // of the call; null: the node has no users
 };
 
 // One request, and one reply or a stream of them.
-std::shared_ptr<Handler> handle_method(const Context& context, std::shared_ptr<Line> line,
+std::shared_ptr<Handler> handle_method(const Context& context, std::shared_ptr<Responder> responder,
                                        const Method& method);
 
 // Many requests, each answered in a reply of its own, in any order (batch.cc).
-std::shared_ptr<Handler> handle_batch(const Context& context, std::shared_ptr<Line> line,
+std::shared_ptr<Handler> handle_batch(const Context& context, std::shared_ptr<Responder> responder,
                                       const Service& service);
 
 // KeyValuer/Watch.
-std::shared_ptr<Handler> handle_watches(const Context& context, std::shared_ptr<Line> line);
+std::shared_ptr<Handler> handle_watches(const Context& context,
+                                        std::shared_ptr<Responder> responder);
 
 // grpc.reflection.v1.ServerReflection, and v1alpha, which is the same.
-std::shared_ptr<Handler> handle_reflection(std::shared_ptr<Line> line);
+std::shared_ptr<Handler> handle_reflection(std::shared_ptr<Responder> responder);
 
 }  // namespace kahuna::gateway::grpc

@@ -1,5 +1,5 @@
-// The rpcs that end in an operation (kahuna/gateway/compat/operations.h). Each is a line in a table: its name, the
-// function that turns its message into values and back, and its place in the batch stream.
+// A gRPC method that runs a compat operation (kahuna/gateway/compat/operations.h). Each method is a
+// row in a table: its name, the function that decodes and encodes, and its place in a batch stream.
 #pragma once
 
 #include <optional>
@@ -17,9 +17,9 @@ namespace kahuna::gateway::grpc {
 
 struct Method {
   // `request` outlives the call. Returns the reply.
-  using Run = std::string (*)(Suspend s, original::Operations& operations, const Fields& request);
+  using Run = std::string (*)(Suspend s, compat::Operations& operations, const Fields& request);
   // Of a stream: returns the next replies. `cursor` is none before the first call, and after the last.
-  using NextPage = std::vector<std::string> (*)(Suspend s, original::Operations& operations,
+  using NextPage = std::vector<std::string> (*)(Suspend s, compat::Operations& operations,
                                                 const Fields& request,
                                                 std::optional<std::string>& cursor);
   struct InBatch {

@@ -4,28 +4,29 @@
 #include <map>
 #include <utility>
 
+#include "kahuna/gateway/grpc/entries.h"
 #include "kahuna/gateway/grpc/handlers.h"
 
 namespace kahuna::gateway::grpc {
 namespace {
 
-using original::Frame;
-using original::Type;
+using compat::Frame;
+using compat::Type;
 
 constexpr size_t kWatchesMax =
     1000;  // of a stream, with those that were cancelled and have not noticed
 
-original::Watch read_watch(const Fields& request) {
-  original::Watch watch{.scope = static_cast<original::Watch::Scope>(request.small(3)),
-                        .name = request.text(4),
-                        .start = request.optional_text(5),
-                        .end = request.optional_text(6),
-                        .ephemeral = request.number(7) == 0,
-                        .keys_only = request.flag(8),
-                        .partitions = request.numbers(10),
-                        .since = {request.moment(11)}};
+compat::Watch read_watch(const Fields& request) {
+  compat::Watch watch{.scope = static_cast<compat::Watch::Scope>(request.small(3)),
+                      .name = request.text(4),
+                      .start = request.optional_text(5),
+                      .end = request.optional_text(6),
+                      .ephemeral = request.number(7) == 0,
+                      .keys_only = request.flag(8),
+                      .partitions = request.numbers(10),
+                      .since = {read_moment(request, 11)}};
   for (const std::string_view cursor : request.all(14))
-    watch.since.push_back(Fields(cursor).moment(2));
+    watch.since.push_back(read_moment(Fields(cursor), 2));
   return watch;
 }
 
@@ -46,30 +47,31 @@ std::string written(int64_t watch, const Frame& frame) {
 }
 
 // One watch of a stream, by the client's number.
-class Named final : public original::Watcher {
+class Named final : public compat::Watcher {
  public:
-  Named(std::shared_ptr<Line> line, int64_t id) : line_(std::move(line)), id_(id) {}
+  Named(std::shared_ptr<Responder> responder, int64_t id)
+      : responder_(std::move(responder)), id_(id) {}
 
   void take(const Frame& frame) override {
-    line_->send(Writer().message(1, written(id_, frame)).take());
+    responder_->send(Writer().message(1, written(id_, frame)).take());
   }
-  bool is_there() const override { return !is_cancelled && line_->is_open(); }
-  size_t unsent_bytes() const override { return line_->unsent_bytes(); }
+  bool is_open() const override { return !is_cancelled && responder_->is_open(); }
+  size_t unsent_bytes() const override { return responder_->unsent_bytes(); }
 
   bool is_cancelled = false;
 
  private:
-  const std::shared_ptr<Line> line_;
+  const std::shared_ptr<Responder> responder_;
   const int64_t id_;
 };
 
 class Watches final : public Handler, public std::enable_shared_from_this<Watches> {
  public:
-  Watches(const Context& context, std::shared_ptr<Line> line)
+  Watches(const Context& context, std::shared_ptr<Responder> responder)
       : fibers_(context.fibers),
         service_(context.service),
         admission_(context.admission),
-        line_(std::move(line)) {}
+        responder_(std::move(responder)) {}
 
   void on_message(Message message) override {
     const Fields request(message.bytes);
@@ -81,8 +83,8 @@ class Watches final : public Handler, public std::enable_shared_from_this<Watche
       open_.erase(old);
     }
     if (request.small(1) == kCancel) return;
-    auto watcher = std::make_shared<Named>(line_, id);
-    MemoryCharge charge(line_->charge->account());
+    auto watcher = std::make_shared<Named>(responder_, id);
+    MemoryCharge charge(responder_->charge->account());
     if (id == 0 || running_ >= kWatchesMax ||
         !charge.take(http::kFiberBytes + http::kRequestCopies * message.bytes.size()))
       return watcher->take({.what = Frame::What::kRefused,
@@ -92,28 +94,29 @@ class Watches final : public Handler, public std::enable_shared_from_this<Watche
     fibers_.spawn("grpc watch", [self = shared_from_this(), id, watcher, charge = std::move(charge),
                                  watch = read_watch(request)](Suspend s) mutable {
       watch.admission = self->admission_;
-      original::run_watch(s, self->service_, watch, *watcher);
+      compat::run_watch(s, self->service_, watch, *watcher);
       --self->running_;
       if (!watcher->is_cancelled) self->open_.erase(id);
     });
   }
-  void on_half_close() override { line_->finish(Code::kOk); }
-  void on_closing() override { line_->finish(Code::kOk); }
+  void on_half_close() override { responder_->finish(Code::kOk); }
+  void on_closing() override { responder_->finish(Code::kOk); }
 
  private:
   Fibers& fibers_;
   node::Service& service_;
   const std::shared_ptr<http::Admission> admission_;
-  const std::shared_ptr<Line> line_;
+  const std::shared_ptr<Responder> responder_;
   std::map<int64_t, std::shared_ptr<Named>> open_;  // by the client's number
   size_t running_ = 0;
 };
 
 }  // namespace
 
-std::shared_ptr<Handler> handle_watches(const Context& context, std::shared_ptr<Line> line) {
-  line->open();
-  return std::make_shared<Watches>(context, std::move(line));
+std::shared_ptr<Handler> handle_watches(const Context& context,
+                                        std::shared_ptr<Responder> responder) {
+  responder->open();
+  return std::make_shared<Watches>(context, std::move(responder));
 }
 
 }  // namespace kahuna::gateway::grpc

@@ -1,7 +1,7 @@
-// Whether a node is alive and ready: /livez and /readyz in the forms of Kubernetes and etcd.
+// The liveness and readiness probes: /livez and /readyz, in the forms of Kubernetes and etcd.
 //
-//   P1 liveness depends on no other node, so that a lost majority restarts nobody;
-//   P2 gRPC's health service and /readyz judge readiness by the same checks.
+//   PR1 liveness depends on no other node, so that a lost majority restarts no process;
+//   PR2 gRPC's health service and /readyz use the same checks for readiness.
 #pragma once
 
 #include <memory>
@@ -20,7 +20,7 @@ bool is_ready(const node::NodeStatus& status);
 
 // /livez, /readyz, or a single check below one of them.
 bool is_probe(std::string_view path);
-void answer_probe(node::Service& service, const http::Head& head,
-                  const std::shared_ptr<http::Answer>& answer);
+void serve_probe(node::Service& service, const http::Head& head,
+                 const std::shared_ptr<http::Response>& response);
 
 }  // namespace kahuna::gateway::operators

@@ -1,28 +1,29 @@
-// One client: its commands in order, and their replies in the same order.
+// The connection of one Redis client. It runs the commands in order, and replies in the same order.
 //
-//   C1 a command begins when all ahead of it have taken effect. Reads that follow each other take few rounds
-//      (read_round.h), and writes that follow each other take few steps (pipeline.h);
-//   C2 a client that takes no replies is not read from, and none of its reads begins, until it does;
-//   C3 the connection is never closed because an outcome is unknown: clients would send the command again;
-//   C4 a command that is half sent must grow like the body of an HTTP request (http::Limits), or its connection ends.
+//   RC1 a command begins when all earlier ones have taken effect. Consecutive reads share rounds
+//       (read_round.h), and consecutive writes share steps (pipeline.h);
+//   RC2 while a client reads no replies, its input is not read and none of its reads begins;
+//   RC3 an unknown outcome never closes the connection, because clients would resend the command;
+//   RC4 a half-sent command must keep growing like an HTTP body (http::Limits), or the connection
+//       ends.
 #pragma once
 
 #include <memory>
 #include <vector>
 
 #include "kahuna/access/credentials.h"
+#include "kahuna/gateway/redis/context.h"
 #include "kahuna/gateway/redis/entry.h"
-#include "kahuna/gateway/redis/house.h"
 #include "kahuna/gateway/redis/reader.h"
 #include "kahuna/gateway/redis/tasks.h"
-#include "net/codec/http/carrier.h"
+#include "net/codec/http/protocol.h"
 
 namespace kahuna::gateway::redis {
 
-class Connection final : public http::Carrier, private Sender {
+class Connection final : public http::Protocol, private Sender {
  public:
-  // `is_refused`: the client is told that there are too many.
-  Connection(http::Wire& wire, House& house, bool is_refused);
+  // `is_refused`: the client gets the error for too many connections.
+  Connection(http::Transport& transport, ServerContext& context, bool is_refused);
   ~Connection() override;
 
   void take(ByteView bytes) override;
@@ -39,25 +40,25 @@ class Connection final : public http::Carrier, private Sender {
   void on_response(Entry& entry, node::Response&& response) override;
   void on_reply(Entry& entry, const Reply& reply) override;
 
-  const CountedPtr<MemoryAccount>& account() const override { return wire_.account(); }
+  const CountedPtr<MemoryAccount>& account() const override { return transport_.account(); }
   // Whether the budget has room for a command or reply of the usual size.
   bool has_room() const;
 
-  void go_on();
-  // These say whether anything has happened.
+  void advance();
+  // These return whether they made progress.
   bool read();
   bool begin();
 
   void add(Reader::Found found);
-  void judge(Entry& entry) const;
+  void validate(Entry& entry) const;
   void start(const CountedPtr<Entry>& entry);
-  // The gate: true if the node does not serve yet, and the command has its refusal.
+  // True if the node does not serve yet, and the command has its refusal.
   bool refuses_while_starting(Entry& entry);
   void start_reads(const CountedPtr<Entry>& first);
   void end_round(Outcomes outcomes);
   void start_writes(const CountedPtr<Entry>& first);
-  void ask(const CountedPtr<Entry>& entry);
-  void ask_again(Entry& entry);
+  void send_request(const CountedPtr<Entry>& entry);
+  void retry(Entry& entry);
   // rights.cc
   std::shared_ptr<node::Caller> make_caller(access::Credentials credentials) const;
   // True: the next command must wait; flush() follows.
@@ -65,7 +66,7 @@ class Connection final : public http::Carrier, private Sender {
   // True: the command has credentials, and gets its reply from there.
   bool signs_in(const CountedPtr<Entry>& entry);
   // Turns a command that lacks a right into a refused entry.
-  void judge_rights(Entry& entry) const;
+  void authorize(Entry& entry) const;
   // multi.cc
   void control(const CountedPtr<Entry>& entry);
   void queue(Entry& entry);
@@ -77,11 +78,11 @@ class Connection final : public http::Carrier, private Sender {
   void retire();
   void release(CountedPtr<Entry> entry);
   void count_bytes();
-  // Sets the deadline of C4.
+  // Sets the deadline of RC4.
   void await_rest();
 
-  http::Wire& wire_;
-  House& house_;
+  http::Transport& transport_;
+  ServerContext& context_;
   Client client_;
   std::shared_ptr<node::Caller> caller_;  // from the first command on, if the node has users
   bool is_preparing_ = false;
@@ -103,7 +104,7 @@ class Connection final : public http::Carrier, private Sender {
   WatchList watched_;               // null: nothing
   size_t watched_memory_ = 0;       // counts while watched_ is set
   bool is_leaving_ = false;   // nothing more is read, and the connection ends after the replies
-  bool drops_input_ = false;  // then: what the client sends is not understood
+  bool drops_input_ = false;  // then: the client's input is malformed
   bool has_ended_ = false;
   bool input_ended_ = false;  // the reader has all that the client will send
 };

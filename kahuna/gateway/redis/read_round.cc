@@ -27,8 +27,8 @@ constexpr size_t kSmallValueBytes = 512;
 uint64_t fingerprint_of(const Command& command, uint64_t key_hash, const node::Response& response,
                         Time now) {
   const bool is_deleted = response.answer != node::Answer::kFound && response.revision.value() >= 0;
-  // A new expiry keeps the key's revision, and may share its version. Only the stamp shows it, which
-  // rises with every write to the partition.
+  // A new expiry keeps the key's revision, and may share its version. Only the stamp shows it,
+  // which rises with every write to the partition.
   const bool shows_expiry = command.name == "ttl" || command.name == "pttl";
   const std::array<uint64_t, 4> state{
       static_cast<uint64_t>(response.revision.value()), response.version.value(),
@@ -50,7 +50,7 @@ class ReadRound final : public node::Service::Asker {
         charge_(entries[0]->make_charge()) {
     reads_.reserve(entries.size());
     for (const CountedPtr<Entry>& entry : entries) {
-      const uint64_t hash = seen.hash_of(entry->words()[1]);
+      const uint64_t hash = seen.hash_of(entry->args()[1]);
       reads_.push_back({.entry = entry, .key_hash = hash, .before = seen.bucket_of(hash)});
     }
   }
@@ -95,9 +95,9 @@ class ReadRound final : public node::Service::Asker {
         make_body([](auto& builder) { return keys::CreateRead(builder); });
     node::Request request;
     request.command.kind = kReadWithRevision;
-    request.command.key = reads_[i].entry->words()[1];
+    request.command.key = reads_[i].entry->args()[1];
     request.command.body = kNewest;
-    request.timeout = kPatience;
+    request.timeout = kRequestTimeout;
     return request;
   }
 

@@ -1,5 +1,5 @@
-// A request to one of the routes of the first Kahuna, and its answer in JSON. Handlers run in a fiber. They read all
-// fields first, and do nothing if one of them is wrong: the site answers for that.
+// A request to a REST route of Kahuna for .NET, and its JSON reply. A handler runs in a fiber. It
+// reads all fields first, and does nothing if one is invalid: the site then responds with 400.
 #pragma once
 
 #include <span>
@@ -22,7 +22,7 @@ inline Reply too_much_read() {
   return {413,
           Object()
               .number("status", 413)
-              .number("type", original::Type::kInvalidInput)
+              .number("type", compat::Type::kInvalidInput)
               .text("error",
                     "the keys and their values are too large for one answer; read fewer at a "
                     "time, with 'limit' and 'cursor' of /v1/kv/get-by-range, or list them with "
@@ -32,9 +32,8 @@ inline Reply too_much_read() {
 
 struct Call {
   Suspend s;
-  original::Operations& operations;
+  compat::Operations& operations;
   const Reader& in;
-  node::Service& service;
   bool is_wrong() const { return !in.wrong().empty(); }
 };
 
@@ -50,10 +49,11 @@ std::span<const Route> cluster_routes();  // cluster.cc
 
 // POST /v1/kv/watch: a server-sent event for each frame, until the watch has ended (frames.cc).
 inline constexpr std::string_view kFramesPath = "/v1/kv/watch";
-void answer_frames(Suspend s, node::Service& service, const Reader& in, http::Answer& answer,
-                   std::shared_ptr<http::Admission> admission);
+void serve_frames(Suspend s, node::Service& service, const Reader& in, http::Response& response,
+                  std::shared_ptr<http::Admission> admission);
 
-// A name and its half. With a durability that does not exist the name is empty, which every operation refuses.
+// A name and its durability. With a durability that does not exist the name is empty, which every
+// operation refuses.
 struct Named {
   std::string name;
   bool ephemeral = false;
@@ -65,13 +65,13 @@ inline Named named(const Reader& in, std::string_view field) {
   if (durability != kEphemeral && durability != kPersistent) its.name.clear();
   return its;
 }
-inline original::Within within(const Reader& in) {
-  return {.session = in.moment<original::Moment>("transactionId"),
+inline compat::Within within(const Reader& in) {
+  return {.session = in.moment<compat::Moment>("transactionId"),
           .coordinator_key = in.text("coordinatorKey"),
           .operation_high = in.natural("operationIdHigh"),
           .operation_low = in.natural("operationIdLow")};
 }
-inline int durability_of(const original::Entry& entry) {
+inline int durability_of(const compat::Entry& entry) {
   return entry.ephemeral ? 0 : 1;
 }
 

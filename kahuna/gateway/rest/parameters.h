@@ -6,13 +6,13 @@
 #include <string>
 #include <string_view>
 
-#include "kahuna/gateway/rest/people.h"
+#include "kahuna/gateway/rest/keys_api.h"
 
 namespace kahuna::gateway::rest {
 
-// kInvalid gives the text of a 400. Afterwards `asked.query` has a switch, such as `ephemeral`, only
-// if it is on.
-Result<> check_parameters(Asked& asked);
+// kInvalid gives the text of a 400. Afterwards `request.query` has a switch, such as `ephemeral`,
+// only if it is on.
+Result<> check_parameters(KeysRequest& request);
 
 // All lines of the header, joined by commas. Nothing: the request has no such header.
 std::optional<std::string> header_of(const http::Head& head, std::string_view name);

@@ -10,20 +10,20 @@
 namespace kahuna::gateway::rest {
 namespace {
 
-using original::LockKeys;
-using original::Type;
+using compat::LockKeys;
+using compat::Type;
 
 Reply begin(Call& call) {
   const Reader& in = call.in;
-  const original::Begin begin{.coordinator_key = in.text("coordinatorKey"),
-                              .timeout_ms = in.integer("timeout"),
-                              .is_optimistic = in.integer("lockingType") == 1,
-                              .only_durable = in.integer("decisionDurability") == 1,
-                              .validates_reads = in.integer("readValidation") == 1,
-                              .at = in.moment<original::Moment>("readTimestamp")};
+  const compat::Begin begin{.coordinator_key = in.text("coordinatorKey"),
+                            .timeout_ms = in.integer("timeout"),
+                            .is_optimistic = in.integer("lockingType") == 1,
+                            .only_durable = in.integer("decisionDurability") == 1,
+                            .validates_reads = in.integer("readValidation") == 1,
+                            .at = in.moment<compat::Moment>("readTimestamp")};
   if (call.is_wrong()) return {};
-  original::Moment session;
-  const original::End begun = call.operations.begin(call.s, begin, session);
+  compat::Moment session;
+  const compat::End begun = call.operations.begin(call.s, begin, session);
   return {.body = Object()
                       .text("servedFrom", "")
                       .number("type", begun.type)
@@ -31,20 +31,20 @@ Reply begin(Call& call) {
                       .json()};
 }
 
-Reply ended(const original::End& end) {
+Reply ended(const compat::End& end) {
   Object out;
   out.text("servedFrom", "").number("type", end.type);
   end.anchor.empty() ? out.null("recordAnchorKey") : out.text("recordAnchorKey", end.anchor);
   return {.body = out.json()};
 }
 Reply commit(Call& call) {
-  const original::Within session = within(call.in);
+  const compat::Within session = within(call.in);
   const std::string anchor = call.in.text("recordAnchorKey");
   if (call.is_wrong()) return {};
   return ended(call.operations.commit(call.s, session, anchor));
 }
 Reply roll_back(Call& call) {
-  const original::Within session = within(call.in);
+  const compat::Within session = within(call.in);
   const std::string anchor = call.in.text("recordAnchorKey");
   if (call.is_wrong()) return {};
   return ended(call.operations.roll_back(call.s, session, anchor));
@@ -69,7 +69,7 @@ LockKeys lock_in(const Reader& in, LockKeys::What what, std::string_view field) 
 }
 Reply acquire(Call& call, const LockKeys& lock) {
   if (call.is_wrong()) return {};
-  const original::Held held = call.operations.lock_keys(call.s, lock);
+  const compat::Held held = call.operations.lock_keys(call.s, lock);
   return {.body = Object()
                       .text("servedFrom", "")
                       .number("type", held.type)
@@ -101,7 +101,7 @@ Reply unlock_range(Call& call) {
 
 // --- snapshot holds ---
 
-Reply told(const original::Hold& hold) {
+Reply encode_reply(const compat::Hold& hold) {
   return {.body = Object()
                       .number("type", hold.type)
                       .text("holdId", hold.id)
@@ -110,24 +110,24 @@ Reply told(const original::Hold& hold) {
 }
 Reply hold(Call& call) {
   const std::string holder = call.in.text("holderId");
-  const original::Moment at = call.in.moment<original::Moment>("timestamp");
+  const compat::Moment at = call.in.moment<compat::Moment>("timestamp");
   const int32_t lease_ms = call.in.integer("leaseMs");
   if (call.is_wrong()) return {};
-  return told(call.operations.hold(call.s, holder, at, lease_ms));
+  return encode_reply(call.operations.hold(call.s, holder, at, lease_ms));
 }
 Reply renew(Call& call) {
   const std::string id = call.in.text("holdId");
   const int32_t lease_ms = call.in.integer("leaseMs");
   if (call.is_wrong()) return {};
-  return told(call.operations.renew_hold(call.s, id, lease_ms));
+  return encode_reply(call.operations.renew_hold(call.s, id, lease_ms));
 }
-Reply let_go(Call& call) {
+Reply release_hold(Call& call) {
   const std::string id = call.in.text("holdId");
   if (call.is_wrong()) return {};
   return {.body = Object().number("type", call.operations.release_hold(call.s, id).type).json()};
 }
 Reply floor(Call& call) {
-  const original::Floor floor = call.operations.floor(call.s);
+  const compat::Floor floor = call.operations.floor(call.s);
   return {.body = Object()
                       .number("type", Type::kGot)
                       .moment("effectiveFloor", floor.floor)
@@ -137,18 +137,18 @@ Reply floor(Call& call) {
 
 Reply hold_history(Call& call) {
   const Reader& in = call.in;
-  const original::HistoryWish wish{
-      .what = static_cast<original::HistoryWish::What>(
+  const compat::HistoryCommand command{
+      .what = static_cast<compat::HistoryCommand::What>(
           std::min<uint64_t>(in.natural("operation"), std::numeric_limits<uint8_t>::max())),
       .holder = in.text("holderId"),
       .partitions = in.integers("partitions"),
-      .at = in.moment<original::Moment>("timestamp"),
+      .at = in.moment<compat::Moment>("timestamp"),
       .lease_ms = in.integer("leaseMs"),
       .ids = in.texts("holdIds")};
   if (call.is_wrong()) return {};
-  const original::HistoryReply reply = call.operations.hold_history(call.s, wish);
+  const compat::HistoryReply reply = call.operations.hold_history(call.s, command);
   std::vector<std::string> holds;
-  for (const original::HistoryHold& hold : reply.holds)
+  for (const compat::HistoryHold& hold : reply.holds)
     holds.push_back(Object()
                         .text("holdId", hold.id)
                         .text("holderId", hold.holder)
@@ -170,7 +170,7 @@ constexpr std::array<Route, 13> kSessionRoutes{
      {"POST", "/v1/kv/try-release-range-lock", unlock_range},
      {"POST", "/v1/kv/snapshot-hold/acquire", hold},
      {"POST", "/v1/kv/snapshot-hold/renew", renew},
-     {"POST", "/v1/kv/snapshot-hold/release", let_go},
+     {"POST", "/v1/kv/snapshot-hold/release", release_hold},
      {"GET", "/v1/kv/snapshot-floor", floor},
      {"POST", "/v1/kv/history-holds", hold_history}}};
 

@@ -1,4 +1,4 @@
-// REST: the routes of the first Kahuna (call.h), and the small ones that people type (people.h).
+// The REST site. It serves the routes of Kahuna for .NET (call.h) and /v1/keys (keys_api.h).
 #pragma once
 
 #include <memory>
@@ -11,7 +11,7 @@ namespace kahuna::gateway::rest {
 
 // All outlive the site. It answers for every path that begins with "/v1/".
 std::unique_ptr<http::Site> make_site(Fibers& fibers,
-                                      std::shared_ptr<original::Operations> operations,
+                                      std::shared_ptr<compat::Operations> operations,
                                       node::Service& service);
 
 }  // namespace kahuna::gateway::rest

@@ -2,13 +2,14 @@
 
 #include <utility>
 
-#include "kahuna/gateway/compat/measured.h"
+#include "kahuna/gateway/compat/operations.h"
 #include "kahuna/gateway/grpc/site.h"
 #include "kahuna/gateway/operators/site.h"
 #include "kahuna/gateway/rest/site.h"
 #include "kahuna/gateway/server/admission.h"
 #include "kahuna/node/auth/gate.h"
 #include "kahuna/node/routing/service.h"
+#include "net/codec/grpc/responder.h"
 
 namespace kahuna::gateway::http {
 namespace {
@@ -19,31 +20,29 @@ class Root final : public Site {
  public:
   Root(Host& host, Fibers& fibers, node::Service& service)
       : gate_(service.gate()),
-        operations_(original::make_operations(host, fibers, service)),
-        rest_(rest::make_site(fibers, original::measured(operations_, service.meter(), "rest"),
-                              service)),
-        grpc_(grpc::make_site(host, fibers,
-                              original::measured(operations_, service.meter(), "grpc"), service)),
+        backend_(compat::make_backend(host, fibers, service)),
+        rest_(rest::make_site(fibers, compat::make_operations(backend_, "rest"), service)),
+        grpc_(grpc::make_site(host, fibers, compat::make_operations(backend_, "grpc"), service)),
         operators_(operators::make_site(service)) {}
 
-  std::unique_ptr<Exchange> open(Head head, std::shared_ptr<Answer> answer) override {
+  std::unique_ptr<Exchange> open(Head head, std::shared_ptr<Response> response) override {
     if (gate_.may_have_users())
-      answer = head.admission =
-          std::make_shared<Admission>(gate_, head, grpc::is_grpc(head), answer);
-    if (grpc::is_grpc(head)) return grpc_->open(std::move(head), std::move(answer));
-    if (head.path.starts_with("/v1/")) return rest_->open(std::move(head), std::move(answer));
+      response = head.admission =
+          std::make_shared<Admission>(gate_, head, grpc::is_grpc(head), response);
+    if (grpc::is_grpc(head)) return grpc_->open(std::move(head), std::move(response));
+    if (head.path.starts_with("/v1/")) return rest_->open(std::move(head), std::move(response));
     if (operators::is_for_operators(head.path))
-      return operators_->open(std::move(head), std::move(answer));
+      return operators_->open(std::move(head), std::move(response));
     return collect(
-        std::move(head), std::move(answer), kBodyBytesMax,
-        [](const Head&, const std::string&, const std::shared_ptr<Answer>& back) {
+        std::move(head), std::move(response), kBodyBytesMax,
+        [](const Head&, const std::string&, const std::shared_ptr<Response>& back) {
           back->respond(404, {{"content-type", "text/plain"}}, "there is nothing here\n");
         });
   }
 
  private:
   node::Gate& gate_;
-  const std::shared_ptr<original::Operations> operations_;
+  const std::shared_ptr<compat::Backend> backend_;
   std::unique_ptr<Site> rest_, grpc_, operators_;
 };
 

@@ -2,23 +2,24 @@
 
 #include <utility>
 
+#include "runtime/timer.h"
+
 namespace kahuna::gateway::grpc {
 namespace {
 
 class Call final : public http::Exchange {
  public:
-  Call(Clock& clock, std::shared_ptr<Line> line, std::shared_ptr<Handler> handler)
-      : clock_(clock), line_(std::move(line)), handler_(std::move(handler)) {}
-  ~Call() override { clock_.cancel(timer_); }
+  Call(Clock& clock, std::shared_ptr<Responder> responder, std::shared_ptr<Handler> handler)
+      : responder_(std::move(responder)), handler_(std::move(handler)), timer_(clock) {}
 
   void on_body(ByteView bytes) override {
-    if (!line_->is_open()) return;
+    if (!responder_->is_open()) return;
     reader_.add(bytes);
-    go_on();
+    advance();
   }
   void on_end() override {
     has_ended_ = true;
-    go_on();
+    advance();
   }
   void on_closing() override { handler_->on_closing(); }
   std::optional<size_t> kept_bytes() const override {
@@ -27,47 +28,45 @@ class Call final : public http::Exchange {
   }
 
  private:
-  // The handler and its client say nothing when they have room again, so they are asked.
+  // Neither the handler nor the client signals that it has room again, so the call polls.
   static constexpr Duration kFullInterval = Duration::millis(5);
 
-  void go_on() {
-    if (timer_ != 0) return;
-    while (line_->is_open()) {
+  void advance() {
+    if (timer_.is_pending()) return;
+    while (responder_->is_open()) {
       if (handler_->is_full()) return wait();
       auto message = reader_.next();
-      if (!message) return line_->finish(Code::kUnimplemented, message.error().text);
+      if (!message) return responder_->finish(Code::kUnimplemented, message.error().text);
       if (!*message) break;
       handler_->on_message(std::move(**message));
     }
-    if (!has_ended_ || !line_->is_open()) return;
+    if (!has_ended_ || !responder_->is_open()) return;
     // A message that is cut off may have lost anything.
     if (reader_.kept_bytes() > 0)
-      return line_->finish(Code::kCancelled, "the last message is not whole");
+      return responder_->finish(Code::kCancelled, "the last message is not whole");
     handler_->on_half_close();
   }
   void wait() {
-    line_->answer().pause_body();
-    timer_ = clock_.call_at(clock_.now() + kFullInterval, [this] {
-      timer_ = 0;
+    responder_->response().pause_body();
+    timer_.start_after(kFullInterval, [this] {
       handler_->resume();
-      if (!handler_->is_full()) line_->answer().resume_body();
-      go_on();
+      if (!handler_->is_full()) responder_->response().resume_body();
+      advance();
     });
   }
 
-  Clock& clock_;
-  const std::shared_ptr<Line> line_;
+  const std::shared_ptr<Responder> responder_;
   const std::shared_ptr<Handler> handler_;
   FrameReader reader_;
-  TimerId timer_ = 0;  // armed: messages wait for the handler
+  Timer timer_;  // pending: messages wait for the handler
   bool has_ended_ = false;
 };
 
 }  // namespace
 
-std::unique_ptr<http::Exchange> make_call(Clock& clock, std::shared_ptr<Line> line,
+std::unique_ptr<http::Exchange> make_call(Clock& clock, std::shared_ptr<Responder> responder,
                                           std::shared_ptr<Handler> handler) {
-  return std::make_unique<Call>(clock, std::move(line), std::move(handler));
+  return std::make_unique<Call>(clock, std::move(responder), std::move(handler));
 }
 
 }  // namespace kahuna::gateway::grpc

@@ -1,8 +1,8 @@
-// Protobuf messages without generated code: the fields of one, read by number, and a writer.
+// Reads and writes protobuf messages by field number, without generated code.
 //
-//   M1 unknown fields are skipped, and of a repeated number the last field counts;
-//   M2 a field of another kind than asked for reads as absent;
-//   M3 zeros and empty texts are left out, as proto3 wants it; optional fields are written when set.
+//   PB1 unknown fields are skipped, and the last field of a repeated number counts;
+//   PB2 a field of another wire type than the expected one reads as absent;
+//   PB3 zeros and empty strings are left out, as in proto3. Optional fields are written when set.
 #pragma once
 
 #include <array>
@@ -10,9 +10,8 @@
 #include <optional>
 #include <string>
 #include <string_view>
+#include <utility>
 #include <vector>
-
-#include "kahuna/gateway/compat/operations.h"
 
 namespace kahuna::gateway::grpc {
 
@@ -43,8 +42,6 @@ class Fields {
   std::optional<int64_t> optional_number(Number number) const {
     return at(number).kind == Kind::kNumber ? std::optional(this->number(number)) : std::nullopt;
   }
-  // Its node, milliseconds and counter stand at `first` and the two numbers behind it.
-  original::Moment moment(Number first) const;
   // Of a repeated, packed field.
   std::vector<int64_t> numbers(Number number) const;
   // All fields of a repeated number, in order.
@@ -65,8 +62,8 @@ class Fields {
   bool is_valid_ = true;
 };
 
-// Removes the fields up to the next one with that number from `message`, which is valid, and returns
-// its bytes. Nothing: there is none.
+// Removes the fields up to the next one with that number from `message`, which is valid, and
+// returns its bytes. Nothing: there is none.
 std::optional<std::string_view> take_next(std::string_view& message, Number number);
 
 // Appends fields to a message. Those with number 0 are left out.
@@ -76,7 +73,11 @@ class Writer {
   Writer& text(Number number, std::string_view value);
   Writer& optional_number(Number number, const std::optional<int64_t>& value);
   Writer& optional_text(Number number, const std::optional<std::string>& value);
-  Writer& moment(Number first, const original::Moment& moment);
+  // A timestamp as three fields from `first` on: its node, milliseconds and counter.
+  Writer& moment(Number first, const auto& at) {
+    if (first == 0) return *this;
+    return number(first, at.node).number(first + 1, at.ms).number(first + 2, at.counter);
+  }
   Writer& numbers(Number number, const std::vector<int64_t>& values);
   // Present even if it is empty.
   Writer& message(Number number, std::string_view value);

@@ -2,9 +2,8 @@
 
 #include <utility>
 
-#include "kahuna/gateway/rest/people.h"
-#include "net/codec/grpc/line.h"
 #include "runtime/probe.h"
+#include "runtime/timer.h"
 
 namespace kahuna::gateway::http {
 namespace {
@@ -27,19 +26,15 @@ size_t memory_of(const Head& head) {
 
 class ChargedExchange final : public Exchange {
  public:
-  ChargedExchange(const House& house, Head head, std::shared_ptr<Answer> answer)
-      : clock_(house.clock),
-        limits_(house.limits),
-        answer_(std::move(answer)),
+  ChargedExchange(const ServerContext& context, Head head, std::shared_ptr<Response> response)
+      : context_(context),
+        response_(std::move(response)),
         running_(head.charge),
         input_(running_->account()),
         head_bytes_(memory_of(head)),
         is_grpc_(head["content-type"].starts_with("application/grpc")) {
-    if (grow(head_bytes_)) site_exchange_ = house.site.open(std::move(head), answer_);
+    if (grow(head_bytes_)) site_exchange_ = context.site.open(std::move(head), response_);
   }
-  ~ChargedExchange() override { clock_.cancel(timer_); }
-  ChargedExchange(const ChargedExchange&) = delete;
-  ChargedExchange& operator=(const ChargedExchange&) = delete;
 
   void on_body(ByteView bytes) override {
     if (!site_exchange_ || !grow(kBufferCopies * bytes.size())) return;
@@ -47,7 +42,7 @@ class ChargedExchange final : public Exchange {
     recount();
   }
   void on_end() override {
-    runs_by_ = clock_.now() + limits_.memory_timeout;
+    runs_by_ = context_.clock.now() + context_.limits.memory_timeout;
     if (site_exchange_) run();
   }
   void on_taken() override {
@@ -73,8 +68,7 @@ class ChargedExchange final : public Exchange {
   void recount() { input_.set(head_bytes_ + kBufferCopies * kept_bytes().value_or(0)); }
 
   void run() {
-    timer_ = 0;
-    const size_t more = limits_.running_bytes + kRequestCopies * kept_bytes().value_or(0);
+    const size_t more = context_.limits.running_bytes + kRequestCopies * kept_bytes().value_or(0);
     const Result<> taken = input_.admit(more);
     if (taken) {
       running_->add(more);
@@ -85,43 +79,35 @@ class ChargedExchange final : public Exchange {
       }
       return site_exchange_->on_end();
     }
-    if (taken.error().code != ErrorCode::kOverloaded || clock_.now() >= runs_by_)
+    if (taken.error().code != ErrorCode::kOverloaded || context_.clock.now() >= runs_by_)
       return refuse(taken.error());
     SOMETIMES(http_request_waits_for_memory);
-    timer_ = clock_.call_at(clock_.now() + kRoomInterval, [this] { run(); });
+    timer_.start_after(kRoomInterval, [this] { run(); });
   }
 
   void refuse(const Error& error) {
     SOMETIMES(http_request_refused_for_memory);
-    if (is_grpc_) {
-      const grpc::Code code = error.code == ErrorCode::kOverloaded ? grpc::Code::kUnavailable
-                              : error.code == ErrorCode::kTooLarge ? grpc::Code::kResourceExhausted
-                                                                   : grpc::Code::kUnauthenticated;
-      grpc::refuse(*answer_, code, error.text);
-    } else {
-      rest::refuse(*answer_, error);
-    }
+    context_.refuse(*response_, is_grpc_, error);
     site_exchange_.reset();
     input_.set(0);
   }
 
-  Clock& clock_;
-  const Limits& limits_;
-  const std::shared_ptr<Answer> answer_;
+  const ServerContext context_;
+  const std::shared_ptr<Response> response_;
   const std::shared_ptr<MemoryCharge> running_;  // Head::charge
   MemoryCharge input_;
   const size_t head_bytes_;
   const bool is_grpc_;
   std::unique_ptr<Exchange> site_exchange_;  // null: the request was refused
   Time runs_by_;                             // 0: the request is not whole yet
-  TimerId timer_ = 0;
+  Timer timer_{context_.clock};
 };
 
 }  // namespace
 
-std::unique_ptr<Exchange> open_charged(const House& house, Head head,
-                                       std::shared_ptr<Answer> answer) {
-  return std::make_unique<ChargedExchange>(house, std::move(head), std::move(answer));
+std::unique_ptr<Exchange> open_charged(const ServerContext& context, Head head,
+                                       std::shared_ptr<Response> response) {
+  return std::make_unique<ChargedExchange>(context, std::move(head), std::move(response));
 }
 
 }  // namespace kahuna::gateway::http

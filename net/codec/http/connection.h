@@ -1,24 +1,24 @@
-// The connection of one client: moves its bytes, and ends when nothing moves for too long.
+// One client's connection. It moves bytes between the socket and a Protocol, and enforces timeouts.
 #pragma once
 
 #include <memory>
 #include <string>
 
-#include "net/codec/http/carrier.h"
 #include "net/codec/http/date.h"
 #include "net/codec/http/outbox.h"
-#include "runtime/host.h"
+#include "net/codec/http/protocol.h"
+#include "runtime/timer.h"
 
 namespace kahuna::gateway::http {
 
 // Shared by the connections of a port, and outlives them.
 struct Port {
   const Limits& limits;
-  const MakeCarrier make_carrier;
+  const MakeProtocol make_protocol;
   mutable DateText date;
 };
 
-class Connection final : private StreamHandler, private Wire {
+class Connection final : private StreamHandler, private Transport {
  public:
   // `gone` is called once, when the connection may be destroyed: in a later turn.
   Connection(Host& host, std::unique_ptr<Stream> stream, const Port& port, bool is_refused,
@@ -27,8 +27,8 @@ class Connection final : private StreamHandler, private Wire {
 
   // Answers the requests that are under way, then ends.
   void close();
-  bool is_idle() const { return !carrier_ || carrier_->is_idle(); }
-  Time heard() const { return heard_; }
+  bool is_idle() const { return !protocol_ || protocol_->is_idle(); }
+  Time last_input() const { return last_input_; }
 
  private:
   void on_data(ByteView bytes) override;
@@ -48,7 +48,7 @@ class Connection final : private StreamHandler, private Wire {
 
   void end_turn();
   size_t output_memory(size_t unsent) const;
-  // Asks the stream how much it still buffers.
+  // Reads how much the stream still buffers.
   void recount_output();
   bool holds_output() const { return !unsent_.empty() || buffered_ > 0; }
   // Ends the connection when all is sent.
@@ -63,21 +63,20 @@ class Connection final : private StreamHandler, private Wire {
   const Port& port_;
   const bool is_refused_;
   Callback<void()> gone_;  // empty once it was called
-  std::string first_;      // bytes, until they tell the protocol
-  std::unique_ptr<Carrier> carrier_;
+  std::string first_;      // the first bytes, until they select the protocol
+  std::unique_ptr<Protocol> protocol_;
   Outbox unsent_;
   MemoryCharge output_;  // for unsent_ and buffered_
-  size_t buffered_ = 0;  // in the stream, when it was last asked
+  size_t buffered_ = 0;  // in the stream, at buffered_at_
   Time buffered_at_;
-  Time heard_, began_;
+  Time last_input_, began_;
   Time moved_;               // when the client last took bytes, or was last given the first ones
-  size_t recent_bytes_ = 0;  // sent since the client was last heard
+  size_t recent_bytes_ = 0;  // sent since the client's last input
   bool flush_requested_ = false, reads_ = true;
   bool finishing_ = false, drops_input_ = false, lingers_ = false;
   bool input_ended_ = false;
-  TimerId timer_ = 0;
-  Time timer_at_ = Time::max();
-  std::shared_ptr<char> alive_ = std::make_shared<char>();
+  Timer timer_{*host_.clock};
+  Lifetime lifetime_;
 };
 
 }  // namespace kahuna::gateway::http

@@ -1,4 +1,4 @@
-// The bounds of the port for HTTP: sizes, counts, and patience with clients.
+// The limits of an HTTP port: sizes, counts and timeouts.
 #pragma once
 
 #include <cstddef>
@@ -13,30 +13,30 @@ namespace kahuna::gateway::http {
 // token or cookies fits.
 inline constexpr size_t kHeadBytesMax = size_t{32} << 10, kHeadersMax = 100;
 
-// Charges for a request that runs. Its bytes are copied by the parser, the operation, the router and
-// the service. Each item of a request with many becomes a request of its own.
+// Charges for a request that runs. Its bytes are copied by the parser, the operation, the router
+// and the service. Each item of a request with many becomes a request of its own.
 inline constexpr size_t kRequestCopies = 4, kItemBytes = 1536, kFiberBytes = size_t{16} << 10;
 
 struct Limits {
   // Connections at once. When there are more, idle ones make room; when none is idle, new clients
-  // are told to come back later. So many more are accepted, only to be told so.
+  // are refused. So many more connections are accepted, only to send that refusal.
   size_t connections_max = 10'000;
   size_t refused_max = 32;
 
   // Time for a request's head, from its first byte. Slow lines need a second for 32 KiB.
-  Duration head_patience = Duration::seconds(30);
+  Duration head_timeout = Duration::seconds(30);
   // A request that its site keeps until it is whole (Exchange::kept_bytes) must grow by so many
   // bytes in each such period, or end. The slowest mobile networks are ten times as fast.
-  Duration body_patience = Duration::seconds(30);
+  Duration body_timeout = Duration::seconds(30);
   size_t body_progress_bytes = 4096;
   // A connection without requests is closed. The clients of .NET, Go and Java close theirs earlier,
   // so that they seldom send a request into a connection that is just being closed.
   Duration idle_max = Duration::seconds(180);
   // A client that takes none of the bytes it is sent for so long has gone, or will not read them.
-  Duration unread_patience = Duration::seconds(60);
+  Duration unread_timeout = Duration::seconds(60);
   // A silent client of HTTP/2 that has open requests is sent a PING, and must answer in time.
   Duration ping_interval = Duration::seconds(60);
-  Duration ping_patience = Duration::seconds(20);
+  Duration ping_timeout = Duration::seconds(20);
 
   // Opens the account of a new connection in the node's memory budget. Empty: nothing is charged.
   std::function<CountedPtr<MemoryAccount>()> open_account;
@@ -47,8 +47,8 @@ struct Limits {
 
   // HTTP/2. All callers of a .NET process share two connections.
   size_t streams_max = 1'000;
-  // Requests that a client takes back before they are answered: so many at once, and so many a
-  // second. A client may cancel all of its requests, twice.
+  // Requests that a client may reset before their response: so many at once, and so many a second.
+  // A client may cancel all of its requests, twice.
   size_t resets_max = 2'000;
   size_t resets_per_second = 100;
   // False: the site gets requests whose headers break the rules of HTTP, and must trust none of them.

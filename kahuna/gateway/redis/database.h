@@ -1,0 +1,35 @@
+// The keys as a Redis command sees them. All reads and writes through one Database are atomic.
+#pragma once
+
+#include <cstdint>
+#include <optional>
+#include <string>
+#include <string_view>
+
+#include "runtime/error.h"
+
+namespace kahuna::gateway::redis {
+
+class Database {
+ public:
+  struct Seen {
+    bool exists = false;
+    std::string value;
+    std::optional<int64_t> ttl_ms;  // the time that is left; none: the key does not expire
+  };
+  virtual ~Database() = default;
+
+  // Sees the earlier writes of this Database. Errors are the cluster's, and end the command.
+  virtual Result<Seen> lookup(std::string_view key) = 0;
+  // A command calls it before it adds a value to its reply, if it may add the same one many times.
+  virtual Result<> reserve(size_t /*bytes*/) { return {}; }
+  // None: it does not expire.
+  virtual void put(std::string_view key, std::string_view value, std::optional<int64_t> ttl_ms) = 0;
+  // Its expiry stays as it is.
+  virtual void replace(std::string_view key, std::string_view value) = 0;
+  // Its value stays as it is.
+  virtual void expire(std::string_view key, std::optional<int64_t> ttl_ms) = 0;
+  virtual void remove(std::string_view key) = 0;
+};
+
+}  // namespace kahuna::gateway::redis

@@ -1,0 +1,173 @@
+#include "kahuna/gateway/redis/txn_database.h"
+
+#include <algorithm>
+#include <utility>
+#include <vector>
+
+#include "kahuna/gateway/redis/limits.h"
+#include "runtime/probe.h"
+#include "runtime/sync.h"
+
+namespace kahuna::gateway::redis {
+namespace {
+
+// Reads at once: few until it is known that the values are small.
+constexpr size_t kFewAtOnce = 64, kManyAtOnce = 1'000;
+constexpr size_t kSmallBytes = size_t{16} << 10;
+
+// The reply, and its text in the protocol.
+constexpr size_t kReplyCopies = 2;
+
+size_t reply_bytes(const Reply& reply) {
+  size_t bytes = reply.text.size();
+  for (const Reply& item : reply.items) bytes += sizeof(Reply) + reply_bytes(item);
+  return bytes;
+}
+
+std::optional<Duration> duration_of(std::optional<int64_t> ttl_ms) {
+  if (!ttl_ms) return std::nullopt;
+  return Duration::millis(*ttl_ms);
+}
+
+}  // namespace
+
+TxnDatabase::Found TxnDatabase::found_of(txn::Attempt::Seen&& its) {
+  Found found{
+      .seen = {},
+      .state = {its.exists, its.value.revision, its.exists ? its.value.version : Timestamp()}};
+  if (!its.exists) return found;
+  found.seen = {.exists = true, .value = std::move(its.value.value), .ttl_ms = {}};
+  if (its.ttl > Duration()) found.seen.ttl_ms = its.ttl.millis();
+  return found;
+}
+
+TxnDatabase::Slot& TxnDatabase::slot_of(std::string_view key) {
+  const auto slot = slots_.find(key);
+  return slot != slots_.end() ? slot->second : slots_[std::string(key)];
+}
+
+Result<> TxnDatabase::fetch(const Names& keys) {
+  size_t count = 0;
+  for (auto next = keys.begin(); next != keys.end();) {
+    const size_t at_once = count > 0 && bytes_ / count < kSmallBytes ? kManyAtOnce : kFewAtOnce;
+    std::vector<std::string_view> some;
+    for (; next != keys.end() && some.size() < at_once; ++next) some.push_back(*next);
+    count += some.size();
+    RETURN_IF_ERROR(fetch_at_once(some));
+    if (bytes_ > kReadBytesMax)
+      return fail(ErrorCode::kTooLarge, "the values that are read have more than " +
+                                            std::to_string(kReadBytesMax) +
+                                            " bytes together; ask for fewer keys");
+  }
+  return {};
+}
+
+Result<> TxnDatabase::fetch_at_once(const std::vector<std::string_view>& keys) {
+  // It outlives a fiber that is cancelled.
+  struct Reads {
+    std::vector<std::optional<Result<txn::Attempt::Seen>>> seen;
+    WaitGroup pending;
+  };
+  const auto reads = std::make_shared<Reads>();
+  reads->seen.resize(keys.size());
+  reads->pending.add(keys.size());
+  for (size_t i = 0; i < keys.size(); ++i)
+    attempt_.look(keys[i], [reads, i](Result<txn::Attempt::Seen> seen) {
+      reads->seen[i].emplace(std::move(seen));
+      reads->pending.done();
+    });
+  reads->pending.wait(s_);
+  for (size_t i = 0; i < keys.size(); ++i) {
+    auto& seen = *reads->seen[i];
+    if (!seen) return fail(std::move(seen.error()));
+    bytes_ += seen->value.value.size();
+    slot_of(keys[i]).found = found_of(*std::move(seen));
+  }
+  return {};
+}
+
+KeyState TxnDatabase::state_of(std::string_view key) const {
+  return slots_.find(key)->second.found->state;
+}
+
+Result<Database::Seen> TxnDatabase::lookup(std::string_view key) {
+  Slot& slot = slot_of(key);
+  if (!slot.found && !slot.is_whole()) {
+    ASSIGN_OR_RETURN(auto seen, attempt_.look(s_, key));
+    slot.found = found_of(std::move(seen));
+  }
+  if (slot.removes) return Seen();
+  Seen seen =
+      slot.value ? Seen{.exists = true, .value = *slot.value, .ttl_ms = {}} : slot.found->seen;
+  seen.ttl_ms = slot.sets_expiry || !slot.found ? slot.ttl_ms : slot.found->seen.ttl_ms;
+  return seen;
+}
+
+Result<> TxnDatabase::reserve(size_t bytes) {
+  reserved_ += bytes;
+  return charge_.take(kReplyCopies * bytes);
+}
+
+Result<> TxnDatabase::charge_for(const Reply& reply) {
+  const size_t bytes = reply_bytes(reply);
+  return charge_.take(kReplyCopies * (bytes - std::min(bytes, std::exchange(reserved_, 0))));
+}
+
+void TxnDatabase::set_value(Slot& slot, std::string_view value) {
+  const size_t before = slot.value ? slot.value->capacity() : 0;
+  slot.value = value;
+  charge_.add(slot.value->capacity() - before);
+}
+
+void TxnDatabase::put(std::string_view key, std::string_view value, std::optional<int64_t> ttl_ms) {
+  Slot& slot = slot_of(key);
+  set_value(slot, value);
+  slot.ttl_ms = ttl_ms;
+  slot.sets_expiry = true;
+  slot.removes = false;
+}
+
+void TxnDatabase::replace(std::string_view key, std::string_view value) {
+  Slot& slot = slot_of(key);
+  // There is no expiry left to keep.
+  if (std::exchange(slot.removes, false)) slot.sets_expiry = true;
+  set_value(slot, value);
+}
+
+void TxnDatabase::expire(std::string_view key, std::optional<int64_t> ttl_ms) {
+  Slot& slot = slot_of(key);
+  if (slot.removes) return;
+  slot.ttl_ms = ttl_ms;
+  slot.sets_expiry = true;
+}
+
+void TxnDatabase::remove(std::string_view key) {
+  Slot& slot = slot_of(key);
+  slot.value.reset();
+  slot.ttl_ms.reset();
+  slot.sets_expiry = false;
+  slot.removes = true;
+}
+
+Result<> TxnDatabase::finish() {
+  size_t keys = 0, bytes = 0;
+  for (const auto& [key, slot] : slots_) {
+    if (!slot.removes && !slot.value && !slot.sets_expiry) continue;
+    ++keys;
+    bytes += key.size() + (slot.value ? slot.value->size() : 0) + kPerKeyBytes;
+    if (slot.removes)
+      attempt_.remove(key);
+    else if (slot.value && (slot.sets_expiry || MUTANT(redis_update_drops_the_expiry)))
+      attempt_.put(key, *slot.value, duration_of(slot.ttl_ms));
+    else if (slot.value)
+      attempt_.replace(key, *slot.value);
+    else if (slot.sets_expiry)
+      attempt_.extend(key, duration_of(slot.ttl_ms));
+  }
+  if (keys <= kKeysMax && bytes <= kWrittenBytesMax) return {};
+  return fail(ErrorCode::kTooLarge,
+              "one command or transaction may write " + std::to_string(kKeysMax) + " keys and " +
+                  std::to_string(kWrittenBytesMax) + " bytes at most; do it in parts");
+}
+
+}  // namespace kahuna::gateway::redis

@@ -1,0 +1,81 @@
+#include <gtest/gtest.h>
+
+#include "kahuna/gateway/redis/server.h"
+#include "kahuna/node/auth/gate.h"
+#include "tests/gateway/http_world.h"
+#include "tests/node/txn_node.h"
+
+namespace kahuna::gateway::redis {
+namespace {
+
+struct EmptyMeta final : node::Meta {
+  partition::StateMachine* state() const override { return nullptr; }
+  void failed(const Error&) override {}
+  bool leads() const override { return false; }
+  void visit_unapplied(const std::function<void(const raft::Entry&)>&) const override {}
+  Result<> propose(partition::Command, node::Partitions::Written) override { return {}; }
+  Watermark watermark() const override { return {}; }
+};
+
+// No password is checked without users.
+struct UnusedOffload final : Offload {
+  void run(Callback<void()>, Callback<void()>) override { ADD_FAILURE(); }
+};
+
+struct RedisTimeout : ::testing::Test {
+  static constexpr std::string_view kLate =
+      "-ERR Protocol error: the rest of the command did not come in time\r\n";
+
+  void send_and_wait(std::string_view bytes, int64_t seconds) {
+    caller.send(bytes);
+    host.settle();
+    host.advance(Duration::seconds(seconds));
+  }
+  size_t charged() { return behind.service().budget()->used(); }
+
+  const Address address{"node", 2074};
+  testing::MemoryHost host;
+  node_test::TxnNode behind;
+  EmptyMeta meta;
+  UnusedOffload offload;
+  Host of_gate{.clock = &host, .offload = &offload};
+  const node::Security no_users{};
+  node::Gate gate{of_gate, no_users, meta, behind.service(), {}};
+  Fibers fibers{host, host};
+  std::unique_ptr<node::Front> front = *open_redis(address)(host.host(), fibers, behind.service());
+  http::Caller caller{host, address};
+};
+
+TEST_F(RedisTimeout, AHalfSentCommandEndsItsConnectionAndFreesItsMemory) {
+  send_and_wait("PING\r\n*2\r\n$4\r\nECHO\r\n$9000\r\n" + std::string(8'000, 'x'), 29);
+  EXPECT_EQ(caller.received, "+PONG\r\n");
+  EXPECT_GE(charged(), 8'000u);
+  host.advance(Duration::seconds(1));
+  EXPECT_EQ(caller.received, "+PONG\r\n" + std::string(kLate));
+  EXPECT_EQ(charged(), 0u);
+  host.advance(Duration::seconds(60));
+  EXPECT_TRUE(caller.closed);
+}
+
+TEST_F(RedisTimeout, SingleBytesGainNoTime) {
+  for (const char* byte : {"P", "I", "N"}) send_and_wait(byte, 11);
+  EXPECT_EQ(caller.received, kLate);
+}
+
+TEST_F(RedisTimeout, ASlowCommandThatGrowsIsServed) {
+  send_and_wait("*2\r\n$4\r\nECHO\r\n$8192\r\n", 25);
+  for (int i = 0; i < 2; ++i) send_and_wait(std::string(4096, 'x'), 25);
+  send_and_wait("\r\n", 0);
+  EXPECT_EQ(caller.received, "$8192\r\n" + std::string(8192, 'x') + "\r\n");
+}
+
+TEST_F(RedisTimeout, EachCommandHasItsOwnTimeAndAnIdleClientStays) {
+  send_and_wait("PI", 25);
+  send_and_wait("NG\r\nPI", 25);
+  send_and_wait("NG\r\n\r\n", 3600);
+  EXPECT_EQ(caller.received, "+PONG\r\n+PONG\r\n");
+  EXPECT_FALSE(caller.closed);
+}
+
+}  // namespace
+}  // namespace kahuna::gateway::redis
