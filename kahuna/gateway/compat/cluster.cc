@@ -3,7 +3,7 @@
 #include <algorithm>
 #include <utility>
 
-#include "kahuna/node/status.h"
+#include "kahuna/node/loops/status.h"
 #include "runtime/probe.h"
 
 namespace kahuna::gateway::compat {

@@ -9,7 +9,7 @@
 #include "kahuna/gateway/compat/relay.h"
 #include "kahuna/gateway/compat/routing.h"
 #include "kahuna/gateway/server/admission.h"
-#include "kahuna/node/status.h"
+#include "kahuna/node/loops/status.h"
 #include "kahuna/partition/position.h"
 #include "runtime/probe.h"
 

@@ -5,7 +5,7 @@
 #include <map>
 
 #include "kahuna/gateway/compat/routing.h"
-#include "kahuna/node/status.h"
+#include "kahuna/node/loops/status.h"
 
 namespace kahuna::gateway::compat {
 

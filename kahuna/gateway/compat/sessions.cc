@@ -6,7 +6,7 @@
 
 #include "kahuna/gateway/compat/session.h"
 #include "kahuna/gateway/compat/session_id.h"
-#include "kahuna/node/status.h"
+#include "kahuna/node/loops/status.h"
 #include "runtime/hash.h"
 #include "runtime/probe.h"
 

@@ -13,7 +13,8 @@ namespace kahuna::node {
 class OperationIds {
  public:
   // `stream` names the random stream from which the client id is drawn.
-  OperationIds(Host& host, std::string_view stream) : client_(host.random(stream).next() | 1) {}
+  OperationIds(Host& host, std::string_view stream) : OperationIds(host.random(stream).next()) {}
+  explicit OperationIds(uint64_t random) : client_(random | 1) {}
 
   // `start` is the node's current watermark.
   OperationId next(Watermark start) { return {client_, ++sequence_, start}; }

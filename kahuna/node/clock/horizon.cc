@@ -82,7 +82,7 @@ void Horizon::move(Timestamp now) {
   command.key = kHorizonKey;
   command.value = std::to_string(next.value());
   command.conditions.if_revision = *record ? (*record)->revision : Revision();
-  command.operation = {client_, ++sequence_, meta_.watermark()};
+  command.operation = ids_.next(meta_.watermark());
   moving_ = meta_.propose(std::move(command), [this](const auto&) { moving_ = false; }).has_value();
 }
 

@@ -15,6 +15,7 @@
 
 #include "kahuna/engine/engine.h"
 #include "kahuna/node/api/meta.h"
+#include "kahuna/node/api/operation_ids.h"
 #include "kahuna/node/api/request.h"
 #include "runtime/host.h"
 
@@ -39,7 +40,7 @@ class Horizon {
         hooks_(hooks),
         retention_(retention),
         revisions_(revisions),
-        client_(host.random("horizon").next() | 1) {}
+        ids_(host, "horizon") {}
 
   // Nothing was applied yet: the engine says what it may have dropped.
   void open(engine::Engine& engine);
@@ -62,8 +63,7 @@ class Horizon {
   engine::Engine* engine_ = nullptr;
   Timestamp next_;    // recorded, and not used yet
   Index next_since_;  // ... by what this node has applied then
-  const uint64_t client_;
-  uint64_t sequence_ = 0;
+  OperationIds ids_;
   bool moving_ = false;
 };
 

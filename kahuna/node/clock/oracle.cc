@@ -71,7 +71,7 @@ partition::Command Oracle::window_command(Timestamp end) {
   command.key = kTimelineKey;
   command.value = std::to_string(end.value());
   command.watermark = meta_.watermark();
-  command.operation = {client_, ++sequence_, meta_.watermark()};
+  command.operation = ids_.next(meta_.watermark());
   return command;
 }
 

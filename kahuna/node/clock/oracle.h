@@ -16,6 +16,7 @@
 #include <vector>
 
 #include "kahuna/node/api/meta.h"
+#include "kahuna/node/api/operation_ids.h"
 #include "kahuna/node/api/timeline_record.h"
 #include "kahuna/txn/timeline.h"
 #include "runtime/host.h"
@@ -37,7 +38,7 @@ class Oracle {
         meta_(meta),
         wall_(std::move(wall)),
         is_handing_over_(std::move(is_handing_over)),
-        client_(host.random("timeline").next() | 1) {}
+        ids_(host, "timeline") {}
 
   // A timestamp above `above`. kNotLeader, and what else may end a read or write of meta.
   void issue(Timestamp above, Done done);
@@ -68,8 +69,7 @@ class Oracle {
   const std::function<bool()> is_handing_over_;
   txn::Timeline timeline_;
   Revision revision_;      // of the record that the timeline goes by; -1: none
-  const uint64_t client_;  // of its operations' ids
-  uint64_t sequence_ = 0;
+  OperationIds ids_;
   std::vector<Question> waiting_;    // for the next read
   std::vector<Question> confirmed_;  // for the window
   size_t reading_ = 0;               // reads under way

@@ -15,14 +15,13 @@ void EngineQueue::next_write() {
   writing_ = true;
   auto batch = std::move(writes_.front().batch);
   engine_.start_write(std::move(batch),
-                      [this, alive = std::weak_ptr<char>(alive_)](Result<> result) {
-                        if (alive.expired()) return;
+                      lifetime_.guard([this](Result<> result) {
                         writing_ = false;
                         Done done = std::move(writes_.front().done);
                         writes_.pop_front();
                         done(std::move(result));
-                        if (!alive.expired()) next_write();
-                      });
+                        next_write();
+                      }));
 }
 
 void EngineQueue::flush(Done done) {
@@ -33,16 +32,14 @@ void EngineQueue::flush(Done done) {
 void EngineQueue::begin_flush() {
   flushing_ = true;
   auto waiters = std::make_shared<std::vector<Done>>(std::exchange(flush_waiters_, {}));
-  engine_.flush([this, alive = std::weak_ptr<char>(alive_), waiters](Result<> result) {
-    if (alive.expired()) return;
+  engine_.flush(lifetime_.guard([this, waiters](Result<> result) {
     flushing_ = false;
     if (!flush_waiters_.empty()) begin_flush();
     if (result) on_flushed_();
     for (Done& waiter : *waiters) {
       waiter(result);
-      if (alive.expired()) return;
     }
-  });
+  }));
 }
 
 }  // namespace kahuna::node

@@ -9,6 +9,7 @@
 
 #include "kahuna/engine/engine.h"
 #include "kahuna/node/loops/shard_batches.h"
+#include "runtime/timer.h"
 
 namespace kahuna::node {
 
@@ -61,7 +62,7 @@ class EngineQueue final : public engine::Engine {
   bool writing_ = false;             // the first of writes_ is under way
   std::vector<Done> flush_waiters_;  // for the next flush
   bool flushing_ = false;
-  std::shared_ptr<char> alive_ = std::make_shared<char>();
+  Lifetime lifetime_;
 };
 
 }  // namespace kahuna::node

@@ -13,6 +13,7 @@
 
 #include "runtime/host.h"
 #include "runtime/probe.h"
+#include "runtime/timer.h"
 
 namespace kahuna::node {
 
@@ -23,18 +24,17 @@ class Outlet {
 
   Outlet(Host& host, size_t to, std::shared_ptr<Sink> sink)
       : host_(host), to_(to), sink_(std::move(sink)) {}
-  ~Outlet() { host_.clock->cancel(timer_); }
   Outlet(const Outlet&) = delete;
   Outlet& operator=(const Outlet&) = delete;
 
   // What this turn adds to. Valid until the turn's end.
   Batch& batch() {
     if (!batch_) batch_ = std::make_unique<Batch>();
-    if (!scheduled_ && !timer_) {
+    if (!scheduled_ && !timer_.is_pending()) {
       scheduled_ = true;
-      host_.scheduler->defer([this, alive = std::weak_ptr<char>(alive_)] {
-        if (!alive.expired()) flush();
-      });
+      host_.scheduler->defer(lifetime_.guard([this] {
+        flush();
+      }));
     }
     return *batch_;
   }
@@ -52,8 +52,7 @@ class Outlet {
     retry_later();
   }
   void retry_later() {
-    timer_ = host_.clock->call_at(host_.clock->now() + kRetry, [this] {
-      timer_ = 0;
+    timer_.start_after(kRetry, [this] {
       if (!host_.loops->post(to_, std::move(waiting_))) return retry_later();
       flush();
     });
@@ -65,8 +64,8 @@ class Outlet {
   std::unique_ptr<Batch> batch_;  // null when nothing was added
   Callback<void()> waiting_;      // refused; goes before batch_
   bool scheduled_ = false;
-  TimerId timer_ = 0;  // armed while waiting_ waits
-  std::shared_ptr<char> alive_ = std::make_shared<char>();
+  Timer timer_{*host_.clock};  // armed while waiting_ waits
+  Lifetime lifetime_;
 };
 
 }  // namespace kahuna::node

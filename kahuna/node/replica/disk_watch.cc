@@ -18,13 +18,12 @@ void DiskWatch::found_room(Part part) {
   full_[static_cast<size_t>(part)] = false;
   if (is_full()) return;
   SOMETIMES(node_disk_has_room_again);
-  clock_.cancel(timer_);
-  timer_ = 0;
+  timer_.cancel();
   tell_("");
 }
 
 void DiskWatch::arm() {
-  timer_ = clock_.call_at(clock_.now() + kRetry, [this] {
+  timer_.start_after(kRetry, [this] {
     if (MUTANT(full_disk_is_not_tried_again)) return;
     arm();
     // A flush frees segments of the journal, so the engine goes first, and alone: they would only

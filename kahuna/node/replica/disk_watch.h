@@ -9,6 +9,7 @@
 
 #include "runtime/callback.h"
 #include "runtime/host.h"
+#include "runtime/timer.h"
 
 namespace kahuna::node {
 
@@ -21,7 +22,6 @@ class DiskWatch {
   // runs when the first part is full, and with "" when none is any more.
   DiskWatch(Clock& clock, Callback<void(Part)> try_again, Callback<void(std::string_view)> tell)
       : clock_(clock), try_again_(std::move(try_again)), tell_(std::move(tell)) {}
-  ~DiskWatch() { clock_.cancel(timer_); }
   DiskWatch(const DiskWatch&) = delete;
 
   void found_full(Part part, std::string_view why);
@@ -36,7 +36,7 @@ class DiskWatch {
   Callback<void(Part)> try_again_;
   Callback<void(std::string_view)> tell_;
   bool full_[2] = {false, false};
-  TimerId timer_ = 0;
+  Timer timer_{clock_};
 };
 
 }  // namespace kahuna::node

@@ -22,10 +22,6 @@ class Router::Attempt final : public Service::Asker {
   const MemoryCharge* const charge_;  // Asked holds it until the answer
 };
 
-Router::~Router() {
-  for (auto& [number, asked] : asked_) host_.clock->cancel(asked.timer);
-}
-
 void Router::ask(Request request, Time deadline, Callback<void(Response&&)> done,
                  std::shared_ptr<MemoryCharge> charge) {
   const uint64_t number = next_++;
@@ -33,9 +29,43 @@ void Router::ask(Request request, Time deadline, Callback<void(Response&&)> done
   attempt(number);
 }
 
+Response Router::call(Suspend s, Request request, Time deadline, std::shared_ptr<MemoryCharge> charge) {
+  // It outlives a fiber that is cancelled.
+  struct Slot {
+    std::optional<Response> response;
+    Callback<void()> wake;
+  };
+  const auto slot = std::make_shared<Slot>(Slot{.wake = s.waker()});
+  auto done = [slot](Response&& response) {
+    slot->response.emplace(std::move(response));
+    slot->wake();
+  };
+  ask(std::move(request), deadline, std::move(done), std::move(charge));
+  while (!slot->response) s.park();
+  return std::move(*slot->response);
+}
+
+std::vector<Response> Router::call_all(Suspend s, std::vector<Request> requests, Time deadline, const std::shared_ptr<MemoryCharge>& charge, bool drops_values) {
+  struct All {
+    std::vector<Response> responses;
+    size_t left = 0;
+    Callback<void()> wake;
+  };
+  const auto all = std::make_shared<All>(All{std::vector<Response>(requests.size()), requests.size(), s.waker()});
+  for (size_t i = 0; i < requests.size(); ++i) {
+    auto done = [all, i, drops_values](Response&& response) {
+      if (drops_values) std::string().swap(response.value);
+      all->responses[i] = std::move(response);
+      if (--all->left == 0) all->wake();
+    };
+    ask(std::move(requests[i]), deadline, std::move(done), charge);
+  }
+  while (all->left > 0) s.park();
+  return std::move(all->responses);
+}
+
 void Router::attempt(uint64_t number) {
   Asked& asked = asked_.at(number);
-  asked.timer = 0;
   Request request = asked.request;
   request.again |= asked.doubtful;
   if (MUTANT(router_asks_again_as_new) && asked.doubtful)
@@ -56,7 +86,7 @@ void Router::on_response(uint64_t number, Response&& response) {
     const bool is_gone = is_misplaced && !service_.map()->find(asked.request.partition);
     // Alone kTooOld says that this was not executed: it was sent for the first time.
     asked.doubtful |= code != ErrorCode::kTooOld && did_it_happen(code) == Happened::kUnknown;
-    const auto half = static_cast<uint64_t>(asked.pause.nanos() / 2);
+    const auto half = static_cast<uint64_t>(asked.backoff.next().nanos() / 2);
     const Time again =
         host_.clock->now() + Duration::nanos(static_cast<int64_t>(half + random_.below(half + 1)));
     // A merge makes all operations too old that are under way. If this one has never run, it may be born anew.
@@ -66,8 +96,7 @@ void Router::on_response(uint64_t number, Response&& response) {
     if (is_reborn) asked.request.command.operation.birth = service_.watermark();
     if ((is_reborn || may_retry(code) != Retry::kNever) && again < asked.deadline && !is_gone) {
       SOMETIMES(router_asks_again);
-      asked.pause = std::min(asked.pause * 2, kPauseMax);
-      asked.timer = host_.clock->call_at(again, [this, number] { attempt(number); });
+      host_.clock->call_at(again, lifetime_.guard([this, number] { attempt(number); }));
       return;
     }
     if (asked.doubtful && MUTANT(router_drops_a_request)) return;

@@ -13,6 +13,8 @@
 #include <map>
 
 #include "kahuna/node/routing/service.h"
+#include "runtime/backoff.h"
+#include "runtime/fiber.h"
 
 namespace kahuna::node {
 
@@ -23,12 +25,15 @@ class Router {
   // Both outlive it.
   Router(Host& host, Service& service)
       : host_(host), service_(service), random_(host.random("router")) {}
-  ~Router();
 
   // `done` runs once, unless the node ends. The response is added to `charge`, and a read waits
   // until that has room.
   void ask(Request request, Time deadline, Callback<void(Response&&)> done,
            std::shared_ptr<MemoryCharge> charge = nullptr);
+  // The same in a fiber, for one request or for many at once. The responses are in the order of the requests.
+  Response call(Suspend s, Request request, Time deadline, std::shared_ptr<MemoryCharge> charge = nullptr);
+  std::vector<Response> call_all(Suspend s, std::vector<Request> requests, Time deadline, const std::shared_ptr<MemoryCharge>& charge = nullptr, bool drops_values = false);
+
   size_t open_requests() const { return asked_.size(); }
 
  private:
@@ -37,9 +42,8 @@ class Router {
     Time deadline;
     Callback<void(Response&&)> done;
     std::shared_ptr<MemoryCharge> charge;
-    Duration pause = kPauseMin;
+    Backoff backoff{kPauseMin, kPauseMax};
     bool doubtful = false;  // Q2
-    TimerId timer = 0;
   };
   class Attempt;
   void attempt(uint64_t number);
@@ -50,6 +54,7 @@ class Router {
   RandomStream random_;
   std::map<uint64_t, Asked> asked_;
   uint64_t next_ = 1;
+  Lifetime lifetime_;
 };
 
 }  // namespace kahuna::node

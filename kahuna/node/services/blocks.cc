@@ -49,10 +49,9 @@ void Blocks::next(Request&& request, Done done) {
   record.command.kind = partition::kSequenceGet;
   record.command.key = name;
   record.own = record.forwarded = true;
-  service_.ask(std::move(record), [this, waiting = std::move(waiting),
-                                   alive = std::weak_ptr<char>(alive_)](Response&& found) mutable {
-    if (!alive.expired()) confirmed(std::move(waiting), found);
-  });
+  service_.ask(std::move(record), lifetime_.guard([this, waiting = std::move(waiting)](Response&& found) mutable {
+    confirmed(std::move(waiting), found);
+  }));
 }
 
 void Blocks::confirmed(Waiting&& waiting, const Response& record) {
@@ -112,9 +111,9 @@ void Blocks::reserve(const std::string& name, Block& block, uint64_t count) {
       partition::write_next({.count = std::max(block.size, count), .as_many = true});
   request.own = request.forwarded = true;
   service_.ask(std::move(request),
-               [this, name, alive = std::weak_ptr<char>(alive_)](Response&& response) {
-                 if (!alive.expired()) reserved(name, std::move(response));
-               });
+               lifetime_.guard([this, name](Response&& response) {
+                 reserved(name, std::move(response));
+               }));
 }
 
 void Blocks::reserved(const std::string& name, Response&& response) {

@@ -19,6 +19,7 @@
 #include "kahuna/node/api/operation_ids.h"
 #include "kahuna/node/routing/service.h"
 #include "kahuna/partition/sequence.h"
+#include "runtime/timer.h"
 
 namespace kahuna::node {
 
@@ -68,7 +69,7 @@ class Blocks {
   Service& service_;
   OperationIds ids_;
   std::map<std::string, Block> blocks_;
-  std::shared_ptr<char> alive_ = std::make_shared<char>();
+  Lifetime lifetime_;
 };
 
 }  // namespace kahuna::node

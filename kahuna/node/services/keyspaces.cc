@@ -7,7 +7,7 @@ Keyspaces::Keyspaces(Host& host, Service& service)
       service_(service),
       router_(host, service),
       random_(host.random("keyspaces")),
-      client_(random_.next() | 1) {}
+      ids_(random_.next()) {}
 
 void Keyspaces::ask(std::string_view name, keyspace::Ask ask, Done done, Duration patience,
                     std::shared_ptr<MemoryCharge> charge) {
@@ -27,7 +27,7 @@ void Keyspaces::ask_page(std::unique_ptr<Asked> asked) {
                               .key = asked->key,
                               .body = keyspace::encode(ask)}};
   if (kind == keyspace::kWriteKind)
-    request.command.operation = {client_, ++sequence_, service_.watermark()};
+    request.command.operation = ids_.next(service_.watermark());
   const Time deadline = clock_.now() + asked->patience;
   std::shared_ptr<MemoryCharge> charge = asked->charge;
   auto on_response = [this, asked = std::move(asked)](Response&& response) mutable {
@@ -48,9 +48,9 @@ void Keyspaces::on_page(std::unique_ptr<Asked> asked, Response& response) {
   if (whole) return asked->done(*std::move(whole));
   // In a later turn, since a node without peers would otherwise read all pages in this one.
   clock_.call_at(clock_.now(),
-                 [this, alive = std::weak_ptr(alive_), asked = std::move(asked)]() mutable {
-                   if (!alive.expired()) ask_page(std::move(asked));
-                 });
+                 lifetime_.guard([this, asked = std::move(asked)]() mutable {
+                   ask_page(std::move(asked));
+                 }));
 }
 
 }  // namespace kahuna::node

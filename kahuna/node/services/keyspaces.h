@@ -6,7 +6,9 @@
 #include <memory>
 
 #include "kahuna/keyspace/pages.h"
+#include "kahuna/node/api/operation_ids.h"
 #include "kahuna/node/routing/router.h"
+#include "runtime/timer.h"
 
 namespace kahuna::node {
 
@@ -38,9 +40,8 @@ class Keyspaces {
   Service& service_;
   Router router_;
   RandomStream random_;
-  const uint64_t client_;
-  uint64_t sequence_ = 0;
-  const std::shared_ptr<char> alive_ = std::make_shared<char>();
+  OperationIds ids_;
+  Lifetime lifetime_;
 };
 
 }  // namespace kahuna::node

@@ -35,9 +35,9 @@ void Leases::finish(std::string lease) {
 
 void Leases::try_again(const std::string& lease) {
   host_.clock->call_at(host_.clock->now() + kPause,
-                       [this, lease, alive = std::weak_ptr<char>(alive_)] {
-                         if (!alive.expired()) show(lease);
-                       });
+                       lifetime_.guard([this, lease] {
+                         show(lease);
+                       }));
 }
 
 void Leases::show(const std::string& lease) {

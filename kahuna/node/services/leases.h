@@ -10,6 +10,7 @@
 #include <string>
 
 #include "kahuna/node/routing/router.h"
+#include "runtime/timer.h"
 
 namespace kahuna::node {
 
@@ -45,7 +46,7 @@ class Leases {
   // With how many keys may be told at once. After a failure that is one: a partition that remembers few
   // operations refuses those that were begun before others.
   std::map<std::string, size_t> under_way_;
-  std::shared_ptr<char> alive_ = std::make_shared<char>();
+  Lifetime lifetime_;
 };
 
 }  // namespace kahuna::node

@@ -22,7 +22,7 @@ constexpr uint32_t kSpare = 16;  // asked of each partition beyond its share
 struct Listing::Asked {
   Request request;
   Time deadline;
-  Duration pause = Router::kPauseMin;
+  Backoff backoff{Router::kPauseMin, Router::kPauseMax};
   size_t limit = 0, left = 0;
   std::map<std::string, partition::ListItem> found;  // folders of several partitions are one
   std::optional<std::string> bound;  // some partition has shown nothing from here on
@@ -136,17 +136,16 @@ void Listing::ask_partitions(const std::shared_ptr<Asked>& asked) {
 }
 
 void Listing::on_pages(const std::shared_ptr<Asked>& asked) {
-  const Time again = host_.clock->now() + asked->pause;
+  const Time again = host_.clock->now() + asked->backoff.next();
   if (!asked->error || asked->error->code != ErrorCode::kWrongPartition || again >= asked->deadline)
     return asked->finish();
   SOMETIMES(listing_meets_another_map);
-  asked->pause = std::min(asked->pause * 2, Router::kPauseMax);
   asked->error.reset();
   asked->bound.reset();
   asked->found.clear();
-  host_.clock->call_at(again, [this, asked, alive = std::weak_ptr<char>(alive_)] {
-    if (!alive.expired()) ask_partitions(asked);
-  });
+  host_.clock->call_at(again, lifetime_.guard([this, asked] {
+    ask_partitions(asked);
+  }));
 }
 
 }  // namespace kahuna::node

@@ -8,6 +8,7 @@
 #include "kahuna/node/clock/timestamps.h"
 #include "kahuna/node/routing/router.h"
 #include "kahuna/partition/map.h"
+#include "runtime/timer.h"
 
 namespace kahuna::node {
 
@@ -29,7 +30,7 @@ class Listing {
   Router& router_;
   Timestamps& timestamps_;
   const partition::Map& map_;
-  std::shared_ptr<char> alive_ = std::make_shared<char>();
+  Lifetime lifetime_;
 };
 
 }  // namespace kahuna::node

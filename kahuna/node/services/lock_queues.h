@@ -24,6 +24,7 @@
 #include "kahuna/node/routing/service.h"
 #include "kahuna/partition/kinds.h"
 #include "kahuna/partition/lock.h"
+#include "runtime/timer.h"
 
 namespace kahuna::node {
 
@@ -115,7 +116,7 @@ class LockQueues {
   Queues queues_;
   uint64_t next_ = 1;
   bool closed_ = false;
-  std::shared_ptr<char> alive_ = std::make_shared<char>();
+  Lifetime lifetime_;
 };
 
 }  // namespace kahuna::node

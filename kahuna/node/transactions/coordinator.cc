@@ -121,7 +121,7 @@ Result<> Coordinator::read(const Request& request, Work& work) {
   auto body = Body<txn::Transaction>::read(command.body);
   if (!body) return fail(ErrorCode::kInvalid, "the transaction is not understood");
   work.of = command.operation;
-  work.id = {client_, ++sequence_, service_.watermark()};
+  work.id = ids_.next(service_.watermark());
   work.anchor = command.key;
   work.age = Timestamp((*body)->age());
   work.heard = command.heard;
@@ -224,7 +224,7 @@ Response Coordinator::serve_txn_read(Suspend s, const Request& request) {
   if (!holds) return {.error = holds.error()};
   Response response{.answer = Answer::kNotFound};
   if (*holds && !(*body)->checks_only())
-    response = messages_.ask(s, read_at(request.command.key, *now, request.age), deadline);
+    response = messages_.cluster().call(s, read_at(request.command.key, *now, request.age), deadline);
   const auto details = Body<keys::Details>::read(response.body);
   const uint64_t ttl_ms = details ? (*details)->ttl_ms() : 0;
   response.body =
@@ -248,7 +248,7 @@ Result<> Coordinator::begin(Suspend s, Work& work) {
 }
 
 ReadCheck Coordinator::new_check(Timestamp age, Time deadline) {
-  return {messages_, map_, {client_, ++sequence_, {}}, age, {}, deadline};
+  return {messages_, map_, ids_.next({}), age, {}, deadline};
 }
 
 // --- plans ---
@@ -286,7 +286,7 @@ Result<> Coordinator::expand_plan(Suspend s, Work& work, Timestamp at) {
     const auto end = next + std::min<ptrdiff_t>(kReadAtOnce, requests.end() - next);
     std::vector<Request> some(std::make_move_iterator(next), std::make_move_iterator(end));
     next = end;
-    for (Response& each : messages_.ask_all(s, std::move(some), work.deadline)) {
+    for (Response& each : messages_.cluster().call_all(s, std::move(some), work.deadline)) {
       bytes += each.value.size();
       responses.push_back(std::move(each));
     }
@@ -366,7 +366,7 @@ Result<bool> Coordinator::prepare(Suspend s, Work& work) {
     std::vector<Request> requests;
     for (const auto& [partition, part] : parts) requests.push_back(work.prepare(part));
     auto next = parts.begin();
-    for (Response& response : messages_.ask_all(s, std::move(requests), work.deadline)) {
+    for (Response& response : messages_.cluster().call_all(s, std::move(requests), work.deadline)) {
       const auto& part = (next++)->second;
       if (response.error.code == ErrorCode::kWrongPartition) {
         if (!MUTANT(refused_writes_are_prepared)) left.insert(left.end(), part.begin(), part.end());

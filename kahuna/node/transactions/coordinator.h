@@ -18,6 +18,7 @@
 #include <string>
 #include <vector>
 
+#include "kahuna/node/api/operation_ids.h"
 #include "kahuna/node/clock/timestamps.h"
 #include "kahuna/node/transactions/intent_resolver.h"
 #include "kahuna/node/transactions/read_check.h"
@@ -42,14 +43,9 @@ class Coordinator {
         messages_(messages),
         map_(map),
         settler_(host, router, map),
-        client_(host.random("coordinator").next() | 1),
+        ids_(host, "coordinator"),
         bytes_max_(bytes_max) {}
 
-  // A `commit`, a `txn-confirm`, or a `txn-read` whose earlier reads lie in several partitions.
-  static bool serves(partition::CommandKind kind) {
-    return kind == partition::kCommit || kind == partition::kTxnConfirm ||
-           kind == partition::kTxnRead;
-  }
   // `request.timeout` bounds the whole transaction.
   void ask(Request&& request, Done done);
   // Recovers the transaction of an abandoned intent or record (txn::Intent; without a key: a record).
@@ -79,8 +75,7 @@ class Coordinator {
   TxnMessages& messages_;
   const partition::Map& map_;
   IntentResolver settler_;
-  const uint64_t client_;  // of its runs' ids
-  uint64_t sequence_ = 0;
+  OperationIds ids_;  // of its runs
   const size_t bytes_max_;
   std::set<partition::TransactionName> recovering_;  // transactions
 };

@@ -52,7 +52,7 @@ Result<bool> check_sum(Suspend s, const ReadCheck& check, CheckedRead read) {
   while (read.from < read.to) {
     const auto [partition, part] = first_part(check.map, read);
     const Response response =
-        check.messages.ask(s, check_request(check, partition, {part}), check.deadline);
+        check.messages.cluster().call(s, check_request(check, partition, {part}), check.deadline);
     if (response.error.code == ErrorCode::kWrongPartition) {
       RETURN_IF_ERROR(regrouping.pause(s));
       continue;
@@ -72,7 +72,7 @@ Result<bool> check_once(Suspend s, const ReadCheck& check, std::vector<CheckedRe
   for (const auto& [partition, its] : parts)
     requests.push_back(check_request(check, partition, its));
   auto part = parts.begin();
-  for (const Response& response : check.messages.ask_all(s, std::move(requests), check.deadline)) {
+  for (const Response& response : check.messages.cluster().call_all(s, std::move(requests), check.deadline)) {
     const std::vector<CheckedRead>& its = (part++)->second;
     if (response.error.code == ErrorCode::kWrongPartition) {
       if (!MUTANT(refused_reads_hold)) reads.insert(reads.end(), its.begin(), its.end());

@@ -49,7 +49,7 @@ Timestamp certain_timestamp(Suspend s, ReadCheck check, Timestamps& timestamps,
       return txn::CreateBarrier(builder, id, builder.CreateVector(list));
     }));
   const std::vector<Response> raised =
-      check.messages.ask_all(s, std::move(raises), step_deadline());
+      check.messages.cluster().call_all(s, std::move(raises), step_deadline());
   Result<Timestamp> issued = fail(ErrorCode::kUnavailable, "a barrier was not raised");
   if (std::ranges::all_of(raised, &Response::ok)) issued = timestamps.next(s, step_deadline());
   if (issued) check.at = *issued;
@@ -64,7 +64,7 @@ Timestamp certain_timestamp(Suspend s, ReadCheck check, Timestamps& timestamps,
     }));
   }
   const std::vector<Response> lowered =
-      check.messages.ask_all(s, std::move(lowers), step_deadline());
+      check.messages.cluster().call_all(s, std::move(lowers), step_deadline());
   return issued && std::ranges::all_of(lowered, &Response::ok) ? *issued : Timestamp();
 }
 

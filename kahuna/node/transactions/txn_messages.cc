@@ -46,39 +46,13 @@ Result<> Regrouping::pause(Suspend s) {
   return {};
 }
 
-std::vector<Response> TxnMessages::ask_all(Suspend s, std::vector<Request> requests,
-                                           Time deadline) {
-  struct All {
-    std::vector<Response> answers;
-    size_t left = 0;
-    Callback<void()> wake;
-  };
-  auto all = std::make_shared<All>();
-  all->answers.resize(requests.size());
-  all->left = requests.size();
-  all->wake = s.waker();
-  for (size_t i = 0; i < requests.size(); ++i)
-    router_.ask(std::move(requests[i]), deadline, [all, i](Response&& response) {
-      all->answers[i] = std::move(response);
-      if (--all->left == 0) all->wake();
-    });
-  while (all->left > 0) s.park();
-  return std::move(all->answers);
-}
-
-Response TxnMessages::ask(Suspend s, Request request, Time deadline) {
-  std::vector<Request> one;
-  one.push_back(std::move(request));
-  return std::move(ask_all(s, std::move(one), deadline).front());
-}
-
 std::optional<TxnOutcome> TxnMessages::show(Suspend s, const TxnRef& txn, Time deadline) {
   const std::string body = make_body([&](auto& builder) {
     const txn::Id id = txn_id_of(txn.id);
     return txn::CreateShow(builder, &id);
   });
   const Response response =
-      ask(s, txn_request(partition::kTxnShow, txn.id, txn.anchor, body), deadline);
+      router_.call(s, txn_request(partition::kTxnShow, txn.id, txn.anchor, body), deadline);
   const auto shown = Body<txn::Shown>::read(response.body);
   if (!response.ok() || !shown) return std::nullopt;
   TxnOutcome outcome{.verdict = Verdict((*shown)->verdict()),
@@ -100,7 +74,7 @@ std::optional<TxnOutcome> TxnMessages::decide(Suspend s, const OperationId& id,
   });
   Request request = txn_request(partition::kDecide, id, anchor, body);
   request.command.heard = commit;
-  const Response response = ask(s, std::move(request), deadline);
+  const Response response = router_.call(s, std::move(request), deadline);
   if (response.answer == Answer::kDone && response.ok())
     return TxnOutcome{.verdict = Verdict::kCommitted,
                       .commit = response.version,
@@ -128,7 +102,7 @@ bool TxnMessages::resolve(Suspend s, const OperationId& id, const TxnOutcome& ou
     requests.back().command.heard = outcome.commit;
   }
   bool all = true;
-  for (const Response& response : ask_all(s, std::move(requests), deadline))
+  for (const Response& response : router_.call_all(s, std::move(requests), deadline))
     all = all && response.ok();
   return all;
 }
@@ -139,7 +113,7 @@ bool TxnMessages::forget(Suspend s, const OperationId& id, const std::string& an
     const std::vector<txn::Id> names{txn_id_of(id)};
     return txn::CreateForget(builder, builder.CreateVectorOfStructs(names));
   });
-  return ask(s, txn_request(partition::kTxnForget, id, anchor, body), deadline).ok();
+  return router_.call(s, txn_request(partition::kTxnForget, id, anchor, body), deadline).ok();
 }
 
 }  // namespace kahuna::node

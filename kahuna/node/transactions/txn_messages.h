@@ -44,9 +44,7 @@ class TxnMessages {
   // All outlive it.
   TxnMessages(Host& host, Router& router) : host_(host), router_(router) {}
 
-  // The answers are in the order of the requests.
-  std::vector<Response> ask_all(Suspend s, std::vector<Request> requests, Time deadline);
-  Response ask(Suspend s, Request request, Time deadline);
+  Router& cluster() { return router_; }
 
   // Reads the anchor's record. nullopt: no reply.
   std::optional<TxnOutcome> show(Suspend s, const TxnRef& txn, Time deadline);
