@@ -71,7 +71,7 @@ TEST(Http1, StreamsBothWaysInChunks) {
   EXPECT_EQ(world.state.open, 0u);
 }
 
-TEST(Http1, AsksForABodyOnlyWhenItIsWanted) {
+TEST(Http1, Sends100ContinueOnlyWhenABodyIsWanted) {
   World world;
   Caller caller(world.host, world.address);
   caller.send(

@@ -229,7 +229,7 @@ TEST(Http2, AClientThatIsGoneIsNoticed) {
   EXPECT_EQ(world.state.open, 0u);
 }
 
-TEST(Http2, IdleConnectionsHearOfTheirEnd) {
+TEST(Http2, IdleConnectionsAreNotifiedOfTheirEnd) {
   World world;
   Http2Client client(world);
   client.ask("GET", "/hello");

@@ -131,7 +131,7 @@ TEST_F(LockScriptsTest, RefusesTextsThatDoSomethingElse) {
   EXPECT_EQ(work_.looks, 0);
 }
 
-TEST_F(LockScriptsTest, SaysWhatIsWrongWithACall) {
+TEST_F(LockScriptsTest, ReportsAnInvalidCall) {
   EXPECT_EQ(run({"EVAL", kRelease}), "-ERR wrong number of arguments for 'eval' command");
   EXPECT_EQ(run({"EVALSHA"}), "-ERR wrong number of arguments for 'evalsha' command");
   EXPECT_EQ(run({"EVAL", kRelease, "x", "a", "b"}), "-ERR value is not an integer or out of range");

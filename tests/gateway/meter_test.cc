@@ -7,7 +7,7 @@
 namespace kahuna::node {
 namespace {
 
-TEST(Meter, TellsOfSlowRequestsOnceASecondAndNotOfWaitsForLocks) {
+TEST(Meter, ReportsSlowRequestsOnceASecondButNotWaitsForLocks) {
   testing::MemoryHost host;
   std::vector<std::string> told;
   Meter meter(host, Duration::millis(100), [&](const Meter::Slow& slow) {

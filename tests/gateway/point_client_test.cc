@@ -119,7 +119,7 @@ TEST(HttpClient, ReadsTheFieldsOfTheFirstKahuna) {
   EXPECT_FALSE(**absent.result);
 }
 
-TEST(HttpClient, TellsWhatMayHaveHappened) {
+TEST(HttpClient, ReportsUnknownOutcomes) {
   const std::pair<int, ErrorCode> kStatuses[] = {
       {503, ErrorCode::kUnavailable}, {500, ErrorCode::kUnknown}, {400, ErrorCode::kInvalid}};
   for (const auto& [status, code] : kStatuses) {

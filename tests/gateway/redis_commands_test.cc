@@ -65,7 +65,7 @@ TEST_F(RedisCommands, KeysLiveForAHundredYears) {
   EXPECT_EQ(run({"EXISTS", "k"}), "0");
 }
 
-TEST_F(RedisCommands, TellsTextsFromHashes) {
+TEST_F(RedisCommands, DistinguishesStringsFromHashes) {
   const std::string begin = std::string(kHashBegin) + "x";
   EXPECT_TRUE(run({"SET", "k", begin}).starts_with("ERR a value may not begin"));
   EXPECT_TRUE(run({"MSET", "a", "1", "k", begin}).starts_with("ERR a value may not begin"));
@@ -85,7 +85,7 @@ TEST_F(RedisCommands, HashesHaveALimit) {
   EXPECT_EQ(run({"PTTL", "h"}), "5000");
 }
 
-TEST_F(RedisCommands, FindsKeysAmongTheWords) {
+TEST_F(RedisCommands, FindsKeysAmongTheArguments) {
   const auto keys = [&](const std::vector<std::string_view>& args) {
     std::string all;
     each_key(*commands_.find(args[0]), args,

@@ -9,7 +9,7 @@ namespace {
 
 constexpr int64_t kMs = 1'760'000'000'123;
 
-TEST(SessionId, HasTheBirthOfItsOperation) {
+TEST(SessionId, HasTheStartWatermarkOfItsOperation) {
   for (const uint64_t known : {uint64_t{0}, uint64_t{1}, (uint64_t{1} << 36) - 1}) {
     const Moment id = make_session_id(4095, kMs, kSessionsAtOnceMax, Watermark(known));
     EXPECT_EQ(operation_of(id, "key").birth, Watermark(known));
@@ -18,7 +18,7 @@ TEST(SessionId, HasTheBirthOfItsOperation) {
 }
 
 // An operation may be told to be older than it is, and never younger: then it could be carried out twice.
-TEST(SessionId, RoundsALateBirthDown) {
+TEST(SessionId, RoundsALateStartWatermarkDown) {
   for (int bits = 36; bits <= 61; ++bits)
     for (const uint64_t known : {uint64_t{1} << (bits - 1), (uint64_t{1} << bits) - 1}) {
       const Moment id = make_session_id(1, kMs, 1, Watermark(known));

@@ -38,7 +38,7 @@ enum class Call : uint8_t {
 
 // The model of one open session.
 struct Modelled {
-  Within within;
+  SessionRef within;
   bool is_optimistic = false;
   bool is_alone = true;  // no other session was open, and nothing was written, since it began
   size_t began = 0;      // in the history of the store
@@ -103,7 +103,7 @@ class SessionsModel {
     const auto found = contents.find(key);
     return found == contents.end() ? std::nullopt : std::optional(found->second);
   }
-  Read read_of(const std::string& key, const Within& within) const {
+  Read read_of(const std::string& key, const SessionRef& within) const {
     return {.key = key, .ephemeral = ephemeral_, .within = within};
   }
   void record(Contents contents) {
@@ -258,7 +258,7 @@ class SessionsModel {
   }
 
   void roll_back(size_t slot) {
-    const Within within = std::exchange(open_[slot], std::nullopt)->within;
+    const SessionRef within = std::exchange(open_[slot], std::nullopt)->within;
     RC_ASSERT(call([&](Suspend s) { return sessions_.roll_back(s, within, ""); }).type ==
               Type::kRolledBack);
   }
@@ -268,7 +268,7 @@ class SessionsModel {
     node_.advance(Duration::seconds(61) + Sessions::kGoesOn);
     for (auto& session : open_) {
       if (!session) continue;
-      const Within within = std::exchange(session, std::nullopt)->within;
+      const SessionRef within = std::exchange(session, std::nullopt)->within;
       RC_ASSERT(call([&](Suspend s) { return sessions_.commit(s, within, ""); }).type ==
                 Type::kAborted);
     }
@@ -318,8 +318,8 @@ struct OneClient : ::testing::Test {
     node.advance(Duration::seconds(1));
     EXPECT_TRUE(has_ended);
   }
-  Within begin(Suspend s) {
-    Within within{.coordinator_key = "c", .operation_low = 1};
+  SessionRef begin(Suspend s) {
+    SessionRef within{.coordinator_key = "c", .operation_low = 1};
     EXPECT_EQ(sessions.begin(s, {.coordinator_key = "c"}, within.session).type, Type::kSet);
     return within;
   }
@@ -332,7 +332,7 @@ struct OneClient : ::testing::Test {
 TEST_F(OneClient, AReaderOfAKeyThatChangesInEachSessionIsAbortedOnce) {
   run([&](Suspend s) {
     for (const Type expected : {Type::kAborted, Type::kCommitted, Type::kCommitted}) {
-      const Within within = begin(s);
+      const SessionRef within = begin(s);
       for (const char* key : {"hot", "cold"})
         (void)sessions.read(s, {.key = key, .within = within}, false);
       node.write_now("hot", "value", /*ephemeral=*/false);
@@ -343,7 +343,7 @@ TEST_F(OneClient, AReaderOfAKeyThatChangesInEachSessionIsAbortedOnce) {
 
 TEST_F(OneClient, AnotherWriteUnderTheSameOperationIdIsRefused) {
   run([&](Suspend s) {
-    const Within within = begin(s);
+    const SessionRef within = begin(s);
     EXPECT_EQ(sessions.set(s, {.key = "a", .value = "1", .within = within}).type, Type::kSet);
     EXPECT_EQ(sessions.set(s, {.key = "a", .value = "1", .within = within}).type, Type::kSet);
     EXPECT_EQ(sessions.set(s, {.key = "b", .value = "1", .within = within}).type, Type::kErrored);

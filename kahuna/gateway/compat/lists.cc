@@ -122,7 +122,7 @@ Entry listed_entry(const Cluster& cluster, txn::Item item, bool ephemeral) {
           .ephemeral = ephemeral};
 }
 
-// The mark, and all in hexadecimal digits.
+// The prefix, then the snapshot and the key in hexadecimal.
 std::string write_cursor(const Cursor& cursor) {
   constexpr std::string_view kDigits = "0123456789abcdef";
   std::string text(kCursorPrefix);

@@ -61,7 +61,7 @@ template <class Reply>
 Ending ending_of(const Reply& reply) {
   return ending_of(reply.type);
 }
-// The worst of them.
+// The worst outcome among the entries.
 Ending ending_of(const std::vector<Entry>& entries) {
   Ending worst = Ending::kOk;
   for (const Entry& entry : entries) worst = std::max(worst, ending_of(entry.type));
@@ -283,13 +283,13 @@ class OperationTable final : public Operations,
     return perform("begin", on_session(s), begin,
                    [&](const Begin& own) { return sessions_.begin(s, own, session); });
   }
-  End commit(Suspend s, const Within& session, const std::string& anchor) override {
+  End commit(Suspend s, const SessionRef& session, const std::string& anchor) override {
     return perform("commit", on_session(s, anchor), session,
-                   [&](const Within& own) { return sessions_.commit(s, own, anchor); });
+                   [&](const SessionRef& own) { return sessions_.commit(s, own, anchor); });
   }
-  End roll_back(Suspend s, const Within& session, const std::string& anchor) override {
+  End roll_back(Suspend s, const SessionRef& session, const std::string& anchor) override {
     return perform("roll-back", on_session(s, anchor), session,
-                   [&](const Within& own) { return sessions_.roll_back(s, own, anchor); });
+                   [&](const SessionRef& own) { return sessions_.roll_back(s, own, anchor); });
   }
   Held lock_keys(Suspend s, const LockKeys& lock) override {
     return perform("lock-keys", on_keys(s, lock), lock,

@@ -84,7 +84,7 @@ struct Moment {
 };
 
 // The session of a request. It is empty for a request outside of sessions.
-struct Within {
+struct SessionRef {
   Moment session;
   std::string coordinator_key;
   uint64_t operation_high = 0, operation_low = 0;  // a repeated one is run once
@@ -103,12 +103,12 @@ struct Set {
   uint32_t flags = 0;
   int64_t expires_ms = 0;  // 0: never
   bool ephemeral = false;
-  Within within;
+  SessionRef within;
 };
 struct Key {
   std::string key;
   bool ephemeral = false;
-  Within within;
+  SessionRef within;
   std::optional<int64_t>
       if_revision;  // remove() alone, outside of sessions: kNotSet when it has another one
 };
@@ -117,7 +117,7 @@ struct Read {
   int64_t revision = -1;  // -1: the latest
   Moment at;              // none: now
   bool ephemeral = false;
-  Within within;
+  SessionRef within;
   size_t limit = 0;  // of keys that prefix() returns; 0: all
   // With one, prefix() returns a single page and the cursor of the next. "": the first page.
   std::optional<std::string> cursor;
@@ -142,7 +142,7 @@ struct Range {
   std::optional<std::string> cursor;
   Moment at;
   bool ephemeral = false;
-  Within within;
+  SessionRef within;
 };
 struct Page {
   Type type = Type::kGot;
@@ -184,7 +184,7 @@ struct LockKeys {
   bool shared = false;
   int64_t expires_ms = 0;
   bool ephemeral = false;
-  Within within;
+  SessionRef within;
 };
 struct End {
   Type type = Type::kCommitted;
@@ -270,8 +270,8 @@ class Operations {
   virtual ScriptReply run(Suspend s, const Script& script) = 0;
 
   virtual End begin(Suspend s, const Begin& begin, Moment& session) = 0;  // kSet: it has begun
-  virtual End commit(Suspend s, const Within& session, const std::string& anchor) = 0;
-  virtual End roll_back(Suspend s, const Within& session, const std::string& anchor) = 0;
+  virtual End commit(Suspend s, const SessionRef& session, const std::string& anchor) = 0;
+  virtual End roll_back(Suspend s, const SessionRef& session, const std::string& anchor) = 0;
   virtual Held lock_keys(Suspend s, const LockKeys& lock) = 0;
   virtual Type unlock_keys(Suspend s, const LockKeys& lock) = 0;
 

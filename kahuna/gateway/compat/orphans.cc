@@ -29,7 +29,7 @@ void free_locks(Suspend s, SessionClient& client, const Moment& session,
 
 }  // namespace
 
-End end_orphan(Cluster& cluster, Suspend s, const Within& session, const std::string& anchor) {
+End end_orphan(Cluster& cluster, Suspend s, const SessionRef& session, const std::string& anchor) {
   SessionClient client(cluster, operation_of(session.session, session.coordinator_key),
                        /*ephemeral=*/false);
   txn::Attempt fence(client, {.one_partition = true});

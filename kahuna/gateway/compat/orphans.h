@@ -14,6 +14,6 @@ namespace kahuna::gateway::compat {
 inline constexpr std::string_view kGivenUp = "given up";
 
 // kCommitted, or kAborted. kErrored: the anchor does not answer, or does not remember so much any more.
-End end_orphan(Cluster& cluster, Suspend s, const Within& session, const std::string& anchor);
+End end_orphan(Cluster& cluster, Suspend s, const SessionRef& session, const std::string& anchor);
 
 }  // namespace kahuna::gateway::compat

@@ -23,7 +23,7 @@ concept Of = std::same_as<std::remove_const_t<Value>, T>;
 void fields(auto& pack, Of<Moment> auto& x) {
   pack(x.node, x.ms, x.counter);
 }
-void fields(auto& pack, Of<Within> auto& x) {
+void fields(auto& pack, Of<SessionRef> auto& x) {
   pack(x.session, x.coordinator_key, x.operation_high, x.operation_low, x.user);
 }
 void fields(auto& pack, Of<Set> auto& x) {

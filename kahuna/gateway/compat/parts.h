@@ -29,7 +29,7 @@ LockReply renew_lock(Cluster& cluster, Suspend s, const Lock& lock);
 LockReply release_lock(Cluster& cluster, Suspend s, const Lock& lock);
 LockReply show_lock(Cluster& cluster, Suspend s, const Lock& lock);
 
-// Without the blanks around it.
+// Trims blanks, as Kahuna for .NET does.
 std::string sequence_name(const std::string& name);
 SequenceReply make_sequence(Cluster& cluster, Suspend s, const Sequence& sequence);
 SequenceReply alter_sequence(Cluster& cluster, Suspend s, const SequenceChange& change);

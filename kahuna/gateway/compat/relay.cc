@@ -15,7 +15,7 @@ namespace {
 struct SetCall {
   using Reply = Entry;
   Set set;
-  const Within& within() const { return set.within; }
+  const SessionRef& within() const { return set.within; }
   Reply run(Sessions& sessions, Suspend s) const { return sessions.set(s, set); }
   static void each(auto& pack, auto& x) { pack(x.set); }
 };
@@ -23,14 +23,14 @@ struct ExtendCall {
   using Reply = Entry;
   Key key;
   int64_t expires_ms = 0;
-  const Within& within() const { return key.within; }
+  const SessionRef& within() const { return key.within; }
   Reply run(Sessions& sessions, Suspend s) const { return sessions.extend(s, key, expires_ms); }
   static void each(auto& pack, auto& x) { pack(x.key, x.expires_ms); }
 };
 struct RemoveCall {
   using Reply = std::vector<Entry>;
   std::vector<Key> all;
-  const Within& within() const { return all[0].within; }
+  const SessionRef& within() const { return all[0].within; }
   Reply run(Sessions& sessions, Suspend s) const {
     return all.empty() ? Reply() : sessions.remove_many(s, all);
   }
@@ -40,51 +40,51 @@ struct ReadCall {
   using Reply = Entry;
   Read read;
   bool exists_only = false;
-  const Within& within() const { return read.within; }
+  const SessionRef& within() const { return read.within; }
   Reply run(Sessions& sessions, Suspend s) const { return sessions.read(s, read, exists_only); }
   static void each(auto& pack, auto& x) { pack(x.read, x.exists_only); }
 };
 struct BucketCall {
   using Reply = Page;
   Read bucket;
-  const Within& within() const { return bucket.within; }
+  const SessionRef& within() const { return bucket.within; }
   Reply run(Sessions& sessions, Suspend s) const { return sessions.bucket(s, bucket); }
   static void each(auto& pack, auto& x) { pack(x.bucket); }
 };
 struct RangeCall {
   using Reply = Page;
   Range range;
-  const Within& within() const { return range.within; }
+  const SessionRef& within() const { return range.within; }
   Reply run(Sessions& sessions, Suspend s) const { return sessions.range(s, range); }
   static void each(auto& pack, auto& x) { pack(x.range); }
 };
 struct LockCall {
   using Reply = Held;
   LockKeys lock;
-  const Within& within() const { return lock.within; }
+  const SessionRef& within() const { return lock.within; }
   Reply run(Sessions& sessions, Suspend s) const { return sessions.lock(s, lock); }
   static void each(auto& pack, auto& x) { pack(x.lock); }
 };
 struct UnlockCall {
   using Reply = Held;  // its type alone
   LockKeys lock;
-  const Within& within() const { return lock.within; }
+  const SessionRef& within() const { return lock.within; }
   Reply run(Sessions& sessions, Suspend s) const { return {.type = sessions.unlock(s, lock)}; }
   static void each(auto& pack, auto& x) { pack(x.lock); }
 };
 struct CommitCall {
   using Reply = End;
-  Within session;
+  SessionRef session;
   std::string anchor;
-  const Within& within() const { return session; }
+  const SessionRef& within() const { return session; }
   Reply run(Sessions& sessions, Suspend s) const { return sessions.commit(s, session, anchor); }
   static void each(auto& pack, auto& x) { pack(x.session, x.anchor); }
 };
 struct RollBackCall {
   using Reply = End;
-  Within session;
+  SessionRef session;
   std::string anchor;
-  const Within& within() const { return session; }
+  const SessionRef& within() const { return session; }
   Reply run(Sessions& sessions, Suspend s) const { return sessions.roll_back(s, session, anchor); }
   static void each(auto& pack, auto& x) { pack(x.session, x.anchor); }
 };
@@ -187,16 +187,17 @@ std::string Relay::serve(Suspend s, std::string_view bytes) {
 
 // --- operations ---
 
-End Relay::resolve_outcome(Suspend s, const Within& within, const std::string& anchor, End end) {
+End Relay::resolve_outcome(Suspend s, const SessionRef& within, const std::string& anchor,
+                           End end) {
   const std::string& its = anchor.empty() ? end.anchor : anchor;
   if (end.type != Type::kErrored || its.empty()) return end;
   return end_orphan(cluster_, s, within, its);
 }
 
-End Relay::commit(Suspend s, const Within& within, const std::string& anchor) {
+End Relay::commit(Suspend s, const SessionRef& within, const std::string& anchor) {
   return resolve_outcome(s, within, anchor, execute(s, CommitCall{within, anchor}));
 }
-End Relay::roll_back(Suspend s, const Within& within, const std::string& anchor) {
+End Relay::roll_back(Suspend s, const SessionRef& within, const std::string& anchor) {
   End end = resolve_outcome(s, within, anchor, execute(s, RollBackCall{within, anchor}));
   if (end.type == Type::kAborted) end.type = Type::kRolledBack;
   return end;

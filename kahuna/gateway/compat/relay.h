@@ -17,8 +17,8 @@ class Relay {
   End begin(Suspend s, const Begin& begin, Moment& session) {
     return sessions_.begin(s, begin, session);
   }
-  End commit(Suspend s, const Within& within, const std::string& anchor);
-  End roll_back(Suspend s, const Within& within, const std::string& anchor);
+  End commit(Suspend s, const SessionRef& within, const std::string& anchor);
+  End roll_back(Suspend s, const SessionRef& within, const std::string& anchor);
   Held lock(Suspend s, const LockKeys& lock);
   Type unlock(Suspend s, const LockKeys& lock);
   Entry set(Suspend s, const Set& set);
@@ -32,7 +32,7 @@ class Relay {
   template <class Call>
   typename Call::Reply execute(Suspend s, const Call& call);
   // If the session's node does not know the outcome, the anchor does.
-  End resolve_outcome(Suspend s, const Within& within, const std::string& anchor, End end);
+  End resolve_outcome(Suspend s, const SessionRef& within, const std::string& anchor, End end);
   node::Response send(Suspend s, int32_t number, std::string bytes);
   // Runs a request that another node has forwarded.
   std::string serve(Suspend s, std::string_view bytes);

@@ -20,7 +20,7 @@ constexpr size_t kNameBytesMax = 1024;
 constexpr int kAttemptsMax = 16;  // of a change, while others take values
 constexpr int64_t kMost = std::numeric_limits<int64_t>::max();
 
-// As Kahuna for .NET does, without the blanks around it.
+// Takes the result of sequence_name().
 bool is_name(const std::string& name) {
   return !name.empty() && name.size() <= kNameBytesMax;
 }
@@ -102,7 +102,7 @@ SequenceReply make_sequence(Cluster& cluster, Suspend s, const Sequence& sequenc
   if (!response.ok()) return {.type = type_of_sequence(response.error)};
   if (response.answer != Answer::kDone)
     return {.type = SequenceType::kAlreadyExists, .revision = -1};
-  // A sequence always has a next value: this one's is taken, and nobody gets it.
+  // A stored sequence always has a next value, so that value is taken and discarded.
   if (!has_values) (void)take_values(cluster, s, name, 1, {});
   return {.revision = response.revision.value()};
 }

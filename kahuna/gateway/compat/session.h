@@ -47,12 +47,12 @@ class Session {
   // For the session and all that it keeps, until it ends.
   MemoryCharge& charge() { return *charge_; }
 
-  // Its requests take turns. A session that has ended remembers its end alone.
+  // Serializes the session's requests. An ended session keeps only its outcome.
   Mutex turn;
 
   const Time until;
   std::optional<End> end;
-  bool is_noted = false;  // that it has ended, by Sessions
+  bool is_noted = false;  // Sessions has recorded its end
   struct Answered {
     uint64_t digest = 0;  // of the request
     std::vector<Entry> entries;

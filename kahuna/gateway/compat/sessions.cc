@@ -23,7 +23,7 @@ uint64_t digest_of(std::string_view text, uint64_t before) {
   return hash64(as_bytes(text), before);
 }
 
-std::pair<uint64_t, uint64_t> operation_of(const Within& within) {
+std::pair<uint64_t, uint64_t> operation_of(const SessionRef& within) {
   return {within.operation_high, within.operation_low};
 }
 
@@ -31,7 +31,7 @@ std::pair<uint64_t, uint64_t> operation_of(const Within& within) {
 
 class Sessions::Turn {
  public:
-  Turn(Suspend s, Sessions& sessions, const Within& within, Session& session)
+  Turn(Suspend s, Sessions& sessions, const SessionRef& within, Session& session)
       : sessions_(sessions),
         id_(within.session),
         session_(session),
@@ -105,13 +105,13 @@ void Sessions::forget_old() {
   }
 }
 
-Sessions::Shared Sessions::find(const Within& within) const {
+Sessions::Shared Sessions::find(const SessionRef& within) const {
   const auto found = sessions_.find(key_of(within.session));
   return found == sessions_.end() || found->second->user() != within.user ? nullptr : found->second;
 }
 
 template <class Reply, class Work>
-Reply Sessions::execute(Suspend s, const Within& within, Work work) {
+Reply Sessions::execute(Suspend s, const SessionRef& within, Work work) {
   const bool has_operation = within.operation_high != 0 || within.operation_low != 0;
   if (within.coordinator_key.empty() == has_operation) return Reply{.type = Type::kInvalidInput};
   const Shared session = find(within);
@@ -153,7 +153,7 @@ End Sessions::begin(Suspend s, const Begin& begin, Moment& session) {
   return {.type = Type::kSet};
 }
 
-End Sessions::commit(Suspend s, const Within& within, const std::string& anchor) {
+End Sessions::commit(Suspend s, const SessionRef& within, const std::string& anchor) {
   const Shared session = find(within);
   if (!session) return {.type = Type::kErrored};  // this node does not know the outcome
   const Turn turn(s, *this, within, *session);
@@ -164,7 +164,7 @@ End Sessions::commit(Suspend s, const Within& within, const std::string& anchor)
   return *session->end;
 }
 
-End Sessions::roll_back(Suspend s, const Within& within, const std::string& anchor) {
+End Sessions::roll_back(Suspend s, const SessionRef& within, const std::string& anchor) {
   const Shared session = find(within);
   // With an anchor it may have been committed.
   if (!session) return {.type = anchor.empty() ? Type::kRolledBack : Type::kErrored};
@@ -192,7 +192,7 @@ Type Sessions::unlock(Suspend s, const LockKeys& lock) {
   return session->end ? Type::kAborted : session->unlock(s, lock);
 }
 
-std::vector<Entry> Sessions::once(Suspend s, const Within& within, uint64_t digest,
+std::vector<Entry> Sessions::once(Suspend s, const SessionRef& within, uint64_t digest,
                                   const std::function<std::vector<Entry>(Session&)>& work) {
   struct Written {
     Type type = Type::kGot;

@@ -40,8 +40,8 @@ class Sessions {
   ~Sessions();
 
   End begin(Suspend s, const Begin& begin, Moment& session);
-  End commit(Suspend s, const Within& within, const std::string& anchor);
-  End roll_back(Suspend s, const Within& within, const std::string& anchor);
+  End commit(Suspend s, const SessionRef& within, const std::string& anchor);
+  End roll_back(Suspend s, const SessionRef& within, const std::string& anchor);
   Held lock(Suspend s, const LockKeys& lock);
   Type unlock(Suspend s, const LockKeys& lock);
 
@@ -62,12 +62,12 @@ class Sessions {
  private:
   using Shared = std::shared_ptr<Session>;
   // Null: this node knows no such session.
-  Shared find(const Within& within) const;
+  Shared find(const SessionRef& within) const;
   template <class Reply, class Work>
-  Reply execute(Suspend s, const Within& within, Work work);
+  Reply execute(Suspend s, const SessionRef& within, Work work);
   // Runs a write. A repeated one gets the first one's reply. Another write under its operation id
   // is refused.
-  std::vector<Entry> once(Suspend s, const Within& within, uint64_t digest,
+  std::vector<Entry> once(Suspend s, const SessionRef& within, uint64_t digest,
                           const std::function<std::vector<Entry>(Session&)>& work);
   Moment next_id();
   // A request's turn in its session; notes afterwards whether the session has ended.

@@ -31,7 +31,7 @@ class Call : public std::enable_shared_from_this<Call> {
   // Likewise, and answers with the header alone.
   void submit(Ask operation);
 
-  // By the present users. Null for `keys` means any key of the keyspace.
+  // Checks against the current users. Null for `keys` means any key of the keyspace.
   Outcome<> authorize(Right right, const keyspace::Keys* keys) const;
   // False: the call has failed for that reason.
   bool passes(const Outcome<>& permission);

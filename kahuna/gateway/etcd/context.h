@@ -25,7 +25,7 @@ class ServerContext {
   // No request is sent before this call. `on_directory` is that of Directory::follow().
   void start(std::function<void()> on_directory);
 
-  // Its address stays.
+  // The reference stays valid.
   Space& space(std::string_view name);
   Time now() const { return host.clock->now(); }
   // Both drop the task when the context ends first. A deferred task must own no call.

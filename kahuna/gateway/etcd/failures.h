@@ -26,7 +26,7 @@ inline const Failure kTooManyRequests{Code::kResourceExhausted, "etcdserver: too
 
 Failure failure_of(keyspace::Refusal refusal);
 Failure failure_of(const Error& error);
-// Of a reply that is not served.
+// The failure for a reply that was not served.
 Failure failure_of(const Result<keyspace::Reply>& reply);
 
 // Another attempt may succeed.

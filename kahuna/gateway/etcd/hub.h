@@ -54,7 +54,7 @@ class Hub {
 
   Hub(ServerContext& context, Space& space) : context_(context), space_(space) {}
 
-  // Once for a watcher. `status` comes from a confirmed read.
+  // Called once for each watcher. `status` comes from a confirmed read.
   void add(const WatcherPtr& watcher, keyspace::Keys keys, int64_t start,
            const keyspace::Status& status);
   void remove(Watcher& watcher);
@@ -87,7 +87,7 @@ class Hub {
   ServerContext& context_;
   Space& space_;
   Watcher::Index of_keys_, of_ranges_;  // by their first key
-  uint64_t id_ = 0;                     // of the keyspace; 0: the hub rests
+  uint64_t id_ = 0;                     // of the keyspace; 0: the hub is idle
   uint64_t epoch_ = 0;                  // polls of an earlier one do not count
   int64_t through_ = 0, compacted_ = 0;
 

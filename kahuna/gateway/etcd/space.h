@@ -38,7 +38,7 @@ class Space {
   bool is_leaderless() const;
   // ... for so long that another node probably serves a stream better.
   bool is_cut_off() const;
-  // Begins to find that out, if this node knows of no leader.
+  // Starts probing, if this node knows of no leader.
   void suspect();
   PartitionId partition() const;
   // Clients compare terms within one cluster id, and a restored or recreated keyspace may have a lower term.

@@ -8,7 +8,7 @@
 namespace kahuna::gateway::etcd {
 
 void read_credentials(Call& call, const http::Head& head);
-// Once the directory has its secret.
+// Requires the directory's secret.
 std::shared_ptr<node::Caller> caller_of(const Call& call);
 
 void authenticate(Call& call);

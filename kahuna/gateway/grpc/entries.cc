@@ -10,8 +10,8 @@ compat::Moment read_moment(const Fields& message, Number first) {
           static_cast<uint32_t>(message.number(first + 2))};
 }
 
-compat::Within read_within(const Fields& request, const RequestNumbers& numbers) {
-  compat::Within within{.session = read_moment(request, numbers.session)};
+compat::SessionRef read_within(const Fields& request, const RequestNumbers& numbers) {
+  compat::SessionRef within{.session = read_moment(request, numbers.session)};
   if (numbers.operation == 0) return within;
   within.coordinator_key = request.text(numbers.operation);
   within.operation_high = static_cast<uint64_t>(request.number(numbers.operation + 1));

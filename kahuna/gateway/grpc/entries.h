@@ -13,7 +13,7 @@ struct RequestNumbers {
   Number key = 4, durability = 0, session = 1, operation = 0, revision = 0, at = 0;
 };
 compat::Moment read_moment(const Fields& message, Number first);
-compat::Within read_within(const Fields& request, const RequestNumbers& numbers);
+compat::SessionRef read_within(const Fields& request, const RequestNumbers& numbers);
 compat::Key read_key(const Fields& request, const RequestNumbers& numbers);
 compat::Read read_read(const Fields& request, const RequestNumbers& numbers);
 // From the prefix at 4 to EndInclusive at 8.

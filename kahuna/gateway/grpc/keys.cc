@@ -89,7 +89,7 @@ std::string set_many(Suspend s, Operations& operations, const Fields& request) {
 }
 
 std::string remove_many(Suspend s, Operations& operations, const Fields& request) {
-  const compat::Within shared = read_within(request, {.session = 0, .operation = 2});
+  const compat::SessionRef shared = read_within(request, {.session = 0, .operation = 2});
   const auto all = read_all<compat::Key>(request, 1, [&](const Fields& item) {
     compat::Key key = read_key(item, {.durability = 5});
     key.within.coordinator_key = shared.coordinator_key;

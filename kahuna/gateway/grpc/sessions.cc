@@ -24,7 +24,7 @@ std::string begin(Suspend s, Operations& operations, const Fields& request) {
   return reply.text(6, begun.type == Type::kSet ? begin.coordinator_key : "").take();
 }
 
-compat::Within read_session(const Fields& request) {
+compat::SessionRef read_session(const Fields& request) {
   return {.session = read_moment(request, 2), .coordinator_key = request.text(1)};
 }
 

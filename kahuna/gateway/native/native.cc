@@ -123,7 +123,7 @@ class Responder final : public node::Service::Asker {
   void withdraw_waits() {
     has_withdrawn_ = true;
     if (lock_waits_.empty()) return;
-    // In a turn of its own, because the node may be ending.
+    // Runs in a later turn, because the node may be ending.
     shared_.host.scheduler->post(shared_.lifetime.guard(
         [waits = std::exchange(lock_waits_, {}), &service = shared_.service]() mutable {
           waits.withdraw_all(service);

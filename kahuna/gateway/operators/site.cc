@@ -54,7 +54,7 @@ class Operators final : public http::Site {
     }
     if (is_probe(head.path)) return serve_probe(service_, head, response);
     if (head.path == "/") {
-      // Programs have always been answered this text, and browsers ask for HTML.
+      // Programs expect this text, and browsers ask for HTML.
       if (head["accept"].find("text/html") == std::string_view::npos)
         return respond(response, 200, "text/plain", "Kahuna.Server");
       return respond(response, 200, "text/html; charset=utf-8", page_file("index.html"));

@@ -13,7 +13,7 @@
 
 namespace kahuna::gateway::redis {
 
-// Of a command with that reply.
+// The outcome in metrics of a command with that reply.
 node::Ending ending_of(const Reply& reply);
 
 class Cluster : public Requests {

@@ -18,7 +18,7 @@ namespace kahuna::gateway::redis {
 struct Client;
 struct ServerContext;
 
-// All of a command, its name first.
+// A command's name, followed by its arguments.
 using Args = std::span<const std::string_view>;
 
 // Runs the common forms of a command as one request to the leader of its key.
@@ -63,7 +63,7 @@ struct Command {
   }
 };
 
-// Behind the last of its keys.
+// The index after the command's last key.
 size_t end_of_keys(const Command& command, Args args);
 
 template <class Take>

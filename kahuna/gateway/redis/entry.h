@@ -16,7 +16,7 @@ class Entry;
 class Sender {
  public:
   virtual ~Sender() = default;
-  // Of its request to the service.
+  // Takes the response to the entry's request.
   virtual void on_response(Entry& entry, node::Response&& response) = 0;
   virtual void on_reply(Entry& entry, const Reply& reply) = 0;
   // Null: nothing is charged.
@@ -41,7 +41,7 @@ class Entry final : public node::Service::Asker {
     is_done = is_retried = is_doubtful = false;
     operation = {};
   }
-  // Its client is gone, or has its reply.
+  // Called when the client is gone, or has its reply.
   void end() { sender_ = nullptr; }
 
   Args args() const { return args_; }
@@ -77,7 +77,7 @@ class Entry final : public node::Service::Asker {
   std::string refusal;               // the error text, if it is refused
   bool is_done = false;              // it waits for those ahead of it
   std::string written;               // its reply, if it is done
-  // Of the request to the service that it is, if it is one:
+  // For a command that is one request to the service:
   OperationId operation;
   Time until;                // of all its attempts
   bool is_retried = false;   // by the router

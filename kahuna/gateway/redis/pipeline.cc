@@ -19,7 +19,7 @@ struct Step {
   Kind kind;
   size_t begin, end;      // of the entries
   PartitionId partition;  // none: its keys lie in several
-  int64_t sum = 0;        // kSum: of what they add to one key
+  int64_t sum = 0;        // kSum: the total that they add to one key
 };
 
 bool adds(const Entry& entry) {

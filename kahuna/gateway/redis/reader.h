@@ -26,9 +26,9 @@ class Reader {
   enum class Found : uint8_t { kNothing, kRequest, kTooLarge };
   // kNothing: the rest of a request has yet to come. An error ends the connection; its text is for the client.
   Result<Found> next();
-  // Of the request that was found, at least one. Valid until the next call.
+  // The arguments of the request that was found, at least one. Valid until the next call.
   const std::vector<std::string_view>& args() const { return args_; }
-  // Of one that was too large: why.
+  // The error text for a request that was too large.
   const std::string& refusal() const { return refusal_; }
 
   // Drops the bytes of the current request, and skips its rest: next() finds it too large, for that

@@ -45,7 +45,7 @@ bool read_condition(Args args, size_t& i, SetOptions& options) {
   return options.has_condition();
 }
 
-// Why they cannot be followed, if so.
+// Returns the error if the options are invalid.
 std::optional<Reply> read_options(Args args, SetOptions& options) {
   std::string_view expires;
   for (size_t i = 3; i < args.size(); ++i) {

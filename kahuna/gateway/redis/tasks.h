@@ -12,7 +12,7 @@
 namespace kahuna::gateway::redis {
 
 void run_transaction(ServerContext& context, CountedPtr<Entry> entry);
-// Of commands that write. Their effects come in their order.
+// Runs commands that write. They take effect in order.
 void run_writes(ServerContext& context, Entries entries);
 void run_search(ServerContext& context, CountedPtr<Entry> entry);
 

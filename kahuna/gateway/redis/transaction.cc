@@ -11,7 +11,7 @@ namespace kahuna::gateway::redis {
 namespace {
 
 constexpr Duration kPauseMin = Duration::millis(1), kPauseMax = Duration::millis(64);
-// Transactions that read more do not take turns.
+// Transactions that read more keys take no KeyLocks.
 constexpr size_t kLockedKeysMax = 16;
 // A transaction in one partition names all that it has read in each of its reads.
 constexpr size_t kSinglePartitionKeysMax = 64;

@@ -29,7 +29,7 @@ struct Text {
   std::optional<Reply> refusal;
 };
 Result<Text> lookup_text(Database& db, std::string_view key);
-// Why it cannot be stored as a text, if it cannot.
+// The error if the value cannot be stored as a string.
 std::optional<Reply> refuse_text(std::string_view value);
 
 // Fields and values, as views into the hash. None: the value is damaged.

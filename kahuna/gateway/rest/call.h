@@ -65,7 +65,7 @@ inline Named named(const Reader& in, std::string_view field) {
   if (durability != kEphemeral && durability != kPersistent) its.name.clear();
   return its;
 }
-inline compat::Within within(const Reader& in) {
+inline compat::SessionRef within(const Reader& in) {
   return {.session = in.moment("transactionId"),
           .coordinator_key = in.text("coordinatorKey"),
           .operation_high = in.natural("operationIdHigh"),

@@ -119,7 +119,7 @@ Reply set_many(Call& call) {
 Reply delete_many(Call& call) {
   const auto items = call.in.objects("items");
   if (!items) return no_items();
-  const compat::Within around = within(call.in);
+  const compat::SessionRef around = within(call.in);
   std::vector<compat::Key> all;
   for (const Reader& item : *items) {
     compat::Key& key = all.emplace_back(key_in(item));

@@ -23,7 +23,7 @@ struct KeysRequest {
   http::Query query;
 };
 
-// In a fiber.
+// Runs in a fiber.
 void serve_keys(Suspend s, compat::Operations& operations, const KeysRequest& request);
 // The keys with a prefix (listing.cc). The fiber has a charge.
 void serve_listing(Suspend s, compat::Operations& operations, const KeysRequest& request);

@@ -38,13 +38,13 @@ Reply ended(const compat::End& end) {
   return {.body = out.json()};
 }
 Reply commit(Call& call) {
-  const compat::Within session = within(call.in);
+  const compat::SessionRef session = within(call.in);
   const std::string anchor = call.in.text("recordAnchorKey");
   if (call.is_wrong()) return {};
   return ended(call.operations.commit(call.s, session, anchor));
 }
 Reply roll_back(Call& call) {
-  const compat::Within session = within(call.in);
+  const compat::SessionRef session = within(call.in);
   const std::string anchor = call.in.text("recordAnchorKey");
   if (call.is_wrong()) return {};
   return ended(call.operations.roll_back(call.s, session, anchor));

@@ -18,7 +18,7 @@ constexpr std::string_view kBadAddress =
 
 using Sent = std::shared_ptr<http::Response>;
 
-// It answers with a stream, and not with what a handler returns.
+// This route streams its response, so it has no handler.
 constexpr Route kFrames{"POST", kFramesPath, nullptr};
 
 // The fields of a GET are in its address. Nothing: that is not encoded as addresses are.

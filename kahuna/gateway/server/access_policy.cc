@@ -133,7 +133,7 @@ class PolicySite final : public Site {
     const std::string name = host_name_in(head["host"]);
     if (is_fixed_host(name) || std::ranges::count(known_hosts_, name) > 0) return true;
     if (is_grpc_call(head) || is_health_probe(head)) return true;
-    // Nobody can register a name without a dot.
+    // A name without a dot cannot be registered.
     return policy_.hosts.empty() && (!name.contains('.') || is_proxied(head));
   }
 

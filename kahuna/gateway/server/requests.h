@@ -25,8 +25,8 @@ class Requests {
         timeout_(timeout),
         ids_(host, name) {}
 
-  // A write that has no id gets that of a new operation, so that it is executed once. Responses are
-  // added to the fiber's charge.
+  // A write that has no id gets that of a new operation, so that it runs at most once. Responses
+  // are added to the fiber's charge.
   node::Response ask(Suspend s, node::Request request);
   // All at once; the responses are in the order of the requests.
   std::vector<node::Response> ask_all(Suspend s, std::vector<node::Request> requests,

@@ -117,7 +117,7 @@ class Server final : public Ports {
     return true;
   }
 
-  // In a turn of its own: the connection may be in the middle of a call.
+  // Runs in a later turn: the connection may be in the middle of a call.
   void drop(uint64_t id) {
     host_.scheduler->post(lifetime_.guard([this, id] {
       connections_.erase(id);

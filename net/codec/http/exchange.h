@@ -21,7 +21,7 @@ struct Header {
   std::string value;
 };
 using Headers = std::vector<Header>;
-// Its value cannot end the line. Other headers of a response are left out.
+// Whether the value is free of line breaks. A response leaves out other headers.
 bool is_sendable(const Header& header);
 
 class Admission;  // admission.h
@@ -54,11 +54,11 @@ struct Head {
 class Response {
  public:
   virtual ~Response() = default;
-  // Once, first.
+  // Called once, before send().
   virtual void begin(int status, Headers headers) = 0;
   virtual void send(std::string_view bytes) = 0;
-  // Once, last. HTTP/1.1 sends no trailers. Without a body they may join the headers, which is
-  // gRPC's Trailers-Only.
+  // Called once, at the end. HTTP/1.1 sends no trailers. Without a body they may join the headers,
+  // which is gRPC's Trailers-Only.
   virtual void end(Headers trailers = {}) = 0;
   // Instead of end(): the client sees that the response is not whole.
   virtual void abort() { end(); }

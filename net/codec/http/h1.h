@@ -28,7 +28,8 @@ class H1Reader {
   // The HTTP status for the error of next().
   int refusal_status() const { return refusal_status_; }
   size_t buffered() const { return buffer_.size() - at_; }
-  // Of the request under way no byte is missing. False for chunked bodies, whose end is not known.
+  // All bytes of the current request have arrived. False for chunked bodies, whose end is not
+  // known.
   bool has_whole_request() const {
     return state_ == State::kEnd || (state_ == State::kLength && left_ <= buffered());
   }

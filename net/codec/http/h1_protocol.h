@@ -50,7 +50,7 @@ class H1Protocol final : public Protocol {
   const ServerContext context_;
   const bool is_refused_;
   H1Reader reader_;
-  // Of the request under way, else null.
+  // The current request; null if there is none.
   std::shared_ptr<H1Response> response_;
   std::unique_ptr<Exchange> exchange_;
   bool request_ended_ = false, body_paused_ = false;

@@ -93,7 +93,7 @@ void H1Response::end(Headers) {
   protocol_ = nullptr;
 }
 
-// Without its last chunk.
+// Leaves out the last chunk, so the client sees that the response is incomplete.
 void H1Response::abort() {
   closes_ = true;
   is_chunked_ = false;

@@ -24,7 +24,7 @@ class H1Response final : public Response {
   bool has_begun() const { return has_begun_; }
   bool has_ended() const { return has_ended_; }
   bool is_open_ended() const { return is_open_ended_ && !has_ended_; }
-  // It is the connection's last.
+  // The connection closes after this response.
   bool closes() const { return closes_; }
 
   MemoryCharge charge;  // Head::charge
