@@ -122,7 +122,7 @@ Entry listed_entry(const Cluster& cluster, txn::Item item, bool ephemeral) {
           .ephemeral = ephemeral};
 }
 
-// The mark, and all in hexadecimal digits.
+// The prefix, then the snapshot and the key in hexadecimal.
 std::string write_cursor(const Cursor& cursor) {
   std::string bytes;
   for (int shift = 56; shift >= 0; shift -= 8)
