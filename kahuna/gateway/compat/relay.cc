@@ -120,7 +120,8 @@ std::string run_packed(Sessions& sessions, Suspend s, Unpacker& in) {
 }  // namespace
 
 Relay::Relay(Cluster& cluster) : cluster_(cluster), sessions_(cluster) {
-  cluster.service.frontends().serve_session = [this](node::Request&& request, Callback<void(node::Response &&)> done) {
+  cluster.service.frontends().serve_session = [this](node::Request&& request,
+                                                     Callback<void(node::Response &&)> done) {
     auto reply = std::make_shared<Callback<void(node::Response &&)>>(std::move(done));
     cluster_.fibers.spawn("session",
                           [this, reply, bytes = std::move(request.command.value)](Suspend s) {

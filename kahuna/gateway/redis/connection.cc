@@ -328,10 +328,9 @@ void Connection::on_response(Entry& entry, node::Response&& response) {
   const ErrorCode code = response.error.code;
   if (!response.ok()) {
     if (!entry.is_retried) {
-      // On a first attempt, kTooOld proves that the operation has not run.
       const bool is_too_old = code == ErrorCode::kTooOld;
       if (is_too_old) entry.operation = context_.cluster.next_operation();
-      entry.is_doubtful = !is_too_old && did_it_happen(code) == Happened::kUnknown;
+      entry.is_doubtful = node::may_have_run(code);
       if (is_too_old || may_retry(code) != Retry::kNever) return retry(entry);
     } else if (entry.is_doubtful) {
       response.error.code = ErrorCode::kUnknown;

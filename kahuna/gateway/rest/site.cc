@@ -6,8 +6,8 @@
 #include "kahuna/gateway/rest/call.h"
 #include "kahuna/gateway/rest/keys_api.h"
 #include "kahuna/gateway/rest/parameters.h"
-#include "net/codec/http/limits.h"
 #include "kahuna/gateway/server/admission.h"
+#include "net/codec/http/limits.h"
 
 namespace kahuna::gateway::rest {
 namespace {
@@ -72,7 +72,8 @@ class Rest final : public http::Site {
       if (!fields) return refuse(*response, 400, kBadAddress);
       body = *std::move(fields);
     }
-    if (const Result<> taken = head.charge->take(Reader::memory_for(body, http::kItemBytes)); !taken)
+    if (const Result<> taken = head.charge->take(Reader::memory_for(body, http::kItemBytes));
+        !taken)
       return refuse(*response, taken.error());
     auto reader = Reader::parse(body);
     if (!reader) return refuse(*response, 400, reader.error().text);

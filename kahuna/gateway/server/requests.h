@@ -27,10 +27,17 @@ class Requests {
 
   // A write that has no id gets that of a new operation, so that it runs at most once. Responses
   // are added to the fiber's charge.
-  node::Response ask(Suspend s, node::Request request);
+  node::Response ask(Suspend s, node::Request request) {
+    identify(request);
+    return router.call(s, std::move(request), deadline(), s.charge());
+  }
   // All at once; the responses are in the order of the requests.
   std::vector<node::Response> ask_all(Suspend s, std::vector<node::Request> requests,
-                                      bool drops_values = false);
+                                      bool drops_values = false) {
+    for (node::Request& request : requests) identify(request);
+    return router.call_all(s, std::move(requests), deadline(), drops_values ? nullptr : s.charge(),
+                           drops_values);
+  }
 
   OperationId next_operation() { return ids_.next(service.watermark()); }
   Time deadline() const { return host.clock->now() + timeout_; }
@@ -42,7 +49,10 @@ class Requests {
   node::Router router;
 
  private:
-  void identify(node::Request& request);
+  void identify(node::Request& request) {
+    OperationId& id = request.command.operation;
+    if (id.client == 0 && service.handlers().writes(request.kind())) id = next_operation();
+  }
 
   const Duration timeout_;
   node::OperationIds ids_;

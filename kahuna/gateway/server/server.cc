@@ -3,8 +3,8 @@
 #include <map>
 #include <utility>
 
-#include "kahuna/node/auth/gate.h"
 #include "kahuna/gateway/server/json_response.h"
+#include "kahuna/node/auth/gate.h"
 #include "kahuna/node/routing/service.h"
 #include "net/codec/grpc/responder.h"
 #include "net/codec/http/connection.h"

@@ -21,9 +21,7 @@ void Merges::see_to(const partition::Descriptor& frozen) {
 }
 
 Response Merges::call(Suspend s, Request request) {
-  return await<Response>(s, [&](auto done) {
-    router_.ask(std::move(request), fibers_.clock().now() + kTimeout, std::move(done));
-  });
+  return router_.call(s, std::move(request), fibers_.clock().now() + kTimeout);
 }
 
 void Merges::run(Suspend s, const partition::Descriptor& frozen) {

@@ -33,7 +33,8 @@ void Tenancy::on_roster() {
   Wanted successors{.voters = wanted_by(peers_.roster()).voters};
   successors.voters.resize(std::min(successors.voters.size(), kSuccessors));
   for (size_t loop = 0; loop < shards_.loops(); ++loop)
-    shards_.on_loop(loop, [successors](Shard& shard) { shard.groups()->members().reassign_to(successors); });
+    shards_.on_loop(
+        loop, [successors](Shard& shard) { shard.groups()->members().reassign_to(successors); });
 }
 
 void Tenancy::on_map_record(const std::string& key) {

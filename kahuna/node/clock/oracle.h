@@ -68,7 +68,7 @@ class Oracle {
   const Wall wall_;
   const std::function<bool()> is_handing_over_;
   txn::Timeline timeline_;
-  Revision revision_;      // of the record that the timeline goes by; -1: none
+  Revision revision_;  // of the record that the timeline goes by; -1: none
   OperationIds ids_;
   std::vector<Question> waiting_;    // for the next read
   std::vector<Question> confirmed_;  // for the window

@@ -29,7 +29,8 @@ void Router::ask(Request request, Time deadline, Callback<void(Response&&)> done
   attempt(number);
 }
 
-Response Router::call(Suspend s, Request request, Time deadline, std::shared_ptr<MemoryCharge> charge) {
+Response Router::call(Suspend s, Request request, Time deadline,
+                      std::shared_ptr<MemoryCharge> charge) {
   // It outlives a fiber that is cancelled.
   struct Slot {
     std::optional<Response> response;
@@ -45,13 +46,16 @@ Response Router::call(Suspend s, Request request, Time deadline, std::shared_ptr
   return std::move(*slot->response);
 }
 
-std::vector<Response> Router::call_all(Suspend s, std::vector<Request> requests, Time deadline, const std::shared_ptr<MemoryCharge>& charge, bool drops_values) {
+std::vector<Response> Router::call_all(Suspend s, std::vector<Request> requests, Time deadline,
+                                       const std::shared_ptr<MemoryCharge>& charge,
+                                       bool drops_values) {
   struct All {
     std::vector<Response> responses;
     size_t left = 0;
     Callback<void()> wake;
   };
-  const auto all = std::make_shared<All>(All{std::vector<Response>(requests.size()), requests.size(), s.waker()});
+  const auto all = std::make_shared<All>(
+      All{std::vector<Response>(requests.size()), requests.size(), s.waker()});
   for (size_t i = 0; i < requests.size(); ++i) {
     auto done = [all, i, drops_values](Response&& response) {
       if (drops_values) std::string().swap(response.value);
@@ -84,8 +88,7 @@ void Router::on_response(uint64_t number, Response&& response) {
   const bool is_misplaced = code == ErrorCode::kWrongPartition;
   if (!response.ok() && !(is_misplaced && asked.request.regroups)) {
     const bool is_gone = is_misplaced && !service_.map()->find(asked.request.partition);
-    // Alone kTooOld says that this was not executed: it was sent for the first time.
-    asked.doubtful |= code != ErrorCode::kTooOld && did_it_happen(code) == Happened::kUnknown;
+    asked.doubtful |= may_have_run(code);
     const auto half = static_cast<uint64_t>(asked.backoff.next().nanos() / 2);
     const Time again =
         host_.clock->now() + Duration::nanos(static_cast<int64_t>(half + random_.below(half + 1)));

@@ -18,6 +18,11 @@
 
 namespace kahuna::node {
 
+// True: an attempt that has failed with this code may have taken effect. On a first attempt, kTooOld proves that it has not.
+inline bool may_have_run(ErrorCode code) {
+  return code != ErrorCode::kTooOld && did_it_happen(code) == Happened::kUnknown;
+}
+
 class Router {
  public:
   static constexpr Duration kPauseMin = Duration::millis(5), kPauseMax = Duration::millis(200);
@@ -31,8 +36,11 @@ class Router {
   void ask(Request request, Time deadline, Callback<void(Response&&)> done,
            std::shared_ptr<MemoryCharge> charge = nullptr);
   // The same in a fiber, for one request or for many at once. The responses are in the order of the requests.
-  Response call(Suspend s, Request request, Time deadline, std::shared_ptr<MemoryCharge> charge = nullptr);
-  std::vector<Response> call_all(Suspend s, std::vector<Request> requests, Time deadline, const std::shared_ptr<MemoryCharge>& charge = nullptr, bool drops_values = false);
+  Response call(Suspend s, Request request, Time deadline,
+                std::shared_ptr<MemoryCharge> charge = nullptr);
+  std::vector<Response> call_all(Suspend s, std::vector<Request> requests, Time deadline,
+                                 const std::shared_ptr<MemoryCharge>& charge = nullptr,
+                                 bool drops_values = false);
 
   size_t open_requests() const { return asked_.size(); }
 

@@ -49,9 +49,10 @@ void Blocks::next(Request&& request, Done done) {
   record.command.kind = partition::kSequenceGet;
   record.command.key = name;
   record.own = record.forwarded = true;
-  service_.ask(std::move(record), lifetime_.guard([this, waiting = std::move(waiting)](Response&& found) mutable {
-    confirmed(std::move(waiting), found);
-  }));
+  service_.ask(std::move(record),
+               lifetime_.guard([this, waiting = std::move(waiting)](Response&& found) mutable {
+                 confirmed(std::move(waiting), found);
+               }));
 }
 
 void Blocks::confirmed(Waiting&& waiting, const Response& record) {
@@ -110,10 +111,9 @@ void Blocks::reserve(const std::string& name, Block& block, uint64_t count) {
   request.command.body =
       partition::write_next({.count = std::max(block.size, count), .as_many = true});
   request.own = request.forwarded = true;
-  service_.ask(std::move(request),
-               lifetime_.guard([this, name](Response&& response) {
-                 reserved(name, std::move(response));
-               }));
+  service_.ask(std::move(request), lifetime_.guard([this, name](Response&& response) {
+    reserved(name, std::move(response));
+  }));
 }
 
 void Blocks::reserved(const std::string& name, Response&& response) {

@@ -26,8 +26,7 @@ void Keyspaces::ask_page(std::unique_ptr<Asked> asked) {
   Request request{.command = {.kind = partition::CommandKind(kind),
                               .key = asked->key,
                               .body = keyspace::encode(ask)}};
-  if (kind == keyspace::kWriteKind)
-    request.command.operation = ids_.next(service_.watermark());
+  if (kind == keyspace::kWriteKind) request.command.operation = ids_.next(service_.watermark());
   const Time deadline = clock_.now() + asked->patience;
   std::shared_ptr<MemoryCharge> charge = asked->charge;
   auto on_response = [this, asked = std::move(asked)](Response&& response) mutable {
@@ -47,10 +46,9 @@ void Keyspaces::on_page(std::unique_ptr<Asked> asked, Response& response) {
     return asked->done(fail(ErrorCode::kUnknown, "the keyspace's reply was lost"));
   if (whole) return asked->done(*std::move(whole));
   // In a later turn, since a node without peers would otherwise read all pages in this one.
-  clock_.call_at(clock_.now(),
-                 lifetime_.guard([this, asked = std::move(asked)]() mutable {
-                   ask_page(std::move(asked));
-                 }));
+  clock_.call_at(clock_.now(), lifetime_.guard([this, asked = std::move(asked)]() mutable {
+    ask_page(std::move(asked));
+  }));
 }
 
 }  // namespace kahuna::node

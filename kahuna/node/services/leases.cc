@@ -35,9 +35,7 @@ void Leases::finish(std::string lease) {
 
 void Leases::try_again(const std::string& lease) {
   host_.clock->call_at(host_.clock->now() + kPause,
-                       lifetime_.guard([this, lease] {
-                         show(lease);
-                       }));
+                       lifetime_.guard([this, lease] { show(lease); }));
 }
 
 void Leases::show(const std::string& lease) {

@@ -143,9 +143,7 @@ void Listing::on_pages(const std::shared_ptr<Asked>& asked) {
   asked->error.reset();
   asked->bound.reset();
   asked->found.clear();
-  host_.clock->call_at(again, lifetime_.guard([this, asked] {
-    ask_partitions(asked);
-  }));
+  host_.clock->call_at(again, lifetime_.guard([this, asked] { ask_partitions(asked); }));
 }
 
 }  // namespace kahuna::node

@@ -153,15 +153,16 @@ void LockQueues::look(const std::string& lock, Queue& queue, Waiter& waiter) {
   request.command.key = waiter.request.command.key;
   request.own = request.forwarded = true;
   request.ephemeral = waiter.request.ephemeral;
-  service_.ask(std::move(request), lifetime_.guard([this, lock, number = waiter.number](Response&& shown) {
-    const auto found = queues_.find(lock);
-    Waiter* looking = found == queues_.end() ? nullptr : find(found->second, number);
-    if (!looking) return;
-    if (shown.ok() && partition::is_held_by(shown.body, looking->owner))
-      return propose(lock, found->second, *looking, LockAttempt::kBehind);
-    if (shown.ok()) shown.answer = Answer::kWaits;
-    on_answer(lock, number, std::move(shown));
-  }));
+  service_.ask(std::move(request),
+               lifetime_.guard([this, lock, number = waiter.number](Response&& shown) {
+                 const auto found = queues_.find(lock);
+                 Waiter* looking = found == queues_.end() ? nullptr : find(found->second, number);
+                 if (!looking) return;
+                 if (shown.ok() && partition::is_held_by(shown.body, looking->owner))
+                   return propose(lock, found->second, *looking, LockAttempt::kBehind);
+                 if (shown.ok()) shown.answer = Answer::kWaits;
+                 on_answer(lock, number, std::move(shown));
+               }));
 }
 
 void LockQueues::propose(const std::string& lock, Queue& queue, Waiter& waiter, LockAttempt as) {
@@ -171,9 +172,10 @@ void LockQueues::propose(const std::string& lock, Queue& queue, Waiter& waiter, 
   request.own = request.forwarded = true;
   request.timeout = {};  // as long as any
   request.command.body = partition::lock_attempt(waiter.request.command.body, as);
-  service_.ask(std::move(request), lifetime_.guard([this, lock, number = waiter.number](Response&& response) {
-    on_answer(lock, number, std::move(response));
-  }));
+  service_.ask(std::move(request),
+               lifetime_.guard([this, lock, number = waiter.number](Response&& response) {
+                 on_answer(lock, number, std::move(response));
+               }));
 }
 
 void LockQueues::on_answer(const std::string& lock, uint64_t number, Response&& response) {
@@ -217,9 +219,7 @@ void LockQueues::answer(const std::string& lock, Queue& queue, size_t at, Respon
   // Whoever shares it lets in others who do; whoever leaves may have been next. In a turn of its own, since
   // this may be in the middle of an offer.
   if ((waiter->shared || !granted) && !queue.waiters.empty())
-    host_.clock->call_at(next_offer, lifetime_.guard([this, lock] {
-      offer(lock);
-    }));
+    host_.clock->call_at(next_offer, lifetime_.guard([this, lock] { offer(lock); }));
   if (queue.waiters.empty()) queues_.erase(lock);
   waiter->done(std::move(response));
 }

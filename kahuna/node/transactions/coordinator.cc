@@ -224,7 +224,8 @@ Response Coordinator::serve_txn_read(Suspend s, const Request& request) {
   if (!holds) return {.error = holds.error()};
   Response response{.answer = Answer::kNotFound};
   if (*holds && !(*body)->checks_only())
-    response = messages_.cluster().call(s, read_at(request.command.key, *now, request.age), deadline);
+    response =
+        messages_.cluster().call(s, read_at(request.command.key, *now, request.age), deadline);
   const auto details = Body<keys::Details>::read(response.body);
   const uint64_t ttl_ms = details ? (*details)->ttl_ms() : 0;
   response.body =

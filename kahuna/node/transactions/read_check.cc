@@ -72,7 +72,8 @@ Result<bool> check_once(Suspend s, const ReadCheck& check, std::vector<CheckedRe
   for (const auto& [partition, its] : parts)
     requests.push_back(check_request(check, partition, its));
   auto part = parts.begin();
-  for (const Response& response : check.messages.cluster().call_all(s, std::move(requests), check.deadline)) {
+  for (const Response& response :
+       check.messages.cluster().call_all(s, std::move(requests), check.deadline)) {
     const std::vector<CheckedRead>& its = (part++)->second;
     if (response.error.code == ErrorCode::kWrongPartition) {
       if (!MUTANT(refused_reads_hold)) reads.insert(reads.end(), its.begin(), its.end());
