@@ -19,7 +19,7 @@ constexpr std::string_view kNames[] = {"key",   "value", "revision", "readTimest
                                        "items", "n",     "l",        "c"};
 constexpr int64_t kAbsent = -7;
 
-void check_absent(const Reader& in, std::string_view name) {
+void check_absent(const text::Reader& in, std::string_view name) {
   CHECK(!in.text_if(name) && !in.bytes(name) && !in.objects(name));
   CHECK(!in.truth(name) && !in.moment<compat::Moment>(name));
   CHECK_EQ(in.long_integer(name, kAbsent), kAbsent);
@@ -27,30 +27,30 @@ void check_absent(const Reader& in, std::string_view name) {
 }
 
 // Writes the field as each kind that it is, and reads it again.
-void check_field(const Reader& in, std::string_view name) {
+void check_field(const text::Reader& in, std::string_view name) {
   const auto text = in.text_if(name);
   if (text) {
-    const std::string json = Object().text(name, *text).json();
-    const auto again = Reader::parse(json);
+    const std::string json = text::Object().text(name, *text).json();
+    const auto again = text::Reader::parse(json);
     CHECK(again && again->text(name) == *text && again->wrong().empty());
   }
   if (const auto bytes = in.bytes(name)) {
     CHECK(text.has_value());
-    const auto again = Reader::parse(Object().bytes(name, bytes).json());
+    const auto again = text::Reader::parse(text::Object().bytes(name, bytes).json());
     CHECK(again && again->bytes(name) == bytes && again->wrong().empty());
   }
   const int64_t number = in.long_integer(name, kAbsent);
-  const auto same = Reader::parse(Object().number(name, number).json());
+  const auto same = text::Reader::parse(text::Object().number(name, number).json());
   CHECK(same && same->long_integer(name) == number && same->wrong().empty());
   if (number >= 0) CHECK_EQ(in.natural(name), same->natural(name));
   const compat::Moment moment = in.moment(name);
-  const auto again = Reader::parse(Object().moment(name, moment).json());
+  const auto again = text::Reader::parse(text::Object().moment(name, moment).json());
   CHECK(again && again->moment<compat::Moment>(name) == moment && again->wrong().empty());
   (void)in.truth(name);
   (void)in.integer(name);
 }
 
-void check_fields(const Reader& in) {
+void check_fields(const text::Reader& in) {
   for (const std::string_view name : kNames) {
     if (!in.has(name)) {
       check_absent(in, name);
@@ -58,18 +58,18 @@ void check_fields(const Reader& in) {
     }
     check_field(in, name);
     if (const auto items = in.objects(name))
-      for (const Reader& item : *items) check_fields(item);
+      for (const text::Reader& item : *items) check_fields(item);
   }
 }
 
 void check(std::string_view text) {
-  const auto in = Reader::parse(text);
+  const auto in = text::Reader::parse(text);
   if (in)
     check_fields(*in);
   else
     CHECK(in.error().code == ErrorCode::kInvalid && !in.error().text.empty());
   const std::string bytes(text);
-  const auto written = Reader::parse(Object().text("key", text).bytes("value", bytes).json());
+  const auto written = text::Reader::parse(text::Object().text("key", text).bytes("value", bytes).json());
   CHECK(written && written->has("key"));
   CHECK(written->bytes("value") == bytes);
   CHECK(written->wrong().empty());

@@ -19,13 +19,13 @@ NewCluster::~NewCluster() {
 }
 
 std::string NewCluster::staging(size_t founder) const {
-  return target_.home_of(target_.founders[founder].first) + "/" + kUnfinished;
+  return target_.directory_of(target_.founders[founder].first) + "/" + kUnfinished;
 }
 
 Result<> NewCluster::begin() {
   ASSIGN_OR_RETURN(lock_, lock_directory(target_.directory));
   for (const auto& [name, address] : target_.founders) {
-    const std::string directory = target_.home_of(name);
+    const std::string directory = target_.directory_of(name);
     RETURN_IF_ERROR(make_directories(directory));
     ASSIGN_OR_RETURN(const auto names, names_in(directory));
     for (const std::string& found : names)
@@ -88,7 +88,7 @@ Result<Founded> NewCluster::finish(Timestamp at) {
   for (size_t i = 0; i < target_.founders.size(); ++i) {
     for (const char* part : {"/engine", "/journal", "/identity"})  // NC2
       RETURN_IF_ERROR(move_durably(staging(i) + "/node" + part,
-                                   target_.home_of(target_.founders[i].first) + part));
+                                   target_.directory_of(target_.founders[i].first) + part));
     remove_tree(staging(i));
   }
   return founded;

@@ -94,7 +94,7 @@ Result<Timestamp> copy_range(Replica& replica, const partition::Descriptor& rang
   Timestamp latest = replica.state.last_version();
   if (const auto window = replica.state.get(node::kTimelineKey); window && *window)
     latest = std::max(latest, node::read_timestamp((*window)->value));
-  partition::DumpAsk ask{.from = range.start};
+  partition::DumpRequest ask{.from = range.start};
   do {
     ASSIGN_OR_RETURN(const auto page, partition::dump_page(replica.state, ask, kLatest));
     ASSIGN_OR_RETURN(auto records, page.records());

@@ -21,7 +21,7 @@ struct Target {
   uint64_t skipped_tokens = 0;   // the next fencing token of every lock rises by at least so much
   uint64_t skipped_numbers = 0;  // of every sequence that does not cycle
 
-  std::string home_of(const std::string& name) const {
+  std::string directory_of(const std::string& name) const {
     return founders.size() == 1 ? directory : directory + "/" + name;
   }
 };

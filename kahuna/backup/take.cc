@@ -67,10 +67,10 @@ class Taking {
     return {};
   }
 
-  Result<txn::Reply> read(Suspend s, const partition::DumpAsk& page, Timestamp at) {
+  Result<txn::Reply> read(Suspend s, const partition::DumpRequest& page, Timestamp at) {
     return call_(s, {.kind = uint8_t(partition::kDump),
                      .key = partition::dump_key(page),
-                     .body = partition::encode_dump_ask(page),
+                     .body = partition::encode_dump_request(page),
                      .at = at});
   }
 
@@ -91,7 +91,7 @@ class Taking {
     RETURN_IF_ERROR(off_loop(
         s, host_, [out = out_, path, first = summary_] { return out->begin(path, first); }));
     summary_.has_history = parent_.keeps_history;
-    partition::DumpAsk next{.since = parent_.at, .history = parent_.keeps_history != 0};
+    partition::DumpRequest next{.since = parent_.at, .history = parent_.keeps_history != 0};
     if (options_.bytes_per_second > 0)
       next.bytes = static_cast<uint32_t>(std::clamp<uint64_t>(
           options_.bytes_per_second / kPagesPerSecond, kPageBytesMin, next.bytes));
@@ -107,7 +107,7 @@ class Taking {
     return off_loop(s, host_, [out = out_, last = summary_] { return out->finish(last); });
   }
 
-  Result<> copy_page(Suspend s, partition::DumpAsk& next) {
+  Result<> copy_page(Suspend s, partition::DumpRequest& next) {
     ASSIGN_OR_RETURN(txn::Reply reply, read(s, next, summary_.at));
     ASSIGN_OR_RETURN(const partition::DumpPage page, partition::decode_dump_page(reply.body));
     ASSIGN_OR_RETURN(const auto records, page.records());

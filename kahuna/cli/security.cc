@@ -5,7 +5,7 @@
 #include <algorithm>
 #include <cctype>
 
-#include "kahuna/access/wish.h"
+#include "kahuna/access/admin_command.h"
 #include "kahuna/cli/settings.h"
 #include "kahuna/console/files.h"
 #include "kahuna/text/encoding.h"

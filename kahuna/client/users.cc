@@ -21,7 +21,7 @@ void send_user_command(Client& client, const std::string& body, int attempts,
 }  // namespace
 
 void list_users(Client& client, Callback<void(Result<access::Users>)> done) {
-  client.ask({.kind = access::kWishKind, .body = access::encode(access::Wish())},
+  client.ask({.kind = access::kWishKind, .body = access::encode(access::AdminCommand())},
              [done = std::move(done)](Result<Reply> reply) mutable {
                if (!reply) return done(fail(std::move(reply.error())));
                std::optional<access::Users> users = access::decode_users(reply->body);
@@ -31,7 +31,7 @@ void list_users(Client& client, Callback<void(Result<access::Users>)> done) {
              });
 }
 
-void change_users(Client& client, const access::Wish& wish, Callback<void(Result<>)> done) {
+void change_users(Client& client, const access::AdminCommand& wish, Callback<void(Result<>)> done) {
   send_user_command(client, access::encode(wish), kUserCommandAttemptsMax, std::move(done));
 }
 

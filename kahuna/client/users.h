@@ -1,7 +1,7 @@
 // Users and roles (docs/security.md). Both calls need the right admin on all keys.
 #pragma once
 
-#include "kahuna/access/wish.h"
+#include "kahuna/access/admin_command.h"
 #include "kahuna/client/client.h"
 
 namespace kahuna::client {
@@ -10,6 +10,6 @@ namespace kahuna::client {
 void list_users(Client& client, Callback<void(Result<access::Users>)> done);
 
 // All connected nodes enforce the change when `done` runs. access/secrets.h makes the secret.
-void change_users(Client& client, const access::Wish& wish, Callback<void(Result<>)> done);
+void change_users(Client& client, const access::AdminCommand& wish, Callback<void(Result<>)> done);
 
 }  // namespace kahuna::client

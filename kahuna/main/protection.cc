@@ -106,15 +106,15 @@ gateway::http::MakeSite Protection::around(gateway::http::MakeSite make_site) co
   };
 }
 
-node::OpenFront Protection::around_http(node::OpenFront open) const {
+node::OpenFrontend Protection::around_http(node::OpenFrontend open) const {
   return node::with_tls(std::move(open), "http", http_.context, plain_http_refusal());
 }
 
-node::OpenFront Protection::around_etcd(node::OpenFront open) const {
+node::OpenFrontend Protection::around_etcd(node::OpenFrontend open) const {
   return node::with_tls(std::move(open), "etcd", etcd_.context, plain_http_refusal());
 }
 
-node::OpenFront Protection::around_redis(node::OpenFront open) const {
+node::OpenFrontend Protection::around_redis(node::OpenFrontend open) const {
   return node::with_tls(std::move(open), "redis", redis_.context,
                         "-ERR this port speaks TLS: use rediss:// or --tls\r\n");
 }

@@ -9,7 +9,7 @@
 #include "kahuna/cli/options.h"
 #include "kahuna/gateway/server/access_policy.h"
 #include "kahuna/gateway/server/server.h"
-#include "kahuna/node/api/door.h"
+#include "kahuna/node/api/frontend.h"
 #include "kahuna/node/api/security.h"
 
 namespace kahuna {
@@ -26,9 +26,9 @@ class Protection {
   node::Security of_node();
   gateway::http::AccessPolicy of_etcd() const { return policy_of(etcd_); }
   gateway::http::MakeSite around(gateway::http::MakeSite make_site) const;
-  node::OpenFront around_http(node::OpenFront open) const;
-  node::OpenFront around_redis(node::OpenFront open) const;
-  node::OpenFront around_etcd(node::OpenFront open) const;
+  node::OpenFrontend around_http(node::OpenFrontend open) const;
+  node::OpenFrontend around_redis(node::OpenFrontend open) const;
+  node::OpenFrontend around_etcd(node::OpenFrontend open) const;
 
  private:
   struct Port {

@@ -65,7 +65,7 @@ gateway::http::Limits port_limits(const cli::ServerOptions& options,
   return limits;
 }
 
-node::OpenFront etcd_front(const cli::ServerOptions& options,
+node::OpenFrontend etcd_front(const cli::ServerOptions& options,
                            const gateway::http::Limits& limits, const Protection& protection,
                            cli::Log& log) {
   const cli::EtcdOptions& given = options.etcd;

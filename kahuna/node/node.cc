@@ -68,7 +68,7 @@ void NodeImpl::start() {
   if (auto valid = validate(options_); !valid) return stop(valid.error());
   connect();
   if (options_.open_door)
-    peers_.arrivals().set_door(options_.open_door(host_, fibers_, service_));
+    peers_.arrivals().set_frontend(options_.open_door(host_, fibers_, service_));
   fibers_.spawn("boot", [this](Suspend s) {
     if (auto booted = boot(s); !booted) stop(booted.error());
   });
@@ -112,7 +112,7 @@ void NodeImpl::shut_down(Callback<void()> done) {
 
 // Their clients are told to go elsewhere while this node still answers.
 void NodeImpl::close_fronts() {
-  for (const std::unique_ptr<Front>& front : fronts_) {
+  for (const std::unique_ptr<Frontend>& front : fronts_) {
     ++open_fronts_;
     front->close(lifetime_.guard([this] {
       if (--open_fronts_ == 0 && fronts_closed_) std::exchange(fronts_closed_, {})();

@@ -31,7 +31,7 @@ class Node {
   virtual void shut_down(Callback<void()> done) = 0;
   // If this node leads the partition, asks that node's replica to lead. Nothing is reported.
   virtual void move_leader(PartitionId partition, NodeId to) = 0;
-  // Sends a wish (kahuna/placement/wish.h) to the leader of meta. Nothing is reported.
+  // Sends a wish (kahuna/placement/admin_command.h) to the leader of meta. Nothing is reported.
   virtual void wish(std::string wish) = 0;
   virtual const PartitionMap& map() const = 0;
   // Destroys what lives on another loop: called there, after that loop has run for the last time

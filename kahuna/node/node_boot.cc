@@ -29,8 +29,8 @@ Result<> NodeImpl::boot(Suspend s) {
                          });
                    }));
   peers_.listens_on(listener_->address());
-  for (const OpenFront& open : options_.fronts) {
-    ASSIGN_OR_RETURN(std::unique_ptr<Front> front,
+  for (const OpenFrontend& open : options_.fronts) {
+    ASSIGN_OR_RETURN(std::unique_ptr<Frontend> front,
                      once_free(s, [&] { return open(host_, fibers_, service_); }));
     fronts_.push_back(std::move(front));
   }
@@ -104,7 +104,7 @@ Result<> NodeImpl::start_groups(Suspend s) {
     }
     return hosted;
   }
-  tenancy_.open(founding, identity_->node());
+  reconciler_.open(founding, identity_->node());
   horizon_.open(*engine_);
   gate_.directory.update();
   if (!options_.security.tls) gate_.directory.trust_own_log();

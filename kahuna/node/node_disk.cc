@@ -61,7 +61,7 @@ bool NodeImpl::is_only_member() const {
 
 void NodeImpl::consider_only_copy() {
   if (!started() || noting_only_) return;
-  if (is_only_member() || tenancy_.has_a_sole_replica()) {
+  if (is_only_member() || reconciler_.has_a_sole_replica()) {
     if (!only_copy_) note_only(true);
     return;
   }
@@ -112,7 +112,7 @@ void NodeImpl::on_engine_damaged(Error reason) {
 // --- the identity ---
 
 void NodeImpl::on_roster() {
-  tenancy_.on_roster();
+  reconciler_.on_roster();
   store_identity();
   consider_only_copy();
 }

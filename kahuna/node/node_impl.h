@@ -5,7 +5,7 @@
 
 #include "kahuna/node/auth/gate.h"
 #include "kahuna/node/balancer/placing.h"
-#include "kahuna/node/balancer/tenancy.h"
+#include "kahuna/node/balancer/reconciler.h"
 #include "kahuna/node/clock/horizon.h"
 #include "kahuna/node/clock/oracle.h"
 #include "kahuna/node/clock/timestamps.h"
@@ -54,7 +54,7 @@ class NodeImpl final : public Node,
                 [this] { return meta_.is_handing_over(); }),
         horizon_(host_, meta_, *this, options_.retention, options_.limits.revisions),
         router_(host_, service_),
-        tenancy_(host_, peers_, map_, shards_, router_, options_, [this] { on_map(); }),
+        reconciler_(host_, peers_, map_, shards_, router_, options_, [this] { on_map(); }),
         listing_(host_, service_.handlers(), router_, timestamps_, map_.map()),
         leases_(host_, router_, service_),
         lock_queues_(host_, service_),
@@ -202,7 +202,7 @@ class NodeImpl final : public Node,
   Oracle oracle_;
   Horizon horizon_;
   Router router_;
-  Tenancy tenancy_;
+  Reconciler reconciler_;
   Listing listing_;
   Leases leases_;
   LockQueues lock_queues_;
@@ -214,7 +214,7 @@ class NodeImpl final : public Node,
   const std::unique_ptr<Placing> placing_ = Placing::create(
       {host_, options_, identity_, meta_, map_, shards_, service_, router_, peers_});
   std::unique_ptr<Listener> listener_;
-  std::vector<std::unique_ptr<Front>> fronts_;
+  std::vector<std::unique_ptr<Frontend>> fronts_;
   size_t open_fronts_ = 0;          // that have clients yet, during a stop
   Callback<void()> fronts_closed_;  // when there are none
 };

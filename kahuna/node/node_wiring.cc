@@ -7,7 +7,7 @@ namespace kahuna::node {
 
 void NodeImpl::connect() {
   shards_.connect(peers_, timestamps_);
-  service_.links().possible_leaders = std::bind_front(&Tenancy::possible_leaders, &tenancy_);
+  service_.links().possible_leaders = std::bind_front(&Reconciler::possible_leaders, &reconciler_);
   service_.links().collect_status = std::bind_front(&NodeImpl::collect_status, this);
   add_clock_handlers(service_, oracle_, horizon_, has_timeline());
 
@@ -35,7 +35,7 @@ void NodeImpl::connect() {
 }
 
 void NodeImpl::subscribe() {
-  tenancy_.subscribe(events_);
+  reconciler_.subscribe(events_);
   events_.subscribe<LeaderChanged>([this](const LeaderChanged& event) {
     if (event.partition == kMetaPartition) {
       timestamps_.look_again();
@@ -60,7 +60,7 @@ void NodeImpl::subscribe() {
     lock_queues_.freed(LockQueues::id_of(event.lock, event.ephemeral));
   });
   events_.subscribe<AbandonedTransaction>(
-      [this](const auto& event) { transactions_.coordinator().see_to(event.intent); });
+      [this](const auto& event) { transactions_.coordinator().recover(event.intent); });
   events_.subscribe<StorageFailed>([this](const auto& event) {
     event.is_engine_damaged ? on_engine_damaged(event.reason) : stop(event.reason);
   });

@@ -31,7 +31,7 @@ Result<> validate_view(const CommandView& command, SemanticLevel level) {
                                           std::to_string(kValueBytesMax) + " bytes");
   };
   // Of a transaction several values are in the body.
-  const size_t values_max = kind->judges_itself ? 2 * kValueBytesMax : kValueBytesMax;
+  const size_t values_max = kind->checks_itself ? 2 * kValueBytesMax : kValueBytesMax;
   // The options of a put take the room of an absent comparand, so that the largest value may expire too.
   constexpr size_t kOptionsBytesMax = 1024;
   const bool body_is_free = level >= kReshapeLevel && command.kind == kPut && !command.if_value &&

@@ -15,17 +15,17 @@ namespace kahuna::partition {
 inline constexpr CommandKind kDump = kind_of(RequestKind::Dump);
 inline constexpr uint32_t kDumpBytesMax = 1 << 20;
 
-struct DumpAsk {
+struct DumpRequest {
   std::string from = {};
   Timestamp below = {};            // of the position `from`, only versions below this; 0: all
   Timestamp since = {};            // 0: whole pages
   bool history = false;            // every version after `since`, and not just the newest
   uint32_t bytes = kDumpBytesMax;  // the page ends with the record that passes this
 };
-std::string encode_dump_ask(const DumpAsk& ask);
-std::optional<DumpAsk> decode_dump_ask(std::string_view body);
+std::string encode_dump_request(const DumpRequest& ask);
+std::optional<DumpRequest> decode_dump_request(std::string_view body);
 // The key of the request. It only routes a client to the right node.
-std::string dump_key(const DumpAsk& ask);
+std::string dump_key(const DumpRequest& ask);
 
 struct DumpPage {
   std::string from = {}, next = {};  // `next` is empty in the last page
@@ -47,7 +47,7 @@ struct DumpPage {
 Result<DumpPage> decode_dump_page(std::string_view body);
 
 // Ignores intents, and leaves `log_time` at the applied one. The partition owns `ask.from`.
-Result<DumpPage> dump_page(StateMachine& state, const DumpAsk& ask, Timestamp at);
+Result<DumpPage> dump_page(StateMachine& state, const DumpRequest& ask, Timestamp at);
 Result<Answer> read_dump(StateMachine& state, const Query& query);
 
 }  // namespace kahuna::partition

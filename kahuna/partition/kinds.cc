@@ -36,7 +36,7 @@ constexpr Kind of_reshapes(CommandKind number, std::string_view name,
           .read = query,
           .is_inner = writes,
           .is_durable = true,
-          .judges_itself = true,
+          .checks_itself = true,
           .is_of_nodes = true,
           .names_a_partition = true};
 }
@@ -52,7 +52,7 @@ constexpr Kind of_keyspaces(CommandKind number, std::string_view name) {
           .read = writes ? nullptr : read_keyspace,
           .names = keyspace::kNamePrefix,
           .is_durable = true,
-          .judges_itself = true};
+          .checks_itself = true};
 }
 
 constexpr std::array kKinds{
@@ -265,7 +265,7 @@ constexpr std::array kKinds{
          .level = kThird,
          .validate = validate_commit,
          .apply = apply_commit,
-         .judges_itself = true},
+         .checks_itself = true},
     Kind{.number = kPrepare,
          .name = "prepare",
          .permission = Permission::kAdmin,
@@ -273,7 +273,7 @@ constexpr std::array kKinds{
          .validate = validate_prepare,
          .apply = apply_prepare,
          .is_durable = true,
-         .judges_itself = true,
+         .checks_itself = true,
          .is_of_nodes = true},
     Kind{.number = kDecide,
          .name = "decide",
@@ -282,7 +282,7 @@ constexpr std::array kKinds{
          .validate = validate_decide,
          .apply = apply_decide,
          .is_durable = true,
-         .judges_itself = true,
+         .checks_itself = true,
          .is_of_nodes = true},
     Kind{.number = kSettle,
          .name = "settle",
@@ -291,7 +291,7 @@ constexpr std::array kKinds{
          .validate = validate_settle,
          .apply = apply_settle,
          .is_durable = true,
-         .judges_itself = true,
+         .checks_itself = true,
          .is_of_nodes = true},
     Kind{.number = kTxnForget,
          .name = "txn-forget",
@@ -300,7 +300,7 @@ constexpr std::array kKinds{
          .validate = validate_txn_forget,
          .apply = apply_txn_forget,
          .is_durable = true,
-         .judges_itself = true,
+         .checks_itself = true,
          .is_of_nodes = true},
     Kind{.number = kTxnShow,
          .name = "txn-show",
@@ -308,7 +308,7 @@ constexpr std::array kKinds{
          .level = kThird,
          .read = read_transaction,
          .is_durable = true,
-         .judges_itself = true,
+         .checks_itself = true,
          .is_of_nodes = true},
     Kind{.number = kTxnCheck,
          .name = "txn-check",
@@ -316,7 +316,7 @@ constexpr std::array kKinds{
          .level = kThird,
          .read = read_check,
          .is_durable = true,
-         .judges_itself = true,
+         .checks_itself = true,
          .is_of_nodes = true,
          .names_a_partition = true},
     Kind{.number = kTxnLock,
@@ -325,33 +325,33 @@ constexpr std::array kKinds{
          .level = kThird,
          .read = read_nothing,
          .is_durable = true,
-         .judges_itself = true},
+         .checks_itself = true},
     Kind{.number = kTxnUnlock,
          .name = "txn-unlock",
          .permission = Permission::kReadSomewhere,
          .level = kThird,
          .read = read_nothing,
          .is_durable = true,
-         .judges_itself = true},
+         .checks_itself = true},
     Kind{.number = kTxnRead,
          .name = "txn-read",
          .permission = Permission::kTxnRead,
          .level = kThird,
-         .read = read_near},
+         .read = read_single_partition},
     Kind{.number = kTxnConfirm,
          .name = "txn-confirm",
          .permission = Permission::kTxnConfirm,
          .level = kConfirmLevel,
          .read = read_nothing,
          .is_durable = true,
-         .judges_itself = true},
+         .checks_itself = true},
     Kind{.number = kTxnBarrier,
          .name = "txn-barrier",
          .permission = Permission::kAdmin,
          .level = kConfirmLevel,
          .read = read_barrier,
          .is_durable = true,
-         .judges_itself = true,
+         .checks_itself = true,
          .is_of_nodes = true,
          .names_a_partition = true},
     of_reshapes(kSplit, "split"),
@@ -369,7 +369,7 @@ constexpr std::array kKinds{
          .level = kReshapeLevel,
          .read = read_dump,
          .is_durable = true,
-         .judges_itself = true},
+         .checks_itself = true},
 };
 
 static_assert(std::ranges::count(kKinds, Permission::kUnset, &Kind::permission) == 0,
@@ -402,11 +402,11 @@ Result<Answer> read(StateMachine& state, const Query& query) {
   const Kind* kind = find_kind(query.kind);
   CHECK(kind && kind->read);  // nothing else is asked for
   const Transactions& transactions = state.transactions();
-  if (!transactions.intents().empty() && !kind->judges_itself && !MUTANT(reads_pass_over_intents))
+  if (!transactions.intents().empty() && !kind->checks_itself && !MUTANT(reads_pass_over_intents))
     if (const auto* found = in_the_way(transactions, query)) {
       Answer answer;
       answer.obstacle =
-          std::make_unique<Obstacle>(Obstacle{whose(found->first, found->second), query});
+          std::make_unique<BlockedRead>(BlockedRead{whose(found->first, found->second), query});
       return answer;
     }
   return kind->read(state, query);

@@ -71,7 +71,7 @@ struct Query {
 };
 
 // A read that met an intent, to be done again once that is settled.
-struct Obstacle {
+struct BlockedRead {
   std::string intent;  // txn::Intent
   Query query;
 };
@@ -82,7 +82,7 @@ struct Answer {
   ScanPage page;
   std::string body;
   std::optional<Reply> reply;  // of a command to an ephemeral half (node/memory/ephemeral.h)
-  std::unique_ptr<Obstacle> obstacle;  // then there is nothing else
+  std::unique_ptr<BlockedRead> obstacle;  // then there is nothing else
   Timestamp version;                   // of `read`: of the record, or of the key's deletion
   bool uncertain = false;              // set by the leader (node/memory/certain_versions.h)
 };
@@ -107,7 +107,7 @@ struct Kind {
   bool is_durable = false;
   // It looks itself whether its operation was executed before, and says what is remembered of it; and it
   // minds intents itself.
-  bool judges_itself = false;
+  bool checks_itself = false;
   // Only nodes send it, inner or not.
   bool is_of_nodes = false;
   // Its request names a partition, and no key.

@@ -350,7 +350,7 @@ Result<Reply> StateMachine::State::execute(const CommandView& command, const raf
       !MUTANT(range_not_checked))
     return Reply{.outcome = Outcome::kOutOfRange};
   const OperationId& id = command.operation;
-  if (!kind.judges_itself) {
+  if (!kind.checks_itself) {
     if (std::optional<Reply> reply = known(id)) return *std::move(reply);
     if (const Intent* intent = transactions.find(position)) {
       SOMETIMES(write_meets_an_intent);
@@ -362,7 +362,7 @@ Result<Reply> StateMachine::State::execute(const CommandView& command, const raf
   if (MUTANT(stamp_ignores_last)) stamp = std::max(id.birth, command.watermark).next();
   Applying change(*this, entry, std::move(position), draw_version(command, stamp), stamp, id);
   ASSIGN_OR_RETURN(Reply reply, kind.apply(command, change));
-  if (kind.judges_itself) {
+  if (kind.checks_itself) {
     version = std::max(version, change.version());
     reply.stamp = stamp_of(reply.version);
     for (const auto& [its, remembered] : change.remembered()) {

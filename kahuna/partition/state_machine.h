@@ -215,7 +215,7 @@ struct Reshaped {
   std::vector<std::string> ephemeral = {};  // split: the half that both sides take over
 };
 
-struct DumpAsk;
+struct DumpRequest;
 struct DumpPage;
 struct ListRequest;
 struct ListPage;
@@ -250,7 +250,7 @@ class StateMachine {
   // apply() asks this function before an entry changes the descriptor. If it says no, apply() returns kInUse and
   // changes nothing: the caller applies the entry later. After a split the next collect() saves the child's state too,
   // and the function must say no until that is saved.
-  void ask_before_reshapes(std::function<bool(const Descriptor& next)> may);
+  void confirm_before_range_changes(std::function<bool(const Descriptor& next)> may);
   // Of the last entry applied; null: it was no split and no merge.
   const Reshaped* reshaped() const;
   bool is_frozen() const;
@@ -368,7 +368,7 @@ class StateMachine {
  private:
   struct State;
   class Applying;
-  friend Result<DumpPage> dump_page(StateMachine& machine, const DumpAsk& ask, Timestamp at);
+  friend Result<DumpPage> dump_page(StateMachine& machine, const DumpRequest& ask, Timestamp at);
   explicit StateMachine(std::unique_ptr<State> state);
   std::unique_ptr<State> state_;
 };

@@ -199,7 +199,7 @@ void StateMachine::State::collect_reshapes(engine::WriteBatch& batch) {
     batch.put(make_merges_row(descriptor.id), encode_merges(merges));
 }
 
-void StateMachine::ask_before_reshapes(std::function<bool(const Descriptor&)> may) {
+void StateMachine::confirm_before_range_changes(std::function<bool(const Descriptor&)> may) {
   state_->may_reshape = std::move(may);
 }
 

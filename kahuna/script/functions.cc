@@ -30,7 +30,7 @@ std::unexpected<Error> unusable(std::string_view function, Arguments arguments) 
   }
   return wrong("Cannot use '" + std::string(function) + "' on " + types);
 }
-void count(const std::string& text, Surroundings& around) {
+void count(const std::string& text, RunContext& around) {
   around.work += text.size() / kArgumentBytesAStep;
 }
 bool are_texts(Arguments arguments) {
@@ -43,11 +43,11 @@ bool are_numbers(Arguments arguments) {
     if (!each.is_number()) return false;
   return true;
 }
-Result<Value> limited(std::string text, Surroundings& around) {
+Result<Value> limited(std::string text, RunContext& around) {
   if (text.size() > kTextValueMax) return wrong("A text has at most 4 MiB");
   return Value(std::move(text), &around.memory);
 }
-Result<Value> limited(std::vector<Value> items, Surroundings& around) {
+Result<Value> limited(std::vector<Value> items, RunContext& around) {
   if (items.size() > kItemsMax)
     return wrong("An array has at most " + std::to_string(kItemsMax) + " items");
   Value list(std::move(items), &around.memory);
@@ -59,17 +59,17 @@ Result<Value> limited(std::vector<Value> items, Surroundings& around) {
 
 // --- numbers ---
 
-Result<Value> absolute(Arguments a, Surroundings&) {
+Result<Value> absolute(Arguments a, RunContext&) {
   if (!are_numbers(a)) return unusable("abs", a);
   if (a[0].type() == Type::kDecimal) return Value(std::fabs(a[0].decimal()));
   const auto bits = static_cast<uint64_t>(a[0].integer());
   return Value(static_cast<int64_t>(a[0].integer() < 0 ? 0 - bits : bits));
 }
-Result<Value> power(Arguments a, Surroundings&) {
+Result<Value> power(Arguments a, RunContext&) {
   if (!are_numbers(a)) return unusable("pow", a);
   return Value(std::pow(a[0].decimal(), a[1].decimal()));
 }
-Result<Value> rounded(Arguments a, Surroundings&) {
+Result<Value> rounded(Arguments a, RunContext&) {
   if (!are_numbers(a) || a[1].type() != Type::kInteger) return unusable("round", a);
   constexpr int64_t kDigitsMax = 15;
   if (a[1].integer() < 0 || a[1].integer() > kDigitsMax)
@@ -79,34 +79,34 @@ Result<Value> rounded(Arguments a, Surroundings&) {
   if (!std::isfinite(scaled)) return Value(a[0].decimal());
   return Value(std::nearbyint(scaled) / scale);  // a half goes to the even digit
 }
-Result<Value> ceiling(Arguments a, Surroundings&) {
+Result<Value> ceiling(Arguments a, RunContext&) {
   if (!are_numbers(a)) return unusable("ceil", a);
   return Value(std::ceil(a[0].decimal()));
 }
-Result<Value> floored(Arguments a, Surroundings&) {
+Result<Value> floored(Arguments a, RunContext&) {
   if (!are_numbers(a)) return unusable("floor", a);
   return Value(std::floor(a[0].decimal()));
 }
-Result<Value> least(Arguments a, Surroundings&) {
+Result<Value> least(Arguments a, RunContext&) {
   if (!are_numbers(a)) return unusable("min", a);
   if (a[0].type() == a[1].type() && a[0].type() == Type::kInteger)
     return Value(std::min(a[0].integer(), a[1].integer()));
   return Value(std::min(a[0].decimal(), a[1].decimal()));
 }
-Result<Value> greatest(Arguments a, Surroundings&) {
+Result<Value> greatest(Arguments a, RunContext&) {
   if (!are_numbers(a)) return unusable("max", a);
   if (a[0].type() == a[1].type() && a[0].type() == Type::kInteger)
     return Value(std::max(a[0].integer(), a[1].integer()));
   return Value(std::max(a[0].decimal(), a[1].decimal()));
 }
-Result<Value> nearly_equals(Arguments a, Surroundings&) {
+Result<Value> nearly_equals(Arguments a, RunContext&) {
   if (!are_numbers(a)) return unusable("nearly_equals", a);
   return Value(std::fabs(a[0].decimal() - a[1].decimal()) <= a[2].decimal());
 }
 
 // --- conversions ---
 
-Result<Value> to_integer(Arguments a, Surroundings&) {
+Result<Value> to_integer(Arguments a, RunContext&) {
   const Value& value = a[0];
   if (value.type() == Type::kInteger || value.type() == Type::kBool) return Value(value.integer());
   Value number = value;
@@ -124,7 +124,7 @@ Result<Value> to_integer(Arguments a, Surroundings&) {
     return wrong("Cannot cast " + text_of(number) + " to an integer: it is too large");
   return Value(static_cast<int64_t>(whole));
 }
-Result<Value> to_decimal(Arguments a, Surroundings&) {
+Result<Value> to_decimal(Arguments a, RunContext&) {
   if (a[0].is_number()) return Value(a[0].decimal());
   if (a[0].type() == Type::kBool) return Value(a[0].truth() ? 1.0 : 0.0);
   Value number;
@@ -135,12 +135,12 @@ Result<Value> to_decimal(Arguments a, Surroundings&) {
     return wrong("Cannot cast text '" + beginning_of(a[0].text(), 40) + "' to a decimal number");
   return Value(number.decimal());
 }
-Result<Value> to_text(Arguments a, Surroundings& around) {
+Result<Value> to_text(Arguments a, RunContext& around) {
   if (a[0].type() == Type::kText) return a[0];
   if (a[0].depth() > 0) return unusable("to_string", a);
   return Value(text_of(a[0]), &around.memory);
 }
-Result<Value> to_truth(Arguments a, Surroundings&) {
+Result<Value> to_truth(Arguments a, RunContext&) {
   if (a[0].is_number()) return Value(a[0].decimal() != 0);
   if (a[0].type() == Type::kBool) return a[0];
   if (a[0].type() != Type::kText)
@@ -150,17 +150,17 @@ Result<Value> to_truth(Arguments a, Surroundings&) {
   return Value(a[0].text().size() == 4 && lower == "true");
 }
 template <Type kType>
-Result<Value> is_type(Arguments a, Surroundings&) {
+Result<Value> is_type(Arguments a, RunContext&) {
   return Value(a[0].type() == kType);
 }
-Result<Value> to_json(Arguments a, Surroundings& around) {
+Result<Value> to_json(Arguments a, RunContext& around) {
   if (a[0].is_null()) return unusable("to_json", a);
   std::string text;
   RETURN_IF_ERROR(put_json(a[0], text, kTextValueMax));
   count(text, around);
   return Value(std::move(text), &around.memory);
 }
-Result<Value> from_json(Arguments a, Surroundings& around) {
+Result<Value> from_json(Arguments a, RunContext& around) {
   if (!are_texts(a)) return unusable("from_json", a);
   around.work += a[0].text().size() / 8;
   return read_json(a[0].text(), around.memory);
@@ -199,12 +199,12 @@ size_t place_in(std::string_view text, std::string_view part, size_t from = 0) {
   return static_cast<size_t>(static_cast<const char*>(found) - text.data());
 }
 
-Result<Value> length(Arguments a, Surroundings& around) {
+Result<Value> length(Arguments a, RunContext& around) {
   if (!are_texts(a)) return unusable("length", a);
   count(a[0].text(), around);
   return Value(length_of(a[0].text()));
 }
-Result<Value> concat(Arguments a, Surroundings& around) {
+Result<Value> concat(Arguments a, RunContext& around) {
   if (!are_texts(a)) return unusable("concat", a);
   return limited(a[0].text() + a[1].text(), around);
 }
@@ -220,7 +220,7 @@ uint32_t in_case(uint32_t code, bool upper) {
   return changed >= 0x80 && changed < 0x800 ? changed : code;
 }
 template <bool kUpper>
-Result<Value> change_case(Arguments a, Surroundings& around) {
+Result<Value> change_case(Arguments a, RunContext& around) {
   if (!are_texts(a)) return unusable(kUpper ? "upper" : "lower", a);
   count(a[0].text(), around);
   std::string text = a[0].text();
@@ -235,7 +235,7 @@ Result<Value> change_case(Arguments a, Surroundings& around) {
   }
   return Value(std::move(text), &around.memory);
 }
-Result<Value> substring(Arguments a, Surroundings& around) {
+Result<Value> substring(Arguments a, RunContext& around) {
   const bool fits = a[0].type() == Type::kText && a[1].type() == Type::kInteger &&
                     (a.size() < 3 || a[2].type() == Type::kInteger);
   if (!fits) return unusable("substring", a);
@@ -251,14 +251,14 @@ Result<Value> substring(Arguments a, Surroundings& around) {
   const size_t from = byte_of(a[0].text(), start), to = byte_of(a[0].text(), start + wanted);
   return Value(a[0].text().substr(from, to - from), &around.memory);
 }
-Result<Value> index_of(Arguments a, Surroundings& around) {
+Result<Value> index_of(Arguments a, RunContext& around) {
   if (!are_texts(a)) return unusable("index_of", a);
   count(a[0].text(), around);
   const size_t at = place_in(a[0].text(), a[1].text());
   if (at == std::string::npos) return Value(int64_t{-1});
   return Value(length_of(std::string_view(a[0].text()).substr(0, at)));
 }
-Result<Value> contains(Arguments a, Surroundings& around) {
+Result<Value> contains(Arguments a, RunContext& around) {
   if (a[0].type() == Type::kObject && a[1].type() == Type::kText) {
     around.work += a[0].names().size();
     return Value(a[0].member(a[1].text()) != nullptr);
@@ -279,17 +279,17 @@ Result<Value> contains(Arguments a, Surroundings& around) {
   count(a[0].text(), around);
   return Value(place_in(a[0].text(), a[1].text()) != std::string::npos);
 }
-Result<Value> starts_with(Arguments a, Surroundings& around) {
+Result<Value> starts_with(Arguments a, RunContext& around) {
   if (!are_texts(a)) return unusable("starts_with", a);
   count(a[1].text(), around);
   return Value(a[0].text().starts_with(a[1].text()));
 }
-Result<Value> ends_with(Arguments a, Surroundings& around) {
+Result<Value> ends_with(Arguments a, RunContext& around) {
   if (!are_texts(a)) return unusable("ends_with", a);
   count(a[1].text(), around);
   return Value(a[0].text().ends_with(a[1].text()));
 }
-Result<Value> trim(Arguments a, Surroundings& around) {
+Result<Value> trim(Arguments a, RunContext& around) {
   if (!are_texts(a)) return unusable("trim", a);
   count(a[0].text(), around);
   constexpr std::string_view kSpaces[] = {
@@ -305,7 +305,7 @@ Result<Value> trim(Arguments a, Surroundings& around) {
   }
   return Value(std::string(text), &around.memory);
 }
-Result<Value> split(Arguments a, Surroundings& around) {
+Result<Value> split(Arguments a, RunContext& around) {
   if (!are_texts(a)) return unusable("split", a);
   const std::string &text = a[0].text(), &separator = a[1].text();
   if (separator.empty()) return wrong("Separator for 'split' function must not be empty");
@@ -321,7 +321,7 @@ Result<Value> split(Arguments a, Surroundings& around) {
   around.work += parts.size() * kStepsAnItem;
   return limited(std::move(parts), around);
 }
-Result<Value> join(Arguments a, Surroundings& around) {
+Result<Value> join(Arguments a, RunContext& around) {
   if (a[0].type() != Type::kArray || a[1].type() != Type::kText) return unusable("join", a);
   std::string text;
   for (const Value& item : a[0].items()) {
@@ -333,7 +333,7 @@ Result<Value> join(Arguments a, Surroundings& around) {
   around.work += a[0].items().size();
   return limited(std::move(text), around);
 }
-Result<Value> replace(Arguments a, Surroundings& around) {
+Result<Value> replace(Arguments a, RunContext& around) {
   if (!are_texts(a)) return unusable("replace", a);
   const std::string &text = a[0].text(), &old = a[1].text();
   if (old.empty()) return wrong("The text that 'replace' looks for must not be empty");
@@ -351,11 +351,11 @@ Result<Value> replace(Arguments a, Surroundings& around) {
 
 // --- lists ---
 
-Result<Value> item_count(Arguments a, Surroundings&) {
+Result<Value> item_count(Arguments a, RunContext&) {
   if (a[0].depth() == 0) return unusable("count", a);
   return Value(static_cast<int64_t>(a[0].items().size()));
 }
-Result<Value> append(Arguments a, Surroundings& around) {
+Result<Value> append(Arguments a, RunContext& around) {
   if (a[0].type() != Type::kArray) return unusable("append", a);
   std::vector<Value> items;
   items.reserve(a[0].items().size() + 1);
@@ -364,7 +364,7 @@ Result<Value> append(Arguments a, Surroundings& around) {
   around.work += items.size() / 4;
   return limited(std::move(items), around);
 }
-Result<Value> keys_of(Arguments a, Surroundings& around) {
+Result<Value> keys_of(Arguments a, RunContext& around) {
   if (a[0].type() != Type::kObject) return unusable("keys", a);
   std::vector<Value> names;
   for (const std::string& name : a[0].names()) names.emplace_back(name, &around.memory);
@@ -374,21 +374,21 @@ Result<Value> keys_of(Arguments a, Surroundings& around) {
 
 // --- what is known of a key, and of time ---
 
-Result<Value> revision_of(Arguments a, Surroundings&) {
+Result<Value> revision_of(Arguments a, RunContext&) {
   Value revision(a[0].revision);
   revision.revision = a[0].revision;
   return revision;
 }
-Result<Value> expiry_of(Arguments a, Surroundings&) {
+Result<Value> expiry_of(Arguments a, RunContext&) {
   return Value(a[0].expires_ms);
 }
-Result<Value> current_time(Arguments, Surroundings& around) {
+Result<Value> current_time(Arguments, RunContext& around) {
   return Value(around.now_ms);
 }
-Result<Value> cluster_time(Arguments, Surroundings& around) {
+Result<Value> cluster_time(Arguments, RunContext& around) {
   return Value(around.cluster_ms);
 }
-Result<Value> cluster_counter(Arguments, Surroundings& around) {
+Result<Value> cluster_counter(Arguments, RunContext& around) {
   return Value(around.cluster_counter);
 }
 

@@ -14,7 +14,7 @@ inline constexpr size_t kItemsMax = 100'000;              // of a list
 inline constexpr size_t kTextValueMax = size_t{4} << 20;  // of a text that a script makes
 
 // The state of a run that its functions can access.
-struct Surroundings {
+struct RunContext {
   Memory& memory;
   int64_t now_ms = 0;      // since 1970
   int64_t cluster_ms = 0;  // the same, by the cluster's clock
@@ -26,7 +26,7 @@ struct Function {
   std::string_view name;
   size_t least, most;  // arguments
   // Errors say what is wrong, without a source position.
-  Result<Value> (*call)(std::span<const Value> arguments, Surroundings& around);
+  Result<Value> (*call)(std::span<const Value> arguments, RunContext& around);
   std::string_view help;  // "(text, start, length?): …"
 };
 

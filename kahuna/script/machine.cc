@@ -105,7 +105,7 @@ uint64_t Machine::work() const {
 }
 
 Result<Outcome> Machine::run() {
-  commands_.tell_time(around_);
+  commands_.set_time(around_);
   for (;;) {
     const Instruction& at = program_.code[next_++];
     ++steps_;
@@ -139,7 +139,7 @@ Result<bool> Machine::check_limits() {
   }
   pause_at_ = work() + kStepsBetweenPauses;
   RETURN_IF_ERROR(commands_.pause());
-  commands_.tell_time(around_);
+  commands_.set_time(around_);
   return true;
 }
 
@@ -526,7 +526,7 @@ Result<Machine::Next> Machine::sleep(const Instruction& at) {
                        std::to_string(kSleepMsMax) + " milliseconds, found " +
                        (value.is_number() ? text_of(value) : std::string(name_of(value.type()))));
   RETURN_IF_ERROR(commands_.sleep(value.integer()));
-  commands_.tell_time(around_);
+  commands_.set_time(around_);
   return Next::kOn;
 }
 

@@ -65,7 +65,7 @@ class Commands {
   virtual Result<> sleep(int64_t ms) = 0;
   // Called periodically, so that other work can run.
   virtual Result<> pause() = 0;
-  virtual void tell_time(Surroundings& around) = 0;
+  virtual void set_time(RunContext& around) = 0;
 };
 
 // How a run ended.
@@ -124,7 +124,7 @@ class Machine {
   const std::vector<Parameter>& parameters_;
   Commands& commands_;
   Memory& memory_;
-  Surroundings around_;
+  RunContext around_;
   std::vector<Value> stack_, variables_;
   std::vector<std::optional<Value>>
       given_;  // parameters that were read, by the index of their name

@@ -42,7 +42,7 @@ class Store {
   virtual Result<> require(const std::string& lock, int64_t token) = 0;
   virtual Result<> sleep(int64_t ms) = 0;
   virtual Result<> pause() = 0;
-  virtual void tell_time(Surroundings& around) = 0;
+  virtual void set_time(RunContext& around) = 0;
 };
 
 inline constexpr size_t kKeyBytesMax = size_t{8} << 10;
@@ -61,8 +61,8 @@ class Workspace final : public Commands {
                             std::span<const Value> values) override;
   Result<> sleep(int64_t ms) override { return store_.sleep(ms); }
   Result<> pause() override { return store_.pause(); }
-  void tell_time(Surroundings& around) override {
-    store_.tell_time(around);
+  void set_time(RunContext& around) override {
+    store_.set_time(around);
     now_ms_ = around.now_ms;
   }
 

@@ -60,9 +60,3 @@ class Reader {
 };
 
 }  // namespace kahuna::text
-
-namespace kahuna::gateway::rest {
-using text::from_base64;
-using text::Reader;
-using text::to_base64;
-}  // namespace kahuna::gateway::rest

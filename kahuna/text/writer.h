@@ -105,9 +105,3 @@ class Object {
 };
 
 }  // namespace kahuna::text
-
-namespace kahuna::gateway::rest {
-using text::list_of;
-using text::Object;
-using text::quoted;
-}  // namespace kahuna::gateway::rest

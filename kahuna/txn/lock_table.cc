@@ -21,7 +21,7 @@ void LockTable::expire(Time now) {
   std::erase_if(held_, [now](const Held& held) { return held.until <= now; });
 }
 
-bool LockTable::take(const LockWish& wish) {
+bool LockTable::take(const LockRequest& wish) {
   const auto in_the_way = [&](const Held& held) {
     return held.wish.owner != wish.owner && held.wish.range.overlaps(wish.range) &&
            (held.wish.exclusive || wish.exclusive);
@@ -36,7 +36,7 @@ bool LockTable::take(const LockWish& wish) {
   return true;
 }
 
-bool LockTable::lock(const LockWish& wish, Time now) {
+bool LockTable::lock(const LockRequest& wish, Time now) {
   expire(now);
   if (!take(wish)) return false;
   const Time until = now + wish.lasts;
@@ -53,7 +53,7 @@ bool LockTable::lock(const LockWish& wish, Time now) {
   return true;
 }
 
-LockOwner LockTable::in_the_way(const LockWish& wish) const {
+LockOwner LockTable::in_the_way(const LockRequest& wish) const {
   for (const Held& held : held_)
     if (held.wish.owner != wish.owner && held.wish.range.overlaps(wish.range) &&
         (held.wish.exclusive || wish.exclusive))
@@ -61,12 +61,12 @@ LockOwner LockTable::in_the_way(const LockWish& wish) const {
   return {};
 }
 
-bool LockTable::may_write(const LockWish& wish, Time now) {
+bool LockTable::may_write(const LockRequest& wish, Time now) {
   expire(now);
   return take(wish);
 }
 
-void LockTable::wait(uint64_t number, LockWish wish, bool holds) {
+void LockTable::wait(uint64_t number, LockRequest wish, bool holds) {
   const auto order = [](const Waiting& waiting) {
     const uint64_t age = MUTANT(locks_in_order_of_arrival) ? 0 : rank(waiting.wish.age);
     return std::tuple(age, waiting.number);
@@ -105,7 +105,7 @@ void LockTable::release(const LockOwner& owner, const LockRange& range) {
   });
 }
 
-void LockTable::release_if(const std::function<bool(const LockWish&)>& is_gone) {
+void LockTable::release_if(const std::function<bool(const LockRequest&)>& is_gone) {
   std::erase_if(held_, [&](const Held& held) { return is_gone(held.wish); });
 }
 

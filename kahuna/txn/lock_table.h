@@ -29,7 +29,7 @@ struct LockRange {
   bool overlaps(const LockRange& other) const { return from < other.to && other.from < to; }
 };
 
-struct LockWish {
+struct LockRequest {
   LockRange range;
   bool exclusive = true;
   bool firm = false;
@@ -48,14 +48,14 @@ class LockTable {
   size_t size() const { return held_.size() + waiting_.size(); }
 
   // Whether the lock is granted now. Removes the conflicting locks that it may preempt.
-  bool lock(const LockWish& wish, Time now);
+  bool lock(const LockRequest& wish, Time now);
   // Another owner of a conflicting lock; an empty owner if there is none.
-  LockOwner in_the_way(const LockWish& wish) const;
+  LockOwner in_the_way(const LockRequest& wish) const;
   // Whether a write there may proceed. Takes no lock.
-  bool may_write(const LockWish& wish, Time now);
+  bool may_write(const LockRequest& wish, Time now);
   // The request waits under that number, until resolve() grants it or drop() ends it. `holds`: it
   // is for a lock, not for a write.
-  void wait(uint64_t number, LockWish wish, bool holds);
+  void wait(uint64_t number, LockRequest wish, bool holds);
   void drop(uint64_t number);
   // Waiters that are granted by now, in order.
   std::vector<uint64_t> resolve(Time now);
@@ -64,24 +64,24 @@ class LockTable {
   void release(const LockOwner& owner);
   // Releases one lock, named as it was requested.
   void release(const LockOwner& owner, const LockRange& range);
-  void release_if(const std::function<bool(const LockWish&)>& is_gone);
+  void release_if(const std::function<bool(const LockRequest&)>& is_gone);
   void renew(const LockOwner& owner, Time now);
   // When the next lock expires; max: never.
   Time next_end() const;
 
  private:
   struct Held {
-    LockWish wish;
+    LockRequest wish;
     Time until;
   };
   struct Waiting {
     uint64_t number;
-    LockWish wish;
+    LockRequest wish;
     bool holds;
   };
   void expire(Time now);
   // Whether all conflicting locks may be preempted. If so, removes them.
-  bool take(const LockWish& wish);
+  bool take(const LockRequest& wish);
 
   std::vector<Held> held_;
   std::vector<Waiting> waiting_;  // the oldest first, then by number

@@ -289,7 +289,7 @@ node::Options Cluster::node_options(size_t node) {
       return open(its, fibers, service);
     };
   if (workload_.authority) o.security = workload_.authority->of_node(slots_[node].name, slots_[node].address.host);
-  for (node::OpenFront& front : o.fronts) front = node::with_tls(front, "front", o.security.tls);
+  for (node::OpenFrontend& front : o.fronts) front = node::with_tls(front, "front", o.security.tls);
   o.name = slots_[node].name;
   o.listen = slots_[node].address;
   o.joins = slots_[node].joins && slots_[node].coming != Coming::kAsFounder;

@@ -186,11 +186,11 @@ class Restore::Operator {
                        client::now(*client_, std::nullopt, std::move(done));
                      }));
     RETURN_IF_ERROR(hold(s, taken.at, kRestoreTimeout));
-    partition::DumpAsk next{.bytes = kPageBytes};
+    partition::DumpRequest next{.bytes = kPageBytes};
     do {
       ASSIGN_OR_RETURN(client::Reply reply, ask(s, {.kind = uint8_t(partition::kDump),
                                                     .key = partition::dump_key(next),
-                                                    .body = partition::encode_dump_ask(next),
+                                                    .body = partition::encode_dump_request(next),
                                                     .at = taken.at}));
       ASSIGN_OR_RETURN(const partition::DumpPage page, partition::decode_dump_page(reply.body));
       next.from = page.next;

@@ -78,7 +78,7 @@ class GrpcCodec final : public Codec {
       return call_.close_code == NGHTTP2_REFUSED_STREAM ? Progress::kNotExecuted
                                                         : Progress::kBroken;
     if (call_.status == 0) return Progress::kComplete;
-    gateway::rest::Object error;
+    text::Object error;
     error.number("code", call_.status).text("message", call_.message);
     body += is_stream() ? "{\"error\":" + error.json() + "}\n" : error.json();
     return Progress::kComplete;

@@ -24,7 +24,7 @@ namespace {
 
 using access::Right;
 using client::Client;
-using Wanted = access::Wish::What;
+using Wanted = access::AdminCommand::What;
 
 constexpr const char* kUser = "ada";
 constexpr std::array kPrefixes{"own/", "own/a/", "own/b/", "owner/"};
@@ -57,7 +57,7 @@ class Visit {
     s_.happens([&] { return code->has_value(); }, Duration::seconds(60));
     return code->value_or(ErrorCode::kUnknown);
   }
-  void change(const access::Wish& wish) {
+  void change(const access::AdminCommand& wish) {
     const ErrorCode code = call([&](Host&, auto done) { client::change_users(*root, wish, done); });
     s_.must(fmt::format("{} succeeds; it is {}", describe(wish), name_of(code)),
             code == ErrorCode::kOk);
@@ -217,7 +217,7 @@ class Trial {
 
   void try_a_kind_of_nodes(Client& client, const std::string& key) {
     constexpr partition::CommandKind kUnknownKind{127};
-    for (const auto kind : {node::kDoorRequest, node::kUsersRecordRequest, partition::kListPart,
+    for (const auto kind : {node::kFrontendRequest, node::kUsersRecordRequest, partition::kListPart,
                             partition::kLeaseDrop, partition::kPrepare, kUnknownKind})
       judge(fmt::format("a request of kind {}", int(kind)), false, "",
             [&](Host&, auto done) { client.ask({.kind = uint8_t(kind), .key = key}, done); });

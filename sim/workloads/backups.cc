@@ -55,7 +55,7 @@ class BackupsGenerator final : public Generator {
   using Versions = std::map<std::string, Timestamp>;
   struct Walk {
     OperationNumber number = 0;
-    partition::DumpAsk request;
+    partition::DumpRequest request;
     Timestamp at;
     bool has_history = false;
     Versions newest, midway;
@@ -76,7 +76,7 @@ class BackupsGenerator final : public Generator {
   void next_page(const std::shared_ptr<Walk>& walk) {
     issuer_.client().ask({.kind = uint8_t(partition::kDump),
                           .key = partition::dump_key(walk->request),
-                          .body = partition::encode_dump_ask(walk->request),
+                          .body = partition::encode_dump_request(walk->request),
                           .at = walk->at},
                          [this, walk](Result<client::Reply> reply) {
                            if (!reply) return issuer_.fail(walk->number, reply.error());

@@ -69,7 +69,7 @@ struct World {
   const Address address{"node", 8081};
   testing::MemoryHost host;
   SiteState state;
-  std::unique_ptr<node::Front> front;
+  std::unique_ptr<node::Frontend> front;
 };
 
 }  // namespace kahuna::gateway::http

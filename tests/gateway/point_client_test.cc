@@ -56,7 +56,7 @@ struct World {
   const Address address{"node", 8081};
   testing::MemoryHost host;
   std::deque<Request> requests;
-  std::unique_ptr<node::Front> front;
+  std::unique_ptr<node::Frontend> front;
 };
 
 // The end of an operation.

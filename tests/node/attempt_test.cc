@@ -4,7 +4,7 @@
 #include <gtest/gtest.h>
 #include <rapidcheck/gtest.h>
 
-#include "kahuna/node/routing/router_asks.h"
+#include "kahuna/node/routing/router_sender.h"
 #include "runtime/probe.h"
 #include "tests/node/txn_node.h"
 
@@ -27,7 +27,7 @@ struct AttemptWorld {
 
   TxnNode node;
   node::Router router{node.host(), node.service()};
-  node::RouterAsks asks{router,
+  node::RouterSender asks{router,
                         node.host().random("asks"),
                         TxnNode::next_id(),
                         TxnNode::next_id,

@@ -27,7 +27,7 @@ class LockedRetry : public testing::Test {
   }
   Request put() const {
     return {.command = {.kind = CommandKind::kSet, .operation = id, .key = key, .value = "x"},
-            .age = node::kImpatient};
+            .age = node::kNoWait};
   }
   Request script(std::string_view text) const {
     Request request{.command = {.kind = node::kScriptRequest, .operation = id}};
@@ -42,7 +42,7 @@ class LockedRetry : public testing::Test {
   }
   Response route(Request request, Duration timeout) {
     Response answer{.error = {ErrorCode::kClosed, "no answer"}};
-    router.ask(std::move(request), node.host().clock->now() + timeout,
+    router.send(std::move(request), node.host().clock->now() + timeout,
                [&](Response&& response) { answer = std::move(response); });
     node.advance(10_s);
     return answer;

@@ -127,7 +127,7 @@ TEST_F(ServiceTest, AClientsVersionCountsOnceTheClusterHasConfirmedIt) {
   asks_time_(Timestamp());
   EXPECT_EQ(error_, ErrorCode::kInvalid);
   ask_above();
-  service_.hear(Heard{.version = later});
+  service_.hear(HighWaterMarks{.version = later});
   asks_time_(later);
   EXPECT_EQ(error_, ErrorCode::kOk);
   ASSERT_EQ(proposed_.size(), 1u);
@@ -268,7 +268,7 @@ TEST_F(ServiceTest, TheRouterAsksAgainUntilSomebodyLeads) {
   Router router(turns_.host(), service_);
   std::optional<Response> response;
   leader_ = NodeId();
-  router.ask(request(CommandKind::kSet), turns_.now() + Duration::seconds(5),
+  router.send(request(CommandKind::kSet), turns_.now() + Duration::seconds(5),
              [&](Response&& r) { response = std::move(r); });
   turns_.advance(Duration::seconds(1));
   EXPECT_FALSE(response);
@@ -290,7 +290,7 @@ TEST_F(ServiceTest, TheRouterAsksAgainUntilSomebodyLeads) {
 TEST_F(ServiceTest, TheRouterRenewsATooOldBirthOnlyIfTheWriteHasNeverRun) {
   Router router(turns_.host(), service_);
   std::optional<Response> response;
-  router.ask(request(CommandKind::kSet), turns_.now() + Duration::seconds(5),
+  router.send(request(CommandKind::kSet), turns_.now() + Duration::seconds(5),
              [&](Response&& r) { response = std::move(r); });
   const auto answer = [&](Result<partition::Reply> reply) {
     std::exchange(written_, {})(std::move(reply));
@@ -308,7 +308,7 @@ TEST_F(ServiceTest, TheRouterRenewsATooOldBirthOnlyIfTheWriteHasNeverRun) {
 TEST_F(ServiceTest, TheRouterDoesNotDenyWhatMayHaveHappened) {
   Router router(turns_.host(), service_);
   std::optional<Response> response;
-  router.ask(request(CommandKind::kSet), turns_.now() + Duration::seconds(2),
+  router.send(request(CommandKind::kSet), turns_.now() + Duration::seconds(2),
              [&](Response&& r) { response = std::move(r); });
   std::exchange(written_, {})(fail(ErrorCode::kUnknown, "leadership was lost"));
   leader_ = NodeId();

@@ -79,7 +79,7 @@ TEST_F(Reshapes, SplitThatArrivesAgainChangesNothing) {
 }
 
 TEST_F(Reshapes, EntryWaitsWhileItsRangeIsHeld) {
-  left().ask_before_reshapes([](const Descriptor&) { return false; });
+  left().confirm_before_range_changes([](const Descriptor&) { return false; });
   const Hash128 before = left().digest().value();
   EXPECT_EQ(
       offer(left(), split_command({1, PartitionId(2), boundary_before("b/m")}), 50).error().code,

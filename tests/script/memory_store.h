@@ -52,7 +52,7 @@ class MemoryStore final : public Store {
     if (++pauses <= pauses_max) return {};
     return fail(ErrorCode::kTimeout, "the script's time is over");
   }
-  void tell_time(Surroundings& around) override { around.now_ms = around.cluster_ms = now_ms; }
+  void set_time(RunContext& around) override { around.now_ms = around.cluster_ms = now_ms; }
 
   void carry_out(const std::vector<Workspace::Write>& writes) {
     if (!writes.empty()) ++now_ms;  // each has a moment of its own

@@ -13,27 +13,27 @@ using namespace literals;
 constexpr Time kNow = Time::from_nanos(1'000'000'000);
 
 // Of a transaction whose first attempt began at `age`.
-LockWish wish(uint64_t age, std::string from, std::string to, bool exclusive = true) {
+LockRequest wish(uint64_t age, std::string from, std::string to, bool exclusive = true) {
   return {.range = {std::move(from), std::move(to)},
           .exclusive = exclusive,
           .owner = {.client = age, .session = 1},
           .age = Timestamp(age)};
 }
-LockWish plain_write(std::string from, std::string to) {
+LockRequest plain_write(std::string from, std::string to) {
   return {.range = {std::move(from), std::move(to)}};
 }
-LockWish firm(LockWish wish) {
+LockRequest firm(LockRequest wish) {
   wish.firm = true;
   return wish;
 }
 
 class LockTableTest : public testing::Test {
  protected:
-  bool lock(const LockWish& wish, Duration later = {}) { return table_.lock(wish, kNow + later); }
-  bool may_write(const LockWish& wish, Duration later = {}) {
+  bool lock(const LockRequest& wish, Duration later = {}) { return table_.lock(wish, kNow + later); }
+  bool may_write(const LockRequest& wish, Duration later = {}) {
     return table_.may_write(wish, kNow + later);
   }
-  void wait(uint64_t number, const LockWish& wish, bool holds = true) {
+  void wait(uint64_t number, const LockRequest& wish, bool holds = true) {
     table_.wait(number, wish, holds);
   }
   std::vector<uint64_t> resolve(Duration later = {}) { return table_.resolve(kNow + later); }
@@ -59,7 +59,7 @@ TEST_F(LockTableTest, ItsOwnLocksAreInNobodysWay) {
 }
 
 TEST_F(LockTableTest, ASharedLockBecomesExclusiveOnceOthersAreGone) {
-  const LockWish other = wish(5, "a", "b", false), mine = wish(10, "a", "b", false);
+  const LockRequest other = wish(5, "a", "b", false), mine = wish(10, "a", "b", false);
   EXPECT_TRUE(lock(other));
   EXPECT_TRUE(lock(mine));
   EXPECT_FALSE(lock(wish(10, "a", "b")));
@@ -132,7 +132,7 @@ TEST_F(LockTableTest, SharedOnesAreGrantedTogether) {
 
 TEST_F(LockTableTest, LocksEndWithTheirTimeUnlessTheyAreRenewed) {
   EXPECT_EQ(table_.next_end(), Time::max());
-  LockWish short_one = wish(10, "a", "b"), long_one = wish(20, "x", "y");
+  LockRequest short_one = wish(10, "a", "b"), long_one = wish(20, "x", "y");
   short_one.lasts = 2_s;
   long_one.lasts = 9_s;
   EXPECT_TRUE(lock(short_one));
@@ -151,7 +151,7 @@ TEST_F(LockTableTest, LocksEndWithTheirTimeUnlessTheyAreRenewed) {
 
 // A session of another protocol asks for so long and no longer, whatever else it does.
 TEST_F(LockTableTest, FirmLocksEndWhenTheyWereToEnd) {
-  LockWish wanted = firm(wish(10, "a", "b"));
+  LockRequest wanted = firm(wish(10, "a", "b"));
   wanted.lasts = 2_s;
   EXPECT_TRUE(lock(wanted));
   table_.renew(wanted.owner, kNow + 1_s);
@@ -208,7 +208,7 @@ class Crowd {
 
  private:
   struct Member {
-    std::vector<LockWish> wishes;
+    std::vector<LockRequest> wishes;
     size_t next = 0;
     bool waits = false, ended = false;
     Timestamp age() const { return wishes[0].age; }
@@ -217,7 +217,7 @@ class Crowd {
   void go_on(size_t place) {
     Member& member = members_[place];
     const bool locks = member.next < member.wishes.size();
-    const LockWish& wanted = member.wishes[locks ? member.next : 0];
+    const LockRequest& wanted = member.wishes[locks ? member.next : 0];
     if (locks ? table_.lock(wanted, kNow) : table_.may_write(wanted, kNow)) {
       advance(member);
     } else {

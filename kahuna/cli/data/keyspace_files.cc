@@ -10,11 +10,11 @@
 namespace kahuna::cli {
 namespace {
 
-using KeyspaceAsk = keyspace::Ask::What;
+using KeyspaceRequest = keyspace::Ask::What;
 
 Result<uint64_t> granted_ms(KeyspaceClient& client, const std::string& name, int64_t lease) {
   ASSIGN_OR_RETURN(const auto reply,
-                   client.ask(name, {.what = KeyspaceAsk::kShowLease, .leases = {lease}}));
+                   client.ask(name, {.what = KeyspaceRequest::kShowLease, .leases = {lease}}));
   // A lease that has expired since the export's revision gets the shortest time to live.
   return std::max(reply.leases.at(0).granted_seconds, keyspace::kLeaseSecondsMin) * 1000;
 }
@@ -29,13 +29,13 @@ int64_t lease_for(const KeyEntry& entry, int64_t revision) {
 Result<keyspace::Reply> put_batch(KeyspaceClient& client, const std::string& name, int64_t revision,
                                   std::span<const KeyEntry> entries, bool if_absent) {
   using keyspace::Step;
-  keyspace::Ask batch{.step = {.what = Step::What::kTxn}}, renewal{.what = KeyspaceAsk::kRenew};
+  keyspace::Ask batch{.step = {.what = Step::What::kTxn}}, renewal{.what = KeyspaceRequest::kRenew};
   for (const KeyEntry& entry : entries) {
     const int64_t lease = lease_for(entry, revision), seconds = int64_t(entry.ttl_ms + 999) / 1000;
     if (lease != 0 && std::ranges::count(renewal.leases, lease) == 0) {
       renewal.leases.push_back(lease);
       RETURN_IF_ERROR(
-          client.ask(name, {.what = KeyspaceAsk::kGrant, .leases = {lease}, .seconds = seconds},
+          client.ask(name, {.what = KeyspaceRequest::kGrant, .leases = {lease}, .seconds = seconds},
                      keyspace::Refusal::kLeaseExists));
     }
     batch.step.then.push_back(
@@ -108,7 +108,7 @@ Result<int64_t> take_revision_line(std::string& text) {
 Result<size_t> import_keyspace(KeyspaceClient& client, const std::string& name, int64_t revision,
                                std::span<const KeyEntry> entries, bool if_absent) {
   RETURN_IF_ERROR(client.create(name, revision, KeyspaceClient::kUsualHistorySeconds));
-  Result<keyspace::Reply> last = client.ask(name, {.what = KeyspaceAsk::kStatus});
+  Result<keyspace::Reply> last = client.ask(name, {.what = KeyspaceRequest::kStatus});
   if (!last) return fail(last.error());
   if (last->status.revision < revision)
     console::print_error(

@@ -3,7 +3,7 @@
 
 #include <map>
 
-#include "kahuna/access/wish.h"
+#include "kahuna/access/admin_command.h"
 #include "kahuna/cli/data/direct.h"
 #include "kahuna/cli/data/keyspaces.h"
 #include "kahuna/cli/data/verbs.h"

@@ -59,13 +59,13 @@ class AdminVerb : public Verb {
   }
 
  protected:
-  using What = access::Wish::What;
+  using What = access::AdminCommand::What;
   struct Form {
     std::string_view usage;
     What what;
   };
   virtual std::span<const Form> forms() const = 0;
-  virtual Result<> complete(access::Wish& wish, const std::vector<std::string>& given) = 0;
+  virtual Result<> complete(access::AdminCommand& wish, const std::vector<std::string>& given) = 0;
   virtual void print_list(const access::Users& all, bool json) const = 0;
   virtual void print_done(bool json) const {
     if (json) print_json(Object().truth("done", true));
@@ -74,7 +74,7 @@ class AdminVerb : public Verb {
  private:
   std::string what_;
   std::vector<std::string> words_;
-  access::Wish wish_;
+  access::AdminCommand wish_;
 };
 
 class UserVerb final : public AdminVerb {
@@ -105,7 +105,7 @@ class UserVerb final : public AdminVerb {
     return kForms;
   }
 
-  Result<> complete(access::Wish& wish, const std::vector<std::string>&) override {
+  Result<> complete(access::AdminCommand& wish, const std::vector<std::string>&) override {
     const bool sets_password = wish.what == What::kAddUser || wish.what == What::kSetPassword;
     const bool names_file = password_file_ != "-";
     if (sets_password ? no_password_ && names_file : no_password_ || names_file)
@@ -170,7 +170,7 @@ class RoleVerb final : public AdminVerb {
     return kForms;
   }
 
-  Result<> complete(access::Wish& wish, const std::vector<std::string>& given) override {
+  Result<> complete(access::AdminCommand& wish, const std::vector<std::string>& given) override {
     if (!keyspace_.empty()) {
       if (wish.what != What::kGrantRight && wish.what != What::kRevokeRight)
         return fail(ErrorCode::kInvalid, "only grant and revoke take --keyspace");

@@ -12,12 +12,12 @@ namespace {
 
 // Writes each field in both encodings.
 struct Both {
-  rest::Object json;
+  text::Object json;
   grpc::Writer protobuf;
 
   // An empty text is null in JSON.
   Both& text(std::string_view name, grpc::Number field, std::string_view value) {
-    json.raw(name, value.empty() ? "null" : rest::quoted(value));
+    json.raw(name, value.empty() ? "null" : text::quoted(value));
     protobuf.text(field, value);
     return *this;
   }
@@ -38,7 +38,7 @@ struct Both {
       texts.push_back(item.json);
       protobuf.message(field, item.protobuf);
     }
-    std::string all = rest::list_of(texts);
+    std::string all = text::list_of(texts);
     json.raw(name, all);
     return all;
   }

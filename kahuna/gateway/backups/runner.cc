@@ -67,7 +67,7 @@ Result<Outcome> Runner::take(Suspend s, const Job& job) {
     request.command.key = std::move(wanted.key);
     request.command.body = std::move(wanted.body);
     request.at = wanted.at;
-    node::Response response = requests_.ask(its, std::move(request));
+    node::Response response = requests_.call(its, std::move(request));
     if (!response.ok()) return fail(ErrorCode::kUnavailable, std::move(response.error.text));
     return txn::Reply{.body = std::move(response.body), .version = response.version};
   };

@@ -44,7 +44,7 @@ const Route* route_of(const http::Head& head) {
 }
 
 Result<Job> job_of_json(Action action, const http::Head& head, const std::string& body) {
-  ASSIGN_OR_RETURN(const rest::Reader in, rest::Reader::parse(body.empty() ? "{}" : body));
+  ASSIGN_OR_RETURN(const text::Reader in, text::Reader::parse(body.empty() ? "{}" : body));
   Job job{action, in.text(action == Action::kIncremental ? "parentBackupId" : "leafBackupId"),
           in.text("targetDir"), in.long_integer("targetTimeMs")};
   if (!in.wrong().empty()) return fail(ErrorCode::kInvalid, in.wrong());
@@ -79,7 +79,7 @@ void send_refusal(http::Response& response, bool is_grpc, const Refusal& refusal
                     {{"grpc-status", std::to_string(refusal.grpc_code)},
                      {"grpc-message", grpc::percent_encoded(text.substr(0, 1000))},
                      {"kahuna-backup-outcome", refusal.outcome}});
-  const std::string problem = rest::Object()
+  const std::string problem = text::Object()
                                   .text("title", refusal.title)
                                   .number("status", refusal.status)
                                   .text("detail", text)

@@ -11,7 +11,7 @@ namespace kahuna::gateway::compat {
 Result<Timestamp> Cluster::now(Suspend s) {
   node::Request request;
   request.command.kind = node::kTimestampRequest;
-  node::Response response = ask(s, std::move(request));
+  node::Response response = call(s, std::move(request));
   if (!response.ok()) return fail(std::move(response.error));
   return response.version;
 }

@@ -180,7 +180,7 @@ class Holds {
 
   Type send_all(std::vector<node::Request> requests) {
     if (requests.empty()) return Type::kSet;
-    for (const node::Response& response : cluster_.ask_all(s_, std::move(requests))) {
+    for (const node::Response& response : cluster_.call_all(s_, std::move(requests))) {
       if (!response.ok()) return type_of(response.error, /*writes=*/true);
       if (response.answer != node::Answer::kDone) return Type::kDoesNotExist;
     }

@@ -48,7 +48,7 @@ std::optional<Moment> moment_in(std::string_view id) {
 
 node::Response hold(Cluster& cluster, Suspend s, const std::string& id, int64_t lease_ms,
                     bool renews) {
-  return cluster.ask(s, hold_request(id, moment_in(id).value_or(Moment()), lease_ms, renews));
+  return cluster.call(s, hold_request(id, moment_in(id).value_or(Moment()), lease_ms, renews));
 }
 
 Hold answer(const Cluster& cluster, const node::Response& response, Type done, std::string id,
@@ -83,7 +83,7 @@ Result<std::vector<std::string>> list_holds(Cluster& cluster, Suspend s, std::st
     return keys::CreateList(builder, holds);
   });
   request.partition = node::kMetaPartition;
-  const node::Response response = cluster.ask(s, std::move(request));
+  const node::Response response = cluster.call(s, std::move(request));
   if (!response.ok()) return fail(response.error);
   std::vector<std::string> names;
   if (const auto listing = Body<keys::Listing>::read(response.body))

@@ -24,7 +24,7 @@ Request write_of(CommandKind kind, const std::string& key, bool ephemeral) {
   request.command.kind = kind;
   request.command.key = key;
   request.ephemeral = ephemeral;
-  request.age = node::kImpatient;
+  request.age = node::kNoWait;
   return request;
 }
 
@@ -111,14 +111,14 @@ Result<Request> request_of(Cluster& cluster, Suspend s, const Read& read) {
 
 Entry set_key(Cluster& cluster, Suspend s, const Set& set) {
   if (!is_allowed(set)) return refused(set.key, set.ephemeral);
-  return written(set.key, set.ephemeral, cluster.ask(s, request_of(set)), Type::kSet,
+  return written(set.key, set.ephemeral, cluster.call(s, request_of(set)), Type::kSet,
                  Type::kNotSet);
 }
 
 Entry read_key(Cluster& cluster, Suspend s, const Read& read, bool exists_only) {
   Result<Request> request = request_of(cluster, s, read);
   if (!request) return {.type = type_of(request.error(), /*writes=*/false)};
-  return found(cluster, read, cluster.ask(s, *std::move(request)), exists_only);
+  return found(cluster, read, cluster.call(s, *std::move(request)), exists_only);
 }
 
 std::vector<Entry> set_keys(Cluster& cluster, Suspend s, const std::vector<Set>& all) {
@@ -139,7 +139,7 @@ std::vector<Entry> set_keys(Cluster& cluster, Suspend s, const std::vector<Set>&
   for (const std::vector<size_t>& round : rounds) {
     std::vector<Request> requests;
     for (const size_t i : round) requests.push_back(request_of(all[i]));
-    const std::vector<Response> responses = cluster.ask_all(s, std::move(requests));
+    const std::vector<Response> responses = cluster.call_all(s, std::move(requests));
     for (size_t i = 0; i < round.size(); ++i) {
       const Set& set = all[round[i]];
       entries[round[i]] = written(set.key, set.ephemeral, responses[i], Type::kSet, Type::kNotSet);
@@ -155,7 +155,7 @@ std::vector<Entry> remove_keys(Cluster& cluster, Suspend s, const std::vector<Ke
         requests.emplace_back(write_of(CommandKind::kDelete, key.key, key.ephemeral));
     if (key.if_revision) request.command.conditions.if_revision = Revision(*key.if_revision);
   }
-  const std::vector<Response> responses = cluster.ask_all(s, std::move(requests));
+  const std::vector<Response> responses = cluster.call_all(s, std::move(requests));
   std::vector<Entry> entries;
   for (size_t i = 0; i < all.size(); ++i) entries.push_back(removed(all[i], responses[i]));
   return entries;
@@ -169,7 +169,7 @@ std::vector<Entry> read_keys(Cluster& cluster, Suspend s, const std::vector<Read
     if (!request) return {all.size(), Entry{.type = type_of(request.error(), /*writes=*/false)}};
     requests.push_back(*std::move(request));
   }
-  std::vector<Response> responses = cluster.ask_all(s, std::move(requests), exists_only);
+  std::vector<Response> responses = cluster.call_all(s, std::move(requests), exists_only);
   const bool is_too_large = std::ranges::any_of(
       responses, [](const Response& each) { return is_beyond_memory_budget(each.error); });
   std::vector<Entry> entries;
@@ -188,7 +188,7 @@ Entry extend_key(Cluster& cluster, Suspend s, const Key& key, int64_t expires_ms
   request.command.body = make_body([&](auto& builder) {
     return keys::CreateExtend(builder, static_cast<uint64_t>(expires_ms));
   });
-  Entry entry = written(key.key, key.ephemeral, cluster.ask(s, std::move(request)), Type::kExtended,
+  Entry entry = written(key.key, key.ephemeral, cluster.call(s, std::move(request)), Type::kExtended,
                         Type::kDoesNotExist);
   if (entry.type == Type::kDoesNotExist) entry.revision = 0;
   return entry;

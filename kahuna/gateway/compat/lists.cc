@@ -89,7 +89,7 @@ Result<Found> find(Cluster& cluster, Suspend s, const Wanted& wanted) {
         static_cast<uint32_t>(std::min<size_t>(wanted.count - found.entries.size(), kPageMax));
     request.at = found.at;
     request.ephemeral = wanted.ephemeral;
-    Response response = cluster.ask(s, std::move(request));
+    Response response = cluster.call(s, std::move(request));
     if (!response.ok()) return fail(std::move(response.error));
     if (!response.page) break;
     for (partition::ScanItem& item : response.page->items) {
@@ -233,7 +233,7 @@ Page list_prefix(Cluster& cluster, Suspend s, const Read& prefix) {
           static_cast<uint32_t>(std::min<size_t>(kPageMax, prefix.limit - page.items.size()));
     request.at = *at;
     request.ephemeral = prefix.ephemeral;
-    const Response response = cluster.ask(s, std::move(request));
+    const Response response = cluster.call(s, std::move(request));
     if (!response.ok()) return failed(response.error);
     const auto listing = Body<keys::Listing>::read(response.body);
     if (!listing) return {.type = Type::kErrored};

@@ -44,7 +44,7 @@ LockReply acquire_lock(Cluster& cluster, Suspend s, const Lock& lock) {
     const auto owner = bytes_in(builder, lock.owner);
     return locks::CreateAcquire(builder, owner, static_cast<uint64_t>(lock.expires_ms));
   });
-  const node::Response response = cluster.ask(s, std::move(request));
+  const node::Response response = cluster.call(s, std::move(request));
   if (!response.ok()) return {.type = type_of_lock(response.error)};
   if (response.answer != Answer::kDone && !MUTANT(frontend_grants_a_busy_lock))
     return {.type = LockType::kBusy};
@@ -56,7 +56,7 @@ LockReply renew_lock(Cluster& cluster, Suspend s, const Lock& lock) {
     return {.type = LockType::kInvalidInput};
   node::Request request = request_of(kRenew, lock);
   request.command.body = owner_body(lock.owner, lock.expires_ms);
-  const node::Response response = cluster.ask(s, std::move(request));
+  const node::Response response = cluster.call(s, std::move(request));
   if (!response.ok()) return {.type = type_of_lock(response.error)};
   if (response.answer == Answer::kNotFound) return {.type = LockType::kDoesNotExist};
   if (response.answer != Answer::kDone) return {.type = LockType::kInvalidOwner};
@@ -67,7 +67,7 @@ LockReply release_lock(Cluster& cluster, Suspend s, const Lock& lock) {
   if (lock.resource.empty() || lock.owner.empty()) return {.type = LockType::kInvalidInput};
   node::Request request = request_of(partition::kUnlock, lock);
   request.command.body = owner_body(lock.owner, 0);
-  const node::Response response = cluster.ask(s, std::move(request));
+  const node::Response response = cluster.call(s, std::move(request));
   if (!response.ok()) return {.type = type_of_lock(response.error)};
   if (response.answer == Answer::kNotFound) return {.type = LockType::kDoesNotExist};
   return {.type = response.answer == Answer::kDone ? LockType::kUnlocked : LockType::kInvalidOwner};
@@ -75,7 +75,7 @@ LockReply release_lock(Cluster& cluster, Suspend s, const Lock& lock) {
 
 LockReply show_lock(Cluster& cluster, Suspend s, const Lock& lock) {
   if (lock.resource.empty()) return {.type = LockType::kInvalidInput};
-  const node::Response response = cluster.ask(s, request_of(partition::kLockShow, lock));
+  const node::Response response = cluster.call(s, request_of(partition::kLockShow, lock));
   if (!response.ok()) return {.type = type_of_lock(response.error)};
   const auto held = Body<locks::Held>::read(response.body);
   if (!held || !(*held)->holders() || (*held)->holders()->size() == 0)

@@ -381,7 +381,7 @@ class OperationTable final : public Operations,
     std::string cursor;
     do {
       const node::Response page =
-          cluster_.ask(s, {.command = {.kind = node::kSurveyRequest}, .cursor = cursor});
+          cluster_.call(s, {.command = {.kind = node::kSurveyRequest}, .cursor = cursor});
       if (!page.ok()) return fail(page.error);
       ASSIGN_OR_RETURN(cursor, placement::add_page(page.body, all));
     } while (!cursor.empty());
@@ -392,7 +392,7 @@ class OperationTable final : public Operations,
         caller_ ? caller(s).may_administer(access::shown(command)) : Result<>();
     if (caller_ && !admission_->passes(permission)) return fail(permission.error());
     const node::Response response =
-        cluster_.ask(s, {.command = {.kind = node::kWishRequest, .key = command}});
+        cluster_.call(s, {.command = {.kind = node::kPlaceRequest, .key = command}});
     if (!response.ok()) return fail(response.error);
     return {};
   }

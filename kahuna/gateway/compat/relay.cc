@@ -161,11 +161,11 @@ node::Response Relay::send(Suspend s, int32_t number, std::string bytes) {
   if (found() == nodes_.end())
     return {.error = {ErrorCode::kUnavailable, "the session's node is no member of the cluster"}};
   node::Request request;
-  request.command.kind = node::kDoorRequest;
+  request.command.kind = node::kFrontendRequest;
   request.command.value = std::move(bytes);
   request.forwarded = true;
   return await<node::Response>(s, [&](auto done) {
-    cluster_.service.ask_by_way_of(
+    cluster_.service.send_via(
         NodeId(*found()), std::move(request),
         [done = std::move(done)](node::Response&& r) mutable { done(std::move(r)); });
   });

@@ -53,7 +53,7 @@ ScriptReply run_script(Cluster& cluster, Suspend s, const Script& script) {
     request.command.body = body;
     request.age = age;
     request.caller = script.caller;
-    const node::Response response = cluster.ask(s, std::move(request));
+    const node::Response response = cluster.call(s, std::move(request));
     if (const ErrorCode code = response.error.code;
         code == ErrorCode::kDenied || code == ErrorCode::kUnauthenticated)
       return {

@@ -102,7 +102,7 @@ SequenceReply make_sequence(Cluster& cluster, Suspend s, const Sequence& sequenc
                                  .next = sequence.initial + (has_values ? sequence.increment : 0)};
   node::Request request = request_of(kCreate, name);
   request.command.body = partition::write_sequence(state);
-  const node::Response response = cluster.ask(s, std::move(request));
+  const node::Response response = cluster.call(s, std::move(request));
   if (!response.ok()) return {.type = type_of_sequence(response.error)};
   if (response.answer != Answer::kDone)
     return {.type = SequenceType::kAlreadyExists, .revision = -1};
@@ -114,7 +114,7 @@ SequenceReply make_sequence(Cluster& cluster, Suspend s, const Sequence& sequenc
 SequenceReply show_sequence(Cluster& cluster, Suspend s, const std::string& given) {
   const std::string name = sequence_name(given);
   if (!is_name(name)) return {.type = SequenceType::kInvalidInput};
-  const node::Response response = cluster.ask(s, request_of(partition::kSequenceGet, name));
+  const node::Response response = cluster.call(s, request_of(partition::kSequenceGet, name));
   if (!response.ok()) return {.type = type_of_sequence(response.error)};
   const auto state = partition::read_sequence(response.value);
   if (response.answer != Answer::kFound || !state)
@@ -126,7 +126,7 @@ SequenceReply alter_sequence(Cluster& cluster, Suspend s, const SequenceChange& 
   if (!is_valid(change)) return {.type = SequenceType::kInvalidInput, .revision = -1};
   const std::string name = sequence_name(change.name);
   for (int attempt = 0; attempt < kAttemptsMax; ++attempt) {
-    const node::Response found = cluster.ask(s, request_of(partition::kSequenceGet, name));
+    const node::Response found = cluster.call(s, request_of(partition::kSequenceGet, name));
     if (!found.ok()) return {.type = type_of_sequence(found.error)};
     const auto before = partition::read_sequence(found.value);
     if (found.answer != Answer::kFound || !before)
@@ -138,7 +138,7 @@ SequenceReply alter_sequence(Cluster& cluster, Suspend s, const SequenceChange& 
       return sequences::CreateAlter(builder, state->increment, state->min, state->max, {}, {},
                                     state->next, state->exhausted, found.revision.value());
     });
-    const node::Response response = cluster.ask(s, std::move(request));
+    const node::Response response = cluster.call(s, std::move(request));
     if (!response.ok()) return {.type = type_of_sequence(response.error)};
     if (response.answer == Answer::kDone) return shown(name, *state, response);
   }
@@ -148,7 +148,7 @@ SequenceReply alter_sequence(Cluster& cluster, Suspend s, const SequenceChange& 
 SequenceReply drop_sequence(Cluster& cluster, Suspend s, const std::string& given) {
   const std::string name = sequence_name(given);
   if (!is_name(name)) return {.type = SequenceType::kInvalidInput};
-  const node::Response response = cluster.ask(s, request_of(kDelete, name));
+  const node::Response response = cluster.call(s, request_of(kDelete, name));
   if (!response.ok()) return {.type = type_of_sequence(response.error)};
   return {.type =
               response.answer == Answer::kDone ? SequenceType::kSuccess : SequenceType::kNotFound};
@@ -162,7 +162,7 @@ SequenceReply take_values(Cluster& cluster, Suspend s, const std::string& given,
   node::Request request = request_of(partition::kSequenceNext, name);
   request.command.body = partition::write_next(
       {.count = static_cast<uint64_t>(count), .idempotency = idempotency_key});
-  const node::Response response = cluster.ask(s, std::move(request));
+  const node::Response response = cluster.call(s, std::move(request));
   if (!response.ok()) {
     // The texts of kahuna/partition/commands/sequences.cc.
     if (response.error.text.find("no more values") != std::string::npos)

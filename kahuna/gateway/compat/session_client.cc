@@ -3,7 +3,7 @@
 #include <algorithm>
 #include <utility>
 
-#include "kahuna/node/routing/router_asks.h"
+#include "kahuna/node/routing/router_sender.h"
 #include "kahuna/partition/kinds.h"
 
 namespace kahuna::gateway::compat {
@@ -11,11 +11,11 @@ namespace kahuna::gateway::compat {
 void SessionClient::ask(txn::Request request, Callback<void(Result<txn::Reply>)> done) {
   const auto kind = partition::CommandKind(request.kind);
   // A commit does not wait for locks either.
-  if (kind == partition::kCommit && !passes_locks_) request.age = node::kImpatient;
+  if (kind == partition::kCommit && !passes_locks_) request.age = node::kNoWait;
   Time deadline = cluster_.deadline();
   if (kind != partition::kCommit && kind != partition::kTxnUnlock)
     deadline = std::min(deadline, until_);
-  node::RouterAsks client(
+  node::RouterSender client(
       cluster_.router, random_, operation_, [this] { return cluster_.next_operation(); },
       cluster_.service.heard().version, deadline, ephemeral_);
   // The steps that end a transaction return no data, and a full budget must not hold them up.

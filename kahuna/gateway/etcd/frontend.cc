@@ -20,7 +20,7 @@ http::Limits fitted_for_etcd(http::Limits limits) {
   return limits;
 }
 
-class EtcdFrontend final : public node::Front {
+class EtcdFrontend final : public node::Frontend {
  public:
   EtcdFrontend(Host& host, node::Service& service, const Options& options)
       : context_(host, service, options),
@@ -73,9 +73,9 @@ class EtcdFrontend final : public node::Front {
 
 }  // namespace
 
-node::OpenFront open_etcd(Options options) {
+node::OpenFrontend open_etcd(Options options) {
   return [options = std::move(options)](
-             Host& host, Fibers&, node::Service& service) -> Result<std::unique_ptr<node::Front>> {
+             Host& host, Fibers&, node::Service& service) -> Result<std::unique_ptr<node::Frontend>> {
     auto made = std::make_unique<EtcdFrontend>(host, service, options);
     RETURN_IF_ERROR(made->open());
     return made;

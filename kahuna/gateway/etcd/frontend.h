@@ -6,7 +6,7 @@
 #include <string>
 
 #include "kahuna/gateway/server/access_policy.h"
-#include "kahuna/node/api/door.h"
+#include "kahuna/node/api/frontend.h"
 #include "net/codec/http/limits.h"
 
 namespace kahuna::gateway::etcd {
@@ -26,6 +26,6 @@ struct Options {
 };
 
 // For node::Options::fronts, once a node.
-node::OpenFront open_etcd(Options options);
+node::OpenFrontend open_etcd(Options options);
 
 }  // namespace kahuna::gateway::etcd

@@ -65,7 +65,7 @@ std::optional<std::string> bytes_for(const FieldShape& field, const JsonValue& v
   std::erase_if(text, [](char c) { return c == '\n' || c == '\r'; });
   for (char& c : text) c = c == '-' ? '+' : c == '_' ? '/' : c;
   text.append((4 - text.size() % 4) % 4, '=');
-  return rest::from_base64(text);
+  return text::from_base64(text);
 }
 
 std::unexpected<Error> wrong_field(const FieldShape& field) {
@@ -127,11 +127,11 @@ void print_value(std::string& out, protozero::pbf_reader& reader, const FieldSha
   switch (field.type) {
     case FieldType::kSigned: return in_quotes(std::to_string(reader.get_int64()));
     case FieldType::kUnsigned: return in_quotes(std::to_string(reader.get_uint64()));
-    case FieldType::kBytes: return in_quotes(rest::to_base64(reader.get_bytes()));
+    case FieldType::kBytes: return in_quotes(text::to_base64(reader.get_bytes()));
     case FieldType::kMessage:
       return print_message(out, reader.get_message(), shapes().at(field.inner));
     case FieldType::kBool: out += reader.get_bool() ? "true" : "false"; return;
-    case FieldType::kText: out += rest::quoted(reader.get_string()); return;
+    case FieldType::kText: out += text::quoted(reader.get_string()); return;
     case FieldType::kEnum: break;
   }
   const Shape& values = shapes().at(field.inner);

@@ -49,7 +49,7 @@ class JsonResponse final : public http::Response {
       return;
     }
     begin_stream(status);
-    rest::Object error;
+    text::Object error;
     error.number("code", code)
         .number("grpc_code", code)
         .number("http_code", status)
@@ -132,7 +132,7 @@ void respond_json(http::Response& response, int status, std::string_view json) {
 }
 
 std::string json_of(const Failure& failure) {
-  return rest::Object()
+  return text::Object()
       .text("error", failure.text)
       .number("code", failure.code)
       .text("message", failure.text)

@@ -68,10 +68,10 @@ void collect_notices(Call& call, const node::Roster& roster) {
     if (member.node == context.self) continue;
     ++all->left;
     node::Request request{
-        .command = {.kind = node::kDoorRequest, .key = kNoticeName},
+        .command = {.kind = node::kFrontendRequest, .key = kNoticeName},
         .timeout = context.notices.contains(member.node) ? kNoticeTimeout : kStatusTimeout,
         .forwarded = true};
-    context.service.ask_by_way_of(member.node, std::move(request),
+    context.service.send_via(member.node, std::move(request),
                                   [all, id = member.node](node::Response&& response) {
                                     if (response.ok())
                                       all->call->context.notices[id] = std::move(response.value);

@@ -90,7 +90,7 @@ class EtcdSite final : public http::Site {
                                json_of({Code::kUnimplemented, "kahuna: this path is for GET"}));
     if (path == "/version")
       return respond_json(*response, 200,
-                          rest::Object()
+                          text::Object()
                               .text("etcdserver", kEtcdVersion)
                               .text("etcdcluster", kEtcdSeries)
                               .text("storage", kEtcdSeries)
@@ -102,7 +102,7 @@ class EtcdSite final : public http::Site {
               {Code::kNotFound, "kahuna: there is no such path; this port serves etcd's API v3"}));
     const auto report = [response](const Result<Reply>& reply) {
       respond_json(*response, reply ? 200 : 503,
-                   rest::Object()
+                   text::Object()
                        .text("health", reply ? "true" : "false")
                        .text("reason", reply ? "" : "RAFT NO LEADER")
                        .json());

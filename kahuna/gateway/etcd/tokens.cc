@@ -17,7 +17,7 @@ std::shared_ptr<node::Caller> make_caller(const Call& call, access::Credentials 
 // A text that is not sealed may be a token of `kahuna user add-token`.
 access::Credentials credentials_of(const Call& call) {
   const auto both =
-      access::unseal(call.context.directory.secret(), rest::from_base64(call.token).value_or(""));
+      access::unseal(call.context.directory.secret(), text::from_base64(call.token).value_or(""));
   if (!both) return {.secret = call.token};
   const size_t begin = both->starts_with('\n') ? 1 : 0;
   const size_t end = both->find(begin == 1 ? '\n' : ':', begin);
@@ -70,7 +70,7 @@ void authenticate(Call& call) {
     if (const auto name = directory.keyspace_of(credentials.user); self->port == 0 && !name.empty())
       self->space = &self->context.space(name);
     const std::string sealed = access::seal(directory.secret(), token_text(credentials));
-    self->reply_without_term(Writer().text(2, rest::to_base64(sealed)).take());
+    self->reply_without_term(Writer().text(2, text::to_base64(sealed)).take());
   });
 }
 

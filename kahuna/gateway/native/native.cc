@@ -154,7 +154,7 @@ class Client final : public Actor<QueuedRequest> {
     if (caller_ && (shared_.service.is_open() ? gate.may_have_users() : gate.has_users())) {
       if (!responder_->caller) responder_->caller = caller_;
       caller_->prepare(s);
-      node::ask_as(caller_, shared_.service, std::move(*queued.request), responder_, queued.id);
+      node::send_as(caller_, shared_.service, std::move(*queued.request), responder_, queued.id);
     } else {
       shared_.service.ask(std::move(*queued.request), responder_, queued.id);
     }
@@ -170,7 +170,7 @@ class Client final : public Actor<QueuedRequest> {
   const std::shared_ptr<node::Caller> caller_;  // null: another node
 };
 
-class Session final : public node::Door::Session {
+class Session final : public node::NativeFrontend::Session {
  public:
   Session(ActorSystem& actors, Shared& shared, codec::FrameConnection& connection, bool forwards,
           const access::Credentials& credentials, Callback<void()> close)
@@ -240,7 +240,7 @@ class Session final : public node::Door::Session {
   ActorRef<QueuedRequest> client_;
 };
 
-class NativeFrontend final : public node::Door {
+class NativeFrontend final : public node::NativeFrontend {
  public:
   NativeFrontend(Host& host, Fibers& fibers, node::Service& service)
       : shared_{host, service}, actors_(fibers, [](const std::string&, const Error&) {
@@ -261,7 +261,7 @@ class NativeFrontend final : public node::Door {
 
 }  // namespace
 
-std::unique_ptr<node::Door> open_native(Host& host, Fibers& fibers, node::Service& service) {
+std::unique_ptr<node::NativeFrontend> open_native(Host& host, Fibers& fibers, node::Service& service) {
   return std::make_unique<NativeFrontend>(host, fibers, service);
 }
 

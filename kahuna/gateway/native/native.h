@@ -8,11 +8,11 @@
 //       no lock, because it may be gone.
 #pragma once
 
-#include "kahuna/node/api/door.h"
+#include "kahuna/node/api/frontend.h"
 
 namespace kahuna::gateway {
 
 // For node::Options::open_door.
-std::unique_ptr<node::Door> open_native(Host& host, Fibers& fibers, node::Service& service);
+std::unique_ptr<node::NativeFrontend> open_native(Host& host, Fibers& fibers, node::Service& service);
 
 }  // namespace kahuna::gateway

@@ -25,16 +25,16 @@ struct Collection {
     std::vector<std::string> bounds;
     for (const int64_t each : node::Latencies::kBoundsMicros)
       bounds.push_back(std::to_string(each));
-    done(rest::Object()
+    done(text::Object()
              .text("asked", own_name)
-             .raw("bounds_us", rest::list_of(bounds))
-             .raw("nodes", rest::list_of(nodes))
+             .raw("bounds_us", text::list_of(bounds))
+             .raw("nodes", text::list_of(nodes))
              .json());
   }
 };
 
 std::string with_status(const std::string& name, const std::string& status) {
-  return rest::Object().text("name", name).raw("status", status).json();
+  return text::Object().text("name", name).raw("status", status).json();
 }
 
 }  // namespace
@@ -54,14 +54,14 @@ void collect_summary(node::Service& service, Callback<void(std::string)> done) {
       node::Request request;
       request.command.kind = node::kStatusRequest;
       request.timeout = kStatusTimeout;
-      service.ask_by_way_of(
+      service.send_via(
           others[i]->node, std::move(request),
           [all, i, name = others[i]->name](const node::Response& response) {
             all->add(
                 i + 1,
                 response.ok()
                     ? with_status(name, response.status)
-                    : rest::Object().text("name", name).text("error", response.error.text).json());
+                    : text::Object().text("name", name).text("error", response.error.text).json());
           });
     }
     all->add(0, with_status(own.name, to_json(own)));

@@ -314,7 +314,7 @@ void Connection::retry(Entry& entry) {
   if (MUTANT(redis_asks_again_as_new)) entry.operation = context_.cluster.next_operation();
   request.command.operation = entry.operation;
   request.again = entry.is_doubtful;
-  context_.cluster.router.ask(
+  context_.cluster.router.send(
       std::move(request), entry.until,
       [entry = CountedPtr<Entry>(&entry)](node::Response&& response) {
         entry->answer(0, std::move(response));

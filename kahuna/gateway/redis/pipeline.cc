@@ -145,7 +145,7 @@ class Run {
     node::Request request;
     if (!make_request(*entry.command, entry.args(), request.command))
       return execute_step(step.begin, step.end);
-    node::Response response = context_.cluster.ask(s_, std::move(request));
+    node::Response response = context_.cluster.call(s_, std::move(request));
     const std::optional<Reply> reply = read_response(*entry.command, entry.args(), response);
     if (!reply) return execute_step(step.begin, step.end);
     if (!response.ok()) failure_ = response.error;
@@ -155,7 +155,7 @@ class Run {
   void add(const Step& step) {
     node::Request request;
     encode_addition(entries_[step.begin]->args()[1], step.sum, request.command);
-    node::Response response = context_.cluster.ask(s_, std::move(request));
+    node::Response response = context_.cluster.call(s_, std::move(request));
     const std::optional<Reply> last = kFastIncr.decode({}, response);
     // The value there is no number, or too large a one.
     if (response.error.code == ErrorCode::kInvalid || (response.ok() && !last))

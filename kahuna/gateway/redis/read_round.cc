@@ -74,7 +74,7 @@ class ReadRound final : public node::Service::Asker {
     if (response.ok() || may_retry(response.error.code) == Retry::kNever)
       return finish(i, std::move(response));
     if (can_wait) return count_down();
-    cluster_.router.ask(
+    cluster_.router.send(
         request_of(i), deadline_,
         [self = CountedPtr<ReadRound>(this), i](node::Response&& last) {
           self->finish(i, std::move(last));

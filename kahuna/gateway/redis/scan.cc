@@ -37,7 +37,7 @@ Result<Page> list(Suspend s, ServerContext& context, const std::string& prefix,
   });
   request.limit = limit;
   request.at = at;
-  const node::Response response = context.cluster.ask(s, std::move(request));
+  const node::Response response = context.cluster.call(s, std::move(request));
   if (!response.ok()) return fail(response.error);
   const auto listing = Body<keys::Listing>::read(response.body);
   if (!listing) return fail(ErrorCode::kVersion, "a node's listing is not understood");
@@ -76,7 +76,7 @@ Result<> keep_type(Suspend s, ServerContext& context, std::vector<std::string>& 
       requests[i - at].command.key = keys[i];
     }
     s.charge()->set(0);  // the last responses are gone
-    const auto responses = context.cluster.ask_all(s, std::move(requests));
+    const auto responses = context.cluster.call_all(s, std::move(requests));
     for (size_t i = at; i < end; ++i) {
       const node::Response& response = responses[i - at];
       if (!response.ok()) return fail(response.error);

@@ -33,7 +33,7 @@ node::Meter::Begun ServerContext::begin(const Command* command) {
   return meter.begin(*its);
 }
 
-node::OpenFront open_redis(Address listen, http::Limits limits) {
+node::OpenFrontend open_redis(Address listen, http::Limits limits) {
   return [listen = std::move(listen), limits](Host& host, Fibers& fibers, node::Service& service) {
     const auto factory = [&](const http::Limits& its) -> http::MakeProtocol {
       const auto context = std::make_shared<ServerContext>(host, fibers, service, its);

@@ -3,7 +3,7 @@
 #include <algorithm>
 #include <utility>
 
-#include "kahuna/node/routing/router_asks.h"
+#include "kahuna/node/routing/router_sender.h"
 #include "runtime/backoff.h"
 #include "runtime/probe.h"
 
@@ -49,7 +49,7 @@ class Run {
     txn::Restart restart;
     Backoff backoff(kPauseMin, kPauseMax);
     for (size_t number = 1;; ++number) {
-      node::RouterAsks client(
+      node::RouterSender client(
           cluster_.router, random_, cluster_.next_operation(),
           [this] { return cluster_.next_operation(); }, cluster_.service.heard().version, deadline_,
           /*ephemeral=*/false);
@@ -147,7 +147,7 @@ Result<Replies> execute(Suspend s, Cluster& cluster, std::span<const Job> jobs,
 
 Result<std::vector<Watched>> watch(Suspend s, Cluster& cluster,
                                    std::span<const std::string_view> keys) {
-  node::RouterAsks client(
+  node::RouterSender client(
       cluster.router, cluster.host.random("redis watch", cluster.next_operation().sequence),
       cluster.next_operation(), [&cluster] { return cluster.next_operation(); },
       cluster.service.heard().version, cluster.deadline(), /*ephemeral=*/false);

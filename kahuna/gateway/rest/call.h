@@ -20,7 +20,7 @@ struct Reply {
 
 inline Reply too_much_read() {
   return {413,
-          Object()
+          text::Object()
               .number("status", 413)
               .number("type", compat::Type::kInvalidInput)
               .text("error",
@@ -33,7 +33,7 @@ inline Reply too_much_read() {
 struct Call {
   Suspend s;
   compat::Operations& operations;
-  const Reader& in;
+  const text::Reader& in;
   bool is_wrong() const { return !in.wrong().empty(); }
 };
 
@@ -49,7 +49,7 @@ std::span<const Route> cluster_routes();  // cluster.cc
 
 // POST /v1/kv/watch: a server-sent event for each frame, until the watch has ended (frames.cc).
 inline constexpr std::string_view kFramesPath = "/v1/kv/watch";
-void serve_frames(Suspend s, node::Service& service, const Reader& in, http::Response& response,
+void serve_frames(Suspend s, node::Service& service, const text::Reader& in, http::Response& response,
                   std::shared_ptr<http::Admission> admission);
 
 // A name and its durability. With a durability that does not exist the name is empty, which every
@@ -58,14 +58,14 @@ struct Named {
   std::string name;
   bool ephemeral = false;
 };
-inline Named named(const Reader& in, std::string_view field) {
+inline Named named(const text::Reader& in, std::string_view field) {
   constexpr int32_t kEphemeral = 0, kPersistent = 1;
   const int32_t durability = in.integer("durability", kPersistent);
   Named its{in.text(field), durability == kEphemeral};
   if (durability != kEphemeral && durability != kPersistent) its.name.clear();
   return its;
 }
-inline compat::SessionRef within(const Reader& in) {
+inline compat::SessionRef within(const text::Reader& in) {
   return {.session = in.moment<compat::Moment>("transactionId"),
           .coordinator_key = in.text("coordinatorKey"),
           .operation_high = in.natural("operationIdHigh"),

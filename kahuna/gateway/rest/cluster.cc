@@ -23,15 +23,15 @@ Reply membership(Call& call) {
   const Membership status(call.operations.status(call.s));
   std::vector<std::string> members;
   for (const Membership::Member& member : status.members)
-    members.push_back(Object()
+    members.push_back(text::Object()
                           .text("endpoint", member.endpoint)
                           .number("nodeId", member.id)
                           .text("role", name_of(member.role))
                           .number("joinedVersion", 1)
                           .json());
-  return {.body = Object()
+  return {.body = text::Object()
                       .number("membershipVersion", 1)
-                      .raw("members", list_of(members))
+                      .raw("members", text::list_of(members))
                       .text("localRole", name_of(status.self.role))
                       .truth("initialized", status.is_serving)
                       .json()};
@@ -44,7 +44,7 @@ Reply health(Call& call) {
   size_t hosted = 0;
   for (const node::LoopStatus& part : status.parts) hosted += part.replicas.size();
   return {.status = is_ready ? 200 : 503,
-          .body = Object()
+          .body = text::Object()
                       .truth("ready", is_ready)
                       .truth("initialized", status.serving)
                       .text("localRole", name_of(role))
@@ -57,14 +57,14 @@ std::string placement_json(const compat::Placements::Partition& partition) {
   std::vector<std::string> replicas;
   for (const compat::Placements::Replica& each : partition.replicas)
     replicas.push_back(
-        Object().text("endpoint", each.endpoint).text("role", kRoles[size_t(each.role)]).json());
-  return Object()
+        text::Object().text("endpoint", each.endpoint).text("role", kRoles[size_t(each.role)]).json());
+  return text::Object()
       .number("partitionId", partition.id)
       .text("state", "Active")
       .number("generation", partition.generation)
       .number("effectiveReplicationFactor", partition.factor)
       .truth("hostedLocally", partition.is_hosted)
-      .raw("replicas", list_of(replicas))
+      .raw("replicas", text::list_of(replicas))
       .json();
 }
 
@@ -74,13 +74,13 @@ Reply placement(Call& call) {
   if (status.is_serving) all = compat::find_placements(call.s, call.operations, status.name);
   std::vector<std::string> partitions;
   for (const auto& each : all.partitions) partitions.push_back(placement_json(each));
-  return {.body = Object()
+  return {.body = text::Object()
                       .number("replicationFactor", all.factor)
                       .truth("rebalancerEnabled", all.balances)
                       .truth("initialized", all.is_known)
                       .text("localEndpoint", status.self.endpoint)
                       .number("hostedPartitionCount", all.hosted)
-                      .raw("partitions", list_of(partitions))
+                      .raw("partitions", text::list_of(partitions))
                       .json()};
 }
 
@@ -89,16 +89,16 @@ std::string space_json(const std::string& space, const compat::Routing& routing,
                        std::string_view field) {
   std::vector<std::string> ranges;
   for (const compat::Routing::Range& range : routing.ranges) {
-    Object its;
+    text::Object its;
     range.start ? its.text("startKey", *range.start) : its.null("startKey");
     range.end ? its.text("endKey", *range.end) : its.null("endKey");
     ranges.push_back(
         its.number("partitionId", range.partition).number("generation", range.generation).json());
   }
-  return Object()
+  return text::Object()
       .text("keySpace", space)
       .text("routingMode", "KeyRange")
-      .raw(field, list_of(ranges))
+      .raw(field, text::list_of(ranges))
       .json();
 }
 
@@ -110,10 +110,10 @@ Reply ranges(Call& call) {
                        : std::nullopt;
   for (const auto& [space, routing] : all.value_or(compat::SpaceRanges()))
     spaces.push_back(space_json(space, routing, "descriptors"));
-  return {.body = Object()
+  return {.body = text::Object()
                       .truth("initialized", all.has_value())
                       .text("localEndpoint", status.self.endpoint)
-                      .raw("keySpaces", list_of(spaces))
+                      .raw("keySpaces", text::list_of(spaces))
                       .json()};
 }
 
@@ -124,10 +124,10 @@ Reply routing(Call& call) {
   std::vector<std::string> leaders, spaces;
   for (const compat::Routing::Leader& leader : routing.leaders)
     leaders.push_back(
-        Object().number("partitionId", leader.partition).text("endpoint", leader.endpoint).json());
+        text::Object().number("partitionId", leader.partition).text("endpoint", leader.endpoint).json());
   if (!space.empty()) spaces.push_back(space_json(space, routing, "ranges"));
   return {.body =
-              Object()
+              text::Object()
                   .truth("initialized", status.is_serving)
                   .number("schemaVersion", 1)
                   .text("hashAlgorithm", compat::Routing::kHashAlgorithm)
@@ -140,12 +140,12 @@ Reply routing(Call& call) {
                   .text("localEndpoint", status.self.endpoint)
                   .number("snapshotVersion", routing.version)
                   .truth("coherent", true)
-                  .raw("keySpaces", list_of(spaces))
-                  .raw("leaders", list_of(leaders))
+                  .raw("keySpaces", text::list_of(spaces))
+                  .raw("leaders", text::list_of(leaders))
                   .json()};
 }
 
-Reply changed(const compat::RangeChange& change, Object& fields) {
+Reply changed(const compat::RangeChange& change, text::Object& fields) {
   fields.truth("success", change.success).text("status", change.status);
   change.success ? fields.null("reason") : fields.text("reason", change.reason);
   const int refusal = change.status == "InvalidInput" ? 400 : 409;
@@ -156,7 +156,7 @@ Reply change_space(Call& call) {
   const std::string space = call.in.text("keySpace");
   if (call.is_wrong()) return {};
   const compat::RangeChange change = kChange(call.operations, space);
-  return changed(change, Object()
+  return changed(change, text::Object()
                              .truth("seeded", false)
                              .text("routingMode", space.empty() ? "Hash" : "KeyRange")
                              .number("descriptorCount", change.count));
@@ -165,7 +165,7 @@ Reply split_range(Call& call) {
   const std::string space = call.in.text("keySpace"), key = call.in.text("splitKey");
   if (call.is_wrong()) return {};
   const auto change = compat::split_space(call.s, call.operations, space, key);
-  return changed(change, Object()
+  return changed(change, text::Object()
                              .truth("determinate", change.determinate)
                              .number("newPartitionId", change.partition)
                              .number("newGeneration", change.generation)
@@ -173,7 +173,7 @@ Reply split_range(Call& call) {
 }
 Reply merge(Call& call) {
   const auto change = compat::merge_spaces(call.s, call.operations);
-  return changed(change, Object()
+  return changed(change, text::Object()
                              .truth("determinate", change.determinate)
                              .number("merges", change.count)
                              .null("leaderHint"));
@@ -184,12 +184,12 @@ Reply replicate(Call& call) {
   if (call.is_wrong()) return {};
   const auto change = compat::set_factor(call.s, call.operations, partition, factor);
   return {.status = change.success ? 200 : 409,
-          .body = changed(change, Object().number("generation", change.generation)).body};
+          .body = changed(change, text::Object().number("generation", change.generation)).body};
 }
 Reply leave(Call&) {
   return {
       .status = 503,
-      .body = Object()
+      .body = text::Object()
                   .truth("left", false)
                   .truth("drained", false)
                   .text("outcome", "NotInitialized")

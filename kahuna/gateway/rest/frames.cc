@@ -7,7 +7,7 @@ namespace {
 
 using compat::Frame;
 
-compat::Watch read_watch(const Reader& in) {
+compat::Watch read_watch(const text::Reader& in) {
   const uint64_t scope = in.natural("scopeKind");
   const int32_t durability = in.integer("durability", 1);
   const bool exists = scope < UINT8_MAX && (durability == 0 || durability == 1);
@@ -19,13 +19,13 @@ compat::Watch read_watch(const Reader& in) {
                       .keys_only = in.truth("keysOnly"),
                       .partitions = in.integers("partitions"),
                       .since = {in.moment<compat::Moment>("resumeFrom")}};
-  for (const Reader& cursor : in.objects("resumePartitions").value_or(std::vector<Reader>()))
+  for (const text::Reader& cursor : in.objects("resumePartitions").value_or(std::vector<text::Reader>()))
     watch.since.push_back(cursor.moment<compat::Moment>("timestamp"));
   return watch;
 }
 
 std::string written(const Frame& frame) {
-  Object out;
+  text::Object out;
   out.number("frame", frame.what).number("type", frame.type).number("partitionId", frame.partition);
   frame.key.empty() ? out.null("key") : out.text("key", frame.key);
   std::vector<std::string> partitions;
@@ -38,7 +38,7 @@ std::string written(const Frame& frame) {
       .moment("transactionId", {})
       .moment("timestamp", {})
       .number("lagReason", frame.lag_reason)
-      .raw("partitions", list_of(partitions))
+      .raw("partitions", text::list_of(partitions))
       .json();
 }
 
@@ -50,7 +50,7 @@ class Events final : public compat::Watcher {
     // Nothing has begun, and the client may try again.
     if (!has_begun_ && frame.type == compat::Type::kRetry) {
       has_ended_ = true;
-      return respond(response_, 200, Object().number("type", frame.type).json());
+      return respond(response_, 200, text::Object().number("type", frame.type).json());
     }
     if (!has_begun_)
       response_.begin(200, {{"content-type", "text/event-stream"}, {"cache-control", "no-store"}});
@@ -73,7 +73,7 @@ class Events final : public compat::Watcher {
 
 }  // namespace
 
-void serve_frames(Suspend s, node::Service& service, const Reader& in, http::Response& response,
+void serve_frames(Suspend s, node::Service& service, const text::Reader& in, http::Response& response,
                   std::shared_ptr<http::Admission> admission) {
   compat::Watch watch = read_watch(in);
   watch.admission = std::move(admission);

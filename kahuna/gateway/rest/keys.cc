@@ -9,7 +9,7 @@ namespace {
 using compat::Entry;
 using compat::Type;
 
-compat::Set set_in(const Reader& in) {
+compat::Set set_in(const text::Reader& in) {
   Named key = named(in, "key");
   return {.key = std::move(key.name),
           .value = in.bytes("value"),
@@ -20,12 +20,12 @@ compat::Set set_in(const Reader& in) {
           .ephemeral = key.ephemeral,
           .within = within(in)};
 }
-compat::Key key_in(const Reader& in) {
+compat::Key key_in(const text::Reader& in) {
   Named key = named(in, "key");
   return {.key = std::move(key.name), .ephemeral = key.ephemeral, .within = within(in)};
 }
 // A revision that is left out means the latest.
-compat::Read read_in(const Reader& in) {
+compat::Read read_in(const text::Reader& in) {
   Named key = named(in, "key");
   return {.key = std::move(key.name),
           .revision = in.long_integer("revision", -1),
@@ -35,7 +35,7 @@ compat::Read read_in(const Reader& in) {
 }
 
 Reply written(const Entry& entry) {
-  return {.body = Object()
+  return {.body = text::Object()
                       .text("servedFrom", "")
                       .number("type", entry.type)
                       .number("revision", entry.revision)
@@ -61,7 +61,7 @@ Reply try_delete(Call& call) {
 }
 
 Reply found(const Entry& entry, bool exists_only) {
-  Object out;
+  text::Object out;
   out.text("servedFrom", "").number("type", entry.type);
   if (!exists_only) out.bytes("value", entry.value);
   out.number("revision", entry.revision)
@@ -87,7 +87,7 @@ Reply many(Type type, std::vector<Entry> entries, bool has_values) {
   std::vector<std::string> items;
   for (Entry& each : entries) {
     const Entry entry = std::move(each);
-    Object item;
+    text::Object item;
     item.text("servedFrom", "").text("key", entry.key).number("type", entry.type);
     if (has_values) item.bytes("value", entry.value);
     item.number("revision", entry.revision)
@@ -95,7 +95,7 @@ Reply many(Type type, std::vector<Entry> entries, bool has_values) {
         .number("durability", durability_of(entry));
     items.push_back(item.json());
   }
-  return {.body = Object()
+  return {.body = text::Object()
                       .text("servedFrom", "")
                       .number("type", type)
                       .list("items", std::move(items))
@@ -112,7 +112,7 @@ Reply set_many(Call& call) {
   const auto items = call.in.objects("items");
   if (!items) return no_items();
   std::vector<compat::Set> all;
-  for (const Reader& item : *items) all.push_back(set_in(item));
+  for (const text::Reader& item : *items) all.push_back(set_in(item));
   if (call.is_wrong()) return {};
   return many(Type::kSet, call.operations.set_many(call.s, all), /*has_values=*/false);
 }
@@ -121,7 +121,7 @@ Reply delete_many(Call& call) {
   if (!items) return no_items();
   const compat::SessionRef around = within(call.in);
   std::vector<compat::Key> all;
-  for (const Reader& item : *items) {
+  for (const text::Reader& item : *items) {
     compat::Key& key = all.emplace_back(key_in(item));
     // Its items name the session, and the request the operation.
     const compat::Moment session = key.within.session;
@@ -137,7 +137,7 @@ Reply read_many(Call& call, bool exists_only) {
   const bool is_within = bool(call.in.moment<compat::Moment>("transactionId"));
   if (!items || is_within) return no_items();
   std::vector<compat::Read> all;
-  for (const Reader& item : *items) all.emplace_back(read_in(item)).at = at;
+  for (const text::Reader& item : *items) all.emplace_back(read_in(item)).at = at;
   if (call.is_wrong()) return {};
   return many(Type::kGot,
               exists_only ? call.operations.exists_many(call.s, all)

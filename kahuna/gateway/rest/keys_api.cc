@@ -61,7 +61,7 @@ void respond_to_write(http::Response& response, const Entry& entry) {
   if (entry.type == Type::kNotSet) return precondition_failed(response, entry);
   if (entry.type != Type::kSet && entry.type != Type::kDeleted)
     return refuse_type(response, entry.type);
-  respond(response, 200, Object().number("revision", entry.revision).json() + "\n",
+  respond(response, 200, text::Object().number("revision", entry.revision).json() + "\n",
           {{"etag", etag_of(entry.revision)}});
 }
 

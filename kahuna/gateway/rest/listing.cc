@@ -46,7 +46,7 @@ class Listing {
     const size_t before = text_.size();
     for (const compat::Entry& entry : page.items) {
       if (count_++ > 0) text_ += ',';
-      text_ += Object()
+      text_ += text::Object()
                    .key(entry.key)
                    .bytes("value", entry.value)
                    .number("revision", entry.revision)

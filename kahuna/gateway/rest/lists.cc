@@ -12,7 +12,7 @@ using compat::Entry;
 using compat::Type;
 
 // Empty bounds are none.
-compat::Bounds bounds_in(const Reader& in, std::string prefix) {
+compat::Bounds bounds_in(const text::Reader& in, std::string prefix) {
   return {.prefix = std::move(prefix),
           .start = in.text_if("startKey"),
           .end = in.text_if("endKey"),
@@ -20,13 +20,13 @@ compat::Bounds bounds_in(const Reader& in, std::string prefix) {
           .end_inclusive = in.truth("endInclusive")};
 }
 
-Object page_of(compat::Page& page) {
-  Object out;
+text::Object page_of(compat::Page& page) {
+  text::Object out;
   out.text("servedFrom", "").number("type", page.type);
   if (page.type != Type::kGot) return out.null("items");
   std::vector<std::string> items;
   for (const Entry& entry : std::exchange(page.items, {}))
-    items.push_back(Object()
+    items.push_back(text::Object()
                         .text("key", entry.key)
                         .bytes("value", entry.value)
                         .number("revision", entry.revision)
@@ -40,7 +40,7 @@ Reply reply_of(compat::Page page) {
   return page.is_too_large ? too_much_read() : Reply{.body = page_of(page).take()};
 }
 
-compat::Read prefix_in(const Reader& in) {
+compat::Read prefix_in(const text::Reader& in) {
   Named key = named(in, "prefixKey");
   return {.key = std::move(key.name),
           .at = in.moment<compat::Moment>("readTimestamp"),
@@ -70,7 +70,7 @@ Reply by_range(Call& call) {
   if (call.is_wrong()) return {};
   compat::Page page = call.operations.range(call.s, range);
   if (page.is_too_large) return too_much_read();
-  Object out = page_of(page);
+  text::Object out = page_of(page);
   page.cursor ? out.text("nextCursor", *page.cursor) : out.null("nextCursor");
   return {.body = out.truth("hasMore", page.has_more).take()};
 }
@@ -83,14 +83,14 @@ bool is_failure(Type type) {
 
 Reply run_script(Call& call) {
   compat::Script script{.text = call.in.bytes("script")};
-  for (const Reader& parameter : call.in.objects("parameters").value_or(std::vector<Reader>()))
+  for (const text::Reader& parameter : call.in.objects("parameters").value_or(std::vector<text::Reader>()))
     script.parameters.emplace_back(parameter.text("key"), parameter.text("value"));
   if (call.is_wrong()) return {};
   const compat::ScriptReply reply = call.operations.run(call.s, script);
   std::vector<std::string> values;
   for (size_t i = 0; i < reply.items.size(); ++i) {
     const Entry& entry = reply.items[i];
-    Object value;
+    text::Object value;
     reply.computed[i] ? value.null("key") : value.text("key", entry.key);
     value.bytes("value", entry.value)
         .number("revision", entry.revision)
@@ -100,14 +100,14 @@ Reply run_script(Call& call) {
   }
   const bool failed = is_failure(reply.type) && values.empty();
   const Entry first = reply.items.empty() || failed ? Entry() : reply.items[0];
-  Object out;
+  text::Object out;
   out.text("servedFrom", "")
       .number("type", reply.type)
       .bytes("value", first.value)
       .number("revision", first.revision)
       .moment("expires", {});  // Kahuna for .NET returns it only with the values
   reply.reason.empty() ? out.null("reason") : out.text("reason", reply.reason);
-  failed ? out.null("values") : out.raw("values", list_of(values));
+  failed ? out.null("values") : out.raw("values", text::list_of(values));
   return {.body = out.json()};
 }
 

@@ -12,7 +12,7 @@ using compat::LockType;
 using compat::Operations;
 using compat::SequenceReply;
 
-compat::Lock lock_in(const Reader& in) {
+compat::Lock lock_in(const text::Reader& in) {
   Named resource = named(in, "resource");
   return {.resource = std::move(resource.name),
           .owner = in.bytes("owner").value_or(""),
@@ -24,7 +24,7 @@ Reply change(Call& call) {
   const compat::Lock lock = lock_in(call.in);
   if (call.is_wrong()) return {};
   const LockReply reply = (call.operations.*kOperation)(call.s, lock);
-  return {.body = Object()
+  return {.body = text::Object()
                       .text("servedFrom", "")
                       .number("type", reply.type)
                       .number("fencingToken", reply.token)
@@ -35,7 +35,7 @@ Reply get_info(Call& call) {
   if (call.is_wrong()) return {};
   const LockReply reply = call.operations.get_lock(call.s, lock);
   const bool is_held = reply.type == LockType::kGot;
-  return {.body = Object()
+  return {.body = text::Object()
                       .text("servedFrom", "")
                       .number("type", reply.type)
                       .bytes("owner", is_held ? std::optional(reply.owner) : std::nullopt)
@@ -47,11 +47,11 @@ Reply get_info(Call& call) {
 // --- sequences ---
 
 Reply encode_reply(const SequenceReply& reply, const std::string& name) {
-  Object out;
+  text::Object out;
   out.text("servedFrom", "").number("type", reply.type);
   if (reply.sequence) {
     const compat::Sequence& its = *reply.sequence;
-    Object sequence;
+    text::Object sequence;
     sequence.text("name", its.name)
         .number("currentValue", its.current)
         .number("initialValue", its.initial)
@@ -65,7 +65,7 @@ Reply encode_reply(const SequenceReply& reply, const std::string& name) {
   } else {
     out.null("sequence");
   }
-  Object allocation;
+  text::Object allocation;
   reply.count > 0 ? allocation.text("name", name) : allocation.null("name");
   allocation.number("start", reply.start)
       .number("end", reply.end)
@@ -76,7 +76,7 @@ Reply encode_reply(const SequenceReply& reply, const std::string& name) {
 }
 
 // All sequences are persistent: one of another durability has no name.
-std::string sequence_in(const Reader& in) {
+std::string sequence_in(const text::Reader& in) {
   const Named sequence = named(in, "name");
   return sequence.ephemeral ? std::string() : sequence.name;
 }
@@ -95,7 +95,7 @@ Reply create(Call& call) {
   return encode_reply(call.operations.create_sequence(call.s, sequence), sequence.name);
 }
 Reply update(Call& call) {
-  const Reader& in = call.in;
+  const text::Reader& in = call.in;
   const auto number = [&](std::string_view field) {
     return in.has(field) ? std::optional(in.long_integer(field)) : std::nullopt;
   };

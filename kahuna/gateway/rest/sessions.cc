@@ -14,7 +14,7 @@ using compat::LockKeys;
 using compat::Type;
 
 Reply begin(Call& call) {
-  const Reader& in = call.in;
+  const text::Reader& in = call.in;
   const compat::Begin begin{.coordinator_key = in.text("coordinatorKey"),
                             .timeout_ms = in.integer("timeout"),
                             .is_optimistic = in.integer("lockingType") == 1,
@@ -24,7 +24,7 @@ Reply begin(Call& call) {
   if (call.is_wrong()) return {};
   compat::Moment session;
   const compat::End begun = call.operations.begin(call.s, begin, session);
-  return {.body = Object()
+  return {.body = text::Object()
                       .text("servedFrom", "")
                       .number("type", begun.type)
                       .moment("transactionId", session)
@@ -32,7 +32,7 @@ Reply begin(Call& call) {
 }
 
 Reply ended(const compat::End& end) {
-  Object out;
+  text::Object out;
   out.text("servedFrom", "").number("type", end.type);
   end.anchor.empty() ? out.null("recordAnchorKey") : out.text("recordAnchorKey", end.anchor);
   return {.body = out.json()};
@@ -52,7 +52,7 @@ Reply roll_back(Call& call) {
 
 // --- locks ---
 
-LockKeys lock_in(const Reader& in, LockKeys::What what, std::string_view field) {
+LockKeys lock_in(const text::Reader& in, LockKeys::What what, std::string_view field) {
   Named key = named(in, field);
   LockKeys lock{.what = what,
                 .bounds = {.prefix = std::move(key.name)},
@@ -70,7 +70,7 @@ LockKeys lock_in(const Reader& in, LockKeys::What what, std::string_view field) 
 Reply acquire(Call& call, const LockKeys& lock) {
   if (call.is_wrong()) return {};
   const compat::Held held = call.operations.lock_keys(call.s, lock);
-  return {.body = Object()
+  return {.body = text::Object()
                       .text("servedFrom", "")
                       .number("type", held.type)
                       .moment("holderTransactionId", held.holder)
@@ -78,7 +78,7 @@ Reply acquire(Call& call, const LockKeys& lock) {
 }
 Reply release(Call& call, const LockKeys& lock) {
   if (call.is_wrong()) return {};
-  return {.body = Object()
+  return {.body = text::Object()
                       .text("servedFrom", "")
                       .number("type", call.operations.unlock_keys(call.s, lock))
                       .json()};
@@ -102,7 +102,7 @@ Reply unlock_range(Call& call) {
 // --- snapshot holds ---
 
 Reply encode_reply(const compat::Hold& hold) {
-  return {.body = Object()
+  return {.body = text::Object()
                       .number("type", hold.type)
                       .text("holdId", hold.id)
                       .moment("leaseExpiry", hold.expires)
@@ -124,11 +124,11 @@ Reply renew(Call& call) {
 Reply release_hold(Call& call) {
   const std::string id = call.in.text("holdId");
   if (call.is_wrong()) return {};
-  return {.body = Object().number("type", call.operations.release_hold(call.s, id).type).json()};
+  return {.body = text::Object().number("type", call.operations.release_hold(call.s, id).type).json()};
 }
 Reply floor(Call& call) {
   const compat::Floor floor = call.operations.floor(call.s);
-  return {.body = Object()
+  return {.body = text::Object()
                       .number("type", Type::kGot)
                       .moment("effectiveFloor", floor.floor)
                       .number("liveHolds", floor.holds)
@@ -136,7 +136,7 @@ Reply floor(Call& call) {
 }
 
 Reply hold_history(Call& call) {
-  const Reader& in = call.in;
+  const text::Reader& in = call.in;
   const compat::HistoryCommand command{
       .what = static_cast<compat::HistoryCommand::What>(
           std::min<uint64_t>(in.natural("operation"), std::numeric_limits<uint8_t>::max())),
@@ -149,14 +149,14 @@ Reply hold_history(Call& call) {
   const compat::HistoryReply reply = call.operations.hold_history(call.s, command);
   std::vector<std::string> holds;
   for (const compat::HistoryHold& hold : reply.holds)
-    holds.push_back(Object()
+    holds.push_back(text::Object()
                         .text("holdId", hold.id)
                         .text("holderId", hold.holder)
                         .number("partitionId", hold.partition)
                         .moment("timestamp", hold.at)
                         .moment("leaseExpiry", hold.expires)
                         .json());
-  return {.body = Object().number("type", reply.type).raw("holds", list_of(holds)).json()};
+  return {.body = text::Object().number("type", reply.type).raw("holds", text::list_of(holds)).json()};
 }
 
 constexpr std::array<Route, 13> kSessionRoutes{

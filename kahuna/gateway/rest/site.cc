@@ -28,7 +28,7 @@ std::optional<std::string> body_of(std::string_view query) {
   if (!fields) return std::nullopt;
   std::string body = "{";
   for (const auto& [name, value] : *fields)
-    body += (body.size() > 1 ? "," : "") + quoted(name) + ":" + quoted(value);
+    body += (body.size() > 1 ? "," : "") + text::quoted(name) + ":" + text::quoted(value);
   return body + "}";
 }
 
@@ -72,10 +72,10 @@ class Rest final : public http::Site {
       if (!fields) return refuse(*response, 400, kBadAddress);
       body = *std::move(fields);
     }
-    if (const Result<> taken = head.charge->take(Reader::memory_for(body, http::kItemBytes));
+    if (const Result<> taken = head.charge->take(text::Reader::memory_for(body, http::kItemBytes));
         !taken)
       return refuse(*response, taken.error());
-    auto reader = Reader::parse(body);
+    auto reader = text::Reader::parse(body);
     if (!reader) return refuse(*response, 400, reader.error().text);
     fibers_.spawn("rest", [this, &route, response, admission = head.admission, charge = head.charge,
                            in = *std::move(reader)](Suspend s) {

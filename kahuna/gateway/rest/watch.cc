@@ -81,7 +81,7 @@ node::Response poll_events(Suspend s, node::Service& service, const std::string&
 }
 
 std::string text_of(const watch::Event& event, const std::string& token) {
-  Object data;
+  text::Object data;
   data.key(view_of(event.key()));
   if (event.what() == watch::What::Put) data.bytes("value", std::string(view_of(event.value())));
   data.number("revision", event.revision());
@@ -121,7 +121,7 @@ void send_events(http::Response& response, const watch::Events& events, Place& p
 void end_watch(http::Response& response, bool has_begun, int status, const std::string& text) {
   if (!has_begun && status == 503) return refuse(response, status, text, {{"retry-after", "1"}});
   if (!has_begun) return refuse(response, status, text);
-  response.send("event: end\ndata: " + Object().text("error", text).json() + "\n\n");
+  response.send("event: end\ndata: " + text::Object().text("error", text).json() + "\n\n");
   response.end();
 }
 

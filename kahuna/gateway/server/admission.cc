@@ -20,7 +20,7 @@ access::Credentials credentials_in(std::string_view header, const access::Users&
   };
   const std::string_view value = header.substr(header.rfind(' ') + 1);
   if (has_scheme("bearer ")) return {.secret = std::string(value)};
-  const std::string both = has_scheme("basic ") ? rest::from_base64(value).value_or("") : "";
+  const std::string both = has_scheme("basic ") ? text::from_base64(value).value_or("") : "";
   size_t colon = both.find(':');
   if (colon == std::string::npos) return {.secret = std::string(header)};
   // Names and passwords may both hold colons. The longest name of a user with a password counts.
@@ -82,7 +82,7 @@ void Admission::refuse_call(const Error& error) {
 
 void Admission::refuse_request(const Error& error) {
   if (has_begun_) {  // a stream of events
-    send("event: end\ndata: " + rest::Object().text("error", error.text).json() + "\n\n");
+    send("event: end\ndata: " + text::Object().text("error", error.text).json() + "\n\n");
     return end({});
   }
   http::refuse(*this, error);

@@ -10,7 +10,7 @@ void respond(Response& response, int status, std::string_view body, Headers head
 }
 void refuse(Response& response, int status, std::string_view text, Headers headers) {
   respond(response, status,
-          rest::Object().number("status", status).text("error", text).json() + "\n",
+          text::Object().number("status", status).text("error", text).json() + "\n",
           std::move(headers));
 }
 

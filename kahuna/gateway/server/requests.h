@@ -27,12 +27,12 @@ class Requests {
 
   // A write that has no id gets that of a new operation, so that it runs at most once. Responses
   // are added to the fiber's charge.
-  node::Response ask(Suspend s, node::Request request) {
+  node::Response call(Suspend s, node::Request request) {
     identify(request);
     return router.call(s, std::move(request), deadline(), s.charge());
   }
   // All at once; the responses are in the order of the requests.
-  std::vector<node::Response> ask_all(Suspend s, std::vector<node::Request> requests,
+  std::vector<node::Response> call_all(Suspend s, std::vector<node::Request> requests,
                                       bool drops_values = false) {
     for (node::Request& request : requests) identify(request);
     return router.call_all(s, std::move(requests), deadline(), drops_values ? nullptr : s.charge(),

@@ -144,14 +144,14 @@ class Server final : public Ports {
 
 }  // namespace
 
-Result<std::unique_ptr<node::Front>> serve(Host& host, const Address& listen,
+Result<std::unique_ptr<node::Frontend>> serve(Host& host, const Address& listen,
                                            const ProtocolFactory& factory, Limits limits) {
   auto server = std::make_unique<Server>(host, limits);
   RETURN_IF_ERROR(server->listen(listen, factory));
   return server;
 }
 
-Result<std::unique_ptr<node::Front>> serve_http(Host& host, const Address& listen,
+Result<std::unique_ptr<node::Frontend>> serve_http(Host& host, const Address& listen,
                                                 std::unique_ptr<Site> site, Limits limits) {
   return serve(host, listen, http_factory(*host.clock, std::move(site)), std::move(limits));
 }
@@ -170,7 +170,7 @@ Limits charged_to(node::Service& service, Limits limits) {
   return limits;
 }
 
-node::OpenFront open_http(Address listen, MakeSite make_site, Limits limits) {
+node::OpenFrontend open_http(Address listen, MakeSite make_site, Limits limits) {
   return [listen = std::move(listen), make_site = std::move(make_site), limits](
              Host& host, Fibers& fibers, node::Service& service) {
     return serve_http(host, listen, make_site(host, fibers, service), charged_to(service, limits));

@@ -9,7 +9,7 @@
 #include <functional>
 #include <memory>
 
-#include "kahuna/node/api/door.h"
+#include "kahuna/node/api/frontend.h"
 #include "net/codec/http/exchange.h"
 #include "net/codec/http/limits.h"
 #include "net/codec/http/protocol.h"
@@ -24,14 +24,14 @@ using MakeSite =
 Limits charged_to(node::Service& service, Limits limits);
 
 // For node::Options::fronts.
-node::OpenFront open_http(Address listen, MakeSite make_site, Limits limits = {});
+node::OpenFrontend open_http(Address listen, MakeSite make_site, Limits limits = {});
 
 // A port for any site.
-Result<std::unique_ptr<node::Front>> serve_http(Host& host, const Address& listen,
+Result<std::unique_ptr<node::Frontend>> serve_http(Host& host, const Address& listen,
                                                 std::unique_ptr<Site> site, Limits limits = {});
 
 // Ports that come and go, and share one set of limits. address() is that of the first.
-class Ports : public node::Front {
+class Ports : public node::Frontend {
  public:
   virtual Result<> open(const Address& listen, std::unique_ptr<Site> site) = 0;
   // Its connections end after their requests.
@@ -42,7 +42,7 @@ std::unique_ptr<Ports> make_ports(Host& host, Limits limits);
 // A port for another protocol, with the same limits on connections as HTTP (SV3). `factory` is
 // called once, and its argument outlives all connections.
 using ProtocolFactory = std::function<MakeProtocol(const Limits& limits)>;
-Result<std::unique_ptr<node::Front>> serve(Host& host, const Address& listen,
+Result<std::unique_ptr<node::Frontend>> serve(Host& host, const Address& listen,
                                            const ProtocolFactory& factory, Limits limits);
 
 }  // namespace kahuna::gateway::http

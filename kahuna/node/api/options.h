@@ -9,7 +9,7 @@
 
 #include "kahuna/engine/engine.h"
 #include "kahuna/journal/journal.h"
-#include "kahuna/node/api/door.h"
+#include "kahuna/node/api/frontend.h"
 #include "kahuna/node/api/meter.h"
 #include "kahuna/node/api/security.h"
 #include "kahuna/partition/state_machine.h"
@@ -131,8 +131,8 @@ struct Options {
   // be empty.
   std::function<void(std::string_view why)> on_cut_off;
   // The front door for clients of the native protocol. Empty: the node talks to nodes only.
-  OpenDoor open_door;
-  std::vector<OpenFront> fronts;  // for other protocols
+  OpenNativeFrontend open_door;
+  std::vector<OpenFrontend> fronts;  // for other protocols
   Security security;
   // Opens the engine in that directory inside the node's: `engine_dir`, or one beside it.
   std::string engine_dir = "engine";

@@ -24,9 +24,9 @@ inline constexpr partition::CommandKind
     kListRequest = partition::kind_of(partition::RequestKind::List),
     kWatchRequest = partition::kind_of(partition::RequestKind::Watch),
     kScriptRequest = partition::kind_of(partition::RequestKind::Script),
-    kDoorRequest = partition::kind_of(partition::RequestKind::Frontend);
+    kFrontendRequest = partition::kind_of(partition::RequestKind::Frontend);
 // For the placer (placer.h). Wish: the key is its text. The other two have bodies of schemas/placement.fbs.
-inline constexpr partition::CommandKind kWishRequest =
+inline constexpr partition::CommandKind kPlaceRequest =
                                             partition::kind_of(partition::RequestKind::Place),
                                         kSurveyRequest =
                                             partition::kind_of(partition::RequestKind::Survey),
@@ -35,7 +35,7 @@ inline constexpr partition::CommandKind kWishRequest =
 
 // The age of a write that is refused, and does not wait, when a transaction has locked what it changes: its answer is
 // kNotSet with the body "locked".
-inline constexpr Timestamp kImpatient{1};
+inline constexpr Timestamp kNoWait{1};
 
 // About users and roles (gate/directory.h): from a client to any node, and from there to the leader of meta.
 inline constexpr partition::CommandKind kUsersRequest =
@@ -55,7 +55,7 @@ struct Request {
   uint32_t limit = 0;
   PartitionId partition;   // MoveLeader
   Timestamp at = kLatest;  // reads what was there then; not with kinds of the first release
-  Timestamp age;           // of the transaction that reads (obstacles.h); 0: there is none
+  Timestamp age;           // of the transaction that reads (blocking_intents.h); 0: there is none
   Duration timeout;        // zero: as long as this node gives a request
   bool forwarded = false;  // by another node: it is served here or not at all
   bool ephemeral = false;  // of the partition's ephemeral half (ephemeral.h)

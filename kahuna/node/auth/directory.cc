@@ -16,7 +16,7 @@ Request comparison(partition::CommandKind kind, Revision revision, Duration time
   Request request;
   request.command.kind = kind;
   request.command.body =
-      access::encode(access::Wish{.what = access::Wish::What::kCompare, .revision = revision});
+      access::encode(access::AdminCommand{.what = access::AdminCommand::What::kCompare, .revision = revision});
   request.timeout = timeout;
   request.own = true;
   return request;
@@ -102,10 +102,10 @@ void Directory::release() {
 // --- requests ---
 
 void Directory::ask(Request&& request, Answered done) {
-  const Result<access::Wish> action = access::decode_wish(request.command.body);
+  const Result<access::AdminCommand> action = access::decode_admin_command(request.command.body);
   if (!action) return done({.error = action.error()});
-  if (action->what == access::Wish::What::kList) return list(std::move(done));
-  if (action->what == access::Wish::What::kCompare)
+  if (action->what == access::AdminCommand::What::kList) return list(std::move(done));
+  if (action->what == access::AdminCommand::What::kCompare)
     return await_revision(action->revision, clock_.now() + kTimeout, std::move(done));
   request.command.kind = kUsersRecordRequest;
   request.own = true;
@@ -138,7 +138,7 @@ void Directory::propagate(Response written, Answered done) {
     if (--its->left == 0) its->done(std::move(its->written));
   };
   for (const NodeId node : others)
-    service_.ask_by_way_of(node, comparison(kUsersRequest, revision, kTimeout), on_answer);
+    service_.send_via(node, comparison(kUsersRequest, revision, kTimeout), on_answer);
   await_revision(revision, clock_.now() + kTimeout, on_answer);
 }
 
@@ -151,13 +151,13 @@ void Directory::await_revision(Revision revision, Time until, Answered done) {
 }
 
 Result<std::optional<partition::Command>> Directory::command(const Request& request) {
-  ASSIGN_OR_RETURN(const access::Wish action, access::decode_wish(request.command.body));
+  ASSIGN_OR_RETURN(const access::AdminCommand action, access::decode_admin_command(request.command.body));
   if (!meta_.state() || !read()) return fail(not_current());
-  if (action.what == access::Wish::What::kCompare) {
+  if (action.what == access::AdminCommand::What::kCompare) {
     if (action.revision < revision_) return fail(not_current());
     return std::nullopt;
   }
-  const Result<access::Users> changed = access::fulfil(users_, action);
+  const Result<access::Users> changed = access::apply_command(users_, action);
   if (!changed && !request.again) return fail(changed.error());
   partition::Command write;
   write.key = kUsersKey;

@@ -9,7 +9,7 @@
 #include <functional>
 #include <vector>
 
-#include "kahuna/access/wish.h"
+#include "kahuna/access/admin_command.h"
 #include "kahuna/node/api/meta.h"
 #include "kahuna/node/routing/service.h"
 #include "runtime/timer.h"

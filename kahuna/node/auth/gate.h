@@ -5,7 +5,7 @@
 //   GAT2 a frontend authorizes each client request once, on entry (caller.h). Nodes trust each other's requests.
 #pragma once
 
-#include "kahuna/node/api/door.h"
+#include "kahuna/node/api/frontend.h"
 #include "kahuna/node/auth/audit.h"
 #include "kahuna/node/auth/directory.h"
 #include "kahuna/node/auth/passwords.h"
@@ -49,7 +49,7 @@ class Gate {
   Audit audit;
   Passwords passwords;
   Directory directory;
-  // Texts that frontends publish for the frontends of other nodes. A kDoorRequest with a key reads one.
+  // Texts that frontends publish for the frontends of other nodes. A kFrontendRequest with a key reads one.
   std::map<std::string, std::string> notices;
 
  private:
@@ -59,7 +59,7 @@ class Gate {
 };
 
 // The same frontend behind TLS; unchanged without a context. Clients that speak no TLS are sent `plain_refusal`.
-OpenFront with_tls(OpenFront open, std::string_view frontend,
+OpenFrontend with_tls(OpenFrontend open, std::string_view frontend,
                    std::shared_ptr<const tls::Context> context, std::string plain_refusal = {});
 
 }  // namespace kahuna::node

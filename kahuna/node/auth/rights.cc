@@ -2,7 +2,7 @@
 
 #include <sstream>
 
-#include "kahuna/access/wish.h"
+#include "kahuna/access/admin_command.h"
 #include "kahuna/partition/kinds.h"
 #include "kahuna/partition/position.h"
 #include "kahuna/partition/steps.h"
@@ -109,7 +109,7 @@ Result<> on_confirm(Caller& caller, const Request& request) {
 Result<> on_transaction_lock(Caller& caller, const Request& request) {
   ASSIGN_OR_RETURN(const auto lock, body_of<txn::Lock>(request));
   // Only frontends take such locks. The answer names the holder's client id, with which others could act for it.
-  if (lock->firm() || request.age == kImpatient)
+  if (lock->firm() || request.age == kNoWait)
     return caller.may_administer("a lock that does not wait");
   return on_positions(caller, lock->exclusive() ? Right::kWrite : Right::kRead, *lock);
 }
@@ -136,14 +136,14 @@ Result<> on_hold(Caller& caller, const Request& request) {
 }
 
 Result<> on_users(Caller& caller, const Request& request) {
-  ASSIGN_OR_RETURN(const access::Wish wish, access::decode_wish(request.command.body));
+  ASSIGN_OR_RETURN(const access::AdminCommand wish, access::decode_admin_command(request.command.body));
   return caller.may_administer(access::describe(wish));
 }
 
 }  // namespace
 }  // namespace rights
 
-Result<> judge_rights(Caller& caller, const Handlers& handlers, const Request& request) {
+Result<> authorize(Caller& caller, const Handlers& handlers, const Request& request) {
   using access::Right;
   using enum partition::Permission;
   const std::string& key = request.command.key;
@@ -156,7 +156,7 @@ Result<> judge_rights(Caller& caller, const Handlers& handlers, const Request& r
     case kReadAll: return caller.may_all(Right::kRead, "");
     case kReadSomewhere: return caller.may_somewhere(Right::kRead);
     case kWriteSomewhere: return caller.may_somewhere(Right::kWrite);
-    case kLeaseKeys:  // ask_as() checks the keys
+    case kLeaseKeys:  // send_as() checks the keys
       return caller.may_somewhere(handlers.writes(request.kind()) ? Right::kWrite : Right::kRead);
     case kAttach: return rights::on_attachment(caller, request);
     case kHeldLock: return rights::on_held_lock(caller, request);
@@ -181,7 +181,7 @@ Result<> judge_rights(Caller& caller, const Handlers& handlers, const Request& r
   return caller.may_administer(name + " " + access::shown(key));
 }
 
-Result<> judge_rights(Caller& caller, const script::Program& program,
+Result<> authorize(Caller& caller, const script::Program& program,
                       const std::vector<script::Parameter>& parameters) {
   using enum script::Command::What;
   for (const script::Command& command : program.commands) {

@@ -11,14 +11,14 @@
 namespace kahuna::node {
 
 // Passes a client's request to the service, or responds with the refusal. The caller is prepared.
-void ask_as(const std::shared_ptr<Caller>& caller, Service& service, Request&& request,
+void send_as(const std::shared_ptr<Caller>& caller, Service& service, Request&& request,
             CountedPtr<Service::Asker> asker, uint64_t id);
 
-// Checks the keys that the request itself names. ask_as() also checks the keys of a lease, and Scripts those of a script.
-Result<> judge_rights(Caller& caller, const Handlers& handlers, const Request& request);
+// Checks the keys that the request itself names. send_as() also checks the keys of a lease, and Scripts those of a script.
+Result<> authorize(Caller& caller, const Handlers& handlers, const Request& request);
 
 // Checks every command in the text, whether a run reaches it or not.
-Result<> judge_rights(Caller& caller, const script::Program& program,
+Result<> authorize(Caller& caller, const script::Program& program,
                       const std::vector<script::Parameter>& parameters);
 
 }  // namespace kahuna::node

@@ -1,4 +1,4 @@
-// ask_as(), and the two checks of rights that wait for a response: of leases and of watches.
+// send_as(), and the two checks of rights that wait for a response: of leases and of watches.
 #include "kahuna/keyspace/prefixes.h"
 #include "kahuna/node/auth/rights.h"
 #include "kahuna/partition/kinds.h"
@@ -30,7 +30,7 @@ class AuthorizedWatch final : public Service::Asker {
     its_.caller->prepare([self = CountedPtr<AuthorizedWatch>(this), id,
                           response = std::move(response)]() mutable {
       const Admitted& its = self->its_;
-      if (auto allowed = judge_rights(*its.caller, its.service.handlers(), its.request); !allowed)
+      if (auto allowed = authorize(*its.caller, its.service.handlers(), its.request); !allowed)
         response = {.error = allowed.error()};
       its.asker->answer(id, std::move(response));
     });
@@ -77,9 +77,9 @@ void authorize_lease(Admitted its, access::Right right, std::string_view from = 
 
 }  // namespace
 
-void ask_as(const std::shared_ptr<Caller>& caller, Service& service, Request&& request,
+void send_as(const std::shared_ptr<Caller>& caller, Service& service, Request&& request,
             CountedPtr<Service::Asker> asker, uint64_t id) {
-  if (auto allowed = judge_rights(*caller, service.handlers(), request); !allowed)
+  if (auto allowed = authorize(*caller, service.handlers(), request); !allowed)
     return service.turn_away(request, asker, id, std::move(allowed.error()));
   using partition::Permission;
   const Permission permission = service.handlers().permission_of(request.kind());

@@ -12,7 +12,7 @@ Request reshape_request(PartitionId partition, partition::Command command) {
   return {.command = std::move(command), .partition = partition, .own = true};
 }
 
-void Merges::see_to(const partition::Descriptor& frozen) {
+void Merges::complete(const partition::Descriptor& frozen) {
   if (!running_.insert(frozen.id).second) return;
   fibers_.spawn("merge", [this, frozen](Suspend s) {
     run(s, frozen);

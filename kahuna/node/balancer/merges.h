@@ -23,7 +23,7 @@ class Merges {
   Merges(Host& host, Router& router, const partition::Map& map, size_t bytes_max)
       : router_(router), map_(map), bytes_max_(bytes_max), fibers_(*host.clock, *host.scheduler) {}
 
-  void see_to(const partition::Descriptor& frozen);
+  void complete(const partition::Descriptor& frozen);
 
  private:
   // An error ends the attempt.

@@ -27,7 +27,7 @@ Result<> Placer::receive(Suspend, placer::Message message) {
   if (auto* completion = std::get_if<placer::Completion>(&message)) completion->apply();
   if (auto* call = std::get_if<placer::Call>(&message)) {
     const Request& request = call->request;
-    if (request.kind() == kWishRequest)
+    if (request.kind() == kPlaceRequest)
       accept_command(request, std::move(call->done));
     else if (request.kind() == kSurveyRequest)
       call->done(survey(request.cursor));
@@ -112,7 +112,7 @@ void Placer::request_reports() {
     if (node == parts_.identity->node())
       parts_.service.ask(std::move(request), [](Response&&) {});
     else
-      parts_.service.ask_by_way_of(node, std::move(request), [](Response&&) {});
+      parts_.service.send_via(node, std::move(request), [](Response&&) {});
   }
 }
 
@@ -282,7 +282,7 @@ void Placer::send(Request request, Callback<void(Census::Observation&, const Res
     deliver(
         [ended = std::move(ended), response = std::move(response)]() mutable { ended(response); });
   };
-  parts_.router.ask(std::move(request), now() + kRequestTimeout, alarm_.guard(std::move(on_reply)));
+  parts_.router.send(std::move(request), now() + kRequestTimeout, alarm_.guard(std::move(on_reply)));
 }
 
 }  // namespace kahuna::node

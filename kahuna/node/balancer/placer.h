@@ -14,8 +14,8 @@
 #include "kahuna/node/balancer/census.h"
 #include "kahuna/node/balancer/placing.h"
 #include "kahuna/partition/reshape.h"
+#include "kahuna/placement/admin_command.h"
 #include "kahuna/placement/plan.h"
-#include "kahuna/placement/wish.h"
 #include "runtime/actor.h"
 #include "runtime/timer.h"
 
@@ -62,7 +62,7 @@ class Placer final : public Actor<placer::Message> {
 
  private:
   struct PendingCommand {
-    placement::Wish command;
+    placement::AdminCommand command;
     Time deadline;
     Callback<void(Response&&)> done;
     bool has_begun = false;  // it may take effect

@@ -1,11 +1,11 @@
-// Admin commands (kahuna/placement/wish.h). Each reconciliation compares them with meta, and takes the next step.
+// Admin commands (kahuna/placement/admin_command.h). Each reconciliation compares them with meta, and takes the next step.
 #include "kahuna/node/balancer/placer.h"
 #include "kahuna/partition/position.h"
 
 namespace kahuna::node {
 namespace {
 
-using AdminKind = placement::Wish::Kind;
+using AdminKind = placement::AdminCommand::Kind;
 
 constexpr const char* kByHand = "an operator asked for it";
 
@@ -25,7 +25,7 @@ std::string factor_text(uint64_t factor) {
 }  // namespace
 
 void Placer::accept_command(const Request& request, Callback<void(Response&&)> done) {
-  auto command = placement::read_wish(request.command.key);
+  auto command = placement::parse_admin_command(request.command.key);
   if (!command) return done({.error = std::move(command.error())});
   if (commands_.size() >= kCommandsMax)
     return done({.error = {ErrorCode::kOverloaded,
@@ -61,7 +61,7 @@ void Placer::advance_commands() {
 }
 
 Result<bool> Placer::advance(const PendingPtr& pending) {
-  const placement::Wish& command = pending->command;
+  const placement::AdminCommand& command = pending->command;
   if (may_retry(pending->blocker.code) == Retry::kNever) return fail(pending->blocker);
   if (command.partition && !map().find(*command.partition)) {
     if (unrecorded_.contains(*command.partition)) return false;
@@ -98,7 +98,7 @@ Result<bool> Placer::advance(const PendingPtr& pending) {
 }
 
 Result<bool> Placer::advance_split(const PendingPtr& pending) {
-  placement::Wish& command = pending->command;
+  placement::AdminCommand& command = pending->command;
   std::string at;
   if (command.kind == AdminKind::kSplit) {
     RETURN_IF_ERROR(check_split_key(command.key));
@@ -207,7 +207,7 @@ Result<bool> Placer::advance_drain(PendingCommand& pending) {
 }
 
 bool Placer::advance_factor(PendingCommand& pending) {
-  const placement::Wish& command = pending.command;
+  const placement::AdminCommand& command = pending.command;
   pending.has_begun = true;
   if (!command.partition) {
     if (orders_.factor == command.number) return true;

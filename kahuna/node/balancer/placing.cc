@@ -13,7 +13,7 @@ class PlacingImpl final : public Placing {
       : parts_(parts), reporter_(parts_), alarm_(*parts.host.clock, [this] { follow_meta(); }) {
     const auto serve = [this](Call&& call) { ask(call.request, std::move(call.done)); };
     Handlers& handlers = parts.service.handlers();
-    handlers.add(kWishRequest, {.name = "place",
+    handlers.add(kPlaceRequest, {.name = "place",
                                 .permission = partition::Permission::kPlace,
                                 .runs_on = Place::kMetaLeader,
                                 .effect = Effect::kWrites,
@@ -45,7 +45,7 @@ class PlacingImpl final : public Placing {
 
   void send(std::string command) override {
     if (!parts_.shards.started()) return;
-    parts_.router.ask({.command = {.kind = kWishRequest, .key = std::move(command)}},
+    parts_.router.send({.command = {.kind = kPlaceRequest, .key = std::move(command)}},
                       parts_.host.clock->now() + parts_.options.request_timeout, [](Response&&) {});
   }
 

@@ -36,7 +36,7 @@ class Placing {
   virtual void on_slow_disk() = 0;
   virtual void on_stopping() = 0;
 
-  // Sends an admin command (kahuna/placement/wish.h) to the leader of meta. No result is reported.
+  // Sends an admin command (kahuna/placement/admin_command.h) to the leader of meta. No result is reported.
   virtual void send(std::string command) = 0;
   // Adds what the map says about this node and its replicas.
   virtual void describe(NodeStatus& status) = 0;

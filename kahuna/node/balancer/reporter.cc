@@ -77,7 +77,7 @@ void Reporter::send_piece() {
     unsent_.empty() ? finish(/*was_idle=*/false) : send_piece();
   });
   if (leader_ == report.node) return parts_.service.ask(std::move(request), std::move(sent));
-  parts_.service.ask_by_way_of(leader_, std::move(request), std::move(sent));
+  parts_.service.send_via(leader_, std::move(request), std::move(sent));
 }
 
 void Reporter::finish(bool was_idle) {

@@ -65,7 +65,7 @@ void Timestamps::attempt() {
   const std::vector<NodeId> peers = failures_ % 2 == 1 ? peers_() : std::vector<NodeId>();
   if (peers.empty()) return service_.ask(std::move(request), std::move(done));
   SOMETIMES(timestamp_asked_by_way_of_another_node);
-  service_.ask_by_way_of(peers[random_.below(peers.size())], std::move(request), std::move(done));
+  service_.send_via(peers[random_.below(peers.size())], std::move(request), std::move(done));
 }
 
 void Timestamps::on_answer(uint64_t question, const Response& response) {
@@ -79,7 +79,7 @@ void Timestamps::on_answer(uint64_t question, const Response& response) {
   }
   failures_ = 0;
   backoff_.reset();
-  service_.hear(Heard{.version = response.version});
+  service_.hear(HighWaterMarks{.version = response.version});
   stale_at_ = host_.clock->now() + kStale;
   if (!waiting_.empty() && !timer_.is_pending()) attempt();
   for (Asker& asker : askers) asker.done(response.version);

@@ -36,7 +36,7 @@ Result<> add_groups(Groups& groups, const Shard::Start& start, size_t loop,
 
 }  // namespace
 
-Shard::Shard(Host& host, const Options& options, Observer* observer, Home& home)
+Shard::Shard(Host& host, const Options& options, Observer* observer, MainLoop& home)
     : host_(host),
       options_(options),
       observer_(observer),
@@ -91,7 +91,7 @@ void Shard::start(Start start, Done done) {
     engine::Engine& engine = engine_ ? *engine_ : *start.engine;
     auto groups =
         std::make_unique<Groups>(host_, *this, *journal_, engine, self_, options_, observer_,
-                                 start.holdings);
+                                 start.range_owners);
     RETURN_IF_ERROR(add_groups(*groups, start, loop_, recovered_));
     groups_ = std::move(groups);
     for (PartitionId id : groups_->ids())

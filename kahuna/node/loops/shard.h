@@ -13,8 +13,8 @@
 
 #include "kahuna/node/cluster/identity.h"
 #include "kahuna/node/cluster/journals.h"
-#include "kahuna/node/loops/home.h"
-#include "kahuna/node/loops/home_outlet.h"
+#include "kahuna/node/loops/main_loop.h"
+#include "kahuna/node/loops/main_loop_outlet.h"
 #include "kahuna/node/loops/shard_batches.h"
 #include "kahuna/node/loops/shard_engine.h"
 #include "kahuna/node/transport/wire.h"
@@ -27,7 +27,7 @@ class Shard final : public Groups::Hooks, public ShardEngine::Hooks {
   using Done = Callback<void(Result<>)>;  // made on the home loop and run there
 
   // `home` and `options` outlive it; `options` does not change.
-  Shard(Host& host, const Options& options, Observer* observer, Home& home);
+  Shard(Host& host, const Options& options, Observer* observer, MainLoop& home);
   ~Shard() override;
 
   // --- from the home loop ---
@@ -50,7 +50,7 @@ class Shard final : public Groups::Hooks, public ShardEngine::Hooks {
     // On the home loop the replicas write to it themselves; from other loops by way of home.
     engine::Engine* engine;
     Marks applied;
-    std::shared_ptr<Holdings> holdings;
+    std::shared_ptr<RangeOwners> range_owners;
   };
   void start(Start start, Done done);
   // The replicas begin to act.
@@ -93,7 +93,7 @@ class Shard final : public Groups::Hooks, public ShardEngine::Hooks {
     home_.on_transfer(token, std::move(moved));
   }
   void publish(ReplicaEvent event) override { home_.publish(std::move(event)); }
-  Heard high_water() const override { return high_water_.marks(); }
+  HighWaterMarks high_water() const override { return high_water_.marks(); }
   void request_timestamp(uint64_t request) override { home_.request_timestamp(request); }
 
   // --- ShardEngine::Hooks ---
@@ -115,7 +115,7 @@ class Shard final : public Groups::Hooks, public ShardEngine::Hooks {
   Host& host_;
   const Options& options_;
   Observer* observer_;
-  Home& home_;
+  MainLoop& home_;
   HighWater& high_water_ = home_.high_water();
   const size_t loop_;  // 0: the home loop
   std::unique_ptr<journal::Journal> journal_;
@@ -131,7 +131,7 @@ class Shard final : public Groups::Hooks, public ShardEngine::Hooks {
 
 // Holds a shard of another loop for both loops. Only its own loop looks inside.
 struct ShardCell {
-  std::unique_ptr<HomeOutlet> home;
+  std::unique_ptr<MainLoopOutlet> home;
   std::unique_ptr<Shard> shard;
   void take(ToShard batch) {
     if (shard) shard->take(std::move(batch));

@@ -12,7 +12,7 @@
 #include <vector>
 
 #include "kahuna/journal/journal.h"
-#include "kahuna/node/api/heard.h"
+#include "kahuna/node/api/high_water.h"
 #include "kahuna/node/api/reading.h"
 #include "kahuna/node/replica/groups.h"
 #include "kahuna/partition/command.h"
@@ -66,7 +66,7 @@ struct ToShard {
     Token token;
   };
   std::vector<Callback<void(Shard&)>> calls;  // carried out first, in order
-  Heard heard;
+  HighWaterMarks heard;
   std::vector<std::pair<uint64_t, Timestamp>> timestamps;  // questions and answers
   PeerFrames frames;  // verified; with messages for this loop's groups among others
   std::vector<Write> writes;
@@ -87,7 +87,7 @@ struct ToHome {
   std::vector<std::pair<Token, Result<ReadAnswer>>> answers;
   size_t answer_bytes = 0;                        // keys and values
   std::vector<std::pair<Token, Result<>>> moved;  // leadership
-  Heard heard;
+  HighWaterMarks heard;
   std::vector<uint64_t> timestamp_requests;
   // One of each at a time. The batch is not changed while it is written.
   std::shared_ptr<const engine::WriteBatch> write;

@@ -13,7 +13,7 @@ Shards::Shards(Host& host, HighWater& high_water, const ReplicaEvents& events,
       high_water_(high_water),
       events_(events),
       options_(options),
-      sink_(std::make_shared<HomeSink>()) {
+      sink_(std::make_shared<MainLoopSink>()) {
   const size_t loops = host.loops ? host.loops->count() : 1;
   layout_.loops = loops;
   sink_->receive = [this](ToHome batch) { receive_batch(std::move(batch)); };
@@ -26,7 +26,7 @@ Shards::Shards(Host& host, HighWater& high_water, const ReplicaEvents& events,
     outlets_.push_back(std::make_unique<ShardOutlet>(host, loop, cell));
     Host* there = &host.loops->host(loop);
     const bool posted = host.loops->post(loop, [cell, there, &options, observer, sink = sink_] {
-      cell->home = std::make_unique<HomeOutlet>(*there, sink, options.loop_frame_bytes_max);
+      cell->home = std::make_unique<MainLoopOutlet>(*there, sink, options.loop_frame_bytes_max);
       cell->shard = std::make_unique<Shard>(*there, options, observer, *cell->home);
     });
     CHECK(posted);  // nothing else was posted before
@@ -126,9 +126,9 @@ Result<> Shards::adopt(Suspend suspend, const Layout& layout, RecoveredGroups& g
 
 Result<> Shards::start(Suspend suspend, Shard::Start start, engine::Engine& engine) {
   ASSIGN_OR_RETURN(const auto stored, stored_descriptors(engine, start.partitions));
-  RETURN_IF_ERROR(holdings_->load(engine, stored));
+  RETURN_IF_ERROR(range_owners_->load(engine, stored));
   start.partitions.insert(start.partitions.end(), stored.begin(), stored.end());
-  start.holdings = holdings_;
+  start.range_owners = range_owners_;
   start.engine = &engine;
   start.applied = engine.applied();
   if (loops() > 1) {

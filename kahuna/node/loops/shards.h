@@ -17,7 +17,7 @@
 
 namespace kahuna::node {
 
-class Shards final : public Partitions, public Home {
+class Shards final : public Partitions, public MainLoop {
  public:
   static constexpr Duration kStatusPatience = Duration::seconds(1);
 
@@ -55,7 +55,7 @@ class Shards final : public Partitions, public Home {
   void peer_disconnected(NodeId peer);
   // Runs `call` on that loop, later, and in the order of the calls.
   void on_loop(size_t loop, Callback<void(Shard&)> call);
-  const Holdings& holdings() const { return *holdings_; }
+  const RangeOwners& range_owners() const { return *range_owners_; }
   // Groups::shapes() of every loop; `each` runs here, once for each loop.
   void collect_shapes(bool all, std::function<void(std::vector<Shape>)> each);
   void set_level(SemanticLevel level);
@@ -101,7 +101,7 @@ class Shards final : public Partitions, public Home {
   void flush_for(size_t loop);
   void ask_timestamp_for(size_t loop, uint64_t question);
 
-  // --- Home, of the replicas on this loop ---
+  // --- MainLoop, of the replicas on this loop ---
   void send_frame(NodeId peer, ByteView frame) override { peers_->send_frame(peer, frame); }
   void on_write(Token token, Result<partition::Reply> reply) override;
   void on_read(Token token, Result<ReadAnswer> answer) override;
@@ -126,11 +126,11 @@ class Shards final : public Partitions, public Home {
   Waiting<Reader> reads_;
   Waiting<Moved> transfers_;
   size_t full_loops_ = 0;  // whose disk is full
-  std::shared_ptr<HomeSink> sink_;
+  std::shared_ptr<MainLoopSink> sink_;
   std::vector<std::shared_ptr<ShardCell>> cells_;      // [0] stays empty
   std::vector<std::unique_ptr<ShardOutlet>> outlets_;  // [0] is null
   std::map<PartitionId, NodeId> leaders_;              // of other loops
-  std::shared_ptr<Holdings> holdings_ = std::make_shared<Holdings>();
+  std::shared_ptr<RangeOwners> range_owners_ = std::make_shared<RangeOwners>();
   std::vector<Callback<void(Shard&)>> near_calls_;  // for the home loop
   std::vector<bool> concerned_;                     // scratch
   std::unique_ptr<EngineQueue> engine_queue_;       // null when there is no other loop

@@ -33,7 +33,7 @@ void LastWrites::proposed(const partition::Command& command, Index at) {
     return;
   }
   if (!slots_) slots_ = std::make_unique<Slots>();
-  if (!kind->judges_itself) return note(command.key);
+  if (!kind->checks_itself) return note(command.key);
   // Settle and Decide turn intents into versions, and a reader sees one or the other.
   if (command.kind != partition::kCommit && command.kind != partition::kPrepare) return;
   for (const std::string& position : partition::positions_written(command))

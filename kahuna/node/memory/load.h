@@ -17,8 +17,8 @@ struct Load {
   uint64_t requests = 0;
   std::vector<std::string> sample;  // of the keys of recent requests
   // As of the last Shape.
-  uint64_t told_requests = 0, told_bytes = 0;
-  Index told_applied, told_flushed;
+  uint64_t reported_requests = 0, reported_bytes = 0;
+  Index reported_applied, reported_flushed;
 
   void note(std::string_view key) {
     if (++requests % kSampleEvery != 0 || key.empty()) return;

@@ -11,7 +11,7 @@ namespace {
 // The positions at which a client's command may write a version of its own.
 std::vector<std::string> drawn_at(const partition::Command& command) {
   if (command.kind == partition::kCommit) return partition::positions_written(command);
-  if (partition::find_kind(command.kind)->judges_itself) return {};
+  if (partition::find_kind(command.kind)->checks_itself) return {};
   return {partition::position_of(command.key)};
 }
 

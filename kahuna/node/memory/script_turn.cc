@@ -103,7 +103,7 @@ class TurnStore final : public script::Store {
     if (++pauses_ > ScriptTurn::kPausesMax) return too_long();
     return {};
   }
-  void tell_time(script::Surroundings& around) override {
+  void set_time(script::RunContext& around) override {
     const auto heard_ms = static_cast<int64_t>(txn::millis_of(heard_));
     around.now_ms = wall_ms_;
     around.cluster_ms = std::max(heard_ms, wall_ms_);

@@ -136,7 +136,7 @@ void Peers::on_node_gone(NodeId node, std::optional<uint64_t> boot) {
 
 bool Peers::on_batch(NodeId from, const wire::PeerBatch& batch, ByteView bytes) {
   if (NodeId(batch.from()) == from && NodeId(batch.to()) == identity_->node()) {
-    service_.hear(Heard{Watermark(batch.watermark()), Timestamp(batch.heard())});
+    service_.hear(HighWaterMarks{Watermark(batch.watermark()), Timestamp(batch.heard())});
     if (batch.founding() && !is_founded()) on_offer(batch);
     if (shards_.started()) {
       if (batch.roster())

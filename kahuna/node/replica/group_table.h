@@ -6,7 +6,7 @@
 #include <memory>
 #include <vector>
 
-#include "kahuna/node/api/heard.h"
+#include "kahuna/node/api/high_water.h"
 #include "kahuna/node/api/replica_events.h"
 #include "kahuna/node/replica/groups_group.h"
 #include "kahuna/node/transport/snapshot.h"
@@ -29,7 +29,7 @@ class GroupHooks {
   virtual void on_read(Token token, Result<> granted) = 0;
   virtual void on_transfer(Token token, Result<> moved) = 0;
   virtual void publish(ReplicaEvent event) = 0;
-  virtual Heard high_water() const { return {}; }  // the node's
+  virtual HighWaterMarks high_water() const { return {}; }  // the node's
   // Ends in Proposer::on_timestamp(), never inside this call, with a timestamp that is issued after this call.
   virtual void request_timestamp(uint64_t /*request*/) {}
 };

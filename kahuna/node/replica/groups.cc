@@ -23,14 +23,14 @@ namespace kahuna::node {
 
 Groups::Groups(Host& host, Hooks& hooks, journal::Journal& journal, engine::Engine& engine,
                NodeId self, const Options& options, Observer* observer,
-               std::shared_ptr<Holdings> holdings)
+               std::shared_ptr<RangeOwners> range_owners)
     : Groups(
           {host,     hooks,   journal,   engine,     self,         options,    observer,   groups_,
            events_,  disk_,   streams_,  log_,       applier_,     saver_,     installer_, reads_,
            members_, splits_, proposer_, ephemeral_, maintenance_, transfers_, lifecycle_, timers_},
-          std::move(holdings)) {}
+          std::move(range_owners)) {}
 
-Groups::Groups(const GroupsPart& all, std::shared_ptr<Holdings> holdings)
+Groups::Groups(const GroupsPart& all, std::shared_ptr<RangeOwners> range_owners)
     : host_(all.host_),
       hooks_(all.hooks_),
       engine_(all.engine_),
@@ -60,7 +60,7 @@ Groups::Groups(const GroupsPart& all, std::shared_ptr<Holdings> holdings)
       proposer_(all),
       maintenance_(all),
       transfers_(all),
-      lifecycle_(all, std::move(holdings)),
+      lifecycle_(all, std::move(range_owners)),
       timers_(all) {}
 
 void Groups::start() {
@@ -125,19 +125,19 @@ std::vector<Shape> Groups::shapes(bool all) {
     // The engine's estimate is best after a flush.
     const auto mark = engine_.flushed().find(group->id);
     const Index flushed = mark == engine_.flushed().end() ? Index() : mark->second.index;
-    if (load.told_applied != group->applied || load.told_flushed != flushed) {
+    if (load.reported_applied != group->applied || load.reported_flushed != flushed) {
       const engine::RowRange records = partition::rows_of(group->state.descriptor()).front();
-      load.told_bytes =
+      load.reported_bytes =
           engine_.approximate_bytes(records.first, records.second) + group->state.unsaved_bytes();
-    } else if (!all && load.told_requests == load.requests) {
+    } else if (!all && load.reported_requests == load.requests) {
       continue;
     }
-    load.told_applied = group->applied;
-    load.told_flushed = flushed;
-    load.told_requests = load.requests;
+    load.reported_applied = group->applied;
+    load.reported_flushed = flushed;
+    load.reported_requests = load.requests;
     shapes.push_back({group->state.descriptor(), replica.term(), group->applied,
                       replica.configuration(), replica.settled(), group->state.is_frozen(),
-                      load.told_bytes, load.requests});
+                      load.reported_bytes, load.requests});
   }
   return shapes;
 }

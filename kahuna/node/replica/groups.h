@@ -68,7 +68,7 @@ class Groups final : private SnapshotStreams::Hooks {
 
   Groups(Host& host, Hooks& hooks, journal::Journal& journal, engine::Engine& engine, NodeId self,
          const Options& options, Observer* observer,
-         std::shared_ptr<Holdings> holdings = std::make_shared<Holdings>());
+         std::shared_ptr<RangeOwners> range_owners = std::make_shared<RangeOwners>());
 
   // After ReplicaLifecycle::add() of what the journal has found.
   void start();
@@ -105,7 +105,7 @@ class Groups final : private SnapshotStreams::Hooks {
   LoopCounters counters() const;
 
  private:
-  Groups(const GroupsPart& all, std::shared_ptr<Holdings> holdings);
+  Groups(const GroupsPart& all, std::shared_ptr<RangeOwners> range_owners);
 
   void process();
   void process_group(Group& group);

@@ -120,7 +120,7 @@ struct Group {
   bool stop_told = false;
   std::string damage;  // where on disk
 
-  // The range that this replica may write (holdings.h). None: the engine has no records of it, and it has no state.
+  // The range that this replica may write (range_owners.h). None: the engine has no records of it, and it has no state.
   std::optional<partition::Descriptor> claim;
   // Splits and merges (SplitMerge).
   struct SplitOrMerge {  // leader

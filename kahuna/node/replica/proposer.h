@@ -29,8 +29,8 @@ class Proposer : GroupsPart {
   LogTime now(PartitionId id);
 
   // The highest watermark and version of the entries applied here and the snapshots read here.
-  Heard high_water() const { return high_water_; }
-  void observe(Heard marks) { high_water_.add(marks); }
+  HighWaterMarks high_water() const { return high_water_; }
+  void observe(HighWaterMarks marks) { high_water_.add(marks); }
   // True: the group's next versions lie above all snapshots that any leader has served. Otherwise it requests a timestamp.
   bool has_timestamp(Group& group);
   void propose_held(Group& group);
@@ -59,7 +59,7 @@ class Proposer : GroupsPart {
   void propose_barred(Group& group);
 
   SemanticLevel level_ = kFirstSemanticLevel;
-  Heard high_water_;
+  HighWaterMarks high_water_;
   size_t held_bytes_ = 0;                        // of all waiting commands
   uint64_t requests_ = 0, request_of_turn_ = 0;  // numbers of timestamp requests; 0: none
   std::vector<Group*> uncertified_;  // groups with versions for which no timestamp is requested yet

@@ -7,7 +7,7 @@
 
 #include "kahuna/node/cluster/membership.h"
 #include "kahuna/node/replica/groups_part.h"
-#include "kahuna/node/replica/replica_news.h"
+#include "kahuna/node/replica/placement.h"
 #include "runtime/backoff.h"
 
 namespace kahuna::node {

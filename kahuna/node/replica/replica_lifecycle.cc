@@ -45,7 +45,7 @@ Result<partition::StateMachine> ReplicaLifecycle::open_state(
     return fail(ErrorCode::kDamaged,
                 "partition " + std::to_string(descriptor.id.value()) + ": malformed members row");
   if (state)
-    state->ask_before_reshapes(
+    state->confirm_before_range_changes(
         [this](const auto& next) { return splits_.may_apply(*groups_.find(next.id), next); });
   return state;
 }
@@ -67,7 +67,7 @@ Result<> ReplicaLifecycle::add(const partition::Descriptor& descriptor, bool alo
 
   // A child's log begins in the founding term. If a crash has taken the split, its parent applies the split again.
   const bool is_unopened_child = !is_known && recovered.base.term == raft::kFoundingBase.term;
-  if (is_unopened_child && !nothing) holdings_->expect_birth(id, recovered.base.index);
+  if (is_unopened_child && !nothing) range_owners_->expect_child(id, recovered.base.index);
   const bool state_lost = recovered.stateless && !is_unopened_child && !vacant;
   const auto founder = std::ranges::find(members_.founders(), self_, &ReplicaId::node);
   // Only founders have the state in which a founded group begins.
@@ -85,7 +85,7 @@ Result<> ReplicaLifecycle::add(const partition::Descriptor& descriptor, bool alo
   recovered.stateless |= install || (comes && !(is_known && MUTANT(comes_with_the_founding_state)));
   // After damage to the engine, a later partition may have a part of a founded range.
   const bool claims = !vacant && (marked || install || !recovered.stateless) &&
-                      holdings_->claim(descriptor).granted;
+                      range_owners_->claim(descriptor).granted;
   recovered.stateless |= !claims;
   ASSIGN_OR_RETURN(partition::StateMachine state,
                    recovered.stateless ? partition::StateMachine::make_empty(engine_, descriptor)
@@ -133,7 +133,7 @@ void ReplicaLifecycle::open_child(SplitSaved saved) {
   Group& group = find_or_add(child.id);
   CHECK(!group.claim);
   group.claim = child;
-  holdings_->born(child);
+  range_owners_->child_opened(child);
   if (group.replica.status().applied > saved.split.index) {
     // The engine was lost, and the child's log does not go back so far any more.
     SOMETIMES(child_is_born_behind_its_log);
@@ -157,7 +157,7 @@ void ReplicaLifecycle::open_child(SplitSaved saved) {
 
 bool ReplicaLifecycle::claim(Group& group, const partition::Descriptor& descriptor,
                              bool* outdated) {
-  const Holdings::Verdict verdict = holdings_->claim(descriptor);
+  const RangeOwners::Verdict verdict = range_owners_->claim(descriptor);
   for (const PartitionId id : verdict.absorbed) hooks_.publish(PartitionAbsorbed{id});
   if (outdated) *outdated = verdict.outdated;
   if (verdict.granted)
@@ -219,7 +219,7 @@ void ReplicaLifecycle::vacate(Group& group) {
 
 void ReplicaLifecycle::vacated(Group& group) {
   const partition::Descriptor gone = *std::exchange(group.claim, {});
-  holdings_->vacate(gone);
+  range_owners_->vacate(gone);
   group.install->vacates = false;
   group.state = partition::StateMachine::make_empty(engine_, gone);
   group.load.sample = {};

@@ -9,14 +9,14 @@
 #include <string>
 
 #include "kahuna/node/replica/groups_part.h"
-#include "kahuna/node/replica/holdings.h"
+#include "kahuna/node/replica/range_owners.h"
 
 namespace kahuna::node {
 
 class ReplicaLifecycle : GroupsPart {
  public:
-  ReplicaLifecycle(const GroupsPart& all, std::shared_ptr<Holdings> holdings)
-      : GroupsPart(all), holdings_(std::move(holdings)) {}
+  ReplicaLifecycle(const GroupsPart& all, std::shared_ptr<RangeOwners> range_owners)
+      : GroupsPart(all), range_owners_(std::move(range_owners)) {}
 
   // Adds a replica with its recovered log. Only a founder's replica starts with a state. `alone`: no other node
   // has this node's data. `promise`: the longest lease that it may have granted. Generation 0: the range is unknown.
@@ -26,9 +26,9 @@ class ReplicaLifecycle : GroupsPart {
   void open_child(SplitSaved saved);
   Result<partition::StateMachine> open_state(const partition::Descriptor& descriptor);
   void begin_without_state(Group& group);
-  // Reserves the range for this replica (holdings.h). `outdated`: a later partition owns a part of it.
+  // Reserves the range for this replica (range_owners.h). `outdated`: a later partition owns a part of it.
   bool claim(Group& group, const partition::Descriptor& descriptor, bool* outdated = nullptr);
-  Holdings& holdings() { return *holdings_; }
+  RangeOwners& range_owners() { return *range_owners_; }
 
   // Vacates the replica if `members`, committed at `at`, lack it and it knows no later entry.
   void dismiss(PartitionId id, const std::string& members, raft::LogPosition at);
@@ -40,7 +40,7 @@ class ReplicaLifecycle : GroupsPart {
  private:
   void report_lost_state(Group& group);
 
-  const std::shared_ptr<Holdings> holdings_;
+  const std::shared_ptr<RangeOwners> range_owners_;
 };
 
 }  // namespace kahuna::node

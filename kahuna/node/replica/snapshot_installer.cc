@@ -240,7 +240,7 @@ void SnapshotInstaller::installs_saved() {
     if (each.vacates) lifecycle_.vacated(*each.group);
     if (each.vacates || !install || install->stream != each.stream) continue;
     if (each.parts > 0 && each.group->claim != install->descriptor)
-      lifecycle_.holdings().narrow(each.group->claim.emplace(install->descriptor));
+      lifecycle_.range_owners().narrow(each.group->claim.emplace(install->descriptor));
     install->written = each.parts;
     install->written_row = std::move(each.row);
     install->whole = each.whole;

@@ -178,7 +178,7 @@ bool SplitMerge::may_apply(Group& group, const partition::Descriptor& next) {
 // and the parent's leader may never speak to it again. The child's log proves that the split is committed.
 void SplitMerge::recover_splits(Group& group) {
   if (MUTANT(crashed_split_not_replayed)) return;
-  for (const auto& [child, split] : lifecycle_.holdings().expected_births()) {
+  for (const auto& [child, split] : lifecycle_.range_owners().expected_children()) {
     if (split <= group.replica.status().commit || child_in(group.replica.entry(split)) != child)
       continue;
     SOMETIMES(split_is_recalled_by_its_child);
@@ -227,7 +227,7 @@ void SplitMerge::on_state_saved(Group& group) {
   const bool leads = group.replica.role() == raft::Role::kLeader;
   if (std::exchange(group.saves_split, false)) {
     SplitSaved saved{*std::exchange(group.unsaved_split, {}), leads, group.id};
-    lifecycle_.holdings().split(group.claim.emplace(group.state.descriptor()), saved.split.right);
+    lifecycle_.range_owners().split(group.claim.emplace(group.state.descriptor()), saved.split.right);
     hooks_.publish(std::move(saved));
     saver_.flush_soon();
   }

@@ -16,7 +16,7 @@ namespace kahuna::node {
 class FrontendChannel {
  public:
   explicit FrontendChannel(Handlers& handlers) {
-    handlers.add(kDoorRequest, {.name = "door",
+    handlers.add(kFrontendRequest, {.name = "door",
                                 .permission = partition::Permission::kAdmin,
                                 .runs_on = Place::kAnyNode,
                                 .sender = Sender::kOtherNode,

@@ -226,7 +226,7 @@ PositionRange reach_of(const Request& request) {
   const partition::CommandKind kind = request.kind();
   if (is_scan(kind)) return reach_of_scan(request);
   if (kind == partition::kDump)
-    if (const auto ask = partition::decode_dump_ask(request.command.body)) return {ask->from, {}};
+    if (const auto ask = partition::decode_dump_request(request.command.body)) return {ask->from, {}};
   if (kind == partition::kTxnLock || kind == partition::kTxnUnlock)
     if (const auto lock = Body<txn::Lock>::read(request.command.body)) {
       if ((*lock)->piece()) return {text_of((*lock)->piece()), {}};
@@ -248,7 +248,7 @@ bool goes_in_pieces(const Request& request, const PositionRange& reach,
          (request.at == kFresh && is_scan(request.kind()) && !is_in_transaction(request));
 }
 
-void ask_in_pieces(Service& service, Request request, Callback<void(Response&&)> done) {
+void send_in_pieces(Service& service, Request request, Callback<void(Response&&)> done) {
   if (is_scan(request.kind()))
     return std::make_shared<ScanInPieces>(service, std::move(request), std::move(done))->ask();
   PositionRange range = reach_of(request);

@@ -20,11 +20,11 @@ inline bool is_scan(partition::CommandKind kind) {
 // The positions by which a request with a key is routed. Without an end: `start` alone.
 partition::PositionRange reach_of(const Request& request);
 
-// Whether ask_in_pieces() serves the request. `owner` has the start of its reach.
+// Whether send_in_pieces() serves the request. `owner` has the start of its reach.
 bool goes_in_pieces(const Request& request, const partition::PositionRange& reach,
                     const partition::Descriptor& owner);
 
 // The reach of `request` has an end. `done` runs once, unless the node ends.
-void ask_in_pieces(Service& service, Request request, Callback<void(Response&&)> done);
+void send_in_pieces(Service& service, Request request, Callback<void(Response&&)> done);
 
 }  // namespace kahuna::node

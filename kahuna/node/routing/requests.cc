@@ -48,7 +48,7 @@ Result<> validate_write(const partition::Command& command, size_t value_bytes_ma
   const auto& comparand = command.conditions.if_value;
   // A small body does not count. The body of a transaction may hold two values.
   const size_t body = command.body.size() > kBodyBytesFree ? command.body.size() : 0;
-  const bool of_transaction = partition::find_kind(command.kind)->judges_itself;
+  const bool of_transaction = partition::find_kind(command.kind)->checks_itself;
   if (of_transaction && body > 2 * value_bytes_max)
     return fail(ErrorCode::kTooLarge, "a transaction may write and read " +
                                           std::to_string(2 * value_bytes_max) +

@@ -22,7 +22,7 @@ class Router::Attempt final : public Service::Asker {
   const MemoryCharge* const charge_;  // Asked holds it until the answer
 };
 
-void Router::ask(Request request, Time deadline, Callback<void(Response&&)> done,
+void Router::send(Request request, Time deadline, Callback<void(Response&&)> done,
                  std::shared_ptr<MemoryCharge> charge) {
   const uint64_t number = next_++;
   asked_.emplace(number, Asked{std::move(request), deadline, std::move(done), std::move(charge)});
@@ -41,7 +41,7 @@ Response Router::call(Suspend s, Request request, Time deadline,
     slot->response.emplace(std::move(response));
     slot->wake();
   };
-  ask(std::move(request), deadline, std::move(done), std::move(charge));
+  send(std::move(request), deadline, std::move(done), std::move(charge));
   while (!slot->response) s.park();
   return std::move(*slot->response);
 }
@@ -62,7 +62,7 @@ std::vector<Response> Router::call_all(Suspend s, std::vector<Request> requests,
       all->responses[i] = std::move(response);
       if (--all->left == 0) all->wake();
     };
-    ask(std::move(requests[i]), deadline, std::move(done), charge);
+    send(std::move(requests[i]), deadline, std::move(done), charge);
   }
   while (all->left > 0) s.park();
   return std::move(all->responses);

@@ -122,7 +122,7 @@ void Service::route(Request& request, Origin origin) {
     if (goes_in_pieces(request, reach, *owner)) {
       if (closed_ && !request.own) return refuse(origin, stopping());
       const Token token = add(request, owner->id, std::move(origin));
-      return ask_in_pieces(*this, std::move(request), [this, token](Response&& response) {
+      return send_in_pieces(*this, std::move(request), [this, token](Response&& response) {
         if (response.page) return finish_read(token, std::move(response));
         if (pending_.find(token)) finish(token, std::move(response));
       });
@@ -226,7 +226,7 @@ void Service::check_time(Request& request, Origin origin) {
   links_.time->request(std::move(go_on), until);
 }
 
-void Service::ask_by_way_of(NodeId node, Request&& request, Callback<void(Response&&)> done) {
+void Service::send_via(NodeId node, Request&& request, Callback<void(Response&&)> done) {
   if (!is_open()) return done({.error = starting()});
   const Token token = add(request, kMetaPartition, Origin{make_counted<Once>(std::move(done)), 0});
   pending_.find(token)->forwarded_to = node;
@@ -356,7 +356,7 @@ void Service::serve(Request& request, PartitionId id, Origin origin) {
     if (handler && handler->before_read) handler->before_read(read.query, read.ephemeral);
     return this->read(token, std::move(read));
   }
-  if (request.age == kImpatient && !links_.barrier->passes(id, command, request.ephemeral))
+  if (request.age == kNoWait && !links_.barrier->passes(id, command, request.ephemeral))
     return origin.answer({.answer = Answer::kNotSet, .body = "locked"});
   const Token token = add(request, id, std::move(origin));
   if (request.ephemeral) return apply_ephemeral(token, id, command);
@@ -542,7 +542,7 @@ void Service::on_read(Token token, Result<ReadAnswer> found) {
   if (!pending) return;
   if (found && found->obstacle) {
     SOMETIMES(read_meets_an_intent);
-    const std::shared_ptr<partition::Obstacle> obstacle = std::move(found->obstacle);
+    const std::shared_ptr<partition::BlockedRead> obstacle = std::move(found->obstacle);
     const PartitionId partition = pending->partition;
     const size_t bytes = obstacle->query.key.size() + obstacle->query.body.size();
     const bool waits = links_.barrier->await_intent(

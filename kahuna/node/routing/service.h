@@ -23,7 +23,7 @@
 #include <vector>
 
 #include "kahuna/node/api/handlers.h"
-#include "kahuna/node/api/heard.h"
+#include "kahuna/node/api/high_water.h"
 #include "kahuna/node/api/interfaces.h"
 #include "kahuna/node/api/meta.h"
 #include "kahuna/node/api/meter.h"
@@ -75,7 +75,7 @@ class Service {
   }
   void ask(Request&& request, Callback<void(Response&&)> done);
   // Has another node ask, as if a client had come to it.
-  void ask_by_way_of(NodeId node, Request&& request, Callback<void(Response&&)> done);
+  void send_via(NodeId node, Request&& request, Callback<void(Response&&)> done);
   // For a handler on the leader of meta: proposes the change as the call's operation, and responds. Without a
   // change, the call is done already.
   void write_meta(Call& call, Result<std::optional<partition::Command>> change);
@@ -106,7 +106,7 @@ class Service {
     return lead <= (watermark.value() <= kNamedMax ? kLeadMax : kLeadMaxThere);
   }
   void hear(Watermark watermark) { high_water_.observe({.stamp = watermark}); }
-  void hear(Heard heard) { high_water_.observe(heard); }
+  void hear(HighWaterMarks heard) { high_water_.observe(heard); }
   PartitionId partition_of(std::string_view key, bool ephemeral = false) const;
   // The node to ask: the leader as the replica here knows it, or else a guess. None: there is no leader at the moment.
   NodeId leader_of(PartitionId partition);
@@ -118,7 +118,7 @@ class Service {
   // Null for meta, which clients do not address.
   std::optional<Route> route_of(PartitionId partition) const;
   Watermark watermark() const { return high_water_.watermark(); }
-  Heard heard() const { return high_water_.marks(); }
+  HighWaterMarks heard() const { return high_water_.marks(); }
   size_t in_flight() const { return pending_.size(); }
   // What a front door goes by: Options says what they mean.
   size_t requests_max() const { return options_.requests_max; }

@@ -32,7 +32,7 @@ Result<int64_t> integer(const script::Value& value, std::string_view of) {
 
 Result<txn::Reply> ScriptDirect::write(bool ephemeral, txn::Request request) {
   request.writes = true;
-  RouterAsks& asks = ephemeral ? ephemeral_ : durable_;
+  RouterSender& asks = ephemeral ? ephemeral_ : durable_;
   auto reply = await<Result<txn::Reply>>(
       s_, [&](auto done) { asks.ask(std::move(request), std::move(done)); });
   if (reply && !reply->done && reply->body == "locked") {

@@ -1,7 +1,7 @@
 // Runs a script of one command as a plain request, without a transaction.
 #pragma once
 
-#include "kahuna/node/routing/router_asks.h"
+#include "kahuna/node/routing/router_sender.h"
 #include "kahuna/script/workspace.h"
 #include "runtime/fiber.h"
 
@@ -10,14 +10,14 @@ namespace kahuna::node {
 class ScriptDirect final : public script::Commands {
  public:
   // `store`: for reads of the past, values of sequences and the time.
-  ScriptDirect(Suspend s, RouterAsks& durable, RouterAsks& ephemeral, script::Store& store)
+  ScriptDirect(Suspend s, RouterSender& durable, RouterSender& ephemeral, script::Store& store)
       : s_(s), durable_(durable), ephemeral_(ephemeral), store_(store) {}
 
   Result<script::Outcome> carry_out(const script::Command& command, const std::string& key,
                                     std::span<const script::Value> values) override;
   Result<> sleep(int64_t ms) override { return store_.sleep(ms); }
   Result<> pause() override { return store_.pause(); }
-  void tell_time(script::Surroundings& around) override { store_.tell_time(around); }
+  void set_time(script::RunContext& around) override { store_.set_time(around); }
 
   // Of the write.
   Timestamp version() const { return version_; }
@@ -29,7 +29,7 @@ class ScriptDirect final : public script::Commands {
   Result<txn::Reply> write(bool ephemeral, txn::Request request);
 
   Suspend s_;
-  RouterAsks &durable_, &ephemeral_;
+  RouterSender &durable_, &ephemeral_;
   script::Store& store_;
   Timestamp version_;
   bool replayed_ = false, locked_ = false;

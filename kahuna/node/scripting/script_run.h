@@ -22,7 +22,7 @@ struct ScriptCall {
 
 struct ScriptRunner {
   Host& host;
-  RouterAsks &durable, &ephemeral;
+  RouterSender &durable, &ephemeral;
   script::Memory& memory;
   std::function<void(Suspend)> take_turns;  // lets other scripts run
   std::function<Timestamp()> heard;

@@ -44,7 +44,7 @@ Timestamp ScriptStore::time_of(bool ephemeral, const Past& past) const {
 }
 
 Result<txn::Reply> ScriptStore::call(bool ephemeral, txn::Request request) {
-  RouterAsks& asks = ephemeral ? world_.ephemeral : world_.durable;
+  RouterSender& asks = ephemeral ? world_.ephemeral : world_.durable;
   auto reply = await<Result<txn::Reply>>(
       s_, [&](auto done) { asks.ask(std::move(request), std::move(done)); });
   // Only the script's own writes may have an unknown outcome.
@@ -190,7 +190,7 @@ Result<> ScriptStore::pause() {
   return {};
 }
 
-void ScriptStore::tell_time(script::Surroundings& around) {
+void ScriptStore::set_time(script::RunContext& around) {
   around.now_ms = now_ms();
   const Timestamp heard = world_.heard();
   // Between two observed timestamps the node's own clock advances the time.

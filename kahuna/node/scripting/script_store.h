@@ -4,7 +4,7 @@
 #include <functional>
 #include <optional>
 
-#include "kahuna/node/routing/router_asks.h"
+#include "kahuna/node/routing/router_sender.h"
 #include "kahuna/script/workspace.h"
 #include "kahuna/txn/attempt.h"
 #include "runtime/fiber.h"
@@ -15,7 +15,7 @@ class ScriptStore final : public script::Store {
  public:
   struct World {
     Host& host;
-    RouterAsks &durable, &ephemeral;
+    RouterSender &durable, &ephemeral;
     txn::Attempt& attempt;
     // True: the attempt covers ephemeral keys, and no others are read. False: reads of ephemeral keys are not
     // validated.
@@ -38,7 +38,7 @@ class ScriptStore final : public script::Store {
   Result<> require(const std::string& lock, int64_t token) override;
   Result<> sleep(int64_t ms) override;
   Result<> pause() override;
-  void tell_time(script::Surroundings& around) override;
+  void set_time(script::RunContext& around) override;
 
  private:
   bool is_of_attempt(bool ephemeral, const Past& past) const {

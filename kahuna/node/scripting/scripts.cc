@@ -134,7 +134,7 @@ void Scripts::fetch(const std::string& hash, Request&& request, Done done) {
       query.forwarded = true;
       const auto answer = await_until<Response>(
           s, *world_.host.clock, world_.host.clock->now() + kFetchTimeout, [&](auto callback) {
-            world_.service.ask_by_way_of(
+            world_.service.send_via(
                 peer, std::move(query),
                 [callback = std::move(callback)](Response&& r) mutable { callback(std::move(r)); });
           });
@@ -167,7 +167,7 @@ void Scripts::begin(Request&& request, const std::string& hash, Program program,
   if (auto valid = locate_keys(*job); !valid)
     return job->done(script_error(std::move(valid.error().text)));
   if (Caller* caller = job->request.caller.get())
-    if (auto allowed = judge_rights(*caller, *job->program, job->parameters); !allowed)
+    if (auto allowed = authorize(*caller, *job->program, job->parameters); !allowed)
       return job->done(refused(std::move(allowed.error())));
   job->deadline = world_.host.clock->now() +
                   std::min(Duration::millis(settings->timeout_ms), job->request.timeout);
@@ -177,7 +177,7 @@ void Scripts::begin(Request&& request, const std::string& hash, Program program,
   if (leader && leader != world_.self() && !job->request.forwarded) {
     Request there = job->request;
     there.forwarded = true;
-    return world_.service.ask_by_way_of(leader, std::move(there),
+    return world_.service.send_via(leader, std::move(there),
                                         [this, job, target, leader](Response&& response) {
                                           world_.service.note_answer(*target, leader, response);
                                           if (!response.route)
@@ -307,8 +307,8 @@ void Scripts::commit(const Shared& job, partition::Answer plan, Timestamp now) {
                      .key = job->anchor,
                      .body = std::move(plan.body)};
   request.own = true;
-  if (is_no_wait(job->request)) request.age = kImpatient;
-  world_.router.ask(
+  if (is_no_wait(job->request)) request.age = kNoWait;
+  world_.router.send(
       std::move(request), job->deadline,
       [job, is_remembered, ran = std::move(plan.reply->body)](Response&& result) mutable {
         if (!result.ok()) return job->done(refused(std::move(result.error)));
@@ -386,9 +386,9 @@ Response Scripts::carry_out(Suspend s, const Job& job) {
   const Timestamp heard = job.request.command.heard;
   const auto own = [this] { return OperationId{client_, ++sequence_, world_.service.watermark()}; };
   const RandomStream random = world_.host.random("script", ++sequence_);
-  RouterAsks durable(world_.router, random, operation, own, heard, job.deadline,
+  RouterSender durable(world_.router, random, operation, own, heard, job.deadline,
                      /*ephemeral=*/false);
-  RouterAsks ephemeral(world_.router, random, operation, own, heard, job.deadline,
+  RouterSender ephemeral(world_.router, random, operation, own, heard, job.deadline,
                        /*ephemeral=*/true);
   const bool is_ephemeral =
       job.durable.empty() && job.ephemeral.size() == 1 && !job.program->has_prefix;

@@ -32,7 +32,7 @@ void Keyspaces::ask_page(std::unique_ptr<Asked> asked) {
   auto on_response = [this, asked = std::move(asked)](Response&& response) mutable {
     on_page(std::move(asked), response);
   };
-  router_.ask(std::move(request), deadline, std::move(on_response), std::move(charge));
+  router_.send(std::move(request), deadline, std::move(on_response), std::move(charge));
 }
 
 void Keyspaces::on_page(std::unique_ptr<Asked> asked, Response& response) {

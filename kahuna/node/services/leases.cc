@@ -26,7 +26,7 @@ struct Leases::Page {
 };
 
 void Leases::ask(Request request, Callback<void(Response&&)> done) {
-  router_.ask(std::move(request), host_.clock->now() + kPatience, std::move(done));
+  router_.send(std::move(request), host_.clock->now() + kPatience, std::move(done));
 }
 
 void Leases::finish(std::string lease) {

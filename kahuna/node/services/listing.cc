@@ -128,7 +128,7 @@ void Listing::ask_partitions(const std::shared_ptr<Asked>& asked) {
     part.ephemeral = asked->request.ephemeral;
     part.at = MUTANT(listing_of_several_times) ? kLatest : asked->request.at;
     part.limit = static_cast<uint32_t>(std::min(share, asked->limit));
-    router_.ask(std::move(part), asked->deadline, [this, asked, end = each.end](Response&& page) {
+    router_.send(std::move(part), asked->deadline, [this, asked, end = each.end](Response&& page) {
       asked->take(std::move(page), end);
       if (--asked->left == 0) on_pages(asked);
     });

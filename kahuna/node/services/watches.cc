@@ -402,7 +402,7 @@ void Watches::ask_leg(const Shared& asked, size_t number, Duration wait) {
   if (leg.node) {
     SOMETIMES(watch_goes_on_elsewhere);
     const auto parts = position_list(leg.parts);
-    return service_.ask_by_way_of(
+    return service_.send_via(
         leg.node, leg_request(asked->query, round, &parts, wait),
         [this, round, number](Response&& told) { on_leg(round, number, std::move(told.body)); });
   }
@@ -430,7 +430,7 @@ void Watches::hurry(const Shared& asked) {
   for (const Asked::Leg& leg : asked->legs) {
     if (!leg.waits || leg.is_answered) continue;
     if (leg.node)
-      service_.ask_by_way_of(leg.node, leg_request(asked->query, asked->round, nullptr, {}),
+      service_.send_via(leg.node, leg_request(asked->query, asked->round, nullptr, {}),
                              [](Response&&) {});
     else
       shards_.hurry_watch(leg.loop, asked->round);

@@ -95,7 +95,7 @@ struct Coordinator::Work {
     Request request =
         txn_request(partition::kPrepare, id, has_anchor ? anchor : part.front()->key, body);
     request.command.heard = MUTANT(prepare_hears_the_age_only) ? age : heard;
-    if (no_wait) request.age = kImpatient;
+    if (no_wait) request.age = kNoWait;
     request.regroups = true;
     return request;
   }
@@ -125,7 +125,7 @@ Result<> Coordinator::read(const Request& request, Work& work) {
   work.anchor = command.key;
   work.age = Timestamp((*body)->age());
   work.heard = command.heard;
-  work.no_wait = request.age == kImpatient;
+  work.no_wait = request.age == kNoWait;
   work.session = (*body)->session();
   work.is_last_word = (*body)->is_last_word();
   work.deadline = host_.clock->now() + request.timeout;
@@ -179,7 +179,7 @@ Response Coordinator::run(Suspend s, Request& request) {
         {ErrorCode::kUnknown, "it is not known in time whether the transaction was committed"});
   // Another run of the same operation may have committed instead.
   const bool its = outcome->is_this_run;
-  settler_.resolve(work.id, work.anchor, its ? commit : Timestamp(), work.keys());
+  resolver_.resolve(work.id, work.anchor, its ? commit : Timestamp(), work.keys());
   if (!outcome->is_decided() && !MUTANT(too_old_taken_for_aborted))
     return refuse(
         {ErrorCode::kTooOld,
@@ -400,7 +400,7 @@ Result<bool> Coordinator::check(Suspend s, Work& work, Timestamp commit) {
 
 // --- recovery ---
 
-void Coordinator::see_to(std::string_view left) {
+void Coordinator::recover(std::string_view left) {
   TxnRef txn = TxnRef::read(left);
   if (!recovering_.insert(partition::name_of(txn.id)).second) return;
   SOMETIMES(transaction_is_tidied);
@@ -420,7 +420,7 @@ void Coordinator::resolve_abandoned(Suspend s, const TxnRef& txn) {
     const auto decided = messages_.decide(s, txn.id, txn.anchor, Timestamp(), until);
     if (!decided) return;
     outcome = *decided;
-    // As in Obstacles.
+    // As in BlockingIntents.
     if (!outcome.is_decided()) outcome.verdict = Verdict::kAborted;
   }
   if (!txn.key.empty()) {

@@ -42,14 +42,14 @@ class Coordinator {
         timestamps_(timestamps),
         messages_(messages),
         map_(map),
-        settler_(host, router, map),
+        resolver_(host, router, map),
         ids_(host, "coordinator"),
         bytes_max_(bytes_max) {}
 
   // `request.timeout` bounds the whole transaction.
   void ask(Request&& request, Done done);
   // Recovers the transaction of an abandoned intent or record (txn::Intent; without a key: a record).
-  void see_to(std::string_view left);
+  void recover(std::string_view left);
 
  private:
   struct Work;
@@ -74,7 +74,7 @@ class Coordinator {
   Timestamps& timestamps_;
   TxnMessages& messages_;
   const partition::Map& map_;
-  IntentResolver settler_;
+  IntentResolver resolver_;
   OperationIds ids_;  // of its runs
   const size_t bytes_max_;
   std::set<partition::TransactionName> recovering_;  // transactions

@@ -81,7 +81,7 @@ void IntentResolver::send(PartitionId partition) {
   Request request = txn_request(partition::kSettle, parts[0].txn->id, parts[0].keys[0], body);
   request.command.heard = heard;
   request.regroups = true;
-  router_.ask(std::move(request), host_.clock->now() + kTimeout,
+  router_.send(std::move(request), host_.clock->now() + kTimeout,
               [this, partition, parts = std::move(parts)](Response&& response) {
                 queues_[partition].busy = false;
                 if (response.error.code == ErrorCode::kWrongPartition)
@@ -122,7 +122,7 @@ void IntentResolver::forget(std::vector<std::shared_ptr<Decided>> all) {
   });
   Request request = txn_request(partition::kTxnForget, all[0]->id, all[0]->anchor, body);
   request.regroups = true;
-  router_.ask(std::move(request), host_.clock->now() + kTimeout,
+  router_.send(std::move(request), host_.clock->now() + kTimeout,
               [this, all = std::move(all)](Response&& response) {
                 if (response.error.code != ErrorCode::kWrongPartition) return;
                 for (const auto& txn : all) {

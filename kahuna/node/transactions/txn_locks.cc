@@ -15,7 +15,7 @@ namespace kahuna::node {
 namespace {
 
 using txn::LockRange;
-using txn::LockWish;
+using txn::LockRequest;
 
 LockRange range_at(std::string position) {
   std::string end = position;
@@ -30,17 +30,17 @@ Response locked(uint64_t session, uint64_t client = 0) {
 }
 
 // The positions that a command writes, as lock requests that acquire nothing.
-std::vector<LockWish> writes_of(const partition::Command& command) {
+std::vector<LockRequest> writes_of(const partition::Command& command) {
   const bool is_commit = command.kind == partition::kCommit;
   if (command.kind == partition::kTxnLock)
     return {{.range = range_at(command.value),
              .owner = {command.operation.client, command.operation.sequence}}};
   if (!is_commit && command.kind != partition::kPrepare) {
     const partition::Kind* kind = partition::find_kind(command.kind);
-    if (!kind || kind->judges_itself) return {};
+    if (!kind || kind->checks_itself) return {};
     return {{.range = range_at(partition::position_of(command.key))}};
   }
-  std::vector<LockWish> claims;
+  std::vector<LockRequest> claims;
   const auto [client, session] = partition::session_of(command);
   const txn::LockOwner owner{client, session};
   for (std::string& position : partition::positions_written(command))
@@ -95,7 +95,7 @@ void TxnLocks::ask(Request&& request, Done done) {
     }
     return done(locked(owner.session));
   }
-  LockWish claim{.range = range,
+  LockRequest claim{.range = range,
                  .exclusive = (*body)->exclusive(),
                  .firm = (*body)->firm(),
                  .owner = owner,
@@ -116,7 +116,7 @@ void TxnLocks::ask(Request&& request, Done done) {
     changed(partition);
     return done(locked(owner.session));
   }
-  if (claim.firm || request.age == kImpatient) {
+  if (claim.firm || request.age == kNoWait) {
     const txn::LockOwner holder = table.in_the_way(claim);
     Response refused = locked(holder.session, holder.client);
     refused.answer = Answer::kNotSet;
@@ -134,9 +134,9 @@ bool TxnLocks::passes(PartitionId partition, const partition::Command& command) 
   if (tables_.empty() || MUTANT(writes_pass_locks)) return true;
   const auto table = tables_.find(partition);
   if (table == tables_.end()) return true;
-  const std::vector<LockWish> claims = writes_of(command);
+  const std::vector<LockRequest> claims = writes_of(command);
   const Time now = host_.clock->now();
-  for (const LockWish& claim : claims)
+  for (const LockRequest& claim : claims)
     if (!table->second.may_write(claim, now)) return false;
   if (!claims.empty() && claims[0].owner.session != 0) {
     table->second.release(claims[0].owner);
@@ -154,7 +154,7 @@ bool TxnLocks::await(PartitionId partition, const partition::Command& command,
   txn::LockTable& table = tables_[partition];
   if (table.size() >= txn::LockTable::kMax) return false;
   const Time now = host_.clock->now();
-  for (LockWish& claim : writes_of(command)) {
+  for (LockRequest& claim : writes_of(command)) {
     if (table.may_write(claim, now)) continue;
     const uint64_t number = next_++;
     waiters_.emplace(number,
@@ -195,7 +195,7 @@ void TxnLocks::leader_changed() {
   }
   for (auto& table : tables_)
     table.second.release_if(
-        [&](const LockWish& held) { return owner_of_(held.piece) != table.first; });
+        [&](const LockRequest& held) { return owner_of_(held.piece) != table.first; });
   std::erase_if(tables_, [this](const auto& table) { return !leads_(table.first); });
   for (const uint64_t number : gone)
     answer(number, {.error = {ErrorCode::kNotLeader, "the partition's leader changed meanwhile"}});

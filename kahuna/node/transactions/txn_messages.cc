@@ -82,7 +82,7 @@ std::optional<TxnOutcome> TxnMessages::decide(Suspend s, const OperationId& id,
                       .is_this_run = response.revision == partition::kThisRun};
   if (response.answer == Answer::kNotSet && response.ok())
     return TxnOutcome{.verdict = Verdict::kAborted};
-  // Only the recovery of another node's transaction may take this for an outcome (obstacles.h).
+  // Only the recovery of another node's transaction may take this for an outcome (blocking_intents.h).
   if (response.error.code == ErrorCode::kTooOld) return TxnOutcome{};
   return std::nullopt;
 }

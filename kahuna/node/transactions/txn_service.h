@@ -1,8 +1,8 @@
 // A node's part in transactions: it coordinates commits, keeps locks, and resolves the intents that block requests.
 #pragma once
 
+#include "kahuna/node/transactions/blocking_intents.h"
 #include "kahuna/node/transactions/coordinator.h"
-#include "kahuna/node/transactions/obstacles.h"
 #include "kahuna/node/transactions/txn_locks.h"
 
 namespace kahuna::node {
@@ -16,7 +16,7 @@ class TxnService final : public WriteBarrier {
   Coordinator& coordinator() { return coordinator_; }
   TxnLocks& locks() { return locks_; }
   const TxnLocks& locks() const { return locks_; }
-  const Obstacles& intents() const { return intents_; }
+  const BlockingIntents& intents() const { return intents_; }
 
  private:
   bool passes(PartitionId partition, const partition::Command& command, bool ephemeral) override;
@@ -36,7 +36,7 @@ class TxnService final : public WriteBarrier {
 
   const partition::Map& map_;
   TxnMessages messages_;
-  Obstacles intents_;
+  BlockingIntents intents_;
   Coordinator coordinator_;
   TxnLocks locks_;
 };

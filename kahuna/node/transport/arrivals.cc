@@ -136,9 +136,9 @@ void Arrivals::handshake(Session& session, uint64_t id, ByteView payload) {
   if (hello->role != wire::Role::Client) session.connection->lift_limits();
   session.hears_members = hello->hears_members && hello->role == wire::Role::Client;
   if (!answer.members.empty()) session.notified = answer.roster_revision;
-  if (door_)
+  if (frontend_)
     session.client =
-        door_->open(*session.connection, hello->role != wire::Role::Client, hello->credentials,
+        frontend_->open(*session.connection, hello->role != wire::Role::Client, hello->credentials,
                     lifetime_.guard([this, id] { close_soon(id); }));
   hooks_.hear(*hello);
   if (hello->role == wire::Role::Client || has_newer_members) return;

@@ -11,7 +11,7 @@
 #include <memory>
 #include <optional>
 
-#include "kahuna/node/api/door.h"
+#include "kahuna/node/api/frontend.h"
 #include "kahuna/node/api/options.h"
 #include "kahuna/node/transport/wire.h"
 #include "runtime/timer.h"
@@ -52,7 +52,7 @@ class Arrivals final : public codec::FrameConnection::Owner {
   Arrivals(Host& host, Hooks& hooks, const Options& options);
   ~Arrivals() override;
 
-  void set_door(std::unique_ptr<Door> door) { door_ = std::move(door); }
+  void set_frontend(std::unique_ptr<NativeFrontend> frontend) { frontend_ = std::move(frontend); }
   void accept(std::unique_ptr<Stream> stream);
   // Sends the member list to the clients that have subscribed to it.
   void notify_of_members();
@@ -65,7 +65,7 @@ class Arrivals final : public codec::FrameConnection::Owner {
  private:
   struct Session {
     std::unique_ptr<codec::FrameConnection> connection;
-    std::unique_ptr<Door::Session> client;  // goes before its connection
+    std::unique_ptr<NativeFrontend::Session> client;  // goes before its connection
     bool is_established = false;
     wire::Role role = wire::Role::Client;
     NodeId node;  // none: a client, or an unknown node that brings a newer member list
@@ -93,7 +93,7 @@ class Arrivals final : public codec::FrameConnection::Owner {
   Host& host_;
   Hooks& hooks_;
   const Options& options_;
-  std::unique_ptr<Door> door_;  // null: clients are not served
+  std::unique_ptr<NativeFrontend> frontend_;  // null: clients are not served
   std::map<uint64_t, Session> sessions_;
   uint64_t next_session_ = 1;
   bool crowded_ = false;  // reported once

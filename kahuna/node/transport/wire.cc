@@ -160,7 +160,7 @@ bool PeerBatchBuilder::empty() const {
          roster_revision_ == Revision() && !leaving_ && gone_.empty() && moved_.empty();
 }
 
-ByteView PeerBatchBuilder::finish(NodeId from, NodeId to, Heard heard) {
+ByteView PeerBatchBuilder::finish(NodeId from, NodeId to, HighWaterMarks heard) {
   auto& b = builder_;
   flatbuffers::Offset<flatbuffers::Vector<flatbuffers::Offset<wire::RaftMessage>>> messages;
   flatbuffers::Offset<flatbuffers::Vector<const wire::Heartbeat*>> heartbeats, replies;

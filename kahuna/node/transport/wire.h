@@ -8,7 +8,7 @@
 #include <vector>
 
 #include "kahuna/access/credentials.h"
-#include "kahuna/node/api/heard.h"
+#include "kahuna/node/api/high_water.h"
 #include "kahuna/node/cluster/identity.h"
 #include "kahuna/node/transport/snapshot.h"
 #include "kahuna/partition/state_machine.h"
@@ -68,7 +68,7 @@ class PeerBatchBuilder {
   bool empty() const;
   size_t bytes() const { return builder_.GetSize(); }
   // The encoded batch; valid until clear(), which must come before the next add().
-  ByteView finish(NodeId from, NodeId to, Heard heard);
+  ByteView finish(NodeId from, NodeId to, HighWaterMarks heard);
   void clear();
 
  private:

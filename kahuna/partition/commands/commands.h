@@ -90,7 +90,7 @@ Result<Reply> apply_settle(const CommandView& command, Change& change);
 Result<> validate_txn_forget(const CommandView& command);
 Result<Reply> apply_txn_forget(const CommandView& command, Change& change);
 Result<Answer> read_transaction(StateMachine& state, const Query& query);
-Result<Answer> read_near(StateMachine& state, const Query& query);
+Result<Answer> read_single_partition(StateMachine& state, const Query& query);
 Result<Answer> read_check(StateMachine& state, const Query& query);
 Result<Answer> read_barrier(StateMachine& state, const Query& query);
 

@@ -18,7 +18,7 @@ constexpr std::string_view kDumpedUsersKey = "__kahuna:users",
 // The work for a record beside its bytes, so that a page of small records takes no longer than others.
 constexpr size_t kDumpedRecordBytes = 64;
 
-PositionRange dumped_range(const Descriptor& descriptor, const DumpAsk& ask) {
+PositionRange dumped_range(const Descriptor& descriptor, const DumpRequest& ask) {
   if (descriptor.id != PartitionId(0)) return {ask.from, descriptor.end};
   PositionRange users{position_of(kDumpedUsersKey), position_of(kDumpedUsersKey)};
   users.end.back() = '\x02';
@@ -42,7 +42,7 @@ class DumpedRows {
 };
 
 // Adds the earlier versions to a page of changes. The page may end sooner then, even inside a position.
-Result<> add_history(DumpPage& page, const DumpAsk& ask,
+Result<> add_history(DumpPage& page, const DumpRequest& ask,
                      const std::function<Result<Head>(const std::string&, Timestamp)>& head_at) {
   ASSIGN_OR_RETURN(const DumpPage::Records newest, page.records());
   DumpedRows rows;
@@ -83,23 +83,23 @@ std::string encode_dump_page(const DumpPage& page) {
 
 }  // namespace
 
-std::string encode_dump_ask(const DumpAsk& ask) {
+std::string encode_dump_request(const DumpRequest& ask) {
   return make_body([&](auto& builder) {
     return dump::CreateAsk(builder, bytes_in(builder, ask.from), ask.below.value(),
                            ask.since.value(), ask.history, ask.bytes);
   });
 }
 
-std::optional<DumpAsk> decode_dump_ask(std::string_view body) {
+std::optional<DumpRequest> decode_dump_request(std::string_view body) {
   const auto table = Body<dump::Ask>::read(body);
   if (!table) return std::nullopt;
   const dump::Ask& ask = **table;
   if (view_of(ask.from()).size() > 8 * kKeyBytesMax) return std::nullopt;
-  return DumpAsk{text_of(ask.from()), Timestamp(ask.below()), Timestamp(ask.since()), ask.history(),
+  return DumpRequest{text_of(ask.from()), Timestamp(ask.below()), Timestamp(ask.since()), ask.history(),
                  std::clamp(ask.bytes(), 1u, kDumpBytesMax)};
 }
 
-std::string dump_key(const DumpAsk& ask) {
+std::string dump_key(const DumpRequest& ask) {
   const std::string key = key_of(ask.from);
   return validate_key(key) ? key : "backup";
 }
@@ -135,7 +135,7 @@ Result<DumpPage::Records> DumpPage::records() const {
   return found;
 }
 
-Result<DumpPage> dump_page(StateMachine& machine, const DumpAsk& ask, Timestamp at) {
+Result<DumpPage> dump_page(StateMachine& machine, const DumpRequest& ask, Timestamp at) {
   auto& state = *machine.state_;
   DumpPage page{.from = ask.from,
                 .next = state.descriptor.end,
@@ -169,7 +169,7 @@ Result<DumpPage> dump_page(StateMachine& machine, const DumpAsk& ask, Timestamp 
 }
 
 Result<Answer> read_dump(StateMachine& state, const Query& query) {
-  const std::optional<DumpAsk> ask = decode_dump_ask(query.body);
+  const std::optional<DumpRequest> ask = decode_dump_request(query.body);
   if (!ask) return fail(ErrorCode::kInvalid, "the request's body is not understood");
   if (!state.descriptor().contains(ask->from))
     return fail(ErrorCode::kWrongPartition, "the position belongs to another partition");
@@ -179,7 +179,7 @@ Result<Answer> read_dump(StateMachine& state, const Query& query) {
   const auto* intent = state.transactions().in_the_way(range, query.at);
   if (intent && !MUTANT(backup_passes_over_intents)) {
     answer.obstacle =
-        std::make_unique<Obstacle>(Obstacle{whose(intent->first, intent->second), query});
+        std::make_unique<BlockedRead>(BlockedRead{whose(intent->first, intent->second), query});
     return answer;
   }
   if (page.partition == PartitionId(0)) {

@@ -611,7 +611,7 @@ Result<Answer> read_transaction(StateMachine& state, const Query& query) {
 }
 
 // A transaction that reads several keys of one partition this way sees them all at the time of its last read.
-Result<Answer> read_near(StateMachine& state, const Query& query) {
+Result<Answer> read_single_partition(StateMachine& state, const Query& query) {
   const auto body = Body<txn::Near>::read(query.body);
   if (!body) return malformed();
   Answer answer;
@@ -628,7 +628,7 @@ Result<Answer> read_near(StateMachine& state, const Query& query) {
       return fail(ErrorCode::kWrongPartition, "the keys belong to another partition");
     if (const auto* intent = state.transactions().in_the_way(range, kLatest)) {
       answer.obstacle =
-          std::make_unique<Obstacle>(Obstacle{whose(intent->first, intent->second), query});
+          std::make_unique<BlockedRead>(BlockedRead{whose(intent->first, intent->second), query});
       return answer;
     }
     if (read->has_sum()) {
@@ -697,7 +697,7 @@ Result<Answer> read_check(StateMachine& state, const Query& query) {
     if (intent) SOMETIMES(check_meets_an_intent);
     if (intent && !MUTANT(check_passes_over_intents)) {
       answer.obstacle =
-          std::make_unique<Obstacle>(Obstacle{whose(intent->first, intent->second), query});
+          std::make_unique<BlockedRead>(BlockedRead{whose(intent->first, intent->second), query});
       return answer;
     }
     if (Timestamp(read->at()) < state.purged()) holds = false;

@@ -14,7 +14,7 @@ namespace kahuna::node {
 
 class Service;
 
-class Door {
+class NativeFrontend {
  public:
   // One connection that has greeted. Destroyed with it.
   class Session {
@@ -23,7 +23,7 @@ class Door {
     // An error: the connection is closed.
     virtual Result<> on_frame(codec::FrameKind kind, ByteView payload) = 0;
   };
-  virtual ~Door() = default;
+  virtual ~NativeFrontend() = default;
   // `connection` outlives the session. `forwards`: it is another node's. `close` closes it soon,
   // with the session.
   virtual std::unique_ptr<Session> open(codec::FrameConnection& connection, bool forwards,
@@ -32,18 +32,24 @@ class Door {
 };
 
 // A front door with a port of its own. It is gone before the service is.
-class Front {
+class Frontend {
  public:
-  virtual ~Front() = default;
+  virtual ~Frontend() = default;
   virtual Address address() const = 0;
   // Accepts no more clients, answers the requests that are under way, and ends each connection after
   // them. Then calls `done`, in a later turn, unless it is destroyed first.
   virtual void close(Callback<void()> done) = 0;
 };
-using OpenFront =
-    std::function<Result<std::unique_ptr<Front>>(Host& host, Fibers& fibers, Service& service)>;
+using OpenFrontend =
+    std::function<Result<std::unique_ptr<Frontend>>(Host& host, Fibers& fibers, Service& service)>;
 
 // `host`, `fibers` and `service` outlive the door.
-using OpenDoor = std::function<std::unique_ptr<Door>(Host& host, Fibers& fibers, Service& service)>;
+using OpenNativeFrontend = std::function<std::unique_ptr<NativeFrontend>(Host& host, Fibers& fibers, Service& service)>;
+
+// The former names, for programs that embed a node.
+using Door = NativeFrontend;
+using Front = Frontend;
+using OpenDoor = OpenNativeFrontend;
+using OpenFront = OpenFrontend;
 
 }  // namespace kahuna::node

@@ -1,4 +1,4 @@
-#include "kahuna/node/transactions/obstacles.h"
+#include "kahuna/node/transactions/blocking_intents.h"
 
 #include <algorithm>
 #include <utility>
@@ -10,7 +10,7 @@ namespace kahuna::node {
 
 using partition::Verdict;
 
-bool Obstacles::clear(std::string_view intent, Timestamp age, size_t bytes, Callback<void()> done) {
+bool BlockingIntents::clear(std::string_view intent, Timestamp age, size_t bytes, Callback<void()> done) {
   if (waiting_ >= kWaitingMax || waiting_bytes_ + bytes > kWaitingBytesMax) return false;
   ++waiting_;
   waiting_bytes_ += bytes;
@@ -28,7 +28,7 @@ bool Obstacles::clear(std::string_view intent, Timestamp age, size_t bytes, Call
   return true;
 }
 
-void Obstacles::run(Suspend s, const partition::TransactionName& name) {
+void BlockingIntents::run(Suspend s, const partition::TransactionName& name) {
   Blocker& blocker = blockers_.at(name);
   const auto known = outcomes_.find(name);
   const TxnOutcome outcome = known == outcomes_.end() ? outcome_of(s, blocker) : known->second;
@@ -48,7 +48,7 @@ void Obstacles::run(Suspend s, const partition::TransactionName& name) {
   for (Callback<void()>& done : waiting) done();
 }
 
-bool Obstacles::remember(const partition::TransactionName& name, const TxnOutcome& outcome) {
+bool BlockingIntents::remember(const partition::TransactionName& name, const TxnOutcome& outcome) {
   if (!outcomes_.emplace(name, outcome).second) return true;
   outcome_order_.push_back(name);
   if (outcome_order_.size() > kOutcomesMax) {
@@ -58,7 +58,7 @@ bool Obstacles::remember(const partition::TransactionName& name, const TxnOutcom
   return false;
 }
 
-TxnOutcome Obstacles::outcome_of(Suspend s, const Blocker& blocker) {
+TxnOutcome BlockingIntents::outcome_of(Suspend s, const Blocker& blocker) {
   const Time began = host_.clock->now();
   for (Backoff backoff(kPauseMin, kPauseMax);;) {
     const auto shown = messages_.show(s, blocker.txn, host_.clock->now() + kRequestTimeout);

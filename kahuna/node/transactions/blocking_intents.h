@@ -17,7 +17,7 @@
 
 namespace kahuna::node {
 
-class Obstacles {
+class BlockingIntents {
  public:
   static constexpr Duration kAbortAfter = Duration::seconds(3),
                             kRequestTimeout = Duration::seconds(5);
@@ -27,7 +27,7 @@ class Obstacles {
   static constexpr size_t kWaitingBytesMax = size_t{64} << 20;
 
   // All outlive it.
-  Obstacles(Host& host, Fibers& fibers, TxnMessages& messages)
+  BlockingIntents(Host& host, Fibers& fibers, TxnMessages& messages)
       : host_(host), fibers_(fibers), messages_(messages) {}
 
   // `done` runs when the request should be retried, unless the node ends. `age` is that of the blocked transaction,

@@ -11,11 +11,11 @@
 
 namespace kahuna::node {
 
-class RouterAsks final : public txn::Asks {
+class RouterSender final : public txn::Asks {
  public:
   // `operation`: the client's, which every write carries. `own`: for values of sequences, which are taken anew
   // each time. What is asked ends at the deadline. `router` outlives this.
-  RouterAsks(Router& router, RandomStream random, OperationId operation,
+  RouterSender(Router& router, RandomStream random, OperationId operation,
              std::function<OperationId()> own, Timestamp heard, Time deadline, bool ephemeral)
       : router_(router),
         random_(random),
@@ -29,7 +29,7 @@ class RouterAsks final : public txn::Asks {
   uint64_t draw() override { return random_.next(); }
   // What is written from now on comes after that time.
   void hear(Timestamp time) { heard_ = std::max(heard_, time); }
-  // From now on a write that meets somebody's lock is not done, and does not wait for it (request.h, kImpatient).
+  // From now on a write that meets somebody's lock is not done, and does not wait for it (request.h, kNoWait).
   void refuse_to_wait() { is_impatient_ = true; }
   // From now on each write is an operation of its own.
   void use_own_ids() { has_own_ids_ = true; }

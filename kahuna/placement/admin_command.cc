@@ -1,4 +1,4 @@
-#include "kahuna/placement/wish.h"
+#include "kahuna/placement/admin_command.h"
 
 #include <array>
 #include <charconv>
@@ -12,20 +12,20 @@ constexpr size_t kCommandBytesMax = 1024;
 
 struct CommandForm {
   std::string_view verb;
-  Wish::Kind kind;
+  AdminCommand::Kind kind;
   std::string_view words;  // p: a partition; n: a number; m: a member; l: a list of members
   size_t required;
   std::string_view usage;
 };
 constexpr std::array<CommandForm, 8> kCommandForms{
-    {{"halve", Wish::Kind::kHalve, "pn", 1, "ID [GENERATION]"},
-     {"merge", Wish::Kind::kMerge, "p", 1, "ID"},
-     {"move", Wish::Kind::kMove, "pl", 2, "ID NAME,NAME,…"},
-     {"drain", Wish::Kind::kDrain, "m", 1, "NAME"},
-     {"undrain", Wish::Kind::kUndrain, "m", 1, "NAME"},
-     {"replicas", Wish::Kind::kReplicas, "np", 1, "N [ID]"},
-     {"inherit", Wish::Kind::kInherit, "p", 1, "ID"},
-     {"keep", Wish::Kind::kKeep, "p", 1, "ID"}}};
+    {{"halve", AdminCommand::Kind::kHalve, "pn", 1, "ID [GENERATION]"},
+     {"merge", AdminCommand::Kind::kMerge, "p", 1, "ID"},
+     {"move", AdminCommand::Kind::kMove, "pl", 2, "ID NAME,NAME,…"},
+     {"drain", AdminCommand::Kind::kDrain, "m", 1, "NAME"},
+     {"undrain", AdminCommand::Kind::kUndrain, "m", 1, "NAME"},
+     {"replicas", AdminCommand::Kind::kReplicas, "np", 1, "N [ID]"},
+     {"inherit", AdminCommand::Kind::kInherit, "p", 1, "ID"},
+     {"keep", AdminCommand::Kind::kKeep, "p", 1, "ID"}}};
 
 std::vector<std::string> cut_at(std::string_view text, char mark) {
   std::vector<std::string> parts(1);
@@ -38,7 +38,7 @@ std::vector<std::string> cut_at(std::string_view text, char mark) {
   return parts;
 }
 
-bool take_word(char kind, const std::string& word, Wish& wish) {
+bool take_word(char kind, const std::string& word, AdminCommand& wish) {
   if (kind == 'm' || kind == 'l') {
     wish.names = kind == 'l' ? cut_at(word, ',') : std::vector{word};
     return std::ranges::none_of(wish.names, &std::string::empty);
@@ -54,9 +54,9 @@ bool take_word(char kind, const std::string& word, Wish& wish) {
 
 }  // namespace
 
-Result<Wish> read_wish(std::string_view text) {
+Result<AdminCommand> parse_admin_command(std::string_view text) {
   if (constexpr std::string_view kSplit = "split "; text.starts_with(kSplit))
-    return Wish{.key = std::string(text.substr(kSplit.size()))};
+    return AdminCommand{.key = std::string(text.substr(kSplit.size()))};
   if (text.size() > kCommandBytesMax)
     return fail(ErrorCode::kInvalid, "a command about partitions has at most 1024 bytes");
   const std::vector<std::string> words = cut_at(text, ' ');
@@ -64,13 +64,13 @@ Result<Wish> read_wish(std::string_view text) {
   if (form == kCommandForms.end())
     return fail(ErrorCode::kInvalid,
                 "unknown command about partitions; this server may be older than its client");
-  Wish wish{.kind = form->kind};
+  AdminCommand wish{.kind = form->kind};
   bool fits = words.size() > form->required && words.size() <= form->words.size() + 1;
   for (size_t i = 1; fits && i < words.size(); ++i)
     fits = take_word(form->words[i - 1], words[i], wish);
   if (!fits) return fail(ErrorCode::kInvalid, "write " + words[0] + " " + std::string(form->usage));
   if (wish.names.size() > kFactorMax ||
-      (wish.kind == Wish::Kind::kReplicas && wish.number > kFactorMax))
+      (wish.kind == AdminCommand::Kind::kReplicas && wish.number > kFactorMax))
     return fail(ErrorCode::kInvalid, "a partition has 1 to 9 replicas, or one on every member");
   return wish;
 }

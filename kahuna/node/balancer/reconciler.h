@@ -12,18 +12,18 @@
 #include "kahuna/node/cluster/partition_map.h"
 #include "kahuna/node/loops/shards.h"
 #include "kahuna/node/peers/peers.h"
-#include "kahuna/node/replica/replica_news.h"
+#include "kahuna/node/replica/placement.h"
 #include "runtime/timer.h"
 
 namespace kahuna::node {
 
-class Tenancy {
+class Reconciler {
  public:
   static constexpr Duration kCheckInterval = Duration::millis(500);  // for unwanted replicas
   static constexpr size_t kQueriesMax = 32;                          // at a time
 
   // All outlive it. `on_map` runs after each change of the map.
-  Tenancy(Host& host, const Peers& peers, PartitionMap& map, Shards& shards, Router& router,
+  Reconciler(Host& host, const Peers& peers, PartitionMap& map, Shards& shards, Router& router,
           const Options& options, std::function<void()> on_map)
       : host_(host),
         peers_(peers),
@@ -52,7 +52,7 @@ class Tenancy {
   void on_absorbed(PartitionId partition);
 
   void place(const std::vector<PartitionId>& partitions);
-  void look_soon();
+  void schedule_check();
   void check_strays();
   void query_leader(PartitionId stray);
 

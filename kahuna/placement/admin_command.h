@@ -20,7 +20,7 @@
 
 namespace kahuna::placement {
 
-struct Wish {
+struct AdminCommand {
   enum class Kind : uint8_t {
     kSplit,
     kHalve,
@@ -40,6 +40,6 @@ struct Wish {
 };
 
 // kInvalid gives the correct syntax.
-Result<Wish> read_wish(std::string_view text);
+Result<AdminCommand> parse_admin_command(std::string_view text);
 
 }  // namespace kahuna::placement

@@ -4,24 +4,24 @@
 #include <memory>
 #include <utility>
 
-#include "kahuna/node/loops/home.h"
+#include "kahuna/node/loops/main_loop.h"
 #include "kahuna/node/loops/outlet.h"
 #include "kahuna/node/loops/shard_batches.h"
 
 namespace kahuna::node {
 
 // Where the batches arrive; belongs to the home loop, which empties it when it ends.
-struct HomeSink {
+struct MainLoopSink {
   Callback<void(ToHome)> receive;
   void take(ToHome batch) {
     if (receive) receive(std::move(batch));
   }
 };
 
-class HomeOutlet final : public Home {
+class MainLoopOutlet final : public MainLoop {
  public:
   // `bytes_max`: of frames in one batch, and of answers.
-  HomeOutlet(Host& host, std::shared_ptr<HomeSink> sink, size_t bytes_max)
+  MainLoopOutlet(Host& host, std::shared_ptr<MainLoopSink> sink, size_t bytes_max)
       : loop_(host.loops->self()), bytes_max_(bytes_max), outlet_(host, 0, std::move(sink)) {}
 
   void send_frame(NodeId peer, ByteView frame) override;
@@ -46,7 +46,7 @@ class HomeOutlet final : public Home {
   ToHome& batch();  // this turn's
 
   const size_t loop_, bytes_max_;
-  Outlet<ToHome, HomeSink> outlet_;
+  Outlet<ToHome, MainLoopSink> outlet_;
   HighWater high_water_;
 };
 

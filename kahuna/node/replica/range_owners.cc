@@ -1,4 +1,4 @@
-#include "kahuna/node/replica/holdings.h"
+#include "kahuna/node/replica/range_owners.h"
 
 #include "kahuna/partition/reshape.h"
 #include "kahuna/partition/rows.h"
@@ -39,7 +39,7 @@ Result<std::vector<Descriptor>> stored_descriptors(engine::Engine& engine,
   return descriptors;
 }
 
-Result<> Holdings::load(engine::Engine& engine, const std::vector<Descriptor>& stored) {
+Result<> RangeOwners::load(engine::Engine& engine, const std::vector<Descriptor>& stored) {
   std::map<PartitionId, Descriptor> vacated;
   std::string value;
   for (const Descriptor& each : stored) {
@@ -56,7 +56,7 @@ Result<> Holdings::load(engine::Engine& engine, const std::vector<Descriptor>& s
   return {};
 }
 
-Holdings::Verdict Holdings::claim(const Descriptor& descriptor) {
+RangeOwners::Verdict RangeOwners::claim(const Descriptor& descriptor) {
   const std::lock_guard lock(mutex_);
   Verdict verdict{.granted = true};
   Descriptor range = descriptor;
@@ -88,46 +88,46 @@ Holdings::Verdict Holdings::claim(const Descriptor& descriptor) {
   return verdict;
 }
 
-void Holdings::narrow(const Descriptor& descriptor) {
+void RangeOwners::narrow(const Descriptor& descriptor) {
   const std::lock_guard lock(mutex_);
   claims_.at(descriptor.start).range = descriptor;
 }
 
-void Holdings::split(const Descriptor& parent, const Descriptor& child) {
+void RangeOwners::split(const Descriptor& parent, const Descriptor& child) {
   const std::lock_guard lock(mutex_);
   claims_.at(parent.start).range = parent;
   CHECK(claims_.emplace(child.start, Claim{child, /*unborn=*/true}).second);
 }
 
-void Holdings::born(const Descriptor& child) {
+void RangeOwners::child_opened(const Descriptor& child) {
   const std::lock_guard lock(mutex_);
   claims_.at(child.start).unborn = false;
   expected_.erase(child.id);
 }
 
-void Holdings::vacate(const Descriptor& claim) {
+void RangeOwners::vacate(const Descriptor& claim) {
   const std::lock_guard lock(mutex_);
   claims_.erase(claim.start);
   vacated_[claim.id] = claim;
 }
 
-void Holdings::expect_birth(PartitionId child, Index split) {
+void RangeOwners::expect_child(PartitionId child, Index split) {
   const std::lock_guard lock(mutex_);
   expected_[child] = split;
 }
 
-std::map<PartitionId, Index> Holdings::expected_births() const {
+std::map<PartitionId, Index> RangeOwners::expected_children() const {
   const std::lock_guard lock(mutex_);
   return expected_;
 }
 
-bool Holdings::has(const Descriptor& descriptor) const {
+bool RangeOwners::has(const Descriptor& descriptor) const {
   const std::lock_guard lock(mutex_);
   const auto found = claims_.find(descriptor.start);
   return found != claims_.end() && found->second.range.id == descriptor.id;
 }
 
-std::vector<Descriptor> Holdings::claims() const {
+std::vector<Descriptor> RangeOwners::claims() const {
   const std::lock_guard lock(mutex_);
   std::vector<Descriptor> ranges;
   for (const auto& [start, claim] : claims_) ranges.push_back(claim.range);

@@ -23,7 +23,7 @@ namespace kahuna::node {
 Result<std::vector<partition::Descriptor>> stored_descriptors(
     engine::Engine& engine, const std::vector<partition::Descriptor>& founded);
 
-class Holdings {
+class RangeOwners {
  public:
   // Before any replica runs: the claims that the engine's rows stand for.
   Result<> load(engine::Engine& engine, const std::vector<partition::Descriptor>& stored);
@@ -36,14 +36,14 @@ class Holdings {
   // Lets the partition's claim cover that range too.
   Verdict claim(const partition::Descriptor& descriptor);
   void narrow(const partition::Descriptor& descriptor);
-  // Gives the right part of the parent's claim to the child. The child's claim() is refused until born().
+  // Gives the right part of the parent's claim to the child. The child's claim() is refused until child_opened().
   void split(const partition::Descriptor& parent, const partition::Descriptor& child);
-  void born(const partition::Descriptor& child);
+  void child_opened(const partition::Descriptor& child);
   void vacate(const partition::Descriptor& claim);
 
   // A child has a log that begins behind `split`, and no state: a crash has taken the split from the engine.
-  void expect_birth(PartitionId child, Index split);
-  std::map<PartitionId, Index> expected_births() const;
+  void expect_child(PartitionId child, Index split);
+  std::map<PartitionId, Index> expected_children() const;
 
   bool has(const partition::Descriptor& descriptor) const;  // that partition has a claim
   std::vector<partition::Descriptor> claims() const;

@@ -1,5 +1,5 @@
 // The node's main loop, as the replicas of any loop see it. On the main loop the calls are direct. From another
-// loop they travel as one batch each turn (home_outlet.h).
+// loop they travel as one batch each turn (main_loop_outlet.h).
 #pragma once
 
 #include <memory>
@@ -7,7 +7,7 @@
 #include <string_view>
 
 #include "kahuna/engine/engine.h"
-#include "kahuna/node/api/heard.h"
+#include "kahuna/node/api/high_water.h"
 #include "kahuna/node/api/reading.h"
 #include "kahuna/node/api/replica_events.h"
 #include "kahuna/node/api/waiting.h"
@@ -16,9 +16,9 @@
 
 namespace kahuna::node {
 
-class Home {
+class MainLoop {
  public:
-  virtual ~Home() = default;
+  virtual ~MainLoop() = default;
 
   // An encoded PeerBatch for that node. It may be left out: messages between replicas may be lost.
   virtual void send_frame(NodeId peer, ByteView frame) = 0;

@@ -7,11 +7,11 @@
 
 namespace kahuna::node {
 
-struct Heard {
+struct HighWaterMarks {
   Watermark stamp;    // for exactly-once records
   Timestamp version;  // of the timeline, or of a partition
 
-  void add(Heard other) {
+  void add(HighWaterMarks other) {
     stamp = std::max(stamp, other.stamp);
     version = std::max(version, other.version);
   }
@@ -24,16 +24,16 @@ class HighWater {
   static constexpr Watermark kWatermarkMax{uint64_t{1} << 61};
 
   // Never pass a client's version: one above all issued timestamps would hide the next writes.
-  void observe(Heard marks) {
+  void observe(HighWaterMarks marks) {
     if (marks.stamp >= kWatermarkMax) marks.stamp = {};
     marks_.add(marks);
   }
-  Heard marks() const { return marks_; }
+  HighWaterMarks marks() const { return marks_; }
   Watermark watermark() const { return marks_.stamp; }
   Timestamp version() const { return marks_.version; }
 
  private:
-  Heard marks_;
+  HighWaterMarks marks_;
 };
 
 }  // namespace kahuna::node

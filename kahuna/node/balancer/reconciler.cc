@@ -1,4 +1,4 @@
-#include "kahuna/node/balancer/tenancy.h"
+#include "kahuna/node/balancer/reconciler.h"
 
 #include "kahuna/partition/reshape.h"
 #include "kahuna/partition/reshape_tables.h"
@@ -6,24 +6,24 @@
 
 namespace kahuna::node {
 
-void Tenancy::open(const Founding& founding, NodeId self) {
+void Reconciler::open(const Founding& founding, NodeId self) {
   self_ = self;
   map_.open(founding);
   on_map_record({});
 }
 
-Wanted Tenancy::wanted(PartitionId partition) const {
+Wanted Reconciler::wanted(PartitionId partition) const {
   const MapRecord* record = map_.record(partition);
   return record ? wanted_by(peers_.roster(), partition, record->replicas) : Wanted();
 }
 
-bool Tenancy::hosts(PartitionId partition) const {
+bool Reconciler::hosts(PartitionId partition) const {
   const MapRecord* record = map_.record(partition);
   // Only a local replica can have reported a partition without a record.
-  return !record || (wanted(partition).has(self_) && shards_.holdings().has(record->descriptor));
+  return !record || (wanted(partition).has(self_) && shards_.range_owners().has(record->descriptor));
 }
 
-void Tenancy::on_roster() {
+void Reconciler::on_roster() {
   std::vector<PartitionId> partitions;
   for (const partition::Descriptor& each : map_.recorded()) partitions.push_back(each.id);
   place(partitions);
@@ -37,17 +37,17 @@ void Tenancy::on_roster() {
         loop, [successors](Shard& shard) { shard.groups()->members().reassign_to(successors); });
 }
 
-void Tenancy::on_map_record(const std::string& key) {
+void Reconciler::on_map_record(const std::string& key) {
   const auto changed = map_.read(key);
   if (!changed) {
     map_unread_ = true;
-    return look_soon();
+    return schedule_check();
   }
   place(*changed);
   on_map_();
 }
 
-void Tenancy::place(const std::vector<PartitionId>& partitions) {
+void Reconciler::place(const std::vector<PartitionId>& partitions) {
   std::map<size_t, std::vector<std::pair<PartitionId, Placement>>> by_loop;
   for (const PartitionId id : partitions) {
     const partition::Descriptor* recorded = map_.recorded().find(id);
@@ -62,26 +62,26 @@ void Tenancy::place(const std::vector<PartitionId>& partitions) {
     shards_.on_loop(loop, [its = std::move(placements)](Shard& shard) mutable {
       for (auto& [id, placement] : its) shard.groups()->members().place(id, std::move(placement));
     });
-  look_soon();
+  schedule_check();
 }
 
-void Tenancy::subscribe(ReplicaEvents& events) {
+void Reconciler::subscribe(ReplicaEvents& events) {
   events.subscribe<MapRecordWritten>([this](const auto& event) { on_map_record(event.key); });
   events.subscribe<PartitionAbsorbed>([this](const auto& event) { on_absorbed(event.partition); });
   events.subscribe<PartitionFrozen>(
-      [this](const auto& event) { merges_.see_to(event.descriptor); });
+      [this](const auto& event) { merges_.complete(event.descriptor); });
   events.subscribe<RangeChanged>([this](const RangeChanged& event) {
     if (map_.learn(event.descriptor)) on_map_();
-    look_soon();
+    schedule_check();
   });
   events.subscribe<SplitSaved>([this](const SplitSaved& event) {
     shards_.on_loop(shards_.loop_of(event.split.right.id),
                     [event](Shard& shard) { shard.open_child(event); });
-    look_soon();
+    schedule_check();
   });
 }
 
-std::vector<NodeId> Tenancy::possible_leaders(PartitionId partition, bool widely) const {
+std::vector<NodeId> Reconciler::possible_leaders(PartitionId partition, bool widely) const {
   if (hosts(partition)) return {};
   std::vector<NodeId> connected = peers_.connected(), voters;
   for (const ReplicaId voter : wanted(partition).voters)
@@ -89,7 +89,7 @@ std::vector<NodeId> Tenancy::possible_leaders(PartitionId partition, bool widely
   return widely || voters.empty() ? connected : voters;
 }
 
-void Tenancy::on_absorbed(PartitionId partition) {
+void Reconciler::on_absorbed(PartitionId partition) {
   shards_.on_loop(shards_.loop_of(partition), [partition](Shard& shard) {
     shard.groups()->members().place(partition, {.absorbed = true});
   });
@@ -97,16 +97,16 @@ void Tenancy::on_absorbed(PartitionId partition) {
 
 // --- unneeded replicas ---
 
-void Tenancy::look_soon() {
+void Reconciler::schedule_check() {
   if (!timer_.is_pending()) timer_.start_after(kCheckInterval, [this] { check_strays(); });
 }
 
-void Tenancy::check_strays() {
+void Reconciler::check_strays() {
   if (std::exchange(map_unread_, false)) on_map_record({});
   // A node that was removed keeps its replicas until it stops (departure.h).
   const RosterMember* self = find_member(peers_.roster(), self_);
   const bool is_member = self && self->state != MemberState::kRemoved;
-  const std::vector<partition::Descriptor> claims = shards_.holdings().claims();
+  const std::vector<partition::Descriptor> claims = shards_.range_owners().claims();
   next_claim_ += kQueriesMax;
   for (size_t i = 0; i < claims.size(); ++i) {
     const partition::Descriptor& claim = claims[(next_claim_ + i) % claims.size()];
@@ -116,11 +116,11 @@ void Tenancy::check_strays() {
       query_leader(claim.id);
     else
       continue;
-    look_soon();
+    schedule_check();
   }
 }
 
-void Tenancy::query_leader(PartitionId stray) {
+void Reconciler::query_leader(PartitionId stray) {
   if (queried_.size() == kQueriesMax || !queried_.insert(stray).second) return;
   const auto answered = [this, stray](Response&& response) {
     queried_.erase(stray);
@@ -132,7 +132,7 @@ void Tenancy::query_leader(PartitionId stray) {
                       shard.groups()->lifecycle().dismiss(stray, members, at);
                     });
   };
-  router_.ask(reshape_request(stray, {.kind = partition::kReplicas}),
+  router_.send(reshape_request(stray, {.kind = partition::kReplicas}),
               host_.clock->now() + Merges::kTimeout, answered);
 }
 

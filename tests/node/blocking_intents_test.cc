@@ -1,5 +1,5 @@
 // Intents that somebody has left: whoever meets them goes on all the same.
-#include "kahuna/node/transactions/obstacles.h"
+#include "kahuna/node/transactions/blocking_intents.h"
 
 #include <gtest/gtest.h>
 
@@ -11,9 +11,9 @@ namespace {
 using namespace literals;
 using node_test::TxnNode;
 
-class ObstaclesTest : public testing::Test {
+class BlockingIntentsTest : public testing::Test {
  protected:
-  ObstaclesTest() {
+  BlockingIntentsTest() {
     node_.put(anchor_, "old");
     node_.put(other_, "old");
     node_.settle();
@@ -40,10 +40,10 @@ class ObstaclesTest : public testing::Test {
   Timestamp age_;
 };
 
-TEST_F(ObstaclesTest, AnUndecidedTransactionIsAbortedAfterAWhile) {
+TEST_F(BlockingIntentsTest, AnUndecidedTransactionIsAbortedAfterAWhile) {
   const auto read = node_.get(other_);
   const auto written = node_.put(anchor_, "mine");
-  node_.advance(Obstacles::kAbortAfter - 100_ms);
+  node_.advance(BlockingIntents::kAbortAfter - 100_ms);
   EXPECT_FALSE(*read);
   EXPECT_FALSE(*written);
   node_.advance(1_s);
@@ -55,7 +55,7 @@ TEST_F(ObstaclesTest, AnUndecidedTransactionIsAbortedAfterAWhile) {
   EXPECT_EQ(node_.value(anchor_), "mine");
 }
 
-TEST_F(ObstaclesTest, AnOlderTransactionDoesNotWait) {
+TEST_F(BlockingIntentsTest, AnOlderTransactionDoesNotWait) {
   const Timestamp older(age_.value() - 2), younger(age_.value() + 2);
   const auto waits = node_.get(other_, kLatest, younger);
   node_.advance(100_ms);
@@ -67,7 +67,7 @@ TEST_F(ObstaclesTest, AnOlderTransactionDoesNotWait) {
   EXPECT_TRUE(*waits) << "and it waits for nothing any more";
 }
 
-TEST_F(ObstaclesTest, ACommittedTransactionIsSeenAtOnceWhereItIsNotSettledYet) {
+TEST_F(BlockingIntentsTest, ACommittedTransactionIsSeenAtOnceWhereItIsNotSettledYet) {
   const Timestamp before = node_.now(), commit = node_.now();
   decide(commit);
   ASSERT_NE(left(other_), "");
@@ -79,22 +79,22 @@ TEST_F(ObstaclesTest, ACommittedTransactionIsSeenAtOnceWhereItIsNotSettledYet) {
   EXPECT_EQ(left(other_), "");
 }
 
-TEST_F(ObstaclesTest, WhatIsLeftOfAnUndecidedTransactionIsTidiedUp) {
-  node_.coordinator().see_to(left(other_));
+TEST_F(BlockingIntentsTest, WhatIsLeftOfAnUndecidedTransactionIsTidiedUp) {
+  node_.coordinator().recover(left(other_));
   node_.advance(100_ms);
   EXPECT_EQ(left(anchor_) + left(other_), "");
   const auto* record = node_.state_of(anchor_).transactions().record(partition::name_of(id_));
   ASSERT_TRUE(record);
-  node_.coordinator().see_to(
+  node_.coordinator().recover(
       partition::whose({}, {.id = id_, .anchor = anchor_, .age = record->age}));
   node_.advance(100_ms);
   EXPECT_TRUE(node_.is_tidy());
   EXPECT_EQ(node_.value(other_), "old");
 }
 
-TEST_F(ObstaclesTest, WhatIsLeftOfACommittedTransactionIsSettledAndForgotten) {
+TEST_F(BlockingIntentsTest, WhatIsLeftOfACommittedTransactionIsSettledAndForgotten) {
   decide(node_.now());
-  node_.coordinator().see_to(partition::whose({}, {.id = id_, .anchor = anchor_, .age = age_}));
+  node_.coordinator().recover(partition::whose({}, {.id = id_, .anchor = anchor_, .age = age_}));
   node_.advance(100_ms);
   EXPECT_TRUE(node_.is_tidy());
   EXPECT_EQ(node_.value(other_), "new");

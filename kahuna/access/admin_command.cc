@@ -1,4 +1,4 @@
-#include "kahuna/access/wish.h"
+#include "kahuna/access/admin_command.h"
 
 #include <algorithm>
 
@@ -10,7 +10,7 @@
 namespace kahuna::access {
 namespace {
 
-using What = Wish::What;
+using What = AdminCommand::What;
 
 Result<> require(bool holds, std::string otherwise) {
   if (holds) return {};
@@ -27,7 +27,7 @@ Result<> require_role(const Users& all, const std::string& name) {
                  "there is no role " + shown(name) + "; 'kahuna role add' makes one");
 }
 
-Result<> change_user(Users& all, const Wish& wish) {
+Result<> change_user(Users& all, const AdminCommand& wish) {
   const std::string who = "user " + shown(wish.name);
   RETURN_IF_ERROR(
       require(wish.name != kRoot,
@@ -57,7 +57,7 @@ Result<> change_user(Users& all, const Wish& wish) {
   }
 }
 
-Result<> change_role(Users& all, const Wish& wish) {
+Result<> change_role(Users& all, const AdminCommand& wish) {
   const std::string who = "role " + shown(wish.name);
   if (wish.what == What::kAddRole)
     return require(all.roles.try_emplace(wish.name).second, who + " exists already");
@@ -87,7 +87,7 @@ Result<> check_user_name(std::string_view name) {
                      " bytes, without '/', control characters, or spaces at the ends");
 }
 
-std::string encode(const Wish& wish) {
+std::string encode(const AdminCommand& wish) {
   return make_body([&](auto& builder) {
     const auto name = builder.CreateString(wish.name), item = builder.CreateString(wish.item),
                secret = builder.CreateString(wish.secret);
@@ -96,12 +96,12 @@ std::string encode(const Wish& wish) {
   });
 }
 
-Result<Wish> decode_wish(std::string_view bytes) {
+Result<AdminCommand> decode_admin_command(std::string_view bytes) {
   const auto body = Body<users::Wish>::read(bytes);
   if (!body || What((*body)->what()) > What::kCompare || Right((*body)->right()) > Right::kAdmin)
     return fail(ErrorCode::kInvalid, "the request's body is not understood");
   const users::Wish& sent = **body;
-  return Wish{.what = What(sent.what()),
+  return AdminCommand{.what = What(sent.what()),
               .name = flatbuffers::GetString(sent.name()),
               .item = flatbuffers::GetString(sent.item()),
               .secret = flatbuffers::GetString(sent.secret()),
@@ -109,7 +109,7 @@ Result<Wish> decode_wish(std::string_view bytes) {
               .revision = Revision(sent.revision())};
 }
 
-std::string describe(const Wish& wish) {
+std::string describe(const AdminCommand& wish) {
   const std::string name = shown(wish.name), item = " " + shown(wish.item);
   switch (wish.what) {
     case What::kAddUser: return "user add " + name;
@@ -129,7 +129,7 @@ std::string describe(const Wish& wish) {
   return "user list";
 }
 
-Result<Users> fulfil(Users users, const Wish& wish) {
+Result<Users> apply_command(Users users, const AdminCommand& wish) {
   RETURN_IF_ERROR(
       require(wish.what != What::kList && wish.what != What::kCompare, "the request is no change"));
   RETURN_IF_ERROR(check_user_name(wish.name));

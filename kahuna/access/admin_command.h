@@ -9,7 +9,7 @@ namespace kahuna::access {
 
 inline constexpr uint8_t kWishKind = 70;  // among the kinds of requests
 
-struct Wish {
+struct AdminCommand {
   // The numbers are part of the protocol.
   enum class What : uint8_t {
     kList = 0,
@@ -32,18 +32,19 @@ struct Wish {
   Right right = Right::kNone;
   Revision revision;
 };
+using Wish = AdminCommand;  // the former name, for programs that use client/users.h
 
 inline constexpr size_t kUserNameBytesMax = 256;
 // Validates the name of a user or a role. kInvalid states the rule.
 Result<> check_user_name(std::string_view name);
 
-std::string encode(const Wish& wish);
-Result<Wish> decode_wish(std::string_view bytes);
+std::string encode(const AdminCommand& wish);
+Result<AdminCommand> decode_admin_command(std::string_view bytes);
 
 // The command in the syntax of the command line, without secrets.
-std::string describe(const Wish& wish);
+std::string describe(const AdminCommand& wish);
 
 // The users after the change. kInvalid says why it cannot be made.
-Result<Users> fulfil(Users users, const Wish& wish);
+Result<Users> apply_command(Users users, const AdminCommand& wish);
 
 }  // namespace kahuna::access

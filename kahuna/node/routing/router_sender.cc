@@ -1,4 +1,4 @@
-#include "kahuna/node/routing/router_asks.h"
+#include "kahuna/node/routing/router_sender.h"
 
 #include <utility>
 
@@ -33,7 +33,7 @@ Result<txn::Reply> reply_of(Response&& response) {
 
 }  // namespace
 
-void RouterAsks::ask(txn::Request request, Callback<void(Result<txn::Reply>)> done) {
+void RouterSender::ask(txn::Request request, Callback<void(Result<txn::Reply>)> done) {
   Request asked;
   asked.command.kind = partition::CommandKind(request.kind);
   const bool takes_numbers =
@@ -50,14 +50,14 @@ void RouterAsks::ask(txn::Request request, Callback<void(Result<txn::Reply>)> do
   asked.cursor = std::move(request.cursor);
   asked.limit = request.limit;
   asked.at = request.at;
-  asked.age = request.writes && is_impatient_ ? kImpatient : request.age;
+  asked.age = request.writes && is_impatient_ ? kNoWait : request.age;
   asked.ephemeral = ephemeral_;
   asked.own =
       !takes_numbers;  // a request of its own would not find the numbers that its leader holds
   auto on_response = [done = std::move(done)](Response&& response) mutable {
     done(reply_of(std::move(response)));
   };
-  router_.ask(std::move(asked), deadline_, std::move(on_response), charge);
+  router_.send(std::move(asked), deadline_, std::move(on_response), charge);
 }
 
 }  // namespace kahuna::node
