@@ -1,5 +1,5 @@
 // From an engine of which a file is damaged to a new one: partitions of which every row reads well
-// are copied, the others begin without a state and have it from their leaders (trap 30: damage is a
+// are copied, the others begin without a state and have it from their leaders (damage is a
 // matter of a range, not of the node).
 //
 // On disk, beside the note that the engine is damaged (engine_damage.h):

@@ -1,4 +1,4 @@
-// What a node does when its disk has lost something, and what it notes in its directory.
+// Recovers a node whose disk has lost data, and keeps the records in its directory up to date.
 #include <algorithm>
 
 #include "kahuna/node/engine_damage.h"
@@ -15,7 +15,7 @@ constexpr Duration kStoreRetry = Duration::seconds(1);
 
 // --- a damaged engine ---
 
-// With other replicas to ask, an engine that is damaged is set up anew with what of it is whole.
+// If other replicas exist, a damaged engine is rebuilt from its intact partitions.
 Result<> NodeImpl::open_engine(Suspend s) {
   const bool alone = is_alone();
   ASSIGN_OR_RETURN(bool known, is_engine_damaged(s, *host_.disk));
@@ -104,7 +104,7 @@ void NodeImpl::on_engine_damaged(Error reason) {
     if (auto noted = note_damaged_engine(s, *host_.disk); !noted) return stop(noted.error());
     renews_engine_ = true;
     reason.text +=
-        "; the store is set up anew from the other nodes when this node is started again";
+        "; the store is rebuilt from the other nodes when this node is started again";
     stop(std::move(reason));
   });
 }
@@ -130,14 +130,14 @@ void NodeImpl::store_identity() {
       if (stored) continue;
       storing_ = false;
       if (stored.error().code != ErrorCode::kNoSpace) return stop(stored.error());
-      // It is a copy: there is time until there is room.
+      // The record is only a copy, so it can wait until the disk has room.
       host_.clock->call_at(host_.clock->now() + kStoreRetry,
                            lifetime_.guard([this] { store_identity(); }));
       return;
     }
     storing_ = false;
     if (!departed_) return;
-    // Where that fails, it is told again.
+    // If this fails, the cluster tells the node again.
     (void)identity_->mark_removed(s, host_);
     stop(was_removed(options_.name));
   });

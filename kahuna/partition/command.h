@@ -31,7 +31,7 @@ inline constexpr uint64_t kHeardMax = uint64_t{1} << 63;
 // Likewise of log time: 146 million years.
 inline constexpr uint64_t kLogTimeMax = uint64_t{1} << 62;
 
-// kInvalid: not a Command, of a kind that an entry of this level does not hold (kinds.h, K2), or one
+// kInvalid: not a Command, of a kind that an entry of this level does not hold (kinds.h, KND2), or one
 // that validate() would refuse. `payload` is 8-aligned.
 Result<CommandView> read_command(ByteView payload, SemanticLevel level = kCurrentSemanticLevel);
 

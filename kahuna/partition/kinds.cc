@@ -375,7 +375,7 @@ constexpr std::array kKinds{
 static_assert(std::ranges::count(kKinds, Permission::kUnset, &Kind::permission) == 0,
               "every kind names its permission");
 
-// The positions that a query is about, where intents may lie.
+// The positions of a query, where intents may block it.
 PositionRange positions_of(const Query& query) {
   if (query.kind == CommandKind::kScan || query.kind == kRange)
     return positions_of_space(query.key);
@@ -400,7 +400,7 @@ const Transactions::Intents::value_type* in_the_way(const Transactions& transact
 
 Result<Answer> read(StateMachine& state, const Query& query) {
   const Kind* kind = find_kind(query.kind);
-  CHECK(kind && kind->read);  // nothing else is asked for
+  CHECK(kind && kind->read);  // callers send only queries
   const Transactions& transactions = state.transactions();
   if (!transactions.intents().empty() && !kind->checks_itself && !MUTANT(reads_pass_over_intents))
     if (const auto* found = in_the_way(transactions, query)) {

@@ -1,12 +1,13 @@
-// The kinds of requests that a partition judges: one row each. Everything around them is general:
-// nodes route, replicate, remember and answer by the row, and look into no body.
+// The table of the kinds of requests that a partition executes, one row each. Nodes route, replicate,
+// deduplicate and answer a request by its row, and never look into its body.
 //
-//   K1 a number has one meaning for good: it is in logs, in requests and in other people's programs;
-//   K2 a command is executed only in an entry of its kind's level, or of a later one: replicas of
-//      every version refuse it in an earlier one;
-//   K3 validate() and apply() depend on the command and on the applied state alone.
+//   KND1 a number never changes its meaning: it is in logs, in requests and in other people's programs;
+//   KND2 a command is executed only in an entry of its kind's level, or of a later one. Replicas of every version
+//        refuse it in an earlier one;
+//   KND3 validate() and apply() depend only on the command and on the applied state.
 //
-// To add one: a number in schemas/kinds.fbs, a function in commands/, its tables in schemas/, a row in kinds.cc.
+// To add a kind: a number in schemas/kinds.fbs, a function in commands/, its tables in schemas/, a row in
+// kinds.cc.
 #pragma once
 
 #include <cstdint>
@@ -62,15 +63,15 @@ enum class Permission : uint8_t {
 struct Query {
   CommandKind kind = CommandKind::kGet;
   std::string key, cursor;  // kScan: the bucket
-  uint32_t limit = 0;       // 0 = as many as is usual
-  Timestamp at = kLatest;   // reads what was there then
+  uint32_t limit = 0;       // 0: the default
+  Timestamp at = kLatest;   // reads at that timestamp
   LogTime now;              // the leader's, when it reads
   std::string body;         // only the kind's own code reads it
   uint32_t waiting = 0;     // kLockShow: requests that wait for it
   Timestamp age;            // of the transaction that reads; 0: there is none
 };
 
-// A read that met an intent, to be done again once that is settled.
+// A read that met an intent. It is repeated once the intent is resolved.
 struct BlockedRead {
   std::string intent;  // txn::Intent
   Query query;
@@ -81,32 +82,30 @@ struct Answer {
   Revision revision;  // without a record: of the key's deletion, or of a lock, if it is known
   ScanPage page;
   std::string body;
-  std::optional<Reply> reply;  // of a command to an ephemeral half (node/memory/ephemeral.h)
-  std::unique_ptr<BlockedRead> obstacle;  // then there is nothing else
+  std::optional<Reply> reply;  // of a command to an ephemeral store (node/memory/ephemeral.h)
+  std::unique_ptr<BlockedRead> obstacle;  // if set, all other fields are empty
   Timestamp version;                   // of `read`: of the record, or of the key's deletion
   bool uncertain = false;              // set by the leader (node/memory/certain_versions.h)
 };
 
 struct Kind {
   CommandKind number;
-  std::string_view name;  // for people
+  std::string_view name;  // for messages and metrics
   Permission permission;
-  SemanticLevel level;  // that brought it
-  // Commands; null for queries. validate() refuses what the fields of all commands allow and this
-  // kind does not; null: nothing.
+  SemanticLevel level;  // that introduced it
+  // Commands; null for queries. validate() adds this kind's rules to those of all commands; null: it has none.
   Result<> (*validate)(const CommandView& command) = nullptr;
   Result<Reply> (*apply)(const CommandView& command, Change& change) = nullptr;
   // Queries; null for commands.
   Result<Answer> (*read)(StateMachine& state, const Query& query) = nullptr;
-  // Its keys begin so; empty: they are those of users.
+  // The prefix of its keys; empty: they are user keys.
   std::string_view names = {};
-  // A leader's own command to its partition: it names no key, and is not remembered. No client may
-  // send it.
+  // A leader's own command to its partition. It names no key, and is not deduplicated. No client may send it.
   bool is_inner = false;
-  // Ephemeral keys and locks do without.
+  // Ephemeral keys and locks do not support it.
   bool is_durable = false;
-  // It looks itself whether its operation was executed before, and says what is remembered of it; and it
-  // minds intents itself.
+  // The command itself checks for an earlier execution of its operation, chooses the outcome to remember, and
+  // checks for intents.
   bool checks_itself = false;
   // Only nodes send it, inner or not.
   bool is_of_nodes = false;
@@ -118,7 +117,7 @@ struct Kind {
   bool writes() const { return apply != nullptr; }
 };
 
-// Those that the node itself has to do with.
+// The kinds that the node's own code names.
 inline constexpr CommandKind kPut = kind_of(RequestKind::Put),
                              kExpire = kind_of(RequestKind::Expire),
                              kRange = kind_of(RequestKind::Range),
@@ -148,26 +147,26 @@ inline constexpr CommandKind kPut = kind_of(RequestKind::Put),
 // From this level on leaders mark uncertain reads.
 inline constexpr SemanticLevel kConfirmLevel{6};
 
-// The body of an expiry: what lies there goes, or, of a deleted key, is forgotten if it was gone at that
-// horizon. Without positions the command changes nothing.
+// The body of an expiry. The records at these positions are removed; a tombstone is removed if its key was
+// deleted at that horizon. Without positions the command changes nothing.
 std::string expiry_of(const std::vector<std::string>& positions, Timestamp horizon = {});
 
-// Of a request that names its key to the kind; kInvalid and kTooLarge say what is wrong with it.
+// Checks the key of a request of that kind. kInvalid and kTooLarge describe a bad key.
 Result<> validate_key(const Kind& kind, std::string_view key);
 
-// ... of one that drops what lies there, whatever its time, but for locks that are held.
+// The body of an expiry that removes the records regardless of their deadlines, except for held locks.
 std::string dropping(const std::vector<std::string>& positions);
 
-// Ephemeral halves (node/memory/ephemeral.h): how the next one begins, and a part of one that another leader takes
-// over. All parts come in order, the last one marked.
+// Ephemeral stores (node/memory/ephemeral.h): the command that begins the next store, and a part of a store
+// that another leader takes over. The parts come in order, and the last one is marked.
 enum class EphemeralBegin : uint8_t { kAnew = 0, kTakesOver = 1, kGoesOn = 2 };
 std::string ephemeral_begin(EphemeralBegin how);
 std::string ephemeral_part(uint64_t number, bool is_last, std::string_view bytes);
 
-// Reads what a query asks for, unless an intent is there that it must mind.
+// Executes a query, unless an intent blocks it.
 Result<Answer> read(StateMachine& state, const Query& query);
 
-// Null: there is none, in this version.
+// Null: this version has no such kind.
 const Kind* find_kind(CommandKind number);
 
 }  // namespace kahuna::partition

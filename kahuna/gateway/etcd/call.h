@@ -26,7 +26,7 @@ class Call : public std::enable_shared_from_this<Call> {
         [self = shared_from_this(), then = std::move(then)](Result<Reply> reply) mutable {
           if (self->accepts(reply)) then(*self, *reply);
         },
-        node::Keyspaces::kPatience, charge_for_replies());
+        node::Keyspaces::kTimeout, charge_for_replies());
   }
   // Likewise, and answers with the header alone.
   void submit(Ask operation);

@@ -17,7 +17,7 @@ class Space {
   using Shared = Callback<void(const Result<Reply>&)>;
   // `leases` are the caller's part of a served reply.
   using Renewed = Callback<void(const Result<Reply>&, std::span<const keyspace::Lease> leases)>;
-  static constexpr Duration kRequestTimeout = node::Keyspaces::kPatience;
+  static constexpr Duration kRequestTimeout = node::Keyspaces::kTimeout;
 
   Space(ServerContext& context, std::string_view its_name)
       : name(its_name), hub(context, *this), context_(context) {}

@@ -1,4 +1,4 @@
-// Like Latencies, with each range cut in five: the stages of a write lie too close together for its ranges.
+// A latency histogram like Latencies, with each range cut in five. The stages of a write need that resolution.
 #pragma once
 
 #include <algorithm>

@@ -1,6 +1,6 @@
-// Where the clients go that connect to a node's native port: what speaks with them is a front door,
-// outside of this folder (kahuna/gateway/native). So do connections on which another node passes on
-// what its clients ask.
+// The interfaces of a node's frontends, which speak the client protocols (kahuna/gateway). The native frontend
+// serves the clients on the node's own port, and the connections on which other nodes forward their clients'
+// requests.
 #pragma once
 
 #include <functional>
@@ -16,7 +16,7 @@ class Service;
 
 class NativeFrontend {
  public:
-  // One connection that has greeted. Destroyed with it.
+  // One connection after its handshake. Destroyed with it.
   class Session {
    public:
     virtual ~Session() = default;
@@ -31,7 +31,7 @@ class NativeFrontend {
                                         Callback<void()> close) = 0;
 };
 
-// A front door with a port of its own. It is gone before the service is.
+// A frontend with a port of its own. It is destroyed before the service.
 class Frontend {
  public:
   virtual ~Frontend() = default;
@@ -43,7 +43,7 @@ class Frontend {
 using OpenFrontend =
     std::function<Result<std::unique_ptr<Frontend>>(Host& host, Fibers& fibers, Service& service)>;
 
-// `host`, `fibers` and `service` outlive the door.
+// `host`, `fibers` and `service` outlive the frontend.
 using OpenNativeFrontend = std::function<std::unique_ptr<NativeFrontend>(Host& host, Fibers& fibers, Service& service)>;
 
 // The former names, for programs that embed a node.

@@ -1,4 +1,4 @@
-// How long things took, counted in ranges: cheap enough for each request, and what Prometheus wants.
+// A latency histogram in the form that Prometheus expects. It is cheap enough for every request.
 #pragma once
 
 #include <algorithm>

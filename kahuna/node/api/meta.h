@@ -1,5 +1,5 @@
-// The meta partition as this node has it: the one way to the records there for whatever keeps some,
-// such as the members (membership.h), their boots and the cluster's level (registry.h).
+// Access to this node's replica of the meta partition, for the parts that keep records there, such as the
+// members (membership.h), their boots and the cluster's level (registry.h).
 #pragma once
 
 #include <functional>
@@ -22,14 +22,13 @@ class Meta {
   virtual void failed(const Error& error) = 0;
   // This node leads meta, and may read and write it.
   virtual bool leads() const = 0;
-  // The entries of its log that are not applied, in order: committed, for all this node knows, or
-  // not.
+  // The unapplied entries of its log, in order. They may be committed or not.
   virtual void visit_unapplied(const std::function<void(const raft::Entry&)>& visit) const = 0;
   // As Partitions::propose().
   virtual Result<> propose(partition::Command command, Partitions::Written done) = 0;
   virtual Watermark watermark() const = 0;
 
-  // A read that fails is no record's absence.
+  // A failed read does not mean that the record is absent.
   Result<std::optional<partition::Record>> read(std::string_view key);
 };
 

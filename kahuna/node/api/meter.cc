@@ -31,13 +31,13 @@ Meter::Operation& Meter::operation(std::string_view protocol, std::string_view n
 void Meter::tell_slow(const Operation& operation, Ending how, Duration took) {
   constexpr Duration kPause = Duration::seconds(1);
   const Time now = clock_.now();
-  if (told_ != Time() && now < told_ + kPause) {
-    ++untold_;
+  if (reported_ != Time() && now < reported_ + kPause) {
+    ++unreported_;
     return;
   }
-  told_ = now;
-  tell_slow_(
-      {.operation = operation, .how = how, .took = took, .others = std::exchange(untold_, 0)});
+  reported_ = now;
+  report_slow_(
+      {.operation = operation, .how = how, .took = took, .others = std::exchange(unreported_, 0)});
 }
 
 }  // namespace kahuna::node

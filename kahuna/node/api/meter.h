@@ -1,7 +1,7 @@
-// Requests of clients, counted for the node's operators: by protocol, operation and outcome, with how long it took.
-// Requests that come from other nodes are counted there.
+// Metrics of client requests: counts and latencies by protocol, operation and outcome. A forwarded request is
+// counted on the node that it entered.
 //
-// Lives on the home loop.
+// Lives on the main loop.
 #pragma once
 
 #include <array>
@@ -21,7 +21,7 @@ namespace kahuna::node {
 
 enum class Ending : uint8_t {
   kOk,           // also: a condition did not hold, or there is no such key
-  kConflict,     // somebody else was faster, or holds a lock
+  kConflict,     // another client was faster, or holds a lock
   kRefused,      // the request is wrong
   kUnavailable,  // not done; another attempt may succeed
   kUnknown       // done or not
@@ -32,13 +32,13 @@ Ending ending_of(ErrorCode code);
 
 class Meter {
  public:
-  // More are counted as "other": names that clients choose must not fill the memory.
+  // Further operations are counted as "other", so that names from clients cannot fill the memory.
   static constexpr size_t kOperationsMax = 400;
 
   struct Operation {
     std::string protocol, name;
     std::array<Latencies, kEndings.size()> endings{};
-    bool may_last = false;  // as long as its client wants to wait
+    bool may_last = false;  // its client chooses how long it waits
   };
 
   // One request that is under way.
@@ -47,7 +47,7 @@ class Meter {
     Begun() = default;
     Begun(Meter& meter, Operation& operation)
         : meter_(&meter), operation_(&operation), at_(meter.clock_.now()) {}
-    // Once.
+    // Call it once.
     void end(Ending how) const {
       if (meter_) meter_->note(*operation_, how, meter_->clock_.now() - at_);
     }
@@ -62,15 +62,15 @@ class Meter {
     const Operation& operation;
     Ending how;
     Duration took;
-    uint64_t others;  // that were not told since the last one
+    uint64_t others;  // slow requests that were not reported since the last one
   };
   using TellSlow = std::function<void(const Slow&)>;
 
-  // `tell` hears of requests that took longer than `above`, once a second at most.
-  Meter(const Clock& clock, Duration above, TellSlow tell)
-      : clock_(clock), slow_above_(above), tell_slow_(std::move(tell)) {}
+  // Reports requests that took longer than `above` to `report`, at most once a second.
+  Meter(const Clock& clock, Duration above, TellSlow report)
+      : clock_(clock), slow_above_(above), report_slow_(std::move(report)) {}
 
-  // Its address stays.
+  // The result's address is stable.
   Operation& operation(std::string_view protocol, std::string_view name);
   Begun begin(Operation& operation) { return {*this, operation}; }
   const std::deque<Operation>& operations() const { return operations_; }
@@ -81,17 +81,17 @@ class Meter {
  private:
   void note(Operation& operation, Ending how, Duration took) {
     operation.endings[static_cast<size_t>(how)].note(took);
-    if (took > slow_above_ && tell_slow_ && !operation.may_last) tell_slow(operation, how, took);
+    if (took > slow_above_ && report_slow_ && !operation.may_last) tell_slow(operation, how, took);
   }
   void tell_slow(const Operation& operation, Ending how, Duration took);
 
   const Clock& clock_;
   const Duration slow_above_;
-  const TellSlow tell_slow_;
+  const TellSlow report_slow_;
   std::deque<Operation> operations_;
   FineLatencies writes_sent_;
-  Time told_;
-  uint64_t untold_ = 0;
+  Time reported_;
+  uint64_t unreported_ = 0;
 };
 
 }  // namespace kahuna::node

@@ -38,15 +38,14 @@ struct SlowDiskOptions {
 struct Options {
   std::string name;  // unique in the cluster; letters, digits, '-', '_', '.'
   Address listen;    // native protocol: clients and peers
-  // Where they reach this node, as it tells them. None: as `founders` has it, or else `listen`.
+  // The address that this node advertises. None: its entry in `founders`, or else `listen`.
   std::optional<Address> advertise;
-  // The same list on every founding node. Once the cluster is founded its names count no more; its
-  // addresses are tried until a member has told another one.
+  // The same list on every founding node. After the founding its names are ignored. Its addresses are tried
+  // until a member advertises another one.
   std::vector<Founder> founders;
-  // This node listens elsewhere than its own entry there says: once it is founded, `listen` counts.
+  // This node listens at another address than its entry in `founders`. After the founding, `listen` counts.
   bool founder_entry_outdated = false;
-  // Instead of founders: this node joins a cluster. Whom to ask; none: it waits until somebody asks
-  // for it.
+  // Instead of founders: this node joins a cluster through these nodes. None: it waits until it is added.
   bool joins = false;
   std::vector<Address> join;
   size_t partitions = 16;  // user partitions of a cluster that this node helps to found
@@ -55,69 +54,63 @@ struct Options {
   std::string zone;  // nodes that may fail together share one; written like a name, or empty
   raft::Options raft;
   journal::Options journal;
-  // Larger ones are refused. A segment of the journal must hold a command with two of them.
+  // Larger values are refused. A segment of the journal must hold a command with two of them.
   size_t value_bytes_max = partition::kValueBytesMax;
   Duration retention = Duration::seconds(600);  // so far back every snapshot can be read
-  partition::Limits limits;  // of records: the same on every node of the cluster, for good
+  partition::Limits limits;  // of records: the same on every node, and never changed
   size_t event_bytes =
-      size_t{64} << 20;  // of what has happened to keys, kept for clients that watch them
+      size_t{64} << 20;  // of key events, kept for watches
   size_t ephemeral_bytes = size_t{256} << 20;  // of ephemeral keys and locks, on each event loop
   Duration request_timeout = Duration::seconds(10);  // of a request that names none
-  // Applied state is saved to the engine in the background when so many entries, or bytes of them,
-  // are unsaved; at unsaved_factor times as many, applying waits for the engine. The later, the
-  // more often is a key that was written many times saved once.
+  // Applied state is saved to the engine in the background when so many entries, or bytes, are unsaved. At
+  // unsaved_factor times as many, applying waits for the engine. Higher values merge more writes of one key.
   size_t save_entries = 32'768;
   size_t save_bytes = size_t{16} << 20;
   size_t unsaved_factor = 4;
-  // Of the log behind what the engine has flushed, kept for replicas that are behind: beyond any of
-  // these it is compacted, and they need a snapshot. Per partition; all partitions of a loop
-  // together.
+  // Limits of the flushed log that is kept for lagging replicas: per partition, and for all partitions of a
+  // loop. Beyond any of them the log is compacted, and those replicas need a snapshot.
   size_t log_keep_bytes = size_t{64} << 20;
   size_t log_keep_entries = 1'000'000;
   size_t log_keep_total_bytes = size_t{1} << 30;
   size_t snapshot_part_bytes = size_t{256} << 10;  // rows in one message of a snapshot, about
   size_t snapshot_bytes_per_second =
-      size_t{16} << 20;  // sent by one loop, so that others are served; more in need
+      size_t{16} << 20;  // sent by one loop, so that others are served; more if needed
   size_t flush_bytes = size_t{64} << 20;            // engine flush when so much was applied
   Duration flush_interval = Duration::seconds(60);  // ... or this long after the first write
-  // Quiet groups: how often the nodes ask each other for a sign of life, and how often one of the
-  // groups of a loop is woken to see whether its leader lives.
+  // Quiet groups: how often nodes probe each other, and how often a loop wakes one group to check its leader.
   Duration sign_of_life_interval = Duration::seconds(2);
   Duration quiet_probe_interval = Duration::seconds(10);
-  // Of the replicas of a loop one begins to campaign so long after the other.
+  // The interval between the campaigns of the replicas of one loop.
   Duration campaign_pace = Duration::micros(150);
   // When this node's disk is too slow for it to lead, and how often that may move a partition.
   SlowDiskOptions slow_disk;
-  // What is at rest on the disk is read back and verified so fast (above 0), and so often by
-  // itself; zero: never.
+  // The scrubber verifies stored data at this rate (above 0), and starts at this interval; zero: never.
   size_t scrub_bytes_per_second = size_t{16} << 20;
   Duration scrub_interval = Duration::seconds(24 * 60 * 60);
-  // Messages of peers that one event loop has for another; beyond it some are left out.
-  // One frame of each peer is always taken.
+  // Limit of the peer messages that one event loop queues for another; the excess is dropped. One frame of each
+  // peer is always accepted.
   size_t loop_frame_bytes_max = size_t{32} << 20;
-  // What is read is not read for a connection on which so much waits to be sent: the request ends
-  // with kOverloaded.
+  // A read ends with kOverloaded if so many bytes wait to be sent on its connection.
   size_t answer_bytes_max = size_t{16} << 20;
   // For the requests, replies and open transactions of all clients (runtime/memory_budget.h).
   size_t request_memory_bytes = size_t{512} << 20;
   codec::FrameConnection::ClientLimits client_limits{.input_timeout = Duration::seconds(30),
                                                      .output_timeout = Duration::seconds(60)};
   size_t requests_max = 65'536;  // in flight on this node; beyond it kOverloaded
-  // Connections accepted. When there are more, those that were silent for long make room, and when
-  // none was, clients are refused. So many more places are for nodes, and for those that have not
-  // said who they are.
+  // Limit of accepted connections. Beyond it long-idle ones are closed; if there are none, clients are refused.
+  // The spare places are for nodes, and for connections before their handshake.
   size_t sessions_max = 20'000;
   size_t sessions_spare = 32;
-  // The node's disk is full and it takes no writes, and why; "": it does again. May be empty.
+  // The disk is full and the node refuses writes, with the reason; "": it accepts them again. May be empty.
   std::function<void(std::string_view why)> on_disk_full;
-  // The disk has lost something, or it has been made good again. May be empty.
+  // The disk has lost data, or the loss is repaired. May be empty.
   std::function<void(std::string_view text)> on_damage;
   // Another node is asked to lead a partition, because this one's disk is slow. May be empty.
   std::function<void(std::string_view text)> on_slow_disk;
   // A client's request took longer than that. May be empty.
   Duration slow_request = Duration::seconds(1);
   Meter::TellSlow on_slow_request;
-  // The first client was refused for want of room. May be empty.
+  // The first client was refused for lack of room. May be empty.
   std::function<void()> on_crowded;
   // This node leads meta, and splits, merges or moves a partition for that reason. May be empty.
   std::function<void(std::string_view text)> on_placement;
@@ -130,7 +123,7 @@ struct Options {
   // This node reaches too few members to serve with them, and why; "": it reaches enough again. May
   // be empty.
   std::function<void(std::string_view why)> on_cut_off;
-  // The front door for clients of the native protocol. Empty: the node talks to nodes only.
+  // The frontend for clients of the native protocol. Empty: the node talks to nodes only.
   OpenNativeFrontend open_door;
   std::vector<OpenFrontend> fronts;  // for other protocols
   Security security;
@@ -138,11 +131,11 @@ struct Options {
   std::string engine_dir = "engine";
   OpenEngine open_engine;
   size_t salvage_batch_bytes =
-      size_t{1} << 20;  // written at once, about, of what is whole of a damaged engine
+      size_t{1} << 20;  // batch size for the copy of a damaged engine
 };
 
-// What a node makes of its options: a log takes what is kept of it and what is applied between two
-// flushes, and more; else all writes would be refused while a replica is away.
+// Adjusts a node's options. A log must hold the retained entries, those applied between two flushes, and more.
+// Otherwise all writes would be refused while a replica is away.
 Options fitted(Options options);
 
 // Sees every replica after every turn that touched it, and every application of an entry. The
@@ -158,8 +151,8 @@ class Observer {
   // `state` is the one after it.
   virtual void on_apply(NodeId node, PartitionId group, const raft::Entry& entry,
                         const partition::Reply& reply, const partition::StateMachine& state) = 0;
-  // The replica has given up its state, since its group does without it or its partition was absorbed. It keeps its vote
-  // and the end of its log.
+  // The replica has given up its state, because it was removed from its group or its partition was absorbed. It
+  // keeps its vote and the end of its log.
   virtual void on_vacated(NodeId node, PartitionId group) { (void)node, (void)group; }
   // A replica starts without the state that its engine once had.
   virtual void on_state_lost(NodeId node, PartitionId group) { (void)node, (void)group; }

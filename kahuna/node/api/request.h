@@ -1,5 +1,4 @@
-// What is asked of a node, and what it answers, as values: whatever protocol the request came in,
-// and from a client or from another node.
+// A node's requests and responses as values. They are the same for every protocol, and for clients and peers.
 #pragma once
 
 #include <cstdint>
@@ -13,7 +12,7 @@
 
 namespace kahuna::node {
 
-// Requests that concern no key; the others are of partition/kinds.h. One numbering for all.
+// Requests without a key. partition/kinds.h has the other kinds, in the same numbering.
 inline constexpr partition::CommandKind
     kStatusRequest = partition::kind_of(partition::RequestKind::Status),
     kMoveLeaderRequest = partition::kind_of(partition::RequestKind::MoveLeader),
@@ -25,7 +24,8 @@ inline constexpr partition::CommandKind
     kWatchRequest = partition::kind_of(partition::RequestKind::Watch),
     kScriptRequest = partition::kind_of(partition::RequestKind::Script),
     kFrontendRequest = partition::kind_of(partition::RequestKind::Frontend);
-// For the placer (placer.h). Wish: the key is its text. The other two have bodies of schemas/placement.fbs.
+// For the placer (placer.h). Place: the key is the text of an admin command. The other two have bodies of
+// schemas/placement.fbs.
 inline constexpr partition::CommandKind kPlaceRequest =
                                             partition::kind_of(partition::RequestKind::Place),
                                         kSurveyRequest =
@@ -33,35 +33,35 @@ inline constexpr partition::CommandKind kPlaceRequest =
                                         kReportRequest =
                                             partition::kind_of(partition::RequestKind::Report);
 
-// The age of a write that is refused, and does not wait, when a transaction has locked what it changes: its answer is
-// kNotSet with the body "locked".
+// The age of a write that does not wait for a transaction's lock. It is refused with kNotSet and the body
+// "locked".
 inline constexpr Timestamp kNoWait{1};
 
-// About users and roles (gate/directory.h): from a client to any node, and from there to the leader of meta.
+// About users and roles (auth/directory.h): from a client to any node, and from there to the leader of meta.
 inline constexpr partition::CommandKind kUsersRequest =
                                             partition::kind_of(partition::RequestKind::Users),
                                         kUsersRecordRequest =
                                             partition::kind_of(partition::RequestKind::UsersRecord);
 
-class Caller;  // gate/caller.h
+class Caller;  // auth/caller.h
 
 struct Request {
-  // Of queries kind, key and body only. Scan: `key` is the bucket. MoveLeader: the name of the node
-  // that is to lead. Members: a wish (roster.h). Scrub: the name of the node that is to begin. Hold: its
-  // id, and what to do in the body (horizon.h). Door: a front door asks the same door of another node; its value is
-  // theirs.
+  // Queries use only kind, key and body. Scan: `key` is the bucket. MoveLeader: the name of the new leader.
+  // Members: an admin command (roster.h). Scrub: the name of the node that is to begin. Hold: its id, with the
+  // action in the body (horizon.h). Frontend: a call between the frontends of two nodes, which define its
+  // value.
   partition::Command command;
   std::string cursor;  // of scans
   uint32_t limit = 0;
   PartitionId partition;   // MoveLeader
-  Timestamp at = kLatest;  // reads what was there then; not with kinds of the first release
-  Timestamp age;           // of the transaction that reads (blocking_intents.h); 0: there is none
-  Duration timeout;        // zero: as long as this node gives a request
+  Timestamp at = kLatest;  // reads at that timestamp; not with kinds of the first release
+  Timestamp age;           // of the reading transaction (blocking_intents.h); 0: none
+  Duration timeout;        // zero: this node's default
   bool forwarded = false;  // by another node: it is served here or not at all
-  bool ephemeral = false;  // of the partition's ephemeral half (ephemeral.h)
-  bool own = false;        // asked by a part of this node, on behalf of a client
+  bool ephemeral = false;  // for the partition's ephemeral store (ephemeral.h)
+  bool own = false;        // sent by a part of this node, on behalf of a client
   bool again = false;      // an earlier attempt may have been executed
-  bool regroups = false;  // Router: kWrongPartition ends it, since its sender divides the work anew
+  bool regroups = false;  // Router: kWrongPartition ends it, and its sender regroups the work
   bool was_held = false;  // Service: it has waited for a new partition's leader
   std::shared_ptr<Caller>
       caller;  // of a script or a kUsersRequest, on the node that it entered; null: trusted
@@ -79,7 +79,7 @@ enum class Answer : uint8_t {
   kWaits = 5
 };
 
-// Which partition owns what, and who leads it.
+// The partition that owns a key, and its leader.
 struct Route {
   partition::Descriptor partition;
   NodeId leader;  // none: not known
@@ -91,8 +91,8 @@ struct Response {
   Answer answer = Answer::kNone;
   Revision revision;
   Watermark stamp;
-  Timestamp version;  // Timestamp: the one that was asked for
-  Timestamp at;       // of a read at a time: which one
+  Timestamp version;  // Timestamp: the issued one
+  Timestamp at;       // of a snapshot read: its timestamp
   bool replayed = false;
   bool provisional = false;  // does not count once the request was sent again
   bool uncertain = false;    // of a read at a time (certain_versions.h)
@@ -100,7 +100,7 @@ struct Response {
   std::optional<partition::ScanPage> page;
   std::string body;
   std::string status;          // JSON
-  std::optional<Route> route;  // where to ask another time
+  std::optional<Route> route;  // where to send the next request
 
   bool ok() const { return error.code == ErrorCode::kOk; }
 };

@@ -1,4 +1,4 @@
-// The options of a node about TLS, users and the audit log.
+// A node's options for TLS, users and the audit log.
 #pragma once
 
 #include <functional>

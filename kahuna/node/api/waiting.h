@@ -1,8 +1,8 @@
-// Callbacks that wait for an answer, by token.
+// A table of callbacks that wait for a response, by token.
 //
-//   W1 a token is used once: an answer that comes twice, or too late, finds nothing;
-//   W2 the lower half of a token is a place in a list: tokens that count down from the highest
-//      number are free for others (Groups).
+//   WTG1 a token is used once: a duplicate or late response finds nothing;
+//   WTG2 the lower half of a token is an index into a list. Tokens that count down from the highest number are
+//        free for other uses (Groups).
 #pragma once
 
 #include <cstdint>

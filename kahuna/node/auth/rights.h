@@ -14,7 +14,8 @@ namespace kahuna::node {
 void send_as(const std::shared_ptr<Caller>& caller, Service& service, Request&& request,
             CountedPtr<Service::Asker> asker, uint64_t id);
 
-// Checks the keys that the request itself names. send_as() also checks the keys of a lease, and Scripts those of a script.
+// Checks the keys that the request itself names. send_as() also checks the keys of a lease, and Scripts those
+// of a script.
 Result<> authorize(Caller& caller, const Handlers& handlers, const Request& request);
 
 // Checks every command in the text, whether a run reaches it or not.

@@ -1,9 +1,10 @@
-// A node's share in placing partitions: it reports (reporter.h), and while it leads meta it runs the placer (placer.h).
+// A node's part in placing partitions. It sends load reports (reporter.h), and runs the placer (placer.h) while
+// it leads meta.
 //
-// Both sleep below partition::kReshapeLevel. They also sleep while the policy is off, every member holds every
-// partition, and no operator has asked for anything.
+// Both are idle below partition::kReshapeLevel. They are also idle while the policy is off, every member holds
+// every partition, and no admin command is pending.
 //
-// Lives on the home loop.
+// Lives on the main loop.
 #pragma once
 
 #include <memory>
@@ -30,7 +31,7 @@ class Placing {
   static std::unique_ptr<Placing> create(const Parts& parts);
   virtual ~Placing() = default;
 
-  // Meta has another state or leader, or the replicas have begun.
+  // Meta has another state or leader, or the replicas have started.
   virtual void on_meta() = 0;
   virtual void on_shape() = 0;  // the event ShapeChanged
   virtual void on_slow_disk() = 0;

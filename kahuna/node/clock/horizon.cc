@@ -12,7 +12,7 @@
 namespace kahuna::node {
 namespace {
 
-// It moves when it can come so much nearer, as a share of the retention (one over it).
+// The horizon moves in steps of at least the retention divided by this.
 constexpr uint64_t kSteps = 8;
 constexpr uint64_t kHoldMsMax = uint64_t{7} * 24 * 60 * 60 * 1000;
 
@@ -27,7 +27,7 @@ Timestamp Horizon::recorded() const {
 void Horizon::open(engine::Engine& engine) {
   engine_ = &engine;
   engine.keep({.revisions = revisions_});
-  if (!meta_.state()) return;  // it is being replaced: no snapshots until it is here
+  if (!meta_.state()) return;  // it is being replaced: no snapshots until then
   engine.keep({.horizon = recorded(), .revisions = revisions_});
   hooks_.set_horizon(recorded());
 }
@@ -35,7 +35,7 @@ void Horizon::open(engine::Engine& engine) {
 void Horizon::update() {
   partition::StateMachine* state = meta_.state();
   if (!state || !engine_) return;
-  // A later one waits until this one is flushed, or they would put each other off for ever.
+  // A later horizon waits until this one is flushed, or they would postpone each other for ever.
   if (const Timestamp latest = recorded(); !next_ && latest > engine_->kept().horizon) {
     next_ = latest;
     next_since_ = state->applied().index;
@@ -49,7 +49,7 @@ void Horizon::update() {
 }
 
 std::optional<Timestamp> Horizon::lowest_held() const {
-  // One that is being written counts already.
+  // A horizon that is being written counts already.
   bool known = true;
   meta_.visit_unapplied([&](const raft::Entry& entry) {
     if (entry.kind != raft::EntryKind::kCommand) return;
@@ -103,7 +103,7 @@ Result<partition::Command> Horizon::hold_command(const Request& request) const {
   command.value = std::to_string((*body)->at());
   command.body =
       make_body([&](auto& builder) { return keys::CreatePut(builder, (*body)->ttl_ms()); });
-  // To renew one that has ended would promise what may be gone.
+  // Renewing an ended hold would promise versions that may be gone.
   command.conditions.if_exists = (*body)->renews();
   return command;
 }

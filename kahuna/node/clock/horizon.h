@@ -1,12 +1,11 @@
-// How far back versions of keys are kept. A record of meta says it: everything since then can be read as
-// it was. The leader of meta moves it forward, to `retention` ago, but not past a snapshot that somebody
-// holds. Holds are keys of meta that expire.
+// The horizon: the oldest timestamp at which keys can be read. A record of meta holds it. The leader of meta
+// advances it to `retention` ago, but not past a held snapshot. Holds are keys of meta that expire.
 //
-//   Z1 a node lets its engine drop versions only once what it has of meta is flushed up to the record
-//      that says so: after a restart it knows of everything that may be missing;
-//   Z2 before that no replica of the node reads snapshots below.
+//   HZN1 a node lets its engine drop versions only after its replica of meta has flushed that record. So after a
+//        restart it knows which versions may be missing;
+//   HZN2 before that, all replicas of the node stop reading snapshots below the horizon.
 //
-// Lives on the home loop.
+// Lives on the main loop.
 #pragma once
 
 #include <optional>
@@ -30,7 +29,7 @@ class Horizon {
     virtual ~Hooks() = default;
     // No snapshot below it is read here from now on.
     virtual void set_horizon(Timestamp horizon) = 0;
-    // What this node's replica of meta has in the engine, durably.
+    // The index up to which this node's replica of meta is durable in the engine.
     virtual Index meta_flushed() const = 0;
   };
 
@@ -42,18 +41,18 @@ class Horizon {
         revisions_(revisions),
         ids_(host, "horizon") {}
 
-  // Nothing was applied yet: the engine says what it may have dropped.
+  // Nothing was applied yet: the engine tells which versions it may have dropped.
   void open(engine::Engine& engine);
-  // This node's replica of meta may say something new, or more of it may be flushed.
+  // This node's replica of meta may have applied or flushed more.
   void update();
   // On the leader of meta: a timestamp was issued.
   void move(Timestamp now);
-  // On the leader of meta: what that request for a hold writes.
+  // On the leader of meta: the write for a request for a hold.
   Result<partition::Command> hold_command(const Request& request) const;
 
  private:
   Timestamp recorded() const;
-  // The lowest snapshot that is held, or may be: nothing, while it is not known.
+  // The lowest snapshot that is held, or may be. Empty while it is unknown.
   std::optional<Timestamp> lowest_held() const;
 
   Meta& meta_;
@@ -62,7 +61,7 @@ class Horizon {
   const uint32_t revisions_;
   engine::Engine* engine_ = nullptr;
   Timestamp next_;    // recorded, and not used yet
-  Index next_since_;  // ... by what this node has applied then
+  Index next_since_;  // meta's applied index at that moment
   OperationIds ids_;
   bool moving_ = false;
 };

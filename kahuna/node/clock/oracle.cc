@@ -11,26 +11,25 @@ void Oracle::issue(Timestamp above, Done done) {
 
 void Oracle::read() {
   ++reading_;
-  auto asked = std::make_shared<std::vector<Question>>(std::exchange(waiting_, {}));
-  if (MUTANT(issue_not_confirmed) && revision_.value() >= 0) return take_confirmed(*asked);
+  auto waiters = std::make_shared<std::vector<Waiter>>(std::exchange(waiting_, {}));
+  if (MUTANT(issue_not_confirmed) && revision_.value() >= 0) return take_confirmed(*waiters);
   auto accepted = partitions_.read(
       {.partition = kMetaPartition,
        .query = {.kind = partition::CommandKind::kGet, .key = std::string(kTimelineKey)}},
-      {.done = [this, asked](Result<ReadAnswer> found) { on_read(found, *asked); }});
-  if (!accepted) on_read(fail(std::move(accepted.error())), *asked);
+      {.done = [this, waiters](Result<ReadAnswer> found) { on_read(found, *waiters); }});
+  if (!accepted) on_read(fail(std::move(accepted.error())), *waiters);
 }
 
-void Oracle::on_read(const Result<ReadAnswer>& found, std::vector<Question>& asked) {
+void Oracle::on_read(const Result<ReadAnswer>& found, std::vector<Waiter>& waiters) {
   if (found) {
     const auto& record = found->record;
     const Revision revision = record ? record->revision : Revision();
-    // C2. Nothing was issued yet when there is no record. An earlier one than this node's own is what a read saw
-    // that was on its way meanwhile.
-    // Perhaps its own, which it is not told of yet.
+    // ORC2. Without a record, nothing was issued yet. A record older than this node's own comes from a read that
+    // was in flight meanwhile. A newer one may be this node's own write, not yet acknowledged.
     if (recording_ && revision > revision_) {
       --reading_;
-      waiting_.insert(waiting_.end(), std::make_move_iterator(asked.begin()),
-                      std::make_move_iterator(asked.end()));
+      waiting_.insert(waiting_.end(), std::make_move_iterator(waiters.begin()),
+                      std::make_move_iterator(waiters.end()));
       return;
     }
     if (revision > revision_ || !record) {
@@ -38,30 +37,30 @@ void Oracle::on_read(const Result<ReadAnswer>& found, std::vector<Question>& ask
       timeline_.begin(record ? read_timestamp(record->value) : Timestamp(), host_.clock->now());
       revision_ = revision;
     }
-    return take_confirmed(asked);
+    return take_confirmed(waiters);
   }
   --reading_;
-  fail_all(asked, found.error());
+  fail_all(waiters, found.error());
   if (!waiting_.empty() && reading_ < kReadsMax) read();
 }
 
-void Oracle::take_confirmed(std::vector<Question>& asked) {
+void Oracle::take_confirmed(std::vector<Waiter>& waiters) {
   --reading_;
-  for (Question& question : asked) confirmed_.push_back(std::move(question));
-  asked.clear();
+  for (Waiter& waiter : waiters) confirmed_.push_back(std::move(waiter));
+  waiters.clear();
   answer(wall_());
   if (!waiting_.empty() && reading_ < kReadsMax) read();
 }
 
 void Oracle::answer(WallTime wall) {
-  std::vector<Question> questions;
+  std::vector<Waiter> questions;
   questions.swap(confirmed_);
-  for (Question& question : questions) {
-    const auto issued = timeline_.issue(host_.clock->now(), wall, question.above);
+  for (Waiter& waiter : questions) {
+    const auto issued = timeline_.issue(host_.clock->now(), wall, waiter.above);
     if (issued)
-      question.done(*issued);
+      waiter.done(*issued);
     else
-      confirmed_.push_back(std::move(question));
+      confirmed_.push_back(std::move(waiter));
   }
   if (!confirmed_.empty() || timeline_.ends_soon()) record_window(wall);
 }
@@ -117,10 +116,10 @@ void Oracle::on_recorded(Timestamp end, std::optional<WallTime> wall,
   answer(wall.value_or(wall_()));
 }
 
-void Oracle::fail_all(std::vector<Question>& questions, const Error& error) {
-  std::vector<Question> failed;
+void Oracle::fail_all(std::vector<Waiter>& questions, const Error& error) {
+  std::vector<Waiter> failed;
   failed.swap(questions);
-  for (Question& question : failed) question.done(fail(error));
+  for (Waiter& waiter : failed) waiter.done(fail(error));
 }
 
 }  // namespace kahuna::node

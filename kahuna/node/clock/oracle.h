@@ -1,13 +1,13 @@
-// Issues the cluster's timestamps, on the node that leads meta (txn/timeline.h).
+// The timestamp oracle. It issues the cluster's timestamps on the node that leads meta (txn/timeline.h).
 //
-//   C1 a question is answered after leadership was confirmed, by a read of meta that began after the
-//      question had come;
-//   C2 that read shows the end of the window on record. When another leader has written it, this node
-//      begins above that end, and writes a window of its own before it issues anything;
-//   C3 before a hand-over, the recorded end moves back to the last timestamp issued. During the
-//      hand-over, a window holds only the questions that wait. So the successor begins with no lead.
+//   ORC1 a request is answered after a read of meta has confirmed leadership. That read began after the request
+//        arrived;
+//   ORC2 that read shows the recorded end of the window. If another leader has written it, this node begins above
+//        that end, and writes its own window before it issues a timestamp;
+//   ORC3 before a leader transfer, the recorded end moves back to the last timestamp issued. During the transfer,
+//        a window covers only the waiting requests. So the successor does not begin ahead of the clock.
 //
-// Lives on the home loop.
+// Lives on the main loop.
 #pragma once
 
 #include <functional>
@@ -27,7 +27,7 @@ class Oracle {
  public:
   static constexpr size_t kReadsMax = 4;
   using Done = Callback<void(Result<Timestamp>)>;
-  // The node's idea of the time of day.
+  // The node's estimate of the time of day.
   using Wall = std::function<WallTime()>;
 
   // All outlive it.
@@ -40,27 +40,27 @@ class Oracle {
         is_handing_over_(std::move(is_handing_over)),
         ids_(host, "timeline") {}
 
-  // A timestamp above `above`. kNotLeader, and what else may end a read or write of meta.
+  // Issues a timestamp above `above`. Fails with kNotLeader, or with any error of a read or write of meta.
   void issue(Timestamp above, Done done);
-  // C3. Returns the write that records the new end, if one is needed. The caller leads meta, has
+  // ORC3. Returns the write that records the new end, if one is needed. The caller leads meta, has
   // applied all entries of earlier terms, and proposes the write at once or never.
   std::optional<partition::Command> close_window();
 
  private:
-  struct Question {
+  struct Waiter {
     Timestamp above;
     Done done;
   };
   void read();
-  void on_read(const Result<ReadAnswer>& found, std::vector<Question>& asked);
-  void take_confirmed(std::vector<Question>& asked);
+  void on_read(const Result<ReadAnswer>& found, std::vector<Waiter>& waiters);
+  void take_confirmed(std::vector<Waiter>& waiters);
   void answer(WallTime wall);
   partition::Command window_command(Timestamp end);
   void record_window(WallTime wall);
   // `wall`: the time of day for which a short window was made; none for a full window.
   void on_recorded(Timestamp end, std::optional<WallTime> wall,
                    const Result<partition::Reply>& reply);
-  static void fail_all(std::vector<Question>& questions, const Error& error);
+  static void fail_all(std::vector<Waiter>& questions, const Error& error);
 
   Host& host_;
   Partitions& partitions_;
@@ -68,10 +68,10 @@ class Oracle {
   const Wall wall_;
   const std::function<bool()> is_handing_over_;
   txn::Timeline timeline_;
-  Revision revision_;  // of the record that the timeline goes by; -1: none
+  Revision revision_;  // of the record that the timeline follows; -1: none
   OperationIds ids_;
-  std::vector<Question> waiting_;    // for the next read
-  std::vector<Question> confirmed_;  // for the window
+  std::vector<Waiter> waiting_;    // for the next read
+  std::vector<Waiter> confirmed_;  // for the window
   size_t reading_ = 0;               // reads under way
   bool recording_ = false;
   bool is_recording_void_ = false;  // close_window() has replaced the window that is being recorded

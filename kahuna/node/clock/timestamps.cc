@@ -10,7 +10,7 @@ namespace kahuna::node {
 
 void Timestamps::request(Done done, Time until) {
   waiting_.push_back({std::move(done), until});
-  if (!timer_.is_pending() && asked_.size() < kQuestionsMax) attempt();
+  if (!timer_.is_pending() && in_flight_.size() < kInFlightMax) attempt();
 }
 
 Result<Timestamp> Timestamps::next(Suspend s, Time deadline) {
@@ -53,13 +53,13 @@ void Timestamps::attempt() {
   std::erase_if(waiting_,
                 [now = host_.clock->now()](const Asker& asker) { return asker.until < now; });
   if (waiting_.empty()) return;
-  const uint64_t question = ++question_;
-  asked_[question].swap(waiting_);
+  const uint64_t question = ++last_request_;
+  in_flight_[question].swap(waiting_);
   Request request;
   request.command.kind = kTimestampRequest;
   // The way to meta's leader may take longer than the first timeout, such as through a relay.
   constexpr uint64_t kDoublingsMax = 3;
-  request.timeout = kPatience * (int64_t{1} << std::min<uint64_t>(failures_ / 2, kDoublingsMax));
+  request.timeout = kTimeout * (int64_t{1} << std::min<uint64_t>(failures_ / 2, kDoublingsMax));
   auto done = [this, question](Response&& response) { on_answer(question, response); };
   // After a failure another node may have better connections.
   const std::vector<NodeId> peers = failures_ % 2 == 1 ? peers_() : std::vector<NodeId>();
@@ -69,7 +69,7 @@ void Timestamps::attempt() {
 }
 
 void Timestamps::on_answer(uint64_t question, const Response& response) {
-  std::vector<Asker> askers = std::move(asked_.extract(question).mapped());
+  std::vector<Asker> askers = std::move(in_flight_.extract(question).mapped());
   if (!response.ok() || response.version.value() == 0) {
     waiting_.insert(waiting_.begin(), std::make_move_iterator(askers.begin()),
                     std::make_move_iterator(askers.end()));

@@ -1,14 +1,14 @@
-// Timestamps for the parts of a node that need one (oracle.h issues them).
+// Fetches timestamps from the oracle (oracle.h) for the parts of a node.
 //
-//   M1 an answer serves those alone who waited when its question was sent: they may rely on it that the
-//      timestamp was issued after they had asked. Few questions are under way at a time;
-//   M2 a node that does not reach the leader of meta asks by way of others: what it leads itself would
-//      stand still otherwise;
-//   M3 a node that writes asks every kTimestampFreshness, so that versions follow the time of day that closely. The
-//      first write after a silence waits for an answer, but no longer than kWriteWaits: writes do not
-//      depend on meta's leader.
+//   TSP1 a response serves only the callers that waited when its request was sent. So a timestamp is always
+//        issued after the call. Few requests are in flight at a time;
+//   TSP2 a node that cannot reach the leader of meta sends through other nodes. Otherwise the partitions that it
+//        leads would stall;
+//   TSP3 a node that writes fetches a timestamp every kTimestampFreshness, so that versions follow the time of
+//        day that closely. The first write after a pause waits for one, but at most kWriteWaits: writes do not
+//        depend on meta's leader.
 //
-// Lives on the home loop.
+// Lives on the main loop.
 #pragma once
 
 #include <functional>
@@ -24,13 +24,13 @@ namespace kahuna::node {
 
 class Timestamps final : public TimeSource {
  public:
-  // An answer is good for so long. While there is none, writes wait for kWriteWaits once in kUnanswered.
+  // A timestamp stays fresh for so long. Without one, writes wait for kWriteWaits once in kUnanswered.
   static constexpr Duration kStale = Duration::millis(150), kWriteWaits = Duration::millis(100);
   static constexpr Duration kUnanswered = Duration::seconds(1);
   static constexpr Duration kPauseMin = Duration::millis(2), kPauseMax = Duration::millis(50);
-  static constexpr Duration kPatience = Duration::millis(500);  // then another node is asked
+  static constexpr Duration kTimeout = Duration::millis(500);  // then another node is tried
 
-  static constexpr size_t kQuestionsMax = 4;
+  static constexpr size_t kInFlightMax = 4;
 
   using Done = Callback<void(Timestamp)>;
   // The nodes that this one is connected to.
@@ -47,7 +47,7 @@ class Timestamps final : public TimeSource {
     service.links().time = this;
   }
 
-  // `done` runs once, never inside this call, unless the node ends or nobody has answered until then.
+  // `done` runs once, never inside this call, unless the node ends or no response has come by that time.
   void request(Done done, Time until) override;
   // The same in a fiber. kTimeout: the deadline came first.
   Result<Timestamp> next(Suspend s, Time deadline);
@@ -56,7 +56,7 @@ class Timestamps final : public TimeSource {
   void freshen(Callback<void()> done) override;
   // Another node leads meta.
   void look_again();
-  size_t waiters() const { return waiting_.size() + asked_.size() + writes_.size(); }
+  size_t waiters() const { return waiting_.size() + in_flight_.size() + writes_.size(); }
 
  private:
   void let_writes_go();
@@ -73,8 +73,8 @@ class Timestamps final : public TimeSource {
     Time until;
   };
   std::vector<Asker> waiting_;
-  std::map<uint64_t, std::vector<Asker>> asked_;  // by question
-  uint64_t question_ = 0;                         // the last one
+  std::map<uint64_t, std::vector<Asker>> in_flight_;  // by request number
+  uint64_t last_request_ = 0;                         // the last one
   size_t failures_ = 0;                           // since the last answer
   Backoff backoff_{kPauseMin, kPauseMax};
   Time fresh_until_, stale_at_;

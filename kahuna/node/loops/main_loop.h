@@ -20,14 +20,14 @@ class MainLoop {
  public:
   virtual ~MainLoop() = default;
 
-  // An encoded PeerBatch for that node. It may be left out: messages between replicas may be lost.
+  // Sends an encoded PeerBatch to that node, or drops it: messages between replicas may be lost.
   virtual void send_frame(NodeId peer, ByteView frame) = 0;
 
   // Each token ends in one of these, unless the node ends first.
   virtual void on_write(Token token, Result<partition::Reply> reply) = 0;
   virtual void on_read(Token token, Result<ReadAnswer> answer) = 0;
   virtual void on_transfer(Token token, Result<> moved) = 0;
-  // Called before a read is carried out. An error is its answer then.
+  // Called before a read. An error becomes its response.
   virtual Result<> admit(Token token) = 0;
 
   virtual void publish(ReplicaEvent event) = 0;

@@ -10,7 +10,7 @@
 
 namespace kahuna::node {
 
-// Where the batches arrive; belongs to the home loop, which empties it when it ends.
+// Where the batches arrive; belongs to the main loop, which empties it when it ends.
 struct MainLoopSink {
   Callback<void(ToHome)> receive;
   void take(ToHome batch) {

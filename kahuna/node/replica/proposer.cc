@@ -25,7 +25,7 @@ size_t bytes_of(const partition::Command& command) {
          (command.conditions.if_value ? command.conditions.if_value->size() : 0);
 }
 
-// K2 of partition/kinds.h.
+// KND2 of partition/kinds.h.
 Result<> allows(SemanticLevel level, const partition::Command& command) {
   const partition::Kind* kind = partition::find_kind(command.kind);
   if (kind && kind->level <= level) return {};

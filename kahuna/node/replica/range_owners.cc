@@ -66,9 +66,9 @@ RangeOwners::Verdict RangeOwners::claim(const Descriptor& descriptor) {
     --other;
   for (; other != claims_.end() && (descriptor.end.empty() || other->first < descriptor.end);
        ++other) {
-    const auto& [held, unborn] = other->second;
+    const auto& [held, unopened] = other->second;
     if (held.id == descriptor.id) {
-      if (unborn) return {};
+      if (unopened) return {};
       range = widened(descriptor, held);
       grows = range.end != held.end;
       continue;
@@ -96,12 +96,12 @@ void RangeOwners::narrow(const Descriptor& descriptor) {
 void RangeOwners::split(const Descriptor& parent, const Descriptor& child) {
   const std::lock_guard lock(mutex_);
   claims_.at(parent.start).range = parent;
-  CHECK(claims_.emplace(child.start, Claim{child, /*unborn=*/true}).second);
+  CHECK(claims_.emplace(child.start, Claim{child, /*unopened=*/true}).second);
 }
 
 void RangeOwners::child_opened(const Descriptor& child) {
   const std::lock_guard lock(mutex_);
-  claims_.at(child.start).unborn = false;
+  claims_.at(child.start).unopened = false;
   expected_.erase(child.id);
 }
 

@@ -1,11 +1,12 @@
-// Which replica may write which positions of this node's engine. Replicas lag behind each other, so their descriptors
-// may overlap for a while; their claims never do.
+// Records which replica may write which positions of this node's engine. Replicas lag behind each other, so
+// their descriptors may overlap for a while. Their claims never overlap.
 //
-//   C1 a replica writes records only inside its claim, and the engine has no records outside of all claims;
-//   C2 a claim grows before the first write, and shrinks after the engine has taken the batch that empties the rest;
-//   C3 no claim grows into a range where the engine has held a later generation (E7 of engine.h).
+//   OWN1 a replica writes records only inside its claim, and the engine has no records outside of all claims;
+//   OWN2 a claim grows before the first write, and shrinks after the engine has taken the batch that empties the
+//        rest;
+//   OWN3 no claim grows into a range where the engine has held a later generation (E7 of engine.h).
 //
-// All loops of a node share it. It is locked, and off the path of requests.
+// All loops of a node share it. It has a mutex, and is off the path of requests.
 #pragma once
 
 #include <map>
@@ -25,18 +26,19 @@ Result<std::vector<partition::Descriptor>> stored_descriptors(
 
 class RangeOwners {
  public:
-  // Before any replica runs: the claims that the engine's rows stand for.
+  // Derives the claims from the engine's rows, before any replica runs.
   Result<> load(engine::Engine& engine, const std::vector<partition::Descriptor>& stored);
 
   struct Verdict {
     bool granted = false;
     bool outdated = false;  // a later generation is here, or was: it will never be granted
-    std::vector<PartitionId> absorbed = {};  // replicas in the way whose partitions have ended
+    std::vector<PartitionId> absorbed = {};  // blocking replicas whose partitions have ended
   };
-  // Lets the partition's claim cover that range too.
+  // Extends the partition's claim to that range.
   Verdict claim(const partition::Descriptor& descriptor);
   void narrow(const partition::Descriptor& descriptor);
-  // Gives the right part of the parent's claim to the child. The child's claim() is refused until child_opened().
+  // Gives the right part of the parent's claim to the child. The child's claim() is refused until
+  // child_opened().
   void split(const partition::Descriptor& parent, const partition::Descriptor& child);
   void child_opened(const partition::Descriptor& child);
   void vacate(const partition::Descriptor& claim);
@@ -51,7 +53,7 @@ class RangeOwners {
  private:
   struct Claim {
     partition::Descriptor range;
-    bool unborn = false;
+    bool unopened = false;
   };
   mutable std::mutex mutex_;
   std::map<std::string, Claim> claims_;  // by start
@@ -59,7 +61,7 @@ class RangeOwners {
   std::map<PartitionId, Index> expected_;
 };
 
-// `later` with the further one of both ends.
+// Returns `later` with the greater of both ends.
 partition::Descriptor widened(partition::Descriptor later, const partition::Descriptor& earlier);
 
 }  // namespace kahuna::node

@@ -22,18 +22,18 @@ NodeId LeaderHints::confirmed(PartitionId partition) const {
   return found != hints_.end() && found->second.is_confirmed ? found->second.node : NodeId();
 }
 
-void LeaderHints::hit(PartitionId partition, NodeId asked) {
+void LeaderHints::hit(PartitionId partition, NodeId tried) {
   if (const auto found = hints_.find(partition); found != hints_.end())
-    found->second = {.node = asked, .is_confirmed = true};
+    found->second = {.node = tried, .is_confirmed = true};
 }
 
-void LeaderHints::miss(PartitionId partition, NodeId asked, NodeId told) {
+void LeaderHints::miss(PartitionId partition, NodeId tried, NodeId named) {
   const auto found = hints_.find(partition);
-  if (found == hints_.end() || found->second.node != asked) return;
+  if (found == hints_.end() || found->second.node != tried) return;
   Hint& hint = found->second;
   // Two nodes with old hints could name each other for ever.
-  if (told && !hint.is_hearsay)
-    hint = {.node = told, .is_hearsay = true, .misses = hint.misses};
+  if (named && !hint.is_hearsay)
+    hint = {.node = named, .is_hearsay = true, .misses = hint.misses};
   else
     hint = {.misses = hint.misses + 1};
 }

@@ -1,6 +1,7 @@
-// The nodes to ask about partitions that have no replica here. A wrong hint costs an attempt, and never an answer.
+// Guesses the leaders of partitions that have no replica here. A wrong hint costs an attempt, and never causes
+// a wrong response.
 //
-// Lives on the home loop.
+// Lives on the main loop.
 #pragma once
 
 #include <functional>
@@ -15,17 +16,17 @@ class LeaderHints {
  public:
   static constexpr size_t kHintsMax = 65'536;  // beyond it all are forgotten
 
-  // Names the connected nodes that may lead the partition; with `widely`, all connected nodes. None: a replica here
-  // will hear of the leader.
+  // Names the connected nodes that may lead the partition; with `widely`, all connected nodes. None: a replica
+  // here will learn the leader.
   using Candidates = std::function<std::vector<NodeId>(PartitionId, bool widely)>;
   explicit LeaderHints(Candidates candidates) : candidates_(std::move(candidates)) {}
 
   NodeId guess(PartitionId partition);
   // The node that has served the partition last; none after a miss.
   NodeId confirmed(PartitionId partition) const;
-  // `asked` has served the request, or else has named `told` as the leader, if any.
-  void hit(PartitionId partition, NodeId asked);
-  void miss(PartitionId partition, NodeId asked, NodeId told);
+  // `tried` has served the request, or else has named `named` as the leader, if any.
+  void hit(PartitionId partition, NodeId tried);
+  void miss(PartitionId partition, NodeId tried, NodeId named);
   void forget(PartitionId partition) { hints_.erase(partition); }
 
  private:

@@ -1,11 +1,13 @@
-// Requests about a range of a bucket: scans, and the range locks of transactions. If a split has divided the range,
-// the node asks one partition after the other and joins their answers.
+// Serves requests about a range of a bucket: scans, and the range locks of transactions. If a split has divided
+// the range, the node sends one piece to each partition in turn, and joins the responses.
 //
-//   P1 all pieces of a page are read at one timestamp;
-//   P2 each piece is cut by the map of its own turn, and is a request like any other. Its error ends the whole request;
-//   P3 a page whose timestamp the node chooses is a read-only transaction, and is confirmed like one (read_confirmation.h).
+//   PCS1 all pieces of a page are read at one timestamp;
+//   PCS2 each piece is cut by the map of its own turn, and is an ordinary request. Its error ends the whole
+//        request;
+//   PCS3 a page whose timestamp the node chooses is a read-only transaction, and is confirmed like one
+//        (read_confirmation.h).
 //
-// Runs on the home loop.
+// Runs on the main loop.
 #pragma once
 
 #include "kahuna/node/routing/service.h"

@@ -19,13 +19,13 @@ class Router::Attempt final : public Service::Asker {
 
  private:
   Router& router_;
-  const MemoryCharge* const charge_;  // Asked holds it until the answer
+  const MemoryCharge* const charge_;  // Pending holds it until the answer
 };
 
 void Router::send(Request request, Time deadline, Callback<void(Response&&)> done,
                  std::shared_ptr<MemoryCharge> charge) {
   const uint64_t number = next_++;
-  asked_.emplace(number, Asked{std::move(request), deadline, std::move(done), std::move(charge)});
+  pending_.emplace(number, Pending{std::move(request), deadline, std::move(done), std::move(charge)});
   attempt(number);
 }
 
@@ -69,44 +69,44 @@ std::vector<Response> Router::call_all(Suspend s, std::vector<Request> requests,
 }
 
 void Router::attempt(uint64_t number) {
-  Asked& asked = asked_.at(number);
-  Request request = asked.request;
-  request.again |= asked.doubtful;
-  if (MUTANT(router_asks_again_as_new) && asked.doubtful)
+  Pending& pending = pending_.at(number);
+  Request request = pending.request;
+  request.again |= pending.in_doubt;
+  if (MUTANT(router_asks_again_as_new) && pending.in_doubt)
     request.command.operation.client = random_.next();
-  request.timeout = std::max(asked.deadline - host_.clock->now(), Duration::millis(1));
-  service_.ask(std::move(request), make_counted<Attempt>(*this, asked.charge.get()), number);
+  request.timeout = std::max(pending.deadline - host_.clock->now(), Duration::millis(1));
+  service_.ask(std::move(request), make_counted<Attempt>(*this, pending.charge.get()), number);
 }
 
 void Router::on_response(uint64_t number, Response&& response) {
-  Asked& asked = asked_.at(number);
+  Pending& pending = pending_.at(number);
   // A leader checks locks before it looks for an earlier attempt, which may have been applied.
-  if (asked.doubtful && !asked.request.regroups && ending_of(response) == Ending::kConflict &&
+  if (pending.in_doubt && !pending.request.regroups && ending_of(response) == Ending::kConflict &&
       response.ok() && !MUTANT(lock_denies_an_earlier_attempt))
     response = {.error = {ErrorCode::kUnavailable, "a transaction has locked the key"}};
   const ErrorCode code = response.error.code;
   const bool is_misplaced = code == ErrorCode::kWrongPartition;
-  if (!response.ok() && !(is_misplaced && asked.request.regroups)) {
-    const bool is_gone = is_misplaced && !service_.map()->find(asked.request.partition);
-    asked.doubtful |= may_have_run(code);
-    const auto half = static_cast<uint64_t>(asked.backoff.next().nanos() / 2);
+  if (!response.ok() && !(is_misplaced && pending.request.regroups)) {
+    const bool is_gone = is_misplaced && !service_.map()->find(pending.request.partition);
+    pending.in_doubt |= may_have_run(code);
+    const auto half = static_cast<uint64_t>(pending.backoff.next().nanos() / 2);
     const Time again =
         host_.clock->now() + Duration::nanos(static_cast<int64_t>(half + random_.below(half + 1)));
-    // A merge makes all operations too old that are under way. If this one has never run, it may be born anew.
+    // A merge makes all operations in flight too old. One that has never run may take a new start watermark.
     // The id of an `own` request belongs to a client or a transaction, and others may have sent it.
     const bool is_reborn =
-        code == ErrorCode::kTooOld && !asked.doubtful && !asked.request.again && !asked.request.own;
-    if (is_reborn) asked.request.command.operation.birth = service_.watermark();
-    if ((is_reborn || may_retry(code) != Retry::kNever) && again < asked.deadline && !is_gone) {
+        code == ErrorCode::kTooOld && !pending.in_doubt && !pending.request.again && !pending.request.own;
+    if (is_reborn) pending.request.command.operation.birth = service_.watermark();
+    if ((is_reborn || may_retry(code) != Retry::kNever) && again < pending.deadline && !is_gone) {
       SOMETIMES(router_asks_again);
       host_.clock->call_at(again, lifetime_.guard([this, number] { attempt(number); }));
       return;
     }
-    if (asked.doubtful && MUTANT(router_drops_a_request)) return;
-    if (asked.doubtful) response.error.code = ErrorCode::kUnknown;
+    if (pending.in_doubt && MUTANT(router_drops_a_request)) return;
+    if (pending.in_doubt) response.error.code = ErrorCode::kUnknown;
   }
-  if (asked.charge) asked.charge->add(memory_of(response));
-  auto ended = asked_.extract(number);
+  if (pending.charge) pending.charge->add(memory_of(response));
+  auto ended = pending_.extract(number);
   ended.mapped().done(std::move(response));
 }
 

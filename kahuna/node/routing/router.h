@@ -1,13 +1,11 @@
-// Asks whoever leads a key, and asks again until a deadline: when there is no leader at the moment,
-// or another one by now, and when the partition has moved. For what a node wants itself, and for
-// front doors whose clients do not ask again.
+// Sends a request to the leader of its key, and retries until a deadline while the leader is unknown or the
+// partition has moved. The node uses it for its own requests, and for frontends whose clients do not retry.
 //
-//   Q1 every attempt carries the operation id of the first, so a write happens once at most;
-//   Q2 once an attempt may have happened, nothing but an answer to a later one says what became of
-//      it: the last word is kUnknown otherwise.
-//      A request that regroups is exempt: repeating it must be harmless.
+//   RTR1 every attempt carries the operation id of the first, so a write happens at most once;
+//   RTR2 once an attempt may have run, only the answer to a later attempt gives the outcome. Otherwise the result
+//        is kUnknown. A request that regroups is exempt: repeating it must be harmless.
 //
-// Lives on the home loop.
+// Lives on the main loop.
 #pragma once
 
 #include <map>
@@ -42,16 +40,16 @@ class Router {
                                  const std::shared_ptr<MemoryCharge>& charge = nullptr,
                                  bool drops_values = false);
 
-  size_t open_requests() const { return asked_.size(); }
+  size_t open_requests() const { return pending_.size(); }
 
  private:
-  struct Asked {
+  struct Pending {
     Request request;
     Time deadline;
     Callback<void(Response&&)> done;
     std::shared_ptr<MemoryCharge> charge;
     Backoff backoff{kPauseMin, kPauseMax};
-    bool doubtful = false;  // Q2
+    bool in_doubt = false;  // RTR2
   };
   class Attempt;
   void attempt(uint64_t number);
@@ -60,7 +58,7 @@ class Router {
   Host& host_;
   Service& service_;
   RandomStream random_;
-  std::map<uint64_t, Asked> asked_;
+  std::map<uint64_t, Pending> pending_;
   uint64_t next_ = 1;
   Lifetime lifetime_;
 };

@@ -1,5 +1,4 @@
-// A node as its own client: transactions that it holds itself ask whoever leads a key by this.
-// Lives on the home loop.
+// Sends the requests of a transaction that this node runs itself, through its Router. Lives on the main loop.
 #pragma once
 
 #include <algorithm>
@@ -13,8 +12,8 @@ namespace kahuna::node {
 
 class RouterSender final : public txn::Asks {
  public:
-  // `operation`: the client's, which every write carries. `own`: for values of sequences, which are taken anew
-  // each time. What is asked ends at the deadline. `router` outlives this.
+  // `operation`: the client's id, which every write carries. `own`: the ids for sequence values, which each
+  // attempt takes again. Requests end at the deadline. `router` outlives this.
   RouterSender(Router& router, RandomStream random, OperationId operation,
              std::function<OperationId()> own, Timestamp heard, Time deadline, bool ephemeral)
       : router_(router),
@@ -27,9 +26,9 @@ class RouterSender final : public txn::Asks {
 
   void ask(txn::Request request, Callback<void(Result<txn::Reply>)> done) override;
   uint64_t draw() override { return random_.next(); }
-  // What is written from now on comes after that time.
+  // Later writes are ordered after that timestamp.
   void hear(Timestamp time) { heard_ = std::max(heard_, time); }
-  // From now on a write that meets somebody's lock is not done, and does not wait for it (request.h, kNoWait).
+  // From now on a write that meets a lock is refused, and does not wait (request.h, kNoWait).
   void refuse_to_wait() { is_impatient_ = true; }
   // From now on each write is an operation of its own.
   void use_own_ids() { has_own_ids_ = true; }

@@ -10,7 +10,7 @@ namespace kahuna::node {
 
 namespace {
 
-// So few numbers are left, or are there at all, that a block would be a good part of them.
+// True: so few values remain that a block would take a large part of them.
 bool is_short(const partition::SequenceState& state) {
   const __int128 way = state.increment > 0 ? static_cast<__int128>(state.max) - state.next
                                            : static_cast<__int128>(state.next) - state.min;
@@ -57,7 +57,8 @@ void Blocks::next(Request&& request, Done done) {
 
 void Blocks::confirmed(Waiting&& waiting, const Response& record) {
   if (!record.ok()) return waiting.done(Response{.error = record.error});
-  // That there is none must be remembered, too: a copy of the request may come when there is one.
+  // The partition must remember "not found" too: a copy of the request may arrive after the sequence is
+  // created.
   if (record.answer != Answer::kFound) return reserve_for(std::move(waiting));
   const auto state = partition::read_sequence(record.value);
   if (!state || ((state->gapless || is_short(*state)) && !MUTANT(gapless_sequence_in_blocks)))
@@ -70,7 +71,7 @@ void Blocks::confirmed(Waiting&& waiting, const Response& record) {
     block.left = 0;
     block.reserved = Time();  // it was not used up
   }
-  // Those who came before are served before.
+  // Earlier requests are served first.
   if (block.waiting.empty() && give(block, waiting)) return;
   const uint64_t count = waiting.count;
   block.increment = state->increment;
@@ -135,11 +136,11 @@ void Blocks::reserved(const std::string& name, Response&& response) {
     block.increment = static_cast<int64_t>((static_cast<__int128>(values->last) - values->first) /
                                            (values->count - 1));
   while (!waiting.empty()) {
-    // Answering may bring the next request, whose turn is later.
+    // A response may bring the next request, which is served later.
     Waiting first = std::move(waiting.front());
     waiting.pop_front();
     if (give(block, first)) continue;
-    // The sequence is near its end, or so many do not fit: its partition decides.
+    // The sequence is near its end, or the count does not fit: its partition decides.
     if (values->count < first.count || waiting.empty()) {
       reserve_for(std::move(first));
       continue;

@@ -1,13 +1,13 @@
-// Gives out values of sequences whose partitions are led here, from blocks that were reserved for this node
+// Hands out values of the sequences whose partitions are led here, from blocks reserved for this node
 // (partition/sequence.h).
 //
-//   B1 nothing is given out before the partition's leadership was confirmed, after the request came: so a
-//      request that begins when another has ended gets the later value;
-//   B2 a block is used only while the sequence's record has the version that the block left: whoever else
-//      reserves, alters or deletes gives it another one;
-//   B3 what is left of a block when it ends early is never given out.
+//   SQB1 a value is handed out only after leadership was confirmed, after the request arrived. So a request that
+//        begins after another has ended gets the later value;
+//   SQB2 a block is used only while the sequence's record has the version that the block's reservation left. Any
+//        other reservation, change or deletion gives it a new version;
+//   SQB3 the rest of a block that ends early is never handed out.
 //
-// Lives on the home loop.
+// Lives on the main loop.
 #pragma once
 
 #include <cstdint>
@@ -48,7 +48,7 @@ class Blocks {
     Done done;
   };
   struct Block {
-    Timestamp version;  // of the record, as is `revision`: versions may be shared by some writes
+    Timestamp version;  // of the record, like `revision`: several writes may share a version
     Revision revision;
     int64_t next = 0, increment = 1;
     uint64_t left = 0, size = kSizeMin;
@@ -58,7 +58,7 @@ class Blocks {
   };
 
   void confirmed(Waiting&& waiting, const Response& record);
-  // Through the log, for this request alone.
+  // Takes values through the log, for this request alone.
   void reserve_for(Waiting&& waiting);
   void reserve(const std::string& name, Block& block, uint64_t count);
   void reserved(const std::string& name, Response&& response);

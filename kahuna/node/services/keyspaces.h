@@ -1,6 +1,7 @@
-// Asks keyspaces for a front door: finds the leader, asks again without executing twice, and joins the pages of a reply.
+// Sends the keyspace operations of a frontend. It finds the leader, retries without executing twice, and joins
+// the pages of a reply.
 //
-// Lives on the home loop. Like a Router, it is destroyed only together with its node.
+// Lives on the main loop. Like a Router, it is destroyed only together with its node.
 #pragma once
 
 #include <memory>
@@ -14,27 +15,27 @@ namespace kahuna::node {
 
 class Keyspaces {
  public:
-  static constexpr Duration kPatience = Duration::seconds(7);
+  static constexpr Duration kTimeout = Duration::seconds(7);
   using Done = Callback<void(Result<keyspace::Reply>)>;
 
   // A node has one at most. Both outlive it.
   Keyspaces(Host& host, Service& service);
-  // `done` runs once, perhaps inside this call. `patience` counts for each page. After kUnknown a write may have happened,
-  // and after any other error it has not. A grant of the lease 0 gets an id that is drawn here.
-  // The pages are added to `charge`.
-  void ask(std::string_view name, keyspace::Ask ask, Done done, Duration patience = kPatience,
+  // `done` runs once, perhaps inside this call. `timeout` applies to each page. After kUnknown a write may have
+  // happened; after any other error it has not. A grant of the lease 0 gets an id that is drawn here. The pages
+  // are added to `charge`.
+  void ask(std::string_view name, keyspace::Ask ask, Done done, Duration timeout = kTimeout,
            std::shared_ptr<MemoryCharge> charge = nullptr);
 
  private:
-  struct Asked {
+  struct Pending {
     std::string key;
     keyspace::Pages pages;
     Done done;
-    Duration patience;
+    Duration timeout;
     std::shared_ptr<MemoryCharge> charge;
   };
-  void ask_page(std::unique_ptr<Asked> asked);
-  void on_page(std::unique_ptr<Asked> asked, Response& response);
+  void read_page(std::unique_ptr<Pending> pending);
+  void on_page(std::unique_ptr<Pending> pending, Response& response);
 
   Clock& clock_;
   Service& service_;

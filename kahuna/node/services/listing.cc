@@ -15,17 +15,17 @@ namespace kahuna::node {
 namespace {
 
 constexpr uint32_t kLimitMax = 1000, kLimitUsual = 100;
-constexpr uint32_t kSpare = 16;  // asked of each partition beyond its share
+constexpr uint32_t kSpare = 16;  // requested from each partition beyond its share
 
 }  // namespace
 
-struct Listing::Asked {
+struct Listing::Pending {
   Request request;
   Time deadline;
   Backoff backoff{Router::kPauseMin, Router::kPauseMax};
   size_t limit = 0, left = 0;
   std::map<std::string, partition::ListItem> found;  // folders of several partitions are one
-  std::optional<std::string> bound;  // some partition has shown nothing from here on
+  std::optional<std::string> bound;  // some partition's page ends here
   std::optional<Error> error;
   Callback<void(Response&&)> done;
 
@@ -95,55 +95,55 @@ Listing::Listing(Host& host, Handlers& handlers, Router& router, Timestamps& tim
 }
 
 void Listing::ask(Request request, Callback<void(Response&&)> done) {
-  auto asked = std::make_shared<Asked>();
+  auto pending = std::make_shared<Pending>();
   const auto body = Body<keys::List>::read(request.command.body);
   if (!body || request.limit > kLimitMax)
     return done(
         Response{.error = {ErrorCode::kInvalid, "a listing shows 1 to 1000 keys at a time"}});
-  asked->limit = request.limit > 0 ? request.limit : kLimitUsual;
-  asked->deadline = host_.clock->now() + request.timeout;
-  asked->done = std::move(done);
-  asked->request = std::move(request);
-  if (asked->request.at != kLatest || asked->request.ephemeral) return ask_partitions(asked);
+  pending->limit = request.limit > 0 ? request.limit : kLimitUsual;
+  pending->deadline = host_.clock->now() + request.timeout;
+  pending->done = std::move(done);
+  pending->request = std::move(request);
+  if (pending->request.at != kLatest || pending->request.ephemeral) return read_partitions(pending);
   timestamps_.request(
-      [this, asked](Timestamp now) {
-        asked->request.at = now;
-        ask_partitions(asked);
+      [this, pending](Timestamp now) {
+        pending->request.at = now;
+        read_partitions(pending);
       },
-      asked->deadline);
+      pending->deadline);
 }
 
-void Listing::ask_partitions(const std::shared_ptr<Asked>& asked) {
+void Listing::read_partitions(const std::shared_ptr<Pending>& pending) {
   std::vector<partition::Descriptor> partitions;
   for (const partition::Descriptor& each : map_)
     if (each.id != kMetaPartition) partitions.push_back(each);
-  asked->left = partitions.size();
-  const size_t share = 2 * asked->limit / partitions.size() + kSpare;
+  pending->left = partitions.size();
+  const size_t share = 2 * pending->limit / partitions.size() + kSpare;
   for (const partition::Descriptor& each : partitions) {
     Request part;
     part.command.kind = partition::kListPart;
-    part.command.body = asked->request.command.body;
+    part.command.body = pending->request.command.body;
     part.partition = each.id;
     part.regroups = true;
-    part.ephemeral = asked->request.ephemeral;
-    part.at = MUTANT(listing_of_several_times) ? kLatest : asked->request.at;
-    part.limit = static_cast<uint32_t>(std::min(share, asked->limit));
-    router_.send(std::move(part), asked->deadline, [this, asked, end = each.end](Response&& page) {
-      asked->take(std::move(page), end);
-      if (--asked->left == 0) on_pages(asked);
+    part.ephemeral = pending->request.ephemeral;
+    part.at = MUTANT(listing_of_several_times) ? kLatest : pending->request.at;
+    part.limit = static_cast<uint32_t>(std::min(share, pending->limit));
+    router_.send(std::move(part), pending->deadline, [this, pending, end = each.end](Response&& page) {
+      pending->take(std::move(page), end);
+      if (--pending->left == 0) on_pages(pending);
     });
   }
 }
 
-void Listing::on_pages(const std::shared_ptr<Asked>& asked) {
-  const Time again = host_.clock->now() + asked->backoff.next();
-  if (!asked->error || asked->error->code != ErrorCode::kWrongPartition || again >= asked->deadline)
-    return asked->finish();
+void Listing::on_pages(const std::shared_ptr<Pending>& pending) {
+  const Time again = host_.clock->now() + pending->backoff.next();
+  if (!pending->error || pending->error->code != ErrorCode::kWrongPartition || again >= pending->deadline)
+    return pending->finish();
   SOMETIMES(listing_meets_another_map);
-  asked->error.reset();
-  asked->bound.reset();
-  asked->found.clear();
-  host_.clock->call_at(again, lifetime_.guard([this, asked] { ask_partitions(asked); }));
+  pending->error.reset();
+  pending->bound.reset();
+  pending->found.clear();
+  host_.clock->call_at(again, lifetime_.guard([this, pending] { read_partitions(pending); }));
 }
 
 }  // namespace kahuna::node

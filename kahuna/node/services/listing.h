@@ -1,6 +1,5 @@
-// Keys by prefix, over all partitions: each one's leader is asked for a page of its own, all at one
-// time, and the pages are merged. If the partitions' ranges leave a gap, all are asked again.
-// Lives on the home loop.
+// Lists keys by prefix over all partitions. It reads a page from each leader, all at one timestamp, and merges
+// the pages. If the partitions' ranges leave a gap, it reads all of them again. Lives on the main loop.
 #pragma once
 
 #include <functional>
@@ -18,13 +17,13 @@ class Listing {
   Listing(Host& host, Handlers& handlers, Router& router, Timestamps& timestamps,
           const partition::Map& map);
 
-  // `done` runs once, unless the node ends. The answer names the time that it shows.
+  // `done` runs once, unless the node ends. The response names the timestamp of the listing.
   void ask(Request request, Callback<void(Response&&)> done);
 
  private:
-  struct Asked;
-  void on_pages(const std::shared_ptr<Asked>& asked);
-  void ask_partitions(const std::shared_ptr<Asked>& asked);
+  struct Pending;
+  void on_pages(const std::shared_ptr<Pending>& pending);
+  void read_partitions(const std::shared_ptr<Pending>& pending);
 
   Host& host_;
   Router& router_;

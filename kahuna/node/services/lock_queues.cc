@@ -11,7 +11,7 @@ namespace kahuna::node {
 
 using partition::LockAttempt;
 
-// A client that is still there asks again.
+// A live client retries.
 static Response connection_closed() {
   return {.error = {ErrorCode::kUnavailable, "the waiter's connection has closed"}};
 }
@@ -108,7 +108,7 @@ void LockQueues::add(Request&& request, CountedPtr<Service::Asker> asker, Done d
   waiter->owner = partition::lock_owner(request.command.body);
   waiter->number = place_for(queue, waiter->owner);
   waiter->shared = partition::is_shared(request.command.body);
-  // An eighth is for the last answer.
+  // An eighth of the time is reserved for the final response.
   const Duration wait =
       std::min(Duration::millis(static_cast<int64_t>(
                    std::min(partition::lock_wait_ms(request.command.body), uint64_t{1} << 40))),
@@ -170,7 +170,7 @@ void LockQueues::propose(const std::string& lock, Queue& queue, Waiter& waiter, 
   waiter.seen = queue.freed;
   Request request = waiter.request;
   request.own = request.forwarded = true;
-  request.timeout = {};  // as long as any
+  request.timeout = {};  // the node's default
   request.command.body = partition::lock_attempt(waiter.request.command.body, as);
   service_.ask(std::move(request),
                lifetime_.guard([this, lock, number = waiter.number](Response&& response) {
@@ -208,16 +208,16 @@ void LockQueues::answer(const std::string& lock, Queue& queue, size_t at, Respon
   host_.clock->cancel(waiter->timer);
   // A hold that was granted long ago may be over.
   const bool granted = response.ok() && response.answer == Answer::kDone && !response.replayed;
-  // A client whose operation was too old asks again at once. Those behind it wait for that.
+  // A client whose operation was too old retries at once. The waiters behind it wait for that.
   const bool returns = response.error.code == ErrorCode::kTooOld && !waiter->is_gone();
   const Time next_offer = host_.clock->now() + (returns ? kReturn : Duration());
   if (!granted) {
     queue.left.push_back(
         {waiter->owner, waiter->number, host_.clock->now() + kPlaceKept, next_offer});
-    ++queue.freed;  // what was proposed for the others may have been too early
+    ++queue.freed;  // the proposals for the others may have come too early
   }
-  // Whoever shares it lets in others who do; whoever leaves may have been next. In a turn of its own, since
-  // this may be in the middle of an offer.
+  // A shared hold admits other shared holds, and a waiter that leaves may have been next. This needs a turn of
+  // its own, because an offer may be in progress.
   if ((waiter->shared || !granted) && !queue.waiters.empty())
     host_.clock->call_at(next_offer, lifetime_.guard([this, lock] { offer(lock); }));
   if (queue.waiters.empty()) queues_.erase(lock);
@@ -241,7 +241,7 @@ void LockQueues::offer(const std::string& lock) {
     queue.left.push_back({gone->owner, gone->number, host_.clock->now() + kPlaceKept});
     gone->done(connection_closed());
   }
-  // Asking may end in an answer at once, which changes the queue.
+  // A request may end at once, which changes the queue.
   std::vector<uint64_t> next;
   for (const auto& waiter : queue.waiters) {
     if (!waiter->shared && !next.empty()) break;
@@ -290,7 +290,7 @@ void LockQueues::on_time_over(const std::string& lock, uint64_t number) {
   if (!waiter->under_way) attempt(lock, found->second, *waiter);
 }
 
-// Those who are under way learn it from their answers.
+// Waiters with a proposal in flight learn it from their responses.
 void LockQueues::refuse_idle(const std::string& lock, Queue& queue, const Error& error) {
   std::vector<std::unique_ptr<Waiter>> refused;
   for (auto& waiter : queue.waiters) {

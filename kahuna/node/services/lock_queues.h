@@ -1,16 +1,13 @@
-// Requests that wait for locks of partitions that are led here, in the order in which they came. They are
-// judged by the partition alone (partition/lock.h, X4): whenever a lock may be free, the request that is
-// next is proposed once more.
+// FIFO queues of the requests that wait for locks of the partitions led here. Only the partition grants a lock
+// (partition/lock.h, X4): whenever a lock may be free, the next request is proposed again.
 //
-//   W1 an unlock and the next request go into the log together, so that a lock changes hands in the time of
-//      one write;
-//   W2 every answer is one that the partition remembers: a copy of the request that comes later gets
-//      nothing;
-//   W3 a client that asks again soon keeps its place. After a change of leaders the places are taken anew;
-//   W4 a request whose connection has closed is not proposed again. Its withdrawal releases no hold, because
-//      the client may have asked again over another connection.
+//   LKQ1 an unlock and the next request enter the log together, so a lock changes hands in the time of one write;
+//   LKQ2 the partition remembers every response, so a later copy of the request gets no lock;
+//   LKQ3 a client that retries soon keeps its place. A change of leaders resets the places;
+//   LKQ4 a request whose connection has closed is not proposed again. Its withdrawal releases no hold, because
+//        the client may have retried over another connection.
 //
-// Lives on the home loop.
+// Lives on the main loop.
 #pragma once
 
 #include <cstdint>
@@ -43,7 +40,7 @@ class LockQueues {
   LockQueues(Host& host, Service& service);
   ~LockQueues();
 
-  // Names a lock here, of either half of its partition.
+  // Identifies a lock here, durable or ephemeral.
   static std::string id_of(const std::string& lock, bool ephemeral) {
     return ephemeral ? kEphemeralMark + lock : lock;
   }
@@ -52,13 +49,13 @@ class LockQueues {
 
   // A request that waits, or a withdrawal.
   void add(Request&& request, CountedPtr<Service::Asker> asker, Done done);
-  // Its owner, if it names one, waits no more.
+  // The request's owner, if it names one, stops waiting.
   void on_unlock(const std::string& lock, const std::string& body);
   // The lock has, or will have, lost a holder.
   void freed(const std::string& lock);
   // Some partition has another leader.
   void leader_changed();
-  // From now on nobody waits here.
+  // From now on no request waits here.
   void close();
   uint32_t waiting(std::string_view lock) const;
   size_t waiters() const {
@@ -78,7 +75,7 @@ class LockQueues {
     bool under_way = false;  // proposed, and not answered
     bool given_up = false;   // its owner has unlocked meanwhile
     bool withdrawn = false;
-    bool last = false;  // its time is over: the next answer is its last
+    bool last = false;  // it has timed out: the next response is final
     uint64_t seen = 0;  // Queue::freed when it was proposed
     TimerId timer = 0;
 
@@ -100,12 +97,12 @@ class LockQueues {
   void withdraw(const std::string& lock, const partition::Command& command);
   uint64_t place_for(Queue& queue, const std::string& owner);
   void attempt(const std::string& lock, Queue& queue, Waiter& waiter);
-  // Whether a waiter that is not next holds the lock already: so nothing is written for those who queue.
+  // Checks whether a waiter that is not next holds the lock already, so that queued requests cause no writes.
   void look(const std::string& lock, Queue& queue, Waiter& waiter);
   void propose(const std::string& lock, Queue& queue, Waiter& waiter, partition::LockAttempt as);
   void on_answer(const std::string& lock, uint64_t number, Response&& response);
   void on_time_over(const std::string& lock, uint64_t number);
-  // To those who are next.
+  // Offers the lock to the next waiters.
   void offer(const std::string& lock);
   void answer(const std::string& lock, Queue& queue, size_t at, Response&& response);
   void refuse_idle(const std::string& lock, Queue& queue, const Error& error);

@@ -21,8 +21,8 @@ namespace kahuna::node {
 
 namespace {
 
-// For a replica that need not wait for events. Then another one is asked.
-constexpr Duration kLegPatience = Duration::seconds(1);
+// The timeout for a replica that need not wait for events. Then another replica is tried.
+constexpr Duration kLegTimeout = Duration::seconds(1);
 constexpr Duration kWatchReviewInterval = Duration::seconds(1);
 constexpr size_t kWatchRoundsMax = 4'096;
 constexpr size_t kWatchBytesMax = size_t{4} << 20;  // of answers that are joined
@@ -54,7 +54,7 @@ Response compacted_response(bool is_foreign) {
 Request leg_request(const WatchQuery& query, uint64_t round,
                     const std::vector<watch::Position>* parts, Duration wait) {
   Request request{.command = {.kind = kWatchRequest, .key = query.key},
-                  .timeout = wait + kLegPatience,
+                  .timeout = wait + kLegTimeout,
                   .forwarded = true};
   request.command.body = make_body([&](auto& builder) {
     const auto positions = position_list(query.positions);
@@ -67,15 +67,15 @@ Request leg_request(const WatchQuery& query, uint64_t round,
 
 }  // namespace
 
-struct Watches::Asked {
-  // The question of a round to one loop, or to another node.
+struct Watches::Poll {
+  // A round's query to one loop, or to another node.
   struct Leg {
     NodeId node;  // none: this one
     size_t loop = 0;
     Parts parts;
     bool waits = false, is_answered = false;
   };
-  // The search for a replica that can tell of a partition.
+  // The search for a replica that has a partition's events.
   struct Search {
     NodeId node;  // none: this one
     std::set<NodeId> tried = {};
@@ -112,7 +112,7 @@ struct Watches::Asked {
       return;
     }
     const watch::Events& told = **read;
-    if (bytes > 0 && bytes + body.size() > kWatchBytesMax) return;  // W2
+    if (bytes > 0 && bytes + body.size() > kWatchBytesMax) return;  // WCH2
     for (const auto& [partition, index] : position_map(told.positions())) {
       if (index <= query.positions[partition]) continue;
       query.positions[partition] = index;
@@ -152,7 +152,7 @@ struct Watches::Asked {
     done({.answer = Answer::kFound, .body = std::move(joined)});
   }
 
-  // No node can tell of a partition.
+  // No node has the events of a partition.
   void give_up(bool for_good) {
     if (for_good) return done(compacted_response(/*is_foreign=*/false));
     if (begins || !answers.empty()) return answer();
@@ -190,7 +190,7 @@ Watches::Watches(Host& host, Service& service, Shards& shards, const partition::
 }
 
 Watches::~Watches() {
-  for (const auto& [round, asked] : rounds_) host_.clock->cancel(asked->timer);
+  for (const auto& [round, poll] : rounds_) host_.clock->cancel(poll->timer);
 }
 
 void Watches::ask(Request&& request, Done done) {
@@ -210,28 +210,28 @@ void Watches::ask(Request&& request, Done done) {
   const Duration wait =
       std::min(Duration::millis(static_cast<int64_t>(std::min(wish.wait_ms(), uint64_t{600'000}))),
                request.forwarded ? request.timeout : request.timeout * 7 / 8);
-  auto asked = std::make_shared<Asked>();
-  asked->query = {.key = request.command.key,
+  auto poll = std::make_shared<Poll>();
+  poll->query = {.key = request.command.key,
                   .prefix = wish.prefix(),
                   .positions = position_map(wish.positions()),
                   .from = Timestamp(wish.from())};
-  asked->until = host_.clock->now() + wait;
-  asked->done = std::move(done);
-  asked->is_leg = request.forwarded;
-  if (asked->is_leg) {
-    asked->round = wish.id();
-    return ask_round(asked, position_map(wish.parts()), wait);
+  poll->until = host_.clock->now() + wait;
+  poll->done = std::move(done);
+  poll->is_leg = request.forwarded;
+  if (poll->is_leg) {
+    poll->round = wish.id();
+    return start_round(poll, position_map(wish.parts()), wait);
   }
-  const bool resumes = asked->query.from || !asked->query.positions.empty();
-  const Result<bool> foreign = resumes ? is_foreign(asked->query) : false;
-  if (!foreign) return asked->done({.error = foreign.error()});
+  const bool resumes = poll->query.from || !poll->query.positions.empty();
+  const Result<bool> foreign = resumes ? is_foreign(poll->query) : false;
+  if (!foreign) return poll->done({.error = foreign.error()});
   if (*foreign && !MUTANT(watch_outlives_a_restore))
-    return asked->done(compacted_response(/*is_foreign=*/true));
+    return poll->done(compacted_response(/*is_foreign=*/true));
   const Index cluster(identity_->founding()->cluster.value());
-  asked->knows_cluster = !asked->query.positions.try_emplace(kMetaPartition, cluster).second;
-  if (resumes) return ask_all(asked);
-  if (!asked->query.prefix && !MUTANT(key_watch_needs_all_partitions)) return begin_on_key(asked);
-  beginning_.push_back(std::move(asked));
+  poll->knows_cluster = !poll->query.positions.try_emplace(kMetaPartition, cluster).second;
+  if (resumes) return start_full_round(poll);
+  if (!poll->query.prefix && !MUTANT(key_watch_needs_all_partitions)) return begin_on_key(poll);
+  beginning_.push_back(std::move(poll));
   begin_next();
 }
 
@@ -245,20 +245,20 @@ Result<bool> Watches::is_foreign(const WatchQuery& query) {
 }
 
 // A read at the timestamp puts all later writes of the key above it. It needs no other partition.
-void Watches::begin_on_key(const Shared& asked) {
-  service_.ask({.command = {.kind = kTimestampRequest}}, [this, asked](Response&& now) {
-    if (!now.ok()) return begin(asked, now, {});
-    Request read{.command = {.kind = partition::CommandKind::kExists, .key = asked->query.key}};
+void Watches::begin_on_key(const Shared& poll) {
+  service_.ask({.command = {.kind = kTimestampRequest}}, [this, poll](Response&& now) {
+    if (!now.ok()) return begin(poll, now, {});
+    Request read{.command = {.kind = partition::CommandKind::kExists, .key = poll->query.key}};
     read.at = now.version;
-    service_.ask(std::move(read), [this, asked, at = now.version](Response&& settled) {
-      begin(asked, settled, at);
+    service_.ask(std::move(read), [this, poll, at = now.version](Response&& settled) {
+      begin(poll, settled, at);
     });
   });
 }
 
 // Watches of prefixes share one listing, which reads in every partition.
 void Watches::begin_next() {
-  if (beginning_.empty() || std::exchange(is_asking_, true)) return;
+  if (beginning_.empty() || std::exchange(is_beginning_, true)) return;
   Request time;
   time.command.kind = kTimestampRequest;
   service_.ask(std::move(time), [this, all = std::exchange(beginning_, {})](Response&& now) {
@@ -275,22 +275,22 @@ void Watches::begin_next() {
 }
 
 void Watches::begin_all(const std::vector<Shared>& all, const Response& settled, Timestamp at) {
-  is_asking_ = false;
-  for (const Shared& asked : all) begin(asked, settled, at);
+  is_beginning_ = false;
+  for (const Shared& poll : all) begin(poll, settled, at);
   begin_next();
 }
 
-void Watches::begin(const Shared& asked, const Response& settled, Timestamp at) {
+void Watches::begin(const Shared& poll, const Response& settled, Timestamp at) {
   // A step of the cluster's clock can move the horizon past the new timestamp.
   if (settled.error.code == ErrorCode::kInvalid) {
     SOMETIMES(watch_begins_below_the_horizon);
-    return asked->done(
+    return poll->done(
         {.error = {ErrorCode::kUnavailable, "the watch could not begin in time; try again"}});
   }
-  if (!settled.ok()) return asked->done(Response{.error = settled.error});
-  asked->query.from = at;
-  asked->begins = true;
-  ask_all(asked);
+  if (!settled.ok()) return poll->done(Response{.error = settled.error});
+  poll->query.from = at;
+  poll->begins = true;
+  start_full_round(poll);
 }
 
 Watches::Parts Watches::parts_of(const WatchQuery& query) const {
@@ -305,11 +305,11 @@ void Watches::on_map() {
   if (rounds_.empty()) return;
   const Parts all = parts_of({.prefix = true});
   std::vector<Shared> outdated;
-  for (const auto& [round, asked] : rounds_)
-    if (asked->is_full &&
-        (asked->query.prefix ? asked->meant != all : asked->meant != parts_of(asked->query)))
-      outdated.push_back(asked);
-  for (const Shared& asked : outdated) hurry(asked);
+  for (const auto& [round, poll] : rounds_)
+    if (poll->is_full &&
+        (poll->query.prefix ? poll->meant != all : poll->meant != parts_of(poll->query)))
+      outdated.push_back(poll);
+  for (const Shared& poll : outdated) hurry(poll);
 }
 
 // --- nodes that are away ---
@@ -347,66 +347,66 @@ bool Watches::awaits_a_member() {
 void Watches::review() {
   note_peers();
   if (!rounds_.empty()) review_.within(kWatchReviewInterval);
-  const auto is_in_vain = [&](const Asked::Leg& leg) {
+  const auto is_in_vain = [&](const Poll::Leg& leg) {
     if (!leg.waits || leg.is_answered) return false;
     if (leg.node) return std::ranges::count(connected_, leg.node) == 0;
     return std::ranges::any_of(leg.parts, [&](const auto& part) { return !is_led(part.first); });
   };
   std::vector<Shared> in_vain;
-  for (const auto& [round, asked] : rounds_)
-    if (std::ranges::any_of(asked->legs, is_in_vain)) in_vain.push_back(asked);
-  for (const Shared& asked : in_vain) {
+  for (const auto& [round, poll] : rounds_)
+    if (std::ranges::any_of(poll->legs, is_in_vain)) in_vain.push_back(poll);
+  for (const Shared& poll : in_vain) {
     SOMETIMES(watch_stops_waiting_in_vain);
-    hurry(asked);
+    hurry(poll);
   }
 }
 
 // --- rounds ---
 
-void Watches::ask_all(const Shared& asked) {
-  asked->meant = parts_of(asked->query);
-  asked->is_full = true;
-  for (const auto& [partition, needed] : asked->meant)
+void Watches::start_full_round(const Shared& poll) {
+  poll->meant = parts_of(poll->query);
+  poll->is_full = true;
+  for (const auto& [partition, needed] : poll->meant)
     if (!shards_.leader_of(partition))
-      asked->searches.try_emplace(partition, Asked::Search{service_.leader_of(partition)});
-  ask_round(asked, asked->meant, std::max(asked->until - host_.clock->now(), Duration()));
+      poll->searches.try_emplace(partition, Poll::Search{service_.leader_of(partition)});
+  start_round(poll, poll->meant, std::max(poll->until - host_.clock->now(), Duration()));
 }
 
-void Watches::ask_round(const Shared& asked, const Parts& parts, Duration wait) {
+void Watches::start_round(const Shared& poll, const Parts& parts, Duration wait) {
   std::map<std::pair<NodeId, size_t>, Parts> places;  // this node's come first
   for (const auto& [partition, needed] : parts) {
-    const auto search = asked->searches.find(partition);
-    const NodeId node = search == asked->searches.end() ? NodeId() : search->second.node;
+    const auto search = poll->searches.find(partition);
+    const NodeId node = search == poll->searches.end() ? NodeId() : search->second.node;
     places[{node, node ? 0 : shards_.loop_of(partition)}][partition] = needed;
   }
-  asked->legs.clear();
+  poll->legs.clear();
   for (auto& [place, its] : places)
-    asked->legs.push_back({place.first, place.second, std::move(its)});
-  asked->needs.clear();
-  asked->missing.clear();
-  asked->is_hurried = false;
-  ++asked->rounds;
-  if (!asked->is_leg) asked->round = next_++;
-  rounds_[asked->round] = asked;
+    poll->legs.push_back({place.first, place.second, std::move(its)});
+  poll->needs.clear();
+  poll->missing.clear();
+  poll->is_hurried = false;
+  ++poll->rounds;
+  if (!poll->is_leg) poll->round = next_++;
+  rounds_[poll->round] = poll;
   review_.within(kWatchReviewInterval);
-  asked->left = asked->legs.size() + 1;  // a leg may answer at once
-  for (size_t number = 0; number < asked->legs.size(); ++number)
-    ask_leg(asked, number, asked->is_hurried ? Duration() : wait);
-  if (--asked->left == 0) end_round(asked);
+  poll->left = poll->legs.size() + 1;  // a leg may answer at once
+  for (size_t number = 0; number < poll->legs.size(); ++number)
+    send_leg(poll, number, poll->is_hurried ? Duration() : wait);
+  if (--poll->left == 0) end_round(poll);
 }
 
-void Watches::ask_leg(const Shared& asked, size_t number, Duration wait) {
-  Asked::Leg& leg = asked->legs[number];
-  const uint64_t round = asked->round;
+void Watches::send_leg(const Shared& poll, size_t number, Duration wait) {
+  Poll::Leg& leg = poll->legs[number];
+  const uint64_t round = poll->round;
   leg.waits = wait > Duration();
   if (leg.node) {
     SOMETIMES(watch_goes_on_elsewhere);
     const auto parts = position_list(leg.parts);
     return service_.send_via(
-        leg.node, leg_request(asked->query, round, &parts, wait),
+        leg.node, leg_request(poll->query, round, &parts, wait),
         [this, round, number](Response&& told) { on_leg(round, number, std::move(told.body)); });
   }
-  WatchQuery query = asked->query;
+  WatchQuery query = poll->query;
   query.wait = wait;
   for (const auto& [partition, needed] : leg.parts)
     query.parts[partition] = {needed, is_led(partition)};
@@ -418,72 +418,72 @@ void Watches::ask_leg(const Shared& asked, size_t number, Duration wait) {
 void Watches::on_leg(uint64_t round, size_t number, std::string body) {
   const auto found = rounds_.find(round);
   if (found == rounds_.end()) return;
-  const Shared asked = found->second;
-  if (number >= asked->legs.size() || asked->legs[number].is_answered) return;
-  asked->take(asked->legs[number], std::move(body));
-  --asked->left == 0 ? end_round(asked) : hurry(asked);
+  const Shared poll = found->second;
+  if (number >= poll->legs.size() || poll->legs[number].is_answered) return;
+  poll->take(poll->legs[number], std::move(body));
+  --poll->left == 0 ? end_round(poll) : hurry(poll);
 }
 
-void Watches::hurry(const Shared& asked) {
-  if (asked->left == 0 || std::exchange(asked->is_hurried, true)) return;
-  ++asked->left;
-  for (const Asked::Leg& leg : asked->legs) {
+void Watches::hurry(const Shared& poll) {
+  if (poll->left == 0 || std::exchange(poll->is_hurried, true)) return;
+  ++poll->left;
+  for (const Poll::Leg& leg : poll->legs) {
     if (!leg.waits || leg.is_answered) continue;
     if (leg.node)
-      service_.send_via(leg.node, leg_request(asked->query, asked->round, nullptr, {}),
+      service_.send_via(leg.node, leg_request(poll->query, poll->round, nullptr, {}),
                              [](Response&&) {});
     else
-      shards_.hurry_watch(leg.loop, asked->round);
+      shards_.hurry_watch(leg.loop, poll->round);
   }
-  if (--asked->left == 0) return end_round(asked);
-  if (!asked->legs.back().node) return;
-  asked->timer = host_.clock->call_at(host_.clock->now() + kLegPatience, [this, asked] {
-    asked->timer = 0;
-    for (Asked::Leg& leg : asked->legs)
-      if (!leg.is_answered) asked->take(leg, {});
-    asked->left = 0;
-    end_round(asked);
+  if (--poll->left == 0) return end_round(poll);
+  if (!poll->legs.back().node) return;
+  poll->timer = host_.clock->call_at(host_.clock->now() + kLegTimeout, [this, poll] {
+    poll->timer = 0;
+    for (Poll::Leg& leg : poll->legs)
+      if (!leg.is_answered) poll->take(leg, {});
+    poll->left = 0;
+    end_round(poll);
   });
 }
 
-void Watches::end_round(const Shared& asked) {
-  host_.clock->cancel(std::exchange(asked->timer, 0));
-  rounds_.erase(asked->round);
-  if (asked->is_leg || service_.is_closed() || asked->rounds == kWatchRoundsMax)
-    return asked->answer();
+void Watches::end_round(const Shared& poll) {
+  host_.clock->cancel(std::exchange(poll->timer, 0));
+  rounds_.erase(poll->round);
+  if (poll->is_leg || service_.is_closed() || poll->rounds == kWatchRoundsMax)
+    return poll->answer();
   Parts next;
-  for (const Asked::Leg& leg : asked->legs)
+  for (const Poll::Leg& leg : poll->legs)
     for (const auto& [partition, needed] : leg.parts) {
-      if (!asked->missing.contains(partition)) continue;
+      if (!poll->missing.contains(partition)) continue;
       next[partition] = needed;
-      if (turn_elsewhere(*asked, partition)) continue;
+      if (turn_elsewhere(*poll, partition)) continue;
       // A partition of the map that is absent everywhere was absorbed, and the map will say so.
-      const Asked::Search& search = asked->searches[partition];
+      const Poll::Search& search = poll->searches[partition];
       const bool is_nowhere =
           needed ? static_cast<bool>(shards_.leader_of(kMetaPartition)) : search.has_gap;
-      return asked->give_up(!search.unheard &&
+      return poll->give_up(!search.unheard &&
                             (search.dropped || (is_nowhere && (MUTANT(watch_awaits_no_member) ||
                                                                !awaits_a_member()))));
     }
-  for (const watch::Position& each : asked->needs) {
+  for (const watch::Position& each : poll->needs) {
     const PartitionId partition(each.partition());
-    if (asked->query.positions[partition] < Index(each.index()))
+    if (poll->query.positions[partition] < Index(each.index()))
       next.try_emplace(partition, each.index());
   }
-  const bool was_plain = std::exchange(asked->is_full, false) && asked->needs.empty();
-  if (next.empty() && (was_plain || !asked->answers.empty())) return asked->answer();
+  const bool was_plain = std::exchange(poll->is_full, false) && poll->needs.empty();
+  if (next.empty() && (was_plain || !poll->answers.empty())) return poll->answer();
   // In a turn of its own, since rounds may end at once.
-  rounds_[asked->round] = asked;
-  asked->timer = host_.clock->call_at(host_.clock->now(), [this, asked, next = std::move(next)] {
-    asked->timer = 0;
-    rounds_.erase(asked->round);
-    next.empty() ? ask_all(asked) : ask_round(asked, next, {});
+  rounds_[poll->round] = poll;
+  poll->timer = host_.clock->call_at(host_.clock->now(), [this, poll, next = std::move(next)] {
+    poll->timer = 0;
+    rounds_.erase(poll->round);
+    next.empty() ? start_full_round(poll) : start_round(poll, next, {});
   });
 }
 
-bool Watches::turn_elsewhere(Asked& asked, PartitionId partition) {
-  Asked::Search& search = asked.searches[partition];
-  const watch::Missing& missing = asked.missing.at(partition);
+bool Watches::turn_elsewhere(Poll& poll, PartitionId partition) {
+  Poll::Search& search = poll.searches[partition];
+  const watch::Missing& missing = poll.missing.at(partition);
   const watch::Lack lack = missing.lack();
   (missing.is_gap() ? search.has_gap : search.dropped) |= lack == watch::Lack::Dropped;
   search.unheard |= lack == watch::Lack::Behind;
