@@ -27,53 +27,53 @@ Result<> require_role(const Users& all, const std::string& name) {
                  "there is no role " + shown(name) + "; 'kahuna role add' makes one");
 }
 
-Result<> change_user(Users& all, const AdminCommand& wish) {
-  const std::string who = "user " + shown(wish.name);
+Result<> change_user(Users& all, const AdminCommand& command) {
+  const std::string who = "user " + shown(command.name);
   RETURN_IF_ERROR(
-      require(wish.name != kRoot,
+      require(command.name != kRoot,
               who + " is built in: it has all rights, and the password of --root-password-file"));
-  RETURN_IF_ERROR(require(wish.name != kAnonymous, "'anonymous' names a role; see 'kahuna role'"));
-  if (wish.what == What::kAddUser)
-    RETURN_IF_ERROR(require(all.users.try_emplace(wish.name).second, who + " exists already"));
-  RETURN_IF_ERROR(require(all.users.contains(wish.name),
+  RETURN_IF_ERROR(require(command.name != kAnonymous, "'anonymous' names a role; see 'kahuna role'"));
+  if (command.what == What::kAddUser)
+    RETURN_IF_ERROR(require(all.users.try_emplace(command.name).second, who + " exists already"));
+  RETURN_IF_ERROR(require(all.users.contains(command.name),
                           "there is no " + who + "; 'kahuna user add' makes one"));
-  User& user = all.users[wish.name];
-  switch (wish.what) {
-    case What::kDeleteUser: all.users.erase(wish.name); return {};
-    case What::kGrantRole: user.roles.insert(wish.item); return require_role(all, wish.item);
+  User& user = all.users[command.name];
+  switch (command.what) {
+    case What::kDeleteUser: all.users.erase(command.name); return {};
+    case What::kGrantRole: user.roles.insert(command.item); return require_role(all, command.item);
     case What::kRevokeRole:
-      return require(user.roles.erase(wish.item) > 0, who + " has no role " + shown(wish.item));
+      return require(user.roles.erase(command.item) > 0, who + " has no role " + shown(command.item));
     case What::kDeleteToken:
-      return require(user.tokens.erase(wish.item) > 0, who + " has no token " + shown(wish.item));
+      return require(user.tokens.erase(command.item) > 0, who + " has no token " + shown(command.item));
     case What::kAddToken:
-      RETURN_IF_ERROR(require_name(wish.item));
-      RETURN_IF_ERROR(require(wish.secret.size() == kDigestBytes, "send the digest of the token"));
-      return require(user.tokens.emplace(wish.item, wish.secret).second,
-                     who + " has a token " + shown(wish.item) + " already; choose another label");
+      RETURN_IF_ERROR(require_name(command.item));
+      RETURN_IF_ERROR(require(command.secret.size() == kDigestBytes, "send the digest of the token"));
+      return require(user.tokens.emplace(command.item, command.secret).second,
+                     who + " has a token " + shown(command.item) + " already; choose another label");
     default:
-      user.password_hash = wish.secret;
-      return require(wish.secret.empty() || is_password_hash(wish.secret),
+      user.password_hash = command.secret;
+      return require(command.secret.empty() || is_password_hash(command.secret),
                      "send the hash of the password");
   }
 }
 
-Result<> change_role(Users& all, const AdminCommand& wish) {
-  const std::string who = "role " + shown(wish.name);
-  if (wish.what == What::kAddRole)
-    return require(all.roles.try_emplace(wish.name).second, who + " exists already");
-  RETURN_IF_ERROR(require_role(all, wish.name));
-  if (wish.what == What::kDeleteRole) {
-    all.roles.erase(wish.name);
-    for (auto& [name, user] : all.users) user.roles.erase(wish.name);
+Result<> change_role(Users& all, const AdminCommand& command) {
+  const std::string who = "role " + shown(command.name);
+  if (command.what == What::kAddRole)
+    return require(all.roles.try_emplace(command.name).second, who + " exists already");
+  RETURN_IF_ERROR(require_role(all, command.name));
+  if (command.what == What::kDeleteRole) {
+    all.roles.erase(command.name);
+    for (auto& [name, user] : all.users) user.roles.erase(command.name);
     return {};
   }
-  Grants& grants = all.roles[wish.name];
-  if (wish.what == What::kRevokeRight)
-    return require(grants.erase(wish.item) > 0, who + " has no grant on exactly " +
-                                                    shown(wish.item) + "; see 'kahuna role list'");
-  grants[wish.item] = wish.right;
-  RETURN_IF_ERROR(require(wish.right != Right::kNone, "grant read, write or admin"));
-  return require(wish.item.size() <= kPrefixBytesMax,
+  Grants& grants = all.roles[command.name];
+  if (command.what == What::kRevokeRight)
+    return require(grants.erase(command.item) > 0, who + " has no grant on exactly " +
+                                                    shown(command.item) + "; see 'kahuna role list'");
+  grants[command.item] = command.right;
+  RETURN_IF_ERROR(require(command.right != Right::kNone, "grant read, write or admin"));
+  return require(command.item.size() <= kPrefixBytesMax,
                  "a prefix has at most " + std::to_string(kPrefixBytesMax) + " bytes");
 }
 
@@ -87,12 +87,12 @@ Result<> check_user_name(std::string_view name) {
                      " bytes, without '/', control characters, or spaces at the ends");
 }
 
-std::string encode(const AdminCommand& wish) {
+std::string encode(const AdminCommand& command) {
   return make_body([&](auto& builder) {
-    const auto name = builder.CreateString(wish.name), item = builder.CreateString(wish.item),
-               secret = builder.CreateString(wish.secret);
-    return users::CreateWish(builder, static_cast<uint8_t>(wish.what), name, item, secret,
-                             static_cast<uint8_t>(wish.right), wish.revision.value());
+    const auto name = builder.CreateString(command.name), item = builder.CreateString(command.item),
+               secret = builder.CreateString(command.secret);
+    return users::CreateWish(builder, static_cast<uint8_t>(command.what), name, item, secret,
+                             static_cast<uint8_t>(command.right), command.revision.value());
   });
 }
 
@@ -109,9 +109,9 @@ Result<AdminCommand> decode_admin_command(std::string_view bytes) {
               .revision = Revision(sent.revision())};
 }
 
-std::string describe(const AdminCommand& wish) {
-  const std::string name = shown(wish.name), item = " " + shown(wish.item);
-  switch (wish.what) {
+std::string describe(const AdminCommand& command) {
+  const std::string name = shown(command.name), item = " " + shown(command.item);
+  switch (command.what) {
     case What::kAddUser: return "user add " + name;
     case What::kDeleteUser: return "user delete " + name;
     case What::kSetPassword: return "user password " + name;
@@ -121,7 +121,7 @@ std::string describe(const AdminCommand& wish) {
     case What::kDeleteToken: return "user delete-token " + name + item;
     case What::kAddRole: return "role add " + name;
     case What::kDeleteRole: return "role delete " + name;
-    case What::kGrantRight: return "role grant " + name + " " + name_of(wish.right) + item;
+    case What::kGrantRight: return "role grant " + name + " " + name_of(command.right) + item;
     case What::kRevokeRight: return "role revoke " + name + item;
     case What::kList:
     case What::kCompare: break;
@@ -129,11 +129,11 @@ std::string describe(const AdminCommand& wish) {
   return "user list";
 }
 
-Result<Users> apply_command(Users users, const AdminCommand& wish) {
+Result<Users> apply_command(Users users, const AdminCommand& command) {
   RETURN_IF_ERROR(
-      require(wish.what != What::kList && wish.what != What::kCompare, "the request is no change"));
-  RETURN_IF_ERROR(check_user_name(wish.name));
-  RETURN_IF_ERROR(wish.what < What::kAddRole ? change_user(users, wish) : change_role(users, wish));
+      require(command.what != What::kList && command.what != What::kCompare, "the request is no change"));
+  RETURN_IF_ERROR(check_user_name(command.name));
+  RETURN_IF_ERROR(command.what < What::kAddRole ? change_user(users, command) : change_role(users, command));
   RETURN_IF_ERROR(require(encode(users).size() <= kRecordBytesMax,
                           "users, roles and tokens take 512 KiB at most; delete some first"));
   return users;

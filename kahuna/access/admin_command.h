@@ -38,13 +38,13 @@ inline constexpr size_t kUserNameBytesMax = 256;
 // Validates the name of a user or a role. kInvalid states the rule.
 Result<> check_user_name(std::string_view name);
 
-std::string encode(const AdminCommand& wish);
+std::string encode(const AdminCommand& command);
 Result<AdminCommand> decode_admin_command(std::string_view bytes);
 
 // The command in the syntax of the command line, without secrets.
-std::string describe(const AdminCommand& wish);
+std::string describe(const AdminCommand& command);
 
 // The users after the change. kInvalid says why it cannot be made.
-Result<Users> apply_command(Users users, const AdminCommand& wish);
+Result<Users> apply_command(Users users, const AdminCommand& command);
 
 }  // namespace kahuna::access

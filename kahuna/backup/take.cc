@@ -35,7 +35,7 @@ Result<Summary> choose_parent(const TakeOptions& options, ClusterId cluster) {
 
 class Taking {
  public:
-  Taking(Host& host, const Ask& ask, const TakeOptions& options)
+  Taking(Host& host, const Call& ask, const TakeOptions& options)
       : host_(host), call_(ask), options_(options) {}
 
   Result<Summary> run(Suspend s) {
@@ -131,7 +131,7 @@ class Taking {
   }
 
   Host& host_;
-  const Ask& call_;
+  const Call& call_;
   const TakeOptions& options_;
   OpenFile lock_;
   const std::shared_ptr<ArchiveWriter> out_ = std::make_shared<ArchiveWriter>();
@@ -142,7 +142,7 @@ class Taking {
 
 }  // namespace
 
-Result<Summary> take(Suspend s, Host& host, const Ask& ask, const TakeOptions& options) {
+Result<Summary> take(Suspend s, Host& host, const Call& ask, const TakeOptions& options) {
   return Taking(host, ask, options).run(s);
 }
 

@@ -19,9 +19,9 @@ struct TakeOptions {
 };
 
 // Sends a request to the cluster, and retries across changes of leader.
-using Ask = std::function<Result<txn::Reply>(Suspend, txn::Request)>;
+using Call = std::function<Result<txn::Reply>(Suspend, txn::Request)>;
 
-Result<Summary> take(Suspend s, Host& host, const Ask& ask, const TakeOptions& options);
+Result<Summary> take(Suspend s, Host& host, const Call& ask, const TakeOptions& options);
 
 // Runs `work` on the host's Offload. It must own all that it touches.
 template <class Work>

@@ -87,14 +87,14 @@ std::optional<Footprint> footprint_of(const Step& step) {
 
 }  // namespace
 
-uint8_t kind_of(const Ask& ask) {
-  if (ask.what == Ask::What::kStep) return has_writes(ask.step) ? kWriteKind : kReadKind;
-  if (ask.what == Ask::What::kAwaitEvents) return kAwaitKind;
-  return ask.what < Ask::What::kStatus ? kWriteKind : kReadKind;
+uint8_t kind_of(const Request& ask) {
+  if (ask.what == Request::What::kStep) return has_writes(ask.step) ? kWriteKind : kReadKind;
+  if (ask.what == Request::What::kAwaitEvents) return kAwaitKind;
+  return ask.what < Request::What::kStatus ? kWriteKind : kReadKind;
 }
 
-Refusal check(const Ask& ask) {
-  using enum Ask::What;
+Refusal check(const Request& ask) {
+  using enum Request::What;
   if (ask.what > kAwaitEvents || (ask.what != kGrant && ask.seconds < 0))
     return Refusal::kMalformed;
   if (ask.seconds > kSecondsMax) return Refusal::kTooManySeconds;
@@ -109,7 +109,7 @@ Refusal check(const Ask& ask) {
   if (const Refusal refusal = check_step(ask.step, kBranchStepsMax, 0, extent);
       refusal != Refusal::kNone)
     return refusal;
-  if (extent.bytes > kAskBytesMax) return Refusal::kTooLarge;
+  if (extent.bytes > kRequestBytesMax) return Refusal::kTooLarge;
   return ask.step.what != Step::What::kTxn || footprint_of(ask.step) ? Refusal::kNone
                                                                      : Refusal::kDuplicateKey;
 }

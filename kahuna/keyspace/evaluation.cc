@@ -16,7 +16,7 @@ bool is_within(int64_t number, int64_t least, int64_t most) {
 
 }  // namespace
 
-void Evaluation::run(const Ask& ask, Reply& reply) {
+void Evaluation::run(const Request& ask, Reply& reply) {
   if (ask.step.what == Step::What::kRange)
     page(ask, reply);
   else
@@ -143,7 +143,7 @@ void Evaluation::range(const Step& step, StepReply& reply) {
   conclude(selection, reply);
 }
 
-void Evaluation::page(const Ask& ask, Reply& reply) {
+void Evaluation::page(const Request& ask, Reply& reply) {
   const int64_t revision = revision_of(ask.step.selection);
   if (is_refused()) return;
   const Keys& keys = ask.step.keys;

@@ -10,7 +10,7 @@
 namespace kahuna::keyspace {
 namespace {
 
-Lease granted(const Ask& ask) {
+Lease granted(const Request& ask) {
   const int64_t seconds = std::max(ask.seconds, kLeaseSecondsMin);
   return {ask.leases[0], seconds, seconds};
 }
@@ -21,29 +21,29 @@ Lease renew(Editor& editor, int64_t id) {
   return editor.prolong(id, lease.granted_seconds);
 }
 
-Refusal edit(Editor& editor, const Ask& ask, SemanticLevel level, Reply& reply) {
+Refusal edit(Editor& editor, const Request& ask, SemanticLevel level, Reply& reply) {
   if (!editor.exists()) return Refusal::kNoKeyspace;
   switch (ask.what) {
-    case Ask::What::kStep: {
+    case Request::What::kStep: {
       Evaluation evaluation(editor, editor.root().status.revision, level);
       evaluation.run(ask, reply);
       editor.commit(evaluation.changes());
       return reply.refusal;
     }
-    case Ask::What::kCompact: return editor.compact(ask.revision);
-    case Ask::What::kGrant:
+    case Request::What::kCompact: return editor.compact(ask.revision);
+    case Request::What::kGrant:
       if (editor.is_lease_id_taken(ask.leases[0])) return Refusal::kLeaseExists;
       reply.leases = {editor.prolong(ask.leases[0], granted(ask).granted_seconds)};
       break;
-    case Ask::What::kRenew:
+    case Request::What::kRenew:
       for (const int64_t id : ask.leases) reply.leases.push_back(renew(editor, id));
       break;
-    case Ask::What::kRevoke:
+    case Request::What::kRevoke:
       if (editor.lease(ask.leases[0]).granted_seconds == 0) return Refusal::kLeaseNotFound;
       editor.end_lease(ask.leases[0]);
       break;
-    case Ask::What::kSetHistory: editor.set_history(ask.seconds); break;
-    case Ask::What::kDestroy: editor.destroy(); break;
+    case Request::What::kSetHistory: editor.set_history(ask.seconds); break;
+    case Request::What::kDestroy: editor.destroy(); break;
     default: UNREACHABLE("a read is executed");
   }
   return Refusal::kNone;
@@ -76,27 +76,27 @@ std::optional<std::string> restored_root(std::string_view root, int64_t floor, i
   return records.bytes;
 }
 
-Reply read(Records& records, const Ask& ask) {
+Reply read(Records& records, const Request& ask) {
   View view(records);
   if (!view.exists()) return {Refusal::kNoKeyspace};
   Reply reply{.status = view.root().status};
   switch (ask.what) {
-    case Ask::What::kStep: Evaluation(view, reply.status.revision).run(ask, reply); break;
-    case Ask::What::kShowLease: reply.leases = {view.lease(ask.leases[0])}; break;
-    case Ask::What::kLeaseKeys: view.read_lease_keys(ask, reply); break;
-    case Ask::What::kListLeases: view.read_leases(ask, reply); break;
-    case Ask::What::kEvents:
-    case Ask::What::kAwaitEvents: view.read_events(ask, reply); break;
-    default: CHECK(ask.what == Ask::What::kStatus);
+    case Request::What::kStep: Evaluation(view, reply.status.revision).run(ask, reply); break;
+    case Request::What::kShowLease: reply.leases = {view.lease(ask.leases[0])}; break;
+    case Request::What::kLeaseKeys: view.read_lease_keys(ask, reply); break;
+    case Request::What::kListLeases: view.read_leases(ask, reply); break;
+    case Request::What::kEvents:
+    case Request::What::kAwaitEvents: view.read_events(ask, reply); break;
+    default: CHECK(ask.what == Request::What::kStatus);
   }
   return reply;
 }
 
-Reply execute(MutableRecords& records, const Ask& ask, const LogEntry& entry, Receipt& receipt) {
+Reply execute(MutableRecords& records, const Request& ask, const LogEntry& entry, Receipt& receipt) {
   Editor editor(records);
   const int64_t before = editor.root().status.revision;
   Reply reply;
-  reply.refusal = ask.what == Ask::What::kCreate
+  reply.refusal = ask.what == Request::What::kCreate
                       ? editor.create(entry.nonce, ask.revision, ask.seconds)
                       : edit(editor, ask, entry.level, reply);
   editor.save(entry.term);
@@ -105,13 +105,13 @@ Reply execute(MutableRecords& records, const Ask& ask, const LogEntry& entry, Re
   return reply;
 }
 
-Reply repeat(Records& records, const Ask& ask, const Receipt& receipt) {
+Reply repeat(Records& records, const Request& ask, const Receipt& receipt) {
   View view(records);
   Reply reply{Refusal(receipt.refusal), view.root().status};
   if (!MUTANT(keyspace_repeats_the_newest_revision)) reply.status.revision = receipt.after;
   if (reply.refusal != Refusal::kNone) return reply;
-  if (ask.what == Ask::What::kGrant) reply.leases = {granted(ask)};
-  if (ask.what != Ask::What::kStep) return reply;
+  if (ask.what == Request::What::kGrant) reply.leases = {granted(ask)};
+  if (ask.what != Request::What::kStep) return reply;
   const bool is_kept = view.exists() && reply.status.id == receipt.keyspace &&
                        receipt.before >= reply.status.compacted;
   if (is_kept)

@@ -19,7 +19,7 @@ struct Receipt {
 };
 
 // `ask` has passed check(), here and below, and is of the function's kind.
-Reply read(Records& records, const Ask& ask);
+Reply read(Records& records, const Request& ask);
 
 // The log entry of a command.
 struct LogEntry {
@@ -27,9 +27,9 @@ struct LogEntry {
   SemanticLevel level;  // decides the limits of a step
   uint64_t nonce = 0;   // differs from command to command
 };
-Reply execute(MutableRecords& records, const Ask& ask, const LogEntry& entry, Receipt& receipt);
+Reply execute(MutableRecords& records, const Request& ask, const LogEntry& entry, Receipt& receipt);
 // Not for kRenew, which is executed again.
-Reply repeat(Records& records, const Ask& ask, const Receipt& receipt);
+Reply repeat(Records& records, const Request& ask, const Receipt& receipt);
 // The record's deadline has passed. It is removed, or gets a later one. `work` counts the keys of
 // all such calls for one entry, and too much of it defers the rest.
 void on_deadline(MutableRecords& records, std::string_view name, Term term, size_t& work);

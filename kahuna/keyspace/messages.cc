@@ -114,7 +114,7 @@ std::string finished(Builder& b, Offset<Table> root) {
 
 }  // namespace
 
-std::string encode(const Ask& ask) {
+std::string encode(const Request& ask) {
   Builder b;
   std::vector<Offset<tables::Step>> list;
   flatten(b, ask.step, list);
@@ -124,11 +124,11 @@ std::string encode(const Ask& ask) {
                                        ask.seconds, bytes_in(b, ask.cursor)));
 }
 
-std::optional<Ask> decode_ask(std::string_view body) {
+std::optional<Request> decode_request(std::string_view body) {
   const auto table = Body<tables::Ask>::read(body);
   if (!table) return std::nullopt;
   const tables::Ask& t = **table;
-  Ask ask{.what = Ask::What(t.what()),
+  Request ask{.what = Request::What(t.what()),
           .revision = t.revision(),
           .seconds = t.seconds(),
           .cursor = text_of(t.cursor())};

@@ -20,7 +20,7 @@ inline constexpr uint8_t kWriteKind = uint8_t(wire::RequestKind::KeyspaceWrite),
 
 // Past these limits a request is refused with kTooLarge or kTooManySteps.
 inline constexpr size_t kNameBytesMax = 64, kKeyBytesMax = 8 << 10;
-inline constexpr size_t kAskBytesMax = 3 << 19;  // of keys and values
+inline constexpr size_t kRequestBytesMax = 3 << 19;  // of keys and values
 inline constexpr size_t kBranchStepsMax = 128, kStepsMax = 4096, kDepthMax = 32;
 // Keys that one revision deletes for a lease, and that it changes below level 6 (evaluation.h).
 inline constexpr size_t kChangesMax = 16'384;
@@ -78,7 +78,7 @@ struct Step {
   std::vector<Step> then, otherwise;
 };
 
-struct Ask {
+struct Request {
   enum class What : uint8_t {
     kStep,
     kCompact,     // at `revision`
@@ -167,13 +167,13 @@ struct Reply {
   int64_t restored = 0;
 };
 
-uint8_t kind_of(const Ask& ask);
+uint8_t kind_of(const Request& ask);
 // Validates the request without reading the keyspace. kNone: it is valid.
-Refusal check(const Ask& ask);
+Refusal check(const Request& ask);
 
-std::string encode(const Ask& ask);
+std::string encode(const Request& ask);
 std::string encode(const Reply& reply);
-std::optional<Ask> decode_ask(std::string_view body);
+std::optional<Request> decode_request(std::string_view body);
 std::optional<Reply> decode_reply(std::string_view body);
 
 }  // namespace kahuna::keyspace

@@ -35,7 +35,7 @@ void conclude(const Selection& selection, StepReply& reply) {
     for (Pair& pair : reply.pairs) pair.value.clear();
 }
 
-Pages::Pages(Ask ask) : ask_(std::move(ask)), selection_(ask_.step.selection) {}
+Pages::Pages(Request ask) : ask_(std::move(ask)), selection_(ask_.step.selection) {}
 
 void Pages::restart() {
   whole_.reset();
@@ -65,7 +65,7 @@ void Pages::join(Reply page) {
 }
 
 std::optional<Reply> Pages::add(Reply page) {
-  if (ask_.what == Ask::What::kStep && ask_.step.what == Step::What::kDelete)
+  if (ask_.what == Request::What::kStep && ask_.step.what == Step::What::kDelete)
     return add_to_deletion(std::move(page));
   std::optional<Reply> whole = add_to_read(std::move(page));
   if (!whole || !deletion_) return whole;
@@ -88,7 +88,7 @@ std::optional<Reply> Pages::add_to_deletion(Reply page) {
 }
 
 std::optional<Reply> Pages::add_to_read(Reply page) {
-  const bool is_range = ask_.what == Ask::What::kStep && ask_.step.what == Step::What::kRange;
+  const bool is_range = ask_.what == Request::What::kStep && ask_.step.what == Step::What::kRange;
   // A client that reads the newest revision must not get a compaction error.
   const bool is_overtaken =
       is_range && page.refusal == Refusal::kCompacted && selection_.revision <= 0;
@@ -97,7 +97,7 @@ std::optional<Reply> Pages::add_to_read(Reply page) {
     return std::nullopt;
   }
   if (page.refusal != Refusal::kNone) return page;
-  if (ask_.what == Ask::What::kLeaseKeys && selection_.limit > 0) return page;
+  if (ask_.what == Request::What::kLeaseKeys && selection_.limit > 0) return page;
   join(std::move(page));
   if (bytes_ > kJoinedBytesMax) return Reply{Refusal::kTooLarge, whole_->status};
   if (!is_range) return ask_.cursor.empty() ? std::move(whole_) : std::nullopt;

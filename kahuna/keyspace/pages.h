@@ -17,9 +17,9 @@ inline constexpr size_t kJoinedBytesMax = size_t{1} << 30;
 
 class Pages {
  public:
-  explicit Pages(Ask ask);
+  explicit Pages(Request ask);
   // The request for the next page.
-  const Ask& ask() const { return ask_; }
+  const Request& ask() const { return ask_; }
   // Takes the reply to ask(). Returns the whole reply with the last page.
   std::optional<Reply> add(Reply page);
   // A write has happened, whatever becomes of the next page.
@@ -31,7 +31,7 @@ class Pages {
   void join(Reply page);
   void restart();
 
-  Ask ask_;
+  Request ask_;
   Selection selection_;  // of the whole range
   bool reads_previous_later_ = false;
   std::optional<Reply> deletion_;  // waits for its previous pairs

@@ -135,7 +135,7 @@ View::Scan View::scan(const Keys& keys, int64_t revision, size_t most) {
   return scan;
 }
 
-void View::read_events(const Ask& ask, Reply& reply) {
+void View::read_events(const Request& ask, Reply& reply) {
   const Status& status = root_.status;
   const bool goes_on = !ask.cursor.empty();
   const int64_t first =
@@ -201,7 +201,7 @@ std::vector<std::string> View::keys_of(int64_t lease, std::string_view from, siz
   return keys;
 }
 
-void View::read_lease_keys(const Ask& ask, Reply& reply) {
+void View::read_lease_keys(const Request& ask, Reply& reply) {
   constexpr int64_t kKeysMax = 4 * kPageBytes / kKeyBytesMax;
   const int64_t limit = ask.step.selection.limit;
   const auto most = size_t(limit > 0 ? std::min(limit, kKeysMax) : kKeysMax);
@@ -213,7 +213,7 @@ void View::read_lease_keys(const Ask& ask, Reply& reply) {
         std::move(key);
 }
 
-void View::read_leases(const Ask& ask, Reply& reply) {
+void View::read_leases(const Request& ask, Reply& reply) {
   records_.visit(
       name(Shelf::kLease, ask.cursor), behind(name(Shelf::kLease)),
       [&](std::string_view found, std::string_view bytes) {

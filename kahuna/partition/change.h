@@ -71,7 +71,7 @@ class Change {
   // An upper bound of the versions of purged tombstones.
   virtual Timestamp purged() const = 0;
   // Schedules the key's expiry again, since expiry may have skipped it while it had an intent.
-  virtual void remind(std::string_view position, const Head& found) = 0;
+  virtual void reschedule_expiry(std::string_view position, const Head& found) = 0;
 
   // Executes a command of reshape.h.
   virtual Reply reshape(const CommandView& command) = 0;

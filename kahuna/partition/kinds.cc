@@ -385,9 +385,9 @@ PositionRange positions_of(const Query& query) {
   return {std::move(position), std::move(end)};
 }
 
-const Transactions::Intents::value_type* in_the_way(const Transactions& transactions,
+const Transactions::Intents::value_type* blocker_of(const Transactions& transactions,
                                                     const Query& query) {
-  if (query.kind != kListPart) return transactions.in_the_way(positions_of(query), query.at);
+  if (query.kind != kListPart) return transactions.blocker_of(positions_of(query), query.at);
   // A listing shows names alone: any key of its prefix may come or go.
   const std::string prefix = listed_prefix(query);
   for (const auto& intent : transactions.intents())
@@ -403,7 +403,7 @@ Result<Answer> read(StateMachine& state, const Query& query) {
   CHECK(kind && kind->read);  // callers send only queries
   const Transactions& transactions = state.transactions();
   if (!transactions.intents().empty() && !kind->checks_itself && !MUTANT(reads_pass_over_intents))
-    if (const auto* found = in_the_way(transactions, query)) {
+    if (const auto* found = blocker_of(transactions, query)) {
       Answer answer;
       answer.obstacle =
           std::make_unique<BlockedRead>(BlockedRead{whose(found->first, found->second), query});

@@ -115,7 +115,7 @@ class StateMachine::Applying final : public Change {
     return state_.sum_of(range, rows);
   }
   Timestamp purged() const override { return state_.purged; }
-  void remind(std::string_view at, const Head& found) override {
+  void reschedule_expiry(std::string_view at, const Head& found) override {
     if (!found.fields.deadline) return;
     state_.changed.push_back({.position = std::string(at),
                               .deadline = found.fields.deadline,

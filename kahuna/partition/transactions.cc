@@ -110,7 +110,7 @@ const Intent* Transactions::find(std::string_view position) const {
   return found == intents_.end() ? nullptr : &found->second;
 }
 
-const Transactions::Intents::value_type* Transactions::in_the_way(
+const Transactions::Intents::value_type* Transactions::blocker_of(
     const PositionRange& range, Timestamp at, const TransactionName& own) const {
   for (auto it = intents_.lower_bound(range.start);
        it != intents_.end() && (range.end.empty() || it->first < range.end); ++it)

@@ -95,7 +95,7 @@ class Transactions {
   const Records& records() const { return records_; }
   const Intent* find(std::string_view position) const;
   // The first intent in the range that blocks a read at `at`, except `own`'s. Empty end: no bound.
-  const Intents::value_type* in_the_way(const PositionRange& range, Timestamp at,
+  const Intents::value_type* blocker_of(const PositionRange& range, Timestamp at,
                                         const TransactionName& own = {}) const;
   const TransactionRecord* record(const TransactionName& name) const;
 

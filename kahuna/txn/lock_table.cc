@@ -22,17 +22,17 @@ void LockTable::expire(Time now) {
 }
 
 bool LockTable::take(const LockRequest& wish) {
-  const auto in_the_way = [&](const Held& held) {
+  const auto blocks = [&](const Held& held) {
     return held.wish.owner != wish.owner && held.wish.range.overlaps(wish.range) &&
            (held.wish.exclusive || wish.exclusive);
   };
   const auto stays = [&](const Held& held) {
     const bool older = MUTANT(younger_take_from_older) ? rank(held.wish.age) > rank(wish.age)
                                                        : rank(held.wish.age) <= rank(wish.age);
-    return in_the_way(held) && (held.wish.firm || wish.firm || older);
+    return blocks(held) && (held.wish.firm || wish.firm || older);
   };
   if (std::any_of(held_.begin(), held_.end(), stays)) return false;
-  if (std::erase_if(held_, in_the_way) > 0) SOMETIMES(lock_is_taken_from_a_younger_one);
+  if (std::erase_if(held_, blocks) > 0) SOMETIMES(lock_is_taken_from_a_younger_one);
   return true;
 }
 
@@ -53,7 +53,7 @@ bool LockTable::lock(const LockRequest& wish, Time now) {
   return true;
 }
 
-LockOwner LockTable::in_the_way(const LockRequest& wish) const {
+LockOwner LockTable::blocker_of(const LockRequest& wish) const {
   for (const Held& held : held_)
     if (held.wish.owner != wish.owner && held.wish.range.overlaps(wish.range) &&
         (held.wish.exclusive || wish.exclusive))

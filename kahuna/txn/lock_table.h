@@ -50,7 +50,7 @@ class LockTable {
   // Whether the lock is granted now. Removes the conflicting locks that it may preempt.
   bool lock(const LockRequest& wish, Time now);
   // Another owner of a conflicting lock; an empty owner if there is none.
-  LockOwner in_the_way(const LockRequest& wish) const;
+  LockOwner blocker_of(const LockRequest& wish) const;
   // Whether a write there may proceed. Takes no lock.
   bool may_write(const LockRequest& wish, Time now);
   // The request waits under that number, until resolve() grants it or drop() ends it. `holds`: it

@@ -110,7 +110,7 @@ class Restore::Operator {
         s, [&](auto done) { client_->ask(std::move(request), std::move(done)); });
   }
 
-  Result<keyspace::Reply> call_keyspace(Suspend s, const keyspace::Ask& request) {
+  Result<keyspace::Reply> call_keyspace(Suspend s, const keyspace::Request& request) {
     ASSIGN_OR_RETURN(const client::Reply reply,
                      ask(s, {.kind = keyspace::kind_of(request),
                              .writes = true,
@@ -179,7 +179,7 @@ class Restore::Operator {
   Result<TakenBackup> try_backup(Suspend s) {
     constexpr size_t kComparedKeysMax = 32;
     constexpr uint32_t kPageBytes = 16'000;
-    RETURN_IF_ERROR(call_keyspace(s, {.what = keyspace::Ask::What::kCreate}));
+    RETURN_IF_ERROR(call_keyspace(s, {.what = keyspace::Request::What::kCreate}));
     RETURN_IF_ERROR(lock(s, *client_, "lock-before"));
     TakenBackup taken;
     ASSIGN_OR_RETURN(taken.at, await<Result<Timestamp>>(s, [&](auto done) {

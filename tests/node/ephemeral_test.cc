@@ -99,7 +99,7 @@ TEST_F(EphemeralTest, GoesOnAtTheNextLeader) {
   EXPECT_EQ(put("k", "2"), (int64_t{2} << 32) + 1);
   ASSERT_TRUE(lock("job", 5'000));
   for (int i = 0; i < 100; ++i) put("more" + std::to_string(i), "v");
-  const std::vector<std::string> parts = half_->leave(1'000);
+  const std::vector<std::string> parts = half_->hand_over(1'000);
   EXPECT_GT(parts.size(), 5u);
   begin(size_t{1} << 20, 2, parts);
   EXPECT_EQ(get("k"), "2");
@@ -115,7 +115,7 @@ TEST_F(EphemeralTest, ANewNameBeginsAtZeroAndAForgottenOneGoesOn) {
   ASSERT_TRUE(half_->empty());
   EXPECT_EQ(put("new", "v"), 0);
   EXPECT_EQ(put("old7", "v"), 2);
-  begin(size_t{1} << 20, 0, half_->leave(1'000));
+  begin(size_t{1} << 20, 0, half_->hand_over(1'000));
   EXPECT_EQ(put("newer", "v"), 0);
   EXPECT_EQ(put("old8", "v"), 2);
   half_.reset();
@@ -133,7 +133,7 @@ TEST_F(EphemeralTest, ForgottenNamesGiveWayToLiveKeys) {
   EXPECT_EQ(memory_->dropped(), 0u);
   EXPECT_EQ(get("live"), "v");
   EXPECT_GE(put("old0-0", "v"), 2);
-  begin(kBytes, 0, half_->leave(1'000));
+  begin(kBytes, 0, half_->hand_over(1'000));
   EXPECT_GE(put("old0-1", "v"), 2);
 }
 
@@ -141,10 +141,10 @@ TEST_F(EphemeralTest, ForgottenNamesGiveWayToLiveKeys) {
 TEST_F(EphemeralTest, NoNameGoesBackAfterPartsOfTheEarlierFormat) {
   begin(size_t{1} << 20);
   ASSERT_EQ(put("kept", "v"), 0);
-  begin(size_t{1} << 20, 0, half_->leave(1'000, SemanticLevel(5)));
+  begin(size_t{1} << 20, 0, half_->hand_over(1'000, SemanticLevel(5)));
   use_and_forget("old", 10);
   EXPECT_EQ(put("new", "v"), 0) << "nothing was forgotten before the hand-over";
-  begin(size_t{1} << 20, 0, half_->leave(1'000, SemanticLevel(5)));
+  begin(size_t{1} << 20, 0, half_->hand_over(1'000, SemanticLevel(5)));
   EXPECT_GE(put("old1", "v"), 2);
 }
 

@@ -88,11 +88,11 @@ TEST_F(EventLogTest, TellsWhatCameLaterAndThenWaits) {
   const auto waiting = watch("a/", true, past->position);
   const auto exact = watch("a/2", false, past->position);
   put("b");
-  log_->tell();
+  log_->notify_watchers();
   EXPECT_FALSE(waiting->answered);
   put("a/2");
   put("a/2");
-  log_->tell();
+  log_->notify_watchers();
   EXPECT_EQ(waiting->events, (Events{"Put a/2 1", "Put a/2 2"}));
   EXPECT_EQ(exact->events, waiting->events);
   const auto idle = watch("a/", true, waiting->position);
@@ -115,10 +115,10 @@ TEST_F(EventLogTest, TellsNothingTwice) {
   const Index next = replica_.next_index();
   const auto told = watch("k", false, next);
   put("k");
-  log_->tell();
+  log_->notify_watchers();
   EXPECT_FALSE(told->answered);
   put("k");
-  log_->tell();
+  log_->notify_watchers();
   EXPECT_EQ(told->events, Events{"Put k 1"});
 }
 
@@ -127,7 +127,7 @@ TEST_F(EventLogTest, SaysWhenAnotherStateHasCome) {
   const auto told = watch("k", false, put("k"));
   put("other");
   log_->begin(kPartition, Index(1'000), Timestamp(1'000));
-  log_->tell();
+  log_->notify_watchers();
   EXPECT_TRUE(told->compacted);
 }
 

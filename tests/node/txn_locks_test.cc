@@ -41,7 +41,7 @@ class TxnLocksTest : public testing::Test {
   }
   // Its answer is in answers_ under that name, once there is one.
   void ask(const std::string& name, partition::CommandKind kind, const Wish& wish) {
-    locks_.ask(request(kind, wish), [this, name, client = wish.client](Response&& response) {
+    locks_.serve(request(kind, wish), [this, name, client = wish.client](Response&& response) {
       EXPECT_FALSE(answers_.contains(name)) << "answered twice";
       if (const auto locked = Body<txn::Locked>::read(response.body))
         sessions_[client] = (*locked)->session();
@@ -172,7 +172,7 @@ TEST_F(TxnLocksTest, RefusesABodyThatItDoesNotUnderstand) {
   Request strange = request(partition::kTxnLock, {1, "k"});
   strange.command.body = "garbage";
   std::optional<ErrorCode> told;
-  locks_.ask(std::move(strange), [&](Response&& response) { told = response.error.code; });
+  locks_.serve(std::move(strange), [&](Response&& response) { told = response.error.code; });
   EXPECT_EQ(told, ErrorCode::kInvalid);
 }
 

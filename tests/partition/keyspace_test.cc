@@ -15,7 +15,7 @@
 namespace kahuna::keyspace {
 namespace {
 
-using enum Ask::What;
+using enum Request::What;
 const Keys kEveryKey{std::string(1, 0), std::string(1, 0)};
 
 Step put(std::string key, std::string value = "v", int64_t lease = 0) {
@@ -38,7 +38,7 @@ Step txn(std::vector<Step> then, std::vector<Step> otherwise = {}) {
 struct Keyspace : testing::Test {
   Keyspace() { ask({kCreate}); }
 
-  Reply page(const Ask& asked) {
+  Reply page(const Request& asked) {
     const auto kind = partition::CommandKind(kind_of(asked));
     if (kind != partition::kKeyspaceWrite)
       return *decode_reply(
@@ -52,7 +52,7 @@ struct Keyspace : testing::Test {
   partition::Reply stage(const partition::Command& command) {
     return replica.stage(command, LogTime(now_ms), level);
   }
-  Reply ask(Ask asked) {
+  Reply ask(Request asked) {
     for (Pages pages(std::move(asked));;)
       if (auto whole = pages.add(page(pages.ask()))) return *whole;
   }

@@ -104,7 +104,7 @@ class Backup final : public Verb {
 
   int take(World& world, ConnectOptions connect) const {
     const auto client = make_client(world, connect);
-    const backup::Ask ask = [&](Suspend s, txn::Request request) {
+    const backup::Call ask = [&](Suspend s, txn::Request request) {
       return await<Result<txn::Reply>>(
           s, [&](auto done) { client->ask(std::move(request), std::move(done)); });
     };

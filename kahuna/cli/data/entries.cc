@@ -45,7 +45,7 @@ Result<std::string> bytes_named(NamedFields& fields, const std::string& name) {
 Result<> fit_for_keyspace(KeyEntry& entry, std::string_view lease) {
   if (entry.key.empty() || entry.key.size() > keyspace::kKeyBytesMax)
     return bad_entry("a key has 1 to 8192 bytes");
-  if (entry.key.size() + entry.value.size() > keyspace::kAskBytesMax)
+  if (entry.key.size() + entry.value.size() > keyspace::kRequestBytesMax)
     return bad_entry("key and value exceed 1.5 MiB");
   if (lease.empty()) return {};
   const auto [end, error] = std::from_chars(lease.begin(), lease.end(), entry.lease, 16);

@@ -10,7 +10,7 @@
 namespace kahuna::cli {
 namespace {
 
-using KeyspaceRequest = keyspace::Ask::What;
+using KeyspaceRequest = keyspace::Request::What;
 
 Result<uint64_t> granted_ms(KeyspaceClient& client, const std::string& name, int64_t lease) {
   ASSIGN_OR_RETURN(const auto reply,
@@ -29,7 +29,7 @@ int64_t lease_for(const KeyEntry& entry, int64_t revision) {
 Result<keyspace::Reply> put_batch(KeyspaceClient& client, const std::string& name, int64_t revision,
                                   std::span<const KeyEntry> entries, bool if_absent) {
   using keyspace::Step;
-  keyspace::Ask batch{.step = {.what = Step::What::kTxn}}, renewal{.what = KeyspaceRequest::kRenew};
+  keyspace::Request batch{.step = {.what = Step::What::kTxn}}, renewal{.what = KeyspaceRequest::kRenew};
   for (const KeyEntry& entry : entries) {
     const int64_t lease = lease_for(entry, revision), seconds = int64_t(entry.ttl_ms + 999) / 1000;
     if (lease != 0 && std::ranges::count(renewal.leases, lease) == 0) {
@@ -50,7 +50,7 @@ size_t batch_size(std::span<const KeyEntry> entries) {
   size_t count = 0;
   for (size_t bytes = 0; count < std::min(entries.size(), keyspace::kBranchStepsMax - 1); ++count) {
     bytes += 2 * entries[count].key.size() + entries[count].value.size();
-    if (count > 0 && bytes > keyspace::kAskBytesMax) break;
+    if (count > 0 && bytes > keyspace::kRequestBytesMax) break;
   }
   return count;
 }

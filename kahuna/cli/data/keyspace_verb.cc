@@ -72,7 +72,7 @@ class KeyspaceVerb final : public Verb {
   }
 
  private:
-  using What = keyspace::Ask::What;
+  using What = keyspace::Request::What;
   using Step = keyspace::Step;
 
   Result<> read_directory(KeyspaceClient& client) {

@@ -50,7 +50,7 @@ Result<int64_t> read_bounded(const std::string& where, const std::string& text, 
               fmt::format("{} must be a whole number from 0 to {}", where, most));
 }
 
-Result<keyspace::Reply> KeyspaceClient::ask(std::string_view name, const Ask& request,
+Result<keyspace::Reply> KeyspaceClient::ask(std::string_view name, const Request& request,
                                             Refusal expected) {
   const uint8_t kind = keyspace::kind_of(request);
   const auto start = [&](client::Client& asked, auto done) {
@@ -70,7 +70,7 @@ Result<keyspace::Reply> KeyspaceClient::ask(std::string_view name, const Ask& re
 
 Result<> KeyspaceClient::read(std::string_view name, const std::string& prefix, int64_t revision,
                               Callback<Result<>(Reply&)> on_page) {
-  Ask request{.step = {.keys = keyspace::keys_under(prefix), .selection = {.revision = revision}}};
+  Request request{.step = {.keys = keyspace::keys_under(prefix), .selection = {.revision = revision}}};
   uint64_t id = 0;
   do {
     ASSIGN_OR_RETURN(Reply page, ask(name, request));
@@ -91,7 +91,7 @@ Result<bool> KeyspaceClient::create(std::string_view name, int64_t revision,
   Clock& clock = *world_.host().clock;
   for (const Time deadline = clock.now() + kTimeout;;) {
     const Result<Reply> reply =
-        ask(name, {.what = Ask::What::kCreate, .revision = revision, .seconds = history_seconds},
+        ask(name, {.what = Request::What::kCreate, .revision = revision, .seconds = history_seconds},
             Refusal::kKeyspaceExists);
     if (reply) return reply->refusal == Refusal::kNone;
     if (reply.error().code != ErrorCode::kInUse || clock.now() >= deadline)

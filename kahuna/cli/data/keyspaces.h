@@ -14,7 +14,7 @@ Result<int64_t> read_bounded(const std::string& where, const std::string& text, 
 
 class KeyspaceClient {
  public:
-  using Ask = keyspace::Ask;
+  using Request = keyspace::Request;
   using Reply = keyspace::Reply;
   using Refusal = keyspace::Refusal;
   static constexpr int64_t kUsualHistorySeconds = 3600;
@@ -23,7 +23,7 @@ class KeyspaceClient {
       : world_(world), client_(make_client(world, connect)) {}
 
   // Returns one page. Any refusal but `expected` is an error: kNotFound without the keyspace, else mostly kInvalid.
-  Result<Reply> ask(std::string_view name, const Ask& request, Refusal expected = Refusal::kNone);
+  Result<Reply> ask(std::string_view name, const Request& request, Refusal expected = Refusal::kNone);
   // Delivers the pairs under `prefix`, page by page, all at one revision. `revision` 0 means the
   // newest.
   Result<> read(std::string_view name, const std::string& prefix, int64_t revision,

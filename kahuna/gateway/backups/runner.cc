@@ -61,7 +61,7 @@ Result<Outcome> Runner::execute(Suspend s, const Job& job) {
 }
 
 Result<Outcome> Runner::take(Suspend s, const Job& job) {
-  const backup::Ask send = [this](Suspend its, txn::Request wanted) -> Result<txn::Reply> {
+  const backup::Call send = [this](Suspend its, txn::Request wanted) -> Result<txn::Reply> {
     node::Request request;
     request.command.kind = partition::CommandKind(wanted.kind);
     request.command.key = std::move(wanted.key);

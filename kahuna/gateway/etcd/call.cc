@@ -26,7 +26,7 @@ Call::Call(ServerContext& its_context, const Method& its_method,
   begun_ = context.service.meter().begin(*operation);
 }
 
-void Call::submit(Ask operation) {
+void Call::submit(Request operation) {
   this->submit(std::move(operation),
                [](Call& call, const Reply& done) { call.reply(done.status.revision); });
 }

@@ -20,8 +20,8 @@ class Call : public std::enable_shared_from_this<Call> {
   // Runs `then(call, reply)` if the keyspace serves the request, and fails the call otherwise.
   // When the keyspace "default" is missing, it is created and the method runs again.
   template <std::invocable<Call&, Reply&> Then>
-  void submit(Ask operation, Then then) {
-    context.keyspaces.ask(
+  void submit(Request operation, Then then) {
+    context.keyspaces.send(
         space->name, std::move(operation),
         [self = shared_from_this(), then = std::move(then)](Result<Reply> reply) mutable {
           if (self->accepts(reply)) then(*self, *reply);
@@ -29,7 +29,7 @@ class Call : public std::enable_shared_from_this<Call> {
         node::Keyspaces::kTimeout, charge_for_replies());
   }
   // Likewise, and answers with the header alone.
-  void submit(Ask operation);
+  void submit(Request operation);
 
   // Checks against the current users. Null for `keys` means any key of the keyspace.
   Outcome<> authorize(Right right, const keyspace::Keys* keys) const;

@@ -18,17 +18,17 @@ std::string_view Directory::keyspace_of(const std::string& user) const {
   return found == owners_.end() ? std::string_view() : found->second;
 }
 
-void Directory::submit(Ask operation, void (Directory::*then)(const Reply&)) {
+void Directory::submit(Request operation, void (Directory::*then)(const Reply&)) {
   auto done = [this, then](const Result<Reply>& reply) {
     if (context_.is_closing) return;
     if (is_served(reply) || is_refused(reply, Refusal::kKeyspaceExists))
       return (this->*then)(*reply);
     if (!is_refused(reply, Refusal::kNoKeyspace))
       return context_.later(kRetryPause * 5, [this] { read(); });
-    this->submit({.what = Ask::What::kCreate, .seconds = keyspace::kDirectoryHistorySeconds},
+    this->submit({.what = Request::What::kCreate, .seconds = keyspace::kDirectoryHistorySeconds},
                  &Directory::read);
   };
-  context_.keyspaces.ask(keyspace::kDirectoryName, std::move(operation), done, kPollTimeout);
+  context_.keyspaces.send(keyspace::kDirectoryName, std::move(operation), done, kPollTimeout);
 }
 
 void Directory::read(const Reply&) {
@@ -55,7 +55,7 @@ void Directory::await_change(const Reply& reply) {
   if (reply.status.id != status_.id || reply.status.revision > status_.revision) return read();
   on_refresh_();
   if (!secret_.empty() || !context_.service.gate().has_users())
-    return submit({.what = Ask::What::kAwaitEvents, .revision = status_.revision + 1},
+    return submit({.what = Request::What::kAwaitEvents, .revision = status_.revision + 1},
                   &Directory::await_change);
   const keyspace::Keys entry{std::string(keyspace::kSecretEntry)};
   submit({.step = {.what = Step::What::kTxn,

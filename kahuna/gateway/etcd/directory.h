@@ -25,7 +25,7 @@ class Directory {
   const std::string& secret() const { return secret_; }
 
  private:
-  void submit(Ask operation, void (Directory::*then)(const Reply&));
+  void submit(Request operation, void (Directory::*then)(const Reply&));
   void read(const Reply& = {});
   void adopt(const Reply& reply);
   void await_change(const Reply& reply);

@@ -111,7 +111,7 @@ void Hub::poll() {
     });
   };
   space_.submit(
-      {.what = Ask::What::kAwaitEvents, .step = {.wants_previous = true}, .revision = through_ + 1},
+      {.what = Request::What::kAwaitEvents, .step = {.wants_previous = true}, .revision = through_ + 1},
       done, kPollTimeout);
 }
 
@@ -136,7 +136,7 @@ void Hub::on_poll(Result<Reply> reply) {
 
 // A deposed leader may answer a waiting read from an earlier keyspace of this name.
 void Hub::confirm_keyspace() {
-  space_.submit({.what = Ask::What::kStatus}, [this, epoch = epoch_](const Result<Reply>& reply) {
+  space_.submit({.what = Request::What::kStatus}, [this, epoch = epoch_](const Result<Reply>& reply) {
     if (reply && epoch == epoch_ && reply->status.id != id_) reset();
   });
 }
@@ -217,7 +217,7 @@ void Hub::join(const WatcherPtr& watcher) {
   if (!its.empty()) watcher->take(its, through_);
 }
 
-void Hub::fetch(const WatcherPtr& watcher, Ask operation, Callback<void(Reply&)> then) {
+void Hub::fetch(const WatcherPtr& watcher, Request operation, Callback<void(Reply&)> then) {
   ++fetches_;
   auto done = [this, watcher, then = std::move(then)](Result<Reply> reply) mutable {
     context_.later({}, [this] {
@@ -232,7 +232,7 @@ void Hub::fetch(const WatcherPtr& watcher, Ask operation, Callback<void(Reply&)>
 }
 
 void Hub::catch_up(const WatcherPtr& watcher) {
-  Ask operation{.what = Ask::What::kEvents,
+  Request operation{.what = Request::What::kEvents,
                 .step = {.keys = watcher->keys_, .wants_previous = true},
                 .revision = watcher->next_};
   fetch(watcher, std::move(operation), [this, watcher](Reply& reply) {
@@ -253,7 +253,7 @@ void Hub::catch_up(const WatcherPtr& watcher) {
 // A lock may wait for longer than history is kept. Its watcher has missed nothing if the key is older than its start.
 void Hub::pass_compaction(const WatcherPtr& watcher, int64_t compacted) {
   if (!watcher->keys_.end.empty()) return lose(watcher, compacted);
-  Ask operation{
+  Request operation{
       .step = {.keys = watcher->keys_, .selection = {.revision = compacted, .keys_only = true}}};
   fetch(watcher, std::move(operation), [this, watcher, compacted](Reply& reply) {
     if (reply.refusal == Refusal::kCompacted) return enqueue(watcher, {});

@@ -80,7 +80,7 @@ class Hub {
   void enqueue(const WatcherPtr& watcher, Duration pause);
   void start_fetches();
   void join(const WatcherPtr& watcher);
-  void fetch(const WatcherPtr& watcher, Ask operation, Callback<void(Reply&)> then);
+  void fetch(const WatcherPtr& watcher, Request operation, Callback<void(Reply&)> then);
   void catch_up(const WatcherPtr& watcher);
   void pass_compaction(const WatcherPtr& watcher, int64_t compacted);
 

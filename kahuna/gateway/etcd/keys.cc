@@ -6,14 +6,14 @@ namespace kahuna::gateway::etcd {
 namespace {
 
 // None: the call has failed.
-std::optional<Ask> allowed_step(Call& call, Step::What what) {
+std::optional<Request> allowed_step(Call& call, Step::What what) {
   Outcome<Step> step = read_step(what, call.request);
   if (!step) call.fail(step.error());
   if (!step || !call.may(*step)) return std::nullopt;
-  return Ask{.step = *std::move(step)};
+  return Request{.step = *std::move(step)};
 }
 
-void run_step(Call& call, Ask operation) {
+void run_step(Call& call, Request operation) {
   Outline outline(operation.step);
   call.submit(std::move(operation), [outline = std::move(outline)](Call& self, Reply& reply) {
     std::string message = self.space->header(reply.status.revision);
@@ -24,7 +24,7 @@ void run_step(Call& call, Ask operation) {
 }
 
 void take_step(Call& call, Step::What what) {
-  std::optional<Ask> operation = allowed_step(call, what);
+  std::optional<Request> operation = allowed_step(call, what);
   if (!operation) return;
   if (!call.caller) return run_step(call, *std::move(operation));
   std::vector<int64_t> leases = leases_named_in(operation->step);
@@ -62,7 +62,7 @@ void range(Call& call) {
 }
 
 void stream_range(Call& call) {
-  if (std::optional<Ask> operation = allowed_step(call, Step::What::kRange))
+  if (std::optional<Request> operation = allowed_step(call, Step::What::kRange))
     call.submit(*std::move(operation), [](Call& self, Reply& reply) {
       MemoryCharge pairs(self.charge()->account());
       std::swap(pairs, *self.charge());  // the first chunk would empty the call's charge
@@ -84,7 +84,7 @@ void transact(Call& call) {
 
 void compact(Call& call) {
   if (call.may(Right::kWrite, keys_under("")))
-    call.submit({.what = Ask::What::kCompact, .revision = Fields(call.request).number(1)});
+    call.submit({.what = Request::What::kCompact, .revision = Fields(call.request).number(1)});
 }
 
 }  // namespace kahuna::gateway::etcd

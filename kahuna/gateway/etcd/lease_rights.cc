@@ -18,7 +18,7 @@ keyspace::Keys writable_from(const access::Grants& grants, const std::string& ke
 // costs no more than one with twenty.
 struct LeaseCheck : std::enable_shared_from_this<LeaseCheck> {
   void read(int64_t lease, std::string from) {
-    call->space->submit({.what = Ask::What::kLeaseKeys,
+    call->space->submit({.what = Request::What::kLeaseKeys,
                          .step = {.selection = {.limit = kLeaseKeysAtOnce}},
                          .leases = {lease},
                          .cursor = std::move(from)},

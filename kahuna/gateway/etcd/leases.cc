@@ -65,7 +65,7 @@ class KeepAlive final : public grpc::Handler, public std::enable_shared_from_thi
 void grant_lease(Call& call) {
   const Fields fields(call.request);
   call.submit(
-      {.what = Ask::What::kGrant, .leases = {fields.number(2)}, .seconds = fields.number(1)},
+      {.what = Request::What::kGrant, .leases = {fields.number(2)}, .seconds = fields.number(1)},
       [](Call& self, const Reply& reply) {
         self.reply(reply.status.revision, granted_fields(reply.leases.at(0)));
       });
@@ -74,12 +74,12 @@ void grant_lease(Call& call) {
 void revoke_lease(Call& call) {
   const int64_t id = Fields(call.request).number(1);
   if_may_use_leases(
-      call, {id}, [id](Call& self) { self.submit({.what = Ask::What::kRevoke, .leases = {id}}); });
+      call, {id}, [id](Call& self) { self.submit({.what = Request::What::kRevoke, .leases = {id}}); });
 }
 
 void show_lease(Call& call) {
   const Fields fields(call.request);
-  const auto what = fields.flag(2) ? Ask::What::kLeaseKeys : Ask::What::kShowLease;
+  const auto what = fields.flag(2) ? Request::What::kLeaseKeys : Request::What::kShowLease;
   call.submit({.what = what, .leases = {fields.number(1)}}, [](Call& self, const Reply& reply) {
     if (!may_read_attached(self, reply)) return;
     const keyspace::Lease& lease = reply.leases.at(0);
@@ -93,7 +93,7 @@ void show_lease(Call& call) {
 // The id is enough to use a lease without keys, so only a reader of all keys may list the ids.
 void list_leases(Call& call) {
   if (!call.may(Right::kRead, keys_under(""))) return;
-  call.submit({.what = Ask::What::kListLeases}, [](Call& self, const Reply& reply) {
+  call.submit({.what = Request::What::kListLeases}, [](Call& self, const Reply& reply) {
     Writer out;
     for (const keyspace::Lease& lease : reply.leases)
       out.message(2, Writer().number(1, lease.id).take());

@@ -137,7 +137,7 @@ void contend(Call& call, Goal goal) {
     return if_may_use_leases(call, {lease}, [lease, goal](Call& self) {
       std::make_shared<Contender>(self, lease, goal)->enter();
     });
-  call.submit({.what = Ask::What::kGrant, .leases = {0}, .seconds = kOwnLeaseSeconds},
+  call.submit({.what = Request::What::kGrant, .leases = {0}, .seconds = kOwnLeaseSeconds},
               [goal](Call& self, const Reply& reply) {
                 std::make_shared<Contender>(self, reply.leases.at(0).id, goal)->enter();
               });

@@ -10,7 +10,7 @@ namespace kahuna::gateway::etcd {
 
 using grpc::Fields;
 using grpc::Writer;
-using keyspace::Ask;
+using keyspace::Request;
 using keyspace::keys_under;
 using keyspace::Refusal;
 using keyspace::Reply;

@@ -108,7 +108,7 @@ class EtcdSite final : public http::Site {
                        .json());
     };
     if (is_serializable(head.query)) return report(Reply());
-    space_.submit({.what = Ask::What::kStatus}, report, kPollTimeout);
+    space_.submit({.what = Request::What::kStatus}, report, kPollTimeout);
   }
 
   ServerContext& context_;

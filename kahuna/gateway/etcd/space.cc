@@ -11,12 +11,12 @@ constexpr Duration kLeaderlessAfter = Duration::seconds(3), kCutOffAfter = Durat
 
 }  // namespace
 
-void Space::submit(Ask operation, Done done, Duration timeout) {
+void Space::submit(Request operation, Done done, Duration timeout) {
   auto noted = [this, done = std::move(done)](Result<Reply> reply) mutable {
     note(reply);
     done(std::move(reply));
   };
-  context_.keyspaces.ask(name, std::move(operation), std::move(noted), timeout);
+  context_.keyspaces.send(name, std::move(operation), std::move(noted), timeout);
 }
 
 void Space::note(const Result<Reply>& reply) {
@@ -29,7 +29,7 @@ void Space::note(const Result<Reply>& reply) {
   known_.term = std::max(term, status.term);
   if (std::exchange(has_set_history_, true) || name != keyspace::kDefaultName) return;
   if (const int64_t seconds = context_.options.history_seconds; seconds != status.history_seconds)
-    submit({.what = Ask::What::kSetHistory, .seconds = seconds},
+    submit({.what = Request::What::kSetHistory, .seconds = seconds},
            [this](const Result<Reply>& set) { has_set_history_ = set.has_value(); });
 }
 
@@ -48,7 +48,7 @@ void Space::probe() {
   const auto again = [this](const Result<Reply>&) {
     context_.later(kRetryPause, [this] { probe(); });
   };
-  submit({.what = Ask::What::kStatus}, again, kShortTimeout);
+  submit({.what = Request::What::kStatus}, again, kShortTimeout);
 }
 
 bool Space::is_leaderless() const {
@@ -75,10 +75,10 @@ void Space::read_status_until(Time deadline, Done done) {
         read_status_until(deadline, std::move(done));
       });
     };
-    submit({.what = Ask::What::kCreate, .seconds = context_.options.history_seconds},
+    submit({.what = Request::What::kCreate, .seconds = context_.options.history_seconds},
            std::move(on_created));
   };
-  submit({.what = Ask::What::kStatus}, std::move(on_status), deadline - context_.now());
+  submit({.what = Request::What::kStatus}, std::move(on_status), deadline - context_.now());
 }
 
 void Space::read_status_batched(Shared done) {
@@ -105,7 +105,7 @@ void Space::renew(std::span<const int64_t> leases, Renewed done) {
 }
 
 void Space::send_renewals(Renewals renewals, Time deadline) {
-  Ask renewal{.what = Ask::What::kRenew, .leases = renewals.leases};
+  Request renewal{.what = Request::What::kRenew, .leases = renewals.leases};
   // The timeout grows, so that a slow leader can answer too.
   const Duration timeout = std::max(kShortTimeout, context_.now() + kRequestTimeout - deadline);
   auto done = [this, deadline, renewals = std::move(renewals)](Result<Reply> reply) mutable {

@@ -22,8 +22,8 @@ class Space {
   Space(ServerContext& context, std::string_view its_name)
       : name(its_name), hub(context, *this), context_(context) {}
 
-  // As node::Keyspaces::ask().
-  void submit(Ask operation, Done done, Duration timeout = kRequestTimeout);
+  // As node::Keyspaces::send().
+  void submit(Request operation, Done done, Duration timeout = kRequestTimeout);
   // Reads the status. The keyspace "default" is created if it is missing.
   void read_status(Done done, Duration timeout = kRequestTimeout);
   // Likewise, with one request at the end of the turn.

@@ -101,7 +101,7 @@ void Directory::release() {
 
 // --- requests ---
 
-void Directory::ask(Request&& request, Answered done) {
+void Directory::serve(Request&& request, Answered done) {
   const Result<access::AdminCommand> action = access::decode_admin_command(request.command.body);
   if (!action) return done({.error = action.error()});
   if (action->what == access::AdminCommand::What::kList) return list(std::move(done));

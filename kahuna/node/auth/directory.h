@@ -47,7 +47,7 @@ class Directory {
   static Error not_current();
 
   // Answers a kUsersRequest.
-  void ask(Request&& request, Answered done);
+  void serve(Request&& request, Answered done);
   // On the leader of meta: the write for a kUsersRecordRequest; none for a comparison.
   Result<std::optional<partition::Command>> command(const Request& request);
 

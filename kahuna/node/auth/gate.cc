@@ -34,7 +34,7 @@ Gate::Gate(Host& host, const Security& security, Meta& meta, Service& service,
                                          .runs_on = Place::kAnyNode,
                                          .has_deadline = false,
                                          .serve = [this](Call&& call) {
-                                           ask(std::move(call.request), std::move(call.done));
+                                           serve(std::move(call.request), std::move(call.done));
                                          }});
   service.handlers().add(kUsersRecordRequest, {.permission = partition::Permission::kAdmin,
                                                .runs_on = Place::kMetaLeader,
@@ -81,7 +81,7 @@ Result<> Gate::authenticate_node(const Hello& hello, const codec::FrameConnectio
   return fail(ErrorCode::kDenied, text);
 }
 
-void Gate::ask(Request&& request, Directory::Answered done) {
+void Gate::serve(Request&& request, Directory::Answered done) {
   if (!has_users())
     return done(
         {.error = {
@@ -93,7 +93,7 @@ void Gate::ask(Request&& request, Directory::Answered done) {
       caller->note("users-changed", access::describe(*action));
     done(std::move(response));
   };
-  directory.ask(std::move(request), std::move(on_answer));
+  directory.serve(std::move(request), std::move(on_answer));
 }
 
 OpenFrontend with_tls(OpenFrontend open, std::string_view frontend,

@@ -44,7 +44,7 @@ class Gate {
   Result<> authenticate_node(const Hello& hello, const codec::FrameConnection& connection,
                              const std::vector<HelloMember>& members);
   // Answers a kUsersRequest.
-  void ask(Request&& request, Directory::Answered done);
+  void serve(Request&& request, Directory::Answered done);
 
   Audit audit;
   Passwords passwords;

@@ -11,7 +11,7 @@ class PlacingImpl final : public Placing {
  public:
   explicit PlacingImpl(const Parts& parts)
       : parts_(parts), reporter_(parts_), alarm_(*parts.host.clock, [this] { follow_meta(); }) {
-    const auto serve = [this](Call&& call) { ask(call.request, std::move(call.done)); };
+    const auto serve = [this](Call&& call) { handle(call.request, std::move(call.done)); };
     Handlers& handlers = parts.service.handlers();
     handlers.add(kPlaceRequest, {.name = "place",
                                 .permission = partition::Permission::kPlace,
@@ -96,7 +96,7 @@ class PlacingImpl final : public Placing {
     if (auto begun = parts_.shards.transfer(id, to, done); !begun) done(std::move(begun));
   }
 
-  void ask(const Request& request, Callback<void(Response&&)> done) {
+  void handle(const Request& request, Callback<void(Response&&)> done) {
     if (!is_possible())
       return done({.error = {ErrorCode::kVersion,
                              "this cluster's partitions are fixed until all of its members run a "

@@ -343,8 +343,8 @@ void Shards::watch(size_t loop, uint64_t id, WatchQuery query, Callback<void(Wat
 }
 
 void Shards::hurry_watch(size_t loop, uint64_t id) {
-  if (loop == 0) return near_->groups()->events().hurry(id);
-  to(loop).calls.push_back([id](Shard& shard) { shard.groups()->events().hurry(id); });
+  if (loop == 0) return near_->groups()->events().answer_now(id);
+  to(loop).calls.push_back([id](Shard& shard) { shard.groups()->events().answer_now(id); });
 }
 
 struct Shards::Collection {

@@ -69,7 +69,7 @@ class Shards final : public Partitions, public MainLoop {
   void hand_over(Callback<void()> done);
   void flush(Callback<void()> done);
   journal::ScrubReport scrub(Suspend suspend, size_t loop);
-  // EventLog::watch() and hurry() on that loop; `done` runs here.
+  // EventLog::watch() and answer_now() on that loop; `done` runs here.
   void watch(size_t loop, uint64_t id, WatchQuery query, Callback<void(WatchAnswer)> done);
   void hurry_watch(size_t loop, uint64_t id);
   size_t loop_of(PartitionId partition) const { return layout_.loop_of(partition); }

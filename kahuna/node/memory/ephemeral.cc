@@ -221,7 +221,7 @@ void Ephemeral::save() {
   state_.saved();
 }
 
-std::vector<std::string> Ephemeral::leave(size_t part_bytes, SemanticLevel level) {
+std::vector<std::string> Ephemeral::hand_over(size_t part_bytes, SemanticLevel level) {
   size_t bytes = 0;
   std::vector<std::string> too_many;
   for (const EphemeralMemory::Use& use : memory_.uses()) {

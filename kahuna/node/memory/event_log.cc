@@ -55,7 +55,7 @@ EventLog::Log EventLog::log_of_child(const partition::Descriptor& child, Partiti
   return log;
 }
 
-void EventLog::born(const partition::Descriptor& child, PartitionId parent) {
+void EventLog::begin_child(const partition::Descriptor& child, PartitionId parent) {
   Log& log = logs_.at(child.id);
   log = log_of_child(child, parent, log.last, log.gaps.front().version);
 }
@@ -69,7 +69,7 @@ void EventLog::end(PartitionId partition) {
   }
   if (const auto found = logs_.find(partition); found != logs_.end()) found->second.ended = now;
   due_.merge(watchers_of(partition));
-  tell();
+  notify_watchers();
 }
 
 EventLog::Ids EventLog::watchers_of(PartitionId partition) const {
@@ -171,7 +171,7 @@ void EventLog::trim(PartitionId partition, Log& log, size_t bytes) {
   trimmed_.insert(partition);
 }
 
-void EventLog::tell() {
+void EventLog::notify_watchers() {
   while (!due_.empty()) answer(*due_.begin());
 }
 
@@ -310,7 +310,7 @@ void EventLog::unindex(uint64_t id, const WatchQuery& query) {
   if (query.prefix && names.empty()) prefixes_.erase(length);
 }
 
-void EventLog::hurry(uint64_t id) {
+void EventLog::answer_now(uint64_t id) {
   if (watchers_.contains(id)) answer(id);
 }
 

@@ -65,18 +65,18 @@ class EventLog {
   void begin(PartitionId partition, Index applied, Timestamp version);
   bool has(PartitionId partition) const { return logs_.contains(partition); }
   // Follows the first begin(), if a split has made the replica.
-  void born(const partition::Descriptor& child, PartitionId parent);
+  void begin_child(const partition::Descriptor& child, PartitionId parent);
   // The replica has left.
   void end(PartitionId partition);
   // Adds the events of an applied entry.
   void add(PartitionId partition, Index entry, const partition::StateMachine& state);
   // Answers the watchers of the added events.
-  void tell();
+  void notify_watchers();
 
   // Answers now or later, once; `id` is the caller's.
   void watch(uint64_t id, WatchQuery query, Done done);
   // Answers the watch at once, if it waits.
-  void hurry(uint64_t id);
+  void answer_now(uint64_t id);
 
   // --- the copy in the engine (event_log_rows.cc) ---
   // Precedes begin(). Rows that cannot be read become a gap.

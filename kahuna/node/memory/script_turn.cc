@@ -73,7 +73,7 @@ class TurnStore final : public script::Store {
     if (past.as_of_ms != 0) return fail(ErrorCode::kInvalid, "Ephemeral keys have no snapshots");
     const partition::PositionRange range{partition::position_in(bucket, bucket + "/"),
                                          partition::position_in(bucket, bucket + "0")};
-    if (records_reads_ && state_.transactions().in_the_way(range, kLatest)) return too_long();
+    if (records_reads_ && state_.transactions().blocker_of(range, kLatest)) return too_long();
     uint64_t sum = 0;
     std::vector<Listed> found;
     size_t taken = 0;

@@ -104,7 +104,7 @@ void Applier::finish_applied() {
   std::vector<Answer> answers;
   answers.swap(answers_);
   for (const Answer& answer : answers) hooks_.on_write(answer.token, answer.reply);
-  events_.tell();
+  events_.notify_watchers();
   use_again(answers_, answers);
 }
 

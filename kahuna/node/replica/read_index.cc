@@ -171,7 +171,7 @@ void ReadIndex::fail_snapshots(Group& group) {
 }
 
 bool ReadIndex::await_revision(Group& group, Token token, const partition::Query& query) {
-  const auto call = keyspace::decode_ask(query.body);
+  const auto call = keyspace::decode_request(query.body);
   // A stale leader may not know of a new keyspace yet.
   if (!call || group.install || !partition::is_keyspace_below(group.state, query.key, INT64_MAX))
     return false;

@@ -146,7 +146,7 @@ void ReplicaLifecycle::open_child(SplitSaved saved) {
   const bool has_events = events_.has(child.id);
   installer_.restore(group, {saved.split.index, raft::kFoundingBase.term});
   if (groups_.stopped()) return;
-  if (!has_events) events_.born(child, saved.parent);
+  if (!has_events) events_.begin_child(child, saved.parent);
   splits_.recover_splits(group);
   if (!MUTANT(child_without_its_ephemeral_half))
     group.state.inherit_ephemeral(std::move(saved.split.ephemeral));

@@ -9,23 +9,23 @@ Keyspaces::Keyspaces(Host& host, Service& service)
       random_(host.random("keyspaces")),
       ids_(random_.next()) {}
 
-void Keyspaces::ask(std::string_view name, keyspace::Ask ask, Done done, Duration timeout,
+void Keyspaces::send(std::string_view name, keyspace::Request operation, Done done, Duration timeout,
                     std::shared_ptr<MemoryCharge> charge) {
-  if (ask.what == keyspace::Ask::What::kGrant && ask.leases.size() == 1 && ask.leases[0] == 0)
-    ask.leases[0] = int64_t(random_.next() >> 1 | uint64_t{1} << 62);
-  if (const auto refusal = keyspace::check(ask); refusal != keyspace::Refusal::kNone)
+  if (operation.what == keyspace::Request::What::kGrant && operation.leases.size() == 1 && operation.leases[0] == 0)
+    operation.leases[0] = int64_t(random_.next() >> 1 | uint64_t{1} << 62);
+  if (const auto refusal = keyspace::check(operation); refusal != keyspace::Refusal::kNone)
     return done(keyspace::Reply{refusal});
   read_page(std::make_unique<Pending>(std::string(keyspace::kNamePrefix).append(name),
-                                   keyspace::Pages(std::move(ask)), std::move(done), timeout,
+                                   keyspace::Pages(std::move(operation)), std::move(done), timeout,
                                    std::move(charge)));
 }
 
 void Keyspaces::read_page(std::unique_ptr<Pending> pending) {
-  const keyspace::Ask& ask = pending->pages.ask();
-  const uint8_t kind = keyspace::kind_of(ask);
+  const keyspace::Request& operation = pending->pages.ask();
+  const uint8_t kind = keyspace::kind_of(operation);
   Request request{.command = {.kind = partition::CommandKind(kind),
                               .key = pending->key,
-                              .body = keyspace::encode(ask)}};
+                              .body = keyspace::encode(operation)}};
   if (kind == keyspace::kWriteKind) request.command.operation = ids_.next(service_.watermark());
   const Time deadline = clock_.now() + pending->timeout;
   std::shared_ptr<MemoryCharge> charge = pending->charge;

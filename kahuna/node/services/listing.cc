@@ -90,11 +90,11 @@ Listing::Listing(Host& host, Handlers& handlers, Router& router, Timestamps& tim
                               .runs_on = Place::kAnyNode,
                               .is_limited = true,
                               .serve = [this](Call&& call) {
-                                ask(std::move(call.request), std::move(call.done));
+                                serve(std::move(call.request), std::move(call.done));
                               }});
 }
 
-void Listing::ask(Request request, Callback<void(Response&&)> done) {
+void Listing::serve(Request request, Callback<void(Response&&)> done) {
   auto pending = std::make_shared<Pending>();
   const auto body = Body<keys::List>::read(request.command.body);
   if (!body || request.limit > kLimitMax)

@@ -18,7 +18,7 @@ class Listing {
           const partition::Map& map);
 
   // `done` runs once, unless the node ends. The response names the timestamp of the listing.
-  void ask(Request request, Callback<void(Response&&)> done);
+  void serve(Request request, Callback<void(Response&&)> done);
 
  private:
   struct Pending;

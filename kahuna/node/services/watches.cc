@@ -176,7 +176,7 @@ Watches::Watches(Host& host, Service& service, Shards& shards, const partition::
   const auto serve = [this](Call&& call) {
     if (call.request.ephemeral)
       return call.done({.error = {ErrorCode::kInvalid, "ephemeral keys cannot be watched"}});
-    ask(std::move(call.request), std::move(call.done));
+    serve(std::move(call.request), std::move(call.done));
   };
   service.handlers().add(kWatchRequest, {.name = "watch",
                                          .permission = partition::Permission::kWatch,
@@ -193,7 +193,7 @@ Watches::~Watches() {
   for (const auto& [round, poll] : rounds_) host_.clock->cancel(poll->timer);
 }
 
-void Watches::ask(Request&& request, Done done) {
+void Watches::serve(Request&& request, Done done) {
   const auto body = Body<watch::Watch>::read(request.command.body);
   if (!body || request.command.key.size() > partition::kKeyBytesMax)
     return done(Response{.error = {ErrorCode::kInvalid, "the request's body is not understood"}});

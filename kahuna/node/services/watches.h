@@ -44,7 +44,7 @@ class Watches {
           const Peers& peers, Meta& meta, const std::unique_ptr<Identity>& identity);
   ~Watches();
 
-  void ask(Request&& request, Done done);
+  void serve(Request&& request, Done done);
   // Answers the requests whose keys have other partitions now.
   void on_map();
   size_t open_requests() const { return rounds_.size() + beginning_.size(); }

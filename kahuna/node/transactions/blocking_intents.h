@@ -32,7 +32,7 @@ class BlockingIntents {
 
   // `done` runs when the request should be retried, unless the node ends. `age` is that of the blocked transaction,
   // or 0. `bytes` is the size of the request. False: too many requests wait already, and `done` is dropped.
-  bool clear(std::string_view intent, Timestamp age, size_t bytes, Callback<void()> done);
+  bool wait_for(std::string_view intent, Timestamp age, size_t bytes, Callback<void()> done);
   size_t waiters() const { return std::max(waiting_, blockers_.size()); }
   size_t waiting_bytes() const { return waiting_bytes_; }
 

@@ -101,7 +101,7 @@ struct Coordinator::Work {
   }
 };
 
-void Coordinator::ask(Request&& request, Done done) {
+void Coordinator::serve(Request&& request, Done done) {
   struct Call {
     Request request;
     Done done;

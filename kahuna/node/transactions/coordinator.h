@@ -47,7 +47,7 @@ class Coordinator {
         bytes_max_(bytes_max) {}
 
   // `request.timeout` bounds the whole transaction.
-  void ask(Request&& request, Done done);
+  void serve(Request&& request, Done done);
   // Recovers the transaction of an abandoned intent or record (txn::Intent; without a key: a record).
   void recover(std::string_view left);
 

@@ -77,7 +77,7 @@ std::vector<partition::Command> TxnLocks::ephemeral_writes(const partition::Comm
   return writes;
 }
 
-void TxnLocks::ask(Request&& request, Done done) {
+void TxnLocks::serve(Request&& request, Done done) {
   const auto body = Body<txn::Lock>::read(request.command.body);
   const std::string from = body ? text_of((*body)->from()) : std::string();
   if (from.empty())
@@ -117,7 +117,7 @@ void TxnLocks::ask(Request&& request, Done done) {
     return done(locked(owner.session));
   }
   if (claim.firm || request.age == kNoWait) {
-    const txn::LockOwner holder = table.in_the_way(claim);
+    const txn::LockOwner holder = table.blocker_of(claim);
     Response refused = locked(holder.session, holder.client);
     refused.answer = Answer::kNotSet;
     return done(std::move(refused));

@@ -27,7 +27,7 @@ class TxnLocks {
       : host_(host), owner_of_(std::move(owner_of)), leads_(std::move(leads)) {}
 
   // Serves `txn-lock` and `txn-unlock`. A waiting request is answered when the lock is granted, or at its timeout.
-  void ask(Request&& request, Done done);
+  void serve(Request&& request, Done done);
   bool has_any(PartitionId partition) const { return tables_.contains(partition); }
   // Whether the command may be proposed now. A commit that passes releases its transaction's locks in the partition.
   bool passes(PartitionId partition, const partition::Command& command);

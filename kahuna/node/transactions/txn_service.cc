@@ -20,10 +20,10 @@ TxnService::TxnService(Host& host, Fibers& fibers, Service& service, Router& rou
           [&service](PartitionId id) { return service.leads(id); }) {
   service.links().barrier = this;
   const auto lock = [this](Call&& call) {
-    locks_.ask(std::move(call.request), std::move(call.done));
+    locks_.serve(std::move(call.request), std::move(call.done));
   };
   const auto coordinate = [this](Call&& call) {
-    coordinator_.ask(std::move(call.request), std::move(call.done));
+    coordinator_.serve(std::move(call.request), std::move(call.done));
   };
   const auto check = [this](const Request& request, PartitionId id) {
     return refuse_split_ephemeral(request, id);

@@ -26,7 +26,7 @@ class TxnService final : public WriteBarrier {
   }
   bool await_intent(std::string_view intent, Timestamp age, size_t bytes,
                     Callback<void()> retry) override {
-    return intents_.clear(intent, age, bytes, std::move(retry));
+    return intents_.wait_for(intent, age, bytes, std::move(retry));
   }
 
   // Whether all keys of a `commit` or a `txn-read` lie in that partition.

@@ -176,7 +176,7 @@ Result<Answer> read_dump(StateMachine& state, const Query& query) {
   ASSIGN_OR_RETURN(DumpPage page, dump_page(state, *ask, query.at));
   Answer answer;
   const PositionRange range{page.from, page.below ? page.next + '\0' : page.next};
-  const auto* intent = state.transactions().in_the_way(range, query.at);
+  const auto* intent = state.transactions().blocker_of(range, query.at);
   if (intent && !MUTANT(backup_passes_over_intents)) {
     answer.obstacle =
         std::make_unique<BlockedRead>(BlockedRead{whose(intent->first, intent->second), query});

@@ -116,7 +116,7 @@ class ChangingRecords final : public PlacedRecords<keyspace::MutableRecords> {
   Change& change_;
 };
 
-keyspace::Refusal refusal_of(const std::optional<keyspace::Ask>& ask, CommandKind kind) {
+keyspace::Refusal refusal_of(const std::optional<keyspace::Request>& ask, CommandKind kind) {
   if (!ask || CommandKind(keyspace::kind_of(*ask)) != kind) return keyspace::Refusal::kMalformed;
   return keyspace::check(*ask);
 }
@@ -131,16 +131,16 @@ Result<> validate_keyspace(const CommandView& command) {
 }
 
 Result<Reply> apply_keyspace(const CommandView& command, Change& change) {
-  auto ask = keyspace::decode_ask(command.body);
+  auto ask = keyspace::decode_request(command.body);
   keyspace::Reply reply{refusal_of(ask, command.kind)};
   if (reply.refusal != keyspace::Refusal::kNone) return Reply{.body = keyspace::encode(reply)};
   // The old cluster may have had a keyspace of this name that the backup lacks.
-  if (ask->what == keyspace::Ask::What::kCreate && change.is_restored())
+  if (ask->what == keyspace::Request::What::kCreate && change.is_restored())
     ask->revision = std::max(ask->revision, revision_floor_at(change.version()));
   ChangingRecords records(change, change.position());
   const OperationId& id = command.operation;
   const bool is_once =
-      ask->what != keyspace::Ask::What::kRenew && !MUTANT(keyspace_executes_repeats);
+      ask->what != keyspace::Request::What::kRenew && !MUTANT(keyspace_executes_repeats);
   const Reply* executed = is_once ? change.executed(id) : nullptr;
   if (executed) {
     // Another size: the client has used the id for another kind of command.
@@ -164,7 +164,7 @@ Result<Reply> apply_keyspace(const CommandView& command, Change& change) {
 Result<Answer> read_keyspace(StateMachine& state, const Query& query) {
   if (query.at != kLatest)
     return fail(ErrorCode::kInvalid, "a keyspace is read by revision, not by time");
-  const auto ask = keyspace::decode_ask(query.body);
+  const auto ask = keyspace::decode_request(query.body);
   keyspace::Reply reply{refusal_of(ask, query.kind)};
   AppliedRecords records(state, query.key, query.now);
   if (reply.refusal == keyspace::Refusal::kNone) reply = keyspace::read(records, *ask);

@@ -269,7 +269,7 @@ Result<> settle(Change& change, const std::string& position, const OperationId& 
   }
   SOMETIMES(intent_is_dropped);
   ASSIGN_OR_RETURN(const Head* found, change.newest(position));
-  change.remind(position, *found);
+  change.reschedule_expiry(position, *found);
   return {};
 }
 
@@ -394,7 +394,7 @@ Result<Reply> apply_commit(const CommandView& command, Change& change) {
       if (const Intent* intent = transactions.find(position)) return blocked(position, *intent);
     for (const txn::Read* read : all(transaction.reads()))
       if (read->to())
-        if (const auto* found = transactions.in_the_way(range_of(*read), kLatest))
+        if (const auto* found = transactions.blocker_of(range_of(*read), kLatest))
           return blocked(found->first, found->second);
   }
   ASSIGN_OR_RETURN(std::optional<Reply> refused, check_conflicts(transaction, change));
@@ -626,7 +626,7 @@ Result<Answer> read_single_partition(StateMachine& state, const Query& query) {
     }
     if (!has_read(state.descriptor(), *read))
       return fail(ErrorCode::kWrongPartition, "the keys belong to another partition");
-    if (const auto* intent = state.transactions().in_the_way(range, kLatest)) {
+    if (const auto* intent = state.transactions().blocker_of(range, kLatest)) {
       answer.obstacle =
           std::make_unique<BlockedRead>(BlockedRead{whose(intent->first, intent->second), query});
       return answer;
@@ -693,7 +693,7 @@ Result<Answer> read_check(StateMachine& state, const Query& query) {
     }
     if (!has_read(state.descriptor(), *read))
       return fail(ErrorCode::kWrongPartition, "the keys belong to another partition");
-    const auto* intent = state.transactions().in_the_way(range, query.at, own);
+    const auto* intent = state.transactions().blocker_of(range, query.at, own);
     if (intent) SOMETIMES(check_meets_an_intent);
     if (intent && !MUTANT(check_passes_over_intents)) {
       answer.obstacle =
