@@ -69,7 +69,8 @@ void check(std::string_view text) {
   else
     CHECK(in.error().code == ErrorCode::kInvalid && !in.error().text.empty());
   const std::string bytes(text);
-  const auto written = text::Reader::parse(text::Object().text("key", text).bytes("value", bytes).json());
+  const auto written =
+      text::Reader::parse(text::Object().text("key", text).bytes("value", bytes).json());
   CHECK(written && written->has("key"));
   CHECK(written->bytes("value") == bytes);
   CHECK(written->wrong().empty());

@@ -32,7 +32,8 @@ Result<> change_user(Users& all, const AdminCommand& command) {
   RETURN_IF_ERROR(
       require(command.name != kRoot,
               who + " is built in: it has all rights, and the password of --root-password-file"));
-  RETURN_IF_ERROR(require(command.name != kAnonymous, "'anonymous' names a role; see 'kahuna role'"));
+  RETURN_IF_ERROR(
+      require(command.name != kAnonymous, "'anonymous' names a role; see 'kahuna role'"));
   if (command.what == What::kAddUser)
     RETURN_IF_ERROR(require(all.users.try_emplace(command.name).second, who + " exists already"));
   RETURN_IF_ERROR(require(all.users.contains(command.name),
@@ -42,14 +43,18 @@ Result<> change_user(Users& all, const AdminCommand& command) {
     case What::kDeleteUser: all.users.erase(command.name); return {};
     case What::kGrantRole: user.roles.insert(command.item); return require_role(all, command.item);
     case What::kRevokeRole:
-      return require(user.roles.erase(command.item) > 0, who + " has no role " + shown(command.item));
+      return require(user.roles.erase(command.item) > 0,
+                     who + " has no role " + shown(command.item));
     case What::kDeleteToken:
-      return require(user.tokens.erase(command.item) > 0, who + " has no token " + shown(command.item));
+      return require(user.tokens.erase(command.item) > 0,
+                     who + " has no token " + shown(command.item));
     case What::kAddToken:
       RETURN_IF_ERROR(require_name(command.item));
-      RETURN_IF_ERROR(require(command.secret.size() == kDigestBytes, "send the digest of the token"));
-      return require(user.tokens.emplace(command.item, command.secret).second,
-                     who + " has a token " + shown(command.item) + " already; choose another label");
+      RETURN_IF_ERROR(
+          require(command.secret.size() == kDigestBytes, "send the digest of the token"));
+      return require(
+          user.tokens.emplace(command.item, command.secret).second,
+          who + " has a token " + shown(command.item) + " already; choose another label");
     default:
       user.password_hash = command.secret;
       return require(command.secret.empty() || is_password_hash(command.secret),
@@ -69,8 +74,9 @@ Result<> change_role(Users& all, const AdminCommand& command) {
   }
   Grants& grants = all.roles[command.name];
   if (command.what == What::kRevokeRight)
-    return require(grants.erase(command.item) > 0, who + " has no grant on exactly " +
-                                                    shown(command.item) + "; see 'kahuna role list'");
+    return require(
+        grants.erase(command.item) > 0,
+        who + " has no grant on exactly " + shown(command.item) + "; see 'kahuna role list'");
   grants[command.item] = command.right;
   RETURN_IF_ERROR(require(command.right != Right::kNone, "grant read, write or admin"));
   return require(command.item.size() <= kPrefixBytesMax,
@@ -102,11 +108,11 @@ Result<AdminCommand> decode_admin_command(std::string_view bytes) {
     return fail(ErrorCode::kInvalid, "the request's body is not understood");
   const users::Wish& sent = **body;
   return AdminCommand{.what = What(sent.what()),
-              .name = flatbuffers::GetString(sent.name()),
-              .item = flatbuffers::GetString(sent.item()),
-              .secret = flatbuffers::GetString(sent.secret()),
-              .right = Right(sent.right()),
-              .revision = Revision(sent.revision())};
+                      .name = flatbuffers::GetString(sent.name()),
+                      .item = flatbuffers::GetString(sent.item()),
+                      .secret = flatbuffers::GetString(sent.secret()),
+                      .right = Right(sent.right()),
+                      .revision = Revision(sent.revision())};
 }
 
 std::string describe(const AdminCommand& command) {
@@ -130,10 +136,11 @@ std::string describe(const AdminCommand& command) {
 }
 
 Result<Users> apply_command(Users users, const AdminCommand& command) {
-  RETURN_IF_ERROR(
-      require(command.what != What::kList && command.what != What::kCompare, "the request is no change"));
+  RETURN_IF_ERROR(require(command.what != What::kList && command.what != What::kCompare,
+                          "the request is no change"));
   RETURN_IF_ERROR(check_user_name(command.name));
-  RETURN_IF_ERROR(command.what < What::kAddRole ? change_user(users, command) : change_role(users, command));
+  RETURN_IF_ERROR(command.what < What::kAddRole ? change_user(users, command)
+                                                : change_role(users, command));
   RETURN_IF_ERROR(require(encode(users).size() <= kRecordBytesMax,
                           "users, roles and tokens take 512 KiB at most; delete some first"));
   return users;

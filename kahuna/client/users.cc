@@ -31,7 +31,8 @@ void list_users(Client& client, Callback<void(Result<access::Users>)> done) {
              });
 }
 
-void change_users(Client& client, const access::AdminCommand& command, Callback<void(Result<>)> done) {
+void change_users(Client& client, const access::AdminCommand& command,
+                  Callback<void(Result<>)> done) {
   send_user_command(client, access::encode(command), kUserCommandAttemptsMax, std::move(done));
 }
 

@@ -10,6 +10,7 @@ namespace kahuna::client {
 void list_users(Client& client, Callback<void(Result<access::Users>)> done);
 
 // All connected nodes enforce the change when `done` runs. access/secrets.h makes the secret.
-void change_users(Client& client, const access::AdminCommand& command, Callback<void(Result<>)> done);
+void change_users(Client& client, const access::AdminCommand& command,
+                  Callback<void(Result<>)> done);
 
 }  // namespace kahuna::client

@@ -92,7 +92,8 @@ Reply read(Records& records, const Request& ask) {
   return reply;
 }
 
-Reply execute(MutableRecords& records, const Request& ask, const LogEntry& entry, Receipt& receipt) {
+Reply execute(MutableRecords& records, const Request& ask, const LogEntry& entry,
+              Receipt& receipt) {
   Editor editor(records);
   const int64_t before = editor.root().status.revision;
   Reply reply;

@@ -129,9 +129,9 @@ std::optional<Request> decode_request(std::string_view body) {
   if (!table) return std::nullopt;
   const tables::Ask& t = **table;
   Request ask{.what = Request::What(t.what()),
-          .revision = t.revision(),
-          .seconds = t.seconds(),
-          .cursor = text_of(t.cursor())};
+              .revision = t.revision(),
+              .seconds = t.seconds(),
+              .cursor = text_of(t.cursor())};
   if (!StepReader(t, body.size()).read(ask.step)) return std::nullopt;
   if (t.leases() && t.leases()->size() > 0) {
     // The verifier does not look at the alignment of a vector's numbers.

@@ -103,8 +103,7 @@ void NodeImpl::on_engine_damaged(Error reason) {
   fibers_.spawn("engine damage", [this, reason = std::move(reason)](Suspend s) mutable {
     if (auto noted = note_damaged_engine(s, *host_.disk); !noted) return stop(noted.error());
     renews_engine_ = true;
-    reason.text +=
-        "; the store is rebuilt from the other nodes when this node is started again";
+    reason.text += "; the store is rebuilt from the other nodes when this node is started again";
     stop(std::move(reason));
   });
 }

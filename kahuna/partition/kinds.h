@@ -84,8 +84,8 @@ struct Answer {
   std::string body;
   std::optional<Reply> reply;  // of a command to an ephemeral store (node/memory/ephemeral.h)
   std::unique_ptr<BlockedRead> obstacle;  // if set, all other fields are empty
-  Timestamp version;                   // of `read`: of the record, or of the key's deletion
-  bool uncertain = false;              // set by the leader (node/memory/certain_versions.h)
+  Timestamp version;                      // of `read`: of the record, or of the key's deletion
+  bool uncertain = false;                 // set by the leader (node/memory/certain_versions.h)
 };
 
 struct Kind {

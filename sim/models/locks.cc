@@ -12,7 +12,8 @@
 namespace kahuna::sim {
 namespace {
 
-constexpr int kEphemeralLossBits = 32;  // above them a token counts the losses (node/memory/ephemeral.h)
+constexpr int kEphemeralLossBits =
+    32;  // above them a token counts the losses (node/memory/ephemeral.h)
 constexpr Duration kLongWait = Duration::seconds(60);
 
 class LockModel {

@@ -42,7 +42,8 @@ struct RedisTimeout : ::testing::Test {
   const node::Security no_users{};
   node::Gate gate{of_gate, no_users, meta, behind.service(), {}};
   Fibers fibers{host, host};
-  std::unique_ptr<node::Frontend> front = *open_redis(address)(host.host(), fibers, behind.service());
+  std::unique_ptr<node::Frontend> front =
+      *open_redis(address)(host.host(), fibers, behind.service());
   http::Caller caller{host, address};
 };
 

@@ -28,12 +28,12 @@ struct AttemptWorld {
   TxnNode node;
   node::Router router{node.host(), node.service()};
   node::RouterSender asks{router,
-                        node.host().random("asks"),
-                        TxnNode::next_id(),
-                        TxnNode::next_id,
-                        Timestamp(),
-                        node.host().clock->now() + 60_s,
-                        /*ephemeral=*/false};
+                          node.host().random("asks"),
+                          TxnNode::next_id(),
+                          TxnNode::next_id,
+                          Timestamp(),
+                          node.host().clock->now() + 60_s,
+                          /*ephemeral=*/false};
   const std::string first = node.key_in(1), second = node.key_in(2);
 };
 

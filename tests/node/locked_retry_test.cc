@@ -43,7 +43,7 @@ class LockedRetry : public testing::Test {
   Response route(Request request, Duration timeout) {
     Response answer{.error = {ErrorCode::kClosed, "no answer"}};
     router.send(std::move(request), node.host().clock->now() + timeout,
-               [&](Response&& response) { answer = std::move(response); });
+                [&](Response&& response) { answer = std::move(response); });
     node.advance(10_s);
     return answer;
   }

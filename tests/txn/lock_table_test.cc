@@ -29,7 +29,9 @@ LockRequest firm(LockRequest wish) {
 
 class LockTableTest : public testing::Test {
  protected:
-  bool lock(const LockRequest& wish, Duration later = {}) { return table_.lock(wish, kNow + later); }
+  bool lock(const LockRequest& wish, Duration later = {}) {
+    return table_.lock(wish, kNow + later);
+  }
   bool may_write(const LockRequest& wish, Duration later = {}) {
     return table_.may_write(wish, kNow + later);
   }

@@ -29,7 +29,8 @@ int64_t lease_for(const KeyEntry& entry, int64_t revision) {
 Result<keyspace::Reply> put_batch(KeyspaceClient& client, const std::string& name, int64_t revision,
                                   std::span<const KeyEntry> entries, bool if_absent) {
   using keyspace::Step;
-  keyspace::Request batch{.step = {.what = Step::What::kTxn}}, renewal{.what = KeyspaceRequest::kRenew};
+  keyspace::Request batch{.step = {.what = Step::What::kTxn}},
+      renewal{.what = KeyspaceRequest::kRenew};
   for (const KeyEntry& entry : entries) {
     const int64_t lease = lease_for(entry, revision), seconds = int64_t(entry.ttl_ms + 999) / 1000;
     if (lease != 0 && std::ranges::count(renewal.leases, lease) == 0) {

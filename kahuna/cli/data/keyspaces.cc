@@ -70,7 +70,8 @@ Result<keyspace::Reply> KeyspaceClient::ask(std::string_view name, const Request
 
 Result<> KeyspaceClient::read(std::string_view name, const std::string& prefix, int64_t revision,
                               Callback<Result<>(Reply&)> on_page) {
-  Request request{.step = {.keys = keyspace::keys_under(prefix), .selection = {.revision = revision}}};
+  Request request{
+      .step = {.keys = keyspace::keys_under(prefix), .selection = {.revision = revision}}};
   uint64_t id = 0;
   do {
     ASSIGN_OR_RETURN(Reply page, ask(name, request));
@@ -90,9 +91,9 @@ Result<bool> KeyspaceClient::create(std::string_view name, int64_t revision,
   constexpr Duration kTimeout = Duration::seconds(10), kPause = Duration::millis(50);
   Clock& clock = *world_.host().clock;
   for (const Time deadline = clock.now() + kTimeout;;) {
-    const Result<Reply> reply =
-        ask(name, {.what = Request::What::kCreate, .revision = revision, .seconds = history_seconds},
-            Refusal::kKeyspaceExists);
+    const Result<Reply> reply = ask(
+        name, {.what = Request::What::kCreate, .revision = revision, .seconds = history_seconds},
+        Refusal::kKeyspaceExists);
     if (reply) return reply->refusal == Refusal::kNone;
     if (reply.error().code != ErrorCode::kInUse || clock.now() >= deadline)
       return fail(reply.error());

@@ -23,7 +23,8 @@ class KeyspaceClient {
       : world_(world), client_(make_client(world, connect)) {}
 
   // Returns one page. Any refusal but `expected` is an error: kNotFound without the keyspace, else mostly kInvalid.
-  Result<Reply> ask(std::string_view name, const Request& request, Refusal expected = Refusal::kNone);
+  Result<Reply> ask(std::string_view name, const Request& request,
+                    Refusal expected = Refusal::kNone);
   // Delivers the pairs under `prefix`, page by page, all at one revision. `revision` 0 means the
   // newest.
   Result<> read(std::string_view name, const std::string& prefix, int64_t revision,

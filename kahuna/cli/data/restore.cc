@@ -85,7 +85,8 @@ class Founder : public Verb {
         target_.founders.size() > 1 ? ", after you have moved each directory to its machine" : "");
     for (const auto& [name, address] : target_.founders)
       console::print("  kahuna server --name {} --listen {} --data {} --founders {}\n", name,
-                     to_string(address), shell_word(target_.directory_of(name)), shell_word(founders_));
+                     to_string(address), shell_word(target_.directory_of(name)),
+                     shell_word(founders_));
     if (founded.has_users)
       console::print("it has users: add --root-password-file and the flags for TLS\n");
   }

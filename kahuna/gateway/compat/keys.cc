@@ -188,8 +188,8 @@ Entry extend_key(Cluster& cluster, Suspend s, const Key& key, int64_t expires_ms
   request.command.body = make_body([&](auto& builder) {
     return keys::CreateExtend(builder, static_cast<uint64_t>(expires_ms));
   });
-  Entry entry = written(key.key, key.ephemeral, cluster.call(s, std::move(request)), Type::kExtended,
-                        Type::kDoesNotExist);
+  Entry entry = written(key.key, key.ephemeral, cluster.call(s, std::move(request)),
+                        Type::kExtended, Type::kDoesNotExist);
   if (entry.type == Type::kDoesNotExist) entry.revision = 0;
   return entry;
 }

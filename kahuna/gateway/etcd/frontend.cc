@@ -74,12 +74,13 @@ class EtcdFrontend final : public node::Frontend {
 }  // namespace
 
 node::OpenFrontend open_etcd(Options options) {
-  return [options = std::move(options)](
-             Host& host, Fibers&, node::Service& service) -> Result<std::unique_ptr<node::Frontend>> {
-    auto made = std::make_unique<EtcdFrontend>(host, service, options);
-    RETURN_IF_ERROR(made->open());
-    return made;
-  };
+  return
+      [options = std::move(options)](
+          Host& host, Fibers&, node::Service& service) -> Result<std::unique_ptr<node::Frontend>> {
+        auto made = std::make_unique<EtcdFrontend>(host, service, options);
+        RETURN_IF_ERROR(made->open());
+        return made;
+      };
 }
 
 }  // namespace kahuna::gateway::etcd

@@ -110,9 +110,10 @@ void Hub::poll() {
       if (epoch == epoch_) poll();
     });
   };
-  space_.submit(
-      {.what = Request::What::kAwaitEvents, .step = {.wants_previous = true}, .revision = through_ + 1},
-      done, kPollTimeout);
+  space_.submit({.what = Request::What::kAwaitEvents,
+                 .step = {.wants_previous = true},
+                 .revision = through_ + 1},
+                done, kPollTimeout);
 }
 
 void Hub::on_poll(Result<Reply> reply) {
@@ -136,9 +137,10 @@ void Hub::on_poll(Result<Reply> reply) {
 
 // A deposed leader may answer a waiting read from an earlier keyspace of this name.
 void Hub::confirm_keyspace() {
-  space_.submit({.what = Request::What::kStatus}, [this, epoch = epoch_](const Result<Reply>& reply) {
-    if (reply && epoch == epoch_ && reply->status.id != id_) reset();
-  });
+  space_.submit({.what = Request::What::kStatus},
+                [this, epoch = epoch_](const Result<Reply>& reply) {
+                  if (reply && epoch == epoch_ && reply->status.id != id_) reset();
+                });
 }
 
 void Hub::spread(const std::vector<SharedEvent>& events, int64_t through) {
@@ -233,8 +235,8 @@ void Hub::fetch(const WatcherPtr& watcher, Request operation, Callback<void(Repl
 
 void Hub::catch_up(const WatcherPtr& watcher) {
   Request operation{.what = Request::What::kEvents,
-                .step = {.keys = watcher->keys_, .wants_previous = true},
-                .revision = watcher->next_};
+                    .step = {.keys = watcher->keys_, .wants_previous = true},
+                    .revision = watcher->next_};
   fetch(watcher, std::move(operation), [this, watcher](Reply& reply) {
     // The watcher may have seen changes that a restore has undone.
     if (reply.refusal == Refusal::kCompacted && watcher->next_ < reply.restored)

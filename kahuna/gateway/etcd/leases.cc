@@ -73,8 +73,9 @@ void grant_lease(Call& call) {
 
 void revoke_lease(Call& call) {
   const int64_t id = Fields(call.request).number(1);
-  if_may_use_leases(
-      call, {id}, [id](Call& self) { self.submit({.what = Request::What::kRevoke, .leases = {id}}); });
+  if_may_use_leases(call, {id}, [id](Call& self) {
+    self.submit({.what = Request::What::kRevoke, .leases = {id}});
+  });
 }
 
 void show_lease(Call& call) {

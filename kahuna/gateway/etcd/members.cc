@@ -72,11 +72,11 @@ void collect_notices(Call& call, const node::Roster& roster) {
         .timeout = context.notices.contains(member.node) ? kNoticeTimeout : kStatusTimeout,
         .forwarded = true};
     context.service.send_via(member.node, std::move(request),
-                                  [all, id = member.node](node::Response&& response) {
-                                    if (response.ok())
-                                      all->call->context.notices[id] = std::move(response.value);
-                                    all->count_down();
-                                  });
+                             [all, id = member.node](node::Response&& response) {
+                               if (response.ok())
+                                 all->call->context.notices[id] = std::move(response.value);
+                               all->count_down();
+                             });
   }
   const auto on_status = [all](const Result<Reply>& status) {
     all->knows_term = is_served(status);

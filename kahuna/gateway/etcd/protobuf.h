@@ -10,10 +10,10 @@ namespace kahuna::gateway::etcd {
 
 using grpc::Fields;
 using grpc::Writer;
-using keyspace::Request;
 using keyspace::keys_under;
 using keyspace::Refusal;
 using keyspace::Reply;
+using keyspace::Request;
 using keyspace::Step;
 
 inline constexpr size_t kRequestBytesMax = 2 << 20;

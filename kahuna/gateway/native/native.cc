@@ -261,7 +261,8 @@ class NativeFrontend final : public node::NativeFrontend {
 
 }  // namespace
 
-std::unique_ptr<node::NativeFrontend> open_native(Host& host, Fibers& fibers, node::Service& service) {
+std::unique_ptr<node::NativeFrontend> open_native(Host& host, Fibers& fibers,
+                                                  node::Service& service) {
   return std::make_unique<NativeFrontend>(host, fibers, service);
 }
 

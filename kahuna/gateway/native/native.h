@@ -13,6 +13,7 @@
 namespace kahuna::gateway {
 
 // For node::Options::open_door.
-std::unique_ptr<node::NativeFrontend> open_native(Host& host, Fibers& fibers, node::Service& service);
+std::unique_ptr<node::NativeFrontend> open_native(Host& host, Fibers& fibers,
+                                                  node::Service& service);
 
 }  // namespace kahuna::gateway

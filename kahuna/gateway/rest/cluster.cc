@@ -56,8 +56,10 @@ std::string placement_json(const compat::Placements::Partition& partition) {
   constexpr std::array kRoles{"Voter", "Learner", "Removing"};
   std::vector<std::string> replicas;
   for (const compat::Placements::Replica& each : partition.replicas)
-    replicas.push_back(
-        text::Object().text("endpoint", each.endpoint).text("role", kRoles[size_t(each.role)]).json());
+    replicas.push_back(text::Object()
+                           .text("endpoint", each.endpoint)
+                           .text("role", kRoles[size_t(each.role)])
+                           .json());
   return text::Object()
       .number("partitionId", partition.id)
       .text("state", "Active")
@@ -123,8 +125,10 @@ Reply routing(Call& call) {
   const compat::Routing routing = call.operations.find_routing(space);
   std::vector<std::string> leaders, spaces;
   for (const compat::Routing::Leader& leader : routing.leaders)
-    leaders.push_back(
-        text::Object().number("partitionId", leader.partition).text("endpoint", leader.endpoint).json());
+    leaders.push_back(text::Object()
+                          .number("partitionId", leader.partition)
+                          .text("endpoint", leader.endpoint)
+                          .json());
   if (!space.empty()) spaces.push_back(space_json(space, routing, "ranges"));
   return {.body =
               text::Object()

@@ -19,7 +19,8 @@ compat::Watch read_watch(const text::Reader& in) {
                       .keys_only = in.truth("keysOnly"),
                       .partitions = in.integers("partitions"),
                       .since = {in.moment<compat::Moment>("resumeFrom")}};
-  for (const text::Reader& cursor : in.objects("resumePartitions").value_or(std::vector<text::Reader>()))
+  for (const text::Reader& cursor :
+       in.objects("resumePartitions").value_or(std::vector<text::Reader>()))
     watch.since.push_back(cursor.moment<compat::Moment>("timestamp"));
   return watch;
 }
@@ -73,8 +74,8 @@ class Events final : public compat::Watcher {
 
 }  // namespace
 
-void serve_frames(Suspend s, node::Service& service, const text::Reader& in, http::Response& response,
-                  std::shared_ptr<http::Admission> admission) {
+void serve_frames(Suspend s, node::Service& service, const text::Reader& in,
+                  http::Response& response, std::shared_ptr<http::Admission> admission) {
   compat::Watch watch = read_watch(in);
   watch.admission = std::move(admission);
   if (!in.wrong().empty()) return refuse(response, 400, in.wrong());

@@ -83,7 +83,8 @@ bool is_failure(Type type) {
 
 Reply run_script(Call& call) {
   compat::Script script{.text = call.in.bytes("script")};
-  for (const text::Reader& parameter : call.in.objects("parameters").value_or(std::vector<text::Reader>()))
+  for (const text::Reader& parameter :
+       call.in.objects("parameters").value_or(std::vector<text::Reader>()))
     script.parameters.emplace_back(parameter.text("key"), parameter.text("value"));
   if (call.is_wrong()) return {};
   const compat::ScriptReply reply = call.operations.run(call.s, script);

@@ -124,7 +124,8 @@ Reply renew(Call& call) {
 Reply release_hold(Call& call) {
   const std::string id = call.in.text("holdId");
   if (call.is_wrong()) return {};
-  return {.body = text::Object().number("type", call.operations.release_hold(call.s, id).type).json()};
+  return {.body =
+              text::Object().number("type", call.operations.release_hold(call.s, id).type).json()};
 }
 Reply floor(Call& call) {
   const compat::Floor floor = call.operations.floor(call.s);
@@ -156,7 +157,8 @@ Reply hold_history(Call& call) {
                         .moment("timestamp", hold.at)
                         .moment("leaseExpiry", hold.expires)
                         .json());
-  return {.body = text::Object().number("type", reply.type).raw("holds", text::list_of(holds)).json()};
+  return {.body =
+              text::Object().number("type", reply.type).raw("holds", text::list_of(holds)).json()};
 }
 
 constexpr std::array<Route, 13> kSessionRoutes{

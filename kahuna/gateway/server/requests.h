@@ -33,7 +33,7 @@ class Requests {
   }
   // All at once; the responses are in the order of the requests.
   std::vector<node::Response> call_all(Suspend s, std::vector<node::Request> requests,
-                                      bool drops_values = false) {
+                                       bool drops_values = false) {
     for (node::Request& request : requests) identify(request);
     return router.call_all(s, std::move(requests), deadline(), drops_values ? nullptr : s.charge(),
                            drops_values);

@@ -145,14 +145,14 @@ class Server final : public Ports {
 }  // namespace
 
 Result<std::unique_ptr<node::Frontend>> serve(Host& host, const Address& listen,
-                                           const ProtocolFactory& factory, Limits limits) {
+                                              const ProtocolFactory& factory, Limits limits) {
   auto server = std::make_unique<Server>(host, limits);
   RETURN_IF_ERROR(server->listen(listen, factory));
   return server;
 }
 
 Result<std::unique_ptr<node::Frontend>> serve_http(Host& host, const Address& listen,
-                                                std::unique_ptr<Site> site, Limits limits) {
+                                                   std::unique_ptr<Site> site, Limits limits) {
   return serve(host, listen, http_factory(*host.clock, std::move(site)), std::move(limits));
 }
 

@@ -28,7 +28,7 @@ node::OpenFrontend open_http(Address listen, MakeSite make_site, Limits limits =
 
 // A port for any site.
 Result<std::unique_ptr<node::Frontend>> serve_http(Host& host, const Address& listen,
-                                                std::unique_ptr<Site> site, Limits limits = {});
+                                                   std::unique_ptr<Site> site, Limits limits = {});
 
 // Ports that come and go, and share one set of limits. address() is that of the first.
 class Ports : public node::Frontend {
@@ -43,6 +43,6 @@ std::unique_ptr<Ports> make_ports(Host& host, Limits limits);
 // called once, and its argument outlives all connections.
 using ProtocolFactory = std::function<MakeProtocol(const Limits& limits)>;
 Result<std::unique_ptr<node::Frontend>> serve(Host& host, const Address& listen,
-                                           const ProtocolFactory& factory, Limits limits);
+                                              const ProtocolFactory& factory, Limits limits);
 
 }  // namespace kahuna::gateway::http

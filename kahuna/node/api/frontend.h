@@ -44,7 +44,8 @@ using OpenFrontend =
     std::function<Result<std::unique_ptr<Frontend>>(Host& host, Fibers& fibers, Service& service)>;
 
 // `host`, `fibers` and `service` outlive the frontend.
-using OpenNativeFrontend = std::function<std::unique_ptr<NativeFrontend>(Host& host, Fibers& fibers, Service& service)>;
+using OpenNativeFrontend =
+    std::function<std::unique_ptr<NativeFrontend>(Host& host, Fibers& fibers, Service& service)>;
 
 // The former names, for programs that embed a node.
 using Door = NativeFrontend;

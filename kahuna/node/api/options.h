@@ -57,9 +57,8 @@ struct Options {
   // Larger values are refused. A segment of the journal must hold a command with two of them.
   size_t value_bytes_max = partition::kValueBytesMax;
   Duration retention = Duration::seconds(600);  // so far back every snapshot can be read
-  partition::Limits limits;  // of records: the same on every node, and never changed
-  size_t event_bytes =
-      size_t{64} << 20;  // of key events, kept for watches
+  partition::Limits limits;               // of records: the same on every node, and never changed
+  size_t event_bytes = size_t{64} << 20;  // of key events, kept for watches
   size_t ephemeral_bytes = size_t{256} << 20;  // of ephemeral keys and locks, on each event loop
   Duration request_timeout = Duration::seconds(10);  // of a request that names none
   // Applied state is saved to the engine in the background when so many entries, or bytes, are unsaved. At
@@ -130,8 +129,7 @@ struct Options {
   // Opens the engine in that directory inside the node's: `engine_dir`, or one beside it.
   std::string engine_dir = "engine";
   OpenEngine open_engine;
-  size_t salvage_batch_bytes =
-      size_t{1} << 20;  // batch size for the copy of a damaged engine
+  size_t salvage_batch_bytes = size_t{1} << 20;  // batch size for the copy of a damaged engine
 };
 
 // Adjusts a node's options. A log must hold the retained entries, those applied between two flushes, and more.

@@ -61,8 +61,8 @@ struct Request {
   bool ephemeral = false;  // for the partition's ephemeral store (ephemeral.h)
   bool own = false;        // sent by a part of this node, on behalf of a client
   bool again = false;      // an earlier attempt may have been executed
-  bool regroups = false;  // Router: kWrongPartition ends it, and its sender regroups the work
-  bool was_held = false;  // Service: it has waited for a new partition's leader
+  bool regroups = false;   // Router: kWrongPartition ends it, and its sender regroups the work
+  bool was_held = false;   // Service: it has waited for a new partition's leader
   std::shared_ptr<Caller>
       caller;  // of a script or a kUsersRequest, on the node that it entered; null: trusted
 

@@ -15,8 +15,8 @@ constexpr Duration kReplicaPause = Duration::millis(10), kConfirmPause = Duratio
 Request comparison(partition::CommandKind kind, Revision revision, Duration timeout) {
   Request request;
   request.command.kind = kind;
-  request.command.body =
-      access::encode(access::AdminCommand{.what = access::AdminCommand::What::kCompare, .revision = revision});
+  request.command.body = access::encode(
+      access::AdminCommand{.what = access::AdminCommand::What::kCompare, .revision = revision});
   request.timeout = timeout;
   request.own = true;
   return request;
@@ -151,7 +151,8 @@ void Directory::await_revision(Revision revision, Time until, Answered done) {
 }
 
 Result<std::optional<partition::Command>> Directory::command(const Request& request) {
-  ASSIGN_OR_RETURN(const access::AdminCommand action, access::decode_admin_command(request.command.body));
+  ASSIGN_OR_RETURN(const access::AdminCommand action,
+                   access::decode_admin_command(request.command.body));
   if (!meta_.state() || !read()) return fail(not_current());
   if (action.what == access::AdminCommand::What::kCompare) {
     if (action.revision < revision_) return fail(not_current());

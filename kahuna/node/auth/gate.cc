@@ -87,9 +87,11 @@ void Gate::serve(Request&& request, Directory::Answered done) {
         {.error = {
              ErrorCode::kInvalid,
              "users are off: start every node with --root-password-file (docs/security.md)"}});
-  auto on_answer = [caller = request.caller, action = access::decode_admin_command(request.command.body),
+  auto on_answer = [caller = request.caller,
+                    action = access::decode_admin_command(request.command.body),
                     done = std::move(done)](Response&& response) mutable {
-    if (caller && response.answer == Answer::kDone && action->what != access::AdminCommand::What::kCompare)
+    if (caller && response.answer == Answer::kDone &&
+        action->what != access::AdminCommand::What::kCompare)
       caller->note("users-changed", access::describe(*action));
     done(std::move(response));
   };
@@ -97,7 +99,7 @@ void Gate::serve(Request&& request, Directory::Answered done) {
 }
 
 OpenFrontend with_tls(OpenFrontend open, std::string_view frontend,
-                   std::shared_ptr<const tls::Context> context, std::string plain_refusal) {
+                      std::shared_ptr<const tls::Context> context, std::string plain_refusal) {
   if (!context) return open;
   return [=](Host&, Fibers& fibers, Service& service) {
     return open(service.gate().secured_host(frontend, context, plain_refusal), fibers, service);

@@ -60,6 +60,6 @@ class Gate {
 
 // The same frontend behind TLS; unchanged without a context. Clients that speak no TLS are sent `plain_refusal`.
 OpenFrontend with_tls(OpenFrontend open, std::string_view frontend,
-                   std::shared_ptr<const tls::Context> context, std::string plain_refusal = {});
+                      std::shared_ptr<const tls::Context> context, std::string plain_refusal = {});
 
 }  // namespace kahuna::node

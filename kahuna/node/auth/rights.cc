@@ -136,7 +136,8 @@ Result<> on_hold(Caller& caller, const Request& request) {
 }
 
 Result<> on_users(Caller& caller, const Request& request) {
-  ASSIGN_OR_RETURN(const access::AdminCommand wish, access::decode_admin_command(request.command.body));
+  ASSIGN_OR_RETURN(const access::AdminCommand wish,
+                   access::decode_admin_command(request.command.body));
   return caller.may_administer(access::describe(wish));
 }
 
@@ -182,7 +183,7 @@ Result<> authorize(Caller& caller, const Handlers& handlers, const Request& requ
 }
 
 Result<> authorize(Caller& caller, const script::Program& program,
-                      const std::vector<script::Parameter>& parameters) {
+                   const std::vector<script::Parameter>& parameters) {
   using enum script::Command::What;
   for (const script::Command& command : program.commands) {
     ASSIGN_OR_RETURN(std::string name, script::key_of(command, parameters));

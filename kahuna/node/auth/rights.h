@@ -12,7 +12,7 @@ namespace kahuna::node {
 
 // Passes a client's request to the service, or responds with the refusal. The caller is prepared.
 void send_as(const std::shared_ptr<Caller>& caller, Service& service, Request&& request,
-            CountedPtr<Service::Asker> asker, uint64_t id);
+             CountedPtr<Service::Asker> asker, uint64_t id);
 
 // Checks the keys that the request itself names. send_as() also checks the keys of a lease, and Scripts those
 // of a script.
@@ -20,6 +20,6 @@ Result<> authorize(Caller& caller, const Handlers& handlers, const Request& requ
 
 // Checks every command in the text, whether a run reaches it or not.
 Result<> authorize(Caller& caller, const script::Program& program,
-                      const std::vector<script::Parameter>& parameters);
+                   const std::vector<script::Parameter>& parameters);
 
 }  // namespace kahuna::node

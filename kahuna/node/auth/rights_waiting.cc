@@ -27,13 +27,13 @@ class AuthorizedWatch final : public Service::Asker {
   explicit AuthorizedWatch(Admitted admitted) : its_(std::move(admitted)) {}
 
   void answer(uint64_t id, Response&& response) override {
-    its_.caller->prepare([self = CountedPtr<AuthorizedWatch>(this), id,
-                          response = std::move(response)]() mutable {
-      const Admitted& its = self->its_;
-      if (auto allowed = authorize(*its.caller, its.service.handlers(), its.request); !allowed)
-        response = {.error = allowed.error()};
-      its.asker->answer(id, std::move(response));
-    });
+    its_.caller->prepare(
+        [self = CountedPtr<AuthorizedWatch>(this), id, response = std::move(response)]() mutable {
+          const Admitted& its = self->its_;
+          if (auto allowed = authorize(*its.caller, its.service.handlers(), its.request); !allowed)
+            response = {.error = allowed.error()};
+          its.asker->answer(id, std::move(response));
+        });
   }
   Result<> admit_answer(size_t bytes) const override { return its_.asker->admit_answer(bytes); }
   bool is_there() const override { return its_.asker->is_there(); }
@@ -78,7 +78,7 @@ void authorize_lease(Admitted its, access::Right right, std::string_view from = 
 }  // namespace
 
 void send_as(const std::shared_ptr<Caller>& caller, Service& service, Request&& request,
-            CountedPtr<Service::Asker> asker, uint64_t id) {
+             CountedPtr<Service::Asker> asker, uint64_t id) {
   if (auto allowed = authorize(*caller, service.handlers(), request); !allowed)
     return service.turn_away(request, asker, id, std::move(allowed.error()));
   using partition::Permission;

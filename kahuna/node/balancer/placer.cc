@@ -282,7 +282,8 @@ void Placer::send(Request request, Callback<void(Census::Observation&, const Res
     deliver(
         [ended = std::move(ended), response = std::move(response)]() mutable { ended(response); });
   };
-  parts_.router.send(std::move(request), now() + kRequestTimeout, alarm_.guard(std::move(on_reply)));
+  parts_.router.send(std::move(request), now() + kRequestTimeout,
+                     alarm_.guard(std::move(on_reply)));
 }
 
 }  // namespace kahuna::node

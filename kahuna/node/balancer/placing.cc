@@ -14,11 +14,11 @@ class PlacingImpl final : public Placing {
     const auto serve = [this](Call&& call) { handle(call.request, std::move(call.done)); };
     Handlers& handlers = parts.service.handlers();
     handlers.add(kPlaceRequest, {.name = "place",
-                                .permission = partition::Permission::kPlace,
-                                .runs_on = Place::kMetaLeader,
-                                .effect = Effect::kWrites,
-                                .reads_meta = true,
-                                .serve = serve});
+                                 .permission = partition::Permission::kPlace,
+                                 .runs_on = Place::kMetaLeader,
+                                 .effect = Effect::kWrites,
+                                 .reads_meta = true,
+                                 .serve = serve});
     handlers.add(kSurveyRequest, {.name = "partitions",
                                   .permission = partition::Permission::kReadAll,
                                   .runs_on = Place::kMetaLeader,
@@ -46,7 +46,8 @@ class PlacingImpl final : public Placing {
   void send(std::string command) override {
     if (!parts_.shards.started()) return;
     parts_.router.send({.command = {.kind = kPlaceRequest, .key = std::move(command)}},
-                      parts_.host.clock->now() + parts_.options.request_timeout, [](Response&&) {});
+                       parts_.host.clock->now() + parts_.options.request_timeout,
+                       [](Response&&) {});
   }
 
   void describe(NodeStatus& status) override {

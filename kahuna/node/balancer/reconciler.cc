@@ -20,7 +20,8 @@ Wanted Reconciler::wanted(PartitionId partition) const {
 bool Reconciler::hosts(PartitionId partition) const {
   const MapRecord* record = map_.record(partition);
   // Only a local replica can have reported a partition without a record.
-  return !record || (wanted(partition).has(self_) && shards_.range_owners().has(record->descriptor));
+  return !record ||
+         (wanted(partition).has(self_) && shards_.range_owners().has(record->descriptor));
 }
 
 void Reconciler::on_roster() {
@@ -133,7 +134,7 @@ void Reconciler::query_leader(PartitionId stray) {
                     });
   };
   router_.send(reshape_request(stray, {.kind = partition::kReplicas}),
-              host_.clock->now() + Merges::kTimeout, answered);
+               host_.clock->now() + Merges::kTimeout, answered);
 }
 
 }  // namespace kahuna::node

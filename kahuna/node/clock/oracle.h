@@ -72,7 +72,7 @@ class Oracle {
   OperationIds ids_;
   std::vector<Waiter> waiting_;    // for the next read
   std::vector<Waiter> confirmed_;  // for the window
-  size_t reading_ = 0;               // reads under way
+  size_t reading_ = 0;             // reads under way
   bool recording_ = false;
   bool is_recording_void_ = false;  // close_window() has replaced the window that is being recorded
 };

@@ -75,7 +75,7 @@ class Timestamps final : public TimeSource {
   std::vector<Asker> waiting_;
   std::map<uint64_t, std::vector<Asker>> in_flight_;  // by request number
   uint64_t last_request_ = 0;                         // the last one
-  size_t failures_ = 0;                           // since the last answer
+  size_t failures_ = 0;                               // since the last answer
   Backoff backoff_{kPauseMin, kPauseMax};
   Time fresh_until_, stale_at_;
   std::vector<Callback<void()>> writes_;  // that wait

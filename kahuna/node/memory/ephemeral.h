@@ -95,7 +95,8 @@ class Ephemeral {
   size_t drop(const std::vector<std::string>& positions);
   // The state for the next leader, in parts of about that size; at least one. `level` is the
   // cluster's present one.
-  std::vector<std::string> hand_over(size_t part_bytes, SemanticLevel level = kCurrentSemanticLevel);
+  std::vector<std::string> hand_over(size_t part_bytes,
+                                     SemanticLevel level = kCurrentSemanticLevel);
 
  private:
   Result<partition::Reply> apply(const partition::Command& command);

@@ -105,7 +105,7 @@ void EphemeralStores::write_to_log(Group& group, Callback<void()> then) {
   group.begins_outdated = group.replica.status().last.index;
   group.ephemeral_transfer.emplace(Group::EphemeralTransfer{
       .parts = group.ephemeral->hand_over(std::min(kPartBytes, options_.value_bytes_max),
-                                      proposer_.level_of(group)),
+                                          proposer_.level_of(group)),
       .then = std::move(then)});
   write_next_part(group);
 }

@@ -227,7 +227,8 @@ void SplitMerge::on_state_saved(Group& group) {
   const bool leads = group.replica.role() == raft::Role::kLeader;
   if (std::exchange(group.saves_split, false)) {
     SplitSaved saved{*std::exchange(group.unsaved_split, {}), leads, group.id};
-    lifecycle_.range_owners().split(group.claim.emplace(group.state.descriptor()), saved.split.right);
+    lifecycle_.range_owners().split(group.claim.emplace(group.state.descriptor()),
+                                    saved.split.right);
     hooks_.publish(std::move(saved));
     saver_.flush_soon();
   }

@@ -17,11 +17,11 @@ class FrontendChannel {
  public:
   explicit FrontendChannel(Handlers& handlers) {
     handlers.add(kFrontendRequest, {.name = "door",
-                                .permission = partition::Permission::kAdmin,
-                                .runs_on = Place::kAnyNode,
-                                .sender = Sender::kOtherNode,
-                                .has_deadline = false,
-                                .serve = [this](Call&& call) { serve(std::move(call)); }});
+                                    .permission = partition::Permission::kAdmin,
+                                    .runs_on = Place::kAnyNode,
+                                    .sender = Sender::kOtherNode,
+                                    .has_deadline = false,
+                                    .serve = [this](Call&& call) { serve(std::move(call)); }});
   }
 
   std::map<std::string, std::string> notices;

@@ -226,7 +226,8 @@ PositionRange reach_of(const Request& request) {
   const partition::CommandKind kind = request.kind();
   if (is_scan(kind)) return reach_of_scan(request);
   if (kind == partition::kDump)
-    if (const auto ask = partition::decode_dump_request(request.command.body)) return {ask->from, {}};
+    if (const auto ask = partition::decode_dump_request(request.command.body))
+      return {ask->from, {}};
   if (kind == partition::kTxnLock || kind == partition::kTxnUnlock)
     if (const auto lock = Body<txn::Lock>::read(request.command.body)) {
       if ((*lock)->piece()) return {text_of((*lock)->piece()), {}};

@@ -23,9 +23,10 @@ class Router::Attempt final : public Service::Asker {
 };
 
 void Router::send(Request request, Time deadline, Callback<void(Response&&)> done,
-                 std::shared_ptr<MemoryCharge> charge) {
+                  std::shared_ptr<MemoryCharge> charge) {
   const uint64_t number = next_++;
-  pending_.emplace(number, Pending{std::move(request), deadline, std::move(done), std::move(charge)});
+  pending_.emplace(number,
+                   Pending{std::move(request), deadline, std::move(done), std::move(charge)});
   attempt(number);
 }
 
@@ -94,8 +95,8 @@ void Router::on_response(uint64_t number, Response&& response) {
         host_.clock->now() + Duration::nanos(static_cast<int64_t>(half + random_.below(half + 1)));
     // A merge makes all operations in flight too old. One that has never run may take a new start watermark.
     // The id of an `own` request belongs to a client or a transaction, and others may have sent it.
-    const bool is_reborn =
-        code == ErrorCode::kTooOld && !pending.in_doubt && !pending.request.again && !pending.request.own;
+    const bool is_reborn = code == ErrorCode::kTooOld && !pending.in_doubt &&
+                           !pending.request.again && !pending.request.own;
     if (is_reborn) pending.request.command.operation.birth = service_.watermark();
     if ((is_reborn || may_retry(code) != Retry::kNever) && again < pending.deadline && !is_gone) {
       SOMETIMES(router_asks_again);

@@ -32,7 +32,7 @@ class Router {
   // `done` runs once, unless the node ends. The response is added to `charge`, and a read waits
   // until that has room.
   void send(Request request, Time deadline, Callback<void(Response&&)> done,
-           std::shared_ptr<MemoryCharge> charge = nullptr);
+            std::shared_ptr<MemoryCharge> charge = nullptr);
   // The same in a fiber, for one request or for many at once. The responses are in the order of the requests.
   Response call(Suspend s, Request request, Time deadline,
                 std::shared_ptr<MemoryCharge> charge = nullptr);

@@ -15,7 +15,7 @@ class RouterSender final : public txn::Asks {
   // `operation`: the client's id, which every write carries. `own`: the ids for sequence values, which each
   // attempt takes again. Requests end at the deadline. `router` outlives this.
   RouterSender(Router& router, RandomStream random, OperationId operation,
-             std::function<OperationId()> own, Timestamp heard, Time deadline, bool ephemeral)
+               std::function<OperationId()> own, Timestamp heard, Time deadline, bool ephemeral)
       : router_(router),
         random_(random),
         operation_(operation),

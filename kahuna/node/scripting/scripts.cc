@@ -178,12 +178,12 @@ void Scripts::begin(Request&& request, const std::string& hash, Program program,
     Request there = job->request;
     there.forwarded = true;
     return world_.service.send_via(leader, std::move(there),
-                                        [this, job, target, leader](Response&& response) {
-                                          world_.service.note_answer(*target, leader, response);
-                                          if (!response.route)
-                                            response.route = world_.service.route_of(*target);
-                                          job->done(std::move(response));
-                                        });
+                                   [this, job, target, leader](Response&& response) {
+                                     world_.service.note_answer(*target, leader, response);
+                                     if (!response.route)
+                                       response.route = world_.service.route_of(*target);
+                                     job->done(std::move(response));
+                                   });
   }
   if (target && leader != world_.self())
     job->done = [this, target, done = std::move(job->done)](Response&& response) mutable {
@@ -387,9 +387,9 @@ Response Scripts::carry_out(Suspend s, const Job& job) {
   const auto own = [this] { return OperationId{client_, ++sequence_, world_.service.watermark()}; };
   const RandomStream random = world_.host.random("script", ++sequence_);
   RouterSender durable(world_.router, random, operation, own, heard, job.deadline,
-                     /*ephemeral=*/false);
+                       /*ephemeral=*/false);
   RouterSender ephemeral(world_.router, random, operation, own, heard, job.deadline,
-                       /*ephemeral=*/true);
+                         /*ephemeral=*/true);
   const bool is_ephemeral =
       job.durable.empty() && job.ephemeral.size() == 1 && !job.program->has_prefix;
   if (is_no_wait(job.request)) {

@@ -9,15 +9,16 @@ Keyspaces::Keyspaces(Host& host, Service& service)
       random_(host.random("keyspaces")),
       ids_(random_.next()) {}
 
-void Keyspaces::send(std::string_view name, keyspace::Request operation, Done done, Duration timeout,
-                    std::shared_ptr<MemoryCharge> charge) {
-  if (operation.what == keyspace::Request::What::kGrant && operation.leases.size() == 1 && operation.leases[0] == 0)
+void Keyspaces::send(std::string_view name, keyspace::Request operation, Done done,
+                     Duration timeout, std::shared_ptr<MemoryCharge> charge) {
+  if (operation.what == keyspace::Request::What::kGrant && operation.leases.size() == 1 &&
+      operation.leases[0] == 0)
     operation.leases[0] = int64_t(random_.next() >> 1 | uint64_t{1} << 62);
   if (const auto refusal = keyspace::check(operation); refusal != keyspace::Refusal::kNone)
     return done(keyspace::Reply{refusal});
   read_page(std::make_unique<Pending>(std::string(keyspace::kNamePrefix).append(name),
-                                   keyspace::Pages(std::move(operation)), std::move(done), timeout,
-                                   std::move(charge)));
+                                      keyspace::Pages(std::move(operation)), std::move(done),
+                                      timeout, std::move(charge)));
 }
 
 void Keyspaces::read_page(std::unique_ptr<Pending> pending) {

@@ -23,8 +23,8 @@ class Keyspaces {
   // `done` runs once, perhaps inside this call. `timeout` applies to each page. After kUnknown a write may have
   // happened; after any other error it has not. A grant of the lease 0 gets an id that is drawn here. The pages
   // are added to `charge`.
-  void send(std::string_view name, keyspace::Request operation, Done done, Duration timeout = kTimeout,
-           std::shared_ptr<MemoryCharge> charge = nullptr);
+  void send(std::string_view name, keyspace::Request operation, Done done,
+            Duration timeout = kTimeout, std::shared_ptr<MemoryCharge> charge = nullptr);
 
  private:
   struct Pending {

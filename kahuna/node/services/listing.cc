@@ -25,7 +25,7 @@ struct Listing::Pending {
   Backoff backoff{Router::kPauseMin, Router::kPauseMax};
   size_t limit = 0, left = 0;
   std::map<std::string, partition::ListItem> found;  // folders of several partitions are one
-  std::optional<std::string> bound;  // some partition's page ends here
+  std::optional<std::string> bound;                  // some partition's page ends here
   std::optional<Error> error;
   Callback<void(Response&&)> done;
 
@@ -128,16 +128,18 @@ void Listing::read_partitions(const std::shared_ptr<Pending>& pending) {
     part.ephemeral = pending->request.ephemeral;
     part.at = MUTANT(listing_of_several_times) ? kLatest : pending->request.at;
     part.limit = static_cast<uint32_t>(std::min(share, pending->limit));
-    router_.send(std::move(part), pending->deadline, [this, pending, end = each.end](Response&& page) {
-      pending->take(std::move(page), end);
-      if (--pending->left == 0) on_pages(pending);
-    });
+    router_.send(std::move(part), pending->deadline,
+                 [this, pending, end = each.end](Response&& page) {
+                   pending->take(std::move(page), end);
+                   if (--pending->left == 0) on_pages(pending);
+                 });
   }
 }
 
 void Listing::on_pages(const std::shared_ptr<Pending>& pending) {
   const Time again = host_.clock->now() + pending->backoff.next();
-  if (!pending->error || pending->error->code != ErrorCode::kWrongPartition || again >= pending->deadline)
+  if (!pending->error || pending->error->code != ErrorCode::kWrongPartition ||
+      again >= pending->deadline)
     return pending->finish();
   SOMETIMES(listing_meets_another_map);
   pending->error.reset();

@@ -212,9 +212,9 @@ void Watches::serve(Request&& request, Done done) {
                request.forwarded ? request.timeout : request.timeout * 7 / 8);
   auto poll = std::make_shared<Poll>();
   poll->query = {.key = request.command.key,
-                  .prefix = wish.prefix(),
-                  .positions = position_map(wish.positions()),
-                  .from = Timestamp(wish.from())};
+                 .prefix = wish.prefix(),
+                 .positions = position_map(wish.positions()),
+                 .from = Timestamp(wish.from())};
   poll->until = host_.clock->now() + wait;
   poll->done = std::move(done);
   poll->is_leg = request.forwarded;
@@ -250,9 +250,8 @@ void Watches::begin_on_key(const Shared& poll) {
     if (!now.ok()) return begin(poll, now, {});
     Request read{.command = {.kind = partition::CommandKind::kExists, .key = poll->query.key}};
     read.at = now.version;
-    service_.ask(std::move(read), [this, poll, at = now.version](Response&& settled) {
-      begin(poll, settled, at);
-    });
+    service_.ask(std::move(read),
+                 [this, poll, at = now.version](Response&& settled) { begin(poll, settled, at); });
   });
 }
 
@@ -431,7 +430,7 @@ void Watches::hurry(const Shared& poll) {
     if (!leg.waits || leg.is_answered) continue;
     if (leg.node)
       service_.send_via(leg.node, leg_request(poll->query, poll->round, nullptr, {}),
-                             [](Response&&) {});
+                        [](Response&&) {});
     else
       shards_.hurry_watch(leg.loop, poll->round);
   }
@@ -462,8 +461,8 @@ void Watches::end_round(const Shared& poll) {
       const bool is_nowhere =
           needed ? static_cast<bool>(shards_.leader_of(kMetaPartition)) : search.has_gap;
       return poll->give_up(!search.unheard &&
-                            (search.dropped || (is_nowhere && (MUTANT(watch_awaits_no_member) ||
-                                                               !awaits_a_member()))));
+                           (search.dropped || (is_nowhere && (MUTANT(watch_awaits_no_member) ||
+                                                              !awaits_a_member()))));
     }
   for (const watch::Position& each : poll->needs) {
     const PartitionId partition(each.partition());

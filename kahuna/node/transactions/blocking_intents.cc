@@ -10,7 +10,8 @@ namespace kahuna::node {
 
 using partition::Verdict;
 
-bool BlockingIntents::wait_for(std::string_view intent, Timestamp age, size_t bytes, Callback<void()> done) {
+bool BlockingIntents::wait_for(std::string_view intent, Timestamp age, size_t bytes,
+                               Callback<void()> done) {
   if (waiting_ >= kWaitingMax || waiting_bytes_ + bytes > kWaitingBytesMax) return false;
   ++waiting_;
   waiting_bytes_ += bytes;

@@ -82,15 +82,15 @@ void IntentResolver::send(PartitionId partition) {
   request.command.heard = heard;
   request.regroups = true;
   router_.send(std::move(request), host_.clock->now() + kTimeout,
-              [this, partition, parts = std::move(parts)](Response&& response) {
-                queues_[partition].busy = false;
-                if (response.error.code == ErrorCode::kWrongPartition)
-                  for (const Part& part : parts) divide_soon(part);
-                if (response.ok())
-                  for (const Part& part : parts)
-                    if (--part.txn->left == 0) forget_soon(part.txn);
-                send(partition);
-              });
+               [this, partition, parts = std::move(parts)](Response&& response) {
+                 queues_[partition].busy = false;
+                 if (response.error.code == ErrorCode::kWrongPartition)
+                   for (const Part& part : parts) divide_soon(part);
+                 if (response.ok())
+                   for (const Part& part : parts)
+                     if (--part.txn->left == 0) forget_soon(part.txn);
+                 send(partition);
+               });
 }
 
 void IntentResolver::forget_soon(const std::shared_ptr<Decided>& txn) {
@@ -123,13 +123,13 @@ void IntentResolver::forget(std::vector<std::shared_ptr<Decided>> all) {
   Request request = txn_request(partition::kTxnForget, all[0]->id, all[0]->anchor, body);
   request.regroups = true;
   router_.send(std::move(request), host_.clock->now() + kTimeout,
-              [this, all = std::move(all)](Response&& response) {
-                if (response.error.code != ErrorCode::kWrongPartition) return;
-                for (const auto& txn : all) {
-                  ++txn->left;
-                  divide_soon({txn, std::exchange(txn->with_anchor, {})});
-                }
-              });
+               [this, all = std::move(all)](Response&& response) {
+                 if (response.error.code != ErrorCode::kWrongPartition) return;
+                 for (const auto& txn : all) {
+                   ++txn->left;
+                   divide_soon({txn, std::exchange(txn->with_anchor, {})});
+                 }
+               });
 }
 
 }  // namespace kahuna::node

@@ -96,12 +96,12 @@ void TxnLocks::serve(Request&& request, Done done) {
     return done(locked(owner.session));
   }
   LockRequest claim{.range = range,
-                 .exclusive = (*body)->exclusive(),
-                 .firm = (*body)->firm(),
-                 .owner = owner,
-                 .age = Timestamp((*body)->age()),
-                 .lasts = kLasts,
-                 .piece = piece};
+                    .exclusive = (*body)->exclusive(),
+                    .firm = (*body)->firm(),
+                    .owner = owner,
+                    .age = Timestamp((*body)->age()),
+                    .lasts = kLasts,
+                    .piece = piece};
   if ((*body)->lasts_ms() > 0)
     claim.lasts = std::min(Duration::millis(static_cast<int64_t>(std::min<uint64_t>(
                                (*body)->lasts_ms(), uint64_t(kLastsMax.nanos() / 1'000'000)))),

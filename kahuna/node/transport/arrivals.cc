@@ -139,7 +139,7 @@ void Arrivals::handshake(Session& session, uint64_t id, ByteView payload) {
   if (frontend_)
     session.client =
         frontend_->open(*session.connection, hello->role != wire::Role::Client, hello->credentials,
-                    lifetime_.guard([this, id] { close_soon(id); }));
+                        lifetime_.guard([this, id] { close_soon(id); }));
   hooks_.hear(*hello);
   if (hello->role == wire::Role::Client || has_newer_members) return;
   session.node = hello->node;

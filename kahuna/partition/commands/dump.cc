@@ -95,8 +95,8 @@ std::optional<DumpRequest> decode_dump_request(std::string_view body) {
   if (!table) return std::nullopt;
   const dump::Ask& ask = **table;
   if (view_of(ask.from()).size() > 8 * kKeyBytesMax) return std::nullopt;
-  return DumpRequest{text_of(ask.from()), Timestamp(ask.below()), Timestamp(ask.since()), ask.history(),
-                 std::clamp(ask.bytes(), 1u, kDumpBytesMax)};
+  return DumpRequest{text_of(ask.from()), Timestamp(ask.below()), Timestamp(ask.since()),
+                     ask.history(), std::clamp(ask.bytes(), 1u, kDumpBytesMax)};
 }
 
 std::string dump_key(const DumpRequest& ask) {
