@@ -176,7 +176,7 @@ Watches::Watches(Host& host, Service& service, Shards& shards, const partition::
   const auto serve = [this](Call&& call) {
     if (call.request.ephemeral)
       return call.done({.error = {ErrorCode::kInvalid, "ephemeral keys cannot be watched"}});
-    serve(std::move(call.request), std::move(call.done));
+    this->serve(std::move(call.request), std::move(call.done));
   };
   service.handlers().add(kWatchRequest, {.name = "watch",
                                          .permission = partition::Permission::kWatch,
