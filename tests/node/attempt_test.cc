@@ -4,7 +4,7 @@
 #include <gtest/gtest.h>
 #include <rapidcheck/gtest.h>
 
-#include "kahuna/node/routing/router_asks.h"
+#include "kahuna/node/routing/router_sender.h"
 #include "runtime/probe.h"
 #include "tests/node/txn_node.h"
 
@@ -27,13 +27,13 @@ struct AttemptWorld {
 
   TxnNode node;
   node::Router router{node.host(), node.service()};
-  node::RouterAsks asks{router,
-                        node.host().random("asks"),
-                        TxnNode::next_id(),
-                        TxnNode::next_id,
-                        Timestamp(),
-                        node.host().clock->now() + 60_s,
-                        /*ephemeral=*/false};
+  node::RouterSender asks{router,
+                          node.host().random("asks"),
+                          TxnNode::next_id(),
+                          TxnNode::next_id,
+                          Timestamp(),
+                          node.host().clock->now() + 60_s,
+                          /*ephemeral=*/false};
   const std::string first = node.key_in(1), second = node.key_in(2);
 };
 

@@ -3,7 +3,7 @@
 
 #include <map>
 
-#include "kahuna/access/wish.h"
+#include "kahuna/access/admin_command.h"
 #include "kahuna/cli/data/direct.h"
 #include "kahuna/cli/data/keyspaces.h"
 #include "kahuna/cli/data/verbs.h"
@@ -72,7 +72,7 @@ class KeyspaceVerb final : public Verb {
   }
 
  private:
-  using What = keyspace::Ask::What;
+  using What = keyspace::Request::What;
   using Step = keyspace::Step;
 
   Result<> read_directory(KeyspaceClient& client) {

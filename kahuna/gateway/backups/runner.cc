@@ -61,13 +61,13 @@ Result<Outcome> Runner::execute(Suspend s, const Job& job) {
 }
 
 Result<Outcome> Runner::take(Suspend s, const Job& job) {
-  const backup::Ask send = [this](Suspend its, txn::Request wanted) -> Result<txn::Reply> {
+  const backup::Call send = [this](Suspend its, txn::Request wanted) -> Result<txn::Reply> {
     node::Request request;
     request.command.kind = partition::CommandKind(wanted.kind);
     request.command.key = std::move(wanted.key);
     request.command.body = std::move(wanted.body);
     request.at = wanted.at;
-    node::Response response = requests_.ask(its, std::move(request));
+    node::Response response = requests_.call(its, std::move(request));
     if (!response.ok()) return fail(ErrorCode::kUnavailable, std::move(response.error.text));
     return txn::Reply{.body = std::move(response.body), .version = response.version};
   };

@@ -17,13 +17,13 @@ class Space {
   using Shared = Callback<void(const Result<Reply>&)>;
   // `leases` are the caller's part of a served reply.
   using Renewed = Callback<void(const Result<Reply>&, std::span<const keyspace::Lease> leases)>;
-  static constexpr Duration kRequestTimeout = node::Keyspaces::kPatience;
+  static constexpr Duration kRequestTimeout = node::Keyspaces::kTimeout;
 
   Space(ServerContext& context, std::string_view its_name)
       : name(its_name), hub(context, *this), context_(context) {}
 
-  // As node::Keyspaces::ask().
-  void submit(Ask operation, Done done, Duration timeout = kRequestTimeout);
+  // As node::Keyspaces::send().
+  void submit(Request operation, Done done, Duration timeout = kRequestTimeout);
   // Reads the status. The keyspace "default" is created if it is missing.
   void read_status(Done done, Duration timeout = kRequestTimeout);
   // Likewise, with one request at the end of the turn.

@@ -34,7 +34,7 @@ Gate::Gate(Host& host, const Security& security, Meta& meta, Service& service,
                                          .runs_on = Place::kAnyNode,
                                          .has_deadline = false,
                                          .serve = [this](Call&& call) {
-                                           ask(std::move(call.request), std::move(call.done));
+                                           serve(std::move(call.request), std::move(call.done));
                                          }});
   service.handlers().add(kUsersRecordRequest, {.permission = partition::Permission::kAdmin,
                                                .runs_on = Place::kMetaLeader,
@@ -81,23 +81,25 @@ Result<> Gate::authenticate_node(const Hello& hello, const codec::FrameConnectio
   return fail(ErrorCode::kDenied, text);
 }
 
-void Gate::ask(Request&& request, Directory::Answered done) {
+void Gate::serve(Request&& request, Directory::Answered done) {
   if (!has_users())
     return done(
         {.error = {
              ErrorCode::kInvalid,
              "users are off: start every node with --root-password-file (docs/security.md)"}});
-  auto on_answer = [caller = request.caller, action = access::decode_wish(request.command.body),
+  auto on_answer = [caller = request.caller,
+                    action = access::decode_admin_command(request.command.body),
                     done = std::move(done)](Response&& response) mutable {
-    if (caller && response.answer == Answer::kDone && action->what != access::Wish::What::kCompare)
+    if (caller && response.answer == Answer::kDone &&
+        action->what != access::AdminCommand::What::kCompare)
       caller->note("users-changed", access::describe(*action));
     done(std::move(response));
   };
-  directory.ask(std::move(request), std::move(on_answer));
+  directory.serve(std::move(request), std::move(on_answer));
 }
 
-OpenFront with_tls(OpenFront open, std::string_view frontend,
-                   std::shared_ptr<const tls::Context> context, std::string plain_refusal) {
+OpenFrontend with_tls(OpenFrontend open, std::string_view frontend,
+                      std::shared_ptr<const tls::Context> context, std::string plain_refusal) {
   if (!context) return open;
   return [=](Host&, Fibers& fibers, Service& service) {
     return open(service.gate().secured_host(frontend, context, plain_refusal), fibers, service);

@@ -11,14 +11,14 @@ class PlacingImpl final : public Placing {
  public:
   explicit PlacingImpl(const Parts& parts)
       : parts_(parts), reporter_(parts_), alarm_(*parts.host.clock, [this] { follow_meta(); }) {
-    const auto serve = [this](Call&& call) { ask(call.request, std::move(call.done)); };
+    const auto serve = [this](Call&& call) { handle(call.request, std::move(call.done)); };
     Handlers& handlers = parts.service.handlers();
-    handlers.add(kWishRequest, {.name = "place",
-                                .permission = partition::Permission::kPlace,
-                                .runs_on = Place::kMetaLeader,
-                                .effect = Effect::kWrites,
-                                .reads_meta = true,
-                                .serve = serve});
+    handlers.add(kPlaceRequest, {.name = "place",
+                                 .permission = partition::Permission::kPlace,
+                                 .runs_on = Place::kMetaLeader,
+                                 .effect = Effect::kWrites,
+                                 .reads_meta = true,
+                                 .serve = serve});
     handlers.add(kSurveyRequest, {.name = "partitions",
                                   .permission = partition::Permission::kReadAll,
                                   .runs_on = Place::kMetaLeader,
@@ -45,8 +45,9 @@ class PlacingImpl final : public Placing {
 
   void send(std::string command) override {
     if (!parts_.shards.started()) return;
-    parts_.router.ask({.command = {.kind = kWishRequest, .key = std::move(command)}},
-                      parts_.host.clock->now() + parts_.options.request_timeout, [](Response&&) {});
+    parts_.router.send({.command = {.kind = kPlaceRequest, .key = std::move(command)}},
+                       parts_.host.clock->now() + parts_.options.request_timeout,
+                       [](Response&&) {});
   }
 
   void describe(NodeStatus& status) override {
@@ -96,7 +97,7 @@ class PlacingImpl final : public Placing {
     if (auto begun = parts_.shards.transfer(id, to, done); !begun) done(std::move(begun));
   }
 
-  void ask(const Request& request, Callback<void(Response&&)> done) {
+  void handle(const Request& request, Callback<void(Response&&)> done) {
     if (!is_possible())
       return done({.error = {ErrorCode::kVersion,
                              "this cluster's partitions are fixed until all of its members run a "

@@ -73,7 +73,7 @@ class TurnStore final : public script::Store {
     if (past.as_of_ms != 0) return fail(ErrorCode::kInvalid, "Ephemeral keys have no snapshots");
     const partition::PositionRange range{partition::position_in(bucket, bucket + "/"),
                                          partition::position_in(bucket, bucket + "0")};
-    if (records_reads_ && state_.transactions().in_the_way(range, kLatest)) return too_long();
+    if (records_reads_ && state_.transactions().blocker_of(range, kLatest)) return too_long();
     uint64_t sum = 0;
     std::vector<Listed> found;
     size_t taken = 0;
@@ -103,7 +103,7 @@ class TurnStore final : public script::Store {
     if (++pauses_ > ScriptTurn::kPausesMax) return too_long();
     return {};
   }
-  void tell_time(script::Surroundings& around) override {
+  void set_time(script::RunContext& around) override {
     const auto heard_ms = static_cast<int64_t>(txn::millis_of(heard_));
     around.now_ms = wall_ms_;
     around.cluster_ms = std::max(heard_ms, wall_ms_);

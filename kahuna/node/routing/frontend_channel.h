@@ -16,12 +16,12 @@ namespace kahuna::node {
 class FrontendChannel {
  public:
   explicit FrontendChannel(Handlers& handlers) {
-    handlers.add(kDoorRequest, {.name = "door",
-                                .permission = partition::Permission::kAdmin,
-                                .runs_on = Place::kAnyNode,
-                                .sender = Sender::kOtherNode,
-                                .has_deadline = false,
-                                .serve = [this](Call&& call) { serve(std::move(call)); }});
+    handlers.add(kFrontendRequest, {.name = "door",
+                                    .permission = partition::Permission::kAdmin,
+                                    .runs_on = Place::kAnyNode,
+                                    .sender = Sender::kOtherNode,
+                                    .has_deadline = false,
+                                    .serve = [this](Call&& call) { serve(std::move(call)); }});
   }
 
   std::map<std::string, std::string> notices;

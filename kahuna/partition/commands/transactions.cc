@@ -269,7 +269,7 @@ Result<> settle(Change& change, const std::string& position, const OperationId& 
   }
   SOMETIMES(intent_is_dropped);
   ASSIGN_OR_RETURN(const Head* found, change.newest(position));
-  change.remind(position, *found);
+  change.reschedule_expiry(position, *found);
   return {};
 }
 
@@ -394,7 +394,7 @@ Result<Reply> apply_commit(const CommandView& command, Change& change) {
       if (const Intent* intent = transactions.find(position)) return blocked(position, *intent);
     for (const txn::Read* read : all(transaction.reads()))
       if (read->to())
-        if (const auto* found = transactions.in_the_way(range_of(*read), kLatest))
+        if (const auto* found = transactions.blocker_of(range_of(*read), kLatest))
           return blocked(found->first, found->second);
   }
   ASSIGN_OR_RETURN(std::optional<Reply> refused, check_conflicts(transaction, change));
@@ -611,7 +611,7 @@ Result<Answer> read_transaction(StateMachine& state, const Query& query) {
 }
 
 // A transaction that reads several keys of one partition this way sees them all at the time of its last read.
-Result<Answer> read_near(StateMachine& state, const Query& query) {
+Result<Answer> read_single_partition(StateMachine& state, const Query& query) {
   const auto body = Body<txn::Near>::read(query.body);
   if (!body) return malformed();
   Answer answer;
@@ -626,9 +626,9 @@ Result<Answer> read_near(StateMachine& state, const Query& query) {
     }
     if (!has_read(state.descriptor(), *read))
       return fail(ErrorCode::kWrongPartition, "the keys belong to another partition");
-    if (const auto* intent = state.transactions().in_the_way(range, kLatest)) {
+    if (const auto* intent = state.transactions().blocker_of(range, kLatest)) {
       answer.obstacle =
-          std::make_unique<Obstacle>(Obstacle{whose(intent->first, intent->second), query});
+          std::make_unique<BlockedRead>(BlockedRead{whose(intent->first, intent->second), query});
       return answer;
     }
     if (read->has_sum()) {
@@ -693,11 +693,11 @@ Result<Answer> read_check(StateMachine& state, const Query& query) {
     }
     if (!has_read(state.descriptor(), *read))
       return fail(ErrorCode::kWrongPartition, "the keys belong to another partition");
-    const auto* intent = state.transactions().in_the_way(range, query.at, own);
+    const auto* intent = state.transactions().blocker_of(range, query.at, own);
     if (intent) SOMETIMES(check_meets_an_intent);
     if (intent && !MUTANT(check_passes_over_intents)) {
       answer.obstacle =
-          std::make_unique<Obstacle>(Obstacle{whose(intent->first, intent->second), query});
+          std::make_unique<BlockedRead>(BlockedRead{whose(intent->first, intent->second), query});
       return answer;
     }
     if (Timestamp(read->at()) < state.purged()) holds = false;

@@ -1,5 +1,5 @@
 // The node's main loop, as the replicas of any loop see it. On the main loop the calls are direct. From another
-// loop they travel as one batch each turn (home_outlet.h).
+// loop they travel as one batch each turn (main_loop_outlet.h).
 #pragma once
 
 #include <memory>
@@ -7,7 +7,7 @@
 #include <string_view>
 
 #include "kahuna/engine/engine.h"
-#include "kahuna/node/api/heard.h"
+#include "kahuna/node/api/high_water.h"
 #include "kahuna/node/api/reading.h"
 #include "kahuna/node/api/replica_events.h"
 #include "kahuna/node/api/waiting.h"
@@ -16,18 +16,18 @@
 
 namespace kahuna::node {
 
-class Home {
+class MainLoop {
  public:
-  virtual ~Home() = default;
+  virtual ~MainLoop() = default;
 
-  // An encoded PeerBatch for that node. It may be left out: messages between replicas may be lost.
+  // Sends an encoded PeerBatch to that node, or drops it: messages between replicas may be lost.
   virtual void send_frame(NodeId peer, ByteView frame) = 0;
 
   // Each token ends in one of these, unless the node ends first.
   virtual void on_write(Token token, Result<partition::Reply> reply) = 0;
   virtual void on_read(Token token, Result<ReadAnswer> answer) = 0;
   virtual void on_transfer(Token token, Result<> moved) = 0;
-  // Called before a read is carried out. An error is its answer then.
+  // Called before a read. An error becomes its response.
   virtual Result<> admit(Token token) = 0;
 
   virtual void publish(ReplicaEvent event) = 0;

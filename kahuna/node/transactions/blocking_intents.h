@@ -17,7 +17,7 @@
 
 namespace kahuna::node {
 
-class Obstacles {
+class BlockingIntents {
  public:
   static constexpr Duration kAbortAfter = Duration::seconds(3),
                             kRequestTimeout = Duration::seconds(5);
@@ -27,12 +27,12 @@ class Obstacles {
   static constexpr size_t kWaitingBytesMax = size_t{64} << 20;
 
   // All outlive it.
-  Obstacles(Host& host, Fibers& fibers, TxnMessages& messages)
+  BlockingIntents(Host& host, Fibers& fibers, TxnMessages& messages)
       : host_(host), fibers_(fibers), messages_(messages) {}
 
   // `done` runs when the request should be retried, unless the node ends. `age` is that of the blocked transaction,
   // or 0. `bytes` is the size of the request. False: too many requests wait already, and `done` is dropped.
-  bool clear(std::string_view intent, Timestamp age, size_t bytes, Callback<void()> done);
+  bool wait_for(std::string_view intent, Timestamp age, size_t bytes, Callback<void()> done);
   size_t waiters() const { return std::max(waiting_, blockers_.size()); }
   size_t waiting_bytes() const { return waiting_bytes_; }
 

@@ -1,6 +1,6 @@
-// Where the clients go that connect to a node's native port: what speaks with them is a front door,
-// outside of this folder (kahuna/gateway/native). So do connections on which another node passes on
-// what its clients ask.
+// The interfaces of a node's frontends, which speak the client protocols (kahuna/gateway). The native frontend
+// serves the clients on the node's own port, and the connections on which other nodes forward their clients'
+// requests.
 #pragma once
 
 #include <functional>
@@ -14,16 +14,16 @@ namespace kahuna::node {
 
 class Service;
 
-class Door {
+class NativeFrontend {
  public:
-  // One connection that has greeted. Destroyed with it.
+  // One connection after its handshake. Destroyed with it.
   class Session {
    public:
     virtual ~Session() = default;
     // An error: the connection is closed.
     virtual Result<> on_frame(codec::FrameKind kind, ByteView payload) = 0;
   };
-  virtual ~Door() = default;
+  virtual ~NativeFrontend() = default;
   // `connection` outlives the session. `forwards`: it is another node's. `close` closes it soon,
   // with the session.
   virtual std::unique_ptr<Session> open(codec::FrameConnection& connection, bool forwards,
@@ -31,19 +31,26 @@ class Door {
                                         Callback<void()> close) = 0;
 };
 
-// A front door with a port of its own. It is gone before the service is.
-class Front {
+// A frontend with a port of its own. It is destroyed before the service.
+class Frontend {
  public:
-  virtual ~Front() = default;
+  virtual ~Frontend() = default;
   virtual Address address() const = 0;
   // Accepts no more clients, answers the requests that are under way, and ends each connection after
   // them. Then calls `done`, in a later turn, unless it is destroyed first.
   virtual void close(Callback<void()> done) = 0;
 };
-using OpenFront =
-    std::function<Result<std::unique_ptr<Front>>(Host& host, Fibers& fibers, Service& service)>;
+using OpenFrontend =
+    std::function<Result<std::unique_ptr<Frontend>>(Host& host, Fibers& fibers, Service& service)>;
 
-// `host`, `fibers` and `service` outlive the door.
-using OpenDoor = std::function<std::unique_ptr<Door>(Host& host, Fibers& fibers, Service& service)>;
+// `host`, `fibers` and `service` outlive the frontend.
+using OpenNativeFrontend =
+    std::function<std::unique_ptr<NativeFrontend>(Host& host, Fibers& fibers, Service& service)>;
+
+// The former names, for programs that embed a node.
+using Door = NativeFrontend;
+using Front = Frontend;
+using OpenDoor = OpenNativeFrontend;
+using OpenFront = OpenFrontend;
 
 }  // namespace kahuna::node
