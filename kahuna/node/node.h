@@ -12,6 +12,7 @@
 #include <vector>
 
 #include "kahuna/node/api/options.h"
+#include "kahuna/node/replica/slow_disk.h"
 
 namespace kahuna::node {
 
