@@ -8,11 +8,11 @@
 #include "schemas/keys_generated.h"
 #include "schemas/kinds_generated.h"
 #include "schemas/leases_generated.h"
+#include "schemas/tables.h"
 
 namespace kahuna::client {
 namespace {
 
-// kahuna/partition/kinds.cc
 constexpr uint8_t kPut = uint8_t(wire::RequestKind::Put),
                   kGrant = uint8_t(wire::RequestKind::LeaseGrant),
                   kRenew = uint8_t(wire::RequestKind::LeaseRenew),
@@ -107,21 +107,15 @@ void show_lease(Client& client, uint64_t id, std::optional<Duration> timeout,
   });
 }
 
-void put_under_lease(Client& client, std::string_view key, std::string_view value, uint64_t lease,
-                     SetOptions conditions, Callback<void(Result<WriteReply>)> done) {
-  Request attach = request_for(kAttach, lease, conditions.timeout);
-  attach.body = make_body([key](auto& builder) {
-    const auto bytes =
-        builder.CreateVector(reinterpret_cast<const uint8_t*>(key.data()), key.size());
-    return leases::CreateAttach(builder, bytes);
+// The key's partition refuses an attachment that is older than its operation records, such as after a merge. The
+// put has no effect then, and a new attachment succeeds if the lease is alive.
+static void attach_and_put(Client& client, uint64_t lease, Request put, int attempts,
+                           Callback<void(Result<WriteReply>)> done) {
+  Request attach = request_for(kAttach, lease, put.timeout);
+  attach.body = make_body([&](auto& builder) {
+    return leases::CreateAttach(builder, present_bytes_in(builder, put.key));
   });
-  Request put{.kind = kPut,
-              .writes = true,
-              .key = std::string(key),
-              .value = std::string(value),
-              .timeout = conditions.timeout,
-              .conditions = std::move(conditions)};
-  client.ask(std::move(attach), [&client, lease, put = std::move(put),
+  client.ask(std::move(attach), [&client, lease, attempts, put = std::move(put),
                                  done = std::move(done)](Result<Reply> reply) mutable {
     if (!reply) return done(fail(std::move(reply.error())));
     if (!reply->done) return done(ended(lease));
@@ -130,7 +124,10 @@ void put_under_lease(Client& client, std::string_view key, std::string_view valu
     put.body = make_body([&](auto& builder) {
       return keys::CreatePut(builder, 0, false, lease, (*body)->place(), (*body)->stamp());
     });
-    client.ask(std::move(put), [done = std::move(done)](Result<Reply> written) mutable {
+    client.ask(Request(put), [&client, lease, attempts, put,
+                              done = std::move(done)](Result<Reply> written) mutable {
+      if (!written && attempts > 1 && written.error().text.starts_with("its lease has ended"))
+        return attach_and_put(client, lease, std::move(put), attempts - 1, std::move(done));
       if (!written) return done(fail(std::move(written.error())));
       done(WriteReply{.done = written->done,
                       .revision = written->revision,
@@ -139,6 +136,18 @@ void put_under_lease(Client& client, std::string_view key, std::string_view valu
                       .version = written->version});
     });
   });
+}
+
+void put_under_lease(Client& client, std::string_view key, std::string_view value, uint64_t lease,
+                     SetOptions conditions, Callback<void(Result<WriteReply>)> done) {
+  constexpr int kAttemptsMax = 4;
+  Request put{.kind = kPut,
+              .writes = true,
+              .key = std::string(key),
+              .value = std::string(value),
+              .timeout = conditions.timeout,
+              .conditions = std::move(conditions)};
+  attach_and_put(client, lease, std::move(put), kAttemptsMax, std::move(done));
 }
 
 }  // namespace kahuna::client

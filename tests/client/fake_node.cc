@@ -102,11 +102,11 @@ void FakeNode::answer(const Asked& to, const Told& told) {
     list.push_back(wire::CreateItem(b, k, v, 3, 4));
   }
   const auto items = b.CreateVector(list);
-  const auto value = bytes(told.value), cursor = bytes(told.cursor);
+  const auto value = bytes(told.value), cursor = bytes(told.cursor), body = bytes(told.body);
   const auto text = b.CreateString(told.text), status = b.CreateString(told.status);
   b.Finish(wire::CreateResponse(b, to.id, static_cast<uint8_t>(told.error), text, told.outcome,
                                 told.revision, value, 5, told.watermark, told.replayed, route,
-                                items, cursor, status));
+                                items, cursor, status, body));
   (void)connection->second->send(codec::FrameKind::kResponse, finished(b));
 }
 

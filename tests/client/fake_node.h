@@ -40,7 +40,7 @@ struct Told {
   uint64_t hash_first = 0, hash_last = UINT64_MAX;
   std::string text;
   std::vector<std::pair<std::string, std::string>> items;
-  std::string cursor, status;
+  std::string cursor, status, body;
 };
 
 class FakeNode final : public codec::FrameConnection::Owner {

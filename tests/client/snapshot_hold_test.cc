@@ -4,6 +4,9 @@
 #include <gtest/gtest.h>
 
 #include "kahuna/client/keys.h"
+#include "kahuna/client/leases.h"
+#include "schemas/body.h"
+#include "schemas/leases_generated.h"
 #include "tests/client/fake_node.h"
 
 namespace kahuna::client {
@@ -48,6 +51,29 @@ TEST_F(OneNode, AHoldOutlastsAnOutageAndEndsWithItsOwner) {
   hold.reset();
   world_.advance(SnapshotHold::kLifetime);
   EXPECT_EQ(node_.asked.size(), 1U);
+}
+
+// A merge of the key's partition outdates an attachment, although its lease is alive.
+TEST_F(OneNode, APutAttachesItsKeyAgainWhileTheLeaseIsAlive) {
+  for (const bool is_alive : {true, false}) {
+    node_.asked.clear();
+    node_.script = [&](const testing::Asked& asked) -> testing::Told {
+      if (asked.kind == wire::RequestKind::LeaseAttach)
+        return {
+            .outcome =
+                is_alive || node_.asked.size() == 1 ? wire::Outcome::Done : wire::Outcome::NotFound,
+            .body = make_body([](auto& builder) { return leases::CreateAttached(builder, 1, 1); })};
+      if (node_.asked.size() > 2) return {};
+      return {.error = ErrorCode::kInvalid,
+              .text = "its lease has ended, or must be attached anew"};
+    };
+    std::optional<bool> is_written;
+    put_under_lease(*client_, "k", "v", 7, {},
+                    [&](const Result<WriteReply>& reply) { is_written = reply.has_value(); });
+    world_.advance(1_s);
+    EXPECT_EQ(is_written, is_alive);
+    EXPECT_EQ(node_.asked.size(), is_alive ? 4U : 3U);
+  }
 }
 
 TEST_F(OneNode, ABucketMayEndWithASlash) {
