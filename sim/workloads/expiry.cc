@@ -76,9 +76,14 @@ std::optional<Anomaly> check_absent(const KeyOperations& key, const Operation& r
   for (const Operation* write : key.writes)
     if (write->completed < read.invoked) last = write;
   if (!last || may_expire(last) <= read.completed_at) return std::nullopt;
-  if (last->argument != 0 && !clocks_are_sound) return std::nullopt;
+  // A monotonic clock that leaps ends any time to live early.
+  const auto may_have_leapt = [&](const Operation* op) {
+    return op->argument != 0 && !clocks_are_sound;
+  };
+  if (may_have_leapt(last)) return std::nullopt;
   const auto may_have_expired = [&](const Operation* op) {
-    return op->invoked < read.completed && may_expire(op) <= read.completed_at;
+    return op->invoked < read.completed &&
+           (may_expire(op) <= read.completed_at || may_have_leapt(op));
   };
   const auto later_has_expired = [&](const Operation* op) {
     return write_order(op) >= write_order(last) && op->completed > last->invoked &&
