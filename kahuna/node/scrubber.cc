@@ -9,30 +9,38 @@
 
 namespace kahuna::node {
 
+class Scrubber::Worker final : public Actor<Scrub> {
+ public:
+  explicit Worker(Scrubber& scrubber) : scrubber_(scrubber) {}
+  Result<> receive(Suspend suspend, Scrub) override {
+    scrubber_.run(suspend);
+    return {};
+  }
+
+ private:
+  Scrubber& scrubber_;
+};
+
 void Scrubber::open(Fibers& fibers, Duration interval) {
-  fibers_ = &fibers;
+  actors_.emplace(fibers, [](const std::string&, const Error&) {});
+  worker_ = actors_->spawn<Scrub>("scrub", {}, [this] { return std::make_unique<Worker>(*this); });
   interval_ = interval;
   arm(interval_);
 }
 
 void Scrubber::arm(Duration wait) {
-  host_.clock->cancel(std::exchange(timer_, 0));
-  if (interval_ <= Duration()) return;
-  timer_ = host_.clock->call_at(host_.clock->now() + wait, [this] {
-    timer_ = 0;
-    begin();
-  });
+  timer_.cancel();
+  if (interval_ > Duration()) timer_.start_after(wait, [this] { begin(); });
 }
 
 void Scrubber::begin() {
-  CHECK(fibers_ != nullptr);
   if (std::exchange(running_, true)) return;
-  host_.clock->cancel(std::exchange(timer_, 0));
+  timer_.cancel();
   ++number_;
   bytes_ = repaired_ = 0;
   damaged_.clear();
   left_over_ = false;
-  fibers_->spawn("scrub", [this](Suspend suspend) { run(suspend); });
+  CHECK(worker_.tell(Scrub{}).has_value());
 }
 
 void Scrubber::run(Suspend suspend) {

@@ -1,5 +1,5 @@
 // Scrubs what a node has at rest on its disk, now and then and when asked: the journals of its
-// loops, one after the other, then the engine. Lives on the home loop, in fibers of the node.
+// loops, one after the other, then the engine. Lives on the home loop; an actor does the work.
 //
 // One scrub at a time; who asks while one is under way is told of that one.
 #pragma once
@@ -9,8 +9,9 @@
 #include <vector>
 
 #include "kahuna/journal/journal.h"
-#include "runtime/fiber.h"
+#include "runtime/actor.h"
 #include "runtime/host.h"
+#include "runtime/timer.h"
 
 namespace kahuna::node {
 
@@ -33,7 +34,6 @@ class Scrubber {
   static constexpr Duration kSoon = Duration::seconds(600);
 
   Scrubber(Host& host, Hooks& hooks) : host_(host), hooks_(hooks) {}
-  ~Scrubber() { host_.clock->cancel(timer_); }
 
   // `interval`: after the end of one scrub until the next begins by itself; zero: never. `fibers`
   // outlive it.
@@ -44,6 +44,9 @@ class Scrubber {
   std::string to_json(const std::string& node) const;
 
  private:
+  struct Scrub {};
+  class Worker;
+
   void run(Suspend suspend);
   void scrub_journals(Suspend suspend);
   void scrub_engine(Suspend suspend);
@@ -51,9 +54,10 @@ class Scrubber {
 
   Host& host_;
   Hooks& hooks_;
-  Fibers* fibers_ = nullptr;  // null until open()
+  std::optional<ActorSystem> actors_;  // none until open()
+  ActorRef<Scrub> worker_;
   Duration interval_;
-  TimerId timer_ = 0;
+  Timer timer_{*host_.clock};
   uint64_t number_ = 0;  // of scrubs begun
   bool running_ = false;
   uint64_t bytes_ = 0;

@@ -1,51 +1,54 @@
-// Tells the keys of leases that have ended (partition/lease.h, J2), then the leases that all have been
-// told. The leader of a lease's partition begins, and so does each later one until the lease is gone: what
-// is told twice changes nothing.
+// Deletes the keys of expired leases, and then the leases (partition/lease.h, J2).
 //
-// Lives on the home loop.
+// The leader of a lease's partition starts the work. Each later leader repeats it until the lease is gone, which is
+// harmless. Runs on the main loop.
 #pragma once
 
+#include <deque>
 #include <map>
-#include <memory>
 #include <string>
 
+#include "kahuna/node/api/operation_ids.h"
 #include "kahuna/node/routing/router.h"
-#include "runtime/timer.h"
 
 namespace kahuna::node {
 
 class Leases {
  public:
-  static constexpr Duration kPatience = Duration::seconds(10);  // of one request
-  static constexpr Duration kPause = Duration::seconds(1);      // after one that failed
-
-  // All outlive it.
-  Leases(Host& host, Router& router, Service& service)
-      : host_(host),
+  // All outlive it. The fibers are cancelled before it is destroyed.
+  Leases(Host& host, Fibers& fibers, Router& router, Service& service)
+      : clock_(*host.clock),
+        fibers_(fibers),
         router_(router),
         service_(service),
-        client_(host.random("leases").next() | 1) {}
+        ids_(host, "leases") {}
 
-  // That lease has ended.
   void finish(std::string lease);
-  size_t ending() const { return under_way_.size(); }
+  size_t ending() const { return batch_sizes_.size(); }
 
  private:
-  struct Page;
-  void show(const std::string& lease);
-  void tell(const std::shared_ptr<Page>& page);
-  void forget(const std::shared_ptr<Page>& page);
-  void try_again(const std::string& lease);
-  void ask(Request request, Callback<void(Response&&)> done);
+  enum class Progress : uint8_t { kFinished, kPageDeleted, kFailed };
+  struct Key {
+    std::string name;
+    uint64_t place;
+  };
 
-  Host& host_;
+  void enqueue(std::string lease);
+  void work(Suspend s);
+  Progress delete_page(Suspend s, const std::string& lease);
+  bool delete_keys(Suspend s, const std::string& lease, const std::vector<Key>& keys);
+  Time deadline() const;
+
+  Clock& clock_;
+  Fibers& fibers_;
   Router& router_;
   Service& service_;
-  const uint64_t client_;  // of its own operations' ids
-  uint64_t sequence_ = 0;
-  // With how many keys may be told at once. After a failure that is one: a partition that remembers few
-  // operations refuses those that were begun before others.
-  std::map<std::string, size_t> under_way_;
+  OperationIds ids_;
+  // For each expired lease, the number of keys that are deleted at once. After a failure that is one, because a
+  // partition with few operation records refuses the requests that others have overtaken.
+  std::map<std::string, size_t> batch_sizes_;
+  std::deque<std::string> queue_;
+  size_t workers_ = 0;
   Lifetime lifetime_;
 };
 
