@@ -43,7 +43,7 @@ void check_field(const text::Reader& in, std::string_view name) {
   const auto same = text::Reader::parse(text::Object().number(name, number).json());
   CHECK(same && same->long_integer(name) == number && same->wrong().empty());
   if (number >= 0) CHECK_EQ(in.natural(name), same->natural(name));
-  const compat::Moment moment = in.moment(name);
+  const compat::Moment moment = in.moment<compat::Moment>(name);
   const auto again = text::Reader::parse(text::Object().moment(name, moment).json());
   CHECK(again && again->moment<compat::Moment>(name) == moment && again->wrong().empty());
   (void)in.truth(name);

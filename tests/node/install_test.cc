@@ -257,7 +257,7 @@ TEST_F(InstallTest, AFormerLeaderKeepsItsLogTime) {
   ASSERT_TRUE(old.groups()->transfers().transfer(descriptor_.id, follower().replica().status().self.node, 1));
   advance();
   ASSERT_NE(&leader(), &old);
-  EXPECT_GT(old.groups()->now(descriptor_.id), LogTime());
+  EXPECT_GT(old.groups()->proposer().now(descriptor_.id), LogTime());
 }
 
 TEST_F(InstallTest, AMoveOfLeadershipEndsAlthoughNoNextLeaderIsKnown) {
