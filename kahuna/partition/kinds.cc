@@ -372,6 +372,8 @@ constexpr std::array kKinds{
          .checks_itself = true},
 };
 
+static_assert(std::ranges::max(kKinds, {}, &Kind::level).level <= kCurrentSemanticLevel,
+              "a new level needs a higher kCurrentSemanticLevel (runtime/ids.h)");
 static_assert(std::ranges::count(kKinds, Permission::kUnset, &Kind::permission) == 0,
               "every kind names its permission");
 

@@ -6,6 +6,8 @@
 #include <boost/json/basic_parser_impl.hpp>
 #include <utility>
 
+#include "kahuna/text/encoding.h"
+
 namespace kahuna::text {
 namespace {
 
@@ -63,6 +65,21 @@ struct TreeBuilder {
   std::string token;       // the parts of the present name, string or number
 };
 
+// People type tabs into the strings of a file, and earlier releases wrote raw control characters into a status.
+std::string with_controls_escaped(std::string_view text) {
+  std::string out;
+  bool is_in_string = false, is_escaped = false;
+  for (const char c : text) {
+    if (is_in_string && static_cast<uint8_t>(c) < ' ')
+      out += "\\u00" + to_hex(std::string_view(&c, 1));
+    else
+      out += c;
+    if (c == '"' && !is_escaped) is_in_string = !is_in_string;
+    is_escaped = c == '\\' && !is_escaped;
+  }
+  return out;
+}
+
 }  // namespace
 
 const Json& Json::operator[](std::string_view name) const {
@@ -73,7 +90,7 @@ const Json& Json::operator[](std::string_view name) const {
   return kNone;
 }
 
-Result<Json> parse_json(std::string_view text) {
+static Result<Json> parse_strictly(std::string_view text) {
   boost::json::parse_options options;
   options.max_depth = 32;
   options.allow_invalid_utf8 = true;
@@ -83,6 +100,11 @@ Result<Json> parse_json(std::string_view text) {
   if (!error && read == text.size()) return std::move(parser.handler().path[0].items[0]);
   return fail(ErrorCode::kInvalid, "bad JSON at byte " + std::to_string(read) + ": " +
                                        (error ? error.message() : "something follows the value"));
+}
+
+Result<Json> parse_json(std::string_view text) {
+  Result<Json> parsed = parse_strictly(text);
+  return parsed ? std::move(parsed) : parse_strictly(with_controls_escaped(text));
 }
 
 }  // namespace kahuna::text

@@ -178,6 +178,7 @@ TEST(Layering, EveryScenarioCatchesAPlantedBug) {
   std::set<std::string> scenarios;
   const std::regex row("\\{\"([A-Z]-[A-Za-z0-9-]+)\",");
   for (const auto& item : fs::directory_iterator(kRoot / "sim/scenarios")) {
+    if (item.path().filename().string().starts_with("scenario")) continue;  // the framework
     const std::string text = text_of(item.path());
     for (std::sregex_iterator it(text.begin(), text.end(), row), end; it != end; ++it)
       scenarios.insert((*it)[1]);

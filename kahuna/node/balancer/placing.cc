@@ -27,6 +27,7 @@ class PlacingImpl final : public Placing {
     handlers.add(kReportRequest, {.permission = partition::Permission::kAdmin,
                                   .runs_on = Place::kAnyNode,
                                   .sender = Sender::kOtherNode,
+                                  .effect = Effect::kControls,
                                   .serve = serve});
     handlers.add(kMoveLeaderRequest,
                  {.name = "move-leader",
@@ -129,7 +130,8 @@ class PlacingImpl final : public Placing {
       placer_ = actors_.spawn<placer::Message>("placer", Placer::kOptions, [this, term] {
         return std::make_unique<Placer>(parts_, term);
       });
-    if (placer_) (void)placer_.tell(placer::MetaChanged());
+    // A full control queue holds this message already.
+    if (placer_) (void)placer_.tell_control(placer::MetaChanged());
     reporter_.report_to(parts_.shards.leader_of(kMetaPartition), term);
   }
 

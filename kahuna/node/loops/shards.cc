@@ -408,6 +408,15 @@ void Shards::ask_timestamp_for(size_t loop, uint64_t question) {
 
 void Shards::receive_batch(ToHome batch) {
   high_water_.observe(batch.heard);
+  // Damage to the engine must be recorded before the node stops, so it replaces other failures.
+  const auto is_failure = [](bool of_engine) {
+    return [of_engine](const ReplicaEvent& event) {
+      const auto* failed = std::get_if<StorageFailed>(&event);
+      return failed && failed->is_engine_damaged == of_engine;
+    };
+  };
+  if (std::ranges::any_of(batch.events, is_failure(true)))
+    std::erase_if(batch.events, is_failure(false));
   for (ReplicaEvent& event : batch.events) {
     if (const auto* change = std::get_if<LeaderChanged>(&event))
       leaders_[change->partition] = change->leader;

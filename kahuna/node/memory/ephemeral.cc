@@ -33,11 +33,12 @@ partition::Limits limits_of(uint64_t losses) {
   return limits;
 }
 
-// Other commands free memory, or keep a lock, and are served always.
+// The exceptions free memory or keep a lock, and are always served.
 bool takes_memory(partition::CommandKind kind) {
-  constexpr partition::CommandKind kAdd = partition::kind_of(partition::RequestKind::Add);
-  return kind == partition::CommandKind::kSet || kind == partition::kPut || kind == kAdd ||
-         kind == partition::kLock || kind == partition::kCommit;
+  using enum partition::RequestKind;
+  constexpr std::array kExceptions{Delete, Extend,    Expire,     LockRenew,
+                                   Unlock, LeaseDrop, LeaseForget};
+  return std::ranges::count(kExceptions, kind, partition::kind_of) == 0;
 }
 
 partition::StateMachine open(engine::Engine& engine, const partition::Descriptor& descriptor,

@@ -20,7 +20,7 @@ namespace {
 
 using Phase = Group::SplitOrMerge::Phase;
 
-// With more unsaved entries, all replicas save their states so long before a split.
+// With more unsaved entries, the followers get kSplitNotice to save their states before a split.
 constexpr size_t kUnsavedAtASplitMax = 256;
 constexpr Duration kSplitNotice = Duration::millis(250);
 

@@ -84,7 +84,8 @@ void Service::ask(Request&& request, Callback<void(Response&&)> done) {
 
 void Service::ask(Request& request, Origin origin) {
   const partition::Command& command = request.command;
-  // Snapshots are at even numbers, between the versions of writes. That of a write shows it.
+  // Snapshots are at even numbers, between the versions of writes. Rounding up lets a read at a
+  // write's odd version see that write.
   if (request.at != kLatest) request.at = Timestamp(request.at.value() + request.at.value() % 2);
   const Handler* handler = handlers_.find(request.kind());
   // S8. Everything below may rely on the map, the replicas and the members.
@@ -203,7 +204,7 @@ void Service::note_answer(PartitionId partition, NodeId asked, const Response& r
 // --- time ---
 
 bool Service::has_unseen_timestamp(const Request& request) const {
-  // Versions of before there was a timeline are watermarks, which were judged.
+  // Versions of before there was a timeline are watermarks, which credible() has validated.
   const Timestamp known = std::max(high_water_.version(), kTimelineBegins);
   const bool writes_above = handlers_.writes(request.kind()) && request.command.heard > known;
   return writes_above || (request.at < kFresh && request.at > known);
@@ -487,7 +488,7 @@ void Service::on_refused(Token token, const partition::Reply& reply) {
                                     "the transaction rests on too many ephemeral keys"}});
   const PartitionId partition = pending_.find(token)->partition;
   if (refused->intent.empty()) {
-    // A transaction that one entry cannot carry out, or is carried out otherwise already.
+    // The transaction is too large for one entry, or an earlier attempt has used a coordinator.
     Request request;
     request.command = std::move(refused->command);
     const Handler* handler = handlers_.find(request.kind());

@@ -1,6 +1,5 @@
 #include "kahuna/node/services/leases.h"
 
-#include <algorithm>
 #include <utility>
 #include <vector>
 
@@ -15,89 +14,91 @@ namespace kahuna::node {
 namespace {
 
 constexpr size_t kKeysAtOnce = 32;
-constexpr size_t kWorkersMax =
-    1024;  // each has a stack, and any number of leases may expire at once
-constexpr Duration kLeaseRequestTimeout = Duration::seconds(10), kLeaseRetry = Duration::seconds(1);
 
 }  // namespace
 
-Time Leases::deadline() const {
-  return clock_.now() + kLeaseRequestTimeout;
+// One page of the keys of a lease.
+struct Leases::Page {
+  std::string lease;
+  std::vector<std::pair<std::string, uint64_t>> keys;  // with their places
+  size_t next = 0, left = 0;
+  bool failed = false;
+};
+
+void Leases::send(Request request, Callback<void(Response&&)> done) {
+  router_.send(std::move(request), host_.clock->now() + kTimeout, std::move(done));
 }
 
 void Leases::finish(std::string lease) {
-  if (batch_sizes_.try_emplace(lease, kKeysAtOnce).second) enqueue(std::move(lease));
+  if (windows_.try_emplace(lease, kKeysAtOnce).second) read_page(lease);
 }
 
-void Leases::enqueue(std::string lease) {
-  queue_.push_back(std::move(lease));
-  if (workers_ == kWorkersMax) return;
-  ++workers_;
-  fibers_.spawn("end lease", [this](Suspend s) { work(s); });
+void Leases::retry(const std::string& lease) {
+  host_.clock->call_at(host_.clock->now() + kRetryDelay,
+                       lifetime_.guard([this, lease] { read_page(lease); }));
 }
 
-void Leases::work(Suspend s) {
-  while (!queue_.empty()) {
-    const std::string lease = std::move(queue_.front());
-    queue_.pop_front();
-    Progress progress = Progress::kPageDeleted;
-    while (progress == Progress::kPageDeleted) progress = delete_page(s, lease);
-    if (progress == Progress::kFinished)
-      batch_sizes_.erase(lease);
-    else
-      clock_.call_at(clock_.now() + kLeaseRetry,
-                     lifetime_.guard([this, lease] { enqueue(lease); }));
-  }
-  --workers_;
-}
-
-Leases::Progress Leases::delete_page(Suspend s, const std::string& lease) {
-  Request show{.command = {.kind = partition::kLeaseShow, .key = lease}};
-  show.command.body = make_body([](auto& builder) { return leases::CreateShow(builder); });
-  const Response shown = router_.call(s, std::move(show), deadline());
-  if (!shown.ok()) return Progress::kFailed;
-  const auto page = Body<leases::Shown>::read(shown.body);
-  if (!page || !(*page)->ended()) return Progress::kFinished;
-
-  std::vector<Key> keys;
-  for (const leases::Key* key : all((*page)->keys()))
-    keys.push_back({text_of(key->bytes()), key->place()});
-  if (!delete_keys(s, lease, keys) && !MUTANT(lease_forgotten_too_early)) {
-    SOMETIMES(keys_of_a_lease_are_told_again);
-    batch_sizes_[lease] = 1;
-    return Progress::kFailed;
-  }
-
-  Request forget{.command = {.kind = partition::kLeaseForget,
-                             .operation = ids_.next(service_.watermark()),
-                             .key = lease}};
-  forget.command.body = make_body([&](auto& builder) {
-    std::vector<flatbuffers::Offset<leases::Key>> list;
-    for (const Key& key : keys)
-      list.push_back(leases::CreateKey(builder, present_bytes_in(builder, key.name), key.place));
-    return leases::CreateForget(builder, builder.CreateVector(list));
+void Leases::read_page(const std::string& lease) {
+  Request request;
+  request.command.kind = partition::kLeaseShow;
+  request.command.key = lease;
+  request.command.body = make_body([](auto& builder) { return leases::CreateShow(builder); });
+  send(std::move(request), [this, lease](Response&& shown) {
+    if (!shown.ok()) return retry(lease);
+    const auto body = Body<leases::Shown>::read(shown.body);
+    if (!body || !(*body)->ended()) {  // another node has finished it
+      windows_.erase(lease);
+      return;
+    }
+    auto page = std::make_shared<Page>(Page{.lease = lease});
+    if ((*body)->keys())
+      for (const leases::Key* key : *(*body)->keys())
+        page->keys.emplace_back(text_of(key->bytes()), key->place());
+    if (page->keys.empty()) return detach_page(page);
+    page->left = page->keys.size();
+    for (size_t i = windows_[lease]; i > 0; --i) delete_next_key(page);
   });
-  return router_.call(s, std::move(forget), deadline()).ok() ? Progress::kPageDeleted
-                                                             : Progress::kFailed;
 }
 
-// A failure does not stop it, so that one unavailable partition keeps only its own keys.
-bool Leases::delete_keys(Suspend s, const std::string& lease, const std::vector<Key>& keys) {
-  const uint64_t id = partition::lease_id(lease).value_or(0);
-  const std::string body =
-      make_body([id](auto& builder) { return leases::CreateDrop(builder, id); });
-  bool all_deleted = true;
-  for (size_t next = 0; next < keys.size();) {
-    std::vector<Request> batch;
-    for (; next < keys.size() && batch.size() < batch_sizes_[lease]; ++next)
-      batch.push_back({.command = {.kind = partition::kLeaseDrop,
-                                   .operation = {id, keys[next].place, service_.watermark()},
-                                   .key = keys[next].name,
-                                   .body = body}});
-    all_deleted &=
-        std::ranges::all_of(router_.call_all(s, std::move(batch), deadline()), &Response::ok);
-  }
-  return all_deleted;
+void Leases::delete_next_key(const std::shared_ptr<Page>& page) {
+  if (page->next == page->keys.size()) return;
+  const auto& [key, place] = page->keys[page->next++];
+  const uint64_t id = partition::lease_id(page->lease).value_or(0);
+  Request request;
+  request.command.kind = partition::kLeaseDrop;
+  request.command.key = key;
+  request.command.operation = {id, place, service_.watermark()};
+  request.command.body = make_body([id](auto& builder) { return leases::CreateDrop(builder, id); });
+  send(std::move(request), [this, page](Response&& deleted) {
+    page->failed = page->failed || !deleted.ok();
+    if (--page->left > 0) return delete_next_key(page);
+    if (page->failed && !MUTANT(lease_forgotten_too_early)) {
+      SOMETIMES(keys_of_a_lease_are_told_again);
+      windows_[page->lease] = 1;
+      return retry(page->lease);
+    }
+    detach_page(page);
+  });
+}
+
+void Leases::detach_page(const std::shared_ptr<Page>& page) {
+  Request request;
+  request.command.kind = partition::kLeaseForget;
+  request.command.key = page->lease;
+  request.command.operation = ids_.next(service_.watermark());
+  request.command.body = make_body([&](auto& builder) {
+    std::vector<flatbuffers::Offset<leases::Key>> keys;
+    for (const auto& [key, place] : page->keys) {
+      const auto bytes =
+          builder.CreateVector(reinterpret_cast<const uint8_t*>(key.data()), key.size());
+      keys.push_back(leases::CreateKey(builder, bytes, place));
+    }
+    return leases::CreateForget(builder, builder.CreateVector(keys));
+  });
+  // There may be more keys.
+  send(std::move(request), [this, page](Response&& forgotten) {
+    forgotten.ok() ? read_page(page->lease) : retry(page->lease);
+  });
 }
 
 }  // namespace kahuna::node

@@ -1,54 +1,48 @@
 // Deletes the keys of expired leases, and then the leases (partition/lease.h, J2).
 //
 // The leader of a lease's partition starts the work. Each later leader repeats it until the lease is gone, which is
-// harmless. Runs on the main loop.
+// harmless. Any number of leases may expire at once, and none may wait for another. So each runs on callbacks,
+// without a stack. Runs on the main loop.
 #pragma once
 
-#include <deque>
 #include <map>
+#include <memory>
 #include <string>
 
 #include "kahuna/node/api/operation_ids.h"
 #include "kahuna/node/routing/router.h"
+#include "runtime/timer.h"
 
 namespace kahuna::node {
 
 class Leases {
  public:
-  // All outlive it. The fibers are cancelled before it is destroyed.
-  Leases(Host& host, Fibers& fibers, Router& router, Service& service)
-      : clock_(*host.clock),
-        fibers_(fibers),
-        router_(router),
-        service_(service),
-        ids_(host, "leases") {}
+  static constexpr Duration kTimeout = Duration::seconds(10);    // of one request
+  static constexpr Duration kRetryDelay = Duration::seconds(1);  // after one that failed
 
+  // All outlive it.
+  Leases(Host& host, Router& router, Service& service)
+      : host_(host), router_(router), service_(service), ids_(host, "leases") {}
+
+  // That lease has ended.
   void finish(std::string lease);
-  size_t ending() const { return batch_sizes_.size(); }
+  size_t ending() const { return windows_.size(); }
 
  private:
-  enum class Progress : uint8_t { kFinished, kPageDeleted, kFailed };
-  struct Key {
-    std::string name;
-    uint64_t place;
-  };
+  struct Page;
+  void read_page(const std::string& lease);
+  void delete_next_key(const std::shared_ptr<Page>& page);
+  void detach_page(const std::shared_ptr<Page>& page);
+  void retry(const std::string& lease);
+  void send(Request request, Callback<void(Response&&)> done);
 
-  void enqueue(std::string lease);
-  void work(Suspend s);
-  Progress delete_page(Suspend s, const std::string& lease);
-  bool delete_keys(Suspend s, const std::string& lease, const std::vector<Key>& keys);
-  Time deadline() const;
-
-  Clock& clock_;
-  Fibers& fibers_;
+  Host& host_;
   Router& router_;
   Service& service_;
   OperationIds ids_;
   // For each expired lease, the number of keys that are deleted at once. After a failure that is one, because a
   // partition with few operation records refuses the requests that others have overtaken.
-  std::map<std::string, size_t> batch_sizes_;
-  std::deque<std::string> queue_;
-  size_t workers_ = 0;
+  std::map<std::string, size_t> windows_;
   Lifetime lifetime_;
 };
 
