@@ -23,8 +23,10 @@ constexpr std::array kFocusPins{
     FocusPins{Focus::kSingleReplicas, "single-replicas",
               "reshapes=on,replicas=1,groups=8,older-programs=0,models=20,rate=30"},
     FocusPins{Focus::kSplitRanges, "split-ranges", "reshapes=on,inserts=400,models=20,rate=30"},
+    // With shorter election timeouts, a stall of an old disk is a fault: it deposes a leader.
     FocusPins{Focus::kNoFaults, "no-faults",
-              "heal-all=on,older-programs=0,vacancies=0,slow-disk-after-ms=0,reshapes=off"},
+              "heal-all=on,older-programs=0,vacancies=0,slow-disk-after-ms=0,reshapes=off,"
+              "raft-pace-percent=100"},
     FocusPins{Focus::kBackups, "backups", "rate=30,keys=5,value-bytes-max=40"}};
 
 // Their checkers allow revisions that begin again, or their clients delete nothing.
