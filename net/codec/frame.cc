@@ -156,6 +156,8 @@ Result<> FrameConnection::send(FrameKind kind, ByteView payload) {
     out_.reserve(grown);
   }
   append_frame(out_, kind, payload);
+  // No flush follows while the stream is blocked, so none starts the timer.
+  if (blocked_ && output_.bytes() > 0) check_progress_later();
   if (!flush_due_ && !blocked_) {
     flush_due_ = true;
     scheduler_.defer([this, alive = alive_] {

@@ -2,6 +2,7 @@
 
 #include "net/codec/frame.h"
 #include "tests/codec/test_stream.h"
+#include "tests/runtime/manual_loop.h"
 
 namespace kahuna::codec {
 namespace {
@@ -118,6 +119,23 @@ TEST_F(FrameConnectionTest, ClosesAStreamThatCarriesSomethingElse) {
   EXPECT_EQ(frames, std::vector<std::string>{"good"});
   EXPECT_EQ(reasons, std::vector{ErrorCode::kDamaged});
   EXPECT_FALSE(wire.open);
+}
+
+// The stream blocks while the output is still too small to be charged.
+TEST_F(FrameConnectionTest, ClosesAClientWhoseOutputGrowsAfterItHasStoppedReading) {
+  ManualLoop clock;
+  open();
+  connection->limit(clock,
+                    make_counted<MemoryAccount>(make_counted<MemoryBudget>(size_t{1} << 30),
+                                                MemoryAccount::Kind::kSignedIn),
+                    {.input_timeout = Duration::seconds(5), .output_timeout = Duration::seconds(5)});
+  wire.room = 0;
+  ASSERT_TRUE(connection->send(FrameKind::kResponse, as_bytes("small")));
+  scheduler.end_turn();
+  ASSERT_TRUE(connection->send(FrameKind::kResponse, as_bytes(std::string(10'000, 'x'))));
+  clock.advance(Duration::seconds(10));
+  EXPECT_EQ(reasons, std::vector{ErrorCode::kTimeout});
+  connection.reset();
 }
 
 TEST_F(FrameConnectionTest, PassesBackPressureOn) {
