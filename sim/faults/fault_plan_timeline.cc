@@ -464,6 +464,7 @@ void FaultPlan::begin_liveness(const std::vector<size_t>& core, bool keeps_cut) 
   }
   NetworkProfile& net = world_.network().profile();
   net.random_reset = 0;
+  net.short_write = 0;  // each one stalls its writer for a link's latency
   net.frames = {};
   net.tail = std::min<PerMillion>(net.tail, 500);
   for (uint32_t from : whole)

@@ -205,7 +205,8 @@ class LockModel {
 
   // Neither a split, nor a key of the same name, nor a lack of memory changes a lock.
   void disturb() {
-    test_.reshape(std::string(partition::kLockPrefix) + name_);
+    // Waiters follow in a healed cluster. The balancer would move the child under them in each repeat.
+    if (!test_.is_healed()) test_.reshape(std::string(partition::kLockPrefix) + name_);
     const bool fills = test_.is_ephemeral() && test_.limits().evicts_ephemeral_keys;
     for (int i = 0; i < (fills ? 16 : 1); ++i) {
       const std::string key = i == 0 ? name_ : fmt::format("{}{}", name_, i);
