@@ -42,9 +42,15 @@ class Field(NamedTuple):
     default: str  # as in the schema; may be empty
 
 
+def read_schema(name: str) -> str:
+    """The text without comments, and with the files that it includes."""
+    text = re.sub(r"//.*", "", (HERE.parent / "schemas" / name).read_text("utf-8"))
+    return re.sub(r'include "(.+)";', lambda found: read_schema(found[1]), text)
+
+
 def tables() -> Iterator[tuple[str, list[Field]]]:
     for file, names in TABLES.items():
-        text = re.sub(r"//.*", "", (HERE.parent / f"schemas/{file}.fbs").read_text("utf-8"))
+        text = read_schema(f"{file}.fbs")
         shapes = SHAPES | {name: "B" for name in re.findall(r"enum (\w+) : ubyte", text)}
         bodies = dict(re.findall(r"table (\w+) \{(.*?)\}", text, re.S))
         for table in names.split():
