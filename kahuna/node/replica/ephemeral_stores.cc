@@ -5,6 +5,7 @@
 
 #include "kahuna/node/replica/leader_transfer.h"
 #include "kahuna/node/replica/proposer.h"
+#include "kahuna/node/replica/split_merge.h"
 #include "kahuna/partition/kinds.h"
 #include "kahuna/partition/reshape.h"
 #include "runtime/probe.h"

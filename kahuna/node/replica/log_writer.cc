@@ -76,9 +76,9 @@ void LogWriter::retry_stalled() {
     std::deque<raft::Persist> waiting;
     waiting.swap(group->stalled_persists);
     while (!waiting.empty()) {
-      raft::Persist next = std::move(waiting.front());
+      const raft::Persist next = std::move(waiting.front());
       waiting.pop_front();
-      persist(*group, std::move(next));
+      persist(*group, next);
       if (groups_.stopped()) return;
     }
   }
