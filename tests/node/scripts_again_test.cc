@@ -4,6 +4,7 @@
 #include <array>
 #include <utility>
 
+#include "runtime/probe.h"
 #include "schemas/scripts_generated.h"
 #include "schemas/tables.h"
 #include "tests/node/txn_node.h"
@@ -23,6 +24,7 @@ struct Case {
   std::string_view value = "done";
   // Somebody else has locked @a, and does not write it.
   bool is_locked = false;
+  uint64_t partition_of_a = 1;  // @count lies in partition 1
 };
 
 // Each run that is committed adds a letter to @count.
@@ -140,7 +142,7 @@ class Client {
 
   const Case& case_;
   TxnNode node_;
-  const std::string a_ = node_.key_in(1, "a"), count_ = node_.key_in(1, "count");
+  const std::string a_ = node_.key_in(case_.partition_of_a, "a"), count_ = node_.key_in(1, "count");
   const OperationId id_ = TxnNode::next_id();
   int steps_ = 0;
 };
@@ -176,6 +178,42 @@ TEST_P(ScriptsAgain, TheLastWordStaysTrue) {
     }
   EXPECT_GT(conflicts, 0) << "nobody came between";
 }
+
+// A second run of these scripts would take another branch than the first.
+constexpr Case kSecondRunWritesNothing{.text = R"(
+let count = eGET @count
+if to_string(count) = 'x' then return 'no' end
+eSET @count 'x'
+return 'done')",
+                                       .count_is_ephemeral = true};
+constexpr Case kSecondRunWritesElsewhere{.text = R"(
+let count = GET @count
+if to_string(count) != 'x' then SET @a 1 end
+SET @count to_string(count) + 'x'
+return 'done')",
+                                         .partition_of_a = 2};
+
+// The network has duplicated the request.
+bool repeats_its_first_outcome(const Case& its) {
+  Client client(its);
+  const Said first = client.ask(/*again=*/false, 0), second = client.ask(/*again=*/false, 0);
+  return first.value == "done" && second.value == "done" && client.count() == "x";
+}
+
+TEST(ScriptRetry, ReturnsTheOutcomeOfTheFirstRun) {
+  EXPECT_TRUE(repeats_its_first_outcome(kSecondRunWritesNothing));
+  EXPECT_TRUE(repeats_its_first_outcome(kSecondRunWritesElsewhere));
+}
+
+#ifdef KAHUNA_MUTANTS
+TEST(ScriptRetry, MutantsRunItAgain) {
+  set_active_mutant("turn_forgets_its_first_run");
+  EXPECT_FALSE(repeats_its_first_outcome(kSecondRunWritesNothing));
+  set_active_mutant("script_anchor_by_what_it_writes");
+  EXPECT_FALSE(repeats_its_first_outcome(kSecondRunWritesElsewhere));
+  set_active_mutant("");
+}
+#endif  // KAHUNA_MUTANTS
 
 INSTANTIATE_TEST_SUITE_P(All, ScriptsAgain, testing::ValuesIn(kCases), [](const auto& info) {
   std::string name(info.param.name);
