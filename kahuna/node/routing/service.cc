@@ -104,7 +104,7 @@ void Service::ask(Request& request, Origin origin) {
   if (!kind && handler && may_send(request, handler->sender))
     return dispatch(*handler, request, std::move(origin));
   if (auto valid = validate(request); !valid) return refuse(origin, std::move(valid.error()));
-  // What ends a transaction must not wait for those that are under way.
+  // A request that ends a transaction must not wait behind other requests.
   if (in_flight() >= options_.requests_max && !request.own && !kind->is_of_nodes)
     return refuse(origin, overloaded());
   if (!request.forwarded && has_unseen_timestamp(request))
@@ -261,7 +261,7 @@ void Service::dispatch(const Handler& handler, Request& request, Origin origin) 
   const Token token = add(request, id, std::move(origin));
   if (!handler.reads_meta || MUTANT(wish_judged_by_old_members))
     return call(handler, token, request);
-  // What is asked for may have been recorded by another leader.
+  // An earlier leader may have recorded this change already.
   ReadRequest roster{.partition = id,
                      .query = {.kind = CommandKind::kExists, .key = std::string(kRosterKey)}};
   auto accepted = partitions_.read(
