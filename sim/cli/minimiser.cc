@@ -176,36 +176,38 @@ class Minimiser {
 
   bool in_time() const { return WallClock::now() < deadline_; }
 
-  // Runs them, in order, until one of them fails as the first run did; which becomes the present
-  // one. Its number, or none.
+  // The first candidate that fails as the first run did becomes the present one. Returns its
+  // number, or none. Candidates run in parallel but count in their order, so the result depends
+  // neither on the number of jobs nor on which process ends first.
   std::optional<size_t> advance(const std::vector<Candidate>& candidates) {
-    std::optional<size_t> won;
-    ChildReport report;
-    std::vector<size_t> asked;  // by the pool's index
-    size_t next = 0;
+    std::vector<size_t> untried;  // by the pool's index
+    for (size_t i = 0; i < candidates.size(); ++i)
+      if (!tried_.contains(key_of(candidates[i]))) untried.push_back(i);
+    std::vector<std::optional<ChildReport>> reports(untried.size());
+    size_t rejected = 0;  // the candidates before this one have ended without the failure
+    size_t first_failed = untried.size();
     RunnerPool pool(options_.jobs > 0 ? options_.jobs : processors(), try_limit_s_);
     auto result = pool.run(
-        [&](size_t, Job& job) {
-          while (next < candidates.size() && !tried_.insert(key_of(candidates[next])).second)
-            ++next;
-          if (won || next == candidates.size() || !in_time()) return false;
-          job = job_of(candidates[next]);
-          asked.push_back(next++);
-          ++tries_;
+        [&](size_t index, Job& job) {
+          if (index >= first_failed || !in_time()) return false;
+          job = job_of(candidates[untried[index]]);
           return true;
         },
         [&](size_t index, JobResult job) {
-          ChildReport child = parse_child(job);
-          if (child.usage || child.verdict != Verdict::kFail || class_of(child.reason) != class_ ||
-              has_grown(child))
-            return true;
-          won = asked[index];
-          report = std::move(child);
-          return false;
+          const ChildReport& child = reports[index].emplace(parse_child(job));
+          if (!child.usage && child.verdict == Verdict::kFail &&
+              class_of(child.reason) == class_ && !has_grown(child))
+            first_failed = std::min(first_failed, index);
+          for (; rejected < first_failed && reports[rejected]; ++rejected, ++tries_)
+            tried_.insert(key_of(candidates[untried[rejected]]));
+          return rejected < first_failed;
         },
         [&] { show_progress(); });
-    if (!result || !won) return std::nullopt;
-    take(candidates[*won], std::move(report));
+    if (!result || first_failed == untried.size()) return std::nullopt;
+    size_t won = untried[first_failed];
+    ++tries_;
+    tried_.insert(key_of(candidates[won]));
+    take(candidates[won], std::move(*reports[first_failed]));
     return won;
   }
 

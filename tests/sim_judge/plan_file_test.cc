@@ -170,6 +170,13 @@ TEST(Minimiser, LeavesWhatTheFailureNeeds) {
   EXPECT_EQ(again->verdict, Verdict::kFail);
   EXPECT_EQ(to_string(again->hash), plan->hash);
   EXPECT_EQ(again->struck().size() + again->issued().size(), 3u) << text.str();
+
+  // The order in which the processes end must not change the result.
+  command.jobs = 5;
+  EXPECT_EQ(run_minimiser(command), 1);
+  std::stringstream other;
+  other << std::ifstream(command.write_plan_file).rdbuf();
+  EXPECT_EQ(parse_plan(other.str())->hash, plan->hash);
   std::remove(command.write_plan_file.c_str());
 }
 
