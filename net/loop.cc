@@ -128,9 +128,9 @@ const std::string& Loop::fallback_reason() const {
 }
 
 void Loop::run() {
-  while (!state_->stop.load(std::memory_order_relaxed)) state_->run_turn(kWaitMax);
+  while (!state_->stop.load()) state_->run_turn(kWaitMax);
   state_->run_turn(Duration());  // sends what the last one wrote
-  state_->stop.store(false, std::memory_order_relaxed);
+  state_->stop.store(false);
 }
 
 void Loop::turn(Duration wait_max) {

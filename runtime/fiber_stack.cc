@@ -1,6 +1,7 @@
 #include "runtime/fiber_stack.h"
 
 #include <sys/mman.h>
+#include <unistd.h>
 
 #include <algorithm>
 
@@ -9,17 +10,22 @@
 
 namespace kahuna {
 namespace {
-constexpr size_t kPageBytes = 4096;
 constexpr size_t kFirstSlabStacks = 8;
 constexpr size_t kMaxSlabStacks = 512;
 // Linux 6.13: faults like an unmapped page but costs no mapping of its own. Older C libraries do
 // not name it.
 constexpr int kGuardInstall = 102;
+
+size_t whole_pages(size_t bytes) {
+  const auto page = static_cast<size_t>(::sysconf(_SC_PAGESIZE));
+  return (bytes + page - 1) / page * page;
+}
 }  // namespace
 
 FiberStackPool::FiberStackPool(size_t stack_bytes)
-    : stack_bytes_((std::max(stack_bytes, 4 * kGuardBytes) + kPageBytes - 1) / kPageBytes *
-                   kPageBytes) {}
+    : guard_bytes_(whole_pages(kGuardBytes)),
+      stack_bytes_(guard_bytes_ +
+                   whole_pages(std::max(stack_bytes, 4 * kGuardBytes) - kGuardBytes)) {}
 
 FiberStackPool::~FiberStackPool() {
   CHECK_EQ(in_use_, 0u);
@@ -39,8 +45,8 @@ void FiberStackPool::grow() {
 }
 
 void FiberStackPool::guard(std::byte* base) {
-  if (::madvise(base, kGuardBytes, kGuardInstall) == 0) return;
-  if (::mprotect(base, kGuardBytes, PROT_NONE) == 0) return;
+  if (::madvise(base, guard_bytes_, kGuardInstall) == 0) return;
+  if (::mprotect(base, guard_bytes_, PROT_NONE) == 0) return;
   ++unguarded_;
 }
 
@@ -56,7 +62,7 @@ FiberStack FiberStackPool::take() {
     guard(base);
   }
   ++in_use_;
-  return {base + kGuardBytes, base + stack_bytes_};
+  return {base + guard_bytes_, base + stack_bytes_};
 }
 
 void FiberStackPool::give_back(FiberStack stack) {
@@ -64,7 +70,7 @@ void FiberStackPool::give_back(FiberStack stack) {
   --in_use_;
   forget_stack_poison(stack);
   if (free_.size() >= kWarmStacks) ::madvise(stack.low, stack.size(), MADV_DONTNEED);
-  free_.push_back(stack.low - kGuardBytes);
+  free_.push_back(stack.low - guard_bytes_);
 }
 
 }  // namespace kahuna

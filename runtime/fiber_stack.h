@@ -25,7 +25,8 @@ class FiberStackPool {
   static constexpr size_t kGuardBytes = 16 * 1024;
   static constexpr size_t kWarmStacks = 256;
 
-  // `stack_bytes` includes the guard; rounded up to whole pages; at least four guards.
+  // `stack_bytes` includes the guard; at least four guards. The guard and the usable part are each
+  // rounded up to whole pages of the system, which have up to 64 KiB on ARM.
   explicit FiberStackPool(size_t stack_bytes);
   // All stacks must have been given back (CHECKed).
   ~FiberStackPool();
@@ -48,6 +49,7 @@ class FiberStackPool {
   void grow();
   void guard(std::byte* base);
 
+  size_t guard_bytes_;
   size_t stack_bytes_;
   size_t in_use_ = 0;
   size_t unguarded_ = 0;

@@ -1,35 +1,56 @@
 #include "runtime/hash.h"
 
 #include <isa-l/crc.h>
-#include <nmmintrin.h>
 
 #include <cstring>
 
 #define XXH_INLINE_ALL
 #include <xxhash.h>
 
+#if defined(__x86_64__)
+#include <nmmintrin.h>
+
 // libxxhash's own, which picks the widest vectors of the machine; its header and the inlined one
 // exclude each other.
 extern "C" uint64_t XXH3_64bits_withSeed_dispatch(const void* bytes, size_t length, uint64_t seed);
+#elif defined(__aarch64__)
+#include <arm_acle.h>
+#else
+#error "Kahuna runs on x86-64 and aarch64"
+#endif
 
 namespace kahuna {
 namespace {
 
 // isa-l folds whole blocks of this much fast; below, and for the rest, one instruction a word wins.
 constexpr size_t kFoldBytes = 256;
-// Up to here the inlined hash takes its short paths; beyond, plain SSE2 is several times slower.
-constexpr size_t kInlineHashBytes = 240;
+
+#if defined(__x86_64__)
+uint64_t crc_step(uint64_t state, uint64_t word) {
+  return _mm_crc32_u64(state, word);
+}
+uint32_t crc_step(uint32_t state, unsigned char byte) {
+  return _mm_crc32_u8(state, byte);
+}
+#else
+uint64_t crc_step(uint64_t state, uint64_t word) {
+  return __crc32cd(static_cast<uint32_t>(state), word);
+}
+uint32_t crc_step(uint32_t state, unsigned char byte) {
+  return __crc32cb(state, byte);
+}
+#endif
 
 uint32_t crc_words(const std::byte* data, size_t length, uint32_t state) {
   uint64_t wide = state;
   for (; length >= 8; data += 8, length -= 8) {
     uint64_t word;
     std::memcpy(&word, data, 8);
-    wide = _mm_crc32_u64(wide, word);
+    wide = crc_step(wide, word);
   }
   auto narrow = static_cast<uint32_t>(wide);
   for (; length > 0; ++data, --length)
-    narrow = _mm_crc32_u8(narrow, static_cast<unsigned char>(*data));
+    narrow = crc_step(narrow, static_cast<unsigned char>(*data));
   return narrow;
 }
 
@@ -52,9 +73,13 @@ uint32_t crc32c(ByteView bytes, uint32_t seed) {
 }
 
 uint64_t hash64(ByteView bytes, uint64_t seed) {
-  if (bytes.size() <= kInlineHashBytes)
-    return XXH3_64bits_withSeed(bytes.data(), bytes.size(), seed);
-  return XXH3_64bits_withSeed_dispatch(bytes.data(), bytes.size(), seed);
+#if defined(__x86_64__)
+  // Up to here the inlined hash takes its short paths; beyond, plain SSE2 is several times slower.
+  constexpr size_t kInlineHashBytes = 240;
+  if (bytes.size() > kInlineHashBytes)
+    return XXH3_64bits_withSeed_dispatch(bytes.data(), bytes.size(), seed);
+#endif
+  return XXH3_64bits_withSeed(bytes.data(), bytes.size(), seed);
 }
 
 }  // namespace kahuna
