@@ -1,7 +1,13 @@
 #include "kahuna/engine/rocks_cache.h"
 
+#include <rocksdb/version.h>
+
 #include <string>
 #include <utility>
+
+#if ROCKSDB_MAJOR >= 8
+#include <rocksdb/advanced_cache.h>
+#endif
 
 namespace kahuna::engine {
 namespace {
@@ -11,6 +17,26 @@ using rocksdb::Slice;
 
 thread_local int64_t missing = 0;  // cache misses minus insertions
 
+#if ROCKSDB_MAJOR >= 8
+class BlockCache final : public rocksdb::CacheWrapper {
+ public:
+  using CacheWrapper::CacheWrapper;
+
+  rocksdb::Status Insert(const Slice& key, ObjectPtr value, const CacheItemHelper* helper,
+                         size_t charge, Handle** handle, Priority priority, const Slice& compressed,
+                         rocksdb::CompressionType type) override {
+    --missing;
+    return target_->Insert(key, value, helper, charge, handle, priority, compressed, type);
+  }
+  Handle* Lookup(const Slice& key, const CacheItemHelper* helper, CreateContext* context,
+                 Priority priority, rocksdb::Statistics* stats) override {
+    Handle* found = target_->Lookup(key, helper, context, priority, stats);
+    if (!found) ++missing;
+    return found;
+  }
+  const char* Name() const override { return "kahuna-blocks"; }
+};
+#else
 // The calls for a second tier of cache, which we do not have, end in the plain ones here.
 class BlockCache final : public Cache {
  public:
@@ -56,6 +82,7 @@ class BlockCache final : public Cache {
  private:
   const std::shared_ptr<Cache> base_;
 };
+#endif
 
 }  // namespace
 

@@ -1,5 +1,6 @@
 #include "kahuna/engine/rocks_engine.h"
 
+#include <rocksdb/version.h>
 #include <rocksdb/write_batch.h>
 
 #include <algorithm>
@@ -39,6 +40,10 @@ std::unique_ptr<rocksdb::Iterator> iterate(RocksDatabase& database, const Slice&
   options.iterate_upper_bound = &end;
   options.total_order_seek = true;
   options.snapshot = snapshot;
+#if ROCKSDB_MAJOR >= 8
+  // It looks for blocks that it will not read, which ReadWitness would take for unreadable ones.
+  options.auto_readahead_size = false;
+#endif
   return std::unique_ptr<rocksdb::Iterator>(database.db().NewIterator(options));
 }
 

@@ -89,8 +89,12 @@ enum class PeriodicTaskType : uint8_t;
 class PeriodicTaskScheduler {
  public:
   Status Register(PeriodicTaskType type, const std::function<void()>& task);
+  Status Register(PeriodicTaskType type, const std::function<void()>& task, uint64_t seconds);
 };
 Status PeriodicTaskScheduler::Register(PeriodicTaskType, const std::function<void()>&) {
+  return Status::OK();
+}
+Status PeriodicTaskScheduler::Register(PeriodicTaskType, const std::function<void()>&, uint64_t) {
   return Status::OK();
 }
 
@@ -133,6 +137,11 @@ void* address_of(Method method) {
 }  // namespace
 
 bool rocks_interposed() {
+  using Scheduler = rocksdb::PeriodicTaskScheduler;
+  using Task = const std::function<void()>&;
+  rocksdb::Status (Scheduler::*plain)(rocksdb::PeriodicTaskType, Task) = &Scheduler::Register;
+  rocksdb::Status (Scheduler::*with_period)(rocksdb::PeriodicTaskType, Task, uint64_t) =
+      &Scheduler::Register;
   auto ours = [](const char* symbol, void* address) {
     return dlsym(RTLD_DEFAULT, symbol) == address;
   };
@@ -147,7 +156,11 @@ bool rocks_interposed() {
          ours(
              "_ZN7rocksdb21PeriodicTaskScheduler8RegisterENS_"
              "16PeriodicTaskTypeERKSt8functionIFvvEE",
-             address_of(&rocksdb::PeriodicTaskScheduler::Register));
+             address_of(plain)) &&
+         ours(
+             "_ZN7rocksdb21PeriodicTaskScheduler8RegisterENS_"
+             "16PeriodicTaskTypeERKSt8functionIFvvEEm",
+             address_of(with_period));
 }
 
 }  // namespace kahuna::engine

@@ -132,6 +132,7 @@ rocksdb::Options rocks_settings(const RocksOptions& options, rocksdb::Env* env,
   o.soft_pending_compaction_bytes_limit = 0;
   o.hard_pending_compaction_bytes_limit = 0;
   o.compression = rocksdb::kLZ4Compression;
+  o.level_compaction_dynamic_level_bytes = false;  // the default differs between RocksDB's releases
   o.target_file_size_base = options.table_bytes;
 
   // No thread and no retry behind our back: a background error stops the replica.

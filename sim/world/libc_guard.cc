@@ -77,10 +77,12 @@ bool is_known_exempt(void* caller) {
 // Two frames belong to us: this one and the function that was called, by `caller`.
 __attribute__((noinline)) void refuse(const char* function, void* caller) {
   LibcGuard::Allow allow;
-  if (is_known_exempt(caller)) return;
+  // A thread breaks determinism whichever library starts it.
+  const bool has_exemptions = std::strcmp(function, "pthread_create") != 0;
+  if (has_exemptions && is_known_exempt(caller)) return;
   void* frames[64];
   int count = backtrace(frames, 64);
-  if (count > 2 && is_exempt(frames + 2, count - 2)) return;
+  if (has_exemptions && count > 2 && is_exempt(frames + 2, count - 2)) return;
   std::fprintf(stderr, "forbidden under simulation: %s() %s\n", function,
                kahuna::sim::World::where().c_str());
   std::fflush(stderr);

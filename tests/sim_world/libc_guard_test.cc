@@ -1,6 +1,7 @@
 #include "sim/world/libc_guard.h"
 
 #include <gtest/gtest.h>
+#include <rocksdb/env.h>
 #include <sys/random.h>
 #include <unistd.h>
 
@@ -46,6 +47,12 @@ TEST_F(LibcGuardDeathTest, AbortsOnEntropyAndThreads) {
                }),
                "forbidden under simulation: getrandom");
   EXPECT_DEATH(simulated([] { std::thread([] {}).join(); }),
+               "forbidden under simulation: pthread_create");
+}
+// RocksDB may read the clock, but a new release of it must not start a thread unnoticed.
+TEST_F(LibcGuardDeathTest, AbortsOnAThreadOfRocksDb) {
+  rocksdb::Env* env = rocksdb::Env::Default();
+  EXPECT_DEATH(simulated([env] { env->StartThread([](void*) {}, nullptr); }),
                "forbidden under simulation: pthread_create");
 }
 TEST_F(LibcGuardDeathTest, LetsThroughWhatIsAllowedOrOutside) {
