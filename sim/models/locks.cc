@@ -31,20 +31,23 @@ class LockModel {
   void step() {
     RandomStream& random = test_.random();
     const uint64_t dice = random.below(20);
-    if (dice < 7)
-      acquire(draw_owner(1, 3), random.chance(1, 2));
-    else if (dice < 10)
-      renew(draw_owner(3, 4), test_.draw_long_ttl());
-    else if (dice < 13)
+    if (dice < 7) {
+      const bool shared = random.chance(1, 2);
+      acquire(draw_owner(1, 3), shared);
+    } else if (dice < 10) {
+      const auto ttl = test_.draw_long_ttl();
+      renew(draw_owner(3, 4), ttl);
+    } else if (dice < 13) {
       unlock(draw_owner(3, 4));
-    else if (dice < 14)
+    } else if (dice < 14) {
       unlock("");
-    else if (dice < 15)
+    } else if (dice < 15) {
       expire();
-    else if (dice < 16)
+    } else if (dice < 16) {
       list();
-    else if (dice < 17)
+    } else if (dice < 17) {
       disturb();
+    }
     if (dice >= 17 || random.chance(1, 2)) show();
   }
 

@@ -30,8 +30,10 @@ class ListingsGenerator final : public Generator {
 
   void issue(uint64_t arrival) override {
     RandomStream& draws = issuer_.draws();
-    if (draws.chance(1, 2))
-      return write(std::string(kNames[draws.below(kNames.size())]), arrival, draws.chance(2, 5));
+    if (draws.chance(1, 2)) {
+      const bool removes = draws.chance(2, 5);
+      return write(std::string(kNames[draws.below(kNames.size())]), arrival, removes);
+    }
     const std::string prefix(kPrefixes[draws.below(kPrefixes.size())]);
     const auto limit = static_cast<uint32_t>(draws.between(1, kLimitMax));
     auto pages = std::make_shared<Pages>(Pages{.how = {.limit = limit}});
