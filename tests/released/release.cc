@@ -25,6 +25,10 @@ Release::Release(const std::string& name) : folder_(kFolder + name) {
   fs::permissions(binary_, fs::perms::owner_all);
 }
 
+bool Release::runs_here() const {
+  return std::system(("'" + binary_ + "' version >/dev/null 2>&1").c_str()) == 0;
+}
+
 std::string Release::unpack(const std::string& archive, const std::string& top) const {
   const std::string to = place_.path() + "/" + archive;
   fs::create_directory(to);

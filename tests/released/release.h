@@ -13,6 +13,8 @@ class Release {
   // Unpacks the program.
   explicit Release(const std::string& name);
 
+  // The program needs x86-64 and the libraries of Debian 12.
+  bool runs_here() const;
   const std::string& binary() const { return binary_; }
   // Unpacks NAME/`archive`.tar.zst; returns the path of the directory `top` that was in it.
   std::string unpack(const std::string& archive, const std::string& top = "data") const;
@@ -22,6 +24,10 @@ class Release {
   TemporaryDirectory place_;
   std::string binary_ = place_.path() + "/kahuna";
 };
+
+// Why a test that runs the program of a release is skipped.
+inline constexpr const char* kReleaseCannotRun =
+    "the released program needs x86-64 and the libraries of Debian 12";
 
 // Every release that has a folder.
 std::vector<std::string> releases();

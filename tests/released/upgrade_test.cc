@@ -22,6 +22,7 @@ constexpr size_t kPartitions = 3;  // meta, and two for users
 class Upgrade : public ::testing::TestWithParam<std::string> {
  protected:
   void SetUp() override {
+    if (!release_.runs_here()) GTEST_SKIP() << kReleaseCannotRun;
     cluster_.set_binary(release_.binary());
     cluster_.start_all();
     ASSERT_TRUE(cluster_.await_ready()) << cluster_.log(0);
@@ -213,9 +214,8 @@ TEST_P(UpgradeWithFeatures, KeepsTimesToLiveLocksAndEphemeralKeys) {
     ASSERT_TRUE(replace(node, (node + 1) % 3)) << cluster_.log(node);
     for (const char* leader : {"n1", "n2", "n3"}) {
       for (const char* partition : {"1", "2"})
-        ASSERT_TRUE(await([&] {
-          return cluster_.run({"move-leader", partition, leader}).status == 0;
-        }));
+        ASSERT_TRUE(
+            await([&] { return cluster_.run({"move-leader", partition, leader}).status == 0; }));
       EXPECT_EQ(json({"put", "page", "p", "--ephemeral"})["revision"].text,
                 std::to_string(++revision));
     }

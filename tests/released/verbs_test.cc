@@ -10,6 +10,9 @@ namespace {
 
 class Verbs : public ::testing::TestWithParam<std::string> {
  protected:
+  void SetUp() override {
+    if (!release_.runs_here()) GTEST_SKIP() << kReleaseCannotRun;
+  }
   void start(const std::string& server) {
     cluster_.set_binary(server);
     cluster_.start_all();
