@@ -45,7 +45,7 @@ if(TARGET kahuna)
   add_test(NAME lint COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/lint/run ${PROJECT_BINARY_DIR})
   # It takes minutes of one core: begun first, it ends beside the others.
   set_tests_properties(lint PROPERTIES LABELS release-only TIMEOUT 3600 SKIP_RETURN_CODE 77 COST 1000)
-  foreach(story package library containers)
+  foreach(story package archive library containers)
     add_test(NAME install_${story} COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/install/${story}.py ${PROJECT_BINARY_DIR})
     set_tests_properties(install_${story} PROPERTIES LABELS "release-only;install" TIMEOUT 900)
   endforeach()

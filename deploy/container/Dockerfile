@@ -1,11 +1,13 @@
 # ./dev package && docker build -t kahuna:local -f deploy/container/Dockerfile build/package
-FROM debian:12-slim
+# The image takes the archive of its own architecture (docs/install.md).
+FROM debian:13-slim
 
 # The user has a fixed number, so that a volume keeps its owner from image to image.
 RUN --mount=type=bind,target=/package \
     useradd --uid 10001 --user-group --no-log-init --home-dir /var/lib/kahuna --shell /usr/sbin/nologin kahuna \
+    && tar -xzf /package/kahuna-*-linux-"$(uname -m)".tar.gz -C /usr --strip-components=1 --no-overwrite-dir \
     && apt-get update \
-    && apt-get install -y --no-install-recommends /package/kahuna_*.deb curl \
+    && apt-get install -y --no-install-recommends curl \
     && rm -rf /var/lib/apt/lists/*
 
 USER 10001:10001

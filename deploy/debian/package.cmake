@@ -23,7 +23,8 @@ set(CPACK_DEBIAN_LIBRARY_PACKAGE_NAME libkahuna-dev)
 set(CPACK_DEBIAN_LIBRARY_PACKAGE_SECTION libdevel)
 set(CPACK_DEBIAN_LIBRARY_DESCRIPTION "This package has the C++ headers, static libraries and CMake files of Kahuna:
 the client, an embeddable node, Raft, actors and the simulator.")
-string(JOIN ", " CPACK_DEBIAN_LIBRARY_PACKAGE_DEPENDS libboost1.81-dev libboost-context1.81-dev librocksdb-dev
+string(JOIN ", " CPACK_DEBIAN_LIBRARY_PACKAGE_DEPENDS libboost${Boost_VERSION_MAJOR}.${Boost_VERSION_MINOR}-dev
+       libboost-context${Boost_VERSION_MAJOR}.${Boost_VERSION_MINOR}-dev librocksdb-dev
        libflatbuffers-dev flatbuffers-compiler libfmt-dev libssl-dev liburing-dev libnghttp2-dev libisal-dev
        libxxhash-dev pkg-config)
 include(CPack)

@@ -5,7 +5,7 @@ file(COPY ${CMAKE_CURRENT_LIST_DIR}/kahuna.toml DESTINATION ${staged}/program/et
 
 string(TIMESTAMP date "%a, %d %b %Y %H:%M:%S +0000" UTC)
 foreach(doc program/usr/share/doc/kahuna library/usr/share/doc/libkahuna-dev)
-  file(WRITE ${staged}/${doc}/changelog "kahuna (${CPACK_DEBIAN_PACKAGE_VERSION}) bookworm; urgency=medium
+  file(WRITE ${staged}/${doc}/changelog "kahuna (${CPACK_DEBIAN_PACKAGE_VERSION}) unstable; urgency=medium
 
   * Built from the source tree, whose git log lists the changes.
 

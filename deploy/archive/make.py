@@ -1,0 +1,151 @@
+#!/usr/bin/env python3
+"""make.py BUILD FOLDER: puts the archive and the Python wheel of BUILD/bin/kahuna into FOLDER.
+
+Both hold one tree: bin/kahuna, every library that it loads except glibc in lib/kahuna, and the manual and the licence
+notices in share/doc/kahuna. The script never runs the program, so it also packs a cross build. It needs dpkg, binutils
+and patchelf.
+"""
+import base64
+import hashlib
+import os
+import re
+import shutil
+import subprocess
+import sys
+import tarfile
+import tempfile
+import zipfile
+from pathlib import Path
+
+SOURCE = Path(__file__).resolve().parents[2]
+GLIBC = re.compile(r"(ld-linux.*|lib(c|m|dl|rt|pthread|resolv))\.so\.\d+")
+# A header of each library that is compiled into the program.
+COMPILED_IN = ["boost/json.hpp", "flatbuffers/flatbuffers.h", "CLI/CLI.hpp", "toml++/toml.h", "protozero/types.hpp", "xxhash.h"]
+
+
+def output_of(*words: str | Path) -> str:
+    return subprocess.check_output(words, text=True, env=os.environ | {"LC_ALL": "C"})
+
+
+def architecture_of(program: Path) -> str:
+    with program.open("rb") as file:
+        return {62: "x86_64", 183: "aarch64"}[int.from_bytes(file.read(20)[18:], "little")]
+
+
+def libraries_of(program: Path, triplet: str) -> dict[str, Path]:
+    """Maps the name of each library that the program loads, directly or not, to its file."""
+    found: dict[str, Path] = {}
+    pending = [program]
+    while pending:
+        for name in re.findall(r"\(NEEDED\).*\[(.*)\]", output_of("readelf", "-d", pending.pop())):
+            if name in found or GLIBC.fullmatch(name):
+                continue
+            places = [Path(folder, name) for folder in (f"/usr/lib/{triplet}", f"/lib/{triplet}", "/usr/lib")]
+            file = next((place for place in places if place.exists()), None)
+            if file is None:
+                sys.exit(f"make.py: {name} is not among the system's libraries, so its licence is unknown")
+            found[name] = file.resolve()
+            pending.append(file)
+    return found
+
+
+def package_of(file: Path) -> str:
+    for path in str(file), str(file).removeprefix("/usr"):  # dpkg may know /usr/lib as /lib
+        search = subprocess.run(["dpkg-query", "-S", path], capture_output=True, text=True, check=False)
+        if search.returncode == 0:
+            return search.stdout.partition(": ")[0]
+    sys.exit(f"make.py: no package owns {file}, so its licence is unknown")
+
+
+def write_notices(folder: Path, files: list[Path]) -> None:
+    shutil.copytree("/usr/share/common-licenses", folder / "common-licenses")
+    system = re.findall(r'^PRETTY_NAME="(.*)"', Path("/etc/os-release").read_text(), re.MULTILINE)[0]
+    index = [f"Kahuna uses these packages of {system}, unchanged. `apt-get source SOURCE=VERSION` fetches their sources.",
+             "A notice that cites /usr/share/common-licenses means the folder common-licenses beside it.", ""]
+    for package in sorted({package_of(file) for file in files}):
+        name = package.partition(":")[0]
+        notice = Path("/usr/share/doc", name, "copyright")
+        if not notice.exists():
+            sys.exit(f"make.py: {notice} is missing; let dpkg install /usr/share/doc, then reinstall {package}")
+        shutil.copy(notice, folder / f"{name}.txt")
+        index.append(output_of("dpkg-query", "-W", "-f=${Package}.txt: ${source:Package}=${source:Version}", package))
+    (folder / "README").write_text("\n".join(index) + "\n")
+
+
+def stage(program: Path, tree: Path, architecture: str) -> int:
+    """Fills `tree`. Returns the minor version of the oldest glibc that runs it."""
+    triplet, binary, doc = f"{architecture}-linux-gnu", tree / "bin/kahuna", tree / "share/doc/kahuna"
+    for folder in binary.parent, tree / "lib/kahuna", doc:
+        folder.mkdir(parents=True)
+    output_of(f"{triplet}-strip", "-o", binary, program)
+    # Unlike a RUNPATH, an RPATH also holds for the libraries' own libraries, so those stay as they are.
+    output_of("patchelf", "--force-rpath", "--set-rpath", "$ORIGIN/../lib/kahuna", binary)
+    libraries = libraries_of(program, triplet)
+    for name, file in libraries.items():
+        shutil.copy(file, tree / "lib/kahuna" / name)
+    shutil.copy(SOURCE / "README.md", doc)
+    shutil.copytree(SOURCE / "docs", doc / "docs")
+    write_notices(doc / "notices", [*libraries.values(), *(Path("/usr/include", header) for header in COMPILED_IN)])
+    for path in [tree, *tree.rglob("*")]:
+        path.chmod(0o755 if path.is_dir() or path == binary else 0o644)
+    needs = output_of("readelf", "-VW", program, *libraries.values())
+    return max(map(int, re.findall(r"Name: GLIBC_2\.(\d+)", needs)))
+
+
+def write_archive(tree: Path, file: Path) -> None:
+    def owned_by_root(entry: tarfile.TarInfo) -> tarfile.TarInfo:
+        entry.uid, entry.gid, entry.uname, entry.gname = 0, 0, "root", "root"
+        return entry
+
+    with tarfile.open(file, "w:gz", compresslevel=6) as archive:
+        archive.add(tree, tree.name, filter=owned_by_root)
+
+
+def write_wheel(tree: Path, folder: Path, version: str, platform: str) -> Path:
+    """pip puts `scripts` in PREFIX/bin and `data` in PREFIX, which restores the tree. No Python runs when the command does."""
+    name, tag = f"kahuna_server-{version}", f"py3-none-{platform}"
+    files = {f"{name}.data/data/{path.relative_to(tree)}".replace(".data/data/bin/", ".data/scripts/"): path.read_bytes()
+             for path in sorted(tree.rglob("*")) if path.is_file()}
+    files[f"{name}.dist-info/METADATA"] = (f"Metadata-Version: 2.1\nName: kahuna-server\nVersion: {version}\n"
+                                           "Summary: The command kahuna: the server, its verbs and the simulator\n").encode()
+    files[f"{name}.dist-info/WHEEL"] = f"Wheel-Version: 1.0\nGenerator: kahuna\nRoot-Is-Purelib: false\nTag: {tag}\n".encode()
+    record = "".join(f"{path},sha256={base64.urlsafe_b64encode(hashlib.sha256(data).digest()).decode().rstrip('=')},{len(data)}\n"
+                     for path, data in files.items())
+    files[f"{name}.dist-info/RECORD"] = f"{record}{name}.dist-info/RECORD,,\n".encode()
+    file = folder / f"{name}-{tag}.whl"
+    with zipfile.ZipFile(file, "w") as wheel:
+        for path, data in files.items():
+            entry = zipfile.ZipInfo(path)
+            entry.external_attr = (0o100755 if "/scripts/" in path else 0o100644) << 16
+            wheel.writestr(entry, data, zipfile.ZIP_DEFLATED)
+    return file
+
+
+def commit_time() -> str:
+    """A suffix that makes pip take a later wheel for an upgrade, as stamp.cmake does for apt."""
+    return subprocess.run(["git", "log", "-1", "--format=+git%cd", "--date=format-local:%Y%m%d%H%M%S"], cwd=SOURCE,
+                          env=os.environ | {"TZ": "UTC"}, capture_output=True, text=True, check=False).stdout.strip()
+
+
+def main(build: Path, folder: Path) -> None:
+    program = build / "bin/kahuna"
+    architecture = architecture_of(program)
+    version = re.findall(r"^CMAKE_PROJECT_VERSION:.*=(.*)", (build / "CMakeCache.txt").read_text(), re.MULTILINE)[0]
+    folder.mkdir(parents=True, exist_ok=True)
+    for outdated in [*folder.glob(f"kahuna-*-{architecture}.tar.gz"), *folder.glob(f"kahuna_server-*_{architecture}.whl")]:
+        outdated.unlink()
+    with tempfile.TemporaryDirectory() as place:
+        tree = Path(place, f"kahuna-{version}-linux-{architecture}")
+        glibc = stage(program, tree, architecture)
+        (tree / "share/doc/kahuna/REQUIREMENTS").write_text(f"Linux on {architecture}, with glibc 2.{glibc} or later\n")
+        (tree / "share/doc/kahuna/REQUIREMENTS").chmod(0o644)
+        archive = folder / f"{tree.name}.tar.gz"
+        write_archive(tree, archive)
+        print(archive, write_wheel(tree, folder, version + commit_time(), f"manylinux_2_{glibc}_{architecture}"), sep="\n")
+    print(f"The archive and the wheel need glibc 2.{glibc} or later.", file=sys.stderr)
+
+
+if __name__ == "__main__":
+    if len(sys.argv) != 3:
+        sys.exit(__doc__)
+    main(Path(sys.argv[1]), Path(sys.argv[2]))
