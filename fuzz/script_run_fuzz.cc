@@ -153,7 +153,8 @@ class Writer {
       case 0: return "'x'";
       case 1:
       case 2: return variable("t", 2);
-      case 3: return one_of({"'a,b,,c'", "'é😀'", "''", "'[1,{\"a\":null}]'", "'\\0\\n'", "' 12 '"});
+      case 3:
+        return one_of({"'a,b,,c'", "'é😀'", "''", "'[1,{\"a\":null}]'", "'\\0\\n'", "' 12 '"});
       case 4: return "@text";
       case 5: return "(" + text(depth - 1) + " + " + text(depth - 1) + ")";
       case 6: return "concat(" + text(depth - 1) + ", " + text(depth - 1) + ")";

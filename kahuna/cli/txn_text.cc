@@ -16,7 +16,7 @@ namespace {
 using client::Condition;
 using client::Step;
 
-std::unexpected<Error> wrong(std::string text) {
+std::unexpected<Error> syntax_error(std::string text) {
   return fail(ErrorCode::kInvalid, std::move(text));
 }
 
@@ -44,29 +44,30 @@ Result<int64_t> number_in(const std::string& text, Condition::Of of) {
   const char* last = text.data() + text.size();
   const auto [end, error] = std::from_chars(text.data(), last, number, base);
   if (error == std::errc() && end == last && !text.empty()) return number;
-  return wrong("'" + text + "' is no whole number" +
-               (base == 16 ? ": a lease is named by hexadecimal digits" : ""));
+  return syntax_error("'" + text + "' is no whole number" +
+                      (base == 16 ? ": a lease is named by hexadecimal digits" : ""));
 }
 
 Result<Condition> read_condition(std::string_view line) {
   constexpr std::string_view kForm = "write a condition as mod(\"KEY\") = \"0\"";
   const size_t bracket = line.find('(');
   if (bracket == std::string_view::npos)
-    return wrong(std::string(kForm) + "; steps come after an empty line");
+    return syntax_error(std::string(kForm) + "; steps come after an empty line");
   const std::string_view name = without_blanks(line.substr(0, bracket));
   const auto of = target_named(name);
   if (!of)
-    return wrong("'" + std::string(name) +
-                 "' is nothing to compare: it is value, mod, create, ver, revision or lease");
+    return syntax_error(
+        "'" + std::string(name) +
+        "' is nothing to compare: it is value, mod, create, ver, revision or lease");
   Condition condition{.of = *of};
   WordReader reader(line.substr(bracket + 1));
   ASSIGN_OR_RETURN(condition.key, reader.word(")"));
   reader.skip_blanks();
-  if (condition.key.empty() || !reader.take(")")) return wrong(std::string(kForm));
+  if (condition.key.empty() || !reader.take(")")) return syntax_error(std::string(kForm));
   reader.skip_blanks();
   if (reader.take("<=") || reader.take(">=") || reader.take("<>") || reader.take("=>") ||
       reader.take("=<") || reader.take("===") || reader.take("!==") || reader.take("=~"))
-    return wrong("a condition compares with =, !=, < or >");
+    return syntax_error("a condition compares with =, !=, < or >");
   if (reader.take("!=")) {
     condition.relation = Condition::Relation::kNotEqual;
   } else if (reader.take("==") || reader.take("=")) {
@@ -76,12 +77,12 @@ Result<Condition> read_condition(std::string_view line) {
   } else if (reader.take(">")) {
     condition.relation = Condition::Relation::kGreater;
   } else {
-    return wrong("a condition compares with =, !=, < or >");
+    return syntax_error("a condition compares with =, !=, < or >");
   }
   reader.skip_blanks();
-  if (reader.at_end()) return wrong(std::string(kForm));
+  if (reader.at_end()) return syntax_error(std::string(kForm));
   ASSIGN_OR_RETURN(const std::string value, reader.word());
-  if (!reader.at_end()) return wrong("put a value with blanks in quotes");
+  if (!reader.at_end()) return syntax_error("put a value with blanks in quotes");
   if (*of == Condition::Of::kValue) {
     condition.value = value;
     return condition;
@@ -104,19 +105,19 @@ Result<Step> read_step(std::string_view line) {
   if (puts && words.size() == 5 && words[3] == "--ttl") {
     ASSIGN_OR_RETURN(step.ttl, read_duration("--ttl", words[4]));
     if (step.ttl == Duration())
-      return wrong("--ttl must be 1ms or more; leave it out for a key that stays");
+      return syntax_error("--ttl must be 1ms or more; leave it out for a key that stays");
     words.resize(3);
   }
   if (puts) {
     step.what = Step::What::kPut;
     if (words.size() != 3)
-      return wrong("write put KEY VALUE, or put KEY VALUE --ttl 30s; blanks need quotes");
+      return syntax_error("write put KEY VALUE, or put KEY VALUE --ttl 30s; blanks need quotes");
     step.value = words[2];
   } else if (verb == "get" || verb == "del" || verb == "delete") {
     step.what = verb == "get" ? Step::What::kGet : Step::What::kDelete;
-    if (words.size() != 2) return wrong("write " + verb + " KEY; blanks need quotes");
+    if (words.size() != 2) return syntax_error("write " + verb + " KEY; blanks need quotes");
   } else {
-    return wrong("'" + verb + "' is no step of a transaction: it is get, put or del");
+    return syntax_error("'" + verb + "' is no step of a transaction: it is get, put or del");
   }
   step.key = words[1];
   return step;
@@ -145,7 +146,7 @@ Result<client::Plan> read_plan(std::string_view text) {
         ASSIGN_OR_RETURN(Step step, read_step(line));
         (part == 1 ? plan.then : plan.otherwise).push_back(std::move(step));
       } else {
-        return wrong("a transaction has three parts: conditions, steps, and steps for else");
+        return syntax_error("a transaction has three parts: conditions, steps, and steps for else");
       }
       return {};
     }();
@@ -153,7 +154,7 @@ Result<client::Plan> read_plan(std::string_view text) {
       return fail(read.error().code, "line " + std::to_string(number) + ": " + read.error().text);
   }
   if (plan.then.empty() && plan.otherwise.empty())
-    return wrong(
+    return syntax_error(
         "the transaction does nothing: an empty line follows the conditions (also if there are "
         "none), and "
         "then the steps, such as put KEY VALUE");

@@ -13,12 +13,12 @@
 namespace kahuna::client {
 namespace {
 
-constexpr uint8_t kPut = uint8_t(wire::RequestKind::Put),
+constexpr uint8_t kPutUnderLease = uint8_t(wire::RequestKind::Put),
                   kGrant = uint8_t(wire::RequestKind::LeaseGrant),
-                  kRenew = uint8_t(wire::RequestKind::LeaseRenew),
+                  kLeaseRenew = uint8_t(wire::RequestKind::LeaseRenew),
                   kRevoke = uint8_t(wire::RequestKind::LeaseRevoke),
                   kAttach = uint8_t(wire::RequestKind::LeaseAttach),
-                  kShow = uint8_t(wire::RequestKind::LeaseShow);
+                  kLeaseShow = uint8_t(wire::RequestKind::LeaseShow);
 
 uint64_t lease_millis(Duration ttl) {
   return static_cast<uint64_t>(std::max<int64_t>(ttl.nanos() / 1'000'000, 1));
@@ -29,7 +29,7 @@ std::unexpected<Error> ended(uint64_t lease) {
 }
 
 Request request_for(uint8_t kind, uint64_t id, std::optional<Duration> timeout) {
-  return {.kind = kind, .writes = kind != kShow, .key = lease_name(id), .timeout = timeout};
+  return {.kind = kind, .writes = kind != kLeaseShow, .key = lease_name(id), .timeout = timeout};
 }
 std::string grant_body(uint64_t ttl_ms) {
   return make_body([ttl_ms](auto& builder) { return leases::CreateGrant(builder, ttl_ms); });
@@ -63,7 +63,7 @@ void grant_lease(Client& client, uint64_t id, Duration ttl, std::optional<Durati
 void renew_lease(Client& client, uint64_t id, std::optional<Duration> ttl,
                  std::optional<Duration> timeout,
                  Callback<void(Result<std::optional<Duration>>)> done) {
-  Request request = request_for(kRenew, id, timeout);
+  Request request = request_for(kLeaseRenew, id, timeout);
   request.body = grant_body(ttl ? lease_millis(*ttl) : 0);
   client.ask(std::move(request), [done = std::move(done)](Result<Reply> reply) mutable {
     if (!reply) return done(fail(std::move(reply.error())));
@@ -86,7 +86,7 @@ void revoke_lease(Client& client, uint64_t id, std::optional<Duration> timeout,
 
 void show_lease(Client& client, uint64_t id, std::optional<Duration> timeout,
                 Callback<void(Result<std::optional<LeaseInfo>>)> done) {
-  Request request = request_for(kShow, id, timeout);
+  Request request = request_for(kLeaseShow, id, timeout);
   request.body = make_body([](auto& builder) { return leases::CreateShow(builder); });
   client.ask(std::move(request), [done = std::move(done)](Result<Reply> reply) mutable {
     if (!reply) return done(fail(std::move(reply.error())));
@@ -141,7 +141,7 @@ static void attach_and_put(Client& client, uint64_t lease, Request put, int atte
 void put_under_lease(Client& client, std::string_view key, std::string_view value, uint64_t lease,
                      SetOptions conditions, Callback<void(Result<WriteReply>)> done) {
   constexpr int kAttemptsMax = 4;
-  Request put{.kind = kPut,
+  Request put{.kind = kPutUnderLease,
               .writes = true,
               .key = std::string(key),
               .value = std::string(value),

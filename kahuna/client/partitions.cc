@@ -10,16 +10,16 @@ namespace {
 constexpr uint8_t kWish = uint8_t(wire::RequestKind::Place),
                   kSurvey = uint8_t(wire::RequestKind::Survey);
 
-void send_partition_command(Client& client, std::string wish, Callback<void(Result<>)> done) {
-  client.ask({.kind = kWish, .writes = true, .key = std::move(wish)},
+void send_partition_command(Client& client, std::string command, Callback<void(Result<>)> done) {
+  client.ask({.kind = kWish, .writes = true, .key = std::move(command)},
              [done = std::move(done)](Result<Reply> reply) mutable {
                if (!reply) return done(fail(std::move(reply.error())));
                done({});
              });
 }
 
-void send_split(Client& client, std::string wish, Callback<void(Result<PartitionId>)> done) {
-  client.ask({.kind = kWish, .writes = true, .key = std::move(wish)},
+void send_split(Client& client, std::string command, Callback<void(Result<PartitionId>)> done) {
+  client.ask({.kind = kWish, .writes = true, .key = std::move(command)},
              [done = std::move(done)](Result<Reply> reply) mutable {
                if (!reply) return done(fail(std::move(reply.error())));
                const std::string& text = reply->value;
@@ -68,9 +68,9 @@ void merge_partition(Client& client, PartitionId partition, Callback<void(Result
 
 void move_partition(Client& client, PartitionId partition, const std::vector<std::string>& nodes,
                     Callback<void(Result<>)> done) {
-  std::string wish = "move " + std::to_string(partition.value());
-  for (size_t i = 0; i < nodes.size(); ++i) wish += (i == 0 ? " " : ",") + nodes[i];
-  send_partition_command(client, std::move(wish), std::move(done));
+  std::string command = "move " + std::to_string(partition.value());
+  for (size_t i = 0; i < nodes.size(); ++i) command += (i == 0 ? " " : ",") + nodes[i];
+  send_partition_command(client, std::move(command), std::move(done));
 }
 
 void set_replicas(Client& client, uint32_t factor, Callback<void(Result<>)> done) {

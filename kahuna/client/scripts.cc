@@ -2,7 +2,7 @@
 
 #include <memory>
 
-#include "kahuna/client/patience.h"
+#include "kahuna/client/conflict_retries.h"
 #include "kahuna/script/text.h"
 #include "schemas/body.h"
 #include "schemas/kinds_generated.h"
@@ -49,7 +49,7 @@ struct Running : std::enable_shared_from_this<Running> {
   Client& client;
   Script script;
   Callback<void(Result<ScriptOutcome>)> done;
-  Patience retries;
+  ConflictRetries retries;
   std::string key;  // selects the node to call
   Timestamp age;
   bool with_text;

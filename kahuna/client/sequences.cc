@@ -18,17 +18,17 @@ namespace {
 constexpr uint8_t kCreate = uint8_t(wire::RequestKind::SequenceCreate),
                   kAlter = uint8_t(wire::RequestKind::SequenceAlter),
                   kNext = uint8_t(wire::RequestKind::SequenceNext),
-                  kDelete = uint8_t(wire::RequestKind::SequenceDelete),
-                  kGet = uint8_t(wire::RequestKind::SequenceGet);
+                  kSequenceDelete = uint8_t(wire::RequestKind::SequenceDelete),
+                  kSequenceGet = uint8_t(wire::RequestKind::SequenceGet);
 constexpr uint32_t kNamesAtOnce = 1'000;
 
-std::string key_of(std::string_view name) {
+std::string sequence_key(std::string_view name) {
   return std::string(partition::kSequencePrefix) + std::string(name);
 }
 
 void write(Client& client, uint8_t kind, std::string_view name, std::string body,
            Callback<void(Result<bool>)> done) {
-  client.ask({.kind = kind, .writes = true, .key = key_of(name), .body = std::move(body)},
+  client.ask({.kind = kind, .writes = true, .key = sequence_key(name), .body = std::move(body)},
              [done = std::move(done)](Result<Reply> reply) mutable {
                if (!reply) return done(fail(std::move(reply.error())));
                done(reply->done);
@@ -54,7 +54,7 @@ void create_sequence(Client& client, std::string_view name, SequenceOptions opti
 void next_numbers(Client& client, std::string_view name, uint64_t count,
                   std::string_view idempotency,
                   Callback<void(Result<std::optional<Numbers>>)> done) {
-  Request request{.kind = kNext, .writes = true, .key = key_of(name)};
+  Request request{.kind = kNext, .writes = true, .key = sequence_key(name)};
   request.body = make_body([&](auto& builder) {
     flatbuffers::Offset<flatbuffers::Vector<uint8_t>> idempotency_bytes;
     if (!idempotency.empty())
@@ -73,7 +73,7 @@ void next_numbers(Client& client, std::string_view name, uint64_t count,
 
 void show_sequence(Client& client, std::string_view name,
                    Callback<void(Result<std::optional<SequenceInfo>>)> done) {
-  client.ask({.kind = kGet, .key = key_of(name)},
+  client.ask({.kind = kSequenceGet, .key = sequence_key(name)},
              [name = std::string(name), done = std::move(done)](Result<Reply> reply) mutable {
                if (!reply) return done(fail(std::move(reply.error())));
                if (!reply->done) return done(std::nullopt);
@@ -101,13 +101,13 @@ void alter_sequence(Client& client, std::string_view name, SequenceChange change
 }
 
 void delete_sequence(Client& client, std::string_view name, Callback<void(Result<bool>)> done) {
-  write(client, kDelete, name, {}, std::move(done));
+  write(client, kSequenceDelete, name, {}, std::move(done));
 }
 
 void list_sequences(Client& client, std::string_view prefix, std::string_view from,
                     Callback<void(Result<SequenceNames>)> done) {
-  ListOptions how{.from = from.empty() ? std::string() : key_of(from), .limit = kNamesAtOnce};
-  list(client, key_of(prefix), std::move(how),
+  ListOptions how{.from = from.empty() ? std::string() : sequence_key(from), .limit = kNamesAtOnce};
+  list(client, sequence_key(prefix), std::move(how),
        [done = std::move(done)](Result<Listing> found) mutable {
          if (!found) return done(fail(std::move(found.error())));
          SequenceNames names;

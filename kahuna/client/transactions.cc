@@ -3,7 +3,7 @@
 #include <algorithm>
 #include <utility>
 
-#include "kahuna/client/patience.h"
+#include "kahuna/client/conflict_retries.h"
 #include "kahuna/client/request.h"
 #include "schemas/body.h"
 #include "schemas/kinds_generated.h"
@@ -15,7 +15,7 @@ namespace {
 
 constexpr uint8_t kCommit = uint8_t(wire::RequestKind::Commit);
 
-uint64_t millis_of(std::optional<Duration> ttl) {
+uint64_t ttl_millis(std::optional<Duration> ttl) {
   return ttl ? static_cast<uint64_t>(std::max<int64_t>(ttl->nanos() / 1'000'000, 1)) : 0;
 }
 
@@ -31,7 +31,7 @@ struct Run : std::enable_shared_from_this<Run> {
   TransactionOptions options;
   TransactionBody body;
   Callback<void(Result<Committed>)> done;
-  Patience retries;
+  ConflictRetries retries;
   std::optional<Transaction> attempt;
 
   Run(Host& h, Client& c, TransactionOptions o, TransactionBody b,
@@ -80,7 +80,7 @@ void run(Host& host, Client& client, TransactionOptions options, TransactionBody
 
 Result<Committed> run(Suspend s, Host& host, Client& client, TransactionOptions options,
                       const std::function<Result<>(Suspend s, Transaction&)>& body) {
-  Patience retries(host, client, options.timeout);
+  ConflictRetries retries(host, client, options.timeout);
   txn::Restart restart;
   for (Timestamp age;;) {
     options.timeout = std::max(retries.left(), Duration::millis(1));
@@ -118,7 +118,7 @@ std::string body_of(const Plan& plan) {
       for (const Step& each : list) {
         const auto key = bytes_in(builder, each.key), value = bytes_in(builder, each.value);
         all.push_back(txn::CreateStep(builder, static_cast<uint8_t>(each.what), key, value,
-                                      millis_of(each.ttl)));
+                                      ttl_millis(each.ttl)));
       }
       return builder.CreateVector(all);
     };
@@ -159,7 +159,7 @@ struct Planned : std::enable_shared_from_this<Planned> {
   Client& client;
   const std::string anchor, body;
   Callback<void(Result<PlanReply>)> done;
-  Patience retries;
+  ConflictRetries retries;
 
   Planned(Host& h, Client& c, const Plan& plan, Duration timeout,
           Callback<void(Result<PlanReply>)> d)

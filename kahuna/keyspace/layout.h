@@ -80,7 +80,8 @@ static_assert(sizeof(Root) == 80 && sizeof(Mark) == 72 &&
               std::endian::native == std::endian::little);
 
 template <class T>
-requires std::has_unique_object_representations_v<T> std::string_view stored_bytes(const T& value) {
+  requires std::has_unique_object_representations_v<T>
+std::string_view stored_bytes(const T& value) {
   return {reinterpret_cast<const char*>(&value), sizeof value};
 }
 // The struct with which a record begins.

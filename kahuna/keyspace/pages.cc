@@ -6,7 +6,7 @@
 namespace kahuna::keyspace {
 
 int compare(Field field, const Pair& a, const Pair& b) {
-  const auto by = [&](int64_t Pair::*number) {
+  const auto by = [&](int64_t Pair::* number) {
     return int(a.*number > b.*number) - int(a.*number < b.*number);
   };
   switch (field) {

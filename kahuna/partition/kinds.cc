@@ -407,8 +407,8 @@ Result<Answer> read(StateMachine& state, const Query& query) {
   if (!transactions.intents().empty() && !kind->checks_itself && !MUTANT(reads_pass_over_intents))
     if (const auto* found = blocker_of(transactions, query)) {
       Answer answer;
-      answer.obstacle =
-          std::make_unique<BlockedRead>(BlockedRead{whose(found->first, found->second), query});
+      answer.obstacle = std::make_unique<BlockedRead>(
+          BlockedRead{encode_intent_owner(found->first, found->second), query});
       return answer;
     }
   return kind->read(state, query);

@@ -355,7 +355,7 @@ Result<Reply> StateMachine::State::execute(const CommandView& command, const raf
     if (const Intent* intent = transactions.find(position)) {
       SOMETIMES(write_meets_an_intent);
       if (!MUTANT(writes_pass_over_intents))
-        return Reply{.outcome = Outcome::kBlocked, .body = whose(position, *intent)};
+        return Reply{.outcome = Outcome::kBlocked, .body = encode_intent_owner(position, *intent)};
     }
   }
   Watermark stamp = std::max({last, id.birth, command.watermark}).next();

@@ -181,7 +181,7 @@ void Transactions::digest(Hash128& hash) const {
   for (const auto& [name, record] : records_) hash.add(as_bytes(encode(record)));
 }
 
-std::string whose(std::string_view position, const Intent& intent) {
+std::string encode_intent_owner(std::string_view position, const Intent& intent) {
   Intent named = intent;
   named.value.clear();
   return encode(named, key_of(position));

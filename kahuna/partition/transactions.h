@@ -118,7 +118,7 @@ class Transactions {
 };
 
 // Names the owner of an intent, for the body of a reply that the intent blocked.
-std::string whose(std::string_view position, const Intent& intent);
+std::string encode_intent_owner(std::string_view position, const Intent& intent);
 
 // Whether all keys of a `commit` lie in that partition.
 bool lies_in(const Descriptor& partition, std::string_view body);

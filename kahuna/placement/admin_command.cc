@@ -38,17 +38,17 @@ std::vector<std::string> cut_at(std::string_view text, char mark) {
   return parts;
 }
 
-bool take_word(char kind, const std::string& word, AdminCommand& wish) {
+bool take_word(char kind, const std::string& word, AdminCommand& command) {
   if (kind == 'm' || kind == 'l') {
-    wish.names = kind == 'l' ? cut_at(word, ',') : std::vector{word};
-    return std::ranges::none_of(wish.names, &std::string::empty);
+    command.names = kind == 'l' ? cut_at(word, ',') : std::vector{word};
+    return std::ranges::none_of(command.names, &std::string::empty);
   }
   uint64_t number = 0;
   const auto [end, error] = std::from_chars(word.data(), word.data() + word.size(), number);
   if (kind == 'p')
-    wish.partition = PartitionId(number);
+    command.partition = PartitionId(number);
   else
-    wish.number = number;
+    command.number = number;
   return error == std::errc() && end == word.data() + word.size();
 }
 
@@ -64,15 +64,15 @@ Result<AdminCommand> parse_admin_command(std::string_view text) {
   if (form == kCommandForms.end())
     return fail(ErrorCode::kInvalid,
                 "unknown command about partitions; this server may be older than its client");
-  AdminCommand wish{.kind = form->kind};
+  AdminCommand command{.kind = form->kind};
   bool fits = words.size() > form->required && words.size() <= form->words.size() + 1;
   for (size_t i = 1; fits && i < words.size(); ++i)
-    fits = take_word(form->words[i - 1], words[i], wish);
+    fits = take_word(form->words[i - 1], words[i], command);
   if (!fits) return fail(ErrorCode::kInvalid, "write " + words[0] + " " + std::string(form->usage));
-  if (wish.names.size() > kFactorMax ||
-      (wish.kind == AdminCommand::Kind::kReplicas && wish.number > kFactorMax))
+  if (command.names.size() > kFactorMax ||
+      (command.kind == AdminCommand::Kind::kReplicas && command.number > kFactorMax))
     return fail(ErrorCode::kInvalid, "a partition has 1 to 9 replicas, or one on every member");
-  return wish;
+  return command;
 }
 
 }  // namespace kahuna::placement

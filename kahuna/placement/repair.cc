@@ -97,9 +97,9 @@ bool repair(Draft& draft) {
   const auto undrained = size_t(std::ranges::count(draft.view.members, false, &Member::drained));
   const auto is_endangered = [&](const Partition& partition) {
     return partition.wanted.size() < partition.factor ||
-           std::ranges::any_of(partition.wanted, [&](NodeId node) {
-             return draft.member(node)->presence == Presence::kLost;
-           });
+           std::ranges::any_of(
+               partition.wanted,
+               [&](NodeId node) { return draft.member(node)->presence == Presence::kLost; });
   };
   bool is_in_place = true;
   for (const bool endangered : {true, false})

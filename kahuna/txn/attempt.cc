@@ -343,7 +343,7 @@ struct Attempt::State : std::enable_shared_from_this<State> {
       }
       const auto its_writes = builder.CreateVector(all_writes);
       return CreateTransaction(builder, age.value(), its_reads, its_writes, 0, 0, 0, session,
-                               bytes_in(builder, how.note), how.is_last_word);
+                               bytes_in(builder, how.note), how.records_outcome);
     });
   }
 };
@@ -603,12 +603,12 @@ void Attempt::commit(CommitAs how, Callback<void(Result<std::optional<Committed>
       !state.reads.empty()) {
     // A range is compared by its sum, for which its partition needs an entry.
     const auto has_sum = [](const auto& read) { return read.second.sum.has_value(); };
-    how.is_last_word |= std::any_of(state.reads.begin(), state.reads.end(), has_sum);
+    how.records_outcome |= std::any_of(state.reads.begin(), state.reads.end(), has_sum);
   } else {
     how.takes_place = false;
   }
   const bool only_reads =
-      state.writes.empty() && !how.is_last_word && !state.expects && !how.takes_place;
+      state.writes.empty() && !how.records_outcome && !state.expects && !how.takes_place;
   // Its reads were not confirmed while it might still write.
   if (only_reads && state.is_single_partition() && !state.reads.empty())
     return state.read_single_partition(

@@ -52,7 +52,7 @@ struct CommitAs {
   std::string anchor;  // the same each time; empty: the first key written
   std::string note;    // returned in Committed; an earlier run's, if that one committed
   // Its outcome is recorded even if it writes nothing.
-  bool is_last_word = false;
+  bool records_outcome = false;
   // For a read-only transaction in a bucket or partition: confirms that its reads held at one time
   // of the cluster's clock, which orders it among all transactions.
   bool takes_place = false;

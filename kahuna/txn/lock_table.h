@@ -48,14 +48,14 @@ class LockTable {
   size_t size() const { return held_.size() + waiting_.size(); }
 
   // Whether the lock is granted now. Removes the conflicting locks that it may preempt.
-  bool lock(const LockRequest& wish, Time now);
+  bool lock(const LockRequest& request, Time now);
   // Another owner of a conflicting lock; an empty owner if there is none.
-  LockOwner blocker_of(const LockRequest& wish) const;
+  LockOwner blocker_of(const LockRequest& request) const;
   // Whether a write there may proceed. Takes no lock.
-  bool may_write(const LockRequest& wish, Time now);
+  bool may_write(const LockRequest& request, Time now);
   // The request waits under that number, until resolve() grants it or drop() ends it. `holds`: it
   // is for a lock, not for a write.
-  void wait(uint64_t number, LockRequest wish, bool holds);
+  void wait(uint64_t number, LockRequest request, bool holds);
   void drop(uint64_t number);
   // Waiters that are granted by now, in order.
   std::vector<uint64_t> resolve(Time now);
@@ -71,17 +71,17 @@ class LockTable {
 
  private:
   struct Held {
-    LockRequest wish;
+    LockRequest request;
     Time until;
   };
   struct Waiting {
     uint64_t number;
-    LockRequest wish;
+    LockRequest request;
     bool holds;
   };
   void expire(Time now);
   // Whether all conflicting locks may be preempted. If so, removes them.
-  bool take(const LockRequest& wish);
+  bool take(const LockRequest& request);
 
   std::vector<Held> held_;
   std::vector<Waiting> waiting_;  // the oldest first, then by number

@@ -10,7 +10,7 @@ namespace {
 using Access = VersionOrder::Access;
 using Node = DependencyGraph::Node;
 
-constexpr uint32_t kNone = VersionOrder::kNone;
+constexpr uint32_t kNoIndex = VersionOrder::kNone;
 constexpr uint32_t kUnseen = VersionOrder::kUnseen;
 
 class Builder {
@@ -22,7 +22,7 @@ class Builder {
         count_(static_cast<uint32_t>(order.transactions().size()) - 1),
         graph_(count_),
         unseen_(history.names().size()),
-        own_(history.names().size(), kNone) {}
+        own_(history.names().size(), kNoIndex) {}
 
   DependencyGraph build() {
     if (options_.unseen_are_last) collect_unseen();
@@ -111,7 +111,7 @@ class Builder {
 
   // A chain of helper nodes: each stands for all that had ended before some moment.
   void order_by_time() {
-    std::vector<std::pair<uint32_t, bool>> events(history_.events() + 1, {kNone, false});
+    std::vector<std::pair<uint32_t, bool>> events(history_.events() + 1, {kNoIndex, false});
     for (uint32_t t = 0; t < count_; ++t) {
       const auto [number, first, took_effect] = order_.transactions()[t];
       if (!took_effect) continue;
@@ -119,19 +119,19 @@ class Builder {
       events[op.invoked] = {t, false};
       if (op.is_ok()) events[op.completed] = {t, true};
     }
-    Node ended = kNone, ending = kNone;  // ending: nothing has begun since it was made
+    Node ended = kNoIndex, ending = kNoIndex;  // ending: nothing has begun since it was made
     for (const auto& [t, ends] : events) {
-      if (t == kNone) continue;
-      if (ends && ending == kNone) {
+      if (t == kNoIndex) continue;
+      if (ends && ending == kNoIndex) {
         ending = graph_.add_helpers(1);
-        if (ended != kNone) graph_.connect(ended, ending, kOnward);
+        if (ended != kNoIndex) graph_.connect(ended, ending, kOnward);
       }
       if (ends) {
         graph_.connect(t, ending, kEndedBefore);
         continue;
       }
-      if (ending != kNone) ended = std::exchange(ending, kNone);
-      if (ended != kNone) graph_.connect(ended, t, kOnward);
+      if (ending != kNoIndex) ended = std::exchange(ending, kNoIndex);
+      if (ended != kNoIndex) graph_.connect(ended, t, kOnward);
     }
   }
 
@@ -249,7 +249,7 @@ std::optional<std::array<uint32_t, 2>> lost_update(const History& history,
     std::optional<uint32_t> read, appended;  // the greatest and the least place
   };
   std::vector<uint32_t> latest(history.names().size(),
-                               kNone);  // by key: it updated all that is shown
+                               kNoIndex);  // by key: it updated all that is shown
   for (uint32_t t = 0; t + 1 < order.transactions().size(); ++t) {
     if (!order.transactions()[t].took_effect) continue;
     std::map<NameId, Use> uses;
@@ -264,7 +264,7 @@ std::optional<std::array<uint32_t, 2>> lost_update(const History& history,
       if (!use.read || !use.appended || *use.appended <= *use.read) continue;
       const std::vector<uint32_t>& shown = order.shown(key);
       if (*use.read < shown.size()) return {{t, order.access(shown[*use.read]).transaction}};
-      if (latest[key] != kNone) return {{latest[key], t}};
+      if (latest[key] != kNoIndex) return {{latest[key], t}};
       latest[key] = t;
     }
   }
@@ -277,7 +277,8 @@ std::optional<std::array<uint32_t, 2>> lost_append(const History& history,
     return history.operations()[order.transactions()[t].operation];
   };
   const auto count = static_cast<uint32_t>(order.transactions().size()) - 1;
-  std::vector<uint32_t> reader(history.names().size(), kNone);  // by key: the one that began last
+  std::vector<uint32_t> reader(history.names().size(),
+                               kNoIndex);  // by key: the one that began last
   for (uint32_t t = 0; t < count; ++t)
     for (const Access& access : order.accesses(t))
       if (order.transactions()[t].took_effect && !access.appends && access.place != kUnseen)
@@ -285,7 +286,7 @@ std::optional<std::array<uint32_t, 2>> lost_append(const History& history,
   for (uint32_t t = 0; t < count; ++t) {
     for (const Access& access : order.accesses(t)) {
       const uint32_t by = reader[access.key];
-      if (access.appends && access.place == kUnseen && by != kNone && operation(t).is_ok() &&
+      if (access.appends && access.place == kUnseen && by != kNoIndex && operation(t).is_ok() &&
           operation(t).completed < operation(by).invoked)
         return {{t, by}};
     }

@@ -8,7 +8,7 @@ namespace kahuna::sim {
 namespace {
 
 // Of the search for a short cycle, beyond the first one that is found.
-constexpr uint64_t kStepsMax = 20'000'000;
+constexpr uint64_t kSearchStepsMax = 20'000'000;
 
 }  // namespace
 
@@ -111,7 +111,7 @@ std::vector<CycleSearch::Node> CycleSearch::short_cycle() {
     std::vector<Node> cycle =
         cycle_through(start, best.empty() ? kNone : static_cast<uint32_t>(best.size()));
     if (!cycle.empty()) best = std::move(cycle);
-    if (best.size() == 2 || steps_ > kStepsMax) break;
+    if (best.size() == 2 || steps_ > kSearchStepsMax) break;
   }
   return best;
 }

@@ -13,8 +13,8 @@ namespace kahuna::sim {
 namespace {
 
 // In the order of Isolation.
-constexpr std::array<std::string_view, 5> kNames{"strict-serializable", "serializable",
-                                                 "strong-snapshot", "snapshot", "read-committed"};
+constexpr std::array<std::string_view, 5> kLevelNames{
+    "strict-serializable", "serializable", "strong-snapshot", "snapshot", "read-committed"};
 
 constexpr uint8_t bit(Isolation level) {
   return static_cast<uint8_t>(1 << static_cast<int>(level));
@@ -209,13 +209,13 @@ class IsolationChecker {
 }  // namespace
 
 std::string_view name_of(Isolation isolation) {
-  return kNames[static_cast<size_t>(isolation)];
+  return kLevelNames[static_cast<size_t>(isolation)];
 }
 
 std::optional<Isolation> isolation_named(std::string_view name) {
-  const auto found = std::find(kNames.begin(), kNames.end(), name);
-  if (found == kNames.end()) return std::nullopt;
-  return static_cast<Isolation>(found - kNames.begin());
+  const auto found = std::find(kLevelNames.begin(), kLevelNames.end(), name);
+  if (found == kLevelNames.end()) return std::nullopt;
+  return static_cast<Isolation>(found - kLevelNames.begin());
 }
 
 Judgement check_isolation(const History& history, IsolationOptions options) {

@@ -40,7 +40,7 @@ enum class EngineKind : uint8_t { kMemory, kRocks };
 // Splits, merges and moves. As it stands here, all partitions stay as founded, on all nodes.
 struct ReshapeOptions {
   bool on = false;
-  size_t replicas = 0;  // of each partition, until a wish changes it; 0: on all nodes
+  size_t replicas = 0;  // of each partition, until a send_command changes it; 0: on all nodes
   bool thin = false;    // a partition may have one or two replicas, so no disk is harmed
   size_t zones = 0;
   placement::Policy policy;
@@ -274,7 +274,7 @@ class Cluster final : public FaultTarget {
   bool reshapes() const { return options_.reshapes.on; }
   bool reshape(RandomStream& dice, std::string& text) override;
   // The node sends the wish to the leader of meta. False: the node does not run.
-  bool wish(size_t node, const std::string& text);
+  bool send_command(size_t node, const std::string& text);
   // A key that clients have used lately, or the start of its bucket.
   std::string draw_busy_key(RandomStream& dice) const;
   const Lineage& lineage() const { return lineage_; }
@@ -433,7 +433,7 @@ class Cluster final : public FaultTarget {
   void damage_founder(size_t node, uint64_t how);
   // Members (cluster_members.cc).
   // The judge asks until it is so, and then calls `done`, or nobody wants it any more.
-  void ask(std::string wish, std::function<bool()> wanted, std::function<void()> done);
+  void ask(std::string send_command, std::function<bool()> wanted, std::function<void()> done);
   void ask_to_add(size_t node);
   void comes(size_t node);
   size_t founders() const { return std::min(slots_.size() - options_.vacancies, raft::kVotersMax); }

@@ -16,7 +16,7 @@ constexpr size_t kSafeVoters = 3;    // a group of so many can lose one
 
 }  // namespace
 
-bool Cluster::wish(size_t node, const std::string& text) {
+bool Cluster::send_command(size_t node, const std::string& text) {
   const Slot& slot = slots_[node];
   if (!slot.node || !slot.node->booted() || world_.paused(slot.handle)) return false;
   world_.in_turn(slot.handle, [&] { slot.node->wish(text); });
@@ -27,7 +27,7 @@ bool Cluster::reshape(RandomStream& dice, std::string& text) {
   if (!reshapes()) return false;
   const size_t node = dice.below(slots_.size());
   text = draw_wish(dice);
-  return wish(node, text);
+  return send_command(node, text);
 }
 
 std::string Cluster::draw_wish(RandomStream& dice) const {

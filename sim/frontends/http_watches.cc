@@ -229,9 +229,9 @@ void run_watched_write(Arrival& arrival) {
                                     deletes ? Function::kDelete : Function::kWrite, key,
                                     {.value = deletes ? kBlank : arrival.fresh_value()}));
   const Result<Message> reply =
-      is_pair   ? arrival.call(kRunScript,
-                               script_request("SET @a @value\nSET @b @value",
-                                              {{"@a", keys[0]}, {"@b", keys[1]}, {"@value", value}}))
+      is_pair ? arrival.call(kRunScript,
+                             script_request("SET @a @value\nSET @b @value",
+                                            {{"@a", keys[0]}, {"@b", keys[1]}, {"@value", value}}))
       : deletes ? arrival.call(kDeleteKey, {{"Key", keys[0]}, {"Durability", kPersistent}})
                 : arrival.call(kSetKey, write_request(keys[0], value));
   for (const OperationNumber number : numbers)

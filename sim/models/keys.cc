@@ -7,7 +7,7 @@
 namespace kahuna::sim {
 
 using client::WriteReply;
-using EventKind = client::Event::What;
+using WatchEventKind = client::Event::What;
 
 KeyModel::KeyModel(ModelTest& test, bool is_ephemeral) : test_(test) {
   for (const char* name : {"/a", "/b", "/c", "/d"}) keys_[bucket() + name];
@@ -102,7 +102,7 @@ void KeyModel::note_put(const std::string& name, Put put) {
   key.version = put.version;
   key.deadline = put.deadline;
   key.lease = put.lease;
-  key.rows.push_back({EventKind::kPut, revision, put.value, put.version, of_transaction});
+  key.rows.push_back({WatchEventKind::kPut, revision, put.value, put.version, of_transaction});
 }
 
 void KeyModel::note_extension(Key& key, std::optional<Duration> ttl, Timestamp version) {
@@ -111,8 +111,8 @@ void KeyModel::note_extension(Key& key, std::optional<Duration> ttl, Timestamp v
   key.rows.push_back({std::nullopt, key.revision, key.value, version});
 }
 
-void KeyModel::note_end(Key& key, EventKind event, Duration ended, bool of_transaction) {
-  if (event == EventKind::kDelete) ++key.revision;
+void KeyModel::note_end(Key& key, WatchEventKind event, Duration ended, bool of_transaction) {
+  if (event == WatchEventKind::kDelete) ++key.revision;
   key.alive = false;
   key.value.clear();
   key.deadline.reset();
@@ -172,7 +172,7 @@ void KeyModel::remove(const std::string& name) {
   });
   test_.expect_equal(reply.done, holds, "whether a delete takes effect");
   if (!holds) return expect_unchanged(key, reply);
-  note_end(key, EventKind::kDelete, asked);
+  note_end(key, WatchEventKind::kDelete, asked);
   test_.expect_equal(reply.revision.value(), key.revision, "the revision of a delete");
 }
 
@@ -195,7 +195,7 @@ void KeyModel::expire() {
     note_put(name, {value, deadline, 0, reply.version, reply.revision.value()});
   if (test_.random().chance(1, 3)) test_.reshape(name);
   test_.await_end(deadline, [&] { return get(name).has_value(); });
-  note_end(key, EventKind::kExpire, deadline.asked);
+  note_end(key, WatchEventKind::kExpire, deadline.asked);
 }
 
 void KeyModel::reshape() {

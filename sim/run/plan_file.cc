@@ -11,7 +11,7 @@ namespace {
 constexpr std::string_view kTitle = "kahuna sim plan 1";
 constexpr std::string_view kFaults = "fault.only", kOperations = "operations.only";
 
-std::string_view trimmed(std::string_view text) {
+std::string_view without_blanks(std::string_view text) {
   size_t first = text.find_first_not_of(" \t\r");
   if (first == std::string_view::npos) return {};
   return text.substr(first, text.find_last_not_of(" \t\r") - first + 1);
@@ -20,10 +20,10 @@ std::string_view trimmed(std::string_view text) {
 std::string_view without_comment(std::string_view line) {
   if (line.starts_with('#')) return {};
   size_t mark = std::min(line.find(" #"), line.find("\t#"));
-  return trimmed(line.substr(0, mark));
+  return without_blanks(line.substr(0, mark));
 }
 
-class Parser {
+class PlanParser {
  public:
   Result<PlanFile> parse(std::string_view text) {
     bool titled = false;
@@ -53,7 +53,7 @@ class Parser {
   Result<> take(std::string_view line) {
     size_t blank = std::min(line.find_first_of(" \t"), line.size());
     std::string_view word = line.substr(0, blank);
-    std::string value(trimmed(line.substr(blank)));
+    std::string value(without_blanks(line.substr(blank)));
     if (value.empty()) return fail(ErrorCode::kInvalid, fmt::format("'{}' needs a value", word));
     if (word == "seed") {
       ASSIGN_OR_RETURN(plan_.run.seed, parse_number(value));
@@ -128,7 +128,7 @@ std::string operation_lines(const RunReport& report) {
 }  // namespace
 
 Result<PlanFile> parse_plan(std::string_view text) {
-  return Parser().parse(text);
+  return PlanParser().parse(text);
 }
 
 std::string write_plan(const RunOptions& run, const RunReport& report) {

@@ -66,9 +66,9 @@ Duration length_of(std::string_view text) {
   return length ? *length : Duration();
 }
 
-class Page {
+class ReportPage {
  public:
-  Page(const RunOptions& run, const RunReport& report) : run_(run), report_(report) {
+  ReportPage(const RunOptions& run, const RunReport& report) : run_(run), report_(report) {
     witnesses_ = witnesses(report);
     end_ = report.simulated.nanos();
     // Where to look first: at the end of a run that a violation stopped, or at the witness.
@@ -221,7 +221,7 @@ class Page {
 
 std::string report_page(const RunOptions& run, const RunReport& report, std::string_view replay) {
   return page_around(fmt::format("kahuna sim, seed {}: {}", run.seed, name_of(report.verdict)),
-                     Page(run, report).data(replay));
+                     ReportPage(run, report).data(replay));
 }
 
 }  // namespace kahuna::sim

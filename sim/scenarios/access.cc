@@ -57,9 +57,10 @@ class Visit {
     s_.happens([&] { return code->has_value(); }, Duration::seconds(60));
     return code->value_or(ErrorCode::kUnknown);
   }
-  void change(const access::AdminCommand& wish) {
-    const ErrorCode code = call([&](Host&, auto done) { client::change_users(*root, wish, done); });
-    s_.must(fmt::format("{} succeeds; it is {}", describe(wish), name_of(code)),
+  void change(const access::AdminCommand& command) {
+    const ErrorCode code =
+        call([&](Host&, auto done) { client::change_users(*root, command, done); });
+    s_.must(fmt::format("{} succeeds; it is {}", describe(command), name_of(code)),
             code == ErrorCode::kOk);
   }
 
@@ -389,10 +390,7 @@ constexpr Scenario kScenarios[] = {
      [](Stage& s) { Trial(s, {Door::kNative}).run(true); }},
     {"A-2", "rights change while a user is connected by REST and gRPC",
      "secure=on,door=http,rate=20,sessions-spare=0,operation-records-max=65536,http-idle-ms=180000",
-     "",
-     [](Stage& s) {
-       Trial(s, {Door::kHttp, Door::kGrpc}).run(false);
-     }},
+     "", [](Stage& s) { Trial(s, {Door::kHttp, Door::kGrpc}).run(false); }},
     {"A-3", "rights change while a user is connected as a Redis client",
      "secure=on,door=redis,rate=20,sessions-spare=0,operation-records-max=65536", "",
      [](Stage& s) { Trial(s, {Door::kRedis}).run(false); }},

@@ -68,8 +68,7 @@ void refusal_is_final(Stage& s) {
   hold_on_all(s, "merge_is_too_large", false);
   s.run(Duration::seconds(5));  // an absorb with content follows in the neighbour's log
   hold_on_all(s, kReshapeWaits, false);
-  s.must(
-      "the partition unfreezes", [&] { return !s.life(right).frozen(); }, Duration::seconds(20));
+  s.must("the partition unfreezes", [&] { return !s.life(right).frozen(); }, Duration::seconds(20));
   if (const auto leader = s.leader(right)) s.crash(*leader);
   s.writes_go_on("both sides serve");
 }

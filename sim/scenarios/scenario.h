@@ -248,7 +248,7 @@ class Stage final : private ClusterListener {
   uint64_t moments(Moment moment, size_t node) const { return cluster_.moments(node, moment); }
   uint64_t record_bytes(size_t node) const { return cluster_.record_bytes(node); }
   std::string busy_key() { return cluster_.draw_busy_key(random_); }
-  void wish(const std::string& text);
+  void send_command(const std::string& text);
   // Repeats the wish, and proves that it took effect.
   void wish_until(const std::string& text, const std::function<bool()>& reached);
   // Returns the child as soon as the first replica has applied the split.

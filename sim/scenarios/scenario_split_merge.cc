@@ -15,14 +15,14 @@ void Stage::withhold_answers() {
       block(cluster_.handle(node), {machine});
 }
 
-void Stage::wish(const std::string& text) {
-  if (going() && cluster_.wish(leader(kMeta).value_or(0), text)) tell("command: " + text);
+void Stage::send_command(const std::string& text) {
+  if (going() && cluster_.send_command(leader(kMeta).value_or(0), text)) tell("command: " + text);
 }
 
 void Stage::wish_until(const std::string& text, const std::function<bool()>& reached) {
   constexpr int kCommandsMax = 40;
   for (int i = 0; i < kCommandsMax && going() && !reached(); ++i) {
-    wish(text);
+    send_command(text);
     happens(reached, Duration::millis(1500));
   }
   prove(fmt::format("the command '{}' took effect", text), reached());
@@ -40,9 +40,8 @@ void Stage::place(uint64_t group, const std::vector<size_t>& nodes) {
   wish_until(fmt::format("move {} {}", group, names), [&] {
     const raft::Configuration& members = life(group).members;
     return !members.joint() && members.voters.size() == nodes.size() &&
-           std::ranges::all_of(nodes, [&](size_t node) {
-             return members.votes({member(node), 1});
-           });
+           std::ranges::all_of(nodes,
+                               [&](size_t node) { return members.votes({member(node), 1}); });
   });
 }
 

@@ -59,7 +59,7 @@ void splits_part_transactions(Stage& s) {
   s.repeat_until_hit(
       "partition_splits_with_intents", 120,
       [&] {
-        s.wish("split " + s.busy_key());
+        s.send_command("split " + s.busy_key());
         s.run(Duration::millis(200));
       },
       5 * s.nodes());

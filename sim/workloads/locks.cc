@@ -20,7 +20,7 @@ namespace kahuna::sim {
 namespace {
 
 constexpr uint64_t kLocks = 3;
-constexpr uint64_t kTtlMsMin = 500, kTtlMsMax = 3'000, kWaitMsMax = 4'000;
+constexpr uint64_t kLockTtlMsMin = 500, kLockTtlMsMax = 3'000, kWaitMsMax = 4'000;
 constexpr Duration kFinalLockWait = Duration::seconds(5);
 
 // kWrite takes a lock for the owner in `value`; `argument` is 1 if it is shared. kDelete releases it.
@@ -34,11 +34,12 @@ class LocksGenerator final : public Generator {
     RandomStream& draws = issuer_.draws();
     const std::string name = fmt::format("lock{}", draws.below(kLocks));
     if (draws.chance(1, 12)) return unlock_another(name, arrival);
-    client::LockOptions options{.ttl = Duration::millis(draws.between(kTtlMsMin, kTtlMsMax))};
+    client::LockOptions options{.ttl =
+                                    Duration::millis(draws.between(kLockTtlMsMin, kLockTtlMsMax))};
     options.shared = draws.chance(1, 4);
     if (draws.chance(2, 3)) options.wait = Duration::millis(draws.between(1, kWaitMsMax));
     // Some owners let it expire; some do not renew it in time.
-    const Duration hold = Duration::millis(draws.between(0, 2 * kTtlMsMax));
+    const Duration hold = Duration::millis(draws.between(0, 2 * kLockTtlMsMax));
     take(name, arrival, options, hold, draws.chance(1, 4), {});
   }
 

@@ -31,7 +31,7 @@ class BlockingIntentsTest : public testing::Test {
   std::string left(const std::string& key) {
     const partition::Intent* intent =
         node_.state_of(key).transactions().find(partition::position_of(key));
-    return intent ? partition::whose(partition::position_of(key), *intent) : "";
+    return intent ? partition::encode_intent_owner(partition::position_of(key), *intent) : "";
   }
 
   TxnNode node_;
@@ -86,7 +86,7 @@ TEST_F(BlockingIntentsTest, WhatIsLeftOfAnUndecidedTransactionIsTidiedUp) {
   const auto* record = node_.state_of(anchor_).transactions().record(partition::name_of(id_));
   ASSERT_TRUE(record);
   node_.coordinator().recover(
-      partition::whose({}, {.id = id_, .anchor = anchor_, .age = record->age}));
+      partition::encode_intent_owner({}, {.id = id_, .anchor = anchor_, .age = record->age}));
   node_.advance(100_ms);
   EXPECT_TRUE(node_.is_tidy());
   EXPECT_EQ(node_.value(other_), "old");
@@ -94,7 +94,8 @@ TEST_F(BlockingIntentsTest, WhatIsLeftOfAnUndecidedTransactionIsTidiedUp) {
 
 TEST_F(BlockingIntentsTest, WhatIsLeftOfACommittedTransactionIsSettledAndForgotten) {
   decide(node_.now());
-  node_.coordinator().recover(partition::whose({}, {.id = id_, .anchor = anchor_, .age = age_}));
+  node_.coordinator().recover(
+      partition::encode_intent_owner({}, {.id = id_, .anchor = anchor_, .age = age_}));
   node_.advance(100_ms);
   EXPECT_TRUE(node_.is_tidy());
   EXPECT_EQ(node_.value(other_), "new");

@@ -13,7 +13,7 @@ using namespace literals;
 constexpr Time kNow = Time::from_nanos(1'000'000'000);
 
 // Of a transaction whose first attempt began at `age`.
-LockRequest wish(uint64_t age, std::string from, std::string to, bool exclusive = true) {
+LockRequest lock_request(uint64_t age, std::string from, std::string to, bool exclusive = true) {
   return {.range = {std::move(from), std::move(to)},
           .exclusive = exclusive,
           .owner = {.client = age, .session = 1},
@@ -22,21 +22,21 @@ LockRequest wish(uint64_t age, std::string from, std::string to, bool exclusive 
 LockRequest plain_write(std::string from, std::string to) {
   return {.range = {std::move(from), std::move(to)}};
 }
-LockRequest firm(LockRequest wish) {
-  wish.firm = true;
-  return wish;
+LockRequest firm(LockRequest lock_request) {
+  lock_request.firm = true;
+  return lock_request;
 }
 
 class LockTableTest : public testing::Test {
  protected:
-  bool lock(const LockRequest& wish, Duration later = {}) {
-    return table_.lock(wish, kNow + later);
+  bool lock(const LockRequest& lock_request, Duration later = {}) {
+    return table_.lock(lock_request, kNow + later);
   }
-  bool may_write(const LockRequest& wish, Duration later = {}) {
-    return table_.may_write(wish, kNow + later);
+  bool may_write(const LockRequest& lock_request, Duration later = {}) {
+    return table_.may_write(lock_request, kNow + later);
   }
-  void wait(uint64_t number, const LockRequest& wish, bool holds = true) {
-    table_.wait(number, wish, holds);
+  void wait(uint64_t number, const LockRequest& lock_request, bool holds = true) {
+    table_.wait(number, lock_request, holds);
   }
   std::vector<uint64_t> resolve(Duration later = {}) { return table_.resolve(kNow + later); }
 
@@ -45,96 +45,97 @@ class LockTableTest : public testing::Test {
 using Numbers = std::vector<uint64_t>;
 
 TEST_F(LockTableTest, SharedLocksLieBesideEachOtherAndExclusiveOnesAlone) {
-  EXPECT_TRUE(lock(wish(10, "b", "d", /*exclusive=*/false)));
-  EXPECT_TRUE(lock(wish(20, "c", "e", /*exclusive=*/false)));
-  EXPECT_FALSE(lock(wish(30, "c", "d")));
-  EXPECT_TRUE(lock(wish(30, "e", "f"))) << "ranges end before their last position";
-  EXPECT_TRUE(lock(wish(40, "a", "b")));
-  EXPECT_FALSE(lock(wish(50, "e", "f", /*exclusive=*/false)));
+  EXPECT_TRUE(lock(lock_request(10, "b", "d", /*exclusive=*/false)));
+  EXPECT_TRUE(lock(lock_request(20, "c", "e", /*exclusive=*/false)));
+  EXPECT_FALSE(lock(lock_request(30, "c", "d")));
+  EXPECT_TRUE(lock(lock_request(30, "e", "f"))) << "ranges end before their last position";
+  EXPECT_TRUE(lock(lock_request(40, "a", "b")));
+  EXPECT_FALSE(lock(lock_request(50, "e", "f", /*exclusive=*/false)));
 }
 
 TEST_F(LockTableTest, ItsOwnLocksAreInNobodysWay) {
-  EXPECT_TRUE(lock(wish(10, "a", "c")));
-  EXPECT_TRUE(lock(wish(10, "b", "d", /*exclusive=*/false)));
-  EXPECT_TRUE(may_write(wish(10, "a", "d")));
+  EXPECT_TRUE(lock(lock_request(10, "a", "c")));
+  EXPECT_TRUE(lock(lock_request(10, "b", "d", /*exclusive=*/false)));
+  EXPECT_TRUE(may_write(lock_request(10, "a", "d")));
   EXPECT_EQ(table_.size(), 2u);
 }
 
 TEST_F(LockTableTest, ASharedLockBecomesExclusiveOnceOthersAreGone) {
-  const LockRequest other = wish(5, "a", "b", false), mine = wish(10, "a", "b", false);
+  const LockRequest other = lock_request(5, "a", "b", false),
+                    mine = lock_request(10, "a", "b", false);
   EXPECT_TRUE(lock(other));
   EXPECT_TRUE(lock(mine));
-  EXPECT_FALSE(lock(wish(10, "a", "b")));
+  EXPECT_FALSE(lock(lock_request(10, "a", "b")));
   table_.release(other.owner);
-  EXPECT_TRUE(lock(wish(10, "a", "b")));
+  EXPECT_TRUE(lock(lock_request(10, "a", "b")));
   EXPECT_TRUE(lock(mine)) << "it asks again for the lock that it has";
-  EXPECT_FALSE(lock(wish(20, "a", "b", false))) << "which is exclusive by now";
+  EXPECT_FALSE(lock(lock_request(20, "a", "b", false))) << "which is exclusive by now";
 }
 
 TEST_F(LockTableTest, OlderOnesTakeLocksFromYoungerOnes) {
-  EXPECT_TRUE(lock(wish(20, "a", "b")));
-  EXPECT_TRUE(lock(wish(20, "x", "y")));
-  EXPECT_TRUE(lock(wish(10, "a", "b")));
-  EXPECT_FALSE(lock(wish(20, "a", "b")));
-  EXPECT_FALSE(lock(wish(30, "x", "y"))) << "its other locks stay";
+  EXPECT_TRUE(lock(lock_request(20, "a", "b")));
+  EXPECT_TRUE(lock(lock_request(20, "x", "y")));
+  EXPECT_TRUE(lock(lock_request(10, "a", "b")));
+  EXPECT_FALSE(lock(lock_request(20, "a", "b")));
+  EXPECT_FALSE(lock(lock_request(30, "x", "y"))) << "its other locks stay";
 }
 
 TEST_F(LockTableTest, NothingIsTakenWhenAnythingStays) {
-  EXPECT_TRUE(lock(wish(10, "a", "b")));
-  EXPECT_TRUE(lock(wish(30, "b", "c")));
-  EXPECT_FALSE(lock(wish(20, "a", "c")));
-  EXPECT_FALSE(lock(wish(40, "b", "c"))) << "the younger one holds it still";
+  EXPECT_TRUE(lock(lock_request(10, "a", "b")));
+  EXPECT_TRUE(lock(lock_request(30, "b", "c")));
+  EXPECT_FALSE(lock(lock_request(20, "a", "c")));
+  EXPECT_FALSE(lock(lock_request(40, "b", "c"))) << "the younger one holds it still";
 }
 
 TEST_F(LockTableTest, PlainWritesAreYoungerThanAllAndHoldNothing) {
   EXPECT_TRUE(may_write(plain_write("a", "b")));
   EXPECT_TRUE(table_.empty());
-  EXPECT_TRUE(lock(wish(10, "a", "b", /*exclusive=*/false)));
+  EXPECT_TRUE(lock(lock_request(10, "a", "b", /*exclusive=*/false)));
   EXPECT_FALSE(may_write(plain_write("a", "b"))) << "whoever shares it has read there";
   EXPECT_TRUE(may_write(plain_write("b", "c")));
-  EXPECT_TRUE(may_write(wish(5, "a", "b"))) << "an older transaction commits";
+  EXPECT_TRUE(may_write(lock_request(5, "a", "b"))) << "an older transaction commits";
   EXPECT_TRUE(table_.empty());
 }
 
 TEST_F(LockTableTest, FirmLocksAreTakenFromNobodyAndTakeNothing) {
-  EXPECT_TRUE(lock(firm(wish(30, "a", "b"))));
-  EXPECT_FALSE(lock(wish(10, "a", "b")));
-  EXPECT_FALSE(may_write(wish(10, "a", "b")));
-  EXPECT_TRUE(lock(wish(40, "x", "y")));
-  EXPECT_FALSE(lock(firm(wish(20, "x", "y"))));
-  table_.release(wish(30, "", "").owner);
-  EXPECT_TRUE(lock(wish(10, "a", "b")));
+  EXPECT_TRUE(lock(firm(lock_request(30, "a", "b"))));
+  EXPECT_FALSE(lock(lock_request(10, "a", "b")));
+  EXPECT_FALSE(may_write(lock_request(10, "a", "b")));
+  EXPECT_TRUE(lock(lock_request(40, "x", "y")));
+  EXPECT_FALSE(lock(firm(lock_request(20, "x", "y"))));
+  table_.release(lock_request(30, "", "").owner);
+  EXPECT_TRUE(lock(lock_request(10, "a", "b")));
 }
 
 TEST_F(LockTableTest, WhoeverWaitsIsGrantedWhatIsFreeTheOldestFirst) {
-  EXPECT_TRUE(lock(wish(10, "a", "b")));
-  wait(1, wish(40, "a", "b"));
-  wait(2, wish(20, "a", "b"));
-  wait(3, wish(30, "a", "b"));
+  EXPECT_TRUE(lock(lock_request(10, "a", "b")));
+  wait(1, lock_request(40, "a", "b"));
+  wait(2, lock_request(20, "a", "b"));
+  wait(3, lock_request(30, "a", "b"));
   wait(4, plain_write("a", "b"), /*holds=*/false);
   EXPECT_EQ(resolve(), Numbers());
-  table_.release(wish(10, "", "").owner);
+  table_.release(lock_request(10, "", "").owner);
   EXPECT_EQ(resolve(), Numbers{2});
   table_.drop(3);
-  table_.release(wish(20, "", "").owner);
+  table_.release(lock_request(20, "", "").owner);
   EXPECT_EQ(resolve(), Numbers{1});
-  table_.release(wish(40, "", "").owner);
+  table_.release(lock_request(40, "", "").owner);
   EXPECT_EQ(resolve(), Numbers{4});
   EXPECT_TRUE(table_.empty());
 }
 
 TEST_F(LockTableTest, SharedOnesAreGrantedTogether) {
-  EXPECT_TRUE(lock(wish(10, "a", "b")));
-  wait(1, wish(40, "a", "b", false));
-  wait(2, wish(20, "a", "b", false));
-  wait(3, wish(30, "a", "b"));
-  table_.release(wish(10, "", "").owner);
+  EXPECT_TRUE(lock(lock_request(10, "a", "b")));
+  wait(1, lock_request(40, "a", "b", false));
+  wait(2, lock_request(20, "a", "b", false));
+  wait(3, lock_request(30, "a", "b"));
+  table_.release(lock_request(10, "", "").owner);
   EXPECT_EQ(resolve(), (Numbers{2, 1}));
 }
 
 TEST_F(LockTableTest, LocksEndWithTheirTimeUnlessTheyAreRenewed) {
   EXPECT_EQ(table_.next_end(), Time::max());
-  LockRequest short_one = wish(10, "a", "b"), long_one = wish(20, "x", "y");
+  LockRequest short_one = lock_request(10, "a", "b"), long_one = lock_request(20, "x", "y");
   short_one.lasts = 2_s;
   long_one.lasts = 9_s;
   EXPECT_TRUE(lock(short_one));
@@ -146,14 +147,14 @@ TEST_F(LockTableTest, LocksEndWithTheirTimeUnlessTheyAreRenewed) {
   EXPECT_FALSE(may_write(plain_write("a", "b"), 2_s));
   EXPECT_TRUE(may_write(plain_write("a", "b"), 3_s));
   EXPECT_EQ(table_.next_end(), kNow + 9_s);
-  wait(1, wish(30, "x", "y"));
+  wait(1, lock_request(30, "x", "y"));
   EXPECT_EQ(resolve(8_s), Numbers());
   EXPECT_EQ(resolve(9_s), Numbers{1});
 }
 
 // A session of another protocol asks for so long and no longer, whatever else it does.
 TEST_F(LockTableTest, FirmLocksEndWhenTheyWereToEnd) {
-  LockRequest wanted = firm(wish(10, "a", "b"));
+  LockRequest wanted = firm(lock_request(10, "a", "b"));
   wanted.lasts = 2_s;
   EXPECT_TRUE(lock(wanted));
   table_.renew(wanted.owner, kNow + 1_s);
@@ -172,8 +173,8 @@ class Crowd {
       for (int i = *rc::gen::inRange(1, 5); i > 0; --i) {
         const char from = *rc::gen::inRange('a', 'f');
         const char to = static_cast<char>(from + *rc::gen::inRange(1, 4));
-        member.wishes.push_back(
-            wish(age, std::string(1, from), std::string(1, to), *rc::gen::inRange(0, 3) > 0));
+        member.wishes.push_back(lock_request(age, std::string(1, from), std::string(1, to),
+                                             *rc::gen::inRange(0, 3) > 0));
       }
       members_.push_back(std::move(member));
     }

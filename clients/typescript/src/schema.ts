@@ -402,7 +402,7 @@ export interface Transaction {
   otherwise: Step[];
   session: bigint;
   note: Buffer;
-  isLastWord: boolean;
+  recordsOutcome: boolean;
 }
 export const Transaction = new Table<Transaction>([
   ['age', 0, 'Q', 0n],
@@ -411,7 +411,7 @@ export const Transaction = new Table<Transaction>([
   ['otherwise', 5, Step, []],
   ['session', 6, 'Q', 0n],
   ['note', 7, 'bytes', EMPTY],
-  ['isLastWord', 8, '?', false],
+  ['recordsOutcome', 8, '?', false],
 ]);
 
 export interface Results {

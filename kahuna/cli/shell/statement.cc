@@ -14,7 +14,7 @@ namespace {
 constexpr std::string_view kLetters = "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ";
 
 // Splits at blanks, up to a comment. Keeps quotes.
-std::vector<std::string_view> parts_of(std::string_view line) {
+std::vector<std::string_view> line_parts(std::string_view line) {
   std::vector<std::string_view> parts;
   for (;;) {
     line = without_blanks(line);
@@ -79,7 +79,7 @@ bool ends_in_quotes(std::string_view text) {
 }
 
 size_t count_ends(std::string_view line) {
-  const std::vector<std::string_view> parts = parts_of(line);
+  const std::vector<std::string_view> parts = line_parts(line);
   const bool only_ends = std::all_of(parts.begin(), parts.end(), [](std::string_view part) {
     return part == "end" || part == "END";
   });
@@ -93,7 +93,7 @@ bool Statements::is_verb(std::string_view word) const {
 }
 
 Tongue Statements::tongue_of(std::string_view line) const {
-  const std::vector<std::string_view> parts = parts_of(line);
+  const std::vector<std::string_view> parts = line_parts(line);
   if (parts.empty()) return Tongue::kNone;
   const std::string_view first = parts[0];
   if (first.starts_with(':') || first == "kahuna") return Tongue::kVerb;

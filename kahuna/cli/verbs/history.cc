@@ -13,7 +13,7 @@
 namespace kahuna::cli {
 namespace {
 
-class History final : public Verb {
+class HistoryVerb final : public Verb {
  public:
   std::string_view name() const override { return "history"; }
   std::string_view help() const override {
@@ -63,7 +63,7 @@ class History final : public Verb {
 }  // namespace
 
 std::shared_ptr<Verb> history_verb() {
-  return std::make_shared<History>();
+  return std::make_shared<HistoryVerb>();
 }
 
 }  // namespace kahuna::cli

@@ -65,7 +65,8 @@ class AdminVerb : public Verb {
     What what;
   };
   virtual std::span<const Form> forms() const = 0;
-  virtual Result<> complete(access::AdminCommand& wish, const std::vector<std::string>& given) = 0;
+  virtual Result<> complete(access::AdminCommand& command,
+                            const std::vector<std::string>& given) = 0;
   virtual void print_list(const access::Users& all, bool json) const = 0;
   virtual void print_done(bool json) const {
     if (json) print_json(Object().truth("done", true));
@@ -105,22 +106,22 @@ class UserVerb final : public AdminVerb {
     return kForms;
   }
 
-  Result<> complete(access::AdminCommand& wish, const std::vector<std::string>&) override {
-    const bool sets_password = wish.what == What::kAddUser || wish.what == What::kSetPassword;
+  Result<> complete(access::AdminCommand& command, const std::vector<std::string>&) override {
+    const bool sets_password = command.what == What::kAddUser || command.what == What::kSetPassword;
     const bool names_file = password_file_ != "-";
     if (sets_password ? no_password_ && names_file : no_password_ || names_file)
       return fail(ErrorCode::kInvalid,
                   "only add and password take --no-password or --new-password-file, and not both");
-    if (wish.what == What::kAddToken) {
+    if (command.what == What::kAddToken) {
       token_ = access::make_token();
-      wish.secret = access::digest_of_token(token_);
+      command.secret = access::digest_of_token(token_);
     }
     if (!sets_password || no_password_) return {};
     ASSIGN_OR_RETURN(const std::string password, read_secret(password_file_, "New password"));
     if (!names_file && isatty(STDIN_FILENO) != 0 &&
         read_secret("-", "Once more").value_or("") != password)
       return fail(ErrorCode::kInvalid, "the two passwords differ; nothing was changed");
-    wish.secret = access::hash_password(password);
+    command.secret = access::hash_password(password);
     return {};
   }
 
@@ -170,18 +171,18 @@ class RoleVerb final : public AdminVerb {
     return kForms;
   }
 
-  Result<> complete(access::AdminCommand& wish, const std::vector<std::string>& given) override {
+  Result<> complete(access::AdminCommand& command, const std::vector<std::string>& given) override {
     if (!keyspace_.empty()) {
-      if (wish.what != What::kGrantRight && wish.what != What::kRevokeRight)
+      if (command.what != What::kGrantRight && command.what != What::kRevokeRight)
         return fail(ErrorCode::kInvalid, "only grant and revoke take --keyspace");
       RETURN_IF_ERROR(check_keyspace_name("--keyspace", keyspace_));
-      wish.item.insert(0, keyspace::grant_scope(keyspace_));
+      command.item.insert(0, keyspace::grant_scope(keyspace_));
     }
-    if (wish.what != What::kGrantRight) return {};
+    if (command.what != What::kGrantRight) return {};
     RETURN_IF_ERROR(one_of("the right", given[1],
                            {access::kRightNames.begin() + 1, access::kRightNames.end()}));
-    wish.right = access::Right(std::ranges::find(access::kRightNames, given[1]) -
-                               access::kRightNames.begin());
+    command.right = access::Right(std::ranges::find(access::kRightNames, given[1]) -
+                                  access::kRightNames.begin());
     return {};
   }
 

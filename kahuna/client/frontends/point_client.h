@@ -43,7 +43,7 @@ class PointClient : public Client, private StreamHandler {
   void scan(std::string_view bucket, std::string_view cursor, uint32_t limit,
             std::optional<Duration> timeout, Callback<void(Result<Page>)> done) override;
   void ask(Request request, Callback<void(Result<Reply>)> done) override;
-  void members(std::string_view wish, std::optional<Duration> timeout,
+  void members(std::string_view command, std::optional<Duration> timeout,
                Callback<void(Result<WriteReply>)> done) override;
   void status(const Address& endpoint, Callback<void(Result<std::string>)> done) override;
   void scrub(const Address& endpoint, std::string_view node,

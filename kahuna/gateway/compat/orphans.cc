@@ -34,7 +34,7 @@ End end_orphan(Cluster& cluster, Suspend s, const SessionRef& session, const std
                        /*ephemeral=*/false);
   txn::Attempt fence(client, {.one_partition = true});
   const auto outcome =
-      fence.commit(s, {.anchor = anchor, .note = std::string(kGivenUp), .is_last_word = true});
+      fence.commit(s, {.anchor = anchor, .note = std::string(kGivenUp), .records_outcome = true});
   free_locks(s, client, session.session, anchor);
   if (!outcome) return {.type = Type::kErrored, .anchor = anchor};
   const bool is_committed = *outcome && (*outcome)->note != kGivenUp;

@@ -121,8 +121,8 @@ std::string run_packed(Sessions& sessions, Suspend s, Unpacker& in) {
 
 Relay::Relay(Cluster& cluster) : cluster_(cluster), sessions_(cluster) {
   cluster.service.frontends().serve_session = [this](node::Request&& request,
-                                                     Callback<void(node::Response &&)> done) {
-    auto reply = std::make_shared<Callback<void(node::Response &&)>>(std::move(done));
+                                                     Callback<void(node::Response&&)> done) {
+    auto reply = std::make_shared<Callback<void(node::Response&&)>>(std::move(done));
     cluster_.fibers.spawn("session",
                           [this, reply, bytes = std::move(request.command.value)](Suspend s) {
                             (*reply)({.answer = node::Answer::kDone, .value = serve(s, bytes)});
@@ -181,8 +181,7 @@ std::string Relay::serve(Suspend s, std::string_view bytes) {
     (void)((number == kPlaces &&
             (reply = run_packed<std::tuple_element_t<kPlaces, Calls>>(sessions_, s, in), true)) ||
            ...);
-  }
-  (std::make_index_sequence<std::tuple_size_v<Calls>>());
+  }(std::make_index_sequence<std::tuple_size_v<Calls>>());
   return reply;
 }
 

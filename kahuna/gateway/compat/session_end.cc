@@ -178,7 +178,7 @@ End Session::try_commit(Suspend s, const std::string& anchor) {
     for (const auto& [name, write] : writes_) put(attempt, name.second, write);
   }
   // Another node may ask the anchor about it (orphans.h), also if it writes nothing.
-  txn::CommitAs how{.is_last_word = !anchor.empty()};
+  txn::CommitAs how{.records_outcome = !anchor.empty()};
   if (!is_ephemeral) how.anchor = anchor_;
   const auto committed = attempt.commit(s, how);
   if (!committed) {

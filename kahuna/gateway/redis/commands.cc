@@ -13,14 +13,14 @@ constexpr size_t kNameBytesMax = 32;
 constexpr Keys kFirst{1, 1}, kAll{1, -1}, kPairs{1, -1, 2};
 constexpr Keys kCounted{.first = 3, .is_counted = true};
 
-using Run = Result<Reply> (*)(Args args, Database& db);
+using Handler = Result<Reply> (*)(Args args, Database& db);
 using RunAt = Result<Reply> (*)(Args args, Database& db, Now now);
 
-Command reads(std::string_view name, int arity, Keys keys, Run run,
+Command reads(std::string_view name, int arity, Keys keys, Handler run,
               const FastPath* fast_path = nullptr) {
   return {.name = name, .arity = arity, .keys = keys, .run = run, .fast_path = fast_path};
 }
-Command writes(std::string_view name, int arity, Keys keys, Run run,
+Command writes(std::string_view name, int arity, Keys keys, Handler run,
                const FastPath* fast_path = nullptr) {
   return {.name = name,
           .arity = arity,

@@ -22,9 +22,10 @@ std::shared_ptr<MemoryCharge> make_charge(Cluster& cluster) {
       make_counted<MemoryAccount>(cluster.service.budget(), MemoryAccount::Kind::kSignedIn));
 }
 
-class Run {
+class QueuedRun {
  public:
-  Run(Suspend s, Cluster& cluster, std::span<const Job> jobs, std::span<const Watched> watched)
+  QueuedRun(Suspend s, Cluster& cluster, std::span<const Job> jobs,
+            std::span<const Watched> watched)
       : s_(s),
         cluster_(cluster),
         jobs_(jobs),
@@ -142,15 +143,16 @@ class Run {
 
 Result<Replies> execute(Suspend s, Cluster& cluster, std::span<const Job> jobs,
                         std::span<const Watched> watched, size_t attempts_max) {
-  return Run(s, cluster, jobs, watched).run(attempts_max);
+  return QueuedRun(s, cluster, jobs, watched).run(attempts_max);
 }
 
 Result<std::vector<Watched>> watch(Suspend s, Cluster& cluster,
                                    std::span<const std::string_view> keys) {
+  const OperationId first = cluster.next_operation();
   node::RouterSender client(
-      cluster.router, cluster.host.random("redis watch", cluster.next_operation().sequence),
-      cluster.next_operation(), [&cluster] { return cluster.next_operation(); },
-      cluster.service.heard().version, cluster.deadline(), /*ephemeral=*/false);
+      cluster.router, cluster.host.random("redis watch", cluster.next_operation().sequence), first,
+      [&cluster] { return cluster.next_operation(); }, cluster.service.heard().version,
+      cluster.deadline(), /*ephemeral=*/false);
   client.charge = make_charge(cluster);
   txn::Attempt attempt(client, {.timeout = kRequestTimeout, .keys_max = kKeysMax});
   TxnDatabase db(s, attempt, *client.charge);

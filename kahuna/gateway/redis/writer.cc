@@ -7,7 +7,7 @@
 namespace kahuna::gateway::redis {
 namespace {
 
-constexpr std::string_view kLineEnd = "\r\n";
+constexpr std::string_view kCrLf = "\r\n";
 
 void write_number(std::string& out, char type, int64_t number) {
   std::array<char, 32> text{};
@@ -24,7 +24,7 @@ void write_line(std::string& out, char type, std::string_view text) {
   out += text;
   const auto is_line_end = [](char c) { return c == '\r' || c == '\n'; };
   std::replace_if(out.begin() + static_cast<std::ptrdiff_t>(begin), out.end(), is_line_end, ' ');
-  out += kLineEnd;
+  out += kCrLf;
 }
 
 void write_items(std::string& out, const Reply& reply, Version version) {
@@ -36,7 +36,7 @@ void write_items(std::string& out, const Reply& reply, Version version) {
 void write_bulk(std::string& out, std::string_view text) {
   write_number(out, '$', static_cast<int64_t>(text.size()));
   out += text;
-  out += kLineEnd;
+  out += kCrLf;
 }
 
 void write(std::string& out, const Reply& reply, Version version) {

@@ -33,11 +33,11 @@ class Root final : public Site {
     if (head.path.starts_with("/v1/")) return rest_->open(std::move(head), std::move(response));
     if (operators::is_for_operators(head.path))
       return operators_->open(std::move(head), std::move(response));
-    return collect(
-        std::move(head), std::move(response), kBodyBytesMax,
-        [](const Head&, const std::string&, const std::shared_ptr<Response>& back) {
-          back->respond(404, {{"content-type", "text/plain"}}, "there is nothing here\n");
-        });
+    return collect(std::move(head), std::move(response), kBodyBytesMax,
+                   [](const Head&, const std::string&, const std::shared_ptr<Response>& back) {
+                     back->respond(404, {{"content-type", "text/plain"}},
+                                   "there is nothing here\n");
+                   });
   }
 
  private:

@@ -33,8 +33,7 @@ class Caller : public std::enable_shared_from_this<Caller> {
   void prepare(Callback<void()> done);
   void prepare(Suspend s);
   // prepare(), and signs the account in if may_enter() would pass. Writes nothing to the audit log.
-  void sign_in(
-      const CountedPtr<MemoryAccount>& account, Callback<void()> done = [] {});
+  void sign_in(const CountedPtr<MemoryAccount>& account, Callback<void()> done = [] {});
 
   // Checks. Errors: kUnauthenticated, kDenied; kUnavailable and kOverloaded when the node cannot decide now.
 

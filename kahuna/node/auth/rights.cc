@@ -136,9 +136,9 @@ Result<> on_hold(Caller& caller, const Request& request) {
 }
 
 Result<> on_users(Caller& caller, const Request& request) {
-  ASSIGN_OR_RETURN(const access::AdminCommand wish,
+  ASSIGN_OR_RETURN(const access::AdminCommand admin,
                    access::decode_admin_command(request.command.body));
-  return caller.may_administer(access::describe(wish));
+  return caller.may_administer(access::describe(admin));
 }
 
 }  // namespace

@@ -142,7 +142,7 @@ class TurnStore final : public script::Store {
 
 std::string commit_of(const std::vector<TurnStore::Reading>& readings,
                       const std::vector<Write>& writes, const std::string& note,
-                      bool is_last_word) {
+                      bool records_outcome) {
   return make_body([&](auto& builder) {
     std::vector<flatbuffers::Offset<txn::Read>> reads;
     for (const TurnStore::Reading& each : readings) {
@@ -164,7 +164,7 @@ std::string commit_of(const std::vector<TurnStore::Reading>& readings,
     const auto all_writes = builder.CreateVector(list);
     const auto its_note = bytes_in(builder, note);
     return txn::CreateTransaction(builder, 0, all_reads, all_writes, 0, 0, 0, 0, its_note,
-                                  is_last_word);
+                                  records_outcome);
   });
 }
 
@@ -254,12 +254,12 @@ Result<partition::Answer> plan_in_turn(const ScriptTurn& turn, partition::StateM
   if (!writes && ((!turn.again && store.readings().empty()) || MUTANT(script_reads_have_no_place)))
     return answer;
   // A range is compared by its sum, for which its partition needs an entry.
-  const bool is_last_word =
+  const bool records_outcome =
       writes || (turn.again && !MUTANT(script_has_no_last_word)) || store.has_ranges();
-  if (is_last_word) answer.reply->outcome = partition::Outcome::kDone;
-  answer.body =
-      commit_of(store.readings(), ended->writes,
-                is_last_word ? note_of({.outcome = ended->outcome}) : std::string(), is_last_word);
+  if (records_outcome) answer.reply->outcome = partition::Outcome::kDone;
+  answer.body = commit_of(store.readings(), ended->writes,
+                          records_outcome ? note_of({.outcome = ended->outcome}) : std::string(),
+                          records_outcome);
   return answer;
 }
 

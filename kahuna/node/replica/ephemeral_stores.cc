@@ -68,9 +68,7 @@ void EphemeralStores::on_applied(Group& group, Index applied) {
         host_, ephemeral_memory_, partition::whole_spaces(group.state.descriptor()),
         proposer_.level_of(group), losses, parts,
         [this, &group] { return proposer_.log_time(group); },
-        [this](const std::string& lock) {
-          hooks_.publish(LockExpired{lock, /*ephemeral=*/true});
-        });
+        [this](const std::string& lock) { hooks_.publish(LockExpired{lock, /*ephemeral=*/true}); });
   }
   auto requests = std::exchange(group.ephemeral_requests, {});
   for (auto& [request, done] : requests) done(group.ephemeral->serve(request));

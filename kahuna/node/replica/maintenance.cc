@@ -173,7 +173,7 @@ void Maintenance::check_transactions() {
     size_t reported = 0;
     const auto report = [&](std::string_view position, const partition::Intent& intent) {
       if (++reported <= kReportsMax)
-        hooks_.publish(AbandonedTransaction{partition::whose(position, intent)});
+        hooks_.publish(AbandonedTransaction{partition::encode_intent_owner(position, intent)});
     };
     for (const auto& [name, record] : transactions.records()) {
       const bool decided = record.verdict != partition::Verdict::kUndecided;

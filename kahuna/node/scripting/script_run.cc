@@ -147,7 +147,7 @@ class Run {
     txn::Attempt final_attempt(call_.program.may_write ? runner_.durable : runner_.ephemeral,
                                {.one_partition = true});
     const auto result = final_attempt.commit(
-        s_, {.anchor = call_.anchor, .note = note_of(end), .is_last_word = true});
+        s_, {.anchor = call_.anchor, .note = note_of(end), .records_outcome = true});
     if (!result) return {.error = result.error()};
     if (*result && (*result)->replayed) return replayed_response(**result);
     return script_answer(ran_of(end));
@@ -179,7 +179,7 @@ class Run {
     const std::string note = may_write_ ? note_of({.outcome = outcome}) : std::string();
     const bool anchor_is_behind = !call_.is_ephemeral && !call_.program.may_write;
     // The outcome may have to be stored although the script writes nothing.
-    const bool is_last_word = may_write_ && (call_.again || !behind.empty());
+    const bool records_outcome = may_write_ && (call_.again || !behind.empty());
     if (written > 0 && !await_timestamp())
       return failed({ErrorCode::kTimeout, "the cluster's clock did not answer in time"});
     const auto committed = attempt_.commit(
@@ -187,7 +187,8 @@ class Run {
                            ? call_.anchor
                            : std::string(),
              .note = note,
-             .is_last_word = is_last_word && !anchor_is_behind && !MUTANT(script_has_no_last_word),
+             .records_outcome =
+                 records_outcome && !anchor_is_behind && !MUTANT(script_has_no_last_word),
              .takes_place = !call_.is_ephemeral && !MUTANT(script_reads_have_no_place)});
     if (!committed) {
       if (attempt_.is_overtaken()) return conflicted();
@@ -195,7 +196,7 @@ class Run {
     }
     if (!*committed) return conflicted();
     if ((*committed)->replayed && may_write_) return replayed_response(**committed);
-    if (anchor_is_behind && is_last_word) {
+    if (anchor_is_behind && records_outcome) {
       txn::Attempt first(runner_.ephemeral, {.one_partition = true});
       std::erase_if(behind, [&](const Write& write) {
         const bool is_there = partition::space_of(write.key) == partition::space_of(call_.anchor);
@@ -203,14 +204,14 @@ class Run {
         return is_there;
       });
       const auto result =
-          first.commit(s_, {.anchor = call_.anchor, .note = note, .is_last_word = true});
+          first.commit(s_, {.anchor = call_.anchor, .note = note, .records_outcome = true});
       if (!result) return {.error = result.error()};
       if (*result && (*result)->replayed) return replayed_response(**result);
     }
     put_behind(behind);
     Response response =
         script_answer(ran_of({.outcome = std::move(outcome)}), (*committed)->version);
-    response.provisional = may_write_ && written == 0 && !is_last_word;
+    response.provisional = may_write_ && written == 0 && !records_outcome;
     return response;
   }
 

@@ -36,9 +36,9 @@ Blocks::Block& Blocks::block_of(const std::string& name) {
 }
 
 void Blocks::next(Request&& request, Done done) {
-  const auto wish = partition::read_next(request.command.body);
-  Waiting waiting{std::move(request), wish ? wish->count : 0, std::move(done)};
-  if (!wish || !wish->idempotency.empty() || wish->count == 0 || wish->count > kSizeMax)
+  const auto wanted = partition::read_next(request.command.body);
+  Waiting waiting{std::move(request), wanted ? wanted->count : 0, std::move(done)};
+  if (!wanted || !wanted->idempotency.empty() || wanted->count == 0 || wanted->count > kSizeMax)
     return reserve_for(std::move(waiting));
   const std::string& name = waiting.request.command.key;
   if (MUTANT(sequence_served_unconfirmed))

@@ -200,27 +200,27 @@ void Watches::serve(Request&& request, Done done) {
   if (const std::string& name = request.command.key;
       name.starts_with(partition::kReservedPrefix) || (name.empty() && !(*body)->prefix()))
     return done(Response{.error = {ErrorCode::kInvalid, "there is no such key to watch"}});
-  const watch::Watch& wish = **body;
+  const watch::Watch& wanted = **body;
   if (request.forwarded) {
-    const auto known = rounds_.find(wish.id());
+    const auto known = rounds_.find(wanted.id());
     const bool is_known = known != rounds_.end();
     if (is_known) hurry(Shared(known->second));
-    if (is_known || !wish.parts()) return done({.answer = Answer::kDone});
+    if (is_known || !wanted.parts()) return done({.answer = Answer::kDone});
   }
-  const Duration wait =
-      std::min(Duration::millis(static_cast<int64_t>(std::min(wish.wait_ms(), uint64_t{600'000}))),
-               request.forwarded ? request.timeout : request.timeout * 7 / 8);
+  const Duration wait = std::min(
+      Duration::millis(static_cast<int64_t>(std::min(wanted.wait_ms(), uint64_t{600'000}))),
+      request.forwarded ? request.timeout : request.timeout * 7 / 8);
   auto poll = std::make_shared<Poll>();
   poll->query = {.key = request.command.key,
-                 .prefix = wish.prefix(),
-                 .positions = position_map(wish.positions()),
-                 .from = Timestamp(wish.from())};
+                 .prefix = wanted.prefix(),
+                 .positions = position_map(wanted.positions()),
+                 .from = Timestamp(wanted.from())};
   poll->until = host_.clock->now() + wait;
   poll->done = std::move(done);
   poll->is_leg = request.forwarded;
   if (poll->is_leg) {
-    poll->round = wish.id();
-    return start_round(poll, position_map(wish.parts()), wait);
+    poll->round = wanted.id();
+    return start_round(poll, position_map(wanted.parts()), wait);
   }
   const bool resumes = poll->query.from || !poll->query.positions.empty();
   const Result<bool> foreign = resumes ? is_foreign(poll->query) : false;

@@ -56,9 +56,9 @@ struct Coordinator::Work {
   Timestamp age, heard;
   Time deadline;
   uint64_t session = 0;
-  bool is_last_word = false;  // its outcome is stored although it writes nothing
-  bool no_wait = false;       // it waits for no locks (request.h)
-  bool is_uncertain = false;  // expand_plan() made an uncertain read
+  bool records_outcome = false;  // its outcome is stored although it writes nothing
+  bool no_wait = false;          // it waits for no locks (request.h)
+  bool is_uncertain = false;     // expand_plan() made an uncertain read
   std::vector<CheckedRead> reads;
   std::vector<Write> writes;
   std::optional<Body<txn::Transaction>> steps;  // of a plan
@@ -127,7 +127,7 @@ Result<> Coordinator::read(const Request& request, Work& work) {
   work.heard = command.heard;
   work.no_wait = request.age == kNoWait;
   work.session = (*body)->session();
-  work.is_last_word = (*body)->is_last_word();
+  work.records_outcome = (*body)->records_outcome();
   work.deadline = host_.clock->now() + request.timeout;
   for (const txn::Read* read : all((*body)->reads())) work.reads.push_back(checked_read(*read));
   for (const txn::Write* write : all((*body)->writes()))
@@ -154,7 +154,7 @@ Response Coordinator::run(Suspend s, Request& request) {
     // A plan that might have written is remembered, whatever it did: a retry finds the outcome of its first run.
     if (partition::only_reads(request.command.body)) return read_plan(s, work);
     if (auto expanded = expand_plan(s, work, {}); !expanded) return refuse(expanded.error());
-  } else if (work.writes.empty() && !work.is_last_word) {
+  } else if (work.writes.empty() && !work.records_outcome) {
     return check_read_only(s, work);
   }
   const Result<Timestamp> early =

@@ -178,8 +178,8 @@ Result<Answer> read_dump(StateMachine& state, const Query& query) {
   const PositionRange range{page.from, page.below ? page.next + '\0' : page.next};
   const auto* intent = state.transactions().blocker_of(range, query.at);
   if (intent && !MUTANT(backup_passes_over_intents)) {
-    answer.obstacle =
-        std::make_unique<BlockedRead>(BlockedRead{whose(intent->first, intent->second), query});
+    answer.obstacle = std::make_unique<BlockedRead>(
+        BlockedRead{encode_intent_owner(intent->first, intent->second), query});
     return answer;
   }
   if (page.partition == PartitionId(0)) {

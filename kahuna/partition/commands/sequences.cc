@@ -157,18 +157,18 @@ Result<Reply> apply_sequence_alter(const CommandView& command, Change& change) {
   ASSIGN_OR_RETURN(const Head* found, change.newest(change.position()));
   if (!found->alive) return Reply{.outcome = Outcome::kNotFound, .revision = found->revision};
   const auto body = Body<sequences::Alter>::read(command.body);
-  const sequences::Alter& wish = **body;
-  if (wish.if_revision() && *wish.if_revision() != found->revision.value())
+  const sequences::Alter& wanted = **body;
+  if (wanted.if_revision() && *wanted.if_revision() != found->revision.value())
     return Reply{.outcome = Outcome::kNotSet, .revision = found->revision};
   SequenceState state = read_sequence(found->value).value_or(SequenceState());
-  state.increment = wish.increment().value_or(state.increment);
-  state.min = wish.min().value_or(state.min);
-  state.max = wish.max().value_or(state.max);
-  state.cycle = wish.cycle().value_or(state.cycle);
-  state.gapless = wish.gapless().value_or(state.gapless);
-  if (wish.next()) {
-    state.next = *wish.next();
-    state.exhausted = wish.exhausted().value_or(false);
+  state.increment = wanted.increment().value_or(state.increment);
+  state.min = wanted.min().value_or(state.min);
+  state.max = wanted.max().value_or(state.max);
+  state.cycle = wanted.cycle().value_or(state.cycle);
+  state.gapless = wanted.gapless().value_or(state.gapless);
+  if (wanted.next()) {
+    state.next = *wanted.next();
+    state.exhausted = wanted.exhausted().value_or(false);
   } else if (state.exhausted) {
     // A wider bound lets it continue after its last value.
     const Wide next = Wide{state.next} + state.increment;

@@ -112,7 +112,7 @@ Reply verdict(Outcome outcome, Verdict verdict, Timestamp version = {}) {
   return {.outcome = outcome, .version = version, .body = {static_cast<char>(verdict)}};
 }
 Reply blocked(std::string_view position, const Intent& by) {
-  return {.outcome = Outcome::kBlocked, .body = whose(position, by)};
+  return {.outcome = Outcome::kBlocked, .body = encode_intent_owner(position, by)};
 }
 // It needs more than one entry, or is being executed that way already.
 Reply blocked_by_itself() {
@@ -295,7 +295,7 @@ bool earlier_reads_lie_in(const Descriptor& partition, std::string_view body) {
 
 bool only_reads(std::string_view body) {
   const auto read = Body<txn::Transaction>::read(body);
-  if (!read || size_of((*read)->writes()) > 0 || (*read)->is_last_word()) return false;
+  if (!read || size_of((*read)->writes()) > 0 || (*read)->records_outcome()) return false;
   for (const auto* steps : {(*read)->then(), (*read)->otherwise()})
     for (const txn::Step* step : all(steps))
       if (Step::What(step->what()) != Step::What::kGet) return false;
@@ -499,10 +499,11 @@ Result<> validate_decide(const CommandView& command) {
 Result<Reply> apply_decide(const CommandView& command, Change& change) {
   const OperationId& id = command.operation;
   const auto body = Body<txn::Decide>::read(command.body);
-  const bool is_last_word = (*body)->of() != nullptr;  // requests of others concern the run alone
+  const bool records_outcome =
+      (*body)->of() != nullptr;  // requests of others concern the run alone
   const auto run = known(id, change);
   const bool lost = run && run->outcome != Outcome::kDone;
-  if (run && !(lost && is_last_word) &&
+  if (run && !(lost && records_outcome) &&
       !(run->outcome == Outcome::kTooOld && MUTANT(commit_from_absence)))
     return *run;
   const TransactionRecord* found = change.transactions().record(name_of(id));
@@ -510,7 +511,7 @@ Result<Reply> apply_decide(const CommandView& command, Change& change) {
   Timestamp commit((*body)->commit());
   if (lost || (!found && !MUTANT(commit_from_absence))) commit = {};
   std::optional<Reply> outcome;
-  if (is_last_word) {
+  if (records_outcome) {
     outcome = known(id_of(*(*body)->of()), change);
     if (outcome) SOMETIMES(earlier_run_has_ended_the_transaction);
     if (outcome && !MUTANT(every_run_counts)) commit = {};
@@ -518,7 +519,7 @@ Result<Reply> apply_decide(const CommandView& command, Change& change) {
   Reply reply = commit ? committed(commit) : aborted();
   if (commit) reply.body = view_of((*body)->note());
   // The client receives this outcome, so no later run may change it.
-  if (is_last_word && !outcome) change.remember(id_of(*(*body)->of()), reply);
+  if (records_outcome && !outcome) change.remember(id_of(*(*body)->of()), reply);
   if (commit) reply.revision = kThisRun;
   if (!run) change.remember(reply);
   if (found && !run) {
@@ -627,8 +628,8 @@ Result<Answer> read_single_partition(StateMachine& state, const Query& query) {
     if (!has_read(state.descriptor(), *read))
       return fail(ErrorCode::kWrongPartition, "the keys belong to another partition");
     if (const auto* intent = state.transactions().blocker_of(range, kLatest)) {
-      answer.obstacle =
-          std::make_unique<BlockedRead>(BlockedRead{whose(intent->first, intent->second), query});
+      answer.obstacle = std::make_unique<BlockedRead>(
+          BlockedRead{encode_intent_owner(intent->first, intent->second), query});
       return answer;
     }
     if (read->has_sum()) {
@@ -696,8 +697,8 @@ Result<Answer> read_check(StateMachine& state, const Query& query) {
     const auto* intent = state.transactions().blocker_of(range, query.at, own);
     if (intent) SOMETIMES(check_meets_an_intent);
     if (intent && !MUTANT(check_passes_over_intents)) {
-      answer.obstacle =
-          std::make_unique<BlockedRead>(BlockedRead{whose(intent->first, intent->second), query});
+      answer.obstacle = std::make_unique<BlockedRead>(
+          BlockedRead{encode_intent_owner(intent->first, intent->second), query});
       return answer;
     }
     if (Timestamp(read->at()) < state.purged()) holds = false;

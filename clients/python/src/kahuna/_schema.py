@@ -431,7 +431,7 @@ class Transaction(Table):
     otherwise: tuple[Step, ...] = ()
     session: int = 0
     note: bytes = b""
-    is_last_word: bool = False
+    records_outcome: bool = False
     LAYOUT = (
         ("age", 0, "Q"),
         ("conditions", 3, Condition),
@@ -439,7 +439,7 @@ class Transaction(Table):
         ("otherwise", 5, Step),
         ("session", 6, "Q"),
         ("note", 7, "bytes"),
-        ("is_last_word", 8, "?"),
+        ("records_outcome", 8, "?"),
     )
 
 

@@ -10,11 +10,11 @@
 
 namespace kahuna::client {
 
-class Patience {
+class ConflictRetries {
  public:
   static constexpr Duration kTimeoutMax = Duration::seconds(300);
 
-  Patience(Host& host, Client& client, Duration timeout)
+  ConflictRetries(Host& host, Client& client, Duration timeout)
       : host_(host),
         random_(host.random("transactions", client.draw())),
         deadline_(host_.clock->now() + std::min(timeout, kTimeoutMax)) {}
