@@ -28,12 +28,13 @@ endif()
 find_program(CCACHE ccache)
 if(CCACHE AND NOT CMAKE_CXX_COMPILER_LAUNCHER)
   # Without this sloppiness ccache does not serve what was compiled with a precompiled header.
-  set(CMAKE_CXX_COMPILER_LAUNCHER ${CMAKE_COMMAND} -E env CCACHE_SLOPPINESS=pch_defines,time_macros ${CCACHE})
+  # In depend mode it does not run the preprocessor a second time.
+  set(CMAKE_CXX_COMPILER_LAUNCHER ${CMAKE_COMMAND} -E env CCACHE_SLOPPINESS=pch_defines,time_macros CCACHE_DEPEND=1 ${CCACHE})
   set(CMAKE_C_COMPILER_LAUNCHER ${CCACHE})
 endif()
 if(CMAKE_CXX_COMPILER_ID STREQUAL "GNU")
   find_program(MOLD mold)
-  if(MOLD)
+  if(MOLD AND NOT CMAKE_CROSSCOMPILING)
     add_link_options(-fuse-ld=mold)
   endif()
 elseif(CMAKE_CXX_COMPILER_ID STREQUAL "Clang")
@@ -43,14 +44,23 @@ elseif(CMAKE_CXX_COMPILER_ID STREQUAL "Clang")
   endif()
 endif()
 
-add_compile_options(-Wall -Wextra -Wno-missing-field-initializers -fno-omit-frame-pointer
-                    -msse4.2 -ffp-contract=off)
+add_compile_options(-Wall -Wextra -Wno-missing-field-initializers -fno-omit-frame-pointer -ffp-contract=off)
+# Both processors compute CRC32C by an instruction. `char` is signed on both, so that they compute the same results.
+if(CMAKE_SYSTEM_PROCESSOR STREQUAL "x86_64")
+  add_compile_options(-msse4.2)
+elseif(CMAKE_SYSTEM_PROCESSOR STREQUAL "aarch64")
+  add_compile_options(-march=armv8-a+crc -fsigned-char)
+else()
+  message(FATAL_ERROR "Kahuna runs on Linux on x86-64 and aarch64, and this processor is ${CMAKE_SYSTEM_PROCESSOR}")
+endif()
 if(CMAKE_CXX_COMPILER_ID STREQUAL "GNU")
   # g++ 12 reports false positives of these three in optimised std::string and std::expected code.
   add_compile_options(-Wno-restrict -Wno-maybe-uninitialized -Wno-array-bounds -Wno-dangling-pointer
                       -Wno-stringop-overflow -Wno-stringop-overread)
   # Sources that are compiled together are included files, where g++ warns of members of local types.
   add_compile_options($<$<COMPILE_LANGUAGE:CXX>:-Wno-subobject-linkage>)
+  # g++ collects its own garbage only above 1 GB, which saves it some 8 % of its time.
+  add_compile_options(--param=ggc-min-heapsize=1000000)
 endif()
 if(KAHUNA_SANITIZE)
   string(REPLACE ";" "," sanitizers "${KAHUNA_SANITIZE}")
@@ -83,11 +93,14 @@ if(PROJECT_IS_TOP_LEVEL)
   target_compile_options(kahuna_precompiled_tests PRIVATE ${KAHUNA_TEST_OPTIONS})
 endif()
 
-# kahuna_compile_together(target [ALONE a.cc …]): the compiler reads some eight sources of a folder as one unit, since
-# their common headers cost it more than they do. The first word of a file's name picks its unit, so a new file seldom
-# moves others. Files of one folder therefore need distinct names in their anonymous namespaces.
+# kahuna_compile_together(target [ALONE a.cc …] [UNITS a+b …] [COLD unit …] [SPLIT]): the compiler reads a folder as one
+# unit, since their common headers and templates cost it more than they do. UNITS joins the folders a and b in one unit.
+# Files of one unit need distinct names in their anonymous namespaces.
+# COLD names units in which programs spend little time. They are optimised less.
+# SPLIT makes units of some eight files instead. The first word of a file's name picks its unit, so a new file seldom
+# moves others.
 function(kahuna_compile_together target)
-  cmake_parse_arguments(ARG "" "" "ALONE" ${ARGN})
+  cmake_parse_arguments(ARG "SPLIT" "" "ALONE;UNITS;COLD" ${ARGN})
   set_target_properties(${target} PROPERTIES UNITY_BUILD ON UNITY_BUILD_MODE GROUP)
   get_target_property(sources ${target} SOURCES)
   foreach(source ${sources})
@@ -98,25 +111,38 @@ function(kahuna_compile_together target)
     if(generated OR file IN_LIST ARG_ALONE)
       continue()
     endif()
-    file(GLOB neighbours ${folder}/*.cc)
-    list(LENGTH neighbours count)
-    set(units 1)
-    while(count GREATER 12)  # units double, so a growing folder only parts files and never joins others
-      math(EXPR count "${count} / 2")
-      math(EXPR units "${units} * 2")
-    endwhile()
-    string(REGEX MATCH "^[a-z0-9]+" word ${file})
-    string(MD5 hash ${word})
-    string(SUBSTRING ${hash} 0 4 hash)
-    math(EXPR unit "0x${hash} % ${units}")
-    cmake_path(GET folder FILENAME folder_name)
-    set_source_files_properties(${source} PROPERTIES UNITY_GROUP ${folder_name}_${unit})
+    cmake_path(GET folder FILENAME unit)
+    foreach(joined ${ARG_UNITS})
+      if("+${joined}+" MATCHES "[+]${unit}[+]")
+        string(REPLACE "+" "_" unit ${joined})
+      endif()
+    endforeach()
+    if(ARG_SPLIT)
+      file(GLOB neighbours ${folder}/*.cc)
+      list(LENGTH neighbours count)
+      set(parts 1)
+      while(count GREATER 12)  # parts double, so a growing folder only parts files and never joins others
+        math(EXPR count "${count} / 2")
+        math(EXPR parts "${parts} * 2")
+      endwhile()
+      string(REGEX MATCH "^[a-z0-9]+" word ${file})
+      string(MD5 hash ${word})
+      string(SUBSTRING ${hash} 0 4 hash)
+      math(EXPR part "0x${hash} % ${parts}")
+      string(APPEND unit _${part})
+    endif()
+    set_source_files_properties(${source} PROPERTIES UNITY_GROUP ${unit})
+  endforeach()
+  foreach(unit ${ARG_COLD})
+    string(REPLACE "+" "_" unit ${unit})
+    set_source_files_properties(${CMAKE_CURRENT_BINARY_DIR}/CMakeFiles/${target}.dir/Unity/unity_${unit}_cxx.cxx
+                                PROPERTIES COMPILE_OPTIONS -O1)
   endforeach()
 endfunction()
 
 # kahuna_library(name [SUBFOLDERS] DEPENDS a b … [PUBLIC_DEPENDS c …]): a static library of every .cc in this folder.
 function(kahuna_library name)
-  cmake_parse_arguments(ARG "SUBFOLDERS" "" "DEPENDS;PUBLIC_DEPENDS;EXCLUDE;ALONE" ${ARGN})
+  cmake_parse_arguments(ARG "SUBFOLDERS" "" "DEPENDS;PUBLIC_DEPENDS;EXCLUDE;ALONE;UNITS;COLD" ${ARGN})
   file(GLOB sources CONFIGURE_DEPENDS *.cc)
   if(ARG_SUBFOLDERS)
     file(GLOB_RECURSE sources CONFIGURE_DEPENDS *.cc)
@@ -133,7 +159,7 @@ function(kahuna_library name)
   target_link_libraries(${name} PRIVATE ${ARG_DEPENDS} PUBLIC ${ARG_PUBLIC_DEPENDS})
   target_precompile_headers(${name} REUSE_FROM kahuna_precompiled)
   # At the end of the folder's CMakeLists.txt, which may add sources.
-  cmake_language(EVAL CODE "cmake_language(DEFER CALL kahuna_compile_together ${name} ALONE ${ARG_ALONE})")
+  cmake_language(EVAL CODE "cmake_language(DEFER CALL kahuna_compile_together ${name} ALONE ${ARG_ALONE} UNITS ${ARG_UNITS} COLD ${ARG_COLD})")
 endfunction()
 
 # kahuna_test(name SOURCES a.cc … DEPENDS lib …): one GoogleTest program, each TEST a ctest case.
@@ -143,7 +169,7 @@ function(kahuna_test name)
   target_include_directories(${name} PRIVATE ${PROJECT_SOURCE_DIR})
   target_precompile_headers(${name} REUSE_FROM kahuna_precompiled_tests)
   target_compile_options(${name} PRIVATE ${KAHUNA_TEST_OPTIONS})
-  kahuna_compile_together(${name} ALONE ${ARG_ALONE})
+  kahuna_compile_together(${name} SPLIT ALONE ${ARG_ALONE})
   # Only where it is used, so that a compiler cache serves every checkout.
   foreach(source ${ARG_SOURCES})
     file(STRINGS ${source} uses REGEX KAHUNA_SOURCE_DIR LIMIT_COUNT 1)

@@ -2,7 +2,8 @@
 kahuna_library(kahuna_sim SUBFOLDERS DEPENDS kahuna_console kahuna_runtime kahuna_raft kahuna_journal kahuna_engine kahuna_partition
                kahuna_gateway kahuna_node kahuna_client_frontends kahuna_client kahuna_codec kahuna_schemas fmt::fmt
                kahuna_access kahuna_backup OpenSSL::Crypto
-               ALONE libc_guard.cc authority.cc)
+               ALONE libc_guard.cc authority.cc COLD scenarios
+               UNITS world+faults+history+checkers workloads+models frontends+etcd cluster+run+cli)
 # Which probes there are, for --coverage.
 set(probed runtime kahuna/raft kahuna/journal kahuna/engine kahuna/partition kahuna/node kahuna/gateway/native kahuna/client sim)
 set(probed_globs ${probed})
@@ -16,4 +17,4 @@ add_custom_command(OUTPUT ${probe_names}
   DEPENDS ${probed_sources} ${PROJECT_SOURCE_DIR}/cmake/probe_names.cmake VERBATIM)
 target_sources(kahuna_sim PRIVATE ${probe_names})
 set_source_files_properties(cli/command_campaign.cc PROPERTIES OBJECT_DEPENDS ${probe_names}
-  COMPILE_OPTIONS -I${PROJECT_BINARY_DIR})
+  COMPILE_OPTIONS "-I${PROJECT_BINARY_DIR};-O1")

@@ -1,8 +1,15 @@
 # The command line's verbs. May include: runtime, schemas, net's codecs, client.
 kahuna_library(kahuna_cli DEPENDS kahuna_keyspace kahuna_access kahuna_placement kahuna_console kahuna_runtime kahuna_codec kahuna_client_frontends kahuna_client kahuna_script
-  kahuna_schemas fmt::fmt PkgConfig::edit kahuna_backup)
+  kahuna_schemas fmt::fmt PkgConfig::edit kahuna_backup UNITS verbs+shell+data COLD verbs+shell+data)
 file(GLOB verbs CONFIGURE_DEPENDS verbs/*.cc shell/*.cc data/*.cc)
 target_sources(kahuna_cli PRIVATE ${verbs})
 # CLI11 and toml++ throw and warn inside; each is used by one file.
 set_source_files_properties(parse.cc config.cc PROPERTIES COMPILE_OPTIONS "-O1;-g0")
-set_property(SOURCE parse.cc APPEND PROPERTY COMPILE_DEFINITIONS KAHUNA_VERSION="${PROJECT_VERSION}")
+
+# Every build asks git for the commit. The file changes only when the answer does.
+set(version_source ${CMAKE_CURRENT_BINARY_DIR}/version.cc)
+add_custom_target(kahuna_version BYPRODUCTS ${version_source} COMMENT "Reading the commit" VERBATIM
+  COMMAND ${CMAKE_COMMAND} -D VERSION=${PROJECT_VERSION} -D SOURCE=${PROJECT_SOURCE_DIR} -D OUT=${version_source}
+          -P ${PROJECT_SOURCE_DIR}/cmake/version.cmake)
+add_dependencies(kahuna_cli kahuna_version)
+target_sources(kahuna_cli PRIVATE ${version_source})

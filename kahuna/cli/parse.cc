@@ -13,6 +13,7 @@
 #include "kahuna/cli/text.h"
 #include "kahuna/cli/times.h"
 #include "kahuna/cli/verb.h"
+#include "kahuna/cli/version.h"
 #include "kahuna/client/leases.h"
 #include "kahuna/client/limits.h"
 #include "kahuna/console/files.h"
@@ -467,7 +468,7 @@ class Parser {
       : app_("A distributed key/value store. Start with: kahuna local", "kahuna") {
     app_.require_subcommand(1);
     app_.set_help_all_flag("--help-all", "Help of every verb");
-    app_.set_version_flag("--version", "kahuna " KAHUNA_VERSION, "print the version");
+    app_.set_version_flag("--version", std::string(version_line()), "print the version");
     if (usual) connect_ = raw_of(*usual);
   }
 

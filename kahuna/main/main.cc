@@ -14,6 +14,7 @@
 #include "kahuna/main/server.h"
 #include "runtime/probe.h"
 #if __has_include("sim/cli/command.h")
+#include "kahuna/cli/version.h"
 #include "sim/cli/command.h"
 #include "sim/cli/command_check.h"
 #endif
@@ -43,7 +44,7 @@ int dispatch(const cli::Invocation& invocation) {
         if constexpr (std::is_same_v<Options, cli::ServerOptions>) {
           return run_server(options);
         } else if constexpr (std::is_same_v<Options, cli::VersionOptions>) {
-          console::print("kahuna {}\n", KAHUNA_VERSION);
+          console::print("{}\n", cli::version_line());
           return cli::kSuccess;
         } else if constexpr (std::is_same_v<Options, cli::CompletionOptions>) {
           return cli::print_bash_completion();

@@ -1,0 +1,11 @@
+// The version of the program. The build generates the definition (cmake/version.cmake).
+#pragma once
+
+#include <string_view>
+
+namespace kahuna::cli {
+
+// For example "kahuna 0.1.0 (commit 1a2b3c4d)".
+std::string_view version_line();
+
+}  // namespace kahuna::cli
