@@ -93,10 +93,17 @@ if(PROJECT_IS_TOP_LEVEL)
   target_compile_options(kahuna_precompiled_tests PRIVATE ${KAHUNA_TEST_OPTIONS})
 endif()
 
+# For code in which programs spend little time. g++ 13 refuses the precompiled header unless two options are as with -O2.
+set(KAHUNA_COLD_OPTIONS -O1)
+if(CMAKE_CXX_COMPILER_ID STREQUAL "GNU" AND CMAKE_CXX_COMPILER_VERSION VERSION_GREATER_EQUAL 13
+   AND CMAKE_SYSTEM_PROCESSOR STREQUAL "x86_64" AND NOT CMAKE_BUILD_TYPE STREQUAL "Debug")
+  list(APPEND KAHUNA_COLD_OPTIONS -munroll-only-small-loops -mvzeroupper)
+endif()
+
 # kahuna_compile_together(target [ALONE a.cc …] [UNITS a+b …] [COLD unit …] [SPLIT]): the compiler reads a folder as one
 # unit, since their common headers and templates cost it more than they do. UNITS joins the folders a and b in one unit.
 # Files of one unit need distinct names in their anonymous namespaces.
-# COLD names units in which programs spend little time. They are optimised less.
+# COLD names the units that get KAHUNA_COLD_OPTIONS.
 # SPLIT makes units of some eight files instead. The first word of a file's name picks its unit, so a new file seldom
 # moves others.
 function(kahuna_compile_together target)
@@ -136,7 +143,7 @@ function(kahuna_compile_together target)
   foreach(unit ${ARG_COLD})
     string(REPLACE "+" "_" unit ${unit})
     set_source_files_properties(${CMAKE_CURRENT_BINARY_DIR}/CMakeFiles/${target}.dir/Unity/unity_${unit}_cxx.cxx
-                                PROPERTIES COMPILE_OPTIONS -O1)
+                                PROPERTIES COMPILE_OPTIONS "${KAHUNA_COLD_OPTIONS}")
   endforeach()
 endfunction()
 

@@ -17,4 +17,4 @@ add_custom_command(OUTPUT ${probe_names}
   DEPENDS ${probed_sources} ${PROJECT_SOURCE_DIR}/cmake/probe_names.cmake VERBATIM)
 target_sources(kahuna_sim PRIVATE ${probe_names})
 set_source_files_properties(cli/command_campaign.cc PROPERTIES OBJECT_DEPENDS ${probe_names}
-  COMPILE_OPTIONS "-I${PROJECT_BINARY_DIR};-O1")
+  COMPILE_OPTIONS "-I${PROJECT_BINARY_DIR};${KAHUNA_COLD_OPTIONS}")

@@ -4,7 +4,7 @@ kahuna_library(kahuna_cli DEPENDS kahuna_keyspace kahuna_access kahuna_placement
 file(GLOB verbs CONFIGURE_DEPENDS verbs/*.cc shell/*.cc data/*.cc)
 target_sources(kahuna_cli PRIVATE ${verbs})
 # CLI11 and toml++ throw and warn inside; each is used by one file.
-set_source_files_properties(parse.cc config.cc PROPERTIES COMPILE_OPTIONS "-O1;-g0")
+set_source_files_properties(parse.cc config.cc PROPERTIES COMPILE_OPTIONS "${KAHUNA_COLD_OPTIONS};-g0")
 
 # Every build asks git for the commit. The file changes only when the answer does.
 set(version_source ${CMAKE_CURRENT_BINARY_DIR}/version.cc)

@@ -4,6 +4,7 @@
 #include <rocksdb/listener.h>
 #include <rocksdb/rate_limiter.h>
 #include <rocksdb/sst_file_reader.h>
+#include <rocksdb/version.h>
 
 #include <algorithm>
 #include <chrono>
@@ -120,7 +121,7 @@ Result<bool> RocksDatabase::start_flush() {
 }
 
 std::optional<Result<>> RocksDatabase::flush_outcome() {
-  bool was_full = false;
+  [[maybe_unused]] bool was_full = false;
   // In this order: a job that fails says so before it puts its memtables back.
   const bool waiting = memtables_waiting() > 0;
   {
@@ -129,8 +130,10 @@ std::optional<Result<>> RocksDatabase::flush_outcome() {
     if (waiting) return std::nullopt;
     was_full = std::exchange(was_full_, false);
   }
+#if ROCKSDB_MAJOR < 9
   // RocksDB keeps every file from the moment its manifest could not be written.
   if (was_full) (void)db_->EnableFileDeletions(/*force=*/true);
+#endif
   return Result<>();
 }
 

@@ -203,7 +203,8 @@ class Execution {
     const int64_t before = std::ssize(fields);
     for (size_t i = 2; i < arguments_.size(); i += 2) {
       const auto found = std::ranges::find(fields, arguments_[i], &Field::first);
-      (found == fields.end() ? fields.emplace_back() : *found) = {arguments_[i], arguments_[i + 1]};
+      (found == fields.end() ? fields.emplace_back() : *found) =
+          Field(arguments_[i], arguments_[i + 1]);
     }
     return name_ == "HMSET" ? Value::status("OK") : Value::integer(std::ssize(fields) - before);
   }
