@@ -14,14 +14,14 @@ void EngineQueue::next_write() {
   if (writing_ || writes_.empty()) return;
   writing_ = true;
   auto batch = std::move(writes_.front().batch);
-  engine_.start_write(std::move(batch),
-                      lifetime_.guard([this](Result<> result) {
-                        writing_ = false;
-                        Done done = std::move(writes_.front().done);
-                        writes_.pop_front();
-                        done(std::move(result));
-                        next_write();
-                      }));
+  engine_.start_write(std::move(batch), lifetime_.guard([this](Result<> result) {
+    writing_ = false;
+    Done done = std::move(writes_.front().done);
+    writes_.pop_front();
+    auto next = lifetime_.guard([this] { next_write(); });
+    done(std::move(result));  // may destroy the node
+    next();
+  }));
 }
 
 void EngineQueue::flush(Done done) {
@@ -36,9 +36,9 @@ void EngineQueue::begin_flush() {
     flushing_ = false;
     if (!flush_waiters_.empty()) begin_flush();
     if (result) on_flushed_();
-    for (Done& waiter : *waiters) {
-      waiter(result);
-    }
+    // A waiter may destroy the node.
+    auto notify = lifetime_.guard([&result](Done& waiter) { waiter(result); });
+    for (Done& waiter : *waiters) notify(waiter);
   }));
 }
 
