@@ -1,7 +1,7 @@
 #!/usr/bin/env python3
 """make.py BUILD FOLDER: puts the archive and the Python wheel of BUILD/bin/kahuna into FOLDER.
 
-Both hold one tree: bin/kahuna, every library that it loads except glibc in lib/kahuna, and the manual and the licence
+Both hold one tree: bin/kahuna, every library that it loads except glibc in libexec/kahuna, and the manual and the licence
 notices in share/doc/kahuna. The script never runs the program, so it also packs a cross build. It needs dpkg, binutils
 and patchelf.
 """
@@ -75,16 +75,18 @@ def write_notices(folder: Path, files: list[Path]) -> None:
 def stage(program: Path, tree: Path, architecture: str) -> int:
     """Fills `tree`. Returns the minor version of the oldest glibc that runs it."""
     triplet, binary, doc = f"{architecture}-linux-gnu", tree / "bin/kahuna", tree / "share/doc/kahuna"
-    for folder in binary.parent, tree / "lib/kahuna", doc:
+    for folder in binary.parent, tree / "libexec/kahuna", doc:
         folder.mkdir(parents=True)
     output_of(f"{triplet}-strip", "-o", binary, program)
     # Unlike a RUNPATH, an RPATH also holds for the libraries' own libraries, so those stay as they are.
-    output_of("patchelf", "--force-rpath", "--set-rpath", "$ORIGIN/../lib/kahuna", binary)
+    output_of("patchelf", "--force-rpath", "--set-rpath", "$ORIGIN/../libexec/kahuna", binary)
+    # The folder is not named lib, which `pip install --target` leaves out.
     libraries = libraries_of(program, triplet)
     for name, file in libraries.items():
-        shutil.copy(file, tree / "lib/kahuna" / name)
+        shutil.copy(file, tree / "libexec/kahuna" / name)
     shutil.copy(SOURCE / "README.md", doc)
     shutil.copytree(SOURCE / "docs", doc / "docs")
+    shutil.copytree(SOURCE / "deploy", doc / "deploy", ignore=shutil.ignore_patterns("archive", "debian"))
     write_notices(doc / "notices", [*libraries.values(), *(Path("/usr/include", header) for header in COMPILED_IN)])
     for path in [tree, *tree.rglob("*")]:
         path.chmod(0o755 if path.is_dir() or path == binary else 0o644)

@@ -10,6 +10,7 @@ from pathlib import Path
 
 SUITES = ["runtime", "journal", "engine", "raft", "partition"]
 SEEDS = range(1, 51)
+os.environ["QEMU_CPU"] = "cortex-a72"  # ARMv8.0, the oldest that Kahuna supports
 
 
 def check_units(build: str, pool: concurrent.futures.Executor) -> None:

@@ -116,7 +116,6 @@ TEST(SimLoops, OneLoopMayStallWhileTheOthersRun) {
   World world(1, calm());
   NodeHandle n = world.add_node("n");
   Host& first = world.start(n, 2);
-  Host& second = first.loops->host(1);
   world.pause_loop(n, 1);
   EXPECT_TRUE(world.paused(n));
   int ran_first = 0, ran_second = 0;
