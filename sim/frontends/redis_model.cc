@@ -4,6 +4,7 @@
 #include <fnmatch.h>
 
 #include <algorithm>
+#include <cmath>
 #include <cstdlib>
 
 #include "sim/frontends/redis_scripts.h"
@@ -120,7 +121,13 @@ class Execution {
   Value incrbyfloat() {
     const std::string before = entry_ ? entry_->text : "0";
     char* end = nullptr;
-    const long double sum = std::strtold(before.c_str(), &end) + std::stold(arguments_[2]);
+    // Redis on x86-64 computes with 64 binary digits.
+    const auto rounded = [](long double x) {
+      const int shift = x == 0 || !std::isfinite(x) ? 0 : 63 - std::ilogb(x);
+      return std::scalbn(std::rint(std::scalbn(x, shift)), -shift);
+    };
+    const long double sum =
+        rounded(rounded(std::strtold(before.c_str(), &end)) + std::stold(arguments_[2]));
     if (before.empty() || *end != '\0') return Value::error(kNoFloat);
     std::string text = fmt::format("{:.17f}", sum);
     text.erase(text.find_last_not_of('0') + 1);

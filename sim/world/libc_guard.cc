@@ -122,6 +122,10 @@ int clock_gettime(clockid_t clock, struct timespec* at) noexcept {
   return next(clock, at);
 }
 int gettimeofday(struct timeval* at, void* zone) noexcept {
+  if (timespec told{}; LibcGuard::active() && tell_world_time(__builtin_return_address(0), &told)) {
+    *at = {.tv_sec = told.tv_sec, .tv_usec = told.tv_nsec / 1000};
+    return 0;
+  }
   FORBID(gettimeofday);
   return next(at, zone);
 }

@@ -48,13 +48,22 @@ std::optional<int64_t> read_integer(std::string_view text) {
   return number;
 }
 
+namespace {
+// A long double has 64 binary digits on x86-64 and 113 on aarch64. Every node must compute the same sum.
+long double with_64_digits(long double number) {
+  int exponent = 0;
+  const long double fraction = std::frexp(number, &exponent);
+  return std::ldexp(std::nearbyint(std::ldexp(fraction, 64)), exponent - 64);
+}
+}  // namespace
+
 std::optional<long double> read_float(std::string_view text) {
   const bool begins_well = !text.empty() && (text.front() == '-' || text.front() == '+' ||
                                              text.front() == '.' || std::isdigit(text.front()));
   if (!begins_well || text.size() > kFloatBytesMax) return std::nullopt;
   const std::string copy(text);
   char* end = nullptr;
-  const long double number = std::strtold(copy.c_str(), &end);
+  const long double number = with_64_digits(std::strtold(copy.c_str(), &end));
   if (end != copy.c_str() + copy.size() || !std::isfinite(number)) return std::nullopt;
   return number;
 }
@@ -62,7 +71,7 @@ std::optional<long double> read_float(std::string_view text) {
 std::string float_text(long double number) {
   // The greatest number has 4,933 digits.
   std::array<char, 5'120> text{};
-  const int size = std::snprintf(text.data(), text.size(), "%.17Lf", number);
+  const int size = std::snprintf(text.data(), text.size(), "%.17Lf", with_64_digits(number));
   std::string_view shown(text.data(), static_cast<size_t>(size));
   shown = shown.substr(0, shown.find_last_not_of('0') + 1);
   if (shown.ends_with('.')) shown.remove_suffix(1);
