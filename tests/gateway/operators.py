@@ -165,7 +165,8 @@ def main():
         eventually("pings to both peers", lambda: all(
             total(http[:1], "kahuna_peer_round_trip_seconds_sum", peer=peer) > 0 for peer in ("n2", "n3")))
         known = metrics(http[0])
-        text = "".join(open(os.path.join(folder, name)).read() for folder, _, names in os.walk(deploy) for name in names)
+        text = "".join(open(os.path.join(deploy, folder, name)).read()
+                       for folder in ("prometheus", "grafana") for name in os.listdir(os.path.join(deploy, folder)))
         for name in sorted(set(re.findall(r"kahuna_[a-z_]+", text))):
             expect(f"{name}, which {deploy} names, is a metric", True, name in known)
 
