@@ -150,6 +150,11 @@ void FileOp::run() {
       case Kind::kDurableWrite: {
         const iovec place{bytes, size};
         result = pwritev2(file->fd, &place, 1, static_cast<off_t>(offset), RWF_DSYNC);
+        // Emulators and some sandboxes lack this call.
+        if (result < 0 && (errno == EOPNOTSUPP || errno == ENOSYS)) {
+          result = pwrite(file->fd, bytes, size, static_cast<off_t>(offset));
+          if (result > 0 && fdatasync(file->fd) != 0) result = -1;
+        }
         break;
       }
       case Kind::kSync: result = fdatasync(file->fd); break;

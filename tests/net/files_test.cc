@@ -20,8 +20,22 @@ namespace {
 // Reads that may not wait say that the file has ended, wherever they are: as Linux 5.9 and 5.10 do
 // now and then.
 std::atomic<bool> ends_early{false};
+// The system lacks pwritev2, as qemu-user does.
+std::atomic<bool> lacks_pwritev2{false};
+std::atomic<int> data_syncs{0};
 
 }  // namespace
+
+extern "C" ssize_t pwritev2(int fd, const iovec* places, int count, off_t offset, int flags) {
+  if (!lacks_pwritev2.load()) return syscall(SYS_pwritev2, fd, places, count, offset, 0, flags);
+  errno = EOPNOTSUPP;
+  return -1;
+}
+
+extern "C" int fdatasync(int fd) {
+  ++data_syncs;
+  return static_cast<int>(syscall(SYS_fdatasync, fd));
+}
 
 extern "C" ssize_t preadv2(int fd, const iovec* places, int count, off_t offset, int flags) {
   if (ends_early.load() && (flags & RWF_NOWAIT)) return 0;
@@ -43,6 +57,7 @@ class FilesTest : public testing::TestWithParam<IoBackend> {
   }
   ~FilesTest() override {
     ends_early.store(false);
+    lacks_pwritev2.store(false);
     loop_.reset();
     std::filesystem::remove_all(dir_);
   }
@@ -85,6 +100,16 @@ TEST_P(FilesTest, AReadEndsBeforeTheFileOnlyWhereAReadThatMayWaitSaysSo) {
   EXPECT_EQ(run([&](IoDone done) { file->read_at(0, bytes, std::move(done)); }), text.size());
   EXPECT_EQ(bytes.back(), std::byte{'x'});
   EXPECT_EQ(run([&](IoDone done) { file->read_at(text.size(), bytes, std::move(done)); }), 0u);
+}
+
+TEST_P(FilesTest, ADurableWriteIsSyncedWhereTheSystemLacksTheCallForIt) {
+  auto file = create("data");
+  const std::string text(10'000, 'x');
+  lacks_pwritev2.store(true);
+  const int before = data_syncs.load();
+  EXPECT_EQ(run([&](IoDone done) { file->write_durably_at(0, as_bytes(text), std::move(done)); }),
+            text.size());
+  if (GetParam() == IoBackend::kEpoll) EXPECT_EQ(data_syncs.load(), before + 1);
 }
 
 // Whether the limit is a sector's multiple or not, and on all file systems.
