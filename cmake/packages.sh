@@ -54,9 +54,9 @@ need() {
       if name=$(grep -Exm1 "$entry" <<<"$known"); then chosen+=("$name${FOREIGN:+:$FOREIGN}"); else unknown+=("$entry"); fi
     done
   }
-  # A package that this release lacks must not cost an update, and a password, at every run.
+  # A package that this release lacks must not cost a password at every run.
   choose
-  if [ ${#chosen[@]} -gt 0 ] || [ -z "$(apt-get indextargets --format '$(FILENAME)' 'Identifier: Packages')" ]; then
+  if [ ${#as[@]} -eq 0 ] || [ ${#chosen[@]} -gt 0 ] || [ -z "$(apt-get indextargets --format '$(FILENAME)' 'Identifier: Packages')" ]; then
     can_install || { echo "dev: please run this as root, or install first: $(readable "${chosen[@]}" "${unknown[@]}")" >&2; exit 2; }
     update
     choose
