@@ -24,21 +24,17 @@ namespace kahuna::node {
 Groups::Groups(Host& host, Hooks& hooks, journal::Journal& journal, engine::Engine& engine,
                NodeId self, const Options& options, Observer* observer,
                std::shared_ptr<RangeOwners> range_owners)
-    : Groups(
-          {host,     hooks,   journal,   engine,     self,         options,    observer,   groups_,
+    : all_{host,     hooks,   journal,   engine,     self,         options,    observer,   groups_,
            events_,  disk_,   streams_,  log_,       applier_,     saver_,     installer_, reads_,
            members_, splits_, proposer_, ephemeral_, maintenance_, transfers_, lifecycle_, timers_},
-          std::move(range_owners)) {}
-
-Groups::Groups(const GroupsPart& all, std::shared_ptr<RangeOwners> range_owners)
-    : host_(all.host_),
-      hooks_(all.hooks_),
-      engine_(all.engine_),
-      self_(all.self_),
-      options_(all.options_),
-      observer_(all.observer_),
+      host_(host),
+      hooks_(hooks),
+      engine_(engine),
+      self_(self),
+      options_(options),
+      observer_(observer),
       events_(*host_.clock, options_.event_bytes),
-      ephemeral_(all),
+      ephemeral_(all_),
       groups_(
           *host_.scheduler, hooks_, [this] { process(); },
           [this](Group& group) { process_group(group); }),
@@ -50,18 +46,18 @@ Groups::Groups(const GroupsPart& all, std::shared_ptr<RangeOwners> range_owners)
             part == DiskWatch::Part::kEngine ? saver_.retry_full_disk() : log_.retry_full_disk();
           },
           [this](std::string_view why) { hooks_.publish(DiskFull{std::string(why)}); }),
-      log_(all),
-      applier_(all),
-      saver_(all),
-      installer_(all),
-      reads_(all),
-      members_(all),
-      splits_(all),
-      proposer_(all),
-      maintenance_(all),
-      transfers_(all),
-      lifecycle_(all, std::move(range_owners)),
-      timers_(all) {}
+      log_(all_),
+      applier_(all_),
+      saver_(all_),
+      installer_(all_),
+      reads_(all_),
+      members_(all_),
+      splits_(all_),
+      proposer_(all_),
+      maintenance_(all_),
+      transfers_(all_),
+      lifecycle_(all_, std::move(range_owners)),
+      timers_(all_) {}
 
 void Groups::start() {
   groups_.is_started = true;

@@ -105,8 +105,6 @@ class Groups final : private SnapshotStreams::Hooks {
   LoopCounters counters() const;
 
  private:
-  Groups(const GroupsPart& all, std::shared_ptr<RangeOwners> range_owners);
-
   void process();
   void process_group(Group& group);
   void step_down(Group& group);
@@ -123,6 +121,7 @@ class Groups final : private SnapshotStreams::Hooks {
   void parts_due() override { groups_.schedule(); }
   uint64_t log_bytes(PartitionId id) const override;
 
+  const GroupsPart all_;  // what each part gets; most of it is constructed below
   Host& host_;
   Hooks& hooks_;
   engine::Engine& engine_;
