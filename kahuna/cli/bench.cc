@@ -5,15 +5,14 @@
 
 #include <vector>
 
+#include "kahuna/cli/bench_fill.h"
+#include "kahuna/cli/bench_keys.h"
 #include "kahuna/cli/bench_stages.h"
 #include "kahuna/cli/bench_txn.h"
 #include "kahuna/cli/bench_watch.h"
 #include "kahuna/cli/text.h"
 #include "kahuna/cli/verbs.h"
 #include "kahuna/client/client.h"
-#include "kahuna/client/frontends/grpc_client.h"
-#include "kahuna/client/frontends/http_client.h"
-#include "kahuna/client/frontends/redis_client.h"
 #include "kahuna/client/histogram.h"
 #include "kahuna/client/keys.h"
 #include "kahuna/client/leases.h"
@@ -44,14 +43,6 @@ Duration cpu_used() {
   return of(usage.ru_utime) + of(usage.ru_stime);
 }
 
-std::unique_ptr<Client> make_client(Host& host, const client::Options& options,
-                                    std::string_view protocol) {
-  if (protocol == "redis") return client::make_redis_client(host, options);
-  if (protocol == "http") return client::make_http_client(host, options);
-  if (protocol == "grpc") return client::make_grpc_client(host, options);
-  return Client::create(host, options);
-}
-
 class Bench {
  public:
   Bench(World& world, const ConnectOptions& connect, const BenchOptions& options)
@@ -60,35 +51,24 @@ class Bench {
         connect_(connect),
         options_(options),
         random_(world.host().random("bench")),
+        mix_(options, random_.split("mix")),
         value_(make_value()) {
     const size_t clients = options.clients == 0 ? options.connections : options.clients;
-    for (size_t i = 0; i < clients; ++i) {
-      client::Options client_options;
-      client_options.endpoints = connect.endpoints;
-      client_options.timeout = connect.timeout;
-      client_options.entity = i;
-      client_options.ephemeral = connect.ephemeral;
-      client_options.tls = connect.security.tls;
-      client_options.credentials = connect.security.credentials;
-      clients_.push_back(make_client(world.host(), client_options, options.protocol));
-    }
+    for (size_t i = 0; i < clients; ++i)
+      clients_.push_back(make_bench_client(world.host(), connect, options, i));
   }
 
   Result<> run() {
     RETURN_IF_ERROR(await_answer());
     world_.on_signal([this](int) {
       interrupted_ = true;
-      finish();
+      running_ ? finish() : world_.stop();
     });
     RETURN_IF_ERROR(prepare());
-    if (!only_writes()) {
-      filling_ = true;
-      arm_progress();
-      start_all();
-      world_.run();
-      filling_ = false;
-      if (first_error_ && !interrupted_) return fail(*first_error_);
+    if (options_.fill == Fill::kAuto ? !only_writes() : options_.fill != Fill::kNever) {
+      ASSIGN_OR_RETURN(filled_, fill_bench_keys(world_, connect_, options_, value_, interrupted_));
     }
+    if (options_.fill == Fill::kOnly) return {};
     if (options_.stages && !interrupted_) readings_.emplace(world_, connect_);
     if (interrupted_) return {};
     if (options_.workload == Workload::kAsOf) {
@@ -104,7 +84,6 @@ class Bench {
       if (readings_ && options_.warmup > Duration()) readings_->begin_again();
     });
     clock_.call_at(end_, [this] { finish(); });
-    clock_.cancel(progress_timer_);  // that of the filling
     arm_progress();
     if (options_.rate > 0) {
       running_ = true;
@@ -139,6 +118,18 @@ class Bench {
     console::print("{}", table(rows));
     if (stages_) console::print("\n{}", stages_->text());
     if (first_error_) console::print_error("kahuna: first error: {}\n", first_error_->text);
+  }
+
+  void print_fill(bool json) const {
+    if (json) {
+      Object out;
+      out.number("keys", options_.keys).number("value_bytes", options_.value_bytes);
+      cli::print_json(out.number("filled", filled_));
+    } else if (filled_ == 0 && !interrupted_) {
+      console::print("the {} keys exist already\n", options_.keys);
+    } else {
+      console::print("wrote {} of {} keys\n", filled_, options_.keys);
+    }
   }
 
   bool measured_anything() const { return tally_.puts.count() + tally_.gets.count() > 0; }
@@ -180,46 +171,53 @@ class Bench {
     for (char& c : value) c = static_cast<char>('a' + random_.below(26));
     return value;
   }
-  std::string key(uint64_t number) const { return fmt::format("{}{:08}", options_.prefix, number); }
+  std::string key(uint64_t number) const { return bench_key(options_, number); }
 
   void start_all() {
     running_ = true;
-    in_flight_ = 0;
     for (size_t slot = 0; slot < slots(); ++slot) next(slot, clock_.now());
-    if (in_flight_ == 0) world_.stop();
   }
 
   // Starts the slot's next operation, whose time counts from `since`.
   void next(size_t slot, Time since) {
     if (!running_) return;
     Client& client = *clients_[slot % clients_.size()];
-    if (filling_) {
-      if (filled_ >= options_.keys) return;
-      return put(client, slot, filled_++, since);
-    }
     if (options_.workload >= Workload::kTxn) return transact(client, slot, since);
     if (options_.workload >= Workload::kLock) return coordinate(client, slot, since);
-    const uint64_t number = random_.below(options_.keys);
-    const bool puts =
-        only_writes() || (options_.workload == Workload::kMixed && random_.chance(1, 2));
-    if (puts) return put(client, slot, number, since);
-    ++in_flight_;
+    const BenchStep step = mix_.next();
+    if (step.kind == BenchStep::Kind::kUpdate) return put(client, slot, step.key, since);
+    if (step.kind == BenchStep::Kind::kInsert) return insert(client, slot, step.key, since);
+    if (step.kind == BenchStep::Kind::kReadModifyWrite) return modify(client, slot, step.key, since);
     auto done = [this, slot, since](auto result) {
       ended(slot, since, tally_.gets, result ? nullptr : &result.error());
     };
     if (options_.workload == Workload::kAsOf)
-      client::read(client, key(number), {.at = at_}, std::move(done));
-    else if (options_.workload == Workload::kList)
-      client::list(client, options_.prefix, {.from = key(number), .limit = 100}, std::move(done));
+      client::read(client, key(step.key), {.at = at_}, std::move(done));
+    else if (step.kind == BenchStep::Kind::kList)
+      client::list(client, options_.prefix, {.from = key(step.key), .limit = step.limit}, std::move(done));
     else
-      client.get(key(number), std::nullopt, std::move(done));
+      client.get(key(step.key), std::nullopt, std::move(done));
+  }
+
+  void insert(Client& client, size_t slot, uint64_t number, Time since) {
+    client.set(key(number), value_, {}, [this, slot, number, since](auto result) {
+      mix_.inserted(number);
+      ended(slot, since, tally_.puts, result ? nullptr : &result.error());
+    });
+  }
+
+  // A get and then a put without a condition, as in YCSB. Both together count as one put.
+  void modify(Client& client, size_t slot, uint64_t number, Time since) {
+    client.get(key(number), std::nullopt, [this, &client, slot, number, since](auto found) {
+      if (!found) return ended(slot, since, tally_.puts, &found.error());
+      put(client, slot, number, since);
+    });
   }
 
   void transact(Client& client, size_t slot, Time since) {
-    ++in_flight_;
-    const std::string name = key(random_.below(options_.keys));
+    const std::string name = key(mix_.draw_key());
     const bool spread = options_.workload == Workload::kTxnSpread;
-    const TxnKeys keys{name + "/a", spread ? key(random_.below(options_.keys)) : name + "/b"};
+    const TxnKeys keys{name + "/a", spread ? key(mix_.draw_key()) : name + "/b"};
     run_txn(world_.host(), client, options_.workload, keys, value_, [this, slot, since](auto done) {
       ended(slot, since, tally_.puts, done ? nullptr : &done.error());
     });
@@ -227,7 +225,6 @@ class Bench {
 
   // Locks and sequences.
   void coordinate(Client& client, size_t slot, Time since) {
-    ++in_flight_;
     if (options_.workload == Workload::kSeq)
       return client::next_numbers(client, options_.prefix, 1, {}, [this, slot, since](auto numbers) {
         ended(slot, since, tally_.gets, numbers ? nullptr : &numbers.error());
@@ -254,7 +251,6 @@ class Bench {
   }
 
   void put(Client& client, size_t slot, uint64_t number, Time since) {
-    ++in_flight_;
     auto done = [this, slot, since](auto result) {
       ended(slot, since, tally_.puts, result ? nullptr : &result.error());
     };
@@ -267,24 +263,21 @@ class Bench {
   }
 
   void ended(size_t slot, Time since, Histogram& histogram, const Error* error) {
-    --in_flight_;
     const Time now = clock_.now();
-    const bool counts = !filling_ && running_ && now >= begin_;
+    const bool counts = running_ && now >= begin_;
     if (error) {
       if (!first_error_) first_error_ = *error;
       if (counts)
         ++(did_it_happen(error->code) == Happened::kUnknown ? tally_.unknown : tally_.failed);
-      if (filling_) return finish();
     } else if (counts) {
       histogram.add(now - since);
     }
     if (!running_) return;
-    if (!filling_ && options_.rate > 0) {
+    if (options_.rate > 0) {
       idle_.push_back(slot);
       return pump();
     }
     next(slot, now);
-    if (filling_ && in_flight_ == 0) world_.stop();
   }
 
   // Open loop: starts what is due while slots are free.
@@ -313,27 +306,20 @@ class Bench {
   void finish() {
     if (!running_) return;
     running_ = false;
-    if (!filling_) {
-      const Time now = std::min(clock_.now(), end_);
-      measured_ = std::max(now - begin_, Duration());
-      cpu_ = cpu_used() - cpu_before_;
-    }
+    const Time now = std::min(clock_.now(), end_);
+    measured_ = std::max(now - begin_, Duration());
+    cpu_ = cpu_used() - cpu_before_;
     world_.stop();
   }
 
   void arm_progress() {
     if (!console::shows_progress()) return;
-    progress_timer_ = clock_.call_at(clock_.now() + kProgressInterval, [this] {
+    clock_.call_at(clock_.now() + kProgressInterval, [this] {
       if (!running_) return;
       const uint64_t done = tally_.puts.count() + tally_.gets.count();
-      if (filling_) {
-        console::show_progress(
-            fmt::format("writing the keys that are read: {} of {}", filled_, options_.keys));
-      } else {
-        console::show_progress(fmt::format("{} a second, {} failed, {} unknown, {} to go",
-                                           done - shown_, tally_.failed, tally_.unknown,
-                                           short_duration(end_ - clock_.now())));
-      }
+      console::show_progress(fmt::format("{} a second, {} failed, {} unknown, {} to go",
+                                         done - shown_, tally_.failed, tally_.unknown,
+                                         short_duration(end_ - clock_.now())));
       shown_ = done;
       arm_progress();
     });
@@ -372,6 +358,8 @@ class Bench {
     out.fixed("ops_per_second", rate, 1).fixed("client_cpu_seconds", cpu, 3);
     out.object("latency_us", latencies(all)).object("put_latency_us", latencies(tally_.puts));
     out.object("get_latency_us", latencies(tally_.gets));
+    out.text("distribution", kDistributionNames[static_cast<size_t>(options_.distribution)]);
+    out.number("filled", filled_);
     if (stages_) out.raw("stages", stages_->json());
     if (first_error_ && all.count() == 0) out.append(error_fields(*first_error_));
     cli::print_json(out);
@@ -382,13 +370,13 @@ class Bench {
   const ConnectOptions& connect_;
   const BenchOptions& options_;
   RandomStream random_;
+  BenchMix mix_;
   std::string value_;
   std::vector<std::unique_ptr<Client>> clients_;
   std::vector<size_t> idle_;
-  size_t in_flight_ = 0;
-  bool running_ = false, filling_ = false, interrupted_ = false;
+  bool running_ = false, interrupted_ = false;
   uint64_t filled_ = 0, scheduled_ = 0, shown_ = 0;
-  TimerId pump_timer_ = 0, progress_timer_ = 0;
+  TimerId pump_timer_ = 0;
   Time begin_, end_, schedule_start_;
   uint64_t lease_ = 0;  // kLease
   Timestamp at_;        // kAsOf
@@ -406,6 +394,10 @@ int run_verb(World& world, const ConnectOptions& connect, const BenchOptions& op
   if (options.workload == Workload::kWatch) return run_watch_bench(world, connect, options);
   Bench bench(world, connect, options);
   if (const Result<> done = bench.run(); !done) return failed(done.error(), connect);
+  if (options.fill == Fill::kOnly) {
+    bench.print_fill(connect.json);
+    return kSuccess;
+  }
   if (bench.measured_anything() || connect.json) bench.print(connect.json);
   if (bench.measured_anything()) return kSuccess;
   if (bench.first_error())

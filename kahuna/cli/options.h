@@ -88,19 +88,32 @@ struct MoveLeaderOptions {
 
 // kTtl puts keys that expire, kLease puts keys under a lease, kAsOf reads at one time, kList reads the
 // names of 100 keys.
+// From kYcsbA to kYcsbF: bench_keys.h.
 // From kTxn to kScriptTurn: bench_txn.h.
 // kLock takes and puts down locks that nobody else wants, kHandOver one that all want; kSeq takes numbers of
 // a sequence.
 enum class Workload : uint8_t {
-  kPut, kGet, kMixed, kTtl, kLease, kAsOf, kList, kLock, kHandOver, kSeq, kTxn,
+  kPut, kGet, kMixed, kTtl, kLease, kAsOf, kList,
+  kYcsbA, kYcsbB, kYcsbC, kYcsbD, kYcsbE, kYcsbF,
+  kLock, kHandOver, kSeq, kTxn,
   kTxnSpread, kTxnOnce, kScript, kScriptTxn, kScriptTurn, kWatch
 };
-inline constexpr std::array<std::string_view, 17> kWorkloadNames{
+inline constexpr std::array<std::string_view, 23> kWorkloadNames{
     "put",  "get",       "mixed", "ttl", "lease",      "as-of",    "list",
+    "ycsb-a", "ycsb-b", "ycsb-c", "ycsb-d", "ycsb-e", "ycsb-f",
     "lock", "hand-over", "seq",   "txn", "txn-spread", "txn-once",
     "script", "script-txn", "script-turn", "watch"};
+// kZipf scatters the popular keys over all numbers. kLatest prefers the newest keys.
+enum class Distribution : uint8_t { kUniform, kZipf, kLatest };
+inline constexpr std::array<std::string_view, 3> kDistributionNames{"uniform", "zipf", "latest"};
+// kAuto fills if the workload reads keys and they are missing. kOnly fills missing keys for any
+// workload, and measures nothing.
+enum class Fill : uint8_t { kAuto, kAlways, kNever, kOnly };
+inline constexpr std::array<std::string_view, 4> kFillNames{"auto", "always", "never", "only"};
 struct BenchOptions {
   Workload workload = Workload::kMixed;
+  Distribution distribution = Distribution::kUniform;
+  Fill fill = Fill::kAuto;
   size_t connections = 64;
   size_t pipeline = 1;
   size_t clients = 0;  // client objects the connections share; 0 = one each

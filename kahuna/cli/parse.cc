@@ -377,22 +377,47 @@ Result<ConnectOptions> check_connect(const RawConnect& raw, bool named) {
 struct RawBench {
   std::string workload = "mixed";
   std::string duration = "10", warmup = "1";
+  std::string fill = "auto", distribution;  // empty: the workload's own
 };
 
+template <class Enum, size_t N>
+Result<Enum> read_choice(const std::string& flag, const std::string& value,
+                         const std::array<std::string_view, N>& names) {
+  RETURN_IF_ERROR(one_of(flag, value, {names.begin(), names.end()}));
+  return static_cast<Enum>(std::ranges::find(names, value) - names.begin());
+}
+
+Result<> check_bench_keys(const RawBench& raw, BenchOptions& options) {
+  const Workload workload = options.workload;
+  ASSIGN_OR_RETURN(options.fill, read_choice<Fill>("--fill", raw.fill, kFillNames));
+  if (workload >= Workload::kLock && (options.fill == Fill::kAlways || options.fill == Fill::kOnly))
+    return fail(ErrorCode::kInvalid, "--workload " + raw.workload + " uses no filled keys");
+  if (raw.distribution.empty()) {
+    if (raw.workload.starts_with("ycsb-"))
+      options.distribution = workload == Workload::kYcsbD ? Distribution::kLatest : Distribution::kZipf;
+    return {};
+  }
+  if ((workload >= Workload::kLock && workload < Workload::kTxn) || workload == Workload::kWatch)
+    return fail(ErrorCode::kInvalid, "--workload " + raw.workload + " takes no --distribution");
+  ASSIGN_OR_RETURN(options.distribution,
+                   read_choice<Distribution>("--distribution", raw.distribution, kDistributionNames));
+  return {};
+}
+
 Result<> check_bench(const RawBench& raw, BenchOptions& options) {
-  RETURN_IF_ERROR(
-      one_of("--workload", raw.workload, {kWorkloadNames.begin(), kWorkloadNames.end()}));
-  const auto* named = std::find(kWorkloadNames.begin(), kWorkloadNames.end(), raw.workload);
+  ASSIGN_OR_RETURN(options.workload, read_choice<Workload>("--workload", raw.workload, kWorkloadNames));
+  RETURN_IF_ERROR(check_bench_keys(raw, options));
   RETURN_IF_ERROR(one_of("--protocol", options.protocol, {"native", "redis", "http", "grpc"}));
-  if (options.protocol != "native" && raw.workload != "put" && raw.workload != "get" &&
-      raw.workload != "mixed")
+  const bool single_keys = options.workload <= Workload::kMixed ||
+                           (raw.workload.starts_with("ycsb-") && options.workload != Workload::kYcsbE);
+  if (options.protocol != "native" && !single_keys)
     return fail(ErrorCode::kInvalid,
-                "--protocol " + options.protocol + " goes with --workload put, get and mixed");
+                "--protocol " + options.protocol +
+                    " goes with --workload put, get and mixed, and YCSB's mixes except ycsb-e");
   if (options.stages && (options.protocol != "native" || raw.workload == "watch"))
     return fail(ErrorCode::kInvalid,
                 "--stages goes with --protocol native and any workload but watch; under other "
                 "load, read kahuna_write_stage_seconds from /metrics");
-  options.workload = static_cast<Workload>(named - kWorkloadNames.begin());
   ASSIGN_OR_RETURN(options.duration, read_duration("--duration", raw.duration));
   ASSIGN_OR_RETURN(options.warmup, read_duration("--warmup", raw.warmup));
   if (options.duration <= Duration() || options.duration > Duration::seconds(86'400)) {
@@ -659,7 +684,8 @@ class Parser {
     CLI::App* app = app_.add_subcommand("bench", "measure throughput and latency");
     app->add_option("--workload", raw_bench_.workload, 
                     "put | get | mixed | ttl (puts that expire) | lease (puts under one) | as-of "
-                    "(gets at one time) | list (100 names each) | lock (and unlock) | hand-over (of "
+                    "(gets at one time) | list (100 names each) | ycsb-a to ycsb-f (YCSB's mixes) | "
+                    "lock (and unlock) | hand-over (of "
                     "one lock that all want) | seq | txn (reads two keys of a partition and writes them) | "
                     "txn-spread (any two) | txn-once (two conditions and two writes in one "
                     "request) | script (three statements about two keys of a partition) | script-txn (the "
@@ -667,7 +693,8 @@ class Parser {
                     "keys) | watch (as many watches as connections)")
         ->capture_default_str();
     app->add_option("--protocol", bench_.protocol,
-                    "native | http | grpc | redis. All but native are for put, get and mixed, and spread "
+                    "native | http | grpc | redis. All but native are for put, get, mixed and "
+                    "YCSB's mixes except ycsb-e, and spread "
                     "the connections over --endpoints: for http and grpc the ports that 'kahuna server "
                     "--http' opens (default: 127.0.0.1:8081), for redis those of --redis, or a Redis "
                     "server (default: 127.0.0.1:2074)")
@@ -681,6 +708,13 @@ class Parser {
         ->capture_default_str();
     app->add_option("--value-size", bench_.value_bytes, "bytes per value")->capture_default_str();
     app->add_option("--keys", bench_.keys, "distinct keys")->capture_default_str();
+    app->add_option("--distribution", raw_bench_.distribution,
+                    "uniform | zipf | latest: how keys are drawn (default: latest for ycsb-d, zipf "
+                    "for YCSB's other mixes, otherwise uniform)");
+    app->add_option("--fill", raw_bench_.fill,
+                    "auto (write the keys first if the workload reads them and they are missing) | "
+                    "always | never | only (write them if they are missing, and measure nothing)")
+        ->capture_default_str();
     typed(app->add_option("--prefix", bench_.prefix, "what the keys start with"), Takes::kBytes)
         ->capture_default_str();
     app->add_option("--duration", raw_bench_.duration, "time measured: seconds, or 2m")

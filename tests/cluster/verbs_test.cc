@@ -207,6 +207,42 @@ TEST_F(Verbs, BenchReportsPercentiles) {
             std::stod((*report)["latency_us"]["p50"].text));
 }
 
+TEST_F(Verbs, BenchFillsOnlyWhenKeysAreMissing) {
+  const auto filled = [](std::vector<std::string> words) -> std::string {
+    words.insert(words.begin(), {"bench", "--prefix", "fill/", "--connections", "1", "--duration",
+                                 "0.1", "--warmup", "0", "--timeout", "30", "--json"});
+    const Ran ran = run(words);
+    EXPECT_EQ(ran.status, 0) << ran.err;
+    const Result<cli::Json> report = cli::parse_json(ran.out);
+    return report ? (*report)["filled"].text : ran.out;
+  };
+  EXPECT_EQ(filled({"--keys", "1500", "--workload", "get", "--fill", "never"}), "0");
+  EXPECT_EQ(filled({"--keys", "1500", "--fill", "only"}), "1500");
+  EXPECT_EQ(run({"scan", "fill", "--count"}).out, "1500\n");
+  EXPECT_EQ(filled({"--keys", "1500", "--fill", "only"}), "0");
+  EXPECT_EQ(filled({"--keys", "1500", "--workload", "get"}), "0");
+  EXPECT_EQ(filled({"--keys", "1501", "--workload", "get"}), "1501");
+  EXPECT_EQ(filled({"--keys", "20", "--workload", "get", "--value-size", "7"}), "20");
+  EXPECT_EQ(filled({"--keys", "1", "--workload", "put", "--fill", "always"}), "1");
+}
+
+TEST_F(Verbs, BenchRunsTheMixesOfYcsb) {
+  for (const std::string mix : {"a", "b", "c", "d", "e", "f"}) {
+    const Ran ran = run({"bench", "--workload", "ycsb-" + mix, "--prefix", mix + "-ycsb-", "--keys",
+                         "100", "--connections", "4", "--duration", "0.5", "--warmup", "0", "--json"});
+    EXPECT_EQ(ran.status, 0) << ran.err;
+    const Result<cli::Json> report = cli::parse_json(ran.out);
+    ASSERT_TRUE(report.has_value()) << ran.out;
+    EXPECT_EQ((*report)["distribution"].text, mix == "d" ? "latest" : "zipf");
+    EXPECT_EQ((*report)["failed"].text, "0") << ran.out;
+    // A busy machine may finish no put in this time.
+    if ((*report)["put_latency_us"]["count"].text == "0") continue;
+    EXPECT_NE(mix, "c");
+    const bool inserts = mix == "d" || mix == "e";
+    EXPECT_EQ(run({"list", mix + "-ycsb-000001"}).out.empty(), !inserts) << mix;
+  }
+}
+
 TEST_F(Verbs, OpenLoopKeepsItsSchedule) {
   for (const char* workload : {"put", "get"}) {
     const Ran ran = run({"bench", "--workload", workload, "--connections", "8", "--duration", "1",
