@@ -80,6 +80,15 @@ std::string txn_request(std::string_view first, std::string_view second, std::st
   }
   return message;
 }
+std::string puts_request(const std::vector<std::string>& keys, std::string_view value) {
+  std::string message;
+  protozero::pbf_writer writer(message);
+  for (const std::string& key : keys) {
+    protozero::pbf_writer step(writer, 2);
+    step.add_message(2, put_request(key, value));
+  }
+  return message;
+}
 std::string watch_request(std::string_view key) {
   std::string message;
   protozero::pbf_writer(message).add_message(1, range_request(key));

@@ -9,6 +9,7 @@
 #include <optional>
 #include <string>
 #include <string_view>
+#include <vector>
 
 namespace kahuna::bench {
 
@@ -23,6 +24,8 @@ std::string lock_request(std::string_view name, int64_t lease);
 std::string unlock_request(std::string_view key);
 // Writes both keys if neither is under a lease.
 std::string txn_request(std::string_view first, std::string_view second, std::string_view value);
+// A transaction that writes all keys, without a condition.
+std::string puts_request(const std::vector<std::string>& keys, std::string_view value);
 std::string watch_request(std::string_view key);
 bool has_event(std::string_view watch_response);
 int64_t lease_id(std::string_view response);

@@ -2,15 +2,17 @@
 // per connection; prints one JSON line with the keys of `kahuna bench --json`.
 //
 //   etcd_load --ports 23790,23791,23792 --workload put|get|lock|txn-once|watch --connections C
-//             --value-size B --keys K --duration S --warmup S --fill on|off
+//             --value-size B --keys K --duration S --warmup S --fill on|off|only
 //
 // `watch`: all connections watch one key, and an operation lasts from a put until all have its
-// event. `--fill off`: the keys for `get` exist already.
+// event. `--fill off`: the keys for `get` exist already. `--fill only`: writes them, and
+// measures and prints nothing.
 #include <fmt/format.h>
 #include <sys/epoll.h>
 #include <sys/resource.h>
 #include <unistd.h>
 
+#include <algorithm>
 #include <chrono>
 #include <cstdio>
 #include <cstdlib>
@@ -27,7 +29,7 @@ namespace {
 
 struct Settings {
   std::vector<uint16_t> ports;
-  bool puts = true, locks = false, txns = false, watches = false, fills = true;
+  bool puts = true, locks = false, txns = false, watches = false, fills = true, only_fills = false;
   size_t connections = 64, value_bytes = 128;
   uint64_t keys = 10'000;
   double duration_s = 5, warmup_s = 1;
@@ -62,6 +64,11 @@ class Load {
   ~Load() { ::close(epoll_); }
 
   int run() {
+    if (settings_.only_fills) {
+      fill();
+      if (failed_ > 0) fmt::print(stderr, "etcd_load: {} transactions have failed\n", failed_);
+      return failed_ == 0 ? 0 : 1;
+    }
     if (settings_.watches) return run_watches();
     if (settings_.fills && !settings_.puts && !settings_.locks) fill();
     const Time start = now();
@@ -150,16 +157,27 @@ class Load {
     filling_ = false;
   }
 
+  // etcd takes 128 operations and 1.5 MiB in a transaction.
+  void fill_batch(Worker& worker) {
+    constexpr size_t kKeysMax = 100, kBytesMax = size_t{64} << 10;
+    const size_t count = std::clamp<size_t>(kBytesMax / (value_.size() + 1), 1, kKeysMax);
+    std::vector<std::string> keys;
+    while (keys.size() < count && filled_ < settings_.keys) keys.push_back(key(filled_++));
+    ++in_flight_;
+    worker.connection->call("/etcdserverpb.KV/Txn", puts_request(keys, value_));
+  }
+
   void next(Worker& worker) {
     if (ending_ || (filling_ && filled_ >= settings_.keys)) return;
+    if (filling_) return fill_batch(worker);
     if (settings_.locks) return lock(worker);
-    const std::string name = key(filling_ ? filled_++ : random_.below(settings_.keys));
+    const std::string name = key(random_.below(settings_.keys));
     ++in_flight_;
     worker.started = now();
     if (settings_.txns)
       return worker.connection->call("/etcdserverpb.KV/Txn",
                                      txn_request(name + "/a", name + "/b", value_));
-    if (filling_ || settings_.puts) {
+    if (settings_.puts) {
       worker.connection->call("/etcdserverpb.KV/Put", put_request(name, value_));
     } else {
       worker.connection->call("/etcdserverpb.KV/Range", range_request(name));
@@ -200,7 +218,7 @@ class Load {
       const bool good = worker.connection->grpc_status() == 0 &&
                         (filling_ || settings_.puts || settings_.locks ||
                          range_count(worker.connection->response()) == 1);
-      if (good && settings_.locks && !ends_pair(worker)) {
+      if (good && !filling_ && settings_.locks && !ends_pair(worker)) {
         next(worker);
         continue;
       }
@@ -239,7 +257,8 @@ class Load {
   const std::string value_;
   const int epoll_;
   std::vector<Worker> workers_;
-  RandomStream random_{1, "etcd-load"};
+  // A fixed seed would let each run read the keys that the run before it left in the caches.
+  RandomStream random_{static_cast<uint64_t>(now().nanos()), "etcd-load"};
   client::Histogram latencies_;
   Time begin_ = Time::max();
   size_t in_flight_ = 0;
@@ -270,6 +289,7 @@ int run(int argc, char** argv) {
   }
   settings.watches = given["--workload"] == "watch";
   settings.fills = given["--fill"] != "off";
+  settings.only_fills = given["--fill"] == "only";
   settings.locks = given["--workload"] == "lock";
   settings.txns = given["--workload"] == "txn-once";
   settings.puts = settings.txns || given["--workload"] == "put";
