@@ -4,6 +4,8 @@
 #include <memory>
 #include <optional>
 
+#include "kahuna/client/batches.h"
+
 namespace kahuna::client {
 namespace {
 
@@ -54,7 +56,10 @@ void gather(size_t count, Send send, All<T> done) {
 class Removal : public std::enable_shared_from_this<Removal> {
  public:
   Removal(Client& client, std::string prefix, Callback<void(Result<uint64_t>)> done)
-      : client_(client), prefix_(std::move(prefix)), done_(std::move(done)) {}
+      : client_(client),
+        writer_(std::make_shared<BatchWriter>(client)),
+        prefix_(std::move(prefix)),
+        done_(std::move(done)) {}
 
   void next_page() {
     how_.limit = kPageKeys;
@@ -66,34 +71,35 @@ class Removal : public std::enable_shared_from_this<Removal> {
       if (*self->began_ > kTimelineBegins)
         std::erase_if(page->items,
                       [&](const Listed& item) { return item.version > *self->began_; });
-      self->remove(std::move(page->items));
+      self->add(std::move(page->items));
     });
   }
 
  private:
-  void remove(std::vector<Listed> items) {
-    const size_t count = items.size();
-    auto send = [this, items = std::move(items)](size_t place, auto done) {
-      remove_if(client_, items[place].key, {.if_revision = items[place].revision}, std::move(done));
-    };
-    gather<WriteReply>(count, std::move(send),
-                       [self = shared_from_this()](std::vector<Result<WriteReply>> results) {
-                         self->count(std::move(results));
-                       });
-  }
-  void count(std::vector<Result<WriteReply>> results) {
-    for (Result<WriteReply>& result : results) {
-      if (!result) return done_(fail(std::move(result.error())));
-      removed_ += result->done ? 1 : 0;
+  void add(std::vector<Listed> items) {
+    for (Listed& item : items) {
+      listed_bytes_ += item.key.size();
+      listed_.push_back({.key = std::move(item.key), .deletes = item.revision});
     }
-    how_.from.empty() ? done_(removed_) : next_page();
+    const bool is_enough = listed_.size() >= BatchWriter::kGatheredKeys ||
+                           listed_bytes_ >= BatchWriter::kGatheredBytes;
+    if (!is_enough && !how_.from.empty()) return next_page();
+    listed_bytes_ = 0;
+    writer_->write(std::exchange(listed_, {}), [self = shared_from_this()](Result<uint64_t> count) {
+      if (!count) return self->done_(std::move(count));
+      self->removed_ += *count;
+      self->how_.from.empty() ? self->done_(self->removed_) : self->next_page();
+    });
   }
 
   Client& client_;
+  const std::shared_ptr<BatchWriter> writer_;
   const std::string prefix_;
   Callback<void(Result<uint64_t>)> done_;
   ListOptions how_;
-  std::optional<Timestamp> began_;  // the moment of the first page; later writes stay
+  std::optional<Timestamp> began_;    // the moment of the first page; later writes stay
+  std::vector<BatchedWrite> listed_;  // not deleted yet
+  size_t listed_bytes_ = 0;
   uint64_t removed_ = 0;
 };
 

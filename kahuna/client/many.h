@@ -21,7 +21,7 @@ void set_many(Client& client, std::vector<std::pair<std::string, std::string>> i
               PutOptions options, All<WriteReply> done);
 void remove_many(Client& client, std::vector<std::string> keys, All<WriteReply> done);
 
-// Deletes the keys with that prefix, a page at a time, and returns their number. Keys written
+// Deletes the keys with that prefix in batches (batches.h), and returns their number. Keys written
 // meanwhile stay. After an error some may remain: repeat the call to continue.
 void remove_all(Client& client, std::string prefix, Callback<void(Result<uint64_t>)> done);
 

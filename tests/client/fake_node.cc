@@ -70,7 +70,8 @@ void FakeNode::on_frame(codec::FrameConnection& connection, codec::FrameKind kin
                 .flags = r.flags(),
                 .compare_revision = r.compare_revision(),
                 .limit = r.limit(),
-                .timeout_us = r.timeout_us()};
+                .timeout_us = r.timeout_us(),
+                .body = text_of(r.body())};
   asked.push_back(request);
   std::optional<Told> told = script(request);
   if (!told) return;

@@ -26,6 +26,7 @@ struct Asked {
   int64_t compare_revision = 0;
   uint32_t limit = 0;
   uint64_t timeout_us = 0;
+  std::string body;
 };
 
 struct Told {

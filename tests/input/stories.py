@@ -184,19 +184,19 @@ class SlowReaders(unittest.TestCase):
             self.assertEqual(1 + sum(1 for _ in lines), len(names), words)
 
     def test_a_deletion_outlasts_the_retention_and_spares_later_writes(self) -> None:
-        cli("import", "-", given=b"key,value\n" + b"".join(b"doomed/%04d,v\n" % i for i in range(5000)))
+        cli("import", "-", given=b"key,value\n" + b"".join(b"doomed/%05d,v\n" % i for i in range(50000)))
         db = self.enterContext(kahuna.Client(timeout=60))
         deletion = self.enterContext(subprocess.Popen(command("delete", "--prefix", "doomed/"), stdout=subprocess.DEVNULL))
-        while db.get("doomed/0000"):
+        while db.get("doomed/00000"):
             pass
         deletion.send_signal(signal.SIGSTOP)
         try:
-            for key in ("doomed/4999", "doomed/new"):
+            for key in ("doomed/49999", "doomed/new"):
                 db.put(key, "later")
             self.await_loss_of(db, db.now())
         finally:
             deletion.send_signal(signal.SIGCONT)
-        self.assertEqual((deletion.wait(), list(db.keys("doomed/"))), (0, ["doomed/4999", "doomed/new"]))
+        self.assertEqual((deletion.wait(), list(db.keys("doomed/"))), (0, ["doomed/49999", "doomed/new"]))
 
     def test_a_pause_in_a_pipe_counts_against_no_timeout(self) -> None:
         cli("import", "-", given=b"key,value\n" + b"".join(b"paused/%04d,%s\n" % (i, b"v" * 999) for i in range(600)))

@@ -6,13 +6,14 @@
 #include "kahuna/cli/settings.h"
 #include "kahuna/cli/times.h"
 #include "kahuna/cli/verb.h"
+#include "kahuna/client/batches.h"
 #include "kahuna/console/files.h"
 #include "kahuna/console/output.h"
 
 namespace kahuna::cli {
 namespace {
 
-constexpr size_t kKeysAtOnce = 128, kImportBytesMax = size_t{1} << 30, kImportBytesAtOnce = 4 << 20;
+constexpr size_t kKeysAtOnce = 128, kImportBytesMax = size_t{1} << 30;
 
 class Export final : public Verb {
  public:
@@ -158,19 +159,23 @@ class Import final : public Verb {
   }
 
   Result<size_t> write(World& world, client::Client& client, std::span<const KeyEntry> left) const {
+    using client::BatchWriter;
+    const auto writer = std::make_shared<BatchWriter>(client);
     size_t written = 0;
     while (!left.empty()) {
-      size_t count = 0;
-      for (size_t bytes = 0;
-           count < std::min(left.size(), kKeysAtOnce) && bytes < kImportBytesAtOnce; ++count)
-        bytes += left[count].value.size();
-      const auto replies = ask_each<client::WriteReply>(world, count, [&](size_t i, auto done) {
-        client::PutOptions how{.conditions = {.if_absent = if_absent_}};
-        if (left[i].ttl_ms > 0) how.ttl = Duration::millis(static_cast<int64_t>(left[i].ttl_ms));
-        client::put(client, left[i].key, left[i].value, std::move(how), done);
+      std::vector<client::BatchedWrite> writes;
+      size_t bytes = 0;
+      for (const KeyEntry& entry : left.first(std::min(left.size(), BatchWriter::kGatheredKeys))) {
+        writes.push_back({entry.key, entry.value, entry.ttl_ms, if_absent_});
+        bytes += entry.key.size() + entry.value.size();
+        if (bytes >= BatchWriter::kGatheredBytes) break;
+      }
+      const size_t count = writes.size();
+      const auto done = ask<uint64_t>(world, client, [&](auto&, auto on_done) {
+        writer->write(std::move(writes), std::move(on_done));
       });
-      if (!replies) return fail(stopped_in(left.first(count), replies.error()));
-      for (const client::WriteReply& reply : *replies) written += reply.done ? 1 : 0;
+      if (!done) return fail(stopped_in(left.first(count), done.error()));
+      written += *done;
       left = left.subspan(count);
     }
     return written;

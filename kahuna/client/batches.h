@@ -1,0 +1,65 @@
+// Writes many keys with few log entries: one commit for up to 1,024 keys of one partition.
+//
+//   BW1 each write takes effect or not by its own condition, as if it were a request of its own. So
+//       a batch that is refused or meets a conflict is sent again as single requests;
+//   BW2 a batch of unknown outcome is not sent again, and ends the call with kUnknown;
+//   BW3 the boundaries of partitions are only a hint: the server coordinates a batch that spans some.
+#pragma once
+
+#include <memory>
+#include <optional>
+#include <string>
+#include <vector>
+
+#include "kahuna/client/client.h"
+
+namespace kahuna::client {
+
+struct BatchedWrite {
+  std::string key, value;
+  uint64_t ttl_ms = 0;  // 0: the key does not expire
+  bool if_absent = false;
+  std::optional<Revision> deletes;  // set: deletes the key if it has this revision
+};
+
+// A shared_ptr must own it. `client` outlives its calls.
+class BatchWriter : public std::enable_shared_from_this<BatchWriter> {
+ public:
+  // A caller gathers so much for one call. That about fills a batch for each of 16 partitions.
+  static constexpr size_t kGatheredKeys = 15'000, kGatheredBytes = size_t{4} << 20;
+
+  explicit BatchWriter(Client& client) : client_(client) {}
+
+  // The keys are distinct. Returns the number of writes whose condition held. After an error any
+  // of them may have happened. Without writes, `done` runs inside the call. One call at a time.
+  void write(std::vector<BatchedWrite> writes, Callback<void(Result<uint64_t>)> done);
+
+ private:
+  struct Placed {
+    std::string position;
+    BatchedWrite write;
+  };
+  struct Batch {
+    size_t begin = 0, end = 0;  // in writes_
+  };
+
+  void read_boundaries();
+  void cut_batches(size_t keys_max);
+  void send_more();
+  void send_single(const BatchedWrite& write);
+  void send_commit(Batch batch);
+  void on_reply(Result<uint64_t> written);
+
+  Client& client_;
+  std::vector<std::string> boundaries_;  // the positions at which partitions begin, in order
+  bool may_survey_ = true;
+
+  // Of the call under way.
+  std::vector<Placed> writes_;  // by position
+  std::vector<Batch> unsent_;
+  size_t in_flight_ = 0;
+  Result<uint64_t> written_ = 0;
+  Callback<void(Result<uint64_t>)> done_;
+};
+
+}  // namespace kahuna::client

@@ -1,0 +1,56 @@
+// `import` and `delete --prefix` count exactly when their batches meet conflicts and boundaries.
+#include <gtest/gtest.h>
+
+#include "tests/cluster/cluster.h"
+
+namespace kahuna::testing {
+namespace {
+
+class BatchedVerbs : public ::testing::Test {
+ protected:
+  void SetUp() override {
+    cluster_.start_all();
+    ASSERT_TRUE(cluster_.await_ready()) << cluster_.log(0);
+  }
+
+  std::string output_of(std::vector<std::string> words, const std::string& input = "") {
+    words.insert(words.end(), {"--timeout", "60"});
+    const Ran ran = cluster_.run(words, input);
+    EXPECT_EQ(ran.status, 0) << words[0] << ": " << ran.err;
+    return ran.out;
+  }
+  static std::string file_of(const std::string& prefix, int keys) {
+    std::string text = "key,value\n";
+    for (int i = 0; i < keys; ++i) text += prefix + std::to_string(i) + ",new\n";
+    return text;
+  }
+
+  Cluster cluster_{3, {"--partitions", "4"}};
+};
+
+TEST_F(BatchedVerbs, ABatchMaySpanTheSplitOfItsBucket) {
+  output_of({"put", "b/1", "old", "b/7", "old"});
+  output_of({"split", "b/5"});
+  EXPECT_EQ(output_of({"import", "-", "--nx"}, file_of("b/", 3000)), "2998 written, 2 skipped\n");
+  EXPECT_EQ(output_of({"get", "b/7"}), "old\n");
+  EXPECT_EQ(output_of({"import", "-"}, file_of("b/", 3000)), "3000 written, 0 skipped\n");
+  EXPECT_EQ(output_of({"get", "b/7"}), "new\n");
+  EXPECT_EQ(output_of({"delete", "--prefix", "b/"}), "3000\n");
+  EXPECT_EQ(output_of({"export", "b/"}), "");
+}
+
+TEST_F(BatchedVerbs, KeysOfManyBucketsAreCountedOverSeveralCalls) {
+  EXPECT_EQ(output_of({"import", "-"}, file_of("user:", 16'000)), "16000 written, 0 skipped\n");
+  EXPECT_EQ(output_of({"delete", "--prefix", "user:"}), "16000\n");
+  EXPECT_EQ(output_of({"import", "-", "--nx"}, file_of("user:", 500)), "500 written, 0 skipped\n");
+}
+
+TEST_F(BatchedVerbs, EphemeralKeysAreDeletedInBatchesToo) {
+  std::vector<std::string> words{"put", "--ephemeral"};
+  for (int i = 0; i < 200; ++i) words.insert(words.end(), {"e:" + std::to_string(i), "v"});
+  output_of(words);
+  EXPECT_EQ(output_of({"delete", "--prefix", "e:", "--ephemeral"}), "200\n");
+}
+
+}  // namespace
+}  // namespace kahuna::testing
