@@ -12,6 +12,7 @@
 
 #include <cstddef>
 #include <cstdint>
+#include <functional>
 #include <utility>
 
 #include "runtime/counted.h"
@@ -122,8 +123,14 @@ class MemoryCharge {
   size_t bytes() const { return bytes_; }
   const CountedPtr<MemoryAccount>& account() const { return account_; }
 
+  // For the charge of a request: whether its client has gone. The node then reads no further page
+  // for it (kahuna/node/routing/router.h). A move leaves the check behind.
+  void set_abandoned_check(std::function<bool()> check) { is_abandoned_ = std::move(check); }
+  bool is_abandoned() const { return is_abandoned_ && is_abandoned_(); }
+
  private:
   CountedPtr<MemoryAccount> account_;
+  std::function<bool()> is_abandoned_;
   size_t bytes_ = 0;
 };
 

@@ -9,6 +9,7 @@ struct MemoryHost::Pipe {
   bool dead = false;
   StreamHandler* handlers[2] = {nullptr, nullptr};  // 0: who connected
   bool open[2] = {true, true};
+  Callback<void()> on_end[2];
 };
 
 class MemoryHost::End final : public Stream {
@@ -33,6 +34,14 @@ class MemoryHost::End final : public Stream {
       });
     }
     return bytes.size();
+  }
+  void allow_half_close(Callback<void()> on_end) override {
+    pipe_->on_end[side_] = std::move(on_end);
+  }
+  void end_writing() override {
+    host_.post([pipe = pipe_, other = 1 - side_] {
+      if (pipe->handlers[other] && pipe->on_end[other]) std::exchange(pipe->on_end[other], {})();
+    });
   }
   void pause_reading() override {}
   void resume_reading() override {}

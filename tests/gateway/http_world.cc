@@ -38,6 +38,7 @@ class TestSite final : public Site {
     return collect(
         std::move(head), std::move(response), kBodyBytesMax,
         [this](const Head& its, const std::string& body, std::shared_ptr<Response> back) {
+          if (its.path == "/late") state_.charges.push_back(its.charge);
           if (its.path == "/late") return state_.late.push_back(std::move(back));
           if (its.path != "/hello") return back->respond(404, {}, "nothing here");
           back->respond(200, {}, "hello" + body);

@@ -14,10 +14,11 @@ namespace kahuna::gateway::http {
 struct SiteState {
   std::vector<std::string> asked;  // "GET /path"
   std::vector<std::shared_ptr<Response>> late;
-  std::vector<std::shared_ptr<Response>> answers;  // of streams
-  size_t open = 0;                                 // exchanges
-  size_t taken = 0;                                // times that a client had taken all of a stream
-  size_t closing = 0;                              // exchanges that got on_closing()
+  std::vector<std::shared_ptr<MemoryCharge>> charges;  // of the late ones
+  std::vector<std::shared_ptr<Response>> answers;      // of streams
+  size_t open = 0;                                     // exchanges
+  size_t taken = 0;    // times that a client had taken all of a stream
+  size_t closing = 0;  // exchanges that got on_closing()
   std::string trailer = "0";
 };
 
@@ -40,6 +41,7 @@ class Caller : public StreamHandler {
   void send(std::string_view bytes) {
     if (stream_) stream_->write(as_bytes(bytes));
   }
+  void half_close() { stream_->end_writing(); }
   void leave() { stream_.reset(); }
 
   void on_data(ByteView bytes) override { received += as_text(bytes); }

@@ -78,5 +78,54 @@ TEST_F(RedisTimeout, EachCommandHasItsOwnTimeAndAnIdleClientStays) {
   EXPECT_FALSE(caller.closed);
 }
 
+// Each step lets the node read one page of a listing.
+struct RedisListing : RedisTimeout {
+  RedisListing() {
+    for (int i = 0; i < 6'000; ++i) behind.write_now("k/" + std::to_string(i), "v", false);
+    behind.on_read = [this](const node::ReadRequest&) { ++reads; };
+  }
+  void run_steps(int steps, Duration each) {
+    for (int i = 0; i < steps; ++i) {
+      host.advance(each);
+      behind.advance(Duration::millis(1));
+    }
+  }
+
+  size_t reads = 0;
+};
+
+TEST_F(RedisListing, StopsWhenItsConnectionIsGone) {
+  caller.send("KEYS *\r\n");
+  run_steps(2, Duration::millis(1));
+  caller.leave();
+  run_steps(2, Duration::millis(1));
+  const size_t before = reads;
+  EXPECT_GT(before, 0u);
+  run_steps(50, Duration::millis(1));
+  EXPECT_EQ(reads, before);
+  EXPECT_EQ(charged(), 0u);
+}
+
+TEST_F(RedisListing, AnswersAHalfClosedClient) {
+  caller.send("KEYS *\r\n");
+  caller.half_close();
+  run_steps(50, Duration::millis(1));
+  EXPECT_TRUE(caller.received.starts_with("*6000\r\n"));
+}
+
+TEST_F(RedisListing, EndsInTimeAfterAHalfCloseAndTheNextCommandHasItsOwnTime) {
+  caller.send("KEYS *\r\nKEYS k/5999*\r\n");
+  caller.half_close();
+  run_steps(50, Duration::seconds(2));
+  EXPECT_TRUE(caller.received.starts_with("-ERR the read took too long")) << caller.received;
+  EXPECT_TRUE(caller.received.ends_with("*1\r\n$6\r\nk/5999\r\n")) << caller.received;
+}
+
+TEST_F(RedisListing, HasNoTimeLimitOnAnOpenConnection) {
+  caller.send("KEYS *\r\n");
+  run_steps(50, Duration::seconds(2));
+  EXPECT_TRUE(caller.received.starts_with("*6000\r\n"));
+}
+
 }  // namespace
 }  // namespace kahuna::gateway::redis

@@ -36,7 +36,8 @@ std::shared_ptr<MemoryCharge> Call::charge_for_replies() const {
 }
 
 bool Call::accepts(const Result<Reply>& reply) {
-  space->note(reply);
+  // The error of an abandoned read is no sign of a missing leader.
+  if (reply || !charge()->is_abandoned()) space->note(reply);
   if (is_served(reply)) return true;
   if (is_refused(reply, Refusal::kNoKeyspace))
     space->read_status_batched([self = shared_from_this()](const Result<Reply>& status) {

@@ -97,6 +97,7 @@ class Batch final : public Handler, public std::enable_shared_from_this<Batch> {
                  only_result(*method, is_too_large ? kInvalidInput : kRetry));
       return true;
     }
+    charge->set_abandoned_check([responder = responder_] { return !responder->is_open(); });
     ++running_;
     fibers_.spawn(
         "grpc batch", [self = shared_from_this(), method, id = envelope.small(kId),

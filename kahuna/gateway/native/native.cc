@@ -84,6 +84,7 @@ class Responder final : public node::Service::Asker {
                                                       : Result<>();
   }
   bool is_there() const override { return connection_ != nullptr && !has_withdrawn_; }
+  bool is_abandoned() const override { return connection_ == nullptr; }
   bool is_counted() const override { return !forwards_; }
   void on_request(uint64_t id, const node::Request& request) {
     lock_waits_.on_request(id, request);

@@ -65,6 +65,16 @@ void Connection::take(ByteView bytes) {
   await_rest();
 }
 
+void Connection::on_input_end() {
+  input_ended_ = true;
+  half_closed_since_ = transport_.now();
+}
+
+bool Connection::is_overdue() const {
+  return input_ended_ &&
+         transport_.now() - half_closed_since_ >= context_.limits.half_closed_timeout;
+}
+
 void Connection::flush() {
   if (has_ended_) return;
   advance();
@@ -202,6 +212,7 @@ bool Connection::begin() {
 void Connection::start(const CountedPtr<Entry>& entry) {
   ++next_;
   ++running_;
+  if (input_ended_) half_closed_since_ = transport_.now();
   if (signs_in(entry)) return;
   authorize(*entry);
   const Command* command = entry->command;

@@ -5,7 +5,8 @@
 //   RC2 while a client reads no replies, its input is not read and none of its reads begins;
 //   RC3 an unknown outcome never closes the connection, because clients would resend the command;
 //   RC4 a half-sent command must keep growing like an HTTP body (http::Limits), or the connection
-//       ends.
+//       ends;
+//   RC5 after the end of the input, each command that lists keys has Limits::half_closed_timeout.
 #pragma once
 
 #include <memory>
@@ -27,7 +28,7 @@ class Connection final : public http::Protocol, private Sender {
   ~Connection() override;
 
   void take(ByteView bytes) override;
-  void on_input_end() override { input_ended_ = true; }
+  void on_input_end() override;
   void flush() override;
   bool wants_input() const override;
   size_t unsent_bytes_max() const override { return kUnreadBytesMax; }
@@ -41,6 +42,7 @@ class Connection final : public http::Protocol, private Sender {
   void on_reply(Entry& entry, const Reply& reply) override;
 
   const CountedPtr<MemoryAccount>& account() const override { return transport_.account(); }
+  bool is_overdue() const override;
   // Whether the budget has room for a command or reply of the usual size.
   bool has_room() const;
 
@@ -107,6 +109,7 @@ class Connection final : public http::Protocol, private Sender {
   bool drops_input_ = false;  // then: the client's input is malformed
   bool has_ended_ = false;
   bool input_ended_ = false;  // the reader has all that the client will send
+  Time half_closed_since_;    // then: the end of the input, or the start of a later command
 };
 
 }  // namespace kahuna::gateway::redis

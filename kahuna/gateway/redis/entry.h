@@ -21,6 +21,8 @@ class Sender {
   virtual void on_reply(Entry& entry, const Reply& reply) = 0;
   // Null: nothing is charged.
   virtual const CountedPtr<MemoryAccount>& account() const = 0;
+  // True: the client may have gone, and the running command has had its time (RC5).
+  virtual bool is_overdue() const = 0;
 };
 
 class Entry final : public node::Service::Asker {
@@ -71,6 +73,7 @@ class Entry final : public node::Service::Asker {
     return is_charged ? sender_->account()->admit(bytes) : Result<>();
   }
   bool is_there() const override { return sender_ != nullptr; }
+  bool is_abandoned() const override { return !sender_ || sender_->is_overdue(); }
 
   node::Meter::Begun begun;          // for the node's operators
   const Command* command = nullptr;  // null: it is refused

@@ -24,8 +24,12 @@ void run_search(ServerContext& context, CountedPtr<Entry> entry) {
   context.cluster.fibers.spawn("redis search", [&context, kept = context.shared_from_this(),
                                                 entry = std::move(entry)](Suspend s) {
     s.set_charge(entry->make_charge());
+    s.charge()->set_abandoned_check([entry] { return entry->is_abandoned(); });
     const Result<Reply> reply = entry->command->search(s, entry->args(), context);
     s.set_charge(nullptr);
+    // reply_of() would blame the cluster for this timeout.
+    if (!reply && entry->is_abandoned())
+      return entry->reply(Reply::error("ERR " + reply.error().text));
     entry->reply(reply ? *reply : reply_of(reply.error()));
   });
 }

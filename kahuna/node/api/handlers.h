@@ -28,6 +28,8 @@ class Responder : public Counted {
   virtual Result<> admit_answer(size_t /*bytes*/) const { return {}; }
   // False: the client has gone.
   virtual bool is_there() const { return true; }
+  // True: nobody will take the response. Unlike is_there(), a half-closed connection does not count.
+  virtual bool is_abandoned() const { return false; }
   // True: Service counts its requests under the native protocol. Other frontends count their own.
   virtual bool is_counted() const { return false; }
 };

@@ -61,6 +61,7 @@ struct ScanInPieces : std::enable_shared_from_this<ScanInPieces> {
   Service& service;
   const Request request;
   Callback<void(Response&&)> done;
+  Callback<bool()> is_abandoned;
   PositionRange left = reach_of(request);
   const size_t limit = partition::limit_of({.limit = request.limit});
   Timestamp at = request.at == kLatest ? kFresh : request.at;
@@ -90,6 +91,7 @@ struct ScanInPieces : std::enable_shared_from_this<ScanInPieces> {
   }
 
   void ask() {
+    if (is_abandoned()) return done({.error = abandoned_read()});
     const PositionRange range = cut_piece();
     Request piece{.command = {.kind = partition::kRange, .key = request.command.key},
                   // Behind a full page, one key tells whether the scan goes on.
@@ -249,9 +251,13 @@ bool goes_in_pieces(const Request& request, const PositionRange& reach,
          (request.at == kFresh && is_scan(request.kind()) && !is_in_transaction(request));
 }
 
-void send_in_pieces(Service& service, Request request, Callback<void(Response&&)> done) {
-  if (is_scan(request.kind()))
-    return std::make_shared<ScanInPieces>(service, std::move(request), std::move(done))->ask();
+void send_in_pieces(Service& service, Request request, Callback<bool()> is_abandoned,
+                    Callback<void(Response&&)> done) {
+  if (is_scan(request.kind())) {
+    const auto scan = std::make_shared<ScanInPieces>(service, std::move(request), std::move(done));
+    scan->is_abandoned = std::move(is_abandoned);
+    return scan->ask();
+  }
   PositionRange range = reach_of(request);
   lock_in_pieces(service, std::move(request), std::move(range), std::move(done));
 }

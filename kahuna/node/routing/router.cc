@@ -2,13 +2,24 @@
 
 #include <algorithm>
 
+#include "kahuna/keyspace/messages.h"
+#include "kahuna/node/routing/pieces.h"
 #include "runtime/probe.h"
 
 namespace kahuna::node {
+namespace {
+
+bool reads_a_page(partition::CommandKind kind) {
+  return kind == kListRequest || is_scan(kind) ||
+         kind == partition::CommandKind(keyspace::kReadKind);
+}
+
+}  // namespace
 
 class Router::Attempt final : public Service::Asker {
  public:
-  Attempt(Router& router, const MemoryCharge* charge) : router_(router), charge_(charge) {}
+  Attempt(Router& router, std::shared_ptr<const MemoryCharge> charge)
+      : router_(router), charge_(std::move(charge)) {}
 
   void answer(uint64_t number, Response&& response) override {
     router_.on_response(number, std::move(response));
@@ -16,10 +27,11 @@ class Router::Attempt final : public Service::Asker {
   Result<> admit_answer(size_t bytes) const override {
     return charge_ ? charge_->admit(bytes) : Result<>();
   }
+  bool is_abandoned() const override { return charge_ && charge_->is_abandoned(); }
 
  private:
   Router& router_;
-  const MemoryCharge* const charge_;  // Pending holds it until the answer
+  const std::shared_ptr<const MemoryCharge> charge_;
 };
 
 void Router::send(Request request, Time deadline, Callback<void(Response&&)> done,
@@ -71,12 +83,14 @@ std::vector<Response> Router::call_all(Suspend s, std::vector<Request> requests,
 
 void Router::attempt(uint64_t number) {
   Pending& pending = pending_.at(number);
+  if (reads_a_page(pending.request.kind()) && pending.charge && pending.charge->is_abandoned())
+    return pending_.extract(number).mapped().done({.error = abandoned_read()});
   Request request = pending.request;
   request.again |= pending.in_doubt;
   if (MUTANT(router_asks_again_as_new) && pending.in_doubt)
     request.command.operation.client = random_.next();
   request.timeout = std::max(pending.deadline - host_.clock->now(), Duration::millis(1));
-  service_.ask(std::move(request), make_counted<Attempt>(*this, pending.charge.get()), number);
+  service_.ask(std::move(request), make_counted<Attempt>(*this, pending.charge), number);
 }
 
 void Router::on_response(uint64_t number, Response&& response) {

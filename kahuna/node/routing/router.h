@@ -3,7 +3,9 @@
 //
 //   RTR1 every attempt carries the operation id of the first, so a write happens at most once;
 //   RTR2 once an attempt may have run, only the answer to a later attempt gives the outcome. Otherwise the result
-//        is kUnknown. A request that regroups is exempt: repeating it must be harmless.
+//        is kUnknown. A request that regroups is exempt: repeating it must be harmless;
+//   RTR3 a listing, a scan or a keyspace's read whose charge is abandoned fails with kTimeout, and is not sent. So every
+//        loop over pages ends within one page after its client has gone. Other requests are sent all the same.
 //
 // Lives on the main loop.
 #pragma once

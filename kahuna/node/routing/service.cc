@@ -123,10 +123,15 @@ void Service::route(Request& request, Origin origin) {
     if (goes_in_pieces(request, reach, *owner)) {
       if (closed_ && !request.own) return refuse(origin, stopping());
       const Token token = add(request, owner->id, std::move(origin));
-      return send_in_pieces(*this, std::move(request), [this, token](Response&& response) {
+      const auto is_abandoned = [this, token] {
+        const Pending* pending = pending_.find(token);
+        return !pending || pending->origin.asker->is_abandoned();
+      };
+      const auto done = [this, token](Response&& response) {
         if (response.page) return finish_read(token, std::move(response));
         if (pending_.find(token)) finish(token, std::move(response));
-      });
+      };
+      return send_in_pieces(*this, std::move(request), is_abandoned, done);
     }
   }
   const PartitionId id = owner->id;

@@ -54,10 +54,11 @@ std::string text_reply(const script::Program& program, std::string_view hash) {
 Scripts::Scripts(World world)
     : world_(std::move(world)), client_(world_.host.random("scripts").next() | 1) {
   auto serve = [this](Call&& call) {
-    run(std::move(call.request), [this, done = std::move(call.done)](Response&& response) mutable {
+    auto on_response = [this, done = std::move(call.done)](Response&& response) mutable {
       world_.service.hear({response.stamp, response.version});
       done(std::move(response));
-    });
+    };
+    run(std::move(call.request), std::move(on_response), std::move(call.responder));
   };
   world_.service.handlers().add(kScriptRequest,
                                 {.name = "script",
@@ -89,18 +90,19 @@ void Scripts::keep(const std::string& hash, Program program) {
   }
 }
 
-void Scripts::run(Request&& request, Done done) {
+void Scripts::run(Request&& request, Done done, CountedPtr<Responder> client) {
   const auto body = Body<scripts::Run>::read(request.command.body);
   if (!body) return done(refused({ErrorCode::kInvalid, "the request's body is not understood"}));
   if (!(*body)->text()) {
     const std::string hash(view_of((*body)->hash()));
     if (Program program = find(hash))
-      return begin(std::move(request), hash, std::move(program), std::move(done));
+      return begin(std::move(request), hash, std::move(program), std::move(done),
+                   std::move(client));
     if (hash.empty()) return done(script_error("Syntax error: the script is empty"));
     if (request.forwarded)
       return done(
           refused({ErrorCode::kNotFound, "this node does not know the script with that hash"}));
-    return fetch(hash, std::move(request), std::move(done));
+    return fetch(hash, std::move(request), std::move(done), std::move(client));
   }
   const std::string_view text = view_of((*body)->text());
   const std::string hash = sha256(text);
@@ -111,11 +113,12 @@ void Scripts::run(Request&& request, Done done) {
     program = *std::move(compiled);
     keep(hash, program);
   }
-  begin(std::move(request), hash, std::move(program), std::move(done));
+  begin(std::move(request), hash, std::move(program), std::move(done), std::move(client));
 }
 
 // Another node may have the text in its cache.
-void Scripts::fetch(const std::string& hash, Request&& request, Done done) {
+void Scripts::fetch(const std::string& hash, Request&& request, Done done,
+                    CountedPtr<Responder> client) {
   SOMETIMES(script_is_fetched);
   struct Fetching {
     Request request;
@@ -123,7 +126,7 @@ void Scripts::fetch(const std::string& hash, Request&& request, Done done) {
     std::string hash;
   };
   auto its = std::make_shared<Fetching>(Fetching{std::move(request), std::move(done), hash});
-  world_.fibers.spawn("script text", [this, its](Suspend s) {
+  world_.fibers.spawn("script text", [this, its, client = std::move(client)](Suspend s) {
     for (const NodeId peer : world_.peers()) {
       Request query;
       query.command.kind = kScriptRequest;
@@ -144,7 +147,8 @@ void Scripts::fetch(const std::string& hash, Request&& request, Done done) {
       auto program = script::compile(view_of((*ran)->text()));
       if (!program) continue;
       if (!find(its->hash)) keep(its->hash, *program);
-      return begin(std::move(its->request), its->hash, *std::move(program), std::move(its->done));
+      return begin(std::move(its->request), its->hash, *std::move(program), std::move(its->done),
+                   client);
     }
     its->done(refused(
         {ErrorCode::kNotFound, "no node knows the script with that hash any more; send its text"}));
@@ -153,11 +157,14 @@ void Scripts::fetch(const std::string& hash, Request&& request, Done done) {
 
 // --- where it runs ---
 
-void Scripts::begin(Request&& request, const std::string& hash, Program program, Done done) {
+void Scripts::begin(Request&& request, const std::string& hash, Program program, Done done,
+                    CountedPtr<Responder> client) {
   const auto body = Body<scripts::Run>::read(request.command.body);
   if ((*body)->only_compiles()) return done(script_answer(text_reply(*program, hash)));
-  auto job = std::make_shared<Job>(
-      Job{.request = std::move(request), .done = std::move(done), .program = std::move(program)});
+  auto job = std::make_shared<Job>(Job{.request = std::move(request),
+                                       .done = std::move(done),
+                                       .program = std::move(program),
+                                       .client = std::move(client)});
   for (const scripts::Parameter* parameter : all((*body)->parameters()))
     job->parameters.push_back(
         {std::string(view_of(parameter->name())), std::string(view_of(parameter->value()))});
@@ -408,6 +415,10 @@ Response Scripts::carry_out(Suspend s, const Job& job) {
   memory.charge = MemoryCharge(
       make_counted<MemoryAccount>(world_.service.budget(), MemoryAccount::Kind::kSignedIn));
   durable.charge = ephemeral.charge = std::make_shared<MemoryCharge>(memory.charge.account());
+  durable.charge->set_abandoned_check(
+      [clock = world_.host.clock, deadline = job.deadline, client = job.client] {
+        return clock->now() >= deadline || (client && client->is_abandoned());
+      });
   const ScriptRunner runner{.host = world_.host,
                             .durable = durable,
                             .ephemeral = ephemeral,

@@ -52,7 +52,8 @@ class Scripts {
   explicit Scripts(World world);
 
   // `done` runs once, unless the node ends.
-  void run(Request&& request, Done done);
+  // The script's listings end when `client` is abandoned. It may be null.
+  void run(Request&& request, Done done, CountedPtr<Responder> client = nullptr);
   size_t running() const { return running_ + turns_.size(); }
 
  private:
@@ -61,6 +62,7 @@ class Scripts {
     Request request;
     Done done;
     Program program;
+    CountedPtr<Responder> client;  // may be null
     std::vector<script::Parameter> parameters;
     script::Settings settings;
     // Where its keys lie.
@@ -72,8 +74,9 @@ class Scripts {
 
   Program find(const std::string& hash);
   void keep(const std::string& hash, Program program);
-  void fetch(const std::string& hash, Request&& request, Done done);
-  void begin(Request&& request, const std::string& hash, Program program, Done done);
+  void fetch(const std::string& hash, Request&& request, Done done, CountedPtr<Responder> client);
+  void begin(Request&& request, const std::string& hash, Program program, Done done,
+             CountedPtr<Responder> client);
   Result<> locate_keys(Job& job) const;
   // The partition whose leader runs the script; nullopt: any node may.
   std::optional<PartitionId> sole_partition_of(const Job& job) const;

@@ -35,7 +35,8 @@ struct Head {
   const Stream* stream = nullptr;        // valid during Site::open()
   std::shared_ptr<Admission> admission;  // null: the node has no users
   // For the request while it runs, and for the data that it reads. Response::send() empties it,
-  // because the bytes that are sent have a charge of their own.
+  // because the bytes that are sent have a charge of their own. It is abandoned when the client has
+  // gone or the response has ended.
   std::shared_ptr<MemoryCharge> charge;
 
   // "" when there is none.

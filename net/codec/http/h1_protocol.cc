@@ -38,6 +38,11 @@ void H1Protocol::take(ByteView bytes) {
   refuse(503, "this node has as many requests as it has memory for; try again later");
 }
 
+void H1Protocol::on_input_end() {
+  input_ended_ = true;
+  half_closed_since_ = transport_.now();
+}
+
 void H1Protocol::flush() {
   const bool is_taken = transport_.unsent_bytes() == 0 && std::exchange(is_sending_, false);
   if (is_taken && exchange_ && !response_->has_ended()) exchange_->on_taken();
@@ -104,7 +109,7 @@ void H1Protocol::open(H1Reader::Event event) {
   if (is_refused_) return refuse(503, "this node has as many connections as it may have");
   request_ended_ = body_paused_ = is_sending_ = false;
   progress_bytes_ = 0;
-  waits_since_ = transport_.now();
+  waits_since_ = half_closed_since_ = transport_.now();
   response_ = std::make_shared<H1Response>(*this, event.head, event.keeps_alive);
   const bool expects_continue = event.head.expects_continue();
   event.head.stream = &transport_.stream();

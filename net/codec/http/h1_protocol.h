@@ -21,7 +21,7 @@ class H1Protocol final : public Protocol {
   ~H1Protocol() override;
 
   void take(ByteView bytes) override;
-  void on_input_end() override { input_ended_ = true; }
+  void on_input_end() override;
   void flush() override;
   bool wants_input() const override;
   bool is_idle() const override { return !response_ && reader_.buffered() == 0; }
@@ -62,6 +62,7 @@ class H1Protocol final : public Protocol {
   bool ended_ = false;         // nothing more is read or written
   bool closing_ = false;       // this response is the last
   bool input_ended_ = false;
+  Time half_closed_since_;  // then: the end of the input, or the start of a later request
 };
 
 }  // namespace kahuna::gateway::http

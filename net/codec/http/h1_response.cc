@@ -41,7 +41,17 @@ H1Response::H1Response(H1Protocol& protocol, const Head& head, bool keeps_alive)
       protocol_(&protocol),
       is_head_request_(head.method == "HEAD"),
       is_http10_(head.version == 10),
-      closes_(!keeps_alive) {}
+      closes_(!keeps_alive) {
+  charge.set_abandoned_check([this] { return is_abandoned(); });
+}
+
+// Once the response has begun, a client that has gone answers its bytes with a reset.
+bool H1Response::is_abandoned() const {
+  if (!protocol_) return true;
+  return protocol_->input_ended_ && !has_begun_ &&
+         protocol_->transport_.now() - protocol_->half_closed_since_ >=
+             protocol_->context_.limits.half_closed_timeout;
+}
 
 void H1Response::begin(int status, Headers headers) {
   if (!protocol_ || std::exchange(has_begun_, true)) return;

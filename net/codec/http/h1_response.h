@@ -30,6 +30,8 @@ class H1Response final : public Response {
   MemoryCharge charge;  // Head::charge
 
  private:
+  bool is_abandoned() const;
+
   H1Protocol* protocol_;                    // null once it is gone, or the response has ended
   const bool is_head_request_, is_http10_;  // HEAD: no body follows; HTTP/1.0: knows no chunks
   bool closes_;

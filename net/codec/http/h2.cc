@@ -357,6 +357,9 @@ void H2Protocol::on_input_end() {
   for (auto& [id, stream] : streams_)
     if (stream->exchange && !stream->request_ended && !stream->exchange->kept_bytes())
       on_request_end(*stream);
+  // A client that has gone answers this frame with a reset, which ends its reads.
+  if (!ended_ && !streams_.empty())
+    nghttp2_submit_ping(session_, NGHTTP2_FLAG_NONE, octets(kKeepAlivePing));
 }
 
 bool H2Protocol::has_pending_response() const {

@@ -45,7 +45,9 @@ struct H2Stream {
 class H2Response final : public Response {
  public:
   H2Response(H2Protocol& protocol, H2Stream& stream)
-      : charge(protocol.transport_.account()), protocol_(&protocol), stream_(&stream) {}
+      : charge(protocol.transport_.account()), protocol_(&protocol), stream_(&stream) {
+    charge.set_abandoned_check([this] { return !stream_ || stream_->has_ended; });
+  }
 
   void begin(int status, Headers headers) override;
   void send(std::string_view bytes) override;

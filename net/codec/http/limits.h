@@ -34,6 +34,9 @@ struct Limits {
   Duration idle_max = Duration::seconds(180);
   // A client that takes none of the bytes it is sent for so long has gone, or will not read them.
   Duration unread_timeout = Duration::seconds(60);
+  // A client that has closed its sending side may have gone, and only output would show it. A read
+  // of many pages goes on for so long without output.
+  Duration half_closed_timeout = Duration::seconds(10);
   // A silent client of HTTP/2 that has open requests is sent a PING, and must answer in time.
   Duration ping_interval = Duration::seconds(60);
   Duration ping_timeout = Duration::seconds(20);
