@@ -23,6 +23,8 @@ namespace {
 constexpr Duration kWaitMax = Duration::seconds(1'000);
 // One that takes long holds up one other at most.
 constexpr unsigned kNameThreads = 2;
+// A disk serves several reads at a time.
+constexpr unsigned kReaderThreads = 8;
 
 Result<uint64_t> kernel_random() {
   uint64_t seed = 0;
@@ -60,7 +62,7 @@ struct Loop::State {
   std::unique_ptr<Mailbox> mailbox;
   std::unique_ptr<Poller> poller;
   Turn turn;
-  std::unique_ptr<Workers> offload, names;
+  std::unique_ptr<Workers> offload, readers, names;
   std::unique_ptr<Sockets> sockets;
   std::unique_ptr<Files> files;
   Host host = {};
@@ -97,6 +99,7 @@ Result<std::unique_ptr<Loop>> Loop::create(LoopOptions options) {
   }
   state->offload =
       std::make_unique<Workers>(*state->mailbox, options.offload_threads, "kahuna-offload");
+  state->readers = std::make_unique<Workers>(*state->mailbox, kReaderThreads, "kahuna-read");
   state->names = std::make_unique<Workers>(*state->mailbox, kNameThreads, "kahuna-names");
   state->sockets = std::make_unique<Sockets>(*state->poller, state->turn, *state->names,
                                              std::move(options.resolve));
@@ -105,6 +108,7 @@ Result<std::unique_ptr<Loop>> Loop::create(LoopOptions options) {
   ASSIGN_OR_RETURN(const uint64_t seed, kernel_random());
   state->host = Host{&state->turn,         &state->turn,         state->files.get(),
                      state->sockets.get(), state->offload.get(), seed};
+  state->host.readers = state->readers.get();
   return std::unique_ptr<Loop>(new Loop(std::move(state)));
 }
 

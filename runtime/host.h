@@ -210,7 +210,7 @@ class Loops {
 inline constexpr size_t kLoopsMax = 64;
 
 // What one event loop of a node is given. Members outlive everything built from them, and only
-// `loops` may be null: then there are no others.
+// the last two may be null.
 struct Host {
   Clock* clock;
   Scheduler* scheduler;
@@ -219,7 +219,9 @@ struct Host {
   Offload* offload;
   // The root of this loop's randomness. Real: from the kernel; simulated: from the seed.
   uint64_t random_seed;
-  Loops* loops = nullptr;
+  Loops* loops = nullptr;  // null: there are no others
+  // For short reads of the disk, which must not wait behind long work. Null: `offload` runs them.
+  Offload* readers = nullptr;
 
   RandomStream random(std::string_view domain, uint64_t entity = 0) const {
     return RandomStream(random_seed, domain, entity);

@@ -5,7 +5,6 @@ import json
 import math
 import os
 import random
-import signal
 import socket
 import subprocess
 import time
@@ -66,7 +65,7 @@ def retry(attempt: Callable[[], object], servers: list["Server"]) -> None:
 def report_of(bench: subprocess.Popen[bytes], stop: bool = False) -> Any:
     """The JSON of a `kahuna bench`."""
     if stop:
-        bench.send_signal(signal.SIGINT)
+        bench.terminate()  # a job in the background ignores SIGINT
     output = bench.communicate()[0]
     if bench.returncode not in (0, 3, 4):  # with 3 and 4, the report shows that requests failed
         raise Failure(f"{bench.args!r}: {output.decode()}")

@@ -69,7 +69,7 @@ spec:
       containers:
         - name: kahuna
           image: kahuna:local
-          args: [server]
+          args: [server, --memory-mib=1024]  # as requested below
           env:
             - name: KAHUNA_NAME
               valueFrom:

@@ -44,7 +44,7 @@ Timestamp commit_of(const partition::Intent& intent, const Owners& owners) {
   const Replica* anchor =
       std::prev(owners.upper_bound(partition::position_of(intent.anchor)))->second;
   if (!anchor) return {};
-  if (const partition::Reply* reply = anchor->state.executed(intent.id))
+  if (const auto reply = anchor->state.executed(intent.id))
     return reply->outcome == partition::Outcome::kDone ? reply->version : Timestamp();
   const auto* record = anchor->state.transactions().record(partition::name_of(intent.id));
   return record && record->verdict == partition::Verdict::kCommitted ? record->commit : Timestamp();

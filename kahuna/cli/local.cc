@@ -17,6 +17,7 @@
 
 #include "kahuna/cli/config.h"
 #include "kahuna/cli/json.h"
+#include "kahuna/cli/memory.h"
 #include "kahuna/cli/text.h"
 #include "kahuna/client/client.h"
 #include "kahuna/console/files.h"
@@ -180,6 +181,9 @@ class LocalCluster {
                                             "--loops",      std::to_string(options_.loops),
                                             "--engine",     options_.engine,
                                             "--io",         options_.io};
+    if (!std::getenv("KAHUNA_MEMORY_MIB"))
+      words.insert(words.end(), {"--memory-mib", std::to_string(default_memory_mib(
+                                                     machine_memory_bytes(), children_.size()))});
     if (child.http) words.insert(words.end(), {"--http", to_string(*child.http)});
     if (child.redis) words.insert(words.end(), {"--redis", to_string(*child.redis)});
     if (child.etcd)

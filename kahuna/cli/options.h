@@ -166,7 +166,7 @@ struct ServerOptions {
   std::string io = "uring";      // uring | epoll
   std::string reads = "quorum";  // quorum | lease
   uint32_t clock_drift_ppm_max = 1000;
-  size_t request_memory_bytes = size_t{512} << 20;
+  size_t memory_bytes = 0, request_memory_bytes = 0;  // 0: the default (memory.h)
   Duration http_patience = Duration::seconds(30);  // with a client that sends its request slowly
   Duration request_timeout = Duration::seconds(10);
   Duration election_timeout_min = Duration::millis(500);

@@ -226,8 +226,11 @@ Result<> declare_server(CLI::App& app, RawServer& raw, bool called, const Words&
   settings.add("http-patience-ms", raw.http_patience_ms,
                "milliseconds for the headers of a request over HTTP, and for each 4 KiB of its body "
                "or of a Redis command or native frame");
+  settings.add("memory-mib", raw.memory_mib,
+               "MiB of memory for this node; 0: half of the machine's or the container's");
   settings.add("request-memory-mib", raw.request_memory_mib,
-               "MiB for the requests, replies and open transactions of all clients");
+               "MiB for the requests, replies and open transactions of all clients; 0: their share of "
+               "--memory-mib");
   settings.add("data", raw.data, "directory that this node owns; created when missing",
                Takes::kPath);
   settings.add("founders", raw.founders,

@@ -3,6 +3,7 @@
 #include <algorithm>
 
 #include "kahuna/cli/advertise.h"
+#include "kahuna/cli/memory.h"
 #include "kahuna/cli/settings.h"
 #include "kahuna/keyspace/messages.h"
 #include "runtime/address.h"
@@ -151,8 +152,14 @@ Result<ServerOptions> check_server(const RawServer& raw) {
     return fail(ErrorCode::kInvalid, "--clock-drift-ppm-max must be 1..200000");
   }
   options.clock_drift_ppm_max = static_cast<uint32_t>(raw.clock_drift_ppm_max);
-  if (raw.request_memory_mib < 32 || raw.request_memory_mib > 1'048'576) {
-    return fail(ErrorCode::kInvalid, "--request-memory-mib must be 32..1048576");
+  if (raw.memory_mib != 0 && (raw.memory_mib < kMemoryMibMin || raw.memory_mib > kMemoryMibMax)) {
+    return fail(ErrorCode::kInvalid,
+                "--memory-mib must be 256..16777216, or 0 for half of the machine's memory");
+  }
+  if ((raw.request_memory_mib != 0 && raw.request_memory_mib < 32) ||
+      raw.request_memory_mib > 1'048'576) {
+    return fail(ErrorCode::kInvalid,
+                "--request-memory-mib must be 32..1048576, or 0 for its share of --memory-mib");
   }
   if (raw.http_patience_ms < 1 || raw.http_patience_ms > 3'600'000) {
     return fail(ErrorCode::kInvalid, "--http-patience-ms must be 1..3600000");
@@ -193,6 +200,7 @@ Result<ServerOptions> check_server(const RawServer& raw) {
     return fail(ErrorCode::kInvalid, "--revisions must be 1..1000000");
   }
   const auto millis = [](uint64_t n) { return Duration::millis(static_cast<int64_t>(n)); };
+  options.memory_bytes = raw.memory_mib << 20;
   options.request_memory_bytes = raw.request_memory_mib << 20;
   options.http_patience = millis(raw.http_patience_ms);
   options.request_timeout = millis(raw.request_timeout_ms);

@@ -20,7 +20,7 @@ struct RawServer {
   uint64_t loops = 1;
   std::string engine = "rocks", io = "uring", reads = "quorum", log_level = "info";
   uint64_t clock_drift_ppm_max = 1000;
-  uint64_t request_memory_mib = 512;
+  uint64_t memory_mib = 0, request_memory_mib = 0;  // 0: the default
   uint64_t http_patience_ms = 30'000;
   uint64_t slow_request_ms = 1'000;
   uint64_t request_timeout_ms = 10'000, election_timeout_ms_min = 500,

@@ -17,6 +17,7 @@
 //      sorts behind a removed one of the same position nothing may be left.
 #pragma once
 
+#include <algorithm>
 #include <cstdint>
 #include <cstring>
 #include <functional>
@@ -36,6 +37,7 @@ namespace kahuna::engine {
 // First byte of every row key. Rows of one kind lie together, ordered by position inside.
 enum class RowKind : uint8_t {
   kMark = 0x01,  // per group: (applied index, term); 0x01 · partition id (8 bytes, big endian)
+  kGarbage = 0x02,  // the engine's own note of the room that it can reclaim; 0x02
   // versions of keys; 0x10 · position · suffix (kVersionSuffixBytes, newest first). The second byte of
   // the value has flags, whose lowest says that the key is gone.
   kRecord = 0x10,
@@ -43,8 +45,13 @@ enum class RowKind : uint8_t {
   kTransaction = 0x12,  // ... whose anchor lies there; 0x12 · position · its id
   kMortal = 0x13,      // keys that expire; 0x13 · position
   kOperations = 0x20,  // exactly-once records, many to a row; 0x20 · partition id · highest stamp
-  kSpaces = 0x28,   // names of spaces with keys; 0x28 · partition id · name
-  kDerived = 0x29,  // mortal and spaces rows are complete; 0x29 · partition id
+  kSpaces = 0x28,   // of older programs: names of spaces with keys; 0x28 · partition id · name
+  kDerived = 0x29,  // of older programs: mortal and spaces rows are complete; 0x29 · partition id
+  kLiveNames = 0x2a,  // keys that exist; 0x2a · slot · name
+  // deleted keys; 0x2b · slot · name. The value is the deletion's version (8 bytes, little endian). An
+  // engine may drop the row once the horizon has reached that version.
+  kDeadNames = 0x2b,
+  kIndexes = 0x2c,  // how complete the derived rows are, and counts of keys; 0x2c · partition id · part
   kState = 0x30,    // a partition's own state (floor, last stamp, log time); 0x30 · partition id
   kMembers = 0x31,  // who belongs to its group; 0x31 · partition id
   kDescriptor = 0x32,  // which positions it owns; 0x32 · partition id
@@ -69,6 +76,16 @@ struct AppliedMark {
   raft::LogPosition applied;
 };
 
+// Rows that no read needs once the horizon has reached `version`.
+struct Garbage {
+  uint64_t bytes = 0;  // about
+  Timestamp version;
+  void add(const Garbage& more) {
+    bytes += more.bytes;
+    version = std::max(version, more.version);
+  }
+};
+
 // One atomic change. Later operations on the same row win. Operations lie behind each other in one
 // buffer, in the shape that memory_engine's images have on disk:
 //   kind u8 · row length u32 · value length u32 · row · value       (little endian)
@@ -80,15 +97,29 @@ class WriteBatch {
   void remove(std::string_view row) { add(kRemove, row, {}); }
   void remove_range(std::string_view from, std::string_view to) { add(kRemoveRange, from, to); }
   void set_applied(AppliedMark mark) { marks_[mark.group] = mark.applied; }
+  // The engine calls `value` on the thread that writes, and puts the row after all other operations.
+  struct LatePut {
+    std::string row;
+    std::function<std::string()> value;
+  };
+  void put_late(LatePut put) { late_puts_.push_back(std::move(put)); }
+  const std::vector<LatePut>& late_puts() const { return late_puts_; }
+  // This batch leaves older rows needless, so a compaction may be worth its cost.
+  void add_garbage(const Garbage& more) { garbage_.add(more); }
+  const Garbage& garbage() const { return garbage_; }
   void append(const WriteBatch& later) {
     bytes_ += later.bytes_;
+    late_puts_.insert(late_puts_.end(), later.late_puts_.begin(), later.late_puts_.end());
+    garbage_.add(later.garbage_);
     for (const auto& [group, applied] : later.marks_) marks_[group] = applied;
   }
-  bool empty() const { return bytes_.empty() && marks_.empty(); }
+  bool empty() const { return bytes_.empty() && marks_.empty() && late_puts_.empty(); }
   size_t size_bytes() const { return bytes_.size(); }
   void clear() {
     bytes_.clear();
     marks_.clear();
+    late_puts_.clear();
+    garbage_ = {};
   }
 
   // Valid until the batch changes.
@@ -145,6 +176,8 @@ class WriteBatch {
 
   std::string bytes_;
   std::map<PartitionId, raft::LogPosition> marks_;
+  std::vector<LatePut> late_puts_;
+  Garbage garbage_;
 };
 
 // Visits a row; false stops the scan.
@@ -176,10 +209,7 @@ class Engine {
   virtual void start_write(std::shared_ptr<const WriteBatch> batch,
                            Callback<void(Result<>)> done) = 0;
 
-  // The first row >= `from` and < `to`, with its value; false when there is none. May
-  // read the disk.
-  virtual Result<bool> first(std::string_view from, std::string_view to, std::string& row,
-                             std::string& value) = 0;
+  // Reads may wait for the disk, unless a CachedReads forbids it (cached_reads.h).
   // Exact row; false when absent.
   virtual Result<bool> get(std::string_view row, std::string& value) = 0;
   // Rows in [from, to) until the visitor stops it. The visitor must not write to the engine.
@@ -187,10 +217,34 @@ class Engine {
     std::string_view from, to;
     bool newest_only = false;  // of the record rows of a position the first alone; ascending only
     bool descending = false;
+    // If given, an ascending scan adds the removed rows that it has stepped over, before each visit and at
+    // its end. Removed rows cost time until a compaction.
+    size_t* stepped_over = nullptr;
+    // The range holds record rows of one position: `from` is that position or a row of it, and `to` is as long
+    // as the position. Such a scan is much quicker. Ascending only.
+    bool is_one_position = false;
   };
   virtual Result<> visit_rows(const Scan& scan, const RowVisitor& visit) = 0;
   Result<> scan(std::string_view from, std::string_view to, const RowVisitor& visit) {
     return visit_rows({from, to}, visit);
+  }
+  // The first row of the scan, with its value; false when there is none.
+  Result<bool> first(const Scan& scan, std::string& row, std::string& value) {
+    struct {
+      std::string &row, &value;
+      bool found = false;
+    } first{row, value};
+    RETURN_IF_ERROR(visit_rows(scan, [&first](std::string_view key, std::string_view bytes) {
+      first.row = key;
+      first.value = bytes;
+      first.found = true;
+      return false;
+    }));
+    return first.found;
+  }
+  Result<bool> first(std::string_view from, std::string_view to, std::string& row,
+                     std::string& value) {
+    return first({from, to}, row, value);
   }
 
   // What is visible now, for reading later: of rows, those in the ranges. Holds back the reclaiming
@@ -210,6 +264,14 @@ class Engine {
   virtual size_t unflushed_bytes() const = 0;
   // That its files take on the disk, about; 0: it has none.
   virtual uint64_t stored_bytes() const { return 0; }
+  struct Usage {
+    uint64_t cache_bytes = 0, index_bytes = 0, buffer_bytes = 0;  // in memory
+    uint64_t cache_hits = 0, cache_misses = 0;                    // of blocks, since the start
+    uint64_t garbage_bytes = 0;                                   // on the disk, about
+  };
+  virtual Usage usage() const { return {}; }
+  // Whether a later horizon would let the engine reclaim much room.
+  virtual bool awaits_horizon() const { return false; }
   // The room that the rows in [from, to) take, about. May be called on every loop (E6).
   virtual uint64_t approximate_bytes(std::string_view from, std::string_view to) {
     uint64_t bytes = 0;

@@ -4,6 +4,7 @@
 #include <mutex>
 #include <vector>
 
+#include "kahuna/engine/cached_reads.h"
 #include "kahuna/engine/image.h"
 #include "kahuna/engine/ordered_rows.h"
 #include "runtime/check.h"
@@ -61,8 +62,6 @@ class MemoryEngine final : public Engine {
 
   Result<> write(const WriteBatch& batch) override;
   void start_write(std::shared_ptr<const WriteBatch> batch, Callback<void(Result<>)> done) override;
-  Result<bool> first(std::string_view from, std::string_view to, std::string& row,
-                     std::string& value) override;
   Result<bool> get(std::string_view row, std::string& value) override;
   Result<> visit_rows(const Scan& scan, const RowVisitor& visit) override;
   void keep(Retention retention) override {
@@ -198,6 +197,12 @@ Result<> MemoryEngine::write(const WriteBatch& batch) {
   std::lock_guard lock(mutex_);
   replay(batch.bytes());
   if (disk_) pending_.append(batch.bytes()).append(restate_removed_records(batch).bytes());
+  for (const WriteBatch::LatePut& put : batch.late_puts()) {
+    WriteBatch late;
+    late.put(put.row, put.value());
+    replay(late.bytes());
+    if (disk_) pending_.append(late.bytes());
+  }
   unflushed_bytes_ += batch.size_bytes();
   for (const auto& [group, mark] : batch.marks()) {
     applied_[group] = mark;
@@ -222,19 +227,6 @@ void MemoryEngine::start_write(std::shared_ptr<const WriteBatch> batch,
   });
 }
 
-Result<bool> MemoryEngine::first(std::string_view from, std::string_view to, std::string& row,
-                                 std::string& value) {
-  std::lock_guard lock(mutex_);
-  bool found = false;
-  rows_.scan(from, to, [&](std::string_view found_row, std::string_view found_value) {
-    row = found_row;
-    value = found_value;
-    found = true;
-    return false;
-  });
-  return found;
-}
-
 Result<bool> MemoryEngine::get(std::string_view row, std::string& value) {
   std::lock_guard lock(mutex_);
   const std::string* found = rows_.find(row);
@@ -243,6 +235,10 @@ Result<bool> MemoryEngine::get(std::string_view row, std::string& value) {
 }
 
 Result<> MemoryEngine::visit_rows(const Scan& scan, const RowVisitor& visit) {
+  if (CachedReads::misses_by_fault()) return CachedReads::miss();
+  // A removed row costs nothing here. The fault point lets callers treat this engine like RocksDB.
+  constexpr size_t kManyRows = 1024;
+  if (scan.stepped_over && FAULT_POINT(engine_scan_steps_over_rows)) *scan.stepped_over += kManyRows;
   std::lock_guard lock(mutex_);
   rows_.visit_rows(scan, visit);
   return {};

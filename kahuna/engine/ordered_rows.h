@@ -16,12 +16,13 @@ std::string_view record_position(std::string_view row);
 Timestamp record_version(std::string_view row);
 
 // Is shown record rows in ascending order, so the newest of each position first, and says which may be
-// dropped. It may be shown some of a position's rows only: then it drops fewer, and must know, since a key
-// may be there again when the newest row that it sees says that it is gone.
+// dropped. It may be shown some of a position's rows only: then it drops fewer, and asks `is_newest`, since a
+// key may be there again when the newest row that it sees says that it is gone.
 class Superseded {
  public:
-  enum Shown : uint8_t { kAllRows, kSomeRows };
-  explicit Superseded(Retention kept, Shown shown = kAllRows) : kept_(kept), shown_(shown) {}
+  using IsNewest = std::function<bool(std::string_view row)>;  // empty: it is shown all rows
+  explicit Superseded(Retention kept, IsNewest is_newest = {})
+      : kept_(kept), is_newest_(std::move(is_newest)) {}
   bool may_drop(std::string_view row, std::string_view value) {
     const std::string_view position = record_position(row);
     if (position.empty()) return false;
@@ -30,17 +31,21 @@ class Superseded {
     if (position != position_) {
       position_.assign(position);
       newer_ = 1;
-      gone_ = shown_ == kAllRows && value.size() > 1 && (value[1] & 1) != 0 && version <= kept_.horizon;
+      gone_ = value.size() > 1 && (value[1] & 1) != 0 && version <= kept_.horizon;
+      if (gone_ && is_newest_) first_.assign(row);
       return false;
     }
+    if (gone_ && newer_ == 1 && is_newest_) gone_ = is_newest_(first_);
     const bool is_old = newer_++ >= kept_.revisions || gone_;
     return is_old && (version == next || next <= kept_.horizon);
   }
+  // Whether the key of the last row has been gone since the horizon.
+  bool is_gone() const { return gone_; }
 
  private:
   const Retention kept_;
-  const Shown shown_;
-  std::string position_;
+  const IsNewest is_newest_;
+  std::string position_, first_;
   Timestamp next_;      // the version of the row before
   uint32_t newer_ = 0;  // rows shown of this position
   bool gone_ = false;   // the first of them says so

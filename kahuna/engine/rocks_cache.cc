@@ -17,10 +17,17 @@ using rocksdb::Slice;
 
 thread_local int64_t missing = 0;  // cache misses minus insertions
 
+Cache::Handle* counted(Cache::Handle* found, CacheCounts& counts) {
+  if (!found) ++missing;
+  (found ? counts.hits : counts.misses).fetch_add(1, std::memory_order_relaxed);
+  return found;
+}
+
 #if ROCKSDB_MAJOR >= 8
 class BlockCache final : public rocksdb::CacheWrapper {
  public:
-  using CacheWrapper::CacheWrapper;
+  BlockCache(std::shared_ptr<Cache> base, CacheCounts& counts)
+      : CacheWrapper(std::move(base)), counts_(counts) {}
 
   rocksdb::Status Insert(const Slice& key, ObjectPtr value, const CacheItemHelper* helper,
                          size_t charge, Handle** handle, Priority priority, const Slice& compressed,
@@ -31,16 +38,19 @@ class BlockCache final : public rocksdb::CacheWrapper {
   Handle* Lookup(const Slice& key, const CacheItemHelper* helper, CreateContext* context,
                  Priority priority, rocksdb::Statistics* stats) override {
     Handle* found = target_->Lookup(key, helper, context, priority, stats);
-    if (!found) ++missing;
-    return found;
+    return counted(found, counts_);
   }
   const char* Name() const override { return "kahuna-blocks"; }
+
+ private:
+  CacheCounts& counts_;
 };
 #else
 // The calls for a second tier of cache, which we do not have, end in the plain ones here.
 class BlockCache final : public Cache {
  public:
-  explicit BlockCache(std::shared_ptr<Cache> base) : base_(std::move(base)) {}
+  BlockCache(std::shared_ptr<Cache> base, CacheCounts& counts)
+      : base_(std::move(base)), counts_(counts) {}
 
   using Cache::Insert;
   using Cache::Lookup;
@@ -52,8 +62,7 @@ class BlockCache final : public Cache {
   }
   Handle* Lookup(const Slice& key, rocksdb::Statistics* stats) override {
     Handle* found = base_->Lookup(key, stats);
-    if (!found) ++missing;
-    return found;
+    return counted(found, counts_);
   }
 
   const char* Name() const override { return "kahuna-blocks"; }
@@ -81,13 +90,14 @@ class BlockCache final : public Cache {
 
  private:
   const std::shared_ptr<Cache> base_;
+  CacheCounts& counts_;
 };
 #endif
 
 }  // namespace
 
-std::shared_ptr<Cache> make_block_cache(size_t bytes, int shard_bits) {
-  return std::make_shared<BlockCache>(rocksdb::NewLRUCache(bytes, shard_bits));
+std::shared_ptr<Cache> make_block_cache(size_t bytes, int shard_bits, CacheCounts& counts) {
+  return std::make_shared<BlockCache>(rocksdb::NewLRUCache(bytes, shard_bits), counts);
 }
 
 int64_t ReadWitness::blocks_missing() {

@@ -9,12 +9,17 @@
 
 #include <rocksdb/cache.h>
 
+#include <atomic>
 #include <cstdint>
 #include <memory>
 
 namespace kahuna::engine {
 
-std::shared_ptr<rocksdb::Cache> make_block_cache(size_t bytes, int shard_bits);
+struct CacheCounts {
+  std::atomic<uint64_t> hits{0}, misses{0};
+};
+// `counts` outlives the cache.
+std::shared_ptr<rocksdb::Cache> make_block_cache(size_t bytes, int shard_bits, CacheCounts& counts);
 
 // Watches the reads that this thread does through caches of make_block_cache(), while it lives.
 class ReadWitness {

@@ -5,15 +5,19 @@
 #include <rocksdb/rate_limiter.h>
 #include <rocksdb/sst_file_reader.h>
 #include <rocksdb/version.h>
+#include <sys/resource.h>
+#include <unistd.h>
 
 #include <algorithm>
 #include <chrono>
 #include <utility>
 
+#include "kahuna/engine/rocks_cached_files.h"
 #include "kahuna/engine/rocks_names.h"
 #include "kahuna/engine/rocks_reads.h"
 #include "kahuna/engine/rocks_writes.h"
 #include "runtime/check.h"
+#include "runtime/probe.h"
 
 namespace kahuna::engine {
 
@@ -23,7 +27,7 @@ namespace {
 constexpr auto kListenMax = std::chrono::milliseconds(5);
 // Backlogs from which on the jobs hurry.
 constexpr uint64_t kBehindMemtables = 2, kBehindBytes = uint64_t{2} << 30;
-constexpr int kBehindTables = 12;  // in level 0
+constexpr int kBehindTables = 16;  // in level 0
 
 }  // namespace
 
@@ -48,6 +52,15 @@ class RocksDatabase::Listener final : public rocksdb::EventListener {
   }
   void OnFlushCompleted(rocksdb::DB*, const rocksdb::FlushJobInfo&) override {
     owner_.listened_.notify_all();
+    owner_.on_new_tables();
+  }
+  // Event loops come first on a machine with few cores.
+  void OnCompactionBegin(rocksdb::DB*, const rocksdb::CompactionJobInfo&) override {
+    constexpr int kNiceness = 5;
+    if (!owner_.simulated()) ::setpriority(PRIO_PROCESS, static_cast<id_t>(::gettid()), kNiceness);
+  }
+  void OnCompactionCompleted(rocksdb::DB*, const rocksdb::CompactionJobInfo&) override {
+    owner_.on_new_tables();
   }
   void OnErrorRecoveryBegin(Reason, rocksdb::Status, bool* by_itself) override {
     *by_itself = false;  // with a thread that polls
@@ -63,7 +76,8 @@ RocksDatabase::RocksDatabase(RocksOptions options, std::string path, RandomStrea
   if (!options_.simulated) {
     machine_env_ = rocksdb::NewCompositeEnv(
         with_ordered_names(
-            with_quotas_as_full_disks(with_persistent_reads(rocksdb::FileSystem::Default()))));
+            with_quotas_as_full_disks(
+                with_persistent_reads(with_cached_reads(rocksdb::FileSystem::Default())))));
     return;
   }
   entropy_.emplace(random);
@@ -74,7 +88,11 @@ RocksDatabase::RocksDatabase(RocksOptions options, std::string path, RandomStrea
 RocksDatabase::~RocksDatabase() {
   RocksScope scope(entropy());
   if (!db_) return;
+  is_open_ = false;
   rocksdb::CancelAllBackgroundWork(db_.get(), /*wait=*/!simulated());
+  while (run_one()) {
+  }
+  point_iterators_.invalidate();
   while (run_one()) {
   }
   db_.reset();
@@ -82,7 +100,11 @@ RocksDatabase::~RocksDatabase() {
 
 Result<> RocksDatabase::open() {
   RocksScope scope(entropy());
-  rocksdb::Options settings = rocks_settings(options_, env_.get(), hints_, needed_);
+  cache_ = make_block_cache(options_.block_cache_bytes, simulated() ? 0 : 4, cache_counts_);
+  needed_->is_newest = [this](std::string_view row) {
+    return is_open_ && is_newest_row(*this, row);
+  };
+  rocksdb::Options settings = rocks_settings(options_, env_.get(), hints_, needed_, cache_);
   if (machine_env_) settings.env = machine_env_.get();
   settings.listeners.push_back(std::make_shared<Listener>(*this));
   limiter_ = settings.rate_limiter;
@@ -92,7 +114,62 @@ Result<> RocksDatabase::open() {
   if (status.IsPathNotFound()) return fail(ErrorCode::kDamaged, "engine: " + status.ToString());
   if (!status.ok()) return fail(error_of(status));
   db_.reset(db);
+  is_open_ = true;
+  on_new_tables();
   return {};
+}
+
+void RocksDatabase::on_new_tables() {
+  if (!is_open_) return;
+  point_iterators_.invalidate();
+  const size_t bytes = options_.block_cache_bytes;
+  cache_->SetCapacity(bytes - std::min<size_t>(usage().index_bytes, bytes / 4 * 3));
+}
+
+void RocksDatabase::cancel_jobs() {
+  if (!simulated() && is_open_.exchange(false))
+    rocksdb::CancelAllBackgroundWork(db_.get(), /*wait=*/false);
+}
+
+RocksDatabase::Sweep RocksDatabase::begin_sweep() {
+  const std::vector<Table> all = tables();
+  return {db_->GetLatestSequenceNumber(), all.empty() ? 0 : all.back().number};
+}
+
+// Old rows sink level by level, and meet the values that they supersede. A table of the last level
+// may hold both already, so it is rewritten in place.
+Result<bool> RocksDatabase::sweep(const Sweep& sweep) {
+  RocksScope scope(entropy());
+  std::vector<rocksdb::LiveFileMetaData> files;  // by level
+  db_->GetLiveFilesMetaData(&files);
+  const int last = files.empty() ? 0 : std::max(1, files.back().level);
+  const auto next = std::ranges::find_if(files, [&](const auto& file) {
+    return file.level < last ? file.smallest_seqno <= sweep.sequence
+                             : file.file_number <= sweep.file_number;
+  });
+  if (next == files.end()) return false;
+  if (needed_->views > 0) return fail(ErrorCode::kOverloaded, "a view holds the old rows");
+  SOMETIMES(rocks_engine_sweeps_a_table);
+  rocksdb::CompactionOptions options;
+  options.compression = rocksdb::kDisableCompressionOption;  // as in the settings
+  options.output_file_size_limit = options_.table_bytes;
+  const rocksdb::Status status =
+      db_->CompactFiles(options, {next->name}, std::min(next->level + 1, last));
+  on_new_tables();
+  // Another job may have taken the table. The listener hears of the errors that matter.
+  if (!status.ok()) return fail(ErrorCode::kOverloaded, "engine: " + status.ToString());
+  return true;
+}
+
+Engine::Usage RocksDatabase::usage() {
+  RocksScope scope(entropy());
+  using Properties = rocksdb::DB::Properties;
+  Engine::Usage usage{.cache_bytes = cache_->GetUsage(),
+                      .cache_hits = cache_counts_.hits,
+                      .cache_misses = cache_counts_.misses};
+  CHECK(db_->GetIntProperty(Properties::kEstimateTableReadersMem, &usage.index_bytes));
+  CHECK(db_->GetIntProperty(Properties::kSizeAllMemTables, &usage.buffer_bytes));
+  return usage;
 }
 
 Result<> RocksDatabase::flush_and_wait() {
@@ -101,6 +178,7 @@ Result<> RocksDatabase::flush_and_wait() {
   if (!waits) return {};
   for (;;) {
     if (auto outcome = flush_outcome()) return *outcome;
+    if (!is_open_) return fail(ErrorCode::kClosed, "engine: it was closed during a flush");
     std::unique_lock lock(mutex_);
     listened_.wait_for(lock, kListenMax);
   }

@@ -12,14 +12,16 @@
 #include <string>
 #include <vector>
 
+#include "kahuna/engine/rocks_cache.h"
 #include "kahuna/engine/rocks_interpose.h"
+#include "kahuna/engine/rocks_scans.h"
 #include "kahuna/engine/rocks_settings.h"
 #include "kahuna/engine/rocks_sim_env.h"
 #include "runtime/callback.h"
 
 namespace kahuna::engine {
 
-class RocksDatabase {
+class RocksDatabase : public std::enable_shared_from_this<RocksDatabase> {
  public:
   // `on_queued`: simulation only, see RocksSimEnv. Opens nothing yet.
   RocksDatabase(RocksOptions options, std::string path, RandomStream random,
@@ -51,12 +53,23 @@ class RocksDatabase {
   Result<> verify(const Table& table);
   // The same for the list of tables. Blocking.
   Result<> verify_manifest();
+  // A compaction of all that the tables hold at its start, a table at a time.
+  struct Sweep {
+    uint64_t sequence = 0, file_number = 0;  // the highest at the start
+  };
+  Sweep begin_sweep();
+  // Blocking. False: the sweep is complete. kOverloaded: try again later.
+  Result<bool> sweep(const Sweep& sweep);
+  // Ends long work early. Only reads follow.
+  void cancel_jobs();
   // Sets the rate of flushes and compactions by their backlog.
   void pace();
 
   // How many are full and not flushed yet.
   uint64_t memtables_waiting();
   uint64_t stored_bytes();
+  Engine::Usage usage();
+  uint64_t take_reclaimed_bytes() { return needed_->reclaimed_bytes.exchange(0); }
   uint64_t approximate_bytes(std::string_view from, std::string_view to);
 
   // A view is about to be taken, or was given up.
@@ -69,12 +82,14 @@ class RocksDatabase {
 
   bool simulated() const { return env_ != nullptr; }
   rocksdb::DB& db() { return *db_; }
+  PointIterators& point_iterators() { return point_iterators_; }
   InsertionHints& hints() { return *hints_; }
   // To hold around every RocksDB call on the loop's thread.
   RocksEntropy* entropy() { return entropy_ ? &*entropy_ : nullptr; }
 
  private:
   class Listener;
+  void on_new_tables();
 
   RocksOptions options_;
   std::string path_;
@@ -83,7 +98,11 @@ class RocksDatabase {
   std::optional<RocksEntropy> entropy_;        // simulation only
   std::unique_ptr<RocksSimEnv> env_;           // simulation only
   std::unique_ptr<rocksdb::Env> machine_env_;  // otherwise
+  CacheCounts cache_counts_;
+  std::shared_ptr<rocksdb::Cache> cache_;
   std::unique_ptr<rocksdb::DB> db_;
+  PointIterators point_iterators_;
+  std::atomic<bool> is_open_{false};  // jobs may use db_
 
   std::mutex mutex_;  // the listener is called on RocksDB's threads
   std::condition_variable listened_;

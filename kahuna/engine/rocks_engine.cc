@@ -1,12 +1,11 @@
 #include "kahuna/engine/rocks_engine.h"
 
-#include <rocksdb/version.h>
+#include <rocksdb/perf_level.h>
 #include <rocksdb/write_batch.h>
 
 #include <algorithm>
 
-#include "kahuna/engine/ordered_rows.h"
-#include "kahuna/engine/rocks_cache.h"
+#include "kahuna/engine/garbage_ledger.h"
 #include "kahuna/engine/rocks_database.h"
 #include "runtime/check.h"
 #include "runtime/probe.h"
@@ -16,10 +15,9 @@ namespace kahuna::engine {
 namespace {
 
 using Marks = std::map<PartitionId, raft::LogPosition>;
-using rocksdb::Slice;
 
-// A scan for the newest versions that met so many older ones in a row seeks past the rest.
-constexpr size_t kOlderStepsMax = 8;
+constexpr Duration kSweepRetry = Duration::seconds(1);
+constexpr char kGarbageRow[] = {char(RowKind::kGarbage), '\0'};
 constexpr size_t kMarkRowBytes = 1 + 8;
 constexpr size_t kMarkValueBytes = 8 + 8;
 
@@ -30,82 +28,6 @@ uint64_t read_big(std::string_view bytes) {
   uint64_t v = 0;
   for (size_t i = 0; i < 8; ++i) v = (v << 8) | uint8_t(bytes[i]);
   return v;
-}
-
-std::unique_ptr<rocksdb::Iterator> iterate(RocksDatabase& database, const Slice& end,
-                                           const rocksdb::Snapshot* snapshot,
-                                           bool see_removed_ranges = false) {
-  rocksdb::ReadOptions options;
-  options.ignore_range_deletions = see_removed_ranges;
-  options.iterate_upper_bound = &end;
-  options.total_order_seek = true;
-  options.snapshot = snapshot;
-#if ROCKSDB_MAJOR >= 8
-  // It looks for blocks that it will not read, which ReadWitness would take for unreadable ones.
-  options.auto_readahead_size = false;
-#endif
-  return std::unique_ptr<rocksdb::Iterator>(database.db().NewIterator(options));
-}
-
-// How a read ended that began at `from`. What the iterator says is not enough (rocks_cache.h). Where
-// the damage is tells another one, which forgets no error as it does not look at removed ranges.
-Result<> outcome_of(RocksDatabase& database, const rocksdb::Iterator& at,
-                    const ReadWitness& witness, std::string_view from, const Slice& end) {
-  if (!at.status().ok()) return fail(error_of(at.status()));
-  if (!witness.saw_failure() || MUTANT(scan_passes_over_damage)) return {};
-  SOMETIMES(rocks_engine_reads_what_iterator_forgot);
-  const std::string reached = at.Valid() ? at.key().ToString() + '\0' : end.ToString();
-  const Slice last(reached);
-  auto again = iterate(database, last, nullptr, /*see_removed_ranges=*/true);
-  again->Seek(from);
-  while (again->Valid()) again->Next();
-  if (!again->status().ok()) return fail(error_of(again->status()));
-  return fail(ErrorCode::kDamaged, "engine: a block could not be read at first, and then could");
-}
-
-// As Engine::visit_rows(), of what `snapshot` saw; null: of now.
-Result<> scan_rows(RocksDatabase& database, const rocksdb::Snapshot* snapshot,
-                   const Engine::Scan& scan, const RowVisitor& visit) {
-  RocksScope scope(database.entropy());
-  Slice end(scan.to);
-  const ReadWitness witness;
-  auto at = iterate(database, end, snapshot);
-  std::string previous;  // newest_only: position of the last record row visited
-  size_t older = 0;
-  for (at->Seek(scan.from); at->Valid();) {
-    std::string_view row = at->key().ToStringView();
-    if (scan.newest_only) {
-      std::string_view position = record_position(row);
-      if (!position.empty() && position == previous) {
-        if (++older < kOlderStepsMax) {
-          at->Next();
-        } else {
-          SOMETIMES(rocks_engine_seeks_past_older_versions);
-          at->Seek(previous + std::string(kVersionSuffixBytes + 1, '\xff'));
-        }
-        continue;
-      }
-      previous = position;
-      older = 0;
-    }
-    if (!visit(row, at->value().ToStringView())) break;
-    at->Next();
-  }
-  return outcome_of(database, *at, witness, scan.from, end);
-}
-
-Result<> scan_back(RocksDatabase& database, const Engine::Scan& scan, const RowVisitor& visit) {
-  RocksScope scope(database.entropy());
-  const Slice end(scan.to), begin(scan.from);
-  const ReadWitness witness;
-  auto at = iterate(database, end, nullptr);
-  // The upper bound is not part of the range.
-  for (at->SeekToLast(); at->Valid() && at->key().compare(begin) >= 0; at->Prev())
-    if (!visit(at->key().ToStringView(), at->value().ToStringView())) break;
-  if (!at->status().ok()) return fail(error_of(at->status()));
-  if (!witness.saw_failure()) return {};
-  // Some block could not be read: a scan the other way says which, or that all of them can.
-  return scan_rows(database, nullptr, {scan.from, scan.to}, [](auto, auto) { return true; });
 }
 
 Result<Marks> read_marks(RocksDatabase& database, const rocksdb::Snapshot* snapshot) {
@@ -150,19 +72,20 @@ class RocksView final : public View {
 class RocksEngine final : public Engine {
  public:
   RocksEngine(Host& host, RocksOptions options);
+  ~RocksEngine() override { database_->cancel_jobs(); }
 
   Result<> open(Suspend suspend);
 
   Result<> write(const WriteBatch& batch) override;
   void start_write(std::shared_ptr<const WriteBatch> batch, Callback<void(Result<>)> done) override;
-  Result<bool> first(std::string_view from, std::string_view to, std::string& row,
-                     std::string& value) override;
   Result<bool> get(std::string_view row, std::string& value) override;
   Result<> visit_rows(const Scan& scan, const RowVisitor& visit) override {
-    return scan.descending ? scan_back(*database_, scan, visit)
-                           : scan_rows(*database_, nullptr, scan, visit);
+    return scan_rows(*database_, nullptr, scan, visit);
   }
-  void keep(Retention retention) override { database_->keep(retention); }
+  void keep(Retention retention) override {
+    database_->keep(retention);
+    consider_sweep();
+  }
   Retention kept() const override { return database_->kept(); }
   std::unique_ptr<View> view(std::vector<RowRange> ranges) override;
   const Marks& applied() const override { return applied_; }
@@ -172,6 +95,15 @@ class RocksEngine final : public Engine {
     return database_->approximate_bytes(from, to);
   }
   uint64_t stored_bytes() const override { return database_->stored_bytes(); }
+  Usage usage() const override {
+    Usage usage = database_->usage();
+    usage.garbage_bytes = garbage_.total().bytes;
+    return usage;
+  }
+  bool awaits_horizon() const override {
+    const Garbage all = garbage_.total();
+    return all.version > kept().horizon && garbage_.is_worth_a_compaction(all.bytes, stored_bytes());
+  }
   void flush(Callback<void(Result<>)> done) override;
   Result<uint64_t> scrub(Suspend suspend, size_t bytes_per_second) override;
 
@@ -179,6 +111,9 @@ class RocksEngine final : public Engine {
   Result<> blocking(Suspend suspend, Callback<Result<>(RocksDatabase&)> work);
   using Alive = std::weak_ptr<bool>;
   Result<> load_marks();
+  Result<> load_garbage();
+  void consider_sweep();
+  void sweep(RocksDatabase::Sweep sweep, uint64_t bytes);
   Result<> written(const WriteBatch& batch, Result<> result);
   void post_pump(Duration after = Duration());
   void pump();
@@ -193,6 +128,8 @@ class RocksEngine final : public Engine {
   std::string dir_;
   bool simulated_;
   const Pace pace_;
+  GarbageLedger garbage_;
+  bool is_sweeping_ = false;
   std::shared_ptr<RocksDatabase> database_;
   rocksdb::WriteBatch batch_;  // scratch
   bool writing_ = false;       // a start_write() is under way
@@ -214,7 +151,8 @@ RocksEngine::RocksEngine(Host& host, RocksOptions options)
       disk_(*host.disk),
       dir_(options.dir),
       simulated_(options.simulated),
-      pace_(options.pace) {
+      pace_(options.pace),
+      garbage_(options.garbage_bytes_min) {
   std::string path = simulated_ ? options.dir : host.disk->native_path(options.dir);
   if (!simulated_) seed_unscoped(host.random("rocksdb").next());
   database_ = std::make_shared<RocksDatabase>(
@@ -235,7 +173,49 @@ Result<> RocksEngine::open(Suspend suspend) {
     offload(suspend, offload_, [database = database_, result] { *result = database->open(); });
     RETURN_IF_ERROR(std::move(*result));
   }
-  return load_marks();
+  RETURN_IF_ERROR(load_marks());
+  return load_garbage();
+}
+
+// The tables of an older program have no note, and no filters for positions. One sweep gives them both.
+Result<> RocksEngine::load_garbage() {
+  std::string note;
+  ASSIGN_OR_RETURN(const bool found, get(kGarbageRow, note));
+  if (found && note.size() == 16)
+    garbage_.written({read_big(note), Timestamp(read_big(note.substr(8)))});
+  else
+    garbage_.written({.bytes = stored_bytes()});
+  garbage_.flush_begins();
+  garbage_.flush_ended();
+  return {};
+}
+
+void RocksEngine::consider_sweep() {
+  garbage_.ripen(kept().horizon);
+  if (is_sweeping_ || broken_) return;
+  garbage_.reclaimed(database_->take_reclaimed_bytes());
+  if (!garbage_.is_worth_a_compaction(garbage_.ripe_bytes(), stored_bytes())) return;
+  is_sweeping_ = true;
+  sweep(database_->begin_sweep(), garbage_.ripe_bytes());
+}
+
+void RocksEngine::sweep(RocksDatabase::Sweep sweep, uint64_t bytes) {
+  auto more = std::make_shared<Result<bool>>(false);
+  auto go_on = [this, alive = Alive(alive_), sweep, bytes] {
+    if (!alive.expired() && !broken_) this->sweep(sweep, bytes);
+  };
+  offload_.run(
+      [weak = std::weak_ptr(database_), sweep, more] {
+        if (const auto database = weak.lock()) *more = database->sweep(sweep);
+      },
+      [this, alive = Alive(alive_), more, bytes, go_on] {
+        if (alive.expired()) return;
+        if (!*more) return (void)clock_.call_at(clock_.now() + kSweepRetry, go_on);
+        if (**more) return go_on();
+        is_sweeping_ = false;
+        garbage_.reclaimed(std::max(bytes, database_->take_reclaimed_bytes()));
+        consider_sweep();
+      });
 }
 
 Result<> RocksEngine::load_marks() {
@@ -246,12 +226,14 @@ Result<> RocksEngine::load_marks() {
 
 // --- reading and writing ---
 
-// On any thread.
-Result<> write_to(RocksDatabase& database, const WriteBatch& batch, rocksdb::WriteBatch& scratch) {
+// On any thread. `garbage` is that of the earlier batches.
+Result<> write_to(RocksDatabase& database, const WriteBatch& batch, Garbage garbage,
+                  rocksdb::WriteBatch& scratch) {
   database.pace();
   if (database.memtables_waiting() >= kMemtablesWaitingMax)
     return fail(ErrorCode::kOverloaded, "engine: memtables wait to be flushed");
   RocksScope scope(database.entropy());
+  rocksdb::SetPerfLevel(rocksdb::PerfLevel::kDisable);
   scratch.Clear();
   std::vector<WriteBatch::Operation> operations = batch.operations();
   bool ranges = std::any_of(operations.begin(), operations.end(), [](const auto& operation) {
@@ -268,7 +250,12 @@ Result<> write_to(RocksDatabase& database, const WriteBatch& batch, rocksdb::Wri
       case WriteBatch::kRemoveRange: scratch.DeleteRange(operation.row, operation.value); break;
     }
   }
+  for (const WriteBatch::LatePut& put : batch.late_puts()) scratch.Put(put.row, put.value());
   std::string row, value;
+  garbage.add(batch.garbage());
+  append_big(value, garbage.bytes);
+  append_big(value, garbage.version.value());
+  scratch.Put(kGarbageRow, value);
   for (const auto& [group, mark] : batch.marks()) {
     row.assign(1, char(RowKind::kMark));
     append_big(row, group.value());
@@ -282,6 +269,7 @@ Result<> write_to(RocksDatabase& database, const WriteBatch& batch, rocksdb::Wri
   options.no_slowdown = true;
   database.hints().use(!ranges);
   rocksdb::Status status = database.db().Write(options, &scratch);
+  database.point_iterators().invalidate();
   if (!status.ok()) return fail(error_of(status));
   return {};
 }
@@ -289,7 +277,7 @@ Result<> write_to(RocksDatabase& database, const WriteBatch& batch, rocksdb::Wri
 Result<> RocksEngine::write(const WriteBatch& batch) {
   CHECK(!writing_);
   if (broken_) return fail(*broken_);
-  return written(batch, write_to(*database_, batch, batch_));
+  return written(batch, write_to(*database_, batch, garbage_.total(), batch_));
 }
 
 void RocksEngine::start_write(std::shared_ptr<const WriteBatch> batch,
@@ -298,9 +286,9 @@ void RocksEngine::start_write(std::shared_ptr<const WriteBatch> batch,
   auto result = std::make_shared<Result<>>();
   if (broken_) *result = fail(*broken_);
   offload_.run(
-      [database = database_, batch, result] {
+      [database = database_, batch, result, garbage = garbage_.total()] {
         rocksdb::WriteBatch scratch;
-        if (*result) *result = write_to(*database, *batch, scratch);
+        if (*result) *result = write_to(*database, *batch, garbage, scratch);
       },
       [this, alive = Alive(alive_), batch, result, done = std::move(done)]() mutable {
         if (alive.expired()) return;
@@ -315,23 +303,10 @@ Result<> RocksEngine::written(const WriteBatch& batch, Result<> result) {
     return result;
   }
   for (const auto& [group, mark] : batch.marks()) applied_[group] = mark;
+  garbage_.written(batch.garbage());
   unflushed_bytes_ += batch.size_bytes();
   unflushed_ = true;
   return {};
-}
-
-Result<bool> RocksEngine::first(std::string_view from, std::string_view to, std::string& row,
-                                std::string& value) {
-  RocksScope scope(database_->entropy());
-  Slice end(to);
-  const ReadWitness witness;
-  auto at = iterate(*database_, end, nullptr);
-  at->Seek(from);
-  RETURN_IF_ERROR(outcome_of(*database_, *at, witness, from, end));
-  if (!at->Valid()) return false;
-  row.assign(at->key().data(), at->key().size());
-  value.assign(at->value().data(), at->value().size());
-  return true;
 }
 
 Result<bool> RocksEngine::get(std::string_view row, std::string& value) {
@@ -359,6 +334,7 @@ void RocksEngine::flush(Callback<void(Result<>)> done) {
   }
   done_ = std::move(done);
   cut_ = applied_;
+  garbage_.flush_begins();
   flushing_bytes_ = std::exchange(unflushed_bytes_, 0);
   if (!std::exchange(unflushed_, false)) return finish_soon({});
   if (!simulated_) return start_production_flush();
@@ -443,6 +419,8 @@ void RocksEngine::finish_soon(Result<> result) {
 void RocksEngine::finish(Result<> result) {
   if (result) {
     flushed_ = MUTANT(flush_covers_what_came_meanwhile) ? applied_ : cut_;
+    garbage_.flush_ended();
+    consider_sweep();
   } else if (result.error().code == ErrorCode::kNoSpace && !MUTANT(engine_stays_full)) {
     SOMETIMES(rocks_engine_flush_finds_disk_full);
     unflushed_ = true;

@@ -28,9 +28,11 @@ struct RocksOptions {
   std::string dir = "engine";           // inside the node's data directory
   SyncFileSystem* simulated = nullptr;  // null = production; outlives the engine
   Pace pace;                            // simulation only
-  size_t block_cache_bytes = size_t{64} << 20;
+  size_t block_cache_bytes = size_t{64} << 20;  // the tables' indexes and filters count against it
+  size_t garbage_bytes_min = size_t{1} << 20;   // less is not worth a compaction (garbage_ledger.h)
   size_t write_buffer_bytes = size_t{32} << 20;  // one memtable; RocksDB flushes it when full
   size_t table_bytes = size_t{64} << 20;         // a file that compaction writes, about
+  int level0_tables = 4;  // start a compaction; more of them mean less rewriting, and slower reads
   int open_files_max = -1;                       // 20 or more; -1 = as many as there are
 };
 

@@ -3,12 +3,12 @@
 #include <rocksdb/compaction_filter.h>
 #include <rocksdb/env.h>
 #include <rocksdb/filter_policy.h>
+#include <rocksdb/perf_level.h>
 #include <rocksdb/rate_limiter.h>
 #include <rocksdb/table.h>
 #include <rocksdb/table_properties.h>
 
 #include "kahuna/engine/ordered_rows.h"
-#include "kahuna/engine/rocks_cache.h"
 #include "runtime/probe.h"
 
 namespace kahuna::engine {
@@ -19,40 +19,48 @@ namespace {
 // only, deletions not at all.
 class SupersededFilter final : public rocksdb::CompactionFilter {
  public:
-  SupersededFilter(Retention kept, Superseded::Shown shown) : superseded_(kept, shown) {}
+  explicit SupersededFilter(RowsNeeded& needed)
+      : needed_(needed), kept_(needed.kept()), superseded_(kept_, needed.is_newest) {}
   Decision FilterV2(int, const rocksdb::Slice& row, ValueType type, const rocksdb::Slice& value,
                     std::string*, std::string*) const override {
-    if (type != ValueType::kValue) return Decision::kKeep;
+    if (type != ValueType::kValue || row.empty()) return Decision::kKeep;
+    if (uint64_t version = 0; row[0] == char(RowKind::kDeadNames) && value.size() == sizeof version) {
+      std::memcpy(&version, value.data(), sizeof version);
+      return Timestamp(version) <= kept_.horizon ? Decision::kRemove : Decision::kKeep;
+    }
     const bool drops = superseded_.may_drop(row.ToStringView(), value.ToStringView());
+    if (drops && superseded_.is_gone()) needed_.reclaimed_bytes += row.size() + value.size();
     return drops ? Decision::kRemove : Decision::kKeep;
   }
   const char* Name() const override { return "kahuna-superseded"; }
 
  private:
+  RowsNeeded& needed_;
+  const Retention kept_;
   mutable Superseded superseded_;  // one filter serves one job, on one thread
 };
 
 class SupersededFilterFactory final : public rocksdb::CompactionFilterFactory {
  public:
-  explicit SupersededFilterFactory(std::shared_ptr<const RowsNeeded> needed)
+  explicit SupersededFilterFactory(std::shared_ptr<RowsNeeded> needed)
       : needed_(std::move(needed)) {}
   bool ShouldFilterTableFileCreation(rocksdb::TableFileCreationReason reason) const override {
     return reason == rocksdb::TableFileCreationReason::kFlush ||
            reason == rocksdb::TableFileCreationReason::kCompaction;
   }
   std::unique_ptr<rocksdb::CompactionFilter> CreateCompactionFilter(
-      const rocksdb::CompactionFilter::Context& context) override {
+      const rocksdb::CompactionFilter::Context&) override {
+    rocksdb::SetPerfLevel(rocksdb::PerfLevel::kDisable);  // of the job's thread
     if (needed_->views.load() > 0 && !MUTANT(views_do_not_hold_rows)) {
       SOMETIMES(rocks_engine_keeps_rows_for_a_view);
       return nullptr;
     }
-    return std::make_unique<SupersededFilter>(
-        needed_->kept(), context.is_full_compaction ? Superseded::kAllRows : Superseded::kSomeRows);
+    return std::make_unique<SupersededFilter>(*needed_);
   }
   const char* Name() const override { return "kahuna-superseded"; }
 
  private:
-  std::shared_ptr<const RowsNeeded> needed_;
+  std::shared_ptr<RowsNeeded> needed_;
 };
 
 // Asks for the compaction of every table that removes a range of records. So the removal sinks level
@@ -84,6 +92,18 @@ class RemovalSpotterFactory final : public rocksdb::TablePropertiesCollectorFact
   const char* Name() const override { return "kahuna-removals"; }
 };
 
+// The prefix of a record row, for Bloom filters. Tables name it, so the name never changes.
+class PositionPrefix final : public rocksdb::SliceTransform {
+ public:
+  const char* Name() const override { return "kahuna-position"; }
+  rocksdb::Slice Transform(const rocksdb::Slice& row) const override {
+    return {row.data(), row.size() - kVersionSuffixBytes};
+  }
+  bool InDomain(const rocksdb::Slice& row) const override {
+    return !record_position(row.ToStringView()).empty();
+  }
+};
+
 constexpr uint64_t kBytesPerSync = uint64_t{512} << 10;
 constexpr int64_t kRefillMicros = 10'000;
 
@@ -97,7 +117,8 @@ class NoLog final : public rocksdb::Logger {
 
 rocksdb::Options rocks_settings(const RocksOptions& options, rocksdb::Env* env,
                                 std::shared_ptr<const InsertionHints> hints,
-                                std::shared_ptr<const RowsNeeded> needed) {
+                                std::shared_ptr<RowsNeeded> needed,
+                                std::shared_ptr<rocksdb::Cache> cache) {
   rocksdb::Options o;
   if (env) o.env = env;
   o.create_if_missing = true;
@@ -115,6 +136,8 @@ rocksdb::Options rocks_settings(const RocksOptions& options, rocksdb::Env* env,
   o.enable_write_thread_adaptive_yield = false;
   o.enable_pipelined_write = false;
   o.memtable_insert_with_hint_prefix_extractor = std::move(hints);
+  o.prefix_extractor = std::make_shared<PositionPrefix>();
+  o.memtable_prefix_bloom_size_ratio = 0.02;
   o.avoid_flush_during_shutdown = true;
   o.write_buffer_size = options.write_buffer_bytes;
   // Flushes that fail may add one each; one is written; and from one below the last on RocksDB
@@ -127,6 +150,8 @@ rocksdb::Options rocks_settings(const RocksOptions& options, rocksdb::Env* env,
   o.table_properties_collector_factories.push_back(std::make_shared<RemovalSpotterFactory>());
   o.max_background_jobs = 2;
   o.max_subcompactions = 1;
+  o.level0_file_num_compaction_trigger = options.level0_tables;
+  o.max_bytes_for_level_base = 16 * options.write_buffer_bytes;
   o.level0_slowdown_writes_trigger = 48;
   o.level0_stop_writes_trigger = 64;
   o.soft_pending_compaction_bytes_limit = 0;
@@ -145,15 +170,18 @@ rocksdb::Options rocks_settings(const RocksOptions& options, rocksdb::Env* env,
   // What is written goes to the disk as it comes, and no faster than this: the journal's syncs wait
   // for all that is on its way there.
   o.bytes_per_sync = kBytesPerSync;
-  if (!env)
+  if (!env) {
     o.rate_limiter.reset(rocksdb::NewGenericRateLimiter(kHurriedBytesPerSecond, kRefillMicros));
+    o.avoid_unnecessary_blocking_io = true;  // an iterator that ends on a loop deletes no file
+    o.compaction_readahead_size = size_t{1} << 20;
+  }
 
   rocksdb::BlockBasedTableOptions table;
-  table.block_cache = make_block_cache(options.block_cache_bytes, env ? 0 : 4);
+  table.block_cache = std::move(cache);
   table.format_version = 5;
   table.checksum = rocksdb::kXXH3;
   table.filter_policy.reset(rocksdb::NewBloomFilterPolicy(10));
-  table.whole_key_filtering = true;
+  table.whole_key_filtering = false;
   o.table_factory.reset(rocksdb::NewBlockBasedTableFactory(table));
   return o;
 }

@@ -41,6 +41,9 @@ struct RowsNeeded {
   std::atomic<int> views{0};
   std::atomic<uint64_t> horizon{kTimelineBegins.value()};
   std::atomic<uint32_t> revisions{UINT32_MAX};
+  std::atomic<uint64_t> reclaimed_bytes{0};  // of deleted keys, that jobs have dropped
+  // Superseded::IsNewest; set before the database opens.
+  std::function<bool(std::string_view row)> is_newest;
 
   Retention kept() const { return {Timestamp(horizon.load()), revisions.load()}; }
 };
@@ -51,7 +54,8 @@ struct RowsNeeded {
 // without, too.
 rocksdb::Options rocks_settings(const RocksOptions& options, rocksdb::Env* env,
                                 std::shared_ptr<const InsertionHints> hints,
-                                std::shared_ptr<const RowsNeeded> needed);
+                                std::shared_ptr<RowsNeeded> needed,
+                                std::shared_ptr<rocksdb::Cache> cache);
 
 // To read a file beside the open database. `direct`: from the disk, not from what the system keeps
 // of it.

@@ -2,6 +2,9 @@
 
 #include <utility>
 
+#include "kahuna/engine/cached_reads.h"
+#include "kahuna/engine/rocks_cached_files.h"
+
 namespace kahuna::engine {
 
 namespace {
@@ -63,6 +66,7 @@ class SimRandomAccessFile final : public rocksdb::FSRandomAccessFile {
   explicit SimRandomAccessFile(std::unique_ptr<SyncFile> file) : file_(std::move(file)) {}
   IOStatus Read(uint64_t offset, size_t n, const IOOptions&, Slice* result, char* scratch,
                 IODebugContext*) const override {
+    if (CachedReads::is_active()) return refuse_to_wait();  // the simulated machine has no page cache
     auto got = file_->read_at(offset, scratch_view(scratch, n));
     *result = Slice(scratch, got.value_or(0));
     return status_of(got);

@@ -49,6 +49,23 @@ Refusal edit(Editor& editor, const Request& ask, SemanticLevel level, Reply& rep
   return Refusal::kNone;
 }
 
+void prefetch_key(View& view, const Keys& keys, bool with_value) {
+  if (!keys.end.empty()) return;
+  const Mark mark = view.newest(keys.key);
+  if (with_value && mark.version > 0) (void)view.pair_at(mark.place, keys.key);
+}
+
+void prefetch_step(View& view, const Step& step) {
+  if (step.lease != 0) (void)view.lease(step.lease);
+  if (step.what != Step::What::kTxn)
+    prefetch_key(view, step.keys,
+                 step.what == Step::What::kRange || step.wants_previous || step.keeps_value);
+  for (const Compare& each : step.compares)
+    prefetch_key(view, each.keys, each.field == Field::kValue);
+  for (const auto* steps : {&step.then, &step.otherwise})
+    for (const Step& inner : *steps) prefetch_step(view, inner);
+}
+
 // Holds a root and nothing else.
 struct OnlyRoot final : MutableRecords {
   explicit OnlyRoot(std::string_view root) : bytes(root) {}
@@ -104,6 +121,12 @@ Reply execute(MutableRecords& records, const Request& ask, const LogEntry& entry
   reply.status = editor.root().status;
   receipt = {reply.status.id, before, reply.status.revision, uint64_t(reply.refusal)};
   return reply;
+}
+
+void prefetch(Records& records, const Request& ask) {
+  View view(records);
+  if (ask.what == Request::What::kStep) prefetch_step(view, ask.step);
+  for (const int64_t id : ask.leases) (void)view.lease(id);
 }
 
 Reply repeat(Records& records, const Request& ask, const Receipt& receipt) {

@@ -28,6 +28,8 @@ struct LogEntry {
   uint64_t nonce = 0;   // differs from command to command
 };
 Reply execute(MutableRecords& records, const Request& ask, const LogEntry& entry, Receipt& receipt);
+// Reads the records of the single keys and leases that execute() will read.
+void prefetch(Records& records, const Request& ask);
 // Not for kRenew, which is executed again.
 Reply repeat(Records& records, const Request& ask, const Receipt& receipt);
 // The record's deadline has passed. It is removed, or gets a later one. `work` counts the keys of

@@ -14,6 +14,7 @@
 
 #include "kahuna/cli/advertise.h"
 #include "kahuna/cli/log.h"
+#include "kahuna/cli/memory.h"
 #include "kahuna/client/limits.h"
 #include "kahuna/engine/memory_engine.h"
 #include "kahuna/engine/rocks_engine.h"
@@ -106,7 +107,17 @@ node::Options node_options(const cli::ServerOptions& options, const cli::Adverti
   result.zone = options.zone;
   result.placement = options.placement;
   result.sessions_max = descriptors.clients;
-  result.request_memory_bytes = options.request_memory_bytes;
+  result.memory_bytes = options.memory_bytes > 0
+                            ? options.memory_bytes
+                            : cli::default_memory_mib(cli::machine_memory_bytes()) << 20;
+  const cli::MemoryShares memory = cli::share_memory(result.memory_bytes, options.loops);
+  result.request_memory_bytes =
+      options.request_memory_bytes > 0 ? options.request_memory_bytes : memory.requests;
+  result.cache_bytes = memory.keys;
+  result.limits.heads_max = SIZE_MAX;
+  result.ephemeral_bytes = memory.ephemeral;
+  result.event_bytes = memory.events;
+  result.save_bytes = memory.unsaved;
   result.client_limits.input_timeout = options.http_patience;
   const gateway::http::Limits limits = port_limits(options, descriptors);
   const gateway::http::MakeSite site = gateway::backups::with_backups(
@@ -125,8 +136,8 @@ node::Options node_options(const cli::ServerOptions& options, const cli::Adverti
   result.sessions_spare = descriptors.nodes;
   // Some segments are always there, and some more while others are emptied.
   result.log_keep_total_bytes =
-      std::min(result.log_keep_total_bytes,
-               (descriptors.segments - kSegmentsInUse) * result.journal.segment_bytes);
+      std::min({result.log_keep_total_bytes, memory.kept_log,
+                (descriptors.segments - kSegmentsInUse) * result.journal.segment_bytes});
   result.request_timeout = options.request_timeout;
   result.slow_request = options.slow_request;
   result.raft.election_timeout_min = options.election_timeout_min;
@@ -134,7 +145,7 @@ node::Options node_options(const cli::ServerOptions& options, const cli::Adverti
   result.raft.heartbeat_interval = options.heartbeat_interval;
   if (options.reads == "lease") result.raft.reads = raft::Reads::kLease;
   result.raft.clock_drift_ppm_max = options.clock_drift_ppm_max;
-  result.flush_bytes = options.flush_bytes;
+  result.flush_bytes = std::min(options.flush_bytes, memory.unflushed_log);
   result.log_keep_bytes = options.log_keep_bytes;
   result.snapshot_bytes_per_second = options.snapshot_bytes_per_second;
   result.scrub_bytes_per_second = options.scrub_bytes_per_second;
@@ -142,10 +153,13 @@ node::Options node_options(const cli::ServerOptions& options, const cli::Adverti
   result.retention = options.retention;
   result.limits.revisions = options.revisions;
   if (options.engine == "rocks") {
-    result.open_engine = [files = descriptors.engine_files](
+    result.open_engine = [files = descriptors.engine_files, memory](
                              Suspend suspend, Host& host, Fibers& fibers, const std::string& dir) {
       engine::RocksOptions rocks;
       rocks.open_files_max = files;
+      rocks.block_cache_bytes = memory.block_cache;
+      rocks.write_buffer_bytes = memory.write_buffer;
+      rocks.level0_tables = 8;
       rocks.dir = dir;
       return engine::open_rocks_engine(suspend, host, fibers, rocks);
     };
@@ -233,6 +247,11 @@ class Server {
     world_.on_signal([this](int number) { on_signal(number); });
     started_ = world_.host().clock->now();
     node::Options options = node_options(options_, advertised_, descriptors_, protection_, log_);
+    const std::string memory_mib = std::to_string(options.memory_bytes >> 20);
+    if (std::max(options.memory_bytes, options.request_memory_bytes) > cli::machine_memory_bytes())
+      log_.warn("memory", {{"mib", memory_mib},
+                           {"text", "the machine or container has less memory than this node may "
+                                    "use; lower --memory-mib or --request-memory-mib"}});
     options.on_disk_full = [this](std::string_view why) {
       if (why.empty())
         log_.info("disk-has-room", {{"text", "the disk has room again: this node takes writes"}});
@@ -392,6 +411,7 @@ int run_server(const cli::ServerOptions& options) {
   net::LoopOptions loop_options;
   loop_options.io = options.io == "uring" ? net::IoBackend::kUring : net::IoBackend::kEpoll;
   loop_options.data_dir = options.data;
+  ++loop_options.offload_threads;  // the engine keeps one while it reclaims room
   if (!options.backup_dir.empty()) ++loop_options.offload_threads;  // a restore keeps one for long
   std::vector<std::unique_ptr<net::Loop>> loops;
   for (size_t i = 0; i < options.loops; ++i) {

@@ -162,6 +162,7 @@ NodeStatus NodeImpl::status() {
   status.serving = started();
   status.waiting = options_.joins && identity_ && !identity_->founding();
   status.loops = loops();
+  status.memory_bytes = options_.memory_bytes;
   status.disk_full = shards_.is_disk_full();
   if (identity_ && identity_->founding()) {
     status.cluster = identity_->founding()->cluster;

@@ -118,6 +118,9 @@ class NodeImpl final : public Node,
   void stop(Error reason) override;
 
   // --- Horizon::Hooks ---
+  void request_timestamp(Time until) override {
+    timestamps_.request([](Timestamp) {}, until);
+  }
   void set_horizon(Timestamp horizon) override { shards_.set_horizon(horizon); }
   Index meta_flushed() const override {
     const auto mark = engine_->flushed().find(kMetaPartition);

@@ -53,8 +53,8 @@ class Change {
   virtual bool is_restored() const = 0;
   // --- transactions ---
   virtual Transactions& transactions() = 0;
-  // The recorded reply of an operation, or null; and whether it may have run without a record.
-  virtual const Reply* executed(const OperationId& id) const = 0;
+  // The recorded reply of an operation, if any; and whether it may have run without a record.
+  virtual std::optional<Reply> executed(const OperationId& id) const = 0;
   virtual bool is_too_old(const OperationId& id) const = 0;
   // Records the reply for retries of this command; at most kReplyBodyBytesMax of body. Only kinds
   // that detect their own retries call it. The state machine records the others.
@@ -74,7 +74,7 @@ class Change {
   virtual void reschedule_expiry(std::string_view position, const Head& found) = 0;
 
   // Executes a command of reshape.h.
-  virtual Reply reshape(const CommandView& command) = 0;
+  virtual Result<Reply> reshape(const CommandView& command) = 0;
 
   // Starts a new ephemeral store for the partition.
   virtual void begin_ephemeral(EphemeralBegin how) = 0;

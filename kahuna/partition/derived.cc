@@ -1,64 +1,128 @@
 #include "kahuna/partition/derived.h"
 
-#include <optional>
 #include <utility>
 
 #include "kahuna/partition/position.h"
 #include "kahuna/partition/rows.h"
+#include "kahuna/partition/scan.h"
 #include "runtime/hash.h"
 #include "runtime/probe.h"
 
 namespace kahuna::partition {
 
-Result<> Derived::load(engine::Engine& engine, const Descriptor& descriptor) {
-  id_ = descriptor.id;
-  const engine::RowRange records = rows_of(descriptor).front();
-  walked_ = records.first;
-  end_ = records.second;
-  std::string value;
-  ASSIGN_OR_RETURN(marked_, engine.get(make_derived_row(id_), value));
-  kept_ = complete_ = marked_ || MUTANT(derived_rows_taken_for_complete);
+Derived::Derived(engine::Engine& engine, const Descriptor& descriptor, const Limits& limits)
+    : names(engine, descriptor, limits.index_step),
+      counts(limits.index_step),
+      engine_(engine),
+      descriptor_(descriptor),
+      split_deadlines_(4 * limits.index_step) {}
+
+std::string Derived::progress_value(Index applied) const {
+  return make_number_value(applied.value()) + static_cast<char>(now_.has_names) +
+         static_cast<char>(now_.has_deadlines) + make_number_value(names.trust.epoch) +
+         names.trust.end;
+}
+
+Result<> Derived::load(Index applied, Timestamp version) {
+  names.raise_floor(version);
+  std::string row, value;
+  ASSIGN_OR_RETURN(bool is_valid,
+                   engine_.get(make_indexes_row(descriptor_.id, IndexesPart::kProgress), value));
+  constexpr size_t kFlagsAt = 8, kEpochAt = 10, kEndAt = 18;
+  if (is_valid && value.size() >= kEndAt && value.starts_with(make_number_value(applied.value()))) {
+    now_ = {value[kFlagsAt] != 0, value[kFlagsAt + 1] != 0};
+    names.trust = {read_number_value(value.substr(kEpochAt, kEndAt - kEpochAt)).value_or(0),
+                   value.substr(kEndAt)};
+    ASSIGN_OR_RETURN(is_valid,
+                     engine_.get(make_indexes_row(descriptor_.id, IndexesPart::kCounts), value));
+    if (!is_valid || !counts.load(value))
+      return fail(ErrorCode::kDamaged, "a malformed counts row");
+  } else {
+    const auto [from, to] = rows_of(descriptor_).front();
+    ASSIGN_OR_RETURN(const bool has_records, engine_.first(from, to, row, value));
+    const bool is_complete = !has_records || MUTANT(derived_rows_taken_for_complete);
+    now_ = {is_complete, is_complete};
+    names.trust.epoch =
+        hash64(as_bytes(make_number_value(applied.value())), descriptor_.id.value());
+    counts.append(descriptor_.start, !has_records);
+  }
+  RETURN_IF_ERROR(drop_rows_of_older_programs());
+  saving_ = saved_ = now_;
   return {};
 }
 
-// The walk covers the engine's records. The names already cover the unsaved ones.
-void Derived::begin(bool fresh) {
-  kept_ = true;
-  complete_ = fresh;
-  recent_.fill({});
-  unsaved_.merge(saving_);
+// Such a program rebuilds them if it comes back. Its mortal rows are ours too.
+Result<> Derived::drop_rows_of_older_programs() {
+  const PartitionId id = descriptor_.id;
+  std::string row, value;
+  ASSIGN_OR_RETURN(const bool was_complete, engine_.get(make_derived_row(id), value));
+  if (was_complete) walked_.remove(make_derived_row(id));
+  now_.has_deadlines |= was_complete;
+  const std::string from = make_space_row(id, ""), to = make_space_row(id.next(), "");
+  ASSIGN_OR_RETURN(const bool has_spaces, engine_.first(from, to, row, value));
+  if (has_spaces) walked_.remove_range(from, to);
+  if (has_spaces && !was_complete) now_.has_deadlines = false;  // its walk had not ended
+  return {};
 }
 
-void Derived::shrink(const Descriptor& descriptor, engine::WriteBatch& batch) {
-  for (const auto& [from, to] : derived_rows_of(descriptor)) batch.remove_range(from, to);
-  std::tie(walked_, end_) = rows_of(descriptor).front();
-  marked_ = false;
-  begin(/*fresh=*/false);
+Result<> Derived::split(const Descriptor& child, Index index, LogTime time,
+                        engine::WriteBatch& batch) {
+  const PartitionId id = descriptor_.id;
+  const std::string from = make_mortal_row(id, {}, ""), to = make_mortal_row(id.next(), {}, "");
+  batch.append(std::exchange(walked_, {}));
+  batch.remove_range(from, to);
+  const auto put = [&](std::string_view position, LogTime deadline) {
+    const bool is_own = descriptor_.contains(position);
+    if (deadline && (is_own || (child.contains(position) && !MUTANT(child_lacks_its_deadlines))))
+      batch.put(make_mortal_row(is_own ? id : child.id, deadline, position), {});
+  };
+  size_t read = 0;
+  // The scan would step over the rows of all past deadlines. The walk finds those that are left.
+  const bool skips_past = removed_deadlines_ > 8 * split_deadlines_;
+  const std::string first = make_mortal_row(id, skips_past ? time : LogTime(), "");
+  RETURN_IF_ERROR(engine_.scan(first, to, [&](std::string_view row, std::string_view) {
+    const auto [deadline, position] = read_mortal_row(row);
+    if (!deadlines_.contains(position) && !deadlines_saving_.contains(position))
+      put(position, deadline);
+    return ++read < split_deadlines_;
+  }));
+  for (const auto& change : deadlines_saving_.changes())
+    if (!deadlines_.contains(change.position)) put(change.position, change.now);
   Deadlines kept;
-  for (const auto& [position, saved, now] : deadlines_.changes())
-    if (descriptor.contains(position)) kept.note(position, saved, now);
-  std::swap(deadlines_, kept);
-}
-
-void Derived::add_space(std::string_view position) {
-  const std::string key = key_of(position);
-  if (key.empty()) return;  // the record is not a key
-  const std::string_view space = space_of(key);
-  if (space.size() < key.size()) {
-    std::string& recent = recent_[hash64(as_bytes(space)) % kRecent];
-    if (recent == space && !recent.empty()) return;
-    recent = space;
+  for (const auto& [position, saved, now] : deadlines_.changes()) {
+    put(position, now);
+    // A later change removes the row that was just put.
+    if (descriptor_.contains(position)) kept.note(position, now, now);
   }
-  unsaved_.emplace(space);
+  std::swap(deadlines_, kept);
+
+  if (read == split_deadlines_) SOMETIMES(split_leaves_deadlines_to_a_walk);
+  // The scan has not seen the walk's unsaved rows.
+  const bool has_deadlines = saved_.has_deadlines && !skips_past && read < split_deadlines_;
+  now_.has_deadlines = saving_.has_deadlines = saved_.has_deadlines = has_deadlines;
+  cursor_.clear();
+  batch.put(make_indexes_row(child.id, IndexesPart::kProgress), progress_value(index));
+  batch.put(make_indexes_row(child.id, IndexesPart::kCounts),
+            counts.split(child.start).collect().value_or(""));
+  return {};
 }
 
-void Derived::on_write(std::string_view position, const Head& before, const Head& after) {
-  if (before.revision.value() < 0 && (kept_ || !MUTANT(upgrade_forgets_unsaved_names)))
-    add_space(position);
-  if (!kept_) return;
+void Derived::absorb(const Descriptor& right, Timestamp version) {
+  names.raise_floor(version);
+  if (names.trust.end.empty() || names.trust.end > right.start) names.trust.end = right.start;
+  counts.append(right.start, /*is_empty=*/true);
+}
+
+void Derived::on_write(std::string_view position, const Head& before, const Head& after,
+                       LogTime now) {
+  const bool is_later_update =
+      before.alive && after.alive && before.created != Origin{before.version, before.revision};
+  if (!is_later_update && is_user_key(position)) {
+    names.on_write(position, before, after, now);
+    counts.on_write(position, before, after);
+  }
   const LogTime was = before.fields.deadline, is = after.fields.deadline;
-  if (was == is || MUTANT(deadlines_not_saved)) return;
-  deadlines_.note(position, was, is);
+  if (was != is && !MUTANT(deadlines_not_saved)) deadlines_.note(position, was, is);
 }
 
 void Derived::Deadlines::note(std::string_view position, LogTime saved, LogTime now) {
@@ -70,42 +134,38 @@ void Derived::Deadlines::note(std::string_view position, LogTime saved, LogTime 
   places_[changes_.back().position] = &changes_.back();
 }
 
-void Derived::Deadlines::add(std::string_view position, LogTime now) {
-  if (!places_.contains(position)) note(position, now, now);
-}
-
-void Derived::on_forget(const std::string& space) {
-  unsaved_.erase(space);
-  for (std::string& recent : recent_)
-    if (recent == space) recent.clear();
-  gone_.push_back(space);
-}
-
-void Derived::collect(engine::WriteBatch& batch) {
-  for (const std::string& space : gone_) batch.remove(make_space_row(id_, space));
-  gone_.clear();
-  saving_.merge(unsaved_);
-  unsaved_.clear();
-  if (!kept_) return;
-  for (const std::string& space : saving_)
-    if (!MUTANT(names_not_saved)) batch.put(make_space_row(id_, space), {});
+void Derived::collect(Index applied, engine::WriteBatch& batch) {
+  const PartitionId id = descriptor_.id;
+  batch.append(std::exchange(walked_, {}));
+  names.collect(batch);
   for (const auto& [position, saved, now] : deadlines_.changes()) {
-    if (saved && saved != now) batch.remove(make_mortal_row(id_, saved, position));
-    // Until a walk is over, the engine may lack any.
-    if (now && (saved != now || !marked_)) batch.put(make_mortal_row(id_, now, position), {});
+    if (saved == now) continue;
+    if (saved) batch.remove(make_mortal_row(id, saved, position));
+    removed_deadlines_ += saved ? 1 : 0;
+    if (now) batch.put(make_mortal_row(id, now, position), {});
   }
   std::swap(deadlines_saving_, deadlines_);
   deadlines_.clear();
-  if (complete_ && !std::exchange(marked_, true)) batch.put(make_derived_row(id_), {});
+  if (const auto value = counts.collect())
+    batch.put(make_indexes_row(id, IndexesPart::kCounts), *value);
+  batch.put(make_indexes_row(id, IndexesPart::kProgress), progress_value(applied));
+  saving_ = now_;
 }
 
-Result<> Derived::walk(engine::Engine& engine, size_t records) {
-  if (!walks()) return {};
+void Derived::saved() {
+  names.saved();
+  deadlines_saving_.clear();
+  saved_ = saving_;
+}
+
+Result<> Derived::walk(size_t records) {
+  if (now_.has_names && now_.has_deadlines) return {};
+  const auto [first, end] = rows_of(descriptor_).front();
   std::string next;
   bool malformed = false;
-  size_t bytes = 0;
+  WalkBudget budget{records};
   const auto look = [&](std::string_view row, std::string_view value) {
-    if (records-- == 0 || std::exchange(bytes, bytes + value.size()) > kWalkBytesMax) {
+    if (!budget.spend(value.size())) {
       next = row;
       return false;
     }
@@ -113,25 +173,28 @@ Result<> Derived::walk(engine::Engine& engine, size_t records) {
     malformed = !record;
     if (malformed) return false;
     const std::string_view position = position_in_record_row(row);
-    add_space(position);
-    // A change made during the walk takes precedence.
-    if (record->fields.deadline) deadlines_.add(position, record->fields.deadline);
+    if (!now_.has_names && is_user_key(position)) names.put(position, head_of(*record), walked_);
+    if (!now_.has_deadlines && record->fields.deadline)
+      walked_.put(make_mortal_row(descriptor_.id, record->fields.deadline, position), {});
     return true;
   };
-  RETURN_IF_ERROR(engine.visit_rows({.from = walked_, .to = end_, .newest_only = true}, look));
+  const std::string from = cursor_.empty() ? first : cursor_;
+  RETURN_IF_ERROR(engine_.visit_rows({.from = from, .to = end, .newest_only = true}, look));
   if (malformed) return fail(ErrorCode::kDamaged, "a malformed record row");
-  complete_ = next.empty();
-  walked_ = std::move(next);
-  if (complete_) SOMETIMES(derived_rows_completed);
+  if (next.empty()) {
+    SOMETIMES(derived_rows_completed);
+    now_ = {true, true};
+  }
+  // The cursor is a position, because a later write puts its row before `next`.
+  cursor_ = next.empty() ? "" : rows_from(engine::RowKind::kRecord, position_in_record_row(next));
   return {};
 }
 
-Result<std::vector<Mortal>> Derived::first_mortal(engine::Engine& engine, const Mortal& after,
-                                                  size_t count) const {
+Result<std::vector<Mortal>> Derived::first_mortal(const Mortal& after, size_t count) const {
   std::vector<Mortal> first;
-  const std::string from = make_mortal_row(id_, after.deadline, after.position) + '\0';
-  const std::string end = make_mortal_row(id_.next(), {}, "");
-  RETURN_IF_ERROR(engine.scan(from, end, [&](std::string_view row, std::string_view) {
+  const std::string from = make_mortal_row(descriptor_.id, after.deadline, after.position) + '\0';
+  const std::string end = make_mortal_row(descriptor_.id.next(), {}, "");
+  RETURN_IF_ERROR(engine_.scan(from, end, [&](std::string_view row, std::string_view) {
     const auto [deadline, position] = read_mortal_row(row);
     first.push_back({deadline, std::string(position)});
     return first.size() < count;
@@ -145,41 +208,6 @@ Result<std::vector<Mortal>> Derived::first_mortal(engine::Engine& engine, const 
           change.now && mortal > after && mortal <= last)
         first.push_back(std::move(mortal));
   return first;
-}
-
-Result<> Derived::visit_spaces(engine::Engine& engine, std::string_view from,
-                               const std::function<bool(std::string_view)>& visit) const {
-  // Merges the engine's names with the unsaved ones.
-  auto unsaved = unsaved_.lower_bound(from), saving = saving_.lower_bound(from);
-  const auto next_pending = [&]() -> std::optional<std::string_view> {
-    if (unsaved == unsaved_.end() && saving == saving_.end()) return std::nullopt;
-    if (saving == saving_.end()) return *unsaved;
-    if (unsaved == unsaved_.end()) return *saving;
-    return std::min<std::string_view>(*unsaved, *saving);
-  };
-  const auto pass = [&](std::string_view space) {
-    while (unsaved != unsaved_.end() && *unsaved <= space) ++unsaved;
-    while (saving != saving_.end() && *saving <= space) ++saving;
-  };
-  bool more = true;
-  const auto show_before = [&](std::optional<std::string_view> limit) {
-    for (auto next = next_pending(); more && next && (!limit || *next < *limit);
-         next = next_pending()) {
-      more = visit(*next);
-      pass(*next);
-    }
-  };
-  RETURN_IF_ERROR(engine.scan(make_space_row(id_, from), make_space_row(id_.next(), ""),
-                              [&](std::string_view row, std::string_view) {
-                                const std::string_view space = space_in_row(row);
-                                show_before(space);
-                                if (!more) return false;
-                                more = visit(space);
-                                pass(space);
-                                return more;
-                              }));
-  show_before(std::nullopt);
-  return {};
 }
 
 }  // namespace kahuna::partition

@@ -1,14 +1,14 @@
-// Indexes derived from a partition's records: the ordered names of spaces, and the deadlines.
-// Writes maintain them. After an upgrade or a snapshot, an incremental walk rebuilds them.
+// Indexes derived from a partition's records: names (names.h), counts (key_counts.h) and deadlines. Writes maintain
+// them, and each node makes its own. After an upgrade or a snapshot, an incremental walk rebuilds them.
 //
-//   V1 only listings depend on them, and a listing is not answered before they are complete;
-//   V2 a name stays until the last key of its space was forgotten.
+//   V1 only listings, counts and the schedule of expiry depend on them. A listing or a count is not answered before
+//      its index is complete;
+//   V2 a split keeps names and counts. Each half gets the earliest deadlines at once, and a walk finds the others;
+//   V3 the progress row names the entry at which it was saved. An older program does not maintain these indexes, so
+//      another applied mark makes them void.
 #pragma once
 
-#include <array>
 #include <deque>
-#include <functional>
-#include <set>
 #include <string>
 #include <string_view>
 #include <unordered_map>
@@ -16,57 +16,42 @@
 
 #include "kahuna/engine/engine.h"
 #include "kahuna/partition/head_cache.h"
+#include "kahuna/partition/key_counts.h"
+#include "kahuna/partition/names.h"
 #include "kahuna/partition/state_machine.h"
 
 namespace kahuna::partition {
 
 class Derived {
  public:
-  Result<> load(engine::Engine& engine, const Descriptor& descriptor);
-  // Starts to keep the rows, which exist only above the first release's level. `fresh`: no records.
-  void begin(bool fresh);
-  // The partition was split: `batch` removes the rows, and a walk makes those of the smaller range.
-  void shrink(const Descriptor& descriptor, engine::WriteBatch& batch);
+  // The engine and the descriptor outlive it.
+  Derived(engine::Engine& engine, const Descriptor& descriptor, const Limits& limits);
+  // `applied` and `version` are those of the saved state.
+  Result<> load(Index applied, Timestamp version);
+  // The partition has given its last positions to `child`, at that entry. `batch` takes the rows of both.
+  Result<> split(const Descriptor& child, Index index, LogTime time, engine::WriteBatch& batch);
+  // The partition has taken these positions, whose records follow by on_write(). None is above `version`.
+  void absorb(const Descriptor& right, Timestamp version);
 
   // `before` is about to be replaced by `after`.
-  void on_write(std::string_view position, const Head& before, const Head& after);
-  // The last record of the last key of a space is purged.
-  void on_forget(const std::string& space);
-  void collect(engine::WriteBatch& batch);
-  void saved() {
-    saving_.clear();
-    deadlines_saving_.clear();
-  }
+  void on_write(std::string_view position, const Head& before, const Head& after, LogTime now);
+  void collect(Index applied, engine::WriteBatch& batch);
+  void saved();
 
-  bool complete() const { return complete_; }
-  // Whether the walk has records left.
-  bool walks() const { return kept_ && !complete_; }
-  // Walks over so many more records of the engine. Unsaved records are already indexed.
-  Result<> walk(engine::Engine& engine, size_t records);
+  bool has_all_names() const { return saved_.has_names; }
+  bool has_all_deadlines() const { return saved_.has_deadlines; }
+  // Whether the walk has records left, or its last rows are unsaved.
+  bool walks() const { return !has_all_names() || !has_all_deadlines(); }
+  // Walks over so many more records of the engine. Not between collect() and saved().
+  Result<> walk(size_t records);
 
   // Contract: StateMachine::first_mortal.
-  Result<std::vector<Mortal>> first_mortal(engine::Engine& engine, const Mortal& after,
-                                           size_t count) const;
-  // Names from `from` on, ascending, until the visitor returns false.
-  Result<> visit_spaces(engine::Engine& engine, std::string_view from,
-                        const std::function<bool(std::string_view)>& visit) const;
+  Result<std::vector<Mortal>> first_mortal(const Mortal& after, size_t count) const;
+
+  Names names;
+  KeyCounts counts;
 
  private:
-  static constexpr size_t kRecent = 64;
-  static constexpr size_t kWalkBytesMax = size_t{512} << 10;  // of values in one step
-  using Names = std::set<std::string, std::less<>>;
-
-  void add_space(std::string_view position);
-
-  PartitionId id_;
-  std::string walked_, end_;  // record rows: where the walk goes on, and where it ends
-  bool kept_ = false;
-  bool complete_ = false;
-  bool marked_ = false;  // the engine records the completion
-  Names unsaved_, saving_;
-  std::vector<std::string> gone_;  // names
-  // By hash: names that have a row or will get one, so that a bucket's keys request it once.
-  std::array<std::string, kRecent> recent_;
   // The records whose deadline changed since the last collect(), in order of first change.
   class Deadlines {
    public:
@@ -75,8 +60,7 @@ class Derived {
       LogTime saved, now;  // that of the engine's row, and of the next one
     };
     void note(std::string_view position, LogTime saved, LogTime now);
-    // Does nothing if the position is present.
-    void add(std::string_view position, LogTime now);
+    bool contains(std::string_view position) const { return places_.contains(position); }
     void clear() {
       places_.clear();
       changes_.clear();
@@ -87,6 +71,19 @@ class Derived {
     std::deque<Change> changes_;
     std::unordered_map<std::string_view, Change*> places_;
   };
+  struct Progress {
+    bool has_names = false, has_deadlines = false;
+  };
+  std::string progress_value(Index applied) const;
+  Result<> drop_rows_of_older_programs();
+
+  engine::Engine& engine_;
+  const Descriptor& descriptor_;
+  const size_t split_deadlines_;
+  size_t removed_deadlines_ = 0;  // rows, since the start
+  Progress now_, saving_, saved_;
+  std::string cursor_;         // the record row at which the walk goes on; empty: the first
+  engine::WriteBatch walked_;  // precedes the unsaved changes, which are newer
   Deadlines deadlines_, deadlines_saving_;
 };
 

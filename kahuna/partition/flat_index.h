@@ -1,6 +1,6 @@
 // A hash index from a 64-bit hash to slot numbers kept elsewhere: open addressing, linear probing,
 // no tombstones. A cell takes eight bytes: of a large index nearly every look is a miss of the
-// processor's caches, so it is kept small. It cannot be iterated, so its layout never leaks into
+// processor's caches, so it is kept small. Its layout never leaks into
 // results.
 //
 // Whoever can choose keys of equal hashes makes it slow, so hashes of what clients choose depend on
@@ -41,6 +41,15 @@ class FlatIndex {
     return longest;
   }
 
+  // Ascending.
+  std::vector<uint32_t> slots() const {
+    std::vector<uint32_t> all;
+    for (const Cell& cell : cells_)
+      if (cell.slot != kNone) all.push_back(cell.slot);
+    std::sort(all.begin(), all.end());
+    return all;
+  }
+  size_t size() const { return size_; }
   void reserve(size_t slots) {
     while (8 * slots > 5 * cells_.size()) grow();
   }

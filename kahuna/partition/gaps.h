@@ -1,35 +1,41 @@
-// Ranges of positions that hold many tombstones and no live record, so that a scan can step over them. Without this, a lock
-// of an etcd client would read the keys of all its recent holders.
+// Ranges that hold many dead rows and no live one, so that a scan can step over them. Without this, a lock of an
+// etcd client would read the keys of all its recent holders, and a listing the names of all expired keys.
 //
-// Scans find the gaps, and writes cut them. They are in memory only and change no answer.
+// Scans find the gaps, and writes cut them. They are in memory only and change no answer. The rows are positions or
+// names, which end with the byte 01.
 #pragma once
 
+#include <functional>
 #include <map>
 #include <string>
 
-#include "kahuna/partition/scan.h"
+#include "kahuna/partition/position.h"
+#include "runtime/error.h"
 
 namespace kahuna::partition {
 
 class Gaps {
  public:
-  static constexpr size_t kTombstonesMin = 64, kGapsMax = 1024;
+  static constexpr size_t kDeadMin = 64, kGapsMax = 1024;
 
-  // As visit_records() at the latest version, for live records only.
-  Result<> visit(engine::Engine& engine, const HeadCache& heads, const PositionRange& range,
-                 const RecordVisitor& visitor);
-  // A record begins to live there.
-  void cut(std::string_view position);
+  // The dead rows since the last live one.
+  struct Run {
+    std::string start;
+    size_t dead = 0;  // about
+  };
+  // Calls `scan` for each part of the range that lies in no gap, until it returns false. It counts dead rows in the
+  // run, and calls end_run() at each live row.
+  using Scan = std::function<Result<bool>(const PositionRange& part, Run& run)>;
+  Result<> scan(const PositionRange& range, const Scan& scan);
+  void end_run(Run& run, std::string_view row);
+  // A row begins to live there.
+  void cut(std::string_view row);
   void clear() { gaps_.clear(); }
 
  private:
-  struct Gap {
-    std::string start;
-    size_t tombstones = 0;  // about
-  };
-  void note(const Gap& gap, std::string_view end);
+  void note(const Run& gap, std::string_view end);
 
-  std::map<std::string, Gap, std::less<>> gaps_;  // by their ends; they do not overlap
+  std::map<std::string, Run, std::less<>> gaps_;  // by their ends; they do not overlap
 };
 
 }  // namespace kahuna::partition

@@ -4,8 +4,8 @@
 // that it replaced meanwhile, which snapshots and the history of the key may need.
 //
 //   H1 a pinned head is never evicted;
-//   H2 otherwise about the least recently used goes first, once entries or bytes pass their
-//   maximum; about the half
+//   H2 otherwise about the least recently used goes first, once the pool passes its
+//   limits; about the half
 //      that was used last stays;
 //   H3 what is cached changes no answer, only who gives it.
 #pragma once
@@ -17,39 +17,28 @@
 #include <utility>
 #include <vector>
 
-#include "kahuna/partition/flat_index.h"
-#include "kahuna/partition/record.h"
-#include "runtime/bytes.h"
+#include "kahuna/partition/head_pool.h"
 #include "runtime/check.h"
 #include "runtime/hash.h"
-#include "runtime/ids.h"
 
 namespace kahuna::partition {
 
-struct Head {
-  bool alive = false;  // false: never written (revision -1), deleted or expired
-  Revision revision;
-  Timestamp version;
-  Fields fields;           // alive only, as is `created`
-  Origin created;
-  Index index;             // of the entry that wrote it; of unsaved heads only
-  Payload holder;          // keeps `value` valid
-  std::string_view value;  // alive only
-};
-
 class HeadCache {
  public:
-  struct Limits {
-    size_t entries = 64 * 1024;
-    size_t bytes = size_t{16} << 20;
-  };
   // `seed`: see FlatIndex; clients choose positions.
-  explicit HeadCache(Limits limits, uint64_t seed = 0) : limits_(limits), seed_(seed) {}
+  explicit HeadCache(std::shared_ptr<HeadPool> pool, uint64_t seed = 0)
+      : pool_(std::move(pool)), slots_(*pool_), seed_(seed) {}
+  explicit HeadCache(HeadPool::Limits limits, uint64_t seed = 0)
+      : HeadCache(std::make_shared<HeadPool>(limits), seed) {}
+  ~HeadCache();
+  HeadCache(const HeadCache&) = delete;
 
-  // Null when not cached. Valid until the next put. Counts as a use.
+  // Null when not cached. Valid until the next put into any cache of the pool. Counts as a use.
   const Head* find(std::string_view position);
+  // As find(), but counts as nothing.
+  const Head* peek(std::string_view position) const;
   // Caches what the engine said. The position is not cached yet.
-  const Head* add(std::string_view position, Head head);
+  const Head* add(std::string_view position, Head head, bool is_prefetch = false);
   // Replaces or adds; unsaved from now on.
   void write(std::string_view position, Head head);
   // Calls visit(position, head) for every unsaved head, in order of first write, and for those that it
@@ -107,21 +96,11 @@ class HeadCache {
     const uint32_t slot = lookup(hash(position), position);
     if (slot != kNone) (void)for_each_version(slots_[slot], visit);
   }
-  size_t entries() const { return used_; }
-  size_t bytes() const { return bytes_; }
+  size_t entries() const { return index_.size(); }
 
  private:
   static constexpr uint32_t kNone = FlatIndex::kNone;
-  struct Slot {
-    std::string position;
-    uint64_t hash = 0;
-    Head head;
-    bool unsaved = false, saving = false;   // either: pinned
-    uint32_t replaced = kNone;         // the newest in replaced_ that this head replaced
-    uint32_t replaced_saving = kNone;  // ... in saving_replaced_
-    uint32_t newer = kNone, older = kNone;  // use order
-    uint64_t linked = 0;                    // links_ when it became the newest
-  };
+  using Slot = HeadPool::Slot;
 
   struct Replaced {
     Head head;
@@ -139,28 +118,18 @@ class HeadCache {
     return true;
   }
   const Head* pinned(const Slot& slot, Timestamp at) const;
-  uint64_t hash(std::string_view position) const { return hash64(as_bytes(position), seed_); }
-  uint32_t lookup(uint64_t hash, std::string_view position) const;
-  uint32_t insert(uint64_t hash, std::string_view position);
-  void set_head(uint32_t slot, Head head);
+  uint32_t hash(std::string_view position) const {
+    return uint32_t(hash64(as_bytes(position), seed_));
+  }
+  uint32_t lookup(uint32_t hash, std::string_view position) const;
   void replace(Slot& slot);
-  void use(uint32_t slot);
-  void unlink(uint32_t slot);
-  void link_newest(uint32_t slot);
-  void link_behind_newest(uint32_t slot);
-  void evict();
-  void drop(uint32_t slot);
-  size_t cost(const Slot& slot) const;
 
-  Limits limits_;
+  const std::shared_ptr<HeadPool> pool_;
+  HeadPool& slots_;
   uint64_t seed_;
   FlatIndex index_;
-  std::vector<Slot> slots_;
-  std::vector<uint32_t> free_, unsaved_, saving_;
+  std::vector<uint32_t> unsaved_, saving_;
   std::vector<Replaced> replaced_, saving_replaced_;  // by heads that are unsaved, or being saved
-  uint32_t newest_ = kNone, oldest_ = kNone;
-  uint64_t links_ = 0;
-  size_t used_ = 0, bytes_ = 0;
 };
 
 }  // namespace kahuna::partition

@@ -15,6 +15,7 @@ inline constexpr CommandKind kKeyspaceWrite{keyspace::kWriteKind},
 
 Result<> validate_keyspace(const CommandView& command);
 Result<Reply> apply_keyspace(const CommandView& command, Change& change);
+void prefetch_keyspace(const CommandView& command, StateMachine& state);
 Result<Answer> read_keyspace(StateMachine& state, const Query& query);
 // keyspace::on_deadline() for the record at that position.
 Result<> expire_in_keyspace(Change& change, std::string_view position, size_t& work);

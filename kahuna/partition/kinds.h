@@ -98,6 +98,8 @@ struct Kind {
   Result<Reply> (*apply)(const CommandView& command, Change& change) = nullptr;
   // Queries; null for commands.
   Result<Answer> (*read)(StateMachine& state, const Query& query) = nullptr;
+  // Calls StateMachine::prefetch() for the records that apply() will read. Null: only for that of its key.
+  void (*prefetch)(const CommandView& command, StateMachine& state) = nullptr;
   // The prefix of its keys; empty: they are user keys.
   std::string_view names = {};
   // A leader's own command to its partition. It names no key, and is not deduplicated. No client may send it.

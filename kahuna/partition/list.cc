@@ -1,131 +1,50 @@
 #include "kahuna/partition/list.h"
 
 #include <algorithm>
-#include <map>
 #include <optional>
 
-#include "kahuna/partition/scan.h"
+#include "kahuna/engine/cached_reads.h"
 #include "runtime/probe.h"
 
 namespace kahuna::partition {
 namespace {
 
 constexpr size_t kListLimitMax = 1000;
-// Records that one page looks at in one space, deleted ones included, and spaces.
-constexpr size_t kRecordsPerSpaceMax = 2'000;
-constexpr size_t kSpacesMax = 5'000;
-constexpr size_t kNamesAtOnce = 64;
+// Searches of one page that end early, or with keys that do not exist at the listing's time.
+constexpr size_t kShortSearchesMax = 8, kListedPerCostlySearch = 4;
 
-// The smallest keys from `from` on. Keys at or after `bound` were not all examined.
-class Finder {
- public:
-  Finder(engine::Engine& engine, const HeadCache& heads, const Derived& derived,
-         const Descriptor& descriptor, const ListRequest& request, std::string_view from,
-         size_t limit)
-      : engine_(engine),
-        heads_(heads),
-        derived_(derived),
-        descriptor_(descriptor),
-        request_(request),
-        from_(std::max(from, request.prefix)),
-        limit_(limit) {}
+// The first text after all that begin with `prefix`; empty: there is none.
+std::string behind_prefix(std::string prefix) {
+  while (!prefix.empty() && prefix.back() == '\xff') prefix.pop_back();
+  if (!prefix.empty()) prefix.back() = static_cast<char>(prefix.back() + 1);
+  return prefix;
+}
 
-  Result<> run() {
-    // A space whose name is shorter than `from` may have keys after it: one that `from` would be
-    // in, or inside, or beside, as "a" is to "a-b".
-    for (size_t end = 0; end < from_.size(); ++end)
-      if (from_[end] <= '/' && may_match(from_.substr(0, end)) &&
-          !MUTANT(listing_skips_shorter_spaces))
-        RETURN_IF_ERROR(look_into(from_.substr(0, end)));
-    // Names come first, since the engine cannot be called during a scan.
-    std::string from = from_;
-    for (size_t spaces = 0;;) {
-      ASSIGN_OR_RETURN(const std::vector<std::string> names, names_from(from));
-      for (const std::string& space : names) {
-        if (is_enough(space)) return {};
-        if (is_hidden(space)) continue;
-        if (spaces++ == kSpacesMax) {
-          bound(space);
-          return {};
-        }
-        RETURN_IF_ERROR(look_into(space));
-      }
-      if (names.size() < kNamesAtOnce) return {};
-      from = names.back() + '\0';
-      if (is_hidden(names.back())) from = std::string(kNamedPrefix) + '\xff';
-    }
+// Adds up to `limit` keys from `page.next` on, and moves it behind them.
+Result<> add_keys(Names& names, const ReadRecord& read, const ListRequest& request, size_t limit,
+                  ListPage& page) {
+  std::string from(std::max<std::string_view>(page.next, request.prefix));
+  std::string to = behind_prefix(std::string(request.prefix)), after_hidden;
+  if (!request.prefix.starts_with(kNamedPrefix)) {
+    if (from.starts_with(kNamedPrefix)) from = behind_prefix(std::string(kNamedPrefix));
+    if (from < kNamedPrefix && (to.empty() || to > kNamedPrefix)) to = after_hidden = kNamedPrefix;
   }
-
-  std::map<std::string, ListItem> found;
-  std::optional<std::string> bounded;  // nullopt: all keys were examined
-
- private:
-  Result<std::vector<std::string>> names_from(std::string_view from) const {
-    std::vector<std::string> names;
-    RETURN_IF_ERROR(derived_.visit_spaces(engine_, from, [&](std::string_view space) {
-      if (!space.starts_with(request_.prefix)) return false;
-      names.emplace_back(space);
-      return names.size() < kNamesAtOnce;
-    }));
-    return names;
+  page.next.clear();
+  if (!to.empty() && from >= to) return {};
+  ASSIGN_OR_RETURN(const Names::Found found,
+                   names.find({name_bound(from), name_bound(to), request.at, limit}));
+  page.next = found.next ? key_of(position_of_hash(0) + *found.next) : after_hidden;
+  Result<> outcome;
+  for (const Names::Key& key : found.keys) {
+    auto seen = read(key);
+    // After a miss the other reads go on, so that their fetches run together.
+    if (!seen && outcome) outcome = fail(std::move(seen.error()));
+    if (!outcome && !engine::CachedReads::has_missed()) break;
+    if (outcome && seen->alive)
+      page.items.push_back({key_of(key.position), false, seen->revision, seen->version});
   }
-
-  // The name is not a key, and was not requested.
-  bool is_hidden(std::string_view name) const {
-    return name.starts_with(kNamedPrefix) && !request_.prefix.starts_with(kNamedPrefix);
-  }
-  // Keys of a space match when its name begins with the prefix, or when it holds the prefix itself.
-  bool may_match(std::string_view space) const {
-    return space.starts_with(request_.prefix) || space == space_of(request_.prefix);
-  }
-  // Nothing from this key on will be in the page.
-  bool is_enough(std::string_view key) {
-    if (found.size() == limit_ && key > found.rbegin()->first) bound(key);
-    return bounded && key >= *bounded;
-  }
-  void bound(std::string_view key) {
-    if (!bounded || key < *bounded) bounded = key;
-  }
-
-  Result<> look_into(std::string_view space) {
-    PositionRange all = positions_of_space(space);
-    all.start = std::max(position_in(space, from_), descriptor_.start);
-    if (!descriptor_.end.empty()) all.end = std::min(all.end, descriptor_.end);
-    if (all.start >= all.end) return {};
-    size_t records = 0;
-    return visit_records(engine_, heads_, {.range = std::move(all), .at = request_.at},
-                         [&](std::string_view position, const Head& head) {
-                           return offer(space, position, head, records);
-                         });
-  }
-
-  bool offer(std::string_view space, std::string_view position, const Head& head, size_t& records) {
-    const std::string key = key_of(position);
-    if (key.empty() || space_of(key) != space) return true;  // only its hash is the same
-    if (is_hidden(key)) return true;
-    if (!key.starts_with(request_.prefix) || is_enough(key)) return false;
-    if (records++ == kRecordsPerSpaceMax) {
-      SOMETIMES(listing_bounded_in_a_space);
-      bound(key);
-      return false;
-    }
-    if (!head.alive) return true;
-    found.emplace(key, ListItem{.key = key, .revision = head.revision, .version = head.version});
-    if (found.size() > limit_) {
-      bound(found.rbegin()->first);
-      found.erase(std::prev(found.end()));
-    }
-    return true;
-  }
-
-  engine::Engine& engine_;
-  const HeadCache& heads_;
-  const Derived& derived_;
-  const Descriptor& descriptor_;
-  const ListRequest& request_;
-  const std::string from_;
-  const size_t limit_;
-};
+  return outcome;
+}
 
 // The folder that the key is in, seen from the prefix; none when it is in no folder.
 std::optional<std::string> folder_of(std::string_view key, std::string_view prefix) {
@@ -145,32 +64,28 @@ std::string after(const ListItem& item) {
   return next;
 }
 
-Result<ListPage> list_keys(engine::Engine& engine, const HeadCache& heads, const Derived& derived,
-                           const Descriptor& descriptor, const ListRequest& request) {
+Result<ListPage> list_keys(Names& names, const ReadRecord& read, const ListRequest& request) {
   if (request.limit < 1 || request.limit > kListLimitMax)
     return fail(ErrorCode::kInvalid, "the limit of a listing is 1 to 1000");
-  if (!derived.complete())
-    return fail(ErrorCode::kUnavailable,
-                "this node is still making its list of names, after a split, an upgrade or a "
-                "replacement of its data; try again in a moment");
   ListPage page;
   page.next = std::string(request.from);
-  do {
+  for (size_t short_searches = 0;
+       page.items.size() < request.limit && short_searches < kShortSearchesMax;) {
     // Folders are found one by one: the keys inside one are skipped.
-    Finder finder(engine, heads, derived, descriptor, request, page.next,
-                  request.folders ? 1 : request.limit);
-    RETURN_IF_ERROR(finder.run());
-    page.next = finder.bounded.value_or("");
-    for (auto& [key, item] : finder.found) {
-      if (finder.bounded && key >= *finder.bounded) break;
-      if (auto folder = request.folders ? folder_of(key, request.prefix) : std::nullopt) {
-        item = {.key = *std::move(folder), .folder = true};
-        page.next = after(item);
+    const size_t before = page.items.size();
+    const size_t wanted = request.folders ? 1 : request.limit - before;
+    RETURN_IF_ERROR(add_keys(names, read, request, wanted, page));
+    // A search at an old snapshot may pass many dead names.
+    const bool is_costly =
+        request.at < names.floor() && page.items.size() % kListedPerCostlySearch == 0;
+    if (page.items.size() < before + wanted || is_costly) ++short_searches;
+    if (request.folders && page.items.size() > before)
+      if (auto folder = folder_of(page.items.back().key, request.prefix)) {
+        page.items.back() = {.key = *std::move(folder), .folder = true};
+        page.next = after(page.items.back());
       }
-      page.items.push_back(std::move(item));
-    }
-    if (finder.found.empty()) break;  // all of it, or as much as one page looks at
-  } while (request.folders && !page.next.empty() && page.items.size() < request.limit);
+    if (page.next.empty()) break;
+  }
   return page;
 }
 

@@ -1,13 +1,12 @@
-// Lists the keys of one partition by prefix, ordered by name across all spaces. A page reads only
-// the names of matching spaces and the matching keys.
+// Lists the keys of one partition by prefix, ordered by name across all spaces. A page reads the
+// matching names (names.h), and the records of those keys whose rows say too little.
 #pragma once
 
 #include <string>
 #include <string_view>
 #include <vector>
 
-#include "kahuna/partition/derived.h"
-#include "kahuna/partition/head_cache.h"
+#include "kahuna/partition/names.h"
 #include "kahuna/partition/state_machine.h"
 
 namespace kahuna::partition {
@@ -19,6 +18,7 @@ struct ListRequest {
   // Keys with a '/' after the prefix are shown as folders: their name up to there, once.
   bool folders = false;
   Timestamp at = kLatest;
+  bool names_only = false;  // revisions and versions may be left out
 };
 
 struct ListItem {
@@ -35,7 +35,8 @@ struct ListPage {
 // The first key after all keys that `item` stands for.
 std::string after(const ListItem& item);
 
-Result<ListPage> list_keys(engine::Engine& engine, const HeadCache& heads, const Derived& derived,
-                           const Descriptor& descriptor, const ListRequest& request);
+// Reads a key at the request's time.
+using ReadRecord = std::function<Result<StateMachine::Seen>(const Names::Key& key)>;
+Result<ListPage> list_keys(Names& names, const ReadRecord& read, const ListRequest& request);
 
 }  // namespace kahuna::partition

@@ -67,7 +67,11 @@ Result<std::string> middle_of_bytes(engine::Engine& engine, const Descriptor& de
     ASSIGN_OR_RETURN(const std::string found, outermost(engine, guess, all.second, false));
     if (found <= low) break;
     middle = found;
-    if (2 * before(middle) < total) {
+    const uint64_t twice = 2 * before(middle);
+    // Each step reads the disk, and the estimates are not better than this.
+    constexpr uint64_t kLargeBytes = uint64_t{1} << 20;
+    if (total > kLargeBytes && std::max(twice, total) - std::min(twice, total) < total / 16) break;
+    if (twice < total) {
       low = middle;
     } else {
       ASSIGN_OR_RETURN(high, outermost(engine, all.first, row(middle), true));

@@ -9,11 +9,15 @@
 //     so it never executed, and may.
 // A first attempt born below the floor is refused too: its client hears a newer watermark and sends
 // the operation under a new id.
+//
+// At a split both halves share the records so far, which then never change.
 #pragma once
 
 #include <cstdint>
 #include <deque>
-#include <string_view>
+#include <memory>
+#include <optional>
+#include <vector>
 
 #include "kahuna/partition/flat_index.h"
 #include "kahuna/partition/rows.h"
@@ -23,32 +27,54 @@ namespace kahuna::partition {
 class OperationTable {
  public:
   // `seed`: see FlatIndex; clients choose their operations' ids.
-  explicit OperationTable(uint64_t seed = 0) : seed_(seed) {}
+  explicit OperationTable(uint64_t seed = 0) { own_.seed = seed; }
 
-  // Null when there is no record.
-  const Reply* find(uint64_t client, uint64_t sequence) const;
+  std::optional<Reply> find(uint64_t client, uint64_t sequence) const;
   // Newest; evicts nothing.
-  void append(OperationRow row);
-  // Replaces all records.
-  void assign(std::deque<OperationRow> rows);
-  size_t size() const { return rows_.size(); }
-  const OperationRow& oldest() const { return rows_.front(); }
+  void append(const OperationRow& row);
+  size_t size() const { return shared_size_ + own_.records.size(); }
+  size_t bytes() const { return size() * (sizeof(Record) + 16); }  // in memory, about
+  Watermark oldest_stamp() const { return at(0).stamp; }
+  Watermark newest_stamp() const { return at(size() - 1).stamp; }
   // 0 = the oldest.
-  const OperationRow& operator[](size_t place) const { return rows_[place]; }
+  OperationRow operator[](size_t place) const;
   void evict_oldest();
 
+  // A table of the same records, which any thread may read. Copies no record.
+  std::shared_ptr<const OperationTable> share();
+  // Replaces all records by those of a table from share().
+  void inherit(const OperationTable& shared);
+
  private:
-  // Rows are numbered by arrival over [0, kNumbers), wrapping, so that no number
+  // Records are numbered by arrival over [0, kNumbers), wrapping, so that no number
   // is FlatIndex::kNone.
   static constexpr uint32_t kNumbers = uint32_t{1} << 31;
+  static constexpr size_t kSharedMax = 8;  // each costs a look in find()
 
-  uint64_t hash(uint64_t client, uint64_t sequence) const;
-  const OperationRow& at(uint32_t number) const { return rows_[(number - first_) % kNumbers]; }
+  // A full table is a large part of a node's memory.
+  struct Record {
+    uint64_t client = 0, sequence = 0;
+    Watermark stamp, reply_stamp;
+    Timestamp version;
+    Revision revision;
+    std::unique_ptr<char[]> rest;  // outcome, length of the body, body; null: kDone without a body
+    Reply reply() const;
+  };
+  struct Segment {
+    uint64_t seed = 0;
+    std::deque<Record> records;
+    FlatIndex index;
+    uint32_t first = 0;  // number of records[0]
 
-  uint64_t seed_;
-  std::deque<OperationRow> rows_;
-  FlatIndex index_;
-  uint32_t first_ = 0;  // number of rows_[0]
+    uint64_t hash(uint64_t client, uint64_t sequence) const;
+    const Record* find(uint64_t client, uint64_t sequence, size_t evicted) const;
+  };
+  const Record& at(size_t place) const;
+
+  std::vector<std::shared_ptr<const Segment>> shared_;  // oldest first
+  size_t evicted_ = 0;                                  // of shared_.front()
+  size_t shared_size_ = 0;                              // without those
+  Segment own_;
 };
 
 }  // namespace kahuna::partition

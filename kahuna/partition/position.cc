@@ -15,10 +15,9 @@ constexpr size_t kPrefixBytes = 1 + 1 + kHashBytes;
 constexpr size_t kMetaPrefixBytes = 1 + 1;
 
 std::string hash_prefix(uint64_t hash) {
-  std::string prefix{kTenant, kHashMode};
-  for (size_t i = 0; i < kHashBytes; ++i)
-    prefix.push_back(char(hash >> (8 * (kHashBytes - 1 - i))));
-  return prefix;
+  char prefix[kPrefixBytes] = {kTenant, kHashMode};
+  for (size_t i = 0; i < kHashBytes; ++i) prefix[2 + i] = char(hash >> (8 * (kHashBytes - 1 - i)));
+  return {prefix, kPrefixBytes};
 }
 
 void append_escaped(std::string& position, std::string_view key) {
@@ -64,6 +63,14 @@ std::string key_of(std::string_view position) {
     if (++i == body.size() || body[i] != '\xff') return {};
   }
   return key;
+}
+
+bool is_user_key(std::string_view position) {
+  if (position.size() <= kPrefixBytes + 2 || !position.starts_with(user_positions())) return false;
+  size_t zero = position.find('\0', kPrefixBytes);
+  while (zero < position.size() - 2 && position[zero + 1] == '\xff')
+    zero = position.find('\0', zero + 2);
+  return zero == position.size() - 2 && position.back() == '\x01';
 }
 
 PositionRange positions_of_space(std::string_view space) {

@@ -30,6 +30,8 @@ std::string_view space_of(std::string_view key);
 std::string position_of(std::string_view key);
 // The key inside a position made by position_of; empty when malformed.
 std::string key_of(std::string_view position);
+// Whether it is the position of a key outside the meta partition.
+bool is_user_key(std::string_view position);
 // Positions of every key whose space is `space`: [start, end).
 struct PositionRange {
   std::string start, end;

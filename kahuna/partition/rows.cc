@@ -4,6 +4,7 @@
 #include <bit>
 #include <cstring>
 
+#include "kahuna/partition/names.h"
 #include "kahuna/partition/reshape.h"
 #include "kahuna/partition/transactions.h"
 #include "runtime/check.h"
@@ -107,10 +108,13 @@ std::vector<engine::RowRange> rows_of(const Descriptor& descriptor) {
 }
 
 std::vector<engine::RowRange> derived_rows_of(const Descriptor& descriptor) {
-  std::string derived = make_derived_row(descriptor.id);
-  return {{make_mortal_row(descriptor.id, {}, ""), make_mortal_row(descriptor.id.next(), {}, "")},
-          {make_space_row(descriptor.id, ""), make_space_row(descriptor.id.next(), "")},
-          {derived, derived + '\0'}};
+  const PartitionId id = descriptor.id;
+  std::vector<engine::RowRange> ranges = name_rows_of(descriptor);
+  ranges.emplace_back(make_mortal_row(id, {}, ""), make_mortal_row(id.next(), {}, ""));
+  ranges.emplace_back(make_space_row(id, ""), make_space_row(id.next(), ""));
+  ranges.emplace_back(make_derived_row(id), make_derived_row(id.next()));
+  ranges.emplace_back(make_indexes_row(id, {}), make_indexes_row(id.next(), {}));
+  return ranges;
 }
 
 void remove_state(const Descriptor& descriptor, engine::WriteBatch& batch) {
@@ -183,6 +187,12 @@ std::string make_derived_row(PartitionId id) {
   std::string row(1, kind_byte(RowKind::kDerived));
   append_big(row, id.value());
   return row;
+}
+
+std::string make_indexes_row(PartitionId id, IndexesPart part) {
+  std::string row(1, kind_byte(RowKind::kIndexes));
+  append_big(row, id.value());
+  return row + char(part);
 }
 
 std::string make_horizon_row(PartitionId id) {
@@ -333,10 +343,6 @@ PartitionId partition_in_row(std::string_view row) {
   return PartitionId(row.size() > 8 ? read_big<uint64_t>(row, 1) : 0);
 }
 
-std::string_view space_in_row(std::string_view row) {
-  return row.substr(1 + 8);
-}
-
 std::pair<LogTime, std::string_view> read_mortal_row(std::string_view row) {
   return {LogTime(read_big<uint64_t>(row, 1 + 8)), row.substr(1 + 8 + 8)};
 }
@@ -439,6 +445,9 @@ bool is_well_formed(std::string_view row, std::string_view value) {
     case engine::RowKind::kMortal: return value.empty() && row.size() > 1 + 8 + 8;
     case engine::RowKind::kHorizon: return read_number_value(value).has_value();
     case engine::RowKind::kMerges: return decode_merges(value).has_value();
+    case engine::RowKind::kDeadNames: return read_number_value(value).has_value();
+    case engine::RowKind::kLiveNames:
+    case engine::RowKind::kIndexes: return !value.empty();
     case engine::RowKind::kSpaces:
     case engine::RowKind::kDerived: return value.empty();
     default: return false;

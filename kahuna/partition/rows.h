@@ -9,7 +9,13 @@
 //   intent     11 · position -> txn::Intent (schemas/txn.fbs): what a transaction will have written there
 //   transaction 12 · position of its anchor · client 8 · sequence 8 -> txn::Record
 //   mortal     13 · partition id 8 · deadline 8 · position -> nothing: what has a deadline, in order
-//   spaces     28 · partition id 8 · name -> nothing: a space in which a key was written
+//   live name  2a · slot · name -> epoch u64 · version u64 · revision i64 (names.h)
+//   dead name  2b · slot · name -> version u64 of the deletion
+//   indexes    2c · partition id 8 · 00 -> applied index u64 · names are complete u8 · mortal rows are u8 ·
+//                 Names::Trust
+//              2c · partition id 8 · 01 -> counts of keys (key_counts.cc)
+//   spaces     28 · partition id 8 · name -> nothing: a space in which a key was written. Only older
+//              programs keep these rows, and the next
 //   derived    29 · partition id 8 -> nothing: the partition's mortal and spaces rows are complete
 //   operations 20 · partition id 8 · highest stamp inside 8
 //              -> format u8 (2) · records, ascending by stamp, each
@@ -36,7 +42,7 @@
 // and its state in format 2, as the first release does: until all members know a later level, any of
 // them may be sent these rows.
 //
-// Mortal, spaces and derived rows follow from the records (derived.h). Each node makes its own, and they
+// Mortal, name and indexes rows follow from the records (derived.h). Each node makes its own, and they
 // are not sent.
 //
 // An install row says that the partition's other rows are incomplete: they are being replaced by
@@ -48,6 +54,7 @@
 // records.
 #pragma once
 
+#include <algorithm>
 #include <cstdint>
 #include <deque>
 #include <optional>
@@ -96,10 +103,24 @@ struct InstallRow {
   bool vacant = false;
 };
 
+// Bounds one step of background work over records, during which the loop serves no request.
+inline constexpr size_t kWalkRecords = 1024;
+struct WalkBudget {
+  size_t records;
+  size_t bytes = size_t{512} << 10;
+  // False: this record belongs to the next step.
+  bool spend(size_t value_bytes) {
+    if (records == 0 || bytes == 0) return false;
+    --records;
+    bytes -= std::min(bytes, value_bytes);
+    return true;
+  }
+};
+
 // Everything an engine holds of a partition's state that does not follow from other rows, its applied
 // mark and install row aside. Ascending.
 std::vector<engine::RowRange> rows_of(const Descriptor& descriptor);
-// What follows from the records.
+// What follows from the records, except the names that lie among those of other partitions (names.h).
 std::vector<engine::RowRange> derived_rows_of(const Descriptor& descriptor);
 // Removes both.
 void remove_state(const Descriptor& descriptor, engine::WriteBatch& batch);
@@ -121,6 +142,8 @@ std::string make_number_value(uint64_t number);  // of horizon rows
 // "" for `space`: the first.
 std::string make_space_row(PartitionId id, std::string_view space);
 std::string make_derived_row(PartitionId id);
+enum class IndexesPart : uint8_t { kProgress, kCounts };
+std::string make_indexes_row(PartitionId id, IndexesPart part);
 std::string make_horizon_row(PartitionId id);
 std::string make_merges_row(PartitionId id);
 void make_operations_row(PartitionId id, Watermark highest, std::string& row);
@@ -147,8 +170,7 @@ std::string_view position_in_record_row(std::string_view row);
 std::optional<uint64_t> read_number_value(std::string_view value);
 // Of the kinds of rows that begin with a partition id.
 PartitionId partition_in_row(std::string_view row);
-// The name in a spaces row; what a mortal row says.
-std::string_view space_in_row(std::string_view row);
+// What a mortal row says.
 std::pair<LogTime, std::string_view> read_mortal_row(std::string_view row);
 // Appends the records of one row to `operations`; the row's stamp, or nullopt.
 std::optional<Watermark> read_operations_row(std::string_view row, std::string_view value,

@@ -14,6 +14,8 @@ namespace {
 using engine::RowKind;
 
 constexpr size_t kScanLimitMax = 1000;
+// After so many deleted keys in a row, a scan asks the names for the next live one.
+constexpr size_t kDeadRunMax = 16;
 
 // The pinned heads of a range, to be visited between the engine's rows: they are newer.
 class Overlay {
@@ -84,6 +86,7 @@ class PageBuilder {
       return false;
     }
     ++looked_at_;
+    dead_run_ = head.alive ? 0 : dead_run_ + 1;
     if (head.version.value() % 2 == 1 && (head.alive || !MUTANT(deletions_are_certain)))
       page_.drawn = std::max(page_.drawn, head.version);
     last_key_ = key_of(position);
@@ -99,6 +102,15 @@ class PageBuilder {
     if (!with_value) page_.items.back().record.value.clear();
     return true;
   }
+  // Keys were counted or skipped without a look at their records.
+  void pass(uint64_t count, Timestamp drawn) {
+    page_.count += count;
+    if (!MUTANT(deletions_are_certain)) page_.drawn = std::max(page_.drawn, drawn);
+    dead_run_ = 0;
+  }
+  bool is_full() const { return !page_.cursor.empty(); }
+  size_t dead_run() const { return dead_run_; }
+  void look_further() { looked_at_ = 0; }
   ScanPage take() {
     if (MUTANT(scan_skips_last) && !page_.items.empty()) page_.items.pop_back();
     return std::move(page_);
@@ -107,10 +119,39 @@ class PageBuilder {
  private:
   std::string_view prefix_;
   const ScanRequest& request_;
-  size_t bytes_ = 0, looked_at_ = 0;
+  size_t bytes_ = 0, looked_at_ = 0, dead_run_ = 0;
   std::string last_key_;
   ScanPage page_;
 };
+
+// Offers the records of the range to the page, and skips long runs of deleted keys.
+Result<> fill_page(engine::Engine& engine, const HeadCache& heads, Derived& derived,
+                   RecordScan scan, PageBuilder& page) {
+  const bool may_skip = derived.has_all_names() && !scan.descending;
+  const std::string space(space_start(scan.range.start));
+  for (std::string last; scan.range.start < scan.range.end; last.clear()) {
+    const size_t run_max = FAULT_POINT(scan_skips_short_runs) ? 1 : kDeadRunMax;
+    const auto offer = [&](std::string_view position, const Head& head) {
+      if (!page.offer(position, head)) return false;
+      if (may_skip && page.dead_run() >= run_max) last = position;
+      return last.empty();
+    };
+    RETURN_IF_ERROR(visit_records(engine, heads, scan, offer));
+    if (last.empty()) break;
+    SOMETIMES(scan_skips_deleted_keys);
+    last.back() = '\2';
+    ASSIGN_OR_RETURN(const Names::Found found,
+                     derived.names.find({.from = std::string(name_in(last)),
+                                         .to = std::string(name_in(scan.range.end)),
+                                         .at = scan.at,
+                                         .space_start = space}));
+    page.pass(0, derived.names.newest_drawn(scan.at));
+    if (found.keys.empty() && !found.next) break;
+    const std::string_view next = found.keys.empty() ? std::string_view(*found.next) : name_in(found.keys[0].position);
+    scan.range.start = space + std::string(next);
+  }
+  return {};
+}
 
 }  // namespace
 
@@ -206,7 +247,21 @@ Result<> visit_records(engine::Engine& engine, const HeadCache& heads, const Rec
   return {};
 }
 
-Result<ScanPage> scan_bucket(engine::Engine& engine, const HeadCache& heads,
+Result<> visit_live_records(engine::Engine& engine, const HeadCache& heads, Gaps& gaps,
+                            const PositionRange& range, const RecordVisitor& visit) {
+  return gaps.scan(range, [&](const PositionRange& part, Gaps::Run& run) -> Result<bool> {
+    bool goes_on = true;
+    const auto take = [&](std::string_view position, const Head& head) {
+      if (!head.alive) return ++run.dead, true;
+      gaps.end_run(run, position);
+      return goes_on = visit(position, head);
+    };
+    RETURN_IF_ERROR(visit_records(engine, heads, {.range = part}, take));
+    return goes_on;
+  });
+}
+
+Result<ScanPage> scan_bucket(engine::Engine& engine, const HeadCache& heads, Derived& derived,
                              const Descriptor& descriptor, const ScanRequest& request) {
   if (request.limit < 1 || request.limit > kScanLimitMax)
     return fail(ErrorCode::kInvalid, "the limit of a scan is 1 to 1000");
@@ -218,10 +273,22 @@ Result<ScanPage> scan_bucket(engine::Engine& engine, const HeadCache& heads,
     return fail(ErrorCode::kWrongPartition, "the bucket belongs to another partition");
 
   PageBuilder page(prefix, request);
-  RETURN_IF_ERROR(visit_records(
-      engine, heads,
-      {.range = std::move(range), .at = request.at, .descending = request.descending},
-      [&](std::string_view position, const Head& head) { return page.offer(position, head); }));
+  // A count reads only the records before and behind the whole chunks.
+  const bool adds_chunks = request.only == ScanRequest::Only::kCount && !request.descending &&
+                           request.at >= derived.names.floor() && is_listed(range.start);
+  if (const auto sum = adds_chunks ? derived.counts.sum(range, descriptor.end) : std::nullopt) {
+    SOMETIMES(scan_adds_up_chunks);
+    RETURN_IF_ERROR(fill_page(engine, heads, derived,
+                              {.range = {range.start, sum->range.start}, .at = request.at}, page));
+    if (page.is_full()) return page.take();
+    page.pass(sum->keys - derived.names.growth_since(sum->range, request.at),
+              derived.names.newest_drawn(request.at));
+    page.look_further();
+    range.start = sum->range.end;
+  }
+  RETURN_IF_ERROR(fill_page(
+      engine, heads, derived,
+      {.range = std::move(range), .at = request.at, .descending = request.descending}, page));
   return page.take();
 }
 

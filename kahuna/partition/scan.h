@@ -4,6 +4,8 @@
 #include <functional>
 #include <string_view>
 
+#include "kahuna/partition/derived.h"
+#include "kahuna/partition/gaps.h"
 #include "kahuna/partition/head_cache.h"
 #include "kahuna/partition/position.h"
 #include "kahuna/partition/rows.h"
@@ -32,8 +34,12 @@ Record record_of(const Head& head);
 // another bucket.
 Result<PositionRange> scanned_range(const ScanRequest& request);
 
+// As visit_records() at the latest version, for live records only.
+Result<> visit_live_records(engine::Engine& engine, const HeadCache& heads, Gaps& gaps,
+                            const PositionRange& range, const RecordVisitor& visit);
+
 // Contract: StateMachine::scan.
-Result<ScanPage> scan_bucket(engine::Engine& engine, const HeadCache& heads,
+Result<ScanPage> scan_bucket(engine::Engine& engine, const HeadCache& heads, Derived& derived,
                              const Descriptor& descriptor, const ScanRequest& request);
 
 }  // namespace kahuna::partition

@@ -30,9 +30,12 @@ struct StateMachine::State {
         limits(l),
         state_row(make_state_row(descriptor.id)),
         members_row(make_members_row(descriptor.id)),
-        heads({.entries = l.heads_max}, seed),
+        heads(l.head_pool ? l.head_pool
+                          : std::make_shared<HeadPool>(HeadPool::Limits{.entries = l.heads_max}),
+              seed),
         operations(seed),
-        first_token(l.first_revision) {}
+        first_token(l.first_revision),
+        derived(engine, descriptor, limits) {}
 
   engine::Engine& engine;
   Descriptor descriptor;
@@ -65,13 +68,24 @@ struct StateMachine::State {
   bool members_unsaved = false;
   bool descriptor_saved = false;
   size_t unsaved_entries = 0, unsaved_bytes = 0;
-  std::string row, value;  // scratch, to spare allocations
+  // The commands that prefetch() has verified, in log order. apply() need not verify them again.
+  struct Prefetched {
+    Index index;
+    Payload payload;
+    CommandView command;
+  };
+  std::deque<Prefetched> prefetched;
+  Result<CommandView> command_of(const raft::Entry& entry);
+  engine::Garbage garbage;                   // of the unsaved deletions
+  std::string row, value, from_row, to_row;  // scratch, to spare allocations
 
-  Result<> load();
+  Result<> load(const OperationTable* inherited);
   Result<> load_operations();
-  Result<const Head*> head(std::string_view position);
-  // Its value is valid until the next call.
-  Result<Head> head_at(const std::string& position, Timestamp at);
+  Result<const Head*> head(std::string_view position, bool is_prefetch = false);
+  // Its value is valid until the next call. `caches`: the head stays in memory.
+  Result<Head> head_at(const std::string& position, Timestamp at, bool caches = true);
+  // The engine's newest record at or below `at`. Its value lies in `value`.
+  Result<Head> stored_head(std::string_view position, Timestamp at);
   Result<bool> is_unchanged(const PositionRange& range, Timestamp since, Timestamp now,
                             size_t& rows, std::string& next);
   Result<uint64_t> sum_of(const PositionRange& range, size_t& rows, Timestamp at = kLatest,
@@ -79,7 +93,6 @@ struct StateMachine::State {
   // The reply to a command that has a record, or whose record may be evicted. nullopt: it may run.
   std::optional<Reply> known(const OperationId& id);
   Result<Reply> execute(const CommandView& command, const raft::Entry& entry);
-  void rise(SemanticLevel to);
   Timestamp draw_version(const CommandView& command, Watermark stamp);
   // The stamp that a reader of that version receives.
   Watermark stamp_of(Timestamp of) const {
@@ -106,9 +119,10 @@ struct StateMachine::State {
   std::function<bool(const Descriptor&)> may_reshape;
 
   bool must_wait(const CommandView& command) const;
-  Reply reshape(const CommandView& command, Index index, Timestamp drawn);
-  void split(const Descriptor& child, Index index);
-  void write_child(const Descriptor& child, Index index);
+  Result<Reply> reshape(const CommandView& command, Index index, Timestamp drawn);
+  Result<> split(const Descriptor& child, Index index);
+  void write_child(const Descriptor& child, Index index,
+                   std::shared_ptr<const OperationTable> shared);
   void absorb(const reshape::Content& content, const Descriptor& right);
   void absorb_records(std::string_view rows, LogTime their_time);
   void collect_reshapes(engine::WriteBatch& batch);

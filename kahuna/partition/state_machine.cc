@@ -2,7 +2,6 @@
 
 #include <algorithm>
 #include <deque>
-#include <map>
 #include <set>
 #include <utility>
 
@@ -41,12 +40,12 @@ class StateMachine::Applying final : public Change {
   bool owns(std::string_view at) const override { return state_.descriptor.contains(at); }
   bool owns(const PositionRange& range) const override { return state_.descriptor.covers(range); }
   bool was_executed(uint64_t client, uint64_t sequence) const override {
-    return state_.operations.find(client, sequence) != nullptr;
+    return state_.operations.find(client, sequence).has_value();
   }
   Watermark floor() const override { return state_.floor; }
   Result<const Head*> newest(std::string_view at) override { return state_.head(at); }
   Result<> visit(const PositionRange& range, const RecordVisitor& visitor) override {
-    return state_.gaps.visit(state_.engine, state_.heads, range, visitor);
+    return visit_live_records(state_.engine, state_.heads, state_.gaps, range, visitor);
   }
   Term term() const override { return entry_.term; }
   SemanticLevel level() const override { return state_.level; }
@@ -89,12 +88,12 @@ class StateMachine::Applying final : public Change {
     return state_.limits.revisions_never_go_back || is_lock(at) ? state_.first_token : Revision(0);
   }
   bool is_restored() const override { return state_.first_token.value() >= kTokenFloorMin; }
-  Reply reshape(const CommandView& command) override {
+  Result<Reply> reshape(const CommandView& command) override {
     return state_.reshape(command, entry_.index, version());
   }
   // It depends on the log alone whether one was lost; what was left is in memory, and may be gone here.
   Transactions& transactions() override { return state_.transactions; }
-  const Reply* executed(const OperationId& id) const override {
+  std::optional<Reply> executed(const OperationId& id) const override {
     return state_.operations.find(id.client, id.sequence);
   }
   bool is_too_old(const OperationId& id) const override { return id.birth < state_.floor; }
@@ -177,7 +176,12 @@ class StateMachine::Applying final : public Change {
     const bool goes_on = found.alive && state_.level > kFirstSemanticLevel;
     if (head.alive) head.created = goes_on ? found.created : Origin{head.version, revision};
     if (head.alive && !found.alive) state_.gaps.cut(at);
-    state_.derived.on_write(at, found, head);
+    state_.derived.on_write(at, found, head, log_time());
+    if (found.alive && !head.alive) {
+      const auto writes = uint64_t(found.revision.value() - found.created.revision.value()) + 1;
+      const uint64_t rows = std::min<uint64_t>(writes, state_.limits.revisions);
+      state_.garbage.add({rows * (at.size() + found.value.size()), head.version});
+    }
     state_.changed.push_back({.position = std::string(at),
                               .before = found.fields.deadline,
                               .deadline = head.fields.deadline,
@@ -204,6 +208,12 @@ namespace {
 std::unexpected<Error> damaged(std::string_view what, const Descriptor& descriptor) {
   return fail(ErrorCode::kDamaged, "partition " + std::to_string(descriptor.id.value()) +
                                        ": malformed " + std::string(what) + " row");
+}
+
+std::unexpected<Error> indexes_incomplete() {
+  return fail(ErrorCode::kUnavailable,
+              "this node is still indexing its keys, after an upgrade or a replacement of its "
+              "data; try again in a moment");
 }
 
 }  // namespace
@@ -233,7 +243,7 @@ Result<uint64_t> StateMachine::State::sum_of(const PositionRange& range, size_t&
   return sum;
 }
 
-Result<> StateMachine::State::load() {
+Result<> StateMachine::State::load(const OperationTable* inherited) {
   ASSIGN_OR_RETURN(bool found, engine.get(state_row, value));
   if (found) {
     auto state = read_state_value(value);
@@ -270,10 +280,12 @@ Result<> StateMachine::State::load() {
   if (!found) members.clear();
   auto mark = engine.applied().find(descriptor.id);
   if (mark != engine.applied().end()) applied = mark->second;
-  RETURN_IF_ERROR(derived.load(engine, descriptor));
+  RETURN_IF_ERROR(derived.load(applied.index, version));
   RETURN_IF_ERROR(transactions.load(engine, descriptor));
-  if (level > kFirstSemanticLevel && !derived.complete()) derived.begin(false);
-  return load_operations();
+  if (!inherited) return load_operations();
+  operations.inherit(*inherited);
+  if (operations.size() > 0) operations_rows.push_back(operations.newest_stamp());
+  return {};
 }
 
 Result<> StateMachine::State::load_operations() {
@@ -294,37 +306,32 @@ Result<> StateMachine::State::load_operations() {
     }
     before = record.stamp;
   }
-  while (!records.empty() && records.front().stamp <= floor) records.pop_front();
-  operations.assign(std::move(records));
+  for (const OperationRow& record : records)
+    if (record.stamp > floor) operations.append(record);
   return {};
 }
 
 // --- applying ---
 
-Result<const Head*> StateMachine::State::head(std::string_view position) {
+Result<const Head*> StateMachine::State::head(std::string_view position, bool is_prefetch) {
   if (const Head* cached = heads.find(position)) return cached;
-  Head loaded;
-  ASSIGN_OR_RETURN(bool found, engine.first(rows_from(RowKind::kRecord, position),
-                                            rows_after(RowKind::kRecord, position), row, value));
-  if (found) {
-    Payload holder{std::string_view(value)};
-    auto record = read_record_row(row, holder.text());
-    if (!record) return damaged("record", descriptor);
-    loaded.alive = !record->tombstone;
-    loaded.revision = record->revision;
-    loaded.version = record->version;
-    loaded.fields = record->fields;
-    loaded.created = record->created;
-    loaded.value = record->value;
-    if (loaded.alive) loaded.holder = std::move(holder);
-  }
-  return heads.add(position, std::move(loaded));
+  auto stored = stored_head(position, kLatest);
+  if (!stored && MUTANT(missed_read_counts_as_absent)) stored = Head();
+  ASSIGN_OR_RETURN(Head loaded, std::move(stored));
+  if (loaded.alive) loaded.holder = Payload(loaded.value);
+  loaded.value = loaded.holder.text();
+  return heads.add(position, std::move(loaded), is_prefetch);
 }
 
-void StateMachine::State::rise(SemanticLevel to) {
-  if (level <= kFirstSemanticLevel && to > kFirstSemanticLevel)
-    derived.begin(version == Timestamp());
-  level = to;
+Result<Head> StateMachine::State::stored_head(std::string_view position, Timestamp at) {
+  make_record_row(position, at, Index(UINT64_MAX), UINT32_MAX, from_row);
+  to_row.assign(from_row, 0, from_row.size() - engine::kVersionSuffixBytes).back() = '\x02';
+  ASSIGN_OR_RETURN(const bool found,
+                   engine.first({.from = from_row, .to = to_row, .is_one_position = true}, row, value));
+  if (!found) return Head();
+  const auto record = read_record_row(row, value);
+  if (!record) return damaged("record", descriptor);
+  return head_of(*record);
 }
 
 // P3.
@@ -383,30 +390,21 @@ Result<Reply> StateMachine::State::execute(const CommandView& command, const raf
 }
 
 std::optional<Reply> StateMachine::State::known(const OperationId& id) {
-  const Reply* executed = operations.find(id.client, id.sequence);
+  std::optional<Reply> executed = operations.find(id.client, id.sequence);
   if (executed && !MUTANT(dedup_ignored)) {
     SOMETIMES(partition_replays_operation);
-    Reply reply = *executed;
-    reply.replayed = true;
-    return reply;
+    executed->replayed = true;
+    return executed;
   }
   if (id.birth >= floor || MUTANT(floor_ignored)) return std::nullopt;
   SOMETIMES(partition_refuses_too_old);
   return Reply{.outcome = Outcome::kTooOld, .stamp = last};
 }
 
-Result<Head> StateMachine::State::head_at(const std::string& position, Timestamp at) {
-  ASSIGN_OR_RETURN(const Head* newest, head(position));
-  if (newest->version > at) newest = heads.find_pinned(position, at);
-  if (newest) return *newest;
-  make_record_row(position, at, Index(UINT64_MAX), UINT32_MAX, row);
-  const std::string from = row;
-  ASSIGN_OR_RETURN(bool found,
-                   engine.first(from, rows_after(RowKind::kRecord, position), row, value));
-  if (!found) return Head();
-  const auto record = read_record_row(row, value);
-  if (!record) return damaged("record", descriptor);
-  return head_of(*record);
+Result<Head> StateMachine::State::head_at(const std::string& position, Timestamp at, bool caches) {
+  ASSIGN_OR_RETURN(const Head* newest, caches ? head(position) : heads.peek(position));
+  if (newest && newest->version > at) newest = heads.find_pinned(position, at);
+  return newest ? *newest : stored_head(position, at);
 }
 
 Result<bool> StateMachine::State::is_unchanged(const PositionRange& range, Timestamp since,
@@ -426,13 +424,23 @@ Result<bool> StateMachine::State::is_unchanged(const PositionRange& range, Times
   return unchanged;
 }
 
+Result<CommandView> StateMachine::State::command_of(const raft::Entry& entry) {
+  if (prefetched.empty() || prefetched.front().payload.view().data() != entry.payload.view().data()) {
+    prefetched.clear();
+    return read_command(entry.payload.view(), entry.level);
+  }
+  const CommandView command = prefetched.front().command;
+  prefetched.pop_front();
+  return command;
+}
+
 void StateMachine::State::remember(const OperationId& id, Watermark stamp, const Reply& reply) {
   CHECK_LE(reply.body.size(), kReplyBodyBytesMax);
   operations.append({.client = id.client, .sequence = id.sequence, .stamp = stamp, .reply = reply});
   ++unsaved_operations;
   while (operations.size() > limits.operation_records_max) {
     SOMETIMES(partition_floor_rises);
-    floor = std::max(floor, operations.oldest().stamp);
+    floor = std::max(floor, operations.oldest_stamp());
     operations.evict_oldest();
   }
   unsaved_operations = std::min(unsaved_operations, operations.size());
@@ -447,7 +455,7 @@ void StateMachine::State::collect_operations(WriteBatch& batch) {
     begin_operations_value(level, value);
     for (size_t i = operations.size() - collected; i < operations.size(); ++i)
       append_operation(operations[i], level, value);
-    Watermark highest = operations[operations.size() - 1].stamp;
+    Watermark highest = operations.newest_stamp();
     make_operations_row(descriptor.id, highest, row);
     batch.put(row, value);
     operations_rows.push_back(highest);
@@ -468,11 +476,12 @@ StateMachine& StateMachine::operator=(StateMachine&&) noexcept = default;
 StateMachine::~StateMachine() = default;
 
 Result<StateMachine> StateMachine::open(engine::Engine& engine, Descriptor descriptor,
-                                        Limits limits, uint64_t table_seed) {
+                                        Limits limits, uint64_t table_seed,
+                                        const OperationTable* inherited) {
   CHECK_GE(limits.operation_records_max, 1u);
   CHECK_LE(limits.operation_records_max, kOperationRecordsMax);
   auto state = std::make_unique<State>(engine, std::move(descriptor), limits, table_seed);
-  RETURN_IF_ERROR(state->load());
+  RETURN_IF_ERROR(state->load(inherited));
   return StateMachine(std::move(state));
 }
 
@@ -490,10 +499,10 @@ Result<Reply> StateMachine::apply(const raft::Entry& entry) {
   state.changed.clear();
   state.reshaped.reset();
   if (entry.kind == raft::EntryKind::kCommand) {
-    if (auto command = read_command(entry.payload.view(), entry.level)) {
+    if (auto command = state.command_of(entry)) {
       if (is_reshape(command->kind) && state.must_wait(*command))
         return fail(ErrorCode::kInUse, "another replica on this node has a part of the range");
-      if (entry.level > state.level) state.rise(entry.level);
+      state.level = std::max(state.level, entry.level);
       state.log_time = std::max(state.log_time, command->log_time);
       ASSIGN_OR_RETURN(reply, state.execute(*command, entry));
     } else {
@@ -507,8 +516,10 @@ Result<Reply> StateMachine::apply(const raft::Entry& entry) {
   }
   state.applied = {entry.index, entry.term};
   // Each scan walks all unsaved records, so an entry that writes many must be saved soon.
+  // A save also holds the loop for each record.
   constexpr size_t kRecordsOfAnEntry = 4;
-  state.unsaved_entries += 1 + state.changed.size() / kRecordsOfAnEntry;
+  const size_t records = state.changed.size();
+  state.unsaved_entries += records > 2 * kRecordsOfAnEntry ? records : 1 + records / kRecordsOfAnEntry;
   state.unsaved_bytes += entry.payload.size();
   // Values that are not parts of the entry.
   for (const Changed& change : state.changed)
@@ -517,41 +528,39 @@ Result<Reply> StateMachine::apply(const raft::Entry& entry) {
   return reply;
 }
 
+void StateMachine::prefetch(const raft::Entry& entry) {
+  if (entry.kind != raft::EntryKind::kCommand) return;
+  const auto command = read_command(entry.payload.view(), entry.level);
+  if (!command) return;
+  auto& prefetched = state_->prefetched;
+  if (prefetched.empty() || prefetched.back().index < entry.index)
+    prefetched.push_back({entry.index, entry.payload, *command});
+  const Kind& kind = *find_kind(command->kind);
+  if (kind.prefetch) return kind.prefetch(*command, *this);
+  if (!kind.is_inner) prefetch(position_of(command->key));
+}
+
+// The head of another partition's position could be stale after a merge.
+void StateMachine::prefetch(std::string_view position) {
+  if (state_->descriptor.contains(position) && !state_->heads.peek(position))
+    (void)state_->head(position, /*is_prefetch=*/true);
+}
+
 // All rows of a position go at once (K3 of rocks_engine.h). The engine has those that were saved, and
 // none are being saved. An error shows up in the next read, and leaves rows behind that say nothing.
 void StateMachine::State::collect_forgotten(const std::set<std::string>& forgotten,
                                             WriteBatch& batch) {
   if (forgotten.empty()) return;
   SOMETIMES(deleted_key_forgotten);
-  std::map<std::string, bool> spaces;  // whether there is a key left
-  for (const std::string& position : forgotten) {
-    (void)engine.scan(rows_from(RowKind::kRecord, position), rows_after(RowKind::kRecord, position),
-                      [&](std::string_view found, std::string_view) {
-                        batch.remove(found);
-                        return true;
-                      });
-    if (const std::string key = key_of(position); !key.empty()) spaces[std::string(space_of(key))];
-  }
-  heads.for_each_pinned(kLatest, [&](std::string_view position, const Head& head) {
-    if (head.revision.value() < 0) return;
-    const std::string key = key_of(position);
-    if (const auto found = spaces.find(std::string(space_of(key))); found != spaces.end())
-      found->second = true;
-  });
-  for (auto& [space, has_keys] : spaces) {
-    const auto [start, end] = positions_of_space(space);
-    const std::string after_all = rows_of(descriptor).front().second;
-    if (!has_keys)
-      (void)engine.visit_rows({.from = rows_from(RowKind::kRecord, start),
-                               .to = end.empty() ? after_all : rows_from(RowKind::kRecord, end),
-                               .newest_only = true},
-                              [&, &has_keys = has_keys](std::string_view row, std::string_view) {
-                                has_keys =
-                                    !forgotten.contains(std::string(position_in_record_row(row)));
-                                return !has_keys;
-                              });
-    if (!has_keys) derived.on_forget(space);
-  }
+  for (const std::string& position : forgotten)
+    (void)engine.visit_rows({.from = rows_from(RowKind::kRecord, position),
+                             .to = rows_after(RowKind::kRecord, position),
+                             .is_one_position = true},
+                            [&](std::string_view found, std::string_view bytes) {
+                              batch.remove(found);
+                              batch.add_garbage({.bytes = found.size() + bytes.size()});
+                              return true;
+                            });
 }
 
 void StateMachine::collect(WriteBatch& batch) {
@@ -571,7 +580,8 @@ void StateMachine::collect(WriteBatch& batch) {
     batch.put(state.row, state.value);
   });
   state.collect_forgotten(forgotten, batch);
-  state.derived.collect(batch);
+  batch.add_garbage(std::exchange(state.garbage, {}));
+  state.derived.collect(state.applied.index, batch);
   state.transactions.collect(batch);
   state.collect_operations(batch);
   if (state.horizon > std::exchange(state.saved_horizon, state.horizon))
@@ -688,15 +698,15 @@ Result<> StateMachine::visit(
     const PositionRange& range,
     const std::function<bool(std::string_view position, const Record& record)>& visit) {
   State& state = *state_;
-  return state.gaps.visit(state.engine, state.heads, range,
-                          [&](std::string_view position, const Head& head) {
-                            return visit(position, state.told(head));
-                          });
+  return visit_live_records(state.engine, state.heads, state.gaps, range,
+                            [&](std::string_view position, const Head& head) {
+                              return visit(position, state.told(head));
+                            });
 }
 
 Result<ScanPage> StateMachine::scan(const ScanRequest& request) {
   State& state = *state_;
-  auto page = scan_bucket(state.engine, state.heads, state.descriptor, request);
+  auto page = scan_bucket(state.engine, state.heads, state.derived, state.descriptor, request);
   if (page)
     for (ScanItem& item : page->items) item.record.stamp = state.stamp_of(item.record.version);
   return page;
@@ -742,7 +752,8 @@ Result<std::vector<Version>> StateMachine::history(std::string_view key, Revisio
   });
   bool malformed = false;
   const std::string first = rows_from(RowKind::kRecord, position);
-  RETURN_IF_ERROR(state.engine.scan(first, rows_after(RowKind::kRecord, position),
+  const std::string end = rows_after(RowKind::kRecord, position);
+  RETURN_IF_ERROR(state.engine.visit_rows({.from = first, .to = end, .is_one_position = true},
                                     [&](std::string_view row, std::string_view value) {
                                       const auto record = read_record_row(row, value);
                                       malformed = !record;
@@ -757,22 +768,56 @@ Result<std::vector<Version>> StateMachine::history(std::string_view key, Revisio
 }
 
 Result<ListPage> StateMachine::list(const ListRequest& request) {
-  return list_keys(state_->engine, state_->heads, state_->derived, state_->descriptor, request);
+  if (!state_->derived.has_all_names()) return indexes_incomplete();
+  const auto read = [&](const Names::Key& key) -> Result<Seen> {
+    const bool has_details = key.revision.value() >= 0;
+    if (key.since && *key.since <= request.at && (has_details || request.names_only) &&
+        !state_->heads.peek(key.position))
+      return Seen{key.revision, has_details ? *key.since : Timestamp(), true};
+    // A long listing would evict the heads of all hot keys.
+    ASSIGN_OR_RETURN(const Head head, state_->head_at(key.position, request.at, /*caches=*/false));
+    return Seen{head.revision, head.version, head.alive};
+  };
+  return list_keys(state_->derived.names, read, request);
+}
+
+Result<std::optional<uint64_t>> StateMachine::count(Timestamp at) {
+  constexpr int kStepsMax = 6;  // enough for the chunk that a split has divided
+  State& state = *state_;
+  KeyCounts& counts = state.derived.counts;
+  for (int step = 0; !counts.total(); ++step) {
+    if (step == kStepsMax) return indexes_incomplete();
+    RETURN_IF_ERROR(counts.refine(state.engine, state.heads, state.descriptor.end));
+  }
+  if (at < state.derived.names.floor()) return std::nullopt;
+  const PositionRange all{state.descriptor.start, state.descriptor.end};
+  const int64_t later = MUTANT(count_ignores_its_time) ? 0 : state.derived.names.growth_since(all, at);
+  return *counts.total() - later;
 }
 
 Result<std::vector<Mortal>> StateMachine::first_mortal(const Mortal& after, size_t count) {
-  return state_->derived.first_mortal(state_->engine, after, count);
+  return state_->derived.first_mortal(after, count);
 }
 bool StateMachine::is_derived() const {
-  return !state_->derived.walks();
+  return !state_->derived.walks() && state_->derived.counts.is_refined();
 }
-Result<> StateMachine::derive(size_t records) {
-  return state_->derived.walk(state_->engine, records);
+bool StateMachine::has_all_deadlines() const {
+  return state_->derived.has_all_deadlines();
+}
+Result<bool> StateMachine::derive(size_t records) {
+  State& state = *state_;
+  if (state.merges_unsaved) return true;  // a walk would find the deadlines of before a split
+  const bool walks = state.derived.walks(), counts = !state.derived.counts.total();
+  RETURN_IF_ERROR(walks && !counts
+                      ? state.derived.walk(records)
+                      : state.derived.counts.refine(state.engine, state.heads, state.descriptor.end));
+  // Counts that were made anew are saved, so that a restart does not repeat the work.
+  return counts ? state.derived.counts.total().has_value() : walks;
 }
 const Transactions& StateMachine::transactions() const {
   return state_->transactions;
 }
-const Reply* StateMachine::executed(const OperationId& id) const {
+std::optional<Reply> StateMachine::executed(const OperationId& id) const {
   return state_->operations.find(id.client, id.sequence);
 }
 Timestamp StateMachine::purged() const {
@@ -825,6 +870,9 @@ raft::LogPosition StateMachine::applied() const {
 }
 size_t StateMachine::operation_records() const {
   return state_->operations.size();
+}
+size_t StateMachine::operation_bytes() const {
+  return state_->operations.bytes();
 }
 
 }  // namespace kahuna::partition

@@ -19,7 +19,8 @@
 // birth, so one that was executed and whose record is gone was born below the floor
 // (operation_table.h).
 //
-// Owned by node/; touched by its loop only. Never suspends; engine reads may touch the disk.
+// Owned by node/; touched by its loop only. Never suspends; engine reads may touch the disk
+// (engine/cached_reads.h).
 // What a kind of command does is in commands/ (kinds.h). Row shapes: rows.h. Deliberately not here:
 // locks, sequences, intents.
 #pragma once
@@ -174,11 +175,16 @@ struct Version {
 };
 
 class ForgottenNames;
+class HeadPool;
+class OperationTable;
 
 struct Limits {
   // Must be the same on every replica of a partition: it decides when the floor rises.
   size_t operation_records_max = kOperationRecordsMax;
   size_t heads_max = 64 * 1024;  // recently used positions in memory; changes no answer
+  std::shared_ptr<HeadPool> head_pool = {};  // shared with others, in place of heads_max
+  // The scale of the derived indexes, such as the records in a chunk of counts; changes no answer.
+  size_t index_step = 1024;
   uint32_t revisions = 16;       // of each key, that outlast their retention; this replica's own
   // The last trace of a deleted key goes after so long, in log time: then its revisions begin anew. The
   // same on every replica.
@@ -213,6 +219,7 @@ struct Reshaped {
   Index
       index;  // of the log of `right`: a child's begins behind it, an absorbed one's writes nothing behind it
   std::vector<std::string> ephemeral = {};  // split: the half that both sides take over
+  std::shared_ptr<const OperationTable> operations = {};  // split: the exactly-once records of both
 };
 
 struct DumpRequest;
@@ -231,9 +238,10 @@ class StateMachine {
   // Loads last stamp, floor, log time and operation records from the engine. The engine outlives
   // it. kDamaged: a row is malformed; kVersion: of a newer format. `table_seed`: what clients
   // cannot know, so that they cannot choose keys that meet in our hash tables; it changes no
-  // answer.
+  // answer. A new child takes Reshaped::operations as `inherited`, and need not read them.
   static Result<StateMachine> open(engine::Engine& engine, Descriptor descriptor,
-                                   Limits limits = Limits(), uint64_t table_seed = 0);
+                                   Limits limits = Limits(), uint64_t table_seed = 0,
+                                   const OperationTable* inherited = nullptr);
   // Holds nothing and reads nothing: stands where the rows are incomplete, until it is replaced.
   static StateMachine make_empty(engine::Engine& engine, Descriptor descriptor);
   StateMachine(StateMachine&&) noexcept;
@@ -245,6 +253,10 @@ class StateMachine {
   // the engine's, and kVersion for an entry of a newer semantic level: stop the replica. After an
   // error this object may not be used further.
   Result<Reply> apply(const raft::Entry& entry);
+  // Reads the records that the entry names, so that apply() finds them in memory. It changes no answer,
+  // and leaves errors to apply(). Meant for engine::CachedReads.
+  void prefetch(const raft::Entry& entry);
+  void prefetch(std::string_view position);
 
   // --- splits and merges (state_reshape.cc) ---
   // apply() asks this function before an entry changes the descriptor. If it says no, apply() returns kInUse and
@@ -308,13 +320,17 @@ class StateMachine {
   Result<std::vector<Version>> history(std::string_view key, Revision from, size_t limit);
   // Keys of this partition that begin with `prefix`, in order (list.h).
   Result<ListPage> list(const ListRequest& request);
-  // Looks at so many records to complete what listings and expiry go by (derived.h). Not between
-  // collect() and saved().
+  // The keys that a listing of all would show; nullopt: `at` is too long ago.
+  Result<std::optional<uint64_t>> count(Timestamp at);
+  // Whether derive() has nothing to do.
   bool is_derived() const;
+  bool has_all_deadlines() const;  // else first_mortal() may lack later ones
   // What has a deadline: the earliest `count`, in no order, and perhaps some more of before the last of
   // them. Some may have another one by now: that is judged at apply.
   Result<std::vector<Mortal>> first_mortal(const Mortal& after, size_t count);
-  Result<> derive(size_t records);
+  // One step of work on what listings, counts and expiry go by (derived.h), over about so many records.
+  // Not between collect() and saved(). True: it counts once it is saved.
+  Result<bool> derive(size_t records);
   // Of versions below it some may be missing, since another node has sent the state so.
   Timestamp horizon() const;
   // The entry with which the newest ephemeral half began (node/memory/ephemeral.h), and how many were lost before.
@@ -328,8 +344,8 @@ class StateMachine {
 
   // --- transactions ---
   const Transactions& transactions() const;
-  // What is remembered of an operation; null: nothing.
-  const Reply* executed(const OperationId& id) const;
+  // What is remembered of an operation.
+  std::optional<Reply> executed(const OperationId& id) const;
   // Of what lies there, the newest that there was at `at`; it may be gone by then, and never written
   // has revision -1 and no version.
   struct Seen {
@@ -364,6 +380,7 @@ class StateMachine {
   // every member can read them.
   SemanticLevel level() const;
   size_t operation_records() const;
+  size_t operation_bytes() const;  // in memory
 
  private:
   struct State;

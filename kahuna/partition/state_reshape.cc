@@ -16,10 +16,11 @@ bool StateMachine::State::must_wait(const CommandView& command) const {
   return next && *next != descriptor && may_reshape && !may_reshape(*next);
 }
 
-Reply StateMachine::State::reshape(const CommandView& command, Index index, Timestamp drawn) {
+Result<Reply> StateMachine::State::reshape(const CommandView& command, Index index,
+                                           Timestamp drawn) {
   auto [outcome, next] =
       evaluate_split_or_merge(command, descriptor, merges, !transactions.empty());
-  if (!next) return {.outcome = outcome};
+  if (!next) return Reply{.outcome = outcome};
   const auto body = Body<reshape::Reshape>::read(command.body);
   const reshape::Reshape& request = **body;
   const Descriptor before = std::exchange(descriptor, *std::move(next));
@@ -27,38 +28,47 @@ Reply StateMachine::State::reshape(const CommandView& command, Index index, Time
   merges_unsaved = true;
   version = std::max(version, drawn);
   if (command.kind == kSplit)
-    split({PartitionId(request.child()), descriptor.generation, descriptor.end, before.end}, index);
+    RETURN_IF_ERROR(split(
+        {PartitionId(request.child()), descriptor.generation, descriptor.end, before.end}, index));
   if (command.kind == kFreeze) merges.frozen_for = request.left_generation();
   if (command.kind == kUnfreeze) merges.frozen_for = 0;
   if (command.kind == kAbsorb && request.content())
     absorb(*request.content(), descriptor_of(*request.right()));
-  return {.outcome = outcome, .stamp = last, .version = version};
+  return Reply{.outcome = outcome, .stamp = last, .version = version};
 }
 
 // --- split ---
 
 // Unsaved records of the child's range stay among the heads: the next collect() saves them, too.
-void StateMachine::State::split(const Descriptor& child, Index index) {
+Result<> StateMachine::State::split(const Descriptor& child, Index index) {
   SOMETIMES(partition_splits);
   if (!transactions.empty()) SOMETIMES(partition_splits_with_intents);
   transactions.collect(split_rows);
   if (MUTANT(intents_left_behind))
     split_rows.remove_range(rows_of(child)[1].first, rows_of(child)[1].second);
   transactions.end_at(child.start);
-  derived.shrink(descriptor, split_rows);
-  write_child(child, index);
+  RETURN_IF_ERROR(derived.split(child, index, log_time, split_rows));
+  const auto shared =
+      MUTANT(operations_left_behind) ? std::make_shared<OperationTable>() : operations.share();
+  write_child(child, index, shared);
   std::erase_if(merges.absorbed, [&](const Descriptor& each) { return each.start > child.start; });
-  reshaped = {.is_split = true, .right = child, .index = index};
+  reshaped = {.is_split = true, .right = child, .index = index, .operations = shared};
   if (ephemeral_left && ephemeral_whole) reshaped->ephemeral = ephemeral_parts;
+  return {};
 }
 
-void StateMachine::State::write_child(const Descriptor& child, Index index) {
-  if (operations.size() > 0 && !MUTANT(operations_left_behind)) {
-    begin_operations_value(level, value);
-    value.reserve(operations.size() * sizeof(OperationRow));
-    for (size_t i = 0; i < operations.size(); ++i) append_operation(operations[i], level, value);
-    make_operations_row(child.id, operations[operations.size() - 1].stamp, row);
-    split_rows.put(row, std::exchange(value, {}));
+void StateMachine::State::write_child(const Descriptor& child, Index index,
+                                      std::shared_ptr<const OperationTable> shared) {
+  // A snapshot of the child holds its own rows only. The engine's thread encodes them.
+  if (shared->size() > 0) {
+    make_operations_row(child.id, shared->newest_stamp(), row);
+    split_rows.put_late({row, [shared = std::move(shared), its_level = level] {
+                           std::string rows;
+                           begin_operations_value(its_level, rows);
+                           for (size_t i = 0; i < shared->size(); ++i)
+                             append_operation((*shared)[i], its_level, rows);
+                           return rows;
+                         }});
   }
   StateRow state = state_now();
   if (MUTANT(child_begins_its_time_anew)) state.log_time = {};
@@ -135,12 +145,13 @@ void StateMachine::State::absorb(const reshape::Content& content, const Descript
   SOMETIMES(partition_absorbs_another);
   const StateRow theirs = *read_state_value(view_of(content.state()));
   heads.drop_from(right.start);
+  derived.absorb(right, theirs.version);
   absorb_records(view_of(content.records()), theirs.log_time);
 
   // Their exactly-once records stay behind, so operations of that time are too old here.
   last = std::max(last, theirs.last);
   if (!MUTANT(merge_keeps_the_lower_floor)) floor = std::max(floor, theirs.last);
-  while (operations.size() > 0 && operations.oldest().stamp <= floor) operations.evict_oldest();
+  while (operations.size() > 0 && operations.oldest_stamp() <= floor) operations.evict_oldest();
   unsaved_operations = std::min(unsaved_operations, operations.size());
 
   version = std::max(version, theirs.version);
@@ -182,7 +193,7 @@ void StateMachine::State::absorb_records(std::string_view rows, LogTime their_ti
       head.holder = Payload(head.value);
     head.value = head.holder.text();
     const Head* before = heads.find(position);
-    derived.on_write(position, before ? *before : Head(), head);
+    derived.on_write(position, before ? *before : Head(), head, log_time);
     heads.write(position, std::move(head));
   }
 }

@@ -124,12 +124,14 @@ const TransactionRecord* Transactions::record(const TransactionName& name) const
 }
 
 void Transactions::lay(const std::string& position, Intent intent) {
-  changed_intents_.insert(position);
+  changed_intents_.try_emplace(position, false);
   CHECK(intents_.emplace(position, std::move(intent)).second);
 }
 
 Intent Transactions::take(const std::string& position) {
-  changed_intents_.insert(position);
+  // Most intents end before they are saved.
+  if (const auto change = changed_intents_.try_emplace(position, true).first; !change->second)
+    changed_intents_.erase(change);
   auto taken = intents_.extract(position);
   CHECK(!taken.empty());
   return std::move(taken.mapped());
@@ -149,7 +151,7 @@ void Transactions::forget(const TransactionName& name) {
 }
 
 void Transactions::collect(engine::WriteBatch& batch) {
-  for (const std::string& position : changed_intents_) {
+  for (const auto& [position, has_row] : changed_intents_) {
     const std::string row = rows_from(RowKind::kIntent, position);
     if (const Intent* intent = find(position); intent && !MUTANT(intents_not_saved))
       batch.put(row, encode(*intent, {}));

@@ -113,7 +113,7 @@ class Transactions {
  private:
   Intents intents_;
   Records records_;
-  std::set<std::string> changed_intents_;                   // positions
+  std::map<std::string, bool> changed_intents_;             // by position: whether it has a row
   std::map<TransactionName, std::string> changed_records_;  // their rows
 };
 

@@ -68,6 +68,10 @@ class Cluster::Watcher final : public node::Observer {
       cluster_.report("log-time", *violation);
     cluster_.deadlines_.applied(group, entry.index, state);
     follow_lineage(group, entry, state);
+    const Slot& slot = cluster_.slots_[node_];
+    if (auto wrong = cluster_.indexes_.on_apply(const_cast<partition::StateMachine&>(state),
+                                                slot.engine->kept().horizon))
+      cluster_.report("index", slot.name + ": " + *wrong);
   }
 
   void on_state(NodeId, PartitionId group, const partition::StateMachine& state) override {
@@ -114,7 +118,7 @@ class Cluster::Watcher final : public node::Observer {
         .applied = applied,
         .time = cluster_.log_times_.reading(node_, id),
         .is_handing_over = replica.transferring(),
-        .can_expire = applied == replica.status().last.index && state->is_derived() &&
+        .can_expire = applied == replica.status().last.index && state->has_all_deadlines() &&
                       !state->is_frozen() && state->transactions().intents().empty()};
     if (auto wrong = cluster_.deadlines_.on_step(node_, id, leader))
       cluster_.report("deadline", *wrong);

@@ -25,6 +25,7 @@
 #include "sim/cluster/cluster_deadlines.h"
 #include "sim/cluster/cluster_learners.h"
 #include "sim/cluster/cluster_log_time.h"
+#include "sim/cluster/index_checker.h"
 #include "sim/cluster/lineage.h"
 #include "sim/faults/fault_atlas.h"
 #include "sim/faults/fault_plan.h"
@@ -80,7 +81,8 @@ struct ClusterOptions {
   Duration campaign_pace = Duration::micros(150);
   // Exactly-once records kept per partition: few, so that retries come after theirs is gone.
   size_t operation_records_max = partition::kOperationRecordsMax;
-  size_t heads_max = 64 * 1024;  // recently used positions that a replica has in memory
+  size_t index_step = 1024;      // partition::Limits
+  size_t heads_max = 64 * 1024;  // recently used positions that an event loop has in memory
   size_t journal_pending_bytes = size_t{64} << 20, recovery_bytes = size_t{64} << 20;
   size_t loop_frame_bytes = size_t{32} << 20;  // peers' messages from loop to loop
   size_t request_memory_bytes = size_t{512} << 20;
@@ -472,6 +474,7 @@ class Cluster final : public FaultTarget {
   AppliedEntries applies_;
   LogTimes log_times_;
   Deadlines deadlines_;
+  IndexChecker indexes_;
   Learners learners_;
   HoldPoint hold_point_;
   std::map<PartitionId, Term> led_;  // the latest term in which somebody was seen to lead

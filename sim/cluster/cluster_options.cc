@@ -86,7 +86,8 @@ ClusterOptions draw_cluster(Spec& spec) {
   o.operation_records_max =
       spec.pick("operation-records-max",
                 {{partition::kOperationRecordsMax, 55}, {1, 5}, {4, 10}, {20, 15}, {150, 15}});
-  o.heads_max = spec.pick("heads-max", {{64 * 1024, 75}, {1, 10}, {4, 10}, {30, 5}});
+  o.heads_max = spec.pick("heads-max", {{64 * 1024, 60}, {1, 15}, {4, 15}, {30, 10}});
+  o.index_step = spec.pick("index-step", {{1024, 40}, {1, 20}, {2, 20}, {8, 20}});
   o.journal_pending_bytes =
       spec.pick("journal-pending-bytes", {{64 << 20, 88}, {4096, 6}, {50'000, 6}});
   o.recovery_bytes = spec.pick("recovery-bytes", {{64 << 20, 80}, {0, 10}, {30'000, 10}});
@@ -321,6 +322,7 @@ node::Options Cluster::node_options(size_t node) {
   o.unsaved_factor = options_.unsaved_factor;
   o.limits.operation_records_max = options_.operation_records_max;
   o.limits.heads_max = options_.heads_max;
+  o.limits.index_step = options_.index_step;
   if (slots_[node].is_older) o.limits.level_max = kFirstSemanticLevel;
   o.journal.pending_bytes_max = options_.journal_pending_bytes;
   o.journal.recovery_bytes_max = options_.recovery_bytes;
@@ -364,6 +366,7 @@ node::Options Cluster::node_options(size_t node) {
     rocks.pace = flush_pace(node);
     rocks.simulated = slots_[node].files.get();
     rocks.block_cache_bytes = size_t{1} << 20;
+    rocks.garbage_bytes_min = 256;
     rocks.write_buffer_bytes = std::max<size_t>(options_.flush_bytes * 4, 256 * 1024);
     rocks.table_bytes = size_t{8} << 10;  // a level of several files, although a run writes little
     o.open_engine = [rocks](Suspend s, Host& host, Fibers& fibers, const std::string& dir) mutable {

@@ -17,7 +17,10 @@ bool has_rows_of(engine::Engine& engine, const Lineage::Life& life) {
   return std::ranges::any_of(ranges, [&](const engine::RowRange& range) {
     const auto kind = engine::RowKind(range.first.front());
     if (kind == engine::RowKind::kDescriptor) return false;
-    if (life.absorbed && kind <= engine::RowKind::kTransaction) return false;
+    const bool is_by_position = kind <= engine::RowKind::kTransaction ||
+                                kind == engine::RowKind::kLiveNames ||
+                                kind == engine::RowKind::kDeadNames;
+    if (life.absorbed && is_by_position) return false;
     std::string row, value;
     return engine.first(range.first, range.second, row, value).value_or(false);
   });

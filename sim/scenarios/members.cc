@@ -312,7 +312,10 @@ void far_behind(Stage& s) {
   s.isolate(joiner);
   s.prove("it is far behind", s.last(joiner) + 1000 < s.commit(lead));
   s.run(Duration::seconds(3));
-  s.crash(s.others(joiner)[s.random().below(3)]);
+  // It may vote in meta, which then has no majority. So a new leader would get no timestamp.
+  std::vector<size_t> followers = s.others(joiner);
+  std::erase_if(followers, [&](size_t node) { return s.leads(node); });
+  s.crash(followers[s.random().below(followers.size())]);
   for (int i = 0; i < 3; ++i) {
     s.writes_go_on("clients write without it", 20, Duration::seconds(15));
   }

@@ -33,7 +33,7 @@ Rows normal(const Rows& rows) {
 Rows rows_of(Engine& engine) {
   Rows rows;
   CHECK(engine
-            .scan("\x02", "\xff",
+            .scan("\x03", "\xff",
                   [&](std::string_view row, std::string_view value) {
                     rows[std::string(row)] = std::string(value);
                     return true;

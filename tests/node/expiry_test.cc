@@ -4,6 +4,7 @@
 
 #include <gtest/gtest.h>
 
+#include "kahuna/node/memory/expiry_pace.h"
 #include "kahuna/partition/kinds.h"
 #include "kahuna/partition/lease.h"
 #include "schemas/body.h"
@@ -126,24 +127,27 @@ TEST_F(ExpiryTest, TombstonesAreNoLiveDeadlines) {
   EXPECT_EQ(expiry_.first_live_deadline(), LogTime(1000 + 2 * kDay));
 }
 
-TEST(ExpiryPace, ALargeStepLetsTheWritesOfClientsPass) {
+TEST(ExpiryPace, PartitionsTakeTurnsWhileClientsAreServed) {
+  ExpiryPace pace;
   const Time now = Time() + Duration::seconds(1);
-  Expiry expiry;
-  expiry.named(Index(7));
-  expiry.held_up_writes(Index(7), Expiry::kNamedMax, now);
-  expiry.applied(Index(6 + Expiry::kRestEntries));
-  EXPECT_EQ(expiry.rests_until(), now + Expiry::kRestMax);
-  expiry.applied(Index(7 + Expiry::kRestEntries));
-  EXPECT_LT(expiry.rests_until(), now);
+  EXPECT_EQ(pace.step_keys(now), Expiry::kNamedMax);
+  EXPECT_EQ(pace.on_step(Expiry::kNamedMax, now), now);
+  pace.on_request(now);
+  ASSERT_EQ(pace.step_keys(now), ExpiryPace::kStepKeys);
+  const Time first = pace.on_step(ExpiryPace::kStepKeys, now);
+  EXPECT_GT(first, now);
+  EXPECT_EQ(pace.on_step(ExpiryPace::kStepKeys, now) - first, first - now);
 }
 
-TEST(ExpiryPace, SmallStepsAndEntriesOfClientsDelayNothing) {
+TEST(ExpiryPace, StepsKeepUpWithTheWrites) {
+  ExpiryPace pace;
   const Time now = Time() + Duration::seconds(1);
-  Expiry expiry;
-  expiry.named(Index(7));
-  expiry.held_up_writes(Index(6), Expiry::kNamedMax, now);
-  expiry.held_up_writes(Index(7), 3, now);
-  EXPECT_LT(expiry.rests_until(), now);
+  pace.on_request(now);
+  pace.on_step(ExpiryPace::kStepKeys, now);
+  pace.on_writes(100, now);
+  EXPECT_GT(pace.step_keys(now), 200U);
+  pace.on_writes(10'000, now);
+  EXPECT_EQ(pace.on_step(pace.step_keys(now), now), now);
 }
 
 }  // namespace

@@ -58,10 +58,6 @@ class HeldEngine final : public engine::Engine {
     batch_ = std::move(batch);
     done_ = std::move(done);
   }
-  Result<bool> first(std::string_view from, std::string_view to, std::string& row,
-                     std::string& value) override {
-    return inner_->first(from, to, row, value);
-  }
   Result<bool> get(std::string_view row, std::string& value) override {
     return inner_->get(row, value);
   }

@@ -42,6 +42,7 @@ class HorizonTest : public testing::Test, public Meta, public Horizon::Hooks {
   }
   void set_horizon(Timestamp horizon) override { readable_from_ = horizon; }
   Index meta_flushed() const override { return flushed_; }
+  void request_timestamp(Time) override {}
 
   void move(uint64_t seconds) {
     horizon_.move(txn::timestamp_of(kBegins + seconds * 1000));

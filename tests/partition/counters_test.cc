@@ -94,7 +94,7 @@ TEST(SemanticLevels, DecideTheFormatOfRows) {
   TestReplica replica;
   auto formats = [&] {
     std::string all;
-    for (const auto& [row, value] : replica.rows())
+    for (const auto& [row, value] : replica.sent_rows())
       if (row[0] != char(engine::RowKind::kRecord) && !value.empty())
         all += std::to_string(int(value[0]));
     return all;

@@ -122,6 +122,15 @@ class TestReplica {
               .has_value());
     return all;
   }
+  // Without the rows that each node derives for itself.
+  std::vector<std::pair<std::string, std::string>> sent_rows() {
+    auto all = rows();
+    std::erase_if(all, [](const auto& row) {
+      const auto kind = engine::RowKind(row.first[0]);
+      return kind >= engine::RowKind::kSpaces && kind <= engine::RowKind::kIndexes;
+    });
+    return all;
+  }
   StateMachine& machine() { return *machine_; }
   engine::Engine& engine() { return *engine_; }
   Index next_index() const { return next_; }

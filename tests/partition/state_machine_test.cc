@@ -227,7 +227,7 @@ TEST(StateMachineEntries, OnlyMoveTheMarkWhenTheyAreNoCommand) {
   raft::LogPosition applied = replica.engine().applied().at(PartitionId(1));
   EXPECT_EQ(applied.index, noop.index);
   EXPECT_EQ(applied.term, Term(4));
-  EXPECT_TRUE(replica.rows().empty());
+  EXPECT_TRUE(replica.sent_rows().empty());
 }
 
 TEST(StateMachineEntries, OfANewerLevelStopTheReplica) {
@@ -296,11 +296,14 @@ TEST(StateMachineScan, LooksAtABoundedNumberOfDeletedKeys) {
     replica.stage(delete_command(key, ++sequence));
     if (i % 100 == 0) replica.write();
   }
-  replica.apply(set_command("b/z", "v", ++sequence));
-  ScanPage page = replica.scan("b");
+  replica.apply(set_command("b/+", "v", ++sequence));
+  // An ascending scan would skip them.
+  ScanRequest request{.bucket = "b", .limit = 1000, .descending = true};
+  ScanPage page = replica.machine().scan(request).value();
   EXPECT_TRUE(page.items.empty());
-  EXPECT_EQ(page.cursor, "b/" + std::to_string(100'000 + kScanRowsMax - 1));
-  EXPECT_EQ(keys_of(replica.scan("b", page.cursor)), (std::vector<std::string>{"b/z"}));
+  EXPECT_EQ(page.cursor, "b/100005");
+  request.cursor = page.cursor;
+  EXPECT_EQ(keys_of(replica.machine().scan(request).value()), (std::vector<std::string>{"b/+"}));
 }
 
 TEST(StateMachineScan, RefusesBadRequests) {

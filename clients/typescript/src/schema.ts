@@ -212,11 +212,15 @@ export interface List {
   prefix: Buffer;
   from: Buffer;
   folders: boolean;
+  counts: boolean;
+  namesOnly: boolean;
 }
 export const List = new Table<List>([
   ['prefix', 0, 'bytes', EMPTY],
   ['from', 1, 'bytes', EMPTY],
   ['folders', 2, '?', false],
+  ['counts', 3, '?', false],
+  ['namesOnly', 4, '?', false],
 ]);
 
 export interface Listed {
@@ -236,11 +240,13 @@ export interface Listing {
   items: Listed[];
   next: Buffer;
   end: Buffer;
+  count: bigint;
 }
 export const Listing = new Table<Listing>([
   ['items', 0, Listed, []],
   ['next', 1, 'bytes', EMPTY],
   ['end', 2, 'bytes', EMPTY],
+  ['count', 3, 'q', -1n],
 ]);
 
 export interface Hold {

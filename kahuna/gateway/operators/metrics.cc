@@ -98,6 +98,53 @@ void add_writes(Exposition& out, const node::NodeStatus& status) {
   out.sample(all.elections);
 }
 
+// Of all loops together.
+template <class Of>
+uint64_t total(const node::NodeStatus& status, Of of) {
+  uint64_t sum = 0;
+  for (const node::LoopStatus& part : status.parts) sum += of(part.counters);
+  return sum;
+}
+
+void add_memory(Exposition& out, const node::NodeStatus& status, const MemoryBudget& budget) {
+  using Counters = node::LoopCounters;
+  using Usage = engine::Engine::Usage;
+  const auto of_loops = [&](uint64_t Counters::* member) {
+    return total(status, [member](const Counters& each) { return each.*member; });
+  };
+  const auto of_store = [&](uint64_t Usage::* member) {
+    return total(status, [member](const Counters& each) { return each.store.*member; });
+  };
+  out.family("kahuna_memory_limit_bytes", Kind::kGauge, "The memory that this node may use.");
+  out.sample(status.memory_bytes);
+  out.family("kahuna_memory_bytes", Kind::kGauge, "The memory of each part of this node.");
+  for (const auto& [part, member] : {std::pair("keys", &Counters::Memory::keys),
+                                     {"operations", &Counters::Memory::operations},
+                                     {"log", &Counters::Memory::log},
+                                     {"events", &Counters::Memory::events},
+                                     {"ephemeral", &Counters::Memory::ephemeral}})
+    out.sample(total(status, [member](const Counters& each) { return each.memory.*member; }),
+               {{"part", part}});
+  out.sample(of_store(&Usage::cache_bytes), {{"part", "blocks"}});
+  out.sample(of_store(&Usage::index_bytes), {{"part", "indexes"}});
+  out.sample(of_store(&Usage::buffer_bytes), {{"part", "write-buffers"}});
+  out.sample(budget.used(), {{"part", "requests"}});
+  out.family("kahuna_cache_hits_total", Kind::kCounter, "Lookups that a cache has answered.");
+  out.sample(of_loops(&Counters::key_hits), {{"cache", "keys"}});
+  out.sample(of_store(&Usage::cache_hits), {{"cache", "blocks"}});
+  out.family("kahuna_cache_misses_total", Kind::kCounter, "Lookups that a cache has not answered.");
+  out.sample(of_loops(&Counters::key_misses), {{"cache", "keys"}});
+  out.sample(of_store(&Usage::cache_misses), {{"cache", "blocks"}});
+  out.family(
+      "kahuna_disk_reads_total", Kind::kCounter,
+      "Reads of the store that needed the disk. A loop waits only if the caches are too small.");
+  out.sample(of_loops(&Counters::disk_fetches), {{"by", "worker"}});
+  out.sample(of_loops(&Counters::disk_waits), {{"by", "loop"}});
+  out.family("kahuna_store_garbage_bytes", Kind::kGauge,
+             "Estimated size of deleted values that the store has not reclaimed yet.");
+  out.sample(of_store(&Usage::garbage_bytes));
+}
+
 }  // namespace
 
 std::string metrics_of(const node::NodeStatus& status, const node::Meter& meter,
@@ -133,6 +180,7 @@ std::string metrics_of(const node::NodeStatus& status, const node::Meter& meter,
   out.sample(budget.used());
   out.family("kahuna_request_memory_limit_bytes", Kind::kGauge, "The budget for these charges.");
   out.sample(budget.capacity());
+  add_memory(out, status, budget);
   out.family("kahuna_request_memory_refusals_total", Kind::kCounter,
              "Times that a client had to wait, or was refused, for lack of room in that budget.");
   out.sample(budget.refusals());

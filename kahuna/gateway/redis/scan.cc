@@ -33,7 +33,8 @@ Result<Page> list(Suspend s, ServerContext& context, const std::string& prefix,
   request.command.kind = node::kListRequest;
   request.command.body = make_body([&](auto& builder) {
     const auto begin = bytes_in(builder, prefix), first = bytes_in(builder, from);
-    return keys::CreateList(builder, begin, first);
+    return keys::CreateList(builder, begin, first, /*folders=*/false, /*counts=*/false,
+                            /*names_only=*/true);
   });
   request.limit = limit;
   request.at = at;
@@ -180,6 +181,19 @@ Result<Reply> keys(Suspend s, Args args, ServerContext& context) {
 }
 
 Result<Reply> dbsize(Suspend s, Args, ServerContext& context) {
+  // A partition cannot count at a time that too many changes have followed.
+  constexpr int kAttempts = 3;
+  for (int attempt = 0; attempt < kAttempts; ++attempt) {
+    node::Request request;
+    request.command.kind = node::kListRequest;
+    request.command.body = make_body(
+        [](auto& builder) { return keys::CreateList(builder, 0, 0, false, /*counts=*/true); });
+    const node::Response response = context.cluster.call(s, std::move(request));
+    if (!response.ok()) return fail(response.error);
+    const auto listing = Body<keys::Listing>::read(response.body);
+    if (listing && (*listing)->count() >= 0) return Reply::integer((*listing)->count());
+  }
+  SOMETIMES(redis_counts_by_listing);  // a node runs an older program
   int64_t count = 0;
   RETURN_IF_ERROR(visit(s, context, "", [&](const std::string&) {
     ++count;

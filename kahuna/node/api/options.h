@@ -57,9 +57,12 @@ struct Options {
   // Larger values are refused. A segment of the journal must hold a command with two of them.
   size_t value_bytes_max = partition::kValueBytesMax;
   Duration retention = Duration::seconds(600);  // so far back every snapshot can be read
-  partition::Limits limits;               // of records: the same on every node, and never changed
-  size_t event_bytes = size_t{64} << 20;  // of key events, kept for watches
-  size_t ephemeral_bytes = size_t{256} << 20;  // of ephemeral keys and locks, on each event loop
+  partition::Limits limits;  // of records: the same on every node, and never changed
+  // The next three are those of each event loop.
+  size_t event_bytes = size_t{64} << 20;       // of key events, kept for watches
+  size_t ephemeral_bytes = size_t{256} << 20;  // of ephemeral keys and locks
+  size_t cache_bytes = size_t{256} << 20;      // of recently used keys, and exactly-once records
+  size_t memory_bytes = 0;                     // from which all sizes follow; only shown
   Duration request_timeout = Duration::seconds(10);  // of a request that names none
   // Applied state is saved to the engine in the background when so many entries, or bytes, are unsaved. At
   // unsaved_factor times as many, applying waits for the engine. Higher values merge more writes of one key.

@@ -20,6 +20,7 @@ struct ReadRequest {
   bool ephemeral = false;
   std::optional<partition::Command> command = {};
   std::shared_ptr<const ScriptTurn> script = {};
+  uint8_t misses = 0;  // replica/disk_reads.h
 };
 
 // A command that an intent has refused, as the body of its reply: the partition's leader adds the command, so

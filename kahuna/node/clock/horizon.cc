@@ -26,10 +26,23 @@ Timestamp Horizon::recorded() const {
 
 void Horizon::open(engine::Engine& engine) {
   engine_ = &engine;
+  check_later();
   engine.keep({.revisions = revisions_});
   if (!meta_.state()) return;  // it is being replaced: no snapshots until then
   engine.keep({.horizon = recorded(), .revisions = revisions_});
   hooks_.set_horizon(recorded());
+}
+
+void Horizon::check_later() {
+  const Duration step = std::max(retention_ / int64_t{kSteps}, Duration::seconds(1));
+  timer_.start_after(step, [this, step] {
+    if (engine_->awaits_horizon()) {
+      SOMETIMES(garbage_awaits_the_horizon);
+      update();
+      hooks_.request_timestamp(clock_.now() + step);
+    }
+    check_later();
+  });
 }
 
 void Horizon::update() {

@@ -5,6 +5,8 @@
 //        restart it knows which versions may be missing;
 //   HZN2 before that, all replicas of the node stop reading snapshots below the horizon.
 //
+// Only timestamps move it. So a node whose engine could reclaim much room requests one now and then.
+//
 // Lives on the main loop.
 #pragma once
 
@@ -17,6 +19,7 @@
 #include "kahuna/node/api/operation_ids.h"
 #include "kahuna/node/api/request.h"
 #include "runtime/host.h"
+#include "runtime/timer.h"
 
 namespace kahuna::node {
 
@@ -31,6 +34,7 @@ class Horizon {
     virtual void set_horizon(Timestamp horizon) = 0;
     // The index up to which this node's replica of meta is durable in the engine.
     virtual Index meta_flushed() const = 0;
+    virtual void request_timestamp(Time until) = 0;
   };
 
   // All outlive it.
@@ -39,7 +43,8 @@ class Horizon {
         hooks_(hooks),
         retention_(retention),
         revisions_(revisions),
-        ids_(host, "horizon") {}
+        ids_(host, "horizon"),
+        clock_(*host.clock) {}
 
   // Nothing was applied yet: the engine tells which versions it may have dropped.
   void open(engine::Engine& engine);
@@ -52,6 +57,7 @@ class Horizon {
 
  private:
   Timestamp recorded() const;
+  void check_later();
   // The lowest snapshot that is held, or may be. Empty while it is unknown.
   std::optional<Timestamp> lowest_held() const;
 
@@ -64,6 +70,8 @@ class Horizon {
   Index next_since_;  // meta's applied index at that moment
   OperationIds ids_;
   bool moving_ = false;
+  Clock& clock_;
+  Timer timer_{clock_};
 };
 
 }  // namespace kahuna::node

@@ -22,10 +22,6 @@ class EngineQueue final : public engine::Engine {
   Result<> write(const engine::WriteBatch& batch) override { return engine_.write(batch); }
   void start_write(std::shared_ptr<const engine::WriteBatch> batch,
                    Callback<void(Result<>)> done) override;
-  Result<bool> first(std::string_view from, std::string_view to, std::string& row,
-                     std::string& value) override {
-    return engine_.first(from, to, row, value);
-  }
   Result<bool> get(std::string_view row, std::string& value) override {
     return engine_.get(row, value);
   }
@@ -36,6 +32,8 @@ class EngineQueue final : public engine::Engine {
     return engine_.approximate_bytes(from, to);
   }
   uint64_t stored_bytes() const override { return engine_.stored_bytes(); }
+  Usage usage() const override { return engine_.usage(); }
+  bool awaits_horizon() const override { return engine_.awaits_horizon(); }
   void keep(engine::Retention retention) override { engine_.keep(retention); }
   engine::Retention kept() const override { return engine_.kept(); }
   std::unique_ptr<engine::View> view(std::vector<engine::RowRange> ranges) override {

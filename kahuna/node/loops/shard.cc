@@ -243,6 +243,12 @@ void Shard::on_write(Token token, Result<partition::Reply> reply) {
   home_.on_write(token, std::move(reply));
 }
 
+void Shard::read_again(Token token) {
+  const ReadRequest& request = reading_[static_cast<uint32_t>(token)];
+  if (auto accepted = groups_->reads().repeat(request.partition, token, request.query); !accepted)
+    on_read(token, std::move(accepted));
+}
+
 void Shard::on_read(Token token, Result<> granted) {
   ReadRequest request = std::move(reading_[static_cast<uint32_t>(token)]);
   if (granted) granted = home_.admit(token);
@@ -259,8 +265,16 @@ void Shard::on_read(Token token, Result<> granted) {
     });
   request.query.now = groups_->proposer().now(request.partition);
   partition::StateMachine& state = *groups_->state(request.partition);
-  auto answer = request.script ? plan_in_turn(*request.script, state, host_, request.query.now)
-                               : read_applied(state, request);
+  Result<ReadAnswer> answer;
+  const auto read = [&] {
+    answer = request.script ? plan_in_turn(*request.script, state, host_, request.query.now)
+                            : read_applied(state, request);
+  };
+  if (!groups_->disk_reads().attempt(request.misses, read, [this, token] { read_again(token); })) {
+    reading_[static_cast<uint32_t>(token)] = std::move(request);
+    return;
+  }
+  if (request.query.kind == partition::kListPart) groups_->saver().on_listed(request.partition);
   if (!answer && answer.error().code == ErrorCode::kDamaged)
     publish(StorageFailed{answer.error(), /*is_engine_damaged=*/true});
   // Another loop may have had versions dropped meanwhile.

@@ -111,6 +111,7 @@ class Shard final : public Groups::Hooks, public ShardEngine::Hooks {
   template <class Value>
   void send_to(NodeId peer, const Value& value);
   void ship(Outbox& outbox);
+  void read_again(Token token);
 
   Host& host_;
   const Options& options_;

@@ -25,10 +25,6 @@ class ShardEngine final : public engine::Engine {
   Result<> write(const engine::WriteBatch& batch) override;  // CHECKs: only start_write() here
   void start_write(std::shared_ptr<const engine::WriteBatch> batch,
                    Callback<void(Result<>)> done) override;
-  Result<bool> first(std::string_view from, std::string_view to, std::string& row,
-                     std::string& value) override {
-    return shared_.first(from, to, row, value);
-  }
   Result<bool> get(std::string_view row, std::string& value) override {
     return shared_.get(row, value);
   }

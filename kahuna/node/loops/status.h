@@ -32,6 +32,7 @@ struct NodeStatus {
   bool serving = false;
   bool waiting = false;  // of no cluster yet, and to be let into one
   size_t loops = 1;
+  size_t memory_bytes = 0;  // its limit
   bool disk_full = false;
   ClusterId cluster;
   Roster roster;

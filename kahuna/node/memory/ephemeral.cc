@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <map>
+#include <set>
 #include <utility>
 
 #include "kahuna/node/memory/script_turn.h"
@@ -42,8 +43,10 @@ bool takes_memory(partition::CommandKind kind) {
 }
 
 partition::StateMachine open(engine::Engine& engine, const partition::Descriptor& descriptor,
-                             uint64_t losses, partition::ForgottenNames& forgotten, uint64_t seed) {
+                             uint64_t losses, partition::ForgottenNames& forgotten,
+                             const EphemeralMemory& memory, uint64_t seed) {
   partition::Limits limits = limits_of(losses);
+  limits.head_pool = memory.heads;
   limits.forgotten_names = &forgotten;
   if (limits.first_revision > Revision(0)) forgotten.discard();
   auto state = partition::StateMachine::open(engine, descriptor, limits, seed);
@@ -123,7 +126,8 @@ Ephemeral::Ephemeral(Host& host, EphemeralMemory& memory, const partition::Descr
       level_(level),
       engine_(engine::make_volatile_engine(*host.scheduler)),
       forgotten_(host.random("ephemeral names").next()),
-      state_(open(*engine_, descriptor, losses, forgotten_, host.random("ephemeral").next())),
+      state_(
+          open(*engine_, descriptor, losses, forgotten_, memory, host.random("ephemeral").next())),
       log_time_(std::move(log_time)),
       ended_(std::move(ended)) {
   engine_->keep({.horizon = kLatest, .revisions = kRevisions});
@@ -236,10 +240,20 @@ std::vector<std::string> Ephemeral::hand_over(size_t part_bytes, SemanticLevel l
               static_cast<ptrdiff_t>(std::min(from + kDroppedAtOnce, too_many.size()))});
   if (state_.unsaved_entries() > 0) save();
   engine::WriteBatch batch;
+  // The next leader derives its own names. An older program needs those of the spaces.
+  std::set<std::string, std::less<>> spaces;
   CHECK(engine_->scan({}, "\xff", [&](std::string_view row, std::string_view value) {
-    batch.put(row, value);
+    const auto kind = engine::RowKind(row.front());
+    if (kind < engine::RowKind::kLiveNames || kind > engine::RowKind::kIndexes)
+      batch.put(row, value);
+    if (kind == engine::RowKind::kRecord)
+      spaces.emplace(
+          partition::space_of(partition::key_of(partition::position_in_record_row(row))));
     return true;
   }));
+  for (const std::string& space : spaces)
+    batch.put(partition::make_space_row(descriptor_.id, space), {});
+  batch.put(partition::make_derived_row(descriptor_.id), {});
   if (forgotten_.is_complete() && level >= kForgottenRowLevel && !MUTANT(forgotten_names_not_left))
     batch.put(kForgottenRow, forgotten_.encode());
   const uint64_t last = last_.value();
@@ -281,7 +295,12 @@ void Ephemeral::take_over(const std::vector<std::string>& parts, uint64_t losses
   engine::WriteBatch::for_each_in(std::string_view(all).substr(sizeof last), take);
   batch.set_applied({descriptor_.id, {Index(last), Term(1)}});
   CHECK(engine_->write(batch).has_value());
-  state_ = open(*engine_, descriptor_, losses, forgotten_, host_.random("ephemeral").next());
+  state_ =
+      open(*engine_, descriptor_, losses, forgotten_, memory_, host_.random("ephemeral").next());
+  while (!state_.is_derived()) {
+    CHECK(state_.derive(SIZE_MAX).has_value());
+    save();
+  }
   if (!has_names && state_.purged()) forgotten_.discard();
   CHECK(state_.visit({descriptor_.start, descriptor_.end},
                      [&](std::string_view position, const partition::Record& record) {

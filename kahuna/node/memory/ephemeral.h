@@ -35,7 +35,11 @@ class Ephemeral;
 // The keys and locks of one loop's ephemeral stores, the most recently used first.
 class EphemeralMemory {
  public:
-  explicit EphemeralMemory(size_t bytes_max) : bytes_max_(bytes_max) {}
+  // The stores cache their heads in `heads`, if it is given.
+  explicit EphemeralMemory(size_t bytes_max, std::shared_ptr<partition::HeadPool> heads = {})
+      : heads(std::move(heads)), bytes_max_(bytes_max) {}
+
+  const std::shared_ptr<partition::HeadPool> heads;
 
   struct Use {
     Ephemeral* owner;

@@ -64,6 +64,7 @@ class EventLog {
   // The replica continues from a state, after the entry `applied`. Existing events stay.
   void begin(PartitionId partition, Index applied, Timestamp version);
   bool has(PartitionId partition) const { return logs_.contains(partition); }
+  size_t bytes() const { return bytes_; }  // in memory, about
   // Follows the first begin(), if a split has made the replica.
   void begin_child(const partition::Descriptor& child, PartitionId parent);
   // The replica has left.

@@ -39,6 +39,7 @@ void Expiry::changed(Index entry, const partition::StateMachine::Changed& change
 }
 
 std::optional<LogTime> Expiry::first_live_deadline() const {
+  if (is_partial_) return LogTime();
   const LogTime first = order_.empty() ? known_.deadline : order_.begin()->deadline;
   const LogTime bound = std::max(first, live_from_);
   return bound == kAll ? std::nullopt : std::optional(bound);
@@ -57,6 +58,7 @@ Result<> Expiry::skip_tombstones(partition::StateMachine& state) {
 
 Result<> Expiry::load(partition::StateMachine& state) {
   ASSIGN_OR_RETURN(std::vector<partition::Mortal> next, state.first_mortal(known_, kKnownMax));
+  is_partial_ |= !state.has_all_deadlines();
   known_ = next.size() >= kKnownMax ? *std::max_element(next.begin(), next.end())
                                     : partition::Mortal{kAll, {}};
   for (partition::Mortal& mortal : next)
@@ -67,17 +69,18 @@ Result<> Expiry::load(partition::StateMachine& state) {
   return {};
 }
 
-partition::Command Expiry::name(LogTime now, Timestamp horizon) {
+partition::Command Expiry::name(LogTime now, Timestamp horizon, size_t keys_max) {
   std::vector<std::string> positions;
   size_t bytes = 0;
-  while (!order_.empty() && positions.size() < kNamedMax && bytes < kNamedBytesMax) {
+  while (!order_.empty() && positions.size() < keys_max && bytes < kNamedBytesMax) {
     const auto first = order_.begin();
     if (first->deadline >= now && !MUTANT(keys_expire_early)) break;
     positions.push_back(first->position);
     bytes += positions.back().size();
     order_.erase(first);
   }
-  if (positions.size() == kNamedMax) SOMETIMES(many_keys_expire_at_once);
+  named_keys_ = positions.size();
+  if (named_keys_ == keys_max) SOMETIMES(many_keys_expire_at_once);
   if (order_.empty() && known_.deadline != kAll) loads_ = true;
   // Deleted keys that a held snapshot has kept are behind known_.
   if (now.value() > began_.value() + kRescanMs) {

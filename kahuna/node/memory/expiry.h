@@ -21,8 +21,6 @@ class Expiry {
  public:
   static constexpr size_t kNamedMax = 500, kNamedBytesMax = 64 * 1024;  // at a time
   static constexpr size_t kKnownMax = 256;
-  static constexpr size_t kRestEntries = 200;
-  static constexpr Duration kRestMax = Duration::millis(40);
   static constexpr uint64_t kRescanMs = uint64_t{24} * 60 * 60 * 1000;
 
   // This node starts or stops leading the partition.
@@ -33,7 +31,7 @@ class Expiry {
   void end() {
     order_.clear();
     known_ = {};
-    loads_ = false;
+    loads_ = is_partial_ = false;
     named_ = {};
     live_from_ = {};
   }
@@ -44,31 +42,26 @@ class Expiry {
   // Whether load() must read more deadlines.
   bool loads() const { return loads_; }
   Result<> load(partition::StateMachine& state);
+  // load() has read an incomplete index. Call begin() once it is complete.
+  bool is_partial() const { return is_partial_; }
 
   // The earliest deadline; 0: none, or an expiry command is not applied yet.
   LogTime next() const { return named_ || order_.empty() ? LogTime() : order_.begin()->deadline; }
   // False only if no record of the partition has a deadline.
-  bool has_deadlines() const { return !order_.empty() || known_.deadline != kAll; }
+  bool has_deadlines() const { return is_partial_ || !order_.empty() || known_.deadline != kAll; }
   // No live record has an earlier deadline; none: no live record has one. The bound may be that of
   // a tombstone until skip_tombstones() has read the records.
   std::optional<LogTime> first_live_deadline() const;
   Result<> skip_tombstones(partition::StateMachine& state);
 
   // Returns the command that expires the due positions, and drops them from the cache.
-  partition::Command name(LogTime now, Timestamp horizon);
+  partition::Command name(LogTime now, Timestamp horizon, size_t keys_max = kNamedMax);
+  size_t named_keys() const { return named_keys_; }  // by the last call
   void named(Index entry) { named_ = entry; }
   void applied(Index entry) {
     if (entry >= named_) named_ = {};
-    if (entry >= rests_to_) rests_until_ = {};
   }
-  // Before applied(): writes have waited behind the entry. After a large step, the next one lets kRestEntries pass, or
-  // kRestMax. A step removes more than twice as many records, so the steps keep up with the writes.
-  void held_up_writes(Index entry, size_t changes, Time now) {
-    if (entry != named_ || changes < kNamedMax) return;
-    rests_to_ = Index(entry.value() + kRestEntries);
-    rests_until_ = now + kRestMax;
-  }
-  Time rests_until() const { return rests_until_; }
+  bool is_named(Index entry) const { return entry == named_; }
 
  private:
   static constexpr LogTime kAll{UINT64_MAX};
@@ -80,11 +73,10 @@ class Expiry {
   partition::Mortal known_;
   LogTime live_from_;  // all earlier deadlines are those of tombstones
   std::vector<std::string> ended_;
-  bool loads_ = false;
+  bool loads_ = false, is_partial_ = false;
   LogTime began_;  // the last full scan
   Index named_;    // the entry of the expiry command, until it is applied
-  Index rests_to_;
-  Time rests_until_;
+  size_t named_keys_ = 0;
 };
 
 }  // namespace kahuna::node

@@ -205,7 +205,7 @@ Result<partition::Reply> run_in_turn(
   const script::Program& program = *turn.program;
   const bool may_write = program.may_write_ephemeral;
   if (may_write && !MUTANT(turn_forgets_its_first_run))
-    if (const partition::Reply* first = state.executed(turn.operation)) {
+    if (const auto first = state.executed(turn.operation)) {
       SOMETIMES(script_finds_its_first_run);
       partition::Reply reply = *first;
       reply.replayed = true;

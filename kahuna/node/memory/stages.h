@@ -8,6 +8,7 @@
 #include <string>
 #include <string_view>
 
+#include "kahuna/engine/engine.h"
 #include "kahuna/node/api/fine_latencies.h"
 #include "kahuna/node/api/latencies.h"
 #include "runtime/ids.h"
@@ -37,6 +38,13 @@ struct LoopCounters {
   uint64_t elections = 0;       // that a replica here has won
   uint64_t writes_pending = 0;  // proposed, and not answered yet
   uint64_t store_bytes = 0;     // of the engine's files; set by the main loop
+  engine::Engine::Usage store;  // likewise
+  struct Memory {
+    uint64_t keys = 0, operations = 0, log = 0, events = 0, ephemeral = 0;
+  };
+  Memory memory;                              // in bytes
+  uint64_t key_hits = 0, key_misses = 0;      // of the cache of keys
+  uint64_t disk_fetches = 0, disk_waits = 0;  // replica/disk_reads.h
 };
 
 // The writes of one partition that are under way.

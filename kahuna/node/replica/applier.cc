@@ -18,12 +18,17 @@
 #include "runtime/probe.h"
 
 namespace kahuna::node {
+namespace {
+constexpr size_t kPrefetchedMax = 512;  // entries at a time
+}  // namespace
 
 void Applier::apply(Group& group, std::vector<raft::Entry>& entries) {
   size_t next = 0;
-  if (group.stalled_entries.empty()) {
+  if (group.stalled_entries.empty() && !group.is_fetching) {
     if (MUTANT(apply_out_of_order) && entries.size() >= 2) std::swap(entries[0], entries[1]);
-    for (; next < entries.size() && !saver_.too_much_unsaved(); ++next) {
+    for (size_t ready = 0; next < entries.size() && !saver_.too_much_unsaved(); ++next) {
+      if (next == ready) ready += prefetch(group, std::span(entries).subspan(next));
+      if (next == ready) break;
       const bool applied = apply_one(group, entries[next]);
       if (groups_.stopped()) return;
       if (!applied) break;
@@ -45,6 +50,24 @@ void Applier::apply(Group& group, std::vector<raft::Entry>& entries) {
       std::make_move_iterator(entries.end()));
 }
 
+size_t Applier::prefetch(Group& group, std::span<const raft::Entry> entries) {
+  // A repeated attempt takes no newer entries, whose keys would make the older ones wait again.
+  if (group.fetch_misses == 0) group.fetched_entries = std::min(kPrefetchedMax, entries.size());
+  entries = entries.first(std::min(group.fetched_entries, entries.size()));
+  group.is_fetching = !disk_reads_.attempt(
+      group.fetch_misses,
+      [&] {
+        for (const raft::Entry& entry : entries) group.state.prefetch(entry);
+      },
+      [this, &group] {
+        group.is_fetching = false;
+        apply_stalled_ = !MUTANT(fetched_entries_forgotten);
+        if (!groups_.stopped()) apply_stalled();
+      });
+  if (group.is_fetching) SOMETIMES(apply_waits_for_its_keys);
+  return group.is_fetching ? 0 : entries.size();
+}
+
 bool Applier::apply_one(Group& group, const raft::Entry& entry) {
   if (!MUTANT(apply_out_of_order)) CHECK_EQ(entry.index, group.applied.next());
   const size_t unsaved = group.state.unsaved_bytes(), entries = group.state.unsaved_entries();
@@ -62,8 +85,8 @@ bool Applier::apply_one(Group& group, const raft::Entry& entry) {
   events_.add(group.id, entry.index, group.state);
   if (group.replica.role() == raft::Role::kLeader) {
     for (const auto& change : group.state.changed()) group.expiry.changed(entry.index, change);
-    if (!group.writes.empty() && group.writes.back().at.index > entry.index)
-      group.expiry.held_up_writes(entry.index, group.state.changed().size(), host_.clock->now());
+    if (!group.expiry.is_named(entry.index))
+      maintenance_.pace.on_writes(group.state.changed().size(), host_.clock->now());
     group.expiry.applied(entry.index);
     proposer_.note_versions(group, group.state.descriptor().generation != generation);
     if (!group.state.transactions().empty()) maintenance_.check_transactions_soon();
@@ -111,7 +134,7 @@ void Applier::finish_applied() {
 void Applier::apply_stalled() {
   if (!std::exchange(apply_stalled_, false)) return;
   for (auto& group : groups_) {
-    if (group->stalled_entries.empty()) continue;
+    if (group->stalled_entries.empty() || group->is_fetching) continue;
     std::vector<raft::Entry> entries;
     entries.swap(group->stalled_entries);
     apply(*group, entries);

@@ -14,6 +14,7 @@ class EphemeralStores : GroupsPart {
 
   // Serves a request that ReadIndex has granted. `done` runs once, unless the loop ends.
   void serve(ReadRequest request, Callback<void(Result<ReadAnswer>)> done);
+  size_t bytes() const { return ephemeral_memory_.bytes(); }
   void on_applied(Group& group, Index applied);
   // Drops the store, and fails the requests that wait for it.
   void close(Group& group, const Error& error);
@@ -28,7 +29,7 @@ class EphemeralStores : GroupsPart {
   void begin(Group& group, partition::EphemeralBegin how);
   void write_next_part(Group& group);
 
-  EphemeralMemory ephemeral_memory_{options_.ephemeral_bytes};
+  EphemeralMemory ephemeral_memory_{options_.ephemeral_bytes, heads_};
 };
 
 }  // namespace kahuna::node

@@ -24,9 +24,33 @@ namespace kahuna::node {
 Groups::Groups(Host& host, Hooks& hooks, journal::Journal& journal, engine::Engine& engine,
                NodeId self, const Options& options, Observer* observer,
                std::shared_ptr<RangeOwners> range_owners)
-    : all_{host,     hooks,   journal,   engine,     self,         options,    observer,   groups_,
-           events_,  disk_,   streams_,  log_,       applier_,     saver_,     installer_, reads_,
-           members_, splits_, proposer_, ephemeral_, maintenance_, transfers_, lifecycle_, timers_},
+    : all_{host,
+           hooks,
+           journal,
+           engine,
+           self,
+           options,
+           observer,
+           groups_,
+           events_,
+           disk_,
+           disk_reads_,
+           std::make_shared<partition::HeadPool>(
+               partition::HeadPool::Limits{options.limits.heads_max, options.cache_bytes}),
+           streams_,
+           log_,
+           applier_,
+           saver_,
+           installer_,
+           reads_,
+           members_,
+           splits_,
+           proposer_,
+           ephemeral_,
+           maintenance_,
+           transfers_,
+           lifecycle_,
+           timers_},
       host_(host),
       hooks_(hooks),
       engine_(engine),
@@ -46,6 +70,7 @@ Groups::Groups(Host& host, Hooks& hooks, journal::Journal& journal, engine::Engi
             part == DiskWatch::Part::kEngine ? saver_.retry_full_disk() : log_.retry_full_disk();
           },
           [this](std::string_view why) { hooks_.publish(DiskFull{std::string(why)}); }),
+      disk_reads_(host_),
       log_(all_),
       applier_(all_),
       saver_(all_),
@@ -61,6 +86,7 @@ Groups::Groups(Host& host, Hooks& hooks, journal::Journal& journal, engine::Engi
 
 void Groups::start() {
   groups_.is_started = true;
+  maintenance_.size_cache();
   for (auto& group : groups_) {
     if (group->faulty) report_damage(*group);
     if (observer_ && !group->install && !group->replica.status().stateless)
@@ -95,7 +121,19 @@ std::vector<PartitionId> Groups::ids() const {
 LoopCounters Groups::counters() const {
   LoopCounters counters = groups_.counters;
   counters.store_bytes = engine_.stored_bytes();
-  for (const auto& group : groups_) counters.writes_pending += group->writes.size();
+  counters.store = engine_.usage();
+  counters.memory = {.keys = all_.heads_->bytes(),
+                     .events = events_.bytes(),
+                     .ephemeral = ephemeral_.bytes()};
+  counters.key_hits = all_.heads_->hits();
+  counters.key_misses = all_.heads_->misses();
+  counters.disk_fetches = disk_reads_.fetches();
+  counters.disk_waits = disk_reads_.waits();
+  for (const auto& group : groups_) {
+    counters.writes_pending += group->writes.size();
+    counters.memory.log += group->replica.log_bytes();
+    counters.memory.operations += group->state.operation_bytes();
+  }
   return counters;
 }
 
@@ -121,10 +159,17 @@ std::vector<Shape> Groups::shapes(bool all) {
     // The engine's estimate is best after a flush.
     const auto mark = engine_.flushed().find(group->id);
     const Index flushed = mark == engine_.flushed().end() ? Index() : mark->second.index;
-    if (load.reported_applied != group->applied || load.reported_flushed != flushed) {
+    const auto bytes = [&] {
       const engine::RowRange records = partition::rows_of(group->state.descriptor()).front();
-      load.reported_bytes =
-          engine_.approximate_bytes(records.first, records.second) + group->state.unsaved_bytes();
+      return engine_.approximate_bytes(records.first, records.second) + group->state.unsaved_bytes();
+    };
+    // A compaction may shrink an idle partition. So a large one is measured again now and then.
+    constexpr uint32_t kReportsBetweenLooks = 10;
+    const bool has_shrunk = load.reported_bytes > partition::kValueBytesMax &&
+                            ++load.reports % kReportsBetweenLooks == 0 &&
+                            bytes() < load.reported_bytes / 4 * 3;
+    if (has_shrunk || load.reported_applied != group->applied || load.reported_flushed != flushed) {
+      load.reported_bytes = bytes();
     } else if (!all && load.reported_requests == load.requests) {
       continue;
     }

@@ -76,6 +76,7 @@ class Groups final : private SnapshotStreams::Hooks {
   Proposer& proposer() { return proposer_; }
   ReadIndex& reads() { return reads_; }
   EphemeralStores& ephemeral() { return ephemeral_; }
+  DiskReads& disk_reads() { return disk_reads_; }
   EventLog& events() { return events_; }
   StateSaver& saver() { return saver_; }
   SnapshotInstaller& installer() { return installer_; }
@@ -135,6 +136,7 @@ class Groups final : private SnapshotStreams::Hooks {
   GroupTable groups_;
   SnapshotStreams streams_;
   DiskWatch disk_;
+  DiskReads disk_reads_;
   LogWriter log_;
   Applier applier_;
   StateSaver saver_;

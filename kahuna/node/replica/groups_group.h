@@ -43,6 +43,7 @@ struct Install {
   partition::Descriptor descriptor;  // of the state that comes
   bool vacates = false;              // no state comes: the rows are being removed
   bool had_state = false;            // ... and they were the state at `position`
+  std::string names_removed_to = {};  // ... the names go first (partition/names.h)
 };
 
 struct Group {
@@ -75,6 +76,9 @@ struct Group {
   std::vector<Awaited> awaited;                // leader (ReadIndex)
   std::deque<raft::Persist> stalled_persists;  // refused by the journal for now, in order
   std::vector<raft::Entry> stalled_entries;    // committed while too much was unsaved, in order
+  bool is_fetching = false;                    // ... or while workers read their keys
+  uint8_t fetch_misses = 0;                    // DiskReads
+  size_t fetched_entries = 0;  // the first ones, of that attempt
   Index applied;                               // in the state machine
   bool unsaved = false;                        // in unsaved_
   partition::LogClock log_clock;               // runs in a term that it leads
@@ -90,6 +94,7 @@ struct Group {
   std::vector<Held> barred;  // writes that wait behind them, in order
   Expiry expiry;             // leader
   Time expires_at = Time::max();
+  Time expiry_turn;  // ExpiryPace
   // Leader (EphemeralStores): null until it is asked for in this term.
   std::unique_ptr<Ephemeral> ephemeral;
   std::vector<std::pair<ReadRequest, Callback<void(Result<ReadAnswer>)>>> ephemeral_requests;
@@ -127,11 +132,13 @@ struct Group {
     enum class Phase : uint8_t {
       kAnnounced,  // the followers save their states
       kSaving,     // the leader saves its state
+      kFetching,   // workers read the rows that decide the boundary
       kProposing   // the ephemeral store and the entry go into the log
     };
     partition::Command command;
     Token token = 0;
     Phase phase = Phase::kSaving;
+    uint8_t misses = 0;  // DiskReads
     Index at = {};  // of its entry, once it is proposed
   };
   std::optional<SplitOrMerge> split_or_merge;

@@ -8,9 +8,11 @@
 #include "kahuna/journal/journal.h"
 #include "kahuna/node/api/options.h"
 #include "kahuna/node/memory/event_log.h"
+#include "kahuna/node/replica/disk_reads.h"
 #include "kahuna/node/replica/disk_watch.h"
 #include "kahuna/node/replica/group_table.h"
 #include "kahuna/node/transport/snapshot_streams.h"
+#include "kahuna/partition/head_pool.h"
 
 namespace kahuna::node {
 
@@ -40,6 +42,8 @@ struct GroupsPart {
   GroupTable& groups_;
   EventLog& events_;
   DiskWatch& disk_;
+  DiskReads& disk_reads_;
+  const std::shared_ptr<partition::HeadPool> heads_;
   SnapshotStreams& streams_;
   LogWriter& log_;
   Applier& applier_;

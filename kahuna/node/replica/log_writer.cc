@@ -126,7 +126,13 @@ void LogWriter::cut_journal(Group& group, raft::LogPosition position, bool held,
 void LogWriter::release_flushed() {
   uint64_t total = 0;
   for (const auto& group : groups_) total += group->replica.log_bytes();
-  const uint64_t keep = options_.log_keep_bytes / (total / options_.log_keep_total_bytes + 1);
+  // Beyond the loop's limit, each log keeps the same part of itself.
+  const auto keep_of = [&](const Group& group) {
+    if (total <= options_.log_keep_total_bytes) return uint64_t{options_.log_keep_bytes};
+    const double part = double(options_.log_keep_total_bytes) / double(total);
+    return std::min<uint64_t>(options_.log_keep_bytes,
+                              uint64_t(part * double(group.replica.log_bytes())));
+  };
   const auto& marks = MUTANT(log_released_unflushed) ? engine_.applied() : engine_.flushed();
   for (auto& group : groups_) {
     auto mark = marks.find(group->id);
@@ -139,7 +145,8 @@ void LogWriter::release_flushed() {
       if (base > group->released) journal_.release(group->id, (group->released = base).prev());
     }
     if (group->install) continue;
-    Index upto = std::min(mark->second.index, std::max(group->trim, releasable(*group, keep)));
+    Index upto =
+        std::min(mark->second.index, std::max(group->trim, releasable(*group, keep_of(*group))));
     if (upto <= group->released || upto <= raft::kFoundingBase.index) continue;
     if (MUTANT(log_never_released)) continue;
     group->released = upto;

@@ -8,6 +8,7 @@
 #include "kahuna/node/replica/state_saver.h"
 #include "kahuna/partition/kinds.h"
 #include "kahuna/partition/lock.h"
+#include "kahuna/partition/rows.h"
 #include "kahuna/partition/transactions.h"
 #include "runtime/probe.h"
 
@@ -17,13 +18,27 @@ namespace {
 constexpr Duration kPace = Duration::millis(2);          // of steps in the background
 constexpr Duration kExpiryRetry = Duration::millis(50);  // after a refusal
 constexpr Duration kPauseAfterSplit = Duration::millis(25);
-constexpr size_t kRecordsPerStep = 2'000, kGroupsPerStep = 64;
+constexpr size_t kGroupsPerStep = 64;
 constexpr Duration kTransactionsPace = Duration::seconds(1);
 // A transaction counts as abandoned after so much log time.
 constexpr uint64_t kDecidedMs = 1'000, kUndecidedMs = 5'000;
 constexpr size_t kReportsMax = 256;  // of one partition at a time
 
 }  // namespace
+
+template <class Step>
+bool Maintenance::attempt(Step step) {
+  Result<> outcome;
+  const auto run = [&] {
+    if (auto result = step(); !result) outcome = fail(std::move(result.error()));
+  };
+  is_fetching_ = !disk_reads_.attempt(misses_, run, [this] {
+    is_fetching_ = false;
+    work_soon();
+  });
+  if (!is_fetching_ && !outcome) groups_.engine_failed(outcome.error());
+  return !is_fetching_ && outcome;
+}
 
 void Maintenance::arm_expiry(Group& group) {
   group.expires_at = Time::max();
@@ -45,7 +60,7 @@ void Maintenance::arm_expiry(Group& group) {
   constexpr uint64_t kFar = uint64_t{1} << 40;  // 35 years
   const Time due =
       host_.clock->now() + Duration::millis(static_cast<int64_t>(std::min(left, kFar)));
-  group.expires_at = std::min(group.expires_at, std::max(due, group.expiry.rests_until()));
+  group.expires_at = std::min(group.expires_at, std::max(due, group.expiry_turn));
 }
 
 void Maintenance::expire(Group& group) {
@@ -68,7 +83,9 @@ void Maintenance::expire(Group& group) {
     group.expires_at = host_.clock->now() + kPace;
     return;
   }
-  partition::Command command = group.expiry.name(now, engine_.kept().horizon);
+  partition::Command command =
+      group.expiry.name(now, engine_.kept().horizon, pace.step_keys(host_.clock->now()));
+  group.expiry_turn = pace.on_step(group.expiry.named_keys(), host_.clock->now());
   if (auto accepted = proposer_.propose_now(group, command, groups_.next_own_token()); accepted) {
     group.expiry.named(group.writes.back().at.index);
     group.expires_at = Time::max();
@@ -94,10 +111,9 @@ Time Maintenance::next_stamp_at(Group& group) {
 
 bool Maintenance::stamp_if_due(Group& group) {
   if (next_stamp_at(group) > host_.clock->now()) return true;
-  if (auto read = group.expiry.skip_tombstones(group.state); !read) {
-    groups_.engine_failed(read.error());
-    return false;
-  }
+  // After a miss the leader stamps, which is always safe.
+  if (!is_fetching_) attempt([&] { return group.expiry.skip_tombstones(group.state); });
+  if (groups_.stopped()) return false;
   if (next_stamp_at(group) > host_.clock->now()) return true;
   SOMETIMES(idle_leader_stamps);
   return stamp(group);
@@ -127,31 +143,42 @@ void Maintenance::postpone_work() {
   if (!work_timer_.is_pending()) work_timer_.start_after(kPauseAfterSplit, [this] { work(); });
 }
 
+void Maintenance::size_cache() {
+  size_t taken = 0;
+  for (const auto& group : groups_) taken += group->state.operation_bytes();
+  const size_t bytes = options_.cache_bytes;
+  heads_->set_bytes_max(bytes - std::min(taken, bytes / 8 * 7));
+}
+
+bool Maintenance::derive(Group& group) {
+  // The rows of a batch in progress are neither in the engine nor marked as new.
+  if (saver_.is_saving()) return false;
+  Result<bool> needs_save;
+  const size_t records = std::min(partition::kWalkRecords, options_.limits.index_step);
+  if (attempt([&] { return needs_save = group.state.derive(records); }) && *needs_save)
+    saver_.save_derived(group);
+  return group.state.is_derived();
+}
+
+bool Maintenance::load_deadlines(Group& group) {
+  if (!attempt([&] { return group.expiry.load(group.state); })) return false;
+  groups_.touch(group);
+  return !group.expiry.loads();
+}
+
 void Maintenance::work() {
-  if (groups_.stopped()) return;
   size_t loaded = 0;
-  bool has_walked = false;
-  const auto has_state = [](const Group& group) {
-    return !group.install && !group.replica.status().stateless;
-  };
+  bool has_derived = false;
   for (auto& group : groups_) {
-    if (!has_state(*group)) continue;
-    if (!group->state.is_derived()) {
-      // The rows of a batch in progress are neither in the engine nor marked as new.
-      if (!std::exchange(has_walked, true) && !saver_.is_saving()) {
-        if (auto looked = group->state.derive(kRecordsPerStep); !looked)
-          return groups_.engine_failed(looked.error());
-        saver_.save_derived(*group);
-      }
-      // A long walk must not delay the deadlines of the other partitions.
+    if (groups_.stopped() || is_fetching_) return;
+    if (group->install || group->replica.status().stateless) continue;
+    if (!group->state.is_derived() && (std::exchange(has_derived, true) || !derive(*group)))
       work_soon();
-      continue;
-    }
-    if (!group->expiry.loads()) continue;
-    if (auto read = group->expiry.load(group->state); !read)
-      return groups_.engine_failed(read.error());
-    groups_.touch(*group);
-    if (group->expiry.loads() || ++loaded == kGroupsPerStep) return work_soon();
+    if (group->expiry.is_partial() && group->state.has_all_deadlines() &&
+        !MUTANT(walked_deadlines_not_loaded))
+      group->expiry.begin();
+    if (!group->expiry.loads() || groups_.stopped() || is_fetching_) continue;
+    if (!load_deadlines(*group) || ++loaded == kGroupsPerStep) return work_soon();
   }
 }
 

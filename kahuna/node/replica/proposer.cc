@@ -64,6 +64,7 @@ Result<> Proposer::propose(PartitionId id, const partition::Command& command, To
     return splits_.begin(*group, command, token);
   if (group->state.is_frozen() && command.kind != partition::kUnfreeze) return fail(being_merged());
   if (!command.key.empty()) group->load.note(command.key);
+  maintenance_.pace.on_request(host_.clock->now());
   if (!has_timestamp(*group)) return hold(group->held, command, token);
   propose_held(*group);
   const bool has_barriers = !group->barriers.empty() || !group->barred.empty();

@@ -4,6 +4,7 @@
 #include <utility>
 
 #include "kahuna/node/replica/group_timers.h"
+#include "kahuna/node/replica/maintenance.h"
 #include "kahuna/node/replica/proposer.h"
 #include "kahuna/node/replica/reconfigurer.h"
 #include "kahuna/partition/keyspaces.h"
@@ -27,7 +28,7 @@ Result<> ReadIndex::read(PartitionId id, Token token, Timestamp at, const partit
     timers_.wake(*group);
     return fail(ErrorCode::kNotLeader, "this node does not lead the partition");
   }
-  if (disk_.is_full() && !group->stalled_entries.empty())
+  if (disk_.is_full() && !group->stalled_entries.empty() && !group->is_fetching)
     return fail(ErrorCode::kNoSpace,
                 "the disk of node '" + options_.name +
                     "' is full: it could not apply all that was "
@@ -38,8 +39,10 @@ Result<> ReadIndex::read(PartitionId id, Token token, Timestamp at, const partit
                 "too many reads wait until this node has applied what was written");
   if (query && query->kind == partition::kKeyspaceAwait && await_revision(*group, token, *query))
     return {};
-  if (query && query->kind != partition::kReplicas && query->kind != partition::kListPart)
+  if (query && query->kind != partition::kReplicas && query->kind != partition::kListPart) {
     group->load.note(query->key);
+    maintenance_.pace.on_request(host_.clock->now());
+  }
   // A read of a transaction that is validated again at its commit need not be confirmed now.
   if (query && query->kind == partition::kTxnRead && query->limit == 0) {
     group->reads.push_back({group->applied, token});
@@ -55,6 +58,15 @@ Result<> ReadIndex::read(PartitionId id, Token token, Timestamp at, const partit
   }
   queued_reads_.push_back({id, token});
   groups_.touch(*group);
+  return {};
+}
+
+Result<> ReadIndex::repeat(PartitionId id, Token token, const partition::Query& query) {
+  // A snapshot depends on the leader's term. Any later state is recent enough for another read.
+  if (query.at != kLatest || groups_.stopped()) return read(id, token, query.at, &query);
+  Group& group = *groups_.find(id);
+  group.reads.push_back({group.applied, token});
+  groups_.touch(group);
   return {};
 }
 

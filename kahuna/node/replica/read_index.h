@@ -18,6 +18,8 @@ class ReadIndex : GroupsPart {
   // may concern any key.
   Result<> read(PartitionId id, Token token, Timestamp at = kLatest,
                 const partition::Query* query = nullptr);
+  // As read(), for one that was granted and has waited for the disk since.
+  Result<> repeat(PartitionId id, Token token, const partition::Query& query);
   // Confirms leadership in the next round.
   void confirm(Group& group, Token token) {
     queued_reads_.push_back({group.id, token});

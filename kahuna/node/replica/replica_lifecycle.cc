@@ -37,10 +37,12 @@ Error promises_lost(PartitionId id, Index reached) {
 }  // namespace
 
 Result<partition::StateMachine> ReplicaLifecycle::open_state(
-    const partition::Descriptor& descriptor) {
-  auto state =
-      partition::StateMachine::open(engine_, descriptor, options_.limits,
-                                    host_.random("hash tables", descriptor.id.value()).next());
+    const partition::Descriptor& descriptor, const partition::OperationTable* inherited) {
+  partition::Limits limits = options_.limits;
+  limits.head_pool = heads_;
+  auto state = partition::StateMachine::open(
+      engine_, descriptor, std::move(limits),
+      host_.random("hash tables", descriptor.id.value()).next(), inherited);
   if (state && !state->members().empty() && !raft::decode_configuration(as_bytes(state->members())))
     return fail(ErrorCode::kDamaged,
                 "partition " + std::to_string(descriptor.id.value()) + ": malformed members row");
@@ -144,7 +146,8 @@ void ReplicaLifecycle::open_child(SplitSaved saved) {
   if (group.replica.status().last.index > saved.split.index) SOMETIMES(child_is_born_again);
   maintenance_.postpone_work();
   const bool has_events = events_.has(child.id);
-  installer_.restore(group, {saved.split.index, raft::kFoundingBase.term});
+  installer_.restore(group, {saved.split.index, raft::kFoundingBase.term},
+                     saved.split.operations.get());
   if (groups_.stopped()) return;
   if (!has_events) events_.begin_child(child, saved.parent);
   splits_.recover_splits(group);

@@ -24,7 +24,8 @@ class ReplicaLifecycle : GroupsPart {
                journal::RecoveredGroup found);
   Group& find_or_add(PartitionId id);
   void open_child(SplitSaved saved);
-  Result<partition::StateMachine> open_state(const partition::Descriptor& descriptor);
+  Result<partition::StateMachine> open_state(const partition::Descriptor& descriptor,
+                                             const partition::OperationTable* inherited = nullptr);
   void begin_without_state(Group& group);
   // Reserves the range for this replica (range_owners.h). `outdated`: a later partition owns a part of it.
   bool claim(Group& group, const partition::Descriptor& descriptor, bool* outdated = nullptr);

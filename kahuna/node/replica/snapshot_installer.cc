@@ -13,6 +13,7 @@
 #include "kahuna/node/replica/replica_lifecycle.h"
 #include "kahuna/node/replica/split_merge.h"
 #include "kahuna/node/replica/state_saver.h"
+#include "kahuna/partition/names.h"
 #include "kahuna/partition/reshape.h"
 #include "kahuna/partition/rows.h"
 #include "runtime/probe.h"
@@ -185,11 +186,11 @@ Result<> SnapshotInstaller::reseed(PartitionId id) {
 }
 
 void SnapshotInstaller::collect_installs(engine::WriteBatch& batch) {
-  for (Group* group : installs_due_) {
+  for (Group* group : std::exchange(installs_due_, {})) {
     group->install_due = false;
     Install& install = *group->install;
     if (install.vacates) {
-      collect_vacancy(*group, batch);
+      if (!collect_vacancy(*group, batch)) save_soon(*group);
       continue;
     }
     const std::string row = partition::make_install_row(group->id);
@@ -217,11 +218,14 @@ void SnapshotInstaller::collect_installs(engine::WriteBatch& batch) {
     installs_saving_.push_back(
         {group, install.stream, install.accepted, install.accepted_row, install.last});
   }
-  installs_due_.clear();
 }
 
-void SnapshotInstaller::collect_vacancy(Group& group, engine::WriteBatch& batch) {
-  const Install& install = *group.install;
+bool SnapshotInstaller::collect_vacancy(Group& group, engine::WriteBatch& batch) {
+  Install& install = *group.install;
+  // After an error some names stay, which is harmless.
+  if (partition::remove_shared_names(engine_, *group.claim, install.names_removed_to, batch)
+          .value_or(false))
+    return false;
   if (!MUTANT(vacated_rows_stay)) partition::remove_state(*group.claim, batch);
   partition::put_descriptor(*group.claim, batch);
   std::string value;
@@ -230,6 +234,7 @@ void SnapshotInstaller::collect_vacancy(Group& group, engine::WriteBatch& batch)
   // Once this mark is flushed, the journal releases the log before it.
   if (install.had_state) batch.set_applied({group.id, install.position});
   installs_saving_.push_back({.group = &group, .vacates = true});
+  return true;
 }
 
 void SnapshotInstaller::installs_saved() {
@@ -278,8 +283,9 @@ void SnapshotInstaller::finish_install(Group& group) {
                               {}});
 }
 
-void SnapshotInstaller::restore(Group& group, raft::LogPosition position) {
-  auto state = lifecycle_.open_state(*group.claim);
+void SnapshotInstaller::restore(Group& group, raft::LogPosition position,
+                                const partition::OperationTable* inherited) {
+  auto state = lifecycle_.open_state(*group.claim, inherited);
   if (!state) return groups_.engine_failed(state.error());
   if (std::exchange(group.state_lost, false)) group.stop_told = false;
   groups_.process_now(group);  // pending appends go first

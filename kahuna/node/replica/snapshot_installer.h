@@ -24,7 +24,8 @@ class SnapshotInstaller : GroupsPart {
   Result<> reseed(PartitionId id);
   void discard(Group& group);
   // The engine has the state at `position`, and the replica continues from there.
-  void restore(Group& group, raft::LogPosition position);
+  void restore(Group& group, raft::LogPosition position,
+               const partition::OperationTable* inherited = nullptr);
 
   // The group's install has rows for the next batch.
   void save_soon(Group& group) {
@@ -49,7 +50,8 @@ class SnapshotInstaller : GroupsPart {
               const std::string& row, raft::LogPosition position = {});
   bool begin_install(Group& group, const SnapshotPart& part);
   void accept_part(Group& group, SnapshotPart part);
-  void collect_vacancy(Group& group, engine::WriteBatch& batch);
+  // False: another batch follows.
+  bool collect_vacancy(Group& group, engine::WriteBatch& batch);
   void finish_install(Group& group);
 
   std::vector<Group*> installs_due_;

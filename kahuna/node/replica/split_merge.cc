@@ -104,7 +104,17 @@ Result<> SplitMerge::choose_boundary(Group& group, partition::Command& command) 
 void SplitMerge::propose_when_saved(Group& group) {
   partition::Command& command = group.split_or_merge->command;
   Result<> ready = may_begin(group, command);
-  if (ready && command.kind == partition::kSplit) ready = choose_boundary(group, command);
+  const auto again = [this, &group, token = group.split_or_merge->token] {
+    if (groups_.stopped() || !group.split_or_merge || group.split_or_merge->token != token) return;
+    group.split_or_merge->phase = Phase::kSaving;
+    saver_.save_first(group);
+  };
+  const auto choose = [&] { ready = choose_boundary(group, command); };
+  if (ready && command.kind == partition::kSplit &&
+      !disk_reads_.attempt(group.split_or_merge->misses, choose, again)) {
+    group.split_or_merge->phase = Phase::kFetching;
+    return;
+  }
   if (!ready) return end(group, std::move(ready));
   group.split_or_merge->phase = Phase::kProposing;
   const bool has_ephemeral = group.ephemeral && command.kind != partition::kFreeze;

@@ -5,6 +5,7 @@
 
 #include "kahuna/node/replica/applier.h"
 #include "kahuna/node/replica/log_writer.h"
+#include "kahuna/node/replica/maintenance.h"
 #include "kahuna/node/replica/snapshot_installer.h"
 #include "kahuna/node/replica/split_merge.h"
 #include "runtime/check.h"
@@ -194,6 +195,7 @@ void StateSaver::on_flushed(Result<> flushed) {
     return groups_.engine_failed(flushed.error());
   }
   log_.release_flushed();
+  maintenance_.size_cache();
   installer_.finish_installs();
   if (groups_.stopped()) return;
   if (flush_wanted_ && !batch_) unsaved_before_flush_ == 0 ? flush_engine() : save();
@@ -202,6 +204,7 @@ void StateSaver::on_flushed(Result<> flushed) {
 void StateSaver::flushed() {
   if (groups_.stopped()) return;
   log_.release_flushed();
+  maintenance_.size_cache();
   installer_.finish_installs();
 }
 
@@ -213,6 +216,12 @@ void StateSaver::flush(Callback<void()> done) {
 void StateSaver::on_applied(Group& group) {
   if (!std::exchange(group.unsaved, true)) unsaved_.push_back(&group);
   if (group.state.unsaved_entries() >= kSaveStepEntries && !states_due()) save_first(group);
+}
+
+void StateSaver::on_listed(PartitionId id) {
+  constexpr size_t kListedEntriesMax = 16;
+  if (Group& group = *groups_.find(id); group.state.unsaved_entries() > kListedEntriesMax)
+    save_first(group);
 }
 
 void StateSaver::save_derived(Group& group) {

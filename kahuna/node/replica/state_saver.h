@@ -32,6 +32,8 @@ class StateSaver : GroupsPart {
   // The next batch holds this group's state, and starts as soon as it can.
   void save_first(Group& group);
   bool saves_first(const Group& group) const { return std::ranges::count(save_first_, &group) > 0; }
+  // A listing looks at every unsaved name, so it has many of them saved.
+  void on_listed(PartitionId id);
   // Saves the rows that the group has derived from its records.
   void save_derived(Group& group);
   bool is_saving() const { return batch_ != nullptr; }

@@ -15,7 +15,7 @@ namespace kahuna::node {
 namespace {
 
 constexpr uint32_t kLimitMax = 1000, kLimitUsual = 100;
-constexpr uint32_t kSpare = 16;  // requested from each partition beyond its share
+constexpr uint32_t kSpare = 10;  // requested from each partition beyond its share
 
 }  // namespace
 
@@ -26,6 +26,8 @@ struct Listing::Pending {
   size_t limit = 0, left = 0;
   std::map<std::string, partition::ListItem> found;  // folders of several partitions are one
   std::optional<std::string> bound;                  // some partition's page ends here
+  bool counts = false;
+  std::optional<int64_t> count = 0;  // of all keys; none: some partition has not counted
   std::optional<Error> error;
   Callback<void(Response&&)> done;
 
@@ -39,6 +41,11 @@ struct Listing::Pending {
     } else if ((*body)->end() && (end.empty() || view_of((*body)->end()) < end) &&
                !MUTANT(listing_leaves_a_gap)) {
       error = Error(ErrorCode::kWrongPartition, "a partition was split meanwhile; try again");
+    } else if (counts && view_of((*body)->end()) != end) {
+      error = Error(ErrorCode::kWrongPartition, "a partition was merged meanwhile; try again");
+    } else if (counts) {
+      count =
+          count && (*body)->count() >= 0 ? std::optional(*count + (*body)->count()) : std::nullopt;
     } else {
       if ((*body)->items())
         for (const keys::Listed* item : *(*body)->items())
@@ -76,7 +83,7 @@ struct Listing::Pending {
       const auto all = builder.CreateVector(items);
       flatbuffers::Offset<flatbuffers::Vector<uint8_t>> rest;
       if (!next.empty()) rest = bytes(next);
-      return keys::CreateListing(builder, all, rest);
+      return keys::CreateListing(builder, all, rest, 0, counts ? count.value_or(-1) : -1);
     });
     done(Response{.answer = Answer::kFound, .version = request.at, .body = body});
   }
@@ -101,6 +108,7 @@ void Listing::serve(Request request, Callback<void(Response&&)> done) {
     return done(
         Response{.error = {ErrorCode::kInvalid, "a listing shows 1 to 1000 keys at a time"}});
   pending->limit = request.limit > 0 ? request.limit : kLimitUsual;
+  pending->counts = (*body)->counts();
   pending->deadline = host_.clock->now() + request.timeout;
   pending->done = std::move(done);
   pending->request = std::move(request);
@@ -118,7 +126,11 @@ void Listing::read_partitions(const std::shared_ptr<Pending>& pending) {
   for (const partition::Descriptor& each : map_)
     if (each.id != kMetaPartition) partitions.push_back(each);
   pending->left = partitions.size();
-  const size_t share = 2 * pending->limit / partitions.size() + kSpare;
+  const size_t share = 3 * pending->limit / 2 / partitions.size() + kSpare;
+  // If the listing begins inside a bucket, one partition may have the whole page.
+  const auto body = Body<keys::List>::read(pending->request.command.body);
+  const std::string_view first = std::max(view_of((*body)->prefix()), view_of((*body)->from()));
+  const std::string position = first.contains('/') ? partition::position_of(first) : "";
   for (const partition::Descriptor& each : partitions) {
     Request part;
     part.command.kind = partition::kListPart;
@@ -127,7 +139,8 @@ void Listing::read_partitions(const std::shared_ptr<Pending>& pending) {
     part.regroups = true;
     part.ephemeral = pending->request.ephemeral;
     part.at = MUTANT(listing_of_several_times) ? kLatest : pending->request.at;
-    part.limit = static_cast<uint32_t>(std::min(share, pending->limit));
+    part.limit = static_cast<uint32_t>(each.contains(position) ? pending->limit
+                                                               : std::min(share, pending->limit));
     router_.send(std::move(part), pending->deadline,
                  [this, pending, end = each.end](Response&& page) {
                    pending->take(std::move(page), end);
@@ -144,6 +157,7 @@ void Listing::on_pages(const std::shared_ptr<Pending>& pending) {
   SOMETIMES(listing_meets_another_map);
   pending->error.reset();
   pending->bound.reset();
+  pending->count = 0;
   pending->found.clear();
   host_.clock->call_at(again, lifetime_.guard([this, pending] { read_partitions(pending); }));
 }

@@ -198,7 +198,7 @@ Result<SnapshotPart> SnapshotStreams::next_part(Stream& stream) {
   bool full = false;
   // By the horizon that the receiver is told: the engine's own may have moved meanwhile.
   engine::Superseded superseded({.horizon = stream.horizon, .revisions = engine_.kept().revisions},
-                                engine::Superseded::kSomeRows);
+                                [](std::string_view) { return false; });
   const std::string horizon = partition::make_horizon_row(stream.wanted.descriptor.id);
   for (const auto& [from, to] : stream.ranges) {
     if (full || to <= stream.last_row) continue;

@@ -37,6 +37,7 @@ Result<> validate_extend(const CommandView& command);
 Result<Reply> apply_extend(const CommandView& command, Change& change);
 Result<> validate_expire(const CommandView& command);
 Result<Reply> apply_expire(const CommandView& command, Change& change);
+void prefetch_expire(const CommandView& command, StateMachine& state);
 
 // ephemeral.cc
 Result<> validate_ephemeral_begin(const CommandView& command);
@@ -56,6 +57,7 @@ Result<> validate_drop(const CommandView& command);
 Result<Reply> apply_drop(const CommandView& command, Change& change);
 Result<> validate_forget(const CommandView& command);
 Result<Reply> apply_forget(const CommandView& command, Change& change);
+void prefetch_lease(const CommandView& command, StateMachine& state);
 void end_lease(Change& change, std::string_view position, const Head& found);
 
 // locks.cc
@@ -89,6 +91,9 @@ Result<> validate_settle(const CommandView& command);
 Result<Reply> apply_settle(const CommandView& command, Change& change);
 Result<> validate_txn_forget(const CommandView& command);
 Result<Reply> apply_txn_forget(const CommandView& command, Change& change);
+void prefetch_commit(const CommandView& command, StateMachine& state);
+void prefetch_prepare(const CommandView& command, StateMachine& state);
+void prefetch_settle(const CommandView& command, StateMachine& state);
 Result<Answer> read_transaction(StateMachine& state, const Query& query);
 Result<Answer> read_single_partition(StateMachine& state, const Query& query);
 Result<Answer> read_check(StateMachine& state, const Query& query);

@@ -10,6 +10,7 @@
 #include "runtime/probe.h"
 #include "schemas/body.h"
 #include "schemas/keys_generated.h"
+#include "schemas/tables.h"
 
 namespace kahuna::partition {
 
@@ -61,6 +62,12 @@ Result<> validate_expire(const CommandView& command) {
   if (!Body<keys::Expire>::read(command.body))
     return fail(ErrorCode::kInvalid, "an expiry says what expires in its body");
   return {};
+}
+
+void prefetch_expire(const CommandView& command, StateMachine& state) {
+  const auto body = Body<keys::Expire>::read(command.body);
+  for (const keys::Position* each : all((*body)->positions()))
+    if (view_of(each->bytes()).ends_with('\x01')) state.prefetch(view_of(each->bytes()));
 }
 
 Result<Reply> apply_expire(const CommandView& command, Change& change) {

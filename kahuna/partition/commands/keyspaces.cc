@@ -141,7 +141,7 @@ Result<Reply> apply_keyspace(const CommandView& command, Change& change) {
   const OperationId& id = command.operation;
   const bool is_once =
       ask->what != keyspace::Request::What::kRenew && !MUTANT(keyspace_executes_repeats);
-  const Reply* executed = is_once ? change.executed(id) : nullptr;
+  const auto executed = is_once ? change.executed(id) : std::nullopt;
   if (executed) {
     // Another size: the client has used the id for another kind of command.
     if (executed->body.size() != sizeof(keyspace::Receipt))
@@ -157,8 +157,15 @@ Result<Reply> apply_keyspace(const CommandView& command, Change& change) {
   }
   RETURN_IF_ERROR(Result<>(records.outcome()));
   return Reply{.version = change.version(),
-               .replayed = executed != nullptr,
+               .replayed = executed.has_value(),
                .body = keyspace::encode(reply)};
+}
+
+void prefetch_keyspace(const CommandView& command, StateMachine& state) {
+  const auto ask = keyspace::decode_request(command.body);
+  if (refusal_of(ask, command.kind) != keyspace::Refusal::kNone) return;
+  AppliedRecords records(state, command.key, {});
+  keyspace::prefetch(records, *ask);
 }
 
 Result<Answer> read_keyspace(StateMachine& state, const Query& query) {

@@ -119,6 +119,13 @@ Result<> validate_attach(const CommandView& command) {
   return validate_key(view_of((*Body<leases::Attach>::read(command.body))->key()));
 }
 
+void prefetch_lease(const CommandView& command, StateMachine& state) {
+  state.prefetch(lease_position(command.key));
+  if (command.kind != kind_of(RequestKind::LeaseAttach)) return;
+  const auto body = Body<leases::Attach>::read(command.body);
+  state.prefetch(attachment_position(command.key, view_of((*body)->key())));
+}
+
 // J1.
 Result<Reply> apply_attach(const CommandView& command, Change& change) {
   ASSIGN_OR_RETURN(const Head* found, live_lease(command, change));

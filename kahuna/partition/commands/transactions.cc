@@ -238,7 +238,7 @@ Result<std::optional<Reply>> check_conflicts(const txn::Transaction& transaction
 
 // The recorded outcome, or why it can no longer be known; nullopt: the transaction is open.
 std::optional<Reply> known(const OperationId& id, Change& change) {
-  if (const Reply* reply = change.executed(id); reply && !MUTANT(dedup_ignored))
+  if (const auto reply = change.executed(id); reply && !MUTANT(dedup_ignored))
     return replayed(*reply);
   const TransactionRecord* record = change.transactions().record(name_of(id));
   if (record && record->verdict == Verdict::kUndecided) return std::nullopt;
@@ -373,6 +373,12 @@ Result<> validate_commit(const CommandView& command) {
   return validate_steps(transaction.otherwise());
 }
 
+void prefetch_commit(const CommandView& command, StateMachine& state) {
+  const auto body = Body<txn::Transaction>::read(command.body);
+  for (const std::string& position : positions_in(**body))
+    if (is_position(position)) state.prefetch(position);
+}
+
 Result<Reply> apply_commit(const CommandView& command, Change& change) {
   const auto body = Body<txn::Transaction>::read(command.body);
   const txn::Transaction& transaction = **body;
@@ -434,6 +440,12 @@ Result<> validate_prepare(const CommandView& command) {
   const auto body = Body<txn::Prepare>::read(command.body);
   if (!body || !(*body)->anchor()) return malformed();
   return validate_writes((*body)->writes());
+}
+
+void prefetch_prepare(const CommandView& command, StateMachine& state) {
+  const auto body = Body<txn::Prepare>::read(command.body);
+  for (const txn::Write* write : all((*body)->writes()))
+    state.prefetch(position_of(view_of(write->key())));
 }
 
 Result<Reply> apply_prepare(const CommandView& command, Change& change) {
@@ -545,6 +557,13 @@ Result<> validate_settle(const CommandView& command) {
   return {};
 }
 
+void prefetch_settle(const CommandView& command, StateMachine& state) {
+  const auto body = Body<txn::Settle>::read(command.body);
+  for (const txn::Settled* each : all((*body)->transactions()))
+    for (const txn::Key* key : all(each->keys()))
+      state.prefetch(position_of(view_of(key->bytes())));
+}
+
 Result<Reply> apply_settle(const CommandView& command, Change& change) {
   const auto body = Body<txn::Settle>::read(command.body);
   Reply reply{.outcome = Outcome::kDone};
@@ -588,7 +607,7 @@ Result<Answer> read_transaction(StateMachine& state, const Query& query) {
   const OperationId id = id_of(*(*body)->id());
   Verdict verdict = Verdict::kUndecided;
   Timestamp commit;
-  if (const Reply* reply = state.executed(id)) {
+  if (const auto reply = state.executed(id)) {
     verdict = reply->outcome == Outcome::kDone ? Verdict::kCommitted : Verdict::kAborted;
     commit = reply->version;
   } else if (const TransactionRecord* record = state.transactions().record(name_of(id))) {

@@ -104,6 +104,15 @@ Result<Answer> list_holds(StateMachine& state) {
   return answer;
 }
 
+Result<Answer> count_keys(StateMachine& state, Timestamp at) {
+  ASSIGN_OR_RETURN(const std::optional<uint64_t> count, state.count(at));
+  return Answer{.body = make_body([&](auto& builder) {
+                  return keys::CreateListing(builder, 0, 0,
+                                             bytes_in(builder, state.descriptor().end),
+                                             count ? static_cast<int64_t>(*count) : -1);
+                })};
+}
+
 }  // namespace
 
 std::string listed_prefix(const Query& query) {
@@ -115,11 +124,17 @@ Result<Answer> read_listing(StateMachine& state, const Query& query) {
   const auto body = Body<keys::List>::read(query.body);
   if (!body) return unreadable_body();
   if (view_of((*body)->prefix()) == kHolds) return list_holds(state);
+  if ((*body)->counts()) {
+    if (view_of((*body)->prefix()).empty()) return count_keys(state, query.at);
+    return fail(ErrorCode::kInvalid,
+                "only all keys are counted; list the prefix, or scan its bucket");
+  }
   ASSIGN_OR_RETURN(ListPage page, state.list({.prefix = view_of((*body)->prefix()),
                                               .from = view_of((*body)->from()),
                                               .limit = limit_of(query),
                                               .folders = (*body)->folders(),
-                                              .at = query.at}));
+                                              .at = query.at,
+                                              .names_only = (*body)->names_only()}));
   Answer answer;
   answer.body = make_body([&](auto& builder) {
     std::vector<flatbuffers::Offset<keys::Listed>> items;

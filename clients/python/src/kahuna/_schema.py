@@ -226,10 +226,14 @@ class List(Table):
     prefix: bytes = b""
     from_: bytes = b""
     folders: bool = False
+    counts: bool = False
+    names_only: bool = False
     LAYOUT = (
         ("prefix", 0, "bytes"),
         ("from_", 1, "bytes"),
         ("folders", 2, "?"),
+        ("counts", 3, "?"),
+        ("names_only", 4, "?"),
     )
 
 
@@ -252,10 +256,12 @@ class Listing(Table):
     items: tuple[Listed, ...] = ()
     next: bytes = b""
     end: bytes = b""
+    count: int = -1
     LAYOUT = (
         ("items", 0, Listed),
         ("next", 1, "bytes"),
         ("end", 2, "bytes"),
+        ("count", 3, "q"),
     )
 
 

@@ -1,0 +1,52 @@
+#include "kahuna/cli/memory.h"
+
+#include <gtest/gtest.h>
+
+#include <filesystem>
+#include <fstream>
+
+namespace kahuna::cli {
+namespace {
+
+constexpr uint64_t kGibibyte = uint64_t{1} << 30;
+
+class MachineMemory : public ::testing::Test {
+ protected:
+  MachineMemory() { write("/proc/meminfo", "MemTotal:       16777216 kB\nMemFree: 1 kB"); }
+  void TearDown() override { std::filesystem::remove_all(root_); }
+  void write(const std::string& path, const std::string& text) const {
+    std::filesystem::create_directories(std::filesystem::path(root_ + path).parent_path());
+    std::ofstream(root_ + path) << text << "\n";
+  }
+  const std::string root_ = ::testing::TempDir() + "kahuna-memory-" + std::to_string(::getpid());
+};
+
+TEST_F(MachineMemory, IsTheLowestLimitAboveTheProcess) {
+  EXPECT_EQ(machine_memory_bytes(root_), 16 * kGibibyte);
+  write("/proc/self/cgroup", "0::/pods/one");
+  write("/sys/fs/cgroup/pods/one/memory.max", "max");
+  EXPECT_EQ(machine_memory_bytes(root_), 16 * kGibibyte);
+  write("/sys/fs/cgroup/pods/memory.max", std::to_string(2 * kGibibyte));
+  EXPECT_EQ(machine_memory_bytes(root_), 2 * kGibibyte);
+}
+
+TEST_F(MachineMemory, FindsAContainersLimitInVersionOne) {
+  write("/proc/self/cgroup", "5:cpu:/docker/abc\n4:memory:/docker/abc");
+  write("/sys/fs/cgroup/memory/memory.limit_in_bytes", std::to_string(kGibibyte));
+  EXPECT_EQ(machine_memory_bytes(root_), kGibibyte);
+}
+
+TEST(MemoryShares, AreOfTheNodeAndNotOfEachLoop) {
+  EXPECT_EQ(default_memory_mib(6 * kGibibyte, 3), 1024U);
+  EXPECT_EQ(default_memory_mib(kGibibyte / 4), kMemoryMibMin);
+  for (const size_t bytes : {kMemoryMibMin << 20, kGibibyte, 100 * kGibibyte})
+    for (const size_t loops : {1, 64}) {
+      const MemoryShares s = share_memory(bytes, loops);
+      const size_t of_loop = s.keys + s.ephemeral + s.events + s.unflushed_log + s.kept_log;
+      EXPECT_LT(s.requests + s.block_cache + (2 * s.write_buffer) + (loops * of_loop),
+                bytes / 6 * 5);
+    }
+}
+
+}  // namespace
+}  // namespace kahuna::cli

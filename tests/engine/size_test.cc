@@ -1,0 +1,133 @@
+// What keeps a large store quick and small: filters, reads that do not wait, and reclaimed room.
+#include <fcntl.h>
+#include <gtest/gtest.h>
+#include <unistd.h>
+
+#include <filesystem>
+
+#include "kahuna/engine/cached_reads.h"
+#include "tests/engine/machine.h"
+
+namespace kahuna::engine {
+namespace {
+
+class LargeStore : public ::testing::TestWithParam<Kind> {
+ protected:
+  static constexpr int kKeys = 2000;
+  static constexpr size_t kValueBytes = 400;
+
+  LargeStore() {
+    machine_.kept = {.horizon = Timestamp(1), .revisions = 16};
+    machine_.options().garbage_bytes_min = 1000;
+    machine_.options().write_buffer_bytes = size_t{4} << 20;
+    machine_.open();
+  }
+  static std::string position(int key) { return "\x10k" + std::to_string(10'000 + key) + '\1'; }
+  static std::string row(int key, uint8_t version) {
+    std::string suffix(kVersionSuffixBytes, '\xff');
+    suffix[7] = static_cast<char>(~version);
+    return position(key) + suffix;
+  }
+  // Writes and flushes that version of the even keys below `end`.
+  void write(uint8_t version, bool deletes = false, int end = kKeys) {
+    WriteBatch batch;
+    for (int key = 0; key < end; key += 2) {
+      std::string value{'\2', static_cast<char>(deletes)};
+      while (!deletes && value.size() < kValueBytes) value += static_cast<char>(random_.next());
+      batch.put(row(key, version), value);
+      if (deletes) batch.add_garbage({kValueBytes, Timestamp(version)});
+    }
+    ASSERT_TRUE(engine().write(batch) && machine_.flush());
+  }
+  Result<size_t> versions_of(int key) {
+    const std::string from = position(key);
+    const std::string to = from.substr(0, from.size() - 1) + '\2';
+    size_t count = 0;
+    RETURN_IF_ERROR(engine().visit_rows({.from = from, .to = to, .is_one_position = true},
+                                        [&](auto, auto) { return ++count > 0; }));
+    return count;
+  }
+  void reopen_cold() {
+    machine_.close();
+    machine_.open();
+    if (GetParam() != Kind::kRocksReal) return;
+    for (const auto& file : std::filesystem::directory_iterator(machine_.options().dir)) {
+      const int fd = ::open(file.path().c_str(), O_RDONLY);
+      ::posix_fadvise(fd, 0, 0, POSIX_FADV_DONTNEED);
+      ::close(fd);
+    }
+  }
+  Engine& engine() { return machine_.engine(); }
+
+  Machine machine_{GetParam()};
+  RandomStream random_{1, "values"};
+};
+INSTANTIATE_TEST_SUITE_P(Rocks, LargeStore,
+                         ::testing::Values(Kind::kRocksSimulated, Kind::kRocksReal));
+
+TEST_P(LargeStore, FiltersAnswerForAbsentKeys) {
+  write(2);
+  write(4);
+  const Engine::Usage before = engine().usage();
+  for (int key = 1; key < kKeys; key += 2) ASSERT_EQ(versions_of(key).value(), 0U);
+  const Engine::Usage after = engine().usage();
+  EXPECT_LT(after.cache_hits + after.cache_misses - before.cache_hits - before.cache_misses,
+            kKeys / 20U);
+  for (int key = 0; key < kKeys; key += 2) ASSERT_EQ(versions_of(key).value(), 2U);
+}
+
+TEST_P(LargeStore, APointReadSeesEveryWriteBeforeIt) {
+  for (uint8_t version = 1; version < 5; ++version) {
+    WriteBatch batch;
+    batch.put(row(1, version), "\2");
+    ASSERT_TRUE(engine().write(batch));
+    EXPECT_EQ(versions_of(1).value(), version);
+  }
+  WriteBatch removal;
+  removal.remove_range(position(0), position(2));
+  ASSERT_TRUE(engine().write(removal));
+  EXPECT_EQ(versions_of(1).value(), 0U);
+}
+
+TEST_P(LargeStore, AReadThatMissesIsRightAfterItsFetches) {
+  write(2);
+  write(4);
+  reopen_cold();
+  size_t misses = 0;
+  for (int key = 0; key < kKeys; key += 100) {
+    std::vector<CachedReads::Fetch> fetches;
+    {
+      CachedReads reads;
+      const auto found = versions_of(key);
+      fetches = reads.take_fetches();
+      ASSERT_EQ(found.has_value(), fetches.empty());
+      ASSERT_EQ(found.value_or(2), 2U);
+    }
+    misses += fetches.size();
+    for (auto& fetch : fetches) fetch();
+    ASSERT_EQ(versions_of(key).value(), 2U);
+  }
+  // A real file system may keep its pages, or lack reads that do not wait.
+  EXPECT_TRUE(GetParam() == Kind::kRocksReal || misses > 0);
+}
+
+TEST_P(LargeStore, DeletedValuesGoOnceTheHorizonHasPassedEvenOverARestart) {
+  write(2);
+  const uint64_t before = engine().stored_bytes();
+  write(4, /*deletes=*/true);
+  write(6, /*deletes=*/false, /*end=*/2);
+  reopen_cold();
+  EXPECT_TRUE(engine().awaits_horizon());
+  EXPECT_EQ(versions_of(2).value(), 2U);
+  engine().keep({.horizon = Timestamp(5), .revisions = 16});
+  // RocksDB's own threads may hold a table for a moment.
+  for (int i = 0; i < 100'000 && engine().usage().garbage_bytes > 0; ++i)
+    machine_.loop().advance(Duration::seconds(1));
+  EXPECT_LT(engine().stored_bytes(), before / 5);
+  EXPECT_EQ(versions_of(2).value(), 1U);
+  EXPECT_EQ(versions_of(0).value(), 3U) << "a key that lives again keeps its history";
+  EXPECT_FALSE(engine().awaits_horizon());
+}
+
+}  // namespace
+}  // namespace kahuna::engine
