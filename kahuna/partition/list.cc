@@ -11,7 +11,9 @@ namespace {
 
 constexpr size_t kListLimitMax = 1000;
 // Searches of one page that end early, or with keys that do not exist at the listing's time.
-constexpr size_t kShortSearchesMax = 8, kListedPerCostlySearch = 4;
+constexpr size_t kShortSearchesMax = 8;
+// Searches of one page at an old snapshot. Each may pass many dead names.
+constexpr size_t kOldSearchesMax = 32;
 
 // The first text after all that begin with `prefix`; empty: there is none.
 std::string behind_prefix(std::string prefix) {
@@ -69,16 +71,16 @@ Result<ListPage> list_keys(Names& names, const ReadRecord& read, const ListReque
     return fail(ErrorCode::kInvalid, "the limit of a listing is 1 to 1000");
   ListPage page;
   page.next = std::string(request.from);
-  for (size_t short_searches = 0;
-       page.items.size() < request.limit && short_searches < kShortSearchesMax;) {
+  const size_t searches_max = request.at < names.floor() ? kOldSearchesMax : SIZE_MAX;
+  for (size_t searches = 0, short_searches = 0;
+       page.items.size() < request.limit && searches < searches_max &&
+       short_searches < kShortSearchesMax;
+       ++searches) {
     // Folders are found one by one: the keys inside one are skipped.
     const size_t before = page.items.size();
     const size_t wanted = request.folders ? 1 : request.limit - before;
     RETURN_IF_ERROR(add_keys(names, read, request, wanted, page));
-    // A search at an old snapshot may pass many dead names.
-    const bool is_costly =
-        request.at < names.floor() && page.items.size() % kListedPerCostlySearch == 0;
-    if (page.items.size() < before + wanted || is_costly) ++short_searches;
+    if (page.items.size() < before + wanted) ++short_searches;
     if (request.folders && page.items.size() > before)
       if (auto folder = folder_of(page.items.back().key, request.prefix)) {
         page.items.back() = {.key = *std::move(folder), .folder = true};

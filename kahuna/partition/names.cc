@@ -33,7 +33,7 @@ uint8_t slot_of(std::string_view position) {
   return static_cast<uint8_t>(position[2]) >> kSlotShift;
 }
 
-PositionRange keys_of_slot(uint8_t slot) {
+PositionRange positions_of_slot(uint8_t slot) {
   constexpr size_t kShift = 64 - kSlotShift;
   return {position_of_hash(uint64_t{slot} << kShift),
           slot + 1 == kSlots ? std::string("\0\2", 2) : position_of_hash((slot + 1UL) << kShift)};
@@ -80,8 +80,8 @@ bool is_listed(std::string_view position) {
 
 std::vector<engine::RowRange> name_rows_of(const Descriptor& descriptor) {
   uint8_t first = 0, end = kSlots;
-  while (first < end && !descriptor.covers(keys_of_slot(first))) ++first;
-  while (first < end && !descriptor.covers(keys_of_slot(end - 1))) --end;
+  while (first < end && !descriptor.covers(positions_of_slot(first))) ++first;
+  while (first < end && !descriptor.covers(positions_of_slot(end - 1))) --end;
   std::vector<engine::RowRange> ranges;
   if (first == end) return ranges;
   for (const RowKind kind : {RowKind::kLiveNames, RowKind::kDeadNames})
@@ -92,12 +92,11 @@ std::vector<engine::RowRange> name_rows_of(const Descriptor& descriptor) {
 Result<bool> remove_shared_names(engine::Engine& engine, const Descriptor& descriptor,
                                  std::string& cursor, engine::WriteBatch& batch) {
   const auto is_shared = [&](std::string_view position) {
-    return position >= user_positions() && !descriptor.covers(keys_of_slot(slot_of(position)));
+    return position >= user_positions() && !descriptor.covers(positions_of_slot(slot_of(position)));
   };
-  if (!is_shared(descriptor.start) && !descriptor.end.empty() &&
-      descriptor.end == keys_of_slot(slot_of(descriptor.end)).start)
-    return false;
-  if (!is_shared(descriptor.start) && descriptor.end.empty()) return false;
+  const bool ends_with_a_slot =
+      descriptor.end.empty() || descriptor.end == positions_of_slot(slot_of(descriptor.end)).start;
+  if (!is_shared(descriptor.start) && ends_with_a_slot) return false;
   // After a crash the replica may have its state again, and must rebuild the names.
   batch.remove(make_indexes_row(descriptor.id, IndexesPart::kProgress));
   const auto [first, end] = rows_of(descriptor).front();
@@ -258,7 +257,7 @@ Result<Names::Found> Names::find(const Search& search) {
   const uint8_t first = slot_of(is_one_space ? search.space_start : descriptor_.start);
   const auto end = static_cast<uint8_t>(is_one_space ? first + 1 : kSlots);
   for (uint8_t slot = first; slot < end; ++slot) {
-    if (!descriptor_.end.empty() && keys_of_slot(slot).start >= descriptor_.end) break;
+    if (!descriptor_.end.empty() && positions_of_slot(slot).start >= descriptor_.end) break;
     RETURN_IF_ERROR(find_live(slot, candidates));
     if (search.at < floor_) RETURN_IF_ERROR(find_dead(slot, candidates));
   }

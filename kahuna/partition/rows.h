@@ -120,7 +120,7 @@ struct WalkBudget {
 // Everything an engine holds of a partition's state that does not follow from other rows, its applied
 // mark and install row aside. Ascending.
 std::vector<engine::RowRange> rows_of(const Descriptor& descriptor);
-// What follows from the records, except the names that lie among those of other partitions (names.h).
+// The rows that follow from the records, except the names that lie among those of other partitions (names.h).
 std::vector<engine::RowRange> derived_rows_of(const Descriptor& descriptor);
 // Removes both.
 void remove_state(const Descriptor& descriptor, engine::WriteBatch& batch);
@@ -170,7 +170,7 @@ std::string_view position_in_record_row(std::string_view row);
 std::optional<uint64_t> read_number_value(std::string_view value);
 // Of the kinds of rows that begin with a partition id.
 PartitionId partition_in_row(std::string_view row);
-// What a mortal row says.
+// The deadline and the position in a mortal row.
 std::pair<LogTime, std::string_view> read_mortal_row(std::string_view row);
 // Appends the records of one row to `operations`; the row's stamp, or nullopt.
 std::optional<Watermark> read_operations_row(std::string_view row, std::string_view value,

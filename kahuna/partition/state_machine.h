@@ -344,7 +344,7 @@ class StateMachine {
 
   // --- transactions ---
   const Transactions& transactions() const;
-  // What is remembered of an operation.
+  // The recorded reply of an operation.
   std::optional<Reply> executed(const OperationId& id) const;
   // Of what lies there, the newest that there was at `at`; it may be gone by then, and never written
   // has revision -1 and no version.

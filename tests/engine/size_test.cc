@@ -1,4 +1,4 @@
-// What keeps a large store quick and small: filters, reads that do not wait, and reclaimed room.
+// Tests the Bloom filters, the reads that do not wait for the disk, and the reclaiming of room.
 #include <fcntl.h>
 #include <gtest/gtest.h>
 #include <unistd.h>
