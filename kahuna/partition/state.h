@@ -1,4 +1,4 @@
-// A StateMachine's private state, for state_machine.cc, state_reshape.cc and commands/dump.cc only.
+// A StateMachine's private state, for state_machine.cc, state_reads.cc, state_reshape.cc and commands/dump.cc only.
 #pragma once
 
 #include <deque>
@@ -21,6 +21,11 @@
 #include "schemas/reshape_generated.h"
 
 namespace kahuna::partition {
+
+inline std::unexpected<Error> damaged(std::string_view what, const Descriptor& descriptor) {
+  return fail(ErrorCode::kDamaged, "partition " + std::to_string(descriptor.id.value()) +
+                                       ": malformed " + std::string(what) + " row");
+}
 
 struct StateMachine::State {
   using Applying = StateMachine::Applying;
