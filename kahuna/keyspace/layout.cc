@@ -32,8 +32,8 @@ std::string key_in(std::string_view part) {
 }
 
 std::string behind(std::string prefix) {
-  while (prefix.back() == '\xff') prefix.pop_back();
-  prefix.back() = char(uint8_t(prefix.back()) + 1);
+  while (!prefix.empty() && prefix.back() == '\xff') prefix.pop_back();
+  if (!prefix.empty()) prefix.back() = char(uint8_t(prefix.back()) + 1);
   return prefix;
 }
 

@@ -100,7 +100,7 @@ std::string number_part(uint64_t number);
 std::string key_part(std::string_view key);
 uint64_t number_in(std::string_view part);
 std::string key_in(std::string_view part);
-// The first name after all that begin with `prefix`.
+// The first name after all that begin with `prefix`; empty: there is none.
 std::string behind(std::string prefix);
 
 }  // namespace kahuna::keyspace

@@ -4,6 +4,7 @@
 #include <optional>
 
 #include "kahuna/engine/cached_reads.h"
+#include "kahuna/keyspace/layout.h"
 #include "runtime/probe.h"
 
 namespace kahuna::partition {
@@ -15,20 +16,13 @@ constexpr size_t kShortSearchesMax = 8;
 // Searches of one page at an old snapshot. Each may pass many dead names.
 constexpr size_t kOldSearchesMax = 32;
 
-// The first text after all that begin with `prefix`; empty: there is none.
-std::string behind_prefix(std::string prefix) {
-  while (!prefix.empty() && prefix.back() == '\xff') prefix.pop_back();
-  if (!prefix.empty()) prefix.back() = static_cast<char>(prefix.back() + 1);
-  return prefix;
-}
-
 // Adds up to `limit` keys from `page.next` on, and moves it behind them.
 Result<> add_keys(Names& names, const ReadRecord& read, const ListRequest& request, size_t limit,
                   ListPage& page) {
   std::string from(std::max<std::string_view>(page.next, request.prefix));
-  std::string to = behind_prefix(std::string(request.prefix)), after_hidden;
+  std::string to = keyspace::behind(std::string(request.prefix)), after_hidden;
   if (!request.prefix.starts_with(kNamedPrefix)) {
-    if (from.starts_with(kNamedPrefix)) from = behind_prefix(std::string(kNamedPrefix));
+    if (from.starts_with(kNamedPrefix)) from = keyspace::behind(std::string(kNamedPrefix));
     if (from < kNamedPrefix && (to.empty() || to > kNamedPrefix)) to = after_hidden = kNamedPrefix;
   }
   page.next.clear();
