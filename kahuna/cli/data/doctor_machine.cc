@@ -11,6 +11,7 @@
 #include <cstring>
 
 #include "kahuna/cli/data/doctor.h"
+#include "kahuna/cli/memory.h"
 #include "kahuna/cli/text.h"
 #include "kahuna/placement/survey.h"
 
@@ -73,7 +74,7 @@ void examine_machine(const std::string& data, Findings& findings) {
                      fmt::format("a process may open {} files", files.rlim_max),
                      "this limits the clients, so raise ulimit -n or LimitNOFILE= to 65536");
   if (struct sysinfo system = {}; sysinfo(&system) == 0) {
-    const uint64_t memory = system.totalram * system.mem_unit,
+    const uint64_t memory = machine_memory_bytes(),
                    swapped = (system.totalswap - system.freeswap) * system.mem_unit;
     findings.warn_if(memory < kGibibyte || swapped > memory / 10, "memory",
                      fmt::format("{}, and {} swapped out", placement::bytes_text(memory),
