@@ -182,6 +182,20 @@ TEST_F(Indexes, AReplicaThatLeavesTakesOnlyItsOwnNames) {
   EXPECT_EQ(list(state(), "").size(), 100U);
 }
 
+TEST_F(Indexes, AReplicaThatCrashesWhileItLeavesRebuildsItsNames) {
+  fill("b/", 3000);
+  const Descriptor leaving = split(key("b/", 100)).descriptor();
+  std::string cursor;
+  engine::WriteBatch first_step;
+  ASSERT_TRUE(remove_shared_names(store_.engine(), leaving, cursor, first_step).value());
+  ASSERT_TRUE(store_.engine().write(first_step));
+  StateMachine child = StateMachine::open(store_.engine(), leaving).value();
+  ASSERT_FALSE(child.list({.limit = 1}));
+  derive(child);
+  EXPECT_EQ(child.list({.limit = 1}).value().items.at(0).key, key("b/", 100));
+  EXPECT_EQ(rows_of_kind(engine::RowKind::kLiveNames), 3000U);
+}
+
 TEST_F(Indexes, WritesOfAnOlderProgramMakeThemVoid) {
   fill("k", 50);
   store_.write();
