@@ -9,9 +9,13 @@
 
 namespace kahuna::node_test {
 
-class ManualHost final : public Clock, public Scheduler {
+class ManualHost final : public Clock, public Scheduler, public Offload {
  public:
   Host& host() { return host_; }
+  void run(Callback<void()> work, Callback<void()> done) override {
+    post(std::move(work));
+    post(std::move(done));
+  }
   // Runs turns until nothing is ready, or `turns_max` of them. False: something still is.
   bool settle(size_t turns_max = 10'000) {
     while (turns_max-- > 0)
@@ -67,7 +71,7 @@ class ManualHost final : public Clock, public Scheduler {
              .scheduler = this,
              .disk = nullptr,
              .network = nullptr,
-             .offload = nullptr,
+             .offload = this,
              .random_seed = 1};
 };
 
