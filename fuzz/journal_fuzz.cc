@@ -63,12 +63,16 @@ struct Life {
 };
 
 // Journals to start from: one batch; a few; several segments with releases; after restarts.
+// Each in both formats; in format 2 with the last headers written, and without them.
 std::vector<FakeDisk> build_bases() {
   std::vector<FakeDisk> bases;
-  for (uint64_t kind = 0; kind < 4; ++kind) {
+  for (uint64_t number = 0; number < 12; ++number) {
+    const uint64_t kind = number % 4;
     FakeDisk disk;
     {
       Life life(disk, kind);
+      if (number >= 4) life.journal->defer_headers();
+      life.machine.settle();
       life.append(1, 2, 2, 1, 60);
       if (kind >= 1) {
         life.append(2, 2, 3, 1, 700);
@@ -79,6 +83,9 @@ std::vector<FakeDisk> build_bases() {
         if (i % 20 == 19) life.journal->release(PartitionId(3), Index(i - 5));
       }
       life.append(2, kind >= 1 ? 5 : 2, 1, 3, 10);
+      for (uint64_t i = 0; number >= 4 && i < 3; ++i) life.append(2, (kind >= 1 ? 6 : 3) + i, 1, 3, 10);
+      if (number >= 8) life.machine.advance(kHeaderDelay);
+      life.machine.settle();
     }
     for (uint64_t i = 0; kind == 3 && i < 2; ++i) {
       Life life(disk, 10 + i);

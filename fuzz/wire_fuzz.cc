@@ -61,9 +61,12 @@ void read_response(ByteView input) {
 }
 
 void read_peer_batch(ByteView input) {
+  for (PackedReader packed(input); packed.next();)
+    sink = sink + packed.message(NodeId(1), NodeId(2)).entries.size();
   const wire::PeerBatch* batch = decode_peer_batch(input);
   if (!batch) return;
   touch(batch->founding());
+  touch(batch->packed());
   if (batch->messages()) {
     for (const auto* m : *batch->messages()) {
       raft::Message message = to_message(*m, NodeId(1), NodeId(2));

@@ -49,13 +49,14 @@ using LogTime = Id<struct LogTimeTag>;
 //      theirs; versions are timestamps; records have further fields (kahuna/partition/rows.h);
 //   4  partitions split, merge and move (kahuna/partition/reshape.h);
 //   5  keyspaces for the clients of etcd (kahuna/partition/keyspaces.h);
-//   6  state that outlives a leader, a restart or a restore (docs/upgrades.md).
+//   6  state that outlives a leader, a restart or a restore (docs/upgrades.md);
+//   7  journals defer their headers, and replicas pack their messages.
 // A cluster is at one level (kahuna/node/cluster/registry.h), which rises when all its members know the next.
 using SemanticLevel = Id<struct SemanticLevelTag>;
 // Of the first release: whoever is a member of any cluster knows it.
 inline constexpr SemanticLevel kFirstSemanticLevel{2};
 // The highest that this program knows.
-inline constexpr SemanticLevel kCurrentSemanticLevel{6};
+inline constexpr SemanticLevel kCurrentSemanticLevel{7};
 
 // Revision of one key: -1 = never written, 0 = first write; a delete consumes one.
 class Revision {

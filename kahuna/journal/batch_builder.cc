@@ -11,9 +11,21 @@ namespace kahuna::journal {
 namespace {
 // Below this many states a scan from the back finds a group's faster than a map.
 constexpr size_t kScanMax = 16;
+
+// The records begin at `offset` of their body.
+void set_checksums(MutableByteView records, const SegmentId& id, uint64_t batch, size_t offset) {
+  for (size_t at = 0; at < records.size();) {
+    RecordHead head;
+    std::memcpy(&head, records.data() + at, sizeof(head));
+    uint32_t crc = record_crc(ByteView(records).subspan(at), head.length, id, batch, offset + at);
+    std::memcpy(records.data() + at, &crc, sizeof(crc));
+    at += record_bytes(head.length);
+  }
+}
 }  // namespace
 
-void BatchBuilder::plan(ByteView records, size_t unit) {
+void BatchBuilder::plan(ByteView records, const SegmentHeader& segment) {
+  const size_t unit = segment.unit;
   items_.states.clear();
   items_.ranges.clear();
   state_slots_.clear();
@@ -27,13 +39,29 @@ void BatchBuilder::plan(ByteView records, size_t unit) {
     at += record->bytes;
     ++count_;
   }
-  body_bytes_ = round_up(sectors_for(sizeof(Preamble) + records.size()) * kSectorBytes, unit);
+  carried_.clear();
+  if (segment.defers_headers) {
+    const size_t missing = kRecordsBytesMin - std::min(kRecordsBytesMin, records.size());
+    if (segment.id == previous_segment_ && !MUTANT(header_not_carried))
+      append_carried(carried_, previous_number_, previous_items_, missing);
+    else if (missing > 0)
+      append_carried(carried_, 0, {}, missing);
+  }
+  const size_t length = sizeof(Preamble) + records.size() + carried_.size();
+  body_bytes_ = round_up(sectors_for(length) * kSectorBytes, unit);
   header_bytes_ =
       round_up(header_sectors(items_.states.size(), items_.ranges.size()) * kSectorBytes, unit);
 }
 
+void BatchBuilder::note_as_previous(const SegmentId& segment, uint64_t number) {
+  previous_items_ = items_;
+  previous_segment_ = segment;
+  previous_number_ = number;
+}
+
 void BatchBuilder::add(const Record& record) {
   const RecordHead& head = record.head;
+  if (static_cast<RecordType>(head.type) == RecordType::kCarried) return;  // a seal repeats it
   if (static_cast<RecordType>(head.type) == RecordType::kState) {
     StateItem state = state_of(record);
     auto& states = items_.states;
@@ -79,14 +107,8 @@ void BatchBuilder::encode(MutableByteView records, Segment& segment, uint64_t nu
   CHECK_GT(number, links.synced);
   CHECK_LE(links.oldest_life, segment.life());
   const SegmentId& id = segment.header.id;
-  for (size_t at = 0; at < records.size();) {
-    RecordHead head;
-    std::memcpy(&head, records.data() + at, sizeof(head));
-    uint32_t crc =
-        record_crc(ByteView(records).subspan(at), head.length, id, number, sizeof(Preamble) + at);
-    std::memcpy(records.data() + at, &crc, sizeof(crc));
-    at += record_bytes(head.length);
-  }
+  set_checksums(records, id, number, sizeof(Preamble));
+  set_checksums(carried_, id, number, sizeof(Preamble) + records.size());
   const size_t parts = header_sectors(items_.states.size(), items_.ranges.size());
   CHECK_LE(parts, kHeaderSectorsMax);
   body_offset_ = segment.body_next;
@@ -95,16 +117,17 @@ void BatchBuilder::encode(MutableByteView records, Segment& segment, uint64_t nu
   Preamble preamble;
   preamble.magic = kPreambleMagic;
   preamble.header_sectors = static_cast<uint32_t>(parts);
-  preamble.length = sizeof(Preamble) + records.size();
+  preamble.length = sizeof(Preamble) + records.size() + carried_.size();
   preamble.synced = links.synced;
   preamble.oldest_batch = links.oldest_batch;
   preamble.oldest_life = links.oldest_life;
-  preamble.body_crc = crc32c(records);
+  preamble.body_crc = crc32c(carried_, crc32c(records));
   SectorStamp stamp{number, Zone::kBody, seal};
   body_->ensure(body_bytes_);
   SectorWriter writer(body_->data());
   writer.put({reinterpret_cast<const std::byte*>(&preamble), sizeof(preamble)});
   writer.put(records);
+  writer.put(carried_);
   CHECK_EQ(writer.finish(id, body_offset_, stamp, unit_), body_bytes_);
 
   SlotHead head;
@@ -125,6 +148,7 @@ void BatchBuilder::encode(MutableByteView records, Segment& segment, uint64_t nu
   segment.body_next += body_bytes_;
   segment.header_low -= header_bytes_;
   if (segment.first_batch == 0) segment.first_batch = number;
+  if (segment.header.defers_headers) note_as_previous(id, number);
 }
 
 }  // namespace kahuna::journal

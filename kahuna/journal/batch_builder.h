@@ -14,8 +14,10 @@ namespace kahuna::journal {
 
 class BatchBuilder {
  public:
-  // Reads `records` (whole records; may be empty) and works out their items.
-  void plan(ByteView records, size_t unit);
+  // Reads `records` (whole records; may be empty) and works out their items, for that segment.
+  void plan(ByteView records, const SegmentHeader& segment);
+  // The planned batch lies in that segment as `number`. The next batch there carries its header.
+  void note_as_previous(const SegmentId& segment, uint64_t number);
   size_t body_bytes() const { return body_bytes_; }
   size_t header_bytes() const { return header_bytes_; }
   size_t records() const { return count_; }
@@ -34,6 +36,10 @@ class BatchBuilder {
   void add(const Record& record);
 
   HeaderItems items_;
+  HeaderItems previous_items_;
+  SegmentId previous_segment_;
+  uint64_t previous_number_ = 0;
+  std::vector<std::byte> carried_;  // a kCarried record that ends the planned body, or nothing
   std::map<uint64_t, size_t> state_slots_;  // group -> its place in items_.states; many groups only
   size_t count_ = 0, unit_ = kSectorBytes, records_bytes_ = 0;
   size_t body_bytes_ = 0, header_bytes_ = 0;

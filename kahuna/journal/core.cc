@@ -12,6 +12,8 @@ namespace {
 constexpr size_t kMarksPerBatch = 256;
 // With a full disk this much of the last segment is kept for the marks that free others.
 constexpr uint64_t kReserveBytesMax = 256 * 1024;
+// Beyond so many bytes of deferred headers, a batch waits for them.
+constexpr size_t kDeferredBytesMax = size_t{1} << 20;
 
 size_t segment_bytes_of(const Options& options) {
   return std::clamp(round_up(options.segment_bytes, kPageBytes), kSegmentBytesMin,
@@ -54,6 +56,7 @@ void Core::close() {
   waiters_.clear();
   on_fatal_.reset();
   host_.clock->cancel(std::exchange(retry_timer_, 0));
+  host_.clock->cancel(std::exchange(headers_timer_, 0));
   wake_maintenance();
 }
 
@@ -113,6 +116,7 @@ Result<> Core::append(PartitionId id, const raft::Persist& persist, Callback<voi
   if (MUTANT(hard_state_not_written)) state = with_hard_state(state, {});
   group.queued = state;
   if (state_due) queue_state(group);
+  if (vote_due) vote_end_ = queue_end_;
   if (!persist.entries.empty()) queue_entries(group, persist.entries, persist.restored);
   if (commit > group.queued.commit) {
     group.queued.commit = commit;
@@ -242,7 +246,7 @@ void Core::relieve() {
   }
   const bool front_dead = used_.size() > 1 && index_.live(used_.front()->life()).dead();
   if (marks.empty() && !front_dead) return;
-  builder_.plan(marks, used_.back()->header.unit);
+  builder_.plan(marks, used_.back()->header);
   if (!used_.back()->fits(builder_.body_bytes(), builder_.header_bytes())) return;
   SOMETIMES(journal_relieves_full_disk);
   marks_due_.clear();
@@ -264,13 +268,36 @@ void Core::launch(MutableByteView records, uint64_t end) {
   flight_.number = next_batch_++;
   flight_.end = end;
   flight_.drop = drop;
-  flight_.body_done = flight_.header_done = 0;
+  flight_.body_done = 0;
+  const HeaderQueue::Place place{flight_.number, flight_.segment->body_next,
+                                 flight_.segment->header_low};
   builder_.encode(records, *flight_.segment, flight_.number, links, false);
+  const bool is_first_waiting = !headers_.has_waiting();
+  headers_.add(flight_.segment, place, builder_.header()->view(builder_.header_bytes()));
   statistics_.records += builder_.records();
   statistics_.bytes += builder_.body_bytes() + builder_.header_bytes();
-  flight_.writing_body = flight_.writing_header = true;
+  flight_.writing_body = true;
+  flight_.awaits_headers = awaits_headers(*flight_.segment);
   write_body();
-  write_header();
+  if (flight_.awaits_headers) {
+    host_.clock->cancel(std::exchange(headers_timer_, 0));
+    return write_headers_if_due();
+  }
+  SOMETIMES(journal_defers_a_header);
+  if (!is_first_waiting) return;
+  headers_timer_ = host_.clock->call_at(host_.clock->now() + kHeaderDelay, [self = shared_from_this()] {
+    self->headers_timer_ = 0;
+    self->write_headers_if_due();
+  });
+}
+
+// Of the batch in flight. format.md, "Deferred headers", gives the reasons.
+bool Core::awaits_headers(const Segment& segment) const {
+  if (!segment.header.defers_headers || options_.distrust_tears) return true;
+  const uint64_t first = segment.first_batch + (segment.header.for_seal ? 1 : 0);
+  return (flight_.number <= first && !MUTANT(first_header_deferred)) ||
+         (vote_end_ > synced_end_ && !MUTANT(header_of_a_vote_deferred)) ||
+         headers_.bytes() > kDeferredBytesMax;
 }
 
 // Bytes of the whole records that the next batch takes.
@@ -296,8 +323,10 @@ size_t Core::next_chunk() const {
 
 // Plans the batch and sees to it that used_.back() has room. False: it must wait for a segment.
 bool Core::make_room(size_t chunk) {
-  builder_.plan(ByteView(queue_).first(chunk), used_.back()->header.unit);
-  const bool leaves = used_.back()->damaged && !spares_.empty();
+  builder_.plan(ByteView(queue_).first(chunk), used_.back()->header);
+  const bool leaves =
+      !spares_.empty() && (used_.back()->damaged || (spares_.front()->header.defers_headers &&
+                                                     !used_.back()->header.defers_headers));
   if (!leaves && used_.back()->fits(builder_.body_bytes(), builder_.header_bytes())) return true;
   if (spares_.empty()) {
     SOMETIMES(journal_waits_for_segment);
@@ -308,7 +337,7 @@ bool Core::make_room(size_t chunk) {
   used_.push_back(std::move(spares_.front()));
   spares_.pop_front();
   statistics_.segments = used_.size();
-  builder_.plan(ByteView(queue_).first(chunk), used_.back()->header.unit);
+  builder_.plan(ByteView(queue_).first(chunk), used_.back()->header);
   CHECK(used_.back()->fits(builder_.body_bytes(), builder_.header_bytes()));
   wake_maintenance();
   return true;
@@ -316,43 +345,50 @@ bool Core::make_room(size_t chunk) {
 
 void Core::write_body() {
   size_t done = flight_.body_done;
-  write(true, builder_.body_offset() + done,
+  write(true, *flight_.segment, builder_.body_offset() + done,
         ByteView(builder_.body()->data() + done, builder_.body_bytes() - done));
 }
 
-void Core::write_header() {
-  size_t done = flight_.header_done;
-  write(false, builder_.header_offset() + done,
-        ByteView(builder_.header()->data() + done, builder_.header_bytes() - done));
+void Core::write_headers() {
+  const HeaderQueue::Write next = headers_.write();
+  write(false, *next.segment, next.offset, next.bytes);
 }
 
-// Body and header may become durable in any order: recovery believes neither without the other.
-void Core::write(bool body, uint64_t offset, ByteView bytes) {
-  auto done = [self = shared_from_this(), body](Result<size_t> n) {
-    self->written(body, std::move(n));
+void Core::write_headers_if_due() {
+  if (!closed_ && !fatal_ && headers_timer_ == 0 && !headers_.empty() && !headers_.is_writing())
+    write_headers();
+}
+
+// Body and header may become durable in any order.
+void Core::write(bool body, Segment& segment, uint64_t offset, ByteView bytes) {
+  ++statistics_.writes;
+  auto done = [self = shared_from_this(), body, unit = segment.header.unit](Result<size_t> n) {
+    self->written(body, unit, std::move(n));
   };
   if (MUTANT(ack_before_sync_journal))
-    flight_.segment->file->write_at(offset, bytes, std::move(done));
+    segment.file->write_at(offset, bytes, std::move(done));
   else
-    flight_.segment->file->write_durably_at(offset, bytes, std::move(done));
+    segment.file->write_durably_at(offset, bytes, std::move(done));
 }
 
-void Core::written(bool body, Result<size_t> result) {
+void Core::written(bool body, uint32_t unit, Result<size_t> result) {
   if (closed_ || fatal_) return;
-  if (!result && MUTANT(failed_sync_tried_again)) return body ? write_body() : write_header();
+  if (!result && MUTANT(failed_sync_tried_again)) return body ? write_body() : write_headers();
   if (!result) return fail_for_good(std::move(result.error()));
   // Unbuffered files go on at a whole unit only.
-  const size_t progress = round_down(*result, flight_.segment->header.unit);
+  const size_t progress = round_down(*result, unit);
   if (progress == 0) return fail_for_good(Error(ErrorCode::kIo, "write made no progress"));
-  size_t& done = body ? flight_.body_done : flight_.header_done;
-  done += progress;
-  if (done < (body ? builder_.body_bytes() : builder_.header_bytes())) {
+  if (body)
+    flight_.writing_body = (flight_.body_done += progress) < builder_.body_bytes();
+  else
+    headers_.advance(progress);
+  if (body ? flight_.writing_body : headers_.is_writing()) {
     SOMETIMES(journal_short_write);
-    return body ? write_body() : write_header();
+    return body ? write_body() : write_headers();
   }
-  (body ? flight_.writing_body : flight_.writing_header) = false;
-  if (flight_.writing_body || flight_.writing_header) return;
-  synced();
+  write_headers_if_due();
+  if (flight_.active && !flight_.writing_body && (!flight_.awaits_headers || headers_.empty()))
+    synced();
 }
 
 void Core::synced() {

@@ -19,6 +19,7 @@
 #include <vector>
 
 #include "kahuna/journal/batch_builder.h"
+#include "kahuna/journal/header_queue.h"
 #include "kahuna/journal/journal.h"
 #include "kahuna/journal/live_index.h"
 #include "kahuna/journal/scrub.h"
@@ -45,6 +46,7 @@ class Core : public std::enable_shared_from_this<Core> {
   const Statistics& statistics() const { return statistics_; }
   ScrubReport scrub(Suspend suspend, size_t bytes_per_second);
   void set_memory(Memory memory) { memory_ = std::move(memory); }
+  void defer_headers();
   // The owner is gone: waiters are dropped, the fiber ends.
   void close();
 
@@ -60,8 +62,9 @@ class Core : public std::enable_shared_from_this<Core> {
     uint64_t number = 0;
     uint64_t end = 0;                       // queue position after it
     size_t drop = 0;                        // leading segments that this batch declares free
-    size_t body_done = 0, header_done = 0;  // bytes written
-    bool writing_body = false, writing_header = false;
+    size_t body_done = 0;                   // bytes written
+    bool writing_body = false;
+    bool awaits_headers = false;  // it is synced when its header and all before it are
   };
 
   // --- start (core_start.cc) ---
@@ -93,10 +96,12 @@ class Core : public std::enable_shared_from_this<Core> {
   void launch(MutableByteView records, uint64_t end);
   size_t next_chunk() const;
   bool make_room(size_t chunk);
+  bool awaits_headers(const Segment& segment) const;
   void write_body();
-  void write_header();
-  void write(bool body, uint64_t offset, ByteView bytes);
-  void written(bool body, Result<size_t> result);
+  void write_headers();
+  void write_headers_if_due();
+  void write(bool body, Segment& segment, uint64_t offset, ByteView bytes);
+  void written(bool body, uint32_t unit, Result<size_t> result);
   void synced();
   void run_waiters(uint64_t up_to);
   void fail_for_good(Error error);
@@ -144,6 +149,10 @@ class Core : public std::enable_shared_from_this<Core> {
   bool blocked_ = false;  // the next batch waits for a segment
   BatchBuilder builder_;
   Flight flight_;
+  HeaderQueue headers_;
+  TimerId headers_timer_ = 0;  // armed while headers wait, until they are due
+  bool defers_headers_ = false;  // new segments have format 2
+  uint64_t vote_end_ = 0;        // queue position after the last change of a term or vote
   uint64_t next_batch_ = 1;
 
   std::deque<SegmentPtr> used_;       // ascending life; back() is being written

@@ -21,6 +21,10 @@ void Core::wake_maintenance() {
   wake();
 }
 
+void Core::defer_headers() {
+  if (!std::exchange(defers_headers_, true)) wake_maintenance();
+}
+
 void Core::maintain(Suspend suspend) {
   while (!closed_ && !fatal_) {
     if (maintenance_step(suspend)) continue;
@@ -31,6 +35,11 @@ void Core::maintain(Suspend suspend) {
 
 // Does one piece of work; false: there is none.
 bool Core::maintenance_step(Suspend suspend) {
+  // Spares of format 1 begin another life.
+  while (defers_headers_ && !spares_.empty() && !spares_.front()->header.defers_headers) {
+    free_.push_back(std::move(spares_.front()));
+    spares_.pop_front();
+  }
   if (spares_.size() < options_.spare_segments) {
     auto prepared = prepare_spare(suspend);
     if (closed_ || fatal_) return false;

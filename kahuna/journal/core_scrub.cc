@@ -114,6 +114,12 @@ std::optional<ScrubExpectation> Core::expectation_of(const SegmentPtr& segment) 
     expected.body_end = builder_.body_offset();
     expected.header_begin = builder_.header_offset() + builder_.header_bytes();
   }
+  if (const auto deferred = headers_.first_unwritten(*segment)) {
+    expected.batch_end = deferred->batch;
+    expected.body_end = deferred->body_offset;
+    expected.header_begin = deferred->header_end;
+  }
+  expected.lacks_headers = segment->lacks_headers;
   return expected;
 }
 

@@ -17,7 +17,10 @@ std::string parent_of(const std::string& dir) {
 }  // namespace
 
 SegmentHeader Core::new_header(uint32_t file) {
-  return {{journal_, file, next_life_++}, options_.segment_bytes, unit(), kFirstSemanticLevel};
+  return {.id = {journal_, file, next_life_++},
+          .bytes = options_.segment_bytes,
+          .unit = unit(),
+          .defers_headers = defers_headers_};
 }
 
 Result<> Core::start(Suspend suspend, Fibers& fibers) {
@@ -26,6 +29,7 @@ Result<> Core::start(Suspend suspend, Fibers& fibers) {
   journal_ = found.journal != 0 ? found.journal : host_.random("journal").next() | 1;
   next_life_ = found.next_life;
   next_file_ = found.next_file;
+  defers_headers_ = found.defers_headers;
   // What was read may sit in a cache that a killed process left behind.
   if (found.last) RETURN_IF_ERROR(sync_segment(suspend, found.last));
   used_.assign(found.used.begin(), found.used.end());
@@ -63,8 +67,8 @@ Result<> Core::settle_directory(Suspend suspend, const Recovery& found) {
 // Begins a new segment; with a full disk, in the place of files that nothing needs. It is small, so
 // that opening is quick; a spare of the full size follows in the background.
 Result<> Core::begin_segment(Suspend suspend, Recovery& found) {
-  builder_.plan(found.seal_records, unit());
   SegmentHeader header = new_header(next_file_++);
+  builder_.plan(found.seal_records, header);
   header.for_seal = found.needs_seal;
   const uint64_t seal = kBodyZone + builder_.body_bytes() + builder_.header_bytes();
   header.bytes = std::max(std::min<uint64_t>(kFirstSegmentBytes, options_.segment_bytes),
@@ -95,7 +99,7 @@ Result<> Core::write_seal(Suspend suspend, Recovery& found) {
   links.synced = found.seal_batch - 1;
   links.oldest_life = found.oldest_life != 0 ? found.oldest_life : segment->life();
   links.oldest_batch = found.oldest_life != 0 ? found.oldest_batch : found.seal_batch;
-  builder_.plan(found.seal_records, segment->header.unit);
+  builder_.plan(found.seal_records, segment->header);
   builder_.encode(found.seal_records, *segment, found.seal_batch, links, true);
   next_batch_ = found.seal_batch + 1;
   RETURN_IF_ERROR(
@@ -145,6 +149,7 @@ void Core::go_on(Recovery& found) {
     used_.push_back(found.last);
   }
   next_batch_ = found.seal_batch + 1;
+  builder_.note_as_previous(last.header.id, found.seal_batch);  // begin_segment() has planned it
   replaced_ = found.superseded;
   found.replay.move_life(found.next_life, last.life());
 }
@@ -170,6 +175,7 @@ class OpenJournal : public Journal {
   }
   bool has_room() override { return core_->has_room(); }
   void set_memory(Memory memory) override { core_->set_memory(std::move(memory)); }
+  void defer_headers() override { core_->defer_headers(); }
   const Statistics& statistics() const override { return core_->statistics(); }
 
  private:

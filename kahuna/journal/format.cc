@@ -82,8 +82,9 @@ std::optional<uint32_t> parse_segment_name(std::string_view name) {
 
 void encode_segment_header(const SegmentHeader& header, MutableByteView sector) {
   CHECK_EQ(sector.size(), kSectorBytes);
+  const uint32_t version = header.defers_headers ? kFormatVersion : kFirstFormatVersion;
   SegmentHeaderBytes out{
-      kSegmentMagic,        kFormatVersion,    header.unit,
+      kSegmentMagic,        version,           header.unit,
       header.level.value(), header.id.journal, header.bytes,
       header.id.file,       header.id.life,    header.for_seal ? kForSealFlag : 0};
   std::memset(sector.data(), 0, sector.size());
@@ -99,9 +100,9 @@ Result<SegmentHeader> decode_segment_header(ByteView sector) {
   if (crc32c(sector.first(kSegmentCrcOffset)) !=
       get_pod<uint32_t>(sector.data() + kSegmentCrcOffset))
     return fail(ErrorCode::kDamaged, "header checksum fails");
-  if (in.version != kFormatVersion)
+  if (in.version < kFirstFormatVersion || in.version > kFormatVersion)
     return fail(ErrorCode::kVersion, "journal format " + std::to_string(in.version) +
-                                         " is not readable by this version (it reads " +
+                                         " is not readable by this version (it reads up to " +
                                          std::to_string(kFormatVersion) + ")");
   if (in.level > kCurrentSemanticLevel.value())
     return fail(ErrorCode::kVersion, "journal was written under semantic level " +
@@ -115,7 +116,8 @@ Result<SegmentHeader> decode_segment_header(ByteView sector) {
                        in.bytes,
                        in.unit,
                        SemanticLevel(in.level),
-                       (in.flags & kForSealFlag) != 0};
+                       (in.flags & kForSealFlag) != 0,
+                       in.version > kFirstFormatVersion};
 }
 
 void stamp_sector(const SegmentId& id, uint64_t offset, const SectorStamp& stamp,
@@ -241,6 +243,22 @@ namespace {
 bool well_formed(const StateItem& state) {
   return state.released <= kIndexMax && state.commit <= kIndexMax;
 }
+
+// False: an item is not well formed.
+bool decode_items(const std::byte* at, size_t states, size_t ranges, HeaderItems& items) {
+  for (size_t i = 0; i < states; ++i, at += sizeof(StateItem)) {
+    items.states.push_back(get_pod<StateItem>(at));
+    if (!well_formed(items.states.back())) return false;
+  }
+  for (size_t i = 0; i < ranges; ++i, at += sizeof(RangeItem)) {
+    auto range = get_pod<RangeItem>(at);
+    if (range.first == 0 || range.first > range.last || range.last > kIndexMax ||
+        range.last - range.first >= kRangeEntriesMax)
+      return false;
+    items.ranges.push_back(range);
+  }
+  return true;
+}
 }  // namespace
 
 std::optional<SlotHead> decode_slot(ByteView sector, HeaderItems* items) {
@@ -250,19 +268,8 @@ std::optional<SlotHead> decode_slot(ByteView sector, HeaderItems* items) {
     return std::nullopt;
   if (slot.body_length < sizeof(Preamble) || slot.body_offset % kSectorBytes != 0)
     return std::nullopt;
-  if (!items) return slot;
-  const std::byte* at = sector.data() + sizeof(slot);
-  for (size_t i = 0; i < slot.states; ++i, at += sizeof(StateItem)) {
-    items->states.push_back(get_pod<StateItem>(at));
-    if (!well_formed(items->states.back())) return std::nullopt;
-  }
-  for (size_t i = 0; i < slot.ranges; ++i, at += sizeof(RangeItem)) {
-    auto range = get_pod<RangeItem>(at);
-    if (range.first == 0 || range.first > range.last || range.last > kIndexMax ||
-        range.last - range.first >= kRangeEntriesMax)
-      return std::nullopt;
-    items->ranges.push_back(range);
-  }
+  if (items && !decode_items(sector.data() + sizeof(slot), slot.states, slot.ranges, *items))
+    return std::nullopt;
   return slot;
 }
 
@@ -337,6 +344,7 @@ std::optional<Record> parse_record(ByteView bytes) {
     case RecordType::kCopied:
       if (head.index == 0 || head.index > kIndexMax) return std::nullopt;
       return record;
+    case RecordType::kCarried: return record;
   }
   return std::nullopt;
 }
@@ -365,6 +373,34 @@ raft::Entry entry_of(const Record& record) {
 
 uint64_t faulty_last_of(const Record& record) {
   return get_pod<FaultyTailRecord>(record.payload.data()).last;
+}
+
+void append_carried(std::vector<std::byte>& out, uint64_t batch, const HeaderItems& items,
+                    size_t bytes_min) {
+  const ByteView states = std::as_bytes(std::span(items.states));
+  const ByteView ranges = std::as_bytes(std::span(items.ranges));
+  const size_t bytes = std::max(record_bytes(sizeof(CarriedHead) + states.size() + ranges.size()),
+                                round_up(bytes_min, 8));
+  const size_t end = out.size() + bytes;
+  put_pod(out, RecordHead{.length = static_cast<uint32_t>(bytes - sizeof(RecordHead)),
+                          .type = static_cast<uint8_t>(RecordType::kCarried),
+                          .index = batch});
+  put_pod(out, CarriedHead{static_cast<uint32_t>(items.states.size()),
+                           static_cast<uint32_t>(items.ranges.size())});
+  out.insert(out.end(), states.begin(), states.end());
+  out.insert(out.end(), ranges.begin(), ranges.end());
+  out.resize(end);
+}
+
+std::optional<HeaderItems> carried_of(const Record& record) {
+  if (record.payload.size() < sizeof(CarriedHead)) return std::nullopt;
+  const auto head = get_pod<CarriedHead>(record.payload.data());
+  const ByteView rest = record.payload.subspan(sizeof(head));
+  HeaderItems items;
+  if (head.states * sizeof(StateItem) + head.ranges * sizeof(RangeItem) > rest.size() ||
+      !decode_items(rest.data(), head.states, head.ranges, items))
+    return std::nullopt;
+  return items;
 }
 
 }  // namespace kahuna::journal

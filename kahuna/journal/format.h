@@ -30,7 +30,8 @@ inline constexpr size_t kSectorPayload = kSectorBytes - kTrailerBytes;
 // Two copies of the segment header, each in a page of its own; the body zone follows.
 inline constexpr uint64_t kHeaderCopyOffset = kPageBytes;
 inline constexpr uint64_t kBodyZone = 2 * kPageBytes;
-inline constexpr uint32_t kFormatVersion = 1;
+// Format 2 defers the headers of batches (format.md, "Deferred headers").
+inline constexpr uint32_t kFirstFormatVersion = 1, kFormatVersion = 2;
 inline constexpr size_t kSegmentBytesMin = 64 * 1024;
 inline constexpr size_t kSegmentBytesMax = size_t{1} << 32;
 
@@ -58,6 +59,7 @@ struct SegmentHeader {
   uint32_t unit = 0;   // writes start and end on multiples of this: 512 or 4096
   SemanticLevel level = kFirstSemanticLevel;
   bool for_seal = false;  // made at an open; its first batch is a seal
+  bool defers_headers = false;  // format 2
 };
 
 std::string segment_name(uint32_t file);  // "00000012"
@@ -147,6 +149,7 @@ enum class RecordType : uint8_t {
   kEntry = 2,   // cuts the group's log at its index, then extends it
   kCopied = 3,  // an entry copied forward from an older segment; cuts nothing
   kFaulty = 4,  // entries whose content was lost; cuts like kEntry
+  kCarried = 5,  // the header of batch `index`, which precedes this one; of no group
 };
 
 // A group's state as of the end of a batch.
@@ -250,5 +253,17 @@ uint32_t record_crc(ByteView record, size_t payload, const SegmentId& id, uint64
 StateItem state_of(const Record& record);
 raft::Entry entry_of(const Record& record);
 uint64_t faulty_last_of(const Record& record);
+
+// Payload of a kCarried record. The StateItems and RangeItems follow, and then any number of zeros.
+struct CarriedHead {
+  uint32_t states = 0, ranges = 0;
+};
+// In format 2 a body has two sectors at least, so one rotten sector never hides that none was written.
+inline constexpr size_t kRecordsBytesMin = kSectorPayload - sizeof(Preamble) + 1;
+// The record takes at least `bytes_min`. Batch 0: it carries no header, and only pads the body.
+void append_carried(std::vector<std::byte>& out, uint64_t batch, const HeaderItems& items,
+                    size_t bytes_min);
+// Nullopt when the record is not well formed.
+std::optional<HeaderItems> carried_of(const Record& record);
 
 }  // namespace kahuna::journal

@@ -11,6 +11,12 @@ namespace kahuna::journal {
 
 namespace {
 constexpr std::byte kBlankPage[kPageBytes] = {};
+
+bool is_bounded(const HeaderItems& items) {
+  uint64_t entries = 0;
+  for (const RangeItem& range : items.ranges) entries += range.last - range.first + 1;
+  return entries <= kRangeEntriesMax;
+}
 }  // namespace
 
 SegmentBytes::SegmentBytes(uint64_t size) : size_(size), pages_(size / kPageBytes) {
@@ -62,6 +68,7 @@ SegmentImage::SegmentImage(const SegmentHeader& header, SegmentBytes bytes)
         links = BatchLinks{slot->synced, slot->oldest_batch, slot->oldest_life};
     } else if (auto preamble = preamble_at(at, sector.batch)) {
       links = BatchLinks{preamble->synced, preamble->oldest_batch, preamble->oldest_life};
+      if (header.defers_headers) bodies_.push_back({sector.batch, at});
     }
     if (links && sector.batch >= links_batch) {
       links_batch = sector.batch;
@@ -69,6 +76,7 @@ SegmentImage::SegmentImage(const SegmentHeader& header, SegmentBytes bytes)
     }
   }
   std::sort(headers_.begin(), headers_.end());
+  std::sort(bodies_.begin(), bodies_.end());
 }
 
 Sector SegmentImage::sector_at(uint64_t offset) const {
@@ -100,6 +108,38 @@ std::vector<std::byte> SegmentImage::gather(uint64_t offset, uint64_t length) co
 }
 
 Judgement SegmentImage::judge(uint64_t number, uint64_t body_at, uint64_t header_end) const {
+  Judgement result = judge_in_place(number, body_at, header_end);
+  if (!result.body_good && !result.header_good) take_carried(number, body_at, header_end, result);
+  return result;
+}
+
+// Looks for the header in the body of the next batch.
+void SegmentImage::take_carried(uint64_t number, uint64_t body_at, uint64_t header_end,
+                                Judgement& result) const {
+  const auto next = std::ranges::lower_bound(bodies_, HeaderSector{number + 1, body_at + 1});
+  if (next == bodies_.end() || next->batch != number + 1 || next->offset % header_.unit != 0) return;
+  const auto preamble = preamble_at(next->offset, next->batch);
+  Judgement carrier;
+  if (preamble) judge_body(next->batch, next->offset, preamble->length, preamble->body_crc, carrier);
+  for (ByteView rest = carrier.body; auto record = parse_record(rest);
+       rest = rest.subspan(record->bytes)) {
+    if (static_cast<RecordType>(record->head.type) != RecordType::kCarried) continue;
+    auto items = record->head.index == number ? carried_of(*record) : std::nullopt;
+    if (!items || !is_bounded(*items)) return;
+    const uint64_t header_bytes = round_up(
+        header_sectors(items->states.size(), items->ranges.size()) * kSectorBytes, header_.unit);
+    if (next->offset + header_bytes > header_end) return;
+    SOMETIMES(journal_header_found_in_next_body);
+    result.header_good = result.is_carried = true;
+    result.body_bytes = next->offset - body_at;
+    result.header_bytes = header_bytes;
+    result.items = *std::move(items);
+    return;
+  }
+}
+
+Judgement SegmentImage::judge_in_place(uint64_t number, uint64_t body_at,
+                                       uint64_t header_end) const {
   Judgement result;
   if (body_at + kSectorBytes + kSectorBytes > header_end) return result;
   const uint64_t header_last = header_end - kSectorBytes;
@@ -121,10 +161,13 @@ Judgement SegmentImage::judge(uint64_t number, uint64_t body_at, uint64_t header
   }
   if (preamble) result.seen = true;
   if (!preamble && !slot) {
-    // Its extent is unknown, but its first body and its last header sector have fixed places.
+    // Its extent is unknown, but its first body sectors and its last header sector have fixed places.
+    if (header_.defers_headers)
+      result.unwritten = sector_at(body_at + kSectorBytes).state == SectorState::kUnwritten;
     for (uint64_t at : {body_at, header_last}) {
       Sector sector = sector_at(at);
-      result.unwritten |= sector.state == SectorState::kUnwritten;
+      if (at == body_at || header_proves_tears())
+        result.unwritten |= sector.state == SectorState::kUnwritten;
       result.corrupt |= sector.state == SectorState::kCorrupt;
       result.seen |= sector.state == SectorState::kWritten && sector.batch == number;
       result.seal |= sector.state == SectorState::kWritten && sector.seal;
@@ -141,7 +184,7 @@ Judgement SegmentImage::judge(uint64_t number, uint64_t body_at, uint64_t header
   judge_body(number, body_at, length, crc, result);
   if (slot) {
     judge_header(number, header_end - parts * kSectorBytes, *slot, result);
-  } else {
+  } else if (header_proves_tears()) {
     for (uint64_t at = header_end - parts * kSectorBytes; at < header_end; at += kSectorBytes)
       result.unwritten |= sector_at(at).state == SectorState::kUnwritten;
   }
@@ -185,7 +228,7 @@ void SegmentImage::judge_header(uint64_t number, uint64_t begin, const SlotHead&
   for (uint64_t part = 0; part < like.parts; ++part) {
     uint64_t at = begin + part * kSectorBytes;
     Sector sector = sector_at(at);
-    result.unwritten |= sector.state == SectorState::kUnwritten;
+    result.unwritten |= sector.state == SectorState::kUnwritten && header_proves_tears();
     if (sector.state != SectorState::kWritten || sector.zone != Zone::kHeader ||
         sector.batch != number) {
       whole = false;
@@ -196,9 +239,7 @@ void SegmentImage::judge_header(uint64_t number, uint64_t begin, const SlotHead&
     whole &= slot && slot->part == part && slot->parts == like.parts &&
              slot->body_length == like.body_length && slot->body_crc == like.body_crc;
   }
-  uint64_t entries = 0;
-  for (const RangeItem& range : items.ranges) entries += range.last - range.first + 1;
-  if (!whole || entries > kRangeEntriesMax) return;
+  if (!whole || !is_bounded(items)) return;
   result.header_good = true;
   if (!result.links) result.links = BatchLinks{like.synced, like.oldest_batch, like.oldest_life};
   result.items = std::move(items);

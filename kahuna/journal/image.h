@@ -17,9 +17,11 @@ namespace kahuna::journal {
 // What is left of one batch.
 struct Judgement {
   bool body_good = false;
-  bool header_good = false;  // every header sector
+  bool header_good = false;  // every header sector, or else the copy in the next body
+  bool is_carried = false;   // ... that copy
   bool seen = false;         // at least one of its sectors is on disk
   // At least one of its sectors was provably never written, so it was never synced (format.md).
+  // A header that may be deferred proves nothing.
   bool unwritten = false;
   // At least one is neither what was written nor what lay there before: no tear leaves that.
   bool corrupt = false;
@@ -88,10 +90,15 @@ class SegmentImage {
   Judgement judge(uint64_t number, uint64_t body_at, uint64_t header_end) const;
 
  private:
+  bool header_proves_tears() const {
+    return !header_.defers_headers || MUTANT(deferred_header_proves_a_tear);
+  }
   Sector sector_at(uint64_t offset) const;
   ByteView bytes_at(uint64_t offset) const { return bytes_.sector(offset); }
   // The first `length` payload bytes of the sectors from `offset` on.
   std::vector<std::byte> gather(uint64_t offset, uint64_t length) const;
+  Judgement judge_in_place(uint64_t number, uint64_t body_at, uint64_t header_end) const;
+  void take_carried(uint64_t number, uint64_t body_at, uint64_t header_end, Judgement& result) const;
   std::optional<Preamble> preamble_at(uint64_t offset, uint64_t number) const;
   void judge_body(uint64_t number, uint64_t body_at, uint64_t length, uint32_t crc,
                   Judgement& result) const;
@@ -108,6 +115,7 @@ class SegmentImage {
   bool other_than_seals_ = false;
   std::optional<BatchLinks> links_;
   std::vector<HeaderSector> headers_;  // sorted
+  std::vector<HeaderSector> bodies_;   // their first sectors, sorted; in format 2 only
   std::vector<std::pair<uint32_t, uint64_t>> foreign_;
 };
 

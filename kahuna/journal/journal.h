@@ -3,8 +3,8 @@
 //
 // Disk shape: journal/format.md. See also docs/architecture.md, "Durability".
 //
-//   J1 a completion reported by append() means: body and header of its batch were synced, and so
-//      was every batch before it;
+//   J1 a completion reported by append() means: the body of its batch was synced, and so was that
+//      of every batch before it. Their headers were too, unless they are deferred;
 //   J2 what recovery returns for a group is exactly a prefix of what was appended to it, at least
 //      up to the last reported completion, or it says what is damaged (an error, or `faulty`):
 //      never less, silently;
@@ -25,6 +25,11 @@
 #include "runtime/host.h"
 
 namespace kahuna::journal {
+
+// A deferred header waits for so long, and is then written with those that have followed it.
+inline constexpr Duration kHeaderDelay = Duration::millis(10);
+// Older programs cannot read a journal with deferred headers.
+inline constexpr SemanticLevel kDeferredHeadersLevel{7};
 
 struct Options {
   std::string dir = "journal";              // inside the node's data directory
@@ -65,6 +70,7 @@ struct RecoveredGroup {
 
 struct Statistics {
   uint64_t batches = 0;  // each was made durable on its own
+  uint64_t writes = 0;   // of bodies and headers, each of them durable
   Time batch_began;      // when the write of the latest batch of appends began
   uint64_t bytes = 0;    // written in batches, bodies and headers
   uint64_t records = 0;
@@ -127,6 +133,9 @@ class Journal {
   virtual bool has_room() = 0;
 
   virtual const Statistics& statistics() const = 0;
+
+  // Changes to format 2, for good: a batch then takes one write (format.md, "Deferred headers").
+  virtual void defer_headers() {}
 
   // Where live entries are had from when they are to be appended again. Without it, or for what it
   // lacks, they are read from the disk, and a scrub does not free their segment. Called until it is

@@ -24,6 +24,7 @@ void Replay::apply_body(ByteView records, uint32_t life) {
 }
 
 void Replay::apply(const Record& record, uint32_t life) {
+  if (static_cast<RecordType>(record.head.type) == RecordType::kCarried) return;
   Group& group = this->group(record.head.group);
   const uint64_t index = record.head.index;
   switch (static_cast<RecordType>(record.head.type)) {
@@ -44,6 +45,7 @@ void Replay::apply(const Record& record, uint32_t life) {
       placeholders(group, range, life, 0);
       return;
     }
+    case RecordType::kCarried: return;
   }
 }
 
@@ -78,7 +80,8 @@ void Replay::apply_damaged(const HeaderItems& items, uint32_t life, const std::s
   for (const RangeItem& range : items.ranges) {
     Group& group = this->group(range.group);
     switch (static_cast<RecordType>(range.type)) {
-      case RecordType::kState: break;
+      case RecordType::kState:
+      case RecordType::kCarried: break;
       case RecordType::kCopied:
         // The originals may still be there; what is not is lost.
         for (uint64_t i = range.first; i <= range.last; ++i) {

@@ -26,7 +26,7 @@ bool ScrubJudge::finish() {
   damaged_at_ = body_left_ > 0 || body_batch_ != expected_.batch_end ? expected_.body_end
                                                                      : expected_.header.bytes;
   return body_left_ == 0 && body_batch_ == expected_.batch_end && header_left_ == 0 &&
-         headers_end_ == expected_.batch_first;
+         (headers_end_ == expected_.batch_first || expected_.lacks_headers);
 }
 
 bool ScrubJudge::judge(uint64_t at, ByteView bytes) {
@@ -43,7 +43,8 @@ bool ScrubJudge::judge(uint64_t at, ByteView bytes) {
 bool ScrubJudge::judge_head(ByteView sector) const {
   auto head = decode_segment_header(sector);
   return head && head->id == expected_.header.id && head->bytes == expected_.header.bytes &&
-         head->unit == expected_.header.unit && head->for_seal == expected_.header.for_seal;
+         head->unit == expected_.header.unit && head->for_seal == expected_.header.for_seal &&
+         head->defers_headers == expected_.header.defers_headers;
 }
 
 bool ScrubJudge::judge_body(uint64_t at, const Sector& sector, ByteView bytes) {
@@ -68,6 +69,7 @@ bool ScrubJudge::judge_body(uint64_t at, const Sector& sector, ByteView bytes) {
 
 bool ScrubJudge::judge_header(const Sector& sector, ByteView bytes) {
   const bool written = sector.state == SectorState::kWritten && sector.zone == Zone::kHeader;
+  if (expected_.lacks_headers) return written || sector.state == SectorState::kUnwritten;
   if (!written) {  // fills up a unit
     ++padding_;
     return header_left_ == 0 && sector.state == SectorState::kUnwritten && sector.batch == 0 &&

@@ -21,6 +21,7 @@ struct ScrubExpectation {
   // the batches [batch_first, batch_end).
   uint64_t body_end = kBodyZone, header_begin = 0;
   uint64_t batch_first = 0, batch_end = 0;
+  bool lacks_headers = false;  // any header sector may be unwritten (Segment::lacks_headers)
 };
 
 class ScrubJudge {

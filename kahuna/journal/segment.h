@@ -46,6 +46,8 @@ struct Segment {
   bool inherited = false;
   // Something in it is not as it was written: nothing more is, and its file is not used again.
   bool damaged = false;
+  // The earlier process ended before it had written all deferred headers.
+  bool lacks_headers = false;
 
   bool reusable() const { return !inherited && !damaged; }
   uint32_t life() const { return header.id.life; }

@@ -84,6 +84,7 @@ std::string Harness::open() {
   if (!ended) return "open did not end";
   if (open_error) return "open failed: " + open_error->text;
   if (remembers) journal->set_memory(memory());
+  if (defers_headers) journal->defer_headers();
   return check_recovered(journal->take_recovered());
 }
 

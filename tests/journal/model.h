@@ -69,6 +69,7 @@ class Harness {
   journal::Options options;
   RandomStream random;
   std::string failure;
+  bool defers_headers = false;     // each open is followed by Journal::defer_headers()
   bool remembers = true;           // the journal may have entries from memory()
   bool expect_faulty = false;      // faulty tails may be reported,
   bool lost_acknowledged = false;  // even of acknowledged entries: the test damages the disk

@@ -32,6 +32,7 @@ TEST(JournalModel, ManySeedsOfAppendsAndCrashes) {
     harness.expect_faulty = options.distrust_tears;
     harness.disk.short_transfers = seed % 3 == 0;
     harness.remembers = seed % 8 >= 4;
+    harness.defers_headers = seed % 11 >= 4;
     std::string error = harness.run(
         random_commands(RandomStream(seed, "commands"), 150 + seed % 2 * 150, seed % 2 == 1));
     ASSERT_EQ(error, "") << "seed " << seed;
@@ -42,7 +43,7 @@ TEST(JournalModel, ManySeedsOfAppendsAndCrashes) {
   for (ProbeSite* site = first_probe_site(); site; site = site->next)
     if (site->hits > 0) reached.insert(site->name);
   for (const char* name :
-       {"journal_copies_forward", "journal_copies_from_disk", "journal_faulty_body",
+       {"journal_defers_a_header", "journal_copies_forward", "journal_copies_from_disk", "journal_faulty_body",
         "journal_header_lost", "journal_recycles", "journal_seals", "journal_short_write",
         "journal_splits_queue", "journal_torn_batch", "journal_torn_body", "journal_torn_seal",
         "journal_truncates_tail", "journal_waits_for_segment"})
@@ -57,6 +58,7 @@ RC_GTEST_PROP(JournalModel, RecoversAPrefixOfWhatWasAppended, ()) {
   std::vector<Command> commands;
   for (auto [kind, a, b] : raw) commands.push_back({kind, a, b});
   Harness harness(seed);
+  harness.defers_headers = seed % 2 == 1;
   RC_ASSERT(harness.run(commands) == "");
 }
 

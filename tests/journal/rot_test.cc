@@ -32,6 +32,8 @@ void build(Harness& h, uint64_t seed) {
   uint64_t last = h.live[1].log.empty() ? h.live[1].released : h.live[1].log.rbegin()->first;
   h.append(1, std::max<uint64_t>(last + 1, 2), 3, 300, true);
   h.machine->settle();
+  h.machine->advance(kHeaderDelay);
+  h.machine->settle();
   ASSERT_TRUE(h.pending.empty());
   h.kill();
 }
@@ -71,8 +73,9 @@ bool idle(const std::vector<std::byte>& bytes, size_t sector) {
 
 TEST(JournalRot, NoByteCanChangeUnnoticed) {
   Outcome outcome;
-  for (uint64_t seed = 1; seed <= 3; ++seed) {
+  for (uint64_t seed = 1; seed <= 6; ++seed) {
     Harness h(seed);
+    h.defers_headers = seed > 3;
     build(h, seed);
     FakeDisk damaged = h.disk.clone();
     for (const std::string& name : damaged.names()) {
@@ -99,8 +102,9 @@ TEST(JournalRot, NoByteCanChangeUnnoticed) {
 
 TEST(JournalRot, SeveralDamagedSectorsAreNeverSilent) {
   Outcome outcome;
-  for (uint64_t seed = 1; seed <= 4; ++seed) {
+  for (uint64_t seed = 1; seed <= 8; ++seed) {
     Harness h(seed);
+    h.defers_headers = seed > 4;
     build(h, seed);
     RandomStream random(seed, "sectors");
     for (int round = 0; round < 400; ++round) {
@@ -144,8 +148,9 @@ void visit_newest_batch(FakeDisk& disk, Zone zone,
 // A batch whose header was torn became durable with the seals of later opens, and was acknowledged.
 TEST(JournalRot, NoSealIsLostSilentlyTogetherWithWhatItReplaced) {
   int faulty = 0;
-  for (uint64_t seed = 1; seed <= 20; ++seed) {
+  for (uint64_t seed = 1; seed <= 40; ++seed) {
     Harness h(seed);
+    h.defers_headers = seed > 20;
     build(h, seed);
     visit_newest_batch(h.disk, Zone::kHeader, [](auto& bytes, size_t at) {
       std::fill_n(bytes.begin() + static_cast<ptrdiff_t>(at), kSectorBytes, std::byte{});

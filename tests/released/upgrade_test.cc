@@ -183,7 +183,10 @@ TEST_P(Upgrade, ThatIsDoneRefusesADowngradeAndLosesNothing) {
     cluster_.start(node);
     ASSERT_TRUE(await(ended)) << cluster_.log(node);
     EXPECT_EQ(cluster_.process(node).wait(Duration()), 1) << cluster_.log(node);
-    EXPECT_TRUE(cluster_.log(node).contains("needs a newer version")) << cluster_.log(node);
+    // The journal changes its format a moment after the level has risen.
+    EXPECT_TRUE(cluster_.log(node).contains("needs a newer version") ||
+                cluster_.log(node).contains("journal format 2 is not readable"))
+        << cluster_.log(node);
     ASSERT_TRUE(start(node, kahuna_binary(), 0)) << cluster_.log(node);
   }
   // Now the majority needs both directories that the release has opened.

@@ -70,6 +70,7 @@ void add_writes(Exposition& out, const node::NodeStatus& status) {
     all.writes_pending += part.counters.writes_pending;
     all.store_bytes += part.counters.store_bytes;
     journal.batches += part.journal.batches;
+    journal.writes += part.journal.writes;
     journal.bytes += part.journal.bytes;
     journal.segments += part.journal.segments;
   }
@@ -84,6 +85,8 @@ void add_writes(Exposition& out, const node::NodeStatus& status) {
   out.sample(all.syncs);
   out.family("kahuna_journal_syncs_total", Kind::kCounter, "Batches that the journal has synced.");
   out.sample(journal.batches);
+  out.family("kahuna_journal_writes_total", Kind::kCounter, "Durable writes of the journal.");
+  out.sample(journal.writes);
   out.family("kahuna_journal_bytes_total", Kind::kCounter, "Bytes that the journal has written.");
   out.sample(journal.bytes);
   out.family("kahuna_journal_segments", Kind::kGauge, "Files of the journal that are in use.");

@@ -114,6 +114,13 @@ LoopStatus Shard::status() const {
 
 // --- from the home loop ---
 
+void Shard::set_level(SemanticLevel level) {
+  if (!groups_) return;
+  groups_->proposer().set_level(level);
+  if (level >= journal::kDeferredHeadersLevel) journal_->defer_headers();
+  packs_messages_ = level >= kPackedMessagesLevel;
+}
+
 void Shard::open_child(SplitSaved saved) {
   if (engine_)
     engine_->set_applied(saved.split.right.id, {saved.split.index, raft::kFoundingBase.term});
@@ -184,6 +191,8 @@ void Shard::take(ToShard batch) {
 
 void Shard::receive(NodeId peer, const wire::PeerBatch& batch) {
   auto is_ours = [&](uint64_t group) { return layout_.loop_of(PartitionId(group)) == loop_; };
+  for (PackedReader packed(as_bytes(view_of(batch.packed()))); packed.next();)
+    if (is_ours(packed.group().value())) groups_->receive(packed.message(peer, self_));
   if (batch.messages())
     for (const auto* m : *batch.messages())
       if (is_ours(m->group())) groups_->receive(to_message(*m, peer, self_));
@@ -216,6 +225,7 @@ void Shard::send_to(NodeId peer, const Value& value) {
     outboxes_.back()->peer = peer;
     at = std::prev(outboxes_.end());
   }
+  (*at)->messages.packs_messages = packs_messages_;
   (*at)->messages.add(value);
   if ((*at)->messages.bytes() >= kFrameBytesMax) ship(**at);
 }

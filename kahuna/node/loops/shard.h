@@ -65,9 +65,7 @@ class Shard final : public Groups::Hooks, public ShardEngine::Hooks {
   void answer(Callback<void()> call) { home_.run(std::move(call)); }
 
   void open_child(SplitSaved saved);
-  void set_level(SemanticLevel level) {
-    if (groups_) groups_->proposer().set_level(level);
-  }
+  void set_level(SemanticLevel level);
   void set_horizon(Timestamp horizon) {
     if (groups_) groups_->reads().set_horizon(horizon);
   }
@@ -123,6 +121,7 @@ class Shard final : public Groups::Hooks, public ShardEngine::Hooks {
   RecoveredGroups recovered_;
   std::unique_ptr<ShardEngine> engine_;  // null on the home loop
   NodeId self_;
+  bool packs_messages_ = false;
   Layout layout_;
   std::unique_ptr<Groups> groups_;
   std::vector<std::unique_ptr<Outbox>> outboxes_;

@@ -244,6 +244,8 @@ void Shards::receive(NodeId peer, const wire::PeerBatch& batch, ByteView bytes) 
       for (const auto* m : *list) concerned_[layout_.loop_of(PartitionId(m->group()))] = true;
   };
   if (loops() > 1) {
+    for (PackedReader packed(as_bytes(view_of(batch.packed()))); packed.next();)
+      concerned_[layout_.loop_of(packed.group())] = true;
     concern(batch.messages());
     concern(batch.heartbeats());
     concern(batch.heartbeat_replies());

@@ -85,6 +85,7 @@ Result<Hello> decode_hello(ByteView bytes) {
 }
 
 void PeerBatchBuilder::add(const raft::Message& m) {
+  if (packs_messages) return packed_.add(m);
   if (m.kind == raft::MessageKind::kHeartbeat || m.kind == raft::MessageKind::kHeartbeatReply) {
     auto& list = m.kind == raft::MessageKind::kHeartbeat ? heartbeats_ : replies_;
     list.emplace_back(m.group.value(), m.term.value(), m.commit.value(), m.trim.value(), m.round,
@@ -155,7 +156,7 @@ void PeerBatchBuilder::set_moved(std::vector<RosterMember> members) {
 }
 
 bool PeerBatchBuilder::empty() const {
-  return messages_.empty() && heartbeats_.empty() && replies_.empty() && parts_.empty() &&
+  return packed_.bytes().empty() && messages_.empty() && heartbeats_.empty() && replies_.empty() && parts_.empty() &&
          part_replies_.empty() && founding_.empty() && !founding_accepted_ && roster_.empty() &&
          roster_revision_ == Revision() && !leaving_ && gone_.empty() && moved_.empty();
 }
@@ -197,10 +198,12 @@ ByteView PeerBatchBuilder::finish(NodeId from, NodeId to, HighWaterMarks heard) 
   if (!told.empty()) moved = b.CreateVector(told);
   if (!founding_.empty())
     founding = b.CreateVector(reinterpret_cast<const uint8_t*>(founding_.data()), founding_.size());
+  const auto packed = bytes_in(b, as_text(packed_.bytes()));
   b.Finish(wire::CreatePeerBatch(b, from.value(), to.value(), heard.stamp.value(), messages,
                                  heartbeats, replies, founding, founding_accepted_, parts,
                                  part_replies, roster, leaving_, gone, roster_revision_.value(),
-                                 moved, heard.version.value(), gone_spans));
+                                 moved, heard.version.value(), gone_spans, packed));
+  packed_.clear();
   messages_.clear();
   heartbeats_.clear();
   replies_.clear();
@@ -218,6 +221,7 @@ ByteView PeerBatchBuilder::finish(NodeId from, NodeId to, HighWaterMarks heard) 
 
 void PeerBatchBuilder::clear() {
   builder_.Clear();
+  packed_.clear();
   messages_.clear();
   heartbeats_.clear();
   replies_.clear();

@@ -10,6 +10,7 @@
 #include "kahuna/access/credentials.h"
 #include "kahuna/node/api/high_water.h"
 #include "kahuna/node/cluster/identity.h"
+#include "kahuna/node/transport/packed_messages.h"
 #include "kahuna/node/transport/snapshot.h"
 #include "kahuna/partition/state_machine.h"
 #include "kahuna/raft/types.h"
@@ -66,12 +67,15 @@ class PeerBatchBuilder {
   void add_gone(const partition::Descriptor& partition, uint64_t next_generation);
   void set_moved(std::vector<RosterMember> members);
   bool empty() const;
-  size_t bytes() const { return builder_.GetSize(); }
+  size_t bytes() const { return builder_.GetSize() + packed_.bytes().size(); }
   // The encoded batch; valid until clear(), which must come before the next add().
   ByteView finish(NodeId from, NodeId to, HighWaterMarks heard);
   void clear();
 
+  bool packs_messages = false;  // from kPackedMessagesLevel on
+
  private:
+  PackedWriter packed_;
   flatbuffers::FlatBufferBuilder builder_{1024};
   std::vector<flatbuffers::Offset<wire::RaftMessage>> messages_;
   std::vector<wire::Heartbeat> heartbeats_, replies_;
