@@ -2,6 +2,7 @@
 #include <gtest/gtest.h>
 
 #include "kahuna/journal/format.h"
+#include "runtime/probe.h"
 #include "steps.h"
 
 namespace kahuna::journal_test {
@@ -56,6 +57,29 @@ class JournalDeferred : public testing::TestWithParam<bool> {
     return static_cast<size_t>(
         std::ranges::count_if(h_.live[1].tail, [](const auto& each) { return each.second.lost; }));
   }
+  // Whether the journal opens after a kill and such rot, and names the lost entries.
+  bool survives_rot(uint64_t from, uint64_t to, size_t entries) {
+    h_.kill();
+    rot_bodies(from, to);
+    return h_.open().empty() && lost_entries() == entries;
+  }
+  bool keeps_a_vote() {
+    add_batches(3);
+    h_.vote(1);
+    h_.machine->settle();
+    const raft::HardState voted = h_.live[1].hard_state;
+    return survives_rot(3, 0, 3) && h_.live[1].hard_state == voted;
+  }
+  bool names_the_first_batch_of_a_segment() {
+    h_.kill();
+    open_ready(h_);
+    add_batches(1);
+    return survives_rot(0, 0, 1);
+  }
+  bool reports_rot_in_the_newest_body() {
+    add_batches(2);
+    return !survives_rot(0, 0, 1) && h_.open_error && h_.open_error->code == ErrorCode::kDamaged;
+  }
   journal::ScrubReport scrub() {
     journal::ScrubReport report;
     bool has_ended = false;
@@ -85,25 +109,18 @@ TEST_P(JournalDeferred, ABatchTakesOneWriteAndTheHeadersShareAnother) {
 }
 
 TEST_P(JournalDeferred, AVoteWaitsForItsHeader) {
-  add_batches(3);
-  h_.vote(1);
-  h_.machine->settle();
-  const raft::HardState voted = h_.live[1].hard_state;
-  h_.kill();
-  rot_bodies(3, 0);
-  ASSERT_EQ(h_.open(), "");
-  EXPECT_EQ(h_.live[1].hard_state, voted);
-  EXPECT_EQ(lost_entries(), 3U);
+  EXPECT_TRUE(keeps_a_vote());
+}
+
+TEST_P(JournalDeferred, TheFirstBatchOfASegmentWaitsForItsHeader) {
+  EXPECT_TRUE(names_the_first_batch_of_a_segment());
 }
 
 TEST_P(JournalDeferred, TheNextBodyNamesTheEntriesOfARottenOne) {
   for (uint64_t age = 1; age <= 3; ++age) {
     SCOPED_TRACE(age);
     add_batches(4);
-    h_.kill();
-    rot_bodies(age, age);
-    ASSERT_EQ(h_.open(), "");
-    EXPECT_EQ(lost_entries(), 1U);
+    ASSERT_TRUE(survives_rot(age, age, 1));
     h_.restore(1, h_.live[1].tail.size());
     h_.machine->settle();
   }
@@ -112,19 +129,11 @@ TEST_P(JournalDeferred, TheNextBodyNamesTheEntriesOfARottenOne) {
 TEST_P(JournalDeferred, TheHeadersNameTheEntriesOfManyRottenBodiesInARow) {
   add_batches(16);
   wait_for_headers();
-  h_.kill();
-  rot_bodies(15, 0);
-  ASSERT_EQ(h_.open(), "");
-  EXPECT_EQ(lost_entries(), 16U);
+  EXPECT_TRUE(survives_rot(15, 0, 16));
 }
 
 TEST_P(JournalDeferred, RotInTheNewestBodyBeforeItsHeaderIsDamageAndNoTear) {
-  add_batches(2);
-  h_.kill();
-  rot_bodies(0, 0);
-  EXPECT_NE(h_.open(), "");
-  ASSERT_TRUE(h_.open_error);
-  EXPECT_EQ(h_.open_error->code, ErrorCode::kDamaged);
+  EXPECT_TRUE(reports_rot_in_the_newest_body());
 }
 
 TEST_P(JournalDeferred, AScrubTakesNoDeferredHeaderForDamage) {
@@ -148,6 +157,35 @@ TEST_P(JournalDeferred, TheFormatStaysAfterARestart) {
   add_batches(5);
   EXPECT_EQ(h_.disk.durable_writes - before, 5U);
 }
+
+#ifdef KAHUNA_MUTANTS
+class JournalDeferredMutant : public JournalDeferred {
+  void TearDown() override { set_active_mutant(""); }
+};
+
+TEST_P(JournalDeferredMutant, ThatDefersTheHeaderOfAVoteIsSeen) {
+  set_active_mutant("header_of_a_vote_deferred");
+  EXPECT_FALSE(keeps_a_vote());
+}
+
+TEST_P(JournalDeferredMutant, ThatDefersTheFirstHeaderIsSeen) {
+  set_active_mutant("first_header_deferred");
+  EXPECT_FALSE(names_the_first_batch_of_a_segment());
+}
+
+TEST_P(JournalDeferredMutant, ThatCarriesNoHeaderIsSeen) {
+  set_active_mutant("header_not_carried");
+  add_batches(4);
+  EXPECT_FALSE(survives_rot(1, 1, 1));
+}
+
+TEST_P(JournalDeferredMutant, ThatTakesRotForATearIsSeen) {
+  set_active_mutant("deferred_header_proves_a_tear");
+  EXPECT_FALSE(reports_rot_in_the_newest_body());
+}
+
+INSTANTIATE_TEST_SUITE_P(Buffered, JournalDeferredMutant, testing::Values(false));
+#endif
 
 INSTANTIATE_TEST_SUITE_P(Buffered, JournalDeferred, testing::Values(false));
 INSTANTIATE_TEST_SUITE_P(Direct, JournalDeferred, testing::Values(true));
