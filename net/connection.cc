@@ -34,7 +34,9 @@ class ConnectionStream final : public Stream {
  public:
   explicit ConnectionStream(CountedPtr<Connection> connection)
       : connection_(std::move(connection)) {}
-  ~ConnectionStream() override { connection_->release(); }
+  ~ConnectionStream() override {
+    if (connection_) connection_->release();
+  }
 
   void set_handler(StreamHandler* handler) override { connection_->handler_ = handler; }
   size_t write(ByteView bytes) override { return connection_->write(bytes); }
@@ -49,6 +51,13 @@ class ConnectionStream final : public Stream {
     connection_->on_input_end_ = std::move(on_end);
   }
   void end_writing() override { connection_->end_writing(); }
+  void move_to(std::unique_ptr<Stream>, size_t loop, Arrived arrived) override {
+    const CountedPtr<Connection> connection = std::exchange(connection_, nullptr);
+    connection->handler_ = &ignoring_handler();
+    connection->leaving = connection->paused = true;
+    if (connection->state == Connection::State::kOpen) connection->poller_.update(*connection);
+    connection->leave(loop, std::move(arrived));
+  }
 
  private:
   CountedPtr<Connection> connection_;
@@ -62,6 +71,41 @@ std::unique_ptr<Stream> Connection::make_stream() {
   CHECK(state == State::kOpen);
   peer_ = peer_address(fd);
   return std::make_unique<ConnectionStream>(CountedPtr<Connection>(this));
+}
+
+Parcel::~Parcel() {
+  if (fd >= 0) ::close(fd);
+}
+
+// Looks once a turn whether the kernel has ended this loop's operations.
+void Connection::leave(size_t loop, Stream::Arrived arrived) {
+  turn_.call_at(turn_.now(), [self = CountedPtr<Connection>(this), loop,
+                              arrived = std::move(arrived)]() mutable {
+    if (self->state != State::kOpen) return;
+    if (self->operations > 0) return self->leave(loop, std::move(arrived));
+    self->poller_.forget(*self);
+    self->state = State::kClosed;
+    auto parcel = std::make_unique<Parcel>();
+    parcel->fd = std::exchange(self->fd, -1);
+    parcel->unsent = std::exchange(self->out, {});
+    parcel->unread = std::exchange(self->held_, {});
+    parcel->close = self->held_close_;
+    parcel->arrived = std::move(arrived);
+    self->poller_.send_to_loop(loop, std::move(parcel));
+  });
+}
+
+void Connection::unpack(Parcel& parcel, Poller& poller, Turn& turn, Host& host) {
+  const auto connection =
+      make_counted<Connection>(poller, turn, std::exchange(parcel.fd, -1), State::kOpen);
+  connection->out = std::move(parcel.unsent);
+  connection->held_ = std::move(parcel.unread);
+  connection->held_close_ = parcel.close;
+  connection->paused = true;
+  poller.watch(*connection);
+  connection->resume();  // delivers the held bytes in a task
+  if (!connection->out.empty()) poller.request_flush(*connection);
+  parcel.arrived(host, connection->make_stream());
 }
 
 void Connection::deliver(ByteView bytes) {

@@ -45,6 +45,19 @@ class Acceptor final : public PollTarget {
   Callback<void(int fd)> on_accept;
 };
 
+// An open connection on its way to another loop. It owns the descriptor.
+struct Parcel {
+  Parcel() = default;
+  Parcel(const Parcel&) = delete;
+  Parcel& operator=(const Parcel&) = delete;
+  ~Parcel();
+
+  int fd = -1;
+  std::string unsent, unread;
+  std::optional<int> close;  // follows `unread`
+  Stream::Arrived arrived;
+};
+
 class Connection final : public PollTarget {
  public:
   enum class State : uint8_t { kConnecting, kOpen, kClosed };
@@ -59,6 +72,8 @@ class Connection final : public PollTarget {
 
   // A Stream over this connection, once it is open; called once.
   std::unique_ptr<Stream> make_stream();
+  // Continues a connection of another loop on this one, and calls its `arrived`.
+  static void unpack(Parcel& parcel, Poller& poller, Turn& turn, Host& host);
 
   // For the back end, while it dispatches. The owner's code runs, and may destroy the Stream.
   void deliver(ByteView bytes);
@@ -71,6 +86,7 @@ class Connection final : public PollTarget {
 
   State state;
   bool paused = false;
+  bool leaving = false;  // for another loop: it is paused, and the back end ends its operations
   bool blocked = false;  // the kernel is full: wait for the socket to be writable
   bool dirty = false;    // in the back end's list of connections to flush
   std::string out;
@@ -102,6 +118,7 @@ class Connection final : public PollTarget {
   // Shuts down the sending side if `out` is empty, and closes if the input has ended too.
   void shut_down_soon();
   void close(int number);
+  void leave(size_t loop, Stream::Arrived arrived);
   void release();  // the Stream was destroyed
 
   Poller& poller_;

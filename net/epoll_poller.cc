@@ -100,6 +100,10 @@ void EpollPoller::close(Connection& connection) {
   connection.fd = -1;
 }
 
+void EpollPoller::forget(Connection& connection) {
+  CHECK_EQ(epoll_ctl(epoll_, EPOLL_CTL_DEL, connection.fd, nullptr), 0);
+}
+
 void EpollPoller::collect(Duration duration) {
   CHECK(arrivals_.empty());
   used_ = 0;

@@ -29,6 +29,7 @@ class EpollPoller final : public Poller {
   void update(Connection& connection) override;
   void request_flush(Connection& connection) override;
   void close(Connection& connection) override;
+  void forget(Connection& connection) override;
   bool start(FileOp&) override { return false; }
   void collect(Duration wait) override;
   void dispatch() override;

@@ -157,6 +157,12 @@ void Loop::join(std::span<const std::unique_ptr<Loop>> loops) {
   for (size_t i = 0; i < all.size(); ++i) {
     all[i]->siblings = std::make_unique<Siblings>(all, i);
     all[i]->host.loops = all[i]->siblings.get();
+    // A loop that is too far behind to take the connection loses it.
+    all[i]->poller->send_to_loop = [all](size_t loop, std::unique_ptr<Parcel> parcel) {
+      (void)all[loop]->mailbox->post([there = all[loop], parcel = std::move(parcel)] {
+        Connection::unpack(*parcel, *there->poller, there->turn, there->host);
+      });
+    };
   }
 }
 

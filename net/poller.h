@@ -40,6 +40,8 @@ class Poller {
   virtual void request_flush(Connection& connection) = 0;
   // Sends what it can of connection.out without waiting, then closes the descriptor.
   virtual void close(Connection& connection) = 0;
+  // The connection is leaving and has no operations: its descriptor stays open, and is watched no more.
+  virtual void forget(Connection& /*connection*/) {}
 
   // Starts a file operation and takes it over: its finish() runs in dispatch(). False = not
   // supported here, it stays the caller's.
@@ -54,6 +56,8 @@ class Poller {
 
   // Large output buffers that no connection uses at the moment: so idle ones hold none.
   std::vector<std::string> spare_outputs;
+  // Set when the node has several loops.
+  Callback<void(size_t loop, std::unique_ptr<Parcel>)> send_to_loop;
 };
 
 }  // namespace kahuna::net

@@ -297,8 +297,21 @@ void UringPoller::arm(Acceptor& acceptor) {
   hold(acceptor);
 }
 
+void UringPoller::cancel(Connection& connection, Tag tag) {
+  io_uring_sqe* sqe = submission();
+  io_uring_prep_cancel64(
+      sqe, reinterpret_cast<uint64_t>(raw(connection)) | static_cast<uint64_t>(tag), 0);
+  mark(sqe, Tag::kIgnored, nullptr);
+}
+
 void UringPoller::arm(Connection& connection) {
   auto& state = connection.back_end;
+  if (connection.leaving) {
+    if (state.receiving) cancel(connection, Tag::kReceive);
+    if (state.polling) cancel(connection, Tag::kPoll);
+    if (state.watching) cancel(connection, Tag::kWatch);
+    return;
+  }
   const auto poll = [&](unsigned events, Tag tag) {
     io_uring_sqe* sqe = submission();
     // io_uring reports POLLRDHUP unasked, so each single poll would end at once. A multishot poll
@@ -325,12 +338,7 @@ void UringPoller::arm(Connection& connection) {
   }
   if (!connection.paused) return;
   // Nobody reads: stop receiving, but hear of a reset.
-  if (state.receiving && !std::exchange(state.cancelling, true)) {
-    io_uring_sqe* sqe = submission();
-    io_uring_prep_cancel64(
-        sqe, reinterpret_cast<uint64_t>(raw(connection)) | static_cast<uint64_t>(Tag::kReceive), 0);
-    mark(sqe, Tag::kIgnored, nullptr);
-  }
+  if (state.receiving && !std::exchange(state.cancelling, true)) cancel(connection, Tag::kReceive);
   if (!std::exchange(state.watching, true)) poll(0, Tag::kWatch);
 }
 
@@ -495,6 +503,7 @@ void UringPoller::dispatch_poll(const Arrival& arrival) {
   const CountedPtr<Connection> connection(from_raw<Connection>(arrival.target));
   const bool goes_on = arrival.flags & IORING_CQE_F_MORE;
   if (!goes_on) drop(*connection);
+  if (connection->leaving) return;
   auto& state = connection->back_end;
   state.hung_up |= arrival.result > 0 && (arrival.result & POLLRDHUP);
   const bool broken = arrival.result < 0 || (arrival.result & (POLLERR | POLLHUP | POLLNVAL));

@@ -80,6 +80,7 @@ class UringPoller final : public Poller {
   void list_for_arming(Connection& connection);
   void arm(Acceptor& acceptor);
   void arm(Connection& connection);
+  void cancel(Connection& connection, Tag tag);
   void submit(FileOp& operation);
   void send(Connection& connection);
 

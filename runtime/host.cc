@@ -3,6 +3,8 @@
 #include <algorithm>
 #include <charconv>
 
+#include "runtime/check.h"
+
 namespace kahuna {
 
 void File::write_durably_at(uint64_t offset, ByteView bytes, IoDone done) {
@@ -48,6 +50,19 @@ Result<Address> parse_address(std::string_view text) {
 std::string to_string(const Address& address) {
   bool v6 = address.host.find(':') != std::string::npos;
   return (v6 ? "[" + address.host + "]" : address.host) + ":" + std::to_string(address.port);
+}
+
+void Stream::move_to(std::unique_ptr<Stream>, size_t, Arrived) {
+  UNREACHABLE("this stream's host has one loop");
+}
+
+StreamHandler& ignoring_handler() {
+  static struct : StreamHandler {
+    void on_data(ByteView) override {}
+    void on_writable() override {}
+    void on_closed(Error) override {}
+  } handler;
+  return handler;
 }
 
 }  // namespace kahuna

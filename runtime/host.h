@@ -135,6 +135,8 @@ struct Certified {
   bool is_node = false;
 };
 
+struct Host;
+
 // A connected byte stream. Destroying it closes it at once; unsent bytes may be lost. May be
 // destroyed inside any of its handler's calls.
 class Stream {
@@ -161,7 +163,21 @@ class Stream {
   // After the last write(): sends all bytes that were taken, and then the end of the data.
   // on_closed follows when the peer's data has ended too.
   virtual void end_writing() {}
+
+  // Moves `self`, which is this stream, to another loop of the node (Loops). No byte is lost. `arrived` runs on
+  // that loop with a stream that is like a new one, unless the connection breaks first. The old handler hears
+  // no more. The stream is not half-closed, and its handler is not on the stack.
+  using Arrived = Callback<void(Host& there, std::unique_ptr<Stream>)>;
+  virtual void move_to(std::unique_ptr<Stream> self, size_t loop, Arrived arrived);
 };
+
+inline void move_stream(std::unique_ptr<Stream> stream, size_t loop, Stream::Arrived arrived) {
+  Stream& moving = *stream;
+  moving.move_to(std::move(stream), loop, std::move(arrived));
+}
+
+// For a stream between two owners.
+StreamHandler& ignoring_handler();
 
 // Destroying it stops listening.
 class Listener {
@@ -189,8 +205,6 @@ class Offload {
   virtual ~Offload() = default;
   virtual void run(Callback<void()> work, Callback<void()> done) = 0;
 };
-
-struct Host;
 
 // The event loops of one node (one process), as one of them sees the others. They share the disk,
 // the address, the clocks and the fate of the process; nothing else.

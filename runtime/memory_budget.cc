@@ -37,25 +37,26 @@ bool is_beyond_memory_budget(const Error& error) {
 Duration MemoryAccount::output_timeout(Duration usual) const {
   constexpr Duration kShortTimeout = Duration::seconds(5);
   const bool crowds_others =
-      budget_->used_ > budget_->capacity_ / 16 * 11 && bytes_ > budget_->capacity_ / 1024;
+      budget_->used() > budget_->capacity_ / 16 * 11 && bytes_ > budget_->capacity_ / 1024;
   return crowds_others ? std::min(usual, kShortTimeout) : usual;
 }
 
 void MemoryAccount::sign_in() {
   if (is_signed_in()) return;
   kind_ = Kind::kSignedIn;
-  budget_->used_before_sign_in_ -= bytes_;
+  budget_->totals_->used_before_sign_in -= bytes_;
 }
 
 Result<> MemoryAccount::admit(size_t more, size_t held, size_t margin) const {
   MemoryBudget& budget = *budget_;
   const size_t capacity = budget.capacity_;
-  const bool has_share = is_signed_in() || (bytes_ + more <= share_before_sign_in(capacity) &&
-                                            budget.used_before_sign_in_ + more <= capacity / 8);
-  if (has_share && budget.used_ + more <= level_for(held, capacity) + margin) return {};
+  const bool has_share =
+      is_signed_in() || (bytes_ + more <= share_before_sign_in(capacity) &&
+                         budget.totals_->used_before_sign_in + more <= capacity / 8);
+  if (has_share && budget.used() + more <= level_for(held, capacity) + margin) return {};
   if (MUTANT(memory_budget_admits_all)) return {};
   SOMETIMES(memory_budget_refuses);
-  ++budget.refusals_;
+  ++budget.totals_->refusals;
   if (!is_signed_in() && pending_sign_ins == 0 && bytes_ + more > share_before_sign_in(capacity))
     return fail(ErrorCode::kUnauthenticated,
                 "this cluster has users: present a password, a token or a certificate");

@@ -6,13 +6,16 @@
 //   MB3 an account is never refused its first kGuaranteedBytes. Health checks rely on that;
 //   MB4 accounts that have not signed in have a small share each, and a small share together.
 //
-// All three live on one event loop. Nothing here waits: a holder that is refused tries again later,
+// All three live on one event loop. The budgets of a node's loops share one capacity, and each knows the use of
+// another within 1/1024 of it. Nothing here waits: a holder that is refused tries again later,
 // refuses its request or closes its connection.
 #pragma once
 
+#include <atomic>
 #include <cstddef>
 #include <cstdint>
 #include <functional>
+#include <memory>
 #include <utility>
 
 #include "runtime/counted.h"
@@ -27,20 +30,36 @@ class MemoryBudget final : public Counted {
 
   explicit MemoryBudget(size_t capacity) : capacity_(capacity) {}
 
+  struct Totals {
+    std::atomic<size_t> used = 0, used_before_sign_in = 0;
+    std::atomic<uint64_t> refusals = 0;
+  };
+  // Before the first charge. The other budgets with these totals have the same capacity.
+  void share(std::shared_ptr<Totals> totals) { totals_ = std::move(totals); }
+
   size_t capacity() const { return capacity_; }
-  size_t used() const { return used_; }
+  size_t used() const { return totals_->used.load(std::memory_order_relaxed) - published_ + used_; }
   // Includes the refusals of holders that waited and then got their bytes.
-  uint64_t refusals() const { return refusals_; }
+  uint64_t refusals() const { return totals_->refusals; }
   size_t request_bytes_max() const { return capacity_ / 4 * 3; }
 
  private:
   friend class MemoryAccount;
   friend class MemoryCharge;
 
+  // `more` wraps when bytes are returned.
+  void add(size_t more) {
+    used_ += more;
+    // The totals are written seldom, since all loops read them.
+    const size_t step = capacity_ / 1024;
+    if (used_ + step - published_ > 2 * step || (used_ == 0 && published_ != 0))
+      totals_->used += used_ - std::exchange(published_, used_);
+  }
+
   const size_t capacity_;
-  size_t used_ = 0;
-  size_t used_before_sign_in_ = 0;
-  uint64_t refusals_ = 0;
+  size_t used_ = 0;       // on this loop
+  size_t published_ = 0;  // ... as far as the totals know
+  std::shared_ptr<Totals> totals_ = std::make_shared<Totals>();
 };
 
 class MemoryAccount final : public Counted {
@@ -115,8 +134,8 @@ class MemoryCharge {
     const size_t more = total - std::exchange(bytes_, total);  // wraps when bytes are returned
     if (!account_) return;
     account_->bytes_ += more;
-    account_->budget_->used_ += more;
-    if (!account_->is_signed_in()) account_->budget_->used_before_sign_in_ += more;
+    account_->budget_->add(more);
+    if (!account_->is_signed_in()) account_->budget_->totals_->used_before_sign_in += more;
   }
   void add(size_t more) { set(bytes_ + more); }
 

@@ -191,6 +191,7 @@ def kahuna(program: Path, data: Path, port: int, *flags: object) -> Iterator[Ser
     with spawn(
         program,
         "server",
+        "--loops=1",
         f"--data={data}",
         f"--listen={address(port)}",
         f"--redis={address(port + REDIS)}",

@@ -16,6 +16,7 @@
 #include <fstream>
 
 #include "kahuna/cli/config.h"
+#include "kahuna/cli/cores.h"
 #include "kahuna/cli/json.h"
 #include "kahuna/cli/memory.h"
 #include "kahuna/cli/text.h"
@@ -165,6 +166,14 @@ class LocalCluster {
     return std::nullopt;
   }
 
+  uint64_t memory_mib_of_a_node() const {
+    return default_memory_mib(machine_memory_bytes(), children_.size());
+  }
+  size_t loops_of_a_node() const {
+    if (options_.loops > 0) return options_.loops;
+    return default_loops(machine_cores() / children_.size(), memory_mib_of_a_node());
+  }
+
   Result<> spawn(Child& child) {
     const bool joins = size_t(&child - children_.data()) >= kFoundersMax;
     std::string founders;
@@ -178,12 +187,11 @@ class LocalCluster {
                                             "--data",       options_.data + "/" + child.name,
                                             joins ? "--join" : "--founders", founders,
                                             "--partitions", std::to_string(plan_.partitions),
-                                            "--loops",      std::to_string(options_.loops),
+                                            "--loops",      std::to_string(loops_of_a_node()),
                                             "--engine",     options_.engine,
                                             "--io",         options_.io};
     if (!std::getenv("KAHUNA_MEMORY_MIB"))
-      words.insert(words.end(), {"--memory-mib", std::to_string(default_memory_mib(
-                                                     machine_memory_bytes(), children_.size()))});
+      words.insert(words.end(), {"--memory-mib", std::to_string(memory_mib_of_a_node())});
     if (child.http) words.insert(words.end(), {"--http", to_string(*child.http)});
     if (child.redis) words.insert(words.end(), {"--redis", to_string(*child.redis)});
     if (child.etcd)

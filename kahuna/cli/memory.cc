@@ -3,6 +3,8 @@
 #include <algorithm>
 #include <fstream>
 
+#include "kahuna/cli/control_groups.h"
+
 namespace kahuna::cli {
 namespace {
 
@@ -14,22 +16,6 @@ uint64_t limit_in_file(const std::string& path) {
   return std::ifstream(path) >> limit ? limit : UINT64_MAX;
 }
 
-// A line of /proc/self/cgroup is "0::PATH" in version 2, and "N:memory:PATH" in version 1. A container may see
-// its own group at the root, so every directory up to there counts.
-uint64_t limit_of_group(const std::string& root, const std::string& line) {
-  const bool is_second = line.starts_with("0::");
-  if (!is_second && !line.contains("memory")) return UINT64_MAX;
-  const std::string mount = root + (is_second ? "/sys/fs/cgroup" : "/sys/fs/cgroup/memory");
-  uint64_t limit = UINT64_MAX;
-  for (std::string path = line.substr(line.find(':', line.find(':') + 1) + 1) + '/';
-       path.contains('/');) {
-    path.resize(path.rfind('/'));
-    limit = std::min(limit, limit_in_file(mount + path +
-                                          (is_second ? "/memory.max" : "/memory.limit_in_bytes")));
-  }
-  return limit;
-}
-
 }  // namespace
 
 uint64_t machine_memory_bytes(const std::string& root) {
@@ -38,9 +24,10 @@ uint64_t machine_memory_bytes(const std::string& root) {
   uint64_t kib = 0;
   if (!(std::ifstream(root + "/proc/meminfo") >> word >> kib)) kib = kKibWithoutProc;
   uint64_t bytes = kib << 10;
-  std::ifstream groups(root + "/proc/self/cgroup");
-  for (std::string line; std::getline(groups, line);)
-    bytes = std::min(bytes, limit_of_group(root, line));
+  for (const ControlGroup& group : control_groups(root, "memory"))
+    bytes = std::min(
+        bytes, limit_in_file(group.directory +
+                             (group.is_second_version ? "/memory.max" : "/memory.limit_in_bytes")));
   return bytes;
 }
 

@@ -132,7 +132,7 @@ struct LocalOptions {
   std::string data = "kahuna-data";
   std::optional<size_t> partitions;   // 16
   std::optional<uint16_t> base_port;  // 2073, or what the directory holds
-  size_t loops = 1;                   // event loops of each node
+  size_t loops = 0;                   // event loops of each node; 0: by its share of the machine
   std::string engine = "rocks", io = "uring";
   bool etcd = false;
 };
@@ -161,7 +161,7 @@ struct ServerOptions {
   std::string zone;
   std::string backup_dir;  // empty: no backups over HTTP
   placement::Policy placement;
-  size_t loops = 1;              // event loops, each with a thread
+  size_t loops = 0;              // event loops, each with a thread; 0: cores.h decides
   std::string engine = "rocks";  // rocks | memory
   std::string io = "uring";      // uring | epoll
   std::string reads = "quorum";  // quorum | lease

@@ -255,7 +255,7 @@ Result<> declare_server(CLI::App& app, RawServer& raw, bool called, const Words&
   settings.add("merge-after-s", raw.merge_after_s,
                "seconds after which a small idle partition joins its neighbour; 0: never");
   settings.add("loops", raw.loops,
-               "event loops that share the partitions, 1..64; may change at a restart");
+               "event loops, 1..64; 0: one for each core; may change at a restart");
   settings.add("engine", raw.engine, "rocks | memory (images on disk, all state in memory)");
   settings.add("io", raw.io, "uring | epoll");
   settings.add(
@@ -742,7 +742,7 @@ class Parser {
         ->capture_default_str();
     app->add_option("--partitions", local_.partitions,
                     "user partitions of a new cluster (default: 16)");
-    app->add_option("--loops", local_.loops, "event loops of each node")->capture_default_str();
+    app->add_option("--loops", local_.loops, "event loops of each node (default: its share of the cores)");
     app->add_option("--base-port", local_.base_port,
                     "port of the first node; 10 more for each further one (default: 2073)");
     app->add_flag("--etcd", local_.etcd, "serve etcd's clients too, from port 2379 on");

@@ -136,8 +136,8 @@ Result<ServerOptions> check_server(const RawServer& raw) {
   }
   options.partitions = raw.partitions;
   RETURN_IF_ERROR(check_placement(raw, options));
-  if (raw.loops < 1 || raw.loops > kLoopsMax) {
-    return fail(ErrorCode::kInvalid, "--loops must be 1..64");
+  if (raw.loops > kLoopsMax) {
+    return fail(ErrorCode::kInvalid, "--loops must be 1..64, or 0 for one on each core");
   }
   options.loops = raw.loops;
   RETURN_IF_ERROR(one_of("--engine", raw.engine, {"rocks", "memory"}));

@@ -17,7 +17,7 @@ struct RawServer {
   std::string zone, balance = "on";
   std::string backup_dir;
   uint64_t split_mib = 512, split_requests_per_second = 20'000, merge_after_s = 600;
-  uint64_t loops = 1;
+  uint64_t loops = 0;
   std::string engine = "rocks", io = "uring", reads = "quorum", log_level = "info";
   uint64_t clock_drift_ppm_max = 1000;
   uint64_t memory_mib = 0, request_memory_mib = 0;  // 0: the default

@@ -14,7 +14,7 @@ constexpr uint64_t kSegmentsMin = 8, kSegmentsMax = 48;
 constexpr uint64_t kEngineMin = 20;      // RocksDB takes no fewer
 constexpr uint64_t kEngineMany = 4'096;  // tables of some 250 GiB
 constexpr uint64_t kClientsMin = 4, kClientsMax = 20'000;
-constexpr uint64_t kOthersMax = 24, kSpareMax = 32;
+constexpr uint64_t kOthersMax = 24, kSpareMax = 32, kLoopLinksMax = 4'096;
 
 }  // namespace
 
@@ -38,7 +38,11 @@ Result<Descriptors> share_descriptors(uint64_t limit, size_t loops, size_t other
   result.engine_files = engine >= kEngineMany ? -1 : static_cast<int>(engine);
   const uint64_t clients = rest - engine;
   result.nodes = std::max(accepted, std::min(kSpareMax, clients / 8));
-  result.clients = std::min(clients - (result.nodes - accepted), kClientsMax);
+  const uint64_t left = clients - (result.nodes - accepted);
+  const uint64_t surplus = left - std::min(left, kClientsMax);
+  result.loop_links =
+      std::min(kLoopLinksMax, std::max(surplus / 2, std::min(dialed * (loops - 1), left / 8)));
+  result.clients = std::min(left - 2 * result.loop_links, kClientsMax);
   return result;
 }
 

@@ -10,10 +10,11 @@
 namespace kahuna {
 
 struct Descriptors {
-  size_t segments = 0;   // of the journals, per event loop
-  int engine_files = 0;  // RocksDB's tables and other files; -1: no limit
-  size_t clients = 0;    // connections
-  size_t nodes = 0;      // further connections, for peers and for pending handshakes
+  size_t segments = 0;    // of the journals, per event loop
+  int engine_files = 0;   // RocksDB's tables and other files; -1: no limit
+  size_t clients = 0;     // connections
+  size_t nodes = 0;       // further connections, for peers and for pending handshakes
+  size_t loop_links = 0;  // connections of the other loops to peers, and as many from theirs
 };
 
 // `limit` is the process's limit. `others` is the present number of peers; more may join if descriptors

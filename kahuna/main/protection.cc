@@ -135,7 +135,7 @@ Result<> Protection::adopt(Port& port, const Result<tls::Pem>& pem) {
   // Kubernetes probes present no certificate, so on that port the AccessPolicy requires it instead.
   if (options_.security.client_cert_auth && &port != &http_) tls::require_peer_certificate(context);
   port.passes_peers = verify_for_both_sides(context, context, host_.clock->wall()).has_value();
-  *port.context = std::move(context);
+  port.context->replace(std::move(context));
   port.pem = *pem;
   port.next_warning = {};
   return {};

@@ -1,5 +1,6 @@
 #include "kahuna/main/server.h"
 
+#include <pthread.h>
 #include <systemd/sd-daemon.h>
 #include <unistd.h>
 
@@ -13,6 +14,7 @@
 #include <vector>
 
 #include "kahuna/cli/advertise.h"
+#include "kahuna/cli/cores.h"
 #include "kahuna/cli/log.h"
 #include "kahuna/cli/memory.h"
 #include "kahuna/client/limits.h"
@@ -107,9 +109,8 @@ node::Options node_options(const cli::ServerOptions& options, const cli::Adverti
   result.zone = options.zone;
   result.placement = options.placement;
   result.sessions_max = descriptors.clients;
-  result.memory_bytes = options.memory_bytes > 0
-                            ? options.memory_bytes
-                            : cli::default_memory_mib(cli::machine_memory_bytes()) << 20;
+  result.memory_bytes = options.memory_bytes;
+  result.loop_links_max = descriptors.loop_links;
   const cli::MemoryShares memory = cli::share_memory(result.memory_bytes, options.loops);
   result.request_memory_bytes =
       options.request_memory_bytes > 0 ? options.request_memory_bytes : memory.requests;
@@ -180,6 +181,7 @@ class LoopThreads {
   void start(node::Node& node) {
     for (size_t i = 0; i < loops_.size(); ++i) {
       threads_.emplace_back([&node, loop = loops_[i].get(), number = i + 1] {
+        pthread_setname_np(pthread_self(), ("kahuna-loop-" + std::to_string(number)).c_str());
         loop->run();
         node.leave(number);
       });
@@ -394,14 +396,27 @@ class Server {
   std::optional<Time> warned_;
 };
 
+// Decides the memory and the loops, unless they were given.
+cli::ServerOptions fitted_to_machine(cli::ServerOptions options, uint64_t files_max) {
+  if (options.memory_bytes == 0)
+    options.memory_bytes = cli::default_memory_mib(cli::machine_memory_bytes()) << 20;
+  if (options.loops > 0) return options;
+  // Each loop takes some descriptors, and most are for clients and the store.
+  constexpr uint64_t kFilesPerLoop = 256;
+  options.loops = cli::default_loops(
+      std::min<uint64_t>(cli::machine_cores(), files_max / kFilesPerLoop), options.memory_bytes >> 20);
+  return options;
+}
+
 }  // namespace
 
-int run_server(const cli::ServerOptions& options) {
+int run_server(const cli::ServerOptions& given) {
   net::ignore_write_signals();
   net::reset_signals_for_daemon();
-  const Result<Descriptors> descriptors = share_descriptors(
-      net::raise_descriptor_limit(), options.loops,
-      options.joins ? std::max<size_t>(options.join.size(), 2) : options.founders.size() - 1);
+  const uint64_t files_max = net::raise_descriptor_limit();
+  const size_t peers = given.joins ? std::max<size_t>(given.join.size(), 2) : given.founders.size() - 1;
+  const cli::ServerOptions options = fitted_to_machine(given, files_max);
+  const Result<Descriptors> descriptors = share_descriptors(files_max, options.loops, peers);
   const Result<cli::Advertised> advertised = cli::choose_address(options, this_machine());
   if (!descriptors || !advertised) {
     const Error& error = descriptors ? advertised.error() : descriptors.error();

@@ -59,7 +59,7 @@ Options fitted(Options options) {
 NodeImpl::~NodeImpl() {
   lifetime_.end();
   drain_timer_.cancel();
-  fronts_.clear();
+  serving_.end_frontends();
   fibers_.cancel_all();
   listener_.reset();
 }
@@ -69,6 +69,7 @@ void NodeImpl::start() {
   connect();
   if (options_.open_door)
     peers_.arrivals().set_frontend(options_.open_door(host_, fibers_, service_));
+  other_loops_.build();
   fibers_.spawn("boot", [this](Suspend s) {
     if (auto booted = boot(s); !booted) stop(booted.error());
   });
@@ -80,44 +81,24 @@ void NodeImpl::stop(Error reason) {
 }
 
 std::vector<std::pair<std::string_view, size_t>> NodeImpl::open_work() const {
-  return {{"requests", service_.in_flight()},
-          {"requests to replicas", shards_.open_requests()},
-          {"routed requests", router_.open_requests()},
-          {"bytes of requests, replies and sessions", service_.budget()->used()},
-          {"fibers", fibers_.live()},
-          {"ending leases", leases_.ending()},
-          {"lock waiters", lock_queues_.waiters()},
-          {"sequence waiters", blocks_.waiters()},
-          {"intent waiters", transactions_.intents().waiters()},
-          {"bytes of intent waiters", transactions_.intents().waiting_bytes()},
-          {"tables of transaction locks", transactions_.locks().tables()},
-          {"transaction lock waiters", transactions_.locks().waiters()},
-          {"watch requests", watches_.open_requests()},
-          {"timestamp waiters", timestamps_.waiters()},
-          {"scripts", scripts_.running()}};
+  Serving::OpenWork work = serving_.open_work();
+  other_loops_.add_open_work(work);
+  work.emplace_back("watch requests", watches_.open_requests());
+  return work;
 }
 
 // --- stopping ---
 
 void NodeImpl::shut_down(Callback<void()> done) {
   listener_.reset();
-  close_fronts();
+  serving_.close_frontends();
+  other_loops_.close_frontends();
   SOMETIMES(node_shut_down_gracefully);
   if (!shards_.has_replicas()) return host_.scheduler->post(std::move(done));
   stopped_ = std::move(done);
   if (!started()) return flush_last();
   placing_->on_stopping();
   shards_.hand_over(lifetime_.guard([this] { drain(); }));
-}
-
-// Their clients are told to go elsewhere while this node still answers.
-void NodeImpl::close_fronts() {
-  for (const std::unique_ptr<Frontend>& front : fronts_) {
-    ++open_fronts_;
-    front->close(lifetime_.guard([this] {
-      if (--open_fronts_ == 0 && fronts_closed_) std::exchange(fronts_closed_, {})();
-    }));
-  }
 }
 
 // Others lead what this node led: ends the requests that it still has, then the node.
@@ -128,12 +109,11 @@ void NodeImpl::drain() {
     flush_last();
   };
   drain_timer_.start_after(kDrainPatience, idle);
-  lock_queues_.close();
-  // The last answers are on their way then, or their clients have them.
-  service_.close(lifetime_.guard([this, idle] {
-    if (open_fronts_ == 0) return idle();
-    fronts_closed_ = idle;
-  }));
+  auto one_is_idle = [idle, left = std::make_shared<int>(2)] {
+    if (--*left == 0) idle();
+  };
+  serving_.drain(one_is_idle);
+  other_loops_.drain(one_is_idle);
 }
 
 // The last step of a stop, which ends it.
@@ -171,29 +151,17 @@ NodeStatus NodeImpl::status() {
   }
   status.watermark = service_.watermark();
   status.level = peers_.level();
-  status.in_flight = service_.in_flight();
-  status.sessions = peers_.sessions();
   status.peers = peers_.status();
   for (const auto& [port, secured] : gate_.secured_ports())
     for (const tls::Expiry& expiry : secured.context().expiries())
       status.certificates.push_back({std::string(port), expiry.is_of_issuer, expiry.unix_seconds});
-  status.writes_sent = service_.meter().writes_sent();
-  for (const Meter::Operation& operation : service_.meter().operations()) {
-    auto its = std::ranges::find(status.requests, operation.protocol, &NodeStatus::Requests::protocol);
-    if (its == status.requests.end())
-      its = status.requests.insert(its, {.protocol = operation.protocol});
-    for (size_t i = 0; i < kEndings.size(); ++i) {
-      its->endings[i] += operation.endings[i].count();
-      its->latencies.add(operation.endings[i]);
-    }
-  }
   return status;
 }
 
 void NodeImpl::collect_status(Callback<void(const NodeStatus&)> done) {
   shards_.collect_status(lifetime_.guard([this, done = std::move(done)](std::vector<LoopStatus> parts) mutable {
     NodeStatus all = status();
-    all.parts = std::move(parts);
+    for (LoopStatus& part : parts) add_part(all, std::move(part));
     placing_->describe(all);
     done(all);
   }));

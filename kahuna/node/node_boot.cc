@@ -22,6 +22,7 @@ Result<> NodeImpl::boot(Suspend s) {
   // Without TLS only a single node can have users.
   if ((options_.security.tls || is_only_member()) && !MUTANT(users_assumed_absent_at_start))
     gate_.directory.doubt();
+  gate_.directory.send_changed();
   ASSIGN_OR_RETURN(listener_, once_free(s, [this] {
                      return gate_.native_host().network->listen(
                          options_.listen, [this](std::unique_ptr<Stream> stream) {
@@ -29,10 +30,10 @@ Result<> NodeImpl::boot(Suspend s) {
                          });
                    }));
   peers_.listens_on(listener_->address());
-  for (const OpenFrontend& open : options_.fronts) {
-    ASSIGN_OR_RETURN(std::unique_ptr<Frontend> front,
-                     once_free(s, [&] { return open(host_, fibers_, service_); }));
-    fronts_.push_back(std::move(front));
+  for (size_t place = 0; place < options_.fronts.size(); ++place) {
+    ASSIGN_OR_RETURN(const Frontend* frontend,
+                     once_free(s, [&] { return serving_.open_frontend(place); }));
+    other_loops_.open_frontend(place, *frontend);
   }
   if (options_.joins) peers_.begin_joining();
   if (identity_->founding()) return start_groups(s);
@@ -110,6 +111,7 @@ Result<> NodeImpl::start_groups(Suspend s) {
   if (!options_.security.tls) gate_.directory.trust_own_log();
   service_.open(map_.map(), identity_->node());
   RETURN_IF_ERROR(peers_.open(s));
+  other_loops_.open(identity_->node());
   shards_.on_loop(0, [this](Shard& home) {
     home.groups()->transfers().set_close_window([this] { return oracle_.close_window(); });
   });

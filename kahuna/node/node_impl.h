@@ -3,27 +3,18 @@
 // node_disk.cc (what follows when the disk has lost something), node_wiring.cc (which part hears of what).
 #pragma once
 
-#include "kahuna/node/auth/gate.h"
 #include "kahuna/node/balancer/placing.h"
 #include "kahuna/node/balancer/reconciler.h"
 #include "kahuna/node/clock/horizon.h"
 #include "kahuna/node/clock/oracle.h"
-#include "kahuna/node/clock/timestamps.h"
 #include "kahuna/node/cluster/partition_map.h"
 #include "kahuna/node/loops/local_meta.h"
 #include "kahuna/node/loops/shards.h"
 #include "kahuna/node/node.h"
 #include "kahuna/node/peers/peers.h"
-#include "kahuna/node/routing/router.h"
-#include "kahuna/node/routing/service.h"
-#include "kahuna/node/scripting/scripts.h"
 #include "kahuna/node/scrubber.h"
-#include "kahuna/node/services/blocks.h"
-#include "kahuna/node/services/leases.h"
-#include "kahuna/node/services/listing.h"
-#include "kahuna/node/services/lock_queues.h"
 #include "kahuna/node/services/watches.h"
-#include "kahuna/node/transactions/txn_service.h"
+#include "kahuna/node/serving/other_loops.h"
 #include "runtime/probe.h"
 
 namespace kahuna::node {
@@ -43,35 +34,26 @@ class NodeImpl final : public Node,
         options_(std::move(options)),
         on_fatal_(std::move(on_fatal)),
         fibers_(*host.clock, *host.scheduler),
-        shards_(host_, high_water_, events_, options_, observer),
-        meta_(shards_, high_water_, events_),
+        shared_(host.loops ? host.loops->count() : 1),
+        shards_(host_, shared_.high_water, events_, options_, observer),
+        meta_(shards_, shared_.high_water, events_),
         map_(meta_),
-        service_(host_, shards_, high_water_, options_),
-        gate_(host_, options_.security, meta_, service_, [this] { return peers_.connected(); }),
+        serving_({.host = host_,
+                  .fibers = fibers_,
+                  .options = options_,
+                  .shared = shared_,
+                  .shard = shards_.home(),
+                  .events = events_,
+                  .map = map_.map(),
+                  .meta = &meta_,
+                  .connected = [this] { return peers_.connected(); },
+                  .has_timeline = has_timeline()}),
         peers_(gate_.native_host(), *this, options_, identity_, meta_, shards_, service_),
-        timestamps_(host_, service_, [this] { return peers_.connected(); }, has_timeline()),
-        oracle_(host_, shards_, meta_, [this] { return peers_.wall(); },
+        oracle_(host_, shards_.home(), meta_, [this] { return peers_.wall(); },
                 [this] { return meta_.is_handing_over(); }),
         horizon_(host_, meta_, *this, options_.retention, options_.limits.revisions),
-        router_(host_, service_),
-        reconciler_(host_, peers_, map_, shards_, router_, options_, [this] { on_map(); }),
-        listing_(host_, service_.handlers(), router_, timestamps_, map_.map()),
-        leases_(host_, router_, service_),
-        lock_queues_(host_, service_),
-        blocks_(host_, service_),
-        transactions_(host_, fibers_, service_, router_, timestamps_, map_.map(),
-                      2 * options_.value_bytes_max),
+        reconciler_(host_, peers_, map_, shards_, serving_.router, options_, [this] { on_map(); }),
         watches_(host_, service_, shards_, map_.map(), peers_, meta_, identity_),
-        scripts_({.host = host_,
-                  .fibers = fibers_,
-                  .service = service_,
-                  .partitions = shards_,
-                  .router = router_,
-                  .timestamps = timestamps_,
-                  .txn_locks = transactions_.locks(),
-                  .map = map_.map(),
-                  .self = [this] { return id(); },
-                  .peers = [this] { return peers_.connected(); }}),
         scrubber_(host_, *this) {}
   ~NodeImpl() override;
 
@@ -84,7 +66,7 @@ class NodeImpl final : public Node,
   }
   void wish(std::string wish) override { placing_->send(std::move(wish)); }
   const PartitionMap& map() const override { return map_; }
-  void leave(size_t loop) override { shards_.leave(loop); }
+  void leave(size_t loop) override { other_loops_.leave(loop), shards_.leave(loop); }
   bool renews_engine() const override { return renews_engine_; }
   bool booted() const override { return started(); }
   std::string asked() const override { return peers_.asked(); }
@@ -107,21 +89,24 @@ class NodeImpl final : public Node,
   void connect();
   void subscribe();
   void on_map();
-  void notify_waiters_soon();
 
   // --- Peers::Hooks ---
   void found(Founding founding, std::optional<Roster> roster) override;
   void on_roster() override;
   void on_departed() override;
   void on_sign_of_life() override { consider_only_copy(); }
+  void on_peers() override { other_loops_.on_peers(); }
   // Once; the owner hears in a turn of its own.
   void stop(Error reason) override;
 
   // --- Horizon::Hooks ---
   void request_timestamp(Time until) override {
-    timestamps_.request([](Timestamp) {}, until);
+    serving_.timestamps.request([](Timestamp) {}, until);
   }
   void set_horizon(Timestamp horizon) override { shards_.set_horizon(horizon); }
+  void flush_meta() override {
+    if (started()) shards_.flush(lifetime_.guard([this] { horizon_.update(); }));
+  }
   Index meta_flushed() const override {
     const auto mark = engine_->flushed().find(kMetaPartition);
     return mark == engine_->flushed().end() ? Index() : mark->second.index;
@@ -167,7 +152,6 @@ class NodeImpl final : public Node,
   void store_identity();
 
   // Stopping (node.cc).
-  void close_fronts();
   void drain();
   void flush_last();
 
@@ -179,7 +163,6 @@ class NodeImpl final : public Node,
   Callback<void(Error)> on_fatal_;
   Lifetime lifetime_;
   bool failing_ = false;
-  Timer waiters_timer_{*host_.clock};
   bool engine_damaged_ = false;
   bool renews_engine_ = false;  // noted in the directory
   bool only_copy_ = false;      // as noted in the directory
@@ -193,33 +176,24 @@ class NodeImpl final : public Node,
   std::unique_ptr<Identity> identity_;
   std::unique_ptr<engine::Engine> engine_;
   Fibers fibers_;  // parts that end after the destructor has cancelled them may use it still
-  HighWater high_water_;
+  SharedParts shared_;
   ReplicaEvents events_;
   Shards shards_;
   LocalMeta meta_;
   PartitionMap map_;
-  Service service_;
-  Gate gate_;
+  Serving serving_;
+  Service& service_ = serving_.service;
+  Gate& gate_ = serving_.gate;
   Peers peers_;
-  Timestamps timestamps_;
   Oracle oracle_;
   Horizon horizon_;
-  Router router_;
   Reconciler reconciler_;
-  Listing listing_;
-  Leases leases_;
-  LockQueues lock_queues_;
-  Blocks blocks_;
-  TxnService transactions_;
   Watches watches_;
-  Scripts scripts_;
   Scrubber scrubber_;
   const std::unique_ptr<Placing> placing_ = Placing::create(
-      {host_, options_, identity_, meta_, map_, shards_, service_, router_, peers_});
+      {host_, options_, identity_, meta_, map_, shards_, service_, serving_.router, peers_});
   std::unique_ptr<Listener> listener_;
-  std::vector<std::unique_ptr<Frontend>> fronts_;
-  size_t open_fronts_ = 0;          // that have clients yet, during a stop
-  Callback<void()> fronts_closed_;  // when there are none
+  OtherLoops other_loops_{serving_, shards_, peers_, map_};
 };
 
 }  // namespace kahuna::node

@@ -6,7 +6,8 @@
 namespace kahuna::node {
 
 void NodeImpl::connect() {
-  shards_.connect(peers_, timestamps_);
+  shards_.connect(serving_.links(peers_, peers_.arrivals()));
+  serving_.on_leaders = [this] { watches_.on_map(); };
   service_.links().possible_leaders = std::bind_front(&Reconciler::possible_leaders, &reconciler_);
   service_.links().collect_status = std::bind_front(&NodeImpl::collect_status, this);
   add_clock_handlers(service_, oracle_, horizon_, has_timeline());
@@ -37,12 +38,7 @@ void NodeImpl::connect() {
 void NodeImpl::subscribe() {
   reconciler_.subscribe(events_);
   events_.subscribe<LeaderChanged>([this](const LeaderChanged& event) {
-    if (event.partition == kMetaPartition) {
-      timestamps_.look_again();
-      placing_->on_meta();
-    }
-    service_.on_leader(event.partition);
-    notify_waiters_soon();
+    if (event.partition == kMetaPartition) placing_->on_meta();
   });
   events_.subscribe<MetaServing>([this](const auto&) {
     peers_.on_meta_serving();
@@ -55,12 +51,6 @@ void NodeImpl::subscribe() {
     gate_.directory.update();
   });
   events_.subscribe<ShapeChanged>([this](const auto&) { placing_->on_shape(); });
-  events_.subscribe<LeaseExpired>([this](const auto& event) { leases_.finish(event.lease); });
-  events_.subscribe<LockExpired>([this](const auto& event) {
-    lock_queues_.freed(LockQueues::id_of(event.lock, event.ephemeral));
-  });
-  events_.subscribe<AbandonedTransaction>(
-      [this](const auto& event) { transactions_.coordinator().recover(event.intent); });
   events_.subscribe<StorageFailed>([this](const auto& event) {
     event.is_engine_damaged ? on_engine_damaged(event.reason) : stop(event.reason);
   });
@@ -75,20 +65,8 @@ void NodeImpl::subscribe() {
 }
 
 void NodeImpl::on_map() {
-  service_.on_map();
-  notify_waiters_soon();
-}
-
-// Thousands of partitions may change their leader at once, and each notification visits all waiters.
-void NodeImpl::notify_waiters_soon() {
-  constexpr Duration kDelay = Duration::millis(20);
-  if (waiters_timer_.is_pending()) return;
-  waiters_timer_.start_after(kDelay, [this] {
-    lock_queues_.leader_changed();
-    transactions_.locks().leader_changed();
-    service_.on_leaders();
-    watches_.on_map();
-  });
+  serving_.on_map();
+  other_loops_.on_map();
 }
 
 }  // namespace kahuna::node

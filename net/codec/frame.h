@@ -54,6 +54,7 @@ class FrameReader {
   Result<> feed(ByteView bytes, Sink&& sink);
   // Bytes of an incomplete frame that wait for the rest.
   size_t buffered() const { return size_; }
+  ByteView buffered_bytes() const { return {buffer_.get(), size_}; }
   // Frees the buffer if it is empty.
   void shrink();
 
@@ -139,6 +140,8 @@ class FrameConnection final : public StreamHandler {
   void end_writing();
   // Gives up the stream, without on_disconnect. The caller sets its handler in this turn.
   std::unique_ptr<Stream> release() { return std::move(stream_); }
+  // The part of a frame that has arrived. Another connection on the stream takes it by on_data().
+  ByteView unread() const { return reader_.buffered_bytes(); }
   Address peer() const;
   Certified certified() const { return stream_ ? stream_->certified() : Certified(); }
 

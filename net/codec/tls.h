@@ -7,6 +7,7 @@
 
 #include <functional>
 #include <memory>
+#include <mutex>
 #include <optional>
 #include <string>
 #include <vector>
@@ -39,7 +40,7 @@ struct Expiry {
   int64_t unix_seconds = 0;
 };
 
-// The certificates of one side. Assign another context to it, on its loop, to replace them.
+// The certificates of one side. replace() changes them, on the loop that has made it.
 class Context {
  public:
   // kInvalid says which text is wrong.
@@ -51,8 +52,12 @@ class Context {
   // Of its own certificate, and of its issuers as far as the PEM texts hold them.
   const std::vector<Expiry>& expiries() const { return expiries_; }
   ssl_ctx_st* native() const { return native_.get(); }
+  void replace(Context other);
+  // The only call that other loops may make.
+  std::shared_ptr<ssl_ctx_st> share_native() const;
 
  private:
+  std::shared_ptr<std::mutex> mutex_ = std::make_shared<std::mutex>();  // guards changes of native_
   std::shared_ptr<ssl_ctx_st> native_;
   Certified subject_;
   std::vector<Expiry> expiries_;

@@ -160,6 +160,18 @@ Result<Context> Context::create(const Pem& pem) {
   return context;
 }
 
+void Context::replace(Context other) {
+  subject_ = std::move(other.subject_);
+  expiries_ = std::move(other.expiries_);
+  const std::scoped_lock lock(*mutex_);
+  native_.swap(other.native_);
+}
+
+std::shared_ptr<ssl_ctx_st> Context::share_native() const {
+  const std::scoped_lock lock(*mutex_);
+  return native_;
+}
+
 void Context::offer_http() {
   SSL_CTX_set_alpn_select_cb(native(), choose_http, nullptr);
 }

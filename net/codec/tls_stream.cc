@@ -27,7 +27,7 @@ class SecuredStream final : public Stream, private StreamHandler {
       : clock_(*host.clock),
         scheduler_(*host.scheduler),
         plain_(std::move(plain)),
-        ssl_(SSL_new(context.native()), SSL_free) {
+        ssl_(SSL_new(context.share_native().get()), SSL_free) {
     BIO* buffers = BIO_new(buffer_method());
     CHECK(ssl_ && buffers);
     BIO_set_data(buffers, this);
@@ -36,6 +36,26 @@ class SecuredStream final : public Stream, private StreamHandler {
     X509_VERIFY_PARAM_set_time(SSL_get0_param(ssl_.get()), seconds_of(clock_.wall()));
     plain_->set_handler(this);
     end_after(kHandshakeTimeout, {ErrorCode::kClosed, "the TLS handshake took too long"});
+  }
+  // An open connection without its plain stream.
+  struct Moved {
+    std::unique_ptr<SSL, decltype(&SSL_free)> ssl;
+    Certified certified;
+    std::string held, unsent;
+  };
+  SecuredStream(const Host& host, std::unique_ptr<Stream> plain, Moved moved)
+      : clock_(*host.clock),
+        scheduler_(*host.scheduler),
+        plain_(std::move(plain)),
+        ssl_(std::move(moved.ssl)),
+        state_(State::kOpen),
+        certified_(std::move(moved.certified)),
+        held_(std::move(moved.held)) {
+    BIO_set_data(SSL_get_rbio(ssl_.get()), this);
+    plain_->set_handler(this);
+    if (!moved.unsent.empty()) send(moved.unsent);
+    pause_reading();
+    resume_reading();  // delivers the held bytes first
   }
   ~SecuredStream() override {
     *alive_ = false;
@@ -104,6 +124,17 @@ class SecuredStream final : public Stream, private StreamHandler {
     if (std::exchange(output_ended_, true)) return;
     send_close_notify();
     if (unsent_.empty()) plain_->end_writing();
+  }
+  void move_to(std::unique_ptr<Stream>, size_t loop, Arrived arrived) override {
+    if (state_ != State::kOpen) return;
+    state_ = State::kEnded;
+    Moved moved{std::move(ssl_), certified_, std::move(held_), std::move(unsent_)};
+    move_stream(std::move(plain_), loop,
+                [moved = std::move(moved), arrived = std::move(arrived)](
+                    Host& there, std::unique_ptr<Stream> plain) mutable {
+                  arrived(there, std::make_unique<SecuredStream>(there, std::move(plain),
+                                                                 std::move(moved)));
+                });
   }
 
  private:
@@ -246,9 +277,9 @@ class SecuredStream final : public Stream, private StreamHandler {
 
   Clock& clock_;
   Scheduler& scheduler_;
-  const std::unique_ptr<Stream> plain_;
-  const std::unique_ptr<SSL, decltype(&SSL_free)> ssl_;
-  const Serving* serving_ = nullptr;  // null: this side is the client
+  std::unique_ptr<Stream> plain_;
+  std::unique_ptr<SSL, decltype(&SSL_free)> ssl_;
+  const Serving* serving_ = nullptr;  // null: this side is the client, or it has moved
   StreamHandler* handler_ = nullptr;
   State state_ = State::kHandshake;
   Certified certified_;

@@ -616,12 +616,14 @@ std::vector<std::pair<std::string_view, size_t>> Cluster::open_work(size_t node)
       intents += held->transactions().intents().size();
   work.emplace_back("intents", intents);
   if (!workload_.workload.etcd) return work;
-  // The etcd frontend of each node always has one request open, which waits for new keyspaces.
+  // The etcd frontend of each loop always has one request open, which waits for new keyspaces.
+  // A request that has crossed to another loop is open on both.
+  const size_t loops = options_.loops, entries = loops > 1 ? 2 * loops : 1;
   const raft::Replica* directory = replica(node, partition_of(etcd::directory_key()));
   const bool leads = directory && directory->role() == raft::Role::kLeader;
   for (auto& [table, size] : work) {
-    if (table == "requests") size -= std::min(size, leads ? members() : 1);
-    if (table == "requests to replicas" && leads) size -= std::min(size, members());
+    if (table == "requests") size -= std::min(size, entries * (leads ? members() : 1));
+    if (table == "requests to replicas" && leads) size -= std::min(size, loops * members());
   }
   return work;
 }

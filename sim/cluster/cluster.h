@@ -85,6 +85,8 @@ struct ClusterOptions {
   size_t heads_max = 64 * 1024;  // recently used positions that an event loop has in memory
   size_t journal_pending_bytes = size_t{64} << 20, recovery_bytes = size_t{64} << 20;
   size_t loop_frame_bytes = size_t{32} << 20;  // peers' messages from loop to loop
+  size_t loop_links_max = 4096;
+  Duration follower_apply_delay = Duration::millis(4);
   size_t request_memory_bytes = size_t{512} << 20;
   size_t answer_bytes = size_t{16} << 20;      // node::Options::answer_bytes_max
   // Connections a node accepts beyond one for each machine of the run, and all that it accepts for HTTP; 0 = as in

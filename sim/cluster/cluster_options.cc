@@ -95,6 +95,8 @@ ClusterOptions draw_cluster(Spec& spec) {
   o.request_memory_bytes =
       spec.pick("request-memory-bytes", {{512 << 20, 80}, {256 << 10, 10}, {2 << 20, 10}});
   o.loop_frame_bytes = spec.pick("loop-frame-bytes", {{32 << 20, 60}, {1000, 20}, {20'000, 20}});
+  o.loop_links_max = spec.pick("loop-links-max", {{4096, 80}, {0, 10}, {4, 10}});
+  o.follower_apply_delay = millis("follower-apply-ms", {{4, 70}, {0, 20}, {40, 10}});
   o.sessions_spare = spec.pick("sessions-spare", {{0, 70}, {1, 15}, {5, 15}});
   o.http_idle_max = millis("http-idle-ms", {{180'000, 50}, {5000, 25}, {300, 25}});
   std::string atlas = spec.choice("atlas", {{"nodes", 65}, {"places", 20}, {"off", 15}});
@@ -283,6 +285,7 @@ node::Options Cluster::node_options(size_t node) {
   if (workload_.history.redis_transcript() || workload_.workload.etcd)
     o.fronts.back() = [this, host, client = slots_[node].starts % workload_.workload.clients,
                        open = o.fronts.back()](Host& its, Fibers& fibers, node::Service& service) {
+      if (service.loop() != 0) return open(its, fibers, service);
       world_.call_soon([this, host, client] {
         ClientSlot& slot = clients_[client];
         if (slot.driver) world_.in_turn(slot.handle, [&] { slot.driver->on_node_start(host); });
@@ -327,6 +330,8 @@ node::Options Cluster::node_options(size_t node) {
   o.journal.pending_bytes_max = options_.journal_pending_bytes;
   o.journal.recovery_bytes_max = options_.recovery_bytes;
   o.loop_frame_bytes_max = options_.loop_frame_bytes;
+  o.loop_links_max = options_.loop_links_max;
+  o.follower_apply_delay = options_.follower_apply_delay;
   o.answer_bytes_max = options_.answer_bytes;
   // The largest request of the workloads fits, so they meet no refusal that lasts.
   o.request_memory_bytes =

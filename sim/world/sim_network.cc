@@ -143,24 +143,43 @@ size_t SimNetwork::write(uint64_t end, ByteView bytes) {
   if (!side.dirty) {
     side.dirty = true;
     nodes_[side.node].dirty.push_back(end);
-    kernel_.want_turn(side.node);
+    kernel_.want_turn(side.node, side.process());
   }
   return take;
 }
 
-void SimNetwork::flush(uint32_t node) {
-  std::vector<uint64_t>& dirty = nodes_[node].dirty;
+void SimNetwork::flush(uint32_t node, size_t loop) {
   // Sending makes nothing dirty.
-  for (uint64_t end : dirty) {
+  std::erase_if(nodes_[node].dirty, [&](uint64_t end) {
     Connection* c = find(end);
-    if (!c) continue;
+    if (!c) return true;
     Side& side = c->sides[side_of(end)];
+    if (side.loop != loop && !side.gone) return false;
     side.dirty = false;
-    if (side.gone) continue;
+    if (side.gone) return true;
     if (!side.out.empty()) send(end, Segment::Kind::kData, side.out);
     offer_writable(end);
-  }
-  dirty.clear();
+    return true;
+  });
+}
+
+// Inputs go to the new loop at once, and wait there until the stream has arrived.
+void SimNetwork::move(uint64_t end, std::unique_ptr<Stream> stream, size_t loop,
+                      Stream::Arrived arrived) {
+  Connection* c = find(end);
+  if (!c) return;
+  Side& side = c->sides[side_of(end)];
+  const uint64_t from = side.process();
+  side.loop = loop;
+  side.reading = false;
+  stream->set_handler(&ignoring_handler());
+  kernel_.post(side.node, from, loop,
+               [this, end, stream = std::move(stream), arrived = std::move(arrived)](Host& there) mutable {
+                 const Connection* moved = find(end);
+                 if (!moved || moved->sides[side_of(end)].closed) return;
+                 set_reading(end, true);
+                 arrived(there, std::move(stream));
+               });
 }
 
 void SimNetwork::send(uint64_t end, Segment::Kind kind, std::string& bytes) {
@@ -275,7 +294,7 @@ void SimNetwork::on_event(const Event& event) {
     case EventKind::kConnectTimeout:
     case EventKind::kWritable:
       if (Connection* c = find(event.a))
-        kernel_.deliver(event.node, c->sides[side_of(event.a)].incarnation, event);
+        kernel_.deliver(event.node, c->sides[side_of(event.a)].process(), event);
       break;
     default: UNREACHABLE("not a network event");
   }
@@ -352,7 +371,7 @@ void SimNetwork::arrive(uint64_t sender_end, uint32_t segment) {
       arm_give_up(sender_end);
     return;
   }
-  kernel_.deliver(receiver.node, receiver.incarnation,
+  kernel_.deliver(receiver.node, receiver.process(),
                   {EventKind::kSegment, receiver.node, other(sender_end), segment});
 }
 

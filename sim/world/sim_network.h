@@ -65,8 +65,8 @@ class SimNetwork;
 // The Network of one simulated process.
 class SimNetworkHost final : public Network {
  public:
-  SimNetworkHost(SimNetwork& network, uint32_t node, uint64_t incarnation)
-      : network_(network), node_(node), incarnation_(incarnation) {}
+  SimNetworkHost(SimNetwork& network, uint32_t node, uint64_t incarnation, size_t loop)
+      : network_(network), node_(node), incarnation_(incarnation), loop_(loop) {}
   Result<std::unique_ptr<Listener>> listen(
       const Address& address, Callback<void(std::unique_ptr<Stream>)> on_accept) override;
   void connect(const Address& address, Duration timeout,
@@ -77,6 +77,7 @@ class SimNetworkHost final : public Network {
   SimNetwork& network_;
   const uint32_t node_;
   const uint64_t incarnation_;
+  const size_t loop_;  // only the first one listens
 };
 
 class SimNetwork {
@@ -99,7 +100,7 @@ class SimNetwork {
   // An input that never will be run: its process died.
   void drop_input(const Event& input);
   // The end of a node's turn: what was written is sent.
-  void flush(uint32_t node);
+  void flush(uint32_t node, size_t loop);
   // The process is dying: its streams do nothing from now on.
   void kill(uint32_t node, uint64_t incarnation);
   // After kill(): what its peers learn.
@@ -148,6 +149,8 @@ class SimNetwork {
   struct Side {
     uint32_t node = 0;
     uint64_t incarnation = 0;
+    size_t loop = 0;  // that has its stream
+    uint64_t process() const { return process_id(incarnation, loop); }
     Address remote;  // what peer() tells
     SimStream* stream = nullptr;
     bool established = false;  // the process has, had or will get a stream for it
@@ -208,8 +211,8 @@ class SimNetwork {
   std::optional<uint32_t> resolve(const std::string& host, uint32_t own) const;
   Duration latency(uint32_t from, uint32_t to, size_t bytes);
 
-  void connect(uint32_t node, uint64_t incarnation, const Address& address, Duration timeout,
-               Callback<void(Result<std::unique_ptr<Stream>>)> done);
+  void connect(uint32_t node, uint64_t incarnation, size_t loop, const Address& address,
+               Duration timeout, Callback<void(Result<std::unique_ptr<Stream>>)> done);
   void finish_connect(uint64_t end, Result<std::unique_ptr<Stream>> result);
   void on_syn(const Event& event);
   void on_syn_ack(const Event& event);
@@ -235,6 +238,7 @@ class SimNetwork {
   void disarm_give_up(Side& side);
   void close_stream(uint64_t end, SimStream* stream);
   void end_writing(uint64_t end);
+  void move(uint64_t end, std::unique_ptr<Stream> stream, size_t loop, Stream::Arrived arrived);
   void hand_over_end(uint64_t end);
   void set_reading(uint64_t end, bool reading);
   void stop_listening(uint32_t node, uint64_t incarnation, uint16_t port);

@@ -13,6 +13,7 @@ constexpr Duration kSynRetryMax = Duration::seconds(4);
 Result<std::unique_ptr<Listener>> SimNetworkHost::listen(
     const Address& address, Callback<void(std::unique_ptr<Stream>)> on_accept) {
   if (network_.dead(node_, incarnation_)) return fail(ErrorCode::kClosed, "this process has ended");
+  CHECK_EQ(loop_, 0u);
   SimNetwork::Node& node = network_.nodes_[node_];
   Address bound = address;
   if (bound.port == 0) {
@@ -29,14 +30,14 @@ Result<std::unique_ptr<Listener>> SimNetworkHost::listen(
 
 void SimNetworkHost::connect(const Address& address, Duration timeout,
                              Callback<void(Result<std::unique_ptr<Stream>>)> done) {
-  network_.connect(node_, incarnation_, address, timeout, std::move(done));
+  network_.connect(node_, incarnation_, loop_, address, timeout, std::move(done));
 }
 
 void SimNetwork::stop_listening(uint32_t node, uint64_t incarnation, uint16_t port) {
   if (!dead(node, incarnation)) nodes_[node].listeners.erase(port);
 }
 
-void SimNetwork::connect(uint32_t node, uint64_t incarnation, const Address& address,
+void SimNetwork::connect(uint32_t node, uint64_t incarnation, size_t loop, const Address& address,
                          Duration timeout, Callback<void(Result<std::unique_ptr<Stream>>)> done) {
   if (dead(node, incarnation)) return;
   uint64_t slot;
@@ -57,6 +58,7 @@ void SimNetwork::connect(uint32_t node, uint64_t incarnation, const Address& add
   Side& from = c.sides[0];
   from.node = node;
   from.incarnation = incarnation;
+  from.loop = loop;
   from.remote = address;
   c.timeout = kernel_.schedule(kernel_.now + timeout, {EventKind::kConnectTimeout, node, end});
   std::optional<uint32_t> target = resolve(address.host, node);
@@ -136,7 +138,7 @@ void SimNetwork::on_syn_ack(const Event& event) {
   }
   if (refused && to.node != from.node && blocked(to.node, from.node)) return;
   if (!refused) from.established = true;
-  kernel_.deliver(from.node, from.incarnation,
+  kernel_.deliver(from.node, from.process(),
                   {EventKind::kConnected, from.node, event.a, event.b});
   if (!to.held.empty())
     kernel_.schedule(kernel_.now, {EventKind::kSegment, from.node, other(event.a), 0});
@@ -189,7 +191,7 @@ void SimNetwork::on_give_up(const Event& event) {
     side.give_up = 0;
     ++counters_.gave_up;
   }
-  if (!side.gone && !side.closed) kernel_.deliver(side.node, side.incarnation, event);
+  if (!side.gone && !side.closed) kernel_.deliver(side.node, side.process(), event);
 }
 
 // The side learns of a reset that nobody sent.

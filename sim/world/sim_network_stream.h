@@ -21,6 +21,9 @@ class SimStream final : public Stream {
   void end_writing() override {
     if (!std::exchange(output_ended, true)) network_.end_writing(end_);
   }
+  void move_to(std::unique_ptr<Stream> self, size_t loop, Arrived arrived) override {
+    network_.move(end_, std::move(self), loop, std::move(arrived));
+  }
   uint64_t end() const { return end_; }
   StreamHandler& handler() const {
     CHECK(handler_ != nullptr);

@@ -324,8 +324,13 @@ void World::deliver(uint32_t node, uint64_t incarnation, const Event& input) {
   process->arrive(input);
 }
 
-void World::want_turn(uint32_t node) {
-  if (Process* process = machines_[node].process.get()) process->want_turn();
+void World::want_turn(uint32_t node, uint64_t id) {
+  if (Process* process = find_process(node, id)) process->want_turn();
+}
+
+void World::post(uint32_t node, uint64_t id, size_t loop, Callback<void(Host&)> task) {
+  if (Process* process = find_process(node, id))
+    process->post(loop, [&there = process->host(loop), task = std::move(task)]() mutable { task(there); });
 }
 
 bool World::node_up(uint32_t node) const {

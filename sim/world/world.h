@@ -175,7 +175,8 @@ class World final : private Kernel {
   };
 
   void deliver(uint32_t node, uint64_t incarnation, const Event& input) override;
-  void want_turn(uint32_t node) override;
+  void want_turn(uint32_t node, uint64_t process) override;
+  void post(uint32_t node, uint64_t process, size_t loop, Callback<void(Host&)> task) override;
   bool node_up(uint32_t node) const override;
   uint64_t incarnation_of(uint32_t node) const override;
   // The loop of that id, if its process still runs.

@@ -4,6 +4,7 @@
 
 #include <cstdint>
 
+#include "runtime/host.h"
 #include "runtime/random.h"
 #include "runtime/time.h"
 #include "sim/world/event_queue.h"
@@ -76,7 +77,9 @@ class Kernel {
   // Hands an input to a node's event loop; dropped when that incarnation is gone.
   virtual void deliver(uint32_t node, uint64_t incarnation, const Event& input) = 0;
   // Something was done for the node's process outside of a turn that a turn's end must finish.
-  virtual void want_turn(uint32_t node) = 0;
+  virtual void want_turn(uint32_t node, uint64_t process) = 0;
+  // Runs `task` on another loop of that process, like Loops::post().
+  virtual void post(uint32_t node, uint64_t process, size_t loop, Callback<void(Host&)> task) = 0;
   // True when the node runs a process now (paused or not).
   virtual bool node_up(uint32_t node) const = 0;
   // The incarnation that runs now; 0 when none does.

@@ -17,7 +17,7 @@ Process::Process(Kernel& kernel, SimNetwork& network, const SchedulerProfile& pr
       id_(process_id(incarnation, loop)),
       clock_(kernel, *machine.clock, machine.node, id_),
       disk_(kernel, *machine.disk, machine.node, machine.name, id_),
-      network_host_(network, machine.node, incarnation),
+      network_host_(network, machine.node, incarnation, loop),
       random_(kernel.seed, "sched", uint64_t{machine.node} << 32 | id_) {
   host_ = {&clock_, this, &disk_, &network_host_, this, random_.split("host").next()};
 }
@@ -165,7 +165,7 @@ void Process::run_turn(const Event* input) {
   }
   if (!dead_) {
     deferred_.clear();
-    if (id_ == incarnation_) network_.flush(node_);
+    network_.flush(node_, self());
   }
   in_turn_ = false;
   clock_.end_turn();

@@ -9,8 +9,8 @@
 // runs any more. bury() then forgets what it had pending.
 //
 // A process with several event loops is as many of these. They share the disk, the clock and their
-// end, and hand each other tasks, which arrive after a drawn delay and in order; the network is the
-// first one's.
+// end, and hand each other tasks, which arrive after a drawn delay and in order. A stream belongs to
+// one of them at a time.
 #pragma once
 
 #include <string>

@@ -5,6 +5,8 @@
 #include <filesystem>
 #include <fstream>
 
+#include "kahuna/cli/cores.h"
+
 namespace kahuna::cli {
 namespace {
 
@@ -34,6 +36,36 @@ TEST_F(MachineMemory, FindsAContainersLimitInVersionOne) {
   write("/proc/self/cgroup", "5:cpu:/docker/abc\n4:memory:/docker/abc");
   write("/sys/fs/cgroup/memory/memory.limit_in_bytes", std::to_string(kGibibyte));
   EXPECT_EQ(machine_memory_bytes(root_), kGibibyte);
+}
+
+using MachineCores = MachineMemory;
+
+TEST_F(MachineCores, FollowAQuotaThatIsRoundedUp) {
+  const size_t all = machine_cores(root_);
+  write("/proc/self/cgroup", "0::/pods/one");
+  write("/sys/fs/cgroup/pods/one/cpu.max", "max 100000");
+  EXPECT_EQ(machine_cores(root_), all);
+  write("/sys/fs/cgroup/pods/cpu.max", "150000 100000");
+  EXPECT_EQ(machine_cores(root_), std::min<size_t>(all, 2));
+  write("/sys/fs/cgroup/pods/one/cpu.max", "10000 100000");
+  EXPECT_EQ(machine_cores(root_), 1U);
+}
+
+TEST_F(MachineCores, FollowAContainersQuotaInVersionOne) {
+  const size_t all = machine_cores(root_);
+  write("/proc/self/cgroup", "5:cpu,cpuacct:/docker/abc\n4:cpuset:/docker/abc");
+  write("/sys/fs/cgroup/cpu/cpu.cfs_period_us", "100000");
+  write("/sys/fs/cgroup/cpu/cpu.cfs_quota_us", "-1");
+  EXPECT_EQ(machine_cores(root_), all);
+  write("/sys/fs/cgroup/cpu/cpu.cfs_quota_us", "100000");
+  EXPECT_EQ(machine_cores(root_), 1U);
+}
+
+TEST(DefaultLoops, AreOneForEachCoreThatHasAGibibyte) {
+  EXPECT_EQ(default_loops(8, 16 << 10), 8U);
+  EXPECT_EQ(default_loops(8, 3 << 10), 3U);
+  EXPECT_EQ(default_loops(8, 256), 1U);
+  EXPECT_EQ(default_loops(256, 1 << 20), 64U);
 }
 
 TEST(MemoryShares, AreOfTheNodeAndNotOfEachLoop) {

@@ -40,7 +40,7 @@ struct RedisTimeout : ::testing::Test {
   UnusedOffload offload;
   Host of_gate{.clock = &host, .offload = &offload};
   const node::Security no_users{};
-  node::Gate gate{of_gate, no_users, meta, behind.service(), {}};
+  node::Gate gate{of_gate, no_users, &meta, behind.service(), {}};
   Fibers fibers{host, host};
   std::unique_ptr<node::Frontend> front =
       *open_redis(address)(host.host(), fibers, behind.service());

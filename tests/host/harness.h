@@ -32,6 +32,8 @@ class HostHarness {
   // A second host over the data directory of host(), as another process would have; null when this
   // kind of host has no such thing.
   virtual Host* rival() = 0;
+  // Makes sure that the node of host() has a loop 1. Before the first run_until().
+  virtual void add_loop() {}
 
   // What host() listens on; the port is picked at listen().
   virtual Address host_address() = 0;

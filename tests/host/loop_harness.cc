@@ -20,22 +20,26 @@ class LoopHarness final : public HostHarness {
     std::string pattern = std::filesystem::temp_directory_path() / "kahuna-host-XXXXXX";
     CHECK(mkdtemp(pattern.data()) != nullptr);
     root_ = pattern;
-    host_ = make("host");
+    loops_.push_back(make("host"));
     peer_ = make("peer");
   }
   ~LoopHarness() override {
     rival_.reset();
     peer_.reset();
-    host_.reset();
+    loops_.clear();
     for (int fd : sockets_) close(fd);
     std::filesystem::remove_all(root_);
   }
 
-  Host& host() override { return host_->host(); }
+  Host& host() override { return loops_[0]->host(); }
   Host& peer() override { return peer_->host(); }
   Host* rival() override {
     if (!rival_) rival_ = make("host");
     return &rival_->host();
+  }
+  void add_loop() override {
+    loops_.push_back(make("host"));
+    net::Loop::join(loops_);
   }
   Address host_address() override { return {"127.0.0.1", 0}; }
   Address refusing_address() override {
@@ -63,10 +67,10 @@ class LoopHarness final : public HostHarness {
     return address;
   }
   bool run_until(const std::function<bool()>& done, Duration limit) override {
-    const Time end = host_->host().clock->now() + limit;
+    const Time end = loops_[0]->host().clock->now() + limit;
     while (!done()) {
-      if (host_->host().clock->now() > end) return false;
-      host_->turn(Duration::micros(200));
+      if (loops_[0]->host().clock->now() > end) return false;
+      for (const auto& loop : loops_) loop->turn(Duration::micros(200));
       if (peer_) peer_->turn(Duration::micros(200));
       if (rival_) rival_->turn(Duration::micros(200));
     }
@@ -97,7 +101,8 @@ class LoopHarness final : public HostHarness {
   const net::IoBackend io_;
   std::string root_;
   std::vector<int> sockets_;
-  std::unique_ptr<net::Loop> host_, peer_, rival_;
+  std::vector<std::unique_ptr<net::Loop>> loops_;
+  std::unique_ptr<net::Loop> peer_, rival_;
 };
 
 const HarnessRegistration epoll("epoll", [] {

@@ -12,7 +12,7 @@ class SimHarness final : public HostHarness {
     host_ = world_.add_node("host");
     peer_ = world_.add_node("peer");
     silent_ = world_.add_node("silent");
-    for (sim::NodeHandle node : {host_, peer_, silent_}) world_.start(node);
+    for (sim::NodeHandle node : {host_, peer_, silent_}) world_.start(node, node == host_ ? 2 : 1);
     for (sim::NodeHandle node : {host_, peer_}) {
       world_.block(node, silent_);
       world_.block(silent_, node);

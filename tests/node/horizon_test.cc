@@ -41,6 +41,7 @@ class HorizonTest : public testing::Test, public Meta, public Horizon::Hooks {
     return {};
   }
   void set_horizon(Timestamp horizon) override { readable_from_ = horizon; }
+  void flush_meta() override {}
   Index meta_flushed() const override { return flushed_; }
   void request_timestamp(Time) override {}
 

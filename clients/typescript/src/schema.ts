@@ -34,6 +34,7 @@ export interface Hello {
   wallUs: bigint;
   user: Buffer;
   secret: Buffer;
+  loop: number;
 }
 export const Hello = new Table<Hello>([
   ['protocol', 0, 'I', 0],
@@ -55,6 +56,7 @@ export const Hello = new Table<Hello>([
   ['wallUs', 17, 'Q', 0n],
   ['user', 18, 'bytes', EMPTY],
   ['secret', 19, 'bytes', EMPTY],
+  ['loop', 20, 'I', 0],
 ]);
 
 export interface Request {

@@ -52,11 +52,11 @@ Result<Outcome> Runner::execute(Suspend s, const Job& job) {
   const auto work = [settings = settings_, job] { return work_on_files(settings, job); };
   if (job.action == Action::kList || job.action == Action::kChain)
     return backup::off_loop(s, requests_.host, work);
-  if (std::exchange(is_busy_, true))
+  if (settings_.is_busy->exchange(true))
     return fail(ErrorCode::kOverloaded, "this node works on another backup; try again later");
   Result<Outcome> outcome =
       job.action <= Action::kCoordinated ? take(s, job) : backup::off_loop(s, requests_.host, work);
-  is_busy_ = false;
+  *settings_.is_busy = false;
   return outcome;
 }
 

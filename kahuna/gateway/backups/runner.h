@@ -1,6 +1,8 @@
 // Runs the backup operations of Kahuna for .NET on one directory of this node. One runs at a time,
-// apart from listings. Runs on the main loop.
+// apart from listings. Each loop has a Runner.
 #pragma once
+
+#include <atomic>
 
 #include "kahuna/backup/catalog.h"
 #include "kahuna/backup/new_cluster.h"
@@ -40,6 +42,7 @@ struct Settings {
   std::string name;
   Address address;
   size_t partitions = 0;
+  std::shared_ptr<std::atomic<bool>> is_busy = std::make_shared<std::atomic<bool>>(false);
 };
 
 class Runner {
@@ -56,7 +59,6 @@ class Runner {
 
   Requests requests_;
   const Settings settings_;
-  bool is_busy_ = false;
 };
 
 }  // namespace kahuna::gateway::backups

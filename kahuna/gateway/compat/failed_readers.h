@@ -5,7 +5,7 @@
 // remembered reads are certain (txn::Restart). A wrong guess costs that request, and changes no
 // result.
 //
-// Runs on the main loop.
+// Runs on one loop.
 #pragma once
 
 #include <deque>

@@ -88,9 +88,21 @@ struct RollBackCall {
   Reply run(Sessions& sessions, Suspend s) const { return sessions.roll_back(s, session, anchor); }
   static void each(auto& pack, auto& x) { pack(x.session, x.anchor); }
 };
+// Goes only from one loop of a node to its main loop.
+struct BeginCall {
+  using Reply = End;  // `committed` is the session
+  Begin begin;
+  Reply run(Sessions& sessions, Suspend s) const {
+    Moment session;
+    End end = sessions.begin(s, begin, session);
+    end.committed = session;
+    return end;
+  }
+  static void each(auto& pack, auto& x) { pack(x.begin); }
+};
 // A call's index here is its number on the wire.
 using Calls = std::tuple<SetCall, ExtendCall, RemoveCall, ReadCall, BucketCall, RangeCall, LockCall,
-                         UnlockCall, CommitCall, RollBackCall>;
+                         UnlockCall, CommitCall, RollBackCall, BeginCall>;
 
 template <class Call, size_t kPlace = 0>
 constexpr uint64_t number_of_call() {
@@ -138,18 +150,31 @@ template <class Call>
 typename Call::Reply Relay::execute(Suspend s, const Call& call) {
   using Reply = typename Call::Reply;
   const int32_t number = node_of(call.within().session);
-  if (number == sessions_.own_number(s)) return call.run(sessions_, s);
+  if (number == sessions_.own_number(s) && cluster_.service.loop() == 0)
+    return call.run(sessions_, s);
+  // A session cannot continue without its node. The outcome of a commit is unknown.
+  return send_call(s, number, call)
+      .value_or(failed<Reply>(std::is_same_v<Reply, End> ? Type::kErrored : Type::kAborted));
+}
+
+template <class Call>
+std::optional<typename Call::Reply> Relay::send_call(Suspend s, int32_t number, const Call& call) {
   Packer out;
   out(kPackVersion, number_of_call<Call>());
   Call::each(out, call);
   const node::Response response = send(s, number, std::move(out.bytes));
-  constexpr bool ends = std::is_same_v<Reply, End>;
-  // A session cannot continue without its node. The outcome of a commit is unknown.
-  if (!response.ok()) return failed<Reply>(ends ? Type::kErrored : Type::kAborted);
-  Reply reply;
+  typename Call::Reply reply;
   Unpacker in(response.value);
   in(reply);
-  return in.is_valid ? reply : failed<Reply>(ends ? Type::kErrored : Type::kAborted);
+  return response.ok() && in.is_valid ? std::optional(std::move(reply)) : std::nullopt;
+}
+
+End Relay::begin(Suspend s, const Begin& begin, Moment& session) {
+  if (cluster_.service.loop() == 0) return sessions_.begin(s, begin, session);
+  End end =
+      send_call(s, sessions_.own_number(s), BeginCall{begin}).value_or(End{.type = Type::kRetry});
+  session = std::exchange(end.committed, {});
+  return end;
 }
 
 node::Response Relay::send(Suspend s, int32_t number, std::string bytes) {
@@ -157,17 +182,18 @@ node::Response Relay::send(Suspend s, int32_t number, std::string bytes) {
     return std::find_if(nodes_.begin(), nodes_.end(),
                         [&](uint64_t node) { return Sessions::number_of_node(node) == number; });
   };
-  if (found() == nodes_.end()) nodes_ = sessions_.node_ids(s);
-  if (found() == nodes_.end())
+  const bool is_own = number == sessions_.own_number(s);
+  if (!is_own && found() == nodes_.end()) nodes_ = sessions_.node_ids(s);
+  if (!is_own && found() == nodes_.end())
     return {.error = {ErrorCode::kUnavailable, "the session's node is no member of the cluster"}};
   node::Request request;
   request.command.kind = node::kFrontendRequest;
   request.command.value = std::move(bytes);
   request.forwarded = true;
   return await<node::Response>(s, [&](auto done) {
-    cluster_.service.send_via(
-        NodeId(*found()), std::move(request),
-        [done = std::move(done)](node::Response&& r) mutable { done(std::move(r)); });
+    auto pass = [done = std::move(done)](node::Response&& r) mutable { done(std::move(r)); };
+    if (is_own) return cluster_.service.send_to_loop(0, std::move(request), std::move(pass));
+    cluster_.service.send_via(NodeId(*found()), std::move(request), std::move(pass));
   });
 }
 

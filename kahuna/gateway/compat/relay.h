@@ -1,5 +1,6 @@
 // Runs each request of a session on the node that holds the session, and forwards it if that is
-// another node. The session's id names that node (sessions.h, SS1). Runs on the main loop.
+// another node. The session's id names that node (sessions.h, SS1). A node holds its sessions on the
+// main loop, so the other loops forward their requests too.
 #pragma once
 
 #include <vector>
@@ -14,9 +15,7 @@ class Relay {
   ~Relay();
   Relay(const Relay&) = delete;
 
-  End begin(Suspend s, const Begin& begin, Moment& session) {
-    return sessions_.begin(s, begin, session);
-  }
+  End begin(Suspend s, const Begin& begin, Moment& session);
   End commit(Suspend s, const SessionRef& within, const std::string& anchor);
   End roll_back(Suspend s, const SessionRef& within, const std::string& anchor);
   Held lock(Suspend s, const LockKeys& lock);
@@ -31,6 +30,9 @@ class Relay {
  private:
   template <class Call>
   typename Call::Reply execute(Suspend s, const Call& call);
+  // None: the response was lost.
+  template <class Call>
+  std::optional<typename Call::Reply> send_call(Suspend s, int32_t number, const Call& call);
   // If the session's node does not know the outcome, the anchor does.
   End resolve_outcome(Suspend s, const SessionRef& within, const std::string& anchor, End end);
   node::Response send(Suspend s, int32_t number, std::string bytes);

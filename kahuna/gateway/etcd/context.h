@@ -1,5 +1,5 @@
 // The state that all ports and calls of the etcd frontend share. It outlives the connections, and
-// runs on the main loop.
+// runs on one loop.
 #pragma once
 
 #include <map>

@@ -74,12 +74,13 @@ class EtcdFrontend final : public node::Frontend {
 }  // namespace
 
 node::OpenFrontend open_etcd(Options options) {
+  options.limits = http::for_all_loops(std::move(options.limits));
   return
       [options = std::move(options)](
           Host& host, Fibers&, node::Service& service) -> Result<std::unique_ptr<node::Frontend>> {
         auto made = std::make_unique<EtcdFrontend>(host, service, options);
         RETURN_IF_ERROR(made->open());
-        return made;
+        return http::on_every_loop(std::move(made));
       };
 }
 

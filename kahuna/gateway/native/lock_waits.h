@@ -1,5 +1,5 @@
 // The pending lock requests of one connection. When the connection closes, their leaders are asked
-// to remove them from the queues. Runs on the main loop.
+// to remove them from the queues. Runs on one loop.
 #pragma once
 
 #include <cstdint>

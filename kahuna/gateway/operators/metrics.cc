@@ -9,11 +9,11 @@ namespace {
 
 using Kind = Exposition::Kind;
 
-void add_requests(Exposition& out, const node::Meter& meter) {
+void add_requests(Exposition& out, const node::NodeStatus& status) {
   out.family("kahuna_request_duration_seconds", Kind::kHistogram,
              "Requests of clients, by protocol, operation and outcome, from their arrival to their "
              "answer.");
-  for (const node::Meter::Operation& operation : meter.operations())
+  for (const node::Meter::Operation& operation : status.operations)
     for (size_t i = 0; i < operation.endings.size(); ++i)
       if (operation.endings[i].count() > 0)
         out.sample(operation.endings[i], {{"protocol", operation.protocol},
@@ -150,8 +150,7 @@ void add_memory(Exposition& out, const node::NodeStatus& status, const MemoryBud
 
 }  // namespace
 
-std::string metrics_of(const node::NodeStatus& status, const node::Meter& meter,
-                       const MemoryBudget& budget) {
+std::string metrics_of(const node::NodeStatus& status, const MemoryBudget& budget) {
   Exposition out;
   out.family("kahuna_node_info", Kind::kGauge, "This node; always 1.");
   out.sample(1, {{"name", status.name},
@@ -190,7 +189,7 @@ std::string metrics_of(const node::NodeStatus& status, const node::Meter& meter,
   add_certificates(out, status);
   add_partitions(out, status);
   add_writes(out, status);
-  add_requests(out, meter);
+  add_requests(out, status);
   return out.text();
 }
 

@@ -11,7 +11,6 @@ class Meter;
 
 namespace kahuna::gateway::operators {
 
-std::string metrics_of(const node::NodeStatus& status, const node::Meter& meter,
-                       const MemoryBudget& budget);
+std::string metrics_of(const node::NodeStatus& status, const MemoryBudget& budget);
 
 }  // namespace kahuna::gateway::operators

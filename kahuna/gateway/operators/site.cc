@@ -71,7 +71,7 @@ class Operators final : public http::Site {
       return respond(response, 404, kText, "there is nothing here\n");
     service_.collect_status([this, response](const node::NodeStatus& status) {
       respond(response, 200, "text/plain; version=0.0.4; charset=utf-8",
-              metrics_of(status, service_.meter(), *service_.budget()));
+              metrics_of(status, *service_.budget()));
     });
   }
 

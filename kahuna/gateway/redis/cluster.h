@@ -3,7 +3,7 @@
 //   RE1 an error that makes clients resend a command (CLUSTERDOWN, TRYAGAIN, LOADING) means that
 //       the command had no effect. An unknown outcome is reported as "ERR outcome unknown".
 //
-// Runs on the main loop, and lives as long as the port.
+// Runs on one loop, and lives as long as the port.
 #pragma once
 
 #include "kahuna/gateway/redis/key_locks.h"

@@ -26,10 +26,10 @@ bool is_read(const Entry& entry) {
 Connection::Connection(http::Transport& transport, ServerContext& context, bool is_refused)
     : transport_(transport),
       context_(context),
-      client_{context, ++context.last_client, {}},
+      client_{context, ++context.port->last_client, {}},
       input_(transport.account()),
       commands_(transport.account()) {
-  ++context_.clients;
+  ++context_.port->clients;
   if (!is_refused) return;
   is_leaving_ = has_ended_ = true;
   transport_.write("-ERR max number of clients reached\r\n");
@@ -37,7 +37,7 @@ Connection::Connection(http::Transport& transport, ServerContext& context, bool 
 }
 
 Connection::~Connection() {
-  --context_.clients;
+  --context_.port->clients;
   for (const CountedPtr<Entry>& entry : entries_)
     if (entry) entry->end();
 }

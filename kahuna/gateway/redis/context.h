@@ -1,9 +1,11 @@
 // The state that all connections of the Redis port share, and the state of each client.
 #pragma once
 
+#include <atomic>
 #include <cstdint>
 #include <deque>
 #include <memory>
+#include <mutex>
 #include <optional>
 #include <string>
 #include <unordered_map>
@@ -24,21 +26,30 @@ class Entry;
 class Cursors {
  public:
   // `first`: so that the numbers of different nodes, and of a node before and after a restart, differ.
-  explicit Cursors(uint64_t first) : next_(first) {}
+  void begin_at(uint64_t first) { next_ = first; }
 
   uint64_t add(std::string key);
   std::optional<std::string> find(uint64_t cursor) const;
 
  private:
-  uint64_t next_;
+  mutable std::mutex mutex_;
+  uint64_t next_ = 0;
   std::unordered_map<uint64_t, std::string> keys_;
   std::deque<uint64_t> order_;
 };
 
-// Runs on the main loop. Outlives all connections. The fibers of commands share it, since they
+// What the loops of a node share.
+struct PortState {
+  Cursors cursors;
+  std::atomic<size_t> clients = 0;
+  std::atomic<uint64_t> last_client = 0;
+};
+
+// Each loop has one. It outlives all connections. The fibers of commands share it, since they
 // unwind after the port has closed; `limits` is gone by then.
 struct ServerContext : std::enable_shared_from_this<ServerContext> {
-  ServerContext(Host& host, Fibers& fibers, node::Service& service, const http::Limits& its_limits);
+  ServerContext(Host& host, Fibers& fibers, node::Service& service, const http::Limits& its_limits,
+                std::shared_ptr<PortState> its_port);
 
   // Counts a command for the node's operators. Null: it is refused.
   node::Meter::Begun begin(const Command* command);
@@ -46,13 +57,11 @@ struct ServerContext : std::enable_shared_from_this<ServerContext> {
   Cluster cluster;
   GroupCommit group_commit{cluster};
   Commands commands;
-  Cursors cursors;
+  const std::shared_ptr<PortState> port;
   SeenStates seen;
   const http::Limits& limits;
   const Time began;
   std::unordered_map<const Command*, node::Meter::Operation*> counted;
-  size_t clients = 0;
-  uint64_t last_client = 0;
   std::vector<CountedPtr<Entry>> spare;  // so that their strings keep their memory
   std::string scratch;                   // for a reply on its way out
 };

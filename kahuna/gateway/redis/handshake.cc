@@ -155,7 +155,7 @@ Result<Reply> info(Suspend s, Args args, ServerContext& context) {
             "\r\nredis_mode:standalone\r\nserver_name:kahuna\r\nuptime_in_seconds:" +
             std::to_string(up.millis() / 1000) + "\r\n\r\n";
   if (shows("clients"))
-    text += "# Clients\r\nconnected_clients:" + std::to_string(context.clients) + "\r\n\r\n";
+    text += "# Clients\r\nconnected_clients:" + std::to_string(context.port->clients) + "\r\n\r\n";
   if (shows("persistence"))
     text += std::string("# Persistence\r\nloading:") + (is_open ? "0" : "1") + "\r\n\r\n";
   if (shows("replication")) text += "# Replication\r\nrole:master\r\nconnected_slaves:0\r\n\r\n";

@@ -10,7 +10,7 @@
 // a pipeline over recently read keys takes one round, and a pipeline over other keys takes two.
 // Each key that changes meanwhile may add one more.
 //
-// Runs on the main loop.
+// Runs on one loop.
 #pragma once
 
 #include <array>

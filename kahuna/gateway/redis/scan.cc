@@ -123,6 +123,7 @@ Reply scanned(uint64_t cursor, std::vector<std::string> keys) {
 }  // namespace
 
 uint64_t Cursors::add(std::string key) {
+  const std::scoped_lock lock(mutex_);
   if (order_.size() == kCursorsMax) {
     keys_.erase(order_.front());
     order_.pop_front();
@@ -133,6 +134,7 @@ uint64_t Cursors::add(std::string key) {
 }
 
 std::optional<std::string> Cursors::find(uint64_t cursor) const {
+  const std::scoped_lock lock(mutex_);
   const auto found = keys_.find(cursor);
   if (found == keys_.end()) return std::nullopt;
   return found->second;
@@ -150,7 +152,7 @@ Result<Reply> scan(Suspend s, Args args, ServerContext& context) {
   const std::optional<std::string> from =
       !cursor        ? std::nullopt
       : *cursor == 0 ? std::string()
-                     : context.cursors.find(static_cast<uint64_t>(*cursor));
+                     : context.port->cursors.find(static_cast<uint64_t>(*cursor));
   if (!from) return Reply::error("ERR invalid cursor");
   ScanOptions options;
   if (auto refusal = read_options(args, options)) return *std::move(refusal);
@@ -160,7 +162,7 @@ Result<Reply> scan(Suspend s, Args args, ServerContext& context) {
   std::erase_if(page.keys, [&](const std::string& key) { return !fits(options.pattern, key); });
   if (options.type) RETURN_IF_ERROR(keep_type(s, context, page.keys, wants_hash));
   if (MUTANT(redis_scan_ends_early)) page.next.clear();
-  return scanned(page.next.empty() ? 0 : context.cursors.add(std::move(page.next)),
+  return scanned(page.next.empty() ? 0 : context.port->cursors.add(std::move(page.next)),
                  std::move(page.keys));
 }
 

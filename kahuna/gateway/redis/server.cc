@@ -18,10 +18,10 @@ uint64_t first_cursor(const Host& host) {
 }  // namespace
 
 ServerContext::ServerContext(Host& host, Fibers& fibers, node::Service& service,
-                             const http::Limits& its_limits)
+                             const http::Limits& its_limits, std::shared_ptr<PortState> its_port)
     : cluster(host, fibers, service),
       commands(*host.clock),
-      cursors(first_cursor(host)),
+      port(std::move(its_port)),
       seen(host.random("redis reads").next()),
       limits(its_limits),
       began(host.clock->now()) {}
@@ -34,15 +34,19 @@ node::Meter::Begun ServerContext::begin(const Command* command) {
 }
 
 node::OpenFrontend open_redis(Address listen, http::Limits limits) {
-  return [listen = std::move(listen), limits](Host& host, Fibers& fibers, node::Service& service) {
-    const auto factory = [&](const http::Limits& its) -> http::MakeProtocol {
-      const auto context = std::make_shared<ServerContext>(host, fibers, service, its);
-      return [context](http::Transport& transport, std::string_view, bool is_refused) {
-        return std::make_unique<Connection>(transport, *context, is_refused);
+  return
+      [listen = std::move(listen), limits = http::for_all_loops(std::move(limits)),
+       port = std::make_shared<PortState>()](Host& host, Fibers& fibers, node::Service& service) {
+        if (service.loop() == 0) port->cursors.begin_at(first_cursor(host));
+        const auto factory = [&](const http::Limits& its) -> http::MakeProtocol {
+          const auto context = std::make_shared<ServerContext>(host, fibers, service, its, port);
+          return [context](http::Transport& transport, std::string_view, bool is_refused) {
+            return std::make_unique<Connection>(transport, *context, is_refused);
+          };
+        };
+        return http::on_every_loop(
+            http::serve(host, listen, factory, http::charged_to(service, limits)));
       };
-    };
-    return http::serve(host, listen, factory, http::charged_to(service, limits));
-  };
 }
 
 }  // namespace kahuna::gateway::redis

@@ -6,7 +6,7 @@
 //       rebinding). IP addresses, localhost, probes and gRPC always pass that check;
 //   AP3 every refusal goes to the audit log.
 //
-// Runs on the main loop.
+// Runs on one loop.
 #pragma once
 
 #include <memory>

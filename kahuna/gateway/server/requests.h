@@ -1,6 +1,6 @@
 // A frontend's client of the cluster, for fibers. It sends one request or many, with a deadline.
 //
-// Runs on the main loop, and lives as long as its frontend.
+// Runs on one loop, and lives as long as its frontend.
 #pragma once
 
 #include <string_view>

@@ -86,16 +86,19 @@ class Server final : public Ports {
   struct Client {
     std::shared_ptr<const Port> port;
     std::unique_ptr<Connection> connection;
+    SharedCount::Unit counted;
   };
 
   void accept(const std::shared_ptr<const Port>& port, std::unique_ptr<Stream> stream) {
     // Each further port takes the descriptor of a connection.
     const size_t most = limits_.connections_max - (ports_.size() - 1);
-    const bool is_refused = connections_.size() >= most && !evict_idle();
-    if (connections_.size() >= most + limits_.refused_max) return;  // closes it
+    const bool is_refused = count_.value() >= most && !evict_idle();
+    if (count_.value() >= most + limits_.refused_max) return;  // closes it
     const uint64_t id = next_++;
-    connections_[id] = {port, std::make_unique<Connection>(host_, std::move(stream), *port,
-                                                           is_refused, [this, id] { drop(id); })};
+    connections_[id] = {port,
+                        std::make_unique<Connection>(host_, std::move(stream), *port, is_refused,
+                                                     [this, id] { drop(id); }),
+                        count_.add()};
   }
 
   bool evict_idle() {
@@ -133,6 +136,7 @@ class Server final : public Ports {
 
   Host& host_;
   const Limits limits_;
+  const SharedCount count_ = limits_.connections.value_or(SharedCount());
   std::map<uint16_t, Opened> ports_;
   std::map<uint64_t, Client> connections_;
   uint64_t next_ = 1;
@@ -170,10 +174,23 @@ Limits charged_to(node::Service& service, Limits limits) {
   return limits;
 }
 
+Result<std::unique_ptr<node::Frontend>> on_every_loop(
+    Result<std::unique_ptr<node::Frontend>> opened) {
+  if (opened) (*opened)->runs_on_every_loop = true;
+  return opened;
+}
+
+Limits for_all_loops(Limits limits) {
+  limits.connections.emplace();
+  return limits;
+}
+
 node::OpenFrontend open_http(Address listen, MakeSite make_site, Limits limits) {
-  return [listen = std::move(listen), make_site = std::move(make_site), limits](
-             Host& host, Fibers& fibers, node::Service& service) {
-    return serve_http(host, listen, make_site(host, fibers, service), charged_to(service, limits));
+  return [listen = std::move(listen), make_site = std::move(make_site),
+          limits = for_all_loops(std::move(limits))](Host& host, Fibers& fibers,
+                                                     node::Service& service) {
+    return on_every_loop(
+        serve_http(host, listen, make_site(host, fibers, service), charged_to(service, limits)));
   };
 }
 

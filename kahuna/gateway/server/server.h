@@ -23,7 +23,12 @@ using MakeSite =
 // `limits`, with connections that are charged to the memory budget of that node.
 Limits charged_to(node::Service& service, Limits limits);
 
-// For node::Options::fronts.
+// Marks a frontend whose state is that of a loop, or is safe to share. It takes its limits from for_all_loops().
+Result<std::unique_ptr<node::Frontend>> on_every_loop(
+    Result<std::unique_ptr<node::Frontend>> opened);
+Limits for_all_loops(Limits limits);
+
+// For node::Options::fronts. Each loop makes a site.
 node::OpenFrontend open_http(Address listen, MakeSite make_site, Limits limits = {});
 
 // A port for any site.

@@ -39,11 +39,14 @@ class Frontend {
   // Accepts no more clients, answers the requests that are under way, and ends each connection after
   // them. Then calls `done`, in a later turn, unless it is destroyed first.
   virtual void close(Callback<void()> done) = 0;
+
+  // The node then opens it on each of its other loops too, and shares the connections among them.
+  bool runs_on_every_loop = false;
 };
 using OpenFrontend =
     std::function<Result<std::unique_ptr<Frontend>>(Host& host, Fibers& fibers, Service& service)>;
 
-// `host`, `fibers` and `service` outlive the frontend.
+// `host`, `fibers` and `service` outlive the frontend. Each loop opens one.
 using OpenNativeFrontend =
     std::function<std::unique_ptr<NativeFrontend>(Host& host, Fibers& fibers, Service& service)>;
 

@@ -2,6 +2,8 @@
 //
 // A kind of partition/kinds.cc needs no handler: Service proposes or reads it at its key's leader. A handler for such a
 // kind takes some of these requests, or observes them. Any other kind exists only through its handler.
+//
+// A handler for kKeyLeader runs on the loop of the key's partition. Others run on the main loop, unless they say otherwise.
 #pragma once
 
 #include <array>
@@ -65,10 +67,11 @@ struct Handler {
   SemanticLevel level = kFirstSemanticLevel;  // a cluster of a lower level does not forward it
 
   bool serves_while_starting = false;
-  bool is_limited = false;        // kAnyNode: a stopping or overloaded node refuses it
-  bool has_deadline = true;       // kAnyNode: Service tracks it, and ends it on time
-  bool reads_meta = false;        // kMetaLeader: it runs after a linearizable read of meta
-  bool is_long_poll = false;      // a node that stops ends it at once
+  bool on_every_loop = false;  // kAnyNode: it runs on the request's loop, and not on the main loop
+  bool is_limited = false;     // kAnyNode: a stopping or overloaded node refuses it
+  bool has_deadline = true;    // kAnyNode: Service tracks it, and ends it on time
+  bool reads_meta = false;     // kMetaLeader: it runs after a linearizable read of meta
+  bool is_long_poll = false;   // a node that stops ends it at once
   bool ends_with_leader = false;  // a forwarded one ends when its partition has another leader
 
   // All of these may be empty. `check` runs first, and may respond at once.
@@ -87,6 +90,15 @@ class Handlers {
     CHECK(!find(kind));
     CHECK(partition::find_kind(kind) || handler.permission != partition::Permission::kUnset);
     table_[static_cast<uint8_t>(kind)] = std::make_unique<Handler>(std::move(handler));
+  }
+  // Describes the kinds that only the main loop serves, so that this loop can authorize and route them.
+  void add_those_of(const Handlers& main) {
+    for (size_t kind = 0; kind < table_.size(); ++kind) {
+      if (table_[kind] || !main.table_[kind]) continue;
+      table_[kind] = std::make_unique<Handler>(*main.table_[kind]);
+      table_[kind]->check = nullptr;
+      table_[kind]->serve = nullptr;
+    }
   }
   // Null: there is none.
   const Handler* find(partition::CommandKind kind) const {

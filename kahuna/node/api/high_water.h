@@ -2,6 +2,7 @@
 #pragma once
 
 #include <algorithm>
+#include <atomic>
 
 #include "runtime/ids.h"
 
@@ -17,7 +18,7 @@ struct HighWaterMarks {
   }
 };
 
-// The marks of one event loop. Its parts share the object by reference.
+// The marks of a node. All its loops share the object, so a response of one loop orders the later writes of all.
 class HighWater {
  public:
   // No correct node comes near this bound. A value beyond it is damage, and would stop all writes.
@@ -25,15 +26,20 @@ class HighWater {
 
   // Never pass a client's version: one above all issued timestamps would hide the next writes.
   void observe(HighWaterMarks marks) {
-    if (marks.stamp >= kWatermarkMax) marks.stamp = {};
-    marks_.add(marks);
+    if (marks.stamp < kWatermarkMax) raise(stamp_, marks.stamp.value());
+    raise(version_, marks.version.value());
   }
-  HighWaterMarks marks() const { return marks_; }
-  Watermark watermark() const { return marks_.stamp; }
-  Timestamp version() const { return marks_.version; }
+  HighWaterMarks marks() const { return {watermark(), version()}; }
+  Watermark watermark() const { return Watermark(stamp_); }
+  Timestamp version() const { return Timestamp(version_); }
 
  private:
-  HighWaterMarks marks_;
+  static void raise(std::atomic<uint64_t>& mark, uint64_t value) {
+    for (uint64_t seen = mark; seen < value && !mark.compare_exchange_weak(seen, value);) {
+    }
+  }
+
+  std::atomic<uint64_t> stamp_ = 0, version_ = 0;
 };
 
 }  // namespace kahuna::node

@@ -1,4 +1,4 @@
-// The three interfaces through which the path of a request calls parts that lie in higher folders.
+// The interfaces through which the path of a request calls parts that lie in higher folders.
 #pragma once
 
 #include <string>
@@ -10,7 +10,7 @@
 
 namespace kahuna::node {
 
-// The connections to other nodes. Peers implements it.
+// The connections to other nodes. Peers implements it on the main loop, and LoopLinks on the others.
 class Forwarder {
  public:
   virtual ~Forwarder() = default;
@@ -20,6 +20,15 @@ class Forwarder {
   // Sends an encoded PeerBatch, or drops it.
   virtual void send_frame(NodeId to, ByteView frame) = 0;
   virtual std::string address_of(NodeId node) const = 0;
+};
+
+// The other event loops of this node. Siblings implements it.
+class LoopSender {
+ public:
+  virtual ~LoopSender() = default;
+  // The Service of that loop takes the request, or sends it to `via` if that names a node. Ends in
+  // Service::on_loop_response(token). kOverloaded: too many bytes wait for that loop.
+  virtual Result<> send(size_t loop, NodeId via, Token token, Request&& request) = 0;
 };
 
 // The cluster's clock. Timestamps implements it.

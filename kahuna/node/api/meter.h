@@ -1,7 +1,7 @@
 // Metrics of client requests: counts and latencies by protocol, operation and outcome. A forwarded request is
 // counted on the node that it entered.
 //
-// Lives on the main loop.
+// Each event loop has one.
 #pragma once
 
 #include <array>
@@ -70,6 +70,8 @@ class Meter {
   Meter(const Clock& clock, Duration above, TellSlow report)
       : clock_(clock), slow_above_(above), report_slow_(std::move(report)) {}
 
+  void set_report(TellSlow report) { report_slow_ = std::move(report); }
+
   // The result's address is stable.
   Operation& operation(std::string_view protocol, std::string_view name);
   Begun begin(Operation& operation) { return {*this, operation}; }
@@ -87,7 +89,7 @@ class Meter {
 
   const Clock& clock_;
   const Duration slow_above_;
-  const TellSlow report_slow_;
+  TellSlow report_slow_;
   std::deque<Operation> operations_;
   FineLatencies writes_sent_;
   Time reported_;

@@ -69,6 +69,8 @@ struct Options {
   size_t save_entries = 32'768;
   size_t save_bytes = size_t{16} << 20;
   size_t unsaved_factor = 4;
+  // A follower collects committed commands for so long, and applies them together.
+  Duration follower_apply_delay = Duration::millis(4);
   // Limits of the flushed log that is kept for lagging replicas: per partition, and for all partitions of a
   // loop. Beyond any of them the log is compacted, and those replicas need a snapshot.
   size_t log_keep_bytes = size_t{64} << 20;
@@ -89,16 +91,19 @@ struct Options {
   // The scrubber verifies stored data at this rate (above 0), and starts at this interval; zero: never.
   size_t scrub_bytes_per_second = size_t{16} << 20;
   Duration scrub_interval = Duration::seconds(24 * 60 * 60);
-  // Limit of the peer messages that one event loop queues for another; the excess is dropped. One frame of each
-  // peer is always accepted.
+  // Limit of the bytes that one event loop queues for another: of peer messages, of requests, and of responses.
+  // The excess is dropped or refused. One frame of each peer is always accepted.
   size_t loop_frame_bytes_max = size_t{32} << 20;
+  // Limit of the connections that the other loops dial to the peers, and of those that this node accepts from
+  // theirs (serving/loop_links.h). Beyond it the main loops carry the traffic.
+  size_t loop_links_max = 4'096;
   // A read ends with kOverloaded if so many bytes wait to be sent on its connection.
   size_t answer_bytes_max = size_t{16} << 20;
   // For the requests, replies and open transactions of all clients (runtime/memory_budget.h).
   size_t request_memory_bytes = size_t{512} << 20;
   codec::FrameConnection::ClientLimits client_limits{.input_timeout = Duration::seconds(30),
                                                      .output_timeout = Duration::seconds(60)};
-  size_t requests_max = 65'536;  // in flight on this node; beyond it kOverloaded
+  size_t requests_max = 65'536;  // in flight on each loop; beyond it kOverloaded
   // Limit of accepted connections. Beyond it long-idle ones are closed; if there are none, clients are refused.
   // The spare places are for nodes, and for connections before their handshake.
   size_t sessions_max = 20'000;

@@ -1,5 +1,5 @@
-// Access to the partitions that this node hosts, on whichever loop their replicas run: writes, reads and leader
-// transfers. The calls and their callbacks run on the main loop.
+// Access to the replicas of one event loop: writes, reads and leader transfers. The calls and their callbacks run on
+// that loop. Of the partitions of other loops it knows the leaders, and can wake them.
 //
 // A callback runs once, unless the call returns an error or the node ends.
 #pragma once
@@ -21,6 +21,7 @@ class Partitions {
   };
 
   virtual ~Partitions() = default;
+  virtual size_t loop_of(PartitionId /*partition*/) const { return 0; }
   // As far as is known; none when nobody leads.
   virtual NodeId leader_of(PartitionId partition) const = 0;
   // A request for the partition's leader will follow.

@@ -1,6 +1,7 @@
-// The events that replicas publish, and their subscribers on the main loop.
+// The events that replicas publish, and their subscribers on one loop.
 //
-// An event of the main loop reaches its subscribers at once, while its replica is on the stack. An event of
+// LeaderChanged goes to every loop, the three events of leaders stay on their loop, and all others go to the main loop.
+// An event of the same loop reaches its subscribers at once, while its replica is on the stack. An event of
 // another loop arrives with that loop's next batch. Subscribers run in the order of subscription.
 #pragma once
 

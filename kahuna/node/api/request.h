@@ -63,8 +63,9 @@ struct Request {
   bool again = false;      // an earlier attempt may have been executed
   bool regroups = false;   // Router: kWrongPartition ends it, and its sender regroups the work
   bool was_held = false;   // Service: it has waited for a new partition's leader
+  uint8_t crossings = 0;   // Service: how often it has gone from loop to loop
   std::shared_ptr<Caller>
-      caller;  // of a script or a kUsersRequest, on the node that it entered; null: trusted
+      caller;  // of a script or a kUsersRequest, on the loop that it entered; null: trusted
 
   partition::CommandKind kind() const { return command.kind; }
 };

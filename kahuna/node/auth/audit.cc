@@ -4,11 +4,13 @@
 
 namespace kahuna::node {
 
-void Audit::write(const AuditLine& line) const {
+void Audit::write(const AuditLine& line) {
+  if (pass_on) return pass_on(&Audit::write, line);
   if (security_.on_audit) security_.on_audit(line);
 }
 
 void Audit::write_refusal(const AuditLine& line) {
+  if (pass_on) return pass_on(&Audit::write_refusal, line);
   if (++refusals_ <= kRefusalsPerSecondMax) write(line);
   if (refusals_ > 1) return;
   timer_.start_after(Duration::seconds(1), [this] {
@@ -28,7 +30,7 @@ void Audit::write_sign_in(const AuditLine& line) {
   if (signed_in_
           .insert(line.user + " " + line.from + " " + line.text + " " + std::string(line.door))
           .second)
-    write(line);
+    pass_on ? pass_on(&Audit::write_sign_in, line) : write(line);
 }
 
 }  // namespace kahuna::node

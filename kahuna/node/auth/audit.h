@@ -1,4 +1,5 @@
-// The audit log of a node. It bounds the lines that unauthenticated clients can cause. Lives on the main loop.
+// The audit log of a node. It bounds the lines that unauthenticated clients can cause.
+// Each loop has one, and those of the other loops pass their lines to that of the main loop.
 #pragma once
 
 #include <set>
@@ -17,11 +18,14 @@ class Audit {
   // Both outlive it.
   Audit(Clock& clock, const Security& security) : clock_(clock), security_(security) {}
 
-  void write(const AuditLine& line) const;
+  void write(const AuditLine& line);
   // Beyond the bound, one line counts the others of that second.
   void write_refusal(const AuditLine& line);
   // Leaves out repetitions within kSignedInFor: a client of HTTP signs in with each request.
   void write_sign_in(const AuditLine& line);
+
+  // Empty on the main loop.
+  std::function<void(void (Audit::*write)(const AuditLine&), const AuditLine&)> pass_on;
 
  private:
   Clock& clock_;

@@ -1,5 +1,5 @@
 // A Caller authenticates and authorizes one client: it holds the credentials, the user that they name, and that
-// user's rights. A frontend calls prepare() before any check, unless is_ready(). Lives on the main loop.
+// user's rights. A frontend calls prepare() before any check, unless is_ready(). Lives on one loop.
 //
 //   CLR1 every check uses the current users, so a change reaches open connections;
 //   CLR2 wrong credentials are refused. They never fall back to the certificate or to the anonymous role;

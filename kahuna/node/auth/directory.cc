@@ -31,20 +31,34 @@ void Directory::after(Duration wait, Callback<void()> task) {
 // --- the replica ---
 
 void Directory::update() {
-  (void)read();  // the leader confirms no older revision
+  if (meta_) (void)read();  // the leader confirms no older revision
 }
 
 Result<> Directory::read() {
-  ASSIGN_OR_RETURN(const std::optional<partition::Record> record, meta_.read(kUsersKey));
+  ASSIGN_OR_RETURN(const std::optional<partition::Record> record, meta_->read(kUsersKey));
   if (!record || record->revision <= revision_) return {};
   std::optional<access::Users> found = access::decode_users(record->value);
   if (!found) return fail(ErrorCode::kVersion, "the record of the users is of a newer version");
-  users_ = *std::move(found);
-  revision_ = record->revision;
+  adopt(*std::move(found), record->revision);
+  send_changed();
+  return {};
+}
+
+void Directory::send_changed(Callback<void()> done) {
+  send_copy ? send_copy({users_, revision_, is_complete()}, std::move(done)) : done();
+}
+
+void Directory::take(const Copy& copy) {
+  if (copy.revision != revision_) adopt(copy.users, copy.revision);
+  is_complete_ = copy.is_complete;
+}
+
+void Directory::adopt(access::Users users, Revision revision) {
+  users_ = std::move(users);
+  revision_ = revision;
   token_owners_.clear();
   for (const auto& [name, user] : users_.users)
     for (const auto& [label, digest] : user.tokens) token_owners_[digest] = name;
-  return {};
 }
 
 std::string Directory::owner_of_token(std::string_view token) const {
@@ -54,9 +68,10 @@ std::string Directory::owner_of_token(std::string_view token) const {
 
 void Directory::trust_own_log() {
   is_complete_ = true;
-  meta_.visit_unapplied([this](const raft::Entry& entry) {
+  meta_->visit_unapplied([this](const raft::Entry& entry) {
     if (entry.payload.text().contains(kUsersKey)) is_complete_ = false;
   });
+  send_changed();
 }
 
 // --- DIR1 ---
@@ -86,7 +101,7 @@ void Directory::confirm() {
   auto on_answer = [this, sent_at = clock_.now()](Response&& response) {
     if (!response.ok() && clock_.now() - wanted_ < kTrust)
       return after(kConfirmPause, [this] { confirm(); });
-    if (response.ok()) confirmed_ = sent_at;
+    if (response.ok() && !std::exchange(confirmed_, sent_at)) send_changed();
     confirming_since_.reset();
     release();
   };
@@ -102,6 +117,7 @@ void Directory::release() {
 // --- requests ---
 
 void Directory::serve(Request&& request, Answered done) {
+  if (!meta_) return service_.send_to_loop(0, std::move(request), std::move(done));
   const Result<access::AdminCommand> action = access::decode_admin_command(request.command.body);
   if (!action) return done({.error = action.error()});
   if (action->what == access::AdminCommand::What::kList) return list(std::move(done));
@@ -143,7 +159,10 @@ void Directory::propagate(Response written, Answered done) {
 }
 
 void Directory::await_revision(Revision revision, Time until, Answered done) {
-  if (revision_ >= revision) return done({.answer = Answer::kDone});
+  if (revision_ >= revision && MUTANT(users_change_awaits_no_loop))
+    return done({.answer = Answer::kDone});
+  if (revision_ >= revision)
+    return send_changed([done = std::move(done)]() mutable { done({.answer = Answer::kDone}); });
   if (clock_.now() >= until) return done({.error = not_current()});
   after(kReplicaPause, [this, revision, until, done = std::move(done)]() mutable {
     await_revision(revision, until, std::move(done));
@@ -153,7 +172,7 @@ void Directory::await_revision(Revision revision, Time until, Answered done) {
 Result<std::optional<partition::Command>> Directory::command(const Request& request) {
   ASSIGN_OR_RETURN(const access::AdminCommand action,
                    access::decode_admin_command(request.command.body));
-  if (!meta_.state() || !read()) return fail(not_current());
+  if (!meta_->state() || !read()) return fail(not_current());
   if (action.what == access::AdminCommand::What::kCompare) {
     if (action.revision < revision_) return fail(not_current());
     return std::nullopt;

@@ -1,8 +1,9 @@
-// The directory holds the users and roles: one record of meta, read from the local replica. Lives on the main loop.
+// The directory holds the users and roles: one record of meta, read from the local replica.
+// Each loop has one. Those of the other loops get their copies from the main loop, and confirm them by themselves.
 //
 //   DIR1 a replica may lag. The node trusts it only for kTrust after the leader of meta has confirmed that no later
 //        record exists. It requests confirmation only while clients come, so an idle cluster stays quiet;
-//   DIR2 a change is answered when every connected node has applied it, or after kTimeout;
+//   DIR2 a change is answered when every loop of every connected node has applied it, or after kTimeout;
 //   DIR3 a replica without users proves nothing after a start: the record may lie in the log, or on other nodes.
 #pragma once
 
@@ -23,9 +24,24 @@ class Directory {
   using Answered = Callback<void(Response&&)>;
   using Connected = std::function<std::vector<NodeId>()>;
 
-  // All outlive it.
-  Directory(Host& host, Meta& meta, Service& service, Connected connected)
-      : clock_(*host.clock), meta_(meta), service_(service), connected_(std::move(connected)) {}
+  struct Copy {
+    access::Users users;
+    Revision revision;
+    bool is_complete = false;
+  };
+
+  // All outlive it. `meta` is null on the other loops.
+  Directory(Host& host, Meta* meta, Service& service, Connected connected)
+      : clock_(*host.clock),
+        meta_(meta),
+        service_(service),
+        connected_(std::move(connected)),
+        is_complete_(meta != nullptr) {}
+
+  // On the main loop: sends the copy to the other loops. `done` runs when all have taken it. Empty: there are none.
+  std::function<void(Copy, Callback<void()> done)> send_copy;
+  void send_changed(Callback<void()> done = [] {});
+  void take(const Copy& copy);
 
   // The local replica of meta has applied entries.
   void update();
@@ -35,7 +51,7 @@ class Directory {
   std::string owner_of_token(std::string_view token) const;
 
   // DIR3. After doubt(), is_complete() is false until the leader confirms the record, or trust_own_log() finds none to come.
-  void doubt() { is_complete_ = false; }
+  void doubt() { is_complete_ = false, send_changed(); }
   // For a node that cannot have peers with users. Its replica of meta is open.
   void trust_own_log();
   bool is_complete() const { return is_complete_ || confirmed_; }
@@ -53,6 +69,7 @@ class Directory {
 
  private:
   Result<> read();
+  void adopt(access::Users users, Revision revision);
   void confirm();
   void release();
   void list(Answered done);
@@ -61,12 +78,12 @@ class Directory {
   void after(Duration wait, Callback<void()> task);
 
   Clock& clock_;
-  Meta& meta_;
+  Meta* const meta_;
   Service& service_;
   const Connected connected_;
   access::Users users_;
   Revision revision_;
-  bool is_complete_ = true;
+  bool is_complete_;
   std::map<std::string, std::string> token_owners_;  // by digest
   std::optional<Time> confirmed_;                    // when the last confirmed request was sent
   std::optional<Time> confirming_since_;             // none: no request is open

@@ -22,7 +22,7 @@ std::string forgery_in(const Hello& hello, const Certified& certified,
 
 }  // namespace
 
-Gate::Gate(Host& host, const Security& security, Meta& meta, Service& service,
+Gate::Gate(Host& host, const Security& security, Meta* meta, Service& service,
            Directory::Connected connected)
     : audit(*host.clock, security),
       passwords(*host.offload),
@@ -32,6 +32,7 @@ Gate::Gate(Host& host, const Security& security, Meta& meta, Service& service,
   service.links().gate = this;
   service.handlers().add(kUsersRequest, {.permission = partition::Permission::kUsers,
                                          .runs_on = Place::kAnyNode,
+                                         .on_every_loop = true,
                                          .has_deadline = false,
                                          .serve = [this](Call&& call) {
                                            serve(std::move(call.request), std::move(call.done));
@@ -49,24 +50,27 @@ Gate::Gate(Host& host, const Security& security, Meta& meta, Service& service,
 
 Host& Gate::native_host() {
   if (!security_.tls) return host_;
+  if (const auto made = hosts_.find("native"); made != hosts_.end()) return made->second.host();
   const Hello hello{.role = wire::Role::Node,
                     .boots = {Boot()},
                     .refused = "this port speaks TLS; name the CA's certificate with --tls-ca",
                     .refused_code = ErrorCode::kUnauthenticated};
   std::string frame;
   codec::append_frame(frame, codec::FrameKind::kHello, as_bytes(encode_hello(hello)));
-  return secured_host("native", security_.tls, std::move(frame));
+  return secured_host(host_, "native", security_.tls, std::move(frame));
 }
 
-Host& Gate::secured_host(std::string_view frontend, std::shared_ptr<const tls::Context> context,
-                         std::string plain_refusal) {
+Host& Gate::secured_host(Host& plain, std::string_view frontend,
+                         std::shared_ptr<const tls::Context> context, std::string plain_refusal) {
   tls::Serving serving{
       std::move(plain_refusal), [this, frontend](const Address& from, const std::string& why) {
         audit.write_refusal(
             {.action = "bad-tls", .door = frontend, .from = from.host, .text = why});
       }};
-  return hosts_.try_emplace(frontend, host_, std::move(context), std::move(serving))
-      .first->second.host();
+  return hosts_
+      .emplace(std::piecewise_construct, std::tuple(frontend),
+               std::forward_as_tuple(plain, std::move(context), std::move(serving)))
+      ->second.host();
 }
 
 Result<> Gate::authenticate_node(const Hello& hello, const codec::FrameConnection& connection,
@@ -101,8 +105,9 @@ void Gate::serve(Request&& request, Directory::Answered done) {
 OpenFrontend with_tls(OpenFrontend open, std::string_view frontend,
                       std::shared_ptr<const tls::Context> context, std::string plain_refusal) {
   if (!context) return open;
-  return [=](Host&, Fibers& fibers, Service& service) {
-    return open(service.gate().secured_host(frontend, context, plain_refusal), fibers, service);
+  return [=](Host& host, Fibers& fibers, Service& service) {
+    return open(service.gate().secured_host(host, frontend, context, plain_refusal), fibers,
+                service);
   };
 }
 

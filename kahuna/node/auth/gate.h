@@ -1,5 +1,5 @@
 // The gate authenticates clients and nodes, and owns a node's TLS ports, users and audit log. Frontends reach it by
-// Service::gate(). Lives on the main loop.
+// Service::gate(). Each loop has one.
 //
 //   GAT1 with TLS or users, a connection speaks for a node only with the certificate of that node;
 //   GAT2 a frontend authorizes each client request once, on entry (caller.h). Nodes trust each other's requests.
@@ -16,8 +16,8 @@ namespace kahuna::node {
 
 class Gate {
  public:
-  // All outlive it.
-  Gate(Host& host, const Security& security, Meta& meta, Service& service,
+  // All outlive it. `meta` is null on all loops but the main loop.
+  Gate(Host& host, const Security& security, Meta* meta, Service& service,
        Directory::Connected connected);
 
   // Recorded users count also on a node whose operator has forgotten root's password file.
@@ -35,10 +35,10 @@ class Gate {
   // The host without TLS, for connections that this node relays.
   Host& plain_host() { return host_; }
   // The ports that speak TLS, by name.
-  const std::map<std::string_view, tls::SecuredHost>& secured_ports() const { return hosts_; }
-  // The host for another port. `frontend` is a string literal.
-  Host& secured_host(std::string_view frontend, std::shared_ptr<const tls::Context> context,
-                     std::string plain_refusal);
+  const auto& secured_ports() const { return hosts_; }
+  // The host for another port. `frontend` is a string literal, and `plain` outlives the port.
+  Host& secured_host(Host& plain, std::string_view frontend,
+                     std::shared_ptr<const tls::Context> context, std::string plain_refusal);
 
   // GAT1, for a handshake on that connection. `members` is this node's member list.
   Result<> authenticate_node(const Hello& hello, const codec::FrameConnection& connection,
@@ -55,7 +55,7 @@ class Gate {
  private:
   Host& host_;
   const Security& security_;
-  std::map<std::string_view, tls::SecuredHost> hosts_;  // by frontend
+  std::multimap<std::string_view, tls::SecuredHost> hosts_;  // by frontend
 };
 
 // The same frontend behind TLS; unchanged without a context. Clients that speak no TLS are sent `plain_refusal`.

@@ -34,11 +34,13 @@ void Horizon::open(engine::Engine& engine) {
 }
 
 void Horizon::check_later() {
-  const Duration step = std::max(retention_ / int64_t{kSteps}, Duration::seconds(1));
+  const Duration step =
+      std::clamp(retention_ / int64_t{kSteps}, Duration::seconds(1), Duration::seconds(10));
   timer_.start_after(step, [this, step] {
     if (engine_->awaits_horizon()) {
       SOMETIMES(garbage_awaits_the_horizon);
       update();
+      if (next_) hooks_.flush_meta();
       hooks_.request_timestamp(clock_.now() + step);
     }
     check_later();

@@ -34,6 +34,8 @@ class Horizon {
     virtual void set_horizon(Timestamp horizon) = 0;
     // The index up to which this node's replica of meta is durable in the engine.
     virtual Index meta_flushed() const = 0;
+    // Flushes it before that is due, and then calls update().
+    virtual void flush_meta() = 0;
     virtual void request_timestamp(Time until) = 0;
   };
 

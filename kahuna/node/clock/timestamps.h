@@ -8,7 +8,7 @@
 //        day that closely. The first write after a pause waits for one, but at most kWriteWaits: writes do not
 //        depend on meta's leader.
 //
-// Lives on the main loop.
+// Lives on one loop.
 #pragma once
 
 #include <functional>

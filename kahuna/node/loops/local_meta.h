@@ -30,7 +30,7 @@ class LocalMeta final : public Meta {
   }
   Result<> propose(partition::Command command, Partitions::Written done) override {
     command.watermark = watermark();
-    return shards_.propose(kMetaPartition, std::move(command), std::move(done));
+    return shards_.home().propose(kMetaPartition, std::move(command), std::move(done));
   }
   Watermark watermark() const override { return high_water_.watermark(); }
 

@@ -7,10 +7,7 @@
 #include <string_view>
 
 #include "kahuna/engine/engine.h"
-#include "kahuna/node/api/high_water.h"
-#include "kahuna/node/api/reading.h"
 #include "kahuna/node/api/replica_events.h"
-#include "kahuna/node/api/waiting.h"
 #include "runtime/callback.h"
 #include "runtime/error.h"
 
@@ -23,19 +20,9 @@ class MainLoop {
   // Sends an encoded PeerBatch to that node, or drops it: messages between replicas may be lost.
   virtual void send_frame(NodeId peer, ByteView frame) = 0;
 
-  // Each token ends in one of these, unless the node ends first.
-  virtual void on_write(Token token, Result<partition::Reply> reply) = 0;
-  virtual void on_read(Token token, Result<ReadAnswer> answer) = 0;
-  virtual void on_transfer(Token token, Result<> moved) = 0;
-  // Called before a read. An error becomes its response.
-  virtual Result<> admit(Token token) = 0;
-
   virtual void publish(ReplicaEvent event) = 0;
-
-  // Of the calling loop.
-  virtual HighWater& high_water() = 0;
-  // Ends in Proposer::on_timestamp() on the calling loop, with a timestamp that is issued after this call.
-  virtual void request_timestamp(uint64_t request) = 0;
+  // Partitions::wake() on the partition's loop.
+  virtual void wake(PartitionId partition) = 0;
   // Runs `call` on the main loop.
   virtual void run(Callback<void()> call) = 0;
 

@@ -2,7 +2,6 @@
 
 #include <algorithm>
 
-#include "kahuna/node/memory/script_turn.h"
 #include "kahuna/partition/map.h"
 #include "kahuna/partition/position.h"
 #include "kahuna/partition/reshape.h"
@@ -36,11 +35,13 @@ Result<> add_groups(Groups& groups, const Shard::Start& start, size_t loop,
 
 }  // namespace
 
-Shard::Shard(Host& host, const Options& options, Observer* observer, MainLoop& home)
+Shard::Shard(Host& host, const Options& options, Observer* observer, HighWater& high_water,
+             MainLoop& home)
     : host_(host),
       options_(options),
       observer_(observer),
       home_(home),
+      high_water_(high_water),
       loop_(host.loops ? host.loops->self() : 0),
       fibers_(*host.clock, *host.scheduler) {}
 
@@ -104,6 +105,7 @@ void Shard::start(Start start, Done done) {
 LoopStatus Shard::status() const {
   LoopStatus status;
   status.loop = loop_;
+  if (links_.describe) links_.describe(status);
   if (journal_) status.journal = journal_->statistics();
   if (!groups_) return status;
   status.replicas = groups_->statuses();
@@ -127,22 +129,6 @@ void Shard::open_child(SplitSaved saved) {
   groups_->lifecycle().open_child(std::move(saved));
 }
 
-Result<> Shard::transfer(PartitionId partition, NodeId to, Token token) {
-  return groups_->transfers().transfer(partition, to, token);
-}
-
-Result<> Shard::propose(PartitionId partition, const partition::Command& command, Token token) {
-  return groups_->proposer().propose(partition, command, token);
-}
-
-Result<> Shard::read(ReadRequest request, Token token) {
-  RETURN_IF_ERROR(groups_->reads().read(request.partition, token, request.query.at, &request.query));
-  const auto place = static_cast<uint32_t>(token);
-  if (reading_.size() <= place) reading_.resize(place + 1);
-  reading_[place] = std::move(request);
-  return {};
-}
-
 void Shard::hand_over(Done done) {
   CHECK(groups_ != nullptr);
   groups_->transfers().hand_over([this, done = std::move(done)]() mutable {
@@ -161,24 +147,14 @@ void Shard::scrub(Callback<void(journal::ScrubReport)> done) {
 }
 
 void Shard::take(ToShard batch) {
-  high_water_.observe(batch.heard);
   for (auto& call : batch.calls) call(*this);
-  if (!groups_) {
-    CHECK(batch.writes.empty() && batch.reads.empty());  // not before start() is answered
-    return;
+  for (const LeaderChanged& change : batch.leaders) {
+    note_leader(change);
+    links_.events->publish(change);
   }
-  for (auto& [request, timestamp] : batch.timestamps)
-    groups_->proposer().on_timestamp(request, timestamp);
+  if (!groups_) return;
   for (const PeerFrame& frame : batch.frames)
     receive(frame.peer, *flatbuffers::GetRoot<wire::PeerBatch>(frame.bytes.data()));
-  for (ToShard::Write& write : batch.writes) {
-    auto accepted = propose(write.partition, write.command, write.token);
-    if (!accepted) home_.on_write(write.token, fail(std::move(accepted.error())));
-  }
-  for (auto& [token, request] : batch.reads) {
-    auto accepted = read(std::move(request), token);
-    if (!accepted) home_.on_read(token, fail(std::move(accepted.error())));
-  }
   for (NodeId peer : batch.disconnected) groups_->peer_disconnected(peer);
   for (PartitionId partition : batch.wanted) groups_->wake(partition);
   if (batch.written) engine_->written(std::move(*batch.written));
@@ -190,7 +166,8 @@ void Shard::take(ToShard batch) {
 }
 
 void Shard::receive(NodeId peer, const wire::PeerBatch& batch) {
-  auto is_ours = [&](uint64_t group) { return layout_.loop_of(PartitionId(group)) == loop_; };
+  if (!has_begun_) return;
+  auto is_ours = [&](uint64_t group) { return is_here(PartitionId(group)); };
   for (PackedReader packed(as_bytes(view_of(batch.packed()))); packed.next();)
     if (is_ours(packed.group().value())) groups_->receive(packed.message(peer, self_));
   if (batch.messages())
@@ -210,7 +187,39 @@ void Shard::receive(NodeId peer, const wire::PeerBatch& batch) {
       if (is_ours(r->group())) groups_->receive(to_reply(*r, peer, self_));
 }
 
+uint64_t Shard::loops_of(const wire::PeerBatch& batch) const {
+  static_assert(kLoopsMax <= 64);
+  uint64_t loops = 0;
+  const auto add = [&](PartitionId id) { loops |= uint64_t{1} << loop_of(id); };
+  const auto add_all = [&](const auto* list) {
+    if (list)
+      for (const auto* message : *list) add(PartitionId(message->group()));
+  };
+  for (PackedReader packed(as_bytes(view_of(batch.packed()))); packed.next();) add(packed.group());
+  add_all(batch.messages());
+  add_all(batch.heartbeats());
+  add_all(batch.heartbeat_replies());
+  add_all(batch.snapshot_parts());
+  add_all(batch.snapshot_replies());
+  return loops;
+}
+
 // --- from the replicas ---
+
+void Shard::publish(ReplicaEvent event) {
+  const bool stays = std::holds_alternative<LeaseExpired>(event) ||
+                     std::holds_alternative<LockExpired>(event) ||
+                     std::holds_alternative<AbandonedTransaction>(event);
+  if (stays || (loop_ != 0 && std::holds_alternative<LeaderChanged>(event)))
+    links_.events->publish(event);
+  if (!stays) home_.publish(std::move(event));
+}
+
+void Shard::request_timestamp(uint64_t request) {
+  links_.time->request(
+      [this, request](Timestamp issued) { groups_->proposer().on_timestamp(request, issued); },
+      Time::max());
+}
 
 void Shard::send(const raft::Message& message) {
   if (!FAULT_POINT(peer_message_is_lost)) send_to(message.to.node, message);
@@ -244,56 +253,8 @@ void Shard::messages_sent() {
 
 void Shard::ship(Outbox& outbox) {
   high_water_.observe(groups_->proposer().high_water());
-  home_.send_frame(outbox.peer, outbox.messages.finish(self_, outbox.peer, high_water_.marks()));
+  links_.peers->send_frame(outbox.peer, outbox.messages.finish(self_, outbox.peer, high_water_.marks()));
   outbox.messages.clear();
-}
-
-void Shard::on_write(Token token, Result<partition::Reply> reply) {
-  if (reply) high_water_.observe({reply->stamp, reply->version});
-  home_.on_write(token, std::move(reply));
-}
-
-void Shard::read_again(Token token) {
-  const ReadRequest& request = reading_[static_cast<uint32_t>(token)];
-  if (auto accepted = groups_->reads().repeat(request.partition, token, request.query); !accepted)
-    on_read(token, std::move(accepted));
-}
-
-void Shard::on_read(Token token, Result<> granted) {
-  ReadRequest request = std::move(reading_[static_cast<uint32_t>(token)]);
-  if (granted) granted = home_.admit(token);
-  if (granted && groups_->state(request.partition)->is_frozen() &&
-      request.query.kind != partition::kContent && request.query.kind != partition::kReplicas &&
-      !MUTANT(frozen_partition_reads))
-    granted = fail(being_merged());
-  if (granted && request.query.kind == partition::kContent)
-    granted = groups_->splits().flush_before_merge(request.partition);
-  if (!granted) return home_.on_read(token, fail(std::move(granted.error())));
-  if (request.ephemeral)
-    return groups_->ephemeral().serve(std::move(request), [this, token](Result<ReadAnswer> answer) {
-      home_.on_read(token, std::move(answer));
-    });
-  request.query.now = groups_->proposer().now(request.partition);
-  partition::StateMachine& state = *groups_->state(request.partition);
-  Result<ReadAnswer> answer;
-  const auto read = [&] {
-    answer = request.script ? plan_in_turn(*request.script, state, host_, request.query.now)
-                            : read_applied(state, request);
-  };
-  if (!groups_->disk_reads().attempt(request.misses, read, [this, token] { read_again(token); })) {
-    reading_[static_cast<uint32_t>(token)] = std::move(request);
-    return;
-  }
-  if (request.query.kind == partition::kListPart) groups_->saver().on_listed(request.partition);
-  if (!answer && answer.error().code == ErrorCode::kDamaged)
-    publish(StorageFailed{answer.error(), /*is_engine_damaged=*/true});
-  // Another loop may have had versions dropped meanwhile.
-  if (answer)
-    if (auto whole = groups_->reads().has_versions(request.partition, request.query.at); !whole)
-      answer = fail(std::move(whole.error()));
-  if (answer && request.query.at != kLatest)
-    answer->uncertain = groups_->proposer().is_uncertain(request.partition, *answer, request.query.at);
-  home_.on_read(token, std::move(answer));
 }
 
 }  // namespace kahuna::node

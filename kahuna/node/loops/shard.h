@@ -1,9 +1,9 @@
 // What a node has on one event loop: a journal, and the replicas of the partitions that are pinned
 // to it. Built, used and destroyed on that loop. The home loop has one as well.
 //
-//   H1 on another loop than the home loop it is called through take() only, and shares nothing but
-//      the engine, whose contract allows it (E6);
-//   H2 every token taken is answered once, unless the node ends first;
+//   H1 other loops call it through take() only. It shares nothing with them but the high-water marks, the owners
+//      of ranges, and the engine, whose contract allows it (E6);
+//   H2 every request taken is answered once, unless the node ends first;
 //   H3 messages of a turn leave before replies of that turn, encoded here.
 #pragma once
 
@@ -11,6 +11,8 @@
 #include <memory>
 #include <vector>
 
+#include "kahuna/node/api/interfaces.h"
+#include "kahuna/node/api/partitions.h"
 #include "kahuna/node/cluster/identity.h"
 #include "kahuna/node/cluster/journals.h"
 #include "kahuna/node/loops/main_loop.h"
@@ -22,20 +24,43 @@
 
 namespace kahuna::node {
 
-class Shard final : public Groups::Hooks, public ShardEngine::Hooks {
+class Shard final : public Partitions, public Groups::Hooks, public ShardEngine::Hooks {
  public:
   using Done = Callback<void(Result<>)>;  // made on the home loop and run there
 
-  // `home` and `options` outlive it; `options` does not change.
-  Shard(Host& host, const Options& options, Observer* observer, MainLoop& home);
+  // All outlive it; `options` does not change.
+  Shard(Host& host, const Options& options, Observer* observer, HighWater& high_water,
+        MainLoop& home);
   ~Shard() override;
+
+  // The parts of this loop above the replicas. They outlive the replicas' last turn.
+  struct Links {
+    Forwarder* peers = nullptr;
+    TimeSource* time = nullptr;
+    const ReplicaEvents* events = nullptr;
+    std::function<void(LoopStatus&)> describe;
+  };
+  void connect(Links links) { links_ = std::move(links); }
+  MainLoop& main_loop() { return home_; }
+
+  // --- Partitions ---
+  size_t loop_of(PartitionId partition) const override { return layout_.loop_of(partition); }
+  NodeId leader_of(PartitionId partition) const override;
+  void wake(PartitionId partition) override;
+  Result<> propose(PartitionId partition, partition::Command command, Written done) override;
+  Result<> read(ReadRequest request, Reader reader) override;
+  Result<> transfer(PartitionId partition, NodeId to, Moved done) override;
+  size_t open_requests() const { return writes_.size() + reads_.size() + transfers_.size(); }
+
+  // Takes the messages of a verified batch that are for this loop.
+  void receive(NodeId peer, const wire::PeerBatch& batch);
+  // Bit i: the batch has messages for loop i.
+  uint64_t loops_of(const wire::PeerBatch& batch) const;
+  // Of a partition of another loop.
+  void note_leader(const LeaderChanged& change) { leaders_[change.partition].node = change.leader; }
 
   // --- from the home loop ---
   void take(ToShard batch);
-  void receive(NodeId peer, const wire::PeerBatch& batch);
-  // kOverloaded and the like: refused at once; the token is not answered then.
-  Result<> propose(PartitionId partition, const partition::Command& command, Token token);
-  Result<> read(ReadRequest request, Token token);
   // What follows is done once, in this order, through ToShard::calls.
   void open(std::string journal_dir, bool must_exist, Done done);  // journal::Options
   void adopt(RecoveredGroups groups, Done done);                   // only when the journal is new
@@ -54,12 +79,12 @@ class Shard final : public Groups::Hooks, public ShardEngine::Hooks {
   };
   void start(Start start, Done done);
   // The replicas begin to act.
-  void begin() { groups_->start(); }
+  void begin() { has_begun_ = true, groups_->start(); }
   LoopStatus status() const;
-  Result<> transfer(PartitionId partition, NodeId to, Token token);
   void hand_over(Done done);
-  void peer_disconnected(NodeId peer) { groups_->peer_disconnected(peer); }
-  void wake(PartitionId partition) { groups_->wake(partition); }
+  void peer_disconnected(NodeId peer) {
+    if (has_begun_) groups_->peer_disconnected(peer);
+  }
   void scrub(Callback<void(journal::ScrubReport)> done);
   // Answers on the home loop.
   void answer(Callback<void()> call) { home_.run(std::move(call)); }
@@ -88,11 +113,11 @@ class Shard final : public Groups::Hooks, public ShardEngine::Hooks {
   void on_write(Token token, Result<partition::Reply> reply) override;
   void on_read(Token token, Result<> granted) override;
   void on_transfer(Token token, Result<> moved) override {
-    home_.on_transfer(token, std::move(moved));
+    if (Moved done = transfers_.take(token)) done(std::move(moved));
   }
-  void publish(ReplicaEvent event) override { home_.publish(std::move(event)); }
+  void publish(ReplicaEvent event) override;
   HighWaterMarks high_water() const override { return high_water_.marks(); }
-  void request_timestamp(uint64_t request) override { home_.request_timestamp(request); }
+  void request_timestamp(uint64_t request) override;
 
   // --- ShardEngine::Hooks ---
   void ask_write(std::shared_ptr<const engine::WriteBatch> batch) override {
@@ -105,6 +130,12 @@ class Shard final : public Groups::Hooks, public ShardEngine::Hooks {
     NodeId peer;
     PeerBatchBuilder messages;
   };
+  struct Leader {
+    NodeId node;
+    Time woken_until;  // no further wake-up is sent before
+  };
+  bool is_here(PartitionId partition) const { return loop_of(partition) == loop_; }
+  void finish_read(Token token, Result<ReadAnswer> answer);
   void spawn(const char* name, Callback<Result<>(Suspend)> work, Done done);
   template <class Value>
   void send_to(NodeId peer, const Value& value);
@@ -115,17 +146,22 @@ class Shard final : public Groups::Hooks, public ShardEngine::Hooks {
   const Options& options_;
   Observer* observer_;
   MainLoop& home_;
-  HighWater& high_water_ = home_.high_water();
+  HighWater& high_water_;
+  Links links_;
   const size_t loop_;  // 0: the home loop
   std::unique_ptr<journal::Journal> journal_;
   RecoveredGroups recovered_;
   std::unique_ptr<ShardEngine> engine_;  // null on the home loop
   NodeId self_;
-  bool packs_messages_ = false;
+  bool has_begun_ = false, packs_messages_ = false;
   Layout layout_;
   std::unique_ptr<Groups> groups_;
   std::vector<std::unique_ptr<Outbox>> outboxes_;
+  Waiting<Written> writes_;
+  Waiting<Reader> reads_;
   std::vector<ReadRequest> reading_;  // by the lower half of their tokens (waiting.h)
+  Waiting<Moved> transfers_;
+  std::map<PartitionId, Leader> leaders_;  // of the partitions of other loops
   Fibers fibers_;
 };
 

@@ -12,10 +12,8 @@
 #include <vector>
 
 #include "kahuna/journal/journal.h"
-#include "kahuna/node/api/high_water.h"
-#include "kahuna/node/api/reading.h"
+#include "kahuna/node/api/meter.h"
 #include "kahuna/node/replica/groups.h"
-#include "kahuna/partition/command.h"
 #include "runtime/callback.h"
 
 namespace kahuna::node {
@@ -57,21 +55,16 @@ struct LoopStatus {
   std::vector<Damage> damaged;
   journal::Statistics journal;
   LoopCounters counters;
+  // Of its clients.
+  size_t in_flight = 0, sessions = 0;
+  std::vector<Meter::Operation> operations;
+  FineLatencies writes_sent;  // Stage::kSent
 };
 
 struct ToShard {
-  struct Write {
-    PartitionId partition;
-    partition::Command command;
-    Token token;
-  };
   std::vector<Callback<void(Shard&)>> calls;  // carried out first, in order
-  HighWaterMarks heard;
-  std::vector<std::pair<uint64_t, Timestamp>> timestamps;  // questions and answers
+  std::vector<LeaderChanged> leaders;         // of the partitions of other loops
   PeerFrames frames;  // verified; with messages for this loop's groups among others
-  std::vector<Write> writes;
-  size_t write_bytes = 0;  // keys and values
-  std::vector<std::pair<Token, ReadRequest>> reads;
   std::vector<NodeId> disconnected;
   std::vector<PartitionId> wanted;      // their leaders are about to be asked for something
   std::optional<Marks> flushed;         // the engine's marks, after a flush
@@ -83,12 +76,7 @@ struct ToHome {
   size_t loop = 0;
   PeerFrames frames;
   std::vector<ReplicaEvent> events;  // published first, in order
-  std::vector<std::pair<Token, Result<partition::Reply>>> replies;
-  std::vector<std::pair<Token, Result<ReadAnswer>>> answers;
-  size_t answer_bytes = 0;                        // keys and values
-  std::vector<std::pair<Token, Result<>>> moved;  // leadership
-  HighWaterMarks heard;
-  std::vector<uint64_t> timestamp_requests;
+  std::vector<PartitionId> wanted;   // as in ToShard
   // One of each at a time. The batch is not changed while it is written.
   std::shared_ptr<const engine::WriteBatch> write;
   bool wants_flush = false;

@@ -10,14 +10,13 @@ namespace kahuna::node {
 Shards::Shards(Host& host, HighWater& high_water, const ReplicaEvents& events,
                const Options& options, Observer* observer)
     : host_(host),
-      high_water_(high_water),
       events_(events),
       options_(options),
       sink_(std::make_shared<MainLoopSink>()) {
   const size_t loops = host.loops ? host.loops->count() : 1;
   layout_.loops = loops;
   sink_->receive = [this](ToHome batch) { receive_batch(std::move(batch)); };
-  near_ = std::make_unique<Shard>(host, options, observer, *this);
+  near_ = std::make_unique<Shard>(host, options, observer, high_water, *this);
   cells_.push_back(std::make_shared<ShardCell>());
   outlets_.push_back(nullptr);
   for (size_t loop = 1; loop < loops; ++loop) {
@@ -25,9 +24,9 @@ Shards::Shards(Host& host, HighWater& high_water, const ReplicaEvents& events,
     cells_.push_back(cell);
     outlets_.push_back(std::make_unique<ShardOutlet>(host, loop, cell));
     Host* there = &host.loops->host(loop);
-    const bool posted = host.loops->post(loop, [cell, there, &options, observer, sink = sink_] {
+    const bool posted = host.loops->post(loop, [cell, there, &options, observer, &high_water, sink = sink_] {
       cell->home = std::make_unique<MainLoopOutlet>(*there, sink, options.loop_frame_bytes_max);
-      cell->shard = std::make_unique<Shard>(*there, options, observer, *cell->home);
+      cell->shard = std::make_unique<Shard>(*there, options, observer, high_water, *cell->home);
     });
     CHECK(posted);  // nothing else was posted before
   }
@@ -46,9 +45,7 @@ void Shards::leave(size_t loop) {
 }
 
 ToShard& Shards::to(size_t loop) {
-  ToShard& batch = outlets_[loop]->batch();
-  batch.heard.add(high_water_.marks());
-  return batch;
+  return outlets_[loop]->batch();
 }
 
 Groups* Shards::groups(size_t loop) const {
@@ -157,103 +154,32 @@ void Shards::begin() {
 
 // --- requests ---
 
-NodeId Shards::leader_of(PartitionId partition) const {
-  if (!is_near(partition)) {
-    const auto found = leaders_.find(partition);
-    return found == leaders_.end() ? NodeId() : found->second;
-  }
-  const raft::Replica* replica = this->replica(partition);
-  return replica ? replica->leader().node : NodeId();
-}
-
 void Shards::wake(PartitionId partition) {
   if (is_near(partition)) return near_->wake(partition);
   to(layout_.loop_of(partition)).wanted.push_back(partition);
 }
 
-Result<> Shards::propose(PartitionId partition, partition::Command command, Written done) {
-  time_->on_proposed();
-  const Token token = writes_.add(std::move(done));
-  if (is_near(partition)) {
-    auto accepted = near_->propose(partition, command, token);
-    if (!accepted) writes_.take(token);
-    return accepted;
-  }
-  ToShard& there = to(layout_.loop_of(partition));
-  const size_t bytes = command.key.size() + command.value.size() + command.body.size() +
-                       command.conditions.if_value.value_or("").size();
-  if (there.write_bytes > 0 && there.write_bytes + bytes > options_.loop_frame_bytes_max) {
-    SOMETIMES(shard_was_not_given_a_write);
-    writes_.take(token);
-    return fail(ErrorCode::kOverloaded,
-                "the event loop of the partition has more to write than it takes at a time");
-  }
-  there.write_bytes += bytes;
-  there.writes.push_back({partition, std::move(command), token});
-  return {};
-}
-
-Result<> Shards::read(ReadRequest request, Reader reader) {
-  const Token token = reads_.add(std::move(reader));
-  if (!is_near(request.partition)) {
-    to(layout_.loop_of(request.partition)).reads.emplace_back(token, std::move(request));
-    return {};
-  }
-  auto accepted = near_->read(std::move(request), token);
-  if (!accepted) reads_.take(token);
-  return accepted;
-}
-
-Result<> Shards::transfer(PartitionId partition, NodeId node, Moved done) {
-  const Token token = transfers_.add(std::move(done));
-  if (is_near(partition)) {
-    auto accepted = near_->transfer(partition, node, token);
-    if (!accepted) transfers_.take(token);
-    return accepted;
-  }
-  to(layout_.loop_of(partition)).calls.push_back([partition, node, token](Shard& shard) {
-    auto accepted = shard.transfer(partition, node, token);
-    if (!accepted) shard.on_transfer(token, fail(std::move(accepted.error())));
+Result<> Shards::transfer(PartitionId partition, NodeId node, Partitions::Moved done) {
+  if (is_near(partition)) return near_->transfer(partition, node, std::move(done));
+  // `done` only passes through the other loop.
+  on_loop(loop_of(partition), [partition, node, done = std::move(done)](Shard& shard) mutable {
+    auto report = [&shard, its = std::make_shared<Partitions::Moved>(std::move(done))](Result<> moved) {
+      shard.answer([done = std::move(*its), moved = std::move(moved)]() mutable {
+        if (done) done(std::move(moved));
+      });
+    };
+    if (auto accepted = shard.transfer(partition, node, report); !accepted)
+      report(std::move(accepted));
   });
   return {};
-}
-
-void Shards::on_write(Token token, Result<partition::Reply> reply) {
-  if (Written done = writes_.take(token)) done(std::move(reply));
-}
-
-Result<> Shards::admit(Token token) {
-  Reader* reader = reads_.find(token);
-  return reader && reader->admit ? reader->admit() : Result<>();
-}
-
-void Shards::on_read(Token token, Result<ReadAnswer> answer) {
-  if (Reader reader = reads_.take(token); reader.done) reader.done(std::move(answer));
-}
-
-void Shards::on_transfer(Token token, Result<> moved) {
-  if (Moved done = transfers_.take(token)) done(std::move(moved));
 }
 
 // --- the cluster ---
 
 void Shards::receive(NodeId peer, const wire::PeerBatch& batch, ByteView bytes) {
-  concerned_.assign(loops(), false);
-  auto concern = [&](const auto* list) {
-    if (list)
-      for (const auto* m : *list) concerned_[layout_.loop_of(PartitionId(m->group()))] = true;
-  };
-  if (loops() > 1) {
-    for (PackedReader packed(as_bytes(view_of(batch.packed()))); packed.next();)
-      concerned_[layout_.loop_of(packed.group())] = true;
-    concern(batch.messages());
-    concern(batch.heartbeats());
-    concern(batch.heartbeat_replies());
-    concern(batch.snapshot_parts());
-    concern(batch.snapshot_replies());
-  }
+  const uint64_t concerned = loops() > 1 ? near_->loops_of(batch) : 0;
   for (size_t loop = 1; loop < loops(); ++loop) {
-    if (!concerned_[loop]) continue;
+    if ((concerned >> loop & 1) == 0) continue;
     if (!to(loop).frames.add(peer, as_text(bytes), options_.loop_frame_bytes_max))
       SOMETIMES(shard_was_not_given_messages);
   }
@@ -379,6 +305,11 @@ void Shards::publish(ReplicaEvent event) {
   // Each loop reports the changes of its own disk; subscribers get those of the node.
   if (const auto* disk = std::get_if<DiskFull>(&event))
     if ((disk->why.empty() ? --full_loops_ : full_loops_++) != 0) return;
+  if (const auto* change = std::get_if<LeaderChanged>(&event)) {
+    if (!is_near(change->partition)) near_->note_leader(*change);
+    for (size_t loop = 1; loop < loops(); ++loop)
+      if (loop != loop_of(change->partition)) to(loop).leaders.push_back(*change);
+  }
   events_.publish(event);
 }
 
@@ -400,16 +331,7 @@ void Shards::flush_for(size_t loop) {
   engine_queue_->flush([this, loop](Result<> result) { to(loop).flush_ended = std::move(result); });
 }
 
-void Shards::ask_timestamp_for(size_t loop, uint64_t question) {
-  auto done = [this, loop, question](Timestamp timestamp) {
-    if (loop == 0) return near_->groups()->proposer().on_timestamp(question, timestamp);
-    to(loop).timestamps.emplace_back(question, timestamp);
-  };
-  time_->request(done, Time::max());
-}
-
 void Shards::receive_batch(ToHome batch) {
-  high_water_.observe(batch.heard);
   // Damage to the engine must be recorded before the node stops, so it replaces other failures.
   const auto is_failure = [](bool of_engine) {
     return [of_engine](const ReplicaEvent& event) {
@@ -419,19 +341,12 @@ void Shards::receive_batch(ToHome batch) {
   };
   if (std::ranges::any_of(batch.events, is_failure(true)))
     std::erase_if(batch.events, is_failure(false));
-  for (ReplicaEvent& event : batch.events) {
-    if (const auto* change = std::get_if<LeaderChanged>(&event))
-      leaders_[change->partition] = change->leader;
-    publish(std::move(event));
-  }
+  for (ReplicaEvent& event : batch.events) publish(std::move(event));
   for (const PeerFrame& frame : batch.frames) peers_->send_frame(frame.peer, as_bytes(frame.bytes));
-  for (auto& [token, reply] : batch.replies) on_write(token, std::move(reply));
-  for (auto& [token, answer] : batch.answers) on_read(token, std::move(answer));
-  for (auto& [token, moved] : batch.moved) on_transfer(token, std::move(moved));
+  for (const PartitionId partition : batch.wanted) wake(partition);
   for (auto& call : batch.calls) call();
   if (batch.write) write_for(batch.loop, std::move(batch.write));
   if (batch.wants_flush) flush_for(batch.loop);
-  for (uint64_t request : batch.timestamp_requests) ask_timestamp_for(batch.loop, request);
 }
 
 }  // namespace kahuna::node

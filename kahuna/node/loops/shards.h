@@ -1,8 +1,7 @@
 // The replicas of a node, on all its event loops. Lives on the home loop.
 //
-// A partition is pinned to a loop by the layout. On the home loop its replica is called at once;
-// what concerns another loop goes there, and comes back, as values, a turn's worth at a time
-// (outlet.h).
+// A partition is pinned to a loop by the layout. What concerns another loop goes there, and comes back, as values, a
+// turn's worth at a time (outlet.h). The requests of clients take another way (serving/siblings.h).
 #pragma once
 
 #include <functional>
@@ -17,15 +16,20 @@
 
 namespace kahuna::node {
 
-class Shards final : public Partitions, public MainLoop {
+class Shards final : public MainLoop {
  public:
   static constexpr Duration kStatusPatience = Duration::seconds(1);
 
   // Starts building the shards. All outlive it; `options` does not change.
   Shards(Host& host, HighWater& high_water, const ReplicaEvents& events, const Options& options,
          Observer* observer);
-  // Before the boot. Both outlive the replicas' last turn.
-  void connect(Forwarder& peers, TimeSource& time) { peers_ = &peers, time_ = &time; }
+  // Of the home loop.
+  Shard& home() const { return *near_; }
+  // Before the boot.
+  void connect(Shard::Links links) {
+    peers_ = links.peers;
+    near_->connect(std::move(links));
+  }
   // The shards of other loops are gone by now, or their loops do not run any more.
   ~Shards() override;
   // Destroys the shard of another loop: on that loop, or when it does not run any more.
@@ -42,12 +46,10 @@ class Shards final : public Partitions, public MainLoop {
   bool started() const { return started_; }
   bool has_replicas() const { return near_->groups() != nullptr; }
 
-  // --- Partitions ---
-  NodeId leader_of(PartitionId partition) const override;
+  // --- as in Partitions, for the partitions of all loops ---
+  NodeId leader_of(PartitionId partition) const { return near_->leader_of(partition); }
   void wake(PartitionId partition) override;
-  Result<> propose(PartitionId partition, partition::Command command, Written done) override;
-  Result<> read(ReadRequest request, Reader reader) override;
-  Result<> transfer(PartitionId partition, NodeId to, Moved done) override;
+  Result<> transfer(PartitionId partition, NodeId to, Partitions::Moved done);
 
   // --- the cluster ---
   // A verified PeerBatch has come.
@@ -55,7 +57,7 @@ class Shards final : public Partitions, public MainLoop {
   void peer_disconnected(NodeId peer);
   // Runs `call` on that loop, later, and in the order of the calls.
   void on_loop(size_t loop, Callback<void(Shard&)> call);
-  const RangeOwners& range_owners() const { return *range_owners_; }
+  const RangeOwners& range_owners() const { return *range_owners_; }  // any loop may read them
   // Groups::shapes() of every loop; `each` runs here, once for each loop.
   void collect_shapes(bool all, std::function<void(std::vector<Shape>)> each);
   void set_level(SemanticLevel level);
@@ -84,7 +86,6 @@ class Shards final : public Partitions, public MainLoop {
   const raft::Replica* replica(PartitionId partition) const;
   partition::StateMachine* state(PartitionId partition) const;
   std::vector<PartitionId> ids() const;  // ascending
-  size_t open_requests() const { return writes_.size() + reads_.size() + transfers_.size(); }
 
  private:
   using Call = Callback<void(Shard&, Shard::Done)>;
@@ -99,40 +100,26 @@ class Shards final : public Partitions, public MainLoop {
   void run_near_calls();
   void write_for(size_t loop, std::shared_ptr<const engine::WriteBatch> batch);
   void flush_for(size_t loop);
-  void ask_timestamp_for(size_t loop, uint64_t question);
 
   // --- MainLoop, of the replicas on this loop ---
   void send_frame(NodeId peer, ByteView frame) override { peers_->send_frame(peer, frame); }
-  void on_write(Token token, Result<partition::Reply> reply) override;
-  void on_read(Token token, Result<ReadAnswer> answer) override;
-  void on_transfer(Token token, Result<> moved) override;
-  Result<> admit(Token token) override;
   void publish(ReplicaEvent event) override;
-  HighWater& high_water() override { return high_water_; }
-  void request_timestamp(uint64_t request) override { ask_timestamp_for(0, request); }
   void run(Callback<void()> call) override { call(); }
   void ask_write(std::shared_ptr<const engine::WriteBatch>) override;
   void ask_flush() override;
 
   Host& host_;
-  HighWater& high_water_;
   const ReplicaEvents& events_;
   Forwarder* peers_ = nullptr;
-  TimeSource* time_ = nullptr;
   const Options& options_;
   Layout layout_;
   bool started_ = false;
-  Waiting<Written> writes_;
-  Waiting<Reader> reads_;
-  Waiting<Moved> transfers_;
   size_t full_loops_ = 0;  // whose disk is full
   std::shared_ptr<MainLoopSink> sink_;
   std::vector<std::shared_ptr<ShardCell>> cells_;      // [0] stays empty
   std::vector<std::unique_ptr<ShardOutlet>> outlets_;  // [0] is null
-  std::map<PartitionId, NodeId> leaders_;              // of other loops
   std::shared_ptr<RangeOwners> range_owners_ = std::make_shared<RangeOwners>();
   std::vector<Callback<void(Shard&)>> near_calls_;  // for the home loop
-  std::vector<bool> concerned_;                     // scratch
   std::unique_ptr<EngineQueue> engine_queue_;       // null when there is no other loop
   std::unique_ptr<Shard> near_;                     // of the home loop
 };

@@ -100,6 +100,27 @@ std::vector<std::string> requests_json(const NodeStatus& status) {
 
 }  // namespace
 
+void add_part(NodeStatus& status, LoopStatus part) {
+  status.in_flight += part.in_flight;
+  status.sessions += part.sessions;
+  status.writes_sent.add(part.writes_sent);
+  for (const Meter::Operation& operation : std::exchange(part.operations, {})) {
+    auto same = std::ranges::find_if(status.operations, [&](const Meter::Operation& each) {
+      return each.protocol == operation.protocol && each.name == operation.name;
+    });
+    if (same == status.operations.end())
+      same = status.operations.insert(same, {operation.protocol, operation.name});
+    auto all = std::ranges::find(status.requests, operation.protocol, &NodeStatus::Requests::protocol);
+    if (all == status.requests.end()) all = status.requests.insert(all, {.protocol = operation.protocol});
+    for (size_t i = 0; i < kEndings.size(); ++i) {
+      same->endings[i].add(operation.endings[i]);
+      all->endings[i] += operation.endings[i].count();
+      all->latencies.add(operation.endings[i]);
+    }
+  }
+  status.parts.push_back(std::move(part));
+}
+
 StageTimes stages_of(const NodeStatus& status) {
   StageTimes all;
   for (const LoopStatus& part : status.parts)

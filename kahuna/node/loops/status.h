@@ -42,6 +42,7 @@ struct NodeStatus {
   std::vector<Peer> peers;
   std::vector<Certificate> certificates;
   FineLatencies writes_sent;  // Stage::kSent
+  std::vector<Meter::Operation> operations;
   struct Requests {
     std::string protocol;
     std::array<uint64_t, kEndings.size()> endings{};
@@ -57,6 +58,8 @@ struct NodeStatus {
       coming;  // members that partitions led here still lack
 };
 
+// Adds a loop to `parts`, and moves the counts of its clients to the node's.
+void add_part(NodeStatus& status, LoopStatus part);
 // Of all loops together.
 StageTimes stages_of(const NodeStatus& status);
 std::string to_json(const NodeStatus& status);

@@ -17,7 +17,7 @@ Peers::Peers(Host& host, Hooks& hooks, const Options& options,
       identity_(identity),
       shards_(shards),
       service_(service),
-      arrivals_(host, *this, options),
+      arrivals_(host, *this, this, options),
       relays_(service.gate().plain_host()),
       registry_(host, meta, *this),
       signs_(*host.clock, *this),
@@ -79,6 +79,7 @@ void Peers::on_response(Dialer&, ByteView payload) {
 }
 
 void Peers::on_down(Dialer& dialer) {
+  hooks_.on_peers();
   if (!dialer.node) return;
   if (dialer.for_requests()) return service_.on_node_down(dialer.node);
   dialer.requests->hang_up();
@@ -116,6 +117,23 @@ std::vector<NodeStatus::Peer> Peers::status() const {
   for (const auto& d : dialers_)
     all.push_back({d->name(), d->address(), d->up(), d->round_trips(), d->up() ? d->relay() : ""});
   return all;
+}
+
+PeerTable Peers::table() const {
+  PeerTable table{.hello = own_hello(), .level = level_};
+  table.hello.wall = {};
+  table.hello.watermark = {};
+  for (const RosterMember& m : roster().members) {
+    const Dialer* dialer = dialer_of(m.node);
+    const bool is_direct = dialer && dialer->up() && dialer->relay().empty();
+    table.members.push_back(
+        {.node = m.node,
+         .name = m.name,
+         .address = to_string(address_of(m)),
+         .is_connected = dialer && dialer->requests->up(),
+         .direct = is_direct ? std::optional(dialer->address()) : std::nullopt});
+  }
+  return table;
 }
 
 bool Peers::is_dialed(const RosterMember& member) const {
@@ -157,6 +175,7 @@ void Peers::sync_dialers() {
     dialer->look_at(places);
     dialer->requests->look_at(places);
   }
+  hooks_.on_peers();
   dialers_timer_.cancel();
   if (lingers) dialers_timer_.start_after(kLinger, [this] { sync_dialers(); });
 }

@@ -20,6 +20,7 @@
 #include "kahuna/node/routing/service.h"
 #include "kahuna/node/transport/arrivals.h"
 #include "kahuna/node/transport/dialer.h"
+#include "kahuna/node/transport/peer_table.h"
 #include "kahuna/node/transport/relays.h"
 #include "kahuna/node/transport/signs_of_life.h"
 #include "runtime/timer.h"
@@ -28,6 +29,7 @@ namespace kahuna::node {
 
 class Peers final : public Forwarder,
                     public Arrivals::Hooks,
+                    public Arrivals::Handshakes,
                     public Dialer::Hooks,
                     public Registry::Hooks,
                     public SignsOfLife::Hooks,
@@ -47,6 +49,8 @@ class Peers final : public Forwarder,
     virtual void on_departed() = 0;
     // Called periodically.
     virtual void on_sign_of_life() = 0;
+    // table() may have changed. A dialer may be on the stack.
+    virtual void on_peers() = 0;
     virtual void stop(Error reason) = 0;
   };
 
@@ -97,10 +101,10 @@ class Peers final : public Forwarder,
     return member(node) ? to_string(address_of(*member(node))) : std::string();
   }
   std::vector<NodeStatus::Peer> status() const;
-  size_t sessions() const { return arrivals_.size(); }
+  PeerTable table() const;
 
  private:
-  // Arrivals::Hooks (peers_handshake.cc)
+  // Arrivals::Hooks, Arrivals::Handshakes (peers_handshake.cc)
   Hello own_hello() const override;
   Revision roster_revision() const override { return roster().revision; }
   Result<> validate(const Hello& hello) const override;

@@ -59,6 +59,7 @@ void Peers::update_places(NodeId node, Update update) {
 }
 
 void Peers::log_moves() {
+  hooks_.on_peers();
   for (const RosterMember& member : roster().members) {
     const Address address = address_of(member);
     const auto [last, first] = last_places_.try_emplace(member.node, address);

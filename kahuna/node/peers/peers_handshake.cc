@@ -179,6 +179,7 @@ Result<> Peers::on_greeted(Dialer& dialer, const Hello& hello) {
   dialer.roster = hello.roster_revision;
   service_.hear(hello.watermark);
   note_address(hello, direct);
+  hooks_.on_peers();
   if (dialer.for_requests()) return {};
   log_route(dialer);
   cluster_exists_ |= hello.founded;

@@ -38,6 +38,7 @@ void Peers::update_level() {
   if (level <= level_) return;
   level_ = level;
   shards_.set_level(level);
+  hooks_.on_peers();
 }
 
 // A removed member may still be part of a quorum, and must understand the proposed commands.

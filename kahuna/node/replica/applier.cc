@@ -22,6 +22,46 @@ namespace {
 constexpr size_t kPrefetchedMax = 512;  // entries at a time
 }  // namespace
 
+void Applier::take(Group& group, std::vector<raft::Entry>& entries) {
+  const bool defers = may_defer(group, entries);
+  if (!defers && !group.is_deferred) return apply(group, entries);
+  std::ranges::move(entries, std::back_inserter(group.stalled_entries));
+  if (!defers) return apply_waiting(group);
+  if (!std::exchange(group.is_deferred, true)) deferred_.push_back(&group);
+  if (!deferred_timer_.is_pending())
+    deferred_timer_.start_after(options_.follower_apply_delay, [this] { apply_deferred(); });
+}
+
+// Only watches wait for the commands of a follower. Other entries, such as the announcement of a split, are urgent,
+// and so are those that follow them.
+bool Applier::may_defer(Group& group, const std::vector<raft::Entry>& entries) {
+  const Time now = host_.clock->now();
+  if (std::ranges::any_of(entries,
+                          [](const auto& each) { return each.kind != raft::EntryKind::kCommand; }))
+    group.defers_from = now + options_.raft.election_timeout_min;
+  return group.replica.role() == raft::Role::kFollower && group.id != kMetaPartition &&
+         now >= group.defers_from && options_.follower_apply_delay > Duration();
+}
+
+void Applier::apply_waiting(Group& group) {
+  group.is_deferred = false;
+  if (group.is_fetching) return;
+  std::vector<raft::Entry> entries;
+  entries.swap(group.stalled_entries);
+  apply(group, entries);
+  constexpr size_t kKeptEntriesMax = 64;
+  if (entries.capacity() <= kKeptEntriesMax) use_again(group.stalled_entries, entries);
+}
+
+void Applier::apply_deferred() {
+  SOMETIMES(follower_applies_later);
+  for (Group* group : std::exchange(deferred_, {})) {
+    if (groups_.stopped()) return;
+    apply_waiting(*group);
+    groups_.touch(*group);  // the turn's end finishes the pass
+  }
+}
+
 void Applier::apply(Group& group, std::vector<raft::Entry>& entries) {
   size_t next = 0;
   if (group.stalled_entries.empty() && !group.is_fetching) {
@@ -135,9 +175,7 @@ void Applier::apply_stalled() {
   if (!std::exchange(apply_stalled_, false)) return;
   for (auto& group : groups_) {
     if (group->stalled_entries.empty() || group->is_fetching) continue;
-    std::vector<raft::Entry> entries;
-    entries.swap(group->stalled_entries);
-    apply(*group, entries);
+    apply_waiting(*group);
     if (groups_.stopped()) return;
     groups_.touch(*group);  // the entries may have set an earlier deadline
   }

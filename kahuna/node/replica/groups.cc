@@ -264,7 +264,7 @@ void Groups::process_group(Group& group) {
     if (!ready.committed.empty()) {
       group.stages.reached(Stage::kCommitted, ready.committed.back().index, host_.clock->now(),
                            groups_.counters.stages);
-      applier_.apply(group, ready.committed);
+      applier_.take(group, ready.committed);
     }
     if (ready.lost_leadership) step_down(group);
     streams_.keep_members(group.replica);

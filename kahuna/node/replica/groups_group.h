@@ -76,6 +76,8 @@ struct Group {
   std::vector<Awaited> awaited;                // leader (ReadIndex)
   std::deque<raft::Persist> stalled_persists;  // refused by the journal for now, in order
   std::vector<raft::Entry> stalled_entries;    // committed while too much was unsaved, in order
+  bool is_deferred = false;                    // ... or on a follower (Applier)
+  Time defers_from;                            // a follower applies at once until then
   bool is_fetching = false;                    // ... or while workers read their keys
   uint8_t fetch_misses = 0;                    // DiskReads
   size_t fetched_entries = 0;  // the first ones, of that attempt

@@ -7,7 +7,7 @@
 //   RTR3 a listing, a scan or a keyspace's read whose charge is abandoned fails with kTimeout, and is not sent. So every
 //        loop over pages ends within one page after its client has gone. Other requests are sent all the same.
 //
-// Lives on the main loop.
+// Lives on the loop of its Service.
 #pragma once
 
 #include <map>

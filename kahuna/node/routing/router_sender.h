@@ -1,4 +1,4 @@
-// Sends the requests of a transaction that this node runs itself, through its Router. Lives on the main loop.
+// Sends the requests of a transaction that this node runs itself, through its Router. Lives on one loop.
 #pragma once
 
 #include <algorithm>

@@ -79,6 +79,7 @@ Meter::Operation& Service::operation_of(CommandKind kind) {
 // --- requests ---
 
 void Service::ask(Request&& request, Callback<void(Response&&)> done) {
+  request.crossings = 0;
   ask(request, Origin{make_counted<Once>(std::move(done)), 0});
 }
 
@@ -138,7 +139,7 @@ void Service::route(Request& request, Origin origin) {
   if (owner->generation > 1 && host_.clock->now() < holds_until_ && !request.was_held && !closed_ &&
       !leader_of(id))
     return hold(request, id, std::move(origin));
-  if (is_served_here(request, id, origin)) serve(request, id, std::move(origin));
+  if (is_served_here(request, id, partitions_.loop_of(id), origin)) serve(request, id, std::move(origin));
 }
 
 void Service::hold(Request& request, PartitionId id, Origin origin) {
@@ -174,15 +175,16 @@ Error Service::overloaded() const {
           "this node has " + std::to_string(in_flight()) + " requests in flight; try again later"};
 }
 
-bool Service::is_served_here(Request& request, PartitionId id, Origin& origin) {
+bool Service::is_served_here(Request& request, PartitionId id, size_t loop, Origin& origin) {
   if (closed_ && !request.own) {
     refuse(origin, stopping(), id);
     return false;
   }
-  if (request.forwarded) return true;
-  const NodeId leader = leader_of(id);
-  if (leader == self_) return true;
-  if (!leader)
+  const NodeId leader = request.forwarded ? self_ : leader_of(id);
+  if (leader == self_ && loop == loop_) return true;
+  if (leader == self_)
+    cross(request, loop, std::move(origin));
+  else if (!leader)
     refuse(origin, leaderless(id), id);
   else
     forward(request, id, leader, std::move(origin));
@@ -233,16 +235,28 @@ void Service::check_time(Request& request, Origin origin) {
 }
 
 void Service::send_via(NodeId node, Request&& request, Callback<void(Response&&)> done) {
-  if (!is_open()) return done({.error = starting()});
-  const Token token = add(request, kMetaPartition, Origin{make_counted<Once>(std::move(done)), 0});
+  send_via(node, request, Origin{make_counted<Once>(std::move(done)), 0});
+}
+
+void Service::send_via(NodeId node, const Request& request, Origin origin) {
+  if (!is_open()) return refuse(origin, starting());
+  const Token token = add(request, kMetaPartition, std::move(origin));
   pending_.find(token)->forwarded_to = node;
   if (auto sent = links_.peers->forward(node, token, request); !sent)
     finish(token, {.error = std::move(sent.error())});
 }
 
+void Service::send_to_loop(size_t loop, Request&& request, Callback<void(Response&&)> done) {
+  cross(request, loop, Origin{make_counted<Once>(std::move(done)), 0});
+}
+
 // --- handlers ---
 
 void Service::dispatch(const Handler& handler, Request& request, Origin origin) {
+  // A request for the leader of meta may go straight to another node.
+  if (loop_ != 0 && !handler.on_every_loop && handler.runs_on != Place::kKeyLeader &&
+      handler.runs_on != Place::kMetaLeader)
+    return cross(request, 0, std::move(origin));
   if (handler.is_limited && closed_) return refuse(origin, stopping());
   if (handler.is_limited && in_flight() >= options_.requests_max)
     return refuse(origin, overloaded());
@@ -259,7 +273,8 @@ void Service::dispatch(const Handler& handler, Request& request, Origin origin) 
     return handler.serve({std::move(request), [origin = std::move(origin)](Response&& response) {
                             origin.answer(std::move(response));
                           }});
-  if (handler.runs_on != Place::kAnyNode && !is_served_here(request, id, origin)) return;
+  const size_t loop = handler.runs_on == Place::kKeyLeader ? partitions_.loop_of(id) : 0;
+  if (handler.runs_on != Place::kAnyNode && !is_served_here(request, id, loop, origin)) return;
   if (handler.runs_on == Place::kKeyLeader)
     return call_at_leader(handler, request, id, std::move(origin));
 
@@ -449,13 +464,20 @@ void Service::on_response(Token token, Watermark watermark, Response&& response)
   hear({watermark, newest_version(response)});
   Pending* pending = pending_.find(token);
   if (!pending || !pending->forwarded_to) return;  // answered already, by its deadline
-  const bool reads =
-      !pending->writes && !(pending->handler && pending->handler->effect == Effect::kControls);
   if (std::exchange(pending->to_leader, false))
     note_answer(pending->partition, pending->forwarded_to, response);
   // Without a replica here, the other node knows better.
   if (auto route = route_of(pending->partition); !response.route || (route && route->leader))
     response.route = std::move(route);
+  finish_remote(token, std::move(response));
+}
+
+void Service::finish_remote(Token token, Response&& response) {
+  const Pending& pending = *pending_.find(token);
+  // A handler without a deadline responds without a check for room, also on its own loop.
+  const Handler* handler = pending.handler;
+  const bool reads = !pending.writes && !(handler && (handler->effect == Effect::kControls ||
+                                                      (!handler->has_deadline && !pending.forwarded_to)));
   reads ? finish_read(token, std::move(response)) : finish(token, std::move(response));
 }
 
@@ -473,7 +495,7 @@ void Service::on_node_down(NodeId node) {
 void Service::on_leaders() {
   for (Token token : pending_.tokens()) {
     const Pending* pending = pending_.find(token);
-    if (!pending || !pending->forwarded_to) continue;
+    if (!pending || !pending->to_leader) continue;
     if (!pending->handler || !pending->handler->ends_with_leader) continue;
     const PartitionId partition = pending->partition;
     NodeId leader = partitions_.leader_of(partition);

@@ -11,9 +11,10 @@
 //      its asker has no room for the result;
 //   S7 a request for the child of a split waits a moment for its first leader, so that its client does not back off;
 //   S8 frontends may call any method at any time. Until open() every request but a status request
-//      ends with kUnavailable, every key lies in meta, and no partition has a leader or a route.
+//      ends with kUnavailable, every key lies in meta, and no partition has a leader or a route;
+//   S9 a request is served on the loop of its partition. Another loop passes it on as it is, and passes back its response.
 //
-// Lives on the home loop. Knows no protocol: front doors turn theirs into requests (request.h).
+// Each event loop has one. It knows no protocol: frontends turn theirs into requests (request.h).
 #pragma once
 
 #include <array>
@@ -34,6 +35,7 @@
 #include "kahuna/node/routing/leader_hints.h"
 #include "kahuna/partition/map.h"
 #include "runtime/counted.h"
+#include "runtime/probe.h"
 #include "runtime/timer.h"
 
 namespace kahuna::node {
@@ -47,6 +49,7 @@ class Service {
   // The parts above this folder that a request needs. They are set before open(), and outlive all requests.
   struct Links {
     Forwarder* peers = nullptr;
+    LoopSender* loops = nullptr;
     TimeSource* time = nullptr;
     WriteBarrier* barrier = nullptr;
     LeaderHints::Candidates possible_leaders;
@@ -71,11 +74,19 @@ class Service {
   void ask(Request&& request, CountedPtr<Asker> asker, uint64_t id) {
     Meter::Begun begun;
     if (asker->is_counted()) begun = meter_.begin(operation_of(request.kind()));
+    request.crossings = 0;
     ask(request, Origin{std::move(asker), id, begun});
   }
   void ask(Request&& request, Callback<void(Response&&)> done);
   // Has another node ask, as if a client had come to it.
   void send_via(NodeId node, Request&& request, Callback<void(Response&&)> done);
+  // Has another loop of this node ask.
+  void send_to_loop(size_t loop, Request&& request, Callback<void(Response&&)> done);
+  // The two ends of LoopSender::send().
+  void on_loop_request(NodeId via, Request& request, CountedPtr<Asker> asker, Token token);
+  void on_loop_response(Token token, Response&& response);
+  size_t loop() const { return loop_; }
+  NodeId self() const { return self_; }  // none until open()
   // For a handler on the leader of meta: proposes the change as the call's operation, and responds. Without a
   // change, the call is done already.
   void write_meta(Call& call, Result<std::optional<partition::Command>> change);
@@ -110,8 +121,10 @@ class Service {
   PartitionId partition_of(std::string_view key, bool ephemeral = false) const;
   // The node to ask: the leader as the replica here knows it, or else a guess. None: there is no leader at the moment.
   NodeId leader_of(PartitionId partition);
+  // This node leads it, on this loop.
   bool leads(PartitionId partition) const {
-    return is_open() && partitions_.leader_of(partition) == self_;
+    return is_open() && partitions_.leader_of(partition) == self_ &&
+           (partitions_.loop_of(partition) == loop_ || MUTANT(every_loop_leads));
   }
   // Hints learn from the answers to requests that others have sent to leader_of().
   void note_answer(PartitionId partition, NodeId asked, const Response& response);
@@ -177,8 +190,11 @@ class Service {
   void check_time(Request& request, Origin origin);
   Error overloaded() const;
   static Error blocked();
-  // Whether the partition's leader is here; otherwise the request was refused, or sent there.
-  bool is_served_here(Request& request, PartitionId partition, Origin& origin);
+  // Whether this node leads the partition and this is that loop. Otherwise the request was refused, or sent on.
+  bool is_served_here(Request& request, PartitionId partition, size_t loop, Origin& origin);
+  void cross(Request& request, size_t loop, Origin origin);
+  void send_via(NodeId node, const Request& request, Origin origin);
+  void finish_remote(Token token, Response&& response);
   Duration timeout_of(const Request& request) const {
     return request.timeout > Duration() ? request.timeout : options_.request_timeout;
   }
@@ -209,6 +225,7 @@ class Service {
   Error stopping() const;
 
   Host& host_;
+  const size_t loop_ = host_.loops ? host_.loops->self() : 0;
   Partitions& partitions_;
   HighWater& high_water_;
   Links links_;

@@ -65,37 +65,19 @@ Scripts::Scripts(World world)
                                  .permission = partition::Permission::kReadSomewhere,
                                  .runs_on = Place::kAnyNode,
                                  .effect = Effect::kWrites,
+                                 .on_every_loop = true,
                                  .is_limited = true,
                                  .serve = serve});
 }
 
 // --- texts ---
 
-Scripts::Program Scripts::find(const std::string& hash) {
-  const auto found = programs_.find(hash);
-  if (found == programs_.end()) return nullptr;
-  uses_.splice(uses_.begin(), uses_, found->second.use);
-  return found->second.program;
-}
-
-void Scripts::keep(const std::string& hash, Program program) {
-  program_bytes_ += program->bytes();
-  uses_.push_front(hash);
-  programs_.emplace(hash, Kept{std::move(program), uses_.begin()});
-  while (programs_.size() > kProgramsMax || program_bytes_ > kProgramBytesMax) {
-    const auto oldest = programs_.find(uses_.back());
-    program_bytes_ -= oldest->second.program->bytes();
-    programs_.erase(oldest);
-    uses_.pop_back();
-  }
-}
-
 void Scripts::run(Request&& request, Done done, CountedPtr<Responder> client) {
   const auto body = Body<scripts::Run>::read(request.command.body);
   if (!body) return done(refused({ErrorCode::kInvalid, "the request's body is not understood"}));
   if (!(*body)->text()) {
     const std::string hash(view_of((*body)->hash()));
-    if (Program program = find(hash))
+    if (Program program = world_.programs->find(hash))
       return begin(std::move(request), hash, std::move(program), std::move(done),
                    std::move(client));
     if (hash.empty()) return done(script_error("Syntax error: the script is empty"));
@@ -106,12 +88,12 @@ void Scripts::run(Request&& request, Done done, CountedPtr<Responder> client) {
   }
   const std::string_view text = view_of((*body)->text());
   const std::string hash = sha256(text);
-  Program program = find(hash);
+  Program program = world_.programs->find(hash);
   if (!program) {
     auto compiled = script::compile(text);
     if (!compiled) return done(script_error(std::move(compiled.error().text)));
     program = *std::move(compiled);
-    keep(hash, program);
+    world_.programs->keep(hash, program);
   }
   begin(std::move(request), hash, std::move(program), std::move(done), std::move(client));
 }
@@ -146,7 +128,7 @@ void Scripts::fetch(const std::string& hash, Request&& request, Done done,
       if (!ran || sha256(view_of((*ran)->text())) != its->hash) continue;
       auto program = script::compile(view_of((*ran)->text()));
       if (!program) continue;
-      if (!find(its->hash)) keep(its->hash, *program);
+      world_.programs->keep(its->hash, *program);
       return begin(std::move(its->request), its->hash, *std::move(program), std::move(its->done),
                    client);
     }
@@ -192,12 +174,18 @@ void Scripts::begin(Request&& request, const std::string& hash, Program program,
                                      job->done(std::move(response));
                                    });
   }
+  if (target && leader == world_.self() && !world_.service.leads(*target) &&
+      job->request.crossings == 0) {
+    job->request.forwarded = true;
+    return world_.service.send_to_loop(world_.partitions.loop_of(*target), std::move(job->request),
+                                       std::move(job->done));
+  }
   if (target && leader != world_.self())
     job->done = [this, target, done = std::move(job->done)](Response&& response) mutable {
       response.route = world_.service.route_of(*target);
       done(std::move(response));
     };
-  if (target && leader == world_.self() && fits_one_turn(*job))
+  if (target && world_.service.leads(*target) && fits_one_turn(*job))
     return job->durable.empty() ? run_in_one_turn(job, *target) : plan_in_one_turn(job, *target);
   run_in_fiber(job);
 }

@@ -1,17 +1,14 @@
-// Runs the scripts of clients (kahuna/script) on any node, each as one transaction, and caches their programs. Lives
-// on the main loop.
+// Runs the scripts of clients (kahuna/script) on any node, each as one transaction. Each loop has one.
 //
 //   SCR1 a script's anchor is the first key that its text may write, whatever a run writes. So a retry finds the
 //        first run, and gets its reply. A reply that the anchor has not stored is provisional;
-//   SCR2 a script whose keys lie in one partition runs on that partition's leader;
+//   SCR2 a script whose keys lie in one partition runs on that partition's leader, on its loop;
 //   SCR3 if these keys are ephemeral, the whole script runs in one turn of the leader's loop (ephemeral.h);
 //   SCR4 other scripts run in fibers. Long ones yield, so that requests are served between them.
 #pragma once
 
 #include <deque>
 #include <functional>
-#include <list>
-#include <map>
 #include <memory>
 #include <string>
 #include <vector>
@@ -20,6 +17,7 @@
 #include "kahuna/node/clock/timestamps.h"
 #include "kahuna/node/memory/script_answer.h"
 #include "kahuna/node/routing/router.h"
+#include "kahuna/node/scripting/program_cache.h"
 #include "kahuna/node/transactions/txn_locks.h"
 #include "kahuna/partition/map.h"
 #include "kahuna/script/settings.h"
@@ -31,7 +29,6 @@ namespace kahuna::node {
 class Scripts {
  public:
   static constexpr size_t kRunningMax = 4'096;
-  static constexpr size_t kProgramsMax = 1'000, kProgramBytesMax = size_t{16} << 20;
   static constexpr size_t kMemoryMax = size_t{512} << 20;  // of all that run here
   static constexpr Duration kFetchTimeout = Duration::millis(500);
   using Done = Callback<void(Response&&)>;
@@ -48,6 +45,7 @@ class Scripts {
     const partition::Map& map;
     std::function<NodeId()> self;
     std::function<std::vector<NodeId>()> peers;  // that this node is connected to
+    std::shared_ptr<ProgramCache> programs = std::make_shared<ProgramCache>();
   };
   explicit Scripts(World world);
 
@@ -72,8 +70,6 @@ class Scripts {
   };
   using Shared = std::shared_ptr<Job>;
 
-  Program find(const std::string& hash);
-  void keep(const std::string& hash, Program program);
   void fetch(const std::string& hash, Request&& request, Done done, CountedPtr<Responder> client);
   void begin(Request&& request, const std::string& hash, Program program, Done done,
              CountedPtr<Responder> client);
@@ -96,14 +92,6 @@ class Scripts {
   uint64_t sequence_ = 0;
   size_t running_ = 0;
   script::Memory memory_{kMemoryMax};
-
-  struct Kept {
-    Program program;
-    std::list<std::string>::iterator use;
-  };
-  std::map<std::string, Kept> programs_;  // by hash
-  std::list<std::string> uses_;           // most recently used first
-  size_t program_bytes_ = 0;
 
   struct Turn {
     bool has_come = false;

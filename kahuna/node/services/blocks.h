@@ -7,7 +7,7 @@
 //        other reservation, change or deletion gives it a new version;
 //   SQB3 the rest of a block that ends early is never handed out.
 //
-// Lives on the main loop.
+// Each loop has one, for its partitions.
 #pragma once
 
 #include <cstdint>

@@ -2,7 +2,7 @@
 //
 // The leader of a lease's partition starts the work. Each later leader repeats it until the lease is gone, which is
 // harmless. Any number of leases may expire at once, and none may wait for another. So each runs on callbacks,
-// without a stack. Runs on the main loop.
+// without a stack. Each loop has one, for its partitions.
 #pragma once
 
 #include <map>

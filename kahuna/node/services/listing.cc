@@ -95,6 +95,7 @@ Listing::Listing(Host& host, Handlers& handlers, Router& router, Timestamps& tim
   handlers.add(kListRequest, {.name = "list",
                               .permission = partition::Permission::kList,
                               .runs_on = Place::kAnyNode,
+                              .on_every_loop = true,
                               .is_limited = true,
                               .serve = [this](Call&& call) {
                                 serve(std::move(call.request), std::move(call.done));

@@ -7,7 +7,7 @@
 //   LKQ4 a request whose connection has closed is not proposed again. Its withdrawal releases no hold, because
 //        the client may have retried over another connection.
 //
-// Lives on the main loop.
+// Each loop has one, for its partitions.
 #pragma once
 
 #include <cstdint>

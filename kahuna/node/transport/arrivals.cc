@@ -16,8 +16,8 @@ constexpr size_t kSmallAnswers = 16 * 1024 * 1024;
 
 }  // namespace
 
-Arrivals::Arrivals(Host& host, Hooks& hooks, const Options& options)
-    : host_(host), hooks_(hooks), options_(options) {}
+Arrivals::Arrivals(Host& host, Hooks& hooks, Handshakes* handshakes, const Options& options)
+    : host_(host), hooks_(hooks), handshakes_(handshakes), options_(options) {}
 
 Arrivals::~Arrivals() {
   lifetime_.end();
@@ -25,12 +25,28 @@ Arrivals::~Arrivals() {
 }
 
 void Arrivals::accept(std::unique_ptr<Stream> stream) {
-  while (sessions_.size() >= options_.sessions_max && make_room()) {
+  while (count_.value() >= options_.sessions_max && make_room()) {
   }
-  if (sessions_.size() >= options_.sessions_max + options_.sessions_spare)
+  if (count_.value() >= options_.sessions_max && other_loops_.make_room) other_loops_.make_room();
+  if (count_.value() >= options_.sessions_max + options_.sessions_spare)
     return report_crowded();  // closes it
+  add(std::move(stream), count_.add());
+}
+
+void Arrivals::adopt(std::unique_ptr<Stream> stream, Greeted greeted) {
+  Session& session = add(std::move(stream), std::move(greeted.counted));
+  const uint64_t id = session.connection->tag;
+  (void)session.connection->send(codec::FrameKind::kHello, as_bytes(encode_hello(greeted.answer)));
+  establish(session, greeted.hello, greeted.answer, /*is_known=*/true);
+  if (session.hears_members && session.notified < hooks_.roster_revision()) notify_of_members();
+  if (session.node) close_earlier(session, id);
+  if (!greeted.unread.empty()) session.connection->on_data(as_bytes(greeted.unread));
+}
+
+Arrivals::Session& Arrivals::add(std::unique_ptr<Stream> stream, SharedCount::Unit counted) {
   const uint64_t id = next_session_++;
   Session session;
+  session.counted = std::move(counted);
   session.last_frame = host_.clock->now();
   session.connection = std::make_unique<codec::FrameConnection>(
       *host_.scheduler, std::move(stream), *this,
@@ -40,7 +56,7 @@ void Arrivals::accept(std::unique_ptr<Stream> stream) {
       *host_.clock,
       make_counted<MemoryAccount>(hooks_.budget(), MemoryAccount::Kind::kBeforeSignIn),
       options_.client_limits);
-  sessions_.emplace(id, std::move(session));
+  return sessions_.emplace(id, std::move(session)).first->second;
 }
 
 void Arrivals::report_crowded() {
@@ -65,7 +81,7 @@ bool Arrivals::make_room() {
 
 bool Arrivals::has_node(NodeId node) const {
   return std::any_of(sessions_.begin(), sessions_.end(), [&](const auto& each) {
-    return each.second.is_peer() && each.second.node == node;
+    return each.second.is_peer() && each.second.node == node && each.second.loop == 0;
   });
 }
 
@@ -79,11 +95,15 @@ void Arrivals::on_frame(codec::FrameConnection& connection, codec::FrameKind kin
   const uint64_t id = connection.tag;
   Session& session = sessions_.find(id)->second;
   session.last_frame = host_.clock->now();
+  if (session.leaving) {
+    SOMETIMES(frame_follows_a_connection_to_its_loop);
+    return codec::append_frame(session.leaving->unread, kind, payload);
+  }
   if (session.is_peer()) hooks_.on_node_active(session.node);
   if (!session.is_established && kind == codec::FrameKind::kHello)
     return handshake(session, id, payload);
   if (!session.is_established && kind == codec::FrameKind::kRelay)
-    hooks_.on_relay_request(connection, payload);
+    handshakes_->on_relay_request(connection, payload);
   if (!session.is_established || !take(session, kind, payload)) sessions_.erase(id);
 }
 
@@ -98,17 +118,22 @@ bool Arrivals::take(Session& session, codec::FrameKind kind, ByteView payload) {
   const wire::PeerBatch* batch = decode_peer_batch(payload);
   if (!batch) return false;
   return session.node ? hooks_.on_batch(session.node, *batch, payload)
-                      : hooks_.on_stranger_batch(*batch);
+                      : handshakes_->on_stranger_batch(*batch);
 }
 
 Result<> Arrivals::validate(const Hello& hello, const Hello& own, bool has_newer_members) {
-  if (hello.role != wire::Role::Client)
-    return has_newer_members ? Result<>() : hooks_.validate(hello);
+  if (hello.role != wire::Role::Client && !has_newer_members)
+    RETURN_IF_ERROR(handshakes_->validate(hello));
+  if (hello.role != wire::Role::Client && hello.loop != 0 &&
+      links_.value() >= options_.loop_links_max)
+    return fail(ErrorCode::kOverloaded,
+                "this node has as many connections of loops as it may have");
+  if (hello.role != wire::Role::Client) return {};
   if (hello.cluster && own.cluster && hello.cluster != own.cluster)
     return fail(ErrorCode::kWrongCluster,
                 "this node belongs to another cluster than the one this client talked to before; "
                 "check --endpoints");
-  if (sessions_.size() <= options_.sessions_max) return {};
+  if (count_.value() <= options_.sessions_max) return {};
   SOMETIMES(client_refused_for_room);
   report_crowded();
   return fail(ErrorCode::kOverloaded,
@@ -118,34 +143,67 @@ Result<> Arrivals::validate(const Hello& hello, const Hello& own, bool has_newer
 void Arrivals::handshake(Session& session, uint64_t id, ByteView payload) {
   auto hello = decode_hello(payload);
   if (hello && hello->role != wire::Role::Client)
-    if (auto proven = hooks_.judge_certificate(*hello, *session.connection); !proven)
+    if (auto proven = handshakes_->judge_certificate(*hello, *session.connection); !proven)
       hello = fail(std::move(proven.error()));
   Hello answer = hooks_.own_hello();
-  const bool has_newer_members = hello && hooks_.has_newer_members(*hello);
+  const bool has_newer_members =
+      hello && hello->loop == 0 && handshakes_->has_newer_members(*hello);
   const Result<> accepted =
       hello ? validate(*hello, answer, has_newer_members) : fail(hello.error());
   if (!accepted) {
     answer.refused = accepted.error().text;
     answer.refused_code = accepted.error().code;
   }
+  if (accepted && hello->role != wire::Role::Client && hello->loop != 0)
+    session.counted = links_.add();
+  else if (accepted)
+    handshakes_->hear(*hello);
+  if (const size_t loop = accepted ? choose_loop(*hello) : 0; loop != 0)
+    return move_later(session, loop, {*std::move(hello), std::move(answer)});
   (void)session.connection->send(codec::FrameKind::kHello, as_bytes(encode_hello(answer)));
   if (!accepted) return close_soon(id);
+  establish(session, *hello, answer, /*is_known=*/!has_newer_members);
+  if (!session.node) return;
+  if (session.loop == 0) handshakes_->on_node_connected(*hello);
+  close_earlier(session, id);
+}
+
+size_t Arrivals::choose_loop(const Hello& hello) {
+  if (!other_loops_.move) return 0;
+  return (hello.role == wire::Role::Client ? next_loop_++ : hello.loop) % host_.loops->count();
+}
+
+// The connection is on the stack, and may report more frames of the same piece.
+void Arrivals::move_later(Session& session, size_t loop, Greeted greeted) {
+  session.leaving = std::make_unique<Greeted>(std::move(greeted));
+  session.connection->pause_reading();
+  host_.scheduler->defer(lifetime_.guard([this, loop, id = session.connection->tag] {
+    const auto found = sessions_.extract(id);
+    if (!found) return;
+    SOMETIMES(connection_moves_to_another_loop);
+    Session& leaving = found.mapped();
+    leaving.leaving->unread += as_text(leaving.connection->unread());
+    leaving.leaving->counted = std::move(leaving.counted);
+    other_loops_.move(loop, leaving.connection->release(), std::move(*leaving.leaving));
+  }));
+}
+
+void Arrivals::establish(Session& session, const Hello& hello, const Hello& answer, bool is_known) {
+  const bool is_client = hello.role == wire::Role::Client;
   session.is_established = true;
-  session.role = hello->role;
+  session.role = hello.role;
   // A node has charged the requests that it forwards to its own budget.
-  if (hello->role != wire::Role::Client) session.connection->lift_limits();
-  session.hears_members = hello->hears_members && hello->role == wire::Role::Client;
+  if (!is_client) session.connection->lift_limits();
+  session.hears_members = hello.hears_members && is_client;
   if (!answer.members.empty()) session.notified = answer.roster_revision;
   if (frontend_)
     session.client =
-        frontend_->open(*session.connection, hello->role != wire::Role::Client, hello->credentials,
-                        lifetime_.guard([this, id] { close_soon(id); }));
-  hooks_.hear(*hello);
-  if (hello->role == wire::Role::Client || has_newer_members) return;
-  session.node = hello->node;
-  session.boot = hello->boots.back().number;
-  hooks_.on_node_connected(*hello);
-  close_earlier(session, id);
+        frontend_->open(*session.connection, !is_client, hello.credentials,
+                        lifetime_.guard([this, id = session.connection->tag] { close_soon(id); }));
+  if (is_client || !is_known) return;
+  session.node = hello.node;
+  session.boot = hello.boots.back().number;
+  session.loop = hello.loop;
 }
 
 // A node dials again only after it has lost its connection or restarted. So the earlier connection is dead, even if
@@ -156,7 +214,8 @@ void Arrivals::close_earlier(const Session& session, uint64_t id) {
   bool restarted = false;
   for (auto it = sessions_.begin(); it != sessions_.end();) {
     const Session& other = it->second;
-    const bool stale = it->first != id && other.node == node && other.role == session.role;
+    const bool stale = it->first != id && other.node == node && other.role == session.role &&
+                       other.loop == session.loop;
     if (stale) SOMETIMES(stale_peer_connection_closed);
     restarted |= stale && other.boot != session.boot;
     it = stale ? sessions_.erase(it) : std::next(it);

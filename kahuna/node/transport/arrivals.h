@@ -1,5 +1,6 @@
 // Accepts incoming connections and runs their handshake. It passes the frames of clients to the native frontend, and
-// those of nodes to Peers. Lives on the main loop.
+// those of nodes to its hooks. Each loop has one. That of the main loop runs all handshakes, and then moves clients to
+// the loops in turn, and the connection of a peer's loop to the loop of the same number.
 //
 //   ARR1 any frame before the handshake ends the connection, except an accepted relay request;
 //   ARR2 a node that dials again has lost its earlier connection, which is closed;
@@ -14,6 +15,7 @@
 #include "kahuna/node/api/frontend.h"
 #include "kahuna/node/api/options.h"
 #include "kahuna/node/transport/wire.h"
+#include "runtime/shared_count.h"
 #include "runtime/timer.h"
 
 namespace kahuna::node {
@@ -25,6 +27,17 @@ class Arrivals final : public codec::FrameConnection::Owner {
     virtual ~Hooks() = default;
     virtual Hello own_hello() const = 0;
     virtual Revision roster_revision() const = 0;
+    // An accepted node has sent a frame of any kind.
+    virtual void on_node_active(NodeId node) = 0;
+    // False: the node must reconnect.
+    virtual bool on_batch(NodeId from, const wire::PeerBatch& batch, ByteView bytes) = 0;
+    // The node's last connection of that boot has ended. Without `boot`: the node has restarted.
+    virtual void on_node_gone(NodeId node, std::optional<uint64_t> boot) = 0;
+    virtual CountedPtr<MemoryBudget> budget() const = 0;
+  };
+  class Handshakes {
+   public:
+    virtual ~Handshakes() = default;
     // Fails unless the connection's certificate belongs to the node that `hello` names (auth/gate.h).
     virtual Result<> judge_certificate(const Hello& hello,
                                        const codec::FrameConnection& connection) = 0;
@@ -34,26 +47,38 @@ class Arrivals final : public codec::FrameConnection::Owner {
     virtual bool has_newer_members(const Hello& hello) const = 0;
     // The node was accepted. Its earlier connection of the same role, if any, is closed next.
     virtual void on_node_connected(const Hello& hello) = 0;
-    // An accepted node has sent a frame of any kind.
-    virtual void on_node_active(NodeId node) = 0;
-    // Both return false if the node must reconnect.
-    virtual bool on_batch(NodeId from, const wire::PeerBatch& batch, ByteView bytes) = 0;
+    // False: the node must reconnect.
     virtual bool on_stranger_batch(const wire::PeerBatch& batch) = 0;
-    // The node's last connection of that boot has ended. Without `boot`: the node has restarted.
-    virtual void on_node_gone(NodeId node, std::optional<uint64_t> boot) = 0;
     // A kRelay frame came in place of a handshake. The connection is closed next, unless its stream was released.
     virtual void on_relay_request(codec::FrameConnection& connection, ByteView payload) = 0;
-    virtual CountedPtr<MemoryBudget> budget() const = 0;
     // Observes the watermark and the clock of an accepted handshake.
     virtual void hear(const Hello& hello) = 0;
   };
 
-  // All outlive it. It owns the frontend.
-  Arrivals(Host& host, Hooks& hooks, const Options& options);
+  // An accepted connection whose handshake is not answered yet.
+  struct Greeted {
+    Hello hello, answer;
+    std::string unread;  // what has followed the handshake
+    SharedCount::Unit counted;
+  };
+  // Both are called on the main loop.
+  struct OtherLoops {
+    // Ends in adopt() on that loop.
+    std::function<void(size_t loop, std::unique_ptr<Stream>, Greeted)> move;
+    // Calls make_room() on all of them.
+    std::function<void()> make_room;
+  };
+
+  // All outlive it. `handshakes` is null on all loops but the main loop. It owns the frontend.
+  Arrivals(Host& host, Hooks& hooks, Handshakes* handshakes, const Options& options);
   ~Arrivals() override;
 
   void set_frontend(std::unique_ptr<NativeFrontend> frontend) { frontend_ = std::move(frontend); }
+  void set_other_loops(OtherLoops loops) { other_loops_ = std::move(loops); }
   void accept(std::unique_ptr<Stream> stream);
+  void adopt(std::unique_ptr<Stream> stream, Greeted greeted);
+  // Closes the connection that is likeliest dead; false: none may be.
+  bool make_room();
   // Sends the member list to the clients that have subscribed to it.
   void notify_of_members();
   // Whether the node has a connection for replica messages.
@@ -71,7 +96,10 @@ class Arrivals final : public codec::FrameConnection::Owner {
     NodeId node;  // none: a client, or an unknown node that brings a newer member list
     bool is_peer() const { return node && role == wire::Role::Node; }
     uint64_t boot = 0;
-    Time last_frame;  // last frame, or when it was accepted
+    uint32_t loop = 0;  // Hello::loop
+    SharedCount::Unit counted;
+    std::unique_ptr<Greeted> leaving;  // it moves at the end of this turn
+    Time last_frame;                   // last frame, or when it was accepted
     bool hears_members = false;
     // The revision of the last member list sent, if any.
     std::optional<Revision> notified;
@@ -83,15 +111,23 @@ class Arrivals final : public codec::FrameConnection::Owner {
   // False: the connection is to be closed.
   bool take(Session& session, codec::FrameKind kind, ByteView payload);
   void handshake(Session& session, uint64_t id, ByteView payload);
+  Session& add(std::unique_ptr<Stream> stream, SharedCount::Unit counted);
+  size_t choose_loop(const Hello& hello);
+  void move_later(Session& session, size_t loop, Greeted greeted);
+  // `is_known`: the sender is a client or a member.
+  void establish(Session& session, const Hello& hello, const Hello& answer, bool is_known);
   Result<> validate(const Hello& hello, const Hello& own, bool has_newer_members);
   void close_earlier(const Session& session, uint64_t id);
-  // Closes the connection that is likeliest dead; false: none may be.
-  bool make_room();
   void report_crowded();
   void close_soon(uint64_t session);
 
   Host& host_;
   Hooks& hooks_;
+  Handshakes* const handshakes_;
+  OtherLoops other_loops_;
+  size_t next_loop_ = 0;
+  // On the main loop, for all loops: the links of peers' other loops, and all other sessions.
+  SharedCount links_, count_;
   const Options& options_;
   std::unique_ptr<NativeFrontend> frontend_;  // null: clients are not served
   std::map<uint64_t, Session> sessions_;

@@ -44,7 +44,8 @@ std::string encode_hello(const Hello& h) {
                              boot.number, h.level.value(), h.watermark.value(), name, refused,
                              address, list, h.founded, boot.nonce,
                              static_cast<uint8_t>(h.refused_code), h.roster_revision.value(), boots,
-                             h.hears_members, static_cast<uint64_t>(h.wall.nanos() / 1000)));
+                             h.hears_members, static_cast<uint64_t>(h.wall.nanos() / 1000),
+                             /*user=*/0, /*secret=*/0, h.loop));
   return {reinterpret_cast<const char*>(b.GetBufferPointer()), b.GetSize()};
 }
 
@@ -78,6 +79,7 @@ Result<Hello> decode_hello(ByteView bytes) {
   h.founded = w->founded();
   h.roster_revision = Revision(w->roster_revision());
   h.hears_members = w->hears_members();
+  h.loop = w->loop();
   if (w->members())
     for (const auto* m : *w->members())
       h.members.push_back({NodeId(m->node()), str(m->name()), str(m->address())});

@@ -3,8 +3,10 @@
 
 #include <cstddef>
 #include <functional>
+#include <optional>
 
 #include "runtime/memory_budget.h"
+#include "runtime/shared_count.h"
 #include "runtime/time.h"
 
 namespace kahuna::gateway::http {
@@ -22,6 +24,8 @@ struct Limits {
   // are refused. So many more connections are accepted, only to send that refusal.
   size_t connections_max = 10'000;
   size_t refused_max = 32;
+  // Counts the connections of all event loops that serve the port. None: there is one loop.
+  std::optional<SharedCount> connections;
 
   // Time for a request's head, from its first byte. Slow lines need a second for 32 KiB.
   Duration head_timeout = Duration::seconds(30);

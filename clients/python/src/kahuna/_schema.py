@@ -40,6 +40,7 @@ class Hello(Table):
     wall_us: int = 0
     user: bytes = b""
     secret: bytes = b""
+    loop: int = 0
     LAYOUT = (
         ("protocol", 0, "I"),
         ("role", 1, "B"),
@@ -60,6 +61,7 @@ class Hello(Table):
         ("wall_us", 17, "Q"),
         ("user", 18, "bytes"),
         ("secret", 19, "bytes"),
+        ("loop", 20, "I"),
     )
 
 

@@ -38,6 +38,8 @@ class Outlet {
     }
     return *batch_;
   }
+  // Null: nothing waits.
+  const Batch* waiting() const { return batch_.get(); }
   size_t to() const { return to_; }
 
  private:

@@ -1,0 +1,111 @@
+// The requests to one loop's replicas.
+
+#include "kahuna/node/loops/shard.h"
+#include "kahuna/node/memory/script_turn.h"
+#include "kahuna/partition/reshape.h"
+#include "runtime/probe.h"
+
+namespace kahuna::node {
+
+NodeId Shard::leader_of(PartitionId partition) const {
+  if (!is_here(partition)) {
+    const auto found = leaders_.find(partition);
+    return found == leaders_.end() ? NodeId() : found->second.node;
+  }
+  const raft::Replica* replica = groups_ ? groups_->replica(partition) : nullptr;
+  return replica ? replica->leader().node : NodeId();
+}
+
+void Shard::wake(PartitionId partition) {
+  if (is_here(partition)) return groups_->wake(partition);
+  // A group stays awake for much longer, and each call costs two other loops a turn.
+  constexpr Duration kWakeInterval = Duration::millis(20);
+  Time& until = leaders_[partition].woken_until;
+  if (host_.clock->now() < until) return;
+  until = host_.clock->now() + kWakeInterval;
+  home_.wake(partition);
+}
+
+Result<> Shard::propose(PartitionId partition, partition::Command command, Written done) {
+  links_.time->on_proposed();
+  const Token token = writes_.add(std::move(done));
+  auto accepted = groups_->proposer().propose(partition, command, token);
+  if (!accepted) writes_.take(token);
+  return accepted;
+}
+
+Result<> Shard::read(ReadRequest request, Reader reader) {
+  const Token token = reads_.add(std::move(reader));
+  auto accepted = groups_->reads().read(request.partition, token, request.query.at, &request.query);
+  if (!accepted) {
+    reads_.take(token);
+    return accepted;
+  }
+  const auto place = static_cast<uint32_t>(token);
+  if (reading_.size() <= place) reading_.resize(place + 1);
+  reading_[place] = std::move(request);
+  return {};
+}
+
+Result<> Shard::transfer(PartitionId partition, NodeId to, Moved done) {
+  const Token token = transfers_.add(std::move(done));
+  auto accepted = groups_->transfers().transfer(partition, to, token);
+  if (!accepted) transfers_.take(token);
+  return accepted;
+}
+
+void Shard::finish_read(Token token, Result<ReadAnswer> answer) {
+  if (Reader reader = reads_.take(token); reader.done) reader.done(std::move(answer));
+}
+
+void Shard::on_write(Token token, Result<partition::Reply> reply) {
+  if (reply) high_water_.observe({reply->stamp, reply->version});
+  if (Written done = writes_.take(token)) done(std::move(reply));
+}
+
+void Shard::read_again(Token token) {
+  const ReadRequest& request = reading_[static_cast<uint32_t>(token)];
+  if (auto accepted = groups_->reads().repeat(request.partition, token, request.query); !accepted)
+    on_read(token, std::move(accepted));
+}
+
+void Shard::on_read(Token token, Result<> granted) {
+  ReadRequest request = std::move(reading_[static_cast<uint32_t>(token)]);
+  if (Reader* reader = reads_.find(token); granted && reader && reader->admit)
+    granted = reader->admit();
+  if (granted && groups_->state(request.partition)->is_frozen() &&
+      request.query.kind != partition::kContent && request.query.kind != partition::kReplicas &&
+      !MUTANT(frozen_partition_reads))
+    granted = fail(being_merged());
+  if (granted && request.query.kind == partition::kContent)
+    granted = groups_->splits().flush_before_merge(request.partition);
+  if (!granted) return finish_read(token, fail(std::move(granted.error())));
+  if (request.ephemeral)
+    return groups_->ephemeral().serve(std::move(request), [this, token](Result<ReadAnswer> answer) {
+      finish_read(token, std::move(answer));
+    });
+  request.query.now = groups_->proposer().now(request.partition);
+  partition::StateMachine& state = *groups_->state(request.partition);
+  Result<ReadAnswer> answer;
+  const auto read = [&] {
+    answer = request.script ? plan_in_turn(*request.script, state, host_, request.query.now)
+                            : read_applied(state, request);
+  };
+  if (!groups_->disk_reads().attempt(request.misses, read, [this, token] { read_again(token); })) {
+    reading_[static_cast<uint32_t>(token)] = std::move(request);
+    return;
+  }
+  if (request.query.kind == partition::kListPart) groups_->saver().on_listed(request.partition);
+  if (!answer && answer.error().code == ErrorCode::kDamaged)
+    publish(StorageFailed{answer.error(), /*is_engine_damaged=*/true});
+  // Another loop may have had versions dropped meanwhile.
+  if (answer)
+    if (auto whole = groups_->reads().has_versions(request.partition, request.query.at); !whole)
+      answer = fail(std::move(whole.error()));
+  if (answer && request.query.at != kLatest)
+    answer->uncertain =
+        groups_->proposer().is_uncertain(request.partition, *answer, request.query.at);
+  finish_read(token, std::move(answer));
+}
+
+}  // namespace kahuna::node

@@ -1,0 +1,94 @@
+#include "kahuna/node/serving/other_loop.h"
+
+#include <algorithm>
+#include <utility>
+
+#include "kahuna/node/replica/range_owners.h"
+
+namespace kahuna::node {
+
+OtherLoop::OtherLoop(Host& host, const Options& options, SharedParts& shared, Shard& shard,
+                     Main main)
+    : shard_(shard),
+      main_(std::move(main)),
+      fibers_(*host.clock, *host.scheduler),
+      serving_({.host = host,
+                .fibers = fibers_,
+                .options = options,
+                .shared = shared,
+                .shard = shard,
+                .events = events_,
+                .map = map_,
+                .meta = nullptr,
+                .connected = [this] { return links_.connected(); },
+                .has_timeline = [this] { return links_.table().level > kFirstSemanticLevel; }}),
+      links_(options, serving_.service, shard.main_loop()),
+      arrivals_(host, *this, nullptr, options) {
+  Service& service = serving_.service;
+  shard.connect(serving_.links(links_, arrivals_));
+  service.handlers().add_those_of(main_.handlers);
+  service.links().possible_leaders = std::bind_front(&OtherLoop::possible_leaders, this);
+  service.links().collect_status = [this](Callback<void(const NodeStatus&)> done) {
+    shard_.answer([collect = main_.collect_status, token = statuses_.add(std::move(done))] {
+      collect(token);
+    });
+  };
+  pass_reports_on();
+  if (options.open_door) arrivals_.set_frontend(options.open_door(host, fibers_, service));
+  shared.entries[service.loop()]->adopt = std::bind_front(&Arrivals::adopt, &arrivals_);
+}
+
+OtherLoop::~OtherLoop() {
+  serving_.world.shared.entries[serving_.service.loop()]->adopt = nullptr;
+  serving_.end_frontends();
+  fibers_.cancel_all();
+}
+
+// The callbacks of the options run on the main loop.
+void OtherLoop::pass_reports_on() {
+  serving_.gate.audit.pass_on = [this](auto write, const AuditLine& line) {
+    shard_.answer([&audit = main_.audit, write, line] { (audit.*write)(line); });
+  };
+  const Meter::TellSlow& report = serving_.world.options.on_slow_request;
+  if (!report) return;
+  serving_.service.meter().set_report([this, &report](const Meter::Slow& slow) {
+    shard_.answer([&report, operation = slow.operation, how = slow.how, took = slow.took,
+                   others = slow.others] { report({operation, how, took, others}); });
+  });
+}
+
+void OtherLoop::set_routes(std::shared_ptr<const RoutingTable> routes) {
+  routes_ = std::move(routes);
+  map_ = routes_->map;
+  serving_.on_map();
+}
+
+void OtherLoop::set_peers(std::shared_ptr<const PeerTable> peers) {
+  links_.set_table(std::move(peers));
+  arrivals_.notify_of_members();
+  // A member of a newer list is unknown here until the next table comes, and dials again.
+  arrivals_.close_nodes([this](NodeId node) { return links_.table().find(node) == nullptr; });
+}
+
+std::vector<NodeId> OtherLoop::possible_leaders(PartitionId partition, bool widely) const {
+  const partition::Descriptor* descriptor = map_.learned(partition);
+  const auto listed = routes_->replicas.find(partition);
+  const auto is_wanted = [&](NodeId node) {
+    return listed == routes_->replicas.end() || std::ranges::count(listed->second, node) > 0;
+  };
+  if (!descriptor || (is_wanted(serving_.service.self()) && main_.range_owners.has(*descriptor)))
+    return {};
+  std::vector<NodeId> connected = links_.connected();
+  if (!widely && std::ranges::any_of(connected, is_wanted))
+    std::erase_if(connected, std::not_fn(is_wanted));
+  return connected;
+}
+
+bool OtherLoop::on_batch(NodeId from, const wire::PeerBatch& batch, ByteView bytes) {
+  if (NodeId(batch.from()) != from || NodeId(batch.to()) != serving_.service.self()) return true;
+  serving_.service.hear(HighWaterMarks{Watermark(batch.watermark()), Timestamp(batch.heard())});
+  serving_.siblings.deliver(from, batch, bytes);
+  return true;
+}
+
+}  // namespace kahuna::node

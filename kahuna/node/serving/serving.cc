@@ -1,0 +1,139 @@
+#include "kahuna/node/serving/serving.h"
+
+#include <utility>
+
+namespace kahuna::node {
+
+Serving::Serving(World its_world)
+    : world(std::move(its_world)),
+      service(world.host, world.shard, world.shared.high_water, world.options),
+      siblings(world.host, world.options, world.shared, world.shard, service),
+      gate(world.host, world.options.security, world.meta, service, world.connected),
+      timestamps(world.host, service, world.connected, world.has_timeline),
+      router(world.host, service),
+      listing_(world.host, service.handlers(), router, timestamps, world.map),
+      leases_(world.host, router, service),
+      lock_queues_(world.host, service),
+      blocks_(world.host, service),
+      transactions_(world.host, world.fibers, service, router, timestamps, world.map,
+                    2 * world.options.value_bytes_max),
+      scripts_({.host = world.host,
+                .fibers = world.fibers,
+                .service = service,
+                .partitions = world.shard,
+                .router = router,
+                .timestamps = timestamps,
+                .txn_locks = transactions_.locks(),
+                .map = world.map,
+                .self = [this] { return service.self(); },
+                .peers = world.connected,
+                .programs = world.shared.programs}),
+      frontends_(world.options.fronts.size()) {
+  service.budget()->share(world.shared.memory);
+  world.shared.entries[service.loop()]->accept = [this](size_t place, uint16_t port, auto stream) {
+    if (frontends_[place].ports) frontends_[place].ports->accept(port, std::move(stream));
+  };
+  subscribe();
+}
+
+Serving::~Serving() {
+  end_frontends();
+}
+
+Shard::Links Serving::links(Forwarder& peers, const Arrivals& arrivals) {
+  return {.peers = &peers,
+          .time = &timestamps,
+          .events = &world.events,
+          .describe = [this, &arrivals](LoopStatus& status) {
+            const Meter& meter = service.meter();
+            status.in_flight = service.in_flight();
+            status.sessions = arrivals.size();
+            status.operations.assign(meter.operations().begin(), meter.operations().end());
+            status.writes_sent = meter.writes_sent();
+          }};
+}
+
+void Serving::subscribe() {
+  ReplicaEvents& events = world.events;
+  events.subscribe<LeaderChanged>([this](const LeaderChanged& event) {
+    if (event.partition == kMetaPartition) timestamps.look_again();
+    service.on_leader(event.partition);
+    notify_waiters_soon();
+  });
+  events.subscribe<LeaseExpired>([this](const auto& event) { leases_.finish(event.lease); });
+  events.subscribe<LockExpired>([this](const auto& event) {
+    lock_queues_.freed(LockQueues::id_of(event.lock, event.ephemeral));
+  });
+  events.subscribe<AbandonedTransaction>(
+      [this](const auto& event) { transactions_.coordinator().recover(event.intent); });
+}
+
+void Serving::on_map() {
+  service.on_map();
+  notify_waiters_soon();
+}
+
+// Thousands of partitions may change their leader at once, and each notification visits all waiters.
+void Serving::notify_waiters_soon() {
+  constexpr Duration kDelay = Duration::millis(20);
+  if (waiters_timer_.is_pending()) return;
+  waiters_timer_.start_after(kDelay, [this] {
+    lock_queues_.leader_changed();
+    transactions_.locks().leader_changed();
+    service.on_leaders();
+    if (on_leaders) on_leaders();
+  });
+}
+
+Result<Frontend*> Serving::open_frontend(size_t place, uint16_t port) {
+  Opened& opened = frontends_[place];
+  if (!opened.ports)
+    opened.ports = std::make_unique<SharedPorts>(world.host, world.shared, place, port);
+  ASSIGN_OR_RETURN(opened.frontend,
+                   world.options.fronts[place](opened.ports->host(), world.fibers, service));
+  return opened.frontend.get();
+}
+
+void Serving::close_frontends() {
+  for (const Opened& opened : frontends_) {
+    if (!opened.frontend) continue;
+    ++open_frontends_;
+    opened.frontend->close(lifetime_.guard([this] {
+      if (--open_frontends_ == 0 && frontends_closed_) std::exchange(frontends_closed_, {})();
+    }));
+  }
+}
+
+void Serving::drain(Callback<void()> done) {
+  lock_queues_.close();
+  // The last answers are on their way then, or their clients have them.
+  service.close(lifetime_.guard([this, done = std::move(done)]() mutable {
+    if (open_frontends_ == 0) return done();
+    frontends_closed_ = std::move(done);
+  }));
+}
+
+void Serving::end_frontends() {
+  lifetime_.end();
+  world.shared.entries[service.loop()]->accept = nullptr;
+  for (Opened& opened : frontends_) opened.frontend.reset();
+}
+
+Serving::OpenWork Serving::open_work() const {
+  return {{"requests", service.in_flight()},
+          {"requests to replicas", world.shard.open_requests()},
+          {"routed requests", router.open_requests()},
+          {"bytes of requests, replies and sessions", service.budget()->used()},
+          {"fibers", world.fibers.live()},
+          {"ending leases", leases_.ending()},
+          {"lock waiters", lock_queues_.waiters()},
+          {"sequence waiters", blocks_.waiters()},
+          {"intent waiters", transactions_.intents().waiters()},
+          {"bytes of intent waiters", transactions_.intents().waiting_bytes()},
+          {"tables of transaction locks", transactions_.locks().tables()},
+          {"transaction lock waiters", transactions_.locks().waiters()},
+          {"timestamp waiters", timestamps.waiters()},
+          {"scripts", scripts_.running()}};
+}
+
+}  // namespace kahuna::node

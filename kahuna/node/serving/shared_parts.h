@@ -1,0 +1,54 @@
+// What all event loops of a node share. It outlives their parts.
+#pragma once
+
+#include <functional>
+#include <memory>
+#include <vector>
+
+#include "kahuna/node/api/high_water.h"
+#include "kahuna/node/loops/shard_batches.h"
+#include "kahuna/node/scripting/program_cache.h"
+#include "kahuna/node/transport/arrivals.h"
+
+namespace kahuna::node {
+
+// One turn's traffic from one loop to another. The receiver owns all of it.
+struct SiblingBatch {
+  struct Sent {
+    NodeId via;
+    Token token = 0;
+    Request request;
+  };
+  size_t from = 0;
+  std::vector<Sent> requests;
+  std::vector<std::pair<Token, Response>> responses;
+  size_t request_bytes = 0, response_bytes = 0;  // of keys and values
+  PeerFrames frames;                             // verified
+};
+
+// The entry to one loop for the others, which only post tasks that hold it. Its loop sets the functions, and
+// empties them when their targets end.
+struct LoopEntry {
+  std::function<void(SiblingBatch&)> receive;
+  // A new connection to the frontend with that place in Options::fronts.
+  std::function<void(size_t frontend, uint16_t port, std::unique_ptr<Stream>)> accept;
+  std::function<void(std::unique_ptr<Stream>, Arrivals::Greeted)> adopt;
+
+  // For Outlet.
+  void take(SiblingBatch batch) const {
+    if (receive) receive(batch);
+  }
+};
+
+struct SharedParts {
+  explicit SharedParts(size_t loops) {
+    while (entries.size() < loops) entries.push_back(std::make_shared<LoopEntry>());
+  }
+
+  HighWater high_water;
+  std::shared_ptr<MemoryBudget::Totals> memory = std::make_shared<MemoryBudget::Totals>();
+  std::shared_ptr<ProgramCache> programs = std::make_shared<ProgramCache>();
+  std::vector<std::shared_ptr<LoopEntry>> entries;  // by loop
+};
+
+}  // namespace kahuna::node

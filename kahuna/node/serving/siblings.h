@@ -1,0 +1,39 @@
+// Carries requests, their responses and the messages of peers between one loop and the node's other loops.
+//
+//   SIB1 a loop posts one batch to another in a turn at most, and batches arrive in order;
+//   SIB2 a batch takes Options::loop_frame_bytes_max of each kind. Beyond that a request or a read is refused, and a
+//        frame is dropped.
+#pragma once
+
+#include <memory>
+#include <vector>
+
+#include "kahuna/node/api/outlet.h"
+#include "kahuna/node/loops/shard.h"
+#include "kahuna/node/routing/service.h"
+#include "kahuna/node/serving/shared_parts.h"
+
+namespace kahuna::node {
+
+class Siblings final : public LoopSender {
+ public:
+  // All outlive it.
+  Siblings(Host& host, const Options& options, SharedParts& shared, Shard& shard, Service& service);
+  ~Siblings() override;
+
+  Result<> send(size_t loop, NodeId via, Token token, Request&& request) override;
+  // Passes a verified batch of that peer to the shards that it has messages for.
+  void deliver(NodeId peer, const wire::PeerBatch& batch, ByteView bytes);
+
+ private:
+  class Sibling;
+  void receive(SiblingBatch& batch);
+
+  const size_t bytes_max_;
+  Shard& shard_;
+  Service& service_;
+  LoopEntry& entry_;
+  std::vector<CountedPtr<Sibling>> siblings_;  // by loop; null for this one
+};
+
+}  // namespace kahuna::node

@@ -1,0 +1,34 @@
+// What the main loop knows of the other nodes, as a value for the other loops.
+#pragma once
+
+#include <algorithm>
+#include <optional>
+#include <string>
+#include <vector>
+
+#include "kahuna/node/transport/wire.h"
+
+namespace kahuna::node {
+
+struct PeerTable {
+  struct Member {
+    NodeId node;
+    std::string name;
+    std::string address;            // for clients
+    bool is_connected = false;      // the main loop can forward requests to it
+    std::optional<Address> direct;  // where the main loop is connected to it, unless by a relay
+    friend bool operator==(const Member&, const Member&) = default;
+  };
+
+  // Null: it is no member.
+  const Member* find(NodeId node) const {
+    const auto found = std::ranges::find(members, node, &Member::node);
+    return found == members.end() ? nullptr : &*found;
+  }
+
+  Hello hello;  // this node's, without the time and the watermark
+  SemanticLevel level = kFirstSemanticLevel;
+  std::vector<Member> members;
+};
+
+}  // namespace kahuna::node
