@@ -294,6 +294,7 @@ void Core::launch(MutableByteView records, uint64_t end) {
 // Of the batch in flight. format.md, "Deferred headers", gives the reasons.
 bool Core::awaits_headers(const Segment& segment) const {
   if (!segment.header.defers_headers || options_.distrust_tears) return true;
+  if (FAULT_POINT(journal_awaits_a_header)) return true;
   const uint64_t first = segment.first_batch + (segment.header.for_seal ? 1 : 0);
   return (flight_.number <= first && !MUTANT(first_header_deferred)) ||
          (vote_end_ > synced_end_ && !MUTANT(header_of_a_vote_deferred)) ||

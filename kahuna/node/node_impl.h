@@ -105,7 +105,7 @@ class NodeImpl final : public Node,
   }
   void set_horizon(Timestamp horizon) override { shards_.set_horizon(horizon); }
   void flush_meta() override {
-    if (started()) shards_.flush(lifetime_.guard([this] { horizon_.update(); }));
+    if (started()) shards_.flush_meta(lifetime_.guard([this] { horizon_.update(); }));
   }
   Index meta_flushed() const override {
     const auto mark = engine_->flushed().find(kMetaPartition);

@@ -58,6 +58,11 @@ void Replica::handle_append(Time now, Message& message) {
   if (durability_.index() >= end) reply_owed_ = true;  // otherwise persisted() owes it
 }
 
+Confirmation Replica::confirmation() const {
+  if (role_ != Role::kFollower || !leader_) return {};
+  return {self_, group_, hard_state_.term};
+}
+
 void Replica::handle_heartbeat(Time now, const Message& message) {
   if (!follow(now, message.from)) return;
   set_commit(std::min(message.commit, MUTANT(commit_beyond_match) ? log_.last().index : matched_));

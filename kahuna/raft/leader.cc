@@ -280,6 +280,18 @@ Time Replica::lease_until() const {
   return Time::from_nanos(static_cast<int64_t>(members_.quorum_value(until)));
 }
 
+std::optional<Index> Replica::confirmed_read(Time now, const Confirmation& confirmation) {
+  if (confirmation.group != group_ || !can_serve()) return std::nullopt;
+  if (confirmation.term != hard_state_.term && !MUTANT(confirmation_of_any_term)) return std::nullopt;
+  std::array<uint64_t, kMembersMax> confirms{};
+  for (const size_t slot : {self_slot_, slot_of(confirmation.follower)})
+    if (slot < members_.size()) confirms[slot] = 1;
+  if (members_.quorum_value(confirms) == 0 && !MUTANT(one_confirmation_is_enough))
+    return std::nullopt;
+  stir(now);
+  return commit_;
+}
+
 void Replica::grant_reads() {
   if (reads_.empty()) return;
   if (has_told() && !MUTANT(serves_after_handing_over)) return;

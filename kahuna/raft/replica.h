@@ -228,6 +228,10 @@ class Replica {
   // A read that arrived now needs no confirmation: it may be answered from state applied up to
   // there. nullopt: ask read().
   std::optional<Index> lease_read(Time now);
+  // Of a follower that knows its leader. It counts like an answer to a heartbeat, for the reads that have begun.
+  Confirmation confirmation() const;
+  // As lease_read(), for a read that began before a follower gave that confirmation.
+  std::optional<Index> confirmed_read(Time now, const Confirmation& confirmation);
   // Leader: proposes these voters and learners, through a joint configuration when the voters
   // change. Returns where the change begins; configuration() says when it has ended. kNotLeader;
   // kUnavailable while another is on its way, nothing of this term is committed, or one who is to

@@ -115,4 +115,12 @@ struct Message {
   std::vector<Entry> entries;
 };
 
+// A follower's term at some instant after a read began. If the follower and the leader of that term are a quorum, no
+// later leader was elected before the read. So a read that a follower forwards needs no round of heartbeats.
+struct Confirmation {
+  ReplicaId follower;  // none: there is no confirmation
+  PartitionId group;
+  Term term;
+};
+
 }  // namespace kahuna::raft

@@ -149,6 +149,12 @@ std::string text_of(const Place& place) {
 std::optional<std::string> damage_journal(SimDisk& disk, RandomStream& random,
                                           const JournalDamage& damage) {
   Sectors found = look_at_one(disk, random);
+  // Without a header the newest batch was not synced, and rot in it would stop the node. The one before it was.
+  if (damage.newest && !found.tail.empty() && !ranges_of(disk, found, found.tail.front())) {
+    found.tail.clear();
+    std::ranges::copy_if(found.bodies, std::back_inserter(found.tail),
+                         [&](const Place& place) { return place.batch + 1 == found.newest; });
+  }
   uint64_t where = damage.newest ? 0 : random.below(20);
   if (damage.may_lose) {
     const std::vector<Place>& places = where < 9 ? found.tail : found.bodies;

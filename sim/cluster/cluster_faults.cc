@@ -103,7 +103,10 @@ bool Cluster::arm_misdirection(size_t node, RandomStream& dice, std::string& tex
 bool Cluster::damage(size_t node, bool newest) {
   Slot& slot = slots_[node];
   CHECK(!world_.running(slot.handle));
-  if (!damage_journal(world_.disk(slot.handle), random_, {.newest = newest})) return false;
+  // An unreadable page would also take the sectors behind the newest batch, which show that it is the last.
+  JournalDamage damage{.newest = newest};
+  if (newest) damage.how = Damage::kRot;
+  if (!damage_journal(world_.disk(slot.handle), random_, damage)) return false;
   slot.damaged = true;
   ++rotten_;
   return true;

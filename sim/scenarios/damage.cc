@@ -36,6 +36,7 @@ void ask_in_a_later_term(Stage& s, size_t lead, size_t behind) {
 // never had it, must not be elected by the one that may have lost it, not even if it knows a later
 // term.
 void lose_what_the_third_lacks(Stage& s, bool later_term) {
+  s.await_headers();
   bool faulty = false;
   for (int round = 0; round < 20 && !faulty && s.going(); ++round) {
     size_t lead = s.settle();
@@ -66,6 +67,8 @@ void faulty_tail_and_a_later_term(Stage& s) {
 
 // The last synced batch rots on a node that is down: it is no torn tail.
 void rotten_tail(Stage& s) {
+  s.await_headers();
+  s.run(Duration::millis(200));  // for the headers that wait already
   s.repeat_until_hit("journal_faulty_body", 60, [&] {
     size_t node = s.random().below(s.nodes());
     s.crash(node);
@@ -353,6 +356,7 @@ void only_copy_rots(Stage& s) {
 // An entry's only intact copy is on a node that is down, the other is damaged: the partition waits,
 // rather than go on without it, and is served when the holder returns.
 void intact_copy_is_down(Stage& s) {
+  s.await_headers();
   bool waited = false;
   for (int round = 0; round < 20 && !waited && s.going(); ++round) {
     size_t lead = s.settle();
@@ -384,6 +388,7 @@ void intact_copy_is_down(Stage& s) {
 
 // All who had an entry have lost it: it was acknowledged, so nothing is served without it, ever.
 void all_copies_are_lost(Stage& s) {
+  s.await_headers();
   for (int round = 0; round < 20 && s.going(); ++round) {
     const size_t lead = s.settle(), other = s.others(lead)[s.random().below(2)],
                  behind = 3 - lead - other;

@@ -10,11 +10,18 @@ void all_lose_power(Stage& s) {
   for (size_t node = 0; node < s.nodes(); ++node) s.start(node);
 }
 
+// Those that a new journal gives up for the current format do not count.
+void await_reused_segments(Stage& s) {
+  s.run(Duration::seconds(2));
+  const uint64_t before = s.probe("journal_recycles");
+  s.until(
+      "journal segments are used again", [&] { return s.probe("journal_recycles") > before + 3; },
+      Duration::seconds(120));
+}
+
 // Segments were released and used again; then everybody loses power.
 void power_loss_after_release(Stage& s) {
-  s.until(
-      "journal segments are used again", [&] { return s.probe("journal_recycles") > 3; },
-      Duration::seconds(120));
+  await_reused_segments(s);
   for (int round = 0; round < 3 && s.going(); ++round) {
     all_lose_power(s);
     s.writes_go_on("the cluster serves again", 50);
@@ -82,9 +89,7 @@ void torn_tails(Stage& s) {
 
 // ... in segments that are used again, so that what lies behind the tear is of an earlier life.
 void torn_recycled(Stage& s) {
-  s.until(
-      "journal segments are used again", [&] { return s.probe("journal_recycles") > 3; },
-      Duration::seconds(120));
+  await_reused_segments(s);
   torn_tails(s);
 }
 

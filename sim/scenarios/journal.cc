@@ -80,6 +80,7 @@ std::optional<raft::LogPosition> replace_an_entry(Stage& s, size_t node, uint64_
 void copies_around_a_lost_entry(Stage& s) {
   constexpr size_t kBits = 20;
   size_t copied = 0;
+  s.await_headers();
   const size_t away = s.others(s.settle())[0];
   const uint64_t group = idle_partition(s, away, 3);
   s.crash(away);  // so that the others keep their logs
@@ -161,7 +162,8 @@ constexpr Scenario kJournalScenarios[] = {
      "disk.kind=fast,journal-batch-bytes=512,append-bytes-max=1,value-bytes-max=1000", "batching",
      dies_inside_an_append},
     {"J-2", "the entry that a lost one had replaced is not copied out of its segment",
-     "nodes=5,groups=3,keys=1,rate=300,segment-bytes=1048576,copy-forward-segments=2,save-entries="
+     "nodes=5,loops=1,groups=3,keys=1,rate=300,segment-bytes=1048576,copy-forward-segments=2,save-"
+     "entries="
      "16,flush-bytes=4096,flush-interval=200ms,log-keep-bytes=8000,log-keep-entries=1000000,"
      "log-keep-total-bytes=1073741824,operation-records-max=1000,quiesce=off",
      "batching", copies_around_a_lost_entry},

@@ -246,6 +246,7 @@ void tails_of_many_terms(Stage& s) {
 
 // A follower acknowledged entries that its disk then loses: the leader takes it as it is.
 void frontier_goes_back(Stage& s) {
+  s.await_headers();
   int back = 0;
   for (int round = 0; round < 30 && back < 4 && s.going(); ++round) {
     size_t lead = s.settle();

@@ -193,6 +193,10 @@ class Stage final : private ClusterListener {
   }
   SimDisk& disk(size_t node) { return world_.disk(cluster_.handle(node)); }
   MachineClock& clock(size_t node) { return world_.clock(cluster_.handle(node)); }
+  // From now on every batch is synced with its header. Otherwise damage_newest() may stop a node for good.
+  void await_headers() {
+    for (size_t node = 0; node < nodes(); ++node) hold("journal_awaits_a_header", node);
+  }
   // To the disk of a node that is down: see Cluster.
   void damage_newest(size_t node) {
     if (going()) cluster_.damage(node, true);

@@ -19,8 +19,8 @@ class Redis : public ::testing::Test {
  protected:
   void SetUp() override {
     const std::vector<std::string> words = {
-        "server",      "--listen", at(ports_[0]),          "--redis",
-        at(ports_[1]), "--data",   place_.path() + "/data"};
+        "server",      "--listen", at(ports_[0]),           "--redis",
+        at(ports_[1]), "--data",   place_.path() + "/data", "--loops=3"};
     server_.emplace(words, log_);
     const Ran written =
         run_kahuna({"put", "k", "v", "--timeout", "60", "--endpoints", at(ports_[0])});
@@ -64,6 +64,20 @@ class Redis : public ::testing::Test {
   const std::vector<uint16_t> ports_ = free_ports(2);
   std::optional<Process> server_;
 };
+
+TEST_F(Redis, AScriptThatOneConnectionLoadsIsKnownOnEveryLoop) {
+  Socket loader(ports_[1]);
+  loader.send(
+      "SCRIPT LOAD \"if redis.call('get', KEYS[1]) == ARGV[1] then "
+      "return redis.call('del', KEYS[1]) else return 0 end\"\r\nPING\r\n");
+  const std::string loaded = loader.read_to("+PONG\r\n");
+  ASSERT_TRUE(loaded.starts_with("$40\r\n")) << loaded;
+  for (int i = 0; i < 3; ++i) {
+    Socket user(ports_[1]);
+    user.send("EVALSHA " + loaded.substr(5, 40) + " 1 lock token\r\n");
+    EXPECT_EQ(user.read_to("\r\n"), ":0\r\n");
+  }
+}
 
 TEST_F(Redis, AnnouncedSizesTakeNoMemory) {
   const size_t before = memory_mib();

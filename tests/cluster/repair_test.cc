@@ -217,7 +217,7 @@ TEST_F(Repair, OfANodeDamagedWhileItServes) {
 // Bytes of its log rot beneath a node that serves: it is told to look, and is rid of the damage
 // before it is next started.
 TEST_F(Repair, OfALogThatRotsWhileItsNodeServes) {
-  cluster_.set_flags({"--scrub-mib-per-second", "1000", "--scrub-interval-s", "0"});
+  cluster_.set_flags({"--scrub-mib-per-second", "1000", "--scrub-interval-s", "0", "--loops", "1"});
   cluster_.start_all();
   ASSERT_TRUE(cluster_.await_ready()) << cluster_.log(0);
   load_ = std::make_unique<RecordedLoad>(RecordedLoad::Options{.endpoints = cluster_.addresses()});
@@ -285,7 +285,7 @@ TEST_F(Repair, OfAPartitionThatHasStopped) {
   ASSERT_EQ(cluster_.run({"put", "k", "another"}).status, 0);
   for (size_t node = 0; node < 3; ++node) cluster_.kill(node);
   for (size_t node = 1; node < 3; ++node)
-    ASSERT_TRUE(damage_text(cluster_.directory(node) + "/journal", value)) << node;
+    ASSERT_TRUE(damage_text(cluster_.directory(node), value)) << node;
   cluster_.start(1);
   cluster_.start(2);
   const auto note = [&](size_t node) {

@@ -26,7 +26,8 @@ class RedisCommands : public ::testing::Test {
   }
 
   testing::MemoryHost host_;
-  Commands commands_{host_};
+  LockScripts scripts_;
+  Commands commands_{host_, scripts_};
   MemoryDatabase work_;
 };
 

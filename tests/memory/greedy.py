@@ -242,11 +242,11 @@ def behave(node: Node, small_get: list[bytes], number: int) -> None:
     with connect(node.native) as connection:
         connection.sendall(b"".join(small_get))
         read_frame(connection)
-        assert value in read_frame(connection)
+        assert value in (frame := read_frame(connection)), frame
 
 
 def run(program: str, seed: str, behaviours: list[Callable[[Client], None]], has_users: bool) -> None:
-    with Node(program, "--request-memory-mib", str(BUDGET // MIB), has_users=has_users) as node:
+    with Node(program, "--loops=2", "--request-memory-mib", str(BUDGET // MIB), has_users=has_users) as node:
         for i in range(KEYS):
             assert node.ask("PUT", f"/v1/keys/big/{i}", bytes(1_000_000))[0] == 200
             pair = {"key": b64(b"big/%d" % i), "value": b64(bytes(500_000))}

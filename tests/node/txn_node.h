@@ -193,6 +193,7 @@ class TxnNode final : private node::Partitions {
   // --- Partitions ---
   NodeId leader_of(PartitionId) const override { return NodeId(1); }
   void wake(PartitionId) override {}
+  raft::Confirmation confirmation(PartitionId) const override { return {}; }
   Result<> propose(PartitionId id, partition::Command command, Written done) override {
     if (const auto hook = on_command; hook && !hook(command)) {
       host_.post([done = std::move(done)]() mutable {

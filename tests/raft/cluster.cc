@@ -242,6 +242,16 @@ Result<LogPosition> Cluster::propose(size_t n, std::string_view text) {
 }
 
 Result<> Cluster::read(size_t n, ReadToken token) {
+  // Any follower might have forwarded this read.
+  for (size_t from = 1; from < nodes_.size(); ++from) {
+    if (!alive(from)) continue;
+    const Confirmation confirmation = replica(from).confirmation();
+    if (!confirmation.follower) continue;
+    if (const auto index = replica(n).confirmed_read(local(n), confirmation)) {
+      checker_.read_asked(replica(n), token);
+      report(checker_.read_granted(replica(n), {token, *index}));
+    }
+  }
   if (auto index = replica(n).lease_read(local(n))) {
     checker_.read_asked(replica(n), token);
     report(checker_.read_granted(replica(n), {token, *index}));

@@ -38,6 +38,8 @@ const Mutant kMutants[] = {
     {"heartbeat_from_stale_term", 5000},
     {"stale_leader_read", 1000},
     {"read_before_own_term", 200},
+    {"confirmation_of_any_term", 1000},
+    {"one_confirmation_is_enough", 5000},
     {"stateless_applies", 500},
     {"stateless_campaigns", 20000},
     {"restore_drops_the_log", 5000},

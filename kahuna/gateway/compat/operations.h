@@ -5,7 +5,7 @@
 //   OP2 Type::kRetry means that the operation provably had no effect;
 //   OP3 conflicts are reported at once, and a session's locks are free before its last reply.
 //
-// Operations run in a fiber on the main loop.
+// Operations run in a fiber on the request's loop.
 #pragma once
 
 #include <cstdint>

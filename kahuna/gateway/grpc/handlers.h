@@ -1,4 +1,4 @@
-// The handlers for each kind of gRPC call. All run on the main loop.
+// The handlers for each kind of gRPC call. All run on the connection's loop.
 #pragma once
 
 #include <memory>

@@ -54,8 +54,9 @@ Command controls(std::string_view name, int arity, Control control, Keys keys = 
 
 }  // namespace
 
-Commands::Commands(const Clock& clock)
-    : rows_{
+Commands::Commands(const Clock& clock, LockScripts& scripts)
+    : scripts_(scripts),
+      rows_{
           reads("get", 2, kFirst, get, &kFastGet),
           reads("mget", -2, kAll, mget),
           reads("exists", -2, kAll, exists),

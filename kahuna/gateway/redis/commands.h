@@ -14,7 +14,7 @@ namespace kahuna::gateway::redis {
 
 class Commands {
  public:
-  explicit Commands(const Clock& clock);
+  Commands(const Clock& clock, LockScripts& scripts);  // both outlive it
   Commands(const Commands&) = delete;
   Commands& operator=(const Commands&) = delete;
   // Case does not matter. Null: there is none.
@@ -24,7 +24,7 @@ class Commands {
  private:
   Command runs_script(std::string_view name, int arity, Keys keys, bool writes);
 
-  LockScripts scripts_;
+  LockScripts& scripts_;
   std::vector<Command> rows_;
   std::unordered_map<std::string_view, const Command*> by_name_;
 };

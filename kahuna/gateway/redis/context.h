@@ -41,6 +41,7 @@ class Cursors {
 // What the loops of a node share.
 struct PortState {
   Cursors cursors;
+  LockScripts scripts;
   std::atomic<size_t> clients = 0;
   std::atomic<uint64_t> last_client = 0;
 };
@@ -56,8 +57,8 @@ struct ServerContext : std::enable_shared_from_this<ServerContext> {
 
   Cluster cluster;
   GroupCommit group_commit{cluster};
-  Commands commands;
   const std::shared_ptr<PortState> port;
+  Commands commands;
   SeenStates seen;
   const http::Limits& limits;
   const Time began;

@@ -70,6 +70,7 @@ Reply LockScripts::manage(std::span<const std::string_view> args) {
     const std::string how = args.size() == 3 ? lower_case(args[2]) : "sync";
     if (args.size() > 3 || (how != "sync" && how != "async"))
       return Reply::error("ERR SCRIPT FLUSH only support SYNC|ASYNC option");
+    const std::scoped_lock lock(mutex_);
     by_hash_.clear();
     learned_.clear();
     return Reply::ok();
@@ -78,6 +79,7 @@ Reply LockScripts::manage(std::span<const std::string_view> args) {
 }
 
 const scripts::Known* LockScripts::find(const std::string& hash) const {
+  const std::scoped_lock lock(mutex_);
   const auto found = by_hash_.find(hash);
   return found == by_hash_.end() ? nullptr : found->second;
 }
@@ -85,12 +87,12 @@ const scripts::Known* LockScripts::find(const std::string& hash) const {
 const scripts::Known* LockScripts::learn(std::string_view text, const std::string& hash) {
   const scripts::Known* script = scripts::find_known(text);
   if (!script) return nullptr;
-  if (learned_.size() == kRememberedMax) {
+  const std::scoped_lock lock(mutex_);
+  if (by_hash_.emplace(hash, script).second) learned_.push_back(hash);
+  if (learned_.size() > kRememberedMax) {
     by_hash_.erase(learned_.front());
     learned_.pop_front();
   }
-  by_hash_.emplace(hash, script);
-  learned_.push_back(hash);
   return script;
 }
 

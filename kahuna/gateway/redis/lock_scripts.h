@@ -6,11 +6,12 @@
 //   LS2 EVALSHA knows the scripts that this node has seen in EVAL or SCRIPT LOAD. Others get
 //       NOSCRIPT, and libraries then send the text.
 //
-// A node has one LockScripts, on its main loop. The keys of EVAL and EVALSHA begin at the fourth
+// The loops of a node share one. The keys of EVAL and EVALSHA begin at the fourth
 // argument, and the third gives their number. SCRIPT has none.
 #pragma once
 
 #include <deque>
+#include <mutex>
 #include <span>
 #include <string>
 #include <string_view>
@@ -41,6 +42,7 @@ class LockScripts {
   const scripts::Known* learn(std::string_view text, const std::string& hash);
   const scripts::Known* find(const std::string& hash) const;
 
+  mutable std::mutex mutex_;
   std::unordered_map<std::string, const scripts::Known*>
       by_hash_;                      // SHA-1 of the text, in hexadecimal
   std::deque<std::string> learned_;  // its keys, oldest first

@@ -20,8 +20,8 @@ uint64_t first_cursor(const Host& host) {
 ServerContext::ServerContext(Host& host, Fibers& fibers, node::Service& service,
                              const http::Limits& its_limits, std::shared_ptr<PortState> its_port)
     : cluster(host, fibers, service),
-      commands(*host.clock),
       port(std::move(its_port)),
+      commands(*host.clock, port->scripts),
       seen(host.random("redis reads").next()),
       limits(its_limits),
       began(host.clock->now()) {}

@@ -27,8 +27,10 @@ class LoopSender {
  public:
   virtual ~LoopSender() = default;
   // The Service of that loop takes the request, or sends it to `via` if that names a node. Ends in
-  // Service::on_loop_response(token). kOverloaded: too many bytes wait for that loop.
-  virtual Result<> send(size_t loop, NodeId via, Token token, Request&& request) = 0;
+  // Service::on_loop_response(token). kOverloaded: too many bytes wait for that loop. `client` tells the requests of
+  // one connection from those of others, or is null.
+  virtual Result<> send(size_t loop, NodeId via, Token token, Request&& request,
+                        const void* client) = 0;
 };
 
 // The cluster's clock. Timestamps implements it.

@@ -8,6 +8,7 @@
 #include <string_view>
 
 #include "kahuna/partition/kinds.h"
+#include "kahuna/raft/types.h"
 
 namespace kahuna::node {
 
@@ -20,6 +21,7 @@ struct ReadRequest {
   bool ephemeral = false;
   std::optional<partition::Command> command = {};
   std::shared_ptr<const ScriptTurn> script = {};
+  raft::Confirmation confirmation = {};
   uint8_t misses = 0;  // replica/disk_reads.h
 };
 

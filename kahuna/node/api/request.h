@@ -9,6 +9,7 @@
 #include "kahuna/node/api/meter.h"
 #include "kahuna/partition/kinds.h"
 #include "kahuna/partition/state_machine.h"
+#include "kahuna/raft/types.h"
 
 namespace kahuna::node {
 
@@ -64,6 +65,7 @@ struct Request {
   bool regroups = false;   // Router: kWrongPartition ends it, and its sender regroups the work
   bool was_held = false;   // Service: it has waited for a new partition's leader
   uint8_t crossings = 0;   // Service: how often it has gone from loop to loop
+  raft::Confirmation confirmation = {};  // of a forwarded read
   std::shared_ptr<Caller>
       caller;  // of a script or a kUsersRequest, on the loop that it entered; null: trusted
 

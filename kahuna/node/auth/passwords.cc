@@ -1,6 +1,7 @@
 #include "kahuna/node/auth/passwords.h"
 
 #include <algorithm>
+#include <mutex>
 
 #include "kahuna/access/secrets.h"
 #include "runtime/digest.h"
@@ -27,6 +28,8 @@ void Passwords::run_first() {
   const auto matches = std::make_shared<bool>(false);
   offload_.run(
       [matches, hash = checks_.front().hash, password = checks_.front().password] {
+        static std::mutex one_at_a_time;  // PWD1, among the loops
+        const std::scoped_lock lock(one_at_a_time);
         *matches = access::matches(hash, password);
       },
       lifetime_.guard([this, matches] {

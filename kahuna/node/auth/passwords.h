@@ -1,6 +1,6 @@
 // Checks passwords against their hashes on an offload thread. Lives on one loop.
 //
-//   PWD1 one check runs at a time, so wrong passwords take one thread at most;
+//   PWD1 one check runs at a time in the process, so wrong passwords take one core at most;
 //   PWD2 equal checks that wait together run once, and a password that has matched is not checked again.
 #pragma once
 

@@ -18,7 +18,7 @@ inline void add_clock_handlers(Service& service, Oracle& oracle, Horizon& horizo
       return call.done({.error = {ErrorCode::kUnavailable,
                                   "this cluster has no timeline yet: it will once all of its "
                                   "members run a version that knows of it"}});
-    oracle.issue(service.heard().version,
+    oracle.issue(service.heard().version, call.request.confirmation,
                  [&horizon, done = std::move(call.done)](Result<Timestamp> issued) mutable {
                    if (!issued) return done({.error = std::move(issued.error())});
                    horizon.move(*issued);

@@ -4,18 +4,25 @@
 
 namespace kahuna::node {
 
-void Oracle::issue(Timestamp above, Done done) {
+void Oracle::issue(Timestamp above, const raft::Confirmation& confirmation, Done done) {
+  // A confirmation holds for this request alone.
+  if (confirmation.follower) {
+    std::vector<Waiter> alone;
+    alone.push_back({above, std::move(done)});
+    return read(std::move(alone), confirmation);
+  }
   waiting_.push_back({above, std::move(done)});
   if (reading_ < kReadsMax) read();
 }
 
-void Oracle::read() {
+void Oracle::read(std::vector<Waiter> these, const raft::Confirmation& confirmation) {
   ++reading_;
-  auto waiters = std::make_shared<std::vector<Waiter>>(std::exchange(waiting_, {}));
+  auto waiters = std::make_shared<std::vector<Waiter>>(std::move(these));
   if (MUTANT(issue_not_confirmed) && revision_.value() >= 0) return take_confirmed(*waiters);
   auto accepted = partitions_.read(
       {.partition = kMetaPartition,
-       .query = {.kind = partition::CommandKind::kGet, .key = std::string(kTimelineKey)}},
+       .query = {.kind = partition::CommandKind::kGet, .key = std::string(kTimelineKey)},
+       .confirmation = confirmation},
       {.done = [this, waiters](Result<ReadAnswer> found) { on_read(found, *waiters); }});
   if (!accepted) on_read(fail(std::move(accepted.error())), *waiters);
 }

@@ -1,7 +1,7 @@
 // The timestamp oracle. It issues the cluster's timestamps on the node that leads meta (txn/timeline.h).
 //
 //   ORC1 a request is answered after a read of meta has confirmed leadership. That read began after the request
-//        arrived;
+//        arrived, or has the confirmation of the follower that sent the request;
 //   ORC2 that read shows the recorded end of the window. If another leader has written it, this node begins above
 //        that end, and writes its own window before it issues a timestamp;
 //   ORC3 before a leader transfer, the recorded end moves back to the last timestamp issued. During the transfer,
@@ -13,6 +13,7 @@
 #include <functional>
 #include <optional>
 #include <string_view>
+#include <utility>
 #include <vector>
 
 #include "kahuna/node/api/meta.h"
@@ -41,7 +42,7 @@ class Oracle {
         ids_(host, "timeline") {}
 
   // Issues a timestamp above `above`. Fails with kNotLeader, or with any error of a read or write of meta.
-  void issue(Timestamp above, Done done);
+  void issue(Timestamp above, const raft::Confirmation& confirmation, Done done);
   // ORC3. Returns the write that records the new end, if one is needed. The caller leads meta, has
   // applied all entries of earlier terms, and proposes the write at once or never.
   std::optional<partition::Command> close_window();
@@ -51,7 +52,8 @@ class Oracle {
     Timestamp above;
     Done done;
   };
-  void read();
+  void read() { read(std::exchange(waiting_, {}), {}); }
+  void read(std::vector<Waiter> these, const raft::Confirmation& confirmation);
   void on_read(const Result<ReadAnswer>& found, std::vector<Waiter>& waiters);
   void take_confirmed(std::vector<Waiter>& waiters);
   void answer(WallTime wall);

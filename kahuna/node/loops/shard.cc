@@ -136,6 +136,13 @@ void Shard::hand_over(Done done) {
   });
 }
 
+void Shard::flush(Done done) {
+  auto flushed = [this, done = std::move(done)]() mutable {
+    answer([done = std::move(done)]() mutable { done({}); });
+  };
+  groups_ ? groups_->saver().flush(std::move(flushed)) : flushed();
+}
+
 void Shard::scrub(Callback<void(journal::ScrubReport)> done) {
   CHECK(groups_ != nullptr);
   fibers_.spawn("scrub", [this, done = std::move(done)](Suspend s) mutable {

@@ -47,6 +47,7 @@ class Shard final : public Partitions, public Groups::Hooks, public ShardEngine:
   size_t loop_of(PartitionId partition) const override { return layout_.loop_of(partition); }
   NodeId leader_of(PartitionId partition) const override;
   void wake(PartitionId partition) override;
+  raft::Confirmation confirmation(PartitionId partition) const override;
   Result<> propose(PartitionId partition, partition::Command command, Written done) override;
   Result<> read(ReadRequest request, Reader reader) override;
   Result<> transfer(PartitionId partition, NodeId to, Moved done) override;
@@ -82,6 +83,7 @@ class Shard final : public Partitions, public Groups::Hooks, public ShardEngine:
   void begin() { has_begun_ = true, groups_->start(); }
   LoopStatus status() const;
   void hand_over(Done done);
+  void flush(Done done);  // saves the states of its replicas, and flushes the engine
   void peer_disconnected(NodeId peer) {
     if (has_begun_) groups_->peer_disconnected(peer);
   }

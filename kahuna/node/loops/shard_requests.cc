@@ -26,6 +26,12 @@ void Shard::wake(PartitionId partition) {
   home_.wake(partition);
 }
 
+raft::Confirmation Shard::confirmation(PartitionId partition) const {
+  const raft::Replica* replica =
+      groups_ && is_here(partition) ? groups_->replica(partition) : nullptr;
+  return replica ? replica->confirmation() : raft::Confirmation();
+}
+
 Result<> Shard::propose(PartitionId partition, partition::Command command, Written done) {
   links_.time->on_proposed();
   const Token token = writes_.add(std::move(done));
@@ -36,7 +42,8 @@ Result<> Shard::propose(PartitionId partition, partition::Command command, Writt
 
 Result<> Shard::read(ReadRequest request, Reader reader) {
   const Token token = reads_.add(std::move(reader));
-  auto accepted = groups_->reads().read(request.partition, token, request.query.at, &request.query);
+  auto accepted = groups_->reads().read(request.partition, token, request.query.at, &request.query,
+                                        request.confirmation);
   if (!accepted) {
     reads_.take(token);
     return accepted;

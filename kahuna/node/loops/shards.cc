@@ -231,21 +231,21 @@ void Shards::find_without(NodeId node, EachPartition each) {
 
 // --- the node ---
 
-void Shards::hand_over(Callback<void()> done) {
-  struct Leaving {
+void Shards::call_all(void (Shard::*step)(Shard::Done), Callback<void()> done) {
+  struct Awaited {
     size_t left;
     Callback<void()> done;
   };
-  auto leaving = std::make_shared<Leaving>(loops(), std::move(done));
-  auto one = [leaving](Result<>) {
-    if (--leaving->left == 0) leaving->done();
+  auto awaited = std::make_shared<Awaited>(loops(), std::move(done));
+  auto one = [awaited](Result<>) {
+    if (--awaited->left == 0) awaited->done();
   };
   for (size_t loop = 1; loop < loops(); ++loop)
-    to(loop).calls.push_back([one](Shard& shard) { shard.hand_over(one); });
-  near_->hand_over(one);
+    to(loop).calls.push_back([step, one](Shard& shard) { (shard.*step)(one); });
+  ((*near_).*step)(one);
 }
 
-void Shards::flush(Callback<void()> done) {
+void Shards::flush_meta(Callback<void()> done) {
   near_->groups()->saver().flush(std::move(done));
 }
 

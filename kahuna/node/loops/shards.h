@@ -68,8 +68,9 @@ class Shards final : public MainLoop {
 
   // --- the node ---
   // `done` runs when all loops have (groups.h), each within its patience.
-  void hand_over(Callback<void()> done);
-  void flush(Callback<void()> done);
+  void hand_over(Callback<void()> done) { call_all(&Shard::hand_over, std::move(done)); }
+  void flush(Callback<void()> done) { call_all(&Shard::flush, std::move(done)); }
+  void flush_meta(Callback<void()> done);
   journal::ScrubReport scrub(Suspend suspend, size_t loop);
   // EventLog::watch() and answer_now() on that loop; `done` runs here.
   void watch(size_t loop, uint64_t id, WatchQuery query, Callback<void(WatchAnswer)> done);
@@ -98,6 +99,7 @@ class Shards final : public MainLoop {
   ToShard& to(size_t loop);
   void receive_batch(ToHome batch);
   void run_near_calls();
+  void call_all(void (Shard::*step)(Shard::Done), Callback<void()> done);
   void write_for(size_t loop, std::shared_ptr<const engine::WriteBatch> batch);
   void flush_for(size_t loop);
 

@@ -23,7 +23,7 @@ enum class Stage : uint8_t {
   kFollowed,   // ... and on the first follower's
   kCommitted,  // ... and on those of a majority, as this node knows
   kApplied,    // the state machine has its outcome
-  kSent        // the main loop has passed the reply to the frontend
+  kSent        // the service has passed the reply to the frontend
 };
 inline constexpr std::array<std::string_view, 8> kStages{
     "proposed", "queued", "writing", "synced", "followed", "committed", "applied", "sent"};

@@ -54,8 +54,8 @@ void Applier::apply_waiting(Group& group) {
 }
 
 void Applier::apply_deferred() {
-  SOMETIMES(follower_applies_later);
   for (Group* group : std::exchange(deferred_, {})) {
+    SOMETIMES(follower_applies_later);
     if (groups_.stopped()) return;
     apply_waiting(*group);
     groups_.touch(*group);  // the turn's end finishes the pass

@@ -18,6 +18,7 @@ class Applier : GroupsPart {
   // while a split's range is not free.
   void apply(Group& group, std::vector<raft::Entry>& entries);
   void apply_stalled();
+  void apply_deferred();
   // Ends a pass: releases reads, replies and watch events.
   void finish_applied();
 
@@ -29,7 +30,6 @@ class Applier : GroupsPart {
 
   bool may_defer(Group& group, const std::vector<raft::Entry>& entries);
   void apply_waiting(Group& group);
-  void apply_deferred();
   // Returns how many of the first entries have their keys in memory; 0: workers fetch them.
   size_t prefetch(Group& group, std::span<const raft::Entry> entries);
   // False: the entry must wait.

@@ -20,7 +20,8 @@ constexpr size_t kReadsWaitingMax = 65'536;  // of one group, for its state mach
 
 }  // namespace
 
-Result<> ReadIndex::read(PartitionId id, Token token, Timestamp at, const partition::Query* query) {
+Result<> ReadIndex::read(PartitionId id, Token token, Timestamp at, const partition::Query* query,
+                         const raft::Confirmation& confirmation) {
   Group* group = groups_.find(id);
   if (!group) return fail(ErrorCode::kWrongPartition, "this node does not host the partition");
   if (groups_.stopped()) return fail(ErrorCode::kUnavailable, "this node is stopping");
@@ -50,7 +51,13 @@ Result<> ReadIndex::read(PartitionId id, Token token, Timestamp at, const partit
     return {};
   }
   if (at != kLatest) RETURN_IF_ERROR(begin_snapshot(*group, token, at, query));
-  if (auto index = group->replica.lease_read(host_.clock->now())) {
+  auto index = group->replica.lease_read(host_.clock->now());
+  // A snapshot's timestamp may be younger than the confirmation.
+  if (!index && confirmation.follower && at == kLatest) {
+    index = group->replica.confirmed_read(host_.clock->now(), confirmation);
+    if (index) SOMETIMES(forwarder_confirms_a_read);
+  }
+  if (index) {
     SOMETIMES(read_needs_no_round);
     group->reads.push_back({needed_by(*group, token, *index), token});
     groups_.touch(*group);

@@ -1,4 +1,5 @@
-// Grants linearizable reads at a leader, by Raft's ReadIndex or by its lease (G2, G3 and G8 of groups.h).
+// Grants linearizable reads at a leader, by Raft's ReadIndex, by the confirmation of the follower that has
+// forwarded the read, or by a lease (G2, G3 and G8 of groups.h).
 //
 // A read that waits for the next revision of a keyspace needs no confirmation, because applied events are true on
 // any replica. If its wait ends in another way, it becomes an ordinary read, which a deposed leader refuses.
@@ -17,7 +18,8 @@ class ReadIndex : GroupsPart {
   // Ends in GroupHooks::on_read(token), unless it returns an error. `at`: a snapshot. Without `query`, the read
   // may concern any key.
   Result<> read(PartitionId id, Token token, Timestamp at = kLatest,
-                const partition::Query* query = nullptr);
+                const partition::Query* query = nullptr,
+                const raft::Confirmation& confirmation = {});
   // As read(), for one that was granted and has waited for the disk since.
   Result<> repeat(PartitionId id, Token token, const partition::Query& query);
   // Confirms leadership in the next round.

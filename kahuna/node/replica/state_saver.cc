@@ -209,6 +209,7 @@ void StateSaver::flushed() {
 }
 
 void StateSaver::flush(Callback<void()> done) {
+  applier_.apply_deferred();
   flush_waiters_.push_back(std::move(done));
   flush_with_all_events();
 }

@@ -1,7 +1,7 @@
 // Guesses the leaders of partitions that have no replica here. A wrong hint costs an attempt, and never causes
 // a wrong response.
 //
-// Lives on the main loop.
+// Each loop has one.
 #pragma once
 
 #include <functional>

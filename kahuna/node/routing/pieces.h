@@ -7,7 +7,7 @@
 //   PCS3 a page whose timestamp the node chooses is a read-only transaction, and is confirmed like one
 //        (read_confirmation.h).
 //
-// Runs on the main loop.
+// Runs on the request's loop.
 #pragma once
 
 #include "kahuna/node/routing/service.h"

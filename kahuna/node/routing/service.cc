@@ -374,6 +374,7 @@ void Service::serve(Request& request, PartitionId id, Origin origin) {
                                .body = std::move(command.body),
                                .age = request.age}};
     read.ephemeral = request.ephemeral;
+    if (request.forwarded) read.confirmation = request.confirmation;
     if (handler && handler->before_read) handler->before_read(read.query, read.ephemeral);
     return this->read(token, std::move(read));
   }
@@ -450,8 +451,10 @@ void Service::forward(Request& request, PartitionId id, NodeId leader, Origin or
   pending_.find(token)->forwarded_to = leader;
   pending_.find(token)->to_leader = true;
   request.forwarded = true;
+  const bool writes = handlers_.writes(request.kind());
+  request.confirmation = writes ? raft::Confirmation() : partitions_.confirmation(id);
   // Writes that this node has answered with come first, also for clients that do not say what they have heard.
-  if (handlers_.writes(request.kind()) && !MUTANT(forwards_without_what_was_heard))
+  if (writes && !MUTANT(forwards_without_what_was_heard))
     request.command.heard = std::max(request.command.heard, high_water_.version());
   partitions_.wake(id);
   auto sent = links_.peers->forward(leader, token, request);

@@ -17,11 +17,12 @@ void Service::cross(Request& request, size_t loop, Origin origin) {
     if (auto admitted = origin.asker->admit_answer(0); !admitted)
       return refuse(origin, std::move(admitted.error()));
   SOMETIMES(request_crosses_loops);
+  const void* client = origin.asker.get();
   const Token token = pending_.add({.origin = std::move(origin),
                                     .kind = request.kind(),
                                     .handler = handlers_.find(request.kind()),
                                     .writes = writes});
-  if (auto sent = links_.loops->send(loop, {}, token, std::move(request)); !sent)
+  if (auto sent = links_.loops->send(loop, {}, token, std::move(request), client); !sent)
     finish(token, {.error = std::move(sent.error())});
 }
 

@@ -1,7 +1,7 @@
 // Sends the keyspace operations of a frontend. It finds the leader, retries without executing twice, and joins
 // the pages of a reply.
 //
-// Lives on the main loop. Like a Router, it is destroyed only together with its node.
+// Lives on one loop. Like a Router, it is destroyed only together with its node.
 #pragma once
 
 #include <memory>

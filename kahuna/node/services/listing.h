@@ -1,5 +1,5 @@
 // Lists keys by prefix over all partitions. It reads a page from each leader, all at one timestamp, and merges
-// the pages. A count of all keys adds up theirs. If the partitions' ranges leave a gap, it reads all of them again. Lives on the main loop.
+// the pages. A count of all keys adds up theirs. If the partitions' ranges leave a gap, it reads all of them again. Each loop has one.
 #pragma once
 
 #include <functional>

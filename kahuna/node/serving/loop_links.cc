@@ -55,7 +55,7 @@ Dialer* LoopLinks::link_to(NodeId node, bool for_requests) {
 
 Result<> LoopLinks::forward(NodeId to, Token token, const Request& request) {
   Dialer* link = link_to(to, /*for_requests=*/true);
-  if (!link) return service_.links().loops->send(0, to, token, Request(request));
+  if (!link) return service_.links().loops->send(0, to, token, Request(request), nullptr);
   SOMETIMES(loop_forwards_by_its_own_link);
   return link->send(codec::FrameKind::kRequest,
                     encode(request, token, service_.watermark(), builder_));

@@ -18,6 +18,7 @@ struct SiblingBatch {
     NodeId via;
     Token token = 0;
     Request request;
+    const void* client = nullptr;  // only compared with that of the request before
   };
   size_t from = 0;
   std::vector<Sent> requests;

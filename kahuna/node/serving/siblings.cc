@@ -5,34 +5,59 @@
 #include "runtime/probe.h"
 
 namespace kahuna::node {
+namespace {
 
-// The way to one other loop, and the receiver of the responses to its requests.
-class Siblings::Sibling final : public Responder {
+// SIB2. `own` bytes of one client are to join the `all` of a batch.
+bool has_room(size_t all, size_t own, size_t bytes_max) {
+  constexpr size_t kSmallShare = 512;
+  return all < bytes_max || (all < 2 * bytes_max && own <= bytes_max / kSmallShare);
+}
+
+}  // namespace
+
+// The way to one other loop.
+class Siblings::Sibling final : public Counted {
  public:
-  Sibling(Host& host, size_t loop, std::shared_ptr<LoopEntry> entry, size_t bytes_max)
-      : from_(host.loops->self()), bytes_max_(bytes_max), outlet_(host, loop, std::move(entry)) {}
+  Sibling(Host& host, size_t loop, std::shared_ptr<LoopEntry> entry)
+      : from_(host.loops->self()), outlet_(host, loop, std::move(entry)) {}
 
   SiblingBatch& batch() {
     SiblingBatch& batch = outlet_.batch();
     batch.from = from_;
     return batch;
   }
+  size_t response_bytes() const {
+    const SiblingBatch* next = outlet_.waiting();
+    return next ? next->response_bytes : 0;
+  }
+
+ private:
+  const size_t from_;
+  Outlet<SiblingBatch, LoopEntry> outlet_;
+};
+
+// Receives the responses to the requests that one client of another loop has sent in a row.
+class Siblings::Client final : public Responder {
+ public:
+  Client(CountedPtr<Sibling> sibling, size_t bytes_max)
+      : sibling_(std::move(sibling)), bytes_max_(bytes_max) {}
+
   void answer(uint64_t token, Response&& response) override {
-    SiblingBatch& next = batch();
+    SiblingBatch& next = sibling_->batch();
     next.response_bytes += memory_of(response) / 2;
     next.responses.emplace_back(token, std::move(response));
   }
   Result<> admit_answer(size_t bytes) const override {
-    // A result that was read already is in memory anyway.
-    const SiblingBatch* next = outlet_.waiting();
-    if (bytes > 0 || !next || next->response_bytes < bytes_max_) return {};
+    read_bytes_ += bytes / 2;
+    if (has_room(sibling_->response_bytes(), read_bytes_, bytes_max_)) return {};
     SOMETIMES(loop_reads_no_more_in_this_turn);
     return fail(ErrorCode::kOverloaded, "more is read at a time than this node answers");
   }
 
  private:
-  const size_t from_, bytes_max_;
-  Outlet<SiblingBatch, LoopEntry> outlet_;
+  const CountedPtr<Sibling> sibling_;
+  const size_t bytes_max_;
+  mutable size_t read_bytes_ = 0;
 };
 
 Siblings::Siblings(Host& host, const Options& options, SharedParts& shared, Shard& shard,
@@ -46,26 +71,27 @@ Siblings::Siblings(Host& host, const Options& options, SharedParts& shared, Shar
   entry_.receive = [this](SiblingBatch& batch) { receive(batch); };
   for (size_t loop = 0; loop < siblings_.size(); ++loop)
     if (loop != service.loop())
-      siblings_[loop] = make_counted<Sibling>(host, loop, shared.entries[loop], bytes_max_);
+      siblings_[loop] = make_counted<Sibling>(host, loop, shared.entries[loop]);
 }
 
 Siblings::~Siblings() {
   entry_.receive = nullptr;
 }
 
-Result<> Siblings::send(size_t loop, NodeId via, Token token, Request&& request) {
+Result<> Siblings::send(size_t loop, NodeId via, Token token, Request&& request,
+                        const void* client) {
   SiblingBatch& batch = siblings_[loop]->batch();
   const partition::Command& command = request.command;
   const size_t bytes = command.value.size() + command.body.size() +
                        (command.conditions.if_value ? command.conditions.if_value->size() : 0);
-  if (bytes > 0 && batch.request_bytes > 0 && batch.request_bytes + bytes > bytes_max_) {
+  if (bytes > 0 && !has_room(batch.request_bytes, bytes, bytes_max_)) {
     SOMETIMES(loop_is_not_given_a_request);
     return fail(ErrorCode::kOverloaded,
                 "the event loop of the partition has more to write than it takes at a time");
   }
   batch.request_bytes += bytes;
   request.caller.reset();  // it belongs to this loop, which has checked its rights
-  batch.requests.emplace_back(via, token, std::move(request));
+  batch.requests.emplace_back(via, token, std::move(request), client);
   return {};
 }
 
@@ -84,8 +110,14 @@ void Siblings::receive(SiblingBatch& batch) {
     shard_.receive(frame.peer, *flatbuffers::GetRoot<wire::PeerBatch>(frame.bytes.data()));
   for (auto& [token, response] : batch.responses)
     service_.on_loop_response(token, std::move(response));
-  for (SiblingBatch::Sent& sent : batch.requests)
-    service_.on_loop_request(sent.via, sent.request, siblings_[batch.from], sent.token);
+  CountedPtr<Client> client;
+  const void* previous = nullptr;
+  for (SiblingBatch::Sent& sent : batch.requests) {
+    if (!sent.client || sent.client != previous)
+      client = make_counted<Client>(siblings_[batch.from], bytes_max_);
+    previous = sent.client;
+    service_.on_loop_request(sent.via, sent.request, client, sent.token);
+  }
 }
 
 }  // namespace kahuna::node

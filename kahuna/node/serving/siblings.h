@@ -1,8 +1,8 @@
 // Carries requests, their responses and the messages of peers between one loop and the node's other loops.
 //
 //   SIB1 a loop posts one batch to another in a turn at most, and batches arrive in order;
-//   SIB2 a batch takes Options::loop_frame_bytes_max of each kind. Beyond that a request or a read is refused, and a
-//        frame is dropped.
+//   SIB2 a batch takes Options::loop_frame_bytes_max of each kind. Beyond that a frame is dropped, and only small
+//        requests and results pass, up to twice as much. So one client's large values do not lock out the others.
 #pragma once
 
 #include <memory>
@@ -21,12 +21,14 @@ class Siblings final : public LoopSender {
   Siblings(Host& host, const Options& options, SharedParts& shared, Shard& shard, Service& service);
   ~Siblings() override;
 
-  Result<> send(size_t loop, NodeId via, Token token, Request&& request) override;
+  Result<> send(size_t loop, NodeId via, Token token, Request&& request,
+                const void* client) override;
   // Passes a verified batch of that peer to the shards that it has messages for.
   void deliver(NodeId peer, const wire::PeerBatch& batch, ByteView bytes);
 
  private:
   class Sibling;
+  class Client;
   void receive(SiblingBatch& batch);
 
   const size_t bytes_max_;

@@ -1,5 +1,5 @@
 // Resolves blocking intents. When a request meets an intent, this class gets the outcome of the intent's transaction
-// from its anchor, and resolves the intent. The request is then retried. Lives on the main loop.
+// from its anchor, and resolves the intent. The request is then retried. Each loop has one.
 //
 //   BLK1 an undecided transaction is aborted at once if an older one waits, and otherwise after kAbortAfter. So there
 //        is no deadlock, and no request waits for a dead coordinator;

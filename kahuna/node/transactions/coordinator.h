@@ -1,6 +1,6 @@
 // The coordinator runs two-phase commit for transactions that do not fit one log entry of one partition: their keys
 // lie in several partitions, or they have read very many. The leader of the anchor's partition coordinates. Each
-// transaction is a fiber on the main loop, with these steps:
+// transaction is a fiber on that partition's loop, with these steps:
 //
 //   prepare all partitions; take the commit time; validate the reads at that time; have the anchor decide; reply;
 //   resolve the intents.

@@ -1,5 +1,4 @@
-// Validates the reads of a transaction at a timestamp, in the partitions that now own them. Runs in a fiber of the
-// main loop.
+// Validates the reads of a transaction at a timestamp, in the partitions that now own them. Runs in a fiber.
 #pragma once
 
 #include <map>

@@ -1,4 +1,4 @@
-// Confirms a read-only transaction that has an uncertain read (certain_versions.h). Runs in a fiber of the main loop.
+// Confirms a read-only transaction that has an uncertain read (certain_versions.h). Runs in a fiber.
 //
 //   RCF1 if no key that it read has changed at a new timestamp, all its values were current when that was issued;
 //   RCF2 otherwise the next attempt gets a timestamp at which the same reads are certain, however long they take.

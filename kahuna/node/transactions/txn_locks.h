@@ -1,5 +1,5 @@
 // Holds the lock tables of transactions (txn/lock_table.h) and their waiters, for the partitions that this node
-// leads. A table starts empty after a change of leader, and in the child of a split. Lives on the main loop.
+// leads. A table starts empty after a change of leader, and in the child of a split. Lives on the partition's loop.
 #pragma once
 
 #include <functional>

@@ -38,7 +38,10 @@ void Arrivals::adopt(std::unique_ptr<Stream> stream, Greeted greeted) {
   const uint64_t id = session.connection->tag;
   (void)session.connection->send(codec::FrameKind::kHello, as_bytes(encode_hello(greeted.answer)));
   establish(session, greeted.hello, greeted.answer, /*is_known=*/true);
-  if (session.hears_members && session.notified < hooks_.roster_revision()) notify_of_members();
+  // The members may have changed during the move. Until the founding, this loop knows none.
+  if (session.hears_members && session.notified < hooks_.roster_revision() &&
+      hooks_.own_hello().founded)
+    notify_of_members();
   if (session.node) close_earlier(session, id);
   if (!greeted.unread.empty()) session.connection->on_data(as_bytes(greeted.unread));
 }

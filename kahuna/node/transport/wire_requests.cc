@@ -66,6 +66,10 @@ void read_request(const wire::Request& r, Request& request) {
   request.at = r.at() != 0 ? Timestamp(r.at()) : kLatest;
   request.age = Timestamp(r.age());
   request.again = r.again();
+  request.confirmation = {};
+  if (const wire::Confirmation* by = r.confirmation(); by && request.forwarded)
+    request.confirmation = {
+        {NodeId(by->node()), by->incarnation()}, PartitionId(by->partition()), Term(by->term())};
   // The node may have set these on the frontend's previous request.
   request.own = request.regroups = request.was_held = false;
   request.caller.reset();
@@ -80,6 +84,10 @@ ByteView encode(const Request& request, uint64_t id, Watermark watermark,
                         put(b, c.conditions.if_value ? std::string_view(*c.conditions.if_value)
                                                      : std::string_view()),
                     cursor = put(b, request.cursor), body = put(b, c.body);
+  flatbuffers::Offset<wire::Confirmation> confirmation;
+  if (const raft::Confirmation& by = request.confirmation; by.follower)
+    confirmation = wire::CreateConfirmation(b, by.follower.node.value(), by.follower.incarnation,
+                                            by.group.value(), by.term.value());
   const int flags =
       (c.conditions.if_exists ? kIfExists : 0) | (c.conditions.if_absent ? kIfAbsent : 0) |
       (c.conditions.if_value ? kIfValue : 0) | (c.conditions.if_revision ? kIfRevision : 0);
@@ -89,7 +97,8 @@ ByteView encode(const Request& request, uint64_t id, Watermark watermark,
       static_cast<uint8_t>(flags), compare, c.conditions.if_revision.value_or(Revision(0)).value(),
       request.limit, cursor, static_cast<uint64_t>(request.timeout.micros()), request.forwarded,
       request.partition.value(), body, c.heard.value(),
-      request.at == kLatest ? 0 : request.at.value(), request.age.value(), request.again));
+      request.at == kLatest ? 0 : request.at.value(), request.age.value(), request.again,
+      confirmation));
   return bytes_of(b);
 }
 
