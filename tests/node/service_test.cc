@@ -56,6 +56,7 @@ class ServiceTest : public testing::Test, protected Partitions, protected Forwar
   // --- Partitions ---
   NodeId leader_of(PartitionId) const override { return leader_; }
   void wake(PartitionId) override {}
+  raft::Confirmation confirmation(PartitionId id) const override { return {{NodeId(1), 0}, id, Term(4)}; }
   Result<> propose(PartitionId, partition::Command command, Written done) override {
     proposed_.push_back(std::move(command));
     written_ = std::move(done);
@@ -71,6 +72,7 @@ class ServiceTest : public testing::Test, protected Partitions, protected Forwar
   Result<> forward(NodeId, Token token, const Request& request) override {
     forwarded_.push_back(token);
     forwarded_heard_ = request.command.heard;
+    forwarded_term_ = request.confirmation.term;
     return {};
   }
   std::string address_of(NodeId) const override { return ""; }
@@ -94,6 +96,7 @@ class ServiceTest : public testing::Test, protected Partitions, protected Forwar
   std::vector<Reader> reads_;
   std::vector<Token> forwarded_;
   Timestamp forwarded_heard_;
+  Term forwarded_term_;
   Callback<void(Timestamp)> asks_time_;
   NodeId leader_{1};
   ErrorCode error_ = ErrorCode::kOk;
@@ -206,6 +209,14 @@ TEST_F(ServiceTest, AForwardedWriteComesAfterAllThatThisNodeHasAnswered) {
   set(0, 0);
   EXPECT_EQ(forwarded_.size(), 2u);
   EXPECT_EQ(forwarded_heard_, seen);
+}
+
+TEST_F(ServiceTest, OnlyAForwardedReadCarriesTheFollowersTerm) {
+  leader_ = NodeId(2);
+  ask(CommandKind::kGet, 0, 0);
+  EXPECT_EQ(forwarded_term_, Term(4));
+  set(0, 0);
+  EXPECT_EQ(forwarded_term_, Term());
 }
 
 // A client that pushes on and on: true when those go on who know what it brought about.
