@@ -45,7 +45,8 @@ MemoryShares share_memory(size_t bytes, size_t loops) {
           .write_buffer = capped(bytes / 32, 64),
           .keys = of_loop / 4,
           .ephemeral = of_loop / 10,
-          .events = capped(of_loop / 32, 64),
+          // A watch ends if the events of one write do not fit.
+          .events = std::max(capped(of_loop / 32, 64), 4 * kMebibyte),
           .unsaved = capped(of_loop / 128, 16),
           .unflushed_log = of_loop / 24,
           .kept_log = of_loop / 16};

@@ -68,11 +68,15 @@ TEST(DefaultLoops, AreOneForEachCoreThatHasAGibibyte) {
   EXPECT_EQ(default_loops(256, 1 << 20), 64U);
 }
 
+TEST(MemoryShares, LeaveEachLoopRoomForTheEventsOfTheLargestWrite) {
+  EXPECT_GE(share_memory(kMemoryMibMin << 20, 16).events, size_t{4} << 20);
+}
+
 TEST(MemoryShares, AreOfTheNodeAndNotOfEachLoop) {
   EXPECT_EQ(default_memory_mib(6 * kGibibyte, 3), 1024U);
   EXPECT_EQ(default_memory_mib(kGibibyte / 4), kMemoryMibMin);
   for (const size_t bytes : {kMemoryMibMin << 20, kGibibyte, 100 * kGibibyte})
-    for (const size_t loops : {1, 64}) {
+    for (const size_t loops : {size_t{1}, std::min<size_t>(64, bytes >> 26)}) {
       const MemoryShares s = share_memory(bytes, loops);
       const size_t of_loop = s.keys + s.ephemeral + s.events + s.unflushed_log + s.kept_log;
       EXPECT_LT(s.requests + s.block_cache + (2 * s.write_buffer) + (loops * of_loop),

@@ -7,9 +7,11 @@
 
 #include <chrono>
 #include <csignal>
+#include <deque>
 #include <thread>
 
 #include "tests/cluster/cluster.h"
+#include "tests/cluster/socket.h"
 
 namespace kahuna::testing {
 namespace {
@@ -77,6 +79,31 @@ TEST_P(Limits, IdleClientsTakeNoDescriptorThatTheNodeNeeds) {
   }
   EXPECT_TRUE(server_->running()) << read_file(log_);
   EXPECT_EQ(count(read_file(log_), "event=clients-refused"), 1u) << read_file(log_);
+}
+
+TEST_P(Limits, AFullPortClosesAnIdleConnectionOfAnyLoop) {
+  const uint16_t redis = free_ports(1).front();
+  server_.emplace(
+      std::vector<std::string>{"server", "--listen", address_, "--redis",
+                               "127.0.0.1:" + std::to_string(redis), "--data",
+                               place_.path() + "/data", "--io", GetParam(), "--loops", "4"},
+      log_, -1, 256);
+  ASSERT_EQ(put("k", "v").status, 0) << read_file(log_);
+  const auto is_served = [](Socket& client) {
+    client.send("PING\r\n");
+    return client.read_to("\r\n") == "+PONG\r\n";
+  };
+  std::deque<Socket> clients;
+  while (clients.size() < 256 && is_served(clients.emplace_back(redis))) {
+  }
+  clients.pop_back();
+  ASSERT_GT(clients.size(), 8u);
+  // The clients 0 and 4 are on one loop, and stay idle.
+  for (int second = 0; second < 7; ++second) {
+    for (size_t i = 1; i < clients.size(); ++i) ASSERT_TRUE(i == 4 || is_served(clients[i]));
+    std::this_thread::sleep_for(std::chrono::seconds(1));
+  }
+  for (int i = 0; i < 2; ++i) EXPECT_TRUE(is_served(clients.emplace_back(redis))) << i;
 }
 
 TEST_P(Limits, AServerThatCannotDoWithItsLimitSaysSo) {

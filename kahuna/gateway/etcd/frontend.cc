@@ -34,6 +34,7 @@ class EtcdFrontend final : public node::Frontend {
     return {};
   }
   Address address() const override { return ports_->address(); }
+  bool make_room() override { return ports_->make_room(); }
   void close(Callback<void()> done) override {
     context_.is_closing = true;
     ports_->close(std::move(done));

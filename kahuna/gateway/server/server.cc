@@ -58,6 +58,7 @@ class Server final : public Ports {
     return {};
   }
   Address address() const override { return address_; }
+  bool make_room() override { return count_.value() < connections_max() || evict_idle(); }
 
   Result<> open(const Address& address, std::unique_ptr<Site> site) override {
     if (ports_.size() > limits_.connections_max / 2)
@@ -90,16 +91,17 @@ class Server final : public Ports {
   };
 
   void accept(const std::shared_ptr<const Port>& port, std::unique_ptr<Stream> stream) {
-    // Each further port takes the descriptor of a connection.
-    const size_t most = limits_.connections_max - (ports_.size() - 1);
-    const bool is_refused = count_.value() >= most && !evict_idle();
-    if (count_.value() >= most + limits_.refused_max) return;  // closes it
+    const bool is_refused = !make_room();
+    if (count_.value() >= connections_max() + limits_.refused_max) return;  // closes it
     const uint64_t id = next_++;
     connections_[id] = {port,
                         std::make_unique<Connection>(host_, std::move(stream), *port, is_refused,
                                                      [this, id] { drop(id); }),
                         count_.add()};
   }
+
+  // Each further port takes the descriptor of a connection.
+  size_t connections_max() const { return limits_.connections_max - (ports_.size() - 1); }
 
   bool evict_idle() {
     const Time now = host_.clock->now();

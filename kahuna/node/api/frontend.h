@@ -39,6 +39,8 @@ class Frontend {
   // Accepts no more clients, answers the requests that are under way, and ends each connection after
   // them. Then calls `done`, in a later turn, unless it is destroyed first.
   virtual void close(Callback<void()> done) = 0;
+  // Whether a new connection has a place now, for which an idle one of this loop may be closed.
+  virtual bool make_room() { return true; }
 
   // The node then opens it on each of its other loops too, and shares the connections among them.
   bool runs_on_every_loop = false;

@@ -30,8 +30,9 @@ Serving::Serving(World its_world)
                 .programs = world.shared.programs}),
       frontends_(world.options.fronts.size()) {
   service.budget()->share(world.shared.memory);
-  world.shared.entries[service.loop()]->accept = [this](size_t place, uint16_t port, auto stream) {
-    if (frontends_[place].ports) frontends_[place].ports->accept(port, std::move(stream));
+  world.shared.entries[service.loop()]->accept = [this](size_t place, uint16_t port, auto stream,
+                                                        size_t full) {
+    if (frontends_[place].ports) frontends_[place].ports->accept(port, std::move(stream), full);
   };
   subscribe();
 }
@@ -91,6 +92,7 @@ Result<Frontend*> Serving::open_frontend(size_t place, uint16_t port) {
     opened.ports = std::make_unique<SharedPorts>(world.host, world.shared, place, port);
   ASSIGN_OR_RETURN(opened.frontend,
                    world.options.fronts[place](opened.ports->host(), world.fibers, service));
+  opened.ports->make_room = [&opened] { return !opened.frontend || opened.frontend->make_room(); };
   return opened.frontend.get();
 }
 

@@ -20,7 +20,8 @@ class SharedPorts::Port final : public Listener {
     ASSIGN_OR_RETURN(socket_, ports_.host_.network->listen(address_, [this](auto stream) {
       const size_t loop =
           ports_.is_sharing_ ? ports_.next_loop_++ % ports_.shared_.entries.size() : 0;
-      loop == 0 ? accept(std::move(stream)) : ports_.move(address_.port, std::move(stream), loop);
+      loop == 0 ? ports_.accept(address_.port, std::move(stream))
+                : ports_.move(address_.port, std::move(stream), loop);
     }));
     address_ = socket_->address();
     return {};
@@ -55,18 +56,22 @@ Result<std::unique_ptr<Listener>> SharedPorts::listen(
   return port;
 }
 
-void SharedPorts::accept(uint16_t port, std::unique_ptr<Stream> stream) {
-  if (const auto found = ports_.find(port); found != ports_.end())
-    return found->second->accept(std::move(stream));
-  if (loop_ != 0) move(port, std::move(stream), 0);
+void SharedPorts::accept(uint16_t port, std::unique_ptr<Stream> stream, size_t full) {
+  const size_t loops = shared_.entries.size();
+  if (!ports_.contains(port)) return loop_ != 0 ? move(port, std::move(stream), 0, loops) : void();
+  if ((loop_ != 0 || is_sharing_) && full + 1 < loops && !make_room()) {
+    SOMETIMES(connection_looks_for_room_on_the_next_loop);
+    return move(port, std::move(stream), (loop_ + 1) % loops, full + 1);
+  }
+  ports_.at(port)->accept(std::move(stream));
 }
 
-void SharedPorts::move(uint16_t port, std::unique_ptr<Stream> stream, size_t loop) {
+void SharedPorts::move(uint16_t port, std::unique_ptr<Stream> stream, size_t loop, size_t full) {
   SOMETIMES(frontend_connection_moves_to_another_loop);
   move_stream(std::move(stream), loop,
-              [entry = shared_.entries[loop], frontend = frontend_, port](
+              [entry = shared_.entries[loop], frontend = frontend_, port, full](
                   Host&, std::unique_ptr<Stream> moved) {
-                if (entry->accept) entry->accept(frontend, port, std::move(moved));
+                if (entry->accept) entry->accept(frontend, port, std::move(moved), full);
               });
 }
 

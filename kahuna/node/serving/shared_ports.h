@@ -1,7 +1,9 @@
 // The ports of one frontend on one loop. The main loop owns the sockets, and gives new connections to the loops in
-// turn, before a byte is read. A loop that does not listen on the port gives the connection back.
+// turn, before a byte is read. A loop that does not listen on the port gives the connection back. At a full port
+// the connection visits the loops until one closes an idle connection for it.
 #pragma once
 
+#include <functional>
 #include <map>
 #include <memory>
 
@@ -21,7 +23,9 @@ class SharedPorts final : private Network {
   Host& host() { return of_frontend_; }
   // On the main loop. Until now it has kept all connections.
   void begin_sharing() { is_sharing_ = true; }
-  void accept(uint16_t port, std::unique_ptr<Stream> stream);
+  void accept(uint16_t port, std::unique_ptr<Stream> stream, size_t full = 0);
+
+  std::function<bool()> make_room;  // of the frontend
 
  private:
   class Port;
@@ -31,7 +35,7 @@ class SharedPorts final : private Network {
                Callback<void(Result<std::unique_ptr<Stream>>)> done) override {
     host_.network->connect(address, timeout, std::move(done));
   }
-  void move(uint16_t port, std::unique_ptr<Stream> stream, size_t loop);
+  void move(uint16_t port, std::unique_ptr<Stream> stream, size_t loop, size_t full = 0);
 
   Host& host_;
   Host of_frontend_;
