@@ -44,6 +44,7 @@ class Group {
   raft::Replica& leader() { return replicas_.at(1); }
   Time now() const { return now_; }
   void kill(uint64_t n) { dead_.insert(n); }
+  void revive(uint64_t n) { dead_.erase(n); }
   void lose_state(uint64_t n) { replicas_.at(n).discard_state(now_); }
   void give_state(uint64_t n) {
     const raft::Status has = leader().status();
@@ -119,6 +120,21 @@ TEST(MemberSteps, ANewMemberLearnsBeforeItVotes) {
   ASSERT_TRUE(step);
   EXPECT_EQ(step->voters, ids({1, 2, 3, 4}));
   EXPECT_TRUE(step->learners.empty());
+  group.walk(wanted);
+  EXPECT_TRUE(is_there(group.leader(), wanted));
+}
+
+TEST(MemberSteps, ALearnerVotesOnlyOnceItHasTheLatestConfiguration) {
+  Group group({1, 2, 3});
+  group.start(4);
+  group.walk({ids({1, 2, 3}), ids({4})});
+  group.pass(Duration::millis(300));
+  group.kill(4);
+  const Wanted wanted{ids({1, 2, 3, 4}), ids({5})};
+  EXPECT_EQ(group.walk(wanted), 1);
+  EXPECT_EQ(group.leader().configuration().voters, ids({1, 2, 3}));
+  group.revive(4);
+  group.pass(Duration::millis(500));
   group.walk(wanted);
   EXPECT_TRUE(is_there(group.leader(), wanted));
 }

@@ -67,6 +67,10 @@ class Way {
     return follower && follower->has_state &&
            follower->match.value() + kPromotionLagMax >= commit_.value();
   }
+  // A replica that was removed and added again may still vacate, until it has the entry that added it.
+  bool knows_it_learns(ReplicaId replica) const {
+    return leader_.follower(replica)->match >= leader_.status().configuration_index;
+  }
 
   // Whoever is to come begins by learning; whoever learns and is not to, goes.
   std::vector<ReplicaId> learners() const {
@@ -88,7 +92,7 @@ class Way {
     bool somebody_comes = false;
     for (ReplicaId replica : wanted_.voters) {
       if (is_.votes(replica)) continue;
-      const bool ready = answers(replica) && is_near(replica);
+      const bool ready = answers(replica) && is_near(replica) && knows_it_learns(replica);
       if (ready || MUTANT(members_promoted_unready)) list.push_back(replica);
       somebody_comes = somebody_comes || (answers(replica) && !ready);
     }
