@@ -91,7 +91,9 @@ class Process:
 def events(replies, count):
     found = []
     while len(found) < count:
-        found += next(replies)["events"]
+        reply = next(replies)
+        assert "events" in reply, reply
+        found += reply["events"]
     return found
 
 

@@ -70,14 +70,19 @@ function call(client, method, request, options = {}) {
 }
 
 // Sends all messages. `take` ends the stream and returns its replies when `count` have come, or nothing for a while.
-function begin(client, method, messages) {
+// `inTurn`: each message waits for the reply to the one before, since a stream runs its requests in any order.
+function begin(client, method, messages, inTurn = false) {
   const replies = [];
   const both = client[method]();
   const ended = new Promise((done, fail) => both.on('end', done).on('error', fail));
   ended.catch(() => {});
   both.on('data', (reply) => replies.push(reply));
-  for (const message of messages) both.write(message);
+  if (!inTurn) for (const message of messages) both.write(message);
   return async (count) => {
+    for (const [sent, message] of inTurn ? messages.entries() : []) {
+      both.write(message);
+      for (const until = Date.now() + 10_000; replies.length <= sent && Date.now() < until; ) await sleep(5);
+    }
     const until = Date.now() + (count ? 10_000 : 500);
     while (Date.now() < until && (replies.length < count || !count)) await sleep(5);
     both.end();
@@ -105,7 +110,7 @@ async function replay(client) {
       found = differences(line.ours ?? line.reply, reply, line.ours, service);
     } else {
       const wanted = line.ours ?? line.replies;
-      const replies = await (watches.get(line) ?? begin(client(service), method, line.send))(wanted.length);
+      const replies = await (watches.get(line) ?? begin(client(service), method, line.send, line.send.length === wanted.length))(wanted.length);
       const inOrder = (list) => [...list].sort((a, b) => (a.RequestId ?? 0) - (b.RequestId ?? 0));
       found = differences(inOrder(wanted), inOrder(replies), line.ours, service);
     }
