@@ -7,6 +7,9 @@
 #include <rocksdb/version.h>
 #include <sys/resource.h>
 #include <unistd.h>
+#if ROCKSDB_MAJOR >= 8
+#include <rocksdb/advanced_cache.h>
+#endif
 
 #include <algorithm>
 #include <chrono>
