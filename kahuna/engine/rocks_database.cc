@@ -135,16 +135,32 @@ void RocksDatabase::cancel_jobs() {
 }
 
 RocksDatabase::Sweep RocksDatabase::begin_sweep() {
-  const std::vector<Table> all = tables();
-  return {db_->GetLatestSequenceNumber(), all.empty() ? 0 : all.back().number};
+  RocksScope scope(entropy());
+  std::vector<rocksdb::LiveFileMetaData> files;
+  db_->GetLiveFilesMetaData(&files);
+  Sweep sweep{.sequence = db_->GetLatestSequenceNumber()};
+  for (const auto& file : files) {
+    sweep.file_number = std::max(sweep.file_number, file.file_number);
+    if (file.being_compacted) sweep.compacting.push_back(file.file_number);
+  }
+  return sweep;
 }
 
 // Old rows sink level by level, and meet the values that they supersede. A table of the last level
 // may hold both already, so it is rewritten in place.
-Result<bool> RocksDatabase::sweep(const Sweep& sweep) {
+Result<bool> RocksDatabase::sweep(Sweep& sweep) {
   RocksScope scope(entropy());
   std::vector<rocksdb::LiveFileMetaData> files;  // by level
   db_->GetLiveFilesMetaData(&files);
+  if (!sweep.compacting.empty()) {
+    SOMETIMES(rocks_engine_sweep_follows_a_compaction);
+    for (const auto& file : files) {
+      if (file.being_compacted && std::ranges::count(sweep.compacting, file.file_number) > 0)
+        return fail(ErrorCode::kOverloaded, "an earlier compaction still runs");
+      sweep.file_number = std::max(sweep.file_number, file.file_number);
+    }
+    sweep.compacting.clear();
+  }
   const int last = files.empty() ? 0 : std::max(1, files.back().level);
   const auto next = std::ranges::find_if(files, [&](const auto& file) {
     return file.level < last ? file.smallest_seqno <= sweep.sequence

@@ -56,10 +56,12 @@ class RocksDatabase : public std::enable_shared_from_this<RocksDatabase> {
   // A compaction of all that the tables hold at its start, a table at a time.
   struct Sweep {
     uint64_t sequence = 0, file_number = 0;  // the highest at the start
+    // Tables of compactions that ran at the start. Those go by an earlier horizon, so their outputs are swept too.
+    std::vector<uint64_t> compacting;
   };
   Sweep begin_sweep();
   // Blocking. False: the sweep is complete. kOverloaded: try again later.
-  Result<bool> sweep(const Sweep& sweep);
+  Result<bool> sweep(Sweep& sweep);
   // Ends long work early. Only reads follow.
   void cancel_jobs();
   // Sets the rate of flushes and compactions by their backlog.

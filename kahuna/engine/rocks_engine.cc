@@ -113,7 +113,7 @@ class RocksEngine final : public Engine {
   Result<> load_marks();
   Result<> load_garbage();
   void consider_sweep();
-  void sweep(RocksDatabase::Sweep sweep, uint64_t bytes);
+  void sweep(std::shared_ptr<RocksDatabase::Sweep> sweep, uint64_t bytes);
   Result<> written(const WriteBatch& batch, Result<> result);
   void post_pump(Duration after = Duration());
   void pump();
@@ -196,17 +196,17 @@ void RocksEngine::consider_sweep() {
   garbage_.reclaimed(database_->take_reclaimed_bytes());
   if (!garbage_.is_worth_a_compaction(garbage_.ripe_bytes(), stored_bytes())) return;
   is_sweeping_ = true;
-  sweep(database_->begin_sweep(), garbage_.ripe_bytes());
+  sweep(std::make_shared<RocksDatabase::Sweep>(database_->begin_sweep()), garbage_.ripe_bytes());
 }
 
-void RocksEngine::sweep(RocksDatabase::Sweep sweep, uint64_t bytes) {
+void RocksEngine::sweep(std::shared_ptr<RocksDatabase::Sweep> sweep, uint64_t bytes) {
   auto more = std::make_shared<Result<bool>>(false);
   auto go_on = [this, alive = Alive(alive_), sweep, bytes] {
     if (!alive.expired() && !broken_) this->sweep(sweep, bytes);
   };
   offload_.run(
       [weak = std::weak_ptr(database_), sweep, more] {
-        if (const auto database = weak.lock()) *more = database->sweep(sweep);
+        if (const auto database = weak.lock()) *more = database->sweep(*sweep);
       },
       [this, alive = Alive(alive_), more, bytes, go_on] {
         if (alive.expired()) return;

@@ -50,6 +50,8 @@ class HeldEngine final : public engine::Engine {
     done(fail(code, "refused"));
   }
   void fill(bool full) { full_ = full; }  // whether a flush finds room
+  void hold_next_flush() { holds_flush_ = true; }
+  void end_flush() { std::exchange(flush_done_, nullptr)({}); }
 
   Result<> write(const engine::WriteBatch& batch) override { return inner_->write(batch); }
   void start_write(std::shared_ptr<const engine::WriteBatch> batch,
@@ -80,6 +82,8 @@ class HeldEngine final : public engine::Engine {
     if (full_)
       return scheduler_.post(
           [done = std::move(done)]() mutable { done(fail(ErrorCode::kNoSpace, "full")); });
+    if (std::exchange(holds_flush_, false))
+      done = [this, held = std::move(done)](Result<>) mutable { flush_done_ = std::move(held); };
     inner_->flush(std::move(done));
   }
 
@@ -87,8 +91,8 @@ class HeldEngine final : public engine::Engine {
   Scheduler& scheduler_;
   std::unique_ptr<engine::Engine> inner_;
   std::shared_ptr<const engine::WriteBatch> batch_;
-  Callback<void(Result<>)> done_;
-  bool full_ = false;
+  Callback<void(Result<>)> done_, flush_done_;
+  bool full_ = false, holds_flush_ = false;
 };
 
 class GroupsTest : public testing::Test, public Groups::Hooks {
@@ -209,6 +213,20 @@ TEST_F(GroupsTest, AnIdleNodeFlushesWhatItSavedLast) {
   held_->take();
   turns_.advance(options_.flush_interval * 2);
   EXPECT_EQ(held_->flushed().at(descriptor_.id).index, Index(3));
+}
+
+TEST_F(GroupsTest, AnIdleNodeFlushesWhatItSavedDuringALongFlush) {
+  write(1);
+  held_->take();
+  held_->hold_next_flush();
+  groups_->saver().flush([] {});
+  turns_.settle();
+  write(2);
+  held_->take();
+  turns_.advance(Duration::seconds(30));  // the partition falls quiet
+  held_->end_flush();
+  turns_.advance(options_.flush_interval * 2);
+  EXPECT_EQ(held_->flushed().at(descriptor_.id).index, Index(4));
 }
 
 // However much was committed meanwhile, in one piece or in many.

@@ -198,7 +198,9 @@ void StateSaver::on_flushed(Result<> flushed) {
   maintenance_.size_cache();
   installer_.finish_installs();
   if (groups_.stopped()) return;
-  if (flush_wanted_ && !batch_) unsaved_before_flush_ == 0 ? flush_engine() : save();
+  if (flush_wanted_ && !batch_) return unsaved_before_flush_ == 0 ? flush_engine() : save();
+  // For the writes of the meantime, since an idle loop has no further turn.
+  if (flushed) consider_flush();
 }
 
 void StateSaver::flushed() {

@@ -6,6 +6,7 @@
 #include <vector>
 
 #include "kahuna/node/api/high_water.h"
+#include "kahuna/node/api/request.h"
 #include "kahuna/node/loops/shard_batches.h"
 #include "kahuna/node/scripting/program_cache.h"
 #include "kahuna/node/transport/arrivals.h"
