@@ -75,10 +75,17 @@ std::string Cluster::draw_busy_key(RandomStream& dice) const {
 
 bool Cluster::can_spare_a_node() const {
   if (!reshapes()) return true;
-  return !options_.reshapes.thin && std::ranges::all_of(lineage_.living(), [&](PartitionId id) {
-    const raft::Configuration& members = lineage_.life(id).members;
+  const auto is_safe = [](const raft::Configuration& members) {
     return members.voters.size() >= kSafeVoters &&
            (members.outgoing.empty() || members.outgoing.size() >= kSafeVoters);
+  };
+  return !options_.reshapes.thin && std::ranges::all_of(lineage_.living(), [&](PartitionId id) {
+    // A configuration is in force from when it is in a log, before it is applied.
+    for (size_t node = 0; node < slots_.size(); ++node)
+      if (const raft::Replica* its = replica(node, id);
+          its && !its->settled() && !is_safe(its->configuration()))
+        return false;
+    return is_safe(lineage_.life(id).members);
   });
 }
 
