@@ -79,7 +79,8 @@ bool Cluster::can_spare_a_node() const {
     return members.voters.size() >= kSafeVoters &&
            (members.outgoing.empty() || members.outgoing.size() >= kSafeVoters);
   };
-  return !options_.reshapes.thin && std::ranges::all_of(lineage_.living(), [&](PartitionId id) {
+  if (options_.reshapes.thin) return false;
+  return std::ranges::all_of(lineage_.living(), [&](PartitionId id) {
     // A configuration is in force from when it is in a log, before it is applied.
     for (size_t node = 0; node < slots_.size(); ++node)
       if (const raft::Replica* its = replica(node, id);

@@ -312,7 +312,7 @@ class FullDisk : public ::testing::Test {
   }
   void launch(std::vector<std::string> flags) {
     words_ = {"server", "--name",        "n1",           "--listen", to_string(address_),
-              "--data", small() + "/n1", "--partitions", "2", "--loops=2"};
+              "--data", small() + "/n1", "--partitions", "2", "--loops=1"};  // the sizes are for one journal
     words_.insert(words_.end(), flags.begin(), flags.end());
     restart();
   }
@@ -406,8 +406,7 @@ class FullDisk : public ::testing::Test {
 
     make_room(large_size);
     EXPECT_TRUE(await([&] { return put("again", "1").status == 0; })) << read_file(log());
-    // Each loop finds the room by itself.
-    EXPECT_TRUE(await([&] { return said("disk-has-room") > rooms; })) << read_file(log());
+    EXPECT_GT(said("disk-has-room"), rooms) << read_file(log());
     EXPECT_EQ(verb({"status"}).out.find("disk full"), std::string::npos);
     for (int i = 0; i < 5; ++i) {
       const int number = static_cast<int>(acknowledged_.size());
