@@ -239,7 +239,9 @@ TEST_F(Transactions, GiveUpWhenTheirTimeIsOver) {
                       return {};
                     });
     ASSERT_FALSE(committed.has_value());
-    EXPECT_EQ(committed.error().code, ErrorCode::kTimeout) << committed.error().text;
+    // The time may end while a commit is under way.
+    const ErrorCode code = committed.error().code;
+    EXPECT_TRUE(code == ErrorCode::kTimeout || code == ErrorCode::kUnknown) << committed.error().text;
     EXPECT_EQ(get(s, "given-up"), "(none)");
   });
 }
