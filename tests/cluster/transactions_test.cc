@@ -241,7 +241,8 @@ TEST_F(Transactions, GiveUpWhenTheirTimeIsOver) {
     ASSERT_FALSE(committed.has_value());
     // The time may end while a commit is under way.
     const ErrorCode code = committed.error().code;
-    EXPECT_TRUE(code == ErrorCode::kTimeout || code == ErrorCode::kUnknown) << committed.error().text;
+    EXPECT_TRUE(code == ErrorCode::kTimeout || code == ErrorCode::kUnknown)
+        << committed.error().text;
     EXPECT_EQ(get(s, "given-up"), "(none)");
   });
 }
