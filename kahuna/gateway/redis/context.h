@@ -38,7 +38,7 @@ class Cursors {
   std::deque<uint64_t> order_;
 };
 
-// What the loops of a node share.
+// The state that the loops of a node share.
 struct PortState {
   Cursors cursors;
   LockScripts scripts;

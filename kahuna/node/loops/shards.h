@@ -1,6 +1,6 @@
 // The replicas of a node, on all its event loops. Lives on the home loop.
 //
-// A partition is pinned to a loop by the layout. What concerns another loop goes there, and comes back, as values, a
+// A partition is pinned to a loop by the layout. Work for another loop goes there, and comes back, as values, a
 // turn's worth at a time (outlet.h). The requests of clients take another way (serving/siblings.h).
 #pragma once
 

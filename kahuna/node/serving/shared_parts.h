@@ -1,4 +1,4 @@
-// What all event loops of a node share. It outlives their parts.
+// The state that all event loops of a node share. It outlives their parts.
 #pragma once
 
 #include <functional>

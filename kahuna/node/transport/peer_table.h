@@ -1,4 +1,4 @@
-// What the main loop knows of the other nodes, as a value for the other loops.
+// The main loop's view of the other nodes, as a value for the other loops.
 #pragma once
 
 #include <algorithm>
