@@ -5,25 +5,27 @@
 
 #include "kahuna/node/cluster/partition_map.h"
 #include "kahuna/partition/rows.h"
+#include "kahuna/text/encoding.h"
 #include "sim/cluster/cluster.h"
 
 namespace kahuna::sim {
 namespace {
 
 // A vacated replica keeps its descriptor. The positions of an absorbed partition have a new owner.
-bool has_rows_of(engine::Engine& engine, const Lineage::Life& life) {
+std::optional<std::string> first_row_of(engine::Engine& engine, const Lineage::Life& life) {
   std::vector<engine::RowRange> ranges = partition::rows_of(life.range());
   std::ranges::move(partition::derived_rows_of(life.range()), std::back_inserter(ranges));
-  return std::ranges::any_of(ranges, [&](const engine::RowRange& range) {
+  for (const engine::RowRange& range : ranges) {
     const auto kind = engine::RowKind(range.first.front());
-    if (kind == engine::RowKind::kDescriptor) return false;
+    if (kind == engine::RowKind::kDescriptor) continue;
     const bool is_by_position = kind <= engine::RowKind::kTransaction ||
                                 kind == engine::RowKind::kLiveNames ||
                                 kind == engine::RowKind::kDeadNames;
-    if (life.absorbed && is_by_position) return false;
+    if (life.absorbed && is_by_position) continue;
     std::string row, value;
-    return engine.first(range.first, range.second, row, value).value_or(false);
-  });
+    if (engine.first(range.first, range.second, row, value).value_or(false)) return row;
+  }
+  return std::nullopt;
 }
 
 }  // namespace
@@ -95,10 +97,12 @@ std::optional<std::string> Cluster::misplaced() const {
   std::optional<std::string> wrong;
   for (const size_t node : healed)
     world_.in_turn(slots_[node].handle, [&] {
-      for (const auto& [id, life] : lineage_.lives())
-        if (!wrong && !belongs(node, id) && has_rows_of(*slots_[node].engine, life))
-          wrong = fmt::format("node {}, partition {}: rows stay without a replica",
-                              slots_[node].name, id.value());
+      for (const auto& [id, life] : lineage_.lives()) {
+        if (wrong || belongs(node, id)) continue;
+        if (const auto row = first_row_of(*slots_[node].engine, life))
+          wrong = fmt::format("node {}, partition {}: rows stay without a replica, such as {}",
+                              slots_[node].name, id.value(), text::to_hex(*row));
+      }
     });
   return wrong;
 }

@@ -108,6 +108,13 @@ class InstallTest : public testing::Test {
       CHECK(done);
     }
     Groups* groups() { return groups_.get(); }
+    bool has_names() {
+      std::string row, value;
+      return engine_
+          ->first(std::string(1, char(engine::RowKind::kLiveNames)),
+                  std::string(1, char(engine::RowKind::kDeadNames)), row, value)
+          .value();
+    }
     const raft::Replica& replica() const { return *groups_->replica(test_.descriptor_.id); }
     partition::StateMachine* state() { return groups_->state(test_.descriptor_.id); }
 
@@ -147,7 +154,8 @@ class InstallTest : public testing::Test {
     std::unique_ptr<Groups> groups_;
   };
 
-  InstallTest() {
+  explicit InstallTest(size_t partitions = 1)
+      : descriptor_(partition::founding_descriptors(partitions)[1]) {
     options_.log_keep_bytes = 0;
     options_.snapshot_part_bytes = 100;
     for (uint64_t n = 1; n <= 3; ++n) voters_.push_back({NodeId(n), 1});
@@ -178,7 +186,7 @@ class InstallTest : public testing::Test {
   void write(uint64_t sequence) {
     partition::Command command;
     command.operation = {.client = 7, .sequence = sequence};
-    command.key = "key" + std::to_string(sequence % 40);
+    command.key = bucket_ + "key" + std::to_string(sequence % 40);
     command.value = std::string(20, 'v') + std::to_string(sequence);
     CHECK(leader().groups()->proposer().propose(descriptor_.id, command, sequence).has_value());
     turns_.settle();
@@ -208,7 +216,8 @@ class InstallTest : public testing::Test {
 
   ManualHost turns_;
   Options options_;
-  partition::Descriptor descriptor_ = partition::founding_descriptors(1)[1];
+  partition::Descriptor descriptor_;
+  std::string bucket_;
   std::vector<ReplicaId> voters_;
   std::vector<std::unique_ptr<Node>> nodes_;
   // Sees every part that is sent, and may change it; false: it is lost.
@@ -226,6 +235,29 @@ TEST_F(InstallTest, WhoLacksWhatIsCompactedIsSentTheState) {
   EXPECT_GT(parts_, 10u);
   EXPECT_EQ(streams_.size(), 1u);
   write(80, 90);
+  advance();
+  expect_equal();
+}
+
+// The partition has half of a slot of names (partition/names.h).
+class InstallInSharedSlotTest : public InstallTest {
+ protected:
+  InstallInSharedSlotTest() : InstallTest(32) {
+    for (int n = 0; !descriptor_.contains(partition::position_of(bucket_ + "key")) || n == 0; ++n)
+      bucket_ = std::to_string(n) + "/";
+  }
+};
+
+TEST_F(InstallInSharedSlotTest, RemovesTheNamesOfTheReplacedState) {
+  write(100, 110);
+  for (auto& node : nodes_) node->flush();
+  Node& away = leave_one_behind();
+  ASSERT_TRUE(away.has_names());
+  on_part = [](const SnapshotPart& part) { return part.number == 0; };
+  away.start();
+  advance();
+  EXPECT_FALSE(away.has_names());
+  on_part = {};
   advance();
   expect_equal();
 }

@@ -43,7 +43,7 @@ struct Install {
   partition::Descriptor descriptor;  // of the state that comes
   bool vacates = false;              // no state comes: the rows are being removed
   bool had_state = false;            // ... and they were the state at `position`
-  std::string names_removed_to = {};  // ... the names go first (partition/names.h)
+  std::string names_removed_to = {};  // the old names go before the rows (partition/names.h)
 };
 
 struct Group {

@@ -138,7 +138,9 @@ bool SnapshotInstaller::begin_install(Group& group, const SnapshotPart& part) {
     SOMETIMES(snapshot_install_begins);
     discard(group);
   }
+  std::string names_removed_to = group.install ? std::move(group.install->names_removed_to) : "";
   group.install.emplace();
+  group.install->names_removed_to = std::move(names_removed_to);
   group.install->stream = part.stream;
   group.install->position = part.position;
   group.install->descriptor = *std::move(descriptor);
@@ -193,6 +195,10 @@ void SnapshotInstaller::collect_installs(engine::WriteBatch& batch) {
       if (!collect_vacancy(*group, batch)) save_soon(*group);
       continue;
     }
+    if (install.begins && !install.waiting.empty() && !collect_name_removals(*group, batch)) {
+      save_soon(*group);
+      continue;
+    }
     const std::string row = partition::make_install_row(group->id);
     std::vector<std::string> parts;
     parts.swap(install.waiting);
@@ -220,12 +226,16 @@ void SnapshotInstaller::collect_installs(engine::WriteBatch& batch) {
   }
 }
 
+// False: another step follows. After an error some names stay, which is harmless.
+bool SnapshotInstaller::collect_name_removals(Group& group, engine::WriteBatch& batch) {
+  return !partition::remove_shared_names(engine_, *group.claim, group.install->names_removed_to,
+                                         batch)
+              .value_or(false);
+}
+
 bool SnapshotInstaller::collect_vacancy(Group& group, engine::WriteBatch& batch) {
-  Install& install = *group.install;
-  // After an error some names stay, which is harmless.
-  if (partition::remove_shared_names(engine_, *group.claim, install.names_removed_to, batch)
-          .value_or(false))
-    return false;
+  const Install& install = *group.install;
+  if (!collect_name_removals(group, batch)) return false;
   if (!MUTANT(vacated_rows_stay)) partition::remove_state(*group.claim, batch);
   partition::put_descriptor(*group.claim, batch);
   std::string value;

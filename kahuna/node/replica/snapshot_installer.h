@@ -52,6 +52,7 @@ class SnapshotInstaller : GroupsPart {
   void accept_part(Group& group, SnapshotPart part);
   // False: another batch follows.
   bool collect_vacancy(Group& group, engine::WriteBatch& batch);
+  bool collect_name_removals(Group& group, engine::WriteBatch& batch);
   void finish_install(Group& group);
 
   std::vector<Group*> installs_due_;
