@@ -618,12 +618,19 @@ std::vector<std::pair<std::string_view, size_t>> Cluster::open_work(size_t node)
   if (!workload_.workload.etcd) return work;
   // The etcd frontend of each loop always has one request open, which waits for new keyspaces.
   // A request that has crossed to another loop is open on both.
-  const size_t loops = options_.loops, entries = loops > 1 ? 2 * loops : 1;
+  size_t loops = 0, entries = 0;
+  for (size_t other = 0; other < slots_.size(); ++other) {
+    if (slots_[other].vacant) continue;
+    const size_t its_loops = world_.loops(slots_[other].handle);
+    loops += its_loops;
+    if (other == node) entries = its_loops;
+  }
+  const size_t copies = entries > 1 ? 2 : 1;
   const raft::Replica* directory = replica(node, partition_of(etcd::directory_key()));
   const bool leads = directory && directory->role() == raft::Role::kLeader;
   for (auto& [table, size] : work) {
-    if (table == "requests") size -= std::min(size, entries * (leads ? members() : 1));
-    if (table == "requests to replicas" && leads) size -= std::min(size, loops * members());
+    if (table == "requests") size -= std::min(size, copies * (leads ? loops : entries));
+    if (table == "requests to replicas" && leads) size -= std::min(size, loops);
   }
   return work;
 }

@@ -295,7 +295,10 @@ class LockModel {
     client::LockInfo shown;
     test_.wait_for([&] { return (shown = info()).waiting == waiters_.size(); }, test_.tolerance());
     for (const Waiter& waiter : waiters_) {
-      if (*waiter.reply && !**waiter.reply) test_.abandon();
+      // An overloaded node may delay the call above until a short wait is over.
+      const bool is_over = test_.fastest_clock() - waiter.requested >= *waiter.options.wait;
+      if (*waiter.reply && (!**waiter.reply || (is_over && !(**waiter.reply)->granted)))
+        test_.abandon();
       test_.expect(!*waiter.reply, "a waiter is not answered before its turn",
                    waiter.options.owner);
     }
