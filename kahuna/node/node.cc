@@ -2,6 +2,7 @@
 
 #include <algorithm>
 
+#include "kahuna/node/memory/fair_shares.h"
 #include "kahuna/node/node_impl.h"
 
 namespace kahuna::node {
@@ -169,6 +170,9 @@ void NodeImpl::collect_status(Callback<void(const NodeStatus&)> done) {
 
 std::unique_ptr<Node> Node::start(Host& host, Options options, Callback<void(Error)> on_fatal,
                                   Observer* observer) {
+  if (host.loops && host.loops->count() > 1)
+    options.ephemeral_shares =
+        std::make_shared<FairShares>(host.loops->count(), options.ephemeral_bytes);
   auto node =
       std::make_unique<NodeImpl>(host, fitted(std::move(options)), std::move(on_fatal), observer);
   node->start();

@@ -72,6 +72,22 @@ TEST_P(Loops, KillsAndRestartsWithOtherNumbersOfLoopsLoseNothing) {
   }
 }
 
+TEST(LoopsMemory, OneBucketOfEphemeralKeysUsesWhatOtherLoopsLeaveFree) {
+  // 25 MiB for ephemeral keys, of which a loop's even share is 6.
+  Cluster cluster(1, {"--loops", "4", "--memory-mib", "256"});
+  cluster.start_all();
+  ASSERT_TRUE(cluster.await_ready()) << cluster.log(0);
+  const std::string value(1'000'000, 'v');
+  const auto put = [&](int from, int to) {
+    for (int i = from; i < to; ++i)
+      ASSERT_EQ(cluster.run({"put", "cache/" + std::to_string(i), "-", "--ephemeral"}, value).status, 0);
+  };
+  put(0, 10);
+  EXPECT_EQ(cluster.run({"get", "cache/0", "--ephemeral"}).status, 0);
+  put(10, 40);
+  EXPECT_EQ(cluster.run({"get", "cache/1", "--ephemeral"}).status, 1);
+}
+
 INSTANTIATE_TEST_SUITE_P(Kinds, Loops,
                          ::testing::Values(Kind{"uring", "rocks"}, Kind{"epoll", "memory"}),
                          [](const auto& info) { return info.param.io + "_" + info.param.engine; });

@@ -20,6 +20,8 @@
 
 namespace kahuna::node {
 
+class FairShares;  // memory/fair_shares.h
+
 struct Founder {
   std::string name;
   Address address;
@@ -58,7 +60,7 @@ struct Options {
   size_t value_bytes_max = partition::kValueBytesMax;
   Duration retention = Duration::seconds(600);  // so far back every snapshot can be read
   partition::Limits limits;  // of records: the same on every node, and never changed
-  // The next three are those of each event loop.
+  // The next three are those of each event loop. Ephemeral keys may also use what other loops leave free.
   size_t event_bytes = size_t{64} << 20;       // of key events, kept for watches
   size_t ephemeral_bytes = size_t{256} << 20;  // of ephemeral keys and locks
   size_t cache_bytes = size_t{256} << 20;      // of recently used keys, and exactly-once records
@@ -138,6 +140,7 @@ struct Options {
   std::string engine_dir = "engine";
   OpenEngine open_engine;
   size_t salvage_batch_bytes = size_t{1} << 20;  // batch size for the copy of a damaged engine
+  std::shared_ptr<FairShares> ephemeral_shares;  // set by the node, if it has several loops
 };
 
 // Adjusts a node's options. A log must hold the retained entries, those applied between two flushes, and more.

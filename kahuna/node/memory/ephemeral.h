@@ -55,6 +55,7 @@ class EphemeralMemory {
   // Counts the present size of a table of forgotten names. make_room() may discard the table.
   void account(partition::ForgottenNames& names);
 
+  void set_limit(size_t bytes_max) { bytes_max_ = bytes_max; }
   // New keys find no room while only held locks are here.
   bool is_full() const { return bytes_ > bytes_max_; }
   // Evicts the least recently used keys until the memory is not full. False: only held locks are left.
@@ -70,7 +71,7 @@ class EphemeralMemory {
   };
   void discard_tables();
 
-  const size_t bytes_max_;
+  size_t bytes_max_;
   Uses uses_;
   std::vector<Table> tables_;  // those that take memory
   size_t bytes_ = 0;

@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <utility>
 
+#include "kahuna/node/memory/fair_shares.h"
 #include "kahuna/node/replica/leader_transfer.h"
 #include "kahuna/node/replica/proposer.h"
 #include "kahuna/node/replica/split_merge.h"
@@ -17,6 +18,8 @@ using partition::EphemeralBegin;
 
 constexpr size_t kPartBytes = size_t{128} << 10;
 constexpr size_t kWaitingMax = 10'000;
+constexpr Duration kLimitInterval = Duration::millis(100),
+                   kIdleLimitInterval = Duration::seconds(2);
 
 }  // namespace
 
@@ -24,6 +27,10 @@ void EphemeralStores::serve(ReadRequest request, Callback<void(Result<ReadAnswer
   Group* group = groups_.find(request.partition);
   if (!group || group->replica.role() != raft::Role::kLeader)
     return done(fail(ErrorCode::kNotLeader, "this node does not lead the partition"));
+  if (options_.ephemeral_shares && host_.clock->now() >= limit_expires_) {
+    update_limit();
+    limit_alarm_.within(kLimitInterval);
+  }
   const bool begins = group->begins_ephemeral.has_value();
   if (group->state.is_frozen()) return done(fail(being_merged()));
   const bool pauses = group->ephemeral_transfer ||
@@ -43,6 +50,21 @@ void EphemeralStores::serve(ReadRequest request, Callback<void(Result<ReadAnswer
   if (group->ephemeral) return begin(*group, EphemeralBegin::kGoesOn);
   begin(*group,
         group->state.has_whole_ephemeral() ? EphemeralBegin::kTakesOver : EphemeralBegin::kAnew);
+}
+
+// A loop that has more than its even share evicts keys when other loops need the memory.
+void EphemeralStores::update_limit() {
+  FairShares& shares = *options_.ephemeral_shares;
+  const size_t loop = host_.loops->self();
+  ephemeral_memory_.set_limit(shares.limit(loop));
+  if (bytes() > options_.ephemeral_bytes) {
+    SOMETIMES(ephemeral_memory_borrowed);
+    ephemeral_memory_.make_room();
+  }
+  shares.report(loop, bytes());
+  limit_expires_ = host_.clock->now() + kLimitInterval;
+  if (bytes() > 0)
+    limit_alarm_.within(bytes() > options_.ephemeral_bytes ? kLimitInterval : kIdleLimitInterval);
 }
 
 // The first entry of a term records whether the previous leader's store is lost.

@@ -28,8 +28,11 @@ class EphemeralStores : GroupsPart {
  private:
   void begin(Group& group, partition::EphemeralBegin how);
   void write_next_part(Group& group);
+  void update_limit();
 
   EphemeralMemory ephemeral_memory_{options_.ephemeral_bytes, heads_};
+  Alarm limit_alarm_{*host_.clock, [this] { update_limit(); }};
+  Time limit_expires_;
 };
 
 }  // namespace kahuna::node
