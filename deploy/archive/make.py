@@ -86,7 +86,7 @@ def stage(program: Path, tree: Path, architecture: str) -> int:
         shutil.copy(file, tree / "libexec/kahuna" / name)
     shutil.copy(SOURCE / "README.md", doc)
     shutil.copytree(SOURCE / "docs", doc / "docs")
-    shutil.copytree(SOURCE / "deploy", doc / "deploy", ignore=shutil.ignore_patterns("archive", "debian"))
+    shutil.copytree(SOURCE / "deploy", doc / "deploy", ignore=shutil.ignore_patterns("archive", "debian", "optimize"))
     write_notices(doc / "notices", [*libraries.values(), *(Path("/usr/include", header) for header in COMPILED_IN)])
     for path in [tree, *tree.rglob("*")]:
         path.chmod(0o755 if path.is_dir() or path == binary else 0o644)
