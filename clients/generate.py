@@ -9,14 +9,15 @@ from typing import NamedTuple
 
 HERE = Path(__file__).resolve().parent
 NOTICE = "Generated from schemas/*.fbs by clients/generate.py. Do not edit."
-# A table comes after the tables that it contains. Fields with other tables are left out.
+# A table comes after the tables that it contains. Fields with other tables are left out. A=B renames A to B.
 TABLES = {
-    "wire": "Member Hello Request Item Response",
-    "keys": "Put Extend Read Range List Listed Listing Hold",
+    "wire": "Member Hello Request Route Item Response",
+    "keys": "Put Extend Read Details History Version Versions Range List Listed Listing Hold",
     "counters": "Add Added",
-    "locks": "Acquire Granted Owner",
+    "locks": "Acquire Granted Owner Holder Held",
+    "leases": "Grant Attach Attached Show Key=LeaseKey Shown",
     "sequences": "Sequence Alter Next Values",
-    "txn": "Condition Step Transaction Results Key Confirm",
+    "txn": "Read=TxnRead Write Condition Step Transaction Found Results Near Checked Key Confirm",
     "watch": "Watch Event Events",
     "scripts": "Parameter Run Value Ran",
 }
@@ -38,7 +39,7 @@ FIELD = re.compile(r"(\w+):\s*(\S+)(?: = (\S+))? \(id: (\d+)\)")
 class Field(NamedTuple):
     name: str
     slot: int
-    shape: str  # a value of SHAPES, or the table that a vector holds
+    shape: str  # a value of SHAPES, a table, or a table in brackets for a vector
     default: str  # as in the schema; may be empty
 
 
@@ -53,15 +54,16 @@ def tables() -> Iterator[tuple[str, list[Field]]]:
         text = read_schema(f"{file}.fbs")
         shapes = SHAPES | {name: "B" for name in re.findall(r"enum (\w+) : ubyte", text)}
         bodies = dict(re.findall(r"table (\w+) \{(.*?)\}", text, re.S))
-        for table in names.split():
+        for pair in names.split():
+            table, _, renamed = pair.partition("=")
             fields = []
             for name, kind, default, slot in FIELD.findall(bodies[table]):
                 if (table, name) in ABSENT_IS_NOT_EMPTY:
                     default = "null"
                 if kind in shapes:
                     fields.append(Field(name, int(slot), shapes[kind], default))
-            shapes[f"[{table}]"] = table
-            yield table, fields
+            shapes |= {table: renamed or table, f"[{table}]": f"[{renamed or table}]"}
+            yield shapes[table], fields
 
 
 def python() -> Iterator[str]:
@@ -77,7 +79,8 @@ def python() -> Iterator[str]:
         layout = ""
         for name, slot, shape, default in fields:
             name = "from_" if name == "from" else name
-            kind, zero = types.get(shape, (f"tuple[{shape}, ...]", "()"))
+            table_type = (f"tuple{shape[:-1]}, ...]", "()") if "[" in shape else (f"{shape} | None", "None")
+            kind, zero = types.get(shape, table_type)
             if default == "null":
                 kind, default = f"{kind} | None", "None"
             yield f"    {name}: {kind} = {default or zero}"
@@ -101,7 +104,8 @@ def typescript() -> Iterator[str]:
         layout = ""
         for name, slot, shape, default in fields:
             name = re.sub(r"_(.)", lambda match: match[1].upper(), name)
-            kind, zero = types.get(shape, (f"{shape}[]", "[]"))
+            table_type = (f"{shape[1:-1]}[]", "[]") if "[" in shape else (f"{shape} | undefined", "undefined")
+            kind, zero = types.get(shape, table_type)
             if default == "null":
                 kind, zero = f"{kind} | undefined", "undefined"
             elif default:

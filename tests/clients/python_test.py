@@ -1,20 +1,26 @@
 """The installed Python client against the nodes that run.py starts."""
 import asyncio
 import contextlib
+import ctypes
 import json
 import os
 import pathlib
+import random
 import signal
 import socket
 import ssl
 import subprocess
 import tempfile
 import threading
+import time
 import unittest
 from concurrent.futures import ThreadPoolExecutor
 from itertools import islice
 
 import kahuna
+import kahuna.aio
+from kahuna._crc32c import plain_crc32c
+from kahuna._xxh3 import xxh3
 
 WORLD = json.loads(os.environ["WORLD"])
 db = kahuna.Client(timeout=60)
@@ -50,6 +56,87 @@ def frozen(*pids):
             os.kill(pid, signal.SIGCONT)
 
 
+def eventually(condition):
+    for _ in range(3000):
+        if condition():
+            return True
+        time.sleep(0.02)
+    return False
+
+
+class AsyncioTest(unittest.IsolatedAsyncioTestCase):
+    """The calls have the logic of the blocking ones, so these tests are about the event loop."""
+
+    async def asyncSetUp(self):
+        asyncio.get_running_loop().set_debug(False)
+        self.db = await self.enterAsyncContext(kahuna.aio.Client(timeout=60))
+
+    async def test_many_tasks_share_few_connections(self):
+        before = len(os.listdir("/proc/self/fd"))
+        counts = await asyncio.gather(*(self.db.add("aio/count") for _ in range(1500)))
+        self.assertEqual(sorted(counts), list(range(1, 1501)))
+        self.assertLessEqual(len(os.listdir("/proc/self/fd")) - before, 3 * 64)
+
+    async def test_concurrent_reads_of_a_transaction_see_one_snapshot(self):
+        async def body(txn):
+            (count,) = {int(entry.text) if entry else 0 for entry in await asyncio.gather(*map(txn.get, keys))}
+            for key in keys:
+                txn.put(key, str(count + 1))
+            return count + 1
+
+        keys = "aio-a/n", "aio-b/n", "aio-c/n"
+        self.assertEqual(sorted(await asyncio.gather(*(self.db.transaction(body) for _ in range(8)))), list(range(1, 9)))
+
+    async def test_iterators_and_leases(self):
+        await self.db.put_many({f"aio-page/{i:04}": bytes(1000) for i in range(1100)})
+        self.assertEqual(len([entry async for entry in self.db.scan("aio-page")]), 1100)
+        async with self.db.watch("aio-lease") as watch:
+            async with self.db.lease(60) as lease:
+                await self.db.put("aio-lease", "1", lease=lease)
+            self.assertEqual([(await anext(watch)).text, (await anext(watch)).text], ["1", ""])
+        self.assertEqual([event async for event in watch], [])
+
+    async def test_cancelled_wait_leaves_no_lock_held(self):
+        async def hold():
+            async with self.db.lock("cancelled", ttl=600):
+                await asyncio.sleep(0)
+
+        for turn in range(60):
+            tasks = [asyncio.create_task(hold()) for _ in range(3)]
+            await asyncio.sleep(random.uniform(0, 0.01))
+            for _ in range(1 + turn % 2):  # a second cancellation hits the clean-up
+                for task in tasks:
+                    task.cancel()
+                await asyncio.sleep(0)
+            await asyncio.gather(*tasks, return_exceptions=True)
+            async with self.db.lock("cancelled", ttl=600, wait=60):
+                pass
+
+    async def test_cancelled_request_that_arrives_late_gets_no_lock(self):
+        async with kahuna.aio.Client(WORLD["lossy"], timeout=60) as lossy:
+            await lossy.get("late")
+            waiter = asyncio.create_task(lossy.lock("late", ttl=600, wait=0).acquire())
+            await asyncio.sleep(0)
+            waiter.cancel()
+            await asyncio.gather(waiter, return_exceptions=True)
+            while not await self.db.get("late-request-has-arrived"):
+                await asyncio.sleep(0.02)
+            async with self.db.lock("late", ttl=600, wait=60):
+                pass
+
+    async def test_tls(self):
+        tls, token = ssl.create_default_context(cafile="ca.pem"), pathlib.Path("token").read_text("utf-8")
+        async with kahuna.aio.Client(WORLD["secured"], tls=tls, token=token, timeout=60) as client:
+            self.assertEqual(await client.add("shop/aio"), 1)
+        with self.assertRaises(kahuna.Unavailable):
+            await kahuna.aio.Client(WORLD["secured"].replace("127.0.0.1", "localhost"), tls=tls, timeout=0.2).get("k")
+
+    async def test_client_leaves_a_frozen_node(self):
+        await self.db.add("aio/frozen")
+        with frozen(WORLD["pids"][self.db.endpoint]):
+            self.assertEqual(await self.db.add("aio/frozen"), 2)
+
+
 class ClientTest(unittest.TestCase):
     def test_keys_and_conditions(self):
         self.assertIsNone(db.get("é"))
@@ -75,11 +162,151 @@ class ClientTest(unittest.TestCase):
         db.delete(names[-1])
         self.assertEqual([list(keys), list(values)], [names[1:]] * 2)
 
+    def test_hashes_are_those_of_the_server(self):
+        crc, xxhash = ctypes.CDLL("libisal.so.2").crc32_iscsi, ctypes.CDLL("libxxhash.so.0").XXH3_64bits
+        crc.restype, xxhash.restype = ctypes.c_uint32, ctypes.c_uint64
+        for size in [*range(1100), 2047, 2048, 2049, 8192]:
+            data = random.randbytes(size)
+            self.assertEqual(xxh3(data), xxhash(data, ctypes.c_size_t(size)), size)
+            self.assertEqual(plain_crc32c(b"head" + data), crc(b"head" + data, size + 4, -1) ^ 0xFFFFFFFF, size)
+
+    def test_requests_go_to_the_leaders(self):
+        keys = [f"route{i}/k" for i in range(40)]
+        with kahuna.Client([each.replace("127.0.0.1", "localhost") for each in WORLD["pids"]], timeout=60) as client:
+            dispatcher, answers = client._core._dispatcher, []
+            learn = dispatcher._routes.learn
+            dispatcher._routes.learn = lambda route: (answers.append(route), learn(route))
+
+            def needs_no_forwarding():
+                answers.clear()
+                for key in keys:
+                    client.put(key, "")
+                return not answers
+
+            self.assertTrue(eventually(needs_no_forwarding))
+
+    def test_history_and_ranges(self):
+        db.put_many({f"range/{i}": str(i) for i in range(6)}, ttl=600)
+        self.assertEqual([e.text for e in db.scan("range/", start="range/1", end="range/4", reverse=True)], ["3", "2", "1"])
+        self.assertTrue(0 < db.get("range/1").ttl <= 600)
+        db.delete("range/1")
+        db.put("range/1", "again")
+        self.assertEqual([(c.revision, c.value) for c in db.history("range/1")], [(2, b"again"), (1, None), (0, b"1")])
+        self.assertEqual([db.get("range/1", revision=0).text, list(db.history("range/none"))], ["1", []])
+
+    def test_many_keys(self):
+        items = {f"many{i % 7}/{i}": bytes([i % 256]) * (4 << 10) for i in range(2100)}
+        db.put_many(items)
+        self.assertEqual([e and e.value for e in db.get_many([*items, "many/none", "many0/0"])], [*items.values(), None, bytes(4096)])
+        db.delete_many(list(items)[1:])
+        self.assertEqual([list(db.keys("many")), db.get_many([])], [["many0/0"], []])
+        self.assertRaises(kahuna.InvalidRequest, db.get_many, "many0/0")
+        self.assertRaises(kahuna.UnknownOutcome, db.put_many, {"many/large": bytes(1 << 20), "": b""})
+
+    def test_ephemeral_keys(self):
+        with kahuna.Client(timeout=60, ephemeral=True) as cache:
+            cache.put_many({"cache/a": "0", "cache/b": "0", "other-cache/a": "x"})
+            self.assertEqual([db.get("cache/a"), cli("get", "cache/a", "--ephemeral").strip()], [None, "0"])
+            counts = together(lambda _: cache.transaction(increment("cache/a", "cache/b")), 12)
+            self.assertEqual(sorted(counts), list(range(1, 13)))
+            self.assertEqual([e.text for e in cache.scan("cache")], ["12", "12"])
+            self.assertEqual(list(cache.keys("cache/")), ["cache/a", "cache/b"])
+            self.assertEqual([e.text for e in cache.get_many(["other-cache/a", "cache/b"])], ["x", "12"])
+            with cache.lock("cache", ttl=60) as lock, db.lock("cache", ttl=60, wait=0):
+                self.assertEqual([each.name for each in cache.locks()], ["cache"])
+                self.assertRaises(kahuna.InvalidRequest, db.put, "k", "", if_lock=lock)
+
+    def test_lease_keeps_its_keys_until_it_ends(self):
+        for ttl in (1, 4, 16):  # a busy machine may rightly lose a short lease
+            with contextlib.suppress(kahuna.LeaseLost), db.lease(ttl) as lease:
+                db.put("leased/a", "1", lease=lease)
+                self.assertRaises(kahuna.ConditionFailed, db.put, "leased/a", "2", lease=lease.id, if_absent=True)
+                time.sleep(1.5 * ttl)
+                found, info = db.get("leased/a"), db.lease_info(lease)
+                lease.check()
+                break
+        self.assertEqual([found.text, info.granted, info.keys], ["1", ttl, ("leased/a",)])
+        self.assertTrue(eventually(lambda: not db.get("leased/a")))
+        self.assertIsNone(db.lease_info(lease))
+        self.assertRaises(kahuna.LeaseLost, db.put, "leased/b", "1", lease=lease)
+        with self.assertRaises(kahuna.LeaseLost), db.lease(2) as lease:
+            db.revoke(lease.id)
+            self.assertTrue(lease.lost.wait(60))
+
+    def test_election_and_its_observer(self):
+        election = db.election("boss")
+        leaders = election.observe(interval=0.01)
+        self.assertIsNone(next(leaders))
+        with ThreadPoolExecutor() as pool:
+            second = election.campaign("bob", ttl=60)
+            with election.campaign("ada", ttl=60) as first:
+                self.assertEqual([next(leaders).about, cli("elect", "boss").strip()], ["ada", "ada"])
+                waiting = pool.submit(second.acquire)
+                self.assertTrue(eventually(lambda: db.lock_info("boss").waiting == 1))
+                self.assertEqual([(i.name, i.holders[0].token) for i in db.locks("bos")], [("boss", first.token)])
+            waiting.result()
+        self.assertEqual([next(leaders).token, election.leader().about], [second.token, "bob"])
+        second.release()
+        self.assertEqual([next(leaders), list(db.locks("bos"))], [None, []])
+
+    def test_write_of_a_former_holder_is_refused(self):
+        def body(txn):
+            txn.require(("fence", lock.token))
+            cli("unlock", "fence", "--force")
+            txn.put("fenced/k", "late")
+
+        for isolation in ("serializable", "snapshot"):
+            with self.assertRaises(kahuna.LockLost), db.lock("fence", ttl=600) as lock:
+                db.put("fenced/k", "in time", if_lock=lock)
+                db.transaction(lambda txn: txn.require(lock), isolation=isolation)
+                self.assertRaises(kahuna.LockLost, db.transaction, body, isolation=isolation)
+                self.assertRaises(kahuna.LockLost, db.delete, "fenced/k", if_lock=lock)
+            self.assertEqual(db.get("fenced/k").text, "in time")
+
+    def test_fenced_writes_have_the_results_of_plain_ones(self):
+        def result(call, key, *arguments, **options):
+            try:
+                return call(key, *arguments, **options), (entry := db.get(key)) and (entry.text, entry.ttl is None)
+            except kahuna.ConditionFailed:
+                return None
+
+        dice = random.Random(1)
+        with db.lock("same", ttl=600) as lock:
+            for turn in range(300):
+                revision = dice.randrange(-1, 4)
+                options = dice.choice([{}, {"if_value": "a"}, {"if_revision": revision}])
+                call, arguments = db.delete, ()
+                if dice.random() < 0.7:
+                    call, arguments = db.put, dice.choice("ab")
+                    options |= dice.choice([{}, {"if_absent": True}, {"if_exists": True}, {"ttl": 600}, {"keep_ttl": True}])
+                self.assertEqual(result(call, f"same/fenced{turn // 8}", *arguments, **options, if_lock=lock),
+                                 result(call, f"same/plain{turn // 8}", *arguments, **options), (turn, call, options))
+
+    def test_range_read_conflicts_with_a_new_key_unless_it_is_a_snapshot(self):
+        def body(txn):
+            seen.append([entry.key for entry in txn.scan(bucket, limit=limit)])
+            if len(seen) == 1:
+                db.put(f"{bucket}/\0c" if limit is None else f"{bucket}/z", "")
+            txn.put("counted", str(len(seen[-1])))
+
+        for bucket, isolation, limit, runs in (("s", "serializable", None, 2), ("t" * 300, "serializable", None, 2),
+                                               ("u", "snapshot", None, 1), ("v", "serializable", 1, 1)):
+            seen = []
+            db.put_many({f"{bucket}/a": "", f"{bucket}/b": ""})
+            db.transaction(body, isolation=isolation)
+            self.assertEqual(len(seen), runs, (bucket, seen))
+        self.assertEqual(db.transaction(lambda txn: (txn.delete("v/a"), txn.put("v/c", ""), txn.put("v/c/d", ""),
+                                                     [entry.key for entry in txn.scan("v/", limit=2)]))[-1], ["v/b", "v/c"])
+        counts = together(lambda _: db.transaction(increment("a/si", "b/si"), isolation="snapshot"), 12)
+        self.assertEqual(sorted(counts), list(range(1, 13)))
+
     def test_bad_input_is_refused(self):
         for call in (lambda: db.put("", "x"), lambda: db.put("k", 1), lambda: db.put("k", "", ttl=0),
                      lambda: db.put("k", bytes(2**20 + 1)), lambda: db.put("k", bytes(9 << 20)), lambda: db.add("k", 2**63),
                      lambda: db.put("k", "", if_revision="1"), lambda: db.put("k", "", if_revision=False),
-                     lambda: db.watch("k", after="w1.x"),
+                     lambda: db.watch("k", after="w1.x"), lambda: db.lease(0.5), lambda: db.put("k", "", lease=7),
+                     lambda: db.put("k", "", if_lock="name"), lambda: db.transaction(print, isolation="strict"),
+                     lambda: list(db.scan("a", start="b")), lambda: db.put_many([("k", "")]),
                      lambda: db.lock("k", ttl=float("nan")), lambda: kahuna.Client([]), lambda: kahuna.Client(user="ada"),
                      lambda: db.put("k", "", if_absent="false"), lambda: db.put("k", "", ttl=True), lambda: db.get("k", at=0),
                      lambda: db.put("k", "", ttl=1, keep_ttl=True), lambda: db.put("k", "", if_revision=True),
@@ -118,6 +345,7 @@ class ClientTest(unittest.TestCase):
             return txn.get("guarded").text, txn.get("gone")
 
         self.assertEqual((db.transaction(body), seen), (("3", None), [False, True, True]))
+        self.assertRaises(StopIteration, db.transaction, lambda txn: next(iter([])))
         self.assertRaises(ZeroDivisionError, db.transaction, lambda txn: (txn.delete("guarded"), 1 / 0))
         with self.assertRaises(kahuna.Conflict):
             db.transaction(lambda txn: (txn.get("guard/k"), db.add("guard/k"), txn.delete("guarded")), timeout=0.1)

@@ -1,7 +1,7 @@
 """Stands between a client and a node, and loses the first answer to every write by closing the connection.
 
 The key of a write can ask for more: "mute" loses all answers, "forgotten" refuses the retry as too old, and "stale" refuses
-the first operation id as too old without passing it on.
+the first operation id as too old without passing it on. The first request for the lock "late" is passed on after its unlock.
 """
 import contextlib
 import pathlib
@@ -11,7 +11,8 @@ import sys
 import threading
 
 sys.path.append(str(pathlib.Path(__file__).resolve().parents[2] / "clients/python/src"))
-from kahuna._protocol import Code, Frame, make_frame, take_frame  # noqa: E402
+import kahuna  # noqa: E402
+from kahuna._protocol import Code, Frame, Kind, make_frame, take_frame  # noqa: E402
 from kahuna._schema import Request, Response  # noqa: E402
 
 
@@ -30,6 +31,8 @@ class Line(socketserver.BaseRequestHandler):
             for kind, payload in frames(self.request):
                 request = Request.decode(payload) if kind == Frame.REQUEST else Request()
                 operation = request.client, request.sequence, request.birth
+                if request.key.endswith(b"lock:late") and self.delay(request, payload, node, answers):
+                    return
                 if request.client and self.is_too_old(request.key, operation):
                     answer = Frame.RESPONSE, Response(id=request.id, error=Code.TOO_OLD).encode()
                 else:
@@ -39,6 +42,18 @@ class Line(socketserver.BaseRequestHandler):
                     if operation not in self.server.lost or request.key == b"mute":
                         return self.server.lost.add(operation)
                 self.request.sendall(make_frame(*answer))
+
+    def delay(self, request, payload, node, answers):
+        if request.kind == Kind.LOCK and self.server.delays.acquire(blocking=False):
+            self.server.is_unlocked.wait()
+            node.sendall(make_frame(Frame.REQUEST, payload))
+            next(answers)
+            with kahuna.Client("%s:%d" % self.server.node, timeout=60) as db:
+                db.put("late-request-has-arrived", "")
+            return True
+        if request.kind == Kind.UNLOCK and (request.client, request.sequence, request.birth) in self.server.lost:
+            self.server.is_unlocked.set()
+        return False
 
     def is_too_old(self, key, operation):
         if key == b"stale":
@@ -52,4 +67,5 @@ class Relay(socketserver.ThreadingTCPServer):
     def __init__(self, port):
         super().__init__(("127.0.0.1", 0), Line)
         self.node, self.lost, self.stale = ("127.0.0.1", port), set(), None
+        self.delays, self.is_unlocked = threading.Lock(), threading.Event()
         threading.Thread(target=self.serve_forever, daemon=True).start()

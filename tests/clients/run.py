@@ -1,7 +1,7 @@
 #!/usr/bin/env python3
 """run.py KAHUNA python|typescript: checks the types of a client, and installs it from its archive and from a git URL.
 
-The copy from git runs the examples of the READMEs. The other copy runs the client's tests, against three nodes and against
+The copy from git runs the examples of the READMEs and of examples/. The other copy runs the client's tests, against three nodes and against
 a node with TLS and users.
 """
 import contextlib
@@ -53,6 +53,40 @@ def write_examples(language, ending):
     return examples
 
 
+@contextlib.contextmanager
+def started(*words):
+    with subprocess.Popen(words, stdout=subprocess.PIPE, text=True) as process:
+        try:
+            yield process
+        finally:
+            process.kill()
+
+
+def await_line(process, line):
+    assert line + "\n" in process.stdout, f"{process.args} ended before it printed {line!r}"
+
+
+def try_scheduler():
+    scheduler = sys.executable, "from-git/scheduler.py"
+    with started(*scheduler, "run", "a") as first:
+        await_line(first, "a leads")
+        run(*scheduler, "add", "now", "0")
+        await_line(first, "runs now")
+        with started(*scheduler, "run", "b") as second:
+            first.kill()
+            run(*scheduler, "add", "later", "0.5")
+            await_line(second, "runs later")
+
+
+def try_registry():
+    registry = "node", "from-git/registry.mjs"
+    with started(*registry, "serve", "api", "a:1") as first, started(*registry, "follow", "api") as follower:
+        with started(*registry, "serve", "api", "b:1"):
+            await_line(follower, "api: a:1 b:1")
+            first.kill()
+            await_line(follower, "api: b:1")
+
+
 def install_python(url):
     """Returns the command of each example with its output, and the command of the tests."""
     pip, offline = [PYTHON, "-m", "pip", "-q"], ["--no-index", "--no-build-isolation", "--no-cache-dir"]
@@ -61,7 +95,8 @@ def install_python(url):
     run(*pip, "install", *offline, "--target", "from-git", f"{url}#subdirectory=clients/python")
     assert os.path.exists("from-archive/kahuna/py.typed")
     examples = write_examples("python", ".py")
-    run("mypy", "--strict", "--python-version", "3.10", "from-git/kahuna", ROOT / "clients/generate.py", *examples)
+    run("mypy", "--strict", "--python-version", "3.10", "from-git/kahuna", ROOT / "clients/generate.py", *examples,
+        shutil.copy(ROOT / "examples/scheduler.py", "from-git"))
     tests = shutil.copy(HERE / "python_test.py", "from-archive")
     return {(sys.executable, name): output for name, output in examples.items()}, [sys.executable, tests]
 
@@ -79,7 +114,7 @@ def install_typescript(url):
         run("npm", "install", source, cwd=folder)
     examples = write_examples("typescript", ".mts")
     run(package / "node_modules/.bin/tsc", "--strict", "--skipDefaultLibCheck", "--module", "node16", "--target", "es2022",
-        *examples)
+        *examples, shutil.copy(ROOT / "examples/registry.mts", "from-git"))
     tests = shutil.copy(HERE / "typescript_test.mjs", "from-archive")
     return {("node", name.replace(".mts", ".mjs")): output for name, output in examples.items()}, ["node", tests]
 
@@ -105,13 +140,14 @@ def secured_node():
             node.kill()
 
 
-def try_client(examples, tests):
+def try_client(examples, tests, try_application):
     with Cluster(PROGRAM) as cluster, secured_node() as secured:
         pids = {f"127.0.0.1:{port}": node.pid for port, node in zip(cluster.peers, cluster.nodes)}
         os.environ["KAHUNA_ENDPOINTS"] = ",".join(pids)
         for command, promised in examples.items():
             printed = run(*command).splitlines()
             assert promised and printed == promised, (command, printed, promised)
+        try_application()
         relay = Relay(cluster.peers[0])
         world = {"program": PROGRAM, "pids": pids, "secured": secured, "http": f"127.0.0.1:{cluster.ports[0]}",
                  "lossy": "%s:%d" % relay.server_address, "spare": f"127.0.0.1:{free_ports(1)[0]}"}
@@ -121,7 +157,7 @@ def try_client(examples, tests):
 
 
 if __name__ == "__main__":
-    install = {"python": install_python, "typescript": install_typescript}[sys.argv[1]]
+    install, application = {"python": (install_python, try_scheduler), "typescript": (install_typescript, try_registry)}[sys.argv[1]]
     run(sys.executable, ROOT / "clients/generate.py", "--check")
     with tempfile.TemporaryDirectory(prefix="kahuna-clients-") as place, contextlib.chdir(place):
-        try_client(*install(make_repository()))
+        try_client(*install(make_repository()), application)

@@ -5,6 +5,7 @@ import { randomBytes } from 'node:crypto';
 import { once } from 'node:events';
 import { mkdtempSync, readFileSync as read } from 'node:fs';
 import { test } from 'node:test';
+import { setTimeout as sleep } from 'node:timers/promises';
 import * as kahuna from 'kahuna-client';
 
 const world = JSON.parse(process.env.WORLD);
@@ -84,6 +85,176 @@ await test('pages show one moment', async () => {
   );
 });
 
+async function eventually(condition) {
+  for (let turn = 0; turn < 3000; turn++) {
+    if (await condition()) return;
+    await sleep(20);
+  }
+  fail(`never: ${condition}`);
+}
+
+await test('history and ranges', async () => {
+  await db.putMany(
+    upTo(6).map((i) => [`range/${i}`, `${i}`]),
+    { ttlMs: 600_000 },
+  );
+  const part = await take(db.scan('range/', { start: 'range/1', end: 'range/4', reverse: true }));
+  same(
+    part.map((entry) => entry.text),
+    ['3', '2', '1'],
+  );
+  ok((await db.get('range/1')).ttlMs <= 600_000);
+  await db.delete('range/1');
+  await db.put('range/1', 'again');
+  const changes = (await take(db.history('range/1'))).map((c) => [c.revision, c.value?.toString()]);
+  same(changes, [
+    [2n, 'again'],
+    [1n, undefined],
+    [0n, '1'],
+  ]);
+  same([await text('range/1', { revision: 0 }), await take(db.history('range/none'))], ['1', []]);
+});
+
+await test('many keys', async () => {
+  const items = new Map(upTo(2100).map((i) => [`many${i % 7}/${i}`, `${i}`.padEnd(4096)]));
+  await db.putMany(items);
+  const found = await db.getMany([...items.keys(), 'many/none', 'many1/1']);
+  same(
+    found.map((entry) => entry?.text),
+    [...items.values(), undefined, items.get('many1/1')],
+  );
+  await db.deleteMany([...items.keys()].slice(1));
+  same([await take(db.keys('many')), await db.getMany([])], [['many1/1'], []]);
+  await rejects(db.getMany('many1/1'), kahuna.InvalidRequest);
+  await rejects(db.putMany({ 'many/large': Buffer.alloc(1 << 20), '': '' }), kahuna.UnknownOutcome);
+});
+
+await test('ephemeral keys', async () => {
+  const cache = connect({ ephemeral: true });
+  await cache.putMany({ 'cache/a': '0', 'cache/b': '0', 'other-cache/a': 'x' });
+  same([await text('cache/a'), cli('get', 'cache/a', '--ephemeral').trim()], [undefined, '0']);
+  same(
+    sorted(await together(12, () => cache.transaction(increment('cache/a', 'cache/b')))),
+    upTo(12),
+  );
+  same(
+    (await take(cache.scan('cache'))).map((entry) => entry.text),
+    ['12', '12'],
+  );
+  same(await take(cache.keys('cache/')), ['cache/a', 'cache/b']);
+  await cache.withLock(
+    'cache',
+    (ifLock) => rejects(db.put('k', '', { ifLock }), kahuna.InvalidRequest),
+    { ttlMs: 60_000 },
+  );
+});
+
+await test('a lease keeps its keys until it ends', async () => {
+  let seen;
+  // A busy machine may rightly lose a short lease.
+  for (let ttlMs = 1000; !seen && ttlMs < 20_000; ttlMs *= 4) {
+    const use = async (lease) => {
+      await db.put('leased/a', '1', { lease });
+      await rejects(
+        db.put('leased/a', '2', { lease: lease.id, ifAbsent: true }),
+        kahuna.ConditionFailed,
+      );
+      await sleep(1.5 * ttlMs);
+      return { lease, value: await text('leased/a'), info: await db.leaseInfo(lease) };
+    };
+    seen = await db.withLease(use, { ttlMs }).catch(ignore(kahuna.LeaseLost));
+  }
+  same([seen.value, seen.info.keys], ['1', ['leased/a']]);
+  await eventually(async () => !(await db.get('leased/a')));
+  same(await db.leaseInfo(seen.lease), undefined);
+  await rejects(db.put('leased/b', '1', { lease: seen.lease }), kahuna.LeaseLost);
+  const lease = await db.lease({ ttlMs: 2000 });
+  await db.revoke(lease.id);
+  await lost(lease);
+  await rejects(lease.release(), kahuna.LeaseLost);
+});
+
+await test('an election and its observer', async () => {
+  const election = db.election('boss');
+  const leaders = election.observe({ intervalMs: 10 });
+  const next = async () => (await leaders.next()).value;
+  same(await next(), undefined);
+  const first = await election.campaign('ada', { ttlMs: 60_000 });
+  same([(await next()).about, cli('elect', 'boss').trim()], ['ada', 'ada']);
+  const waiting = election.campaign('bob', { ttlMs: 60_000 });
+  await eventually(async () => (await db.lockInfo('boss')).waiting === 1);
+  same(
+    (await take(db.locks('bos'))).map((each) => each.holders[0].token),
+    [first.token],
+  );
+  await first.release();
+  const second = await waiting;
+  same([(await next()).token, (await election.leader()).about], [second.token, 'bob']);
+  await second.release();
+  same([await next(), await take(db.locks('bos'))], [undefined, []]);
+});
+
+await test('a write of a former holder is refused', async () => {
+  for (const isolation of ['serializable', 'snapshot']) {
+    const ifLock = await db.lock('fence', { ttlMs: 600_000 });
+    const revision = await db.put('fenced/k', 'in time', { ifLock });
+    await db.transaction((txn) => txn.require(ifLock), { isolation });
+    same(revision, (await db.get('fenced/k')).revision);
+    await rejects(db.put('fenced/k', '', { ifLock, ifValue: 'other' }), kahuna.ConditionFailed);
+    const body = async (txn) => {
+      await txn.require({ name: 'fence', token: ifLock.token });
+      cli('unlock', 'fence', '--force');
+      txn.put('fenced/k', 'late');
+    };
+    await rejects(db.transaction(body, { isolation }), kahuna.LockLost);
+    await rejects(db.delete('fenced/k', { ifLock }), kahuna.LockLost);
+    await rejects(ifLock.release(), kahuna.LockLost);
+    same(await text('fenced/k'), 'in time');
+  }
+});
+
+await test('a range read conflicts with a new key, unless it is a snapshot', async () => {
+  // The hash of a bucket's name takes another path at each of these lengths.
+  const lengths = [1, 3, 4, 8, 9, 16, 17, 33, 97, 128, 129, 240, 241, 1024, 1025, 2100];
+  for (const [bucket, isolation, limit, runs] of [
+    ...lengths.map((length) => [
+      'é-xyz'
+        .repeat(length)
+        .slice(1, length + 1)
+        .replaceAll('é', 'e'),
+      'serializable',
+      undefined,
+      2,
+    ]),
+    ['é', 'serializable', undefined, 2],
+    ['u', 'snapshot', undefined, 1],
+    ['v', 'serializable', 1, 1],
+  ]) {
+    let count = 0;
+    await db.putMany({ [`${bucket}/a`]: '', [`${bucket}/b`]: '' });
+    const body = async (txn) => {
+      txn.put('counted', `${(await txn.scan(bucket, { limit })).length}`);
+      if (++count === 1) await db.put(`${bucket}/z\0`, '');
+    };
+    await db.transaction(body, { isolation });
+    same(count, runs, bucket);
+  }
+  const entries = await db.transaction((txn) => {
+    txn.delete('v/a');
+    txn.put('v/c', '');
+    txn.put('v/c/d', '');
+    return txn.scan('v/', { limit: 2 });
+  });
+  same(
+    entries.map((entry) => entry.key),
+    ['v/b', 'v/c'],
+  );
+  const counts = await together(12, () =>
+    db.transaction(increment('a/si', 'b/si'), { isolation: 'snapshot' }),
+  );
+  same(sorted(counts), upTo(12));
+});
+
 await test('bad input is refused', async () => {
   for (const call of [
     () => db.put('', 'x'),
@@ -98,6 +269,12 @@ await test('bad input is refused', async () => {
     () => db.put('k', '', { ttlMs: 5, keepTtl: true }),
     () => db.put('\ud800', ''),
     () => db.extend('k'),
+    () => db.lease({ ttlMs: 500 }),
+    () => db.put('k', '', { lease: 7 }),
+    () => db.put('k', '', { ifLock: 'name' }),
+    () => db.transaction(() => {}, { isolation: 'strict' }),
+    () => take(db.scan('a', { start: 'b' })),
+    () => db.putMany(['k']),
     () => db.run('return @n', { n: 2 ** 53 }),
     () => db.watch('k', { after: 'w1.x' }),
     () => db.lock('k', { ttlMs: NaN }),

@@ -1,14 +1,18 @@
 // The client: operations on keys, and the way to all other features.
-import type { Dispatcher, Question } from './dispatcher';
-import { ConditionFailed, InvalidRequest } from './errors';
-import { listKeys, scanBucket } from './listings';
-import { Lock, LockOptions } from './locks';
+import { deleteMany, getMany, Items, putMany } from './batches';
+import type { Dispatcher } from './dispatcher';
+import { Election } from './elections';
+import { InvalidRequest } from './errors';
+import { during } from './holds';
+import { grantLease, Lease, LeaseInfo, LeaseOptions, revokeLease, showLease } from './leases';
+import { Bounds, boundsOf, Change, listHistory, listKeys, scanBucket } from './listings';
+import { acquireLock, listLocks, Lock, LockInfo, LockOptions, showLock } from './locks';
 import { ClientOptions, dispatcherFor, TIMEOUT_MS_MAX } from './options';
 import { FRESH, Kind, Outcome } from './protocol';
 import * as schema from './schema';
 import { runScript, ScriptParameters, ScriptResult } from './scripts';
 import { Sequence } from './sequences';
-import { Transaction } from './transactions';
+import { Isolation, Transaction } from './transactions';
 import {
   checkOptions,
   Entry,
@@ -21,31 +25,32 @@ import {
   version,
 } from './values';
 import { Watch, WatchOptions } from './watches';
+import { Conditions, PutOptions, writeKey } from './writes';
 
-const [IF_EXISTS, IF_ABSENT, IF_VALUE, IF_REVISION] = [1, 2, 4, 8];
+const CONDITIONS = ['ifValue', 'ifRevision', 'ifLock'] as const;
 
 export interface ReadOptions {
   /** Read as of this version from now(). */
   at?: bigint;
 }
 
-export interface Conditions {
-  ifValue?: Value;
-  ifRevision?: Integer;
+export interface GetOptions extends ReadOptions {
+  /** Read this earlier revision of the key. */
+  revision?: Integer;
 }
 
-export interface PutOptions extends Conditions {
-  /** The key expires after so long. Default: never. */
-  ttlMs?: number;
-  /** The key expires when it would have anyway. */
-  keepTtl?: boolean;
-  ifAbsent?: boolean;
-  ifExists?: boolean;
+export interface ScanOptions extends ReadOptions, Bounds {
+  reverse?: boolean;
 }
 
 export interface RetryOptions {
   /** No further attempt begins after so long. Default: the client's timeout. */
   timeoutMs?: number;
+}
+
+export interface TransactionOptions extends RetryOptions {
+  /** With 'snapshot' only writes of the same key conflict, which allows write skew. */
+  isolation?: Isolation;
 }
 
 /** A client of one cluster. It connects at its first request. Calls may run concurrently. */
@@ -56,12 +61,12 @@ export class Client {
     this.#dispatcher = dispatcherFor(options);
   }
 
-  /** Closes the connections and ends all watches. Locks that are still held expire. */
+  /** Closes the connections and ends all watches. Locks and leases that are still held expire. */
   close(): void {
     this.#dispatcher.close();
   }
 
-  /** The node that gets the next request. */
+  /** The node that gets the next request whose leader is not known. */
   get endpoint(): string {
     return this.#dispatcher.endpoint;
   }
@@ -72,35 +77,32 @@ export class Client {
   }
 
   /** Returns undefined if there is no such key. */
-  async get(key: string, options: ReadOptions = {}): Promise<Entry | undefined> {
+  async get(key: string, options: GetOptions = {}): Promise<Entry | undefined> {
+    checkOptions(options, 'at', 'revision');
     const at = versionOf(options);
-    const how = at ? { kind: Kind.Read, at, body: schema.Read.encode({}) } : { kind: Kind.Get };
-    const { outcome, value, revision } = await this.#dispatcher.ask({ ...how, key: toBytes(key) });
-    return outcome === Outcome.Found ? new Entry(key, value, revision) : undefined;
+    const revision =
+      options.revision === undefined ? -1n : integer('revision', options.revision, 0n);
+    if (at && revision >= 0n) throw new InvalidRequest('at and revision exclude each other');
+    const how =
+      at || revision >= 0n
+        ? { kind: Kind.Read, at, body: schema.Read.encode({ revision }) }
+        : { kind: Kind.Get };
+    const found = await this.#dispatcher.ask({ ...how, key: toBytes(key) });
+    if (found.outcome !== Outcome.Found) return undefined;
+    const ttlMs = found.body.length > 0 ? schema.Details.decode(found.body).ttlMs : 0n;
+    return new Entry(key, found.value, found.revision, found.version, ttlMs);
   }
 
   /** Returns the key's new revision. Throws ConditionFailed unless all `if` options hold. */
   async put(key: string, value: Value, options: PutOptions = {}): Promise<bigint> {
-    checkOptions(options, 'ttlMs', 'keepTtl', 'ifAbsent', 'ifExists', 'ifValue', 'ifRevision');
-    const expiry = { ttlMs: ttl(options.ttlMs), keepTtl: options.keepTtl };
-    if (expiry.ttlMs && expiry.keepTtl)
-      throw new InvalidRequest('ttlMs and keepTtl exclude each other');
-    if (options.ifAbsent && options.ifExists)
-      throw new InvalidRequest('ifAbsent and ifExists exclude each other');
-    const body = expiry.ttlMs || expiry.keepTtl ? schema.Put.encode(expiry) : undefined;
-    const request = {
-      kind: body ? Kind.Put : Kind.Set,
-      key: toBytes(key),
-      value: toBytes(value),
-      body,
-    };
-    return (await this.#writeIf(request, options)).revision;
+    checkOptions(options, 'ttlMs', 'keepTtl', 'lease', 'ifAbsent', 'ifExists', ...CONDITIONS);
+    return (await writeKey(this.#dispatcher, toBytes(key), toBytes(value), options)).revision;
   }
 
   /** Returns false if there was no such key. Throws ConditionFailed as put() does. */
   async delete(key: string, options: Conditions = {}): Promise<boolean> {
-    checkOptions(options, 'ifValue', 'ifRevision');
-    const response = await this.#writeIf({ kind: Kind.Delete, key: toBytes(key) }, options);
+    checkOptions(options, ...CONDITIONS);
+    const response = await writeKey(this.#dispatcher, toBytes(key), undefined, options);
     return response.outcome === Outcome.Done;
   }
 
@@ -120,9 +122,26 @@ export class Client {
     return response.outcome === Outcome.Done;
   }
 
+  /** Reads the keys in batches, and returns an entry or undefined for each. */
+  getMany(keys: Iterable<string>): Promise<(Entry | undefined)[]> {
+    return getMany(this.#dispatcher, keys);
+  }
+
+  /** Writes the keys in batches. After UnknownOutcome only some may be written. */
+  async putMany(items: Items, options: { ttlMs?: number } = {}): Promise<void> {
+    checkOptions(options, 'ttlMs');
+    return putMany(this.#dispatcher, items, ttl(options.ttlMs));
+  }
+
+  /** Deletes the keys in batches. After UnknownOutcome only some may be deleted. */
+  async deleteMany(keys: Iterable<string>): Promise<void> {
+    return deleteMany(this.#dispatcher, keys);
+  }
+
   /** Yields all keys that begin with `prefix`, in order, as of one moment. */
   async *keys(prefix = '', options: ReadOptions = {}): AsyncGenerator<string, void> {
-    const at = versionOf(options) ?? (await this.now());
+    checkOptions(options, 'at');
+    const at = versionOf(options) ?? (this.#dispatcher.ephemeral ? 0n : await this.now());
     yield* listKeys(this.#dispatcher, toBytes(prefix), at);
   }
 
@@ -130,13 +149,44 @@ export class Client {
    * Yields the entries directly in a bucket, in order, as of one moment.
    * The buckets "a" and "a/" hold "a/b", but not "a/b/c".
    */
-  async *scan(bucket: string, options: ReadOptions = {}): AsyncGenerator<Entry, void> {
-    yield* scanBucket(this.#dispatcher, toBytes(bucket), versionOf(options) ?? FRESH);
+  async *scan(bucket: string, options: ScanOptions = {}): AsyncGenerator<Entry, void> {
+    checkOptions(options, 'at', 'start', 'end', 'reverse');
+    const at = versionOf(options) ?? (this.#dispatcher.ephemeral ? 0n : FRESH);
+    const [name, range] = boundsOf(toBytes(bucket), options);
+    yield* scanBucket(this.#dispatcher, name, { ...range, descending: options.reverse }, at);
+  }
+
+  /** Yields the writes of the key that the cluster still keeps, the newest first. */
+  async *history(key: string): AsyncGenerator<Change, void> {
+    yield* listHistory(this.#dispatcher, toBytes(key));
+  }
+
+  /** Grants a lease, which renews itself until its release(). It takes keys by put(). */
+  lease(options: LeaseOptions = {}): Promise<Lease> {
+    return grantLease(this.#dispatcher, options);
+  }
+
+  /** Runs `body` under a lease. Throws the error of `body`, or LeaseLost if it ended early. */
+  async withLease<T>(
+    body: (lease: Lease) => T | Promise<T>,
+    options: LeaseOptions = {},
+  ): Promise<T> {
+    return during(await this.lease(options), body);
+  }
+
+  /** Returns undefined if the lease has ended. */
+  leaseInfo(lease: Lease | string): Promise<LeaseInfo | undefined> {
+    return showLease(this.#dispatcher, lease);
+  }
+
+  /** Ends anybody's lease, and deletes its keys. Returns false if it had ended before. */
+  revoke(lease: Lease | string): Promise<boolean> {
+    return revokeLease(this.#dispatcher, lease);
   }
 
   /** Acquires a lock, which renews itself until its release(). Throws LockBusy after `waitMs`. */
   lock(name: string, options: LockOptions = {}): Promise<Lock> {
-    return Lock.acquire(this.#dispatcher, name, options);
+    return acquireLock(this.#dispatcher, name, options);
   }
 
   /** Runs `body` under a lock. Throws the error of `body`, or LockLost if the hold ended early. */
@@ -145,16 +195,22 @@ export class Client {
     body: (lock: Lock) => T | Promise<T>,
     options: LockOptions = {},
   ): Promise<T> {
-    const lock = await this.lock(name, options);
-    let result: T;
-    try {
-      result = await body(lock);
-    } catch (error) {
-      await lock.release().catch(() => {});
-      throw error;
-    }
-    await lock.release();
-    return result;
+    return during(await this.lock(name, options), body);
+  }
+
+  /** Returns who holds the lock, and how many wait for it. */
+  async lockInfo(name: string): Promise<LockInfo> {
+    return (await showLock(this.#dispatcher, name))[0];
+  }
+
+  /** Yields the held locks whose names begin with `prefix`, in order. */
+  locks(prefix = ''): AsyncGenerator<LockInfo, void> {
+    return listLocks(this.#dispatcher, prefix);
+  }
+
+  /** Returns a handle of the election, without a request. */
+  election(name: string): Election {
+    return new Election(this.#dispatcher, name);
   }
 
   /** Returns a handle of the sequence, without a request. */
@@ -163,14 +219,16 @@ export class Client {
   }
 
   /**
-   * Runs `body` as a serializable transaction and returns its result. After a conflict `body` runs
+   * Runs `body` as a transaction and returns its result. After a conflict `body` runs
    * again, until the timeout: then Conflict is thrown. An error from `body` discards its writes.
    */
   async transaction<T>(
     body: (transaction: Transaction) => T | Promise<T>,
-    options: RetryOptions = {},
+    options: TransactionOptions = {},
   ): Promise<T> {
-    return Transaction.run(this.#dispatcher, body, this.#timeoutMs(options));
+    checkOptions(options, 'isolation', 'timeoutMs');
+    const { isolation = 'serializable' } = options;
+    return Transaction.run(this.#dispatcher, body, isolation, this.#timeoutMs(options));
   }
 
   /**
@@ -182,6 +240,7 @@ export class Client {
     parameters: ScriptParameters = {},
     options: RetryOptions = {},
   ): Promise<ScriptResult> {
+    checkOptions(options, 'timeoutMs');
     return runScript(this.#dispatcher, script, parameters, this.#timeoutMs(options));
   }
 
@@ -191,27 +250,10 @@ export class Client {
   }
 
   #timeoutMs(options: RetryOptions): number {
-    checkOptions(options, 'timeoutMs');
     return millis('timeoutMs', options.timeoutMs ?? this.#dispatcher.timeoutMs, 1, TIMEOUT_MS_MAX);
-  }
-
-  async #writeIf(request: Question, options: PutOptions): Promise<schema.Response> {
-    request.flags = (options.ifAbsent ? IF_ABSENT : 0) | (options.ifExists ? IF_EXISTS : 0);
-    if (options.ifValue !== undefined) {
-      request.flags |= IF_VALUE;
-      request.compareValue = toBytes(options.ifValue);
-    }
-    if (options.ifRevision !== undefined) {
-      request.flags |= IF_REVISION;
-      request.compareRevision = integer('ifRevision', options.ifRevision);
-    }
-    const response = await this.#dispatcher.ask(request);
-    if (!request.flags || response.outcome === Outcome.Done) return response;
-    throw new ConditionFailed(`the condition on ${JSON.stringify(`${request.key}`)} does not hold`);
   }
 }
 
 function versionOf(options: ReadOptions): bigint | undefined {
-  checkOptions(options, 'at');
   return options.at === undefined ? undefined : version('at', options.at);
 }

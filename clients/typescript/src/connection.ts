@@ -1,8 +1,8 @@
 // A connection to a node, shared by all requests. Only waiting requests keep the process alive.
-import * as net from 'node:net';
-import * as tls from 'node:tls';
+import type { SecureContext } from 'node:tls';
 import { InvalidRequest } from './errors';
 import { Frame, FrameReader, makeFrame, PROTOCOL } from './protocol';
+import type { Runtime, Socket } from './runtime';
 import { Hello, Request, Response } from './schema';
 import { EMPTY } from './tables';
 
@@ -20,14 +20,6 @@ export function parseEndpoint(endpoint: string): { host: string; port: number } 
   throw new InvalidRequest(`the endpoint '${endpoint}' is not HOST:PORT, such as 127.0.0.1:2073`);
 }
 
-/** Node matches the CN if there is no DNS name, so a user could pass for a host. */
-function checkServerIdentity(host: string, certificate: tls.PeerCertificate): Error | undefined {
-  return tls.checkServerIdentity(host, {
-    ...certificate,
-    subject: { ...certificate.subject, CN: '' },
-  });
-}
-
 /** The node belongs to another cluster than the client. */
 export class ForeignNode extends Error {
   constructor() {
@@ -41,31 +33,26 @@ export class Connection {
   /** Set once the connection has ended. */
   failure?: Error;
   private hello?: Hello;
-  private readonly socket: net.Socket;
+  private readonly socket: Socket;
   private readonly reader = new FrameReader();
   private readonly greetings: Waiters<Hello> = new Map();
   private readonly requests: Waiters<Response> = new Map();
-  private readonly timer = setInterval(() => this.look(), LOOK_MS).unref();
+  private cancelLook: () => void;
   private silentLooks = 0;
 
   constructor(
+    private readonly runtime: Runtime,
     endpoint: string,
-    secureContext: tls.SecureContext | undefined,
+    secureContext: SecureContext | undefined,
     hello: Buffer,
     private readonly cluster: bigint,
   ) {
-    const address = parseEndpoint(endpoint);
-    const servername = net.isIP(address.host) ? undefined : address.host;
-    const greet = () => this.socket.setNoDelay().write(makeFrame(Frame.Hello, hello));
-    this.socket = secureContext
-      ? tls.connect({ ...address, servername, secureContext, checkServerIdentity }, greet)
-      : net.connect(address, greet);
-    this.socket.unref();
-    this.socket.on('data', (chunk: Buffer) => this.receive(chunk));
-    this.socket.on('error', (error: NodeJS.ErrnoException) =>
-      this.close(new Error(error.message || error.code)),
-    );
-    this.socket.on('close', () => this.lose('the node closed the connection'));
+    this.cancelLook = runtime.setTimer(LOOK_MS, () => this.look(), false);
+    this.socket = runtime.connect(parseEndpoint(endpoint), secureContext, {
+      onConnect: () => this.socket.write(makeFrame(Frame.Hello, hello)),
+      onData: (chunk) => this.receive(Buffer.from(chunk.buffer, chunk.byteOffset, chunk.length)),
+      onClose: (error) => (error ? this.close(error) : this.lose('the node closed the connection')),
+    });
   }
 
   async greeted(timeoutMs: number, signal?: AbortSignal): Promise<Hello> {
@@ -79,7 +66,7 @@ export class Connection {
 
   close(reason: Error): void {
     this.failure ??= reason;
-    clearInterval(this.timer);
+    this.cancelLook();
     this.socket.destroy();
     for (const settle of [...this.greetings.values(), ...this.requests.values()]) settle(reason);
   }
@@ -93,13 +80,13 @@ export class Connection {
     return new Promise((resolve, reject) => {
       const settle = (result: T | Error) => {
         waiters.delete(id);
-        clearTimeout(timer);
+        cancelTimer();
         signal?.removeEventListener('abort', giveUp);
         if (result instanceof Error) reject(result);
         else resolve(result);
       };
       const giveUp = () => settle(new NoAnswer('no answer in time'));
-      const timer = setTimeout(giveUp, timeoutMs);
+      const cancelTimer = this.runtime.setTimer(timeoutMs, giveUp, true);
       signal?.addEventListener('abort', giveUp);
       waiters.set(id, settle);
     });
@@ -133,6 +120,7 @@ export class Connection {
   }
 
   private look(): void {
+    this.cancelLook = this.runtime.setTimer(LOOK_MS, () => this.look(), false);
     if (this.hello && this.requests.size === 0) return;
     if (++this.silentLooks >= SILENT_LOOKS_MAX) this.lose('the node gives no sign of life');
     else if (this.hello && this.silentLooks === SILENT_LOOKS_TO_PING)

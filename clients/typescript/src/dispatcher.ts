@@ -3,8 +3,6 @@
 // 1. All attempts of a write carry one operation id, so the cluster executes it at most once.
 // 2. Once an attempt may have been executed, the write ends with its result or UnknownOutcome.
 // 3. A watch has no timeout, so it also tries the other members when all endpoints have failed.
-import { randomBytes, randomInt } from 'node:crypto';
-import { setTimeout as sleep } from 'node:timers/promises';
 import type { SecureContext } from 'node:tls';
 import { Connection, ForeignNode, NoAnswer } from './connection';
 import {
@@ -16,7 +14,18 @@ import {
   UnknownOutcome,
   WrongCluster,
 } from './errors';
-import { Code, Kind, LEVEL, PAYLOAD_BYTES_MAX, PROTOCOL, READS } from './protocol';
+import {
+  Code,
+  EPHEMERAL,
+  Kind,
+  LATEST,
+  LEVEL,
+  PAYLOAD_BYTES_MAX,
+  PROTOCOL,
+  READS,
+} from './protocol';
+import { Routes } from './routes';
+import { random, randomBytes, Runtime, sleep } from './runtime';
 import { Hello, Request, Response } from './schema';
 
 const ATTEMPT_MS = 3000;
@@ -24,6 +33,7 @@ const REPLACED_MS = 5000; // one endpoint may be wrong while our own nodes resta
 const PAUSE_MS_MIN = 2;
 const PAUSE_MS_MAX = 200;
 const REQUEST_BYTES_MAX = PAYLOAD_BYTES_MAX - 1024;
+const NEVER_EPHEMERAL = new Set([Kind.Timestamp, Kind.Hold, Kind.Script]);
 
 export type Question = Partial<Request> & { kind: Kind };
 
@@ -35,20 +45,21 @@ interface Patience {
 }
 
 /** Yields the milliseconds that are left, with growing pauses, until the timeout is over. */
-export async function* attempts(timeoutMs: number): AsyncGenerator<number> {
-  const deadline = performance.now() + timeoutMs;
+export async function* attempts(runtime: Runtime, timeoutMs: number): AsyncGenerator<number> {
+  const deadline = runtime.now() + timeoutMs;
   for (let pause = PAUSE_MS_MIN; timeoutMs > 0; pause = Math.min(2 * pause, PAUSE_MS_MAX)) {
     yield timeoutMs;
-    const jittered = (pause * (1 + Math.random())) / 2;
-    await sleep(Math.max(0, Math.min(jittered, deadline - performance.now())));
-    timeoutMs = deadline - performance.now();
+    const jittered = (pause * (1 + random(runtime))) / 2;
+    await sleep(runtime, Math.max(0, Math.min(jittered, deadline - runtime.now())));
+    timeoutMs = deadline - runtime.now();
   }
 }
 
 export class Dispatcher {
   endpoint: string;
   private readonly connections = new Map<string, Connection>();
-  private readonly client = randomBytes(8).readBigUInt64LE() | 1n;
+  private readonly routes: Routes;
+  private readonly client: bigint;
   private sequence = 0n;
   private cluster = 0n;
   private watermark = 0n;
@@ -62,12 +73,16 @@ export class Dispatcher {
   private replacedSince?: number;
 
   constructor(
+    readonly runtime: Runtime,
     private readonly endpoints: string[],
     readonly timeoutMs: number,
     private readonly tls: SecureContext | undefined,
     private readonly credentials: Pick<Hello, 'user' | 'secret'>,
+    readonly ephemeral: boolean,
   ) {
-    this.endpoint = endpoints[randomInt(endpoints.length)]!;
+    this.endpoint = endpoints[Math.floor(random(runtime) * endpoints.length)]!;
+    this.routes = new Routes(endpoints, ephemeral);
+    this.client = randomBytes(runtime, 8).readBigUInt64LE() | 1n;
   }
 
   close(): void {
@@ -95,8 +110,11 @@ export class Dispatcher {
     const { timeoutMs = this.timeoutMs, waitsMs = 0, signal } = patience;
     const reasons = new Map<string, string>();
     const isWatch = request.kind === Kind.Watch;
-    let members = isWatch && this.watchedMember ? [this.watchedMember] : [];
-    for await (const left of attempts(timeoutMs + waitsMs)) {
+    const first = isWatch
+      ? this.watchedMember
+      : this.routes.find(request.kind, request.key, this.runtime.now());
+    let members = first ? [first] : [];
+    for await (const left of attempts(this.runtime, timeoutMs + waitsMs)) {
       if (this.closed) throw new Closed('the client was closed');
       if (signal?.aborted) throw new Closed('the call was aborted');
       const endpoint = members.pop() ?? this.endpoint;
@@ -111,6 +129,7 @@ export class Dispatcher {
         // An earlier reason says more than a timeout.
         if (!(error instanceof NoAnswer && reasons.has(endpoint)))
           reasons.set(endpoint, (error as Error).message);
+        if (!signal?.aborted) this.routes.onFailure(endpoint, this.runtime.now());
         if (error instanceof ForeignNode && isListed) this.checkReplaced(endpoint);
       }
       if (response) {
@@ -130,8 +149,8 @@ export class Dispatcher {
   }
 
   private checkReplaced(endpoint: string): void {
-    this.replacedSince ??= performance.now();
-    if (performance.now() - this.replacedSince >= REPLACED_MS)
+    this.replacedSince ??= this.runtime.now();
+    if (this.runtime.now() - this.replacedSince >= REPLACED_MS)
       throw new WrongCluster(
         `${endpoint} is of another cluster, and no node of this client's cluster answers; ` +
           'check the endpoints, or make a new client if the cluster was restored',
@@ -144,7 +163,7 @@ export class Dispatcher {
     timeoutMs: number,
     signal?: AbortSignal,
   ): Promise<Response> {
-    const deadline = performance.now() + timeoutMs;
+    const deadline = this.runtime.now() + timeoutMs;
     const connection = this.connect(endpoint);
     const hello = await connection.greeted(timeoutMs, signal);
     this.cluster ||= hello.cluster;
@@ -156,10 +175,14 @@ export class Dispatcher {
         .filter((address) => !this.endpoints.includes(address));
     if (signal?.aborted) throw new NoAnswer('aborted');
     this.hear(hello.watermark, 0n);
-    const left = Math.max(1, deadline - performance.now());
+    this.routes.onConnected(endpoint, hello.node);
+    const left = Math.max(1, deadline - this.runtime.now());
     this.stamp(request, left);
+    const isEphemeral = this.ephemeral && !NEVER_EPHEMERAL.has(request.kind);
+    const sent = isEphemeral ? { ...request, kind: request.kind | EPHEMERAL } : request;
     try {
-      const response = await connection.ask(request, left, signal);
+      const response = await connection.ask(sent, left, signal);
+      if (response.route) this.routes.learn(response.route);
       this.hear(response.watermark, response.at);
       for (const each of [response, ...response.items]) this.hear(each.stamp, each.version);
       return response;
@@ -186,6 +209,7 @@ export class Dispatcher {
     if (!connection || connection.failure) {
       const hello = { protocol: PROTOCOL, level: LEVEL, cluster: this.cluster };
       connection = new Connection(
+        this.runtime,
         endpoint,
         this.tls,
         Hello.encode({ ...hello, ...this.credentials }),
@@ -198,7 +222,8 @@ export class Dispatcher {
 
   private hear(watermark: bigint, version: bigint): void {
     if (watermark > this.watermark) this.watermark = watermark;
-    if (version > this.heard) this.heard = version;
+    // A listing of ephemeral keys names LATEST, which is no time.
+    if (version > this.heard && version !== LATEST) this.heard = version;
   }
 }
 

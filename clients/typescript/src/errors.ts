@@ -65,6 +65,11 @@ export class LockLost extends KahunaError {
   override readonly name = 'LockLost';
 }
 
+/** The lease ended before its release, and its keys are deleted. */
+export class LeaseLost extends KahunaError {
+  override readonly name = 'LeaseLost';
+}
+
 /** The cluster no longer keeps all events that the watch needs. */
 export class Compacted extends KahunaError {
   override readonly name = 'Compacted';

@@ -1,11 +1,23 @@
-// A client for Kahuna: keys, locks, sequences, transactions, watches and scripts.
+// A client for Kahuna: keys, leases, locks, sequences, transactions, watches and scripts.
+export type { Items } from './batches';
 export { Client } from './client';
-export type { Conditions, PutOptions, ReadOptions, RetryOptions } from './client';
+export type {
+  GetOptions,
+  ReadOptions,
+  RetryOptions,
+  ScanOptions,
+  TransactionOptions,
+} from './client';
+export type { CampaignOptions, Election, ObserveOptions } from './elections';
 export * from './errors';
-export type { Lock, LockOptions } from './locks';
+export type { Lease, LeaseInfo, LeaseOptions } from './leases';
+export type { Bounds, Change } from './listings';
+export type { Holder, Lock, LockInfo, LockOptions } from './locks';
 export type { ClientOptions, TlsOptions } from './options';
+export type { Runtime, Socket, SocketEvents } from './runtime';
 export type { ScriptParameters, ScriptResult } from './scripts';
 export type { NextOptions, Sequence, SequenceOptions } from './sequences';
-export type { Transaction } from './transactions';
+export type { Fence, Isolation, Transaction } from './transactions';
 export type { Entry, Integer, Value } from './values';
 export type { Watch, WatchEvent, WatchOptions } from './watches';
+export type { Conditions, PutOptions } from './writes';

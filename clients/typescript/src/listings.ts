@@ -1,15 +1,14 @@
-// Listings of keys, which read all their pages from one snapshot.
-import { randomBytes } from 'node:crypto';
-import { setTimeout as sleep } from 'node:timers/promises';
+// Listings of keys, which read all their pages from one snapshot, and the history of a key.
 import type { Dispatcher } from './dispatcher';
-import { AccessDenied, Closed } from './errors';
+import { AccessDenied, Closed, InvalidRequest } from './errors';
+import { SLASH } from './positions';
 import { Kind } from './protocol';
+import { randomBytes, Runtime, sleep } from './runtime';
 import * as schema from './schema';
 import { EMPTY } from './tables';
-import { Entry, toText } from './values';
+import { Entry, toBytes, toText } from './values';
 
-const PAGE_KEYS = 1000;
-const SLASH = 0x2f;
+export const PAGE_KEYS = 1000;
 // As in kahuna/client/snapshot_hold.h.
 const [HOLD_MS, RENEWAL_MS, RETRY_MS] = [600_000n, 60_000, 1000];
 
@@ -22,9 +21,9 @@ class SnapshotHold {
   isEnded = false;
 
   async keep(dispatcher: Dispatcher, at: bigint): Promise<void> {
-    if (this.#renewal) return;
+    if (this.#renewal || !at) return;
     this.#renewal = renewalOf(dispatcher, at);
-    void renew(new WeakRef(this), this.#renewal, await this.#renewal(HOLD_MS));
+    void renew(dispatcher.runtime, new WeakRef(this), this.#renewal, await this.#renewal(HOLD_MS));
   }
 
   async end(): Promise<void> {
@@ -34,7 +33,7 @@ class SnapshotHold {
 }
 
 function renewalOf(dispatcher: Dispatcher, at: bigint): Renewal {
-  const key = Buffer.from(`reader-${randomBytes(8).toString('hex')}`);
+  const key = Buffer.from(`reader-${randomBytes(dispatcher.runtime, 8).toString('hex')}`);
   return async (ttlMs) => {
     const body = schema.Hold.encode({ at, ttlMs });
     try {
@@ -47,15 +46,20 @@ function renewalOf(dispatcher: Dispatcher, at: bigint): Renewal {
 }
 
 /** The reference is weak, because an iterator that is dropped never runs its `finally`. */
-async function renew(hold: WeakRef<SnapshotHold>, renewal: Renewal, pauseMs: number) {
+async function renew(
+  runtime: Runtime,
+  hold: WeakRef<SnapshotHold>,
+  renewal: Renewal,
+  pauseMs: number,
+) {
   while (pauseMs > 0) {
-    await sleep(pauseMs, undefined, { ref: false });
+    await sleep(runtime, pauseMs, false);
     if (hold.deref()?.isEnded !== false) return;
     pauseMs = await renewal(HOLD_MS);
   }
 }
 
-/** @internal */
+/** @internal With `at` 0 each page is read at the present. */
 export async function* listKeys(
   dispatcher: Dispatcher,
   prefix: Buffer,
@@ -81,23 +85,76 @@ export async function* listKeys(
 export async function* scanBucket(
   dispatcher: Dispatcher,
   key: Buffer,
+  range: Partial<schema.Range>,
   at: bigint,
 ): AsyncGenerator<Entry, void> {
   const hold = new SnapshotHold();
-  const request = { kind: Kind.Range, key, body: schema.Range.encode({}), at, limit: PAGE_KEYS };
+  const request = { kind: Kind.Range, key, body: schema.Range.encode(range), at, limit: PAGE_KEYS };
   let cursor = EMPTY;
   try {
     do {
       const page = await dispatcher.ask({ ...request, cursor });
       // "a/" means "a", unless it has keys such as "a//1".
-      if (key.at(-1) === SLASH && cursor.length + page.cursor.length + page.items.length === 0)
-        return yield* scanBucket(dispatcher, key.subarray(0, -1), at);
+      if (key.at(-1) === SLASH[0] && cursor.length + page.cursor.length + page.items.length === 0)
+        return yield* scanBucket(dispatcher, key.subarray(0, -1), range, at);
       cursor = page.cursor;
-      request.at = page.at;
-      if (cursor.length > 0) await hold.keep(dispatcher, page.at);
-      for (const item of page.items) yield new Entry(toText(item.key), item.value, item.revision);
+      request.at &&= page.at;
+      if (cursor.length > 0) await hold.keep(dispatcher, request.at);
+      yield* page.items.map(entryOf);
     } while (cursor.length > 0);
   } finally {
     await hold.end();
   }
+}
+
+/** @internal */
+export function entryOf({ key, value, revision, version, ttlMs }: schema.Item): Entry {
+  return new Entry(toText(key), value, revision, version, ttlMs);
+}
+
+export interface Bounds {
+  /** The first key, with its bucket. */
+  start?: string;
+  /** The key behind the last one. */
+  end?: string;
+}
+
+/** @internal Returns the bucket that the bounds lie in, which may lack the final slash of `bucket`. */
+export function boundsOf(bucket: Buffer, bounds: Bounds): [Buffer, { from: Buffer; to: Buffer }] {
+  const range = { from: toBytes(bounds.start ?? ''), to: toBytes(bounds.end ?? '') };
+  for (const bound of [range.from, range.to].filter((each) => each.length > 0)) {
+    const isInside = () => bound.indexOf(Buffer.concat([bucket, SLASH])) === 0;
+    while (bucket.at(-1) === SLASH[0] && !isInside()) bucket = bucket.subarray(0, -1);
+    if (!isInside())
+      throw new InvalidRequest(
+        `a bound lies outside of the bucket; pass a key such as '${bucket}/${bound}'`,
+      );
+  }
+  return [bucket, range];
+}
+
+/** A write in the history of a key. */
+export interface Change {
+  /** Undefined: the key was deleted, or has expired. */
+  value: Uint8Array | undefined;
+  revision: bigint;
+  version: bigint;
+}
+
+/** @internal */
+export async function* listHistory(
+  dispatcher: Dispatcher,
+  key: Buffer,
+): AsyncGenerator<Change, void> {
+  let from = -1n;
+  do {
+    const body = schema.History.encode({ from });
+    const response = await dispatcher.ask({ kind: Kind.History, key, body });
+    from = -1n;
+    for (const { alive, value, revision, version } of schema.Versions.decode(response.body)
+      .versions) {
+      from = revision - 1n;
+      yield { value: alive ? value : undefined, revision, version };
+    }
+  } while (from >= 0n);
 }

@@ -3,6 +3,7 @@ import { createSecureContext, SecureContext } from 'node:tls';
 import { parseEndpoint } from './connection';
 import { Dispatcher } from './dispatcher';
 import { InvalidRequest } from './errors';
+import { NODE, Runtime } from './runtime';
 import { checkOptions, millis, toBytes, Value } from './values';
 
 const LOCAL_ENDPOINTS = '127.0.0.1:2073,127.0.0.1:2083,127.0.0.1:2093';
@@ -32,6 +33,10 @@ export interface ClientOptions {
   password?: string;
   /** Instead of a user and a password. */
   token?: string;
+  /** All keys and locks are ephemeral. They have names of their own, and live in one node's memory. */
+  ephemeral?: boolean;
+  /** The source of the clock, the sockets and the random numbers, for tests. */
+  runtime?: Runtime;
 }
 
 function secureContext(tls: TlsOptions): SecureContext {
@@ -59,16 +64,28 @@ function readEndpoints(listed: string, hasTls: boolean): string[] {
 
 /** @internal */
 export function dispatcherFor(options: ClientOptions): Dispatcher {
-  checkOptions(options, 'endpoints', 'timeoutMs', 'tls', 'user', 'password', 'token');
+  checkOptions(
+    options,
+    'endpoints',
+    'timeoutMs',
+    'tls',
+    'user',
+    'password',
+    'token',
+    'ephemeral',
+    'runtime',
+  );
   const { timeoutMs = 10_000, tls, user = '', password = '', token = '' } = options;
   const listed = options.endpoints ?? (process.env.KAHUNA_ENDPOINTS?.trim() || LOCAL_ENDPOINTS);
   const endpoints = readEndpoints(String(listed), Boolean(tls));
   if (!user !== !password || (user && token))
     throw new InvalidRequest('pass either a user with a password, or a token');
   return new Dispatcher(
+    options.runtime ?? NODE,
     endpoints,
     millis('timeoutMs', timeoutMs, 1, TIMEOUT_MS_MAX),
     tls && secureContext(tls),
     { user: toBytes(user), secret: toBytes(password || String(token).trim()) },
+    Boolean(options.ephemeral),
   );
 }

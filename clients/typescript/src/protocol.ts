@@ -4,6 +4,9 @@ export const PROTOCOL = 1;
 export const LEVEL = 4n;
 /** As `at` of a read: the node picks a new timestamp. */
 export const FRESH = 2n ** 64n - 2n;
+export const LATEST = 2n ** 64n - 1n;
+/** Added to the kind of a request for ephemeral keys or locks. */
+export const EPHEMERAL = 128;
 export const PAYLOAD_BYTES_MAX = 8 << 20;
 const HEADER_BYTES = 16; // length, checksum, kind, flags, magic
 const MAGIC = 0x314e484b; // "KHN1"
@@ -29,15 +32,23 @@ export enum Kind {
   Put = 17,
   Extend = 18,
   Read = 20,
+  History = 21,
   Range = 22,
+  LeaseGrant = 24,
+  LeaseRenew = 25,
+  LeaseRevoke = 26,
+  LeaseAttach = 27,
+  LeaseShow = 28,
   Lock = 31,
   Renew = 32,
   Unlock = 33,
+  LockShow = 34,
   SequenceCreate = 35,
   SequenceAlter = 36,
   SequenceNext = 37,
   SequenceDelete = 38,
   Commit = 42,
+  TxnRead = 51,
   Confirm = 60,
 }
 
@@ -69,7 +80,11 @@ export const READS = new Set([
   Kind.List,
   Kind.Watch,
   Kind.Read,
+  Kind.History,
   Kind.Range,
+  Kind.LeaseShow,
+  Kind.LockShow,
+  Kind.TxnRead,
   Kind.Confirm,
 ]);
 

@@ -47,7 +47,7 @@ export const Hello = new Table<Hello>([
   ['name', 7, 'bytes', EMPTY],
   ['refused', 8, 'bytes', EMPTY],
   ['address', 9, 'bytes', EMPTY],
-  ['members', 10, Member, []],
+  ['members', 10, [Member], []],
   ['founded', 11, '?', false],
   ['bootNonce', 12, 'Q', 0n],
   ['refusedCode', 13, 'B', 0],
@@ -106,6 +106,27 @@ export const Request = new Table<Request>([
   ['again', 20, '?', false],
 ]);
 
+export interface Route {
+  partition: bigint;
+  generation: bigint;
+  hashFirst: bigint;
+  hashLast: bigint;
+  leader: bigint;
+  address: Buffer;
+  start: Buffer;
+  end: Buffer;
+}
+export const Route = new Table<Route>([
+  ['partition', 0, 'Q', 0n],
+  ['generation', 1, 'Q', 0n],
+  ['hashFirst', 2, 'Q', 0n],
+  ['hashLast', 3, 'Q', 0n],
+  ['leader', 4, 'Q', 0n],
+  ['address', 5, 'bytes', EMPTY],
+  ['start', 6, 'bytes', EMPTY],
+  ['end', 7, 'bytes', EMPTY],
+]);
+
 export interface Item {
   key: Buffer;
   value: Buffer;
@@ -133,6 +154,7 @@ export interface Response {
   stamp: bigint;
   watermark: bigint;
   replayed: boolean;
+  route: Route | undefined;
   items: Item[];
   cursor: Buffer;
   status: Buffer;
@@ -152,7 +174,8 @@ export const Response = new Table<Response>([
   ['stamp', 6, 'Q', 0n],
   ['watermark', 7, 'Q', 0n],
   ['replayed', 8, '?', false],
-  ['items', 10, Item, []],
+  ['route', 9, Route, undefined],
+  ['items', 10, [Item], []],
   ['cursor', 11, 'bytes', EMPTY],
   ['status', 12, 'bytes', EMPTY],
   ['body', 13, 'bytes', EMPTY],
@@ -189,6 +212,48 @@ export interface Read {
 }
 export const Read = new Table<Read>([
   ['revision', 0, 'q', -1n],
+]);
+
+export interface Details {
+  ttlMs: bigint;
+  lease: bigint;
+  type: number;
+  createdVersion: bigint;
+  createdRevision: bigint;
+}
+export const Details = new Table<Details>([
+  ['ttlMs', 0, 'Q', 0n],
+  ['lease', 1, 'Q', 0n],
+  ['type', 2, 'B', 0],
+  ['createdVersion', 3, 'Q', 0n],
+  ['createdRevision', 4, 'q', 0n],
+]);
+
+export interface History {
+  from: bigint;
+}
+export const History = new Table<History>([
+  ['from', 0, 'q', -1n],
+]);
+
+export interface Version {
+  revision: bigint;
+  version: bigint;
+  alive: boolean;
+  value: Buffer;
+}
+export const Version = new Table<Version>([
+  ['revision', 0, 'q', 0n],
+  ['version', 1, 'Q', 0n],
+  ['alive', 2, '?', false],
+  ['value', 3, 'bytes', EMPTY],
+]);
+
+export interface Versions {
+  versions: Version[];
+}
+export const Versions = new Table<Versions>([
+  ['versions', 0, [Version], []],
 ]);
 
 export interface Range {
@@ -245,7 +310,7 @@ export interface Listing {
   count: bigint;
 }
 export const Listing = new Table<Listing>([
-  ['items', 0, Listed, []],
+  ['items', 0, [Listed], []],
   ['next', 1, 'bytes', EMPTY],
   ['end', 2, 'bytes', EMPTY],
   ['count', 3, 'q', -1n],
@@ -309,6 +374,86 @@ export interface Owner {
 export const Owner = new Table<Owner>([
   ['owner', 0, 'bytes', EMPTY],
   ['ttlMs', 1, 'Q', 0n],
+]);
+
+export interface Holder {
+  owner: Buffer;
+  about: Buffer;
+  token: bigint;
+  shared: boolean;
+  deadline: bigint;
+  leftMs: bigint;
+}
+export const Holder = new Table<Holder>([
+  ['owner', 0, 'bytes', EMPTY],
+  ['about', 1, 'bytes', EMPTY],
+  ['token', 2, 'q', 0n],
+  ['shared', 3, '?', false],
+  ['deadline', 4, 'Q', 0n],
+  ['leftMs', 5, 'Q', 0n],
+]);
+
+export interface Held {
+  holders: Holder[];
+  waiting: number;
+}
+export const Held = new Table<Held>([
+  ['holders', 0, [Holder], []],
+  ['waiting', 1, 'I', 0],
+]);
+
+export interface Grant {
+  ttlMs: bigint;
+}
+export const Grant = new Table<Grant>([
+  ['ttlMs', 0, 'Q', 0n],
+]);
+
+export interface Attach {
+  key: Buffer;
+}
+export const Attach = new Table<Attach>([
+  ['key', 0, 'bytes', EMPTY],
+]);
+
+export interface Attached {
+  place: bigint;
+  stamp: bigint;
+}
+export const Attached = new Table<Attached>([
+  ['place', 0, 'Q', 0n],
+  ['stamp', 1, 'Q', 0n],
+]);
+
+export interface Show {
+  from: Buffer;
+}
+export const Show = new Table<Show>([
+  ['from', 0, 'bytes', EMPTY],
+]);
+
+export interface LeaseKey {
+  bytes: Buffer;
+  place: bigint;
+}
+export const LeaseKey = new Table<LeaseKey>([
+  ['bytes', 0, 'bytes', EMPTY],
+  ['place', 1, 'Q', 0n],
+]);
+
+export interface Shown {
+  ttlMs: bigint;
+  leftMs: bigint;
+  ended: boolean;
+  keys: LeaseKey[];
+  next: Buffer;
+}
+export const Shown = new Table<Shown>([
+  ['ttlMs', 0, 'Q', 0n],
+  ['leftMs', 1, 'Q', 0n],
+  ['ended', 2, '?', false],
+  ['keys', 3, [LeaseKey], []],
+  ['next', 4, 'bytes', EMPTY],
 ]);
 
 export interface Sequence {
@@ -375,6 +520,42 @@ export const Values = new Table<Values>([
   ['created', 3, 'q', -1n],
 ]);
 
+export interface TxnRead {
+  from: Buffer;
+  to: Buffer;
+  at: bigint;
+  revision: bigint;
+  hasSum: boolean;
+  sum: bigint;
+}
+export const TxnRead = new Table<TxnRead>([
+  ['from', 0, 'bytes', EMPTY],
+  ['to', 1, 'bytes', EMPTY],
+  ['at', 2, 'Q', 0n],
+  ['revision', 3, 'q', -2n],
+  ['hasSum', 4, '?', false],
+  ['sum', 5, 'Q', 0n],
+]);
+
+export interface Write {
+  key: Buffer;
+  value: Buffer;
+  deletes: boolean;
+  ttlMs: bigint;
+  at: bigint;
+  revision: bigint;
+  keeps: number;
+}
+export const Write = new Table<Write>([
+  ['key', 0, 'bytes', EMPTY],
+  ['value', 1, 'bytes', EMPTY],
+  ['deletes', 2, '?', false],
+  ['ttlMs', 3, 'Q', 0n],
+  ['at', 4, 'Q', 0n],
+  ['revision', 5, 'q', -2n],
+  ['keeps', 6, 'B', 0],
+]);
+
 export interface Condition {
   key: Buffer;
   of: number;
@@ -405,6 +586,8 @@ export const Step = new Table<Step>([
 
 export interface Transaction {
   age: bigint;
+  reads: TxnRead[];
+  writes: Write[];
   conditions: Condition[];
   then: Step[];
   otherwise: Step[];
@@ -414,19 +597,60 @@ export interface Transaction {
 }
 export const Transaction = new Table<Transaction>([
   ['age', 0, 'Q', 0n],
-  ['conditions', 3, Condition, []],
-  ['then', 4, Step, []],
-  ['otherwise', 5, Step, []],
+  ['reads', 1, [TxnRead], []],
+  ['writes', 2, [Write], []],
+  ['conditions', 3, [Condition], []],
+  ['then', 4, [Step], []],
+  ['otherwise', 5, [Step], []],
   ['session', 6, 'Q', 0n],
   ['note', 7, 'bytes', EMPTY],
   ['recordsOutcome', 8, '?', false],
 ]);
 
+export interface Found {
+  done: boolean;
+  value: Buffer;
+  revision: bigint;
+  version: bigint;
+  created: bigint;
+  createdRevision: bigint;
+}
+export const Found = new Table<Found>([
+  ['done', 0, '?', false],
+  ['value', 1, 'bytes', EMPTY],
+  ['revision', 2, 'q', -1n],
+  ['version', 3, 'Q', 0n],
+  ['created', 4, 'Q', 0n],
+  ['createdRevision', 5, 'q', -1n],
+]);
+
 export interface Results {
   held: boolean;
+  results: Found[];
 }
 export const Results = new Table<Results>([
   ['held', 0, '?', false],
+  ['results', 1, [Found], []],
+]);
+
+export interface Near {
+  earlier: TxnRead[];
+  checksOnly: boolean;
+}
+export const Near = new Table<Near>([
+  ['earlier', 0, [TxnRead], []],
+  ['checksOnly', 1, '?', false],
+]);
+
+export interface Checked {
+  holds: boolean;
+  ttlMs: bigint;
+  sum: bigint;
+}
+export const Checked = new Table<Checked>([
+  ['holds', 0, '?', false],
+  ['ttlMs', 1, 'Q', 0n],
+  ['sum', 2, 'Q', 0n],
 ]);
 
 export interface Key {
@@ -438,12 +662,14 @@ export const Key = new Table<Key>([
 
 export interface Confirm {
   at: bigint;
+  reads: TxnRead[];
   keys: Key[];
   attempt: number;
 }
 export const Confirm = new Table<Confirm>([
   ['at', 0, 'Q', 0n],
-  ['keys', 2, Key, []],
+  ['reads', 1, [TxnRead], []],
+  ['keys', 2, [Key], []],
   ['attempt', 3, 'I', 0],
 ]);
 
@@ -492,7 +718,7 @@ export interface Events {
   otherCluster: boolean;
 }
 export const Events = new Table<Events>([
-  ['events', 0, Event, []],
+  ['events', 0, [Event], []],
   ['positions', 1, 'pairs', []],
   ['compacted', 2, '?', false],
   ['from', 3, 'Q', 0n],
@@ -519,7 +745,7 @@ export interface Run {
 export const Run = new Table<Run>([
   ['text', 0, 'bytes', EMPTY],
   ['hash', 1, 'bytes', EMPTY],
-  ['parameters', 2, Parameter, []],
+  ['parameters', 2, [Parameter], []],
   ['onlyCompiles', 3, '?', false],
   ['impatient', 4, '?', false],
 ]);
@@ -555,7 +781,7 @@ export interface Ran {
 export const Ran = new Table<Ran>([
   ['kind', 0, 'B', 0],
   ['reason', 1, 'bytes', EMPTY],
-  ['values', 2, Value, []],
+  ['values', 2, [Value], []],
   ['hash', 3, 'bytes', EMPTY],
   ['conflict', 4, '?', false],
   ['age', 5, 'Q', 0n],

@@ -52,7 +52,7 @@ export async function runScript(
   const source = typeof text === 'string' ? text.replace(/^\ufeff/, '') : text;
   const body = Run.encode({ text: toBytes(source), parameters });
   let ran: Ran | undefined;
-  for await (const waitsMs of attempts(timeoutMs)) {
+  for await (const waitsMs of attempts(dispatcher.runtime, timeoutMs)) {
     const response = await dispatcher.ask({ kind: Kind.Script, body, age: ran?.age }, { waitsMs });
     ran = Ran.decode(response.body);
     if (!ran.conflict) break;

@@ -2,8 +2,9 @@
 
 export const EMPTY: Buffer = Buffer.alloc(0);
 
-/** bool, ubyte, uint, long, ulong, a vector of bytes, of ulong pairs, or of tables. */
-type Shape = '?' | 'B' | 'I' | 'q' | 'Q' | 'bytes' | 'pairs' | { readonly layout: Layout };
+/** bool, ubyte, uint, long, ulong, a vector of bytes or of ulong pairs, a table, or a vector of tables. */
+type Shape = '?' | 'B' | 'I' | 'q' | 'Q' | 'bytes' | 'pairs' | Nested | [Nested];
+type Nested = { readonly layout: Layout };
 type Layout = readonly [name: string, slot: number, shape: Shape, absent: unknown][];
 type Fields = Record<string, unknown>;
 
@@ -57,11 +58,12 @@ class Writer {
       const pairs = value as bigint[][];
       const first = this.vector(at, pairs.length, 16);
       pairs.flat().forEach((number, i) => this.data.writeBigUInt64LE(number, first + 8 * i));
-    } else if (typeof shape === 'object') {
+    } else if (Array.isArray(shape)) {
       const items = value as Fields[];
       const first = this.vector(at, items.length, 4);
-      items.forEach((item, i) => this.link(first + 4 * i, this.table(shape.layout, item)));
-    } else this.data.writeUInt32LE(Number(value), at);
+      items.forEach((item, i) => this.link(first + 4 * i, this.table(shape[0].layout, item)));
+    } else if (typeof shape === 'object') this.link(at, this.table(shape.layout, value as Fields));
+    else this.data.writeUInt32LE(Number(value), at);
   }
 
   /** Adds a vector that the field `at` points to. Returns the offset of its first item. */
@@ -106,6 +108,8 @@ function readField(shape: Shape, data: Buffer, at: number): unknown {
   if (shape === 'I') return data.readUInt32LE(at);
   if (shape === 'q') return data.readBigInt64LE(at);
   if (shape === 'Q') return data.readBigUInt64LE(at);
+  if (typeof shape === 'object' && !Array.isArray(shape))
+    return readTable(shape.layout, data, follow(data, at));
   const first = follow(data, at) + 4;
   const length = data.readUInt32LE(first - 4);
   if (first + length > data.length) throw new RangeError('a vector ends outside of its message');
@@ -113,6 +117,6 @@ function readField(shape: Shape, data: Buffer, at: number): unknown {
   return Array.from({ length }, (_, i) =>
     shape === 'pairs'
       ? [data.readBigUInt64LE(first + 16 * i), data.readBigUInt64LE(first + 16 * i + 8)]
-      : readTable(shape.layout, data, follow(data, first + 4 * i)),
+      : readTable(shape[0].layout, data, follow(data, first + 4 * i)),
   );
 }

@@ -8,12 +8,30 @@ export type Integer = number | bigint;
 
 /** A key with its value. */
 export class Entry {
+  readonly #version: bigint;
+  readonly #ttlMs: bigint;
+
   constructor(
     readonly key: string,
     readonly value: Uint8Array,
     /** Counts the key's writes from 0; -1 means not stored. */
     readonly revision: bigint,
-  ) {}
+    version = 0n,
+    ttlMs = 0n,
+  ) {
+    this.#version = version;
+    this.#ttlMs = ttlMs;
+  }
+
+  /** When it was written, for `at` and `after`; 0 if that is not reported. */
+  get version(): bigint {
+    return this.#version;
+  }
+
+  /** The time that is left, as get() and scan() report it; undefined if it does not expire. */
+  get ttlMs(): number | undefined {
+    return Number(this.#ttlMs) || undefined;
+  }
 
   /** The value, decoded as UTF-8. */
   get text(): string {
@@ -23,7 +41,17 @@ export class Entry {
 
 const MS_MAX = 100 * 365 * 86_400_000;
 const LONE_SURROGATE = /\p{Surrogate}/u;
-const FLAGS = ['keepTtl', 'ifAbsent', 'ifExists', 'shared', 'prefix', 'cycle', 'gapless'];
+const FLAGS = [
+  'keepTtl',
+  'ifAbsent',
+  'ifExists',
+  'shared',
+  'prefix',
+  'cycle',
+  'gapless',
+  'ephemeral',
+  'reverse',
+];
 
 function characterBytes(character: string): Buffer {
   if (!LONE_SURROGATE.test(character)) return Buffer.from(character);
@@ -37,7 +65,7 @@ export function toText(bytes: Buffer): string {
   const decoded = bytes.toString();
   if (!decoded.includes('\ufffd')) return decoded;
   let text = '';
-  for (let at = 0; at < bytes.length; ) {
+  for (let at = 0; at < bytes.length;) {
     const first = bytes[at]!;
     const length = first < 0xc0 ? 1 : first < 0xe0 ? 2 : first < 0xf0 ? 3 : 4;
     const part = bytes.subarray(at, at + length);

@@ -95,11 +95,11 @@ export class Watch implements AsyncIterableIterator<WatchEvent> {
     this.#version = from;
     // The position of partition 0 names the cluster, and belongs in every token.
     for (const [partition, index] of positions) if (!partition) this.#positions.set(0n, index);
-    events.forEach(({ what, key, value, revision, partition, index }, i) => {
+    events.forEach(({ what, key, value, revision, version, partition, index }, i) => {
       // Only the last event of a log entry moves past that entry.
       const ends = events[i + 1]?.partition !== partition || events[i + 1]?.index !== index;
       if (index) this.#positions.set(partition, ends ? index : index - 1n);
-      const entry = new Entry(toText(key), value, revision);
+      const entry = new Entry(toText(key), value, revision, version);
       this.#events.push(Object.assign(entry, { type: TYPES[what]!, token: this.#token() }));
     });
     for (const [partition, index] of positions) if (index) this.#positions.set(partition, index);

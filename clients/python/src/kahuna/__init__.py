@@ -1,6 +1,6 @@
-"""A client for Kahuna: keys, locks, sequences, transactions, watches and scripts."""
+"""A client for Kahuna: keys, leases, locks, sequences, transactions, watches and scripts."""
 
-from ._client import Client
+from ._blocking import Client, Election, Lease, Lock, Sequence, Transaction, Watch
 from ._errors import (
     AccessDenied,
     Closed,
@@ -9,6 +9,7 @@ from ._errors import (
     Conflict,
     InvalidRequest,
     KahunaError,
+    LeaseLost,
     LockBusy,
     LockLost,
     NotFound,
@@ -17,26 +18,33 @@ from ._errors import (
     UnknownOutcome,
     WrongCluster,
 )
-from ._locks import Lock
+from ._leases import LeaseInfo
+from ._listings import Change
+from ._locks import Holder, LockInfo
 from ._scripts import ScriptResult
-from ._sequences import Sequence
-from ._transactions import Transaction
 from ._values import Entry
-from ._watches import Event, Watch
+from ._watches import Event
 
 __all__ = [
     "AccessDenied",
+    "Change",
     "Client",
     "Closed",
     "Compacted",
     "ConditionFailed",
     "Conflict",
+    "Election",
     "Entry",
     "Event",
+    "Holder",
     "InvalidRequest",
     "KahunaError",
+    "Lease",
+    "LeaseInfo",
+    "LeaseLost",
     "Lock",
     "LockBusy",
+    "LockInfo",
     "LockLost",
     "NotFound",
     "ScriptError",

@@ -1,33 +1,37 @@
-"""The client: its settings, operations on keys, and the way to all other features."""
+"""The calls of a client, as coroutines on any runtime. aio.py and _blocking.py offer them."""
 
 import inspect
 import os
 import ssl
-from collections.abc import Callable, Iterable, Iterator, Mapping
-from typing import TypeVar
+from collections.abc import Awaitable, Callable, Iterable, Mapping
+from typing import TypeVar, cast
 
-from . import _schema
+from . import _batches, _leases, _schema, _writes
 from ._connection import read_endpoints
 from ._dispatcher import Dispatcher
-from ._errors import ConditionFailed, InvalidRequest, LockLost
-from ._listings import list_keys, scan_bucket
-from ._locks import Lock
+from ._elections import Election
+from ._errors import InvalidRequest, LeaseLost, LockLost
+from ._leases import HasId, Lease, LeaseInfo
+from ._listings import Change, Entries, History, Names
+from ._locks import HeldLocks, Lock, LockInfo, show_lock
+from ._pages import Pages
 from ._protocol import FRESH, Kind, Outcome
-from ._schema import Request
+from ._runtime import Runtime
+from ._schema import Request, Step
 from ._scripts import ScriptResult, run_script
 from ._sequences import Sequence
-from ._transactions import Transaction, run_transaction
-from ._values import Entry, check_flags, seconds, to_bytes, to_text, ttl_ms, version
+from ._transactions import Fence, Isolation, Run, Transaction
+from ._values import Entry, bounds_of, check_flags, seconds, to_bytes, ttl_ms, version
 from ._watches import Watch
 
 T = TypeVar("T")
+C = TypeVar("C", bound="Client")
 LOCAL_ENDPOINTS = "127.0.0.1:2073,127.0.0.1:2083,127.0.0.1:2093"
 TIMEOUT_S_MAX = 300
-_IF_EXISTS, _IF_ABSENT, _IF_VALUE, _IF_REVISION = 1, 2, 4, 8
 
 
 class Client:
-    """A client of one cluster. Threads can share it. It connects at its first request.
+    """A client of one cluster. It connects at its first request.
 
     Args:
         endpoints: the nodes' --listen addresses, as a list or separated by commas. The default is
@@ -35,7 +39,12 @@ class Client:
         timeout: seconds for a request with all its retries.
         tls: turns on TLS, for example `ssl.create_default_context(cafile="ca.pem")`.
         user, password, token: a user with a password, or a token.
+        ephemeral: all keys and locks are ephemeral. They have names of their own, and live in the
+            memory of one node.
+        runtime: the source of the clock, the sockets and the tasks, for tests.
     """
+
+    _RUNTIME: Runtime
 
     def __init__(
         self,
@@ -46,7 +55,10 @@ class Client:
         user: str = "",
         password: str = "",
         token: str = "",
+        ephemeral: bool = False,
+        runtime: Runtime | None = None,
     ) -> None:
+        check_flags(ephemeral=ephemeral)
         if endpoints is None:
             endpoints = os.environ.get("KAHUNA_ENDPOINTS", "").strip() or LOCAL_ENDPOINTS
         nodes = read_endpoints(endpoints, has_tls=tls is not None)
@@ -58,94 +70,171 @@ class Client:
             raise InvalidRequest("user, password and token are texts; is a variable unset?")
         credentials = to_bytes(user), to_bytes(password or token.strip("\ufeff \r\n"))
         timeout = seconds("timeout", timeout, most=TIMEOUT_S_MAX)
-        self._dispatcher = Dispatcher(nodes, timeout, tls, credentials)
+        self._dispatcher = Dispatcher(
+            runtime or self._RUNTIME, nodes, timeout, tls, credentials, ephemeral
+        )
 
-    def __enter__(self) -> "Client":
+    async def __aenter__(self: C) -> C:
         return self
 
-    def __exit__(self, *_: object) -> None:
+    async def __aexit__(self, *_: object) -> None:
         self.close()
 
     def close(self) -> None:
-        """Closes the connections and ends all watches. Locks that are still held expire."""
+        """Closes the connections and ends all watches. Locks and leases that are still held expire."""
         self._dispatcher.close()
 
     @property
     def endpoint(self) -> str:
-        """The node that gets the next request."""
+        """The node that gets the next request whose leader is not known."""
         return self._dispatcher.endpoint
 
-    def now(self) -> int:
+    async def now(self) -> int:
         """Returns a version for `at` and `after` that follows all completed writes."""
-        return self._dispatcher.ask(Request(kind=Kind.TIMESTAMP)).version
+        return (await self._dispatcher.ask(Request(kind=Kind.TIMESTAMP))).version
 
-    def get(self, key: str, *, at: int | None = None) -> Entry | None:
-        """Reads the key, now or `at` a version. Returns None if there is no such key."""
+    async def get(
+        self, key: str, *, at: int | None = None, revision: int | None = None
+    ) -> Entry | None:
+        """Reads the key: now, `at` a version, or an earlier `revision`.
+
+        Returns None if there is no such key.
+        """
+        if revision is not None and (at is not None or type(revision) is not int or revision < 0):
+            raise InvalidRequest(f"revision is {revision!r}; pass 0 or more, and not with `at`")
         request = Request(kind=Kind.GET, key=to_bytes(key))
-        if at is not None:
-            request.kind, request.at, request.body = Kind.READ, version(at), _schema.Read().encode()
-        response = self._dispatcher.ask(request)
-        found = response.outcome == Outcome.FOUND
-        return Entry(key, response.value, response.revision) if found else None
+        if at is not None or revision is not None:
+            request.kind, request.at = Kind.READ, 0 if at is None else version(at)
+            request.body = _schema.Read(-1 if revision is None else revision).encode()
+        found = await self._dispatcher.ask(request)
+        if found.outcome != Outcome.FOUND:
+            return None
+        ttl = _schema.Details.decode(found.body).ttl_ms / 1000 if found.body else 0
+        return Entry(key, found.value, found.revision, version=found.version, ttl=ttl or None)
 
-    def put(
+    async def put(
         self,
         key: str,
         value: str | bytes,
         *,
         ttl: float | None = None,
         keep_ttl: bool = False,
+        lease: HasId | str | None = None,
         if_absent: bool = False,
         if_exists: bool = False,
         if_value: str | bytes | None = None,
         if_revision: int | None = None,
+        if_lock: Fence | None = None,
     ) -> int:
-        """Writes the key, to expire in `ttl` seconds. Returns its revision.
+        """Writes the key, to expire in `ttl` seconds or with a lease. Returns its revision.
 
-        Raises ConditionFailed unless all `if_` arguments hold.
+        Raises ConditionFailed unless all `if_` arguments hold. `if_lock` is a Lock, or a lock's
+        name and a token; it raises LockLost if that hold has ended.
         """
         check_flags(keep_ttl=keep_ttl, if_absent=if_absent, if_exists=if_exists)
-        if ttl is not None and keep_ttl:
-            raise InvalidRequest("ttl and keep_ttl exclude each other")
+        if (ttl is not None) + bool(keep_ttl) + (lease is not None) > 1:
+            raise InvalidRequest("ttl, keep_ttl and lease exclude each other")
         if if_absent and if_exists:
             raise InvalidRequest("if_absent and if_exists exclude each other")
+        if lease is not None and if_lock is not None:
+            raise InvalidRequest("lease and if_lock exclude each other")
         request = Request(kind=Kind.SET, key=to_bytes(key), value=to_bytes(value))
         if ttl is not None or keep_ttl:
             request.kind, request.body = Kind.PUT, _schema.Put(ttl_ms(ttl), keep_ttl).encode()
-        request.flags = (_IF_ABSENT if if_absent else 0) | (_IF_EXISTS if if_exists else 0)
-        return self._write_if(request, if_value, if_revision).revision
+        _writes.set_conditions(request, if_exists, if_absent, if_value, if_revision)
+        if lease is None:
+            return (await self._write(request, if_lock)).revision
+        response = await _leases.put_under(self._dispatcher, lease, request)
+        return _writes.checked(request, response).revision
 
-    def delete(
-        self, key: str, *, if_value: str | bytes | None = None, if_revision: int | None = None
+    async def delete(
+        self,
+        key: str,
+        *,
+        if_value: str | bytes | None = None,
+        if_revision: int | None = None,
+        if_lock: Fence | None = None,
     ) -> bool:
-        """Returns False if there was no such key. Raises ConditionFailed as put() does."""
+        """Returns False if there was no such key. The conditions are those of put()."""
         request = Request(kind=Kind.DELETE, key=to_bytes(key))
-        return self._write_if(request, if_value, if_revision).outcome == Outcome.DONE
+        _writes.set_conditions(request, False, False, if_value, if_revision)
+        return (await self._write(request, if_lock)).outcome == Outcome.DONE
 
-    def add(self, key: str, amount: int = 1) -> int:
+    async def add(self, key: str, amount: int = 1) -> int:
         """Adds to a decimal 64-bit number and returns the sum. An absent key counts as 0."""
         request = Request(kind=Kind.ADD, key=to_bytes(key), body=_schema.Add(amount).encode())
-        return _schema.Added.decode(self._dispatcher.ask(request).body).value
+        return _schema.Added.decode((await self._dispatcher.ask(request)).body).value
 
-    def extend(self, key: str, ttl: float | None) -> bool:
+    async def extend(self, key: str, ttl: float | None) -> bool:
         """Lets the key expire in `ttl` seconds, or never. Returns False if there is no such key."""
         body = _schema.Extend(ttl_ms(ttl)).encode()
         request = Request(kind=Kind.EXTEND, key=to_bytes(key), body=body)
-        return self._dispatcher.ask(request).outcome == Outcome.DONE
+        return (await self._dispatcher.ask(request)).outcome == Outcome.DONE
 
-    def keys(self, prefix: str = "", *, at: int | None = None) -> Iterator[str]:
+    async def get_many(self, keys: Iterable[str]) -> list[Entry | None]:
+        """Reads the keys in batches, and returns an entry or None for each."""
+        return await _batches.read_many(self._dispatcher, _batches.names_of(keys))
+
+    async def put_many(
+        self, items: Mapping[str, str] | Mapping[str, bytes], *, ttl: float | None = None
+    ) -> None:
+        """Writes the keys in batches. After UnknownOutcome only some may be written."""
+        if not isinstance(items, Mapping):
+            raise InvalidRequest("pass the keys and their values as a dict")
+        expiry = ttl_ms(ttl)
+        steps = [Step(_batches.PUT, to_bytes(k), to_bytes(v), expiry) for k, v in items.items()]
+        with _batches.Writer(self._dispatcher) as writer:
+            await writer.write(steps)
+
+    async def delete_many(self, keys: Iterable[str]) -> None:
+        """Deletes the keys in batches. After UnknownOutcome only some may be deleted."""
+        with _batches.Writer(self._dispatcher) as writer:
+            await writer.write(Step(_batches.DELETE, key) for key in _batches.names_of(keys))
+
+    def keys(self, prefix: str = "", *, at: int | None = None) -> Pages[str]:
         """Yields all keys that begin with `prefix`, in order, as of one moment."""
-        snapshot = self.now() if at is None else version(at)
-        yield from list_keys(self._dispatcher, to_bytes(prefix), snapshot)
+        return Names(self._dispatcher, to_bytes(prefix), self._snapshot(at))
 
-    def scan(self, bucket: str, *, at: int | None = None) -> Iterator[Entry]:
-        """Yields the entries directly in a bucket, in order, as of one moment.
+    def scan(
+        self,
+        bucket: str,
+        *,
+        start: str = "",
+        end: str = "",
+        reverse: bool = False,
+        at: int | None = None,
+    ) -> Pages[Entry]:
+        """Yields the entries directly in a bucket, from `start` and below `end`, as of one moment.
 
         The buckets "a" and "a/" hold "a/b", but not "a/b/c".
         """
-        yield from scan_bucket(
-            self._dispatcher, to_bytes(bucket), FRESH if at is None else version(at)
-        )
+        check_flags(reverse=reverse)
+        name, bounds = bounds_of(to_bytes(bucket), start, end)
+        bounds.descending = reverse
+        return Entries(self._dispatcher, name, bounds, self._snapshot(at))
+
+    def history(self, key: str) -> Pages[Change]:
+        """Yields the writes of the key that the cluster still keeps, the newest first."""
+        return History(self._dispatcher, to_bytes(key))
+
+    def lease(
+        self, ttl: float = 10, *, on_lost: Callable[[LeaseLost], object] | None = None
+    ) -> Lease:
+        """Returns a lease that `with` grants, renews and revokes. It takes keys by put(lease=).
+
+        Args:
+            ttl: seconds for which the keys outlive a holder that has died; at least 1.
+            on_lost: called once if the lease ends early.
+        """
+        return Lease(self._dispatcher, ttl, on_lost)
+
+    async def lease_info(self, lease: HasId | str) -> LeaseInfo | None:
+        """Returns None if the lease has ended."""
+        return await _leases.show_lease(self._dispatcher, lease)
+
+    async def revoke(self, lease: HasId | str) -> bool:
+        """Ends anybody's lease, and deletes its keys. Returns False if it had ended before."""
+        return await _leases.revoke_lease(self._dispatcher, lease)
 
     def lock(
         self,
@@ -154,6 +243,7 @@ class Client:
         ttl: float = 10,
         wait: float | None = None,
         shared: bool = False,
+        about: str | None = None,
         on_lost: Callable[[LockLost], object] | None = None,
     ) -> Lock:
         """Returns a lock that `with` acquires, renews and releases.
@@ -162,26 +252,52 @@ class Client:
             ttl: seconds for which the lock outlives a holder that has died.
             wait: seconds to wait for other holders; None sets no limit, and 0 tries once.
             shared: hold it together with other shared holders.
-            on_lost: called once if the hold ends early, usually from the renewing thread.
+            about: describes this holder to others. The default is the host and the process id.
+            on_lost: called once if the hold ends early, usually from the renewing thread or task.
         """
-        check_flags(shared=shared)
-        return Lock(self._dispatcher, name, ttl=ttl, wait=wait, shared=shared, on_lost=on_lost)
+        return Lock(
+            self._dispatcher, name, ttl=ttl, wait=wait, shared=shared, about=about, on_lost=on_lost
+        )
+
+    async def lock_info(self, name: str) -> LockInfo:
+        """Returns who holds the lock, and how many wait for it."""
+        return (await show_lock(self._dispatcher, name))[0]
+
+    def locks(self, prefix: str = "") -> Pages[LockInfo]:
+        """Yields the held locks whose names begin with `prefix`, in order."""
+        return HeldLocks(self._dispatcher, to_bytes(prefix))
+
+    def election(self, name: str) -> Election:
+        """Returns a handle of the election, without a request."""
+        return Election(self._dispatcher, name)
 
     def sequence(self, name: str) -> Sequence:
         """Returns a handle of the sequence, without a request."""
         return Sequence(self._dispatcher, name)
 
-    def transaction(self, body: Callable[[Transaction], T], *, timeout: float | None = None) -> T:
-        """Runs `body` as a serializable transaction and returns its result.
+    async def transaction(
+        self,
+        body: Callable[[Transaction], Awaitable[T]],
+        *,
+        isolation: Isolation = "serializable",
+        timeout: float | None = None,
+    ) -> T:
+        """Runs `body` as a transaction and returns its result.
 
         After a conflict `body` runs again, until `timeout` seconds are over: then Conflict is
-        raised. An exception from `body` discards its writes.
+        raised. An exception from `body` discards its writes. With the isolation "snapshot" only
+        writes of the same key conflict, which allows write skew.
         """
-        if inspect.iscoroutinefunction(body) or inspect.isgeneratorfunction(body):
-            raise InvalidRequest("the body would never run: pass a function without async or yield")
-        return run_transaction(self._dispatcher, body, self._timeout(timeout))
+        run = self._start(isolation, timeout)
+        while True:
+            attempt = await run.begin()
+            with run:
+                work = body(attempt)
+                result = cast(T, await work if inspect.isawaitable(work) else work)
+            if await run.commit():
+                return result
 
-    def run(
+    async def run(
         self,
         script: str,
         parameters: Mapping[str, str | bytes | int] | None = None,
@@ -192,28 +308,27 @@ class Client:
 
         Conflicts are retried as in transaction().
         """
-        return run_script(self._dispatcher, script, parameters or {}, self._timeout(timeout))
+        return await run_script(self._dispatcher, script, parameters or {}, self._timeout(timeout))
 
     def watch(self, key: str, *, prefix: bool = False, after: str | int | None = None) -> Watch:
-        """Reports changes from this call on, or `after` an event's token or a version."""
+        """Reports changes from its start on, or `after` an event's token or a version."""
         check_flags(prefix=prefix)
         return Watch(self._dispatcher, key, prefix, after)
+
+    def _start(self, isolation: Isolation, timeout: float | None) -> Run:
+        return Run(self._dispatcher, isolation, self._timeout(timeout))
+
+    def _snapshot(self, at: int | None) -> int:
+        if at is not None:
+            return version(at)
+        return 0 if self._dispatcher.ephemeral else FRESH
 
     def _timeout(self, timeout: float | None) -> float:
         if timeout is None:
             return self._dispatcher.timeout
         return seconds("timeout", timeout, most=TIMEOUT_S_MAX)
 
-    def _write_if(
-        self, request: Request, value: str | bytes | None, revision: int | None
-    ) -> _schema.Response:
-        if value is not None:
-            request.flags |= _IF_VALUE
-            request.compare_value = to_bytes(value)
-        if revision is not None:
-            request.flags |= _IF_REVISION
-            request.compare_revision = revision
-        response = self._dispatcher.ask(request)
-        if request.flags and response.outcome != Outcome.DONE:
-            raise ConditionFailed(f"the condition on {to_text(request.key)!r} does not hold")
-        return response
+    async def _write(self, request: Request, lock: Fence | None) -> _schema.Response:
+        if lock is None:
+            return _writes.checked(request, await self._dispatcher.ask(request))
+        return _writes.checked(request, await _writes.write_fenced(self._dispatcher, request, lock))

@@ -1,31 +1,17 @@
-"""A connection to a node. It carries one request at a time, for one thread at a time."""
+"""A connection to a node. It carries one request at a time, for one caller at a time."""
 
 import ipaddress
-import os
 import re
-import socket
 import ssl
 from collections.abc import Callable, Iterable
-from time import monotonic
-from weakref import WeakSet
 
 from ._errors import InvalidRequest
 from ._protocol import PROTOCOL, Frame, make_frame, take_frame
+from ._runtime import Runtime, Socket
 from ._schema import Hello, Request, Response
 from ._values import to_text
 
 SILENCE_S = 1.0  # a node is pinged after this much silence, and given up after as much again
-_CONNECTIONS: "WeakSet[Connection]" = WeakSet()
-
-
-def _close_inherited() -> None:
-    """A forked child's copy of a socket would keep a dead parent in the queue of a lock."""
-    for connection in list(_CONNECTIONS):
-        connection.close()
-
-
-if hasattr(os, "register_at_fork"):
-    os.register_at_fork(after_in_child=_close_inherited)
 
 
 def parse_endpoint(endpoint: str) -> tuple[str, int]:
@@ -52,19 +38,12 @@ def read_endpoints(endpoints: str | Iterable[str], has_tls: bool) -> list[str]:
     return list(dict.fromkeys(nodes))
 
 
-def _left(deadline: float) -> float:
-    left = deadline - monotonic()
-    if left <= 0:
-        raise TimeoutError("no answer in time")
-    return left
-
-
-def _is_listed(host: str, verified: ssl.SSLSocket) -> bool:
+def _is_listed(host: str, verified: Socket) -> bool:
     """OpenSSL matches the CN if there is no DNS name, so a user could pass for a host."""
     try:
         ipaddress.ip_address(host)
     except ValueError:
-        names = (verified.getpeercert() or {}).get("subjectAltName", ())
+        names = verified.certificate().get("subjectAltName", ())
         return any(name[0] == "DNS" for name in names)
     return True
 
@@ -79,36 +58,34 @@ class ForeignNode(ConnectionError):
 class Connection:
     """After an OSError or struct.error from any method, the owner must close the connection."""
 
-    def __init__(self, endpoint: str, tls: ssl.SSLContext | None, deadline: float) -> None:
-        self.endpoint = endpoint
+    def __init__(self, runtime: Runtime, socket: Socket) -> None:
+        self._runtime, self._socket = runtime, socket
         self._received = bytearray()
+
+    @classmethod
+    async def open(
+        cls, runtime: Runtime, endpoint: str, tls: ssl.SSLContext | None, timeout: float
+    ) -> "Connection":
         host, port = parse_endpoint(endpoint)
-        self._socket = socket.create_connection((host, port), _left(deadline))
-        _CONNECTIONS.add(self)
-        self._socket.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
-        if tls:
-            self._socket = tls.wrap_socket(self._socket, server_hostname=host)
-            if tls.check_hostname and not _is_listed(host, self._socket):
-                self.close()
-                raise ConnectionError(f"the server's certificate lacks the alternative name {host}")
+        socket = await runtime.connect(host, port, tls, timeout)
+        if tls and tls.check_hostname and not _is_listed(host, socket):
+            socket.close()
+            raise ConnectionError(f"the server's certificate lacks the alternative name {host}")
+        return cls(runtime, socket)
 
     def close(self) -> None:
         self._socket.close()
 
     def is_usable(self) -> bool:
         """False if the node has closed this idle connection."""
-        self._socket.setblocking(False)
-        try:
-            data = self._socket.recv(4096)
-        except OSError as error:
-            return isinstance(error, (BlockingIOError, ssl.SSLWantReadError))
-        self._received += data
-        return bool(data)
+        data = self._socket.receive_now()
+        self._received += data or b""
+        return data is not None
 
-    def greet(self, hello: Hello, deadline: float) -> Hello:
-        self._send(Frame.HELLO, hello.encode(), deadline)
+    async def greet(self, hello: Hello, deadline: float) -> Hello:
+        await self._send(Frame.HELLO, hello.encode(), deadline)
         try:
-            answer = Hello.decode(self._receive(Frame.HELLO, deadline, lambda: False))
+            answer = Hello.decode(await self._receive(Frame.HELLO, deadline, lambda: False))
         except (ConnectionResetError, TimeoutError) as error:
             raise type(error)(f"{error} (is it the --listen port? does it need TLS?)") from None
         if hello.cluster and answer.cluster not in (0, hello.cluster):
@@ -117,18 +94,23 @@ class Connection:
             raise ConnectionError(to_text(answer.refused) or "the node needs a newer client")
         return answer
 
-    def ask(self, request: Request, deadline: float, stopped: Callable[[], bool]) -> Response:
-        self._send(Frame.REQUEST, request.encode(), deadline)
-        response = Response.decode(self._receive(Frame.RESPONSE, deadline, stopped))
+    async def ask(self, request: Request, deadline: float, stopped: Callable[[], bool]) -> Response:
+        await self._send(Frame.REQUEST, request.encode(), deadline)
+        response = Response.decode(await self._receive(Frame.RESPONSE, deadline, stopped))
         if response.id != request.id:
             raise ConnectionError("the node answered another request")
         return response
 
-    def _send(self, kind: Frame, payload: bytes, deadline: float) -> None:
-        self._socket.settimeout(_left(deadline))
-        self._socket.sendall(make_frame(kind, payload))
+    def _left(self, deadline: float) -> float:
+        left = deadline - self._runtime.now()
+        if left <= 0:
+            raise TimeoutError("no answer in time")
+        return left
 
-    def _receive(self, kind: Frame, deadline: float, stopped: Callable[[], bool]) -> bytes:
+    async def _send(self, kind: Frame, payload: bytes, deadline: float) -> None:
+        await self._socket.send(make_frame(kind, payload), self._left(deadline))
+
+    async def _receive(self, kind: Frame, deadline: float, stopped: Callable[[], bool]) -> bytes:
         pinged = False
         while True:
             while frame := take_frame(self._received):
@@ -136,13 +118,13 @@ class Connection:
                     return frame[1]
             if stopped():
                 raise ConnectionAbortedError("closed while it waited")
-            self._socket.settimeout(min(SILENCE_S, _left(deadline)))
+            timeout = min(SILENCE_S, self._left(deadline))
             try:
-                data = self._socket.recv(1 << 16)
+                data = await self._socket.receive(timeout)
             except TimeoutError:
                 if pinged:
                     raise TimeoutError("the node gives no sign of life") from None
-                self._send(Frame.PING, b"", deadline)
+                await self._send(Frame.PING, b"", deadline)
                 pinged = True
                 continue
             if not data:

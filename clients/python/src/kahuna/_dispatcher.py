@@ -6,12 +6,11 @@
 """
 
 import os
-import random
 import ssl
 import struct
 import threading
-from collections.abc import Callable, Iterator
-from time import monotonic, sleep
+from collections.abc import Callable
+from dataclasses import replace
 
 from ._connection import Connection, ForeignNode
 from ._errors import (
@@ -23,16 +22,18 @@ from ._errors import (
     UnknownOutcome,
     WrongCluster,
 )
-from ._protocol import LEVEL, PAYLOAD_BYTES_MAX, PROTOCOL, READS, Code, Kind
+from ._protocol import EPHEMERAL, LATEST, LEVEL, PAYLOAD_BYTES_MAX, PROTOCOL, READS, Code, Kind
+from ._routes import Routes
+from ._runtime import Runtime, Signal
 from ._schema import Hello, Request, Response
+from ._slots import SLOTS, Slots
 from ._values import to_text
 
 ATTEMPT_S = 3.0
 REPLACED_S = 5.0  # one endpoint may be wrong while our own nodes restart
 PAUSE_S_MIN, PAUSE_S_MAX = 0.002, 0.2
-IDLE_CONNECTIONS_MAX = 16
 REQUEST_BYTES_MAX = PAYLOAD_BYTES_MAX - 1024
-_RANDOM = random.SystemRandom()  # the program's own seed must not make two client ids equal
+_NEVER_EPHEMERAL = {Kind.TIMESTAMP, Kind.HOLD, Kind.SCRIPT}
 _ERRORS: dict[int, type[KahunaError]] = {
     Code.INVALID: InvalidRequest,
     Code.TOO_LARGE: InvalidRequest,
@@ -42,29 +43,39 @@ _ERRORS: dict[int, type[KahunaError]] = {
 _TRANSIENT = {code for code in Code if code not in _ERRORS}
 
 
-def attempts(timeout: float) -> Iterator[float]:
-    """Yields the seconds that are left, with growing pauses, until `timeout` is over."""
-    deadline, pause = monotonic() + timeout, PAUSE_S_MIN
-    while timeout > 0:
-        yield timeout
-        sleep(max(0, min(pause * _RANDOM.uniform(0.5, 1), deadline - monotonic())))
-        timeout, pause = deadline - monotonic(), min(pause * 2, PAUSE_S_MAX)
+class Attempts:
+    """`while await attempts.next()` repeats with growing pauses until the timeout is over."""
+
+    def __init__(self, runtime: Runtime, timeout: float) -> None:
+        self.left = timeout
+        self._runtime, self._deadline, self._pause = runtime, runtime.now() + timeout, 0.0
+
+    async def next(self) -> bool:
+        if self._pause:
+            pause = self._pause * self._runtime.random.uniform(0.5, 1)
+            await self._runtime.sleep(max(0, min(pause, self._deadline - self._runtime.now())))
+            self.left = self._deadline - self._runtime.now()
+        self._pause = min(max(self._pause * 2, PAUSE_S_MIN), PAUSE_S_MAX)
+        return self.left > 0
 
 
 class Dispatcher:
     def __init__(
         self,
+        runtime: Runtime,
         endpoints: list[str],
         timeout: float,
         tls: ssl.SSLContext | None,
         credentials: tuple[bytes, bytes],
+        ephemeral: bool,
     ) -> None:
-        self.timeout = timeout
-        self.endpoint = _RANDOM.choice(endpoints)
+        self.runtime, self.timeout, self.ephemeral = runtime, timeout, ephemeral
+        self.endpoint = runtime.random.choice(endpoints)
+        self._routes = Routes(endpoints, ephemeral)
         self._endpoints, self._tls, self._credentials = endpoints, tls, credentials
         self._closed = False
         self._cluster = self._watermark = self._heard = self._sequence = 0
-        self._idle: list[Connection] = []
+        self._idle: dict[str, list[Connection]] = {}
         self._members: list[str] = []  # that are no endpoints
         self._watched_member: str | None = None  # it has served the last request of a watch
         self._replaced_since: float | None = None  # only another cluster has answered since then
@@ -74,7 +85,8 @@ class Dispatcher:
         """A forked child must share neither sockets nor operation ids with its parent."""
         self._mutex = threading.Lock()
         self._drop_idle()
-        self._client = _RANDOM.randrange(1, 2**64)
+        self._slots = Slots(self.runtime)
+        self._client = self.runtime.random.randrange(1, 2**64)
         self._pid = os.getpid()
 
     def close(self) -> None:
@@ -84,14 +96,18 @@ class Dispatcher:
             self._closed = True
             self._drop_idle()
 
-    def ask(
+    async def ask(
         self,
         request: Request,
         timeout: float | None = None,
         waits: float = 0,
-        stop: threading.Event | None = None,
+        stop: Signal | None = None,
+        is_urgent: bool = False,
     ) -> Response:
-        """Consumes `request`. The node may hold it for `waits` seconds, on top of `timeout`."""
+        """Consumes `request`. The node may hold it for `waits` seconds, on top of `timeout`.
+
+        An urgent request does not queue behind others.
+        """
         size = sum(map(len, (request.key, request.value, request.compare_value, request.body)))
         if size > REQUEST_BYTES_MAX:
             raise InvalidRequest(f"the request has {size} bytes; the limit is {REQUEST_BYTES_MAX}")
@@ -101,32 +117,50 @@ class Dispatcher:
         def stopped() -> bool:
             return self._closed or bool(stop and stop.is_set())
 
+        timeout = self.timeout if timeout is None else timeout
+        slots, was_served = None if is_urgent else self._slots, False
+        if slots:
+            began = self.runtime.now()
+            await slots.take(timeout)
+            # A request that has queued during an outage must not wait for a second timeout.
+            timeout = max(timeout - (self.runtime.now() - began), min(timeout, ATTEMPT_S))
         try:
-            timeout = self.timeout if timeout is None else timeout
-            return self._retry(request, timeout + waits, ATTEMPT_S + waits, stopped)
+            response = await self._retry(request, timeout + waits, ATTEMPT_S + waits, stopped)
+            was_served = True
+            return response
         except KahunaError as error:
+            was_served = isinstance(error, (InvalidRequest, AccessDenied))
             if not request.again:
                 raise
             raise UnknownOutcome(f"{error}; the write may have happened or may yet") from None
+        finally:
+            if slots:
+                slots.give_back(was_served)
 
-    def _retry(
+    async def _retry(
         self, request: Request, timeout: float, patience: float, stopped: Callable[[], bool]
     ) -> Response:
         reasons: dict[str, str] = {}
         is_watch, member = request.kind == Kind.WATCH, self._watched_member
         members = [member] if is_watch and member else []
-        for left in attempts(timeout):
+        with self._mutex:
+            leader = self._routes.find(request, self.runtime.now())
+        members += [leader] if leader else []
+        attempts = Attempts(self.runtime, timeout)
+        while await attempts.next():
             if stopped():
                 raise Closed("the client or watch was closed")
             endpoint = members.pop() if members else self.endpoint
             # Later attempts get more time, so that a slow request can finish.
-            allowed = min(left, patience + timeout - left)
+            allowed = min(attempts.left, patience + timeout - attempts.left)
             try:
-                response = self._attempt(endpoint, request, allowed, stopped)
+                response = await self._attempt(endpoint, request, allowed, stopped)
             except TimeoutError as error:  # an earlier reason says more
                 reasons.setdefault(endpoint, str(error))
+                self._routes.on_failure(endpoint, self.runtime.now())
             except (OSError, UnicodeError, struct.error) as error:
                 reasons[endpoint] = str(error)
+                self._routes.on_failure(endpoint, self.runtime.now())
                 if isinstance(error, ForeignNode) and endpoint in self._endpoints:
                     self._check_replaced(endpoint)
             else:
@@ -140,23 +174,25 @@ class Dispatcher:
             if not stopped():
                 self._leave(endpoint)
             if is_watch and endpoint in self._endpoints and reasons.keys() >= set(self._endpoints):
-                members = _RANDOM.sample(self._members, len(self._members))
+                members = self.runtime.random.sample(self._members, len(self._members))
         told = "".join(f"; {endpoint}: {reason}" for endpoint, reason in reasons.items())
         raise Unavailable(f"no node served the request in time{told}")
 
     def _check_replaced(self, endpoint: str) -> None:
-        since = self._replaced_since = self._replaced_since or monotonic()
-        if monotonic() - since >= REPLACED_S:
+        since = self._replaced_since = self._replaced_since or self.runtime.now()
+        if self.runtime.now() - since >= REPLACED_S:
             raise WrongCluster(
                 f"{endpoint} is of another cluster, and no node of this client's cluster answers; "
                 "check the endpoints, or make a new client if the cluster was restored"
             )
 
-    def _attempt(
+    async def _attempt(
         self, endpoint: str, request: Request, patience: float, stopped: Callable[[], bool]
     ) -> Response:
-        deadline = monotonic() + patience
-        connection = self._reuse(endpoint) or self._connect(endpoint, min(patience, ATTEMPT_S))
+        deadline = self.runtime.now() + patience
+        connection = self._reuse(endpoint) or await self._connect(
+            endpoint, min(patience, ATTEMPT_S)
+        )
         with self._mutex:
             self._sequence += 1
             request.id = self._sequence
@@ -165,9 +201,12 @@ class Dispatcher:
             request.client, request.sequence = self._client, request.id
             request.birth = request.watermark
         # An eighth of the time is kept for the answer's way back.
-        request.timeout_us = max(1, int((deadline - monotonic()) * 875_000))
+        request.timeout_us = max(1, int((deadline - self.runtime.now()) * 875_000))
+        sent = request
+        if self.ephemeral and request.kind not in _NEVER_EPHEMERAL:
+            sent = replace(request, kind=request.kind | EPHEMERAL)
         try:
-            response = connection.ask(request, deadline, stopped)
+            response = await connection.ask(sent, deadline, stopped)
         except BaseException as error:
             if not isinstance(error, InvalidRequest):  # the encoder raises it before any send
                 request.again = request.kind not in READS
@@ -175,31 +214,35 @@ class Dispatcher:
             raise
         with self._mutex:
             stamps = [item.stamp for item in response.items]
-            versions = [item.version for item in response.items]
+            versions = [response.version, response.at, *(item.version for item in response.items)]
             self._watermark = max(self._watermark, response.watermark, response.stamp, *stamps)
-            self._heard = max(self._heard, response.version, response.at, *versions)
-            if self._closed or len(self._idle) >= IDLE_CONNECTIONS_MAX:
+            # A listing of ephemeral keys names LATEST, which is no time.
+            self._heard = max(self._heard, *(each for each in versions if each != LATEST), 0)
+            if response.route:
+                self._routes.learn(response.route)
+            idle = self._idle.setdefault(endpoint, [])
+            if self._closed or len(idle) >= SLOTS:
                 connection.close()
             else:
-                self._idle.append(connection)
+                idle.append(connection)
         return response
 
     def _reuse(self, endpoint: str) -> Connection | None:
         with self._mutex:
-            while self._idle:
-                connection = self._idle.pop()
-                if connection.endpoint == endpoint and connection.is_usable():
+            while self._idle.get(endpoint):
+                connection = self._idle[endpoint].pop()
+                if connection.is_usable():
                     return connection
                 connection.close()
         return None
 
-    def _connect(self, endpoint: str, patience: float) -> Connection:
-        deadline = monotonic() + patience
+    async def _connect(self, endpoint: str, patience: float) -> Connection:
+        deadline = self.runtime.now() + patience
         hello = Hello(protocol=PROTOCOL, level=LEVEL, cluster=self._cluster)
         hello.user, hello.secret = self._credentials
-        connection = Connection(endpoint, self._tls, deadline)
+        connection = await Connection.open(self.runtime, endpoint, self._tls, patience)
         try:
-            answer = connection.greet(hello, deadline)
+            answer = await connection.greet(hello, deadline)
             with self._mutex:
                 self._cluster = self._cluster or answer.cluster
                 if answer.cluster not in (0, self._cluster):
@@ -208,6 +251,7 @@ class Dispatcher:
                     addresses = (to_text(each.address) for each in answer.members)
                     self._members = [each for each in addresses if each not in self._endpoints]
                 self._watermark = max(self._watermark, answer.watermark)
+                self._routes.on_connected(endpoint, answer.node)
         except BaseException:
             connection.close()
             raise
@@ -221,7 +265,8 @@ class Dispatcher:
 
     def _drop_idle(self) -> None:
         while self._idle:
-            self._idle.pop().close()
+            for connection in self._idle.popitem()[1]:
+                connection.close()
 
 
 def _judge(request: Request, refusal: Response) -> None:

@@ -53,5 +53,9 @@ class LockLost(KahunaError):
     """The hold ended before its release. Another owner may have the lock."""
 
 
+class LeaseLost(KahunaError):
+    """The lease ended before its release, and its keys are deleted."""
+
+
 class Compacted(KahunaError):
     """The cluster no longer keeps all events that the watch needs."""

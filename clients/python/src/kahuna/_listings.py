@@ -1,65 +1,64 @@
-"""Listings of keys, which read all their pages from one snapshot."""
+"""Listings of keys, which read all their pages from one snapshot, and the history of a key."""
 
-import contextlib
-import os
-import threading
-from collections.abc import Iterator
+from contextlib import suppress
+from dataclasses import dataclass
+from typing import TypeVar
 
 from . import _schema
 from ._dispatcher import Dispatcher
 from ._errors import AccessDenied, Closed, KahunaError
-from ._protocol import Kind
+from ._pages import Pages
+from ._protocol import FRESH, Kind
 from ._schema import Request
 from ._values import Entry, to_text
 
+T = TypeVar("T")
 PAGE_KEYS = 1000
 # As in kahuna/client/snapshot_hold.h.
 HOLD_MS, RENEWAL_S, RETRY_S = 600_000, 60.0, 1.0
 
 
+def entry_of(item: _schema.Item) -> Entry:
+    ttl = item.ttl_ms / 1000 or None
+    return Entry(to_text(item.key), item.value, item.revision, version=item.version, ttl=ttl)
+
+
 class _SnapshotHold:
-    """Keeps a snapshot readable from keep() to the end of its `with` block.
+    """Keeps a snapshot readable from begin() until `ended` is set.
 
     A failure is not raised: the next page reports a snapshot that is gone.
     """
 
-    def __init__(self, dispatcher: Dispatcher) -> None:
-        self._dispatcher, self._at = dispatcher, 0
-        self._name = b"reader-" + os.urandom(8).hex().encode()
-        self._ended = threading.Event()
-        self._thread: threading.Thread | None = None
+    def __init__(self, dispatcher: Dispatcher, at: int) -> None:
+        self._dispatcher, self._at, self._runtime = dispatcher, at, dispatcher.runtime
+        self._name = b"reader-%016x" % self._runtime.random.getrandbits(64)
+        self.ended, self._released = self._runtime.signal(), self._runtime.signal()
 
-    def __enter__(self) -> "_SnapshotHold":
-        return self
-
-    def __exit__(self, *_: object) -> None:
-        # The garbage collector may run this inside of a request, so only the thread sends requests.
-        self._ended.set()
-
-    def keep(self, at: int) -> None:
-        if not self._at:
-            self._at = at
-            pause = self._hold(HOLD_MS)
-            self._thread = threading.Thread(target=self._renew, args=(pause,), daemon=True)
-            self._thread.start()
-
-    def release(self) -> None:
-        """Waits for the release, which a program that ends next would otherwise cut off."""
-        self._ended.set()
-        if self._thread:
-            self._thread.join()
-
-    def _renew(self, pause: float) -> None:
-        with contextlib.suppress(Closed):
-            while not self._ended.wait(pause):
-                pause = self._hold(HOLD_MS)
-            self._hold(0)
-
-    def _hold(self, ttl_ms: int) -> float:
-        """Returns the seconds until the next renewal. Raises Closed."""
-        body = _schema.Hold(self._at, ttl_ms).encode()
+    async def begin(self) -> None:
+        pause = RETRY_S
         try:
-            self._dispatcher.ask(Request(kind=Kind.HOLD, key=self._name, body=body), RETRY_S)
+            pause = await self._hold(HOLD_MS)
+        finally:
+            self._runtime.spawn(self._renew(pause), "kahuna snapshot")
+
+    async def release(self) -> None:
+        """Waits for the release, which a program that ends next would otherwise cut off."""
+        self.ended.set()
+        await self._runtime.wait(self._released, 2 * RETRY_S)
+
+    async def _renew(self, pause: float) -> None:
+        with suppress(Closed):
+            while not await self._runtime.wait(self.ended, pause):
+                pause = await self._hold(HOLD_MS)
+            await self._hold(0)
+        self._released.set()
+
+    async def _hold(self, ttl_ms: int) -> float:
+        """Returns the seconds until the next renewal. Raises Closed."""
+        request = Request(kind=Kind.HOLD, key=self._name)
+        request.body = _schema.Hold(self._at, ttl_ms).encode()
+        try:
+            await self._dispatcher.ask(request, RETRY_S, is_urgent=True)
         except Closed:
             raise
         except KahunaError as error:
@@ -67,40 +66,84 @@ class _SnapshotHold:
         return RENEWAL_S
 
 
-def list_keys(dispatcher: Dispatcher, prefix: bytes, at: int) -> Iterator[str]:
-    page = _schema.List(prefix)
-    with _SnapshotHold(dispatcher) as hold:
-        while True:
-            request = Request(kind=Kind.LIST, limit=PAGE_KEYS, at=at, body=page.encode())
-            listing = _schema.Listing.decode(dispatcher.ask(request).body)
-            if listing.next:
-                hold.keep(at)
-            else:
-                hold.release()
-            yield from (to_text(item.key) for item in listing.items)
-            if not listing.next:
-                return
-            page.from_ = listing.next
+class _Snapshot(Pages[T]):
+    """With `at` 0 each page is read at the present."""
+
+    def __init__(self, dispatcher: Dispatcher, at: int) -> None:
+        super().__init__()
+        self._dispatcher, self._at = dispatcher, at
+        self._hold: _SnapshotHold | None = None
+
+    def close(self) -> None:
+        super().close()
+        if self._hold:
+            self._hold.ended.set()
+
+    async def _on_page(self, is_last: bool) -> None:
+        if is_last and self._hold:
+            await self._hold.release()
+        elif not is_last and self._at and not self._hold:
+            self._hold = _SnapshotHold(self._dispatcher, self._at)
+            await self._hold.begin()
+        self._has_ended |= is_last
 
 
-def scan_bucket(dispatcher: Dispatcher, bucket: bytes, at: int) -> Iterator[Entry]:
+class Names(_Snapshot[str]):
+    def __init__(self, dispatcher: Dispatcher, prefix: bytes, at: int) -> None:
+        super().__init__(dispatcher, at)
+        self._list = _schema.List(prefix)
+
+    async def _fetch(self) -> list[str]:
+        if self._at == FRESH:
+            self._at = (await self._dispatcher.ask(Request(kind=Kind.TIMESTAMP))).version
+        request = Request(kind=Kind.LIST, limit=PAGE_KEYS, at=self._at, body=self._list.encode())
+        listing = _schema.Listing.decode((await self._dispatcher.ask(request)).body)
+        await self._on_page(is_last=not listing.next)
+        self._list.from_ = listing.next
+        return [to_text(item.key) for item in listing.items]
+
+
+class Entries(_Snapshot[Entry]):
     """With FRESH the node picks the snapshot, and the first page is strictly serializable."""
-    body, cursor = _schema.Range().encode(), b""
-    with _SnapshotHold(dispatcher) as hold:
-        while True:
-            request = Request(kind=Kind.RANGE, key=bucket, cursor=cursor, limit=PAGE_KEYS, at=at)
-            request.body = body
-            page = dispatcher.ask(request)
-            # "a/" means "a", unless it has keys such as "a//1".
-            if bucket.endswith(b"/") and not (cursor or page.cursor or page.items):
-                bucket = bucket[:-1]
-                continue
-            at = page.at
-            if page.cursor:
-                hold.keep(at)
-            else:
-                hold.release()
-            yield from (Entry(to_text(item.key), item.value, item.revision) for item in page.items)
-            if not page.cursor:
-                return
-            cursor = page.cursor
+
+    def __init__(
+        self, dispatcher: Dispatcher, bucket: bytes, bounds: _schema.Range, at: int
+    ) -> None:
+        super().__init__(dispatcher, at)
+        self._bucket, self._bounds, self._cursor = bucket, bounds, b""
+
+    async def _fetch(self) -> list[Entry]:
+        request = Request(kind=Kind.RANGE, key=self._bucket, cursor=self._cursor, limit=PAGE_KEYS)
+        request.at, request.body = self._at, self._bounds.encode()
+        page = await self._dispatcher.ask(request)
+        # "a/" means "a", unless it has keys such as "a//1".
+        if self._bucket.endswith(b"/") and not (self._cursor or page.cursor or page.items):
+            self._bucket = self._bucket[:-1]
+            return []
+        self._at = self._at and page.at
+        await self._on_page(is_last=not page.cursor)
+        self._cursor = page.cursor
+        return list(map(entry_of, page.items))
+
+
+@dataclass(frozen=True)
+class Change:
+    """A write in the history of a key. `value` is None if the key was deleted or has expired."""
+
+    value: bytes | None
+    revision: int
+    version: int
+
+
+class History(Pages[Change]):
+    def __init__(self, dispatcher: Dispatcher, key: bytes) -> None:
+        super().__init__()
+        self._dispatcher, self._key, self._from = dispatcher, key, -1
+
+    async def _fetch(self) -> list[Change]:
+        request = Request(kind=Kind.HISTORY, key=self._key)
+        request.body = _schema.History(self._from).encode()
+        found = _schema.Versions.decode((await self._dispatcher.ask(request)).body).versions
+        self._from = found[-1].revision - 1 if found else -1
+        self._has_ended |= self._from < 0
+        return [Change(v.value if v.alive else None, v.revision, v.version) for v in found]

@@ -1,41 +1,33 @@
-"""Locks that a background thread renews.
-
-A hold counts from the moment when its request left, so it ends here before it ends in the cluster.
-"""
+"""Locks, and who holds them."""
 
 import math
-import os
-import secrets
-import socket
-import threading
 from collections.abc import Callable
 from contextlib import suppress
-from time import monotonic
+from dataclasses import dataclass, replace
 
+from . import _schema
 from ._dispatcher import Dispatcher
-from ._errors import InvalidRequest, KahunaError, LockBusy, LockLost, Unavailable, UnknownOutcome
+from ._errors import InvalidRequest, KahunaError, LockBusy, LockLost
+from ._holds import SAFE_SHARE, WITHDRAW_S, Hold
+from ._listings import Names
+from ._pages import Pages
 from ._protocol import Kind, Outcome
-from ._schema import Acquire, Granted, Owner, Request
-from ._values import seconds, to_bytes, ttl_ms
+from ._runtime import Signal
+from ._schema import Request
+from ._values import check_flags, seconds, to_bytes, to_text, ttl_ms
 
-SAFE_SHARE = 0.9  # of the ttl; the rest allows for clocks that run at different rates
+PREFIX = b"__kahuna:~lock:"
 WAIT_S_MAX = 30.0  # of one request; the next request keeps its place in the queue
-WITHDRAW_S = 1.0
-_TOO_LATE = "the cluster did not confirm it in time"
-_TAKEN = "it expired or was unlocked by force"
+ABOUT_BYTES_MAX = 256
 
 
-class Lock:
-    """One hold of a lock, from Client.lock(). It is neither reentrant nor reusable.
-
-    It belongs to the process that acquired it. A forked child neither holds nor releases it.
-    """
+class Lock(Hold[LockLost]):
+    """One hold of a lock, from Client.lock() or Election.campaign()."""
 
     name: str
     token: int
     """The fencing token, once acquired. Each new holder gets a higher one."""
-    lost: threading.Event
-    """Set when the hold ends before its release."""
+    _LOSS, _TAKEN = LockLost, "it expired or was unlocked by force"
 
     def __init__(
         self,
@@ -45,141 +37,114 @@ class Lock:
         ttl: float,
         wait: float | None,
         shared: bool,
+        about: str | None,
         on_lost: Callable[[LockLost], object] | None,
     ) -> None:
-        self.name, self.token, self.lost = name, -1, threading.Event()
-        self._dispatcher, self._shared, self._on_lost = dispatcher, shared, on_lost
-        self._ttl = seconds("ttl", ttl, least=0.1, most=86400)
+        check_flags(shared=shared)
+        ttl = seconds("ttl", ttl, least=0.1, most=86400)
+        super().__init__(dispatcher, f"the lock {name!r}", ttl, on_lost)
+        self.name, self.token, self.ephemeral = name, -1, dispatcher.ephemeral
         self._wait = math.inf if wait is None else seconds("wait", wait, least=0)
-        self._key = b"__kahuna:~lock:" + to_bytes(name)
-        self._owner = b""
-        self._safe_until = -math.inf
-        self._holder_pid: int | None = None
-        self._released = threading.Event()
-        self._mutex = threading.Lock()
-        self._loss: LockLost | None = None
+        self._key = PREFIX + to_bytes(name)
+        self._acquire = _schema.Acquire(ttl_ms=ttl_ms(ttl), shared=shared)
+        self._acquire.about = to_bytes(self._runtime.process_name() if about is None else about)
+        if len(self._acquire.about) > ABOUT_BYTES_MAX:
+            raise InvalidRequest(f"a holder's description has at most {ABOUT_BYTES_MAX} bytes")
+        self._unanswered: Request | None = None
 
-    def __enter__(self) -> "Lock":
-        self.acquire()
-        return self
-
-    def __exit__(self, kind: object, error: object, traceback: object) -> None:
+    async def _begin(self) -> None:
+        self._acquire.owner = b"%032x" % self._runtime.random.getrandbits(128)
+        deadline = self._runtime.now() + self._wait
         try:
-            self.release()
-        except LockLost:
-            if error is None:
-                raise
-
-    @property
-    def held(self) -> bool:
-        """Whether the hold lasts, by this machine's clock and the latest renewal."""
-        return self._holder_pid == os.getpid() and self._lasts()
-
-    def check(self) -> None:
-        """Raises LockLost unless the lock is held."""
-        if self._holder_pid not in (None, os.getpid()):
-            raise LockLost(f"the lock {self.name!r} belongs to the process that forked this one")
-        if not self.held:
-            raise self._loss or LockLost(f"the lock {self.name!r} is not held")
-
-    def acquire(self) -> None:
-        """Waits for the lock and starts to renew it. Raises LockBusy after `wait`."""
-        with self._mutex:
-            if self._owner:
-                raise InvalidRequest("a Lock serves for one hold; call Client.lock() again")
-            self._owner = secrets.token_hex(16).encode()
-        deadline = monotonic() + self._wait
-        try:
-            while not self._take(max(0, min(deadline - monotonic(), WAIT_S_MAX))):
-                if monotonic() >= deadline:
-                    raise LockBusy(f"the lock {self.name!r} was not free within {self._wait} s")
-        except BaseException as error:
-            if self.token >= 0 or not isinstance(error, LockBusy):  # it may have been granted
-                with suppress(KahunaError):
-                    self._ask(Kind.UNLOCK, WITHDRAW_S)
+            while not await self._take(max(0, min(deadline - self._runtime.now(), WAIT_S_MAX))):
+                if self._runtime.now() >= deadline:
+                    raise LockBusy(f"{self._title} was not free within {self._wait} s")
+        except BaseException:
+            if self.token >= 0 or (self._unanswered and self._unanswered.again):
+                withdrawn = self._runtime.signal()
+                self._runtime.spawn(self._withdraw(withdrawn), f"kahuna: {self._title}")
+                await self._runtime.wait(withdrawn, WITHDRAW_S)
             raise
-        self._holder_pid = os.getpid()
-        threading.Thread(target=self._keep, name=f"kahuna lock {self.name}", daemon=True).start()
 
-    def release(self) -> None:
-        """Ends the hold. Raises LockLost if it had ended before.
-
-        If the cluster cannot be reached, the lock expires after its ttl, and nothing is raised.
-        """
-        if self._holder_pid != os.getpid():
-            return
-        with self._mutex:
-            if self._released.is_set():
-                return
-            reason = None if self.held else _TOO_LATE
-            self._released.set()
-        with suppress(KahunaError):
-            timeout = WITHDRAW_S if reason else min(self._ttl, self._dispatcher.timeout)
-            # An unlock that arrives after the expiry says nothing about the time of the hold.
-            if not self._ask(Kind.UNLOCK, timeout) and monotonic() < self._safe_until:
-                reason = _TAKEN
-        if reason:
-            self._lose(reason)
-        if self._loss:
-            raise self._loss
-
-    def _take(self, wait: float) -> bool:
-        body = Acquire(
-            owner=self._owner,
-            ttl_ms=ttl_ms(self._ttl),
-            shared=self._shared,
-            about=to_bytes(f"{socket.gethostname()}:{os.getpid()}"),
-            wait_ms=math.ceil(wait * 1000),
+    async def _take(self, wait: float) -> bool:
+        body = replace(self._acquire, wait_ms=math.ceil(wait * 1000)).encode()
+        sent, self._unanswered = (
+            self._runtime.now(),
+            Request(kind=Kind.LOCK, key=self._key, body=body),
         )
-        sent = monotonic()
-        request = Request(kind=Kind.LOCK, key=self._key, body=body.encode())
-        response = self._dispatcher.ask(request, waits=wait)
+        response = await self._dispatcher.ask(self._unanswered, waits=wait, is_urgent=wait > 0)
+        self._unanswered = None
         if response.outcome != Outcome.DONE:
             return False
         self.token = response.revision
-        lasts = min(self._ttl, Granted.decode(response.body).left_ms / 1000)
-        if monotonic() - sent > lasts / 10:  # the time of the grant is too uncertain
-            sent, lasts = monotonic(), self._ttl
-            if not self._ask(Kind.RENEW, self._dispatcher.timeout):
+        lasts = min(self._ttl, _schema.Granted.decode(response.body).left_ms / 1000)
+        if self._runtime.now() - sent > lasts / 10:  # the time of the grant is too uncertain
+            sent, lasts = self._runtime.now(), self._ttl
+            if not await self._extend(self._dispatcher.timeout):
                 return False
         self._safe_until = sent + lasts * SAFE_SHARE
         return self._lasts()
 
-    def _lasts(self) -> bool:
-        return not (self._loss or self._released.is_set()) and monotonic() < self._safe_until
+    async def _withdraw(self, done: Signal) -> None:
+        timeout = min(self._ttl, self._dispatcher.timeout)
+        if self._unanswered and self._unanswered.again:
+            # The request could arrive after the unlock. A copy that does not wait fixes its outcome.
+            with suppress(KahunaError):
+                copy = replace(self._unanswered, body=self._acquire.encode())
+                await self._dispatcher.ask(copy, timeout, is_urgent=True)
+        with suppress(KahunaError):
+            await self._end(timeout)
+        done.set()
 
-    def _ask(self, kind: Kind, timeout: float) -> bool:
-        body = Owner(owner=self._owner, ttl_ms=ttl_ms(self._ttl) if kind == Kind.RENEW else 0)
-        request = Request(kind=kind, key=self._key, body=body.encode())
-        return self._dispatcher.ask(request, timeout).outcome == Outcome.DONE
+    async def _extend(self, timeout: float) -> bool:
+        return await self._ask(Kind.RENEW, self._acquire.ttl_ms, timeout)
 
-    def _keep(self) -> None:
-        while not self._released.wait((self._safe_until - monotonic()) / 3):
-            reason = self._renew()
-            if reason and not self._released.is_set():
-                self._lose(reason)
-                return
+    async def _end(self, timeout: float) -> bool:
+        return await self._ask(Kind.UNLOCK, 0, timeout)
 
-    def _renew(self) -> str | None:
-        """Returns the reason if the hold is lost."""
-        sent = monotonic()
-        try:
-            if not self._ask(Kind.RENEW, self._safe_until - sent):
-                return _TAKEN
-        except (Unavailable, UnknownOutcome):
-            return None if self.held else _TOO_LATE
-        except KahunaError as error:
-            return str(error)
-        if not self.held:
-            return _TOO_LATE
-        self._safe_until = sent + self._ttl * SAFE_SHARE
-        return None
+    async def _ask(self, kind: Kind, new_ttl_ms: int, timeout: float) -> bool:
+        body = _schema.Owner(self._acquire.owner, new_ttl_ms).encode()
+        request = Request(kind=kind, key=self._key, body=body)
+        response = await self._dispatcher.ask(request, timeout, is_urgent=True)
+        return response.outcome == Outcome.DONE
 
-    def _lose(self, reason: str) -> None:
-        with self._mutex:
-            if self._loss:
-                return
-            self._loss = LockLost(f"the lock {self.name!r} was lost: {reason}")
-        self.lost.set()
-        if self._on_lost:
-            self._on_lost(self._loss)
+
+@dataclass(frozen=True)
+class Holder:
+    """A holder of a lock, or the leader of an election."""
+
+    about: str
+    token: int
+    shared: bool
+    ttl: float
+    """The seconds that are left unless it renews."""
+
+
+@dataclass(frozen=True)
+class LockInfo:
+    name: str
+    holders: tuple[Holder, ...]
+    """Empty if the lock is free."""
+    waiting: int
+
+
+async def show_lock(dispatcher: Dispatcher, name: str) -> tuple[LockInfo, int]:
+    """Also returns the revision of the lock's record."""
+    response = await dispatcher.ask(Request(kind=Kind.LOCK_SHOW, key=PREFIX + to_bytes(name)))
+    held = _schema.Held.decode(response.body)
+    holders = (Holder(to_text(h.about), h.token, h.shared, h.left_ms / 1000) for h in held.holders)
+    return LockInfo(name, tuple(holders), held.waiting), response.revision
+
+
+class HeldLocks(Pages[LockInfo]):
+    def __init__(self, dispatcher: Dispatcher, prefix: bytes) -> None:
+        super().__init__()
+        self._dispatcher, self._names = dispatcher, Names(dispatcher, PREFIX + prefix, 0)
+
+    async def _fetch(self) -> list[LockInfo]:
+        async for key in self._names:
+            info, _ = await show_lock(self._dispatcher, key[len(PREFIX) :])
+            if info.holders:
+                return [info]
+        self._has_ended = True
+        return []

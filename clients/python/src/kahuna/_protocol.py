@@ -3,9 +3,13 @@
 import struct
 from enum import IntEnum
 
+from ._crc32c import crc32c
+
 PROTOCOL = 1
 LEVEL = 4
 FRESH = 2**64 - 2  # as `at` of a read: the node picks a new timestamp
+LATEST = 2**64 - 1
+EPHEMERAL = 128  # added to the kind of a request for ephemeral keys or locks
 PAYLOAD_BYTES_MAX = 8 << 20
 _MAGIC = b"KHN1"
 _HEADER = struct.Struct("<IIHH4s")  # length, checksum, kind, flags, magic
@@ -33,19 +37,30 @@ class Kind(IntEnum):
     PUT = 17
     EXTEND = 18
     READ = 20
+    HISTORY = 21
     RANGE = 22
+    LEASE_GRANT = 24
+    LEASE_RENEW = 25
+    LEASE_REVOKE = 26
+    LEASE_ATTACH = 27
+    LEASE_SHOW = 28
     LOCK = 31
     RENEW = 32
     UNLOCK = 33
+    LOCK_SHOW = 34
     SEQUENCE_CREATE = 35
     SEQUENCE_ALTER = 36
     SEQUENCE_NEXT = 37
     SEQUENCE_DELETE = 38
     COMMIT = 42
+    TXN_READ = 51
     CONFIRM = 60
 
 
-READS = {Kind.GET, Kind.TIMESTAMP, Kind.LIST, Kind.WATCH, Kind.READ, Kind.RANGE, Kind.CONFIRM}
+READS = {
+    *(Kind.GET, Kind.TIMESTAMP, Kind.LIST, Kind.WATCH, Kind.READ, Kind.HISTORY, Kind.RANGE),
+    *(Kind.LEASE_SHOW, Kind.LOCK_SHOW, Kind.TXN_READ, Kind.CONFIRM),
+}
 
 
 class Outcome(IntEnum):
@@ -71,21 +86,9 @@ class Code(IntEnum):
     DENIED = 21
 
 
-def _crc_of_byte(crc: int) -> int:
-    for _ in range(8):
-        crc = crc >> 1 ^ (0x82F63B78 if crc & 1 else 0)
-    return crc
-
-
-_CRC_TABLE = [_crc_of_byte(byte) for byte in range(256)]
-
-
 def _checksum(frame: bytearray) -> int:
-    """CRC-32C of all but the checksum field."""
-    crc, table = 0xFFFFFFFF, _CRC_TABLE
-    for byte in frame[:4] + frame[8:]:
-        crc = table[crc & 255 ^ byte] ^ crc >> 8
-    return crc ^ 0xFFFFFFFF
+    """Of all but the checksum field."""
+    return crc32c(bytes(frame[:4]) + memoryview(frame)[8:])
 
 
 def make_frame(kind: Frame, payload: bytes) -> bytearray:

@@ -52,7 +52,7 @@ class Hello(Table):
         ("name", 7, "bytes"),
         ("refused", 8, "bytes"),
         ("address", 9, "bytes"),
-        ("members", 10, Member),
+        ("members", 10, [Member]),
         ("founded", 11, "?"),
         ("boot_nonce", 12, "Q"),
         ("refused_code", 13, "B"),
@@ -114,6 +114,28 @@ class Request(Table):
 
 
 @dataclass
+class Route(Table):
+    partition: int = 0
+    generation: int = 0
+    hash_first: int = 0
+    hash_last: int = 0
+    leader: int = 0
+    address: bytes = b""
+    start: bytes = b""
+    end: bytes = b""
+    LAYOUT = (
+        ("partition", 0, "Q"),
+        ("generation", 1, "Q"),
+        ("hash_first", 2, "Q"),
+        ("hash_last", 3, "Q"),
+        ("leader", 4, "Q"),
+        ("address", 5, "bytes"),
+        ("start", 6, "bytes"),
+        ("end", 7, "bytes"),
+    )
+
+
+@dataclass
 class Item(Table):
     key: bytes = b""
     value: bytes = b""
@@ -142,6 +164,7 @@ class Response(Table):
     stamp: int = 0
     watermark: int = 0
     replayed: bool = False
+    route: Route | None = None
     items: tuple[Item, ...] = ()
     cursor: bytes = b""
     status: bytes = b""
@@ -160,7 +183,8 @@ class Response(Table):
         ("stamp", 6, "Q"),
         ("watermark", 7, "Q"),
         ("replayed", 8, "?"),
-        ("items", 10, Item),
+        ("route", 9, Route),
+        ("items", 10, [Item]),
         ("cursor", 11, "bytes"),
         ("status", 12, "bytes"),
         ("body", 13, "bytes"),
@@ -200,6 +224,52 @@ class Read(Table):
     revision: int = -1
     LAYOUT = (
         ("revision", 0, "q"),
+    )
+
+
+@dataclass
+class Details(Table):
+    ttl_ms: int = 0
+    lease: int = 0
+    type: int = 0
+    created_version: int = 0
+    created_revision: int = 0
+    LAYOUT = (
+        ("ttl_ms", 0, "Q"),
+        ("lease", 1, "Q"),
+        ("type", 2, "B"),
+        ("created_version", 3, "Q"),
+        ("created_revision", 4, "q"),
+    )
+
+
+@dataclass
+class History(Table):
+    from_: int = -1
+    LAYOUT = (
+        ("from_", 0, "q"),
+    )
+
+
+@dataclass
+class Version(Table):
+    revision: int = 0
+    version: int = 0
+    alive: bool = False
+    value: bytes = b""
+    LAYOUT = (
+        ("revision", 0, "q"),
+        ("version", 1, "Q"),
+        ("alive", 2, "?"),
+        ("value", 3, "bytes"),
+    )
+
+
+@dataclass
+class Versions(Table):
+    versions: tuple[Version, ...] = ()
+    LAYOUT = (
+        ("versions", 0, [Version]),
     )
 
 
@@ -260,7 +330,7 @@ class Listing(Table):
     end: bytes = b""
     count: int = -1
     LAYOUT = (
-        ("items", 0, Listed),
+        ("items", 0, [Listed]),
         ("next", 1, "bytes"),
         ("end", 2, "bytes"),
         ("count", 3, "q"),
@@ -334,6 +404,94 @@ class Owner(Table):
 
 
 @dataclass
+class Holder(Table):
+    owner: bytes = b""
+    about: bytes = b""
+    token: int = 0
+    shared: bool = False
+    deadline: int = 0
+    left_ms: int = 0
+    LAYOUT = (
+        ("owner", 0, "bytes"),
+        ("about", 1, "bytes"),
+        ("token", 2, "q"),
+        ("shared", 3, "?"),
+        ("deadline", 4, "Q"),
+        ("left_ms", 5, "Q"),
+    )
+
+
+@dataclass
+class Held(Table):
+    holders: tuple[Holder, ...] = ()
+    waiting: int = 0
+    LAYOUT = (
+        ("holders", 0, [Holder]),
+        ("waiting", 1, "I"),
+    )
+
+
+@dataclass
+class Grant(Table):
+    ttl_ms: int = 0
+    LAYOUT = (
+        ("ttl_ms", 0, "Q"),
+    )
+
+
+@dataclass
+class Attach(Table):
+    key: bytes = b""
+    LAYOUT = (
+        ("key", 0, "bytes"),
+    )
+
+
+@dataclass
+class Attached(Table):
+    place: int = 0
+    stamp: int = 0
+    LAYOUT = (
+        ("place", 0, "Q"),
+        ("stamp", 1, "Q"),
+    )
+
+
+@dataclass
+class Show(Table):
+    from_: bytes = b""
+    LAYOUT = (
+        ("from_", 0, "bytes"),
+    )
+
+
+@dataclass
+class LeaseKey(Table):
+    bytes: bytes = b""
+    place: int = 0
+    LAYOUT = (
+        ("bytes", 0, "bytes"),
+        ("place", 1, "Q"),
+    )
+
+
+@dataclass
+class Shown(Table):
+    ttl_ms: int = 0
+    left_ms: int = 0
+    ended: bool = False
+    keys: tuple[LeaseKey, ...] = ()
+    next: bytes = b""
+    LAYOUT = (
+        ("ttl_ms", 0, "Q"),
+        ("left_ms", 1, "Q"),
+        ("ended", 2, "?"),
+        ("keys", 3, [LeaseKey]),
+        ("next", 4, "bytes"),
+    )
+
+
+@dataclass
 class Sequence(Table):
     increment: int = 0
     min: int = 0
@@ -402,6 +560,44 @@ class Values(Table):
 
 
 @dataclass
+class TxnRead(Table):
+    from_: bytes = b""
+    to: bytes = b""
+    at: int = 0
+    revision: int = -2
+    has_sum: bool = False
+    sum: int = 0
+    LAYOUT = (
+        ("from_", 0, "bytes"),
+        ("to", 1, "bytes"),
+        ("at", 2, "Q"),
+        ("revision", 3, "q"),
+        ("has_sum", 4, "?"),
+        ("sum", 5, "Q"),
+    )
+
+
+@dataclass
+class Write(Table):
+    key: bytes = b""
+    value: bytes = b""
+    deletes: bool = False
+    ttl_ms: int = 0
+    at: int = 0
+    revision: int = -2
+    keeps: int = 0
+    LAYOUT = (
+        ("key", 0, "bytes"),
+        ("value", 1, "bytes"),
+        ("deletes", 2, "?"),
+        ("ttl_ms", 3, "Q"),
+        ("at", 4, "Q"),
+        ("revision", 5, "q"),
+        ("keeps", 6, "B"),
+    )
+
+
+@dataclass
 class Condition(Table):
     key: bytes = b""
     of: int = 0
@@ -434,6 +630,8 @@ class Step(Table):
 @dataclass
 class Transaction(Table):
     age: int = 0
+    reads: tuple[TxnRead, ...] = ()
+    writes: tuple[Write, ...] = ()
     conditions: tuple[Condition, ...] = ()
     then: tuple[Step, ...] = ()
     otherwise: tuple[Step, ...] = ()
@@ -442,9 +640,11 @@ class Transaction(Table):
     records_outcome: bool = False
     LAYOUT = (
         ("age", 0, "Q"),
-        ("conditions", 3, Condition),
-        ("then", 4, Step),
-        ("otherwise", 5, Step),
+        ("reads", 1, [TxnRead]),
+        ("writes", 2, [Write]),
+        ("conditions", 3, [Condition]),
+        ("then", 4, [Step]),
+        ("otherwise", 5, [Step]),
         ("session", 6, "Q"),
         ("note", 7, "bytes"),
         ("records_outcome", 8, "?"),
@@ -452,10 +652,52 @@ class Transaction(Table):
 
 
 @dataclass
+class Found(Table):
+    done: bool = False
+    value: bytes = b""
+    revision: int = -1
+    version: int = 0
+    created: int = 0
+    created_revision: int = -1
+    LAYOUT = (
+        ("done", 0, "?"),
+        ("value", 1, "bytes"),
+        ("revision", 2, "q"),
+        ("version", 3, "Q"),
+        ("created", 4, "Q"),
+        ("created_revision", 5, "q"),
+    )
+
+
+@dataclass
 class Results(Table):
     held: bool = False
+    results: tuple[Found, ...] = ()
     LAYOUT = (
         ("held", 0, "?"),
+        ("results", 1, [Found]),
+    )
+
+
+@dataclass
+class Near(Table):
+    earlier: tuple[TxnRead, ...] = ()
+    checks_only: bool = False
+    LAYOUT = (
+        ("earlier", 0, [TxnRead]),
+        ("checks_only", 1, "?"),
+    )
+
+
+@dataclass
+class Checked(Table):
+    holds: bool = False
+    ttl_ms: int = 0
+    sum: int = 0
+    LAYOUT = (
+        ("holds", 0, "?"),
+        ("ttl_ms", 1, "Q"),
+        ("sum", 2, "Q"),
     )
 
 
@@ -470,11 +712,13 @@ class Key(Table):
 @dataclass
 class Confirm(Table):
     at: int = 0
+    reads: tuple[TxnRead, ...] = ()
     keys: tuple[Key, ...] = ()
     attempt: int = 0
     LAYOUT = (
         ("at", 0, "Q"),
-        ("keys", 2, Key),
+        ("reads", 1, [TxnRead]),
+        ("keys", 2, [Key]),
         ("attempt", 3, "I"),
     )
 
@@ -526,7 +770,7 @@ class Events(Table):
     needs: tuple[tuple[int, int], ...] = ()
     other_cluster: bool = False
     LAYOUT = (
-        ("events", 0, Event),
+        ("events", 0, [Event]),
         ("positions", 1, "pairs"),
         ("compacted", 2, "?"),
         ("from_", 3, "Q"),
@@ -555,7 +799,7 @@ class Run(Table):
     LAYOUT = (
         ("text", 0, "bytes"),
         ("hash", 1, "bytes"),
-        ("parameters", 2, Parameter),
+        ("parameters", 2, [Parameter]),
         ("only_compiles", 3, "?"),
         ("impatient", 4, "?"),
     )
@@ -593,7 +837,7 @@ class Ran(Table):
     LAYOUT = (
         ("kind", 0, "B"),
         ("reason", 1, "bytes"),
-        ("values", 2, Value),
+        ("values", 2, [Value]),
         ("hash", 3, "bytes"),
         ("conflict", 4, "?"),
         ("age", 5, "Q"),

@@ -3,7 +3,7 @@
 from collections.abc import Mapping
 from dataclasses import dataclass
 
-from ._dispatcher import Dispatcher, attempts
+from ._dispatcher import Attempts, Dispatcher
 from ._errors import Conflict, ScriptError
 from ._protocol import Kind
 from ._schema import Parameter, Ran, Request, Run
@@ -40,7 +40,7 @@ class ScriptResult:
         return first.text if first else None
 
 
-def run_script(
+async def run_script(
     dispatcher: Dispatcher, text: str, parameters: Mapping[str, str | bytes | int], timeout: float
 ) -> ScriptResult:
     named = tuple(
@@ -52,9 +52,10 @@ def run_script(
     )
     source = to_bytes(text).removeprefix(b"\xef\xbb\xbf")  # a byte-order mark
     body, ran = Run(text=source, parameters=named).encode(), Ran()
-    for left in attempts(timeout):
+    attempts = Attempts(dispatcher.runtime, timeout)
+    while await attempts.next():
         request = Request(kind=Kind.SCRIPT, body=body, age=ran.age)
-        ran = Ran.decode(dispatcher.ask(request, waits=left).body)
+        ran = Ran.decode((await dispatcher.ask(request, waits=attempts.left)).body)
         if not ran.conflict:
             break
     if ran.conflict or ran.timed_out:

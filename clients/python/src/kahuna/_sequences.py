@@ -14,7 +14,7 @@ class Sequence:
         self.name = name
         self._dispatcher = dispatcher
 
-    def create(
+    async def create(
         self,
         *,
         start: int = 1,
@@ -31,9 +31,9 @@ class Sequence:
         if max is None:
             max = 2**63 - 1 if increment > 0 else start
         body = _schema.Sequence(increment, min, max, cycle, gapless, next=start)
-        return self._ask(Kind.SEQUENCE_CREATE, body.encode()).outcome == Outcome.DONE
+        return (await self._ask(Kind.SEQUENCE_CREATE, body.encode())).outcome == Outcome.DONE
 
-    def alter(
+    async def alter(
         self,
         *,
         next: int | None = None,
@@ -46,29 +46,29 @@ class Sequence:
         """Changes the given settings. Raises NotFound."""
         check_flags(cycle=cycle, gapless=gapless)
         body = _schema.Alter(increment, min, max, cycle, gapless, next)
-        self._use(Kind.SEQUENCE_ALTER, body.encode())
+        await self._use(Kind.SEQUENCE_ALTER, body.encode())
 
-    def next(self, *, idempotency_key: str = "") -> int:
+    async def next(self, *, idempotency_key: str = "") -> int:
         """Takes a number. A key that is repeated within ten minutes gets the same number."""
-        return self.reserve(1, idempotency_key=idempotency_key)[0]
+        return (await self.reserve(1, idempotency_key=idempotency_key))[0]
 
-    def reserve(self, count: int, *, idempotency_key: str = "") -> range:
+    async def reserve(self, count: int, *, idempotency_key: str = "") -> range:
         """Takes `count` consecutive numbers. Raises NotFound."""
         body = _schema.Next(count=count, idempotency=to_bytes(idempotency_key))
-        taken = _schema.Values.decode(self._use(Kind.SEQUENCE_NEXT, body.encode()))
+        taken = _schema.Values.decode(await self._use(Kind.SEQUENCE_NEXT, body.encode()))
         step = (taken.last - taken.first) // (taken.count - 1) if taken.count > 1 else 1
         return range(taken.first, taken.last + step, step)
 
-    def delete(self) -> bool:
+    async def delete(self) -> bool:
         """Returns False if it did not exist."""
-        return self._ask(Kind.SEQUENCE_DELETE, b"").outcome == Outcome.DONE
+        return (await self._ask(Kind.SEQUENCE_DELETE, b"")).outcome == Outcome.DONE
 
-    def _use(self, kind: Kind, body: bytes) -> bytes:
-        response = self._ask(kind, body)
+    async def _use(self, kind: Kind, body: bytes) -> bytes:
+        response = await self._ask(kind, body)
         if response.outcome != Outcome.DONE:
             raise NotFound(f"there is no sequence {self.name!r}; call create() first")
         return response.body
 
-    def _ask(self, kind: Kind, body: bytes) -> _schema.Response:
+    async def _ask(self, kind: Kind, body: bytes) -> _schema.Response:
         key = b"__kahuna:~seq:" + to_bytes(self.name)
-        return self._dispatcher.ask(_schema.Request(kind=kind, key=key, body=body))
+        return await self._dispatcher.ask(_schema.Request(kind=kind, key=key, body=body))

@@ -1,18 +1,19 @@
 """The subset of FlatBuffers that Kahuna's messages use."""
 
 import struct
-from typing import Any, ClassVar, TypeVar
+from typing import Any, ClassVar, TypeVar, Union
 
 from ._errors import InvalidRequest
 
 T = TypeVar("T", bound="Table")
+# A letter of `struct`, "bytes", "pairs", a table, or a vector of the one table in the list.
+Shape = Union[str, "type[Table]", "list[type[Table]]"]
 
 
 class Table:
     """A message. Its subclasses are dataclasses with the defaults of the schema."""
 
-    # Name, slot and shape: a letter of `struct`, "bytes", "pairs", or the table in a vector.
-    LAYOUT: ClassVar[tuple[tuple[str, int, "str | type[Table]"], ...]]
+    LAYOUT: ClassVar[tuple[tuple[str, int, Shape], ...]]  # name, slot and shape
 
     def encode(self) -> bytes:
         out = bytearray(4)
@@ -56,12 +57,14 @@ def _write_table(out: bytearray, table: Table) -> int:
             except struct.error:
                 kind = "a signed" if shape == "q" else "an unsigned"
                 raise InvalidRequest(f"{name} is {value!r}; pass {kind} 64-bit integer") from None
+        elif isinstance(shape, type):
+            _link(out, at, _write_table(out, value))
         else:
             _link(out, at, _write_vector(out, shape, value))
     return start
 
 
-def _write_vector(out: bytearray, shape: str | type[Table], items: Any) -> int:
+def _write_vector(out: bytearray, shape: Shape, items: Any) -> int:
     start = _begin(out)
     out += struct.pack("<I", len(items))
     if shape == "bytes":
@@ -94,13 +97,16 @@ def _read_table(kind: type[T], data: bytes, start: int) -> T:
     return table
 
 
-def _read_field(shape: str | type[Table], data: bytes, at: int) -> object:
+def _read_field(shape: Shape, data: bytes, at: int) -> object:
     if isinstance(shape, str) and len(shape) == 1:
         return _number(shape, data, at)
+    if isinstance(shape, type):
+        return _read_table(shape, data, _follow(data, at))
     first = _follow(data, at) + 4
     count = _number("I", data, first - 4)
     if not isinstance(shape, str):
-        return tuple(_read_table(shape, data, _follow(data, first + 4 * i)) for i in range(count))
+        starts = (_follow(data, first + 4 * i) for i in range(count))
+        return tuple(_read_table(shape[0], data, start) for start in starts)
     if shape == "pairs":
         return tuple(struct.unpack_from("<QQ", data, first + 16 * i) for i in range(count))
     return struct.unpack_from(f"{count}s", data, first)[0]

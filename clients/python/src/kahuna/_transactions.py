@@ -1,111 +1,284 @@
-"""Optimistic transactions.
+"""Optimistic transactions, by the protocol of kahuna/txn/attempt.h.
 
-All reads see one snapshot. The commit is one request, which writes only if every key that was read
-still has its revision. A transaction that only reads ends without a request, unless a read was
-uncertain (kahuna/node/transactions/read_confirmation.h).
+All reads see one snapshot. The commit is one request, which writes only if the reads still hold. A
+transaction that only reads ends without a request, unless a read was uncertain
+(kahuna/node/transactions/read_confirmation.h). Ephemeral keys have no snapshots, so each of their
+reads checks the earlier ones.
 """
 
-from collections.abc import Callable
-from time import monotonic
-from typing import NamedTuple, TypeVar
+from typing import Literal, NamedTuple, Protocol
 
 from . import _schema
-from ._dispatcher import Dispatcher, attempts
-from ._errors import Conflict, InvalidRequest
-from ._protocol import FRESH, Kind, Outcome
-from ._schema import Condition, Request, Step
-from ._values import Entry, to_bytes, ttl_ms
+from ._dispatcher import Attempts, Dispatcher
+from ._errors import Conflict, InvalidRequest, LockLost
+from ._listings import PAGE_KEYS, entry_of
+from ._locks import PREFIX, show_lock
+from ._positions import bucket_of, position_in, position_of
+from ._protocol import FRESH, LATEST, Kind, Outcome
+from ._runtime import Signal
+from ._schema import Request, Response, TxnRead, Write
+from ._values import Entry, bounds_of, to_bytes, to_text, ttl_ms
 
-T = TypeVar("T")
-_OF_REVISION, _PUT, _DELETE = 4, 1, 2  # kahuna/partition/steps.h
-# A deleted key's revisions start again after a day. No attempt may come near that age.
+Isolation = Literal["serializable", "snapshot"]
+Range = tuple[bytes, bytes]  # positions; without an end, one key
 ATTEMPT_S_MAX = 300
 
 
-class Restart(NamedTuple):
-    """The start of the attempt after one that was not confirmed."""
+class HasToken(Protocol):
+    @property
+    def name(self) -> str: ...
 
-    failures: int = 0
+    @property
+    def token(self) -> int: ...
+
+
+Fence = HasToken | tuple[str, int]
+
+
+class Overtaken(Conflict):
+    """A read has found that the attempt cannot commit."""
+
+
+class Restart(NamedTuple):
+    """The start of the next attempt."""
+
+    age: int = 0  # an older transaction has priority
+    failures: int = 0  # of confirmations
     at: int = FRESH
-    certain: frozenset[bytes] = frozenset()  # keys that need no confirmation at `at`
+    certain: frozenset[Range] = frozenset()  # reads that need no confirmation at `at`
 
 
 class Transaction:
-    """One attempt of Client.transaction(), for one thread. Reads see its own writes."""
+    """One attempt of Client.transaction(). Reads see its own writes."""
 
-    def __init__(self, dispatcher: Dispatcher, restart: Restart) -> None:
-        self._dispatcher = dispatcher
-        self._restart, self._next = restart, Restart()
-        self._at = restart.at
-        self._uncertain = False
-        self._reads: dict[bytes, Entry | None] = {}
-        self._writes: dict[bytes, Step] = {}
-        self._ended = False
+    def __init__(self, dispatcher: Dispatcher, is_serializable: bool, restart: Restart) -> None:
+        self._dispatcher, self._is_serializable, self._restart = (
+            dispatcher,
+            is_serializable,
+            restart,
+        )
+        self._began = dispatcher.runtime.now()
+        self._age, self._at = restart.age, restart.at
+        self._first_read: Signal | None = None  # while it gets the timestamp
+        self._anchor = b""
+        self._reads: dict[Range, TxnRead] = {}
+        self._locks: dict[bytes, TxnRead] = {}
+        self._found: dict[bytes, Response] = {}
+        self._writes: dict[bytes, Write] = {}
+        self._is_uncertain = self._is_overtaken = self._has_ended = False
 
-    def get(self, key: str) -> Entry | None:
+    async def get(self, key: str) -> Entry | None:
         """Returns None if there is no such key."""
         name = self._name(key)
         if own := self._writes.get(name):
-            return Entry(key, own.value, -1) if own.what == _PUT else None
-        if name not in self._reads:
-            request = Request(kind=Kind.READ, key=name, at=self._at, body=_schema.Read().encode())
-            response = self._dispatcher.ask(request)
-            self._at = response.at
-            self._uncertain |= response.uncertain and name not in self._restart.certain
-            found = response.outcome == Outcome.FOUND
-            self._reads[name] = Entry(key, response.value, response.revision) if found else None
-        return self._reads[name]
+            return None if own.deletes else Entry(key, own.value, -1)
+        found = await self._look(name)
+        if found.outcome != Outcome.FOUND:
+            return None
+        return Entry(key, found.value, found.revision, version=found.version)
+
+    async def scan(
+        self, bucket: str, *, start: str = "", end: str = "", limit: int | None = None
+    ) -> list[Entry]:
+        """Returns the first `limit` entries of a bucket, as Client.scan() yields them.
+
+        A key that another writer adds to the range makes a serializable transaction run again.
+        """
+        if limit is not None and (not isinstance(limit, int) or limit < 1):
+            raise InvalidRequest(f"limit is {limit!r}; pass 1 or more, or None for all")
+        if self._dispatcher.ephemeral:
+            raise InvalidRequest("ephemeral keys have no snapshots; read their bucket in a script")
+        name, bounds = bounds_of(self._name(bucket), start, end)
+        bounds.in_transaction = True
+        entries = await self._scan(name, bounds, limit)
+        while not entries and name.endswith(b"/") and not (start or end):
+            name = name[:-1]  # "a/" means "a", unless it has keys such as "a//1"
+            entries = await self._scan(name, bounds, limit)
+        return entries
 
     def put(self, key: str, value: str | bytes, *, ttl: float | None = None) -> None:
         """Writes the key at the commit. It expires `ttl` seconds later."""
         name = self._name(key)
-        self._writes[name] = Step(_PUT, name, to_bytes(value), ttl_ms(ttl))
+        self._writes[name] = Write(name, to_bytes(value), ttl_ms=ttl_ms(ttl))
 
     def delete(self, key: str) -> None:
         """Deletes the key at the commit."""
         name = self._name(key)
-        self._writes[name] = Step(_DELETE, name)
+        self._writes[name] = Write(name, deletes=True)
+
+    async def require(self, lock: Fence) -> None:
+        """Commits only while that hold lasts: a Lock, or a lock's name and a token.
+
+        Raises LockLost if it has ended.
+        """
+        name, token = getattr(lock, "name", None), getattr(lock, "token", None)
+        if isinstance(lock, tuple) and len(lock) == 2:
+            name, token = lock
+        if not isinstance(name, str) or not isinstance(token, int):
+            raise InvalidRequest(f"the lock is {lock!r}; pass a Lock, or its name and token")
+        if self._dispatcher.ephemeral or getattr(lock, "ephemeral", False):
+            raise InvalidRequest("only durable locks can guard writes, and only durable keys")
+        key = PREFIX + self._name(name)
+        info, revision = await show_lock(self._dispatcher, name)
+        if all(holder.token != token for holder in info.holders):
+            raise LockLost(f"the lock {name!r} is not held with the token {token}")
+        self._locks[key] = TxnRead(position_of(key), at=LATEST, revision=revision)
 
     def _name(self, key: str) -> bytes:
-        if self._ended:
+        if self._has_ended:
             raise InvalidRequest("the transaction has ended; use it only inside its function")
         return to_bytes(key)
 
-    def _confirm(self) -> bool:
-        failures, keys = self._restart.failures + 1, tuple(map(_schema.Key, self._reads))
-        body = _schema.Confirm(at=self._at, keys=keys, attempt=failures).encode()
-        response = self._dispatcher.ask(Request(kind=Kind.CONFIRM, key=keys[0].bytes, body=body))
-        self._next = Restart(failures)
-        if response.version:
-            self._next = Restart(failures, response.version, frozenset(self._reads))
-        return response.outcome == Outcome.DONE
-
-    def _commit(self) -> bool:
-        if not self._writes:
-            return not self._uncertain or len(self._reads) == 1 or self._confirm()
-        if not self._reads:  # a timestamp orders it after all transactions that have ended
-            self._dispatcher.ask(Request(kind=Kind.TIMESTAMP))
-        conditions = tuple(
-            Condition(key, of=_OF_REVISION, number=entry.revision if entry else -1)
-            for key, entry in self._reads.items()
-        )
-        body = _schema.Transaction(conditions=conditions, then=tuple(self._writes.values()))
-        request = Request(kind=Kind.COMMIT, key=body.then[0].key, body=body.encode())
-        response = self._dispatcher.ask(request)
-        return response.outcome == Outcome.DONE and _schema.Results.decode(response.body).held
-
-
-def run_transaction(dispatcher: Dispatcher, body: Callable[[Transaction], T], timeout: float) -> T:
-    restart = Restart()
-    for _ in attempts(timeout):
-        began, transaction = monotonic(), Transaction(dispatcher, restart)
+    async def _read(self, request: Request) -> Response:
+        """The first read gets the timestamp, and concurrent ones wait for it."""
+        runtime = self._dispatcher.runtime
+        while self._first_read:
+            await runtime.wait(self._first_read, ATTEMPT_S_MAX)
+        request.at, request.age = self._at, self._age
+        if self._at != FRESH:
+            return await self._dispatcher.ask(request)
+        answered = self._first_read = runtime.signal()
         try:
-            result = body(transaction)
+            response = await self._dispatcher.ask(request)
         finally:
-            transaction._ended = True
-        if monotonic() - began > ATTEMPT_S_MAX:
-            raise Conflict(f"the transaction took more than {ATTEMPT_S_MAX} s; do it in parts")
-        if transaction._commit():
+            self._first_read = None
+            answered.set()
+        self._at = response.at
+        # Many transactions begin at one moment, but their ages must differ.
+        self._age = self._age or self._at & ~0xFFFF | runtime.random.getrandbits(16)
+        return response
+
+    def _note(self, key: bytes, read: TxnRead, is_uncertain: bool) -> None:
+        self._anchor = self._anchor or key
+        self._reads.setdefault((read.from_, read.to), read)
+        self._is_uncertain |= is_uncertain and (read.from_, read.to) not in self._restart.certain
+
+    async def _look(self, key: bytes) -> Response:
+        if key in self._found:
+            return self._found[key]
+        if self._dispatcher.ephemeral:
+            found = await self._read_ephemeral(key)
+            revision = found.revision if found.outcome == Outcome.FOUND else -1
+            read = TxnRead(position_of(key), at=LATEST, revision=revision)
+        else:
+            found = await self._read(Request(kind=Kind.READ, key=key, body=_schema.Read().encode()))
+            read = TxnRead(position_of(key), at=self._at)
+        self._note(key, read, found.uncertain)
+        return self._found.setdefault(key, found)
+
+    async def _read_ephemeral(self, key: bytes, checks_only: bool = False) -> Response:
+        body = _schema.Near(tuple(self._reads.values()), checks_only).encode()
+        request = Request(kind=Kind.TXN_READ, key=key, body=body, limit=int(checks_only))
+        response = await self._dispatcher.ask(request)
+        if response.body and not _schema.Checked.decode(response.body).holds:
+            self._is_overtaken = True
+            raise Overtaken("another writer has changed a key that the transaction has read")
+        return response
+
+    async def _scan(self, bucket: bytes, bounds: _schema.Range, limit: int | None) -> list[Entry]:
+        low, high = bounds.from_ or bucket + b"/", bounds.to or bucket + b"0"
+        own = {k: w for k, w in self._writes.items() if low <= k < high and bucket_of(k) == bucket}
+        wanted = limit + len(own) if limit else None  # own deletions take their place in a page
+        found: dict[bytes, Entry] = {}
+        cursor, is_uncertain = b"", False
+        while True:
+            count = min(wanted - len(found), PAGE_KEYS) if wanted else PAGE_KEYS
+            request = Request(kind=Kind.RANGE, key=bucket, cursor=cursor, limit=count)
+            request.body = bounds.encode()
+            page = await self._read(request)
+            found.update((item.key, entry_of(item)) for item in page.items)
+            cursor, is_uncertain = page.cursor, is_uncertain or page.uncertain
+            if not cursor or len(found) == wanted:
+                break
+        # The keys behind the last one do not matter to the transaction.
+        end = position_in(bucket, cursor) + b"\0\2" if cursor else position_in(bucket, high)
+        if low < high:
+            self._note(
+                bucket + b"/", TxnRead(position_in(bucket, low), end, self._at), is_uncertain
+            )
+        for key, write in own.items():
+            found.pop(key, None)
+            if not write.deletes and (not cursor or key <= cursor):
+                found[key] = Entry(to_text(key), write.value, -1)
+        return [found[key] for key in sorted(found)[:limit]]
+
+    async def _confirm(self) -> Restart | None:
+        """Ends a transaction that has only read. One key alone is linearizable anyway."""
+        is_one_key = len(self._reads) == len(self._found) == 1
+        if self._dispatcher.ephemeral and self._reads:
+            await self._read_ephemeral(self._anchor, checks_only=True)
+        elif self._is_uncertain and self._is_serializable and not is_one_key:
+            failures = self._restart.failures + 1
+            body = _schema.Confirm(self._at, tuple(self._reads.values()), attempt=failures).encode()
+            request = Request(kind=Kind.CONFIRM, key=self._anchor, body=body, age=self._age)
+            response = await self._dispatcher.ask(request)
+            if response.outcome != Outcome.DONE:
+                certain = frozenset(self._reads if response.version else ())
+                return Restart(self._age, failures, response.version or FRESH, certain)
+        return None
+
+    async def _commit(self) -> Restart | None:
+        """Returns None if it has committed."""
+        if not self._writes and not self._locks:
+            return await self._confirm()
+        if not self._reads and not self._dispatcher.ephemeral:
+            # A timestamp orders it after all transactions that have ended.
+            await self._dispatcher.ask(Request(kind=Kind.TIMESTAMP))
+        for key, write in self._writes.items():
+            if read := self._reads.get((position_of(key), b"")):
+                write.at, write.revision = read.at, read.revision
+            elif self._at != FRESH:
+                write.at = self._at
+        validated = self._reads if self._is_serializable or self._dispatcher.ephemeral else {}
+        reads = *validated.values(), *self._locks.values()
+        body = _schema.Transaction(self._age, reads, tuple(self._writes.values())).encode()
+        # The key only chooses the partition that decides.
+        anchor = next(iter(self._writes), self._anchor or b"/")
+        response = await self._dispatcher.ask(Request(kind=Kind.COMMIT, key=anchor, body=body))
+        return None if response.outcome == Outcome.DONE else Restart(self._age)
+
+
+class Run:
+    """The attempts of one transaction. The caller runs the body between them:
+
+    while True:
+        attempt = await run.begin()
+        with run:
+            result = body(attempt)
+        if await run.commit():
             return result
-        restart = transaction._next
-    raise Conflict(f"other writers overtook the transaction for {timeout} s; nothing was written")
+    """
+
+    def __init__(self, dispatcher: Dispatcher, isolation: Isolation, timeout: float) -> None:
+        if isolation not in ("serializable", "snapshot"):
+            raise InvalidRequest(f"isolation is {isolation!r}; pass 'serializable' or 'snapshot'")
+        self._dispatcher, self._isolation, self._timeout = dispatcher, isolation, timeout
+        self._attempts, self._restart = Attempts(dispatcher.runtime, timeout), Restart()
+
+    async def begin(self) -> Transaction:
+        if not await self._attempts.next():
+            raise Conflict(
+                f"other writers overtook the transaction for {self._timeout} s; nothing was written"
+            )
+        is_serializable = self._isolation == "serializable"
+        self._attempt = Transaction(self._dispatcher, is_serializable, self._restart)
+        return self._attempt
+
+    def __enter__(self) -> None:
+        pass
+
+    def __exit__(self, kind: object, error: object, traceback: object) -> bool:
+        self._attempt._has_ended = True
+        return self._attempt._is_overtaken and isinstance(error, Exception)
+
+    async def commit(self) -> bool:
+        if self._dispatcher.runtime.now() - self._attempt._began > ATTEMPT_S_MAX:
+            raise Conflict(f"the transaction took more than {ATTEMPT_S_MAX} s; do it in parts")
+        if self._attempt._is_overtaken:
+            return False
+        try:
+            restart = await self._attempt._commit()
+        except Overtaken:
+            return False
+        self._restart = restart or self._restart
+        return restart is None

@@ -1,8 +1,9 @@
 """Converts between the caller's values and those of the protocol."""
 
-from dataclasses import dataclass
+from dataclasses import dataclass, field
 
 from ._errors import InvalidRequest
+from ._schema import Range
 
 SECONDS_MAX = 100 * 365 * 86400
 
@@ -46,6 +47,20 @@ def ttl_ms(ttl: float | None) -> int:
     return 0 if ttl is None else round(seconds("ttl", ttl) * 1000)
 
 
+def bounds_of(bucket: bytes, start: str, end: str) -> tuple[bytes, Range]:
+    """Returns the bucket that the bounds lie in, which may be `bucket` without its final slash."""
+    bounds = Range(to_bytes(start), to_bytes(end))
+    for name, bound in (("start", bounds.from_), ("end", bounds.to)):
+        while bound and bucket.endswith(b"/") and not bound.startswith(bucket + b"/"):
+            bucket = bucket[:-1]
+        if bound and not bound.startswith(bucket + b"/"):
+            example = to_text(bucket + b"/" + bound)
+            raise InvalidRequest(
+                f"{name} lies outside of the bucket; pass a key such as {example!r}"
+            )
+    return bucket, bounds
+
+
 @dataclass(frozen=True)
 class Entry:
     """A key with its value. Revisions count the key's writes from 0; -1 means not stored."""
@@ -53,6 +68,10 @@ class Entry:
     key: str
     value: bytes
     revision: int
+    version: int = field(default=0, compare=False, repr=False, kw_only=True)
+    """When it was written, for `at` and `after`; 0 if that is not reported."""
+    ttl: float | None = field(default=None, compare=False, repr=False, kw_only=True)
+    """The seconds that are left, as get() and scan() report them; None if it does not expire."""
 
     @property
     def text(self) -> str:

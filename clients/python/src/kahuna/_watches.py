@@ -2,11 +2,10 @@
 
 import math
 import re
-import threading
 from collections import deque
+from collections.abc import Generator
 from dataclasses import dataclass
-from time import monotonic
-from typing import Literal
+from typing import Any, Literal
 
 from . import _schema
 from ._dispatcher import Dispatcher
@@ -40,7 +39,7 @@ def _parse_start(after: str | int | None) -> tuple[int, dict[int, int]]:
 
 
 class Watch:
-    """An iterator of events, from Client.watch(). One thread reads it; any thread may close it."""
+    """An iterator of events, from Client.watch(). It has one reader; anybody may close it."""
 
     def __init__(
         self, dispatcher: Dispatcher, key: str, prefix: bool, after: str | int | None
@@ -48,52 +47,65 @@ class Watch:
         self._dispatcher, self._key, self._prefix = dispatcher, to_bytes(key), prefix
         self._version, self._positions = _parse_start(after)
         self._events: deque[Event] = deque()
-        self._closed = threading.Event()
-        self._fetch(0)
+        self._closed, self._has_begun = dispatcher.runtime.signal(), False
 
-    def __enter__(self) -> "Watch":
+    async def begin(self) -> "Watch":
+        """Reports changes from now on. `await` and `async with` call this."""
+        if not self._has_begun:
+            await self._fetch(0)
+            self._has_begun = True
         return self
 
-    def __exit__(self, *_: object) -> None:
+    def __await__(self) -> Generator[Any, None, "Watch"]:
+        return self.begin().__await__()
+
+    async def __aenter__(self) -> "Watch":
+        return await self.begin()
+
+    async def __aexit__(self, *_: object) -> None:
         self.close()
 
-    def __iter__(self) -> "Watch":
+    def __aiter__(self) -> "Watch":
         return self
 
-    def __next__(self) -> Event:
-        event = self.poll(None)
+    async def __anext__(self) -> Event:
+        event = await self.poll(None)
         if event is None:
-            raise StopIteration
+            raise StopAsyncIteration
         return event
 
     def close(self) -> None:
         """Ends the iteration. A waiting reader notices within a second."""
         self._closed.set()
 
-    def poll(self, timeout: float | None) -> Event | None:
+    async def poll(self, timeout: float | None) -> Event | None:
         """Returns the next event, or None after `timeout` seconds or a close.
 
         Raises Compacted or WrongCluster when the watch is over.
         """
-        deadline = monotonic() + (math.inf if timeout is None else seconds("timeout", timeout, 0))
+        now = self._dispatcher.runtime.now
+        await self.begin()
+        deadline = now() + (math.inf if timeout is None else seconds("timeout", timeout, 0))
         while not self._events:
             try:
-                self._fetch(max(0, min(deadline - monotonic(), WAIT_S_MAX)))
+                await self._fetch(max(0, min(deadline - now(), WAIT_S_MAX)))
             except Closed:
                 return None
             except WrongCluster:
                 raise
             except Unavailable:
                 pass  # a watch outlasts an outage
-            if monotonic() >= deadline:
+            if now() >= deadline:
                 break
         return self._events.popleft() if self._events and not self._closed.is_set() else None
 
-    def _fetch(self, wait: float) -> None:
+    async def _fetch(self, wait: float) -> None:
         positions = tuple(sorted(self._positions.items()))
         body = _schema.Watch(self._prefix, positions, self._version, math.ceil(wait * 1000))
         request = _schema.Request(kind=Kind.WATCH, key=self._key, body=body.encode())
-        response = self._dispatcher.ask(request, waits=wait, stop=self._closed)
+        response = await self._dispatcher.ask(
+            request, waits=wait, stop=self._closed, is_urgent=wait > 0
+        )
         answer = _schema.Events.decode(response.body)
         if answer.compacted:
             why = "the events are gone"
@@ -109,7 +121,9 @@ class Watch:
                 ends = last[each.partition, each.index] is each
                 self._positions[each.partition] = each.index - (0 if ends else 1)
             key, kind = to_text(each.key), _TYPES[each.what]
-            self._events.append(Event(key, each.value, each.revision, kind, self._token()))
+            self._events.append(
+                Event(key, each.value, each.revision, kind, self._token(), version=each.version)
+            )
         self._positions.update(pair for pair in answer.positions if pair[1])
 
     def _token(self) -> str:

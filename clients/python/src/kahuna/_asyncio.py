@@ -1,0 +1,134 @@
+"""The runtime of kahuna.aio: the running event loop.
+
+It avoids asyncio.wait_for(), which can swallow a cancellation before Python 3.12.
+"""
+
+import asyncio
+import os
+import socket
+import ssl
+import time
+from collections.abc import Coroutine
+from contextlib import suppress
+from random import Random, SystemRandom
+from typing import Any, TypeVar, cast
+
+from ._runtime import Signal, Socket
+
+T = TypeVar("T")
+_TASKS: set["asyncio.Task[Any]"] = set()  # the event loop holds only weak references
+
+
+def _start(work: Coroutine[Any, Any, T], name: str | None = None) -> "asyncio.Task[T]":
+    task = asyncio.create_task(work, name=name)
+    _TASKS.add(task)
+    task.add_done_callback(_TASKS.discard)
+    return task
+
+
+class _Socket(asyncio.Protocol):
+    """It needs no flow control, since a connection carries one request at a time."""
+
+    def __init__(self) -> None:
+        self._loop = asyncio.get_running_loop()
+        self._chunks: list[bytes] = []
+        self._is_lost = False
+        self._reader: asyncio.Future[None] | None = None
+
+    def connection_made(self, transport: asyncio.BaseTransport) -> None:
+        self._transport = cast(asyncio.Transport, transport)
+
+    def data_received(self, data: bytes) -> None:
+        self._chunks.append(data)
+        self._wake()
+
+    def connection_lost(self, error: Exception | None) -> None:
+        self._is_lost = True
+        self._wake()
+
+    async def send(self, data: bytearray, timeout: float) -> None:
+        if self._transport.is_closing():
+            raise ConnectionResetError("the node closed the connection")
+        self._transport.write(data)
+
+    async def receive(self, timeout: float) -> bytes:
+        if not self._chunks and not self._is_lost:
+            self._reader = self._loop.create_future()
+            timer = self._loop.call_later(timeout, self._wake)
+            try:
+                await self._reader
+            finally:
+                timer.cancel()
+        if not self._chunks and not self._is_lost:
+            raise TimeoutError("no answer in time")
+        return self._take()
+
+    def receive_now(self) -> bytes | None:
+        is_usable = not self._is_lost and self._loop is asyncio.get_running_loop()
+        return self._take() if is_usable else None
+
+    def certificate(self) -> dict[str, Any]:
+        return self._transport.get_extra_info("peercert") or {}
+
+    def close(self) -> None:
+        with suppress(RuntimeError):  # its event loop is closed
+            self._transport.abort()
+
+    def _take(self) -> bytes:
+        chunks, self._chunks = self._chunks, []
+        return b"".join(chunks)
+
+    def _wake(self) -> None:
+        if self._reader and not self._reader.done():
+            self._reader.set_result(None)
+
+
+def _close_late(connecting: "asyncio.Task[tuple[asyncio.Transport, _Socket]]") -> None:
+    if not connecting.cancelled() and not connecting.exception():
+        connecting.result()[1].close()
+
+
+class EventLoop:
+    # The program's own seed must not make two client ids equal.
+    random: Random = SystemRandom()
+
+    def now(self) -> float:
+        return time.monotonic()
+
+    def process_name(self) -> str:
+        return f"{socket.gethostname()}:{os.getpid()}"
+
+    async def sleep(self, seconds: float) -> None:
+        await asyncio.sleep(seconds)
+
+    def signal(self) -> Signal:
+        return asyncio.Event()
+
+    async def wait(self, signal: Signal, timeout: float) -> bool:
+        if not signal.is_set():
+            waiter = _start(signal.wait())
+            try:
+                await asyncio.wait([waiter], timeout=timeout)
+            finally:
+                waiter.cancel()
+        return signal.is_set()
+
+    def spawn(self, work: Coroutine[Any, Any, None], name: str) -> None:
+        _start(work, name)
+
+    async def shield(self, work: Coroutine[Any, Any, T]) -> T:
+        return await asyncio.shield(_start(work))
+
+    async def connect(
+        self, host: str, port: int, tls: ssl.SSLContext | None, timeout: float
+    ) -> Socket:
+        loop = asyncio.get_running_loop()
+        connecting = _start(loop.create_connection(_Socket, host, port, ssl=tls))
+        try:
+            if not (await asyncio.wait([connecting], timeout=timeout))[0]:
+                raise TimeoutError("no connection in time")
+        except BaseException:
+            connecting.cancel()
+            connecting.add_done_callback(_close_late)
+            raise
+        return connecting.result()[1]

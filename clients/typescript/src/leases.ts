@@ -1,0 +1,133 @@
+// Leases: keys that are deleted together when their holder stops renewing.
+import type { Dispatcher, Question } from './dispatcher';
+import { InvalidRequest, LeaseLost, Unavailable, UnknownOutcome } from './errors';
+import { Hold, HoldTerms } from './holds';
+import { Kind, Outcome } from './protocol';
+import { randomBytes } from './runtime';
+import * as schema from './schema';
+import { EMPTY } from './tables';
+import { checkOptions, millis, toBytes, toText } from './values';
+
+const ATTACHMENTS_MAX = 4;
+
+export interface LeaseOptions {
+  /** The keys outlive a holder that has died by so long. Default: 10,000; at least 1,000. */
+  ttlMs?: number;
+}
+
+export interface LeaseInfo {
+  grantedMs: number;
+  /** The time that is left unless it is renewed. */
+  ttlMs: number;
+  /** All that were put under it, also those that were written again since. */
+  keys: string[];
+}
+
+/** It renews itself until its release(), which deletes its keys. */
+export class Lease extends Hold {
+  /** @internal */
+  constructor(
+    /** Other processes, and the command line, name the lease by this. */
+    readonly id: string,
+    terms: HoldTerms,
+    sent: number,
+  ) {
+    super(terms, sent, terms.ttlMs);
+  }
+}
+
+function keyOf(lease: Lease | string): Buffer {
+  const id = lease instanceof Lease ? lease.id : lease;
+  if (typeof id !== 'string' || !/^[0-9a-f]{1,16}$/i.test(id.trim()))
+    throw new InvalidRequest(`lease is ${id}; pass a Lease or its id`);
+  return toBytes(id.trim().toLowerCase().padStart(16, '0'));
+}
+
+async function change(
+  dispatcher: Dispatcher,
+  kind: Kind,
+  id: Lease | string,
+  ttlMs = 0,
+  timeoutMs?: number,
+) {
+  const request = { kind, key: keyOf(id), body: schema.Grant.encode({ ttlMs: BigInt(ttlMs) }) };
+  return (await dispatcher.ask(request, { timeoutMs })).outcome === Outcome.Done;
+}
+
+/** @internal */
+export async function grantLease(dispatcher: Dispatcher, options: LeaseOptions): Promise<Lease> {
+  checkOptions(options, 'ttlMs');
+  const { runtime, timeoutMs } = dispatcher;
+  const id = (randomBytes(runtime, 8).readBigUInt64LE() | 1n).toString(16).padStart(16, '0');
+  const ttlMs = millis('ttlMs', options.ttlMs ?? 10_000, 1000);
+  const terms: HoldTerms = {
+    runtime,
+    title: `the lease ${id}`,
+    ttlMs,
+    timeoutMs,
+    Loss: LeaseLost,
+    taken: 'it expired or was revoked',
+    renew: (timeoutMs) => change(dispatcher, Kind.LeaseRenew, id, 0, timeoutMs),
+    end: (timeoutMs) => change(dispatcher, Kind.LeaseRevoke, id, 0, timeoutMs),
+  };
+  let sent = runtime.now();
+  await change(dispatcher, Kind.LeaseGrant, id, ttlMs);
+  while (runtime.now() - sent > ttlMs / 2) {
+    // Too little of it is certain.
+    sent = runtime.now();
+    if (!(await terms.renew(ttlMs / 2)))
+      throw new LeaseLost(`${terms.title} expired before its grant arrived; raise ttlMs`);
+  }
+  return new Lease(id, terms, sent);
+}
+
+/** @internal */
+export function revokeLease(dispatcher: Dispatcher, lease: Lease | string): Promise<boolean> {
+  return change(dispatcher, Kind.LeaseRevoke, lease);
+}
+
+/** @internal */
+export async function showLease(
+  dispatcher: Dispatcher,
+  lease: Lease | string,
+): Promise<LeaseInfo | undefined> {
+  const keys: string[] = [];
+  for (let from = EMPTY; ;) {
+    const body = schema.Show.encode({ from });
+    const response = await dispatcher.ask({ kind: Kind.LeaseShow, key: keyOf(lease), body });
+    if (response.outcome !== Outcome.Done && response.outcome !== Outcome.Found) return undefined;
+    const page = schema.Shown.decode(response.body);
+    if (page.ended) return undefined;
+    keys.push(...page.keys.map(({ bytes }) => toText(bytes)));
+    from = page.next;
+    if (from.length === 0)
+      return { grantedMs: Number(page.ttlMs), ttlMs: Number(page.leftMs), keys };
+  }
+}
+
+/** @internal The lease lists the key first. The put then carries the proof of that. */
+export async function putUnder(
+  dispatcher: Dispatcher,
+  lease: Lease | string,
+  put: Question,
+): Promise<schema.Response> {
+  const key = keyOf(lease);
+  for (let attachments = 0; attachments < ATTACHMENTS_MAX; attachments++) {
+    const attach = { kind: Kind.LeaseAttach, key, body: schema.Attach.encode({ key: put.key }) };
+    const response = await dispatcher.ask(attach).catch((error) => {
+      if (!(error instanceof UnknownOutcome)) throw error;
+      throw new Unavailable('the lease did not answer in time; the key was not written');
+    });
+    if (response.outcome !== Outcome.Done) break;
+    const { place, stamp } = schema.Attached.decode(response.body);
+    const body = schema.Put.encode({ lease: BigInt(`0x${key}`), place, attached: stamp });
+    try {
+      return await dispatcher.ask({ ...put, kind: Kind.Put, body });
+    } catch (error) {
+      // After a merge, the key's partition refuses earlier attachments of a living lease too.
+      if (!(error instanceof InvalidRequest && error.message.startsWith('its lease has ended')))
+        throw error;
+    }
+  }
+  throw new LeaseLost(`the lease ${key} has ended`);
+}

@@ -1,0 +1,26 @@
+// Positions order the keys among the partitions, as in kahuna/partition/position.h.
+import { xxh3 } from './xxh3';
+
+export const SLASH = Buffer.from('/');
+const KEY_END = Buffer.of(0, 1);
+
+export function bucketOf(key: Buffer): Buffer {
+  return key.includes(SLASH) ? key.subarray(0, key.lastIndexOf(SLASH)) : key;
+}
+
+export function bucketStart(bucket: Buffer): Buffer {
+  const start = Buffer.of(0, 1, 0, 0, 0, 0, 0, 0, 0, 0);
+  start.writeBigUInt64BE(xxh3(bucket), 2);
+  return start;
+}
+
+/** A bound between the keys of a bucket. */
+export function positionIn(bucket: Buffer, bound: Buffer): Buffer {
+  if (bound.includes(0))
+    bound = Buffer.from(bound.toString('latin1').replaceAll('\0', '\0\xff'), 'latin1');
+  return Buffer.concat([bucketStart(bucket), bound]);
+}
+
+export function positionOf(key: Buffer): Buffer {
+  return Buffer.concat([positionIn(bucketOf(key), key), KEY_END]);
+}

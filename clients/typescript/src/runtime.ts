@@ -1,0 +1,92 @@
+// The interface through which the client gets its clock, sockets and random numbers.
+import * as crypto from 'node:crypto';
+import * as net from 'node:net';
+import { hostname } from 'node:os';
+import * as tls from 'node:tls';
+
+export interface SocketEvents {
+  onConnect(): void;
+  onData(chunk: Uint8Array): void;
+  /** Without an error, the peer has closed the socket. */
+  onClose(error?: Error): void;
+}
+
+/** It does not keep the process alive. */
+export interface Socket {
+  write(data: Uint8Array): void;
+  destroy(): void;
+}
+
+export interface Runtime {
+  /** Monotonic milliseconds. */
+  now(): number;
+  randomBytes(count: number): Uint8Array;
+  processName(): string;
+  /** Returns a function that cancels the timer. */
+  setTimer(ms: number, task: () => void, keepsAlive: boolean): () => void;
+  connect(
+    address: { host: string; port: number },
+    /** Of node:tls. The declarations of this package do without the types of Node.js. */
+    secureContext: object | undefined,
+    events: SocketEvents,
+  ): Socket;
+}
+
+const TIMER_MS_MAX = 2 ** 31 - 1; // Node fires a longer timer at once
+
+/** Node matches the CN if there is no DNS name, so a user could pass for a host. */
+function checkServerIdentity(host: string, certificate: tls.PeerCertificate): Error | undefined {
+  return tls.checkServerIdentity(host, {
+    ...certificate,
+    subject: { ...certificate.subject, CN: '' },
+  });
+}
+
+export const NODE: Runtime = {
+  now: () => performance.now(),
+  randomBytes: crypto.randomBytes,
+  processName: () => `${hostname()}:${process.pid}`,
+  setTimer(ms, task, keepsAlive) {
+    const timer = setTimeout(task, Math.min(ms, TIMER_MS_MAX));
+    if (!keepsAlive) timer.unref();
+    return () => clearTimeout(timer);
+  },
+  connect(address, secureContext, events) {
+    const servername = net.isIP(address.host) ? undefined : address.host;
+    const onConnect = () => {
+      socket.setNoDelay();
+      events.onConnect();
+    };
+    const socket: net.Socket = secureContext
+      ? tls.connect(
+          {
+            ...address,
+            servername,
+            secureContext: secureContext as tls.SecureContext,
+            checkServerIdentity,
+          },
+          onConnect,
+        )
+      : net.connect(address, onConnect);
+    socket.on('data', events.onData);
+    socket.on('error', (error: NodeJS.ErrnoException) =>
+      events.onClose(new Error(error.message || error.code)),
+    );
+    socket.on('close', () => events.onClose());
+    return socket.unref();
+  },
+};
+
+export function sleep(runtime: Runtime, ms: number, keepsAlive = true): Promise<void> {
+  return new Promise((resolve) => runtime.setTimer(ms, resolve, keepsAlive));
+}
+
+/** @internal */
+export function randomBytes(runtime: Runtime, count: number): Buffer {
+  return Buffer.from(runtime.randomBytes(count));
+}
+
+/** From 0, and below 1. */
+export function random(runtime: Runtime): number {
+  return randomBytes(runtime, 4).readUInt32LE() / 2 ** 32;
+}
