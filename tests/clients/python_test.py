@@ -124,6 +124,21 @@ class AsyncioTest(unittest.IsolatedAsyncioTestCase):
             async with self.db.lock("late", ttl=600, wait=60):
                 pass
 
+    async def test_requirement_counts_without_await_and_when_caught(self):
+        async def forgets(txn):
+            txn.require(("nobody", 5)).close()
+            txn.put("unguarded", "")
+
+        async def catches(txn):
+            with contextlib.suppress(kahuna.LockLost):
+                await txn.require(("nobody", 5))
+            txn.put("unguarded", "")
+
+        for body in (forgets, catches):
+            with self.assertRaises(kahuna.LockLost):
+                await self.db.transaction(body)
+        self.assertIsNone(await self.db.get("unguarded"))
+
     async def test_tls(self):
         tls, token = ssl.create_default_context(cafile="ca.pem"), pathlib.Path("token").read_text("utf-8")
         async with kahuna.aio.Client(WORLD["secured"], tls=tls, token=token, timeout=60) as client:

@@ -207,6 +207,8 @@ await test('a write of a former holder is refused', async () => {
       txn.put('fenced/k', 'late');
     };
     await rejects(db.transaction(body, { isolation }), kahuna.LockLost);
+    const forgetsAwait = (txn) => void (txn.require(ifLock), txn.put('fenced/k', 'late'));
+    await rejects(db.transaction(forgetsAwait, { isolation }), kahuna.LockLost);
     await rejects(db.delete('fenced/k', { ifLock }), kahuna.LockLost);
     await rejects(ifLock.release(), kahuna.LockLost);
     same(await text('fenced/k'), 'in time');

@@ -171,6 +171,8 @@ export class Client {
     body: (lease: Lease) => T | Promise<T>,
     options: LeaseOptions = {},
   ): Promise<T> {
+    if (typeof body !== 'function')
+      throw new InvalidRequest('pass the function first, then the options');
     return during(await this.lease(options), body);
   }
 

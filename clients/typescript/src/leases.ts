@@ -39,7 +39,7 @@ export class Lease extends Hold {
 function keyOf(lease: Lease | string): Buffer {
   const id = lease instanceof Lease ? lease.id : lease;
   if (typeof id !== 'string' || !/^[0-9a-f]{1,16}$/i.test(id.trim()))
-    throw new InvalidRequest(`lease is ${id}; pass a Lease or its id`);
+    throw new InvalidRequest(`lease is '${id}'; pass a Lease or its id`);
   return toBytes(id.trim().toLowerCase().padStart(16, '0'));
 }
 

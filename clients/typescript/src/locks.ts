@@ -1,6 +1,6 @@
 // Locks, and who holds them.
 import type { Dispatcher } from './dispatcher';
-import { LockBusy, LockLost } from './errors';
+import { InvalidRequest, LockBusy, LockLost } from './errors';
 import { Hold, HoldTerms, WITHDRAW_MS } from './holds';
 import { listKeys } from './listings';
 import { Kind, Outcome } from './protocol';
@@ -52,6 +52,10 @@ export async function acquireLock(
   checkOptions(options, 'ttlMs', 'waitMs', 'shared', 'about', 'signal');
   const { runtime, timeoutMs } = dispatcher;
   const { shared, signal } = options;
+  if (typeof (options.about ?? '') !== 'string')
+    throw new InvalidRequest(
+      'about is no string; pass a description of the holder, then the options',
+    );
   const [key, about] = [lockKey(name), toBytes(options.about ?? runtime.processName())];
   const owner = toBytes(randomBytes(runtime, 16).toString('hex'));
   const ttlMs = millis('ttlMs', options.ttlMs ?? 10_000, 100, 86_400_000);

@@ -58,6 +58,7 @@ export class Transaction {
   readonly #locks = new Map<string, schema.TxnRead>();
   readonly #found = new Map<string, schema.Response>();
   readonly #writes = new Map<string, schema.Write>();
+  readonly #checks: Promise<void>[] = [];
   #lastRead: Promise<unknown> = Promise.resolve();
   #anchor?: Buffer;
   #uncertain = false;
@@ -147,7 +148,14 @@ export class Transaction {
   }
 
   /** Commits only while that hold lasts. Throws LockLost if it has ended. */
-  async require(lock: Fence): Promise<void> {
+  require(lock: Fence): Promise<void> {
+    const checked = this.#check(lock);
+    checked.catch(() => {}); // the commit throws it, even if the caller does not await it
+    this.#checks.push(checked);
+    return checked;
+  }
+
+  async #check(lock: Fence): Promise<void> {
     if (typeof lock?.name !== 'string')
       throw new InvalidRequest('pass a Lock, or an object with its name and token');
     if (this.#dispatcher.ephemeral || lock.ephemeral)
@@ -157,7 +165,10 @@ export class Transaction {
     const [{ holders }, revision] = await showLock(this.#dispatcher, lock.name);
     if (!holders.some((holder) => holder.token === token))
       throw new LockLost(`the lock '${lock.name}' is not held with the token ${token}`);
-    this.#locks.set(lock.name, readOf(positionOf(lockKey(lock.name)), EMPTY, LATEST, revision));
+    this.#locks.set(
+      `${token} ${lock.name}`,
+      readOf(positionOf(lockKey(lock.name)), EMPTY, LATEST, revision),
+    );
   }
 
   /** @internal The stored state of a key. A deleted key has a revision too. */
@@ -292,6 +303,7 @@ export class Transaction {
 
   /** Returns undefined if it has committed. */
   async #commit(): Promise<Restart | undefined> {
+    await Promise.all(this.#checks);
     const writes = [...this.#writes.values()].map((write) => {
       const read = this.#reads.get(idOf(positionOf(write.key)));
       if (read) return { ...write, at: read.at, revision: read.revision };

@@ -175,9 +175,7 @@ class Client:
         """Reads the keys in batches, and returns an entry or None for each."""
         return await _batches.read_many(self._dispatcher, _batches.names_of(keys))
 
-    async def put_many(
-        self, items: Mapping[str, str] | Mapping[str, bytes], *, ttl: float | None = None
-    ) -> None:
+    async def put_many(self, items: Mapping[str, str | bytes], *, ttl: float | None = None) -> None:
         """Writes the keys in batches. After UnknownOutcome only some may be written."""
         if not isinstance(items, Mapping):
             raise InvalidRequest("pass the keys and their values as a dict")

@@ -9,11 +9,13 @@ import os
 import threading
 from collections.abc import Callable
 from contextlib import suppress
-from typing import Any, Generic, TypeVar
+from typing import TYPE_CHECKING, Any, Generic, TypeVar, cast
 
 from ._dispatcher import Dispatcher
 from ._errors import InvalidRequest, KahunaError, Unavailable, UnknownOutcome
-from ._runtime import Signal
+
+if TYPE_CHECKING:
+    import asyncio
 
 E = TypeVar("E", bound=KahunaError)
 H = TypeVar("H", bound="Hold[Any]")
@@ -28,7 +30,7 @@ class Hold(Generic[E]):
     It belongs to the process that acquired it. A forked child neither holds nor releases it.
     """
 
-    lost: Signal
+    lost: "asyncio.Event"
     """An event that is set when the hold ends before its release."""
     _LOSS: Callable[[str], E]
     _TAKEN: str  # the reason when the cluster refuses a renewal
@@ -40,7 +42,8 @@ class Hold(Generic[E]):
             raise InvalidRequest("on_lost would never run: pass a function without async")
         self._dispatcher, self._runtime = dispatcher, dispatcher.runtime
         self._title, self._ttl, self._on_lost = title, ttl, on_lost
-        self.lost, self._released = self._runtime.signal(), self._runtime.signal()
+        self.lost = cast("asyncio.Event", self._runtime.signal())  # _blocking.py casts it back
+        self._released = self._runtime.signal()
         self._safe_until = -math.inf
         self._holder_pid: int | None = None
         self._is_used = False

@@ -41,6 +41,8 @@ class Lock(Hold[LockLost]):
         on_lost: Callable[[LockLost], object] | None,
     ) -> None:
         check_flags(shared=shared)
+        if not isinstance(about, (str, type(None))):
+            raise InvalidRequest(f"about is {about!r}; pass a text that describes the holder")
         ttl = seconds("ttl", ttl, least=0.1, most=86400)
         super().__init__(dispatcher, f"the lock {name!r}", ttl, on_lost)
         self.name, self.token, self.ephemeral = name, -1, dispatcher.ephemeral

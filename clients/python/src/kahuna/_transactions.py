@@ -6,7 +6,8 @@ transaction that only reads ends without a request, unless a read was uncertain
 reads checks the earlier ones.
 """
 
-from typing import Literal, NamedTuple, Protocol
+from collections.abc import Coroutine
+from typing import Any, Literal, NamedTuple, Protocol
 
 from . import _schema
 from ._dispatcher import Attempts, Dispatcher
@@ -63,6 +64,7 @@ class Transaction:
         self._anchor = b""
         self._reads: dict[Range, TxnRead] = {}
         self._locks: dict[bytes, TxnRead] = {}
+        self._unchecked: dict[tuple[str, int], None] = {}  # required holds, in order
         self._found: dict[bytes, Response] = {}
         self._writes: dict[bytes, Write] = {}
         self._is_uncertain = self._is_overtaken = self._has_ended = False
@@ -106,10 +108,10 @@ class Transaction:
         name = self._name(key)
         self._writes[name] = Write(name, deletes=True)
 
-    async def require(self, lock: Fence) -> None:
+    def require(self, lock: Fence) -> Coroutine[Any, Any, None]:
         """Commits only while that hold lasts: a Lock, or a lock's name and a token.
 
-        Raises LockLost if it has ended.
+        Raises LockLost if it has ended, and the commit then does so too.
         """
         name, token = getattr(lock, "name", None), getattr(lock, "token", None)
         if isinstance(lock, tuple) and len(lock) == 2:
@@ -118,11 +120,19 @@ class Transaction:
             raise InvalidRequest(f"the lock is {lock!r}; pass a Lock, or its name and token")
         if self._dispatcher.ephemeral or getattr(lock, "ephemeral", False):
             raise InvalidRequest("only durable locks can guard writes, and only durable keys")
-        key = PREFIX + self._name(name)
+        if token < 0:
+            raise LockLost(f"the lock {name!r} was never acquired")
+        self._name(name)
+        self._unchecked[name, token] = None
+        return self._check(name, token)
+
+    async def _check(self, name: str, token: int) -> None:
         info, revision = await show_lock(self._dispatcher, name)
         if all(holder.token != token for holder in info.holders):
             raise LockLost(f"the lock {name!r} is not held with the token {token}")
-        self._locks[key] = TxnRead(position_of(key), at=LATEST, revision=revision)
+        key = PREFIX + to_bytes(name)
+        self._locks.setdefault(key, TxnRead(position_of(key), at=LATEST, revision=revision))
+        self._unchecked.pop((name, token), None)
 
     def _name(self, key: str) -> bytes:
         if self._has_ended:
@@ -219,6 +229,8 @@ class Transaction:
 
     async def _commit(self) -> Restart | None:
         """Returns None if it has committed."""
+        for name, token in list(self._unchecked):
+            await self._check(name, token)
         if not self._writes and not self._locks:
             return await self._confirm()
         if not self._reads and not self._dispatcher.ephemeral:
