@@ -28,6 +28,10 @@ std::optional<Timestamp> Timeline::issue(Time now, WallTime wall, Timestamp abov
   Timestamp next = std::max({Timestamp(issued_.value() + 2),
                              timestamp_of(static_cast<uint64_t>(reading_ / kNanosPerMilli)),
                              Timestamp((above.value() / 2 + 1) * 2)});
+  // T3. A leader that is elected again hears the end of its own window, and so begins there too.
+  if (millis_of(above) > std::max({millis_of(issued_), millis_of(wanted_),
+                                   static_cast<uint64_t>(reading_ / kNanosPerMilli)}))
+    began_ = now;
   wanted_ = next;
   waits_ = next >= end_ && !MUTANT(window_not_recorded);
   if (waits_) return std::nullopt;

@@ -85,6 +85,16 @@ TEST(Timeline, FarAheadOfTheWallClockItsWindowsGrowAndSlowWritesSuffice) {
   EXPECT_EQ(millis_of(timeline.next_end()), millis_of(later) + Timeline::kWindowMillis);
 }
 
+TEST(Timeline, LeaderThatHearsItsOwnEndAgainAndAgainGainsNoLead) {
+  Timeline timeline;
+  timeline.begin({}, after(0));
+  const WallTime wall = wall_at(kToday + 60'000);
+  issue(timeline, after(60'000), wall);
+  for (int election = 0; election < 3; ++election)
+    issue(timeline, after(60'000), wall, timeline.next_end());
+  EXPECT_LE(millis_of(timeline.next_end()), kToday + 60'010 + Timeline::kWindowMillis);
+}
+
 TEST(Timeline, NeverRecordsAnEarlierEnd) {
   Timeline timeline;
   timeline.begin({}, after(0));

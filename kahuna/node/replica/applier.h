@@ -21,6 +21,7 @@ class Applier : GroupsPart {
   void apply_deferred();
   // Ends a pass: releases reads, replies and watch events.
   void finish_applied();
+  bool owes_replies() const { return !answers_.empty(); }
 
  private:
   struct Answer {

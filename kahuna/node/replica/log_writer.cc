@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <utility>
 
+#include "kahuna/node/api/meta.h"
 #include "kahuna/node/replica/applier.h"
 #include "kahuna/node/replica/leader_transfer.h"
 #include "kahuna/node/replica/split_merge.h"
@@ -175,6 +176,8 @@ void LogWriter::transfer_if_slow(Group& group) {
   const Time now = host_.clock->now();
   if (!slow_disk_.is_slow(*since, now) || !slow_disk_.may_give_away(group.id, now)) return;
   const auto target = group.replica.quicker_successor(now);
+  // The oracle can close its window only after the reply to its last write (clock/oracle.h, ORC3).
+  if (target && group.id == kMetaPartition && applier_.owes_replies()) return;
   if (!target || group.ephemeral_transfer || !transfers_.begin(group, *target)) return;
   SOMETIMES(node_gives_way_for_its_disk);
   slow_disk_.given_away(group.id, now);
