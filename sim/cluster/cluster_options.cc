@@ -13,6 +13,7 @@
 #include "kahuna/node/transport/snapshot.h"
 #include "sim/cluster/cluster.h"
 #include "sim/frontends/http_workload.h"
+#include "sim/models/workload.h"
 
 namespace kahuna::sim {
 
@@ -187,6 +188,11 @@ void fit_to_world(ClusterOptions& options, Workload& workload, const WorldOption
   constexpr size_t kSessionBytes = 8000;
   if (http::is_drawn(workload))
     options.value_bytes_max = std::max(options.value_bytes_max, kSessionBytes);
+  // The models expect prompt replies, and the watches of other workloads can fill 16 places for long.
+  constexpr size_t kRequestsOfModels = 60;
+  for (size_t i = 0; i < workload.shares.size(); ++i)
+    if (workload.shares[i] > 0 && families()[i] == models_family())
+      options.requests_max = std::max(options.requests_max, kRequestsOfModels);
   // However slowly a partition's state is sent, it arrives well before the judge gives up.
   constexpr uint64_t kRecordsExpected = 15'000, kSecondsExpected = 60, kRecordBytes = 64,
                      kSendingSeconds = 20;
@@ -359,7 +365,9 @@ node::Options Cluster::node_options(size_t node) {
   o.client_limits = {options_.client_stall_max, options_.client_stall_max * 2};
   o.limits.revisions = static_cast<uint32_t>(options_.revisions);
   o.limits.forget_after_ms = static_cast<uint64_t>(options_.forget_after.nanos() / 1'000'000);
-  o.scrub_bytes_per_second = options_.scrub_bytes_per_second;
+  // A scrub of all journals must end within the time that the check for leaks allows its fiber.
+  o.scrub_bytes_per_second =
+      std::max(options_.scrub_bytes_per_second, options_.segment_bytes * options_.loops / 32);
   o.on_damage = [this, node](std::string_view text) {
     judge_scrub(node, text);
     slots_[node].damage_told.emplace_back(text);
