@@ -3,6 +3,11 @@ set(staged ${CPACK_TEMPORARY_DIRECTORY})
 file(COPY ${CMAKE_CURRENT_LIST_DIR}/kahuna.service DESTINATION ${staged}/program/lib/systemd/system)
 file(COPY ${CMAKE_CURRENT_LIST_DIR}/kahuna.toml DESTINATION ${staged}/program/etc/kahuna)
 
+# Only the program comes from the build with a profile, whose libraries hold the compiler's intermediate code.
+if(CPACK_KAHUNA_PROGRAM)
+  execute_process(COMMAND strip -o ${staged}/program/usr/bin/kahuna ${CPACK_KAHUNA_PROGRAM} COMMAND_ERROR_IS_FATAL ANY)
+endif()
+
 string(TIMESTAMP date "%a, %d %b %Y %H:%M:%S +0000" UTC)
 foreach(doc program/usr/share/doc/kahuna library/usr/share/doc/libkahuna-dev)
   file(WRITE ${staged}/${doc}/changelog "kahuna (${CPACK_DEBIAN_PACKAGE_VERSION}) unstable; urgency=medium
