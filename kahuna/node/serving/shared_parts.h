@@ -3,6 +3,7 @@
 
 #include <functional>
 #include <memory>
+#include <utility>
 #include <vector>
 
 #include "kahuna/node/api/high_water.h"
@@ -12,6 +13,34 @@
 #include "kahuna/node/transport/arrivals.h"
 
 namespace kahuna::node {
+
+// A charge on the node's memory budget that any loop may return.
+class TransitCharge {
+ public:
+  TransitCharge() = default;
+  TransitCharge(TransitCharge&& other) noexcept
+      : totals_(std::move(other.totals_)), bytes_(std::exchange(other.bytes_, 0)) {}
+  TransitCharge(const TransitCharge&) = delete;
+  TransitCharge& operator=(const TransitCharge&) = delete;
+  TransitCharge& operator=(TransitCharge&&) = delete;
+  ~TransitCharge() { release(bytes_); }
+
+  void add(const std::shared_ptr<MemoryBudget::Totals>& totals, size_t bytes) {
+    if (bytes == 0) return;
+    if (!totals_) totals_ = totals;
+    totals_->used += bytes;
+    bytes_ += bytes;
+  }
+  void release(size_t bytes) {
+    if (bytes == 0) return;
+    totals_->used -= bytes;
+    bytes_ -= bytes;
+  }
+
+ private:
+  std::shared_ptr<MemoryBudget::Totals> totals_;
+  size_t bytes_ = 0;
+};
 
 // One turn's traffic from one loop to another. The receiver owns all of it.
 struct SiblingBatch {
@@ -25,6 +54,7 @@ struct SiblingBatch {
   std::vector<Sent> requests;
   std::vector<std::pair<Token, Response>> responses;
   size_t request_bytes = 0, response_bytes = 0;  // of keys and values
+  TransitCharge response_charge;                 // SIB3
   PeerFrames frames;                             // verified
 };
 

@@ -13,18 +13,33 @@ bool has_room(size_t all, size_t own, size_t bytes_max) {
   return all < bytes_max || (all < 2 * bytes_max && own <= bytes_max / kSmallShare);
 }
 
+// SIB3. The charge of its request covers a small response.
+size_t transit_bytes(size_t memory) {
+  constexpr size_t kSmallBytes = 1024;
+  return memory > kSmallBytes ? memory : 0;
+}
+
 }  // namespace
 
 // The way to one other loop.
 class Siblings::Sibling final : public Counted {
  public:
-  Sibling(Host& host, size_t loop, std::shared_ptr<LoopEntry> entry)
-      : from_(host.loops->self()), outlet_(host, loop, std::move(entry)) {}
+  Sibling(Host& host, size_t loop, const SharedParts& shared)
+      : from_(host.loops->self()),
+        memory_(shared.memory),
+        outlet_(host, loop, shared.entries[loop]) {}
 
   SiblingBatch& batch() {
     SiblingBatch& batch = outlet_.batch();
     batch.from = from_;
     return batch;
+  }
+  void respond(Token token, Response&& response) {
+    SiblingBatch& next = batch();
+    const size_t memory = memory_of(response);
+    next.response_bytes += memory / 2;
+    next.response_charge.add(memory_, transit_bytes(memory));
+    next.responses.emplace_back(token, std::move(response));
   }
   size_t response_bytes() const {
     const SiblingBatch* next = outlet_.waiting();
@@ -33,36 +48,42 @@ class Siblings::Sibling final : public Counted {
 
  private:
   const size_t from_;
+  const std::shared_ptr<MemoryBudget::Totals> memory_;
   Outlet<SiblingBatch, LoopEntry> outlet_;
 };
 
 // Receives the responses to the requests that one client of another loop has sent in a row.
 class Siblings::Client final : public Responder {
  public:
-  Client(CountedPtr<Sibling> sibling, size_t bytes_max)
-      : sibling_(std::move(sibling)), bytes_max_(bytes_max) {}
+  Client(CountedPtr<Sibling> sibling, CountedPtr<MemoryAccount> account, size_t bytes_max)
+      : sibling_(std::move(sibling)), account_(std::move(account)), bytes_max_(bytes_max) {}
 
   void answer(uint64_t token, Response&& response) override {
-    SiblingBatch& next = sibling_->batch();
-    next.response_bytes += memory_of(response) / 2;
-    next.responses.emplace_back(token, std::move(response));
+    sibling_->respond(token, std::move(response));
   }
+  // The budget ranks the client by all that it has read. That sum includes a refused response, so
+  // the reads behind that one are refused before they copy anything.
   Result<> admit_answer(size_t bytes) const override {
     read_bytes_ += bytes / 2;
-    if (has_room(sibling_->response_bytes(), read_bytes_, bytes_max_)) return {};
+    transit_bytes_ += transit_bytes(bytes);
+    if (has_room(sibling_->response_bytes(), read_bytes_, bytes_max_) &&
+        account_->admit(transit_bytes_))
+      return {};
     SOMETIMES(loop_reads_no_more_in_this_turn);
     return fail(ErrorCode::kOverloaded, "more is read at a time than this node answers");
   }
 
  private:
   const CountedPtr<Sibling> sibling_;
+  const CountedPtr<MemoryAccount> account_;
   const size_t bytes_max_;
-  mutable size_t read_bytes_ = 0;
+  mutable size_t read_bytes_ = 0, transit_bytes_ = 0;
 };
 
 Siblings::Siblings(Host& host, const Options& options, SharedParts& shared, Shard& shard,
                    Service& service)
     : bytes_max_(options.loop_frame_bytes_max),
+      account_(make_counted<MemoryAccount>(service.budget(), MemoryAccount::Kind::kSignedIn)),
       shard_(shard),
       service_(service),
       entry_(*shared.entries[service.loop()]),
@@ -70,8 +91,7 @@ Siblings::Siblings(Host& host, const Options& options, SharedParts& shared, Shar
   service.links().loops = this;
   entry_.receive = [this](SiblingBatch& batch) { receive(batch); };
   for (size_t loop = 0; loop < siblings_.size(); ++loop)
-    if (loop != service.loop())
-      siblings_[loop] = make_counted<Sibling>(host, loop, shared.entries[loop]);
+    if (loop != service.loop()) siblings_[loop] = make_counted<Sibling>(host, loop, shared);
 }
 
 Siblings::~Siblings() {
@@ -108,13 +128,15 @@ void Siblings::deliver(NodeId peer, const wire::PeerBatch& batch, ByteView bytes
 void Siblings::receive(SiblingBatch& batch) {
   for (const PeerFrame& frame : batch.frames)
     shard_.receive(frame.peer, *flatbuffers::GetRoot<wire::PeerBatch>(frame.bytes.data()));
-  for (auto& [token, response] : batch.responses)
+  for (auto& [token, response] : batch.responses) {
+    batch.response_charge.release(transit_bytes(memory_of(response)));
     service_.on_loop_response(token, std::move(response));
+  }
   CountedPtr<Client> client;
   const void* previous = nullptr;
   for (SiblingBatch::Sent& sent : batch.requests) {
     if (!sent.client || sent.client != previous)
-      client = make_counted<Client>(siblings_[batch.from], bytes_max_);
+      client = make_counted<Client>(siblings_[batch.from], account_, bytes_max_);
     previous = sent.client;
     service_.on_loop_request(sent.via, sent.request, client, sent.token);
   }
