@@ -357,8 +357,6 @@ class Cluster final : public FaultTarget {
   bool is_hurt() const;
   // Some partition has to wait for ever, and with it those who are to leave: see beyond_repair().
   bool waits_for_what_is_lost() const;
-  // Half of some partition's voters never return, so it owes no progress (docs/guarantees.md).
-  bool has_lost_a_majority() const;
 
  private:
   struct Slot;

@@ -35,17 +35,6 @@ bool Cluster::belongs(size_t node, PartitionId id) const {
   return !reshapes() || (!life.absorbed && life.members.contains({slots_[node].id, 1}));
 }
 
-// A move drops a leaving voter that does not answer, so a partition may have two when a node is lost.
-bool Cluster::has_lost_a_majority() const {
-  return std::ranges::any_of(lineage_.living(), [&](PartitionId id) {
-    const std::vector<ReplicaId>& voters = lineage_.life(id).members.voters;
-    const auto lost = std::ranges::count_if(slots_, [&](const Slot& slot) {
-      return slot.lost && std::ranges::count(voters, slot.id, &ReplicaId::node) > 0;
-    });
-    return lost > 0 && 2 * static_cast<size_t>(lost) >= voters.size();
-  });
-}
-
 // Any member may stand in for a named node that was removed.
 bool Cluster::is_as_wanted(PartitionId id, const std::vector<NodeId>& named) const {
   const raft::Configuration& members = lineage_.life(id).members;

@@ -63,7 +63,6 @@ class Liveness {
     if (!repaired)
       return Violation{"repair", fmt::format("a damaged log was not repaired within {}\n{}",
                                              to_string(patience_), cluster_.describe())};
-    if (cluster_.reshapes() && cluster_.has_lost_a_majority()) return std::nullopt;
     partitions_ = cluster_.hosted_by(core_);
     if (world_.stopped()) return std::nullopt;
     if (!perform(cluster_.keys_in(partitions_), true)) return stalled("write");

@@ -242,6 +242,25 @@ TEST(MemberSteps, WhoLeavesTakesNobodysPlace) {
   EXPECT_TRUE(is_there(group.leader(), wanted));
 }
 
+// With two voters, the loss of either would stop the partition even after 3 has returned.
+TEST(MemberSteps, AMoveKeepsASilentVoterUntilItsSuccessorVotes) {
+  Group group({1, 2, 3});
+  group.kill(3);
+  const Wanted wanted{ids({1, 2, 4}), {}, ids({3})};
+  EXPECT_EQ(group.walk(wanted), 1) << "4 comes to learn";
+  group.pass(kPatience + Duration::millis(200));
+  EXPECT_FALSE(group.next(wanted));
+
+  const auto after_removal = group.next({ids({1, 2, 4}), {}});
+  ASSERT_TRUE(after_removal);
+  EXPECT_EQ(after_removal->voters, ids({1, 2}));
+
+  group.start(4);
+  group.pass(Duration::millis(300));
+  group.walk(wanted);
+  EXPECT_TRUE(is_there(group.leader(), wanted));
+}
+
 // 4 and 5 come, and do not answer yet: 1 would be alone.
 TEST(MemberSteps, ThreeStayWhileTheyAnswer) {
   Group group({1, 2, 3});

@@ -86,7 +86,7 @@ class Way {
 
   // Those who leave stay while those who come and answer are not ready: together they may be what
   // makes a quorum; and while there would be so few without them that any failure counts. They take
-  // nobody's place. The dead wait for nobody.
+  // nobody's place. A silent one stays only for the floor, and only while it is a member: it may return.
   std::vector<ReplicaId> voters() const {
     std::vector<ReplicaId> list;
     bool somebody_comes = false;
@@ -103,6 +103,11 @@ class Way {
       if (has(wanted_.voters, replica) || !answers(replica)) continue;
       if ((somebody_comes || list.size() < floor) && list.size() < raft::kVotersMax)
         list.push_back(replica);
+    }
+    for (ReplicaId replica : is_.voters) {
+      if (list.size() >= floor || answers(replica) || !has(wanted_.others, replica)) continue;
+      SOMETIMES(members_keep_a_silent_voter);
+      list.push_back(replica);
     }
     std::sort(list.begin(), list.end());
     return list;

@@ -12,8 +12,7 @@
 //   V4 a group takes no step into a configuration of which no majority answers, or of which so few
 //   of those who
 //      answer have a state that nobody could lead when as many fail as a majority does without;
-//   V5 while those who leave answer no step leaves fewer than three voters, unless fewer are
-//   wanted.
+//   V5 no step leaves fewer than three voters, unless fewer are wanted, or a removed member does not answer.
 #pragma once
 
 #include <functional>

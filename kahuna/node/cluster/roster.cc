@@ -139,6 +139,8 @@ Wanted wanted_by(const Roster& roster, PartitionId partition, const std::vector<
     wanted.learners.insert(wanted.learners.end(), others.begin(), others.end());
   std::sort(wanted.voters.begin(), wanted.voters.end());
   std::sort(wanted.learners.begin(), wanted.learners.end());
+  std::sort(others.begin(), others.end());
+  wanted.others = std::move(others);
   return wanted;
 }
 

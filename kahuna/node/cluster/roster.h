@@ -42,6 +42,7 @@ const RosterMember* find_member(const Roster& roster, std::string_view name);
 // The replicas that are to vote and to learn in a partition; sorted.
 struct Wanted {
   std::vector<ReplicaId> voters, learners;
+  std::vector<ReplicaId> others = {};  // the voting members that the partition is not placed on
   bool has(NodeId node) const;
 };
 // Of a partition with a replica on every member. The first raft::kVotersMax members vote.
