@@ -124,12 +124,16 @@ void Editor::set_history(int64_t seconds) {
   seconds == 0 ? records_.remove(name(Shelf::kTicks)) : tick({});
 }
 
+// A write has the log time of its proposal, and reads see the revision before it until its commit.
+// So the history lasts longer than its setting, by more than a commit takes.
 void Editor::tick(Ticks ticks) {
+  constexpr SemanticLevel kCommitMarginLevel{7};
+  const int64_t margin_seconds = level_ >= kCommitMarginLevel ? 4 : 0;
   if (ticks.front() > 1) compact(ticks.front());
   std::shift_left(ticks.begin(), ticks.end(), 1);
   ticks.back() = root_.status.revision;
   records_.put(name(Shelf::kTicks), stored_bytes(ticks),
-               after_ms(root_.status.history_seconds * 1000 / std::ssize(ticks)));
+               after_ms((root_.status.history_seconds + margin_seconds) * 1000 / std::ssize(ticks)));
 }
 
 Refusal Editor::compact(int64_t revision) {

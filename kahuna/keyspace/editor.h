@@ -7,7 +7,8 @@ namespace kahuna::keyspace {
 
 class Editor : public View {
  public:
-  explicit Editor(MutableRecords& records) : View(records), records_(records), saved_(root_) {}
+  explicit Editor(MutableRecords& records, SemanticLevel level = kCurrentSemanticLevel)
+      : View(records), records_(records), level_(level), saved_(root_) {}
   // Call it last. Writes the root if it has changed.
   void save(Term term);
 
@@ -38,6 +39,7 @@ class Editor : public View {
   LogTime after_ms(int64_t millis) const;
 
   MutableRecords& records_;
+  const SemanticLevel level_;
   const Root saved_;
 };
 

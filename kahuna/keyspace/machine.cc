@@ -111,7 +111,7 @@ Reply read(Records& records, const Request& ask) {
 
 Reply execute(MutableRecords& records, const Request& ask, const LogEntry& entry,
               Receipt& receipt) {
-  Editor editor(records);
+  Editor editor(records, entry.level);
   const int64_t before = editor.root().status.revision;
   Reply reply;
   reply.refusal = ask.what == Request::What::kCreate
@@ -144,8 +144,9 @@ Reply repeat(Records& records, const Request& ask, const Receipt& receipt) {
   return reply;
 }
 
-void on_deadline(MutableRecords& records, std::string_view name, Term term, size_t& work) {
-  Editor editor(records);
+void on_deadline(MutableRecords& records, std::string_view name, Term term, SemanticLevel level,
+                 size_t& work) {
+  Editor editor(records, level);
   editor.on_deadline(name, work);
   editor.save(term);
 }

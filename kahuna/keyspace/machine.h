@@ -24,7 +24,7 @@ Reply read(Records& records, const Request& ask);
 // The log entry of a command.
 struct LogEntry {
   Term term;
-  SemanticLevel level;  // decides the limits of a step
+  SemanticLevel level;  // decides the limits of a step, and the length of a tick
   uint64_t nonce = 0;   // differs from command to command
 };
 Reply execute(MutableRecords& records, const Request& ask, const LogEntry& entry, Receipt& receipt);
@@ -34,7 +34,8 @@ void prefetch(Records& records, const Request& ask);
 Reply repeat(Records& records, const Request& ask, const Receipt& receipt);
 // The record's deadline has passed. It is removed, or gets a later one. `work` counts the keys of
 // all such calls for one entry, and too much of it defers the rest.
-void on_deadline(MutableRecords& records, std::string_view name, Term term, size_t& work);
+void on_deadline(MutableRecords& records, std::string_view name, Term term, SemanticLevel level,
+                 size_t& work);
 // For a restore: the root's record with a revision of at least `floor`, and at least `distance` above its own.
 // nullopt: the record is malformed.
 std::optional<std::string> restored_root(std::string_view root, int64_t floor, int64_t distance);

@@ -370,9 +370,18 @@ TEST_F(Keyspace, FreesOldHistoryByItself) {
   run(erase(kEveryKey));
   run(put("k"));
   ask({.what = kSetHistory, .seconds = 4});
-  for (int tick = 0; tick < 4; ++tick, pass(1001)) EXPECT_EQ(ask({kStatus}).status.compacted, -1);
+  for (int tick = 0; tick < 4; ++tick, pass(2001)) EXPECT_EQ(ask({kStatus}).status.compacted, -1);
   EXPECT_EQ(records(), 4u);  // the root, the ticks, the key and its change
   EXPECT_LT(ask({kStatus}).status.bytes, 100);
+}
+
+// Replicas of older versions apply the same log.
+TEST_F(Keyspace, KeepsItsHistoryWithoutAMarginBelowLevel7) {
+  level = SemanticLevel(6);
+  run(put("k"));
+  ask({.what = kSetHistory, .seconds = 4});
+  for (int tick = 0; tick < 4; ++tick, pass(1001)) EXPECT_EQ(ask({kStatus}).status.compacted, -1);
+  EXPECT_EQ(ask({kStatus}).status.compacted, 2);
 }
 
 TEST_F(Keyspace, LeavesNothingAndSparesItsNeighbourWhenDestroyed) {

@@ -182,7 +182,7 @@ Result<Answer> read_keyspace(StateMachine& state, const Query& query) {
 Result<> expire_in_keyspace(Change& change, std::string_view position, size_t& work) {
   const size_t end = position.find(kBehindRoot, space_start(position).size());
   ChangingRecords records(change, std::string(position.substr(0, end + 1)) + '\1');
-  keyspace::on_deadline(records, records.name_at(position), change.term(), work);
+  keyspace::on_deadline(records, records.name_at(position), change.term(), change.level(), work);
   return records.outcome();
 }
 
