@@ -5,6 +5,7 @@
 
 #include "kahuna/node/api/meta.h"
 #include "kahuna/node/api/timeline_record.h"
+#include "kahuna/node/replica/ephemeral_stores.h"
 #include "kahuna/node/replica/group_timers.h"
 #include "kahuna/node/replica/maintenance.h"
 #include "kahuna/node/replica/split_merge.h"
@@ -216,6 +217,9 @@ void Proposer::propose_held(Group& group) {
   SOMETIMES(writes_wait_for_a_timestamp);
   for (const Held& each : take_held(group.held)) {
     auto accepted = propose_now(group, each.command, each.token);
+    // Requests wait for that entry, and nothing would propose it again.
+    if (!accepted && each.command.kind == partition::kEphemeralBegin)
+      ephemeral_.close(group, accepted.error());
     if (!accepted) hooks_.on_write(each.token, fail(std::move(accepted.error())));
   }
 }
