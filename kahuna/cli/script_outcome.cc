@@ -5,6 +5,7 @@
 #include "kahuna/cli/options.h"
 #include "kahuna/cli/text.h"
 #include "kahuna/console/output.h"
+#include "kahuna/text/encoding.h"
 
 namespace kahuna::cli {
 namespace {
@@ -82,6 +83,8 @@ void print_outcome(const client::ScriptOutcome& outcome, Form form) {
         "kahuna: an answer was lost on the way: the script was run, and its values are not known "
         "any "
         "more\n");
+  if (!outcome.warning.empty())
+    console::print_error("kahuna: warning: {}\n", text::printable(outcome.warning));
   if (form == Form::kJson) return print_json(to_json(outcome));
   const bool is_list = outcome.items.size() > 1;
   for (const Item& item : outcome.items) {

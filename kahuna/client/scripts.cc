@@ -27,12 +27,13 @@ std::string body_of(const Script& script, bool with_text, bool only_compiles) {
   });
 }
 
-ScriptOutcome outcome_of(const scripts::Ran& ran, bool replayed) {
+ScriptOutcome outcome_of(const scripts::Ran& ran, const Reply& reply) {
   ScriptOutcome outcome{.kind = ScriptOutcome::Kind(ran.kind()),
                         .reason = std::string(view_of(ran.reason())),
                         .can_succeed = ran.conflict() || ran.timed_out(),
-                        .replayed = replayed,
-                        .forgotten = ran.forgotten()};
+                        .replayed = reply.replayed,
+                        .forgotten = ran.forgotten(),
+                        .warning = reply.value};
   for (const scripts::Value* value : all(ran.values())) {
     ScriptOutcome::Item item{.revision = value->revision(),
                              .expires_ms = static_cast<int64_t>(value->expires_ms()),
@@ -90,9 +91,9 @@ struct Running : std::enable_shared_from_this<Running> {
     }
     const auto ran = Body<scripts::Ran>::read(reply->body);
     if (!ran) return done(fail(ErrorCode::kVersion, "the server's answer is not understood"));
-    if (!(*ran)->conflict() || !script.again) return done(outcome_of(**ran, reply->replayed));
+    if (!(*ran)->conflict() || !script.again) return done(outcome_of(**ran, *reply));
     const auto next = retries.next();
-    if (!next) return done(outcome_of(**ran, reply->replayed));
+    if (!next) return done(outcome_of(**ran, *reply));
     age = Timestamp((*ran)->age());
     host.clock->call_at(*next, [self = shared_from_this(), alive = client.alive()] {
       if (!alive.expired()) self->begin();

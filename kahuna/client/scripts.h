@@ -55,6 +55,7 @@ struct ScriptOutcome {
   bool can_succeed = false;  // kAborted by a conflict or a timeout: try again
   bool replayed = false;     // a reply was lost on the way
   bool forgotten = false;    // the lost reply was too long to record: there are no items
+  std::string warning;       // about the script's text, for its author
 
   // False: nothing was changed.
   bool ok() const {

@@ -188,7 +188,7 @@ bool Compiler::statement() {
 bool Compiler::contextual() {
   if (is_word("while")) return while_do();
   if (is_word("function")) return function();
-  if (token(1).is("(")) return call_statement();
+  if (token(1).is("(") && !begins_command_with_computed_key()) return call_statement();
   if (is_word("break") || is_word("continue")) return leave_loop();
   if (is_word("require")) return require();
   if (is_word("add") || is_word("eadd") || is_word("next")) return command(/*lets=*/false);
@@ -506,7 +506,8 @@ bool Compiler::look_over() {
                    "SCAN BY PREFIX reads all partitions, so a script that writes cannot use it; "
                    "GET BY BUCKET can be used there");
   program.is_single = !program.has_begin && statements_ == 1 && program.commands.size() == 1 &&
-                      program.functions.empty() && program.commands[0].what != What::kRequire;
+                      program.functions.empty() && !program.computes_keys &&
+                      program.commands[0].what != What::kRequire;
   return true;
 }
 

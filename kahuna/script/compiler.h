@@ -13,6 +13,7 @@
 #include <string>
 #include <string_view>
 #include <unordered_map>
+#include <unordered_set>
 #include <utility>
 #include <vector>
 
@@ -125,7 +126,11 @@ class Compiler {
 
   static bool names_command(const Token& token);
   bool is_contextual_command() const;
-  bool key(std::string_view of, KeyName& name);
+  bool defines_contextual_command() const;
+  bool begins_command_with_computed_key() const;
+  bool key(std::string_view of, Command& command);
+  bool computed_key(Command& command);
+  void warn_of_variable(const Token& key);
   bool command(bool lets);
   void name_command(const Token& first, Command& command) const;
   void put(Command command);
@@ -158,6 +163,8 @@ class Compiler {
   std::vector<Loop> loops_;
   Scope* scope_ = nullptr;
   std::unordered_map<std::string, uint32_t> names_, variables_, own_;
+  std::unordered_set<std::string> plain_keys_;  // names that were keys before they were variables
+  bool defines_command_ = defines_contextual_command();
   std::vector<Call> calls_;
   std::vector<Operation> waiting_;
   std::string error_;

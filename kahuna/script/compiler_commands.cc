@@ -11,11 +11,46 @@ bool Compiler::is_contextual_command() const {
   const Token::Kind next = token(1).kind;
   const bool key_follows =
       next == Token::Kind::kName || next == Token::Kind::kText || next == Token::Kind::kParameter;
-  return key_follows && (is_word("add") || is_word("eadd") || is_word("next"));
+  return (key_follows && (is_word("add") || is_word("eadd") || is_word("next"))) ||
+         begins_command_with_computed_key();
 }
 
-bool Compiler::key(std::string_view of, KeyName& name) {
+bool Compiler::defines_contextual_command() const {
+  for (size_t i = 0; i + 1 < tokens_.size(); ++i)
+    if (is_word("function", i) && (is_word("add", i + 1) || is_word("next", i + 1))) return true;
+  return false;
+}
+
+// In a script with a function of such a name, add (…) stays a call.
+bool Compiler::begins_command_with_computed_key() const {
+  return !defines_command_ && token(1).is("(") && (is_word("add") || is_word("next"));
+}
+
+bool Compiler::computed_key(Command& command) {
+  if (command.ephemeral)
+    return wrong(token(), "an ephemeral key cannot be computed; pass it as a parameter");
+  ++next_;
+  if (at(Token::Kind::kText)) command.key.text = token().text;
+  if (!expression() || !expect(")")) return false;
+  command.computed_key = ++command.values;
+  program_->computes_keys = true;
+  return true;
+}
+
+// `let n = get n` is common, and means the key. So only a name that was a variable first is suspect.
+void Compiler::warn_of_variable(const Token& key) {
+  if (key.kind != Token::Kind::kName || key.is_quoted) return;
+  if (!is_variable(key.text)) plain_keys_.insert(key.text);
+  if (plain_keys_.contains(key.text) || !program_->warning.empty()) return;
+  const std::string name = beginning_of(key.text, 40);
+  program_->warning = "Line " + std::to_string(key.line) + " uses the name '" + name +
+                      "' itself, and not the variable's value. Write (" + name +
+                      ") for the value, or '" + name + "' for the name";
+}
+
+bool Compiler::key(std::string_view of, Command& command) {
   const Token& its = token();
+  if (its.is("(")) return computed_key(command);
   if (its.kind != Token::Kind::kName && its.kind != Token::Kind::kText &&
       its.kind != Token::Kind::kParameter) {
     const bool is_keyword = its.kind == Token::Kind::kWord && its.text != "@";
@@ -30,7 +65,8 @@ bool Compiler::key(std::string_view of, KeyName& name) {
   if (goes_on)
     return wrong(its, "a name with '" + sign.text + "' in it is written in quotes: \"" + its.text +
                           sign.text + "…\"");
-  name = {its.text, its.kind == Token::Kind::kParameter};
+  warn_of_variable(its);
+  command.key = {its.text, its.kind == Token::Kind::kParameter};
   return true;
 }
 
@@ -65,6 +101,9 @@ bool Compiler::command(bool lets) {
   Command command{.lets = lets, .line = first.line, .column = first.column};
   name_command(first, command);
   using What = Command::What;
+  command.names_only = (command.what == What::kGet || command.what == What::kPrefix) &&
+                       is_word("keys") && token(1).is(Word::kBy);
+  if (command.names_only) ++next_;
   if (command.what == What::kPrefix) {
     if (!expect(Word::kBy, "BY PREFIX")) return false;
     if (!expect(Word::kPrefix, "PREFIX")) return false;
@@ -76,7 +115,7 @@ bool Compiler::command(bool lets) {
                               : command.what == What::kPrefix ? "a prefix"
                               : command.what == What::kNext   ? "the name of a sequence"
                                                               : "a key";
-  if (!key(of, command.key)) return false;
+  if (!key(of, command)) return false;
   switch (command.what) {
     case What::kSet:
       if (!set_options(command)) return false;
@@ -155,7 +194,7 @@ bool Compiler::require() {
   if (!is_word("lock")) return expected("LOCK");
   ++next_;
   Command command{.what = Command::What::kRequire, .line = first.line, .column = first.column};
-  if (!key("the name of a lock", command.key)) return false;
+  if (!key("the name of a lock", command)) return false;
   if (!is_word("token")) return expected("TOKEN");
   ++next_;
   if (!expression()) return false;

@@ -64,6 +64,19 @@ Value value_of(const Command& command, const Outcome& outcome, Memory& memory) {
   }
 }
 
+std::string as_meant(const Command& command, std::string key) {
+  if (command.what == Command::What::kBucket && key.ends_with('/')) key.pop_back();
+  return key;
+}
+
+Result<std::string> computed_key(const Command& command, const Value& value) {
+  if (value.type() == Type::kText || value.type() == Type::kInteger)
+    return as_meant(command, text_of(value));
+  return fail(ErrorCode::kInvalid, at_line("A computed key is a text or an integer, found " +
+                                               std::string(name_of(value.type())),
+                                           command.line));
+}
+
 }  // namespace
 
 Result<std::string> resolve(const KeyName& key, const std::vector<Parameter>& parameters,
@@ -76,8 +89,7 @@ Result<std::string> resolve(const KeyName& key, const std::vector<Parameter>& pa
 
 Result<std::string> key_of(const Command& command, const std::vector<Parameter>& parameters) {
   ASSIGN_OR_RETURN(std::string key, resolve(command.key, parameters, command.line));
-  if (command.what == Command::What::kBucket && key.ends_with('/')) key.pop_back();
-  return key;
+  return as_meant(command, std::move(key));
 }
 
 Machine::Machine(const Program& program, const std::vector<Parameter>& parameters,
@@ -435,11 +447,12 @@ Machine::Next Machine::call_own(const Instruction& at) {
 
 Result<Machine::Next> Machine::carry_out(const Instruction& at) {
   const Command& command = program_.commands[at.a];
-  auto key = key_of(command, parameters_);
-  if (!key) return fail_with(std::move(key.error().text));
-  if (command.key.is_parameter) around_.work += parameters_.size() / kNamesAStep;
   const std::span<const Value> values(stack_.data() + (stack_.size() - command.values),
                                       command.values);
+  auto key = command.computed_key != 0 ? computed_key(command, values[command.computed_key - 1])
+                                       : key_of(command, parameters_);
+  if (!key) return fail_with(std::move(key.error().text));
+  if (command.key.is_parameter) around_.work += parameters_.size() / kNamesAStep;
   for (const Value& value : values) count(value);
   auto done = commands_.carry_out(command, *key, values);
   if (!done) {

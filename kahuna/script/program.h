@@ -96,7 +96,9 @@ struct Command {
   uint8_t value = 0;                           // that is set, added, or the token
   uint8_t compare = 0, revision = 0, ttl = 0;  // cmp, cmprev, ex
   uint8_t at = 0, as_of = 0;
-  bool lets = false;  // its value is pushed
+  uint8_t computed_key = 0;  // then key.text is only the text with which its expression begins
+  bool names_only = false;   // kBucket, kPrefix: the keys stand in place of their values
+  bool lets = false;         // its value is pushed
   uint32_t line = 0, column = 0;
 
   bool writes() const {
@@ -136,6 +138,8 @@ struct Program {
   bool sleeps = false;
   bool has_next = false;    // it takes values of sequences
   bool has_prefix = false;  // it scans by prefix
+  bool computes_keys = false;
+  std::string warning;  // about the first key that its author may have meant as a variable
 
   size_t bytes() const;  // an estimate, in memory
 };

@@ -192,7 +192,12 @@ Result<Value> add(const Value& a, const Value& b, size_t text_max, Memory& memor
     return Value(a.text() + b.text(), &memory);
   }
   Value x, y;
-  if (!as_number(a, x) || !as_number(b, y)) return unfit(a, "+", b);
+  if (!as_number(a, x) || !as_number(b, y)) {
+    Error error = unfit(a, "+", b).error();
+    if (a.type() == Value::Type::kText && b.is_number())
+      error.text += "; to join them, write to_string(…) around the number";
+    return fail(std::move(error));
+  }
   if (x.type() == Value::Type::kInteger && y.type() == Value::Type::kInteger)
     return Value(wrapped(static_cast<uint64_t>(x.integer()) + static_cast<uint64_t>(y.integer())));
   return Value(x.decimal() + y.decimal());

@@ -59,6 +59,7 @@ Result<Outcome> Workspace::carry_out(const Command& command, const std::string& 
     return fail(ErrorCode::kTooLarge, "A key has at most 8 KiB");
   if (names_key && key.empty() && command.what != What::kPrefix)
     return fail(ErrorCode::kInvalid, "The key is empty");
+  if (command.computed_key != 0) RETURN_IF_ERROR(store_.check_key(command, key));
   switch (command.what) {
     case What::kGet:
     case What::kExists: return get(command, key, values);
@@ -317,6 +318,7 @@ Result<Outcome> Workspace::list(const Command& command, const std::string& key,
   }
   Outcome outcome;
   for (auto& [name, item] : all) {
+    if (command.names_only) item.value = name;
     bytes_listed_ += sizeof(Item) + name.size() + item.value->size();
     outcome.items.push_back(std::move(item));
   }

@@ -38,6 +38,8 @@ class Store {
                                              const Past& past, size_t bytes) = 0;
   virtual Result<std::vector<Listed>> prefix(bool ephemeral, const std::string& prefix,
                                              const Past& past, size_t bytes) = 0;
+  // Whether the script may use a key that it has computed.
+  virtual Result<> check_key(const Command& /*command*/, const std::string& /*key*/) { return {}; }
   virtual Result<int64_t> next(const std::string& sequence) = 0;
   virtual Result<> require(const std::string& lock, int64_t token) = 0;
   virtual Result<> sleep(int64_t ms) = 0;

@@ -62,6 +62,16 @@ std::string text_for(std::string_view script, bool ephemeral) {
   return text;
 }
 
+// "GET @a" becomes "GET (@a)".
+std::string with_computed_keys(std::string_view script) {
+  std::string text(script);
+  for (size_t at = 0; (at = text.find("ET @", at)) != std::string::npos;) {
+    text.insert(text.find_first_of(" \n", at + 3), ")");
+    text.insert(at + 3, "(");
+  }
+  return text;
+}
+
 class ScriptsGenerator final : public Generator {
  public:
   using Generator::Generator;
@@ -107,8 +117,10 @@ class ScriptsGenerator final : public Generator {
     if (which == 0) history.set_steps(number, {to_first, to_second});
     if (which == 1) history.set_steps(number, {to_second});
     if (which == 2) history.set_steps(number, {to_first});
+    const bool computes = !ephemeral_ && arrival % 3 == 0;
     client::Script script{
-        .text = text_for(kScripts[which], ephemeral_),
+        .text =
+            computes ? with_computed_keys(kScripts[which]) : text_for(kScripts[which], ephemeral_),
         .parameters = {
             {"@a", a}, {"@b", b}, {"@aside", a + "aside"}, {"@value", fmt::format("{} ", value)}}};
     client::run_script(

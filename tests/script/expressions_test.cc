@@ -62,6 +62,7 @@ TEST(ScriptExpressions, MixNumbers) {
 }
 
 TEST(ScriptExpressions, TakeTextsAsNumbersOnlyBesideNumbers) {
+  const std::string hint = "; to join them, write to_string(…) around the number at line 1";
   expect({
       {"return '5' + 1", "6"},
       {"return '5.5' + 1", "6.5"},
@@ -72,10 +73,10 @@ TEST(ScriptExpressions, TakeTextsAsNumbersOnlyBesideNumbers) {
       {"return '+5' + 1", "6"},
       {"return '1e3' + 0", "1000"},
       {"return '.5' + 0", "0.5"},
-      {"return '+-5' + 1", "Invalid operands: a text + an integer at line 1"},
-      {"return '' + 1", "Invalid operands: a text + an integer at line 1"},
-      {"return 'inf' + 1", "Invalid operands: a text + an integer at line 1"},
-      {"return '5 apples' + 1", "Invalid operands: a text + an integer at line 1"},
+      {"return '+-5' + 1", "Invalid operands: a text + an integer" + hint},
+      {"return '' + 1", "Invalid operands: a text + an integer" + hint},
+      {"return 'inf' + 1", "Invalid operands: a text + an integer" + hint},
+      {"return '5 apples' + 1", "Invalid operands: a text + an integer" + hint},
       {"return '6' - '5'", "Invalid operands: a text - a text at line 1"},
       {"return 'a' < 'b'", "Invalid operands: a text < a text at line 1"},
       {"return -'5'", "-5"},

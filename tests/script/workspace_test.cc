@@ -34,6 +34,43 @@ std::string writes_of(MemoryStore& store, std::string_view text) {
   return all;
 }
 
+TEST(ScriptWorkspace, WritesComputedKeys) {
+  MemoryStore store;
+  run(store, "set 'b/1' 5 set 'b/2' 6");
+  const testing::Case cases[] = {
+      {"set ('a' + 'b') 1", "ab=1"},
+      {"let k = 7 set (k) k ex 500", "7=7@500"},
+      {"let k = 'b/1' let n = add (k) 1 add (k + '0') n", "b/1~6 b/10=6"},
+      {"let k = 'b/1' let v = get (k) extend (k) to_int(v)", "b/1+5"},
+      {"set 'b/3' 1 let all = get keys by bucket ('b' + '/') for k in all do delete (k) end",
+       "b/1- b/2-"},
+      {"set keys 1 let v = get keys set key (v)", "key=1 keys=1"},
+      {"function add(n) set sum n + 1 end add (1)", "sum=2"}};
+  for (const auto& each : cases)
+    EXPECT_EQ(writes_of(store, each.script), each.answer) << each.script;
+}
+
+TEST(ScriptWorkspace, RefusesKeysThatCannotBeComputed) {
+  testing::expect(
+      {{"get (null)", "A computed key is a text or an integer, found null at line 1"},
+       {"set ('') 1", "The key is empty at line 1"},
+       {"let id = 1 set ('order/' + id) 1",
+        "Invalid operands: a text + an integer; to join them, write to_string(…) around the number "
+        "at line 1"},
+       {"eset ('a') 1",
+        "Syntax error at line 1, column 6: an ephemeral key cannot be computed; pass it as a "
+        "parameter"}});
+}
+
+TEST(ScriptWorkspace, WarnsOfAVariableInThePlaceOfAKey) {
+  const auto warns = [](std::string_view text) { return !compile(text).value()->warning.empty(); };
+  for (const char* text : {"let k = 'a' set k 'x'", "for k in ['a'] do delete k end",
+                           "function f(k) get k end f('a')"})
+    EXPECT_TRUE(warns(text)) << text;
+  for (const char* text : {"let k = get k set k 1", "let k = 1 set 'k' k set `k` k set (k) k"})
+    EXPECT_FALSE(warns(text)) << text;
+}
+
 TEST(ScriptWorkspace, WritesEachKeyOnce) {
   MemoryStore store;
   run(store, "set old 1 ex 1000");

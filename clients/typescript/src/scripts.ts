@@ -29,6 +29,8 @@ export interface ScriptResult {
   text: string | undefined;
   /** The script ran, but its first answer was lost and was too large to be kept. */
   forgotten: boolean;
+  /** About the script's text, for its author. */
+  warning?: string;
 }
 
 function parameterBytes(name: string, value: ScriptParameters[string]): Buffer {
@@ -52,9 +54,11 @@ export async function runScript(
   const source = typeof text === 'string' ? text.replace(/^\ufeff/, '') : text;
   const body = Run.encode({ text: toBytes(source), parameters });
   let ran: Ran | undefined;
+  let warning = '';
   for await (const waitsMs of attempts(dispatcher.runtime, timeoutMs)) {
     const response = await dispatcher.ask({ kind: Kind.Script, body, age: ran?.age }, { waitsMs });
     ran = Ran.decode(response.body);
+    warning = toText(response.value);
     if (!ran.conflict) break;
   }
   if (!ran || ran.conflict || ran.timedOut) throw new Conflict(ran?.reason.toString());
@@ -63,5 +67,6 @@ export async function runScript(
     each.hasValue ? new Entry(toText(each.key), each.value, each.revision) : undefined,
   );
   const status = STATUSES[ran.kind] ?? String(ran.kind);
-  return { status, entries, text: entries[0]?.text, forgotten: ran.forgotten };
+  const result = { status, entries, text: entries[0]?.text, forgotten: ran.forgotten };
+  return warning ? { ...result, warning } : result;
 }

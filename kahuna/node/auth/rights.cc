@@ -182,19 +182,24 @@ Result<> authorize(Caller& caller, const Handlers& handlers, const Request& requ
   return caller.may_administer(name + " " + access::shown(key));
 }
 
+Result<> authorize(Caller& caller, const script::Command& command, std::string name) {
+  using enum script::Command::What;
+  if (command.what == kNext) name.insert(0, partition::kSequencePrefix);
+  if (command.what == kRequire) name.insert(0, partition::kLockPrefix);
+  if (command.what == kBucket) name += '/';
+  const bool writes =
+      (command.writes() || command.what == kNext) && !MUTANT(script_writes_judged_as_reads);
+  const auto right = writes ? access::Right::kWrite : access::Right::kRead;
+  return command.what == kBucket || command.what == kPrefix ? caller.may_all(right, name)
+                                                            : caller.may(right, name);
+}
+
 Result<> authorize(Caller& caller, const script::Program& program,
                    const std::vector<script::Parameter>& parameters) {
-  using enum script::Command::What;
   for (const script::Command& command : program.commands) {
+    if (command.computed_key != 0) continue;
     ASSIGN_OR_RETURN(std::string name, script::key_of(command, parameters));
-    if (command.what == kNext) name.insert(0, partition::kSequencePrefix);
-    if (command.what == kRequire) name.insert(0, partition::kLockPrefix);
-    if (command.what == kBucket) name += '/';
-    const bool writes =
-        (command.writes() || command.what == kNext) && !MUTANT(script_writes_judged_as_reads);
-    const auto right = writes ? access::Right::kWrite : access::Right::kRead;
-    RETURN_IF_ERROR(command.what == kBucket || command.what == kPrefix ? caller.may_all(right, name)
-                                                                       : caller.may(right, name));
+    RETURN_IF_ERROR(authorize(caller, command, std::move(name)));
   }
   return {};
 }

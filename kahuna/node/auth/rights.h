@@ -18,7 +18,9 @@ void send_as(const std::shared_ptr<Caller>& caller, Service& service, Request&& 
 // of a script.
 Result<> authorize(Caller& caller, const Handlers& handlers, const Request& request);
 
-// Checks every command in the text, whether a run reaches it or not.
+// One command of a script, with its key, bucket, sequence or lock.
+Result<> authorize(Caller& caller, const script::Command& command, std::string name);
+// Checks every command in the text, whether a run reaches it or not. A run checks the keys that it computes.
 Result<> authorize(Caller& caller, const script::Program& program,
                    const std::vector<script::Parameter>& parameters);
 

@@ -52,7 +52,8 @@ class Run {
                            .at = call_.at,
                            .deadline = runner_.deadline,
                            .take_turns = runner_.take_turns,
-                           .heard = runner_.heard});
+                           .heard = runner_.heard,
+                           .caller = call_.caller});
     if (call_.program.is_single && has_one_key()) return run_directly(store);
     script::Workspace workspace(store, memory_, call_.settings.snapshot_ms);
     script::Machine machine(call_.program, call_.parameters, workspace, memory_);

@@ -18,6 +18,7 @@ struct ScriptCall {
   bool is_ephemeral = false;      // ... which are ephemeral ones
   bool again = false;             // an earlier run may have been committed
   Timestamp age, at;              // at: ScriptStore::World
+  Caller* caller = nullptr;       // for computed keys; null: trusted
 };
 
 struct ScriptRunner {

@@ -2,6 +2,7 @@
 
 #include <algorithm>
 
+#include "kahuna/node/auth/rights.h"
 #include "kahuna/partition/kinds.h"
 #include "kahuna/partition/position.h"
 #include "kahuna/txn/timeline.h"
@@ -143,6 +144,13 @@ Result<std::vector<ScriptStore::Listed>> ScriptStore::prefix(bool ephemeral,
     from = view_of((*listing)->next());
     if (from.empty()) return found;
   }
+}
+
+Result<> ScriptStore::check_key(const script::Command& command, const std::string& key) {
+  if (key.starts_with(partition::kReservedPrefix)) return partition::validate_key(key);
+  if (!world_.caller) return {};
+  world_.caller->prepare(s_);
+  return authorize(*world_.caller, command, key);
 }
 
 Result<int64_t> ScriptStore::next(const std::string& sequence) {

@@ -26,6 +26,7 @@ class ScriptStore final : public script::Store {
     // Lets other scripts run.
     std::function<void(Suspend)> take_turns;
     std::function<Timestamp()> heard;
+    Caller* caller = nullptr;  // null: trusted
   };
   ScriptStore(Suspend s, World world) : s_(s), world_(std::move(world)) {}
 
@@ -34,6 +35,7 @@ class ScriptStore final : public script::Store {
                                      size_t bytes) override;
   Result<std::vector<Listed>> prefix(bool ephemeral, const std::string& prefix, const Past& past,
                                      size_t bytes) override;
+  Result<> check_key(const script::Command& command, const std::string& key) override;
   Result<int64_t> next(const std::string& sequence) override;
   Result<> require(const std::string& lock, int64_t token) override;
   Result<> sleep(int64_t ms) override;

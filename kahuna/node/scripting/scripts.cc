@@ -143,6 +143,11 @@ void Scripts::begin(Request&& request, const std::string& hash, Program program,
                     CountedPtr<Responder> client) {
   const auto body = Body<scripts::Run>::read(request.command.body);
   if ((*body)->only_compiles()) return done(script_answer(text_reply(*program, hash)));
+  if (!program->warning.empty())
+    done = [program, done = std::move(done)](Response&& response) mutable {
+      response.value = program->warning;
+      done(std::move(response));
+    };
   auto job = std::make_shared<Job>(Job{.request = std::move(request),
                                        .done = std::move(done),
                                        .program = std::move(program),
@@ -198,6 +203,12 @@ Result<> Scripts::locate_keys(Job& job) const {
   for (const script::Command& command : job.program->commands) {
     ASSIGN_OR_RETURN(std::string key, script::key_of(command, job.parameters));
     if (command.what == What::kPrefix || command.what == What::kNext) continue;
+    if (command.computed_key != 0) {
+      // SCR1. The text with which the key begins is the same in each run, and often names its bucket.
+      if (command.writes() && job.anchor.empty())
+        job.anchor = partition::validate_key(key) ? key : "script";
+      continue;
+    }
     std::vector<PartitionId>& partitions = command.ephemeral ? job.ephemeral : job.durable;
     if (command.what == What::kBucket) {
       const partition::PositionRange range = partition::positions_of_space(key);
@@ -221,6 +232,7 @@ Result<> Scripts::locate_keys(Job& job) const {
 }
 
 std::optional<PartitionId> Scripts::sole_partition_of(const Job& job) const {
+  if (job.program->computes_keys) return std::nullopt;
   if (job.durable.size() == 1) return job.durable[0];
   if (job.durable.empty() && job.ephemeral.size() == 1) return job.ephemeral[0];
   return std::nullopt;
@@ -385,8 +397,9 @@ Response Scripts::carry_out(Suspend s, const Job& job) {
                        /*ephemeral=*/false);
   RouterSender ephemeral(world_.router, random, operation, own, heard, job.deadline,
                          /*ephemeral=*/true);
-  const bool is_ephemeral =
-      job.durable.empty() && job.ephemeral.size() == 1 && !job.program->has_prefix;
+  const bool has_known_keys = !job.program->computes_keys;
+  const bool is_ephemeral = has_known_keys && job.durable.empty() && job.ephemeral.size() == 1 &&
+                            !job.program->has_prefix;
   if (is_no_wait(job.request)) {
     durable.refuse_to_wait();
     // Ephemeral keys beside persistent ones are written after the commit, and must not be refused then.
@@ -425,12 +438,13 @@ Response Scripts::carry_out(Suspend s, const Job& job) {
        .settings = job.settings,
        .anchor = job.anchor,
        // A read-only script is ordered by its snapshot.
-       .in_one_partition = is_ephemeral || (job.durable.size() == 1 && job.program->may_write &&
-                                            !job.settings.locks),
+       .in_one_partition = is_ephemeral || (has_known_keys && job.durable.size() == 1 &&
+                                            job.program->may_write && !job.settings.locks),
        .is_ephemeral = is_ephemeral,
        .again = job.request.again,
        .age = job.request.age,
-       .at = at});
+       .at = at,
+       .caller = job.request.caller.get()});
 }
 
 // --- taking turns ---

@@ -4,7 +4,8 @@
 //        first run, and gets its reply. A reply that the anchor has not stored is provisional;
 //   SCR2 a script whose keys lie in one partition runs on that partition's leader, on its loop;
 //   SCR3 if these keys are ephemeral, the whole script runs in one turn of the leader's loop (ephemeral.h);
-//   SCR4 other scripts run in fibers. Long ones yield, so that requests are served between them.
+//   SCR4 other scripts run in fibers. Long ones yield, so that requests are served between them;
+//   SCR5 a script that computes keys runs where it has entered, since only that loop knows its caller's rights.
 #pragma once
 
 #include <deque>

@@ -32,6 +32,8 @@ class ScriptResult:
     """None stands for a result without a value. A computed value has an empty key."""
     forgotten: bool
     """The script ran, but its first answer was lost and was too large to be kept."""
+    warning: str = ""
+    """About the script's text, for its author."""
 
     @property
     def text(self) -> str | None:
@@ -52,11 +54,13 @@ async def run_script(
     )
     source = to_bytes(text).removeprefix(b"\xef\xbb\xbf")  # a byte-order mark
     body, ran = Run(text=source, parameters=named).encode(), Ran()
-    attempts = Attempts(dispatcher.runtime, timeout)
+    attempts, warning = Attempts(dispatcher.runtime, timeout), ""
     while await attempts.next():
         request = Request(kind=Kind.SCRIPT, body=body, age=ran.age)
-        ran = Ran.decode((await dispatcher.ask(request, waits=attempts.left)).body)
+        response = await dispatcher.ask(request, waits=attempts.left)
+        ran = Ran.decode(response.body)
         if not ran.conflict:
+            warning = to_text(response.value)
             break
     if ran.conflict or ran.timed_out:
         raise Conflict(to_text(ran.reason))
@@ -66,4 +70,4 @@ async def run_script(
         Entry(to_text(each.key), each.value, each.revision) if each.has_value else None
         for each in ran.values
     )
-    return ScriptResult(_STATUSES.get(ran.kind, str(ran.kind)), entries, ran.forgotten)
+    return ScriptResult(_STATUSES.get(ran.kind, str(ran.kind)), entries, ran.forgotten, warning)
