@@ -130,6 +130,7 @@ std::unique_ptr<client::Client> make_bench_client(Host& host, const ConnectOptio
   const client::Options its = client_options(connect, entity);
   if (options.protocol == "redis") return client::make_redis_client(host, its);
   if (options.protocol == "http") return client::make_http_client(host, its);
+  if (options.protocol == "v1") return client::make_v1_client(host, its);
   if (options.protocol == "grpc") return client::make_grpc_client(host, its);
   return client::Client::create(host, its);
 }

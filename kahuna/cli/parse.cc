@@ -410,7 +410,7 @@ Result<> check_bench_keys(const RawBench& raw, BenchOptions& options) {
 Result<> check_bench(const RawBench& raw, BenchOptions& options) {
   ASSIGN_OR_RETURN(options.workload, read_choice<Workload>("--workload", raw.workload, kWorkloadNames));
   RETURN_IF_ERROR(check_bench_keys(raw, options));
-  RETURN_IF_ERROR(one_of("--protocol", options.protocol, {"native", "redis", "http", "grpc"}));
+  RETURN_IF_ERROR(one_of("--protocol", options.protocol, {"native", "redis", "http", "grpc", "v1"}));
   const bool single_keys = options.workload <= Workload::kMixed ||
                            (raw.workload.starts_with("ycsb-") && options.workload != Workload::kYcsbE);
   if (options.protocol != "native" && !single_keys)
@@ -696,9 +696,9 @@ class Parser {
                     "keys) | watch (as many watches as connections)")
         ->capture_default_str();
     app->add_option("--protocol", bench_.protocol,
-                    "native | http | grpc | redis. All but native are for put, get, mixed and "
+                    "native | http | grpc | v1 | redis. All but native are for put, get, mixed and "
                     "YCSB's mixes except ycsb-e, and spread "
-                    "the connections over --endpoints: for http and grpc the ports that 'kahuna server "
+                    "the connections over --endpoints: for http, grpc and v1 the ports that 'kahuna server "
                     "--http' opens (default: 127.0.0.1:8081), for redis those of --redis, or a Redis "
                     "server (default: 127.0.0.1:2074)")
         ->capture_default_str();

@@ -1,15 +1,15 @@
 # The frontends. docs/layering.txt says what each folder may include.
 kahuna_library(kahuna_gateway SUBFOLDERS DEPENDS kahuna_grpc kahuna_http kahuna_text kahuna_keyspace kahuna_access kahuna_placement kahuna_node kahuna_partition kahuna_journal kahuna_raft kahuna_engine kahuna_codec
-               kahuna_runtime kahuna_schemas flatbuffers::flatbuffers PkgConfig::nghttp2 kahuna_backup
+               kahuna_runtime kahuna_schemas flatbuffers::flatbuffers PkgConfig::nghttp2 kahuna_backup kahuna_client kahuna_txn
                UNITS compat+rest+grpc etcd+server+operators+native+backups+routes)
 
-# The gRPC services describe themselves to tools.
+# The gRPC services describe themselves to tools. v1/schema.h reads the same descriptors.
 find_program(PROTOC protoc REQUIRED)
 file(GLOB protos CONFIGURE_DEPENDS grpc/proto/*.proto)
 set(descriptors ${CMAKE_CURRENT_BINARY_DIR}/grpc_descriptors)
 add_custom_command(
   OUTPUT ${descriptors}.cc
-  COMMAND ${PROTOC} --proto_path=${CMAKE_CURRENT_SOURCE_DIR}/grpc/proto --descriptor_set_out=${descriptors}.bin ${protos}
+  COMMAND ${PROTOC} --proto_path=${CMAKE_CURRENT_SOURCE_DIR}/grpc/proto --include_source_info --descriptor_set_out=${descriptors}.bin ${protos}
   COMMAND ${CMAKE_COMMAND} -D FROM=${descriptors}.bin -D TO=${descriptors}.cc -P grpc/embed.cmake
   WORKING_DIRECTORY ${CMAKE_CURRENT_SOURCE_DIR}
   DEPENDS ${protos} grpc/embed.cmake VERBATIM)

@@ -132,8 +132,9 @@ void Editor::tick(Ticks ticks) {
   if (ticks.front() > 1) compact(ticks.front());
   std::shift_left(ticks.begin(), ticks.end(), 1);
   ticks.back() = root_.status.revision;
-  records_.put(name(Shelf::kTicks), stored_bytes(ticks),
-               after_ms((root_.status.history_seconds + margin_seconds) * 1000 / std::ssize(ticks)));
+  records_.put(
+      name(Shelf::kTicks), stored_bytes(ticks),
+      after_ms((root_.status.history_seconds + margin_seconds) * 1000 / std::ssize(ticks)));
 }
 
 Refusal Editor::compact(int64_t revision) {

@@ -265,9 +265,10 @@ struct Attempt::State : std::enable_shared_from_this<State> {
                                          "' is not there");
   }
 
-  auto put_reads(flatbuffers::FlatBufferBuilder& builder) const {
+  auto put_reads(flatbuffers::FlatBufferBuilder& builder, bool only_expected = false) const {
     std::vector<flatbuffers::Offset<txn::Read>> all;
     for (const auto& [range, read] : reads) {
+      if (only_expected && read.at != kLatest) continue;
       const auto from = bytes_in(builder, range.first), to = bytes_in(builder, range.second);
       all.push_back(CreateRead(builder, from, to, read.at.value(), read.revision,
                                read.sum.has_value(), read.sum.value_or(0)));
@@ -332,7 +333,7 @@ struct Attempt::State : std::enable_shared_from_this<State> {
   std::string body(const CommitAs& how) const {
     return make_body([&, this](auto& builder) {
       flatbuffers::Offset<flatbuffers::Vector<flatbuffers::Offset<txn::Read>>> its_reads;
-      if (validates_reads()) its_reads = put_reads(builder);
+      if (validates_reads() || expects) its_reads = put_reads(builder, !validates_reads());
       std::vector<flatbuffers::Offset<txn::Write>> all_writes;
       for (const auto& [key, write] : writes) {
         const auto name = bytes_in(builder, key);
@@ -583,6 +584,19 @@ void Attempt::extend(std::string_view key, std::optional<Duration> ttl) {
 }
 void Attempt::remove(std::string_view key) {
   state_->write(key, {});
+}
+
+ReadSet Attempt::read_set() const {
+  ReadSet set{state_->at, state_->is_uncertain, state_->first_read, {}, state_->restart.certain};
+  for (const auto& read : state_->reads) set.ranges.insert(set.ranges.end(), read.first);
+  return set;
+}
+
+void Attempt::adopt(const ReadSet& reads) {
+  state_->at = reads.at;
+  state_->is_uncertain = reads.is_uncertain;
+  state_->first_read = reads.first_key;
+  for (const State::Range& range : reads.ranges) state_->reads[range] = {.at = reads.at};
 }
 
 void Attempt::expect(std::string_view name, Revision revision) {

@@ -65,6 +65,15 @@ struct Restart {
   std::set<std::pair<std::string, std::string>> certain;  // reads that need no confirmation at `at`
 };
 
+// The reads of an attempt without locks or a bucket. With them another Attempt continues it, such as on another node.
+struct ReadSet {
+  Timestamp at;  // of all of them
+  bool is_uncertain = false;
+  std::string first_key;
+  std::set<std::pair<std::string, std::string>> ranges,
+      certain;  // positions; `certain` as in Restart
+};
+
 // One attempt at a transaction: its reads and its buffered writes.
 class Attempt {
  public:
@@ -111,6 +120,10 @@ class Attempt {
   void replace(std::string_view key, std::string_view value);
   // Only its expiry changes; none: it does not expire.
   void extend(std::string_view key, std::optional<Duration> ttl);
+
+  ReadSet read_set() const;
+  // Takes over the reads of another attempt. Only writes, expect() and commit() may follow.
+  void adopt(const ReadSet& reads);
 
   // The commit succeeds only if the key or lock `name` still has that revision.
   void expect(std::string_view name, Revision revision);

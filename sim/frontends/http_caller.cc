@@ -243,14 +243,17 @@ void Caller::await_change(Suspend s, Exchange& exchange, Time deadline) {
 }
 
 Result<Message> Caller::finish(Suspend s, const Call& call, Time deadline) {
+  RETURN_IF_ERROR(await_end(s, call, deadline));
+  ASSIGN_OR_RETURN(Message reply, read_reply(call));
+  return check_type(*call.method, std::move(reply));
+}
+
+Result<> Caller::await_end(Suspend s, const Call& call, Time deadline) {
   // One call may take several round trips within the cluster.
   deadline = std::min(deadline, now() + issuer_.client_options().timeout + Duration::seconds(2));
   while (call.exchange->end == Exchange::End::kOpen && now() < deadline)
     await_change(s, *call.exchange, deadline);
-  if (call.exchange->end != Exchange::End::kOpen) {
-    ASSIGN_OR_RETURN(Message reply, read_reply(call));
-    return check_type(*call.method, std::move(reply));
-  }
+  if (call.exchange->end != Exchange::End::kOpen) return {};
   call.route.link->is_retired = true;
   const OperationNumber number = overdue_.emplace_back(record(kOverdue, call.method->route));
   fibers_.spawn("overdue",

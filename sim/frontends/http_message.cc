@@ -45,10 +45,11 @@ struct Schema {
               {field.text(1), type_name(field.bytes(6)), uint8_t(field.number(3)),
                uint8_t(field.number(5)), field.number(4) == kRepeated});
         }
+      const std::string scope = Protobuf(file).has_message(2) ? Protobuf(file).text(2) + "." : "";
       for (const auto service : Protobuf(file).all(6))
         for (const auto bytes : Protobuf(service).all(2)) {
           const Protobuf method(bytes);
-          methods["/" + Protobuf(service).text(1) + "/" + method.text(1)] = {
+          methods["/" + scope + Protobuf(service).text(1) + "/" + method.text(1)] = {
               type_name(method.bytes(2)), type_name(method.bytes(3))};
         }
     }
@@ -153,7 +154,7 @@ std::string to_protobuf(std::string_view type, const Fields& fields) {
     else if (known->is_text())
       writer.message(known->number, field.text);
     else
-      writer.number(known->number, field.number);
+      writer.optional_number(known->number, field.number);
   }
   return writer.take();
 }

@@ -55,6 +55,13 @@ void run_sequence(Arrival& arrival);
 void run_expiry(Arrival& arrival);
 void run_counter(Arrival& arrival);
 
+// http_v1.cc
+void run_v1_transaction(Arrival& arrival);
+void run_v1_append(Arrival& arrival);
+void run_v1_listing(Arrival& arrival);
+void run_v1_counter(Arrival& arrival);
+void run_v1_lock(Arrival& arrival);
+
 // http_models.cc
 void run_model(Arrival& arrival);
 

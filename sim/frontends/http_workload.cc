@@ -15,14 +15,20 @@ namespace kahuna::sim::http {
 namespace {
 
 struct MixEntry {
-  uint64_t percent;
+  uint64_t weight;
   void (*run)(Arrival&);
 };
-constexpr std::array kMix{MixEntry{36, run_session},       MixEntry{6, run_script},
-                          MixEntry{6, run_plain_append},   MixEntry{8, run_listing},
-                          MixEntry{14, run_watched_write}, MixEntry{6, run_lock},
-                          MixEntry{5, run_sequence},       MixEntry{8, run_expiry},
-                          MixEntry{5, run_counter},        MixEntry{6, run_model}};
+constexpr std::array kMix{
+    MixEntry{36, run_session},   MixEntry{6, run_script},          MixEntry{6, run_plain_append},
+    MixEntry{8, run_listing},    MixEntry{14, run_watched_write},  MixEntry{6, run_lock},
+    MixEntry{5, run_sequence},   MixEntry{8, run_expiry},          MixEntry{5, run_counter},
+    MixEntry{6, run_model},      MixEntry{14, run_v1_transaction}, MixEntry{10, run_v1_append},
+    MixEntry{2, run_v1_listing}, MixEntry{3, run_v1_counter},      MixEntry{3, run_v1_lock}};
+constexpr uint64_t kMixWeight = [] {
+  uint64_t sum = 0;
+  for (const MixEntry& entry : kMix) sum += entry.weight;
+  return sum;
+}();
 
 class HttpGenerator final : public Generator {
  public:
@@ -31,9 +37,9 @@ class HttpGenerator final : public Generator {
   void issue(uint64_t arrival) override {
     if (!is_within_rate()) return;
     RandomStream& random = issuer_.draws();
-    uint64_t dice = random.below(100);
+    uint64_t dice = random.below(kMixWeight);
     const MixEntry* task = kMix.data();
-    while (dice >= task->percent) dice -= task++->percent;
+    while (dice >= task->weight) dice -= task++->weight;
     spawn(caller(), arrival, random.split("play"), [task](Arrival& its) {
       its.route = its.caller.draw_route(its.random);
       task->run(its);

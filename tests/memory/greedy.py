@@ -179,6 +179,15 @@ def redis_small_commands_with_large_results(client: Client) -> None:
     client.redis().sendall(b"".join(commands))
 
 
+def api_large_reads(client: Client) -> None:
+    method, request = client.random.choice([("Keys/List", {"prefix": "big/"}), ("Keys/Get", {"key": "big/0"}),
+                                            ("Transactions/Read", {"keys": ["big/0"] * 1000}),
+                                            ("Transactions/Run", {"then": [{"get": "none"}] * client.size(100_000)})])
+    body = json.dumps(request).encode()
+    head = client.head("POST", f"/kahuna.v1.{method}", len(body)).replace(b"host:", b"content-type: application/json\r\nhost:")
+    client.connect(client.node.http).sendall((head + body) * (20 if len(body) < 100 else 1))
+
+
 def script_with_large_values(client: Client) -> None:
     script = "".join(f'LET v{i} = GET "big/{i}"\n' for i in range(KEYS)) + "SLEEP 500\nRETURN v0"
     client.post("/v1/kv/try-execute-tx-script", json.dumps({"script": b64(script.encode())}).encode())
@@ -212,7 +221,7 @@ BEHAVIOURS: list[Callable[[Client], None]] = [
     grpc_batch_of_large_reads, grpc_many_short_items, grpc_unread_echoes, etcd_large_ranges, etcd_half_messages,
     etcd_unread_history, etcd_json_range, redis_half_command, redis_unread_values, redis_many_keys,
     redis_small_commands_with_large_results, redis_open_transaction, script_with_large_values,
-    script_with_many_keys, native_half_frame, native_unread_values]
+    script_with_many_keys, native_half_frame, native_unread_values, api_large_reads]
 
 
 def misbehave(client: Client, behaviours: list[Callable[[Client], None]]) -> None:

@@ -112,11 +112,16 @@ def grpc() -> list[bytes]:
     """Every method, with an empty message and with "a" in its texts."""
     messages = dict(found_in("grpc/proto/*.proto", r"message (\w+) *\{([^}]*)"))
     calls = []
-    for service, methods in found_in("grpc/proto/*.proto", r"(?s)\nservice (\w+) *\{(.*?)\n\}"):
+    services = [
+        ("".join(re.findall(r"\npackage ([\w.]+);", text)), *found)
+        for text in (file.read_text() for file in sorted(GATEWAY.glob("grpc/proto/*.proto")))
+        for found in re.findall(r"(?s)\nservice (\w+) *\{(.*?)\n\}", text)
+    ]
+    for package, service, methods in services:
         for method, request in re.findall(r"rpc (\w+) *\((?:stream )?(\w+)", methods):
             texts = [int(number) for number in re.findall(r"(?:string|bytes) \w+ = (\d+)", messages.get(request, ""))]
             filled = b"".join(bytes([number << 3 | 2, 1]) + b"a" for number in texts if number < 16)
-            path = f"/{'grpc.health.v1.' * (service == 'Health')}{service}/{method}"
+            path = f"/{package}{'.' * bool(package)}{service}/{method}"
             calls += [grpc_call(path, b""), grpc_call(path, filled)]
     return calls
 

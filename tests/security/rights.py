@@ -20,11 +20,12 @@ VERBS = {
     "write": ["put app/k 1", "put app/k 1 --ttl 1h", "put app/k 1 --ephemeral", "add app/n 1", "extend app/k 1h",
               "persist app/k", "delete app/n", "lock app/l --owner me", "renew app/l --owner me", "unlock app/l --owner me",
               "seq create app/s", "seq next app/s", "lease grant 1m", "txn < \nput app/k 2\n", "txn < \n\ndel app/n\n",
-              "run - < set `app/k` 3", "run - < if false then edelete `app/k` end", "run - < next `app/s`"],
+              "run - < set `app/k` 3", "run - < if false then edelete `app/k` end", "run - < next `app/s`",
+              "run - < set ('app' + '/k') 3", "run - < next ('app' + '/s')"],
     "read": ["get app/k", "get app/k --revision 0", "exists app/k", "history app/k", "scan app", "scan app --count",
              "list app/", "locks app/", "seq get app/s", "seq list app/",  "txn < \nget app/k\n",
              "watch app/k --count 1 --from w2", "watch app/ --prefix --count 1 --from w2", "run - < get `app/k`",
-             "run - < get by bucket app", 'run - < scan by prefix "app/"'],
+             "run - < get by bucket app", "run - < get ('app' + '/k')", "run - < get keys by bucket ('app')", 'run - < scan by prefix "app/"'],
     "admin": ["unlock app/l --force", "seq alter app/s --max 9999", "seq delete app/s"],
     "all": ["list", "list app", "locks", "list __kahuna:", "hold h", "hold reader-1 --ttl 11m", "txn < \nput app/k 1\nput other 1\n", "move-leader 1 n1", "split app/k", "drain n1 --undo", "partitions replicas 3", "partitions",
             'txn < value("other") = "1"\n\nget app/k\n',
@@ -38,6 +39,18 @@ ROUTES = {
             "kv/get-by-range kv/watch kv/commit-tx-session kv/rollback-tx-session locks/get-info sequences/get",
     "admin": "sequences/update sequences/delete",
     "all": "kv/snapshot-hold/acquire kv/snapshot-hold/renew kv/snapshot-hold/release kv/history-holds",
+}
+KEY, NAME, STEP = {"key": "app/v1"}, {"name": "app/v1"}, {"put": {"key": "app/v1"}}
+API = {
+    "write": {"Keys/Put": KEY, "Keys/Delete": KEY, "Keys/Add": KEY, "Keys/Extend": KEY | {"forever": True}, "Locks/Acquire": NAME,
+              "Locks/Renew": NAME | {"owner": "me"}, "Elections/Resign": NAME | {"owner": "me"}, "Sequences/Create": NAME,
+              "Sequences/Next": NAME, "Leases/Grant": {"ttlMs": 1000}, "Transactions/Run": {"then": [STEP]},
+              "Transactions/Commit": {"writes": [STEP], "fences": [{"lock": "app/v1"}]},
+              "Scripts/Run": {"script": "set ('app/' + 'v1') 1"}},
+    "read": {"Keys/Get": KEY, "Keys/History": KEY, "Keys/Poll": KEY, "Keys/List": {"prefix": "app/"}, "Locks/Get": NAME,
+             "Locks/List": {"prefix": "app/"}, "Elections/Leader": NAME, "Sequences/Get": NAME, "Sequences/List": {"prefix": "app/"},
+             "Transactions/Read": {"keys": ["app/v1"], "range": {"bucket": "app"}}},
+    "admin": {"Sequences/Alter": NAME, "Sequences/Delete": NAME},
 }
 # Each route takes its own fields from this body.
 BODY = {**dict.fromkeys(["key", "resource", "name", "prefix", "prefixKey", "scopeValue", "recordAnchorKey"], "app/r"),
@@ -84,6 +97,18 @@ class Rights(Secured):
         for right, lines in VERBS.items():
             for line in lines:
                 self.check(right, line, lambda user: self.verb_is_refused(user, line))
+
+    def test_the_api(self):
+        def is_refused(user, method, request):
+            response = self.open(user, "POST", f"/kahuna.v1.{method}", request, {"content-type": "application/json"})
+            code = json.loads(response.read()).get("code")
+            self.assertIn(code, (None, "permission_denied", "not_found", "failed_precondition"))
+            return code == "permission_denied"
+
+        for right, methods in API.items():
+            for method, request in methods.items():
+                self.check(right, method, lambda user: is_refused(user, method, request))
+        self.assertEqual(self.open(None, "POST", "/kahuna.v1.Cluster/Status", {}, {"content-type": "application/json"}).status, 401)
 
     def test_any_reader_may_hold_the_snapshot_of_its_listing(self):
         self.assertEqual(self.kahuna("reader", "hold", "reader-1", "--ttl", "10m").returncode, 0)

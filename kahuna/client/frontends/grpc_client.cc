@@ -41,6 +41,8 @@ constexpr Method kMethods[] = {{"/KeyValuer/TrySetKeyValue", 0, 3, 5},
                                {"/KeyValuer/TryDeleteKeyValue", 0, 3, 5},
                                {"/KeyValuer/TryGetKeyValue", 3, 4, 12},
                                {"/KeyValuer/TryExistsKeyValue", 0, 3, 11}};
+constexpr std::string_view kV1Paths[] = {"/kahuna.v1.Keys/Put", "/kahuna.v1.Keys/Delete",
+                                         "/kahuna.v1.Keys/Get"};
 const Method& method_of(Kind kind) {
   return kMethods[static_cast<size_t>(kind)];
 }
@@ -56,9 +58,10 @@ nghttp2_nv field(std::string_view name, std::string_view value) {
 
 class GrpcClient final : public PointClient {
  public:
-  GrpcClient(Host& host, const Options& options)
+  GrpcClient(Host& host, const Options& options, bool is_v1)
       : PointClient(host, options, options.endpoints[options.entity % options.endpoints.size()],
                     "grpc"),
+        is_v1_(is_v1),
         authority_(to_string(endpoint())) {
     nghttp2_session_callbacks* all = nullptr;
     nghttp2_session_callbacks_new(&all);
@@ -74,18 +77,24 @@ class GrpcClient final : public PointClient {
   ~GrpcClient() override { nghttp2_session_del(session_); }
 
  private:
+  bool offers(const PointRequest& request) const override {
+    return !is_v1_ || (request.kind != Kind::kExists &&
+                       (!request.conditions || flags_of(*request.conditions) == 0));
+  }
+
   int64_t request(const PointRequest& request) override {
     const std::string timeout =
         std::to_string(std::clamp<int64_t>(request.timeout.millis(), 1, kTimeoutMsMax)) + "m";
     // The headers of a queued request are copied.
-    nghttp2_nv fields[] = {field(":method", "POST"),
-                           field(":scheme", options().tls ? "https" : "http"),
-                           field(":path", method_of(request.kind).path),
-                           field(":authority", authority_),
-                           field("content-type", "application/grpc"),
-                           field("te", "trailers"),
-                           field("grpc-timeout", timeout),
-                           field("authorization", authorization_)};
+    nghttp2_nv fields[] = {
+        field(":method", "POST"),
+        field(":scheme", options().tls ? "https" : "http"),
+        field(":path", (is_v1_ ? kV1Paths[size_t(request.kind)] : method_of(request.kind).path)),
+        field(":authority", authority_),
+        field("content-type", "application/grpc"),
+        field("te", "trailers"),
+        field("grpc-timeout", timeout),
+        field("authorization", authorization_)};
     fields[std::size(fields) - 2].flags = NGHTTP2_NV_FLAG_NO_COPY_NAME;
     const size_t count = std::size(fields) - (authorization_.empty() ? 1 : 0);
     const nghttp2_data_provider source = {{.ptr = this}, read_request};
@@ -98,8 +107,12 @@ class GrpcClient final : public PointClient {
     const int32_t durability = options().ephemeral ? 0 : 1;
     std::string bytes(kFrameHead, '\0');
     protozero::pbf_writer writer(bytes);
-    writer.add_string(4, request.key.data(), request.key.size());
-    if (request.kind == Kind::kPut) {
+    writer.add_string(is_v1_ ? 1 : 4, request.key.data(), request.key.size());
+    if (is_v1_) {
+      if (request.kind == Kind::kPut)
+        writer.add_bytes(2, request.value.data(), request.value.size());
+      if (options().ephemeral) writer.add_bool(14, true);
+    } else if (request.kind == Kind::kPut) {
       writer.add_bytes(5, request.value.data(), request.value.size());
       if (request.conditions) add_conditions(*request.conditions, writer);
       writer.add_int32(10, durability);
@@ -141,7 +154,7 @@ class GrpcClient final : public PointClient {
   }
 
   // `code`: how the stream was closed.
-  static Answer read_answer(const Call& call, uint32_t code) {
+  Answer read_answer(const Call& call, uint32_t code) const {
     if (call.status != 0) return fail(error_of(call, code));
     const Method& method = method_of(call.kind);
     CompatAnswer answer;
@@ -149,6 +162,7 @@ class GrpcClient final : public PointClient {
       const size_t head = std::min(kFrameHead, call.reply.size());
       if (head < kFrameHead) return fail(ErrorCode::kDamaged, "the server's answer is empty");
       protozero::pbf_reader reader(call.reply.data() + head, call.reply.size() - head);
+      if (is_v1_) return read_v1_answer(call.kind, reader);
       while (reader.next()) {
         if (reader.tag() == 2)
           answer.type = reader.get_int32();
@@ -167,6 +181,17 @@ class GrpcClient final : public PointClient {
       return fail(ErrorCode::kDamaged, "the server's answer is no protobuf message");
     }
     return read_compat(std::move(answer));
+  }
+
+  static PointAnswer read_v1_answer(Kind kind, protozero::pbf_reader reader) {
+    PointAnswer answer{.done = reader.next(1)};
+    if (answer.done && kind == Kind::kPut) answer.revision = Revision(reader.get_int64());
+    if (answer.done && kind == Kind::kDelete) answer.done = reader.get_bool();
+    if (!answer.done || kind != Kind::kGet) return answer;
+    protozero::pbf_reader entry = reader.get_message();
+    if (entry.next(2)) answer.value = entry.get_string();
+    if (entry.next(3)) answer.revision = Revision(entry.get_int64());
+    return answer;
   }
 
   static Error error_of(const Call& call, uint32_t code) {
@@ -224,11 +249,12 @@ class GrpcClient final : public PointClient {
     GrpcClient& client = self(user);
     const auto found = client.calls_.find(id);
     if (found == client.calls_.end()) return 0;
-    client.answered(id, read_answer(found->second, code));
+    client.answered(id, client.read_answer(found->second, code));
     client.calls_.erase(found);
     return 0;
   }
 
+  const bool is_v1_;
   const std::string authority_;
   const std::string authorization_ = authorization();
   nghttp2_session* session_ = nullptr;
@@ -238,7 +264,11 @@ class GrpcClient final : public PointClient {
 }  // namespace
 
 std::unique_ptr<PointClient> make_grpc_client(Host& host, const Options& options) {
-  return std::make_unique<GrpcClient>(host, options);
+  return std::make_unique<GrpcClient>(host, options, /*is_v1=*/false);
+}
+
+std::unique_ptr<PointClient> make_v1_client(Host& host, const Options& options) {
+  return std::make_unique<GrpcClient>(host, options, /*is_v1=*/true);
 }
 
 }  // namespace kahuna::client

@@ -29,7 +29,6 @@ void serve_keys(Suspend s, compat::Operations& operations, const KeysRequest& re
 void serve_listing(Suspend s, compat::Operations& operations, const KeysRequest& request);
 // Sends events until the client is gone (watch.cc).
 void serve_watch(Suspend s, node::Service& service, const KeysRequest& request);
-std::string_view openapi();
 
 // Sends the status and text for a failed operation.
 void refuse_type(http::Response& response, compat::Type type);

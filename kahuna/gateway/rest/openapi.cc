@@ -1,16 +1,17 @@
-#include "kahuna/gateway/rest/keys_api.h"
+#include "kahuna/gateway/rest/site.h"
 
 namespace kahuna::gateway::rest {
 
-std::string_view openapi() {
+std::string openapi(std::string_view more_paths, std::string_view more_schemas) {
   return R"json({
   "openapi": "3.1.0",
   "info": {
     "title": "Kahuna",
     "version": "1",
-    "description": "Keys of a Kahuna cluster. Most routes of Kahuna for .NET (/v1/kv, /v1/locks, /v1/sequences, /v1/cluster) are for its client libraries, and are not listed here."
+    "description": "The API of a Kahuna cluster. New programs use the routes of kahuna.v1. Most routes of Kahuna for .NET (/v1/kv, /v1/locks, /v1/sequences, /v1/cluster) are for its client libraries, and are not listed here."
   },
-  "paths": {
+  "paths": {)json" +
+         std::string(more_paths) + R"json(,
     "/v1/keys": {
       "get": {
         "summary": "Lists keys, or shows their changes as server-sent events",
@@ -109,6 +110,19 @@ std::string_view openapi() {
         }
       }
     },
+    "/v1/sequences/next": {
+      "post": {
+        "summary": "Takes the next value of a sequence, for the clients of Kahuna for .NET",
+        "requestBody": {"content": {"application/json": {"schema": {"type": "object", "required": ["name"], "properties": {
+          "name": {"type": "string"},
+          "idempotencyKey": {"type": "string"}
+        }}}}},
+        "responses": {
+          "200": {"description": "type 0 with the value in allocation.start; 1: there is no such sequence", "content": {"application/json": {"schema": {"type": "object", "properties": {"type": {"type": "integer"}, "allocation": {"type": "object", "properties": {"start": {"type": "integer"}}}}}}}},
+          "400": {"$ref": "#/components/responses/Error"}
+        }
+      }
+    },
     "/v1/sequences/update": {
       "post": {
         "summary": "Changes a sequence; omitted fields keep their values",
@@ -143,7 +157,8 @@ std::string_view openapi() {
   },
   "components": {
     "headers": {"Revision": {"description": "the key's revision, in quotes", "schema": {"type": "string"}}},
-    "schemas": {
+    "schemas": {)json" +
+         std::string(more_schemas) + R"json(,
       "Keys": {"type": "object", "properties": {"keys": {"type": "array", "items": {"type": "object", "properties": {"key": {"type": "string"}, "key_base64": {"type": "string", "contentEncoding": "base64", "description": "the exact key, if it is not UTF-8"}, "value": {"type": "string", "contentEncoding": "base64"}, "revision": {"type": "integer"}}}}}},
       "Time": {"type": "object", "properties": {"n": {"type": "integer"}, "l": {"type": "integer", "description": "milliseconds since 1970"}, "c": {"type": "integer"}}},
       "Error": {"type": "object", "properties": {"status": {"type": "integer"}, "error": {"type": "string"}}}

@@ -53,10 +53,6 @@ class Rest final : public http::Site {
   void take(const http::Head& head, std::string body, const Sent& response) {
     if (head.path == kKeysPath || head.path.starts_with(std::string(kKeysPath) + "/"))
       return take_keys(head, std::move(body), response);
-    if (head.path == "/v1/openapi.json") {
-      if (takes_method(*response, head, "GET")) respond(*response, 200, openapi());
-      return;
-    }
     const std::string_view path = head.path;
     const auto found = routes_.find(path.substr(0, path.size() - (path.ends_with('/') ? 1 : 0)));
     if (found == routes_.end()) return refuse(*response, 404, "there is no such route");

@@ -9,6 +9,9 @@
 
 namespace kahuna::gateway::rest {
 
+// The OpenAPI document of these routes and further ones. The arguments are members of JSON objects.
+std::string openapi(std::string_view more_paths, std::string_view more_schemas);
+
 // All outlive the site. It answers for every path that begins with "/v1/".
 std::unique_ptr<http::Site> make_site(Fibers& fibers,
                                       std::shared_ptr<compat::Operations> operations,

@@ -90,7 +90,9 @@ void Router::attempt(uint64_t number) {
   if (MUTANT(router_asks_again_as_new) && pending.in_doubt)
     request.command.operation.client = random_.next();
   request.timeout = std::max(pending.deadline - host_.clock->now(), Duration::millis(1));
-  service_.ask(std::move(request), make_counted<Attempt>(*this, pending.charge), number);
+  CountedPtr<Responder> responder = make_counted<Attempt>(*this, pending.charge);
+  if (submit_) return submit_(std::move(request), std::move(responder), number);
+  service_.ask(std::move(request), std::move(responder), number);
 }
 
 void Router::on_response(uint64_t number, Response&& response) {

@@ -10,6 +10,7 @@
 // Lives on the loop of its Service.
 #pragma once
 
+#include <functional>
 #include <map>
 
 #include "kahuna/node/routing/service.h"
@@ -27,9 +28,15 @@ class Router {
  public:
   static constexpr Duration kPauseMin = Duration::millis(5), kPauseMax = Duration::millis(200);
 
-  // Both outlive it.
-  Router(Host& host, Service& service)
-      : host_(host), service_(service), random_(host.random("router")) {}
+  // Takes each attempt in place of Service::ask(), such as to authorize it first.
+  using Submit = std::function<void(Request&&, CountedPtr<Responder>, uint64_t id)>;
+
+  // `host` and `service` outlive it.
+  Router(Host& host, Service& service, Submit submit = {})
+      : host_(host),
+        service_(service),
+        submit_(std::move(submit)),
+        random_(host.random("router")) {}
 
   // `done` runs once, unless the node ends. The response is added to `charge`, and a read waits
   // until that has room.
@@ -59,6 +66,7 @@ class Router {
 
   Host& host_;
   Service& service_;
+  const Submit submit_;
   RandomStream random_;
   std::map<uint64_t, Pending> pending_;
   uint64_t next_ = 1;

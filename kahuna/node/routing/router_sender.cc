@@ -6,7 +6,6 @@
 #include "runtime/probe.h"
 
 namespace kahuna::node {
-namespace {
 
 Result<txn::Reply> reply_of(Response&& response) {
   if (!response.ok()) return fail(std::move(response.error));
@@ -31,15 +30,9 @@ Result<txn::Reply> reply_of(Response&& response) {
   return reply;
 }
 
-}  // namespace
-
-void RouterSender::ask(txn::Request request, Callback<void(Result<txn::Reply>)> done) {
+Request request_of(txn::Request request) {
   Request asked;
   asked.command.kind = partition::CommandKind(request.kind);
-  const bool takes_numbers =
-      asked.command.kind == partition::kSequenceNext || MUTANT(script_runs_under_new_ids);
-  if (request.writes) asked.command.operation = takes_numbers || has_own_ids_ ? own_() : operation_;
-  asked.command.heard = heard_;
   asked.command.key = std::move(request.key);
   asked.command.value = std::move(request.value);
   asked.command.body = std::move(request.body);
@@ -50,7 +43,18 @@ void RouterSender::ask(txn::Request request, Callback<void(Result<txn::Reply>)> 
   asked.cursor = std::move(request.cursor);
   asked.limit = request.limit;
   asked.at = request.at;
-  asked.age = request.writes && is_impatient_ ? kNoWait : request.age;
+  asked.age = request.age;
+  return asked;
+}
+
+void RouterSender::ask(txn::Request request, Callback<void(Result<txn::Reply>)> done) {
+  const bool writes = request.writes;
+  Request asked = request_of(std::move(request));
+  const bool takes_numbers =
+      asked.command.kind == partition::kSequenceNext || MUTANT(script_runs_under_new_ids);
+  if (writes) asked.command.operation = takes_numbers || has_own_ids_ ? own_() : operation_;
+  asked.command.heard = heard_;
+  if (writes && is_impatient_) asked.age = kNoWait;
   asked.ephemeral = ephemeral_;
   asked.own =
       !takes_numbers;  // a request of its own would not find the numbers that its leader holds

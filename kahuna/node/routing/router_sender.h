@@ -10,6 +10,10 @@
 
 namespace kahuna::node {
 
+// The same request and response in the node's types and in those of clients. The request gets no operation id.
+Request request_of(txn::Request request);
+Result<txn::Reply> reply_of(Response&& response);
+
 class RouterSender final : public txn::Asks {
  public:
   // `operation`: the client's id, which every write carries. `own`: the ids for sequence values, which each

@@ -1,0 +1,32 @@
+#include "kahuna/gateway/v1/call.h"
+
+#include <algorithm>
+
+#include "kahuna/text/encoding.h"
+
+namespace kahuna::gateway::v1 {
+
+Time Call::begin_wait(Duration wait) {
+  if (wait > Duration()) channel.response().set_open_ended();
+  const Time deadline = client.settings.deadline;
+  return now() + (deadline == Time::max() ? wait : std::min(wait, (deadline - now()) * 9 / 10));
+}
+
+void Call::send() {
+  channel.send(out.number("watermark", int64_t(client.watermark().value())).take());
+}
+
+std::unexpected<Error> cancelled() {
+  return fail(ErrorCode::kUnavailable, "this node is stopping; try another one");
+}
+
+Output& describe(Output& entry, std::string_view key, const client::Value& value, Duration ttl) {
+  entry.text("key", key)
+      .text("value", value.value)
+      .number("revision", value.revision.value())
+      .number("version", int64_t(value.version.value()));
+  if (ttl > Duration()) entry.number("ttl_ms", ttl.millis());
+  return text::is_utf8(key) ? entry : entry.text("raw_key", key);
+}
+
+}  // namespace kahuna::gateway::v1

@@ -1,0 +1,54 @@
+#include "kahuna/gateway/v1/failure.h"
+
+namespace kahuna::gateway::v1 {
+namespace {
+
+Code code_of(ErrorCode code) {
+  if (did_it_happen(code) == Happened::kUnknown) return Code::kUnknown;
+  switch (code) {
+    case ErrorCode::kInvalid: return Code::kInvalidArgument;
+    case ErrorCode::kTooLarge: return Code::kResourceExhausted;
+    case ErrorCode::kUnauthenticated: return Code::kUnauthenticated;
+    case ErrorCode::kDenied: return Code::kPermissionDenied;
+    case ErrorCode::kVersion: return Code::kUnimplemented;
+    default: return Code::kUnavailable;
+  }
+}
+
+}  // namespace
+
+Failure::Failure(Error error)
+    : code(code_of(error.code)),
+      text(std::move(error.text)),
+      is_id_too_old(error.code == ErrorCode::kTooOld) {
+  if (is_id_too_old)
+    text =
+        "outcome unknown: the watermark of the request id is too old for the cluster to remember "
+        "an earlier attempt; if there was none, send the request with a new id and watermark";
+  else if (code == Code::kUnknown)
+    text = "outcome unknown: " + text;
+}
+
+std::string_view Failure::outcome() const {
+  if (code != Code::kUnknown) return "not-applied";
+  return is_id_too_old ? "id-too-old" : "unknown";
+}
+
+std::pair<std::string_view, int> Failure::in_connect() const {
+  switch (code) {
+    case Code::kInvalidArgument: return {"invalid_argument", 400};
+    case Code::kNotFound: return {"not_found", 404};
+    case Code::kAlreadyExists: return {"already_exists", 409};
+    case Code::kPermissionDenied: return {"permission_denied", 403};
+    case Code::kResourceExhausted: return {"resource_exhausted", 429};
+    case Code::kFailedPrecondition: return {"failed_precondition", 400};
+    case Code::kAborted: return {"aborted", 409};
+    case Code::kOutOfRange: return {"out_of_range", 400};
+    case Code::kUnimplemented: return {"unimplemented", 501};
+    case Code::kUnavailable: return {"unavailable", 503};
+    case Code::kUnauthenticated: return {"unauthenticated", 401};
+    default: return {"unknown", 500};
+  }
+}
+
+}  // namespace kahuna::gateway::v1

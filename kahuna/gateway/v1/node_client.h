@@ -1,0 +1,95 @@
+// The C++ client's interface over the router of this node, for one call. Lives on the call's fiber.
+//
+//   NC1 with a request id, the call's n-th write has the n-th operation id that the request yields.
+//       So a retry at any node repeats the ids, gets the recorded replies, and takes the same course;
+//   NC2 each attempt of each request is authorized as one of the native protocol;
+//   NC3 nothing more is sent once the call's client has gone, or the node stops.
+#pragma once
+
+#include <memory>
+#include <optional>
+
+#include "kahuna/client/client.h"
+#include "kahuna/gateway/v1/message.h"
+#include "kahuna/node/api/operation_ids.h"
+#include "kahuna/node/routing/router.h"
+
+namespace kahuna::gateway::v1 {
+
+// The state that the calls of one loop share.
+struct Backend {
+  // Both outlive it.
+  Backend(Host& its_host, node::Service& its_service);
+
+  // kUnavailable while the node starts or stops.
+  Result<> check_serving() const;
+
+  Host& host;
+  node::Service& service;
+  node::Router router;
+  node::OperationIds ids;
+  RandomStream random;
+};
+
+// The first operation id of a request with the field request_id; nothing if that is empty. It depends
+// on the whole request, so another request with the same id is another operation.
+Result<std::optional<OperationId>> operation_of(std::string_view method, const Input& request);
+
+class NodeClient final : public client::Client {
+ public:
+  // Requests wait out leader changes for so long.
+  static constexpr Duration kTimeout = Duration::seconds(10);
+
+  struct Settings {
+    std::shared_ptr<node::Caller> caller;  // null: the node has no users
+    std::shared_ptr<MemoryCharge>
+        charge;  // null: requests are sent also for a client that has gone
+    Time deadline = Time::max();
+    std::optional<OperationId> operation;
+    bool ephemeral = false;
+  };
+  NodeClient(Backend& backend, Settings its_settings);
+
+  void ask(client::Request request, Callback<void(Result<client::Reply>)> done) override;
+  // With a request id, each retry draws the same numbers.
+  uint64_t draw() override;
+  Watermark watermark() const override { return backend_.service.watermark(); }
+  // Later writes are ordered after that timestamp.
+  void hear(Timestamp time) { heard_ = std::max(heard_, time); }
+  // Takes the latest request for a lock out of the lock's queue.
+  void withdraw();
+
+  void set(std::string_view key, std::string_view value, client::SetOptions options,
+           Callback<void(Result<client::WriteReply>)> done) override;
+
+  // The methods of kahuna.v1 need none of these.
+  using Timeout = std::optional<Duration>;
+  template <class T>
+  using Done = Callback<void(Result<T>)>;
+  void remove(std::string_view, Timeout, Done<client::WriteReply>) override { unused(); }
+  void get(std::string_view, Timeout, Done<std::optional<client::Value>>) override { unused(); }
+  void exists(std::string_view, Timeout, Done<client::ExistsReply>) override { unused(); }
+  void scan(std::string_view, std::string_view, uint32_t, Timeout, Done<client::Page>) override {
+    unused();
+  }
+  void members(std::string_view, Timeout, Done<client::WriteReply>) override { unused(); }
+  void status(const Address&, Done<std::string>) override { unused(); }
+  void scrub(const Address&, std::string_view, Done<std::string>) override { unused(); }
+  void move_leader(PartitionId, std::string_view, Done<void>) override { unused(); }
+  void close() override { unused(); }
+  std::vector<Address> known_nodes() const override { return {}; }
+
+  Settings settings;
+
+ private:
+  [[noreturn]] static void unused();
+  void complete_later(Done<client::Reply> done, Result<client::Reply> reply);
+
+  Backend& backend_;
+  Timestamp heard_;
+  uint64_t draws_ = 0;
+  bool is_asking_ = false;
+  std::unique_ptr<node::Request> withdrawal_;
+};
+
+}  // namespace kahuna::gateway::v1

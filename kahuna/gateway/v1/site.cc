@@ -1,0 +1,288 @@
+#include "kahuna/gateway/v1/site.h"
+
+#include <algorithm>
+#include <charconv>
+#include <map>
+#include <utility>
+
+#include "kahuna/gateway/server/admission.h"
+#include "kahuna/gateway/v1/call.h"
+#include "kahuna/text/reader.h"
+#include "net/codec/grpc/call.h"
+#include "net/codec/http/limits.h"
+#include "runtime/check.h"
+
+namespace kahuna::gateway::v1 {
+namespace {
+
+struct Route {
+  const Method& method;
+  const Shape &request, &response;
+  const bool is_stream;
+  node::Meter::Operation* metric = nullptr;  // from its first call on
+};
+
+// A call whose request is still arriving.
+struct Arrival {
+  Route* route = nullptr;
+  std::shared_ptr<Channel> channel;
+  NodeClient::Settings settings;
+  bool is_json = false;
+  std::string body;
+};
+
+node::Ending ending_of(const Outcome& outcome) {
+  using enum node::Ending;
+  switch (outcome ? Code::kOk : outcome.error().code) {
+    case Code::kOk:
+    case Code::kNotFound:
+    case Code::kAlreadyExists:
+    case Code::kFailedPrecondition: return kOk;
+    case Code::kAborted: return kConflict;
+    case Code::kUnavailable: return kUnavailable;
+    case Code::kUnknown: return kUnknown;
+    default: return kRefused;
+  }
+}
+
+// Leaves valid protobuf in the body.
+Result<> decode(Arrival& arrival) {
+  MemoryCharge& charge = *arrival.settings.charge;
+  const Shape& shape = arrival.route->request;
+  std::string& body = arrival.body;
+  if (arrival.is_json && !body.empty()) {
+    RETURN_IF_ERROR(charge.take(text::Reader::memory_for(body, http::kItemBytes)));
+    ASSIGN_OR_RETURN(body, json_to_protobuf(Schema::get().dialect(), body, shape));
+  }
+  RETURN_IF_ERROR(validate(shape, body));
+  const size_t items = grpc::Fields(body).count();
+  return items > shape.size() ? charge.take(items * http::kItemBytes) : Result<>();
+}
+
+Outcome run(Suspend s, Backend& backend, Arrival& arrival) {
+  const Route& route = *arrival.route;
+  NodeClient::Settings& settings = arrival.settings;
+  if (route.method.needs_cluster) RETURN_IF_ERROR(backend.check_serving());
+  if (settings.caller) {
+    settings.caller->prepare(s);
+    RETURN_IF_ERROR(settings.caller->may_enter());
+  }
+  RETURN_IF_ERROR(decode(arrival));
+  const Input in(route.request, arrival.body);
+  settings.ephemeral = in.knows("ephemeral") && in.flag("ephemeral");
+  if (in.knows("request_id")) {
+    ASSIGN_OR_RETURN(settings.operation, operation_of(route.method.name, in));
+  }
+  NodeClient client(backend, settings);
+  Call call{s, backend, *arrival.channel, client, in, Output(route.response)};
+  Outcome outcome = route.method.run(call);
+  if (outcome) call.send();
+  return outcome;
+}
+
+void start(Fibers& fibers, std::shared_ptr<Backend> backend, Arrival arrival) {
+  fibers.spawn("v1",
+               [backend = std::move(backend), arrival = std::move(arrival)](Suspend s) mutable {
+                 node::Meter& meter = backend->service.meter();
+                 Route& route = *arrival.route;
+                 if (route.metric == nullptr)
+                   route.metric = &meter.operation("v1", route.method.name);
+                 route.metric->may_last = route.method.may_wait;
+                 const node::Meter::Begun begun = meter.begin(*route.metric);
+                 const Outcome outcome = run(s, *backend, arrival);
+                 begun.end(ending_of(outcome));
+                 outcome ? arrival.channel->finish()
+                         : arrival.channel->fail(outcome.error(), backend->service.watermark());
+               });
+}
+
+// Collects the request of a call in either protocol, and cancels the call when it is destroyed.
+class Receiver {
+ public:
+  Receiver(Fibers& fibers, std::shared_ptr<Backend> backend, Arrival arrival)
+      : fibers_(fibers),
+        backend_(std::move(backend)),
+        channel_(arrival.channel),
+        arrival_(std::move(arrival)) {}
+  Receiver(const Receiver&) = delete;
+  Receiver& operator=(const Receiver&) = delete;
+  ~Receiver() { cancel(); }
+
+  std::string& body() { return arrival_.body; }
+  size_t bytes() const { return arrival_.body.size(); }
+  bool is_receiving() const { return arrival_.channel != nullptr; }
+  void begin() {
+    if (is_receiving()) start(fibers_, backend_, std::exchange(arrival_, {}));
+  }
+  void reject(Code code, std::string text) {
+    if (!std::exchange(arrival_, {}).channel) return;
+    channel_->fail({code, std::move(text)}, backend_->service.watermark());
+  }
+  void cancel() { channel_->cancel(); }
+
+ private:
+  Fibers& fibers_;
+  const std::shared_ptr<Backend> backend_;
+  const std::shared_ptr<Channel> channel_;
+  Arrival arrival_;
+};
+
+constexpr const char* kTooLong = "the request has more than 4 MiB";
+
+class GrpcReceiver final : public grpc::Handler {
+ public:
+  GrpcReceiver(Fibers& fibers, std::shared_ptr<Backend> backend, Arrival arrival)
+      : receiver_(fibers, std::move(backend), std::move(arrival)) {}
+
+  void on_message(grpc::Message message) override {
+    if (message.is_cut) return receiver_.reject(Code::kResourceExhausted, kTooLong);
+    if (std::exchange(has_request_, true))
+      return receiver_.reject(Code::kInvalidArgument, "the method takes one request");
+    receiver_.body() = std::move(message.bytes);
+  }
+  void on_half_close() override {
+    if (!has_request_) return receiver_.reject(Code::kInvalidArgument, "the request is missing");
+    receiver_.begin();
+  }
+  size_t kept_bytes() const override { return receiver_.bytes(); }
+  void on_closing() override { receiver_.cancel(); }
+
+ private:
+  Receiver receiver_;
+  bool has_request_ = false;
+};
+
+class ConnectReceiver final : public http::Exchange {
+ public:
+  ConnectReceiver(Fibers& fibers, std::shared_ptr<Backend> backend, Arrival arrival)
+      : receiver_(fibers, std::move(backend), std::move(arrival)) {}
+
+  void on_body(ByteView bytes) override {
+    if (receiver_.bytes() + bytes.size() > grpc::kMessageBytesMax)
+      receiver_.reject(Code::kResourceExhausted, kTooLong);
+    if (receiver_.is_receiving()) receiver_.body() += as_text(bytes);
+  }
+  void on_end() override { receiver_.begin(); }
+  void on_closing() override { receiver_.cancel(); }
+  std::optional<size_t> kept_bytes() const override {
+    return receiver_.is_receiving() ? std::optional(receiver_.bytes()) : std::nullopt;
+  }
+
+ private:
+  Receiver receiver_;
+};
+
+std::optional<Duration> parse_connect_timeout(std::string_view text) {
+  constexpr size_t kDigitsMax = 10;
+  uint64_t millis = 0;
+  const auto [end, error] = std::from_chars(text.begin(), text.end(), millis);
+  if (error != std::errc() || end != text.end() || text.size() > kDigitsMax) return std::nullopt;
+  return Duration::millis(int64_t(millis));
+}
+
+class ApiSite final : public http::Site {
+ public:
+  ApiSite(Host& host, Fibers& fibers, node::Service& service)
+      : fibers_(fibers), shared_(std::make_shared<Shared>(host, service)) {
+    const Schema& schema = Schema::get();
+    for (const auto methods :
+         {key_methods(), watch_methods(), lease_methods(), lock_methods(), sequence_methods(),
+          transaction_methods(), script_methods(), cluster_methods()})
+      for (const Method& method : methods) {
+        const Signature& its = schema.methods.at(std::string(kPathPrefix).append(method.name));
+        shared_->routes.emplace(method.name, Route{method, schema.shapes.at(its.request),
+                                                   schema.shapes.at(its.response), its.is_stream});
+      }
+    CHECK_EQ(shared_->routes.size(), schema.methods.size());
+  }
+
+  std::unique_ptr<http::Exchange> open(http::Head head,
+                                       std::shared_ptr<http::Response> response) override {
+    auto exchange = grpc::is_grpc(head) && head.version >= 20 && head.method == "POST"
+                        ? open_grpc(head, std::move(response))
+                        : open_connect(head, std::move(response));
+    return exchange ? std::move(exchange) : std::make_unique<http::DiscardedBody>();
+  }
+
+ private:
+  // Fibers hold it too, since they may outlive the site.
+  struct Shared : Backend {
+    using Backend::Backend;
+    std::map<std::string_view, Route> routes;
+  };
+
+  // The openers return null after a refusal.
+  std::unique_ptr<http::Exchange> open_grpc(const http::Head& head,
+                                            std::shared_ptr<http::Response> response) {
+    Clock& clock = *shared_->host.clock;
+    auto responder = std::make_shared<grpc::Responder>(clock, std::move(response), head.charge);
+    Arrival arrival{.channel = grpc_channel(responder)};
+    const auto timeout = grpc::parse_timeout(head["grpc-timeout"]);
+    if (const Outcome read = read_head(head, "grpc-encoding", "grpc-timeout", timeout, arrival);
+        !read) {
+      arrival.channel->fail(read.error(), shared_->service.watermark());
+      return nullptr;
+    }
+    if (timeout) responder->finish_at(clock.now() + *timeout);
+    return grpc::make_call(clock, std::move(responder),
+                           std::make_shared<GrpcReceiver>(fibers_, shared_, std::move(arrival)));
+  }
+
+  std::unique_ptr<http::Exchange> open_connect(const http::Head& head,
+                                               std::shared_ptr<http::Response> response) {
+    const auto reject = [&](int status, const Failure& failure, http::Headers headers = {}) {
+      send_failure(*response, status, failure, std::move(headers));
+      return nullptr;
+    };
+    const std::string_view type = head["content-type"].substr(0, head["content-type"].find(';'));
+    Arrival arrival{.is_json = type == "application/json"};
+    const auto timeout = parse_connect_timeout(head["connect-timeout-ms"]);
+    if (const Outcome read =
+            read_head(head, "content-encoding", "connect-timeout-ms", timeout, arrival);
+        !read)
+      return reject(arrival.route != nullptr ? read.error().in_connect().second : 404,
+                    read.error());
+    if (head.method != "POST")
+      return reject(405, {Code::kUnimplemented, "this route is for POST"}, {{"allow", "POST"}});
+    if (arrival.route->is_stream)
+      return reject(501, {Code::kUnimplemented, "only gRPC has streams; use Keys/Poll"});
+    if (!arrival.is_json && type != "application/proto")
+      return reject(415, {Code::kInvalidArgument,
+                          "the content type must be application/json or application/proto; with "
+                          "curl, use --json. gRPC needs HTTP/2"});
+    arrival.channel =
+        connect_channel(std::move(response), arrival.is_json ? &arrival.route->response : nullptr);
+    return std::make_unique<ConnectReceiver>(fibers_, shared_, std::move(arrival));
+  }
+
+  Outcome read_head(const http::Head& head, std::string_view encoding_header,
+                    std::string_view timeout_header, std::optional<Duration> timeout,
+                    Arrival& arrival) {
+    const auto route = shared_->routes.find(std::string_view(head.path).substr(kPathPrefix.size()));
+    if (route == shared_->routes.end())
+      return refuse(Code::kUnimplemented, "there is no such method; /v1/openapi.json lists them");
+    arrival.route = &route->second;
+    if (const auto encoding = head[encoding_header]; !encoding.empty() && encoding != "identity")
+      return refuse(Code::kUnimplemented, "messages must not be compressed");
+    if (!timeout && !head[timeout_header].empty())
+      return refuse(Code::kInvalidArgument, std::string(timeout_header) + " is malformed");
+    arrival.settings = {.caller = head.admission ? head.admission->caller : nullptr,
+                        .charge = head.charge ? head.charge : std::make_shared<MemoryCharge>()};
+    // A status that arrives in time says more than the client's own DEADLINE_EXCEEDED.
+    if (timeout)
+      arrival.settings.deadline =
+          shared_->host.clock->now() + *timeout - std::min(*timeout / 10, Duration::millis(200));
+    return {};
+  }
+
+  Fibers& fibers_;
+  const std::shared_ptr<Shared> shared_;
+};
+
+}  // namespace
+
+std::unique_ptr<http::Site> make_site(Host& host, Fibers& fibers, node::Service& service) {
+  return std::make_unique<ApiSite>(host, fibers, service);
+}
+
+}  // namespace kahuna::gateway::v1

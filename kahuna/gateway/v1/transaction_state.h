@@ -1,0 +1,26 @@
+// The state of an interactive transaction, which its client carries from call to call.
+//
+// A client can forge it. That gives it no more than the native protocol does, where the client
+// names its reads too: the commit needs the right to read each of them.
+#pragma once
+
+#include <span>
+#include <string>
+#include <string_view>
+
+#include "kahuna/txn/attempt.h"
+
+namespace kahuna::gateway::v1 {
+
+struct TransactionState {
+  Timestamp age;
+  uint32_t failures = 0;  // of earlier attempts that only read
+  txn::ReadSet reads;
+};
+
+// The checksum makes a state that was cut or changed by accident invalid. It would lose reads.
+std::string encode(const TransactionState& state);
+// Joins the reads of the states. kInvalid: there is none, one is damaged, or they are of several attempts.
+Result<TransactionState> decode_states(std::span<const std::string_view> states);
+
+}  // namespace kahuna::gateway::v1

@@ -1,0 +1,237 @@
+// The service Transactions.
+#include "kahuna/client/transactions.h"
+
+#include <algorithm>
+#include <array>
+#include <map>
+
+#include "kahuna/client/locks.h"
+#include "kahuna/gateway/v1/call.h"
+#include "kahuna/gateway/v1/transaction_state.h"
+#include "kahuna/partition/position.h"
+
+namespace kahuna::gateway::v1 {
+namespace {
+
+using client::Condition;
+using client::Step;
+
+constexpr size_t kReadBytesMax = size_t{3} << 20;
+
+Result<std::string_view> only_field(const Input& in, std::string_view owner,
+                                    std::initializer_list<std::string_view> names) {
+  const auto is_given = [&](std::string_view name) { return in.has(name); };
+  if (std::ranges::count_if(names, is_given) == 1) return *std::ranges::find_if(names, is_given);
+  std::string text = std::string(owner) + " needs exactly one of these fields:";
+  for (const std::string_view name : names) text.append(" ").append(name);
+  return fail(ErrorCode::kInvalid, std::move(text));
+}
+
+Result<Condition> condition_in(const Input& in) {
+  using enum Condition::Relation;
+  ASSIGN_OR_RETURN(const std::string_view target,
+                   only_field(in, "a condition", {"value", "revision", "version", "exists"}));
+  Condition condition{.key = in.text("key"),
+                      .relation = Condition::Relation(in.number("relation"))};
+  if (target == "exists" && condition.relation != kEqual)
+    return fail(ErrorCode::kInvalid, "a condition with exists takes no relation");
+  if (target == "value") {
+    condition.value = in.text("value");
+    return condition;
+  }
+  condition.of = target == "revision" ? Condition::Of::kRevision : Condition::Of::kVersion;
+  if (target == "exists")
+    condition.relation = in.flag("exists") ? kNotEqual : kEqual;
+  else
+    condition.number = in.number(target);
+  return condition;
+}
+
+Result<std::vector<Step>> steps_in(const Input& in, std::string_view field) {
+  std::vector<Step> steps;
+  for (const Input& each : in.messages(field)) {
+    ASSIGN_OR_RETURN(const auto what, only_field(each, "a step", {"get", "put", "delete"}));
+    if (what != "put") {
+      steps.push_back({what == "get" ? Step::What::kGet : Step::What::kDelete, each.text(what)});
+      continue;
+    }
+    const Input put = each.message("put");
+    ASSIGN_OR_RETURN(const auto ttl, put.ttl());
+    steps.push_back({Step::What::kPut, put.text("key"), put.text("value"), ttl});
+  }
+  return steps;
+}
+
+Result<client::Plan> plan_in(const Input& in) {
+  client::Plan plan;
+  for (const Input& each : in.messages("conditions")) {
+    ASSIGN_OR_RETURN(plan.conditions.emplace_back(), condition_in(each));
+  }
+  ASSIGN_OR_RETURN(plan.then, steps_in(in, "then"));
+  ASSIGN_OR_RETURN(plan.otherwise, steps_in(in, "otherwise"));
+  if (plan.conditions.empty() && plan.then.empty())
+    return fail(ErrorCode::kInvalid, "the transaction has no conditions and no steps in then");
+  return plan;
+}
+
+bool only_reads(const std::vector<Step>& steps) {
+  return std::ranges::all_of(steps, [](const Step& step) { return step.what == Step::What::kGet; });
+}
+
+Outcome run_plan(Call& call) {
+  ASSIGN_OR_RETURN(const client::Plan plan, plan_in(call.in));
+  // A replay would lose the results, and reads are safe to repeat.
+  const bool is_read_only = only_reads(plan.then) && only_reads(plan.otherwise);
+  if (is_read_only) call.client.settings.operation.reset();
+  client::PlanReply reply;
+  do {
+    ASSIGN_OR_RETURN(reply, await<Result<client::PlanReply>>(call.s, [&](auto done) {
+                       client::carry_out(call.backend.host, call.client, plan, NodeClient::kTimeout,
+                                         std::move(done));
+                     }));
+  } while (is_read_only && reply.replayed);
+  const std::vector<Step>& steps = reply.held ? plan.then : plan.otherwise;
+  const bool are_lost = reply.results.size() != steps.size();
+  call.out.flag("succeeded", reply.held);
+  for (size_t i = 0; i < steps.size() && !are_lost; ++i) {
+    Output result = call.out.inner("results"), entry = result.inner("entry");
+    result.flag("found", reply.results[i].done && steps[i].what != Step::What::kPut);
+    if (reply.results[i].done && steps[i].what == Step::What::kGet)
+      result.add("entry", describe(entry, steps[i].key, reply.results[i].value));
+    call.out.add("results", result);
+  }
+  call.out.number("version", int64_t(reply.version.value())).flag("results_lost", are_lost);
+  return {};
+}
+
+// --- interactive ---
+
+// The state from which a read continues.
+Result<TransactionState> state_in(const Input& in) {
+  const std::string_view state = in.bytes("state");
+  if (!state.empty() && in.has("retry"))
+    return fail(ErrorCode::kInvalid, "only the first read of an attempt has the field retry");
+  if (!state.empty()) return decode_states({&state, 1});
+  if (!in.has("retry")) return TransactionState();
+  const Input retry = in.message("retry");
+  ASSIGN_OR_RETURN(TransactionState aborted, decode_states(retry.all("states")));
+  if (!retry.flag("read_only")) return TransactionState{.age = aborted.age};
+  return TransactionState{
+      aborted.age, aborted.failures + 1, {.certain = std::move(aborted.reads.ranges)}};
+}
+
+Result<> add_read(Call& call, std::string_view key, const client::Value& value, Duration ttl) {
+  Output entry = call.out.inner("entries");
+  call.out.add("entries", describe(entry, key, value, ttl));
+  if (call.out.size() <= kReadBytesMax) return {};
+  return fail(ErrorCode::kTooLarge, "the read has more than 3 MiB; read less in one request");
+}
+
+Result<> read_keys(Call& call, txn::Attempt& attempt, std::span<const std::string_view> left) {
+  constexpr size_t kReadsAtOnce = 16;
+  while (!left.empty()) {
+    const auto keys = left.first(std::min(left.size(), kReadsAtOnce));
+    left = left.subspan(keys.size());
+    auto found = call.ask_each<txn::Attempt::Seen>(
+        keys, [&](std::string_view key, auto done) { attempt.look(key, std::move(done)); });
+    for (size_t i = 0; i < keys.size(); ++i) {
+      ASSIGN_OR_RETURN(const txn::Attempt::Seen seen, std::move(found[i]));
+      if (seen.exists) RETURN_IF_ERROR(add_read(call, keys[i], seen.value, seen.ttl));
+    }
+  }
+  return {};
+}
+
+Result<> read_range(Call& call, txn::Attempt& attempt, const Input& range) {
+  RETURN_IF_ERROR(range.bounded("limit", 0));
+  ASSIGN_OR_RETURN(const auto items, attempt.scan(call.s, range.bytes("bucket"),
+                                                  {.from = range.text("from"),
+                                                   .to = range.text("to"),
+                                                   .limit = size_t(range.number("limit")),
+                                                   .bytes = kReadBytesMax}));
+  for (const client::Item& item : items)
+    RETURN_IF_ERROR(add_read(call, item.key, item.value, item.ttl));
+  return {};
+}
+
+Outcome read_in_transaction(Call& call) {
+  const std::vector<std::string_view> keys = call.in.all("keys");
+  if (keys.empty() && !call.in.has("range"))
+    return refuse(Code::kInvalidArgument, "the read names no keys and no range");
+  ASSIGN_OR_RETURN(TransactionState state, state_in(call.in));
+  txn::Attempt attempt(call.client, {.timeout = NodeClient::kTimeout}, state.age,
+                       {state.failures, state.reads.at, std::move(state.reads.certain)});
+  RETURN_IF_ERROR(read_keys(call, attempt, keys));
+  if (call.in.has("range")) RETURN_IF_ERROR(read_range(call, attempt, call.in.message("range")));
+  txn::ReadSet reads = attempt.read_set();
+  reads.is_uncertain |= state.reads.is_uncertain;
+  reads.ranges.merge(state.reads.ranges);
+  call.out.text("state", encode({attempt.age(), state.failures, std::move(reads)}));
+  return {};
+}
+
+// A held lock is a key whose revision is its newest token.
+Result<> expect_fences(const Input& in, txn::Attempt& attempt) {
+  std::map<std::string_view, int64_t> tokens;
+  for (const Input& fence : in.messages("fences")) {
+    RETURN_IF_ERROR(fence.bounded("token", 0));
+    const int64_t token = fence.number("token");
+    if (fence.bytes("lock").empty()) return fail(ErrorCode::kInvalid, "a fence names no lock");
+    if (tokens.emplace(fence.bytes("lock"), token).first->second != token)
+      return fail(ErrorCode::kInvalid, "two fences name one lock with different tokens");
+    attempt.expect(std::string(partition::kLockPrefix) + fence.text("lock"), Revision(token));
+  }
+  return {};
+}
+
+// The commit itself checks the fences, so that a retry finds an earlier success.
+Outcome explain_conflict(Call& call) {
+  for (const Input& fence : call.in.messages("fences")) {
+    const auto info = call.ask<client::LockInfo>(client::show_lock, fence.bytes("lock"));
+    if (!info) break;
+    Revision newest;
+    for (const client::LockHolder& holder : info->holders) newest = std::max(newest, holder.token);
+    if (newest.value() != fence.number("token"))
+      return refuse(Code::kFailedPrecondition,
+                    "the lock '" + info->name + "' is not held with that token any more");
+  }
+  return refuse(Code::kAborted, "another transaction has changed these keys; begin this one again");
+}
+
+Outcome commit(Call& call) {
+  const Input& in = call.in;
+  TransactionState state;
+  if (in.has("states") || !in.has("fences")) {
+    ASSIGN_OR_RETURN(state, decode_states(in.all("states")));
+  }
+  ASSIGN_OR_RETURN(const std::vector<Step> writes, steps_in(in, "writes"));
+  call.client.hear(state.reads.at);
+  txn::Attempt attempt(call.client,
+                       {.isolation = txn::Isolation(in.number("isolation")),
+                        .timeout = NodeClient::kTimeout,
+                        .runs_once = true},
+                       state.age, {.failures = state.failures});
+  attempt.adopt(state.reads);
+  for (const Step& step : writes) {
+    if (step.what == Step::What::kGet)
+      return refuse(Code::kInvalidArgument, "a commit takes no get; use Transactions/Read");
+    step.what == Step::What::kPut ? attempt.put(step.key, step.value, step.ttl)
+                                  : attempt.remove(step.key);
+  }
+  RETURN_IF_ERROR(expect_fences(in, attempt));
+  ASSIGN_OR_RETURN(const auto committed, attempt.commit(call.s));
+  if (!committed) return explain_conflict(call);
+  call.out.number("version", int64_t(committed->version.value()));
+  return {};
+}
+
+}  // namespace
+
+std::span<const Method> transaction_methods() {
+  static constexpr std::array kMethods{Method{"Transactions/Run", run_plan},
+                                       Method{"Transactions/Read", read_in_transaction},
+                                       Method{"Transactions/Commit", commit}};
+  return kMethods;
+}
+
+}  // namespace kahuna::gateway::v1
