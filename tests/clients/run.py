@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""run.py KAHUNA python|typescript: checks the types of a client, and installs it from its archive and from a git URL.
+"""run.py KAHUNA python|typescript|go: checks the types of a client, and installs it from its archive and from a git URL.
 
 The copy from git runs the examples of the READMEs and of examples/. The other copy runs the client's tests, against three nodes and against
 a node with TLS and users.
@@ -120,7 +120,7 @@ def install_typescript(url):
 
 
 @contextlib.contextmanager
-def secured_node():
+def secured_node(*flags):
     """The user ada may write below shop/. Only the CN of the node's certificate says localhost, which must not count."""
     issue("ca", "/CN=ca", None)
     issue("other-ca", "/CN=other", None)
@@ -129,7 +129,7 @@ def secured_node():
     write("password", PASSWORD)
     address = f"127.0.0.1:{free_ports(1)[0]}"
     words = f"server --name localhost --data data --partitions 1 --listen {address} --tls-cert n1.pem --tls-key n1.key --tls-ca ca.pem"
-    with subprocess.Popen([PROGRAM, *words.split(), "--root-password-file", "password"], stderr=subprocess.DEVNULL) as node:
+    with subprocess.Popen([PROGRAM, *words.split(), "--root-password-file", "password", *flags], stderr=subprocess.DEVNULL) as node:
         try:
             as_root = f" --endpoints {address} --tls-ca ca.pem --user root --password-file password --timeout 60"
             for words in ("role add shop", "role grant shop write shop/", "user add ada --no-password", "user grant ada shop"):
@@ -156,7 +156,46 @@ def try_client(examples, tests, try_application):
         assert sum(node.poll() is None for node in cluster.nodes) == 2, "the tests must kill one node"
 
 
-if __name__ == "__main__":
+def try_orders(orders):
+    run(orders, "stock", "tea", "5")
+    run(orders, "stock", "jam", "9")
+    buyers = [subprocess.Popen([orders, "order", "jam", "tea"], stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True)
+              for _ in range(8)]
+    printed = [each.communicate()[0] for each in buyers]
+    assert printed.count("tea is sold out\n") == 3 and len(set(printed)) == 6, printed
+    assert run(PROGRAM, "get", "stock/jam").strip() == "4"
+
+
+def try_go(url):
+    """The example of the README uses a clone. The order service and the tests use an archive."""
+    run("git", "clone", "-q", url.removeprefix("git+"), "clone")
+    run("git", "archive", "--prefix=archive/", "-o", "../archive.tar", "HEAD", cwd="repo")
+    shutil.unpack_archive("archive.tar")
+    os.mkdir("from-git")
+    page = read(ROOT / "clients/go/README.md")
+    write("from-git/main.go", re.search("```go\n(.*?)```", page, re.S)[1])
+    run("sh", "-ec", "go mod init example 2>&1\n" + re.search("```sh\n(.*?)```", page, re.S)[1].replace("PATH", "../clone"), cwd="from-git")
+    orders, package = shutil.copytree(ROOT / "examples/orders", "archive/examples/orders"), "archive/clients/go"
+    for folder in package, orders, HERE / "drivers/go":
+        run("go", "vet", "./...", cwd=folder)
+        assert not run("gofmt", "-l", folder)
+    run("go", "build", "-o", "orders", ".", cwd=orders)
+    secured, spare = (f"127.0.0.1:{port}" for port in free_ports(2))
+    with Cluster(PROGRAM) as cluster, secured_node("--http", secured):
+        for name, ports in ("KAHUNA_ENDPOINTS", cluster.peers), ("KAHUNA_HTTP_ENDPOINTS", cluster.ports):
+            os.environ[name] = ",".join(f"127.0.0.1:{port}" for port in ports)
+        assert run("go", "run", ".", cwd="from-git").splitlines() == re.findall("// prints (.*)", page)
+        try_orders(f"{orders}/orders")
+        print(run("go", "test", "-count=1", "-v", ".", cwd=package, SECURED=secured, SPARE=spare, CA=read("ca.pem"), TOKEN=read("token")))
+
+
+if __name__ == "__main__" and sys.argv[1] == "go":
+    if not shutil.which("go"):
+        print("go is missing")
+        sys.exit(77)
+    with tempfile.TemporaryDirectory(prefix="kahuna-clients-") as place, contextlib.chdir(place):
+        try_go(make_repository())
+elif __name__ == "__main__":
     install, application = {"python": (install_python, try_scheduler), "typescript": (install_typescript, try_registry)}[sys.argv[1]]
     run(sys.executable, ROOT / "clients/generate.py", "--check")
     with tempfile.TemporaryDirectory(prefix="kahuna-clients-") as place, contextlib.chdir(place):

@@ -1,0 +1,191 @@
+package kahuna
+
+import (
+	"context"
+	crand "crypto/rand"
+	"errors"
+	"fmt"
+	"math/rand/v2"
+	"strconv"
+	"strings"
+	"time"
+
+	"google.golang.org/grpc"
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/metadata"
+	"google.golang.org/grpc/peer"
+	"google.golang.org/grpc/status"
+	"google.golang.org/protobuf/proto"
+	"google.golang.org/protobuf/reflect/protoreflect"
+)
+
+// A node that does not answer in this time is left. It doubles once all nodes were tried.
+const attemptTimeout = 2 * time.Second
+
+type response interface {
+	proto.Message
+	GetWatermark() int64
+}
+
+// operation is one call over all its attempts.
+type operation struct {
+	client  *Client
+	method  string
+	request proto.Message
+	idField protoreflect.FieldDescriptor // nil: the call only reads
+	wait    time.Duration                // for which the server may keep the request
+	inDoubt bool                         // an attempt may have been executed
+}
+
+func call[T any, P interface {
+	*T
+	response
+}](ctx context.Context, c *Client, method string, request proto.Message) (P, error) {
+	return callAndWait[T, P](ctx, c, method, request, 0)
+}
+
+func callAndWait[T any, P interface {
+	*T
+	response
+}](ctx context.Context, c *Client, method string, request proto.Message, wait time.Duration) (P, error) {
+	o := operation{client: c, method: method, request: request, wait: wait}
+	o.idField = request.ProtoReflect().Descriptor().Fields().ByName("request_id")
+	reply := P(new(T))
+	return reply, o.run(ctx, reply)
+}
+
+func (o *operation) run(ctx context.Context, reply response) error {
+	c := o.client
+	ctx, cancel := c.bound(ctx, o.wait)
+	defer cancel()
+	o.renewID()
+	last := errors.New("the call was not sent")
+	for attempts := 0; ctx.Err() == nil && c.closed.Err() == nil; attempts++ {
+		rounds := attempts / len(c.nodes)
+		isFinal, err := o.attempt(ctx, reply, attemptTimeout<<min(rounds/2, 3)+o.wait)
+		if isFinal {
+			return err
+		}
+		if ctx.Err() == nil || attempts == 0 {
+			last = err
+		}
+		if rounds > 0 {
+			pause(ctx, rounds)
+		}
+	}
+	cause := context.Cause(ctx)
+	if c.closed.Err() != nil {
+		cause = ErrClosed
+	}
+	if o.inDoubt {
+		return fmt.Errorf("%w: %w; last: %v", ErrUnknownOutcome, cause, last)
+	}
+	return fmt.Errorf("%w: %w; last: %v", ErrUnavailable, cause, last)
+}
+
+func (o *operation) attempt(call context.Context, reply response, timeout time.Duration) (isFinal bool, err error) {
+	c := o.client
+	number := c.current.Load()
+	node := c.nodes[number]
+	ctx, unbind := node.bind(c.signed(call))
+	defer unbind()
+	ctx, cancel := context.WithTimeout(ctx, timeout)
+	defer cancel()
+	var trailer metadata.MD
+	var reached peer.Peer
+	err = node.conn.Invoke(ctx, o.method, o.request, reply, grpc.Trailer(&trailer), grpc.Peer(&reached))
+	if err == nil {
+		c.observe(reply.GetWatermark())
+		return true, nil
+	}
+	if watermark, wrong := strconv.ParseInt(first(trailer, "kahuna-watermark"), 10, 64); wrong == nil {
+		c.observe(watermark)
+	}
+	switch outcome := first(trailer, "kahuna-outcome"); {
+	case outcome == "id-too-old" && !o.inDoubt:
+		o.renewID()
+		return false, err
+	case outcome == "id-too-old":
+		return true, fmt.Errorf("%w: %v", ErrUnknownOutcome, err)
+	case status.Code(err) == codes.Internal && strings.Contains(err.Error(), "while marshaling"):
+		return true, fmt.Errorf("%w: names must be UTF-8: %v", ErrInvalid, err)
+	case refusal(err) != nil && (outcome != "" || status.Code(err) != codes.ResourceExhausted):
+		return true, o.refused(err)
+	case outcome != "not-applied" && reached.Addr != nil && o.idField != nil:
+		o.inDoubt = true
+	}
+	if call.Err() == nil {
+		if status.Code(err) == codes.DeadlineExceeded {
+			node.abandon()
+		}
+		c.leave(number)
+	}
+	return false, err
+}
+
+// refused returns the error of the whole call. The cluster records no refusal for rights or for
+// the request's form, so such a refusal says nothing about earlier attempts.
+func (o *operation) refused(err error) error {
+	kind := refusal(err)
+	if o.inDoubt && (errors.Is(kind, ErrInvalid) || errors.Is(kind, ErrDenied)) {
+		return fmt.Errorf("%w: a retry was refused: %v", ErrUnknownOutcome, err)
+	}
+	return kind
+}
+
+func (o *operation) renewID() {
+	if o.idField != nil {
+		id := strconv.FormatInt(o.client.watermark.Load(), 10) + ":" + crand.Text()
+		o.request.ProtoReflect().Set(o.idField, protoreflect.ValueOfString(id))
+	}
+}
+
+// bound gives the client's timeout to a context without a deadline.
+func (c *Client) bound(ctx context.Context, wait time.Duration) (context.Context, context.CancelFunc) {
+	if _, ok := ctx.Deadline(); ok {
+		return ctx, func() {}
+	}
+	return context.WithTimeout(ctx, c.timeout+wait)
+}
+
+func (c *Client) signed(ctx context.Context) context.Context {
+	if c.authorization == "" {
+		return ctx
+	}
+	return metadata.AppendToOutgoingContext(ctx, "authorization", c.authorization)
+}
+
+func (c *Client) leave(number int32) {
+	c.current.CompareAndSwap(number, (number+1)%int32(len(c.nodes)))
+}
+
+func (c *Client) observe(watermark int64) {
+	for seen := c.watermark.Load(); seen < watermark && !c.watermark.CompareAndSwap(seen, watermark); {
+		seen = c.watermark.Load()
+	}
+}
+
+// pause waits up to 2 ms after the first failure, and up to 256 ms after many.
+func pause(ctx context.Context, failures int) {
+	longest := time.Millisecond << min(failures, 8)
+	select {
+	case <-time.After(longest/2 + rand.N(longest/2)):
+	case <-ctx.Done():
+	}
+}
+
+func first(headers metadata.MD, name string) string {
+	if values := headers.Get(name); len(values) > 0 {
+		return values[0]
+	}
+	return ""
+}
+
+// millis rounds up, so that a short time does not become none.
+func millis(d time.Duration) *int64 {
+	ms := d.Milliseconds()
+	if d%time.Millisecond > 0 {
+		ms++
+	}
+	return &ms
+}

@@ -1,0 +1,155 @@
+// Package kahuna is a client for the Kahuna key/value store, over its gRPC API kahuna.v1.
+//
+// Every call fails over to the other endpoints, and executes a write at most once.
+package kahuna
+
+import (
+	"context"
+	"crypto/tls"
+	"encoding/base64"
+	"errors"
+	"fmt"
+	"net"
+	"os"
+	"strings"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"google.golang.org/grpc"
+	"google.golang.org/grpc/backoff"
+	"google.golang.org/grpc/credentials"
+	"google.golang.org/grpc/credentials/insecure"
+
+	pb "kahuna/api/v1"
+)
+
+// Config describes the way to a cluster. Its zero value reaches `kahuna local`.
+type Config struct {
+	// Endpoints are the nodes' --http addresses, as HOST:PORT. The default is the list in
+	// KAHUNA_HTTP_ENDPOINTS, or else the nodes of `kahuna local`.
+	Endpoints []string
+	// TLS is nil for plain connections. Credentials then travel in the clear.
+	TLS *tls.Config
+	// Token, or User and Password, sign in.
+	Token, User, Password string
+	// Timeout bounds a call whose context has no deadline, and a transaction. The default is 10 seconds.
+	Timeout time.Duration
+	// Ephemeral makes all keys and locks of this client live in memory.
+	Ephemeral bool
+	// DialOptions are added to those of each connection.
+	DialOptions []grpc.DialOption
+}
+
+// Client is safe for use by many goroutines.
+type Client struct {
+	nodes         []*node
+	current       atomic.Int32 // the node that gets the next attempt
+	watermark     atomic.Int64
+	authorization string
+	timeout       time.Duration
+	ephemeral     bool
+	closed        context.Context
+	close         context.CancelCauseFunc
+}
+
+type node struct {
+	conn *grpc.ClientConn
+
+	mutex   sync.Mutex
+	trusted context.Context // ends when the node is found silent
+	suspect context.CancelFunc
+}
+
+// bind returns a context that also ends when the node is found silent.
+func (n *node) bind(ctx context.Context) (context.Context, context.CancelFunc) {
+	n.mutex.Lock()
+	if n.trusted == nil {
+		n.trusted, n.suspect = context.WithCancel(context.Background())
+	}
+	trusted := n.trusted
+	n.mutex.Unlock()
+	return alsoEndedBy(ctx, trusted)
+}
+
+// abandon moves the waits and watches at a silent node to another one.
+func (n *node) abandon() {
+	n.mutex.Lock()
+	defer n.mutex.Unlock()
+	if n.trusted != nil {
+		n.suspect()
+		n.trusted = nil
+	}
+}
+
+func alsoEndedBy(ctx, other context.Context) (context.Context, context.CancelFunc) {
+	ctx, cancel := context.WithCancelCause(ctx)
+	stop := context.AfterFunc(other, func() { cancel(context.Cause(other)) })
+	return ctx, func() { stop(); cancel(nil) }
+}
+
+func defaultEndpoints() []string {
+	list := strings.FieldsFunc(os.Getenv("KAHUNA_HTTP_ENDPOINTS"), func(r rune) bool { return r == ',' || r == ' ' })
+	if len(list) == 0 {
+		return []string{"127.0.0.1:8081", "127.0.0.1:8091", "127.0.0.1:8101"}
+	}
+	return list
+}
+
+// New returns a client. It connects at its first call.
+func New(config Config) (*Client, error) {
+	c := &Client{timeout: config.Timeout, ephemeral: config.Ephemeral}
+	c.closed, c.close = context.WithCancelCause(context.Background())
+	if c.timeout <= 0 {
+		c.timeout = 10 * time.Second
+	}
+	switch {
+	case config.Token != "" && config.User != "":
+		return nil, fmt.Errorf("%w: Token and User exclude each other", ErrInvalid)
+	case config.Token != "":
+		c.authorization = "Bearer " + strings.TrimSpace(config.Token)
+	case config.User != "":
+		c.authorization = "Basic " + base64.StdEncoding.EncodeToString([]byte(config.User+":"+config.Password))
+	}
+	transport := insecure.NewCredentials()
+	if config.TLS != nil {
+		transport = credentials.NewTLS(config.TLS)
+	}
+	options := append([]grpc.DialOption{
+		grpc.WithTransportCredentials(transport),
+		grpc.WithDefaultCallOptions(grpc.MaxCallRecvMsgSize(64 << 20)),
+		grpc.WithConnectParams(grpc.ConnectParams{
+			Backoff:           backoff.Config{BaseDelay: 50 * time.Millisecond, Multiplier: 2, Jitter: 0.2, MaxDelay: time.Second},
+			MinConnectTimeout: 5 * time.Second,
+		}),
+	}, config.DialOptions...)
+	if len(config.Endpoints) == 0 {
+		config.Endpoints = defaultEndpoints()
+	}
+	for _, endpoint := range config.Endpoints {
+		_, _, err := net.SplitHostPort(endpoint)
+		var conn *grpc.ClientConn
+		if err == nil && !strings.Contains(endpoint, "/") {
+			conn, err = grpc.NewClient("passthrough:///"+endpoint, options...)
+		}
+		if conn == nil {
+			c.Close()
+			return nil, errors.Join(fmt.Errorf("%w: the endpoint %q must be HOST:PORT", ErrInvalid, endpoint), err)
+		}
+		c.nodes = append(c.nodes, &node{conn: conn})
+	}
+	return c, nil
+}
+
+// Close ends all calls and watches. Locks and leases count as lost, and end after their time to live.
+func (c *Client) Close() {
+	c.close(ErrClosed)
+	for _, each := range c.nodes {
+		_ = each.conn.Close()
+	}
+}
+
+// Status describes one node, and the members that it knows.
+func (c *Client) Status(ctx context.Context) (*pb.StatusResponse, error) {
+	return call[pb.StatusResponse](ctx, c, pb.Cluster_Status_FullMethodName, &pb.StatusRequest{})
+}

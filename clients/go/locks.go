@@ -1,0 +1,157 @@
+package kahuna
+
+import (
+	"context"
+	"crypto/rand"
+	"errors"
+	"fmt"
+	"time"
+
+	pb "kahuna/api/v1"
+)
+
+// Lock is one hold of a lock, and renews itself. A paused program cannot notice a loss in time, so
+// guard its writes with Transaction.Require.
+type Lock struct {
+	hold
+	Name string
+	// Token is the fencing token. Each new holder gets a higher one.
+	Token  int64
+	owner  string
+	client *Client
+}
+
+// Holder describes who holds a lock, or leads an election.
+type Holder = pb.Holder
+
+// A LockOption shapes a hold.
+type LockOption func(*pb.AcquireRequest)
+
+// LockTTL is the time for which the lock outlives its program. The default of 10 seconds outlasts a failover.
+func LockTTL(ttl time.Duration) LockOption {
+	return func(r *pb.AcquireRequest) { r.TtlMs = millis(ttl) }
+}
+
+// Shared holds the lock together with others that share it.
+func Shared() LockOption { return func(r *pb.AcquireRequest) { r.Shared = true } }
+
+// About describes the holder to others.
+func About(text string) LockOption { return func(r *pb.AcquireRequest) { r.About = text } }
+
+// Lock waits in the lock's queue until ctx ends, also through outages. After an error the lock is
+// not held. ctx does not bound the hold.
+func (c *Client) Lock(ctx context.Context, name string, options ...LockOption) (*Lock, error) {
+	const waitOfOneRequest = 5 * time.Second
+	request := c.lockRequest(name, options)
+	request.WaitMs = waitOfOneRequest.Milliseconds()
+	for {
+		lock, err := c.acquire(ctx, request)
+		if err == nil {
+			return lock, nil
+		}
+		if ctx.Err() != nil {
+			err = fmt.Errorf("kahuna: waiting for the lock %q: %w", name, context.Cause(ctx))
+		} else if c.closed.Err() == nil && (isTransient(err) || errors.Is(err, ErrLocked)) {
+			continue
+		}
+		c.withdraw(request)
+		return nil, err
+	}
+}
+
+// TryLock returns ErrLocked in place of waiting.
+func (c *Client) TryLock(ctx context.Context, name string, options ...LockOption) (*Lock, error) {
+	request := c.lockRequest(name, options)
+	lock, err := c.acquire(ctx, request)
+	if isTransient(err) {
+		c.withdraw(request)
+	}
+	return lock, err
+}
+
+func (c *Client) lockRequest(name string, options []LockOption) *pb.AcquireRequest {
+	return applied(&pb.AcquireRequest{Name: name, Owner: rand.Text(), TtlMs: millis(10 * time.Second), Ephemeral: c.ephemeral}, options)
+}
+
+func (c *Client) acquire(ctx context.Context, request *pb.AcquireRequest) (*Lock, error) {
+	sent := time.Now()
+	reply, err := callAndWait[pb.HoldResponse](ctx, c, pb.Locks_Acquire_FullMethodName, request, time.Duration(request.WaitMs)*time.Millisecond)
+	renew := func(ctx context.Context) error {
+		_, err := call[pb.HoldResponse](ctx, c, pb.Locks_Renew_FullMethodName,
+			&pb.RenewRequest{Name: request.Name, Owner: request.Owner, TtlMs: request.TtlMs, Ephemeral: c.ephemeral})
+		return err
+	}
+	// After a wait, only a renewal tells when the hold ends.
+	ttl := time.Duration(request.GetTtlMs()) * time.Millisecond
+	if err == nil && (time.Since(sent) > ttl/20 || reply.TtlMs < request.GetTtlMs()) {
+		sent = time.Now()
+		err = renew(ctx)
+	}
+	if errors.Is(err, ErrConditionFailed) {
+		return nil, ErrLocked
+	}
+	if err != nil {
+		return nil, err
+	}
+	return &Lock{c.keep(sent, ttl, renew), request.Name, reply.Token, request.Owner, c}, nil
+}
+
+// withdraw releases a lock that may have been granted unseen. It waits up to a second, and goes on in the background.
+func (c *Client) withdraw(request *pb.AcquireRequest) {
+	done := make(chan struct{})
+	go func() {
+		defer close(done)
+		_, _ = c.release(context.Background(), request.Name, request.Owner)
+	}()
+	select {
+	case <-done:
+	case <-time.After(time.Second):
+	}
+}
+
+func (c *Client) release(ctx context.Context, name, owner string) (bool, error) {
+	reply, err := call[pb.ReleaseResponse](ctx, c, pb.Locks_Release_FullMethodName,
+		&pb.ReleaseRequest{Name: name, Owner: owner, Ephemeral: c.ephemeral})
+	return reply.Released, err
+}
+
+// Unlock releases the lock, also if ctx has ended. ErrLost: it was lost before. A second call does nothing.
+func (l *Lock) Unlock(ctx context.Context) error {
+	before := l.Err()
+	if errors.Is(before, context.Canceled) {
+		return nil
+	}
+	l.stop(nil)
+	if ctx.Err() != nil {
+		ctx = context.WithoutCancel(ctx)
+	}
+	released, err := l.client.release(ctx, l.Name, l.owner)
+	switch {
+	case before != nil:
+		return before
+	case err == nil && !released:
+		return ErrLost
+	}
+	return err
+}
+
+// Holders returns who holds a lock, and how many requests wait for it.
+func (c *Client) Holders(ctx context.Context, name string) (holders []*Holder, waiting int64, err error) {
+	reply, err := call[pb.GetLockResponse](ctx, c, pb.Locks_Get_FullMethodName, &pb.GetLockRequest{Name: name, Ephemeral: c.ephemeral})
+	return reply.Lock.GetHolders(), reply.Lock.GetWaiting(), err
+}
+
+// Locks returns the held locks with a prefix.
+func (c *Client) Locks(ctx context.Context, prefix string) (locks []*pb.Lock, err error) {
+	request := &pb.ListLocksRequest{Prefix: prefix, Ephemeral: c.ephemeral}
+	for {
+		reply, err := call[pb.ListLocksResponse](ctx, c, pb.Locks_List_FullMethodName, request)
+		if err != nil {
+			return nil, err
+		}
+		locks = append(locks, reply.Locks...)
+		if request.PageToken = reply.NextPageToken; len(request.PageToken) == 0 {
+			return locks, nil
+		}
+	}
+}

@@ -1,0 +1,23 @@
+package kahuna
+
+import (
+	"context"
+	"time"
+
+	pb "kahuna/api/v1"
+)
+
+// RunScript runs a script as one transaction. ErrConditionFailed: it threw, failed or rolled back.
+func (c *Client) RunScript(ctx context.Context, script string, parameters map[string]string) (*pb.ScriptResponse, error) {
+	ctx, cancel := c.bound(ctx, 0)
+	defer cancel()
+	deadline, _ := ctx.Deadline()
+	// The script ends before the call does, so that its outcome is known.
+	timeout := max(min(time.Until(deadline)*4/5, 300*time.Second), time.Millisecond)
+	request := &pb.ScriptRequest{Script: script, TimeoutMs: millis(timeout)}
+	for name, value := range parameters {
+		request.Parameters = append(request.Parameters, &pb.Parameter{Name: name, Value: value})
+	}
+	// One run of a script takes 5 seconds at most, unless its text allows more.
+	return callAndWait[pb.ScriptResponse](ctx, c, pb.Scripts_Run_FullMethodName, request, min(timeout/2, 4*time.Second))
+}

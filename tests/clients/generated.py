@@ -1,0 +1,23 @@
+#!/usr/bin/env python3
+"""generated.py KAHUNA: builds the examples in Java and Rust from kahuna_v1.proto, and runs them on three nodes."""
+import os
+import pathlib
+import shutil
+import subprocess
+import sys
+
+ROOT = pathlib.Path(__file__).resolve().parents[2]
+sys.path.append(str(ROOT / "tests"))
+from nodes import Cluster  # noqa: E402
+
+if not shutil.which("cargo"):
+    sys.exit("cargo is missing; install Rust 1.88 or later")
+os.environ["CARGO_TARGET_DIR"] = str(ROOT / "build/rust-example")
+with Cluster(sys.argv[1]) as cluster:
+    endpoint = f"127.0.0.1:{cluster.ports[0]}"
+    for run, (language, command) in enumerate(
+        [("Java", f"mvn -q -B compile exec:java -Dexec.args={endpoint}"), ("Rust", f"cargo run -q --locked {endpoint}")], 1
+    ):
+        done = subprocess.run(command.split(), cwd=ROOT / "examples" / language.lower(), stdout=subprocess.PIPE, text=True, check=False)
+        print(done.stdout)
+        assert done.returncode == 0 and f"hello from {language}\nrun {run}\n" in done.stdout
