@@ -32,7 +32,7 @@ type operation struct {
 	client  *Client
 	method  string
 	request proto.Message
-	idField protoreflect.FieldDescriptor // nil: the call only reads
+	idField protoreflect.FieldDescriptor // nil: the call only reads, or has its id already
 	wait    time.Duration                // for which the server may keep the request
 	inDoubt bool                         // an attempt may have been executed
 }
@@ -50,6 +50,7 @@ func callAndWait[T any, P interface {
 }](ctx context.Context, c *Client, method string, request proto.Message, wait time.Duration) (P, error) {
 	o := operation{client: c, method: method, request: request, wait: wait}
 	o.idField = request.ProtoReflect().Descriptor().Fields().ByName("request_id")
+	o.renewID()
 	reply := P(new(T))
 	return reply, o.run(ctx, reply)
 }
@@ -58,7 +59,6 @@ func (o *operation) run(ctx context.Context, reply response) error {
 	c := o.client
 	ctx, cancel := c.bound(ctx, o.wait)
 	defer cancel()
-	o.renewID()
 	last := errors.New("the call was not sent")
 	for attempts := 0; ctx.Err() == nil && c.closed.Err() == nil; attempts++ {
 		rounds := attempts / len(c.nodes)
@@ -72,6 +72,9 @@ func (o *operation) run(ctx context.Context, reply response) error {
 		if rounds > 0 {
 			pause(ctx, rounds)
 		}
+	}
+	if strings.Contains(last.Error(), "server preface") {
+		last = fmt.Errorf("%v; the endpoints must be the nodes' --http addresses, with TLS only if they have it", last)
 	}
 	cause := context.Cause(ctx)
 	if c.closed.Err() != nil {
@@ -102,14 +105,14 @@ func (o *operation) attempt(call context.Context, reply response, timeout time.D
 		c.observe(watermark)
 	}
 	switch outcome := first(trailer, "kahuna-outcome"); {
-	case outcome == "id-too-old" && !o.inDoubt:
+	case outcome == "id-too-old" && !o.inDoubt && o.idField != nil:
 		o.renewID()
 		return false, err
 	case outcome == "id-too-old":
 		return true, fmt.Errorf("%w: %v", ErrUnknownOutcome, err)
 	case status.Code(err) == codes.Internal && strings.Contains(err.Error(), "while marshaling"):
 		return true, fmt.Errorf("%w: names must be UTF-8: %v", ErrInvalid, err)
-	case refusal(err) != nil && (outcome != "" || status.Code(err) != codes.ResourceExhausted):
+	case refusal(err) != nil:
 		return true, o.refused(err)
 	case outcome != "not-applied" && reached.Addr != nil && o.idField != nil:
 		o.inDoubt = true
@@ -181,10 +184,10 @@ func first(headers metadata.MD, name string) string {
 	return ""
 }
 
-// millis rounds up, so that a short time does not become none.
+// millis rounds up. A time below a millisecond, such as a bare 30, becomes 0, which servers refuse.
 func millis(d time.Duration) *int64 {
 	ms := d.Milliseconds()
-	if d%time.Millisecond > 0 {
+	if ms > 0 && d%time.Millisecond > 0 {
 		ms++
 	}
 	return &ms

@@ -35,7 +35,8 @@ type Config struct {
 	Token, User, Password string
 	// Timeout bounds a call whose context has no deadline, and a transaction. The default is 10 seconds.
 	Timeout time.Duration
-	// Ephemeral makes all keys and locks of this client live in memory.
+	// Ephemeral makes all keys and locks of this client live in memory. Scripts name such keys
+	// by commands of their own.
 	Ephemeral bool
 	// DialOptions are added to those of each connection.
 	DialOptions []grpc.DialOption

@@ -43,7 +43,6 @@ var errorOfCode = map[codes.Code]error{
 	codes.NotFound:           ErrNotFound,
 	codes.AlreadyExists:      ErrExists,
 	codes.InvalidArgument:    ErrInvalid,
-	codes.ResourceExhausted:  ErrInvalid,
 	codes.Unimplemented:      ErrInvalid,
 	codes.PermissionDenied:   ErrDenied,
 	codes.Unauthenticated:    ErrDenied,

@@ -61,7 +61,13 @@ func (c *Client) Get(ctx context.Context, key string, options ...GetOption) (*En
 type WriteOption func(*pb.PutRequest)
 
 // WithTTL makes a key expire.
-func WithTTL(ttl time.Duration) WriteOption { return func(r *pb.PutRequest) { r.TtlMs = millis(ttl) } }
+func WithTTL(ttl time.Duration) WriteOption {
+	return func(r *pb.PutRequest) {
+		if ttl != Forever {
+			r.TtlMs = millis(ttl)
+		}
+	}
+}
 
 // KeepTTL keeps a key's present expiry.
 func KeepTTL() WriteOption { return func(r *pb.PutRequest) { r.KeepTtl = true } }
@@ -112,7 +118,7 @@ func (c *Client) Delete(ctx context.Context, key string, options ...WriteOption)
 	return reply.Deleted, err
 }
 
-// Forever is the time to live of a key that does not expire, for Extend.
+// Forever is the time to live of a key that does not expire.
 const Forever time.Duration = 1<<63 - 1
 
 // Extend gives a key a new time to live. ErrNotFound: there is no such key.
@@ -176,7 +182,7 @@ func (c *Client) List(ctx context.Context, prefix string, options ...ListOption)
 
 // History returns the kept writes of a key, the newest first.
 func (c *Client) History(ctx context.Context, key string) (events []Event, err error) {
-	request := &pb.HistoryRequest{Limit: 1000}
+	request := &pb.HistoryRequest{Limit: 1000, Ephemeral: c.ephemeral}
 	request.Key, request.RawKey = named(key)
 	for request.GetRevision() >= 0 {
 		reply, err := call[pb.HistoryResponse](ctx, c, pb.Keys_History_FullMethodName, request)

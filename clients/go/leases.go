@@ -35,10 +35,10 @@ func (c *Client) Grant(ctx context.Context, ttl time.Duration) (*Lease, error) {
 	return &Lease{c.keep(sent, ttl, renew), reply.Lease, c}, nil
 }
 
-// Revoke ends the lease and deletes its keys.
+// Revoke ends the lease and deletes its keys, also if ctx has ended.
 func (l *Lease) Revoke(ctx context.Context) error {
 	l.stop(nil)
-	_, err := l.client.Revoke(ctx, l.ID)
+	_, err := l.client.Revoke(context.WithoutCancel(ctx), l.ID)
 	return err
 }
 

@@ -101,6 +101,10 @@ func (c *Client) withdraw(request *pb.AcquireRequest) {
 	done := make(chan struct{})
 	go func() {
 		defer close(done)
+		// The cluster records this answer, so a delayed copy of the request takes no lock after the release.
+		request.WaitMs = 0
+		settle := operation{client: c, method: pb.Locks_Acquire_FullMethodName, request: request}
+		_ = settle.run(context.Background(), &pb.HoldResponse{})
 		_, _ = c.release(context.Background(), request.Name, request.Owner)
 	}()
 	select {
@@ -115,17 +119,15 @@ func (c *Client) release(ctx context.Context, name, owner string) (bool, error) 
 	return reply.Released, err
 }
 
-// Unlock releases the lock, also if ctx has ended. ErrLost: it was lost before. A second call does nothing.
+// Unlock releases the lock, within the client's timeout and also if ctx has ended.
+// ErrLost: it was lost before. A second call does nothing.
 func (l *Lock) Unlock(ctx context.Context) error {
 	before := l.Err()
 	if errors.Is(before, context.Canceled) {
 		return nil
 	}
 	l.stop(nil)
-	if ctx.Err() != nil {
-		ctx = context.WithoutCancel(ctx)
-	}
-	released, err := l.client.release(ctx, l.Name, l.owner)
+	released, err := l.client.release(context.WithoutCancel(ctx), l.Name, l.owner)
 	switch {
 	case before != nil:
 		return before

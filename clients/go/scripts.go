@@ -2,6 +2,7 @@ package kahuna
 
 import (
 	"context"
+	"strings"
 	"time"
 
 	pb "kahuna/api/v1"
@@ -19,5 +20,8 @@ func (c *Client) RunScript(ctx context.Context, script string, parameters map[st
 		request.Parameters = append(request.Parameters, &pb.Parameter{Name: name, Value: value})
 	}
 	// One run of a script takes 5 seconds at most, unless its text allows more.
-	return callAndWait[pb.ScriptResponse](ctx, c, pb.Scripts_Run_FullMethodName, request, min(timeout/2, 4*time.Second))
+	if !strings.Contains(script, "timeout") {
+		timeout = min(timeout/2, 4*time.Second)
+	}
+	return callAndWait[pb.ScriptResponse](ctx, c, pb.Scripts_Run_FullMethodName, request, timeout)
 }

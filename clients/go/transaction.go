@@ -170,5 +170,5 @@ func (t *Transaction) Delete(key string) { t.writes[key] = OpDelete(key) }
 
 // Require makes the commit fail with ErrLost unless the lock is held and this token is its newest.
 func (t *Transaction) Require(lock string, token int64) {
-	t.commit.Fences = append(t.commit.Fences, &pb.Fence{Lock: lock, Token: token})
+	t.commit.Fences = append(t.commit.Fences, &pb.Fence{Lock: lock, Token: &token})
 }

@@ -5,9 +5,6 @@ import (
 	"fmt"
 	"time"
 
-	"google.golang.org/grpc/codes"
-	"google.golang.org/grpc/status"
-
 	pb "kahuna/api/v1"
 )
 
@@ -84,7 +81,7 @@ func (w *watcher) run(ctx context.Context) {
 	for ctx.Err() == nil {
 		number := w.client.current.Load()
 		err := w.follow(ctx, w.client.nodes[number])
-		if refusal(err) != nil && status.Code(err) != codes.ResourceExhausted {
+		if refusal(err) != nil {
 			w.send(ctx, WatchResponse{Err: refusal(err)})
 			return
 		}

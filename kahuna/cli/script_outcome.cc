@@ -77,14 +77,17 @@ std::string reason_of(const client::ScriptOutcome& outcome) {
   }
 }
 
+void print_warning(const std::string& warning) {
+  if (!warning.empty()) console::print_error("kahuna: warning: {}\n", text::printable(warning));
+}
+
 void print_outcome(const client::ScriptOutcome& outcome, Form form) {
   if (outcome.forgotten)
     console::print_error(
         "kahuna: an answer was lost on the way: the script was run, and its values are not known "
         "any "
         "more\n");
-  if (!outcome.warning.empty())
-    console::print_error("kahuna: warning: {}\n", text::printable(outcome.warning));
+  print_warning(outcome.warning);
   if (form == Form::kJson) return print_json(to_json(outcome));
   const bool is_list = outcome.items.size() > 1;
   for (const Item& item : outcome.items) {

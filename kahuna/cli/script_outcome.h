@@ -17,6 +17,9 @@ int status_of(const client::ScriptOutcome& outcome);
 // The reason for a failure, as a message; empty on success.
 std::string reason_of(const client::ScriptOutcome& outcome);
 
+// To stderr, unless it is empty.
+void print_warning(const std::string& warning);
+
 // Prints to stdout. kPlain: only the values, one a line. kInteractive: also the result of a command
 // without a value, and the keys of a list. kJson: all fields.
 enum class Form : uint8_t { kPlain, kInteractive, kJson };

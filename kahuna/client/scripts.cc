@@ -109,18 +109,21 @@ void run_script(Host& host, Client& client, Script script,
 }
 
 void prepare_script(Client& client, std::string_view text, std::optional<Duration> timeout,
-                    Callback<void(Result<std::string>)> done) {
+                    Callback<void(Result<std::string>)> done,
+                    Callback<void(const std::string&)> on_warning) {
   const Script script{.text = std::string(text)};
   Request request{.kind = kScript,
                   .key = kahuna::script::first_key(text, {}),
                   .body = body_of(script, /*with_text=*/true, /*only_compiles=*/true),
                   .timeout = timeout};
-  client.ask(std::move(request), [done = std::move(done)](Result<Reply> reply) mutable {
+  client.ask(std::move(request), [done = std::move(done),
+                                  on_warning = std::move(on_warning)](Result<Reply> reply) mutable {
     if (!reply) return done(fail(std::move(reply.error())));
     const auto ran = Body<scripts::Ran>::read(reply->body);
     if (!ran) return done(fail(ErrorCode::kVersion, "the server's answer is not understood"));
     if (!(*ran)->hash())
       return done(fail(ErrorCode::kInvalid, std::string(view_of((*ran)->reason()))));
+    if (on_warning && !reply->value.empty()) on_warning(reply->value);
     done(std::string(view_of((*ran)->hash())));
   });
 }

@@ -69,6 +69,7 @@ void run_script(Host& host, Client& client, Script script,
 
 // Compiles the text on a node, and returns a hash for repeated runs. kInvalid: the script's error.
 void prepare_script(Client& client, std::string_view text, std::optional<Duration> timeout,
-                    Callback<void(Result<std::string>)> done);
+                    Callback<void(Result<std::string>)> done,
+                    Callback<void(const std::string&)> on_warning = {});
 
 }  // namespace kahuna::client

@@ -161,7 +161,7 @@ Result<PositionRange> scanned_range(const ScanRequest& request) {
   if (!belongs(request.cursor))
     return fail(ErrorCode::kInvalid, "the cursor belongs to another bucket");
   if (!belongs(request.from) || !belongs(request.to))
-    return fail(ErrorCode::kInvalid, "the bounds of a scan are keys of its bucket");
+    return fail(ErrorCode::kInvalid, "the bounds of a scan are whole keys of its bucket, such as BUCKET/a");
   PositionRange range = positions_of_prefix(prefix);
   if (!request.to.empty()) range.end = position_in(request.bucket, request.to);
   if (!request.from.empty()) range.start = position_in(request.bucket, request.from);

@@ -204,6 +204,8 @@ bool Compiler::no_statement() {
     hint = "; write ELSE IF";
   else if (is_word("and") || is_word("or"))
     hint = is_word("and") ? "; write &&" : "; write ||";
+  else if ((token().is("+") || token().is("[")) && !program_->commands.empty())
+    hint = "; a key that is computed stands in parentheses, as in get (keys[0])";
   else if (token().is(Word::kEnd) || token().is(Word::kElse))
     hint = "; no block is open here";
   return expected("a statement", hint);

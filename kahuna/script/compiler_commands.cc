@@ -62,6 +62,8 @@ bool Compiler::key(std::string_view of, Command& command) {
   const bool goes_on = its.kind == Token::Kind::kName && !its.is_quoted && its.touches_next &&
                        (sign.is("/") || sign.is(":") || sign.is(".") ||
                         (sign.is("-") && sign.touches_next && token(1).kind == Token::Kind::kName));
+  if (goes_on && sign.is(".") && is_variable(its.text))
+    return wrong(its, "a key that is computed stands in parentheses: (" + its.text + ".…)");
   if (goes_on)
     return wrong(its, "a name with '" + sign.text + "' in it is written in quotes: \"" + its.text +
                           sign.text + "…\"");

@@ -292,7 +292,8 @@ Result<Outcome> Workspace::extend(const Command& command, const std::string& key
 
 Result<Outcome> Workspace::list(const Command& command, const std::string& key,
                                 std::span<const Value> values) {
-  ASSIGN_OR_RETURN(const Store::Past past, this->past(command, values));
+  ASSIGN_OR_RETURN(Store::Past past, this->past(command, values));
+  past.only_keys = command.names_only;
   const bool is_bucket = command.what == Command::What::kBucket;
   memory_.give(std::exchange(bytes_listed_, 0));
   const size_t left = memory_.bytes_max() - std::min(memory_.used(), memory_.bytes_max());

@@ -29,6 +29,7 @@ class Store {
   struct Past {
     std::optional<int64_t> revision;
     int64_t as_of_ms = 0;
+    bool only_keys = false;  // of a list: its values may be left out
   };
 
   virtual ~Store() = default;

@@ -35,10 +35,9 @@ std::unexpected<Error> strange() {
   return fail(ErrorCode::kVersion, "the server's answer is not understood");
 }
 std::unexpected<Error> too_much(std::string_view verb, size_t limit, std::string_view of) {
-  return fail(ErrorCode::kTooLarge,
-              "the transaction " + std::string(verb) + " more than " + std::to_string(limit) + " " +
-                  std::string(of) +
-                  "; do it in parts, or in C++ raise the limit in TransactionOptions");
+  return fail(ErrorCode::kTooLarge, "the transaction " + std::string(verb) + " more than " +
+                                        std::to_string(limit) + " " + std::string(of) +
+                                        "; do it in parts");
 }
 
 std::unexpected<Error> conflict_error() {
@@ -472,7 +471,8 @@ void Attempt::scan(std::string_view bucket, ScanOptions options,
       request.body = make_body([&](auto& builder) {
         const auto from = bytes_in(builder, scan->options.from),
                    to = bytes_in(builder, scan->options.to);
-        return keys::CreateRange(builder, from, to, false, 0, 0, 0, /*in_transaction=*/true);
+        return keys::CreateRange(builder, from, to, false, scan->options.only_keys ? 1 : 0, 0, 0,
+                                 /*in_transaction=*/true);
       });
       auto on_reply = [state, scan, wanted](Result<Reply> reply) {
         if (!reply) return scan->done(fail(std::move(reply.error())));
@@ -603,6 +603,9 @@ void Attempt::expect(std::string_view name, Revision revision) {
   // Any earlier read of the key is irrelevant: only the revision at commit counts.
   state_->reads.insert_or_assign({partition::position_of(name), {}},
                                  State::Read{.at = kLatest, .revision = revision.value()});
+  // A lock's name may not anchor a commit. Any other key may.
+  if (name.starts_with(partition::kReservedPrefix))
+    name.remove_prefix(partition::kReservedPrefix.size());
   if (state_->first_read.empty()) state_->first_read = name;
   state_->expects = true;
 }

@@ -92,10 +92,11 @@ class Attempt {
   // For a key that this attempt has written, `done` runs inside the call.
   void get(std::string_view key, Callback<void(Result<std::optional<Value>>)> done);
   struct ScanOptions {
-    std::string from, to;   // keys of the bucket, [from, to); empty: no bound
-    size_t limit = 0;       // 0: all
-    size_t bytes = 0;       // of keys and values; more are kTooLarge. 0: no limit
-    bool is_exact = false;  // the bucket "a/" never means "a"
+    std::string from, to;    // keys of the bucket, [from, to); empty: no bound
+    size_t limit = 0;        // 0: all
+    size_t bytes = 0;        // of keys and values; more are kTooLarge. 0: no limit
+    bool is_exact = false;   // the bucket "a/" never means "a"
+    bool only_keys = false;  // stored values are left out
   };
   // Keys directly inside `bucket`, ascending. The bucket "a/" means "a", unless it has keys such as "a//1".
   void scan(std::string_view bucket, ScanOptions options,

@@ -199,8 +199,12 @@ Call Caller::start(Route route, const Method& method, const Fields& request) {
   } else {
     exchange.output = to_json(type, request);
   }
-  call.route.link->connection->send(call.exchange);
+  send(call);
   return call;
+}
+
+void Caller::send(const Call& call) {
+  call.route.link->connection->send(call.exchange);
 }
 
 void Caller::send_in_batch(const Call& call, const Fields& request) {

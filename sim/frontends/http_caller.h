@@ -51,6 +51,8 @@ class Caller {
   std::unique_ptr<Connection> connect(size_t node, bool is_http2);
 
   Call start(Route route, const Method& method, const Fields& request);
+  // For a call whose exchange is filled in already.
+  static void send(const Call& call);
   // kUnknown: the exchange has not ended by the deadline.
   Result<> await_end(Suspend s, const Call& call, Time deadline = Time::max());
   // The reply has one of the method's result types.

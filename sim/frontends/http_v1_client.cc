@@ -18,7 +18,6 @@ struct V1Status {
 // Runs keep old versions only briefly, and a read of a snapshot that is gone is invalid.
 constexpr std::array kV1Statuses{V1Status{2, "unknown", ErrorCode::kUnknown},
                                  V1Status{3, "invalid_argument", ErrorCode::kInvalid},
-                                 V1Status{8, "resource_exhausted", ErrorCode::kTooLarge},
                                  V1Status{9, "failed_precondition", kV1Refusal},
                                  V1Status{10, "aborted", kV1Refusal},
                                  V1Status{12, "unimplemented", ErrorCode::kVersion},
@@ -70,7 +69,7 @@ Result<Message> call_v1(Arrival& arrival, const Method& method, const Fields& re
     exchange.headers = grpc_headers();
     exchange.output = framed(exchange.output);
   }
-  call.route.link->connection->send(call.exchange);
+  Caller::send(call);
   RETURN_IF_ERROR(caller.await_end(arrival.s, call));
   return read_v1_reply(caller, method, exchange);
 }

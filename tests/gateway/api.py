@@ -126,6 +126,7 @@ class Keys(Case):
         polled = call("Keys/Poll", key="page/", prefix=True, after_version=version, wait_ms=30_000)
         self.assertEqual([(each["type"], each["entry"]["key"]) for each in polled["events"]], [("TYPE_DELETE", "page/6/k")])
         self.assertNotIn("events", call("Keys/Poll", node=2, key="page/", prefix=True, token=polled["token"], wait_ms=50))
+        self.fails("invalid_argument", call, "Keys/Poll", key="page/", after_version=version + "0", says="future")
         token = call("Keys/List", prefix="page/", limit=1, keys_only=True)["nextPageToken"]
         self.fails("invalid_argument", call, "Keys/List", prefix="other/", page_token=token)
 
@@ -219,6 +220,18 @@ class LeasesAndLocks(Case):
         self.fails("failed_precondition", call, "Locks/Renew", name="queue", owner=first["owner"])
         self.assertEqual([len(each["holders"]) for each in call("Locks/List", prefix="queue")["locks"]], [2])
 
+    def test_a_release_or_a_retry_ends_a_wait_for_good(self):
+        holder = call("Locks/Acquire", name="ended", ttl_ms=60_000)
+        request = {"name": "ended", "owner": "me", "request_id": request_id()}
+        with concurrent.futures.ThreadPoolExecutor() as pool:
+            waiter = pool.submit(call, "Locks/Acquire", name="ended", owner="you", wait_ms=50_000)
+            until(lambda: self.waiting("ended") == 1)
+            call("Locks/Release", 1, name="ended", owner="you")
+            self.assertEqual(waiter.exception(timeout=30).outcome, "not-applied")
+        self.fails("failed_precondition", call, "Locks/Acquire", **request)
+        call("Locks/Release", name="ended", owner=holder["owner"])
+        self.fails("failed_precondition", call, "Locks/Acquire", **request, wait_ms=1000)
+
     def test_a_waiter_that_leaves_gets_no_lock(self):
         holder = call("Locks/Acquire", name="left", ttl_ms=60_000)
         body = b'{"name":"left","owner":"gone","waitMs":60000}'
@@ -233,8 +246,21 @@ class LeasesAndLocks(Case):
 
     def test_a_wait_ends_before_the_deadline_of_its_client(self):
         call("Locks/Acquire", name="deadline", ttl_ms=60_000)
-        _, body, _ = send("/kahuna.v1.Locks/Acquire", '{"name":"deadline","waitMs":600000}', connect_timeout_ms="2000")
+        _, body, _ = send("/kahuna.v1.Locks/Acquire", '{"name":"deadline","waitMs":200000}', connect_timeout_ms="2000")
         self.assertIn(json.loads(body)["code"], ("failed_precondition", "unknown"))
+
+    def test_a_node_that_stops_answers_its_waiters(self):
+        call("Locks/Acquire", name="stop", ttl_ms=600_000)
+        for node in 1, 2:  # one of them forwards the request
+            with concurrent.futures.ThreadPoolExecutor() as pool:
+                waiter = pool.submit(call, "Locks/Acquire", node, name="stop", wait_ms=50_000)
+                until(lambda: self.waiting("stop") == 1)
+                CLUSTER.nodes[node].terminate()
+                self.assertIsInstance(waiter.exception(), Failure)
+            self.assertEqual(CLUSTER.nodes[node].wait(), 0)
+            CLUSTER.start(node)
+            CLUSTER.await_ready()
+            until(lambda: self.waiting("stop") == 0)
 
     def test_sequences(self):
         self.fails("not_found", call, "Sequences/Next", name="ids")
@@ -242,7 +268,8 @@ class LeasesAndLocks(Case):
         self.fails("already_exists", call, "Sequences/Create", name="ids")
         numbers = call("Sequences/Next", name="ids", count=3)
         self.assertEqual((numbers["first"], numbers["last"]), ("0", "20"))
-        call("Sequences/Alter", name="ids", gapless=True)
+        call("Sequences/Alter", name="ids", gapless=True, max=10**6)
+        self.fails("failed_precondition", call, "Sequences/Next", name="ids", count=10**6)
         self.assertTrue(call("Sequences/Get", name="ids")["gapless"])
         self.assertEqual(call("Sequences/List", prefix="id")["names"], ["ids"])
         self.assertTrue(call("Sequences/Delete", name="ids")["deleted"])
@@ -298,10 +325,21 @@ class Transactions(Case):
         hold = call("Locks/Acquire", name="fence")
         call("Locks/Renew", name="fence", owner=hold["owner"])
         self.assertEqual(writes(hold["token"]), [True] * 3)
+        call("Transactions/Commit", fences=[{"lock": "fence", "token": hold["token"]}])
+        call("Scripts/Run", script=f"require lock fence token {hold['token']}")
+        self.fails("failed_precondition", call, "Transactions/Commit", fences=[{"lock": "fence", "token": 5}])
+        self.fails("invalid_argument", call, "Transactions/Commit", fences=[{"lock": "fence"}], says="token")
         call("Locks/Release", name="fence", owner=hold["owner"])
         self.assertEqual(writes(hold["token"]) + writes(int(hold["token"]) + 1), [False] * 6)
         later = call("Locks/Acquire", name="fence")
         self.assertEqual(writes(hold["token"]) + writes(later["token"]), [False] * 3 + [True] * 3)
+
+    def test_a_script_lists_keys_whatever_their_values(self):
+        for number in range(34):
+            put(f"heavy/{number}", "v" * (1 << 20))
+        for script in "let all = get keys by bucket heavy", "let all = scan keys by prefix heavy", \
+                      "let all = get keys by bucket heavy set 'heavy/0' 1":
+            self.assertEqual(call("Scripts/Run", script=script + " return count(all)")["values"][0]["value"], b64("34"))
 
     def test_scripts(self):
         ran = call("Scripts/Run", script="return [@a + @b, 2]", parameters=[{"name": "a", "value": "x"}, {"name": "@b", "value": "y"}])
@@ -324,12 +362,12 @@ class Protocol(Case):
                              ({"if_absent": True, "if_exists": True}, ""), ({"key": ""}, "key"), ({"key": "__kahuna:roster"}, "")]:
             self.fails("invalid_argument", call, "Keys/Put", **{"key": "wrong"} | fields, says=says)
         self.assertIsNone(get("wrong"))
-        self.fails("resource_exhausted", put, "wrong", "v" * (1 << 20) + "v")
+        self.fails("invalid_argument", put, "wrong", "v" * (1 << 20) + "v")
         path = "/kahuna.v1.Keys/Put"
         self.assertEqual(
             [send(path, "{")[0], send(path, "{}", content_type="text/plain")[0], send(path, None, verb="GET")[0],
              send(path + "s", "{}")[0], send(path, b"\x0a\x01a\x60\x01", content_type="application/proto")[0],
-             send("/kahuna.v1.Keys/Watch", "{}")[0], send(path, " " * (5 << 20))[0]], [400, 415, 405, 404, 400, 501, 429])
+             send("/kahuna.v1.Keys/Watch", "{}")[0], send(path, " " * (5 << 20))[0]], [400, 415, 405, 404, 400, 501, 400])
 
     def test_the_openapi_document_has_every_method_and_message(self):
         text = send("/v1/openapi.json", None, verb="GET")[1].decode()

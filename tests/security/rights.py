@@ -45,7 +45,7 @@ API = {
     "write": {"Keys/Put": KEY, "Keys/Delete": KEY, "Keys/Add": KEY, "Keys/Extend": KEY | {"forever": True}, "Locks/Acquire": NAME,
               "Locks/Renew": NAME | {"owner": "me"}, "Elections/Resign": NAME | {"owner": "me"}, "Sequences/Create": NAME,
               "Sequences/Next": NAME, "Leases/Grant": {"ttlMs": 1000}, "Transactions/Run": {"then": [STEP]},
-              "Transactions/Commit": {"writes": [STEP], "fences": [{"lock": "app/v1"}]},
+              "Transactions/Commit": {"writes": [STEP], "fences": [{"lock": "app/v1", "token": 0}]},
               "Scripts/Run": {"script": "set ('app/' + 'v1') 1"}},
     "read": {"Keys/Get": KEY, "Keys/History": KEY, "Keys/Poll": KEY, "Keys/List": {"prefix": "app/"}, "Locks/Get": NAME,
              "Locks/List": {"prefix": "app/"}, "Elections/Leader": NAME, "Sequences/Get": NAME, "Sequences/List": {"prefix": "app/"},

@@ -71,7 +71,7 @@ class Run final : public Verb {
   int check(World& world, client::Client& client, const std::string& text,
             const ConnectOptions& connect) const {
     const auto hash = ask<std::string>(world, client, [&](auto& its, auto done) {
-      client::prepare_script(its, text, std::nullopt, std::move(done));
+      client::prepare_script(its, text, std::nullopt, std::move(done), &print_warning);
     });
     if (!hash && hash.error().code == ErrorCode::kInvalid)
       return refused(in_file(hash.error()), connect);

@@ -6,8 +6,9 @@ namespace {
 Code code_of(ErrorCode code) {
   if (did_it_happen(code) == Happened::kUnknown) return Code::kUnknown;
   switch (code) {
+    // RESOURCE_EXHAUSTED would be HTTP's 429, which clients repeat.
+    case ErrorCode::kTooLarge:
     case ErrorCode::kInvalid: return Code::kInvalidArgument;
-    case ErrorCode::kTooLarge: return Code::kResourceExhausted;
     case ErrorCode::kUnauthenticated: return Code::kUnauthenticated;
     case ErrorCode::kDenied: return Code::kPermissionDenied;
     case ErrorCode::kVersion: return Code::kUnimplemented;
@@ -40,7 +41,6 @@ std::pair<std::string_view, int> Failure::in_connect() const {
     case Code::kNotFound: return {"not_found", 404};
     case Code::kAlreadyExists: return {"already_exists", 409};
     case Code::kPermissionDenied: return {"permission_denied", 403};
-    case Code::kResourceExhausted: return {"resource_exhausted", 429};
     case Code::kFailedPrecondition: return {"failed_precondition", 400};
     case Code::kAborted: return {"aborted", 409};
     case Code::kOutOfRange: return {"out_of_range", 400};

@@ -33,6 +33,8 @@ Result<std::optional<Revision>> revision_in(const Input& in, std::string_view na
 
 Result<client::SetOptions> conditions_in(const Input& in) {
   client::SetOptions conditions{.if_value = in.text_if("if_value")};
+  if (in.number("if_revision") < 0)
+    return fail(ErrorCode::kInvalid, "if_revision is 0 or more; for a missing key use if_absent");
   ASSIGN_OR_RETURN(conditions.if_revision, revision_in(in, "if_revision"));
   return conditions;
 }

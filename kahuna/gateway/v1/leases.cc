@@ -14,6 +14,7 @@ Outcome report_lease(Call& call, uint64_t lease, Duration ttl) {
 }
 
 Outcome grant(Call& call) {
+  RETURN_IF_ERROR(call.in.bounded("ttl_ms", 1'000));
   ASSIGN_OR_RETURN(const auto given, call.in.ttl());
   const Duration ttl = given.value_or(Duration());
   const uint64_t lease = call.client.draw() | 1;

@@ -35,7 +35,7 @@ void release_unclaimed(Call& call, const std::string& owner) {
 }
 
 Outcome acquire(Call& call) {
-  constexpr int64_t kWaitMsMax = 86'400'000;
+  constexpr int64_t kWaitMsMax = 200'000;  // of one request to a lock's queue
   const Input& in = call.in;
   ASSIGN_OR_RETURN(const auto ttl, in.ttl());
   ASSIGN_OR_RETURN(const auto wait, in.millis("wait_ms", 0, kWaitMsMax));
@@ -45,18 +45,14 @@ Outcome acquire(Call& call) {
                               .shared = in.flag("shared")};
   const bool is_anonymous = options.owner.empty() && !call.client.settings.operation;
   if (options.owner.empty()) options.owner = client::lease_name(call.client.draw());
-  const Time until = call.begin_wait(wait.value_or(Duration()));
-  do {
-    options.wait = until - call.now();
-    Awaited<Grant> answer(call);
-    client::acquire_lock(call.client, in.bytes("name"), options, answer.callback());
-    if (!answer.arrives()) call.client.withdraw();
-    const Result<Grant> grant = answer.take();
-    if (is_anonymous && !call.channel.response().is_open()) release_unclaimed(call, options.owner);
-    if (!grant) return fail(grant.error());
-    if (grant->granted) return report_hold(call, options.owner, *grant);
-    if (call.channel.is_cancelled()) return cancelled();
-  } while (until - call.now() >= Duration::millis(1));
+  options.wait = std::max(call.begin_wait(wait.value_or(Duration())) - call.now(), Duration());
+  Awaited<Grant> answer(call);
+  client::acquire_lock(call.client, in.bytes("name"), options, answer.callback());
+  if (!answer.arrives()) call.client.withdraw();
+  const Result<Grant> grant = answer.take();
+  if (is_anonymous && !call.channel.response().is_open()) release_unclaimed(call, options.owner);
+  if (!grant) return fail(grant.error());
+  if (grant->granted) return report_hold(call, options.owner, *grant);
   return refuse(Code::kFailedPrecondition, "another owner holds the lock");
 }
 

@@ -127,6 +127,7 @@ Result<std::optional<Duration>> Input::ttl() const {
 
 void Input::add_to(Hash128& hash) const {
   for (const FieldShape& each : *shape_) {
+    if (each.name == "wait_ms") continue;
     const bool is_message = each.type == FieldType::kMessage;
     const bool is_zero = !fields_.flag(each.number) && fields_.bytes(each.number).empty();
     if (!has(each) || (is_zero && !each.is_optional && !each.is_list && !is_message)) continue;

@@ -111,6 +111,8 @@ void NodeClient::complete_later(Done<client::Reply> done, Result<client::Reply> 
 }
 
 void NodeClient::withdraw() {
+  // Otherwise the router would send the request again.
+  if (settings.charge) settings.charge->set_abandoned_check([] { return true; });
   if (const auto request = std::exchange(withdrawal_, nullptr))
     backend_.service.ask(std::move(*request), [](node::Response&&) {});
 }

@@ -56,7 +56,7 @@ class NodeClient final : public client::Client {
   Watermark watermark() const override { return backend_.service.watermark(); }
   // Later writes are ordered after that timestamp.
   void hear(Timestamp time) { heard_ = std::max(heard_, time); }
-  // Takes the latest request for a lock out of the lock's queue.
+  // Takes the latest request for a lock out of the lock's queue, and sends nothing more.
   void withdraw();
 
   void set(std::string_view key, std::string_view value, client::SetOptions options,

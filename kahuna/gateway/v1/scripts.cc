@@ -25,7 +25,8 @@ Outcome run_script(Call& call) {
   if (outcome.kind == kInvalidInput || outcome.reason.starts_with("Syntax error"))
     return refuse(Code::kInvalidArgument, outcome.reason);
   if (!outcome.ok())
-    return refuse(outcome.can_succeed ? Code::kAborted : Code::kFailedPrecondition, outcome.reason);
+    return refuse(outcome.can_succeed ? Code::kAborted : Code::kFailedPrecondition,
+                  outcome.reason + (outcome.warning.empty() ? "" : ". ") + outcome.warning);
   for (const client::ScriptOutcome::Item& item : outcome.items) {
     Output value = call.out.inner("values");
     if (item.key) value.text("key", *item.key);

@@ -28,10 +28,12 @@ Outcome create_sequence(Call& call) {
 Outcome next_numbers(Call& call) {
   const Input& in = call.in;
   ASSIGN_OR_RETURN(const auto count, in.bounded("count", 1));
-  ASSIGN_OR_RETURN(const auto numbers,
-                   call.ask<std::optional<client::Numbers>>(client::next_numbers, in.bytes("name"),
-                                                            uint64_t(count.value_or(1)),
-                                                            in.bytes("idempotency_key")));
+  auto taken = call.ask<std::optional<client::Numbers>>(client::next_numbers, in.bytes("name"),
+                                                        uint64_t(count.value_or(1)),
+                                                        in.bytes("idempotency_key"));
+  if (!taken && taken.error().text.contains("has no more values"))
+    return refuse(Code::kFailedPrecondition, "the sequence has too few numbers left");
+  ASSIGN_OR_RETURN(const auto numbers, std::move(taken));
   if (!numbers) return no_sequence();
   call.out.number("first", numbers->first).number("last", numbers->last);
   return {};

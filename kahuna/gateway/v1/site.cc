@@ -135,7 +135,7 @@ class GrpcReceiver final : public grpc::Handler {
       : receiver_(fibers, std::move(backend), std::move(arrival)) {}
 
   void on_message(grpc::Message message) override {
-    if (message.is_cut) return receiver_.reject(Code::kResourceExhausted, kTooLong);
+    if (message.is_cut) return receiver_.reject(Code::kInvalidArgument, kTooLong);
     if (std::exchange(has_request_, true))
       return receiver_.reject(Code::kInvalidArgument, "the method takes one request");
     receiver_.body() = std::move(message.bytes);
@@ -159,7 +159,7 @@ class ConnectReceiver final : public http::Exchange {
 
   void on_body(ByteView bytes) override {
     if (receiver_.bytes() + bytes.size() > grpc::kMessageBytesMax)
-      receiver_.reject(Code::kResourceExhausted, kTooLong);
+      receiver_.reject(Code::kInvalidArgument, kTooLong);
     if (receiver_.is_receiving()) receiver_.body() += as_text(bytes);
   }
   void on_end() override { receiver_.begin(); }

@@ -176,7 +176,8 @@ Result<> expect_fences(const Input& in, txn::Attempt& attempt) {
   for (const Input& fence : in.messages("fences")) {
     RETURN_IF_ERROR(fence.bounded("token", 0));
     const int64_t token = fence.number("token");
-    if (fence.bytes("lock").empty()) return fail(ErrorCode::kInvalid, "a fence names no lock");
+    if (fence.bytes("lock").empty() || !fence.has("token"))
+      return fail(ErrorCode::kInvalid, "a fence needs the lock's name and the token of the hold");
     if (tokens.emplace(fence.bytes("lock"), token).first->second != token)
       return fail(ErrorCode::kInvalid, "two fences name one lock with different tokens");
     attempt.expect(std::string(partition::kLockPrefix) + fence.text("lock"), Revision(token));

@@ -1,6 +1,7 @@
 // Keys/Watch and Keys/Poll. A stream is a series of polls, so a slow client holds one batch at most.
 #include <array>
 
+#include "kahuna/client/keys.h"
 #include "kahuna/gateway/v1/call.h"
 
 namespace kahuna::gateway::v1 {
@@ -12,13 +13,21 @@ struct EventBatch {
 };
 
 // In the form of client::WatchOptions::from.
-Result<std::string> watch_start(const Input& in) {
+Result<std::string> watch_start(Call& call) {
+  const Input& in = call.in;
   ASSIGN_OR_RETURN(const auto version, in.bounded("after_version", 2));
   const std::string token = in.text("token");
   if (!token.empty() && !token.starts_with('w'))
     return fail(ErrorCode::kInvalid, "the token is not from a watch");
   // A client that resumes may repeat its first request with the token added.
-  return token.empty() && version ? std::to_string(*version) : token;
+  if (!token.empty() || !version) return token;
+  if (Timestamp(*version) > call.backend.service.heard().version) {
+    ASSIGN_OR_RETURN(const Timestamp now, call.ask<Timestamp>(client::now, std::nullopt));
+    if (Timestamp(*version - 1) > now)
+      return fail(ErrorCode::kInvalid,
+                  "after_version lies in the future; give the version of a list or a write");
+  }
+  return std::to_string(*version);
 }
 
 Result<EventBatch> next_batch(Call& call, std::string from, Duration wait) {
@@ -56,7 +65,7 @@ void add_change(Call& call, client::Event& event) {
 }
 
 Outcome poll_keys(Call& call) {
-  ASSIGN_OR_RETURN(std::string from, watch_start(call.in));
+  ASSIGN_OR_RETURN(std::string from, watch_start(call));
   ASSIGN_OR_RETURN(const auto wait, call.in.millis("wait_ms", 0, kPollWaitMsMax));
   const Time until = call.begin_wait(wait.value_or(Duration()));
   for (;;) {
@@ -72,7 +81,7 @@ Outcome poll_keys(Call& call) {
 
 Outcome watch_keys(Call& call) {
   constexpr Duration kIdle = Duration::seconds(15), kUnsentInterval = Duration::millis(20);
-  ASSIGN_OR_RETURN(std::string from, watch_start(call.in));
+  ASSIGN_OR_RETURN(std::string from, watch_start(call));
   call.begin_wait(kIdle);
   call.client.settings.deadline = Time::max();  // the transport ends the stream
   for (Duration wait;; wait = kIdle) {

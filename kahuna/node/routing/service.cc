@@ -98,7 +98,8 @@ void Service::ask(Request& request, Origin origin) {
     if (!credible(command.watermark) || !credible(command.operation.birth))
       return refuse(origin,
                     {ErrorCode::kInvalid,
-                     "the request's watermark is ahead of this cluster; restart the client"});
+                     "the request's watermark is ahead of this cluster; restart the client, or "
+                     "take the watermark of a request id from a response"});
     hear(command.watermark);
   }
   const partition::Kind* kind = partition::find_kind(request.kind());

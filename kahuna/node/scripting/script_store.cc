@@ -92,8 +92,10 @@ Result<std::vector<ScriptStore::Listed>> ScriptStore::bucket(bool ephemeral,
   size_t taken = 0;
   forget_earlier_reads();
   if (is_of_attempt(ephemeral, past)) {
-    ASSIGN_OR_RETURN(const std::vector<txn::Item> items,
-                     world_.attempt.scan(s_, bucket, {.bytes = bytes, .is_exact = true}));
+    ASSIGN_OR_RETURN(
+        const std::vector<txn::Item> items,
+        world_.attempt.scan(s_, bucket,
+                            {.bytes = bytes, .is_exact = true, .only_keys = past.only_keys}));
     for (const txn::Item& item : items) found.push_back({item.key, seen(item.value, item.ttl)});
     return found;
   }
@@ -106,7 +108,9 @@ Result<std::vector<ScriptStore::Listed>> ScriptStore::bucket(bool ephemeral,
                          .cursor = std::move(cursor),
                          .limit = kPageMax,
                          .at = time_of(ephemeral, past)};
-    request.body = make_body([](auto& builder) { return keys::CreateRange(builder); });
+    request.body = make_body([&](auto& builder) {
+      return keys::CreateRange(builder, 0, 0, false, past.only_keys ? 1 : 0);
+    });
     ASSIGN_OR_RETURN(txn::Reply reply, call(ephemeral, std::move(request)));
     for (const txn::Item& item : reply.page.items) {
       taken += item.key.size() + item.value.value.size();
@@ -136,7 +140,10 @@ Result<std::vector<ScriptStore::Listed>> ScriptStore::prefix(bool ephemeral,
     const auto listing = Body<keys::Listing>::read(reply.body);
     if (!listing) return malformed_reply();
     for (const keys::Listed* item : all((*listing)->items())) {
-      ASSIGN_OR_RETURN(Seen its, read(ephemeral, std::string(view_of(item->key())), same));
+      Seen its{.exists = true, .revision = item->revision()};
+      if (!past.only_keys) {
+        ASSIGN_OR_RETURN(its, read(ephemeral, std::string(view_of(item->key())), same));
+      }
       taken += view_of(item->key()).size() + its.value.size();
       if (taken > bytes) return too_much();
       if (its.exists) found.push_back({std::string(view_of(item->key())), std::move(its)});

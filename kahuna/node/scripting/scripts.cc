@@ -142,12 +142,12 @@ void Scripts::fetch(const std::string& hash, Request&& request, Done done,
 void Scripts::begin(Request&& request, const std::string& hash, Program program, Done done,
                     CountedPtr<Responder> client) {
   const auto body = Body<scripts::Run>::read(request.command.body);
-  if ((*body)->only_compiles()) return done(script_answer(text_reply(*program, hash)));
   if (!program->warning.empty())
     done = [program, done = std::move(done)](Response&& response) mutable {
       response.value = program->warning;
       done(std::move(response));
     };
+  if ((*body)->only_compiles()) return done(script_answer(text_reply(*program, hash)));
   auto job = std::make_shared<Job>(Job{.request = std::move(request),
                                        .done = std::move(done),
                                        .program = std::move(program),

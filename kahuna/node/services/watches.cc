@@ -199,7 +199,10 @@ void Watches::serve(Request&& request, Done done) {
     return done(Response{.error = {ErrorCode::kInvalid, "the request's body is not understood"}});
   if (const std::string& name = request.command.key;
       name.starts_with(partition::kReservedPrefix) || (name.empty() && !(*body)->prefix()))
-    return done(Response{.error = {ErrorCode::kInvalid, "there is no such key to watch"}});
+    return done(
+        Response{.error = {ErrorCode::kInvalid,
+                           name.empty() ? "the key is empty; to watch all keys, make it a prefix"
+                                        : "there is no such key to watch"}});
   const watch::Watch& wanted = **body;
   if (request.forwarded) {
     const auto known = rounds_.find(wanted.id());

@@ -15,7 +15,8 @@ namespace {
 using Wide = __int128;
 
 Result<> validate_sequence_state(const SequenceState& state) {
-  if (state.increment == 0) return fail(ErrorCode::kInvalid, "a sequence's increment is not 0");
+  if (state.increment == 0)
+    return fail(ErrorCode::kInvalid, "a sequence's increment must not be 0");
   if (state.min > state.max)
     return fail(ErrorCode::kInvalid, "a sequence's least value is above its greatest");
   if (state.next < state.min || state.next > state.max)

@@ -1140,6 +1140,7 @@ type HistoryRequest struct {
 	// Up to 1,000. 0: 100. Large values make a page shorter.
 	Limit         int64  `protobuf:"varint,3,opt,name=limit,proto3" json:"limit,omitempty"`
 	RawKey        []byte `protobuf:"bytes,13,opt,name=raw_key,json=rawKey,proto3,oneof" json:"raw_key,omitempty"`
+	Ephemeral     bool   `protobuf:"varint,14,opt,name=ephemeral,proto3" json:"ephemeral,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1200,6 +1201,13 @@ func (x *HistoryRequest) GetRawKey() []byte {
 		return x.RawKey
 	}
 	return nil
+}
+
+func (x *HistoryRequest) GetEphemeral() bool {
+	if x != nil {
+		return x.Ephemeral
+	}
+	return false
 }
 
 type HistoryResponse struct {
@@ -1313,7 +1321,7 @@ type WatchRequest struct {
 	Prefix bool `protobuf:"varint,2,opt,name=prefix,proto3" json:"prefix,omitempty"`
 	// Begins after the version of a list. Without this or a token, the watch begins now.
 	AfterVersion *int64 `protobuf:"varint,3,opt,name=after_version,json=afterVersion,proto3,oneof" json:"after_version,omitempty"`
-	// Resumes after the response that had this token, at any node.
+	// Resumes after the response that had this token, at any node. Then after_version does not count.
 	Token         string `protobuf:"bytes,4,opt,name=token,proto3" json:"token,omitempty"`
 	Ephemeral     bool   `protobuf:"varint,14,opt,name=ephemeral,proto3" json:"ephemeral,omitempty"`
 	unknownFields protoimpl.UnknownFields
@@ -1827,7 +1835,7 @@ type AcquireRequest struct {
 	Owner string `protobuf:"bytes,2,opt,name=owner,proto3" json:"owner,omitempty"`
 	// The hold ends after this time unless it is renewed. Absent: 10,000.
 	TtlMs *int64 `protobuf:"varint,3,opt,name=ttl_ms,json=ttlMs,proto3,oneof" json:"ttl_ms,omitempty"`
-	// Waits in the lock's queue for so long.
+	// Waits in the lock's queue for so long, up to 200,000. An owner that asks again at once keeps its place.
 	WaitMs int64 `protobuf:"varint,4,opt,name=wait_ms,json=waitMs,proto3" json:"wait_ms,omitempty"`
 	// Holds the lock together with others that share it.
 	Shared bool `protobuf:"varint,5,opt,name=shared,proto3" json:"shared,omitempty"`
@@ -3369,9 +3377,10 @@ func (x *ListSequencesResponse) GetWatermark() int64 {
 
 // Holds while the lock is held and this token is its newest.
 type Fence struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	Lock          string                 `protobuf:"bytes,1,opt,name=lock,proto3" json:"lock,omitempty"`
-	Token         int64                  `protobuf:"varint,2,opt,name=token,proto3" json:"token,omitempty"`
+	state protoimpl.MessageState `protogen:"open.v1"`
+	Lock  string                 `protobuf:"bytes,1,opt,name=lock,proto3" json:"lock,omitempty"`
+	// It must be given. A lock's first token is 0.
+	Token         *int64 `protobuf:"varint,2,opt,name=token,proto3,oneof" json:"token,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -3414,8 +3423,8 @@ func (x *Fence) GetLock() string {
 }
 
 func (x *Fence) GetToken() int64 {
-	if x != nil {
-		return x.Token
+	if x != nil && x.Token != nil {
+		return *x.Token
 	}
 	return 0
 }
@@ -4880,12 +4889,13 @@ const file_kahuna_v1_proto_rawDesc = "" +
 	"\aentries\x18\x01 \x03(\v2\x10.kahuna.v1.EntryR\aentries\x12&\n" +
 	"\x0fnext_page_token\x18\x02 \x01(\fR\rnextPageToken\x12\x18\n" +
 	"\aversion\x18\x03 \x01(\x03R\aversion\x12\x1c\n" +
-	"\twatermark\x18\x0f \x01(\x03R\twatermark\"\x90\x01\n" +
+	"\twatermark\x18\x0f \x01(\x03R\twatermark\"\xae\x01\n" +
 	"\x0eHistoryRequest\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x1f\n" +
 	"\brevision\x18\x02 \x01(\x03H\x00R\brevision\x88\x01\x01\x12\x14\n" +
 	"\x05limit\x18\x03 \x01(\x03R\x05limit\x12\x1c\n" +
-	"\araw_key\x18\r \x01(\fH\x01R\x06rawKey\x88\x01\x01B\v\n" +
+	"\araw_key\x18\r \x01(\fH\x01R\x06rawKey\x88\x01\x01\x12\x1c\n" +
+	"\tephemeral\x18\x0e \x01(\bR\tephemeralB\v\n" +
 	"\t_revisionB\n" +
 	"\n" +
 	"\b_raw_key\"Y\n" +
@@ -5075,10 +5085,11 @@ const file_kahuna_v1_proto_rawDesc = "" +
 	"\x15ListSequencesResponse\x12\x14\n" +
 	"\x05names\x18\x01 \x03(\tR\x05names\x12&\n" +
 	"\x0fnext_page_token\x18\x02 \x01(\fR\rnextPageToken\x12\x1c\n" +
-	"\twatermark\x18\x0f \x01(\x03R\twatermark\"1\n" +
+	"\twatermark\x18\x0f \x01(\x03R\twatermark\"@\n" +
 	"\x05Fence\x12\x12\n" +
-	"\x04lock\x18\x01 \x01(\tR\x04lock\x12\x14\n" +
-	"\x05token\x18\x02 \x01(\x03R\x05token\"\xaf\x02\n" +
+	"\x04lock\x18\x01 \x01(\tR\x04lock\x12\x19\n" +
+	"\x05token\x18\x02 \x01(\x03H\x00R\x05token\x88\x01\x01B\b\n" +
+	"\x06_token\"\xaf\x02\n" +
 	"\tCondition\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x129\n" +
 	"\brelation\x18\x02 \x01(\x0e2\x1d.kahuna.v1.Condition.RelationR\brelation\x12\x16\n" +
@@ -5442,6 +5453,7 @@ func file_kahuna_v1_proto_init() {
 	file_kahuna_v1_proto_msgTypes[36].OneofWrappers = []any{}
 	file_kahuna_v1_proto_msgTypes[38].OneofWrappers = []any{}
 	file_kahuna_v1_proto_msgTypes[42].OneofWrappers = []any{}
+	file_kahuna_v1_proto_msgTypes[46].OneofWrappers = []any{}
 	file_kahuna_v1_proto_msgTypes[47].OneofWrappers = []any{
 		(*Condition_Value)(nil),
 		(*Condition_Revision)(nil),

@@ -1182,7 +1182,7 @@ const (
 type SequencesClient interface {
 	// Creates a sequence. ALREADY_EXISTS: the name is taken.
 	Create(ctx context.Context, in *CreateSequenceRequest, opts ...grpc.CallOption) (*EmptyResponse, error)
-	// Takes the next numbers. NOT_FOUND: there is no such sequence.
+	// Takes the next numbers. NOT_FOUND: there is no such sequence. FAILED_PRECONDITION: too few are left.
 	Next(ctx context.Context, in *NextRequest, opts ...grpc.CallOption) (*NextResponse, error)
 	// Describes a sequence. NOT_FOUND: there is none.
 	Get(ctx context.Context, in *GetSequenceRequest, opts ...grpc.CallOption) (*GetSequenceResponse, error)
@@ -1268,7 +1268,7 @@ func (c *sequencesClient) List(ctx context.Context, in *ListSequencesRequest, op
 type SequencesServer interface {
 	// Creates a sequence. ALREADY_EXISTS: the name is taken.
 	Create(context.Context, *CreateSequenceRequest) (*EmptyResponse, error)
-	// Takes the next numbers. NOT_FOUND: there is no such sequence.
+	// Takes the next numbers. NOT_FOUND: there is no such sequence. FAILED_PRECONDITION: too few are left.
 	Next(context.Context, *NextRequest) (*NextResponse, error)
 	// Describes a sequence. NOT_FOUND: there is none.
 	Get(context.Context, *GetSequenceRequest) (*GetSequenceResponse, error)
