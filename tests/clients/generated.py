@@ -16,7 +16,7 @@ os.environ["CARGO_TARGET_DIR"] = str(ROOT / "build/rust-example")
 with Cluster(sys.argv[1]) as cluster:
     endpoint = f"127.0.0.1:{cluster.ports[0]}"
     for run, (language, command) in enumerate(
-        [("Java", f"mvn -q -B compile exec:java -Dexec.args={endpoint}"), ("Rust", f"cargo run -q --locked {endpoint}")], 1
+        [("Java", f"mvn -q -B compile exec:java -Dexec.args={endpoint}"), ("Rust", f"cargo run -q {endpoint}")], 1
     ):
         done = subprocess.run(command.split(), cwd=ROOT / "examples" / language.lower(), stdout=subprocess.PIPE, text=True, check=False)
         print(done.stdout)

@@ -18,7 +18,7 @@ async fn main() -> Result<(), Box<dyn std::error::Error>> {
     let hold = locks.acquire(acquire).await?.into_inner();
     let put = PutStep { key: "greeting".into(), value: "hello from Rust".into(), ttl_ms: None };
     let commit = CommitRequest {
-        fences: vec![Fence { lock: name.clone(), token: hold.token }],
+        fences: vec![Fence { lock: name.clone(), token: Some(hold.token) }],
         writes: vec![Step { step: Some(step::Step::Put(put)) }],
         ..Default::default()
     };
