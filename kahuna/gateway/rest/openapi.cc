@@ -110,6 +110,35 @@ std::string openapi(std::string_view more_paths, std::string_view more_schemas) 
         }
       }
     },
+    "/v1/locks/try-lock": {
+      "post": {
+        "summary": "Takes a lock without a wait, for the clients of Kahuna for .NET",
+        "requestBody": {"content": {"application/json": {"schema": {"type": "object", "required": ["resource", "owner"], "properties": {
+          "resource": {"type": "string", "description": "the lock's name"},
+          "owner": {"type": "string", "contentEncoding": "base64"},
+          "expiresMs": {"type": "integer", "minimum": 1},
+          "durability": {"type": "integer", "description": "1, the default: durable; 0: ephemeral"}
+        }}}}},
+        "responses": {
+          "200": {"description": "type 0 with the fencing token; 1: another owner holds it", "content": {"application/json": {"schema": {"type": "object", "properties": {"type": {"type": "integer"}, "fencingToken": {"type": "integer"}}}}}},
+          "400": {"$ref": "#/components/responses/Error"}
+        }
+      }
+    },
+    "/v1/locks/try-unlock": {
+      "post": {
+        "summary": "Releases a lock, for the clients of Kahuna for .NET",
+        "requestBody": {"content": {"application/json": {"schema": {"type": "object", "required": ["resource", "owner"], "properties": {
+          "resource": {"type": "string", "description": "the lock's name"},
+          "owner": {"type": "string", "contentEncoding": "base64"},
+          "durability": {"type": "integer", "description": "1, the default: durable; 0: ephemeral"}
+        }}}}},
+        "responses": {
+          "200": {"description": "type 3: released; 102: it is free, 103: another owner holds it", "content": {"application/json": {"schema": {"type": "object", "properties": {"type": {"type": "integer"}, "fencingToken": {"type": "integer"}}}}}},
+          "400": {"$ref": "#/components/responses/Error"}
+        }
+      }
+    },
     "/v1/sequences/next": {
       "post": {
         "summary": "Takes the next value of a sequence, for the clients of Kahuna for .NET",

@@ -2,11 +2,12 @@ import com.google.protobuf.ByteString;
 import io.grpc.Grpc;
 import io.grpc.InsecureChannelCredentials;
 import java.util.UUID;
+import java.util.concurrent.TimeUnit;
 import kahuna.v1.*;
 
 /** Takes a lock, writes a key under its token, and counts a run once although the request is sent twice. */
 public class Example {
-  public static void main(String[] arguments) {
+  public static void main(String[] arguments) throws InterruptedException {
     var endpoint = arguments.length > 0 ? arguments[0] : "127.0.0.1:8081";
     var channel = Grpc.newChannelBuilder(endpoint, InsecureChannelCredentials.create()).build();
     var keys = KeysGrpc.newBlockingStub(channel);
@@ -26,6 +27,6 @@ public class Example {
     var add = AddRequest.newBuilder().setKey("runs").setRequestId(found.getWatermark() + ":" + UUID.randomUUID()).build();
     keys.add(add);
     System.out.println("run " + keys.add(add).getValue());
-    channel.shutdownNow();
+    channel.shutdown().awaitTermination(5, TimeUnit.SECONDS);
   }
 }
