@@ -8,12 +8,13 @@
 
 #include "tests/cluster/process.h"
 #include "tests/cluster/socket.h"
+#include "tests/runtime/sanitized.h"
 
 namespace kahuna::testing {
 namespace {
 
 // docs/limits.md: requests under way of all clients, what an idle one takes, and the server itself.
-constexpr size_t kRequestsMib = 512, kIdleBytes = 4096, kServerMib = 128;
+constexpr size_t kRequestsMib = 512, kIdleBytes = kSanitized ? 8192 : 4096, kServerMib = 128;
 
 class Redis : public ::testing::Test {
  protected:

@@ -4,6 +4,7 @@
 #include <functional>
 
 #include "runtime/check.h"
+#include "tests/runtime/sanitized.h"
 #include "tests/script/cases.h"
 
 namespace kahuna::script {
@@ -126,13 +127,7 @@ TEST(ScriptLimits, BoundAnswers) {
 
 // As fibers have it. Sanitizers make each call take more.
 void on_small_stack(std::function<void()> work) {
-#if defined(__has_feature)
-  // NOLINTNEXTLINE(misc-redundant-expression)
-  constexpr bool kSanitized = __has_feature(address_sanitizer) || __has_feature(thread_sanitizer);
-#else
-  constexpr bool kSanitized = false;
-#endif
-  constexpr size_t kStackBytes = (size_t{256} << 10) * (kSanitized ? 8 : 1);
+  constexpr size_t kStackBytes = (size_t{256} << 10) * (kahuna::testing::kSanitized ? 8 : 1);
   pthread_attr_t attributes;
   pthread_attr_init(&attributes);
   pthread_attr_setstacksize(&attributes, kStackBytes);
