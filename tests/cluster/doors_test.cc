@@ -17,7 +17,7 @@ TEST(Doors, TheBenchAsksEachOfThemWithoutAFailure) {
     http += (http.empty() ? "" : ",") + address;
   }
   ASSERT_TRUE(cluster.await_ready()) << cluster.log(0);
-  for (const std::string protocol : {"native", "http", "grpc"}) {
+  for (const std::string protocol : {"native", "http", "grpc", "v1"}) {
     for (const char* workload : {"put", "mixed"}) {
       const Ran ran =
           run_kahuna({"bench", "--protocol", protocol, "--workload", workload, "--connections", "6",
@@ -35,7 +35,7 @@ TEST(Doors, TheBenchAsksEachOfThemWithoutAFailure) {
 
 TEST(Doors, ABenchOfNobodyFailsAtOnce) {
   const std::string nobody = "127.0.0.1:" + std::to_string(free_ports(1)[0]);
-  for (const char* protocol : {"http", "grpc"}) {
+  for (const char* protocol : {"http", "grpc", "v1"}) {
     const Ran ran = run_kahuna({"bench", "--protocol", protocol, "--workload", "put", "--duration",
                                 "30", "--endpoints", nobody});
     EXPECT_EQ(ran.status, 3) << protocol;

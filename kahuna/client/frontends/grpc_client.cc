@@ -42,7 +42,7 @@ constexpr Method kMethods[] = {{"/KeyValuer/TrySetKeyValue", 0, 3, 5},
                                {"/KeyValuer/TryGetKeyValue", 3, 4, 12},
                                {"/KeyValuer/TryExistsKeyValue", 0, 3, 11}};
 constexpr std::string_view kV1Paths[] = {"/kahuna.v1.Keys/Put", "/kahuna.v1.Keys/Delete",
-                                         "/kahuna.v1.Keys/Get"};
+                                         "/kahuna.v1.Keys/Get", "/kahuna.v1.Keys/Get"};
 const Method& method_of(Kind kind) {
   return kMethods[static_cast<size_t>(kind)];
 }
@@ -78,8 +78,7 @@ class GrpcClient final : public PointClient {
 
  private:
   bool offers(const PointRequest& request) const override {
-    return !is_v1_ || (request.kind != Kind::kExists &&
-                       (!request.conditions || flags_of(*request.conditions) == 0));
+    return !is_v1_ || !request.conditions || flags_of(*request.conditions) == 0;
   }
 
   int64_t request(const PointRequest& request) override {
@@ -187,7 +186,7 @@ class GrpcClient final : public PointClient {
     PointAnswer answer{.done = reader.next(1)};
     if (answer.done && kind == Kind::kPut) answer.revision = Revision(reader.get_int64());
     if (answer.done && kind == Kind::kDelete) answer.done = reader.get_bool();
-    if (!answer.done || kind != Kind::kGet) return answer;
+    if (!answer.done || kind == Kind::kPut || kind == Kind::kDelete) return answer;
     protozero::pbf_reader entry = reader.get_message();
     if (entry.next(2)) answer.value = entry.get_string();
     if (entry.next(3)) answer.revision = Revision(entry.get_int64());
