@@ -183,10 +183,12 @@ class GrpcClient final : public PointClient {
   }
 
   static PointAnswer read_v1_answer(Kind kind, protozero::pbf_reader reader) {
-    PointAnswer answer{.done = reader.next(1)};
-    if (answer.done && kind == Kind::kPut) answer.revision = Revision(reader.get_int64());
+    const bool has_first = reader.next(1);  // proto3 leaves out a revision of 0
+    if (kind == Kind::kPut)
+      return {.done = true, .revision = Revision(has_first ? reader.get_int64() : 0)};
+    PointAnswer answer{.done = has_first};
     if (answer.done && kind == Kind::kDelete) answer.done = reader.get_bool();
-    if (!answer.done || kind == Kind::kPut || kind == Kind::kDelete) return answer;
+    if (!answer.done || kind == Kind::kDelete) return answer;
     protozero::pbf_reader entry = reader.get_message();
     if (entry.next(2)) answer.value = entry.get_string();
     if (entry.next(3)) answer.revision = Revision(entry.get_int64());
