@@ -16,7 +16,7 @@ struct EventBatch {
 Result<std::string> watch_start(Call& call) {
   const Input& in = call.in;
   ASSIGN_OR_RETURN(const auto version, in.bounded("after_version", 2));
-  const std::string token = in.text("token");
+  std::string token = in.text("token");
   if (!token.empty() && !token.starts_with('w'))
     return fail(ErrorCode::kInvalid, "the token is not from a watch");
   // A client that resumes may repeat its first request with the token added.
