@@ -14,7 +14,7 @@
 
 namespace kahuna::node {
 
-// A charge on the node's memory budget that any loop may return.
+// A charge on a sum of bytes, which any loop may return.
 class TransitCharge {
  public:
   TransitCharge() = default;

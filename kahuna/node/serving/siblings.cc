@@ -24,9 +24,10 @@ size_t transit_bytes(size_t memory) {
 // The way to one other loop.
 class Siblings::Sibling final : public Counted {
  public:
-  Sibling(Host& host, size_t loop, const SharedParts& shared)
+  Sibling(Host& host, size_t loop, const SharedParts& shared,
+          std::shared_ptr<MemoryBudget::Totals> transit)
       : from_(host.loops->self()),
-        memory_(shared.memory),
+        transit_(std::move(transit)),
         outlet_(host, loop, shared.entries[loop]) {}
 
   SiblingBatch& batch() {
@@ -38,9 +39,11 @@ class Siblings::Sibling final : public Counted {
     SiblingBatch& next = batch();
     const size_t memory = memory_of(response);
     next.response_bytes += memory / 2;
-    next.response_charge.add(memory_, transit_bytes(memory));
+    next.response_charge.add(transit_, transit_bytes(memory));
     next.responses.emplace_back(token, std::move(response));
   }
+  // Of this loop's responses to all others.
+  size_t bytes_in_transit() const { return transit_->used; }
   size_t response_bytes() const {
     const SiblingBatch* next = outlet_.waiting();
     return next ? next->response_bytes : 0;
@@ -48,26 +51,24 @@ class Siblings::Sibling final : public Counted {
 
  private:
   const size_t from_;
-  const std::shared_ptr<MemoryBudget::Totals> memory_;
+  const std::shared_ptr<MemoryBudget::Totals> transit_;
   Outlet<SiblingBatch, LoopEntry> outlet_;
 };
 
 // Receives the responses to the requests that one client of another loop has sent in a row.
 class Siblings::Client final : public Responder {
  public:
-  Client(CountedPtr<Sibling> sibling, CountedPtr<MemoryAccount> account, size_t bytes_max)
-      : sibling_(std::move(sibling)), account_(std::move(account)), bytes_max_(bytes_max) {}
+  Client(CountedPtr<Sibling> sibling, size_t bytes_max, size_t transit_max)
+      : sibling_(std::move(sibling)), bytes_max_(bytes_max), transit_max_(transit_max) {}
 
   void answer(uint64_t token, Response&& response) override {
     sibling_->respond(token, std::move(response));
   }
-  // The budget ranks the client by all that it has read. That sum includes a refused response, so
-  // the reads behind that one are refused before they copy anything.
   Result<> admit_answer(size_t bytes) const override {
     read_bytes_ += bytes / 2;
-    transit_bytes_ += transit_bytes(bytes);
     if (has_room(sibling_->response_bytes(), read_bytes_, bytes_max_) &&
-        account_->admit(transit_bytes_))
+        (transit_bytes(bytes) == 0 ||
+         has_room(sibling_->bytes_in_transit(), read_bytes_, transit_max_)))
       return {};
     SOMETIMES(loop_reads_no_more_in_this_turn);
     return fail(ErrorCode::kOverloaded, "more is read at a time than this node answers");
@@ -75,23 +76,24 @@ class Siblings::Client final : public Responder {
 
  private:
   const CountedPtr<Sibling> sibling_;
-  const CountedPtr<MemoryAccount> account_;
-  const size_t bytes_max_;
-  mutable size_t read_bytes_ = 0, transit_bytes_ = 0;
+  const size_t bytes_max_, transit_max_;
+  mutable size_t read_bytes_ = 0;
 };
 
 Siblings::Siblings(Host& host, const Options& options, SharedParts& shared, Shard& shard,
                    Service& service)
     : bytes_max_(options.loop_frame_bytes_max),
-      account_(make_counted<MemoryAccount>(service.budget(), MemoryAccount::Kind::kSignedIn)),
+      transit_max_(service.budget()->capacity() / 4 / shared.entries.size()),
       shard_(shard),
       service_(service),
       entry_(*shared.entries[service.loop()]),
       siblings_(shared.entries.size()) {
   service.links().loops = this;
   entry_.receive = [this](SiblingBatch& batch) { receive(batch); };
+  const auto transit = std::make_shared<MemoryBudget::Totals>();
   for (size_t loop = 0; loop < siblings_.size(); ++loop)
-    if (loop != service.loop()) siblings_[loop] = make_counted<Sibling>(host, loop, shared);
+    if (loop != service.loop())
+      siblings_[loop] = make_counted<Sibling>(host, loop, shared, transit);
 }
 
 Siblings::~Siblings() {
@@ -136,7 +138,7 @@ void Siblings::receive(SiblingBatch& batch) {
   const void* previous = nullptr;
   for (SiblingBatch::Sent& sent : batch.requests) {
     if (!sent.client || sent.client != previous)
-      client = make_counted<Client>(siblings_[batch.from], account_, bytes_max_);
+      client = make_counted<Client>(siblings_[batch.from], bytes_max_, transit_max_);
     previous = sent.client;
     service_.on_loop_request(sent.via, sent.request, client, sent.token);
   }

@@ -3,8 +3,8 @@
 //   SIB1 a loop posts one batch to another in a turn at most, and batches arrive in order;
 //   SIB2 a batch takes Options::loop_frame_bytes_max of each kind. Beyond that a frame is dropped, and only small
 //        requests and results pass, up to twice as much. So one client's large values do not lock out the others;
-//   SIB3 the memory budget charges a large response from its read until the client's loop takes it. So a busy loop
-//        does not collect more responses than the budget holds.
+//   SIB3 large responses that wait for their clients' loops take about a quarter of the memory budget at most.
+//        They count beside the budget: within it they would use the room that admitted replies need to end.
 #pragma once
 
 #include <memory>
@@ -34,7 +34,7 @@ class Siblings final : public LoopSender {
   void receive(SiblingBatch& batch);
 
   const size_t bytes_max_;
-  const CountedPtr<MemoryAccount> account_;  // admits responses, and holds nothing
+  const size_t transit_max_;  // SIB3: this loop's share
   Shard& shard_;
   Service& service_;
   LoopEntry& entry_;
