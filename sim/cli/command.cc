@@ -10,6 +10,7 @@
 
 #include "kahuna/console/files.h"
 #include "kahuna/console/output.h"
+#include "sim/cli/command_application.h"
 #include "sim/cli/command_campaign.h"
 #include "sim/cli/command_check.h"
 #include "sim/cli/command_options.h"
@@ -56,7 +57,7 @@ void print_machine_lines(const CommandOptions& options, const RunReport& report)
     console::print("! fault {} {} {}\n", fault.kind, int(fault.declared), fault.fired);
   for (const auto& [name, hits] : report.probes) console::print("! probe {} {}\n", name, hits);
   for (const Work& work : report.work)
-    console::print("! work {} {} {}\n", work.workload, work.attempts, work.successes);
+    console::print("! work {} {} {} {}\n", work.workload, work.attempts, work.successes, work.unknown);
   if (options.minimize) {
     console::print("! struck {}\n", report.fault_log_whole ? report.struck().text() : "");
     console::print("! issued {}\n", report.issued().text());
@@ -69,6 +70,8 @@ void print_machine_lines(const CommandOptions& options, const RunReport& report)
     console::print("! checkpoint {} {}\n", checkpoint.number, to_string(checkpoint.hash));
   for (const EventRecord& record : report.records)
     console::print("! event {}\n", to_string(record));
+  for (const Recording::Call& call : report.recording.calls)
+    console::print("! call {}\n", line_of(call, report));
 }
 
 int status_of(const RunReport& report) {
@@ -90,7 +93,7 @@ void keep_freed_memory() {
 int run_one(const CommandOptions& options) {
   keep_freed_memory();
   auto started = std::chrono::steady_clock::now();
-  auto result = run_seed(options.run);
+  auto result = options.run.drive.empty() ? run_seed(options.run) : run_application(options.run);
   if (!result) return usage_error(result.error().text);
   RunReport& report = *result;
   report.wall_s = std::chrono::duration<double>(std::chrono::steady_clock::now() - started).count();
@@ -107,6 +110,8 @@ int run_one(const CommandOptions& options) {
   if (!report.details.empty()) console::print("{}\n", report.details);
   if (report.verdict != Verdict::kPass && !options.machine)
     console::print("replay: {}\n", replay_command(options, options.run.seed));
+  if (!options.report_file.empty() && !options.run.drive.empty())
+    console::print("report: {}\n", options.report_file);
   if (const Selection none = not_met(options.run, report); !none.empty() && !options.machine)
     console::print("note: the run had nothing of that name and number: {}\n", none.text());
   if (!options.plan_hash.empty() && options.plan_hash != to_string(report.hash))
@@ -114,7 +119,7 @@ int run_one(const CommandOptions& options) {
         "note: the run the plan was written after had another hash, {}: another build, or\n"
         "      other options\n",
         options.plan_hash);
-  if (!options.machine) console::print("successes: {}\n", to_string(report.work));
+  if (!options.machine && options.run.drive.empty()) console::print("successes: {}\n", to_string(report.work));
   console::print("{}{}\n", report.measured, report.last_line(options.run.seed));
   return status_of(report);
 }
@@ -149,6 +154,7 @@ int run_command(int argc, char** argv) {
   }
   if (!options->check_file.empty()) return check_file(options->check_file);
   if (options->mutants) return run_mutants(*options);
+  if (options->seeds && !options->run.drive.empty()) return search_application(*options).status;
   if (options->twin) return run_twins(*options);
   if (options->seeds) return run_campaign(*options);
   if (options->minimize && !options->machine) return run_minimiser(*options);

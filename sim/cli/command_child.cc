@@ -34,7 +34,7 @@ void parse_machine_line(std::istringstream& line, ChildReport& report) {
     report.probes.push_back(probe);
   } else if (what == "work") {
     Work& work = report.work.emplace_back();
-    line >> work.workload >> work.attempts >> work.successes;
+    line >> work.workload >> work.attempts >> work.successes >> work.unknown;
   } else if (what == "checkpoint") {
     std::pair<uint64_t, std::string> checkpoint;
     line >> checkpoint.first >> checkpoint.second;
@@ -43,6 +43,8 @@ void parse_machine_line(std::istringstream& line, ChildReport& report) {
     std::string text;
     std::getline(line >> std::ws, text);
     report.event_lines.push_back(text);
+  } else if (what == "call") {
+    std::getline(line, report.calls.emplace_back());
   } else if (what == "struck") {
     line >> report.struck;
   } else if (what == "issued") {

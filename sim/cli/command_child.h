@@ -24,6 +24,7 @@ struct ChildReport {
   std::vector<std::pair<std::string, uint64_t>> probes;
   std::vector<std::pair<uint64_t, std::string>> checkpoints;
   std::vector<std::string> event_lines;
+  std::vector<std::string> calls;  // of an application
   // Asked for by --minimize.
   std::string struck, issued;  // Selections
   std::string spec;

@@ -92,6 +92,20 @@ class Parser {
     return {};
   }
 
+  // "SEED" or "SEED/FAULTS"
+  Result<> replay() {
+    ASSIGN_OR_RETURN(const std::string token, value());
+    const size_t slash = token.find('/');
+    const auto seed = parse_number(token.substr(0, slash));
+    if (!seed) return usage(fmt::format("--replay: '{}' is not SEED or SEED/FAULTS", token));
+    seeded_ = true;
+    options_.run.seed = *seed;
+    if (slash == std::string::npos) return {};
+    options_.run.pins.emplace_back("fault.only", token.substr(slash + 1));
+    options_.pass_on.insert(options_.pass_on.end(), {"--spec", "fault.only=" + token.substr(slash + 1)});
+    return {};
+  }
+
   Result<> take() {
     for (std::string_view pin : kPins) {
       if (name_ != pin) continue;
@@ -105,6 +119,9 @@ class Parser {
       seeded_ = true;
       return number(options_.run.seed);
     }
+    if (name_ == "replay") return replay();
+    if (name_ == "replay-line") return text(options_.replay_line, false);
+    if (name_ == "drive") return text(options_.run.drive, true);
     if (name_ == "seeds") return range(options_.seeds.emplace());
     if (name_ == "jobs") {
       uint64_t jobs = 0;
@@ -213,6 +230,7 @@ const char* help_text() {
   kahuna sim --scenario NAME          steer a run into a known bad situation, and prove that it got there
   kahuna sim --scenarios              list them
   kahuna sim --twin --seeds A..B      run each twice in fresh processes and compare every event
+  kahuna sim --drive SOCKET           run an application instead of the workloads (docs/driver-protocol.md)
   kahuna sim --check FILE             check a history file (docs/history-format.md)
   kahuna sim --mutants                score the simulator against planted bugs (mutants builds)
 
@@ -234,6 +252,8 @@ Looking closer:
   --trace FILE [--window A..B]        write the events (all, or those numbered A..B)
   --report FILE                       write a page that shows the run: open it in a browser
   --write-plan FILE                   write the run down: its faults, one by one (for --plan)
+  --replay SEED/FAULTS                replay a seed with only these faults
+  --replay-line COMMAND               with --drive: the command that the report shows for a replay
   --until EVENT                       stop there (and break into a debugger, if one is attached)
   --show-spec                         print every choice of the run
   --coverage                          with --seeds: probes reached, in % of seeds

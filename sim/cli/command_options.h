@@ -26,6 +26,7 @@ struct CommandOptions {
   std::string plan_file;  // the run was read from it
   std::string plan_hash;  // ... and should have this hash; "" = not said
   std::string write_plan_file, report_file;
+  std::string replay_line;  // a driver's command, which is shown in place of ours
   bool show_spec = false;
 
   // What must be passed on so that another process runs the same thing, seed apart.

@@ -98,12 +98,20 @@ constexpr std::pair<std::string_view, std::string_view> kPlain[] = {
 
 class Minimiser {
  public:
-  explicit Minimiser(const CommandOptions& options) : options_(options) {}
+  explicit Minimiser(const CommandOptions& options, std::function<void(size_t)> tick = {})
+      : options_(options), tick_(std::move(tick)) {}
+
+  std::optional<Selection> only_faults() {
+    if (!begin() || report_.struck.empty()) return std::nullopt;
+    for (size_t before = SIZE_MAX; in_time() && struck_.size() < before;) {
+      before = struck_.size();
+      fewer_faults();
+    }
+    return struck_;
+  }
 
   int run() {
-    for (const auto& [name, value] : options_.run.pins) now_.pins[name] = value;
     if (!begin()) return status_;
-    deadline_ = WallClock::now() + std::chrono::nanoseconds(options_.minimize_limit.nanos());
     console::print("failing in this way: {}\n", class_);
     progress("as drawn");
     pin_overtime();
@@ -157,6 +165,7 @@ class Minimiser {
   }
 
   bool begin() {
+    for (const auto& [name, value] : options_.run.pins) now_.pins[name] = value;
     auto started = WallClock::now();
     auto report = run_one(job_of(now_));
     status_ = kExitUsage;
@@ -171,6 +180,7 @@ class Minimiser {
     auto took = std::chrono::duration_cast<std::chrono::seconds>(WallClock::now() - started);
     try_limit_s_ = std::min(int(options_.wall_limit_s), int(took.count()) * 4 + 10);
     spec_ = report_.spec;
+    deadline_ = WallClock::now() + std::chrono::nanoseconds(options_.minimize_limit.nanos());
     return true;
   }
 
@@ -405,6 +415,7 @@ class Minimiser {
 
   // Between two lines of progress().
   void show_progress() const {
+    if (tick_) return tick_(struck_.size());
     if (!pace_.due()) return;
     console::show_progress(
         fmt::format("{} runs, {} faults and {} operations are left; {:.0f} of at most {:.0f} s",
@@ -413,6 +424,7 @@ class Minimiser {
   }
 
   void progress(const char* step) {
+    if (tick_) return;
     double wall = std::chrono::duration<double>(WallClock::now() - started_).count();
     console::print("{:<18} faults={}+{} ops={} nodes={} groups={} time={} ({} runs, {:.0f} s)\n",
                    step, struck_.size(), rates(), issued_.size(), value_of("nodes"),
@@ -443,6 +455,7 @@ class Minimiser {
   }
 
   const CommandOptions& options_;
+  const std::function<void(size_t)> tick_;  // if set, it replaces the lines of progress
   int status_ = kExitUsage;
   std::string class_;
   Candidate now_;       // the smallest that fails so far
@@ -458,6 +471,11 @@ class Minimiser {
 };
 
 }  // namespace
+
+std::optional<Selection> fewest_faults(const CommandOptions& options,
+                                       std::function<void(size_t faults)> tick) {
+  return Minimiser(options, std::move(tick)).only_faults();
+}
 
 int run_minimiser(const CommandOptions& options) {
   return Minimiser(options).run();

@@ -11,6 +11,8 @@
 // out does not shift the others.
 #pragma once
 
+#include <functional>
+#include <optional>
 #include <string>
 
 #include "sim/cli/command_options.h"
@@ -20,6 +22,11 @@ namespace kahuna::sim {
 // Prints progress, the violation that is left, and how to replay it. Returns the exit status: that
 // of the run.
 int run_minimiser(const CommandOptions& options);
+
+// Reduces only the faults, and prints nothing. `tick` gets the number that is left, at least once a
+// second. None: the run does not fail, or it ends without naming its faults.
+std::optional<Selection> fewest_faults(const CommandOptions& options,
+                                       std::function<void(size_t faults)> tick);
 
 // What makes two failures the same, out of a reason: "linearizability", "raft: R6 violated",
 // "CHECK failed: a == b".

@@ -288,7 +288,7 @@ node::Options Cluster::node_options(size_t node) {
                                              .history_seconds = etcd->history_seconds,
                                              .progress_interval = etcd->progress_interval}));
   // One client learns when the ports open, since polling would seldom hit the node's short start.
-  if (workload_.history.redis_transcript() || workload_.workload.etcd)
+  if (workload_.workload.clients > 0 && (workload_.history.redis_transcript() || workload_.workload.etcd))
     o.fronts.back() = [this, host, client = slots_[node].starts % workload_.workload.clients,
                        open = o.fronts.back()](Host& its, Fibers& fibers, node::Service& service) {
       if (service.loop() != 0) return open(its, fibers, service);

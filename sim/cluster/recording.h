@@ -38,6 +38,14 @@ struct Recording {
     TrueTime at;
     std::string text;
   };
+  // A call or a note of an application.
+  struct Call {
+    enum class Outcome : uint8_t { kOpen, kOk, kFailed, kUnknown, kNote };
+    TrueTime from, to;
+    size_t machine = 0;
+    Outcome outcome = Outcome::kOpen;
+    std::string text;
+  };
 
   static constexpr size_t kSentMax = 2'000'000;  // the latest, about
 
@@ -46,6 +54,8 @@ struct Recording {
   std::vector<Sent> sent;
   std::vector<Process> processes;
   std::vector<Step> steps;
+  std::vector<std::string> machines;  // of an application
+  std::vector<Call> calls;
 };
 
 class Recorder final : public ClusterListener {

@@ -149,7 +149,8 @@ class FaultTarget {
 
 struct FaultRecord {
   TrueTime at;
-  FaultKind kind;
+  FaultKind kind;  // kCount for the caller's own kinds
+  std::string_view name;  // of its kind
   uint64_t number;  // of its kind, from 0
   std::string text;
 };
@@ -212,14 +213,23 @@ class FaultPlan {
   // All outlive the plan; `target` has its nodes. Draws the rates; begins nothing. Asks the spec
   // for "fault.NAME.every", "fault.down_max", "fault.skip" and "fault.only" (selections of the time
   // line's faults: sim/faults/selection.h) and a few more. The in-code fault points are installed on this
-  // thread by begin().
-  FaultPlan(World& world, Spec& spec, FaultSet faults, FaultTarget& target);
+  // thread by begin(). The selections may also name `own_kinds`, which are for strike().
+  FaultPlan(World& world, Spec& spec, FaultSet faults, FaultTarget& target,
+            std::vector<std::string> own_kinds = {});
   ~FaultPlan();
   FaultPlan(const FaultPlan&) = delete;
   FaultPlan& operator=(const FaultPlan&) = delete;
 
-  // Faults happen from now on.
+  // Faults happen from now on; also after begin_liveness().
   void begin();
+  // A fault happens now and is logged, unless the selections leave it out.
+  void strike(FaultKind kind, uint64_t number);
+  // ... of a kind of the caller, whose `name` outlives the log. `apply` returns what it did, or "".
+  void strike(std::string_view name, uint64_t number, const std::function<std::string()>& apply);
+  // For a fault whose length was not known when it struck.
+  void rewrite(size_t record, std::string text) {
+    if (record < log_.size()) log_[record].text = std::move(text);
+  }
   // The second phase: every fault ends on the chosen nodes, between them, and between them and the
   // clients; those that are down are restarted, those that are paused go on. The others stay as
   // they are, for good: what was down stays down.
@@ -261,9 +271,8 @@ class FaultPlan {
   };
   using Links = std::vector<std::pair<uint32_t, uint32_t>>;
 
-  bool wanted(FaultKind kind, uint64_t number) const;
+  bool wanted(std::string_view name, uint64_t number) const;
   void arm(FaultKind kind);
-  void strike(FaultKind kind);
   // False when it cannot happen now. `text` says what was done.
   bool apply(FaultKind kind, RandomStream& random, std::string& text);
   bool apply_to_process(FaultKind kind, RandomStream& random, std::string& text);

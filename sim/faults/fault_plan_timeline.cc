@@ -40,7 +40,8 @@ constexpr Duration kPassWait = Duration::seconds(5);
 
 }  // namespace
 
-FaultPlan::FaultPlan(World& world, Spec& spec, FaultSet faults, FaultTarget& target)
+FaultPlan::FaultPlan(World& world, Spec& spec, FaultSet faults, FaultTarget& target,
+                     std::vector<std::string> own_kinds)
     : world_(world), target_(target), faults_(faults) {
   size_t nodes = target.nodes();
   size_t minority = nodes > 0 ? (nodes - 1) / 2 : 0;
@@ -56,7 +57,7 @@ FaultPlan::FaultPlan(World& world, Spec& spec, FaultSet faults, FaultTarget& tar
     timelines_[i].every =
         spec.duration_log("fault." + std::string(name_of(kind)) + ".every", pace.low, pace.high);
   }
-  std::vector<std::string> names;
+  std::vector<std::string> names = std::move(own_kinds);
   for (size_t i = 0; i < kTimelineKinds; ++i)
     names.emplace_back(name_of(static_cast<FaultKind>(i)));
   only_ = spec.selection("fault.only", names);
@@ -84,6 +85,7 @@ FaultPlan::~FaultPlan() {
 }
 
 void FaultPlan::begin() {
+  frozen_ = false;
   if (points_) set_fault_injector(points_.get());
   for (size_t i = 0; i < kTimelineKinds; ++i)
     if (timelines_[i].exists) arm(static_cast<FaultKind>(i));
@@ -110,27 +112,33 @@ void FaultPlan::on_pass(std::string_view point, size_t node, Callback<void()> ta
   points().on_pass(point, target_.handle(node).index, std::move(task));
 }
 
-bool FaultPlan::wanted(FaultKind kind, uint64_t number) const {
-  return (!only_ || only_->has(name_of(kind), number)) && !skipped_.has(name_of(kind), number);
+bool FaultPlan::wanted(std::string_view name, uint64_t number) const {
+  return (!only_ || only_->has(name, number)) && !skipped_.has(name, number);
 }
 
 void FaultPlan::arm(FaultKind kind) {
   Timeline& line = timelines_[static_cast<size_t>(kind)];
   RandomStream random(world_.seed(), "fault.when", static_cast<uint64_t>(kind) << 40 | line.next);
   Duration wait = draw(random, Duration::micros(1), line.every * 2) * line.slowdown / 100;
-  line.event = world_.call_at(world_.now() + wait, [this, kind] { strike(kind); });
+  line.event = world_.call_at(world_.now() + wait, [this, kind, &line] {
+    strike(kind, line.next++);
+    arm(kind);
+  });
 }
 
-void FaultPlan::strike(FaultKind kind) {
-  Timeline& line = timelines_[static_cast<size_t>(kind)];
-  uint64_t number = line.next++;
+void FaultPlan::strike(FaultKind kind, uint64_t number) {
   RandomStream random(world_.seed(), "fault.what", static_cast<uint64_t>(kind) << 40 | number);
   std::string text;
-  if (wanted(kind, number) && apply(kind, random, text)) {
-    ++line.fired;
-    if (log_.size() < kLogMax) log_.push_back({world_.now(), kind, number, std::move(text)});
-  }
-  arm(kind);
+  if (!wanted(name_of(kind), number) || !apply(kind, random, text)) return;
+  ++timelines_[static_cast<size_t>(kind)].fired;
+  if (log_.size() < kLogMax) log_.push_back({world_.now(), kind, name_of(kind), number, std::move(text)});
+}
+
+void FaultPlan::strike(std::string_view name, uint64_t number,
+                       const std::function<std::string()>& apply) {
+  std::string text = wanted(name, number) ? apply() : "";
+  if (!text.empty() && log_.size() < kLogMax)
+    log_.push_back({world_.now(), FaultKind::kCount, name, number, std::move(text)});
 }
 
 void FaultPlan::later(TrueTime at, Callback<void()> task) {
@@ -444,6 +452,7 @@ void FaultPlan::heal_device(size_t node) {
 
 void FaultPlan::begin_liveness(const std::vector<size_t>& core, bool keeps_cut) {
   frozen_ = true;
+  is_restarting_ = false;
   for (Timeline& line : timelines_) world_.cancel(std::exchange(line.event, 0));
   for (auto& [id, event] : pending_) world_.cancel(event);
   pending_.clear();

@@ -108,7 +108,7 @@ std::string fault_lines(const RunReport& report) {
   if (report.fault_log.empty()) return "fault none\n";
   std::string text;
   for (const FaultRecord& fault : report.fault_log)
-    text += padded(fmt::format("fault {}#{}", name_of(fault.kind), fault.number),
+    text += padded(fmt::format("fault {}#{}", fault.name, fault.number),
                    fmt::format("{:.6f}s {}", double(fault.at.nanos()) / 1e9, fault.text));
   return text;
 }
@@ -173,6 +173,7 @@ std::vector<std::string> arguments_of(const RunOptions& run) {
     words.push_back(option);
     words.push_back(value);
   };
+  put("--drive", run.drive);
   put("--mutant", run.mutant);
   put("--scenario", run.scenario);
   put("--faults", run.faults);

@@ -12,7 +12,7 @@ namespace kahuna::sim {
 namespace {
 
 constexpr size_t kOperationsMax = 12'000, kMessagesMax = 25'000, kFaultsMax = 6'000,
-                 kRolesMax = 20'000, kTextMax = 300;
+                 kRolesMax = 20'000, kCallsMax = 4'000, kTextMax = 300;
 constexpr Duration kNear = Duration::seconds(2);
 
 const char* name_of_message(raft::MessageKind kind) {
@@ -62,6 +62,9 @@ Duration length_of(std::string_view text) {
   size_t at = text.rfind(" for ");
   if (at == text.npos) return {};
   std::string_view rest = text.substr(at + 5);
+  // "14.2 s" and "3.1 ms" in the faults of an application.
+  if (const size_t blank = rest.find_first_not_of("0123456789."); blank < rest.size() && rest[blank] == ' ')
+    return Duration::nanos(int64_t(std::strtod(rest.data(), nullptr) * (rest[blank + 1] == 's' ? 1e9 : 1e6)));
   auto length = parse_duration(rest.substr(0, rest.find_first_of(", ")));
   return length ? *length : Duration();
 }
@@ -82,6 +85,7 @@ class ReportPage {
     }
     if (report.verdict == Verdict::kFail) from_ = std::max<int64_t>(from_ - kNear.nanos(), 0);
     to_ = std::min(to_ + kNear.nanos(), end_);
+    if (!report.recording.calls.empty()) from_ = report.faults_from.nanos();
   }
 
   std::string data(std::string_view replay) {
@@ -99,6 +103,7 @@ class ReportPage {
               return text::tuple_of(step.at.nanos(), step.text);
             }));
     out.raw("messages", messages()).raw("ops", operations()).raw("checkpoints", checkpoints());
+    out.values("machines", report_.recording.machines).raw("calls", calls());
     // Inside a script element: no "</".
     std::string data;
     for (const char& c : out.take()) data += c == '<' ? "\\u003c" : std::string_view(&c, 1);
@@ -146,7 +151,7 @@ class ReportPage {
     return list(report_.fault_log, [&](const FaultRecord& fault) -> std::string {
       if (i++ % step != 0 && !near(fault.at.nanos())) return {};
       return text::tuple_of(fault.at.nanos(), length_of(fault.text).nanos(),
-                            name_of(fault.kind), fault.number, fault.text);
+                            fault.name, fault.number, fault.text);
     });
   }
 
@@ -199,6 +204,16 @@ class ReportPage {
       return text::tuple_of(operation.invoked_at.nanos(), until, operation.host, outcome,
                             witnesses_.contains(static_cast<OperationNumber>(number)) ? 1 : 0,
                             cut(text, kTextMax));
+    });
+  }
+
+  // The last ones.
+  std::string calls() const {
+    size_t left = report_.recording.calls.size();
+    return list(report_.recording.calls, [&](const Recording::Call& call) -> std::string {
+      if (left-- > kCallsMax) return {};
+      return text::tuple_of(call.from.nanos(), call.to.nanos(), call.machine, call.outcome,
+                            cut(call.text, kTextMax));
     });
   }
 

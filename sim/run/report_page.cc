@@ -46,6 +46,7 @@ constexpr std::string_view kBody = R"html(</head><body>
 <button id="all">whole run</button><button id="near">the failure</button>
 <span id="span"></span><span>wheel: zoom · drag: move</span><span class="key" id="key"></span></div>
 <div id="wrap"><canvas id="view"></canvas><div id="tip"></div></div>
+<details id="calls" open><summary>Calls, notes and faults, in order</summary><table id="atable"></table></details>
 <details id="witnesses"><summary>Witness: the operations that the judge names</summary><table id="wtable"></table></details>
 <details><summary>Faults, in order</summary><table id="ftable"></table></details>
 <details><summary>Choices of this run</summary><pre id="spec"></pre></details>
@@ -59,13 +60,14 @@ const outcome = ["open", "ok", "fail", "info"], outcomeColour = ["info", "ok", "
 let from = D.from, to = Math.max(D.to, D.from + 1e6), lanes = [], marks = [], height = 0, C = {};
 const pad = Math.max((to - from) * 0.03, 1e5); from = Math.max(0, from - pad); to += pad;
 
-function time(ns, unit) { unit = unit || (to - from); const s = ns / 1e9;
+const zero = D.machines.length ? D.faultsFrom : 0;  // as in an application's timeline on the terminal
+function time(ns, unit) { unit = unit || (to - from); const s = (ns - zero) / 1e9;
   return unit > 2e10 ? s.toFixed(1) + "s" : unit > 2e8 ? s.toFixed(3) + "s" : s.toFixed(6) + "s"; }
 
 // Rows for spans of one kind that overlap: each goes to the first row that is free.
-function pack(items, start, end) { const ends = [], rows = [];
+function pack(items, start, end, gap = D.end / 4000) { const ends = [], rows = [];
   for (const item of items) { let row = ends.findIndex(e => e <= start(item));
-    if (row < 0) row = ends.length; if (row > 11) row = 11; ends[row] = Math.max(end(item), start(item) + (D.end / 4000)); (rows[row] = rows[row] || []).push(item); }
+    if (row < 0) row = ends.length; if (row > 11) row = 11; ends[row] = Math.max(end(item), start(item) + gap); (rows[row] = rows[row] || []).push(item); }
   return rows.filter(Boolean); }
 
 function layout() {
@@ -85,6 +87,10 @@ function layout() {
   pack(D.ops.filter(o => o[4]), o => o[0], o => o[1]).forEach((row, i) => lane(i ? "" : "witness", 13, row.map(o => ({from: o[0], to: o[1], colour: "wit", text: o[5], label: "", wit: 1}))));
   const kinds = [...new Set(D.faults.map(f => f[2]))].sort();
   for (const kind of kinds) lane(kind, 13, D.faults.filter(f => f[2] === kind).map(f => ({from: f[0], to: Math.min(f[0] + f[1], Math.max(f[0], D.healedFrom || D.end)), colour: "fault", text: kind + "#" + f[3] + " " + f[4], label: ""})));
+  D.machines.forEach((name, machine) => { const own = D.calls.filter(c => c[2] === machine);
+    const span = c => ({from: c[0], to: c[1], colour: c[3] === 4 ? "msg" : outcomeColour[c[3]], text: name + ": " + c[4], label: c[3] === 4 ? "" : c[4], wit: 1});
+    const calls = pack(own.filter(c => c[3] !== 4), c => c[0], c => c[1], 0), notes = own.filter(c => c[3] === 4);
+    (notes.length ? calls.concat([notes]) : calls).forEach((row, i) => lane(i ? "" : name, row === notes ? 7 : 18, row.map(span))); });
   const ops = D.ops.filter(o => !only || o[4]), hosts = [...new Set(ops.map(o => o[2]))].sort((a, b) => a - b);
   for (const host of hosts) pack(ops.filter(o => o[2] === host), o => o[0], o => o[1]).forEach((row, i) =>
     lane(i ? "" : host === D.judge ? "judge" : "c" + (host + 1), 9, row.map(o => ({from: o[0], to: o[1], colour: o[4] ? "wit" : outcomeColour[o[3]], text: o[5], label: "", wit: o[4]}))));
@@ -99,7 +105,7 @@ function draw() {
   for (const name of ["bg", "fg", "dim", "line", "panel", "lead", "cand", "follow", "down", "fault", "ok", "info", "fail", "wit", "msg", "step"]) C[name] = css(name);
   g.clearRect(0, 0, w, height); marks = []; g.font = "11px system-ui,sans-serif"; g.textBaseline = "middle";
   let step = 10 ** Math.ceil(Math.log10((to - from) / 10)); if ((to - from) / step < 4) step /= 2;
-  for (let at = Math.ceil(from / step) * step; at <= to; at += step) { const px = x(at); g.fillStyle = C.line; g.fillRect(px, AXIS - 6, 1, height);
+  for (let at = zero + Math.ceil((from - zero) / step) * step; at <= to; at += step) { const px = x(at); g.fillStyle = C.line; g.fillRect(px, AXIS - 6, 1, height);
     g.fillStyle = C.dim; g.textAlign = "center"; g.fillText(time(at, step), px, AXIS / 2); }
   g.textAlign = "left";
   for (const lane of lanes) { g.save(); g.beginPath(); g.rect(LABEL, lane.y, w - LABEL, lane.h); g.clip();
@@ -107,7 +113,7 @@ function draw() {
       const a = Math.max(x(s.from), LABEL - 2), b = Math.min(Math.max(x(s.to), a + (s.wit ? 5 : 2)), w);
       g.fillStyle = C[s.colour]; g.fillRect(a, lane.y, b - a, lane.h); marks.push([a, lane.y, b, lane.y + lane.h, s.text + "\n" + time(s.from) + (s.to > s.from ? " .. " + time(s.to) : "")]);
       const room = s.next === undefined ? b - a : Math.min(x(s.next), w) - a;  // a step's text goes on until the next step
-      if (s.label && room > (s.colour === "step" ? s.label.length * 5.5 : 18)) { g.fillStyle = s.colour === "step" ? C.fg : C.bg; g.fillText(s.label, a + 4, lane.y + lane.h / 2 + 1); } }
+      if (s.label && room > (s.colour === "step" ? s.label.length * 5.5 : 18)) { g.fillStyle = s.colour === "step" ? C.fg : C.bg; g.fillText(s.label.slice(0, room / 5.6), a + 4, lane.y + lane.h / 2 + 1); } }
     g.restore(); g.fillStyle = lane.node === undefined ? C.dim : C.fg; g.fillText(lane.label, 14, lane.y + lane.h / 2); }
   if ($("msgs").checked) { const group = +$("group").value, seen = D.messages.filter(m => m[3] === group && m[0] >= from && m[0] <= to && ($("hb").checked || !m[4]));
     const thin = Math.ceil(seen.length / 4000); g.lineWidth = 1;
@@ -151,6 +157,11 @@ for (const [colour, text] of [["lead", "leads"], ["cand", "campaigns"], ["follow
 rows($("wtable"), D.ops.filter(o => o[4]), o => [time(o[0], 1), outcome[o[3]], o[5]], o => [o[0], o[1]]);
 rows($("ftable"), D.faults, f => [time(f[0], 1), f[2] + "#" + f[3], f[4]], f => [f[0], f[0] + f[1]]);
 rows($("ctable"), D.checkpoints, c => [c[0], c[1]]);
+rows($("atable"), D.calls.map(c => [c[0], c[1], D.machines[c[2]], (c[3] === 4 ? "# " : "") + c[4]])
+  .concat(D.machines.length ? D.faults.map(f => [f[0], f[0] + f[1], "FAULT", f[2] + ": " + f[4]]) : []).sort((a, b) => a[0] - b[0]),
+  c => [time(c[0], 1), c[2], c[3]], c => c);
+if (D.machines.length) { $("details").textContent = D.details.split("\nSeconds since")[0].trim(); $("msgs").checked = false; $("witnesses").hidden = $("wit").parentNode.hidden = true; }
+else $("calls").hidden = true;
 $("witnesses").open = D.ops.some(o => o[4]);
 for (const id of ["group", "wit"]) $(id).onchange = () => { layout(); draw(); };
 for (const id of ["hb", "msgs"]) $(id).onchange = draw;

@@ -51,7 +51,7 @@ namespace {
 
 Selection struck_in(const std::vector<FaultRecord>& log) {
   Selection struck;
-  for (const FaultRecord& fault : log) struck.add(name_of(fault.kind), fault.number);
+  for (const FaultRecord& fault : log) struck.add(fault.name, fault.number);
   return struck;
 }
 
@@ -77,7 +77,7 @@ std::string RunReport::last_line(uint64_t seed) const {
       "{} seed={} hash={} sim={:.3f}s wall={:.3f}s events={} ops={} faults={} "
       "splits={} merges={} moves={}",
       name_of(verdict), seed, to_string(hash), double(simulated.nanos()) / 1e9, wall_s, events,
-      history.counts().invoked, faults_fired(), reshapes.splits, reshapes.merges, reshapes.moves);
+      history.counts().invoked + recording.calls.size(), faults_fired(), reshapes.splits, reshapes.merges, reshapes.moves);
 }
 
 namespace {

@@ -26,6 +26,7 @@ struct RunOptions {
   std::string workload;  // "" = drawn, or a list of operation kinds (workload.h)
   std::string mutant;    // of a KAHUNA_MUTANTS build; "" = none
   std::string scenario;  // scenario.h; "" = none
+  std::string drive;     // the socket of an application's driver (sim/application); "" = none
   uint64_t until = 0;    // stop before the event after this one; 0 = run to the end
   uint64_t record_from = 0, record_to = 0;  // keep the records of these events
   bool record = false;                      // keep what a report shows

@@ -17,6 +17,7 @@ struct Work {
   std::string workload;
   uint64_t attempts = 0, successes = 0;
   ErrorCode last_error = ErrorCode::kOk;
+  uint64_t unknown = 0;  // attempts without an outcome; only applications count them
 };
 
 // One entry for each workload with a share. The checker's own operations do not count.

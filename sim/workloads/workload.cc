@@ -46,6 +46,7 @@ ValueId value_of(std::string_view bytes) {
 }
 
 bool Workload::uses_port(uint16_t port) const {
+  if (opens_all_ports) return true;
   for (size_t i = 0; i < shares.size(); ++i)
     if (shares[i] > 0 && families()[i]->port() == port) return true;
   return door != Door::kNative && port == (door == Door::kRedis ? kRedisPort : kHttpPort);

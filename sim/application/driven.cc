@@ -1,0 +1,244 @@
+#include "sim/application/driven.h"
+
+#include <fmt/core.h>
+
+#include <map>
+
+#include "kahuna/text/encoding.h"
+#include "sim/application/driver_link.h"
+#include "sim/application/wire_calls.h"
+
+namespace kahuna::sim {
+namespace {
+
+constexpr uint64_t kDriverProtocol = 1;
+
+class Driven final : public Application {
+ public:
+  explicit Driven(std::string path) : path_(std::move(path)) {}
+
+  Result<> begin(Simulation& simulation) override {
+    simulation_ = &simulation;
+    RETURN_IF_ERROR(link_.connect(path_));
+    std::string payload = std::to_string(simulation.world().seed());
+    for (const Address& node : simulation.nodes()) payload += " " + node.host;
+    return link_.send({.verb = "begin", .id = kDriverProtocol, .payload = payload});
+  }
+  void on_start(Machine& machine) override { exchange(machine, "start"); }
+  void destroy(Machine& machine) override { processes_.erase(machine.number()); }
+  void on_crash(Machine& machine) override { exchange(machine, "crashed"); }
+  void on_healed() override { exchange(simulation_->machine(0), "healed"); }
+  Result<> end() override {
+    if (simulation_) (void)link_.send({.verb = "end"});
+    return outcome_;
+  }
+
+ private:
+  struct Socket final : StreamHandler {
+    Socket(Driven& driven, Machine& machine, uint64_t id, uint16_t port)
+        : driven(driven),
+          machine(machine),
+          id(id),
+          calls(driven.simulation_->timeline(), machine, port) {}
+    // The driver may close the socket, so the exchange comes last.
+    void on_data(ByteView bytes) override {
+      calls.on_data(as_text(bytes));
+      driven.exchange(machine, "data", id, as_text(bytes));
+    }
+    void on_writable() override {}
+    void on_closed(Error reason) override {
+      calls.on_close();
+      driven.exchange(machine, "closed", id, reason.text);
+    }
+
+    Driven& driven;
+    Machine& machine;
+    const uint64_t id;
+    WireCalls calls;
+    std::unique_ptr<Stream> stream;  // null while it connects
+  };
+  struct DrivenProcess {
+    std::map<uint64_t, Socket> sockets;
+    std::map<uint64_t, uint64_t> calls;  // the timeline's numbers, by the driver's ids
+    TimerId timer = 0;
+    bool has_exited = false;
+    bool waits_for_socket = false;  // it has connected or sent in this turn
+  };
+
+  static std::unexpected<Error> refuse(const DriverCommand& command, std::string_view why) {
+    return kahuna::fail(
+        ErrorCode::kInvalid,
+        fmt::format("the driver's '{} {}': {}", text::printable(command.verb), command.id, why));
+  }
+
+  void exchange(Machine& machine, std::string_view verb, uint64_t id = 0,
+                std::string_view payload = {}) {
+    World& world = simulation_->world();
+    if (world.stopped() || (machine.is_running() && processes_[machine.number()].has_exited))
+      return;
+    const MachineClock& clock = world.clock(machine.handle());
+    const TrueTime now = world.now();
+    outcome_ = link_.send({verb, machine.number(), id, now.nanos(), clock.monotonic(now).nanos(),
+                           clock.wall(now).nanos(), payload});
+    if (outcome_) outcome_ = obey(machine);
+    if (!outcome_) world.stop();
+  }
+
+  Result<> obey(Machine& machine) {
+    while (true) {
+      ASSIGN_OR_RETURN(const DriverCommand command, link_.receive());
+      const uint64_t seed = hash64(as_bytes(command.verb), command.id << 32 ^ command.number);
+      simulation_->world().trace().fold_extra(
+          command.verb == "fail" ? seed : hash64(as_bytes(command.payload), seed));
+      if (command.verb != "idle") {
+        RETURN_IF_ERROR(execute(machine, command));
+        continue;
+      }
+      if (machine.is_running()) idle(machine, command.number, command.id == 0);
+      return {};
+    }
+  }
+
+  void idle(Machine& machine, uint64_t deadline_ns, bool is_step) {
+    DrivenProcess& process = processes_[machine.number()];
+    Clock& clock = *machine.host().clock;
+    clock.cancel(std::exchange(process.timer, 0));
+    if (process.has_exited) return;
+    if (!std::exchange(process.waits_for_socket, false) && is_step) machine.will_wait();
+    if (deadline_ns == 0) return;
+    const Time deadline =
+        std::clamp(Time::from_nanos(static_cast<int64_t>(deadline_ns)),
+                   clock.now() + Duration::micros(1), clock.now() + Simulation::kLengthMax * 2);
+    process.timer = clock.call_at(deadline, [this, &machine] { exchange(machine, "timer"); });
+  }
+
+  Result<> execute(Machine& machine, const DriverCommand& command) {
+    const std::string& verb = command.verb;
+    if (verb == "machine") return add_machine(command);
+    if (verb == "start" || verb == "wake") return start_or_wake(command);
+    if (verb == "fault") return inject(command);
+    if (verb == "note")
+      simulation_->timeline().note(machine, command.payload);
+    else if (verb == "faults")
+      simulation_->begin_faults();
+    else if (verb == "heal")
+      simulation_->heal();
+    else if (verb == "fail")
+      simulation_->fail(command.payload);
+    else if (verb == "done")
+      simulation_->finish();
+    else if (machine.is_running())
+      return execute_in_process(machine, command);
+    else
+      return refuse(command, "the process has crashed");
+    return {};
+  }
+
+  Result<> execute_in_process(Machine& machine, const DriverCommand& command) {
+    const std::string& verb = command.verb;
+    DrivenProcess& process = processes_[machine.number()];
+    if (verb == "connect") return connect(machine, command);
+    if (verb == "send" || verb == "close") return use_socket(process, command);
+    if (verb == "return") return end_call(process, command);
+    if (verb == "call") {
+      process.calls[command.id] = simulation_->timeline().begin(machine, command.payload);
+    } else if (verb == "point") {
+      machine.will_wait(text::printable(command.payload.substr(0, Timeline::kTextBytesMax)));
+    } else if (verb == "exit" && machine.number() != 0) {
+      process.has_exited = true;
+      simulation_->exit(machine);
+    } else {
+      return refuse(command, "there is no such command for this machine");
+    }
+    return {};
+  }
+
+  Result<> add_machine(const DriverCommand& command) {
+    if (command.id != simulation_->machines()) return refuse(command, "ids count up from 1");
+    const MachineOptions options{.is_spared = (command.number & 1) != 0,
+                                 .may_crash = (command.number & 2) == 0};
+    RETURN_IF_ERROR(simulation_->add_machine(command.payload, options));
+    return {};
+  }
+
+  Result<> start_or_wake(const DriverCommand& command) {
+    if (command.id >= simulation_->machines()) return refuse(command, "there is no such machine");
+    Machine& machine = simulation_->machine(command.id);
+    if (command.verb == "start") {
+      simulation_->start(machine);
+      return {};
+    }
+    simulation_->world().call_soon([this, &machine] {
+      if (!machine.is_running()) return;
+      machine.host().scheduler->post([this, &machine] { exchange(machine, "timer"); });
+    });
+    return {};
+  }
+
+  Result<> inject(const DriverCommand& command) {
+    const std::vector<std::string> words = split_list(command.payload, ' ');
+    if (words.size() != 2) return refuse(command, "the payload is KIND TARGET");
+    const Duration length = Duration::nanos(static_cast<int64_t>(command.number));
+    return simulation_->inject(words[0], words[1], std::min(length, Simulation::kLengthMax));
+  }
+
+  Result<> end_call(DrivenProcess& process, const DriverCommand& command) {
+    const auto call = process.calls.extract(command.id);
+    if (!call || command.number < 1 || command.number > 3)
+      return refuse(command, "it takes the id of an open call, and the outcome 1, 2 or 3");
+    simulation_->timeline().end(call.mapped(), static_cast<CallOutcome>(command.number),
+                                command.payload);
+    return {};
+  }
+
+  Result<> connect(Machine& machine, const DriverCommand& command) {
+    constexpr Duration kConnectTimeout = Duration::seconds(127);  // as on Linux
+    ASSIGN_OR_RETURN(const Address address, parse_address(command.payload));
+    DrivenProcess& process = processes_[machine.number()];
+    const uint64_t id = command.id;
+    if (!process.sockets.try_emplace(id, *this, machine, id, address.port).second)
+      return refuse(command, "the id is in use");
+    process.waits_for_socket = true;
+    machine.host().network->connect(
+        address, kConnectTimeout,
+        [this, &machine, &process, id](Result<std::unique_ptr<Stream>> stream) {
+          const auto socket = process.sockets.find(id);
+          if (socket == process.sockets.end()) return;
+          if (!stream) return exchange(machine, "refused", id, stream.error().text);
+          socket->second.stream = std::move(*stream);
+          socket->second.stream->set_handler(&socket->second);
+          exchange(machine, "connected", id);
+        });
+    return {};
+  }
+
+  static Result<> use_socket(DrivenProcess& process, const DriverCommand& command) {
+    const auto found = process.sockets.find(command.id);
+    if (found == process.sockets.end()) return refuse(command, "this process has no such socket");
+    Socket& socket = found->second;
+    if (command.verb == "close") {
+      socket.calls.on_close();
+      process.sockets.erase(found);
+      return {};
+    }
+    if (!socket.stream) return refuse(command, "the socket is not connected");
+    process.waits_for_socket = true;
+    socket.calls.on_send(command.payload);
+    socket.stream->write(as_bytes(command.payload));
+    return {};
+  }
+
+  const std::string path_;
+  DriverLink link_;
+  Simulation* simulation_ = nullptr;
+  std::map<size_t, DrivenProcess> processes_;  // by machine
+  Result<> outcome_;
+};
+
+}  // namespace
+
+std::unique_ptr<Application> driven_application(std::string socket) {
+  return std::make_unique<Driven>(std::move(socket));
+}
+
+}  // namespace kahuna::sim

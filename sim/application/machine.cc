@@ -1,0 +1,127 @@
+#include "sim/application/machine.h"
+
+#include <algorithm>
+#include <utility>
+
+namespace kahuna::sim {
+
+class Machine::HeldStream final : public Stream, private StreamHandler {
+ public:
+  HeldStream(Machine& machine, std::unique_ptr<Stream> stream, bool greets)
+      : machine_(machine), stream_(std::move(stream)), peer_(stream_->peer()), greets_(greets) {}
+  ~HeldStream() override {
+    std::erase(machine_.written_, this);
+    if (!machine_.is_holding_) flush();
+  }
+
+  void set_handler(StreamHandler* handler) override {
+    handler_ = handler;
+    stream_->set_handler(this);
+  }
+  size_t write(ByteView bytes) override {
+    held_ += as_text(bytes);
+    if (!std::ranges::count(machine_.written_, this)) machine_.written_.push_back(this);
+    if (!std::exchange(greets_, false)) machine_.is_step_ = machine_.step_.sends = true;
+    machine_.await_end_of_turn();
+    return bytes.size();
+  }
+  void pause_reading() override {
+    if (stream_) stream_->pause_reading();
+  }
+  void resume_reading() override {
+    if (stream_) stream_->resume_reading();
+  }
+  Address peer() const override { return peer_; }
+
+  void lose_reply() { loses_reply_ = true; }
+  void flush() {
+    released_ += std::exchange(held_, {});
+    on_writable();
+  }
+
+ private:
+  void on_data(ByteView bytes) override {
+    if (!loses_reply_) return handler_->on_data(bytes);
+    stream_.reset();
+    handler_->on_closed(Error(ErrorCode::kUnavailable, "connection reset"));
+  }
+  void on_writable() override {
+    if (stream_ && !released_.empty()) released_.erase(0, stream_->write(as_bytes(released_)));
+  }
+  void on_closed(Error reason) override { handler_->on_closed(std::move(reason)); }
+
+  Machine& machine_;
+  std::unique_ptr<Stream> stream_;  // null after a lost reply
+  const Address peer_;
+  StreamHandler* handler_ = nullptr;
+  std::string held_, released_;
+  bool greets_, loses_reply_ = false;
+};
+
+Machine::Machine(World& world, size_t number, std::string name, MachineOptions options,
+                 StepObserver on_step)
+    : world_(world),
+      number_(number),
+      name_(std::move(name)),
+      options_(options),
+      on_step_(std::move(on_step)) {}
+
+void Machine::start() {
+  if (!handle_) handle_ = world_.add_node(name_, {.client = true, .spared = options_.is_spared});
+  host_ = world_.start(handle_);
+  host_.network = this;
+}
+
+void Machine::stop(CrashKind kind, Callback<void()> destroy) {
+  world_.crash(handle_, kind, std::move(destroy));
+  step_ = {};
+  is_step_ = awaits_end_of_turn_ = is_holding_ = false;
+}
+
+void Machine::release() {
+  if (std::exchange(is_holding_, false)) world_.in_turn(handle_, [this] { flush(); });
+}
+
+void Machine::lose_replies() {
+  for (HeldStream* stream : written_) stream->lose_reply();
+}
+
+void Machine::will_wait(std::string point) {
+  is_step_ = true;
+  if (!point.empty()) step_.point = std::move(point);
+  await_end_of_turn();
+}
+
+Result<std::unique_ptr<Listener>> Machine::listen(
+    const Address& address, Callback<void(std::unique_ptr<Stream>)> on_accept) {
+  return world_.host(handle_).network->listen(address, std::move(on_accept));
+}
+
+void Machine::connect(const Address& address, Duration timeout,
+                      Callback<void(Result<std::unique_ptr<Stream>>)> done) {
+  if (!is_running()) return;
+  world_.host(handle_).network->connect(
+      address, timeout,
+      [this, greets = address.port == kNativePort,
+       done = std::move(done)](Result<std::unique_ptr<Stream>> stream) mutable {
+        if (stream) stream = std::make_unique<HeldStream>(*this, std::move(*stream), greets);
+        done(std::move(stream));
+      });
+}
+
+void Machine::await_end_of_turn() {
+  if (!std::exchange(awaits_end_of_turn_, true)) host_.scheduler->defer([this] { end_turn(); });
+}
+
+void Machine::end_turn() {
+  awaits_end_of_turn_ = false;
+  const MachineStep step = std::exchange(step_, {});
+  if (std::exchange(is_step_, false) && !is_holding_) is_holding_ = on_step_(*this, step);
+  if (!is_holding_) flush();
+}
+
+void Machine::flush() {
+  for (HeldStream* stream : std::exchange(written_, {})) stream->flush();
+}
+
+}  // namespace kahuna::sim
