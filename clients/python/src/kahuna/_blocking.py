@@ -31,9 +31,11 @@ class _Wrapper(Generic[C]):
 def _returning(
     convert: Callable[[T], R], method: Callable[Concatenate[Any, P], T]
 ) -> Callable[Concatenate[Any, P], R]:
+    """The method is looked up at each call, since kahuna.testing wraps it to record calls."""
+
     @wraps(method, assigned=("__name__", "__qualname__", "__doc__"))
     def call(self: Any, /, *args: P.args, **kwargs: P.kwargs) -> R:
-        return convert(method(self._core, *args, **kwargs))
+        return convert(getattr(self._core, method.__name__)(*args, **kwargs))
 
     return call
 

@@ -1,0 +1,7 @@
+"""Tests an application against a simulated cluster under faults, and replays each failure."""
+
+from ._decorator import simulate
+from ._failures import SimulationError
+from ._simulation import Process, Simulation
+
+__all__ = ["Process", "Simulation", "SimulationError", "simulate"]

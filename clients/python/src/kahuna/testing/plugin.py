@@ -1,0 +1,82 @@
+"""The plugin for pytest: the options, the progress line, and a summary of each passing test."""
+
+import argparse
+import os
+from typing import Any
+
+from ._decorator import settings
+
+_SUMMARY = "kahuna summary"
+
+
+def _jobs(text: str) -> int:
+    if not text.isdigit() or not 1 <= int(text) <= 256:
+        raise argparse.ArgumentTypeError("pass a number from 1 to 256")
+    return int(text)
+
+
+def pytest_addoption(parser: Any) -> None:
+    add = parser.getgroup("kahuna", "tests in Kahuna's simulator").addoption
+    add("--kahuna-seeds", metavar="N|A..B", help="the seeds, in place of each test's own")
+    add("--kahuna-replay", metavar="TOKEN", help="one run: a seed, or the token of a failure")
+    add("--kahuna-faults", metavar="LIST", help="the kinds of faults, or off")
+    add("--kahuna-twin", action="store_true", help="run every seed twice, and compare the runs")
+    add("--kahuna-no-minimize", action="store_true", help="report a failure with all its faults")
+    add("--kahuna-jobs", metavar="N", type=_jobs, default=1, help="processes that run seeds")
+    add("--kahuna-reports", metavar="DIR", default="kahuna-reports", help="for the HTML reports")
+
+
+def pytest_configure(config: Any) -> None:
+    option = config.option
+    settings.seeds, settings.replay = option.kahuna_seeds, option.kahuna_replay
+    settings.faults, settings.twin = option.kahuna_faults, option.kahuna_twin
+    settings.minimize, settings.jobs = not option.kahuna_no_minimize, option.kahuna_jobs
+    settings.reports = os.path.abspath(option.kahuna_reports)
+
+
+class _Progress:
+    """Stands behind the cursor of a terminal. A log gets a line for every 30th update."""
+
+    def __init__(self, config: Any) -> None:
+        self._reporter = config.pluginmanager.get_plugin("terminalreporter")
+        self._updates = 0
+
+    def show(self, text: str) -> None:
+        """An empty text erases the line."""
+        self._updates += 1
+        if self._reporter and self._reporter.isatty:
+            self._write(f"\x1b7\x1b[?7l {text}\x1b[K\x1b[?7h\x1b8")
+        elif text and self._updates % 30 == 0:
+            self._write(f"\n{settings.test_id}: {text} ")
+
+    def _write(self, text: str) -> None:
+        if not self._reporter:
+            return
+        capture = self._reporter.config.pluginmanager.get_plugin("capturemanager")
+        file = self._reporter._tw._file  # the writer would count the characters
+        if capture:
+            capture.suspend_global_capture()
+        file.write(text)
+        file.flush()
+        if capture:
+            capture.resume_global_capture()
+
+
+def pytest_runtest_setup(item: Any) -> None:
+    settings.test_id = item.config.cwd_relative_nodeid(item.nodeid)
+    settings.show_progress = _Progress(item.config).show
+    properties: list[tuple[str, str]] = item.user_properties
+    settings.show_summary = lambda text: properties.append((_SUMMARY, text))
+
+
+def pytest_terminal_summary(terminalreporter: Any) -> None:
+    summaries = [
+        (report.nodeid, text)
+        for report in terminalreporter.stats.get("passed", [])
+        for name, text in report.user_properties
+        if name == _SUMMARY
+    ]
+    if summaries:
+        terminalreporter.section("simulated tests")
+    for test, text in summaries:
+        terminalreporter.write_line(test + "\n  " + text.replace("\n", "\n  "))

@@ -1,0 +1,5 @@
+// Tests an application against a simulated cluster under faults, and replays each failure.
+export { simulate } from './driver';
+export type { SimulateOptions } from './driver';
+export { SimulationError } from './failures';
+export type { Process, Simulation, SpawnOptions } from './simulation';

@@ -1,0 +1,269 @@
+// The object that a test gets: its processes, its phases, and the faults that it asks for.
+import { Client } from '../client';
+import type { ClientOptions } from '../options';
+import type { Transaction } from '../transactions';
+import { checkOptions, millis } from '../values';
+import { isOutage, SimulationError, toError } from './failures';
+import { current, Kernel, Machine } from './kernel';
+
+const FAULTS_MS_MAX = 120_000;
+const HEALED_MS_MAX = 600_000;
+const [SPARED, NO_CRASH] = [1, 2];
+
+export interface SpawnOptions {
+  name?: string;
+  /** Whether the simulator may crash the process. Default: true. */
+  crash?: boolean;
+  /** Whether the function starts again after a crash. */
+  restart?: boolean;
+  /** run() does not wait for the process. */
+  daemon?: boolean;
+}
+
+/** A function on a simulated machine, from Simulation.spawn(). */
+export interface Process<T = unknown> {
+  readonly name: string;
+  /** The function has returned or thrown, or the process has crashed for good. */
+  done: boolean;
+  /** The function has returned. */
+  ok: boolean;
+  result?: T;
+  /** The outage that has ended the function, such as Unavailable. */
+  error?: Error;
+  crashes: number;
+}
+
+interface Program {
+  process: Process;
+  body: () => unknown;
+  options: SpawnOptions;
+  hasStarted: boolean;
+}
+
+type Check = (txn: Transaction) => unknown;
+
+/** One run of a test. The test's own machine suffers no faults. */
+export class Simulation {
+  readonly #kernel: Kernel;
+  readonly #test: (sim: Simulation) => unknown;
+  readonly #tolerate: (error: unknown) => boolean;
+  readonly #programs: Program[] = []; // that of machine 1 comes first
+  readonly #invariants: Check[] = [];
+  readonly #waiters = new Set<() => void>();
+  #beganNs = 0;
+  #replies = 0;
+  #isRunning = false;
+  #isHealed = false;
+
+  /** @internal */
+  constructor(
+    kernel: Kernel,
+    test: (sim: Simulation) => unknown,
+    tolerate: (error: unknown) => boolean,
+  ) {
+    [this.#kernel, this.#test, this.#tolerate] = [kernel, test, tolerate];
+  }
+
+  get seed(): bigint {
+    return BigInt(this.#kernel.seed);
+  }
+
+  get nodes(): string[] {
+    return [...this.#kernel.nodes];
+  }
+
+  get endpoints(): string[] {
+    return this.nodes.map((node) => `${node}:2073`);
+  }
+
+  /** True milliseconds since the test began. Date.now() is the machine's own clock instead. */
+  get now(): number {
+    return (this.#kernel.nowNs - this.#beganNs) / 1e6;
+  }
+
+  /** Returns a client for the calling process. */
+  client(options: ClientOptions = {}): Client {
+    const timeoutMs = current().number === 0 ? 60_000 : undefined;
+    return new Client({ endpoints: this.endpoints, timeoutMs, ...options });
+  }
+
+  /** Runs `body` with a client on a machine of its own, from the next run() on. */
+  spawn<T>(body: (db: Client) => T | Promise<T>, options: SpawnOptions = {}): Process<T> {
+    if (typeof body !== 'function')
+      throw new SimulationError("spawn takes a function: sim.spawn((db) => work(db, 'a'))");
+    checkOptions(options, 'name', 'crash', 'restart', 'daemon');
+    const words = body.name.replace(/\W/g, '').slice(0, 50) || 'process';
+    const name = options.name ?? `${words}-${this.#programs.length + 1}`;
+    const flags = options.crash === false ? NO_CRASH : 0;
+    return this.#add(name, () => body(this.client()), options, flags) as Process<T>;
+  }
+
+  /**
+   * Calls `check` on one snapshot, again and again during run() and once at its end.
+   * The check fails by an error or by returning false.
+   */
+  invariant(check: Check): void {
+    const watch = async () => {
+      current().recordsCalls = false;
+      for (const db = this.client(); ;) {
+        const replies = this.#replies;
+        await verify(db, check).catch((error) => isOutage(error) || Promise.reject(error));
+        await this.#wait(() => this.#replies !== replies, 5000);
+      }
+    };
+    this.#add(`invariant-${this.#invariants.push(check)}`, watch, { daemon: true }, SPARED);
+  }
+
+  /**
+   * Injects faults until the processes end, and then heals everything.
+   * With `ms` the faults last that long, and the processes go on afterwards.
+   */
+  async run(ms?: number): Promise<void> {
+    const machine = current();
+    if (machine.number !== 0) throw new SimulationError('only the test itself may call sim.run()');
+    const limit = ms === undefined ? FAULTS_MS_MAX : millis('ms', ms, 0, 3_000_000);
+    const haveEnded = () => this.#unfinished().length === 0;
+    [this.#isRunning, this.#isHealed] = [true, false];
+    machine.command('faults');
+    this.#startPrograms();
+    await this.#wait(() => ms === undefined && haveEnded(), limit);
+    machine.command('heal');
+    await this.#wait(() => this.#isHealed, Infinity);
+    if (ms === undefined && !(await this.#wait(haveEnded, HEALED_MS_MAX)))
+      throw new SimulationError(
+        `${this.#unfinished().join(', ')} did not end within 600 s after the last fault. ` +
+          'If that is intended, pass { daemon: true } or call sim.run(ms)',
+      );
+    this.#isRunning = false;
+    for (const check of this.#invariants) await verify(this.client(), check);
+  }
+
+  sleep(ms: number): Promise<void> {
+    return new Promise((resolve) => current().setTimer(millis('ms', ms, 0, Infinity), resolve));
+  }
+
+  /** Marks a place at which the process may be paused or crash. */
+  point(name = 'point'): Promise<void> {
+    current().command('point', 0, 0, name);
+    return this.sleep(0.001);
+  }
+
+  /** Puts a line on the timeline. */
+  note(text: string): void {
+    current().command('note', 0, 0, String(text));
+  }
+
+  /** Pauses a process, or a node such as 'n1'. */
+  pause(target: Process | string, ms: number): Promise<void> {
+    return this.#inject('pause', target, ms);
+  }
+
+  /** Cuts all links of a process or a node. */
+  cut(target: Process | string, ms: number): Promise<void> {
+    return this.#inject('cut', target, ms);
+  }
+
+  /** Crashes a process, or a node that then restarts after `ms`. */
+  crash(target: Process | string, ms = 1000): Promise<void> {
+    return this.#inject('crash', target, ms);
+  }
+
+  /** @internal */
+  onEvent(verb: string, machine: Machine): void {
+    const program = this.#programs[machine.number - 1];
+    if (verb === 'data' && machine.recordsCalls) this.#replies++;
+    if (verb === 'healed') this.#isHealed = true;
+    if (verb === 'start') void (program ? this.#live(machine, program) : this.#runTest(machine));
+    if (verb === 'crashed' && program && !program.process.done) {
+      const { process, options } = program;
+      process.crashes++;
+      process.done = !options.restart;
+      if (options.restart) {
+        this.#kernel.addMachine(machine.number, process.name, process.crashes);
+        machine.command('start', machine.number);
+      }
+    }
+    this.#notify();
+  }
+
+  async #runTest(machine: Machine): Promise<void> {
+    this.#beganNs = this.#kernel.nowNs;
+    try {
+      await this.#test(this);
+      if (this.#isRunning || this.#programs.some((program) => !program.hasStarted))
+        throw new SimulationError('the test spawns a process, and never awaits sim.run()');
+      machine.command('done');
+    } catch (error) {
+      this.#kernel.fail(error);
+    }
+  }
+
+  async #live(machine: Machine, { process, body }: Program): Promise<void> {
+    if (process.crashes) this.note('starts again');
+    try {
+      [process.result, process.ok] = [await body(), true];
+    } catch (error) {
+      if (!isOutage(error) && !this.#tolerate(error)) this.#kernel.fail(error);
+      process.error = toError(error);
+      this.note(`ends with ${process.error.name}`);
+    }
+    process.done = true;
+    machine.command('exit');
+    machine.isAlive = false;
+    this.#notify();
+  }
+
+  async #inject(kind: string, target: Process | string, ms: number): Promise<void> {
+    const name = typeof target === 'string' ? target : target.name;
+    const lengthNs = Math.ceil(millis('ms', ms, 0, 3_600_000) * 1e6);
+    this.note(`${kind} ${name}${kind === 'crash' ? '' : ` for ${ms} ms`}`);
+    current().command('fault', 0, lengthNs, `${kind} ${name}`);
+    await this.sleep(0.001);
+  }
+
+  #add(name: string, body: () => unknown, options: SpawnOptions, flags: number): Process {
+    const process = { name, done: false, ok: false, crashes: 0 };
+    const number = this.#programs.push({ process, body, options, hasStarted: false });
+    this.#kernel.addMachine(number, name, 0);
+    this.#kernel.turn?.command('machine', number, flags, name);
+    if (this.#isRunning || current().number !== 0) this.#startPrograms();
+    return process;
+  }
+
+  #startPrograms(): void {
+    this.#programs.forEach((program, index) => {
+      if (!program.hasStarted) this.#kernel.turn?.command('start', index + 1);
+      program.hasStarted = true;
+    });
+  }
+
+  #unfinished(): string[] {
+    const programs = this.#programs.filter((each) => !each.process.done && !each.options.daemon);
+    return programs.map((each) => each.process.name);
+  }
+
+  #notify(): void {
+    for (const waiter of [...this.#waiters]) waiter();
+  }
+
+  /** The caller goes on in a turn of its own machine. */
+  #wait(holds: () => boolean, timeoutMs: number): Promise<boolean> {
+    const machine = current();
+    return new Promise((resolve) => {
+      const finish = () => {
+        this.#waiters.delete(waiter);
+        machine.timers.delete(timer);
+        machine.setTimer(0, () => resolve(holds()));
+      };
+      const waiter = () => void (holds() && finish());
+      const timer = machine.setTimer(timeoutMs, finish);
+      this.#waiters.add(waiter);
+      waiter();
+    });
+  }
+}
+
+async function verify(db: Client, check: Check): Promise<void> {
+  if ((await db.transaction(async (txn) => check(txn))) === false)
+    throw new Error(`the invariant ${check.name} does not hold`);
+}
