@@ -15,3 +15,6 @@ target_link_libraries(state_machine PRIVATE kahuna::raft)
 
 add_executable(protocol protocol.cc)
 target_link_libraries(protocol PRIVATE kahuna::sim)
+
+add_executable(lost_update bugs/lost_update.cc)
+target_link_libraries(lost_update PRIVATE kahuna::sim)

@@ -1,5 +1,6 @@
 #!/usr/bin/python3 -B
 """Installs the library, builds and runs the examples against it, and configures the project that uses FetchContent."""
+import contextlib
 import re
 import shutil
 
@@ -17,6 +18,9 @@ def check_installed():
     assert run(built / "state_machine") == "".join(f"replica {i}: words outlive leaders\n" for i in (1, 2, 3))
     assert run(built / "protocol") == "100 seeds pass\n"
     assert re.fullmatch(r"seed \d+ fails: paid 20, booked 2[1-9]\n", run(built / "protocol", "--no-deduplication", status=1))
+    with contextlib.chdir(PLACE):  # for the report
+        assert "an increment is lost" in run(built / "lost_update", status=1)
+        assert run(built / "lost_update", "--mended").startswith("200 seeds")
     address = f"127.0.0.1:{free_ports(1)[0]}"
     for number in (1, 2):
         assert run(built / "embedded_node", PLACE / "data", address) == f"start number {number}\n"
