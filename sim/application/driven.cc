@@ -146,7 +146,7 @@ class Driven final : public Application {
       machine.will_wait(text::printable(command.payload.substr(0, Timeline::kTextBytesMax)));
     } else if (verb == "exit" && machine.number() != 0) {
       process.has_exited = true;
-      simulation_->exit(machine);
+      simulation_->exit(machine, command.number != 0);
     } else {
       return refuse(command, "there is no such command for this machine");
     }

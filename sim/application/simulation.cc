@@ -156,7 +156,9 @@ void Simulation::start(Machine& machine) {
   });
 }
 
-void Simulation::exit(Machine& machine) {
+void Simulation::exit(Machine& machine, bool has_failed) {
+  ++processes_.attempts;
+  processes_.successes += !has_failed;
   world_->call_soon([this, &machine] {
     machine.release();
     stop(machine, CrashKind::kProcess);
@@ -171,6 +173,8 @@ void Simulation::stop(Machine& machine, CrashKind kind) {
 
 void Simulation::crash(Machine& machine) {
   if (!machine.is_running()) return;
+  ++processes_.attempts;
+  ++processes_.unknown;
   const bool loses_power = world_->random("app.crash", machine.number()).chance(1, 3);
   stop(machine, loses_power ? CrashKind::kPower : CrashKind::kProcess);
   application_.on_crash(machine);
@@ -244,6 +248,7 @@ RunReport Simulation::collect() {
   if (recorder_) report.recording = recorder_->take();
   for (const Machine& machine : machines_) report.recording.machines.push_back(machine.name());
   timeline_->write_to(report);
+  report.work.push_back(processes_);
   if (const auto& violation = cluster_->violation())
     failure_ = fmt::format("Kahuna's own checker '{}': {}", violation->kind, violation->text);
   if (!failure_) return report;

@@ -53,7 +53,7 @@ class Simulation {
   Result<Machine*> add_machine(std::string name, MachineOptions options);
   // Starts a process after a drawn delay, unless one runs there.
   void start(Machine& machine);
-  void exit(Machine& machine);
+  void exit(Machine& machine, bool has_failed);
   void begin_faults();
   void heal();
   // `kind`: "pause", "cut" or "crash". A crashed node restarts after `length`.
@@ -88,6 +88,7 @@ class Simulation {
   std::optional<std::string> failure_;
   Duration start_spread_;
   uint64_t starts_ = 0;
+  Work processes_{"processes"};  // those that have ended; a success has returned
   TrueTime faults_from_, healed_from_;
   bool has_faults_ = false, is_healing_ = false;
 };

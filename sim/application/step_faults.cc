@@ -60,6 +60,7 @@ Duration draw_stall(RandomStream& random) {
 // In percent. A pause matters when the process has just learned something, and a cut when it sends.
 uint64_t interest(size_t kind, const MachineStep& step, bool has_advanced, uint64_t index) {
   if (!step.point.empty()) return 200;
+  if (kind == kAppCrash && index == 1) return 60;
   if (kind != kAppCut && kind != kAppReset && kind != kNodes)
     return !has_advanced ? 12 : step.sends ? 100 : 200;
   if (!step.sends) return 25;

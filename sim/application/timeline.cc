@@ -103,12 +103,13 @@ std::string explain(const RunReport& report) {
   for (const Recording::Call& call : report.recording.calls)
     lines.emplace(call.from, line_of(call, report));
   const size_t faults = report.fault_log.size();
-  std::string text = faults == 0 ? "No drawn fault has struck.\n"
+  std::string text = faults == 0 ? "No random fault is needed.\n"
                                  : fmt::format("{} fault{}:\n", faults, faults == 1 ? "" : "s");
   for (const FaultRecord& fault : report.fault_log) {
     if (&fault < report.fault_log.data() + kLinesMax) text += "  " + in_plain_words(fault) + "\n";
     lines.emplace(fault.at, line_at(fault.at, "FAULT", in_plain_words(fault), report));
   }
+  if (lines.empty()) return text;
   text += "\nSeconds since the processes started, and their calls:\n";
   size_t left_out = lines.size() - std::min(lines.size(), kLinesMax);
   if (left_out > 0) text += fmt::format("  ({} earlier lines are in the report)\n", left_out);

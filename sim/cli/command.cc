@@ -112,6 +112,8 @@ int run_one(const CommandOptions& options) {
     console::print("replay: {}\n", replay_command(options, options.run.seed));
   if (!options.report_file.empty() && !options.run.drive.empty())
     console::print("report: {}\n", options.report_file);
+  if (!options.replay_line.empty() && report.verdict == Verdict::kPass)
+    console::print("This one run passes. A token fits only the code that made it, so run all seeds too.\n");
   if (const Selection none = not_met(options.run, report); !none.empty() && !options.machine)
     console::print("note: the run had nothing of that name and number: {}\n", none.text());
   if (!options.plan_hash.empty() && options.plan_hash != to_string(report.hash))

@@ -88,9 +88,10 @@ class Search {
     simulated_s_ += report.simulated_s;
     for (const FaultCount& fault : report.faults) faults_[fault.kind] += fault.fired;
     for (const Work& work : report.work) {
-      calls_.attempts += work.attempts;
-      calls_.successes += work.successes;
-      calls_.unknown += work.unknown;
+      Work& sum = work.workload == "calls" ? calls_ : processes_;
+      sum.attempts += work.attempts;
+      sum.successes += work.successes;
+      sum.unknown += work.unknown;
     }
   }
 
@@ -135,9 +136,10 @@ class Search {
       faults += fmt::format("{}{} {}", faults.empty() ? "" : ", ", count, name);
     console::print(
         "{} seeds in {:.1f} s, {:.0f} s simulated. Calls: {} succeeded, {} failed, {} unknown.\n"
-        "Faults: {}.\n",
+        "Processes: {} returned, {} ended by an error, {} crashed.\nFaults: {}.\n",
         seeds_, pace_.elapsed().count(), simulated_s_, calls_.successes,
-        calls_.attempts - calls_.successes - calls_.unknown, calls_.unknown,
+        calls_.attempts - calls_.successes - calls_.unknown, calls_.unknown, processes_.successes,
+        processes_.attempts - processes_.successes - processes_.unknown, processes_.unknown,
         faults.empty() ? "none" : faults);
     if (calls_.successes > 0) return kExitPass;
     console::print(
@@ -159,7 +161,7 @@ class Search {
   std::optional<std::pair<uint64_t, ChildReport>> failed_;  // the lowest seed
   uint64_t seeds_ = 0;
   double simulated_s_ = 0;
-  Work calls_;
+  Work calls_, processes_;
   std::map<std::string, uint64_t> faults_;
   console::Pace pace_{std::chrono::seconds(1)};
 };

@@ -145,9 +145,10 @@ class FiberProcess final : public Process {
       note("ends with an error: " + error.text);
     }
     if (is_test) return simulation_.finish();
+    simulation_.exit(machine_, !result);
+    if (!result && program.options.restarts) return simulation_.start(machine_);
     program.has_ended = true;
     programs_.notify();
-    simulation_.exit(machine_);
   }
 
   void add(std::string name, Body body, SpawnOptions options, MachineOptions machine_options) {

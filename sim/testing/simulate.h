@@ -24,7 +24,7 @@ struct Options {
 
 struct SpawnOptions {
   bool crashes = true;
-  bool restarts = false;   // after a crash
+  bool restarts = false;   // after a crash or an error
   bool is_daemon = false;  // run() does not wait for it
 };
 

@@ -17,6 +17,7 @@ from concurrent.futures import ThreadPoolExecutor
 from contextlib import suppress
 from time import monotonic
 from typing import Any
+from unittest import mock
 
 import kahuna.aio
 import pytest
@@ -153,7 +154,26 @@ def test_an_invariant_sees_a_state_between_two_writes() -> None:
         sim.spawn(lambda db: (db.add("a/x", -1), db.add("a/y", 1)), crash=False)
         sim.run()
 
-    assert "the invariant <lambda> does not hold" in failure_of(test, seeds=50, faults="app-stall")
+    text = failure_of(test, seeds=50, faults="app-stall")
+    assert "has returned False" in text and "txn.scan('a') -> [a/x='0', a/y='0']" in text
+
+
+def test_an_invariant_fails_when_its_key_is_gone() -> None:
+    def test(sim: Simulation) -> None:
+        sim.client().put("x", "1")
+        sim.invariant(lambda txn: (entry := txn.get("x")) and entry.text == "1")
+        run_alone(lambda db: db.delete("x"))(sim)
+
+    assert "has returned None" in failure_of(test, faults=False)
+
+
+@simulate(seeds=2, faults=False)
+@mock.patch("os.getlogin")
+def test_a_process_restarts_after_an_outage(getlogin: mock.Mock, sim: Simulation) -> None:
+    getlogin.side_effect = [ConnectionError(), "ada"]
+    process = sim.spawn(lambda db: db.put("user", os.getlogin()), restart=True)
+    sim.run()
+    assert process.ok and not process.error and not process.crashes
 
 
 def test_a_real_socket_is_reported_even_if_its_error_is_caught() -> None:

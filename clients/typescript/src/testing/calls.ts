@@ -39,7 +39,13 @@ function show(value: unknown, depth = 0): string {
 
 function record(text: string, work: () => unknown): unknown {
   const machine = context.getStore();
-  if (!machine?.recordsCalls) return work();
+  if (!machine) return work();
+  const { hiddenCalls } = machine;
+  if (hiddenCalls) {
+    const result = work();
+    const keep = (value: unknown) => (hiddenCalls.push(`${text.trim()} -> ${show(value)}`), value);
+    return result instanceof Promise && text.startsWith(' ') ? result.then(keep) : result;
+  }
   const id = machine.kernel.nextId();
   const succeed = (value: unknown) => {
     const isShown = value !== undefined || /\bget\(/.test(text);

@@ -7,7 +7,7 @@ import { tmpdir } from 'node:os';
 import { join, resolve } from 'node:path';
 import { createInterface } from 'node:readline';
 import { checkOptions } from '../values';
-import { SimulationError, toError } from './failures';
+import { placeOf, SimulationError, toError } from './failures';
 import { Kernel } from './kernel';
 import { Simulation } from './simulation';
 import { withSubstitutes } from './substitutes';
@@ -55,6 +55,7 @@ export async function simulate(
   const seeds = String(process.env.KAHUNA_SEEDS?.trim() || (options.seeds ?? 200));
   const kinds = faults === true ? 'on' : String(faults || '') || 'off';
   const common = [`--nodes=${nodes}`, `--faults=${kinds}`];
+  const caller = placeOf(new Error());
   const serve: Serve = (kernel) => new Simulation(kernel, test, tolerate);
   return withSubstitutes(async () => {
     const asked = options.replay ?? process.env.KAHUNA_REPLAY?.trim();
@@ -67,7 +68,7 @@ export async function simulate(
       if (!token) return conclude(search);
     }
     mkdirSync(reports, { recursive: true });
-    const page = resolve(reports, `${token.replace(/[^\w.]+/g, '-').slice(0, 200)}.html`);
+    const page = resolve(reports, `${caller.replace(/[^\w.]+/g, '-') || 'report'}.html`);
     const words = [`--replay=${token}`, `--replay-line=KAHUNA_REPLAY=${token}`, `--report=${page}`];
     const replay = await drive(serve, [...common, ...words]);
     if (replay.status === FAILED && replay.failure) throw explained(replay.failure, replay.text);

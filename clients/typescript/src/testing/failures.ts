@@ -28,12 +28,17 @@ export function toError(thrown: unknown): Error {
     : new Error(String(thrown));
 }
 
-/** The text before the first colon is the minimiser's class: the name and the user's line. */
-export function describe(error: Error): string {
+/** The user's innermost frame, as "FILE line N". */
+export function placeOf(error: Error): string {
   const isLibrary = (line: string) =>
     /node_modules|node:/.test(line) || line.includes(dirname(__dirname));
   const frames = (error.stack ?? '').split('\n').filter((line) => /^\s+at /.test(line));
   const place = /([^(\s]+):(\d+):\d+\)?$/.exec(frames.find((line) => !isLibrary(line)) ?? '');
-  const where = place ? ` at ${basename(place[1] ?? '')} line ${place[2]}` : '';
+  return place ? `${basename(place[1] ?? '')} line ${place[2]}` : '';
+}
+
+/** The text before the first colon is the minimiser's class: the name and the user's line. */
+export function describe(error: Error): string {
+  const where = placeOf(error).replace(/^./, ' at $&');
   return `${error.name}${where}: ${error.message.split('\n')[0]?.slice(0, 300)}`;
 }

@@ -31,7 +31,8 @@ export interface Timer {
 export class Machine {
   isAlive = true;
   isNotified = false;
-  recordsCalls = true;
+  /** Those of an invariant, which shows them if it fails. */
+  hiddenCalls?: string[];
   commands: Buffer[] = [];
   readonly timers = new Set<Timer>();
   readonly sockets = new Map<number, SocketEvents>();

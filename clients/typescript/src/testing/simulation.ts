@@ -14,7 +14,7 @@ export interface SpawnOptions {
   name?: string;
   /** Whether the simulator may crash the process. Default: true. */
   crash?: boolean;
-  /** Whether the function starts again after a crash. */
+  /** Whether the function starts again after a crash or an outage. */
   restart?: boolean;
   /** run() does not wait for the process. */
   daemon?: boolean;
@@ -38,6 +38,7 @@ interface Program {
   body: () => unknown;
   options: SpawnOptions;
   hasStarted: boolean;
+  lives: number;
 }
 
 type Check = (txn: Transaction) => unknown;
@@ -49,6 +50,7 @@ export class Simulation {
   readonly #tolerate: (error: unknown) => boolean;
   readonly #programs: Program[] = []; // that of machine 1 comes first
   readonly #invariants: Check[] = [];
+  readonly #predicates = new Set<Check>(); // of these, by their results
   readonly #waiters = new Set<() => void>();
   #beganNs = 0;
   #replies = 0;
@@ -100,14 +102,18 @@ export class Simulation {
 
   /**
    * Calls `check` on one snapshot, again and again during run() and once at its end.
-   * The check fails by an error or by returning false.
+   * The check fails by an error or by a false result.
    */
   invariant(check: Check): void {
     const watch = async () => {
-      current().recordsCalls = false;
       for (const db = this.client(); ;) {
         const replies = this.#replies;
-        await verify(db, check).catch((error) => isOutage(error) || Promise.reject(error));
+        const reads: string[] = (current().hiddenCalls = []);
+        await this.#verify(db, check).catch((error) => {
+          if (isOutage(error)) return;
+          for (const read of reads) this.note(read);
+          throw error;
+        });
         await this.#wait(() => this.#replies !== replies, 5000);
       }
     };
@@ -135,7 +141,7 @@ export class Simulation {
           'If that is intended, pass { daemon: true } or call sim.run(ms)',
       );
     this.#isRunning = false;
-    for (const check of this.#invariants) await verify(this.client(), check);
+    for (const check of this.#invariants) await this.#verify(this.client(), check);
   }
 
   sleep(ms: number): Promise<void> {
@@ -171,17 +177,12 @@ export class Simulation {
   /** @internal */
   onEvent(verb: string, machine: Machine): void {
     const program = this.#programs[machine.number - 1];
-    if (verb === 'data' && machine.recordsCalls) this.#replies++;
+    if (verb === 'data' && !machine.hiddenCalls) this.#replies++;
     if (verb === 'healed') this.#isHealed = true;
     if (verb === 'start') void (program ? this.#live(machine, program) : this.#runTest(machine));
     if (verb === 'crashed' && program && !program.process.done) {
-      const { process, options } = program;
-      process.crashes++;
-      process.done = !options.restart;
-      if (options.restart) {
-        this.#kernel.addMachine(machine.number, process.name, process.crashes);
-        machine.command('start', machine.number);
-      }
+      program.process.crashes++;
+      this.#end(machine, program);
     }
     this.#notify();
   }
@@ -198,8 +199,27 @@ export class Simulation {
     }
   }
 
-  async #live(machine: Machine, { process, body }: Program): Promise<void> {
-    if (process.crashes) this.note('starts again');
+  #end(machine: Machine, program: Program): void {
+    const { process, options } = program;
+    machine.isAlive = false;
+    process.done = process.ok || !options.restart;
+    if (process.done) return;
+    this.#kernel.addMachine(machine.number, process.name, program.lives++);
+    machine.command('start', machine.number);
+  }
+
+  /** A function of assertions returns undefined, and so does `entry && ...` without the key. */
+  async #verify(db: Client, check: Check): Promise<void> {
+    const result = await db.transaction(async (txn) => check(txn));
+    if (result !== undefined) this.#predicates.add(check);
+    if (result || !this.#predicates.has(check)) return;
+    throw new Error(`invariant-${this.#invariants.indexOf(check) + 1} has returned ${result}`);
+  }
+
+  async #live(machine: Machine, program: Program): Promise<void> {
+    const { process, body } = program;
+    process.error = undefined;
+    if (program.lives > 1) this.note('starts again');
     try {
       [process.result, process.ok] = [await body(), true];
     } catch (error) {
@@ -207,9 +227,8 @@ export class Simulation {
       process.error = toError(error);
       this.note(`ends with ${process.error.name}`);
     }
-    process.done = true;
-    machine.command('exit');
-    machine.isAlive = false;
+    machine.command('exit', 0, Number(!process.ok));
+    this.#end(machine, program);
     this.#notify();
   }
 
@@ -223,7 +242,7 @@ export class Simulation {
 
   #add(name: string, body: () => unknown, options: SpawnOptions, flags: number): Process {
     const process = { name, done: false, ok: false, crashes: 0 };
-    const number = this.#programs.push({ process, body, options, hasStarted: false });
+    const number = this.#programs.push({ process, body, options, hasStarted: false, lives: 1 });
     this.#kernel.addMachine(number, name, 0);
     this.#kernel.turn?.command('machine', number, flags, name);
     if (this.#isRunning || current().number !== 0) this.#startPrograms();
@@ -261,9 +280,4 @@ export class Simulation {
       waiter();
     });
   }
-}
-
-async function verify(db: Client, check: Check): Promise<void> {
-  if ((await db.transaction(async (txn) => check(txn))) === false)
-    throw new Error(`the invariant ${check.name} does not hold`);
 }

@@ -58,8 +58,10 @@ def _recorded(text: str) -> Iterator[list[str]]:
     """The caller appends the result's text."""
     thread, outcome = local.thread, _OK
     result: list[str] = []
-    if not thread or not thread.machine.records_calls:
+    if not thread or thread.machine.hidden_calls is not None:
         yield result
+        if thread and thread.machine.hidden_calls is not None and text.startswith("  "):
+            thread.machine.hidden_calls.append(f"{text.strip()} -> {''.join(result)}")
         return
     number = next(thread.kernel.ids)
     thread.machine.command("call", number, 0, text)

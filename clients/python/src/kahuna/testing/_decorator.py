@@ -87,8 +87,9 @@ def simulate(
 
         @functools.wraps(test)
         def run(*args: Any, **kwargs: Any) -> None:
-            given = others.bind(*args, **kwargs).arguments
-            driver = Driver(lambda sim: test(sim=sim, **given), tolerated, settings.show_progress)
+            driver = Driver(
+                lambda sim: test(*args, sim=sim, **kwargs), tolerated, settings.show_progress
+            )
             options = [f"--nodes={nodes}", f"--faults={settings.faults or kinds}"]
             replay = settings.replay or os.environ.get("KAHUNA_REPLAY", "").strip()
             with substitutes():
@@ -108,8 +109,12 @@ def simulate(
 
 def _search(driver: Driver, options: list[str], seeds: str) -> str | None:
     """Returns the token of a failing run."""
-    if settings.seeds:
-        seeds = f"1..{settings.seeds}" if settings.seeds.isdigit() else settings.seeds
+    if asked := (settings.seeds or os.environ.get("KAHUNA_SEEDS") or "").strip():
+        if not re.fullmatch(r"0*[1-9]\d*|\d+\.\.\d+", asked):
+            raise SimulationError(
+                f"the seeds are {asked!r}; pass a count, or a range such as 1..10"
+            )
+        seeds = f"1..{asked}" if asked.isdigit() else asked
     options = [*options, f"--seeds={seeds}"]
     options += ["--twin"] * settings.twin + ["--minimize-limit=0"] * (not settings.minimize)
     # Only the replay shows what the test prints.
@@ -126,12 +131,16 @@ def _replay(driver: Driver, options: list[str], token: str, name: str) -> None:
     if settings.test_id:
         faults = [f"--kahuna-faults={settings.faults}"] if settings.faults else []
         line = shlex.join(["pytest", settings.test_id, f"--kahuna-replay={token}", *faults])
-    os.makedirs(settings.reports, exist_ok=True)
     page = re.sub(r"[^\w.-]+", "-", settings.test_id or name).strip("-.")[-200:] + ".html"
     options = [*options, f"--replay={token}", f"--replay-line={line}"]
-    outcome = replace(driver, is_replay=True).run(
-        [*options, f"--report={os.path.abspath(os.path.join(settings.reports, page))}"]
-    )
+    path = os.path.abspath(os.path.join(settings.reports, page))
+    try:
+        os.makedirs(settings.reports, exist_ok=True)
+        open(path, "w").close()
+        options.append(f"--report={path}")
+    except OSError as error:  # the failure matters more
+        print(f"the report cannot be written: {error}")
+    outcome = replace(driver, is_replay=True).run(options)
     if outcome.status != _FAILED or not outcome.failure:
         return _conclude(outcome)
     report = "\n" + outcome.text.partition("\n")[2].strip()

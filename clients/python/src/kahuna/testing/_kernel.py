@@ -62,7 +62,8 @@ class Machine:
     def __init__(self, number: int, name: str, seed: str) -> None:
         self.number, self.name = number, name
         self.monotonic_ns = self.wall_ns = 0
-        self.is_alive, self.is_notified, self.records_calls = True, False, True
+        self.is_alive, self.is_notified = True, False
+        self.hidden_calls: list[str] | None = None  # of an invariant, which shows them if it fails
         self.entropy = random.Random(seed)
         self.random_state = random.Random(seed + "/random").getstate()
         self.ready: deque[Thread] = deque()

@@ -40,12 +40,9 @@ class Process:
         self.done = False
         """The function has returned or raised, or the process has crashed for good."""
         self._body, self._restart, self._daemon = body, restart, daemon
-        self._has_started = False
-
-    @property
-    def ok(self) -> bool:
+        self._has_started, self._lives = False, 1
+        self.ok = False
         """The function has returned."""
-        return self.done and not self.error and (self._restart or not self.crashes)
 
 
 class Simulation:
@@ -61,6 +58,7 @@ class Simulation:
         self._began_ns = kernel.now_ns
         self._processes: list[Process] = []  # that of machine 1 comes first
         self._invariants: list[Callable[[Transaction], object]] = []
+        self._predicates: list[Callable[[Transaction], object]] = []  # of these, by their results
         self._is_running = self._is_healed = False
         self._replies = 0
         self._waiters: list[Thread] = []
@@ -90,10 +88,12 @@ class Simulation:
 
         Args:
             crash: whether the simulator may crash the process.
-            restart: whether the function starts again after a crash.
+            restart: whether the function starts again after a crash or an outage.
             daemon: run() does not wait for the process.
         """
-        if not callable(function) or inspect.isgeneratorfunction(function):
+        if inspect.isgeneratorfunction(function) or inspect.isasyncgenfunction(function):
+            raise SimulationError("the process would never run: pass a function without yield")
+        if not callable(function):
             raise SimulationError("spawn takes a function and its arguments: sim.spawn(work, 'a')")
         connect = self.async_client if inspect.iscoroutinefunction(function) else self.client
         if name is None:
@@ -105,18 +105,25 @@ class Simulation:
     def invariant(self, check: Callable[[Transaction], object]) -> Callable[[Transaction], object]:
         """Calls `check(txn)` on one snapshot, again and again during run() and once at its end.
 
-        The check fails by an assertion or by returning False. It also serves as a decorator.
+        The check fails by an assertion or by a false result. It also serves as a decorator.
         """
         if inspect.iscoroutinefunction(check):
             raise SimulationError("an invariant is a function without async")
 
         def watch() -> None:
-            current().machine.records_calls = False
             db = self.client()
             while True:
-                replies = self._replies
-                with suppress(Unavailable, Conflict):
+                replies, began = self._replies, self.now
+                reads = current().machine.hidden_calls = []
+                try:
                     self._check(db, check)
+                except (Unavailable, Conflict):
+                    pass
+                except Exception:
+                    self.note(f"this check began {self.now - began:.4f} s ago")
+                    for read in reads:
+                        self.note(read)
+                    raise
                 current().wait(lambda seen=replies: self._replies != seen, self._checkers, 5)  # type: ignore[misc]
 
         self._invariants.append(check)
@@ -197,8 +204,15 @@ class Simulation:
         return {"timeout": 60} | options if current().machine.number == 0 else options
 
     def _check(self, db: Client, check: Callable[[Transaction], object]) -> None:
-        if db.transaction(check) is False:
-            raise AssertionError(f"the invariant {getattr(check, '__name__', '')} does not hold")
+        result = db.transaction(check)
+        code = getattr(check, "__code__", None)
+        # A function of assertions returns None, and so does `txn.get(key) and ...` without the key.
+        is_predicate = result is not None or (code and code.co_name == "<lambda>")
+        if is_predicate and check not in self._predicates:
+            self._predicates.append(check)
+        if not result and check in self._predicates:
+            place = f" at {code.co_filename}:{code.co_firstlineno}" if code else ""
+            raise AssertionError(f"the invariant{place} has returned {result!r}")
 
     def _add(self, process: Process, flags: int) -> Process:
         self._processes.append(process)
@@ -220,7 +234,7 @@ class Simulation:
 
     def _on_event(self, verb: str, number: int) -> None:
         machine = self._kernel.machine
-        if verb == "data" and machine.records_calls:
+        if verb == "data" and machine.hidden_calls is None:
             self._replies += 1
             notify(self._checkers)
         elif verb == "healed":
@@ -232,27 +246,34 @@ class Simulation:
             self._kernel.start(machine, real, lambda: self._live(machine, process))
         elif verb == "crashed" and not (process := self._processes[number - 1]).done:
             process.crashes += 1
-            process.done = not process._restart
-            notify(self._waiters)
-            if process._restart:
-                self._kernel.add_machine(number, process.name, process.crashes)
-                machine.command("start", number)
+            self._end(machine, process)
+
+    def _end(self, machine: Machine, process: Process) -> None:
+        machine.is_alive = False
+        process.done = process.ok or not process._restart
+        notify(self._waiters)
+        if not process.done:
+            self._kernel.add_machine(machine.number, process.name, process._lives)
+            process._lives += 1
+            machine.command("start", machine.number)
 
     def _live(self, machine: Machine, process: Process) -> None:
-        if process.crashes:
+        process.error = None
+        if process._lives > 1:
             self.note("starts again")
         with ExitStack() as after_run:
             try:
-                process.result = _call(process._body, after_run)
-            except (Unwind, SystemExit):
-                pass
+                with suppress(SystemExit):
+                    process.result = _call(process._body, after_run)
+                process.ok = True
+            except Unwind:
+                return
             except BaseException as error:  # noqa: BLE001
                 self._kernel.on_uncaught(error)
                 self.note(f"ends with {type(error).__name__}")
                 process.error = error
-            process.done, machine.is_alive = True, False
-            notify(self._waiters)
-            machine.command("exit")
+            machine.command("exit", 0, int(not process.ok))
+            self._end(machine, process)
             current().wait(lambda: False, [])
 
     def _test(self, test: Callable[["Simulation"], Any]) -> None:
