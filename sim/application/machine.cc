@@ -8,8 +8,11 @@ namespace kahuna::sim {
 class Machine::HeldStream final : public Stream, private StreamHandler {
  public:
   HeldStream(Machine& machine, std::unique_ptr<Stream> stream, bool greets)
-      : machine_(machine), stream_(std::move(stream)), peer_(stream_->peer()), greets_(greets) {}
+      : machine_(machine), stream_(std::move(stream)), peer_(stream_->peer()), greets_(greets) {
+    machine_.streams_.push_back(this);
+  }
   ~HeldStream() override {
+    std::erase(machine_.streams_, this);
     std::erase(machine_.written_, this);
     if (!machine_.is_holding_) flush();
   }
@@ -34,6 +37,13 @@ class Machine::HeldStream final : public Stream, private StreamHandler {
   Address peer() const override { return peer_; }
 
   void lose_reply() { loses_reply_ = true; }
+  bool is_half_open() const {
+    return stream_ && handler_ && !is_closed_ && !machine_.world_.network().live_peer(*stream_);
+  }
+  void reset() {
+    stream_.reset();
+    handler_->on_closed(Error(ErrorCode::kUnavailable, "connection reset"));
+  }
   void flush() {
     released_ += std::exchange(held_, {});
     on_writable();
@@ -41,21 +51,23 @@ class Machine::HeldStream final : public Stream, private StreamHandler {
 
  private:
   void on_data(ByteView bytes) override {
-    if (!loses_reply_) return handler_->on_data(bytes);
-    stream_.reset();
-    handler_->on_closed(Error(ErrorCode::kUnavailable, "connection reset"));
+    if (loses_reply_) return reset();
+    handler_->on_data(bytes);
   }
   void on_writable() override {
     if (stream_ && !released_.empty()) released_.erase(0, stream_->write(as_bytes(released_)));
   }
-  void on_closed(Error reason) override { handler_->on_closed(std::move(reason)); }
+  void on_closed(Error reason) override {
+    is_closed_ = true;
+    handler_->on_closed(std::move(reason));
+  }
 
   Machine& machine_;
-  std::unique_ptr<Stream> stream_;  // null after a lost reply
+  std::unique_ptr<Stream> stream_;  // null after reset()
   const Address peer_;
   StreamHandler* handler_ = nullptr;
   std::string held_, released_;
-  bool greets_, loses_reply_ = false;
+  bool greets_, loses_reply_ = false, is_closed_ = false;
 };
 
 Machine::Machine(World& world, size_t number, std::string name, MachineOptions options,
@@ -84,6 +96,15 @@ void Machine::release() {
 
 void Machine::lose_replies() {
   for (HeldStream* stream : written_) stream->lose_reply();
+}
+
+void Machine::close_half_open_streams() {
+  // A handler may destroy any stream.
+  while (is_running()) {
+    const auto found = std::ranges::find_if(streams_, &HeldStream::is_half_open);
+    if (found == streams_.end()) return;
+    world_.in_turn(handle_, [stream = *found] { stream->reset(); });
+  }
 }
 
 void Machine::will_wait(std::string point) {

@@ -48,6 +48,8 @@ class Machine final : private Network {
   void release();
   // The streams that hold bytes will break in place of their next data.
   void lose_replies();
+  // Closes the streams whose peer has gone without notice, as TCP's keepalive does in the end.
+  void close_half_open_streams();
 
   // Runs inside a turn of the process.
   void will_wait(std::string point = {});
@@ -70,6 +72,7 @@ class Machine final : private Network {
   const StepObserver on_step_;
   NodeHandle handle_;
   Host host_{};
+  std::vector<HeldStream*> streams_;
   std::vector<HeldStream*> written_;  // in the order of their first held byte
   MachineStep step_;
   bool is_step_ = false, awaits_end_of_turn_ = false, is_holding_ = false;

@@ -198,8 +198,12 @@ void Simulation::end_faults() {
   step_faults_->set_active(false);
   plan_->begin_liveness(all_nodes(*cluster_));
   outages_->end_all();
+  if (!was_disturbed) return;
   // Requests that a fault has held back take effect before the test looks at the result.
-  if (was_disturbed) world_->run_until(world_->now() + Duration::seconds(2));
+  world_->run_until(world_->now() + Duration::seconds(2));
+  // A turn may add a machine.
+  for (size_t number = 0; number < machines_.size(); ++number)
+    machines_[number].close_half_open_streams();
 }
 
 Result<> Simulation::inject(std::string_view kind, std::string_view target, Duration length) {

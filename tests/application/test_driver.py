@@ -101,6 +101,20 @@ async def test_the_ports_of_http_and_etcd_answer(sim: Simulation) -> None:
     assert [each.result for each in asked] == [b"HTTP/1.1 200 OK\r\n"] * 2
 
 
+@simulate(seeds=3, faults=False)
+def test_healing_closes_connections_to_a_node_that_has_gone(sim: Simulation) -> None:
+    async def listen(db: kahuna.aio.Client) -> None:
+        await db.put("ready", "yes")
+        reader, _writer = await asyncio.open_connection("n1", 6379)
+        sim.cut("n1", 60)  # its reset is lost
+        sim.crash("n1")
+        await reader.read()
+
+    listener = sim.spawn(listen)
+    sim.run()
+    assert isinstance(listener.error, ConnectionError)
+
+
 @pytest.mark.parametrize("restart", [False, True])
 @simulate(seeds=2, faults=False)
 def test_a_crashed_process_runs_no_cleanup(sim: Simulation, restart: bool) -> None:

@@ -147,7 +147,7 @@ def _replay(driver: Driver, options: list[str], token: str, name: str) -> None:
     if add_note := getattr(outcome.failure, "add_note", None):
         add_note(report)
         raise outcome.failure
-    raise AssertionError(report) from outcome.failure  # Python 3.10
+    raise AssertionError(outcome.text) from outcome.failure  # Python 3.10
 
 
 def _conclude(outcome: Outcome) -> None:
