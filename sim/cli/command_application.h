@@ -12,7 +12,7 @@
 namespace kahuna::sim {
 
 // With this value of --drive, the application is the one of set_own_application().
-inline constexpr std::string_view kOwnApplication = "-";
+inline constexpr std::string_view kOwnApplication = "in-process";
 void set_own_application(std::function<std::unique_ptr<Application>()> make);
 
 Result<RunReport> run_application(const RunOptions& options);
