@@ -50,13 +50,14 @@ using LogTime = Id<struct LogTimeTag>;
 //   4  partitions split, merge and move (kahuna/partition/reshape.h);
 //   5  keyspaces for the clients of etcd (kahuna/partition/keyspaces.h);
 //   6  state that outlives a leader, a restart or a restore (docs/upgrades.md);
-//   7  journals defer their headers, and replicas pack their messages.
+//   7  journals defer their headers, and replicas pack their messages;
+//   8  databases and collections of Redis (kahuna/partition/redis_keys.h).
 // A cluster is at one level (kahuna/node/cluster/registry.h), which rises when all its members know the next.
 using SemanticLevel = Id<struct SemanticLevelTag>;
 // Of the first release: whoever is a member of any cluster knows it.
 inline constexpr SemanticLevel kFirstSemanticLevel{2};
 // The highest that this program knows.
-inline constexpr SemanticLevel kCurrentSemanticLevel{7};
+inline constexpr SemanticLevel kCurrentSemanticLevel{8};
 
 // Revision of one key: -1 = never written, 0 = first write; a delete consumes one.
 class Revision {

@@ -4,6 +4,7 @@
 
 #include "kahuna/backup/survivor.h"
 #include "kahuna/node/clock/oracle.h"
+#include "kahuna/partition/redis_keys.h"
 #include "kahuna/partition/transactions.h"
 
 namespace kahuna::backup {
@@ -66,6 +67,8 @@ Result<> commit_intent(Replica& replica, const std::string& position,
     record.revision = seen.revision;
     record.value = found->value;
     record.fields.deadline = {};
+  } else {
+    record.fields.type = intent.from_redis && !intent.deletes ? partition::kRedisType : 0;
   }
   const uint64_t ttl_ms = intent.deletes ? partition::Limits().forget_after_ms : intent.ttl_ms;
   if (ttl_ms > 0) record.fields.deadline = LogTime(replica.state.log_time().value() + ttl_ms);

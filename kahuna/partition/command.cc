@@ -2,6 +2,7 @@
 
 #include "kahuna/partition/kinds.h"
 #include "kahuna/partition/position.h"
+#include "kahuna/partition/redis_keys.h"
 #include "kahuna/partition/reshape.h"
 #include "runtime/check.h"
 #include "schemas/command_generated.h"
@@ -12,9 +13,10 @@ namespace kahuna::partition {
 namespace {
 
 // Reserved keys included: the product writes them itself.
-Result<> validate_any_key(std::string_view key) {
+Result<> validate_any_key(std::string_view key, SemanticLevel level) {
   if (key.empty()) return fail(ErrorCode::kInvalid, "the key is empty");
-  if (key.size() > kKeyBytesMax)
+  if (key.size() > kKeyBytesMax && (key.size() > kKeyBytesMax + kRedisPrefixBytesMax ||
+                                    level < kRedisLevel || !is_redis_name(key)))
     return fail(ErrorCode::kTooLarge,
                 "key exceeds the limit of " + std::to_string(kKeyBytesMax) + " bytes");
   return {};
@@ -24,7 +26,7 @@ Result<> validate_view(const CommandView& command, SemanticLevel level) {
   const Kind* kind = find_kind(command.kind);
   if (!kind || !kind->writes() || kind->level > level)
     return fail(ErrorCode::kInvalid, "unknown kind of command");
-  if (!kind->is_inner) RETURN_IF_ERROR(validate_any_key(command.key));
+  if (!kind->is_inner) RETURN_IF_ERROR(validate_any_key(command.key, level));
   if (!kind->names.empty()) RETURN_IF_ERROR(validate_key(*kind, command.key));
   auto too_large = [](std::string_view what) {
     return fail(ErrorCode::kTooLarge, std::string(what) + " exceeds the limit of " +
@@ -58,9 +60,9 @@ Result<> validate_view(const CommandView& command, SemanticLevel level) {
 
 }  // namespace
 
-Result<> validate_key(std::string_view key) {
-  RETURN_IF_ERROR(validate_any_key(key));
-  if (key.starts_with(kReservedPrefix))
+Result<> validate_key(std::string_view key, SemanticLevel level) {
+  RETURN_IF_ERROR(validate_any_key(key, level));
+  if (key.starts_with(kReservedPrefix) && (level < kRedisLevel || !is_redis_name(key)))
     return fail(ErrorCode::kInvalid, "keys that begin with __kahuna: are reserved");
   return {};
 }
@@ -148,6 +150,7 @@ Result<CommandView> read_command(ByteView payload, SemanticLevel level) {
                    .body = view_of(fields->body()),
                    .if_exists = fields->if_exists(),
                    .if_absent = fields->if_absent()};
+  view.level = level;
   if (fields->if_value()) view.if_value = view_of(fields->if_value());
   if (fields->has_if_revision()) view.if_revision = Revision(fields->if_revision());
   RETURN_IF_ERROR(validate_view(view, level));

@@ -19,6 +19,7 @@ struct CommandView {
   bool if_exists = false, if_absent = false;
   std::optional<std::string_view> if_value;
   std::optional<Revision> if_revision;
+  SemanticLevel level = kCurrentSemanticLevel;  // of its entry
 };
 
 // Stamps that clients and leaders may name; leaves the state machine 2^62 further ones, so that no

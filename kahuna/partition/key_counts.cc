@@ -4,6 +4,7 @@
 #include <utility>
 
 #include "kahuna/partition/names.h"
+#include "kahuna/partition/redis_keys.h"
 #include "kahuna/partition/rows.h"
 #include "kahuna/partition/scan.h"
 #include "runtime/probe.h"
@@ -17,7 +18,25 @@ std::string behind_its_owner(std::string_view position) {
   return mark == std::string_view::npos ? "" : std::string(position.substr(0, mark + 1)) + '\3';
 }
 
+void add_all(std::vector<int64_t>& databases, const std::vector<int64_t>& more, int64_t sign = 1) {
+  if (!more.empty()) databases.resize(kDatabases);
+  for (size_t i = 0; i < more.size(); ++i) databases[i] += sign * more[i];
+}
+
 }  // namespace
+
+void add_to_database(std::vector<int64_t>& databases, std::string_view position, int64_t keys) {
+  const int database = split_database(name_in(position)).database;
+  if (database == 0) return;
+  databases.resize(kDatabases);
+  databases[database] += keys;
+}
+
+std::vector<int64_t> KeyCounts::databases() const {
+  std::vector<int64_t> all;
+  for (const auto& [start, chunk] : chunks_) add_all(all, chunk.databases);
+  return all;
+}
 
 void KeyCounts::append(std::string start, bool is_empty) {
   chunks_[std::move(start)] = {.is_counted = is_empty};
@@ -48,6 +67,8 @@ void KeyCounts::on_write(std::string_view position, const Head& before, const He
   if (is_listed(position)) {
     chunk.keys += keys;
     if (total_) *total_ += keys;
+  } else {
+    add_to_database(chunk.databases, position, keys);
   }
   chunk.records += records;
   has_work_ |= needs_work(chunk);
@@ -81,18 +102,20 @@ Result<> KeyCounts::refine(engine::Engine& engine, const HeadCache& heads, const
     if (!is_user_key(position)) return (skip_to = behind_its_owner(position)).empty();
     front.records += head.revision.value() >= 0 ? 1 : 0;
     front.keys += head.alive && is_listed(position) ? 1 : 0;
+    if (head.alive) add_to_database(front.databases, position, 1);
     return true;
   };
   while (!skip_to.empty() && (rest.end.empty() || skip_to < rest.end)) {
     rest.start = std::exchange(skip_to, {});
-    RETURN_IF_ERROR(visit_records(engine, heads, {.range = rest}, count));
+    RETURN_IF_ERROR(visit_records(engine, heads, {.range = rest, .skips_pages = true}, count));
   }
-  const Chunk whole = std::exchange(it->second, front);
+  Chunk whole = std::exchange(it->second, front);
   if (!next.empty()) {
     SOMETIMES(chunk_of_counts_is_divided);
-    chunks_[next] = whole.is_counted
-                        ? Chunk{whole.keys - front.keys, whole.records - front.records, true}
-                        : Chunk();
+    add_all(whole.databases, front.databases, -1);
+    chunks_[next] = whole.is_counted ? Chunk{whole.keys - front.keys, whole.records - front.records,
+                                             true, std::move(whole.databases)}
+                                     : Chunk();
   }
   has_changed_ = true;
   add_up();
@@ -123,20 +146,23 @@ void KeyCounts::join_small_chunks() {
     }
     left.keys += right.keys;
     left.records += right.records;
+    add_all(left.databases, right.databases);
     chunks_.erase(std::next(it));
   }
 }
 
 // For each chunk four numbers: 1 if it is counted, keys, records, length of its start. The start follows.
+// If the first number has the bit 2, the counts of the databases follow it.
 std::optional<std::string> KeyCounts::collect() {
   if (!std::exchange(has_changed_, false)) return std::nullopt;
   join_small_chunks();
   std::string value;
   for (const auto& [start, chunk] : chunks_) {
-    for (const uint64_t number :
-         {uint64_t{chunk.is_counted}, chunk.keys, chunk.records, uint64_t{start.size()}})
+    const uint64_t flags = (chunk.is_counted ? 1 : 0) | (chunk.databases.empty() ? 0 : 2);
+    for (const uint64_t number : {flags, chunk.keys, chunk.records, uint64_t{start.size()}})
       value += make_number_value(number);
     value += start;
+    for (const int64_t keys : chunk.databases) value += make_number_value(keys);
   }
   return value;
 }
@@ -147,9 +173,13 @@ bool KeyCounts::load(std::string_view value) {
     return read_number_value(value.substr(i * kNumberBytes, kNumberBytes)).value_or(0);
   };
   while (value.size() >= kHeaderBytes && number(3) <= value.size() - kHeaderBytes) {
-    const Chunk chunk{number(1), number(2), number(0) != 0};
-    chunks_.emplace(value.substr(kHeaderBytes, number(3)), chunk);
+    Chunk& chunk = chunks_[std::string(value.substr(kHeaderBytes, number(3)))];
+    chunk = {number(1), number(2), (number(0) & 1) != 0};
+    const size_t databases = (number(0) & 2) != 0 ? kDatabases : 0;
     value.remove_prefix(kHeaderBytes + number(3));
+    if (value.size() < databases * kNumberBytes) return false;
+    for (size_t i = 0; i < databases; ++i) chunk.databases.push_back(int64_t(number(i)));
+    value.remove_prefix(databases * kNumberBytes);
   }
   add_up();
   return value.empty() && !chunks_.empty();

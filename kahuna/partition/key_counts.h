@@ -9,12 +9,16 @@
 #include <optional>
 #include <string>
 #include <string_view>
+#include <vector>
 
 #include "kahuna/engine/engine.h"
 #include "kahuna/partition/head_cache.h"
 #include "kahuna/partition/position.h"
 
 namespace kahuna::partition {
+
+// If the key at that position lies in a database of Redis beyond 0: adds to its count. `databases` is empty or has them all.
+void add_to_database(std::vector<int64_t>& databases, std::string_view position, int64_t keys);
 
 class KeyCounts {
  public:
@@ -31,6 +35,8 @@ class KeyCounts {
   bool is_refined() const { return !has_work_; }
   // Of all listed keys (names.h); nullopt: some chunk is not counted.
   std::optional<uint64_t> total() const { return total_; }
+  // Valid with total().
+  std::vector<int64_t> databases() const;
   // One step. `end` is the partition's.
   Result<> refine(engine::Engine& engine, const HeadCache& heads, const std::string& end);
 
@@ -52,6 +58,7 @@ class KeyCounts {
     uint64_t keys = 0;
     uint64_t records = 0;  // of keys, deleted ones included
     bool is_counted = false;
+    std::vector<int64_t> databases = {};
   };
   bool needs_work(const Chunk& chunk) const {
     return !chunk.is_counted || chunk.records > 4 * chunk_records_;

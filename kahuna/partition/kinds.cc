@@ -8,6 +8,7 @@
 #include "kahuna/partition/keyspaces.h"
 #include "kahuna/partition/lock.h"
 #include "kahuna/partition/position.h"
+#include "kahuna/partition/redis_keys.h"
 #include "kahuna/partition/reshape.h"
 #include "kahuna/partition/transactions.h"
 #include "runtime/check.h"
@@ -68,6 +69,13 @@ constexpr std::array kKinds{
          .level = kFirst,
          .validate = validate_delete,
          .apply = apply_delete},
+    Kind{.number = kind_of(RequestKind::RedisDelete),
+         .name = "redis-delete",
+         .permission = Permission::kWriteKey,
+         .level = kRedisLevel,
+         .validate = validate_delete,
+         .apply = apply_redis_delete,
+         .is_durable = true},
     Kind{.number = CommandKind::kGet,
          .name = "get",
          .permission = Permission::kReadKey,

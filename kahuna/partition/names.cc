@@ -5,6 +5,7 @@
 #include <unordered_set>
 #include <utility>
 
+#include "kahuna/partition/key_counts.h"
 #include "kahuna/partition/position.h"
 #include "kahuna/partition/rows.h"
 #include "runtime/probe.h"
@@ -201,6 +202,14 @@ int64_t Names::growth_since(const PositionRange& range, Timestamp at) const {
         (range.end.empty() || change.position < range.end) && is_listed(change.position))
       growth += change.what == What::kCreated ? 1 : -1;
   return growth;
+}
+
+void Names::undo_growth(Timestamp at, std::vector<int64_t>& databases) const {
+  if (at >= newest_) return;
+  for (const Change& change : recent_)
+    if (change.version > at && change.what != What::kUpdated &&
+        descriptor_.contains(change.position))
+      add_to_database(databases, change.position, change.what == What::kCreated ? -1 : 1);
 }
 
 Timestamp Names::newest_drawn(Timestamp at) const {

@@ -82,6 +82,8 @@ class Names {
 
   // The listed keys in the range that were created after `at`, less those that were deleted. at >= floor().
   int64_t growth_since(const PositionRange& range, Timestamp at) const;
+  // Turns the present counts of the databases (key_counts.h) into those at that time. at >= floor().
+  void undo_growth(Timestamp at, std::vector<int64_t>& databases) const;
   // An odd version. No creation or deletion up to `at` has a higher odd one.
   Timestamp newest_drawn(Timestamp at) const;
 

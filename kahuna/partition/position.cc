@@ -1,5 +1,8 @@
 #include "kahuna/partition/position.h"
 
+#include <algorithm>
+
+#include "kahuna/partition/redis_keys.h"
 #include "runtime/hash.h"
 
 namespace kahuna::partition {
@@ -13,6 +16,7 @@ constexpr char kRangeMode = '\x02';
 constexpr size_t kHashBytes = 8;
 constexpr size_t kPrefixBytes = 1 + 1 + kHashBytes;
 constexpr size_t kMetaPrefixBytes = 1 + 1;
+constexpr std::string_view kPageMark("\0\5", 2), kKeyEnd("\0\1", 2);
 
 std::string hash_prefix(uint64_t hash) {
   char prefix[kPrefixBytes] = {kTenant, kHashMode};
@@ -30,13 +34,39 @@ uint64_t hash_of_space(std::string_view space) {
   return hash64(as_bytes(space));
 }
 
+bool are_page_digits(std::string_view text) {
+  return std::ranges::all_of(
+      text, [](char c) { return (c >= '0' && c <= '9') || (c >= 'a' && c <= 'f'); });
+}
+
 }  // namespace
+
+std::string_view owner_of_page(std::string_view name) {
+  if (!name.starts_with(kPagePrefix) || name.size() <= kPagePrefix.size() + kPageDigits ||
+      !are_page_digits(name.substr(kPagePrefix.size(), kPageDigits)))
+    return {};
+  return name.substr(kPagePrefix.size() + kPageDigits);
+}
+
+size_t owner_bytes_of_page(std::string_view position) {
+  if (position.size() <= kPrefixBytes + kPageDigits + 4) return 0;
+  const size_t mark = position.size() - kPageDigits - 4;
+  if (position.substr(mark, 2) != kPageMark) return 0;
+  size_t zero = position.find('\0', kPrefixBytes);
+  while (zero < mark && position[zero + 1] == '\xff') zero = position.find('\0', zero + 2);
+  return zero == mark ? mark + 2 : 0;
+}
 
 std::string_view space_of(std::string_view key) {
   return key.substr(0, key.rfind('/'));
 }
 
 std::string position_of(std::string_view key) {
+  if (const std::string_view owner = owner_of_page(key); !owner.empty())
+    return position_in(space_of(owner), owner)
+        .append(kPageMark)
+        .append(key.substr(kPagePrefix.size(), kPageDigits))
+        .append(kKeyEnd);
   const bool is_meta = key.starts_with(kReservedPrefix) && !key.starts_with(kNamedPrefix);
   std::string position = is_meta
                              ? std::string{kTenant, kMetaMode}
@@ -56,6 +86,10 @@ std::string key_of(std::string_view position) {
   if (!position.ends_with(std::string_view("\x00\x01", 2))) return {};
   if (!body.contains('\0')) return std::string(body);
   std::string key;
+  if (owner_bytes_of_page(position) > 0) {
+    key.append(kPagePrefix).append(body.substr(body.size() - kPageDigits));
+    body.remove_suffix(kPageDigits + kPageMark.size());
+  }
   key.reserve(body.size());
   for (size_t i = 0; i < body.size(); ++i) {
     key.push_back(body[i]);

@@ -26,6 +26,13 @@ inline constexpr std::string_view kNamedPrefix = "__kahuna:~";
 inline constexpr std::string_view kLockPrefix = "__kahuna:~lock:";
 inline constexpr std::string_view kSequencePrefix = "__kahuna:~seq:";
 
+// Pages of collections (redis_keys.h) have so many digits between their prefix and their key.
+inline constexpr size_t kPageDigits = 24, kTreeDigits = 16;
+// The key in the name of a page; empty: it is no page.
+std::string_view owner_of_page(std::string_view name);
+// If the position is that of a page: the length of its key's position. Otherwise 0.
+size_t owner_bytes_of_page(std::string_view position);
+
 std::string_view space_of(std::string_view key);
 std::string position_of(std::string_view key);
 // The key inside a position made by position_of; empty when malformed.

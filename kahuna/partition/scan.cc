@@ -124,9 +124,27 @@ class PageBuilder {
   ScanPage page_;
 };
 
+Result<> visit_without_pages(engine::Engine& engine, const HeadCache& heads, RecordScan scan,
+                             const RecordVisitor& visit) {
+  scan.skips_pages = false;
+  for (std::string pages;; pages.clear()) {
+    RETURN_IF_ERROR(visit_records(engine, heads, scan, [&](std::string_view at, const Head& head) {
+      const size_t owner = owner_bytes_of_page(at);
+      if (owner > 0) pages = at.substr(0, owner);
+      return owner == 0 && visit(at, head);
+    }));
+    if (pages.empty()) return {};
+    SOMETIMES(scan_skips_pages);
+    if (!scan.descending) ++pages.back();
+    (scan.descending ? scan.range.end : scan.range.start) = pages;
+    if (!scan.range.end.empty() && scan.range.start >= scan.range.end) return {};
+  }
+}
+
 // Offers the records of the range to the page, and skips long runs of deleted keys.
 Result<> fill_page(engine::Engine& engine, const HeadCache& heads, Derived& derived,
                    RecordScan scan, PageBuilder& page) {
+  scan.skips_pages = true;
   const bool may_skip = derived.has_all_names() && !scan.descending;
   const std::string space(space_start(scan.range.start));
   for (std::string last; scan.range.start < scan.range.end; last.clear()) {
@@ -196,6 +214,7 @@ Record record_of(const Head& head) {
 
 Result<> visit_records(engine::Engine& engine, const HeadCache& heads, const RecordScan& scan,
                        const RecordVisitor& visit) {
+  if (scan.skips_pages) return visit_without_pages(engine, heads, scan, visit);
   Overlay overlay(heads, scan, visit);
   bool stopped = false, malformed = false;
   const PositionRange& range = scan.range;

@@ -13,7 +13,9 @@
 #include "kahuna/partition/kinds.h"
 #include "kahuna/partition/lock.h"
 #include "kahuna/partition/operation_table.h"
+#include "kahuna/partition/pages.h"
 #include "kahuna/partition/position.h"
+#include "kahuna/partition/redis_keys.h"
 #include "kahuna/partition/rows.h"
 #include "kahuna/partition/scan.h"
 #include "kahuna/partition/state.h"
@@ -151,8 +153,12 @@ class StateMachine::Applying final : public Change {
   Revision remove(std::string_view at, const Head& found, bool expired) override {
     const bool same = expired || MUTANT(revision_not_consumed_by_delete);
     Head head{.revision = same ? found.revision : found.revision.next()};
+    // No client sees the revisions of a page, so only snapshots need its tombstone.
+    constexpr uint64_t kPageForgottenMs = uint64_t{15} * 60 * 1000;
+    uint64_t kept_ms = state_.limits.forget_after_ms;
+    if (owner_bytes_of_page(at) > 0) kept_ms = std::min(kept_ms, kPageForgottenMs);
     if (state_.level > kFirstSemanticLevel)
-      head.fields.deadline = LogTime(log_time().value() + state_.limits.forget_after_ms);
+      head.fields.deadline = LogTime(log_time().value() + kept_ms);
     return write(at, found, std::move(head));
   }
   void forget(std::string_view at, const Head& found, Timestamp horizon) override {
@@ -163,6 +169,14 @@ class StateMachine::Applying final : public Change {
     if (ForgottenNames* names = state_.limits.forgotten_names)
       names->add(at, found.revision.next());
     write(at, found, {});
+  }
+  // Follows the command's own writes.
+  Result<> drop_trees() {
+    for (const auto& [at, tree] : std::exchange(dropped_, {})) {
+      ASSIGN_OR_RETURN(const Head* now, newest(at));
+      if (tree_of(now->value) != tree) RETURN_IF_ERROR(drop_tree(*this, at, tree));
+    }
+    return {};
   }
 
  private:
@@ -175,6 +189,9 @@ class StateMachine::Applying final : public Change {
     const bool goes_on = found.alive && state_.level > kFirstSemanticLevel;
     if (head.alive) head.created = goes_on ? found.created : Origin{head.version, revision};
     if (head.alive && !found.alive) state_.gaps.cut(at);
+    if (found.value.starts_with(kTreeBegin) && state_.level >= kRedisLevel)
+      if (const auto tree = tree_of(found.value); tree && tree != tree_of(head.value))
+        dropped_.emplace_back(at, *tree);
     state_.derived.on_write(at, found, head, log_time());
     if (found.alive && !head.alive) {
       const auto writes = uint64_t(found.revision.value() - found.created.revision.value()) + 1;
@@ -200,6 +217,7 @@ class StateMachine::Applying final : public Change {
   const raft::Entry& entry_;
   const OperationId id_;
   std::vector<std::pair<OperationId, Reply>> remembered_;
+  std::vector<std::pair<std::string, uint64_t>> dropped_;  // positions of keys, and their trees
 };
 
 // --- loading ---
@@ -298,6 +316,7 @@ Result<Reply> StateMachine::State::execute(const CommandView& command, const raf
   if (kind.is_inner) {
     Applying change(*this, entry, {}, draw_version(command, last), last);
     ASSIGN_OR_RETURN(Reply reply, kind.apply(command, change));
+    RETURN_IF_ERROR(change.drop_trees());
     version = std::max(version, change.version());
     return reply;
   }
@@ -318,6 +337,7 @@ Result<Reply> StateMachine::State::execute(const CommandView& command, const raf
   if (MUTANT(stamp_ignores_last)) stamp = std::max(id.birth, command.watermark).next();
   Applying change(*this, entry, std::move(position), draw_version(command, stamp), stamp, id);
   ASSIGN_OR_RETURN(Reply reply, kind.apply(command, change));
+  RETURN_IF_ERROR(change.drop_trees());
   if (kind.checks_itself) {
     version = std::max(version, change.version());
     reply.stamp = stamp_of(reply.version);

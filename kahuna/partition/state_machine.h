@@ -103,7 +103,7 @@ inline constexpr size_t kOperationRecordsMax = 65'536;
 // kInvalid / kTooLarge, with a text that says the limit. Called by the gateway and by
 // clients.
 Result<> validate(const Command& command);
-Result<> validate_key(std::string_view key);
+Result<> validate_key(std::string_view key, SemanticLevel level = kCurrentSemanticLevel);
 
 // Entry payloads (schemas/command.fbs). decode refuses anything the verifier does not accept.
 // `stamp` is the leader's log time, beside the command and no part of it: CommandView::log_time.
@@ -303,6 +303,8 @@ class StateMachine {
 
   // The record of a key; nullopt when absent or deleted. kWrongPartition when out of range.
   Result<std::optional<Record>> get(std::string_view key, Timestamp at = kLatest);
+  // The value of a page, if its key has that revision and neither has an intent. Valid until the next call.
+  Result<std::optional<std::string_view>> page(std::string_view name, Revision of_key);
   // Of what lies under no key's position, such as leases.
   Result<std::optional<Record>> record_at(const std::string& position);
   Result<> visit(const PositionRange& range,
@@ -322,6 +324,8 @@ class StateMachine {
   Result<ListPage> list(const ListRequest& request);
   // The keys that a listing of all would show; nullopt: `at` is too long ago.
   Result<std::optional<uint64_t>> count(Timestamp at);
+  // After count() has given a number: the keys of each database of Redis beyond 0 (redis_keys.h). May be empty.
+  std::vector<int64_t> count_databases(Timestamp at) const;
   // Whether derive() has nothing to do.
   bool is_derived() const;
   bool has_all_deadlines() const;  // else first_mortal() may lack later ones
@@ -346,6 +350,7 @@ class StateMachine {
   const Transactions& transactions() const;
   // The recorded reply of an operation.
   std::optional<Reply> executed(const OperationId& id) const;
+  bool is_too_old(const OperationId& id) const { return id.birth < floor(); }
   // Of what lies there, the newest that there was at `at`; it may be gone by then, and never written
   // has revision -1 and no version.
   struct Seen {

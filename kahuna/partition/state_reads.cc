@@ -52,7 +52,7 @@ Result<Head> StateMachine::State::head_at(const std::string& position, Timestamp
 Result<bool> StateMachine::State::is_unchanged(const PositionRange& range, Timestamp since,
                                                Timestamp now, size_t& rows, std::string& next) {
   bool unchanged = true;
-  RETURN_IF_ERROR(visit_records(engine, heads, {.range = range, .at = now},
+  RETURN_IF_ERROR(visit_records(engine, heads, {.range = range, .at = now, .skips_pages = true},
                                 [&](std::string_view position, const Head& head) {
                                   if (head.revision.value() < 0) return true;
                                   if (rows == 0) {
@@ -68,7 +68,7 @@ Result<bool> StateMachine::State::is_unchanged(const PositionRange& range, Times
 
 Result<uint64_t> StateMachine::State::sum_of(const PositionRange& range, size_t& rows, Timestamp at,
                                              uint64_t sum) {
-  RETURN_IF_ERROR(visit_records(engine, heads, {.range = range, .at = at},
+  RETURN_IF_ERROR(visit_records(engine, heads, {.range = range, .at = at, .skips_pages = true},
                                 [&](std::string_view position, const Head& head) {
                                   if (head.revision.value() < 0) return true;
                                   if (rows == 0) return false;
@@ -87,6 +87,21 @@ Result<std::optional<Record>> StateMachine::get(std::string_view key, Timestamp 
     return fail(ErrorCode::kWrongPartition, "the key belongs to another partition");
   ASSIGN_OR_RETURN(const Head head, state.head_at(position, at));
   return head.alive ? std::optional(state.told(head)) : std::nullopt;
+}
+
+Result<std::optional<std::string_view>> StateMachine::page(std::string_view name, Revision of_key) {
+  State& state = *state_;
+  const std::string position = position_of(name);
+  std::string owner = position.substr(0, owner_bytes_of_page(position));
+  if (owner.empty()) return std::nullopt;
+  owner.back() = '\1';
+  if (!state.descriptor.contains(owner) || state.transactions.find(owner) ||
+      state.transactions.find(position))
+    return std::nullopt;
+  ASSIGN_OR_RETURN(const Head* head, state.head(owner));
+  if (!head->alive || head->revision != of_key) return std::nullopt;
+  ASSIGN_OR_RETURN(head, state.head(position));
+  return head->value;
 }
 
 Result<StateMachine::Seen> StateMachine::seen(const std::string& position, Timestamp at) {
@@ -211,6 +226,12 @@ Result<std::optional<uint64_t>> StateMachine::count(Timestamp at) {
   const int64_t later =
       MUTANT(count_ignores_its_time) ? 0 : state.derived.names.growth_since(all, at);
   return *counts.total() - later;
+}
+
+std::vector<int64_t> StateMachine::count_databases(Timestamp at) const {
+  std::vector<int64_t> counts = state_->derived.counts.databases();
+  state_->derived.names.undo_growth(at, counts);
+  return counts;
 }
 
 }  // namespace kahuna::partition

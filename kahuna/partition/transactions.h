@@ -45,7 +45,8 @@ enum class Verdict : uint8_t {
 enum class Keeps : uint8_t {
   kNothing = 0,
   kExpiry = 1,
-  kValue = 2  // only the expiry changes; an absent key stays absent
+  kValue = 2,  // only the expiry changes; an absent key stays absent
+  kEnds = 3    // of a page: the value is a patch (pages.h). An intent has the whole value
 };
 
 struct Intent {
@@ -58,6 +59,7 @@ struct Intent {
   uint64_t ttl_ms = 0;
   Keeps keeps = Keeps::kNothing;
   std::string value;
+  bool from_redis = false;
 };
 
 struct TransactionRecord {

@@ -65,6 +65,12 @@ struct Request {
   Timestamp age = {};      // of the transaction that reads (attempt.h)
 };
 
+// An operation whose effects a transaction carries (schemas/txn.fbs).
+struct Receipt {
+  OperationId id;
+  std::string note;
+};
+
 struct Reply {
   bool done = false;  // false: a condition did not hold, or nothing was found
   Revision revision;

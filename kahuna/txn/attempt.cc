@@ -5,6 +5,8 @@
 #include <utility>
 
 #include "kahuna/partition/position.h"
+#include "kahuna/partition/redis_keys.h"
+#include "kahuna/txn/receipts.h"
 #include "runtime/probe.h"
 #include "schemas/body.h"
 #include "schemas/keys_generated.h"
@@ -339,11 +341,13 @@ struct Attempt::State : std::enable_shared_from_this<State> {
         const auto value = write.value ? bytes_in(builder, *write.value) : 0;
         const Read since = read_of(partition::position_of(key));
         all_writes.push_back(CreateWrite(builder, name, value, !write.value, millis_of(write.ttl),
-                                         since.at.value(), since.revision, write.keeps));
+                                         since.at.value(), since.revision, write.keeps,
+                                         options.from_redis));
       }
       const auto its_writes = builder.CreateVector(all_writes);
+      const auto receipts = put_receipts(builder, how.receipts);
       return CreateTransaction(builder, age.value(), its_reads, its_writes, 0, 0, 0, session,
-                               bytes_in(builder, how.note), how.records_outcome);
+                               bytes_in(builder, how.note), how.records_outcome, receipts);
     });
   }
 };
@@ -404,17 +408,23 @@ void Attempt::State::look(const std::string& key, Callback<void(Result<Seen>)> d
     if (auto noted = self->note({partition::position_of(key), {}}, read, reply->uncertain); !noted)
       return done(fail(std::move(noted.error())));
     uint64_t ttl_ms = 0;
+    bool from_redis = false;
     if (self->is_single_partition()) {
-      if (const auto checked = Body<Checked>::read(reply->body)) ttl_ms = (*checked)->ttl_ms();
+      if (const auto checked = Body<Checked>::read(reply->body)) {
+        ttl_ms = (*checked)->ttl_ms();
+        from_redis = (*checked)->from_redis();
+      }
     } else if (const auto details = Body<keys::Details>::read(reply->body)) {
       ttl_ms = (*details)->ttl_ms();
+      from_redis = (*details)->type() == partition::kRedisType;
     }
     done(Seen{.exists = reply->done,
               .value = {.value = std::move(reply->value),
                         .revision = reply->revision,
                         .stamp = reply->stamp,
                         .version = reply->version},
-              .ttl = Duration::millis(static_cast<int64_t>(ttl_ms))});
+              .ttl = Duration::millis(static_cast<int64_t>(ttl_ms)),
+              .from_redis = from_redis});
   };
   if (is_single_partition()) return read_single_partition(key, false, std::move(on_reply));
   Request request{.kind = kRead, .key = key};
@@ -582,6 +592,10 @@ void Attempt::extend(std::string_view key, std::optional<Duration> ttl) {
   constexpr uint8_t kValue = 2;
   state_->write(key, {.value = std::string(), .ttl = ttl, .keeps = kValue});
 }
+void Attempt::patch(std::string_view page, std::string patch) {
+  constexpr uint8_t kEnds = 3;
+  state_->write(page, {.value = std::move(patch), .keeps = kEnds});
+}
 void Attempt::remove(std::string_view key) {
   state_->write(key, {});
 }
@@ -590,6 +604,10 @@ ReadSet Attempt::read_set() const {
   ReadSet set{state_->at, state_->is_uncertain, state_->first_read, {}, state_->restart.certain};
   for (const auto& read : state_->reads) set.ranges.insert(set.ranges.end(), read.first);
   return set;
+}
+
+Timestamp Attempt::snapshot() const {
+  return state_->at;
 }
 
 void Attempt::adopt(const ReadSet& reads) {

@@ -39,6 +39,7 @@ struct TransactionOptions {
   bool checks_at_commit = false;
   // No attempt follows at once, so a failed commit requests no timestamp for its Restart.
   bool runs_once = false;
+  bool from_redis = false;  // its writes mark their keys (partition/redis_keys.h)
 };
 
 struct Committed {
@@ -56,6 +57,7 @@ struct CommitAs {
   // For a read-only transaction in a bucket or partition: confirms that its reads held at one time
   // of the cluster's clock, which orders it among all transactions.
   bool takes_place = false;
+  std::vector<Receipt> receipts = {};  // needs an anchor, and a write or records_outcome
 };
 
 // The state that an unconfirmed read-only attempt passes to the next one (kahuna/node/transactions/read_confirmation.h).
@@ -87,6 +89,7 @@ class Attempt {
     bool exists = false;
     Value value;        // a deleted key has a revision too
     Duration ttl = {};  // remaining; zero: it does not expire
+    bool from_redis = false;
   };
   void look(std::string_view key, Callback<void(Result<Seen>)> done);
   // For a key that this attempt has written, `done` runs inside the call.
@@ -121,8 +124,12 @@ class Attempt {
   void replace(std::string_view key, std::string_view value);
   // Only its expiry changes; none: it does not expire.
   void extend(std::string_view key, std::optional<Duration> ttl);
+  // Changes a page of a collection (partition/pages.h).
+  void patch(std::string_view page, std::string patch);
 
   ReadSet read_set() const;
+  // The time of its reads; 0: it has none.
+  Timestamp snapshot() const;
   // Takes over the reads of another attempt. Only writes, expect() and commit() may follow.
   void adopt(const ReadSet& reads);
 

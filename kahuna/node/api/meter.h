@@ -33,7 +33,7 @@ Ending ending_of(ErrorCode code);
 class Meter {
  public:
   // Further operations are counted as "other", so that names from clients cannot fill the memory.
-  static constexpr size_t kOperationsMax = 400;
+  static constexpr size_t kOperationsMax = 640;
 
   struct Operation {
     std::string protocol, name;

@@ -32,6 +32,14 @@ class Partitions {
   virtual Result<> propose(PartitionId partition, partition::Command command, Written done) = 0;
   // Reads a state that includes all entries committed before this call.
   virtual Result<> read(ReadRequest request, Reader reader) = 0;
+  // The cluster's level, as far as this loop knows it.
+  virtual SemanticLevel level() const { return kCurrentSemanticLevel; }
+  // StateMachine::page() of the replica on this loop, if it needs no disk. Valid until the next call.
+  virtual std::optional<std::string_view> cached_page(PartitionId /*partition*/,
+                                                      std::string_view /*name*/,
+                                                      Revision /*of_key*/) {
+    return std::nullopt;
+  }
   // Hands leadership to that node's replica. `done` may be empty.
   virtual Result<> transfer(PartitionId partition, NodeId to, Moved done) = 0;
 };

@@ -1,6 +1,6 @@
 // The events that replicas publish, and their subscribers on one loop.
 //
-// LeaderChanged goes to every loop, the three events of leaders stay on their loop, and all others go to the main loop.
+// LeaderChanged goes to every loop, the four events of leaders stay on their loop, and all others go to the main loop.
 // An event of the same loop reaches its subscribers at once, while its replica is on the stack. An event of
 // another loop arrives with that loop's next batch. Subscribers run in the order of subscription.
 #pragma once
@@ -25,7 +25,10 @@ struct MapRecordWritten {
   std::string key;  // in meta; empty: a snapshot has replaced all records
 };
 
-// Leaders publish these three.
+// Leaders publish these four.
+struct CollectionWritten {
+  std::string key;  // its value is a collection of Redis now
+};
 struct LeaseExpired {
   std::string lease;
 };
@@ -72,10 +75,11 @@ struct SlowDiskNotice {
   std::string text;
 };
 
-using ReplicaEvent = std::variant<LeaderChanged, MetaServing, MetaApplied, MapRecordWritten,
-                                  LeaseExpired, LockExpired, AbandonedTransaction, RangeChanged,
-                                  SplitSaved, PartitionFrozen, PartitionAbsorbed, ShapeChanged,
-                                  StorageFailed, DiskFull, DamageNotice, SlowDiskNotice>;
+using ReplicaEvent =
+    std::variant<LeaderChanged, MetaServing, MetaApplied, MapRecordWritten, LeaseExpired,
+                 LockExpired, AbandonedTransaction, CollectionWritten, RangeChanged, SplitSaved,
+                 PartitionFrozen, PartitionAbsorbed, ShapeChanged, StorageFailed, DiskFull,
+                 DamageNotice, SlowDiskNotice>;
 
 class ReplicaEvents {
  public:

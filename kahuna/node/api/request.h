@@ -25,6 +25,15 @@ inline constexpr partition::CommandKind
     kWatchRequest = partition::kind_of(partition::RequestKind::Watch),
     kScriptRequest = partition::kind_of(partition::RequestKind::Script),
     kFrontendRequest = partition::kind_of(partition::RequestKind::Frontend);
+// Between Redis frontends (routing/frontend_channel.h).
+inline constexpr partition::CommandKind kRedisRunRequest =
+                                            partition::kind_of(partition::RequestKind::RedisRun),
+                                        kRedisReadRequest =
+                                            partition::kind_of(partition::RequestKind::RedisRead),
+                                        kRedisWaitRequest =
+                                            partition::kind_of(partition::RequestKind::RedisWait),
+                                        kRedisNoticeRequest =
+                                            partition::kind_of(partition::RequestKind::RedisNotice);
 // For the placer (placer.h). Place: the key is the text of an admin command. The other two have bodies of
 // schemas/placement.fbs.
 inline constexpr partition::CommandKind kPlaceRequest =

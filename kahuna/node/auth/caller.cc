@@ -5,6 +5,7 @@
 #include "kahuna/keyspace/prefixes.h"
 #include "kahuna/node/auth/gate.h"
 #include "kahuna/partition/position.h"
+#include "kahuna/partition/redis_keys.h"
 #include "runtime/probe.h"
 
 namespace kahuna::node {
@@ -178,6 +179,12 @@ Result<> Caller::may_enter() {
                  "this cluster has users: present a password, a token or a certificate"});
 }
 
+// A key has the same rights in every database of Redis, and so have its pages.
+static std::string_view named_by_client(std::string_view name) {
+  const std::string_view owner = partition::owner_of_page(name);
+  return partition::split_database(owner.empty() ? name : owner).key;
+}
+
 Result<> Caller::may(Right right, std::string_view key) {
   return may_use(right, key, /*is_prefix=*/false);
 }
@@ -195,6 +202,7 @@ Result<> Caller::may_all(Right right, std::string_view prefix) {
 Result<> Caller::may_use(Right right, std::string_view name, bool is_prefix) {
   RETURN_IF_ERROR(identify_now());
   std::string_view noun = "key";
+  name = named_by_client(name);
   if (name.starts_with(partition::kLockPrefix)) {
     name.remove_prefix(partition::kLockPrefix.size());
     noun = "lock";
@@ -211,6 +219,7 @@ Result<> Caller::may_use(Right right, std::string_view name, bool is_prefix) {
 }
 
 bool Caller::may_see(std::string_view key) const {
+  key = named_by_client(key);
   if (key.starts_with(partition::kLockPrefix))
     key.remove_prefix(partition::kLockPrefix.size());
   else if (key.starts_with(partition::kSequencePrefix))

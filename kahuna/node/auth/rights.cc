@@ -80,6 +80,7 @@ Result<> on_commit(Caller& caller, const Request& request) {
     RETURN_IF_ERROR(caller.may(Right::kWrite, view_of(write->key())));
     if (MUTANT(only_first_write_judged)) break;
   }
+  if (transaction->receipts()) RETURN_IF_ERROR(caller.may_administer("a commit with receipts"));
   for (const txn::Condition* condition : all(transaction->conditions()))
     RETURN_IF_ERROR(caller.may(Right::kRead, view_of(condition->key())));
   for (const auto* steps : {transaction->then(), transaction->otherwise()})

@@ -118,6 +118,7 @@ LoopStatus Shard::status() const {
 
 void Shard::set_level(SemanticLevel level) {
   if (!groups_) return;
+  level_ = std::max(level_, level);
   groups_->proposer().set_level(level);
   if (level >= journal::kDeferredHeadersLevel) journal_->defer_headers();
   packs_messages_ = level >= kPackedMessagesLevel;
@@ -216,6 +217,7 @@ uint64_t Shard::loops_of(const wire::PeerBatch& batch) const {
 void Shard::publish(ReplicaEvent event) {
   const bool stays = std::holds_alternative<LeaseExpired>(event) ||
                      std::holds_alternative<LockExpired>(event) ||
+                     std::holds_alternative<CollectionWritten>(event) ||
                      std::holds_alternative<AbandonedTransaction>(event);
   if (stays || (loop_ != 0 && std::holds_alternative<LeaderChanged>(event)))
     links_.events->publish(event);

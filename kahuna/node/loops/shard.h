@@ -51,6 +51,9 @@ class Shard final : public Partitions, public Groups::Hooks, public ShardEngine:
   Result<> propose(PartitionId partition, partition::Command command, Written done) override;
   Result<> read(ReadRequest request, Reader reader) override;
   Result<> transfer(PartitionId partition, NodeId to, Moved done) override;
+  SemanticLevel level() const override { return level_; }
+  std::optional<std::string_view> cached_page(PartitionId partition, std::string_view name,
+                                              Revision of_key) override;
   size_t open_requests() const { return writes_.size() + reads_.size() + transfers_.size(); }
 
   // Takes the messages of a verified batch that are for this loop.
@@ -143,6 +146,7 @@ class Shard final : public Partitions, public Groups::Hooks, public ShardEngine:
   void send_to(NodeId peer, const Value& value);
   void ship(Outbox& outbox);
   void read_again(Token token);
+  bool expires_first(Token token, ReadRequest& request, const ReadAnswer& answer);
 
   Host& host_;
   const Options& options_;
@@ -156,6 +160,7 @@ class Shard final : public Partitions, public Groups::Hooks, public ShardEngine:
   std::unique_ptr<ShardEngine> engine_;  // null on the home loop
   NodeId self_;
   bool has_begun_ = false, packs_messages_ = false;
+  SemanticLevel level_ = kFirstSemanticLevel;
   Layout layout_;
   std::unique_ptr<Groups> groups_;
   std::vector<std::unique_ptr<Outbox>> outboxes_;

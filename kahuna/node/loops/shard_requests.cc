@@ -1,7 +1,9 @@
 // The requests to one loop's replicas.
 
+#include "kahuna/node/api/meta.h"
 #include "kahuna/node/loops/shard.h"
 #include "kahuna/node/memory/script_turn.h"
+#include "kahuna/partition/redis_keys.h"
 #include "kahuna/partition/reshape.h"
 #include "runtime/probe.h"
 
@@ -61,6 +63,16 @@ Result<> Shard::transfer(PartitionId partition, NodeId to, Moved done) {
   return accepted;
 }
 
+std::optional<std::string_view> Shard::cached_page(PartitionId partition, std::string_view name,
+                                                   Revision of_key) {
+  partition::StateMachine* state =
+      groups_ && is_here(partition) ? groups_->state(partition) : nullptr;
+  if (!state) return std::nullopt;
+  engine::CachedReads reads;
+  const auto page = state->page(name, of_key);
+  return page && reads.take_fetches().empty() ? *page : std::nullopt;
+}
+
 void Shard::finish_read(Token token, Result<ReadAnswer> answer) {
   if (Reader reader = reads_.take(token); reader.done) reader.done(std::move(answer));
 }
@@ -74,6 +86,29 @@ void Shard::read_again(Token token) {
   const ReadRequest& request = reading_[static_cast<uint32_t>(token)];
   if (auto accepted = groups_->reads().repeat(request.partition, token, request.query); !accepted)
     on_read(token, std::move(accepted));
+}
+
+// A read must not show a key after its deadline. It must not hide it either, because the log time of the next leader may
+// be earlier. So the expiry is committed first.
+bool Shard::expires_first(Token token, ReadRequest& request, const ReadAnswer& answer) {
+  const partition::Fields* fields = answer.record ? &answer.record->fields : nullptr;
+  if (!fields || !fields->deadline || fields->deadline >= request.query.now ||
+      (fields->type != 0 && fields->type != partition::kRedisType) || request.query.at != kLatest ||
+      request.query.kind == partition::kLockShow || request.has_expired ||
+      request.partition == kMetaPartition)
+    return false;
+  partition::Command expiry{
+      .kind = partition::kExpire,
+      .body = partition::expiry_of({partition::position_of(request.query.key)})};
+  const auto done = [this, token](const Result<partition::Reply>& reply) {
+    if (reply) return read_again(token);
+    on_read(token, fail(ErrorCode::kNotLeader, "leadership was lost before the key had expired"));
+  };
+  if (!propose(request.partition, std::move(expiry), done)) return false;
+  SOMETIMES(read_expires_its_key);
+  request.has_expired = true;
+  reading_[static_cast<uint32_t>(token)] = std::move(request);
+  return true;
 }
 
 void Shard::on_read(Token token, Result<> granted) {
@@ -102,6 +137,7 @@ void Shard::on_read(Token token, Result<> granted) {
     reading_[static_cast<uint32_t>(token)] = std::move(request);
     return;
   }
+  if (answer && expires_first(token, request, *answer)) return;
   if (request.query.kind == partition::kListPart) groups_->saver().on_listed(request.partition);
   if (!answer && answer.error().code == ErrorCode::kDamaged)
     publish(StorageFailed{answer.error(), /*is_engine_damaged=*/true});

@@ -110,7 +110,9 @@ void EventLog::add(PartitionId partition, Index entry, const partition::StateMac
       continue;
     if (same && MUTANT(expiries_are_no_events)) continue;
     std::string key = partition::key_of(change.position);
-    if (key.empty() || key.starts_with(partition::kReservedPrefix)) continue;
+    if (key.empty() || (key.starts_with(partition::kReservedPrefix) &&
+                        (change.alive || !key.starts_with(partition::kDatabasePrefix))))
+      continue;
     const What what = change.alive ? What::kPut : same ? What::kExpire : What::kDelete;
     append(log, {entry, what, std::move(key), change.holder, change.value, change.revision,
                  change.version});
@@ -119,6 +121,12 @@ void EventLog::add(PartitionId partition, Index entry, const partition::StateMac
     if (watchers_.empty()) continue;
     if (const auto exact = keys_.find(event.key); exact != keys_.end())
       concern(exact->second, partition, entry);
+    if (const auto names = prefixes_.find(partition::kDatabasePrefix.size());
+        names != prefixes_.end() && what != What::kPut)
+      if (const auto redis = names->second.find(std::string(partition::kDatabasePrefix));
+          redis != names->second.end())
+        concern(redis->second, partition, entry);
+    if (event.key.starts_with(partition::kReservedPrefix)) continue;
     for (const auto& [length, names] : prefixes_) {
       if (length > event.key.size()) break;
       if (const auto prefix = names.find(event.key.substr(0, length)); prefix != names.end())
@@ -178,6 +186,8 @@ void EventLog::notify_watchers() {
 bool EventLog::matches(const WatchQuery& query, const Event& event) {
   // A lagging replica applies such an event after the watch has begun.
   if (event.version <= query.from) return false;
+  if (query.for_redis()) return event.what != What::kPut;
+  if (event.key.starts_with(partition::kReservedPrefix)) return false;
   return query.prefix ? event.key.starts_with(query.key) : event.key == query.key;
 }
 

@@ -119,6 +119,13 @@ std::vector<NodeStatus::Peer> Peers::status() const {
   return all;
 }
 
+std::vector<NodeId> Peers::present() const {
+  std::vector<NodeId> nodes;
+  for (const RosterMember& m : roster().members)
+    if (m.state != MemberState::kRemoved) nodes.push_back(m.node);
+  return nodes;
+}
+
 PeerTable Peers::table() const {
   PeerTable table{.hello = own_hello(), .level = level_};
   table.hello.wall = {};
@@ -126,12 +133,12 @@ PeerTable Peers::table() const {
   for (const RosterMember& m : roster().members) {
     const Dialer* dialer = dialer_of(m.node);
     const bool is_direct = dialer && dialer->up() && dialer->relay().empty();
-    table.members.push_back(
-        {.node = m.node,
-         .name = m.name,
-         .address = to_string(address_of(m)),
-         .is_connected = dialer && dialer->requests->up(),
-         .direct = is_direct ? std::optional(dialer->address()) : std::nullopt});
+    table.members.push_back({.node = m.node,
+                             .name = m.name,
+                             .address = to_string(address_of(m)),
+                             .is_connected = dialer && dialer->requests->up(),
+                             .direct = is_direct ? std::optional(dialer->address()) : std::nullopt,
+                             .is_removed = m.state == MemberState::kRemoved});
   }
   return table;
 }

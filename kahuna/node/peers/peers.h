@@ -83,6 +83,7 @@ class Peers final : public Forwarder,
   // The median of the members' wall clocks, as far as they are known.
   WallTime wall() const;
   std::vector<NodeId> connected() const;
+  std::vector<NodeId> present() const;  // the members that are not removed, this node included
   // The address that this node announces.
   Address advertised() const;
   // The cluster's level, as passed to the replicas.

@@ -13,6 +13,7 @@
 #include "kahuna/node/replica/split_merge.h"
 #include "kahuna/node/replica/state_saver.h"
 #include "kahuna/partition/kinds.h"
+#include "kahuna/partition/redis_keys.h"
 #include "kahuna/partition/reshape.h"
 #include "runtime/check.h"
 #include "runtime/probe.h"
@@ -124,7 +125,11 @@ bool Applier::apply_one(Group& group, const raft::Entry& entry) {
   proposer_.observe({reply->stamp, reply->version});
   events_.add(group.id, entry.index, group.state);
   if (group.replica.role() == raft::Role::kLeader) {
-    for (const auto& change : group.state.changed()) group.expiry.changed(entry.index, change);
+    for (const auto& change : group.state.changed()) {
+      group.expiry.changed(entry.index, change);
+      if (change.value.starts_with(partition::kCollectionBegin))
+        hooks_.publish(CollectionWritten{partition::key_of(change.position)});
+    }
     if (!group.expiry.is_named(entry.index))
       maintenance_.pace.on_writes(group.state.changed().size(), host_.clock->now());
     group.expiry.applied(entry.index);

@@ -1,7 +1,7 @@
 // Requests between the frontends of two nodes.
 //
 // A request with a key reads the notice of that name. One without a key carries a call of a REST or gRPC session to the
-// node that holds the session.
+// node that holds the session. Redis frontends have four kinds of their own, and define their values.
 #pragma once
 
 #include <functional>
@@ -10,6 +10,7 @@
 #include <utility>
 
 #include "kahuna/node/api/handlers.h"
+#include "kahuna/partition/redis_keys.h"
 
 namespace kahuna::node {
 
@@ -22,10 +23,35 @@ class FrontendChannel {
                                     .sender = Sender::kOtherNode,
                                     .has_deadline = false,
                                     .serve = [this](Call&& call) { serve(std::move(call)); }});
+    Handler redis{.name = "redis-run",
+                  .permission = partition::Permission::kAdmin,
+                  .effect = Effect::kWrites,
+                  .level = partition::kRedisLevel,
+                  .ends_with_leader = true,
+                  .serve = [this](Call&& call) {
+                    if (serve_redis) return serve_redis(std::move(call));
+                    call.done({.error = {ErrorCode::kVersion, "this node has no Redis port"}});
+                  }};
+    handlers.add(kRedisRunRequest, redis);
+    redis.name = "redis-read";
+    redis.effect = Effect::kControls;
+    handlers.add(kRedisReadRequest, redis);
+    redis.name = "redis-wait";
+    redis.is_long_poll = true;
+    handlers.add(kRedisWaitRequest, redis);
+    redis.name = "redis-notice";
+    redis.runs_on = Place::kAnyNode;
+    redis.sender = Sender::kNode;
+    redis.on_every_loop = true;
+    redis.is_long_poll = redis.ends_with_leader = false;
+    handlers.add(kRedisNoticeRequest, redis);
   }
 
   std::map<std::string, std::string> notices;
   std::function<void(Request&&, Respond)> serve_session;  // empty: the node has no such frontend
+  std::function<void(Call&&)> serve_redis;                // likewise
+  // A leader on this loop has written a collection. It runs inside the apply. May be empty.
+  std::function<void(const std::string& key)> on_collection;
 
  private:
   void serve(Call&& call) {

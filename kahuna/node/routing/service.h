@@ -55,6 +55,7 @@ class Service {
     LeaderHints::Candidates possible_leaders;
     // For frontends.
     Gate* gate = nullptr;
+    std::function<std::vector<NodeId>()> members;
     std::function<void(Callback<void(const NodeStatus&)>)> collect_status;
   };
 
@@ -87,6 +88,13 @@ class Service {
   void on_loop_response(Token token, Response&& response);
   size_t loop() const { return loop_; }
   NodeId self() const { return self_; }  // none until open()
+  // Those that are not removed, this node included.
+  std::vector<NodeId> members() const { return links_.members ? links_.members() : std::vector{self_}; }
+  SemanticLevel level() const { return partitions_.level(); }
+  // Partitions::cached_page().
+  std::optional<std::string_view> cached_page(std::string_view name, Revision of_key) {
+    return partitions_.cached_page(partition_of(name), name, of_key);
+  }
   // For a handler on the leader of meta: proposes the change as the call's operation, and responds. Without a
   // change, the call is done already.
   void write_meta(Call& call, Result<std::optional<partition::Command>> change);

@@ -28,6 +28,7 @@ struct Listing::Pending {
   std::optional<std::string> bound;                  // some partition's page ends here
   bool counts = false;
   std::optional<int64_t> count = 0;  // of all keys; none: some partition has not counted
+  std::vector<int64_t> databases;    // as in keys::Listing
   std::optional<Error> error;
   Callback<void(Response&&)> done;
 
@@ -46,6 +47,10 @@ struct Listing::Pending {
     } else if (counts) {
       count =
           count && (*body)->count() >= 0 ? std::optional(*count + (*body)->count()) : std::nullopt;
+      if (const auto* its = (*body)->databases()) {
+        databases.resize(std::max<size_t>(databases.size(), its->size()));
+        for (uint32_t i = 0; i < its->size(); ++i) databases[i] += its->Get(i);
+      }
     } else {
       if ((*body)->items())
         for (const keys::Listed* item : *(*body)->items())
@@ -83,7 +88,8 @@ struct Listing::Pending {
       const auto all = builder.CreateVector(items);
       flatbuffers::Offset<flatbuffers::Vector<uint8_t>> rest;
       if (!next.empty()) rest = bytes(next);
-      return keys::CreateListing(builder, all, rest, 0, counts ? count.value_or(-1) : -1);
+      const auto others = databases.empty() ? 0 : builder.CreateVector(databases);
+      return keys::CreateListing(builder, all, rest, 0, counts ? count.value_or(-1) : -1, others);
     });
     done(Response{.answer = Answer::kFound, .version = request.at, .body = body});
   }
@@ -159,6 +165,7 @@ void Listing::on_pages(const std::shared_ptr<Pending>& pending) {
   pending->error.reset();
   pending->bound.reset();
   pending->count = 0;
+  pending->databases.clear();
   pending->found.clear();
   host_.clock->call_at(again, lifetime_.guard([this, pending] { read_partitions(pending); }));
 }

@@ -198,7 +198,8 @@ void Watches::serve(Request&& request, Done done) {
   if (!body || request.command.key.size() > partition::kKeyBytesMax)
     return done(Response{.error = {ErrorCode::kInvalid, "the request's body is not understood"}});
   if (const std::string& name = request.command.key;
-      name.starts_with(partition::kReservedPrefix) || (name.empty() && !(*body)->prefix()))
+      (name.starts_with(partition::kReservedPrefix) && name != partition::kDatabasePrefix) ||
+      (name.empty() && !(*body)->prefix()))
     return done(
         Response{.error = {ErrorCode::kInvalid,
                            name.empty() ? "the key is empty; to watch all keys, make it a prefix"

@@ -21,6 +21,7 @@ OtherLoop::OtherLoop(Host& host, const Options& options, SharedParts& shared, Sh
                 .map = map_,
                 .meta = nullptr,
                 .connected = [this] { return links_.connected(); },
+                .members = [this] { return links_.table().present(); },
                 .has_timeline = [this] { return links_.table().level > kFirstSemanticLevel; }}),
       links_(options, serving_.service, shard.main_loop()),
       arrivals_(host, *this, nullptr, options) {

@@ -29,6 +29,7 @@ Serving::Serving(World its_world)
                 .peers = world.connected,
                 .programs = world.shared.programs}),
       frontends_(world.options.fronts.size()) {
+  service.links().members = world.members;
   service.budget()->share(world.shared.memory);
   world.shared.entries[service.loop()]->accept = [this](size_t place, uint16_t port, auto stream,
                                                         size_t full) {
@@ -60,6 +61,9 @@ void Serving::subscribe() {
     if (event.partition == kMetaPartition) timestamps.look_again();
     service.on_leader(event.partition);
     notify_waiters_soon();
+  });
+  events.subscribe<CollectionWritten>([this](const auto& event) {
+    if (const auto& notify = service.frontends().on_collection) notify(event.key);
   });
   events.subscribe<LeaseExpired>([this](const auto& event) { leases_.finish(event.lease); });
   events.subscribe<LockExpired>([this](const auto& event) {

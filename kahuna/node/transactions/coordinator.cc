@@ -6,6 +6,7 @@
 #include "kahuna/node/transactions/read_confirmation.h"
 #include "kahuna/partition/kinds.h"
 #include "kahuna/partition/position.h"
+#include "kahuna/partition/redis_keys.h"
 #include "kahuna/partition/steps.h"
 #include "runtime/probe.h"
 #include "schemas/body.h"
@@ -49,6 +50,7 @@ struct Coordinator::Work {
     uint8_t keeps = 0;
     Timestamp at;
     int64_t revision = CheckedRead::kAnyRevision;
+    bool from_redis = false;
   };
   OperationId id;  // of this run
   OperationId of;  // the client's
@@ -61,6 +63,7 @@ struct Coordinator::Work {
   bool is_uncertain = false;     // expand_plan() made an uncertain read
   std::vector<CheckedRead> reads;
   std::vector<Write> writes;
+  std::vector<txn::Receipt> receipts;
   std::optional<Body<txn::Transaction>> steps;  // of a plan
   std::string results, note;                    // of the steps
 
@@ -79,7 +82,8 @@ struct Coordinator::Work {
         if (!write) continue;
         const auto key = bytes_in(builder, write->key), value = bytes_in(builder, write->value);
         list.push_back(txn::CreateWrite(builder, key, value, write->deletes, write->ttl_ms,
-                                        write->at.value(), write->revision, write->keeps));
+                                        write->at.value(), write->revision, write->keeps,
+                                        write->from_redis));
       }
       flatbuffers::Offset<flatbuffers::Vector<flatbuffers::Offset<txn::Key>>> names;
       if (has_anchor) {
@@ -137,7 +141,12 @@ Result<> Coordinator::read(const Request& request, Work& work) {
                            .ttl_ms = write->ttl_ms(),
                            .keeps = write->keeps(),
                            .at = Timestamp(write->at()),
-                           .revision = write->revision()});
+                           .revision = write->revision(),
+                           .from_redis = write->from_redis()});
+  for (const txn::StoredReceipt* receipt : all((*body)->receipts()))
+    if (const txn::Id* id = receipt->id())
+      work.receipts.push_back(
+          {{id->client(), id->sequence(), Watermark(id->birth())}, text_of(receipt->note())});
   if ((*body)->conditions() || (*body)->then() || (*body)->otherwise())
     work.steps = std::move(body);
   else
@@ -173,7 +182,7 @@ Response Coordinator::run(Suspend s, Request& request) {
   }
   const Time until = std::max(work.deadline, host_.clock->now() + Duration::seconds(1));
   const auto outcome = messages_.decide(s, work.id, work.anchor, commit, until,
-                                        commit ? work.note : std::string(), work.of);
+                                        commit ? work.note : std::string(), work.of, work.receipts);
   if (!outcome)
     return refuse(
         {ErrorCode::kUnknown, "it is not known in time whether the transaction was committed"});
@@ -228,8 +237,9 @@ Response Coordinator::serve_txn_read(Suspend s, const Request& request) {
         messages_.cluster().call(s, read_at(request.command.key, *now, request.age), deadline);
   const auto details = Body<keys::Details>::read(response.body);
   const uint64_t ttl_ms = details ? (*details)->ttl_ms() : 0;
-  response.body =
-      make_body([&](auto& builder) { return txn::CreateChecked(builder, *holds, ttl_ms); });
+  const bool from_redis = details && (*details)->type() == partition::kRedisType;
+  response.body = make_body(
+      [&](auto& builder) { return txn::CreateChecked(builder, *holds, ttl_ms, 0, from_redis); });
   return response;
 }
 

@@ -3,6 +3,7 @@
 #include <utility>
 
 #include "kahuna/partition/kinds.h"
+#include "kahuna/txn/receipts.h"
 #include "runtime/probe.h"
 #include "schemas/body.h"
 #include "schemas/tables.h"
@@ -65,12 +66,14 @@ std::optional<TxnOutcome> TxnMessages::show(Suspend s, const TxnRef& txn, Time d
 std::optional<TxnOutcome> TxnMessages::decide(Suspend s, const OperationId& id,
                                               const std::string& anchor, Timestamp commit,
                                               Time deadline, std::string_view note,
-                                              const OperationId& of) {
+                                              const OperationId& of,
+                                              std::span<const txn::Receipt> receipts) {
   const std::string body = make_body([&](auto& builder) {
     flatbuffers::Offset<flatbuffers::Vector<uint8_t>> its;
     if (!note.empty()) its = present_bytes_in(builder, note);
     const txn::Id operation = txn_id_of(of);
-    return txn::CreateDecide(builder, commit.value(), its, of.client != 0 ? &operation : nullptr);
+    return txn::CreateDecide(builder, commit.value(), its, of.client != 0 ? &operation : nullptr,
+                             txn::put_receipts(builder, receipts));
   });
   Request request = txn_request(partition::kDecide, id, anchor, body);
   request.command.heard = commit;

@@ -8,6 +8,7 @@
 
 #include "kahuna/node/routing/router.h"
 #include "kahuna/partition/transactions.h"
+#include "kahuna/txn/asks.h"
 #include "runtime/backoff.h"
 #include "runtime/fiber.h"
 
@@ -52,7 +53,8 @@ class TxnMessages {
   // client's operation, which gets the same outcome.
   std::optional<TxnOutcome> decide(Suspend s, const OperationId& id, const std::string& anchor,
                                    Timestamp commit, Time deadline, std::string_view note = {},
-                                   const OperationId& of = {});
+                                   const OperationId& of = {},
+                                   std::span<const txn::Receipt> receipts = {});
   // Commits or removes the transaction's intents at these keys. False: some may remain.
   bool resolve(Suspend s, const OperationId& id, const TxnOutcome& outcome,
                const std::vector<std::string>& keys, Time deadline);

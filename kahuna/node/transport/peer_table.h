@@ -17,6 +17,7 @@ struct PeerTable {
     std::string address;            // for clients
     bool is_connected = false;      // the main loop can forward requests to it
     std::optional<Address> direct;  // where the main loop is connected to it, unless by a relay
+    bool is_removed = false;
     friend bool operator==(const Member&, const Member&) = default;
   };
 
@@ -24,6 +25,12 @@ struct PeerTable {
   const Member* find(NodeId node) const {
     const auto found = std::ranges::find(members, node, &Member::node);
     return found == members.end() ? nullptr : &*found;
+  }
+  std::vector<NodeId> present() const {
+    std::vector<NodeId> nodes;
+    for (const Member& member : members)
+      if (!member.is_removed) nodes.push_back(member.node);
+    return nodes;
   }
 
   Hello hello;  // this node's, without the time and the watermark

@@ -15,11 +15,16 @@ Result<> validate_delete(const CommandView& command);
 Result<Reply> apply_set(const CommandView& command, Change& change);
 Result<Reply> apply_put(const CommandView& command, Change& change);
 Result<Reply> apply_delete(const CommandView& command, Change& change);
+Result<Reply> apply_redis_delete(const CommandView& command, Change& change);
 Result<Answer> read_key(StateMachine& state, const Query& query);
 Result<Answer> read_bucket(StateMachine& state, const Query& query);
 inline uint32_t limit_of(const Query& query) {
   return query.limit ? query.limit : 100;
 }
+// The newest record of the command's key. From level 8 on, a key whose deadline has passed expires first.
+Result<const Head*> current_record(Change& change);
+// The type of a key's record after a write (redis_keys.h).
+uint8_t type_written(bool from_redis, const Change& change);
 // The deadline of a key with this time to live. The key expires when log time exceeds it.
 LogTime deadline_of(uint64_t ttl_ms, const Change& change);
 uint64_t time_left(LogTime deadline, LogTime now);  // in milliseconds; 0: there is no deadline

@@ -29,7 +29,7 @@ Result<> validate_add(const CommandView& command) {
 }
 
 Result<Reply> apply_add(const CommandView& command, Change& change) {
-  ASSIGN_OR_RETURN(const Head* found, change.newest(change.position()));
+  ASSIGN_OR_RETURN(const Head* found, current_record(change));
   Reply reply{.outcome = Outcome::kUnfit, .revision = found->revision, .version = found->version};
   const std::optional<int64_t> before = found->alive ? read_integer(found->value) : 0;
   if (!before) {
@@ -37,15 +37,16 @@ Result<Reply> apply_add(const CommandView& command, Change& change) {
     reply.body = "the key's value is not an integer of 64 bits in decimal";
     return reply;
   }
+  const auto body = Body<counters::Add>::read(command.body);
   int64_t sum = 0;
-  if (__builtin_add_overflow(*before, Body<counters::Add>::read(command.body).value()->amount(),
-                             &sum)) {
+  if (__builtin_add_overflow(*before, (*body)->amount(), &sum)) {
     SOMETIMES(add_overflows);
     reply.body = "the sum would not fit into 64 bits";
     return reply;
   }
   reply.outcome = Outcome::kDone;
-  const Fields fields = found->alive ? found->fields : Fields();
+  Fields fields = found->alive ? found->fields : Fields();
+  fields.type = type_written((*body)->from_redis(), change);
   reply.revision = change.put_copy(change.position(), *found, std::to_string(sum), fields);
   reply.version = change.version();
   reply.body = make_body([sum](auto& builder) { return counters::CreateAdded(builder, sum); });

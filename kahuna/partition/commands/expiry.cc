@@ -7,6 +7,8 @@
 #include "kahuna/partition/keyspaces.h"
 #include "kahuna/partition/lease.h"
 #include "kahuna/partition/lock.h"
+#include "kahuna/partition/pages.h"
+#include "kahuna/partition/redis_keys.h"
 #include "runtime/probe.h"
 #include "schemas/body.h"
 #include "schemas/keys_generated.h"
@@ -21,7 +23,7 @@ Result<> validate_extend(const CommandView& command) {
 }
 
 Result<Reply> apply_extend(const CommandView& command, Change& change) {
-  ASSIGN_OR_RETURN(const Head* found, change.newest(change.position()));
+  ASSIGN_OR_RETURN(const Head* found, current_record(change));
   Reply reply{
       .outcome = Outcome::kNotFound, .revision = found->revision, .version = found->version};
   if (!found->alive) return reply;
@@ -73,7 +75,7 @@ void prefetch_expire(const CommandView& command, StateMachine& state) {
 Result<Reply> apply_expire(const CommandView& command, Change& change) {
   const auto body = Body<keys::Expire>::read(command.body);
   if (!(*body)->positions()) return Reply();
-  size_t keyspace_work = 0;
+  size_t keyspace_work = 0, page_work = 0;
   for (const keys::Position* each : *(*body)->positions()) {
     if (!each->bytes()) continue;
     const std::string position(reinterpret_cast<const char*>(each->bytes()->data()),
@@ -101,6 +103,10 @@ Result<Reply> apply_expire(const CommandView& command, Change& change) {
     }
     if (found->fields.type == kKeyspaceType) {
       RETURN_IF_ERROR(expire_in_keyspace(change, position, keyspace_work));
+      continue;
+    }
+    if (found->fields.type == kDroppedTreeType) {
+      RETURN_IF_ERROR(remove_pages(change, position, page_work));
       continue;
     }
     if (found->fields.type == kLeaseType) {

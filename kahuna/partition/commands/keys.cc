@@ -4,6 +4,7 @@
 #include "kahuna/partition/change.h"
 #include "kahuna/partition/commands/commands.h"
 #include "kahuna/partition/lease.h"
+#include "kahuna/partition/redis_keys.h"
 #include "runtime/probe.h"
 #include "schemas/body.h"
 #include "schemas/keys_generated.h"
@@ -33,12 +34,12 @@ Reply done(Revision revision, const Change& change) {
 }
 
 Result<Reply> put(const CommandView& command, Change& change, const keys::Put* options) {
-  ASSIGN_OR_RETURN(const Head* found, change.newest(change.position()));
+  ASSIGN_OR_RETURN(const Head* found, current_record(change));
   if (!conditions_hold(command, *found)) {
     SOMETIMES(partition_condition_fails);
     return unchanged(Outcome::kNotSet, *found);
   }
-  Fields fields;
+  Fields fields{.type = type_written(options && options->from_redis(), change)};
   const bool keeps_ttl = (options && options->keep_ttl()) || MUTANT(overwrite_keeps_the_deadline);
   if (keeps_ttl && found->alive && !MUTANT(keep_ttl_ignored))
     fields.deadline = found->fields.deadline;
@@ -70,6 +71,20 @@ std::string details_of(const Record& record, LogTime now) {
 }
 
 }  // namespace
+
+Result<const Head*> current_record(Change& change) {
+  ASSIGN_OR_RETURN(const Head* found, change.newest(change.position()));
+  const LogTime deadline = found->fields.deadline;
+  if (!found->alive || !deadline || change.log_time() <= deadline || change.level() < kRedisLevel)
+    return found;
+  SOMETIMES(write_expires_its_key);
+  change.remove(change.position(), *found, /*expired=*/true);
+  return change.newest(change.position());
+}
+
+uint8_t type_written(bool from_redis, const Change& change) {
+  return from_redis && change.level() >= kRedisLevel ? kRedisType : 0;
+}
 
 // Above kLeaseEnded, which no time to live leads to.
 LogTime deadline_of(uint64_t ttl_ms, const Change& change) {
@@ -109,13 +124,22 @@ Result<Reply> apply_put(const CommandView& command, Change& change) {
 }
 
 Result<Reply> apply_delete(const CommandView& command, Change& change) {
-  ASSIGN_OR_RETURN(const Head* found, change.newest(change.position()));
+  ASSIGN_OR_RETURN(const Head* found, current_record(change));
   if (!found->alive) return unchanged(Outcome::kNotFound, *found);
   if (!conditions_hold(command, *found)) {
     SOMETIMES(partition_condition_fails);
     return unchanged(Outcome::kNotSet, *found);
   }
   return done(change.remove(change.position(), *found, /*expired=*/false), change);
+}
+
+Result<Reply> apply_redis_delete(const CommandView& command, Change& change) {
+  ASSIGN_OR_RETURN(const Head* found, change.newest(change.position()));
+  // Older programs left no mark, but only a Redis client has written a collection.
+  if (found->alive && found->fields.type != kRedisType &&
+      !found->value.starts_with(kCollectionBegin))
+    return unchanged(Outcome::kNotSet, *found);
+  return apply_delete(command, change);
 }
 
 Result<Answer> read_key(StateMachine& state, const Query& query) {

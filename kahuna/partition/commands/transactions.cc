@@ -8,6 +8,8 @@
 
 #include "kahuna/partition/change.h"
 #include "kahuna/partition/commands/commands.h"
+#include "kahuna/partition/pages.h"
+#include "kahuna/partition/redis_keys.h"
 #include "kahuna/partition/steps.h"
 #include "runtime/check.h"
 #include "runtime/probe.h"
@@ -55,26 +57,29 @@ std::unexpected<Error> too_wide() {
 
 // --- what is wrong with one, whatever the state ---
 
-Result<> validate_writes(const List<txn::Write>* writes) {
-  if (size_of(writes) > kKeysMax) return too_many("writes");
+// Only the size of the command limits its pages.
+Result<> validate_writes(const List<txn::Write>* writes, SemanticLevel level) {
+  size_t counted = 0;
   std::unordered_set<std::string_view> keys;
   for (const txn::Write* write : all(writes)) {
-    RETURN_IF_ERROR(validate_key(view_of(write->key())));
+    const bool is_page = !owner_of_page(view_of(write->key())).empty();
+    if (!is_page && ++counted > kKeysMax) return too_many("writes");
+    RETURN_IF_ERROR(validate_key(view_of(write->key()), level));
     RETURN_IF_ERROR(validate_ttl(write->ttl_ms()));
     if (size_of(write->value()) > kValueBytesMax)
       return fail(ErrorCode::kTooLarge, "a value is too large");
-    if (Keeps(write->keeps()) > Keeps::kValue) return malformed();
+    if (Keeps(write->keeps()) > (is_page ? Keeps::kEnds : Keeps::kValue)) return malformed();
     if (size_of(writes) > 1 && !keys.insert(view_of(write->key())).second)
       return fail(ErrorCode::kInvalid, "a transaction writes each key once");
   }
   return {};
 }
 
-Result<> validate_steps(const List<txn::Step>* steps) {
+Result<> validate_steps(const List<txn::Step>* steps, SemanticLevel level) {
   if (size_of(steps) > kKeysMax) return too_many("has");
   std::unordered_set<std::string_view> keys;
   for (const txn::Step* step : all(steps)) {
-    RETURN_IF_ERROR(validate_key(view_of(step->key())));
+    RETURN_IF_ERROR(validate_key(view_of(step->key()), level));
     RETURN_IF_ERROR(validate_ttl(step->ttl_ms()));
     if (Step::What(step->what()) > Step::What::kDelete) return malformed();
     if (Step::What(step->what()) != Step::What::kGet && !keys.insert(view_of(step->key())).second)
@@ -94,6 +99,22 @@ Result<> validate_reads(const List<txn::Read>* reads) {
     if (read->to() ? from >= view_of(read->to()) : !is_position(from)) return malformed();
     if (from < user_positions()) return malformed();
   }
+  return {};
+}
+
+// Older programs ignore them, and so do entries of their levels.
+std::vector<const txn::StoredReceipt*> receipts_in(const List<txn::StoredReceipt>* receipts,
+                                                   SemanticLevel level) {
+  return all(level >= kRedisLevel ? receipts : nullptr);
+}
+
+Result<> validate_receipts(const List<txn::StoredReceipt>* receipts, const CommandView& command) {
+  std::set<TransactionName> names{name_of(command.operation)};
+  for (const txn::StoredReceipt* receipt : receipts_in(receipts, command.level))
+    if (!receipt->id() || receipt->id()->client() == 0 ||
+        !names.insert(name_of(id_of(*receipt->id()))).second ||
+        size_of(receipt->note()) > kReplyBodyBytesMax)
+      return malformed();
   return {};
 }
 
@@ -144,11 +165,15 @@ bool is_as_read(const Head& newest, uint64_t at, int64_t revision) {
 // --- writing ---
 
 Result<Revision> write(Change& change, const std::string& position, std::string_view value,
-                       bool deletes, uint64_t ttl_ms, Keeps keeps = Keeps::kNothing) {
+                       bool deletes, uint64_t ttl_ms, Keeps keeps = Keeps::kNothing,
+                       bool from_redis = false) {
   ASSIGN_OR_RETURN(const Head* found, change.newest(position));
   if (deletes) return found->alive ? change.remove(position, *found, false) : Revision();
+  if (keeps == Keeps::kEnds)
+    return change.put_copy(position, *found, patched(found->value, value), {});
   Fields fields;
   if (keeps != Keeps::kNothing && found->alive) fields = found->fields;
+  if (keeps != Keeps::kValue) fields.type = type_written(from_redis, change);
   if (ttl_ms > 0) fields.deadline = deadline_of(ttl_ms, change);
   if (keeps != Keeps::kValue) return change.put_copy(position, *found, value, fields);
   if (!found->alive) return Revision();
@@ -251,6 +276,21 @@ std::optional<Reply> known(const OperationId& id, Change& change) {
   return std::nullopt;
 }
 
+// Whether none of these operations can have run.
+bool are_new(const std::vector<const txn::StoredReceipt*>& receipts, const Change& change) {
+  return MUTANT(receipts_not_checked) || std::ranges::none_of(receipts, [&](const auto* receipt) {
+           const OperationId id = id_of(*receipt->id());
+           return change.executed(id) || change.is_too_old(id) || id.birth > change.stamp();
+         });
+}
+
+void remember_all(const std::vector<const txn::StoredReceipt*>& receipts, Timestamp at,
+                  Change& change) {
+  for (const txn::StoredReceipt* receipt : receipts)
+    change.remember(id_of(*receipt->id()),
+                    {.outcome = Outcome::kDone, .version = at, .body = text_of(receipt->note())});
+}
+
 // Applies or discards the intent of `id` at that position.
 Result<> settle(Change& change, const std::string& position, const OperationId& id,
                 Timestamp commit) {
@@ -264,7 +304,8 @@ Result<> settle(Change& change, const std::string& position, const OperationId& 
     ASSIGN_OR_RETURN(const Head* found, change.newest(position));
     // The key was not written since Prepare, unless a coordinator names invalid timestamps.
     if (found->version > commit) return {};
-    RETURN_IF_ERROR(write(change, position, its.value, its.deletes, its.ttl_ms, its.keeps));
+    RETURN_IF_ERROR(
+        write(change, position, its.value, its.deletes, its.ttl_ms, its.keeps, its.from_redis));
     return {};
   }
   SOMETIMES(intent_is_dropped);
@@ -357,10 +398,11 @@ Result<> validate_commit(const CommandView& command) {
   if (!body) return malformed();
   const txn::Transaction& transaction = **body;
   RETURN_IF_ERROR(validate_reads(transaction.reads()));
-  RETURN_IF_ERROR(validate_writes(transaction.writes()));
+  RETURN_IF_ERROR(validate_writes(transaction.writes(), command.level));
+  RETURN_IF_ERROR(validate_receipts(transaction.receipts(), command));
   if (size_of(transaction.conditions()) > kKeysMax) return too_many("has conditions on");
   for (const txn::Condition* condition : all(transaction.conditions())) {
-    RETURN_IF_ERROR(validate_key(view_of(condition->key())));
+    RETURN_IF_ERROR(validate_key(view_of(condition->key()), command.level));
     if (condition->of() > static_cast<uint8_t>(Condition::Of::kLease) ||
         condition->relation() > static_cast<uint8_t>(Condition::Relation::kGreater))
       return malformed();
@@ -369,8 +411,8 @@ Result<> validate_commit(const CommandView& command) {
   if (size_of(transaction.note()) > kReplyBodyBytesMax || (has_steps && transaction.note()))
     return malformed();
   if (has_steps && size_of(transaction.writes()) > 0) return malformed();
-  RETURN_IF_ERROR(validate_steps(transaction.then()));
-  return validate_steps(transaction.otherwise());
+  RETURN_IF_ERROR(validate_steps(transaction.then(), command.level));
+  return validate_steps(transaction.otherwise(), command.level);
 }
 
 void prefetch_commit(const CommandView& command, StateMachine& state) {
@@ -404,6 +446,8 @@ Result<Reply> apply_commit(const CommandView& command, Change& change) {
           return blocked(found->first, found->second);
   }
   ASSIGN_OR_RETURN(std::optional<Reply> refused, check_conflicts(transaction, change));
+  const auto receipts = receipts_in(transaction.receipts(), command.level);
+  if (!refused && !are_new(receipts, change)) refused = aborted();
   if (refused) {
     if (refused->outcome != Outcome::kBlocked) change.remember(*refused);
     return *std::move(refused);
@@ -422,7 +466,8 @@ Result<Reply> apply_commit(const CommandView& command, Change& change) {
   }
   for (const txn::Write* its : all(transaction.writes()))
     RETURN_IF_ERROR(write(change, position_of(view_of(its->key())), view_of(its->value()),
-                          its->deletes(), its->ttl_ms(), Keeps(its->keeps())));
+                          its->deletes(), its->ttl_ms(), Keeps(its->keeps()), its->from_redis()));
+  remember_all(receipts, change.version(), change);
   ASSIGN_OR_RETURN(const std::vector<StepResult> results, carry_out(steps, change));
   Reply reply = committed(change.version());
   const bool has_steps = transaction.then() || transaction.otherwise() || transaction.conditions();
@@ -439,7 +484,7 @@ Result<Reply> apply_commit(const CommandView& command, Change& change) {
 Result<> validate_prepare(const CommandView& command) {
   const auto body = Body<txn::Prepare>::read(command.body);
   if (!body || !(*body)->anchor()) return malformed();
-  return validate_writes((*body)->writes());
+  return validate_writes((*body)->writes(), command.level);
 }
 
 void prefetch_prepare(const CommandView& command, StateMachine& state) {
@@ -479,7 +524,9 @@ Result<Reply> apply_prepare(const CommandView& command, Change& change) {
         !MUTANT(prepares_without_at))
       return verdict(Outcome::kNotSet, Verdict::kConflict);
   }
-  for (auto& [position, write] : missing)
+  for (auto& [position, write] : missing) {
+    const bool is_patch = Keeps(write->keeps()) == Keeps::kEnds;
+    ASSIGN_OR_RETURN(const Head* found, change.newest(position));
     transactions.lay(position, {.id = id,
                                 .anchor = anchor,
                                 .age = Timestamp((*body)->age()),
@@ -487,8 +534,11 @@ Result<Reply> apply_prepare(const CommandView& command, Change& change) {
                                 .since = change.log_time(),
                                 .deletes = write->deletes(),
                                 .ttl_ms = MUTANT(intent_loses_its_ttl) ? 0 : write->ttl_ms(),
-                                .keeps = Keeps(write->keeps()),
-                                .value = std::string(view_of(write->value()))});
+                                .keeps = is_patch ? Keeps::kNothing : Keeps(write->keeps()),
+                                .value = is_patch ? patched(found->value, view_of(write->value()))
+                                                  : text_of(write->value()),
+                                .from_redis = type_written(write->from_redis(), change) != 0});
+  }
   if (names_anchor && !transactions.record(name_of(id)))
     transactions.put({.id = id,
                       .anchor = anchor,
@@ -503,7 +553,7 @@ Result<> validate_decide(const CommandView& command) {
   if (!body || (*body)->commit() % 2 != 0 || (*body)->commit() >= kHeardMax ||
       size_of((*body)->note()) > kReplyBodyBytesMax)
     return malformed();
-  return {};
+  return validate_receipts((*body)->receipts(), command);
 }
 
 // Each run of a coordinator is a separate transaction. This decision, at the end of a run, makes
@@ -528,6 +578,9 @@ Result<Reply> apply_decide(const CommandView& command, Change& change) {
     if (outcome) SOMETIMES(earlier_run_has_ended_the_transaction);
     if (outcome && !MUTANT(every_run_counts)) commit = {};
   }
+  const auto receipts = receipts_in((*body)->receipts(), command.level);
+  if (!are_new(receipts, change)) commit = {};
+  if (commit) remember_all(receipts, commit, change);
   Reply reply = commit ? committed(commit) : aborted();
   if (commit) reply.body = view_of((*body)->note());
   // The client receives this outcome, so no later run may change it.
@@ -607,7 +660,8 @@ Result<Answer> read_transaction(StateMachine& state, const Query& query) {
   const OperationId id = id_of(*(*body)->id());
   Verdict verdict = Verdict::kUndecided;
   Timestamp commit;
-  if (const auto reply = state.executed(id)) {
+  const auto reply = state.executed(id);
+  if (reply) {
     verdict = reply->outcome == Outcome::kDone ? Verdict::kCommitted : Verdict::kAborted;
     commit = reply->version;
   } else if (const TransactionRecord* record = state.transactions().record(name_of(id))) {
@@ -625,7 +679,9 @@ Result<Answer> read_transaction(StateMachine& state, const Query& query) {
         keys.push_back(txn::CreateKey(builder, bytes));
       }
     const auto list = builder.CreateVector(keys);
-    return txn::CreateShown(builder, static_cast<uint8_t>(verdict), commit.value(), list);
+    const auto note = bytes_in(builder, reply ? std::string_view(reply->body) : std::string_view());
+    return txn::CreateShown(builder, static_cast<uint8_t>(verdict), commit.value(), list, note,
+                            !reply && state.is_too_old(id));
   });
   return answer;
 }
@@ -674,9 +730,11 @@ Result<Answer> read_single_partition(StateMachine& state, const Query& query) {
   if (!answer.record) {
     ASSIGN_OR_RETURN(const auto seen, state.seen(position_of(query.key), kLatest));
     answer.revision = seen.revision;
-  } else if (answer.record->fields.deadline) {
-    const uint64_t left = time_left(answer.record->fields.deadline, query.now);
-    answer.body = make_body([&](auto& builder) { return txn::CreateChecked(builder, true, left); });
+  } else if (const Fields& fields = answer.record->fields; fields.deadline || fields.type != 0) {
+    answer.body = make_body([&](auto& builder) {
+      return txn::CreateChecked(builder, true, time_left(fields.deadline, query.now), 0,
+                                fields.type == kRedisType);
+    });
   }
   return answer;
 }

@@ -106,10 +106,12 @@ Result<Answer> list_holds(StateMachine& state) {
 
 Result<Answer> count_keys(StateMachine& state, Timestamp at) {
   ASSIGN_OR_RETURN(const std::optional<uint64_t> count, state.count(at));
+  const std::vector<int64_t> databases = count ? state.count_databases(at) : std::vector<int64_t>();
   return Answer{.body = make_body([&](auto& builder) {
-                  return keys::CreateListing(builder, 0, 0,
-                                             bytes_in(builder, state.descriptor().end),
-                                             count ? static_cast<int64_t>(*count) : -1);
+                  const auto end = bytes_in(builder, state.descriptor().end);
+                  const auto others = databases.empty() ? 0 : builder.CreateVector(databases);
+                  return keys::CreateListing(builder, 0, 0, end,
+                                             count ? static_cast<int64_t>(*count) : -1, others);
                 })};
 }
 
