@@ -1,0 +1,40 @@
+// The storage of a collection's pages, inside one transaction.
+//
+//   STO1 a page belongs to a key and to a tree. The key's value names the tree
+//        (partition/redis_keys.h). When the value names another tree or none, the partition removes
+//        the pages by itself;
+//   STO2 a transaction that writes or removes a page also writes the key's value. A commit
+//        validates only the value.
+#pragma once
+
+#include <cstdint>
+#include <string>
+#include <string_view>
+
+#include "runtime/error.h"
+
+namespace kahuna::collections {
+
+struct PageId {
+  uint64_t tree = 0;
+  uint64_t page = 0;  // above 0
+  friend auto operator<=>(const PageId&, const PageId&) = default;
+};
+
+class Storage {
+ public:
+  virtual ~Storage() = default;
+
+  // Sees earlier writes. Empty: there is no such page. The view is valid until the next call.
+  // Errors end the transaction. May suspend the fiber.
+  virtual Result<std::string_view> read_page(std::string_view key, PageId id) = 0;
+  // `bytes` is not empty, and has at most partition::kValueBytesMax.
+  virtual void write_page(std::string_view key, PageId id, std::string bytes) = 0;
+  virtual void remove_page(std::string_view key, PageId id) = 0;
+  // False: an older member could not read pages, lists, sets or sorted sets.
+  virtual bool has_collections() const = 0;
+  // For the ids of trees, and for commands that choose elements.
+  virtual uint64_t random() = 0;
+};
+
+}  // namespace kahuna::collections

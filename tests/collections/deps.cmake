@@ -1,0 +1,1 @@
+set(deps kahuna_collections kahuna_runtime)
