@@ -6,11 +6,11 @@ tool_packages=('g\+\+' cmake ninja-build ccache mold pkgconf git flatbuffers-com
   libcli11-dev libprotozero-dev)
 library_packages=('libboost-context1\.(8[1-9]|9[0-9])-dev' librocksdb-dev libflatbuffers-dev libgtest-dev libgmock-dev
   librapidcheck-dev libbenchmark-dev liburing-dev libfmt-dev libtomlplusplus-dev libxxhash-dev libisal-dev libssl-dev
-  libnghttp2-dev libedit-dev libsystemd-dev libmimalloc-dev)
+  libnghttp2-dev libedit-dev libsystemd-dev libmimalloc-dev 'liblua5\.1-0-dev')
 clang_packages=(clang-19 libclang-rt-19-dev lld-19 llvm-19)
 format_packages=(clang-format-22 clang-tidy-22 python3)  # tests/lint/run says why this release
 # Network namespaces; the reader of report pages; earlier releases; models; HTTP; clients of Redis and etcd; types of the dashboard.
-test_packages=(iproute2 chromium zstd python3 curl jq openssl redis-tools etcd-client node-typescript)
+test_packages=(iproute2 chromium zstd python3 curl jq openssl redis-tools redis-server etcd-client node-typescript)
 packaging_packages=(dpkg-dev file python3 patchelf openssl)
 install_test_packages=(mandoc python3-yaml)
 compare_packages=(etcd-server)

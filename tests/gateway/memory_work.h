@@ -29,7 +29,21 @@ class MemoryDatabase final : public Database {
   void remove(std::string_view key) override {
     if (const auto found = keys.find(key); found != keys.end()) keys.erase(found);
   }
+  Result<std::string_view> read_page(std::string_view key, collections::PageId id) override {
+    return pages[{std::string(key), id}];
+  }
+  void write_page(std::string_view key, collections::PageId id, std::string bytes) override {
+    pages[{std::string(key), id}] = std::move(bytes);
+  }
+  void remove_page(std::string_view key, collections::PageId id) override {
+    pages.erase({std::string(key), id});
+  }
+  bool has_collections() const override { return is_upgraded; }
+  uint64_t random() override { return ++draws; }
 
+  std::map<std::pair<std::string, collections::PageId>, std::string> pages;
+  bool is_upgraded = true;
+  uint64_t draws = 0;
   std::map<std::string, Seen, std::less<>> keys;
   std::optional<Error> broken;  // the answer of lookup()
   int looks = 0;

@@ -1,6 +1,7 @@
 // Cases that the recorded commands (vectors/redis.jsonl) do not reach: newer options of Redis, and limits that are ours.
 #include <gtest/gtest.h>
 
+#include "kahuna/collections/collection.h"
 #include "kahuna/gateway/redis/commands.h"
 #include "kahuna/gateway/redis/limits.h"
 #include "kahuna/gateway/redis/values.h"
@@ -26,8 +27,7 @@ class RedisCommands : public ::testing::Test {
   }
 
   testing::MemoryHost host_;
-  LockScripts scripts_;
-  Commands commands_{host_, scripts_};
+  Commands commands_{host_};
   MemoryDatabase work_;
 };
 
@@ -40,7 +40,10 @@ TEST_F(RedisCommands, SetComparesTheValue) {
   EXPECT_EQ(run({"SET", "k", "3", "IFNE", "2"}), "nil");
   EXPECT_EQ(run({"SET", "k", "3", "IFNE", "1", "GET"}), "2");
   EXPECT_EQ(run({"GET", "k"}), "3");
-  EXPECT_EQ(run({"SET", "k", "3", "IFNE", "1", "NX"}), "ERR syntax error");
+  EXPECT_EQ(run({"SET", "k", "3", "IFNE", "1", "IFEQ", "1"}), "ERR syntax error");
+  EXPECT_EQ(run({"SET", "k", "4", "IFEQ", "3", "NX"}), "nil");
+  EXPECT_EQ(run({"SET", "k", "4", "IFDNE", run({"DIGEST", "k"})}), "nil");
+  EXPECT_EQ(run({"SET", "k", "4", "IFDEQ", run({"DIGEST", "k"})}), "OK");
   EXPECT_EQ(run({"SET", "k", "3", "IFEQ"}), "ERR syntax error");
 }
 
@@ -48,26 +51,29 @@ TEST_F(RedisCommands, DelexComparesTheValue) {
   run({"SET", "k", "1"});
   EXPECT_EQ(run({"DELEX", "k", "IFEQ", "2"}), "0");
   EXPECT_EQ(run({"DELEX", "k", "IFNE", "1"}), "0");
-  EXPECT_EQ(run({"DELEX", "k", "IFXX", "1"}), "ERR syntax error");
+  EXPECT_TRUE(run({"DELEX", "k", "IFXX", "1"}).starts_with("ERR Invalid condition"));
   EXPECT_EQ(run({"DELEX", "k", "IFEQ", "1"}), "1");
   EXPECT_EQ(run({"DELEX", "k", "IFEQ", "1"}), "0");
   run({"HSET", "h", "f", "1"});
-  EXPECT_TRUE(run({"DELEX", "h", "IFEQ", "1"}).starts_with("WRONGTYPE"));
+  EXPECT_TRUE(run({"DELEX", "h", "IFEQ", "1"}).starts_with("ERR Key should be of string type"));
   EXPECT_EQ(run({"DELEX", "h"}), "1");
 }
 
 TEST_F(RedisCommands, KeysLiveForAHundredYears) {
-  EXPECT_EQ(run({"SET", "k", "1", "EX", "3153600000"}), "OK");
-  const std::string refusal =
-      "ERR invalid expire time in 'set' command: a key lives for 100 years at most";
-  EXPECT_EQ(run({"SET", "k", "1", "EX", "3153600001"}), refusal);
-  EXPECT_EQ(run({"SET", "k", "1", "PX", "9223372036854775807"}), refusal);
-  EXPECT_EQ(run({"EXPIRE", "k", "-9223372036854775808"}), "1");
+  for (const char* unit : {"EX", "EXAT"}) {
+    EXPECT_EQ(run({"SET", "k", "1", unit, "99999999999"}), "OK");
+    EXPECT_EQ(run({"TTL", "k"}), "3153600000");
+  }
+  EXPECT_EQ(run({"SET", "k", "1", "PX", "9223372036854775807"}),
+            "ERR invalid expire time in 'set' command");
+  EXPECT_EQ(run({"EXPIRE", "k", "-9223372036854775808"}),
+            "ERR invalid expire time in 'expire' command");
+  EXPECT_EQ(run({"PEXPIRE", "k", "-9223372036854775808"}), "1");
   EXPECT_EQ(run({"EXISTS", "k"}), "0");
 }
 
 TEST_F(RedisCommands, DistinguishesStringsFromHashes) {
-  const std::string begin = std::string(kHashBegin) + "x";
+  const std::string begin = std::string(collections::kHashBegin) + "x";
   EXPECT_TRUE(run({"SET", "k", begin}).starts_with("ERR a value may not begin"));
   EXPECT_TRUE(run({"MSET", "a", "1", "k", begin}).starts_with("ERR a value may not begin"));
   EXPECT_EQ(run({"EXISTS", "a", "k"}), "0");
@@ -75,10 +81,22 @@ TEST_F(RedisCommands, DistinguishesStringsFromHashes) {
   EXPECT_TRUE(run({"APPEND", "k", begin.substr(5)}).starts_with("ERR a value may not begin"));
 }
 
-TEST_F(RedisCommands, HashesHaveALimit) {
-  const std::string half(kHashBytesMax / 2, 'x');
+TEST_F(RedisCommands, RenameTakesPagesAndExpiryAlong) {
+  const std::string large(700, 'x');
+  run({"RPUSH", "l", large, large, large, "last"});
+  run({"PEXPIRE", "l", "5000"});
+  EXPECT_EQ(run({"RENAME", "l", "m"}), "OK");
+  std::erase_if(work_.pages, [](const auto& page) { return page.first.first == "l"; });
+  EXPECT_EQ(run({"LINDEX", "m", "1"}), large);
+  EXPECT_EQ(run({"PTTL", "m"}), "5000");
+  EXPECT_EQ(run({"RENAME", "l", "m"}), "ERR no such key");
+}
+
+TEST_F(RedisCommands, HashesHaveALimitBesideOlderMembers) {
+  work_.is_upgraded = false;
+  const std::string half(partition::kValueBytesMax / 2, 'x');
   EXPECT_EQ(run({"HSET", "h", "a", half}), "1");
-  EXPECT_TRUE(run({"HSET", "h", "b", half}).starts_with("ERR the hash is too large"));
+  EXPECT_EQ(run({"HSET", "h", "b", half}), "failed");
   EXPECT_EQ(run({"HLEN", "h"}), "1");
   // Its expiry stays.
   run({"PEXPIRE", "h", "5000"});

@@ -76,18 +76,12 @@ TEST(RedisText, ReadsAndWritesNumbers) {
     EXPECT_FALSE(read_float(text)) << text;
 }
 
-TEST(RedisValues, KeepsHashes) {
-  const std::string long_one(100'000, 'x');
-  const Fields fields{{"f", "1"}, {"", ""}, {"long", long_one}};
-  const std::string value = write_hash(fields);
-  EXPECT_TRUE(is_hash(value));
-  EXPECT_EQ(read_hash(value), fields);
-  // Cut anywhere but between two fields it is damaged.
-  constexpr size_t kFirstField = 10;
-  for (size_t size = 1; size < kFirstField + 8; ++size)
-    EXPECT_EQ(read_hash(value.substr(0, kHashBegin.size() + size)).has_value(), size == kFirstField)
-        << size;
-  EXPECT_FALSE(read_hash("text"));
+TEST(RedisValues, RefusesStringsThatLookLikeCollections) {
+  const std::string begin(partition::kCollectionBegin);
+  EXPECT_TRUE(is_collection(begin + "of any type"));
+  EXPECT_TRUE(refuse_text(begin + "of any type"));
+  EXPECT_FALSE(refuse_text(begin.substr(0, begin.size() - 1)));
+  EXPECT_FALSE(refuse_text("text"));
 }
 
 }  // namespace

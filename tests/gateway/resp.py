@@ -92,11 +92,37 @@ def replay(addresses):
     return wrong if count > 0 else 1
 
 
+def as_recorded(reply):
+    if isinstance(reply, dict):
+        return reply["bulk"]
+    return "$-1" if reply is None else f":{reply}" if isinstance(reply, int) else reply
+
+
+def replay_scripts(address):
+    """How many runs of the scripts of lock libraries differ from those of record_scripts.py."""
+    send, wrong = Connection(address).send, 0
+    for script in map(json.loads, open(f"{HERE}/vectors/redis_scripts.jsonl", encoding="utf-8")):
+        assert send(["SCRIPT", "LOAD", script["text"]]) == {"bulk": script["sha1"]}
+        for run in script["runs"]:
+            send(["DEL", "a", "b"])
+            for key, (value, ms) in run["before"].items():
+                send(["SET", key, value] + (["PX", str(ms)] if ms else []))
+            reply = send(["EVALSHA", script["sha1"], str(len(run["keys"])), *run["keys"], *script["args"]])
+            reply = round(reply, -5) if isinstance(reply, int) and reply > 1000 else reply
+            left = {key: send(["PTTL", key]) for key in "ab"}
+            after = {key: [send(["GET", key])["bulk"], round(ms, -5) if ms > 0 else None] for key, ms in left.items() if ms != -2}
+            if (as_recorded(reply), after) != (run["reply"], run["after"]):
+                wrong += 1
+                print(f"{script['library'][0]}: {reply} and {after}, not {run}")
+    return wrong
+
+
 def main():
     if sys.argv[1] == "--server":
         return 1 if replay([sys.argv[2]]) else 0
     with Cluster(sys.argv[1], int(sys.argv[2]) if len(sys.argv) > 2 else None, door="redis") as cluster:
         wrong = replay([f"127.0.0.1:{port}" for port in cluster.ports])
+        wrong += replay_scripts(f"127.0.0.1:{cluster.ports[0]}")
         return 1 if wrong + cluster.ended() else 0
 
 

@@ -6,6 +6,18 @@
 
 namespace kahuna::gateway::redis {
 
+Result<> Cluster::is_upgraded() const {
+  if (service.level() >= partition::kRedisLevel) return {};
+  return fail(ErrorCode::kVersion,
+              "this cluster does not know this command yet: it will once all of its members run a "
+              "version that does");
+}
+
+void Cluster::take_turns(Suspend s) {
+  const Mutex::Guard guard(s, turn_);
+  s.yield();
+}
+
 Reply reply_of(const Error& error) {
   if (did_it_happen(error.code) == Happened::kUnknown &&
       !MUTANT(redis_denies_what_may_have_happened))

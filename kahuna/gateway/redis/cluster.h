@@ -10,6 +10,7 @@
 #include "kahuna/gateway/redis/limits.h"
 #include "kahuna/gateway/redis/reply.h"
 #include "kahuna/gateway/server/requests.h"
+#include "kahuna/partition/redis_keys.h"
 
 namespace kahuna::gateway::redis {
 
@@ -21,9 +22,23 @@ class Cluster : public Requests {
   Cluster(Host& its_host, Fibers& its_fibers, node::Service& its_service)
       : Requests(its_host, its_fibers, its_service, "redis", kRequestTimeout) {}
 
+  // kVersion: a member lacks databases, collections and messages.
+  Result<> is_upgraded() const;
+  // Lets the loop serve others. Long commands continue one at a time, so their number does not matter.
+  void take_turns(Suspend s);
+
   KeyLocks key_locks;
+  RandomStream random = host.random("redis choices");
+
+ private:
+  Mutex turn_;
 };
 
 Reply reply_of(const Error& error);
+// The error is that of a command, and not of the cluster. Nothing was done.
+inline bool is_own_fault(const Error& error) {
+  return error.code == ErrorCode::kInvalid || error.code == ErrorCode::kTooLarge ||
+         error.code == ErrorCode::kVersion;
+}
 
 }  // namespace kahuna::gateway::redis

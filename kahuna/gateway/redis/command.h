@@ -9,6 +9,7 @@
 #include <string_view>
 #include <vector>
 
+#include "kahuna/access/users.h"
 #include "kahuna/gateway/redis/database.h"
 #include "kahuna/gateway/redis/reply.h"
 #include "kahuna/node/api/request.h"
@@ -16,6 +17,7 @@
 namespace kahuna::gateway::redis {
 
 struct Client;
+struct Scope;
 struct ServerContext;
 
 // A command's name, followed by its arguments.
@@ -37,10 +39,26 @@ struct Keys {
   int last = 0;
   int step = 1;
   bool is_counted = false;  // the argument ahead of them says how many there are
+  // The first argument is a further key. The command writes it, and only reads the others.
+  bool has_destination = false;
 };
 
 // Commands that the connection executes itself.
-enum class Control : uint8_t { kNone, kMulti, kExec, kDiscard, kWatch, kUnwatch, kQuit, kReset };
+enum class Control : uint8_t {
+  kNone,
+  kMulti,
+  kExec,
+  kDiscard,
+  kWatch,
+  kUnwatch,
+  kQuit,
+  kReset,
+  kSubscribe,
+  kUnsubscribe
+};
+
+// Takes a right that a command needs, on a key or on all keys with a prefix.
+using NeedRight = std::function<void(access::Right right, std::string_view name, bool is_prefix)>;
 
 struct Command {
   std::string_view name;  // in lower case
@@ -55,8 +73,19 @@ struct Command {
   // ... without the cluster.
   Reply (*run_locally)(Args args, Client& client) = nullptr;
   // ... by other requests to the cluster. Its client may be gone meanwhile.
-  Result<Reply> (*search)(Suspend s, Args args, ServerContext& context) = nullptr;
+  Result<Reply> (*run_in_scope)(Args args, Scope& scope) = nullptr;
   Control control = Control::kNone;
+
+  // It runs in a transaction on the leader of its first key, in a batch with others (executor.h).
+  bool runs_at_leader = false;
+  // A blocking command has the position of its timeout here; -1 is the last. Its `run` checks all
+  // arguments and never waits: it returns the reply of a timeout, kNil or kNilList.
+  int timeout_at = 0;
+  bool may_be_blind = false;     // some of its forms write their keys without reading them
+  bool is_for_scripts = true;    // a script may call it
+  bool serves_at_start = false;  // with `run_in_scope`: it does not wait until the node serves
+  // Its rights, in place of those on its keys.
+  void (*needs)(Args args, const NeedRight& need) = nullptr;
 
   bool takes(size_t args) const {
     return arity < 0 ? args >= static_cast<size_t>(-arity) : args == static_cast<size_t>(arity);
@@ -69,10 +98,16 @@ size_t end_of_keys(const Command& command, Args args);
 template <class Take>
 void each_key(const Command& command, Args args, Take take) {
   if (command.keys.first == 0) return;
+  if (command.keys.has_destination) take(args[1]);
   const size_t end = end_of_keys(command, args);
   for (auto i = static_cast<size_t>(command.keys.first); i < end;
        i += static_cast<size_t>(command.keys.step))
     take(args[i]);
 }
+
+// Calls `need` for each right that the command needs.
+void each_right(const Command& command, Args args, const NeedRight& need);
+// The error for keys that no command may name; empty: they are all right.
+std::string refuse_keys(const Command& command, Args args);
 
 }  // namespace kahuna::gateway::redis

@@ -4,17 +4,22 @@
 #include <array>
 #include <utility>
 
+#include "kahuna/gateway/redis/limits.h"
 #include "kahuna/gateway/redis/text.h"
+#include "kahuna/gateway/redis/types/types.h"
+#include "runtime/probe.h"
 
 namespace kahuna::gateway::redis {
 namespace {
 
 constexpr size_t kNameBytesMax = 32;
-constexpr Keys kFirst{1, 1}, kAll{1, -1}, kPairs{1, -1, 2};
+constexpr Keys kFirst{1, 1}, kAll{1, -1}, kPairs{1, -1, 2}, kSecond{2, 2}, kFirstTwo{1, 2};
 constexpr Keys kCounted{.first = 3, .is_counted = true};
+constexpr Keys kCountedPairs{.first = 2, .step = 2, .is_counted = true};
 
 using Handler = Result<Reply> (*)(Args args, Database& db);
 using RunAt = Result<Reply> (*)(Args args, Database& db, Now now);
+using Needs = decltype(Command::needs);
 
 Command reads(std::string_view name, int arity, Keys keys, Handler run,
               const FastPath* fast_path = nullptr) {
@@ -41,105 +46,174 @@ Command writes_at(std::string_view name, int arity, RunAt run, const Clock& cloc
           .run = run_now,
           .fast_path = fast_path};
 }
+Command reads_at(std::string_view name, RunAt run, const Clock& clock) {
+  Command command = writes_at(name, 2, run, clock);
+  command.writes = false;
+  return command;
+}
 Command local(std::string_view name, int arity, Reply (*run_locally)(Args args, Client& client)) {
   return {.name = name, .arity = arity, .run_locally = run_locally};
 }
-Command searches(std::string_view name, int arity,
-                 Result<Reply> (*search)(Suspend s, Args args, ServerContext& context)) {
-  return {.name = name, .arity = arity, .search = search};
+Command scoped(std::string_view name, int arity, Result<Reply> (*run)(Args args, Scope& scope),
+               Needs needs) {
+  return {.name = name, .arity = arity, .run_in_scope = run, .needs = needs};
 }
-Command controls(std::string_view name, int arity, Control control, Keys keys = {}) {
-  return {.name = name, .arity = arity, .keys = keys, .control = control};
+Command controls(std::string_view name, int arity, Control control, Keys keys = {},
+                 Needs needs = nullptr) {
+  return {.name = name,
+          .arity = arity,
+          .keys = keys,
+          .control = control,
+          .is_for_scripts = false,
+          .needs = needs};
+}
+
+// These change one trait of a row.
+Command with(bool Command::* trait, Command command, bool value = true) {
+  command.*trait = value;
+  return command;
+}
+Command with(Keys keys, Command command) {
+  command.keys = keys;
+  return command;
+}
+Command blind(Command command) {
+  return with(&Command::may_be_blind, std::move(command));
+}
+Command at_leader(Command command) {
+  return with(&Command::runs_at_leader, std::move(command));
+}
+Command not_for_scripts(Command command) {
+  return with(&Command::is_for_scripts, std::move(command), false);
+}
+Command evaluates(std::string_view name, bool writes) {
+  const Command command = with(kCounted, scoped(name, -3, eval, needs_to_evaluate));
+  return not_for_scripts(at_leader(with(&Command::writes, command, writes)));
+}
+
+std::vector<Command> key_commands(const Clock& clock) {
+  return {
+      reads("get", 2, kFirst, get, &kFastGet),
+      reads("mget", -2, kAll, mget),
+      reads("exists", -2, kAll, exists),
+      reads("touch", -2, kAll, exists),
+      reads("type", 2, kFirst, type),
+      reads("strlen", 2, kFirst, strlen),
+      reads("digest", 2, kFirst, digest),
+      blind(writes_at("set", -3, set, clock, &kFastSet)),
+      writes("setnx", 3, kFirst, setnx, &kFastSetnx),
+      blind(writes("setex", 4, kFirst, setex, &kFastSetex)),
+      blind(writes("psetex", 4, kFirst, setex, &kFastSetex)),
+      writes("getset", 3, kFirst, getset),
+      writes("getdel", 2, kFirst, getdel),
+      writes_at("getex", -2, getex, clock),
+      blind(writes("mset", -3, kPairs, mset)),
+      writes("msetnx", -3, kPairs, msetnx),
+      blind(with(kCountedPairs, writes_at("msetex", -4, msetex, clock))),
+      writes("del", -2, kAll, del, &kFastDel),
+      writes("unlink", -2, kAll, del, &kFastDel),
+      writes("delex", -2, kFirst, delex, &kFastDelex),
+      writes("append", 3, kFirst, append),
+
+      reads("getrange", 4, kFirst, getrange),
+      reads("substr", 4, kFirst, getrange),
+      at_leader(writes("setrange", 4, kFirst, setrange)),
+      reads("getbit", 3, kFirst, getbit),
+      at_leader(writes("setbit", 4, kFirst, setbit)),
+      reads("bitcount", -2, kFirst, bitcount),
+      reads("bitpos", -3, kFirst, bitpos),
+      writes("bitop", -4, {2, -1}, bitop),
+
+      at_leader(writes("rename", 3, kFirstTwo, rename)),
+      at_leader(writes("renamenx", 3, kFirstTwo, rename)),
+      at_leader(writes("copy", -3, kFirstTwo, copy)),
+      at_leader(writes("move", 3, kFirst, move)),
+      reads("object", -2, kSecond, object),
+      reads("memory", -2, kSecond, memory),
+
+      writes_at("expire", -3, expire, clock, &kFastExpire),
+      writes_at("pexpire", -3, expire, clock, &kFastExpire),
+      writes_at("expireat", -3, expire, clock),
+      writes_at("pexpireat", -3, expire, clock),
+      writes("persist", 2, kFirst, persist),
+      reads("ttl", 2, kFirst, ttl),
+      reads("pttl", 2, kFirst, ttl),
+      reads_at("expiretime", expiretime, clock),
+      reads_at("pexpiretime", expiretime, clock),
+
+      writes("incr", 2, kFirst, incr, &kFastIncr),
+      writes("decr", 2, kFirst, incr, &kFastIncr),
+      writes("incrby", 3, kFirst, incr, &kFastIncr),
+      writes("decrby", 3, kFirst, incr, &kFastIncr),
+      writes("incrbyfloat", 3, kFirst, incrbyfloat),
+  };
+}
+
+std::vector<Command> server_commands() {
+  return {
+      evaluates("eval", /*writes=*/true),
+      evaluates("evalsha", /*writes=*/true),
+      evaluates("eval_ro", /*writes=*/false),
+      evaluates("evalsha_ro", /*writes=*/false),
+      not_for_scripts(scoped("script", -2, script, needs_to_manage_scripts)),
+
+      scoped("scan", -2, scan, needs_to_list),
+      scoped("keys", 2, keys, needs_to_list),
+      scoped("dbsize", 1, dbsize, needs_to_list),
+      scoped("randomkey", 1, randomkey, needs_to_list),
+      with(&Command::writes, scoped("flushdb", -1, flush, needs_to_flush)),
+      with(&Command::writes, scoped("flushall", -1, flush, needs_to_flush)),
+
+      scoped("publish", 3, publish, needs_to_publish),
+      scoped("pubsub", -2, pubsub, needs_to_list_channels),
+      controls("subscribe", -2, Control::kSubscribe, {}, needs_to_subscribe),
+      controls("psubscribe", -2, Control::kSubscribe, {}, needs_to_subscribe),
+      controls("unsubscribe", -1, Control::kUnsubscribe),
+      controls("punsubscribe", -1, Control::kUnsubscribe),
+
+      with(&Command::serves_at_start, scoped("info", -1, info, needs_to_inform)),
+      not_for_scripts(
+          with(&Command::serves_at_start, scoped("config", -2, config, needs_to_configure))),
+      not_for_scripts(local("role", 1, role)),
+      local("wait", 3, wait),
+      local("slowlog", -2, slowlog),
+      not_for_scripts(local("latency", -2, latency)),
+      not_for_scripts(local("module", -2, module)),
+
+      not_for_scripts(local("hello", -1, hello)),
+      not_for_scripts(local("auth", -2, auth)),
+      local("ping", -1, ping),
+      local("echo", 2, echo),
+      local("select", 2, select),
+      not_for_scripts(local("client", -2, client)),
+      not_for_scripts(scoped("client|list", -2, client_list, needs_to_list_clients)),
+      local("command", -1, command),
+      local("time", 1, time),
+      local("cluster", -2, cluster),
+
+      controls("multi", 1, Control::kMulti),
+      controls("exec", 1, Control::kExec),
+      controls("discard", 1, Control::kDiscard),
+      controls("watch", -2, Control::kWatch, kAll),
+      controls("unwatch", 1, Control::kUnwatch),
+      controls("quit", -1, Control::kQuit),
+      controls("reset", 1, Control::kReset),
+  };
 }
 
 }  // namespace
 
-Commands::Commands(const Clock& clock, LockScripts& scripts)
-    : scripts_(scripts),
-      rows_{
-          reads("get", 2, kFirst, get, &kFastGet),
-          reads("mget", -2, kAll, mget),
-          reads("exists", -2, kAll, exists),
-          reads("type", 2, kFirst, type),
-          reads("strlen", 2, kFirst, strlen),
-          writes_at("set", -3, set, clock, &kFastSet),
-          writes("setnx", 3, kFirst, setnx, &kFastSetnx),
-          writes("setex", 4, kFirst, setex, &kFastSetex),
-          writes("psetex", 4, kFirst, setex, &kFastSetex),
-          writes("getset", 3, kFirst, getset),
-          writes("getdel", 2, kFirst, getdel),
-          writes_at("getex", -2, getex, clock),
-          writes("mset", -3, kPairs, mset),
-          writes("msetnx", -3, kPairs, msetnx),
-          writes("del", -2, kAll, del, &kFastDel),
-          writes("unlink", -2, kAll, del, &kFastDel),
-          writes("delex", -2, kFirst, delex, &kFastDelex),
-          writes("append", 3, kFirst, append),
-
-          writes_at("expire", -3, expire, clock, &kFastExpire),
-          writes_at("pexpire", -3, expire, clock, &kFastExpire),
-          writes_at("expireat", -3, expire, clock),
-          writes_at("pexpireat", -3, expire, clock),
-          writes("persist", 2, kFirst, persist),
-          reads("ttl", 2, kFirst, ttl),
-          reads("pttl", 2, kFirst, ttl),
-
-          writes("incr", 2, kFirst, incr, &kFastIncr),
-          writes("decr", 2, kFirst, incr, &kFastIncr),
-          writes("incrby", 3, kFirst, incr, &kFastIncr),
-          writes("decrby", 3, kFirst, incr, &kFastIncr),
-          writes("incrbyfloat", 3, kFirst, incrbyfloat),
-
-          writes("hset", -4, kFirst, hset),
-          writes("hmset", -4, kFirst, hset),
-          writes("hsetnx", 4, kFirst, hsetnx),
-          writes("hdel", -3, kFirst, hdel),
-          writes("hincrby", 4, kFirst, hincrby),
-          reads("hget", 3, kFirst, hget),
-          reads("hmget", -3, kFirst, hmget),
-          reads("hgetall", 2, kFirst, hgetall),
-          reads("hkeys", 2, kFirst, hgetall),
-          reads("hvals", 2, kFirst, hgetall),
-          reads("hexists", 3, kFirst, hexists),
-          reads("hlen", 2, kFirst, hlen),
-
-          runs_script("eval", -3, kCounted, /*writes=*/true),
-          runs_script("evalsha", -3, kCounted, /*writes=*/true),
-          runs_script("script", -2, {}, /*writes=*/false),
-
-          searches("scan", -2, scan),
-          searches("keys", 2, keys),
-          searches("dbsize", 1, dbsize),
-          searches("info", -1, info),
-
-          local("hello", -1, hello),
-          local("auth", -2, auth),
-          local("ping", -1, ping),
-          local("echo", 2, echo),
-          local("select", 2, select),
-          local("client", -2, client),
-          local("command", -1, command),
-          local("config", -2, config),
-          local("time", 1, time),
-          local("cluster", -2, cluster),
-
-          controls("multi", 1, Control::kMulti),
-          controls("exec", 1, Control::kExec),
-          controls("discard", 1, Control::kDiscard),
-          controls("watch", -2, Control::kWatch, kAll),
-          controls("unwatch", 1, Control::kUnwatch),
-          controls("quit", -1, Control::kQuit),
-          controls("reset", 1, Control::kReset),
-      } {
+Commands::Commands(const Clock& clock) {
+  for (const std::vector<Command>& rows :
+       {key_commands(clock), collection_commands(), server_commands()})
+    rows_.insert(rows_.end(), rows.begin(), rows.end());
   for (const Command& row : rows_) by_name_.emplace(row.name, &row);
 }
 
-Command Commands::runs_script(std::string_view name, int arity, Keys keys, bool writes) {
-  return {.name = name,
-          .arity = arity,
-          .keys = keys,
-          .writes = writes,
-          .run = [this](Args args, Database& db) { return scripts_.run(args, db); }};
+const Command* Commands::find(Args args) const {
+  const bool lists_clients =
+      args.size() > 1 && is_keyword(args[1], "list") && is_keyword(args[0], "client");
+  return find(lists_clients ? "client|list" : args[0]);
 }
 
 const Command* Commands::find(std::string_view name) const {
@@ -157,11 +231,52 @@ size_t end_of_keys(const Command& command, Args args) {
   if (keys.is_counted) {
     const std::optional<int64_t> count = read_integer(args[first - 1]);
     const bool is_wrong =
-        !count || *count < 0 || *count > static_cast<int64_t>(args.size() - first);
-    return is_wrong ? first : first + static_cast<size_t>(*count);
+        !count || *count < 0 || *count > static_cast<int64_t>(args.size() - first) / keys.step;
+    return is_wrong ? first : first + static_cast<size_t>(*count * keys.step);
   }
   return keys.last < 0 ? args.size() + 1 - static_cast<size_t>(-keys.last)
-                       : static_cast<size_t>(keys.last) + 1;
+                       : std::min(static_cast<size_t>(keys.last) + 1, args.size());
+}
+
+void each_right(const Command& command, Args args, const NeedRight& need) {
+  if (command.needs) return command.needs(args, need);
+  bool writes = command.writes && !MUTANT(redis_writes_judged_as_reads);
+  each_key(command, args, [&](std::string_view key) {
+    need(writes ? access::Right::kWrite : access::Right::kRead, key, false);
+    writes = writes && !command.keys.has_destination;
+  });
+}
+
+std::string refuse_keys(const Command& command, Args args) {
+  std::string refusal;
+  size_t keys = 0;
+  each_key(command, args, [&](std::string_view key) {
+    ++keys;
+    if (key.empty()) refusal = "ERR key is empty: it must have 1 byte at least";
+    if (key.starts_with(partition::kReservedPrefix))
+      refusal = "ERR keys that begin with __kahuna: are reserved";
+    if (key.size() > partition::kKeyBytesMax)
+      refusal = "ERR key is too long: " + std::to_string(key.size()) + " bytes, at most " +
+                std::to_string(partition::kKeyBytesMax);
+  });
+  if (keys <= kKeysMax) return refusal;
+  return "ERR too many keys: " + std::to_string(keys) + ", at most " + std::to_string(kKeysMax);
+}
+
+Reply other_subcommand(Args args, std::initializer_list<std::string_view> forms) {
+  std::string name(args[0]);
+  std::ranges::transform(name, name.begin(), [](char c) { return static_cast<char>(c & ~0x20); });
+  const std::string verb = lower_case(args[1]);
+  std::vector<Reply> lines{Reply::simple(name + " <subcommand> [<arg> ...]. Subcommands are:")};
+  for (const std::string_view form : forms) {
+    if (is_keyword(form.substr(0, form.find(' ')), verb))
+      return wrong_arity(lower_case(name) + "|" + verb);
+    lines.push_back(Reply::simple(std::string(form)));
+  }
+  lines.push_back(Reply::simple("HELP"));
+  if (verb == "help") return Reply::list(std::move(lines));
+  return Reply::error("ERR unknown subcommand '" + printable(args[1]) + "'. Try " + name +
+                      " HELP.");
 }
 
 Reply wrong_arity(std::string_view command) {

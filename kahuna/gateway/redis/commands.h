@@ -2,29 +2,28 @@
 // Commands with an absolute time use the node's wall clock.
 #pragma once
 
+#include <initializer_list>
 #include <string_view>
 #include <unordered_map>
 #include <vector>
 
 #include "kahuna/gateway/redis/command.h"
-#include "kahuna/gateway/redis/lock_scripts.h"
 #include "runtime/host.h"
 
 namespace kahuna::gateway::redis {
 
 class Commands {
  public:
-  Commands(const Clock& clock, LockScripts& scripts);  // both outlive it
+  explicit Commands(const Clock& clock);  // the clock outlives it
   Commands(const Commands&) = delete;
   Commands& operator=(const Commands&) = delete;
   // Case does not matter. Null: there is none.
   const Command* find(std::string_view name) const;
+  // A subcommand may have a row of its own.
+  const Command* find(Args args) const;
   const std::vector<Command>& all() const { return rows_; }
 
  private:
-  Command runs_script(std::string_view name, int arity, Keys keys, bool writes);
-
-  LockScripts& scripts_;
   std::vector<Command> rows_;
   std::unordered_map<std::string_view, const Command*> by_name_;
 };
@@ -32,12 +31,15 @@ class Commands {
 Reply wrong_arity(std::string_view command);
 Reply syntax_error();
 Reply not_an_integer();
+// The reply to HELP, to an unknown subcommand, and to one of these forms with other arguments.
+Reply other_subcommand(Args args, std::initializer_list<std::string_view> forms);
 
 // --- strings.cc ---
 using Now = int64_t;  // ms since 1970
 Result<Reply> get(Args args, Database& db);
 Result<Reply> strlen(Args args, Database& db);
 Result<Reply> type(Args args, Database& db);
+Result<Reply> digest(Args args, Database& db);
 Result<Reply> exists(Args args, Database& db);
 Result<Reply> mget(Args args, Database& db);
 Result<Reply> set(Args args, Database& db, Now now);
@@ -48,14 +50,16 @@ Result<Reply> getdel(Args args, Database& db);
 Result<Reply> getex(Args args, Database& db, Now now);
 Result<Reply> mset(Args args, Database& db);
 Result<Reply> msetnx(Args args, Database& db);
+Result<Reply> msetex(Args args, Database& db, Now now);
 Result<Reply> del(Args args, Database& db);
 Result<Reply> delex(Args args, Database& db);
 Result<Reply> append(Args args, Database& db);
 extern const FastPath kFastGet, kFastSet, kFastSetnx, kFastSetex, kFastDel, kFastDelex;
 
 // --- expiry.cc ---
-Result<Reply> expire(Args args, Database& db, Now now);  // PEXPIRE, EXPIREAT and PEXPIREAT, too
-Result<Reply> ttl(Args args, Database& db);              // PTTL, too
+Result<Reply> expire(Args args, Database& db, Now now);      // PEXPIRE, EXPIREAT and PEXPIREAT, too
+Result<Reply> ttl(Args args, Database& db);                  // PTTL, too
+Result<Reply> expiretime(Args args, Database& db, Now now);  // PEXPIRETIME, too
 Result<Reply> persist(Args args, Database& db);
 extern const FastPath kFastExpire;
 
@@ -67,23 +71,54 @@ extern const FastPath kFastIncr;
 std::optional<int64_t> amount_added(Args args);
 void encode_addition(std::string_view key, int64_t amount, partition::Command& command);
 
-// --- hashes.cc ---
-Result<Reply> hset(Args args, Database& db);
-Result<Reply> hsetnx(Args args, Database& db);
-Result<Reply> hget(Args args, Database& db);
-Result<Reply> hmget(Args args, Database& db);
-Result<Reply> hgetall(Args args, Database& db);  // HKEYS and HVALS, too
-Result<Reply> hdel(Args args, Database& db);
-Result<Reply> hexists(Args args, Database& db);
-Result<Reply> hlen(Args args, Database& db);
-Result<Reply> hincrby(Args args, Database& db);
+// --- substrings.cc ---
+Result<Reply> getrange(Args args, Database& db);
+Result<Reply> setrange(Args args, Database& db);
+Result<Reply> getbit(Args args, Database& db);
+Result<Reply> setbit(Args args, Database& db);
+Result<Reply> bitcount(Args args, Database& db);
+Result<Reply> bitpos(Args args, Database& db);
+Result<Reply> bitop(Args args, Database& db);
+
+// --- keys.cc ---
+Result<Reply> rename(Args args, Database& db);  // RENAMENX, too
+Result<Reply> move(Args args, Database& db);
+Result<Reply> copy(Args args, Database& db);
+Result<Reply> object(Args args, Database& db);
+Result<Reply> memory(Args args, Database& db);
 
 // --- scan.cc ---
-// All keys that a command of this kind looks at begin so.
-std::string searched_prefix(Args args);
-Result<Reply> scan(Suspend s, Args args, ServerContext& context);
-Result<Reply> keys(Suspend s, Args args, ServerContext& context);
-Result<Reply> dbsize(Suspend s, Args args, ServerContext& context);
+void needs_to_list(Args args, const NeedRight& need);
+void needs_to_flush(Args args, const NeedRight& need);
+Result<Reply> scan(Args args, Scope& scope);
+Result<Reply> keys(Args args, Scope& scope);
+Result<Reply> dbsize(Args args, Scope& scope);
+Result<Reply> randomkey(Args args, Scope& scope);
+Result<Reply> flush(Args args, Scope& scope);
+
+// --- scripts.cc ---
+void needs_to_evaluate(Args args, const NeedRight& need);
+void needs_to_manage_scripts(Args args, const NeedRight& need);
+Result<Reply> eval(Args args, Scope& scope);
+Result<Reply> script(Args args, Scope& scope);
+
+// --- messages.cc ---
+void needs_to_publish(Args args, const NeedRight& need);
+void needs_to_subscribe(Args args, const NeedRight& need);
+void needs_to_list_channels(Args args, const NeedRight& need);
+Result<Reply> publish(Args args, Scope& scope);
+Result<Reply> pubsub(Args args, Scope& scope);
+
+// --- info.cc ---
+void needs_to_inform(Args args, const NeedRight& need);
+void needs_to_configure(Args args, const NeedRight& need);
+Result<Reply> info(Args args, Scope& scope);
+Result<Reply> config(Args args, Scope& scope);
+Reply role(Args args, Client& client);
+Reply wait(Args args, Client& client);
+Reply slowlog(Args args, Client& client);
+Reply latency(Args args, Client& client);
+Reply module(Args args, Client& client);
 
 // --- handshake.cc ---
 Reply wrong_password();
@@ -92,10 +127,10 @@ Reply auth(Args args, Client& client);
 Reply ping(Args args, Client& client);
 Reply echo(Args args, Client& client);
 Reply select(Args args, Client& client);
+void needs_to_list_clients(Args args, const NeedRight& need);
 Reply client(Args args, Client& client);
-Result<Reply> info(Suspend s, Args args, ServerContext& context);
+Result<Reply> client_list(Args args, Scope& scope);
 Reply command(Args args, Client& client);
-Reply config(Args args, Client& client);
 Reply time(Args args, Client& client);
 Reply cluster(Args args, Client& client);
 

@@ -15,10 +15,15 @@ namespace {
 
 constexpr size_t kSpareMax = 256, kSpareBytesMax = 4096;
 constexpr size_t kKeptPlaces = 16;  // of an idle connection
+constexpr size_t kSubscriptionBytes = 256, kSubscriptionCopies = 2;
 constexpr size_t kRoomBytes = size_t{256} << 10;
 
 bool is_read(const Entry& entry) {
   return entry.command && is_single_read(*entry.command, entry.args());
+}
+
+bool runs_in_transaction(const Command& command) {
+  return command.run || command.runs_at_leader;
 }
 
 }  // namespace
@@ -26,11 +31,17 @@ bool is_read(const Entry& entry) {
 Connection::Connection(http::Transport& transport, ServerContext& context, bool is_refused)
     : transport_(transport),
       context_(context),
-      client_{context, ++context.port->last_client, {}},
+      client_{.context = context,
+              .id = ++context.port->last_client,
+              .address = to_string(transport.stream().peer()),
+              .since = transport.now(),
+              .subscriber = this},
       input_(transport.account()),
       commands_(transport.account()) {
   ++context_.port->clients;
+  context_.clients[client_.id] = &client_;
   if (!is_refused) return;
+  ++context_.port->refused_clients;
   is_leaving_ = has_ended_ = true;
   transport_.write("-ERR max number of clients reached\r\n");
   transport_.finish(/*drops_input=*/true);
@@ -38,6 +49,8 @@ Connection::Connection(http::Transport& transport, ServerContext& context, bool 
 
 Connection::~Connection() {
   --context_.port->clients;
+  context_.clients.erase(client_.id);
+  context_.subscriptions.remove_all(client_.id, *this);
   for (const CountedPtr<Entry>& entry : entries_)
     if (entry) entry->end();
 }
@@ -68,6 +81,16 @@ void Connection::take(ByteView bytes) {
 void Connection::on_input_end() {
   input_ended_ = true;
   half_closed_since_ = transport_.now();
+  notify_blocked();
+}
+
+void Connection::notify_blocked() {
+  if (first_ < next_ && entries_[first_]->on_leaving) entries_[first_]->on_leaving();
+}
+
+void Connection::end_at(Entry& entry) {
+  leave();
+  on_replies(entry, {});
 }
 
 bool Connection::is_overdue() const {
@@ -165,7 +188,7 @@ void Connection::add(Reader::Found found) {
 
 void Connection::validate(Entry& entry) const {
   const Args args = entry.args();
-  const Command* command = context_.commands.find(args[0]);
+  const Command* command = context_.commands.find(args);
   if (!command) {
     entry.refusal = "ERR unknown command '" + printable(args[0]) + "', with args beginning with: ";
     constexpr size_t kShownMax = 128;
@@ -177,17 +200,7 @@ void Connection::validate(Entry& entry) const {
     entry.refusal = wrong_arity(command->name).text;
     return;
   }
-  size_t keys = 0;
-  each_key(*command, args, [&](std::string_view key) {
-    ++keys;
-    if (key.empty()) entry.refusal = "ERR key is empty: it must have 1 byte at least";
-    if (key.size() > partition::kKeyBytesMax)
-      entry.refusal = "ERR key is too long: " + std::to_string(key.size()) + " bytes, at most " +
-                      std::to_string(partition::kKeyBytesMax);
-  });
-  if (keys > kKeysMax)
-    entry.refusal =
-        "ERR too many keys: " + std::to_string(keys) + ", at most " + std::to_string(kKeysMax);
+  entry.refusal = refuse_keys(*command, args);
   if (entry.refusal.empty()) entry.command = command;
 }
 
@@ -221,10 +234,12 @@ void Connection::start(const CountedPtr<Entry>& entry) {
     return entry->reply(Reply::error(entry->refusal));
   }
   if (refuses_while_starting(*entry)) return;
+  if (answers_as_subscriber(*entry)) return;
   if (command->control != Control::kNone) return control(entry);
   if (queued_) return queue(*entry);
   if (command->run_locally) return entry->reply(command->run_locally(entry->args(), client_));
-  if (command->search) return run_search(context_, entry);
+  if (!runs_in_transaction(*command)) return run_in_scope(context_, entry);
+  if (command->timeout_at != 0) return run_blocking(context_, entry);
   if (is_read(*entry)) return start_reads(entry);
   if (command->writes) return start_writes(entry);
   run_transaction(context_, entry);
@@ -236,7 +251,8 @@ bool Connection::refuses_while_starting(Entry& entry) {
   const Command& command = *entry.command;
   const bool uses_keys = queued_ ? command.control == Control::kExec
                                  : command.run || command.control == Control::kWatch ||
-                                       (command.search && command.name != "info");
+                                       command.control == Control::kSubscribe ||
+                                       (command.run_in_scope && !command.serves_at_start);
   if (!uses_keys) return false;
   queued_.reset();  // EXEC ends its transaction whatever the outcome
   entry.reply(Reply::error("LOADING this node is still starting; try again in a moment"));
@@ -275,11 +291,20 @@ void Connection::end_round(Outcomes outcomes) {
     round_reads_max_ = std::max(2 * answered, kRoundReadsMin);
   // In an outage each round takes a timeout, so the next one takes all reads.
   if (!outcomes[answered - 1]->ok()) round_reads_max_ = kWaitingMax;
-  next_ += answered - 1;
-  running_ += answered - 1;
-  for (size_t i = 0; i < answered; ++i) {
-    Entry& entry = *entries_[first_];
-    on_reply(entry, *read_response(*entry.command, entry.args(), *outcomes[i]));
+  // A read that needs a transaction ends the round, and runs when it is the first.
+  std::vector<Reply> replies;
+  while (replies.size() < answered) {
+    const Entry& entry = *entries_[first_ + replies.size()];
+    std::optional<Reply> reply = read_response(*entry.command, entry.args(),
+                                               *outcomes[replies.size()], context_.cluster.random);
+    if (!reply) break;
+    replies.push_back(*std::move(reply));
+  }
+  if (replies.empty()) return run_transaction(context_, entries_[first_]);
+  next_ += replies.size() - 1;
+  running_ += replies.size() - 1;
+  for (size_t i = 0; i < replies.size(); ++i) {
+    on_reply(*entries_[first_], replies[i]);
   }
 }
 
@@ -289,15 +314,18 @@ void Connection::start_writes(const CountedPtr<Entry>& first) {
   size_t end = next_;  // behind the last that writes
   for (size_t i = begin; i < entries_.size() && i - begin < kTogetherMax; ++i) {
     Entry& entry = *entries_[i];
-    if (entry.command && entry.command->run) authorize(entry);
+    if (!entry.command || !runs_in_transaction(*entry.command) || entry.command->timeout_at != 0)
+      break;
+    authorize(entry);
     bytes += entry.size();
-    if (!entry.command || !entry.command->run || bytes > kTogetherBytesMax) break;
+    if (!entry.command || bytes > kTogetherBytesMax) break;
     if (entry.command->writes)
       end = i + 1;
     else if (!is_single_read(*entry.command, entry.args()) || ++reads > kReadsTogetherMax)
       break;
   }
   if (end == begin && first->command->fast_path) return send_request(first);
+  if (end == begin && first->command->runs_at_leader) return run_transaction(context_, first);
   SOMETIMES(redis_writes_go_together);
   Entries together{first};
   for (; next_ < end; ++next_, ++running_) together.push_back(entries_[next_]);
@@ -306,7 +334,7 @@ void Connection::start_writes(const CountedPtr<Entry>& first) {
 
 void Connection::send_request(const CountedPtr<Entry>& entry) {
   node::Request request;
-  if (!make_request(*entry->command, entry->args(), request.command))
+  if (!make_request(entry->job(), context_.cluster.service.level(), request.command))
     return run_transaction(context_, entry);
   if (entry->command->writes) {
     entry->operation = context_.cluster.next_operation();
@@ -321,7 +349,7 @@ void Connection::send_request(const CountedPtr<Entry>& entry) {
 void Connection::retry(Entry& entry) {
   entry.is_retried = true;
   node::Request request;
-  CHECK(make_request(*entry.command, entry.args(), request.command));
+  CHECK(make_request(entry.job(), context_.cluster.service.level(), request.command));
   if (MUTANT(redis_asks_again_as_new)) entry.operation = context_.cluster.next_operation();
   request.command.operation = entry.operation;
   request.again = entry.is_doubtful;
@@ -347,24 +375,32 @@ void Connection::on_response(Entry& entry, node::Response&& response) {
       response.error.code = ErrorCode::kUnknown;
     }
   }
-  std::optional<Reply> reply = read_response(*entry.command, entry.args(), response);
+  std::optional<Reply> reply =
+      read_response(*entry.command, entry.args(), response, context_.cluster.random);
   if (!reply) return run_transaction(context_, CountedPtr<Entry>(&entry));
   on_reply(entry, *reply);
 }
 
-void Connection::on_reply(Entry& entry, const Reply& reply) {
-  entry.begun.end(ending_of(reply));
+void Connection::send(std::span<const Reply> replies) {
+  context_.scratch.clear();
+  for (const Reply& reply : replies) write(context_.scratch, reply, client_.version);
+  transport_.write(context_.scratch);
+  if (context_.scratch.capacity() > kRoomBytes) std::string().swap(context_.scratch);
+}
+
+void Connection::on_replies(Entry& entry, std::span<const Reply> replies) {
+  entry.begun.end(replies.empty() ? node::Ending::kOk : ending_of(replies[0]));
+  if (entry.grants && !replies.empty() && replies[0].kind == Reply::Kind::kError &&
+      replies[0].text.starts_with("NOPERM") && caller_)
+    caller_->note("denied", printable(replies[0].text));
   --running_;
   if (&entry == entries_[first_].get()) {
-    context_.scratch.clear();
-    write(context_.scratch, reply, client_.version);
-    transport_.write(context_.scratch);
-    if (context_.scratch.capacity() > kRoomBytes) std::string().swap(context_.scratch);
+    send(replies);
     release(std::move(entries_[first_++]));
     retire();
   } else {
     entry.written.clear();
-    write(entry.written, reply, client_.version);
+    for (const Reply& reply : replies) write(entry.written, reply, client_.version);
     held_bytes_ += entry.written.size();
     commands_.add(entry.written.size());
     entry.is_done = true;
@@ -400,6 +436,7 @@ void Connection::release(CountedPtr<Entry> entry) {
 void Connection::count_bytes() {
   input_.set(reader_.memory_bytes());
   commands_.set(waiting_memory_ + held_bytes_ + client_.name.size() +
+                kSubscriptionCopies * name_bytes + kSubscriptionBytes * subscriptions() +
                 (queued_ ? queued_->memory : 0) + (watched_ ? watched_memory_ : 0));
 }
 
@@ -407,6 +444,7 @@ void Connection::count_bytes() {
 
 void Connection::close() {
   is_leaving_ = true;
+  notify_blocked();
   transport_.request_flush();
 }
 

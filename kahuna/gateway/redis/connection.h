@@ -7,6 +7,7 @@
 //   RC4 a half-sent command must keep growing like an HTTP body (http::Limits), or the connection
 //       ends;
 //   RC5 after the end of the input, each command that lists keys has Limits::half_closed_timeout.
+//       A command that blocks ends the connection instead.
 #pragma once
 
 #include <memory>
@@ -21,7 +22,7 @@
 
 namespace kahuna::gateway::redis {
 
-class Connection final : public http::Protocol, private Sender {
+class Connection final : public http::Protocol, private Sender, private Subscriber {
  public:
   // `is_refused`: the client gets the error for too many connections.
   Connection(http::Transport& transport, ServerContext& context, bool is_refused);
@@ -32,14 +33,19 @@ class Connection final : public http::Protocol, private Sender {
   void flush() override;
   bool wants_input() const override;
   size_t unsent_bytes_max() const override { return kUnreadBytesMax; }
-  bool is_idle() const override { return entries_.empty(); }
+  bool is_idle() const override { return entries_.empty() && subscriptions() == 0; }
   void close() override;
   Time deadline() const override { return rest_due_; }
   void on_time() override;
 
  private:
   void on_response(Entry& entry, node::Response&& response) override;
-  void on_reply(Entry& entry, const Reply& reply) override;
+  void on_reply(Entry& entry, const Reply& reply) override { on_replies(entry, {&reply, 1}); }
+  void on_replies(Entry& entry, std::span<const Reply> replies);
+  void send(std::span<const Reply> replies);
+  bool is_leaving() const override { return is_leaving_ || input_ended_; }
+  void end_at(Entry& entry) override;
+  void notify_blocked();
 
   const CountedPtr<MemoryAccount>& account() const override { return transport_.account(); }
   bool is_overdue() const override;
@@ -69,6 +75,14 @@ class Connection final : public http::Protocol, private Sender {
   bool signs_in(const CountedPtr<Entry>& entry);
   // Turns a command that lacks a right into a refused entry.
   void authorize(Entry& entry) const;
+  // messages.cc
+  void subscribe(const CountedPtr<Entry>& entry);
+  void unsubscribe(Entry& entry);
+  Reply confirmation(const Command& command, Reply name) const;
+  // True: a subscriber may not send this command, or gets another reply for it.
+  bool answers_as_subscriber(Entry& entry);
+  void push(const Reply& message) override;
+  void disconnect() override;
   // multi.cc
   void control(const CountedPtr<Entry>& entry);
   void queue(Entry& entry);

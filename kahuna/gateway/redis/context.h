@@ -3,47 +3,47 @@
 
 #include <atomic>
 #include <cstdint>
-#include <deque>
+#include <map>
 #include <memory>
-#include <mutex>
-#include <optional>
 #include <string>
 #include <unordered_map>
 #include <vector>
 
 #include "kahuna/gateway/redis/cluster.h"
 #include "kahuna/gateway/redis/commands.h"
+#include "kahuna/gateway/redis/executor.h"
 #include "kahuna/gateway/redis/group_commit.h"
+#include "kahuna/gateway/redis/lua/interpreter.h"
+#include "kahuna/gateway/redis/notices.h"
+#include "kahuna/gateway/redis/publisher.h"
 #include "kahuna/gateway/redis/read_round.h"
+#include "kahuna/gateway/redis/subscriptions.h"
+#include "kahuna/gateway/redis/text_cache.h"
+#include "kahuna/gateway/redis/waiters.h"
 #include "kahuna/gateway/redis/writer.h"
 
 namespace kahuna::gateway::redis {
 
 class Entry;
 
-// The positions of scans. A Redis cursor is a number and cannot hold a key, so the node stores the
-// key. Any connection to this node may use a cursor, several times.
-class Cursors {
- public:
-  // `first`: so that the numbers of different nodes, and of a node before and after a restart, differ.
-  void begin_at(uint64_t first) { next_ = first; }
-
-  uint64_t add(std::string key);
-  std::optional<std::string> find(uint64_t cursor) const;
-
- private:
-  mutable std::mutex mutex_;
-  uint64_t next_ = 0;
-  std::unordered_map<uint64_t, std::string> keys_;
-  std::deque<uint64_t> order_;
-};
+// Clients choose their commands by it: from this version on there are SET … IFEQ and DELEX.
+inline constexpr std::string_view kRedisVersion = "8.4.0";
 
 // The state that the loops of a node share.
 struct PortState {
-  Cursors cursors;
-  LockScripts scripts;
-  std::atomic<size_t> clients = 0;
-  std::atomic<uint64_t> last_client = 0;
+  TextCache<uint64_t> cursors{kCursorsMax, kCursorBytesMax};  // their keys (scan.cc)
+  TextCache<std::string> scripts{kScriptsMax, kScriptBytesMax};
+  TextCache<uint64_t> parts{SIZE_MAX, SIZE_MAX};  // large outcomes; the executor charges for them
+  Notices::Loops loops = 0, subscribed_loops = 0;
+  std::atomic<size_t> clients = 0, blocked = 0;
+  std::atomic<uint64_t> last_client = 0, refused_clients = 0;
+  std::atomic<uint16_t> number = 0;
+};
+
+// For INFO.
+struct NodeFigures {
+  uint64_t memory = 0, memory_max = 0, store_bytes = 0;
+  std::vector<node::Meter::Operation> commands;
 };
 
 // Each loop has one. It outlives all connections. The fibers of commands share it, since they
@@ -54,14 +54,34 @@ struct ServerContext : std::enable_shared_from_this<ServerContext> {
 
   // Counts a command for the node's operators. Null: it is refused.
   node::Meter::Begun begin(const Command* command);
+  // The fiber keeps this alive.
+  template <class Body>
+  void spawn(const char* name, Body body) {
+    cluster.fibers.spawn(
+        name, [kept = shared_from_this(), body = std::move(body)](Suspend s) mutable { body(s); });
+  }
 
   Cluster cluster;
-  GroupCommit group_commit{cluster};
+  GroupCommit group_commit{*this};
   const std::shared_ptr<PortState> port;
   Commands commands;
   SeenStates seen;
   const http::Limits& limits;
   const Time began;
+  Notices notices{cluster};
+  Executor executor{*this};
+  Waiters waiters{cluster};
+  Publisher publisher{*this};
+  Subscriptions subscriptions{*this};
+  std::vector<std::unique_ptr<lua::Interpreter>> interpreters;  // idle ones
+  std::map<uint64_t, const Client*> clients;                    // by id
+
+  // The last numbers of INFO, and their ends.
+  NodeFigures figures;
+  std::vector<int64_t> counts;  // of keys, by database
+  Time figures_until, counts_until;
+  Notify counted_keys;
+
   std::unordered_map<const Command*, node::Meter::Operation*> counted;
   std::vector<CountedPtr<Entry>> spare;  // so that their strings keep their memory
   std::string scratch;                   // for a reply on its way out
@@ -70,8 +90,15 @@ struct ServerContext : std::enable_shared_from_this<ServerContext> {
 struct Client {
   ServerContext& context;
   const uint64_t id;
-  std::string name;
+  std::string name = {};
   Version version = Version::kResp2;
+  int database = 0;
+  // For CLIENT LIST.
+  std::string address = {}, library = {}, library_version = {};
+  Time since = {};
+  const Subscriber* subscriber = nullptr;
 };
+// Its line of CLIENT LIST.
+std::string describe(const Client& client);
 
 }  // namespace kahuna::gateway::redis

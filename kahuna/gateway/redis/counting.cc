@@ -1,4 +1,5 @@
 // Commands on numeric values.
+#include <cmath>
 #include <limits>
 
 #include "kahuna/gateway/redis/commands.h"
@@ -57,7 +58,8 @@ std::optional<int64_t> amount_added(Args args) {
 void encode_addition(std::string_view key, int64_t amount, partition::Command& command) {
   command.kind = kAdd;
   command.key = key;
-  command.body = make_body([&](auto& builder) { return counters::CreateAdd(builder, amount); });
+  command.body = make_body(
+      [&](auto& builder) { return counters::CreateAdd(builder, amount, /*from_redis=*/true); });
 }
 
 Result<Reply> incr(Args args, Database& db) {
@@ -81,8 +83,9 @@ Result<Reply> incrbyfloat(Args args, Database& db) {
   const std::optional<long double> amount = read_float(args[2]);
   const std::optional<long double> before = found.seen.exists ? read_float(found.seen.value) : 0;
   if (!amount || !before) return no_float;
+  if (!std::isfinite(*before + *amount))
+    return Reply::error("ERR increment would produce NaN or Infinity");
   const std::string sum = float_text(*before + *amount);
-  if (!read_float(sum)) return Reply::error("ERR increment would produce NaN or Infinity");
   db.replace(args[1], sum);
   return Reply::bulk(sum);
 }

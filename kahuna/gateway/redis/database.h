@@ -6,18 +6,18 @@
 #include <string>
 #include <string_view>
 
+#include "kahuna/collections/storage.h"
 #include "runtime/error.h"
 
 namespace kahuna::gateway::redis {
 
-class Database {
+class Database : public collections::Storage {
  public:
   struct Seen {
     bool exists = false;
     std::string value;
     std::optional<int64_t> ttl_ms;  // the time that is left; none: the key does not expire
   };
-  virtual ~Database() = default;
 
   // Sees the earlier writes of this Database. Errors are the cluster's, and end the command.
   virtual Result<Seen> lookup(std::string_view key) = 0;
@@ -30,6 +30,10 @@ class Database {
   // Its value stays as it is.
   virtual void expire(std::string_view key, std::optional<int64_t> ttl_ms) = 0;
   virtual void remove(std::string_view key) = 0;
+
+  // Its number, and the keys of all databases under their prefixes (partition/redis_keys.h).
+  virtual int number() const { return 0; }
+  virtual Database& all() { return *this; }
 };
 
 }  // namespace kahuna::gateway::redis

@@ -5,7 +5,7 @@
 #include <string_view>
 #include <vector>
 
-#include "kahuna/gateway/redis/command.h"
+#include "kahuna/gateway/redis/unit.h"
 #include "kahuna/node/routing/service.h"
 
 namespace kahuna::gateway::redis {
@@ -23,6 +23,10 @@ class Sender {
   virtual const CountedPtr<MemoryAccount>& account() const = 0;
   // True: the client may have gone, and the running command has had its time (RC5).
   virtual bool is_overdue() const = 0;
+  // True: the client sends nothing more, or the node stops.
+  virtual bool is_leaving() const = 0;
+  // Ends the connection without a reply to this command and the later ones.
+  virtual void end_at(Entry& entry) = 0;
 };
 
 class Entry final : public node::Service::Asker {
@@ -42,9 +46,20 @@ class Entry final : public node::Service::Asker {
     refusal.clear();
     is_done = is_retried = is_doubtful = false;
     operation = {};
+    grants.reset();
   }
   // Called when the client is gone, or has its reply.
-  void end() { sender_ = nullptr; }
+  void end() {
+    sender_ = nullptr;
+    if (on_leaving) on_leaving();
+  }
+  bool is_leaving() const { return !sender_ || sender_->is_leaving(); }
+  void end_connection() {
+    if (sender_) sender_->end_at(*this);
+  }
+  Job job() const { return {command, args(), database}; }
+  // Its first argument, with the prefix of its database.
+  std::string key() const { return partition::database_key(database, args_[1]); }
 
   Args args() const { return args_; }
   size_t size() const { return bytes_.size(); }
@@ -80,6 +95,10 @@ class Entry final : public node::Service::Asker {
   std::string refusal;               // the error text, if it is refused
   bool is_done = false;              // it waits for those ahead of it
   std::string written;               // its reply, if it is done
+  // From the moment when it is authorized:
+  int database = 0;
+  std::shared_ptr<const access::Grants> grants;  // of a command with a scope (unit.h)
+  std::function<void()> on_leaving;              // of a blocked command
   // For a command that is one request to the service:
   OperationId operation;
   Time until;                // of all its attempts

@@ -1,5 +1,7 @@
 #include "kahuna/gateway/redis/expiry.h"
 
+#include <algorithm>
+
 #include "kahuna/gateway/redis/commands.h"
 #include "kahuna/gateway/redis/text.h"
 #include "kahuna/partition/kinds.h"
@@ -12,13 +14,11 @@ namespace {
 constexpr partition::CommandKind kExtend = partition::kind_of(partition::RequestKind::Extend);
 constexpr int64_t kMillisPerSecond = 1000;
 constexpr int64_t kLongestMs = int64_t{100} * 365 * 24 * 60 * 60 * kMillisPerSecond;
-// Moments before the year 2286.
-constexpr int64_t kLatestMs = 10'000'000'000 * kMillisPerSecond;
 
-Unit unit_of_expire(std::string_view name) {
-  if (is_keyword(name, "expire")) return Unit::kSeconds;
-  if (is_keyword(name, "pexpire")) return Unit::kMillis;
-  return is_keyword(name, "expireat") ? Unit::kSecondOfEpoch : Unit::kMillisOfEpoch;
+TimeUnit unit_of_expire(std::string_view name) {
+  if (is_keyword(name, "expire")) return TimeUnit::kSeconds;
+  if (is_keyword(name, "pexpire")) return TimeUnit::kMillis;
+  return is_keyword(name, "expireat") ? TimeUnit::kSecondOfEpoch : TimeUnit::kMillisOfEpoch;
 }
 
 struct ExpireOptions {
@@ -53,8 +53,8 @@ std::optional<Reply> read_options(Args args, ExpireOptions& options) {
 }
 
 bool encode_expire(Args args, partition::Command& command) {
-  const Unit unit = unit_of_expire(args[0]);
-  if (args.size() != 3 || unit == Unit::kSecondOfEpoch || unit == Unit::kMillisOfEpoch)
+  const TimeUnit unit = unit_of_expire(args[0]);
+  if (args.size() != 3 || unit == TimeUnit::kSecondOfEpoch || unit == TimeUnit::kMillisOfEpoch)
     return false;
   const ExpiryRead read = read_expiry(args[2], unit, "", /*takes_past=*/true);
   if (read.refusal || read.expiry.ms <= 0) return false;
@@ -74,28 +74,34 @@ std::optional<Reply> decode_expire(Args, node::Response& response) {
 
 const FastPath kFastExpire{encode_expire, decode_expire};
 
-std::optional<Unit> unit_of(std::string_view arg) {
-  if (is_keyword(arg, "ex")) return Unit::kSeconds;
-  if (is_keyword(arg, "px")) return Unit::kMillis;
-  if (is_keyword(arg, "exat")) return Unit::kSecondOfEpoch;
-  if (is_keyword(arg, "pxat")) return Unit::kMillisOfEpoch;
+std::optional<TimeUnit> unit_of(std::string_view arg) {
+  if (is_keyword(arg, "ex")) return TimeUnit::kSeconds;
+  if (is_keyword(arg, "px")) return TimeUnit::kMillis;
+  if (is_keyword(arg, "exat")) return TimeUnit::kSecondOfEpoch;
+  if (is_keyword(arg, "pxat")) return TimeUnit::kMillisOfEpoch;
   return std::nullopt;
 }
 
-ExpiryRead read_expiry(std::string_view number, Unit unit, std::string_view command,
+ExpiryRead read_expiry(std::string_view number, TimeUnit unit, std::string_view command,
                        bool takes_past) {
   const std::optional<int64_t> count = read_integer(number);
   if (!count) return {.expiry = {}, .refusal = not_an_integer()};
-  const bool is_in_seconds = unit == Unit::kSeconds || unit == Unit::kSecondOfEpoch;
-  const bool is_moment = unit == Unit::kSecondOfEpoch || unit == Unit::kMillisOfEpoch;
-  const int64_t factor = is_in_seconds ? kMillisPerSecond : 1;
-  const int64_t most = (is_moment ? kLatestMs : kLongestMs) / factor;
-  const std::string refusal = "ERR invalid expire time in '" + std::string(command) + "' command";
-  if (*count > most)
-    return {.expiry = {}, .refusal = Reply::error(refusal + ": a key lives for 100 years at most")};
-  if (*count <= 0 && !takes_past) return {.expiry = {}, .refusal = Reply::error(refusal)};
-  return {.expiry = {.ms = std::max(*count, -most) * factor, .is_moment = is_moment},
+  const bool is_in_seconds = unit == TimeUnit::kSeconds || unit == TimeUnit::kSecondOfEpoch;
+  const bool is_moment = unit == TimeUnit::kSecondOfEpoch || unit == TimeUnit::kMillisOfEpoch;
+  int64_t ms = 0;
+  // Redis refuses a time to live that overflows when it adds the date.
+  if (__builtin_mul_overflow(*count, is_in_seconds ? kMillisPerSecond : 1, &ms) ||
+      (!is_moment && ms > INT64_MAX - (kLongestMs / 2)) || (ms <= 0 && !takes_past))
+    return {.expiry = {},
+            .refusal =
+                Reply::error("ERR invalid expire time in '" + std::string(command) + "' command")};
+  return {.expiry = {.ms = std::clamp(ms, int64_t{0}, is_moment ? INT64_MAX : kLongestMs),
+                     .is_moment = is_moment},
           .refusal = {}};
+}
+
+int64_t Expiry::left(int64_t now_ms) const {
+  return is_moment ? std::min(ms - now_ms, kLongestMs) : ms;
 }
 
 void set_expiry(Database& db, std::string_view key, int64_t ttl_ms) {
@@ -104,11 +110,11 @@ void set_expiry(Database& db, std::string_view key, int64_t ttl_ms) {
 }
 
 Result<Reply> expire(Args args, Database& db, Now now) {
+  ExpireOptions options;
+  if (auto refusal = read_options(args, options)) return *std::move(refusal);
   const ExpiryRead read = read_expiry(args[2], unit_of_expire(args[0]), lower_case(args[0]),
                                       /*takes_past=*/true);
   if (read.refusal) return *read.refusal;
-  ExpireOptions options;
-  if (auto refusal = read_options(args, options)) return *std::move(refusal);
   ASSIGN_OR_RETURN(const Database::Seen seen, db.lookup(args[1]));
   const int64_t ttl_ms = read.expiry.left(now);
   if (!seen.exists || !options.allow(seen.ttl_ms, ttl_ms)) return Reply::integer(0);
@@ -122,6 +128,14 @@ Result<Reply> ttl(Args args, Database& db) {
   if (!seen.ttl_ms) return Reply::integer(-1);
   if (is_keyword(args[0], "pttl")) return Reply::integer(*seen.ttl_ms);
   return Reply::integer((*seen.ttl_ms + kMillisPerSecond / 2) / kMillisPerSecond);
+}
+
+Result<Reply> expiretime(Args args, Database& db, Now now) {
+  ASSIGN_OR_RETURN(const Database::Seen seen, db.lookup(args[1]));
+  if (!seen.ttl_ms) return Reply::integer(seen.exists ? -1 : -2);
+  const int64_t ms = now + *seen.ttl_ms;
+  if (is_keyword(args[0], "pexpiretime")) return Reply::integer(ms);
+  return Reply::integer((ms + kMillisPerSecond / 2) / kMillisPerSecond);
 }
 
 Result<Reply> persist(Args args, Database& db) {

@@ -2,7 +2,7 @@
 
 #include <utility>
 
-#include "kahuna/gateway/redis/transaction.h"
+#include "kahuna/gateway/redis/context.h"
 #include "runtime/probe.h"
 
 namespace kahuna::gateway::redis {
@@ -15,7 +15,7 @@ constexpr Duration kWaitMax = Duration::millis(300);
 }  // namespace
 
 bool GroupCommit::execute(Suspend s, const Entries& entries) {
-  Clock& clock = *cluster_.host.clock;
+  Clock& clock = *context_.cluster.host.clock;
   const Time until = clock.now() + kWaitMax;
   const auto own = std::make_shared<Group>(entries);
   waiting_.push_back(own);
@@ -62,19 +62,17 @@ GroupCommit::Groups GroupCommit::take() {
 }
 
 bool GroupCommit::run(Suspend s, const Groups& groups) {
-  std::vector<Job> jobs;
+  Unit unit;
   for (const std::shared_ptr<Group>& group : groups)
-    for (const CountedPtr<Entry>& entry : group->entries)
-      jobs.push_back({entry->command, entry->args()});
+    for (const CountedPtr<Entry>& entry : group->entries) unit.jobs.push_back(entry->job());
   if (groups.size() > 1) SOMETIMES(redis_pipelines_share_a_transaction);
-  const Result<Replies> replies = redis::execute(s, cluster_, jobs, {}, kAttempts);
-  const bool is_refused = !replies && (replies.error().code == ErrorCode::kOverloaded ||
-                                       replies.error().code == ErrorCode::kTooLarge);
-  if (is_refused) return false;
+  const Result<Outcome> outcome = redis::execute(s, context_, unit, kAttempts);
+  if (!outcome && (outcome.error().code == ErrorCode::kOverloaded || is_own_fault(outcome.error())))
+    return false;
   size_t next = 0;
   for (const std::shared_ptr<Group>& group : groups)
     for (const CountedPtr<Entry>& entry : group->entries) {
-      entry->reply(replies ? (**replies)[next] : reply_of(replies.error()));
+      entry->reply(outcome ? (*outcome->replies)[next] : reply_of(outcome.error()));
       ++next;
     }
   return true;

@@ -18,7 +18,7 @@ using Entries = std::vector<CountedPtr<Entry>>;
 
 class GroupCommit {
  public:
-  explicit GroupCommit(Cluster& cluster) : cluster_(cluster) {}
+  explicit GroupCommit(ServerContext& context) : context_(context) {}
 
   // Executes all entries atomically, and replies to them. False: nothing was done, because of
   // conflicts, their size, or too long a wait.
@@ -38,7 +38,7 @@ class GroupCommit {
   Groups take();
   bool run(Suspend s, const Groups& groups);
 
-  Cluster& cluster_;
+  ServerContext& context_;
   std::deque<std::shared_ptr<Group>> waiting_;
   bool is_busy_ = false;
 };

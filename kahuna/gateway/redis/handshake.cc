@@ -4,22 +4,15 @@
 #include <utility>
 
 #include "kahuna/gateway/redis/context.h"
+#include "kahuna/gateway/redis/scope.h"
 #include "kahuna/gateway/redis/text.h"
 #include "kahuna/node/auth/gate.h"
 
 namespace kahuna::gateway::redis {
 namespace {
 
-// Clients choose their commands by it: from this version on there are SET … IFEQ and DELEX.
-constexpr std::string_view kVersion = "8.4.0";
-
 Reply text(std::string_view value) {
   return Reply::bulk(std::string(value));
-}
-
-Reply unknown_subcommand(std::string_view arg, std::string_view command) {
-  return Reply::error("ERR unknown subcommand '" + printable(arg) + "'. Try " +
-                      std::string(command) + " HELP.");
 }
 
 // On a node without users, as on a Redis without passwords, this user may name any password.
@@ -37,12 +30,19 @@ Reply bad_name() {
 std::vector<Reply> describe(const Command& command) {
   std::vector<Reply> flags;
   if (command.run) flags.push_back(Reply::simple(command.writes ? "write" : "readonly"));
+  if (command.timeout_at != 0) flags.push_back(Reply::simple("blocking"));
+  Keys keys = command.keys;
+  if (keys.is_counted) {
+    flags.push_back(Reply::simple("movablekeys"));
+    keys.first = keys.last = keys.has_destination ? 1 : 0;
+  }
+  if (keys.has_destination) keys.first = 1;
   return {text(command.name),
           Reply::integer(command.arity),
           Reply::list(std::move(flags)),
-          Reply::integer(command.keys.first),
-          Reply::integer(command.keys.last),
-          Reply::integer(command.keys.first > 0 ? command.keys.step : 0)};
+          Reply::integer(keys.first),
+          Reply::integer(keys.last),
+          Reply::integer(keys.first > 0 ? keys.step : 0)};
 }
 
 }  // namespace
@@ -79,7 +79,7 @@ Reply hello(Args args, Client& client) {
   client.name = std::move(name);
   return {
       .kind = Reply::Kind::kMap,
-      .items = {text("server"), text("redis"), text("version"), text(kVersion), text("proto"),
+      .items = {text("server"), text("redis"), text("version"), text(kRedisVersion), text("proto"),
                 Reply::integer(static_cast<int64_t>(version)), text("id"),
                 Reply::integer(static_cast<int64_t>(client.id)), text("mode"), text("standalone"),
                 text("role"), text("master"), text("modules"), Reply::list({})}};
@@ -103,71 +103,70 @@ Reply echo(Args args, Client&) {
   return text(args[1]);
 }
 
-Reply select(Args args, Client&) {
+Reply select(Args args, Client& client) {
   const std::optional<int64_t> number = read_integer(args[1]);
   if (!number) return not_an_integer();
-  return *number == 0 ? Reply::ok() : Reply::error("ERR DB index is out of range");
+  if (*number < 0 || *number >= partition::kDatabases)
+    return Reply::error("ERR DB index is out of range");
+  if (const Result<> upgraded = client.context.cluster.is_upgraded(); !upgraded && *number != 0)
+    return reply_of(upgraded.error());
+  client.database = static_cast<int>(*number);
+  return Reply::ok();
 }
 
 Reply client(Args args, Client& client) {
-  const std::string_view what = args[1];
+  const std::string verb = lower_case(args[1]);
   const size_t rest = args.size() - 2;
-  const auto wrong = [&] { return wrong_arity("client|" + lower_case(what)); };
-  if (is_keyword(what, "id"))
-    return rest == 0 ? Reply::integer(static_cast<int64_t>(client.id)) : wrong();
-  if (is_keyword(what, "getname")) {
-    if (rest != 0) return wrong();
-    return client.name.empty() ? Reply::nil() : text(client.name);
-  }
-  if (is_keyword(what, "setname")) {
-    if (rest != 1) return wrong();
+  if (verb == "id" && rest == 0) return Reply::integer(static_cast<int64_t>(client.id));
+  if (verb == "info" && rest == 0)
+    return {.kind = Reply::Kind::kVerbatim, .text = "txt:" + describe(client)};
+  if (verb == "getname" && rest == 0) return client.name.empty() ? Reply::nil() : text(client.name);
+  if (verb == "setname" && rest == 1) {
     if (!is_name(args[2])) return bad_name();
     client.name = args[2];
     return Reply::ok();
   }
-  if (is_keyword(what, "setinfo")) {
-    if (rest != 2) return wrong();
-    if (!is_keyword(args[2], "lib-name") && !is_keyword(args[2], "lib-ver"))
+  if (verb == "setinfo" && rest == 2) {
+    const bool is_of_name = is_keyword(args[2], "lib-name");
+    if (!is_of_name && !is_keyword(args[2], "lib-ver"))
       return Reply::error("ERR Unrecognized option '" + printable(args[2]) + "'");
-    return is_name(args[3])
-               ? Reply::ok()
-               : Reply::error("ERR " + lower_case(args[2]) +
-                              " cannot contain spaces, newlines or special characters.");
+    if (!is_name(args[3]))
+      return Reply::error("ERR " + lower_case(args[2]) +
+                          " cannot contain spaces, newlines or special characters.");
+    (is_of_name ? client.library : client.library_version) = printable(args[3]);
+    return Reply::ok();
   }
-  if (is_keyword(what, "help"))
-    return Reply::list(
-        {Reply::simple("CLIENT ID | GETNAME | SETNAME name | SETINFO option value")});
-  return unknown_subcommand(what, "CLIENT");
+  // Kahuna evicts neither clients nor keys.
+  if ((verb == "no-evict" || verb == "no-touch") && rest == 1)
+    return is_keyword(args[2], "on") || is_keyword(args[2], "off") ? Reply::ok() : syntax_error();
+  return other_subcommand(args, {"GETNAME", "ID", "INFO", "LIST", "NO-EVICT ON|OFF",
+                                 "NO-TOUCH ON|OFF", "SETINFO option value", "SETNAME name"});
 }
 
-Result<Reply> info(Suspend s, Args args, ServerContext& context) {
-  const auto shows = [&](std::string_view section) {
-    return args.size() == 1 || std::any_of(args.begin() + 1, args.end(), [&](std::string_view arg) {
-             return is_keyword(arg, section) || is_keyword(arg, "default") ||
-                    is_keyword(arg, "all") || is_keyword(arg, "everything");
-           });
-  };
-  const bool is_open = context.cluster.service.is_open();
-  const Duration up = context.cluster.host.clock->now() - context.began;
-  std::string text;
-  if (shows("server"))
-    text += "# Server\r\nredis_version:" + std::string(kVersion) +
-            "\r\nredis_mode:standalone\r\nserver_name:kahuna\r\nuptime_in_seconds:" +
-            std::to_string(up.millis() / 1000) + "\r\n\r\n";
-  if (shows("clients"))
-    text += "# Clients\r\nconnected_clients:" + std::to_string(context.port->clients) + "\r\n\r\n";
-  if (shows("persistence"))
-    text += std::string("# Persistence\r\nloading:") + (is_open ? "0" : "1") + "\r\n\r\n";
-  if (shows("replication")) text += "# Replication\r\nrole:master\r\nconnected_slaves:0\r\n\r\n";
-  if (shows("cluster")) text += "# Cluster\r\ncluster_enabled:0\r\n\r\n";
-  // All keys are counted: so the section appears only on explicit request.
-  const auto is_keyspace = [](std::string_view arg) { return is_keyword(arg, "keyspace"); };
-  if (is_open && std::any_of(args.begin() + 1, args.end(), is_keyspace)) {
-    ASSIGN_OR_RETURN(const Reply count, dbsize(s, args, context));
-    text += "# Keyspace\r\n";
-    if (count.number > 0) text += "db0:keys=" + std::to_string(count.number) + "\r\n";
-  }
-  return Reply::bulk(std::move(text));
+void needs_to_list_clients(Args, const NeedRight& need) {
+  need(access::Right::kAdmin, "", true);
+}
+
+// The clients of this node.
+Result<Reply> client_list(Args args, Scope& scope) {
+  if (args.size() > 2) return syntax_error();
+  const std::vector<node::Response> own = scope.context.notices.ask(
+      scope.s, {scope.context.cluster.service.self()}, make_notice(Notice::kClients).bytes);
+  if (!own[0].ok()) return fail(own[0].error);
+  return Reply{.kind = Reply::Kind::kVerbatim, .text = "txt:" + own[0].value};
+}
+
+std::string describe(const Client& client) {
+  const Duration age = client.context.cluster.host.clock->now() - client.since;
+  const Subscriber& subscriber = *client.subscriber;
+  return "id=" + std::to_string(client.id) + " addr=" + client.address + " name=" + client.name +
+         " age=" + std::to_string(age.millis() / 1000) +
+         " flags=" + (subscriber.subscriptions() > 0 ? "P" : "N") +
+         " db=" + std::to_string(client.database) +
+         " sub=" + std::to_string(subscriber.channels.size()) +
+         " psub=" + std::to_string(subscriber.patterns.size()) +
+         " resp=" + std::to_string(static_cast<int>(client.version)) +
+         " lib-name=" + client.library + " lib-ver=" + client.library_version + "\n";
 }
 
 Reply command(Args args, Client& client) {
@@ -191,24 +190,18 @@ Reply command(Args args, Client& client) {
     }
     return Reply::list(std::move(items));
   }
-  if (is_keyword(args[1], "help"))
-    return Reply::list({Reply::simple("COMMAND [COUNT | DOCS | LIST | INFO name …]")});
-  return unknown_subcommand(args[1], "COMMAND");
-}
-
-Reply config(Args args, Client&) {
-  if (!is_keyword(args[1], "get") || args.size() < 3) return unknown_subcommand(args[1], "CONFIG");
-  constexpr std::array<std::pair<std::string_view, std::string_view>, 3> kSettings{
-      {{"databases", "1"}, {"replica-read-only", "yes"}, {"timeout", "0"}}};
-  Reply found{.kind = Reply::Kind::kMap};
-  for (const auto& [name, value] : kSettings)
-    if (std::any_of(args.begin() + 2, args.end(), [&, setting = name](std::string_view pattern) {
-          return fits(lower_case(pattern), setting);
-        })) {
-      found.items.push_back(text(name));
-      found.items.push_back(text(value));
-    }
-  return found;
+  if (is_keyword(args[1], "getkeys") && args.size() > 2) {
+    const Args asked = args.subspan(2);
+    const Command* found = client.context.commands.find(asked[0]);
+    if (!found) return Reply::error("ERR Invalid command specified");
+    if (found->keys.first == 0) return Reply::error("ERR The command has no key arguments");
+    if (!found->takes(asked.size()))
+      return Reply::error("ERR Invalid number of arguments specified for command");
+    each_key(*found, asked, [&](std::string_view key) { items.push_back(text(key)); });
+    return Reply::list(std::move(items));
+  }
+  return other_subcommand(
+      args, {"COUNT", "DOCS", "GETKEYS command [arg ...]", "INFO [name ...]", "LIST"});
 }
 
 Reply time(Args, Client& client) {

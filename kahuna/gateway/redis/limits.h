@@ -40,20 +40,24 @@ inline constexpr size_t kSeenStates = size_t{1} << 19;
 // Commands between MULTI and EXEC. Together they have kRequestBytesMax at most.
 inline constexpr size_t kQueuedMax = 4096;
 
-// A hash is one value, read and written as a whole.
-inline constexpr size_t kHashBytesMax = partition::kValueBytesMax;
 // Keys of one command, and of one transaction.
 inline constexpr size_t kKeysMax = 10'000;
 // Values that one transaction reads, MGET among them.
 inline constexpr size_t kReadBytesMax = size_t{64} << 20;
 // Bytes that one transaction writes: keys and values, and kPerKeyBytes for each. Nodes take no more.
 inline constexpr size_t kWrittenBytesMax = size_t{2} << 20, kPerKeyBytes = 100;
+// ... and so many for each page of a collection beside its name, and for each receipt.
+inline constexpr size_t kPerPageBytes = 72, kPerReceiptBytes = 320;
 
 // SCAN, KEYS and DBSIZE read so many names at once; KEYS answers with so many bytes at most.
 inline constexpr uint32_t kPageMax = 1'000;
 inline constexpr size_t kListedBytesMax = size_t{16} << 20;
-// Scans that a node remembers. The oldest are forgotten first.
-inline constexpr size_t kCursorsMax = 10'000;
+// Cursors of scans that a node remembers, and their bytes. The oldest are forgotten first.
+inline constexpr size_t kCursorsMax = 100'000, kCursorBytesMax = size_t{16} << 20;
+// Texts of scripts in a node's memory.
+inline constexpr size_t kScriptsMax = 10'000, kScriptBytesMax = size_t{16} << 20;
+// Channels and patterns of one connection, and the messages that it has not read.
+inline constexpr size_t kSubscriptionsMax = 100'000, kUnreadMessagesBytesMax = size_t{32} << 20;
 
 // How long the cluster may take over a command when it has no leader, or others change the same
 // keys. Clients send a command again when they have waited for 3 seconds: they must have learnt of

@@ -36,6 +36,8 @@ void Connection::control(const CountedPtr<Entry>& entry) {
       if (queued_) return queue(*entry);
       watched_.reset();
       return entry->reply(Reply::ok());
+    case Control::kSubscribe: return queued_ ? queue(*entry) : subscribe(entry);
+    case Control::kUnsubscribe: return queued_ ? queue(*entry) : unsubscribe(*entry);
     case Control::kQuit: leave(); return entry->reply(Reply::ok());
     case Control::kReset: reset(); return entry->reply(Reply::simple("RESET"));
   }
@@ -44,7 +46,8 @@ void Connection::control(const CountedPtr<Entry>& entry) {
 void Connection::queue(Entry& entry) {
   const bool has_room =
       queued_->entries.size() < kQueuedMax && queued_->bytes + entry.size() <= kRequestBytesMax;
-  if (entry.command->search || !has_room) {
+  const Control control = entry.command->control;
+  if (control == Control::kSubscribe || control == Control::kUnsubscribe || !has_room) {
     queued_->is_void = true;
     return entry.reply(Reply::error(has_room ? "ERR this command is not allowed inside MULTI"
                                              : "ERR there are too many commands since MULTI"));
@@ -72,6 +75,7 @@ void Connection::exec(const CountedPtr<Entry>& entry) {
   if (!watched) watched = std::make_shared<std::vector<Watched>>();
   for (const CountedPtr<Entry>& each : queued->entries) {
     std::optional<Reply>& reply = queued->replies.emplace_back();
+    each->database = client_.database;  // a SELECT may be among them
     if (each->command->run_locally) reply = each->command->run_locally(each->args(), client_);
     if (each->command->control == Control::kUnwatch) reply = Reply::ok();
   }
@@ -84,6 +88,8 @@ void Connection::reset() {
   caller_.reset();
   client_.name.clear();
   client_.version = Version::kResp2;
+  client_.database = 0;
+  context_.subscriptions.remove_all(client_.id, *this);
 }
 
 // Commands that the client has sent behind it are not executed.

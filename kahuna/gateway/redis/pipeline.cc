@@ -15,11 +15,12 @@ namespace {
 constexpr size_t kStepsMax = 4;
 
 struct Step {
-  enum class Kind : uint8_t { kReads, kBlind, kSum, kFastPath, kTransaction };
+  enum class Kind : uint8_t { kReads, kBlind, kSum, kFastPath, kAtLeader, kTransaction };
   Kind kind;
   size_t begin, end;      // of the entries
   PartitionId partition;  // none: its keys lie in several
   int64_t sum = 0;        // kSum: the total that they add to one key
+  std::string key = {};   // the first one
 };
 
 bool adds(const Entry& entry) {
@@ -28,6 +29,9 @@ bool adds(const Entry& entry) {
 
 // Whether `next` belongs to the same step.
 bool extends(Step& step, const Step& next, const Entries& entries) {
+  // Any command on the same key may join a unit for that key's leader.
+  if (step.kind == Step::Kind::kAtLeader)
+    return !next.key.empty() && next.key == step.key && next.partition == step.partition;
   if (step.kind != next.kind) return false;
   if (step.kind == Step::Kind::kReads) return true;
   if (step.partition != next.partition) return false;
@@ -47,7 +51,8 @@ std::optional<PartitionId> partition_of(const ServerContext& context, const Entr
   std::optional<PartitionId> first;
   bool is_one = true;
   each_key(*entry.command, entry.args(), [&](std::string_view key) {
-    const PartitionId partition = context.cluster.service.partition_of(key);
+    const PartitionId partition =
+        context.cluster.service.partition_of(partition::database_key(entry.database, key));
     is_one = is_one && first.value_or(partition) == partition;
     first = partition;
   });
@@ -58,14 +63,18 @@ std::vector<Step> steps_of(const ServerContext& context, const Entries& entries)
   std::vector<Step> steps;
   for (size_t i = 0; i < entries.size(); ++i) {
     const Entry& entry = *entries[i];
-    KeyRecorder recorder;
     const bool is_read = is_single_read(*entry.command, entry.args());
-    if (!is_read) (void)entry.command->run(entry.args(), recorder);
+    TxnDatabase::Names keys_read;
+    if (entry.command->may_be_blind) add_keys_read(entry.job(), keys_read);
     const std::optional<PartitionId> partition = partition_of(context, entry);
     Step step{Step::Kind::kTransaction, i, i + 1, partition.value_or(PartitionId())};
+    if (entry.command->runs_at_leader || (i > 0 && steps.back().kind == Step::Kind::kAtLeader))
+      step.key = first_key({.jobs = {entry.job()}});
     if (is_read) {
       step.kind = Step::Kind::kReads;
-    } else if (recorder.keys.empty() && partition) {
+    } else if (entry.command->runs_at_leader) {
+      step.kind = Step::Kind::kAtLeader;
+    } else if (entry.command->may_be_blind && keys_read.empty() && partition) {
       step.kind = Step::Kind::kBlind;
     } else if (adds(entry)) {
       step.kind = Step::Kind::kSum;
@@ -91,11 +100,15 @@ class Run {
     const bool is_spread = std::any_of(steps.begin(), steps.end(), [](const Step& step) {
       return step.kind == Step::Kind::kTransaction && !step.partition;
     });
-    if ((is_spread || steps.size() > kStepsMax) && context_.group_commit.execute(s_, entries_))
+    // A script must not delay the pipelines of others.
+    const bool has_script =
+        std::ranges::any_of(entries_, [](const auto& entry) { return !entry->command->run; });
+    if ((is_spread || steps.size() > kStepsMax) && !has_script &&
+        context_.group_commit.execute(s_, entries_))
       return;
     for (const Step& step : steps) {
       if (failure_) {
-        refuse(step);
+        refuse(step.begin, step.end);
         continue;
       }
       switch (step.kind) {
@@ -108,14 +121,20 @@ class Run {
   }
 
  private:
+  std::optional<Reply> reply_to(const Entry& entry, node::Response& response) {
+    return read_response(*entry.command, entry.args(), response, context_.cluster.random);
+  }
+
   void execute_step(size_t begin, size_t end) {
-    std::vector<Job> jobs;
-    for (size_t i = begin; i < end; ++i)
-      jobs.push_back({entries_[i]->command, entries_[i]->args()});
-    const Result<Replies> replies = execute(s_, context_.cluster, jobs);
-    if (!replies && replies.error().code != ErrorCode::kInvalid &&
-        replies.error().code != ErrorCode::kTooLarge)
-      failure_ = replies.error();
+    if (failure_) return refuse(begin, end);
+    const Result<Replies> replies =
+        submit(s_, context_, unit_of(std::span(entries_).subspan(begin, end - begin)));
+    if (!replies && !is_own_fault(replies.error())) failure_ = replies.error();
+    // One of them is at fault, or they are too large together.
+    if (!replies && !failure_ && end - begin > 1) {
+      execute_step(begin, (begin + end) / 2);
+      return execute_step((begin + end) / 2, end);
+    }
     for (size_t i = begin; i < end; ++i)
       entries_[i]->reply(replies ? (**replies)[i - begin] : reply_of(replies.error()));
   }
@@ -135,7 +154,12 @@ class Run {
         }
         node::Response& response = *outcomes[i];
         if (!response.ok() && response.error.code != ErrorCode::kInvalid) failure_ = response.error;
-        reads[i]->reply(*read_response(*reads[i]->command, reads[i]->args(), response));
+        if (const auto reply = reply_to(*reads[i], response)) {
+          reads[i]->reply(*reply);
+          continue;
+        }
+        const Result<Replies> replies = submit(s_, context_, unit_of({&reads[i], 1}));
+        reads[i]->reply(replies ? (**replies)[0] : reply_of(replies.error()));
       }
     }
   }
@@ -143,10 +167,10 @@ class Run {
   void send_request(const Step& step) {
     Entry& entry = *entries_[step.begin];
     node::Request request;
-    if (!make_request(*entry.command, entry.args(), request.command))
+    if (!make_request(entry.job(), context_.cluster.service.level(), request.command))
       return execute_step(step.begin, step.end);
     node::Response response = context_.cluster.call(s_, std::move(request));
-    const std::optional<Reply> reply = read_response(*entry.command, entry.args(), response);
+    const std::optional<Reply> reply = reply_to(entry, response);
     if (!reply) return execute_step(step.begin, step.end);
     if (!response.ok()) failure_ = response.error;
     entry.reply(*reply);
@@ -154,7 +178,7 @@ class Run {
 
   void add(const Step& step) {
     node::Request request;
-    encode_addition(entries_[step.begin]->args()[1], step.sum, request.command);
+    encode_addition(entries_[step.begin]->key(), step.sum, request.command);
     node::Response response = context_.cluster.call(s_, std::move(request));
     const std::optional<Reply> last = kFastIncr.decode({}, response);
     // The value there is no number, or too large a one.
@@ -168,12 +192,12 @@ class Run {
     }
   }
 
-  void refuse(const Step& step) {
+  void refuse(size_t begin, size_t end) {
     const Error error(
         ErrorCode::kUnavailable,
         "a command ahead of it has failed, so this one was not begun: " + failure_->text);
     if (MUTANT(redis_leaves_commands_unanswered)) return;
-    for (size_t i = step.begin; i < step.end; ++i) entries_[i]->reply(reply_of(error));
+    for (size_t i = begin; i < end; ++i) entries_[i]->reply(reply_of(error));
   }
 
   Suspend s_;

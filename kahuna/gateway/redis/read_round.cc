@@ -29,7 +29,7 @@ uint64_t fingerprint_of(const Command& command, uint64_t key_hash, const node::R
   const bool is_deleted = response.answer != node::Answer::kFound && response.revision.value() >= 0;
   // A new expiry keeps the key's revision, and may share its version. Only the stamp shows it,
   // which rises with every write to the partition.
-  const bool shows_expiry = command.name == "ttl" || command.name == "pttl";
+  const bool shows_expiry = command.name.ends_with("ttl") || command.name.ends_with("expiretime");
   const std::array<uint64_t, 4> state{
       static_cast<uint64_t>(response.revision.value()), response.version.value(),
       shows_expiry ? response.stamp.value() : 0,
@@ -50,7 +50,7 @@ class ReadRound final : public node::Service::Asker {
         charge_(entries[0]->make_charge()) {
     reads_.reserve(entries.size());
     for (const CountedPtr<Entry>& entry : entries) {
-      const uint64_t hash = seen.hash_of(entry->args()[1]);
+      const uint64_t hash = seen.hash_of(entry->key());
       reads_.push_back({.entry = entry, .key_hash = hash, .before = seen.bucket_of(hash)});
     }
   }
@@ -95,7 +95,7 @@ class ReadRound final : public node::Service::Asker {
         make_body([](auto& builder) { return keys::CreateRead(builder); });
     node::Request request;
     request.command.kind = kReadWithRevision;
-    request.command.key = reads_[i].entry->args()[1];
+    request.command.key = reads_[i].entry->key();
     request.command.body = kNewest;
     request.timeout = kRequestTimeout;
     return request;
@@ -131,10 +131,14 @@ class ReadRound final : public node::Service::Asker {
       if (outcome && !outcome->ok()) continue;
       // Further reads of the changed key that find the same state take effect with it.
       is_ordered = is_ordered && outcome && (!changed || reads_[i].found == changed->found);
+      // A read of a tree may need a transaction, which must come after the reads ahead of it.
+      const bool is_of_tree = is_ordered && outcome->value.starts_with(partition::kTreeBegin);
+      is_ordered = is_ordered && (!is_of_tree || i == 0);
       if (!is_ordered)
         outcome.reset();
       else if (std::ranges::count(reads_[i].before, reads_[i].found) == 0)
         changed = &reads_[i];
+      is_ordered = is_ordered && !is_of_tree;
     }
     if (!is_ordered) SOMETIMES(redis_reads_take_another_round);
   }

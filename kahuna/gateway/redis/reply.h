@@ -9,8 +9,25 @@
 namespace kahuna::gateway::redis {
 
 struct Reply {
-  // kNilList is another empty value than kNil in RESP2 alone. A map lists its keys and values in turn.
-  enum class Kind : uint8_t { kSimple, kError, kInteger, kBulk, kNil, kNilList, kList, kMap };
+  enum class Kind : uint8_t {
+    kSimple,
+    kError,
+    kInteger,
+    kBulk,
+    kNil,
+    kNilList,  // differs from kNil in RESP2 alone
+    kList,
+    // RESP2 writes these four as flat lists. A map and pairs list their two parts in turn.
+    kMap,
+    kPairs,  // a list of two-item lists, such as members with their scores
+    kSet,
+    kPush,
+    // RESP2 writes these three as bulk strings of `text`, and a boolean as an integer.
+    kDouble,
+    kBigNumber,
+    kVerbatim,  // `text` begins with its format, such as "txt:", which RESP2 leaves out
+    kBoolean,   // `number` is 0 or 1
+  };
   Kind kind = Kind::kNil;
   int64_t number = 0;
   std::string text;
@@ -27,5 +44,9 @@ struct Reply {
     return {.kind = Kind::kList, .items = std::move(items)};
   }
 };
+
+inline bool is_nil(const Reply& reply) {
+  return reply.kind == Reply::Kind::kNil || reply.kind == Reply::Kind::kNilList;
+}
 
 }  // namespace kahuna::gateway::redis

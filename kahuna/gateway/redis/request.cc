@@ -3,17 +3,18 @@
 #include <utility>
 
 #include "kahuna/gateway/redis/cluster.h"
-#include "runtime/check.h"
+#include "kahuna/gateway/redis/txn_database.h"
+#include "kahuna/partition/redis_keys.h"
 #include "schemas/body.h"
 #include "schemas/keys_generated.h"
 
 namespace kahuna::gateway::redis {
 namespace {
 
-// A key that was read already, for a command that only looks at it.
-class Read final : public Database {
+// A key that was read already, for a command that only looks at it. Its pages need a transaction.
+class Read final : public KeyRecorder {
  public:
-  explicit Read(node::Response& response) {
+  Read(node::Response& response, RandomStream& random) : random_(random) {
     if (response.answer != node::Answer::kFound) return;
     seen_ = {.exists = true, .value = std::move(response.value), .ttl_ms = {}};
     const auto details = Body<keys::Details>::read(response.body);
@@ -21,20 +22,17 @@ class Read final : public Database {
       seen_.ttl_ms = static_cast<int64_t>((*details)->ttl_ms());
   }
   Result<Seen> lookup(std::string_view) override { return seen_; }
+  uint64_t random() override { return random_.next(); }
   // Only a command that names a field many times returns more than the value holds.
   Result<> reserve(size_t bytes) override {
     reserved_ += bytes;
     if (reserved_ <= kRequestBytesMax) return {};
-    return fail(ErrorCode::kTooLarge, "the reply has more than 4 MiB; name each field once");
+    needs_transaction = true;  // which charges for the reply
+    return fail(ErrorCode::kTooLarge, "the reply is large");
   }
-  void put(std::string_view, std::string_view, std::optional<int64_t>) override { refuse(); }
-  void replace(std::string_view, std::string_view) override { refuse(); }
-  void expire(std::string_view, std::optional<int64_t>) override { refuse(); }
-  void remove(std::string_view) override { refuse(); }
 
  private:
-  static void refuse() { UNREACHABLE("a command that writes is not among those that read"); }
-
+  RandomStream& random_;
   Seen seen_;
   size_t reserved_ = 0;
 };
@@ -43,22 +41,35 @@ class Read final : public Database {
 
 bool is_single_read(const Command& command, Args args) {
   if (!command.run || command.writes) return false;
-  return command.keys.last == 1 || (command.keys.first == 1 && args.size() == 2);
+  return command.keys.first == 1 && (command.keys.last == 1 || args.size() == 2);
 }
 
-bool make_request(const Command& command, Args args, partition::Command& request) {
-  if (command.fast_path) return command.fast_path->encode(args, request);
-  request.kind = partition::CommandKind::kGet;
-  request.key = args[1];
-  return is_single_read(command, args);
+bool make_request(const Job& job, SemanticLevel level, partition::Command& request) {
+  const Command& command = *job.command;
+  if (!(command.fast_path ? command.fast_path->encode(job.args, request)
+                          : is_single_read(command, job.args)))
+    return false;
+  // A put that carries only the mark is a set, which members of every level know.
+  if (level < partition::kRedisLevel && request.kind == partition::kPut)
+    if (const auto put = Body<keys::Put>::read(request.body);
+        !(*put)->keep_ttl() && (*put)->ttl_ms() == 0) {
+      request.kind = partition::CommandKind::kSet;
+      request.body.clear();
+    }
+  if (!command.fast_path) request.kind = partition::CommandKind::kGet;
+  if (!command.fast_path || job.database != 0)
+    request.key = partition::database_key(job.database, job.args[1]);
+  return true;
 }
 
-std::optional<Reply> read_response(const Command& command, Args args, node::Response& response) {
+std::optional<Reply> read_response(const Command& command, Args args, node::Response& response,
+                                   RandomStream& random) {
   if (response.error.code == ErrorCode::kInvalid && command.writes) return std::nullopt;
   if (!response.ok()) return reply_of(response.error);
   if (command.fast_path) return command.fast_path->decode(args, response);
-  Read read(response);
+  Read read(response, random);
   Result<Reply> reply = command.run(args, read);
+  if (read.needs_transaction) return std::nullopt;
   return reply ? *std::move(reply) : reply_of(reply.error());
 }
 

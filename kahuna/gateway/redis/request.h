@@ -3,7 +3,8 @@
 
 #include <optional>
 
-#include "kahuna/gateway/redis/command.h"
+#include "kahuna/gateway/redis/unit.h"
+#include "runtime/random.h"
 
 namespace kahuna::gateway::redis {
 
@@ -11,8 +12,9 @@ namespace kahuna::gateway::redis {
 bool is_single_read(const Command& command, Args args);
 
 // False: it needs a transaction.
-bool make_request(const Command& command, Args args, partition::Command& request);
+bool make_request(const Job& job, SemanticLevel level, partition::Command& request);
 // The reply for that response. None: the command needs a transaction.
-std::optional<Reply> read_response(const Command& command, Args args, node::Response& response);
+std::optional<Reply> read_response(const Command& command, Args args, node::Response& response,
+                                   RandomStream& random);
 
 }  // namespace kahuna::gateway::redis

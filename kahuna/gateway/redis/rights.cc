@@ -28,16 +28,9 @@ std::optional<access::Credentials> credentials_in(const Command& command, Args a
 
 Result<> check_permission(node::Caller& caller, const Command& command, Args args) {
   if (command.control == Control::kQuit || command.control == Control::kReset) return {};
-  const bool reads_no_keys =
-      command.name == "info" &&
-      std::ranges::none_of(args, [](std::string_view arg) { return is_keyword(arg, "keyspace"); });
-  if (command.search && !reads_no_keys)
-    return caller.may_all(access::Right::kRead, searched_prefix(args));
-  const bool writes = command.writes && !MUTANT(redis_writes_judged_as_reads);
   Result<> permission = caller.may_enter();
-  each_key(command, args, [&](std::string_view key) {
-    if (permission)
-      permission = caller.may(writes ? access::Right::kWrite : access::Right::kRead, key);
+  each_right(command, args, [&](access::Right right, std::string_view name, bool is_prefix) {
+    if (permission) permission = is_prefix ? caller.may_all(right, name) : caller.may(right, name);
   });
   return permission;
 }
@@ -93,8 +86,11 @@ bool Connection::signs_in(const CountedPtr<Entry>& entry) {
 }
 
 void Connection::authorize(Entry& entry) const {
+  entry.database = client_.database;
   if (!caller_ || !entry.command) return;
   const Result<> permission = check_permission(*caller_, *entry.command, entry.args());
+  if (permission && entry.command->run_in_scope && context_.cluster.service.gate().has_users())
+    entry.grants = std::make_shared<const access::Grants>(caller_->grants());
   if (permission) return;
   entry.refusal = reply_of(permission.error()).text;
   entry.command = nullptr;

@@ -1,14 +1,14 @@
-// Commands over many keys: all those of the persistent space, in the order of their names.
+// Commands over all keys of a database, in the order of their names.
 #include <algorithm>
 #include <utility>
 
+#include "kahuna/collections/collection.h"
 #include "kahuna/gateway/redis/context.h"
+#include "kahuna/gateway/redis/listing.h"
 #include "kahuna/gateway/redis/text.h"
-#include "kahuna/gateway/redis/values.h"
+#include "kahuna/gateway/redis/txn_database.h"
+#include "runtime/hash.h"
 #include "runtime/probe.h"
-#include "schemas/body.h"
-#include "schemas/keys_generated.h"
-#include "schemas/tables.h"
 
 namespace kahuna::gateway::redis {
 namespace {
@@ -16,73 +16,40 @@ namespace {
 constexpr uint32_t kCountUsual = 10;
 constexpr size_t kTypedAtOnceMax = 32;  // values that are read for SCAN … TYPE
 
-struct Page {
-  std::vector<std::string> keys;
-  std::string next;  // the start of the next page; empty: complete
-  Timestamp at;      // the snapshot
-};
-
-// The text with which all keys begin that fit the pattern.
-std::string prefix_of(std::string_view pattern) {
-  return std::string(pattern.substr(0, pattern.find_first_of("*?[\\")));
+std::string without_database(const std::string& name) {
+  return std::string(partition::split_database(name).key);
 }
 
-Result<Page> list(Suspend s, ServerContext& context, const std::string& prefix,
-                  const std::string& from, uint32_t limit, Timestamp at = kLatest) {
-  node::Request request;
-  request.command.kind = node::kListRequest;
-  request.command.body = make_body([&](auto& builder) {
-    const auto begin = bytes_in(builder, prefix), first = bytes_in(builder, from);
-    return keys::CreateList(builder, begin, first, /*folders=*/false, /*counts=*/false,
-                            /*names_only=*/true);
-  });
-  request.limit = limit;
-  request.at = at;
-  const node::Response response = context.cluster.call(s, std::move(request));
-  if (!response.ok()) return fail(response.error);
-  const auto listing = Body<keys::Listing>::read(response.body);
-  if (!listing) return fail(ErrorCode::kVersion, "a node's listing is not understood");
-  Page page{.keys = {}, .next = std::string(view_of((*listing)->next())), .at = response.version};
-  for (const keys::Listed* item : all((*listing)->items()))
-    page.keys.emplace_back(view_of(item->key()));
-  return page;
+// The prefix of all names that fit the pattern. None: only reserved ones do.
+std::optional<std::string> names_for(const Scope& scope, std::string_view pattern) {
+  const std::string_view prefix = literal_prefix(pattern);
+  if (scope.database == 0 && prefix.starts_with(partition::kReservedPrefix)) return std::nullopt;
+  return partition::database_key(scope.database, prefix);
 }
 
-// Goes through all keys with that prefix, as they were at one moment, until `take` has had enough.
-Result<> visit(Suspend s, ServerContext& context, const std::string& prefix,
-               const std::function<bool(const std::string& key)>& take) {
-  std::string from;
-  Timestamp at = kLatest;
-  do {
-    const size_t charged = s.charge()->bytes();
-    ASSIGN_OR_RETURN(const Page page, list(s, context, prefix, from, kPageMax, at));
-    s.charge()->set(charged);  // `take` charges for the keys that it keeps
-    for (const std::string& key : page.keys)
-      if (!take(key)) return {};
-    from = page.next;
-    at = page.at;
-  } while (!from.empty());
-  return {};
-}
-
-// Those whose values are hashes, or are not.
-Result<> keep_type(Suspend s, ServerContext& context, std::vector<std::string>& keys,
-                   bool wants_hash) {
+Result<> keep_type(Scope& scope, std::vector<std::string>& keys, std::string_view type) {
   std::vector<std::string> kept;
+  const auto has_type = [type](std::string_view value) {
+    return collections::name_of(collections::type_of(value)) == type;
+  };
   for (size_t at = 0; at < keys.size(); at += kTypedAtOnceMax) {
-    const size_t end = std::min(keys.size(), at + kTypedAtOnceMax);
-    std::vector<node::Request> requests(end - at);
-    for (size_t i = at; i < end; ++i) {
-      requests[i - at].command.kind = partition::CommandKind::kGet;
-      requests[i - at].command.key = keys[i];
+    const auto some = std::span(keys).subspan(at, std::min(keys.size() - at, kTypedAtOnceMax));
+    std::vector<node::Request> requests;
+    for (const std::string& key : some) {
+      if (!scope.txn) {
+        requests.push_back({.command = {.kind = partition::CommandKind::kGet, .key = key}});
+        continue;
+      }
+      ASSIGN_OR_RETURN(const Database::Seen seen, scope.txn->lookup(key));
+      if (seen.exists && has_type(seen.value)) kept.push_back(key);
     }
-    s.charge()->set(0);  // the last responses are gone
-    const auto responses = context.cluster.call_all(s, std::move(requests));
-    for (size_t i = at; i < end; ++i) {
-      const node::Response& response = responses[i - at];
-      if (!response.ok()) return fail(response.error);
-      if (response.answer == node::Answer::kFound && is_hash(response.value) == wants_hash)
-        kept.push_back(std::move(keys[i]));
+    if (scope.txn) continue;
+    scope.s.charge()->set(0);  // the last responses are gone
+    const auto responses = scope.context.cluster.call_all(scope.s, std::move(requests));
+    for (size_t i = 0; i < responses.size(); ++i) {
+      if (!responses[i].ok()) return fail(responses[i].error);
+      if (responses[i].answer == node::Answer::kFound && has_type(responses[i].value))
+        kept.push_back(some[i]);
     }
   }
   keys = std::move(kept);
@@ -114,67 +81,95 @@ std::optional<Reply> read_options(Args args, ScanOptions& options) {
   return std::nullopt;
 }
 
-Reply scanned(uint64_t cursor, std::vector<std::string> keys) {
+// A cursor is a number and cannot hold a key. So it is the key's hash, and every node remembers the
+// key. It has 52 bits, since some clients read it as a double.
+uint64_t make_cursor(ServerContext& context, const std::string& key) {
+  constexpr int kDroppedBits = 12;
+  const uint64_t cursor = (hash64(as_bytes(key)) >> kDroppedBits) | 1;
+  context.port->cursors.add(cursor, key);
+  const std::string notice = make_notice(Notice::kCursor).number(cursor).text(key).bytes;
+  for (const NodeId node : context.cluster.service.members())
+    if (node != context.cluster.service.self())
+      context.notices.send(node, notice, kRequestTimeout, [](auto&&) {});
+  return cursor;
+}
+
+// None: no node knows it.
+std::optional<std::string> find_cursor(Scope& scope, int64_t cursor) {
+  if (cursor == 0) return "";
+  if (const auto key = scope.context.port->cursors.find(cursor)) return *key;
+  SOMETIMES(redis_cursor_is_asked_for);
+  const std::string answers =
+      scope.context.notices.ask_all(scope.s, make_notice(Notice::kFindCursor).number(cursor).bytes);
+  if (answers.empty()) return std::nullopt;
+  return std::string(Unpacker(answers).text());
+}
+
+Reply scanned(uint64_t cursor, const std::vector<std::string>& keys) {
   std::vector<Reply> items;
-  for (std::string& key : keys) items.push_back(Reply::bulk(std::move(key)));
+  for (const std::string& key : keys) items.push_back(Reply::bulk(without_database(key)));
   return Reply::list({Reply::bulk(std::to_string(cursor)), Reply::list(std::move(items))});
+}
+
+// Inside a transaction it is atomic, and has the transaction's limits.
+Result<> flush_inside(Scope& scope, const std::string& prefix) {
+  std::vector<std::string> names;
+  RETURN_IF_ERROR(visit_names(scope, prefix, [&](const std::string& name) {
+    names.push_back(name);
+    return names.size() <= kKeysMax;
+  }));
+  if (names.size() > kKeysMax)
+    return fail(ErrorCode::kTooLarge, "a transaction deletes " + std::to_string(kKeysMax) +
+                                          " keys at most; flush outside MULTI and scripts");
+  for (const std::string& name : names) {
+    RETURN_IF_ERROR(scope.txn->lookup(name));
+    if (!prefix.empty() || scope.txn->is_from_redis(name)) scope.txn->remove(name);
+  }
+  return {};
 }
 
 }  // namespace
 
-uint64_t Cursors::add(std::string key) {
-  const std::scoped_lock lock(mutex_);
-  if (order_.size() == kCursorsMax) {
-    keys_.erase(order_.front());
-    order_.pop_front();
-  }
-  keys_.emplace(++next_, std::move(key));
-  order_.push_back(next_);
-  return next_;
-}
-
-std::optional<std::string> Cursors::find(uint64_t cursor) const {
-  const std::scoped_lock lock(mutex_);
-  const auto found = keys_.find(cursor);
-  if (found == keys_.end()) return std::nullopt;
-  return found->second;
-}
-
-std::string searched_prefix(Args args) {
+void needs_to_list(Args args, const NeedRight& need) {
   ScanOptions options;
   if (is_keyword(args[0], "keys")) options.pattern = args[1];
   if (is_keyword(args[0], "scan")) (void)read_options(args, options);
-  return prefix_of(options.pattern);
+  need(access::Right::kRead, literal_prefix(options.pattern), true);
 }
 
-Result<Reply> scan(Suspend s, Args args, ServerContext& context) {
+void needs_to_flush(Args, const NeedRight& need) {
+  need(access::Right::kWrite, "", true);
+}
+
+Result<Reply> scan(Args args, Scope& scope) {
   const std::optional<int64_t> cursor = read_integer(args[1]);
-  const std::optional<std::string> from =
-      !cursor        ? std::nullopt
-      : *cursor == 0 ? std::string()
-                     : context.port->cursors.find(static_cast<uint64_t>(*cursor));
+  const std::optional<std::string> from = cursor ? find_cursor(scope, *cursor) : std::nullopt;
   if (!from) return Reply::error("ERR invalid cursor");
   ScanOptions options;
   if (auto refusal = read_options(args, options)) return *std::move(refusal);
-  const bool wants_hash = options.type == "hash";
-  if (options.type && !wants_hash && options.type != "string") return scanned(0, {});
-  ASSIGN_OR_RETURN(Page page, list(s, context, prefix_of(options.pattern), *from, options.count));
-  std::erase_if(page.keys, [&](const std::string& key) { return !fits(options.pattern, key); });
-  if (options.type) RETURN_IF_ERROR(keep_type(s, context, page.keys, wants_hash));
+  const std::optional<std::string> prefix = names_for(scope, options.pattern);
+  if (!prefix) return scanned(0, {});
+  ASSIGN_OR_RETURN(NamePage page, list_page(scope, *prefix, *from, options.count));
+  std::erase_if(page.keys, [&](const std::string& key) {
+    return !fits(options.pattern, partition::split_database(key).key);
+  });
+  if (options.type) RETURN_IF_ERROR(keep_type(scope, page.keys, *options.type));
   if (MUTANT(redis_scan_ends_early)) page.next.clear();
-  return scanned(page.next.empty() ? 0 : context.port->cursors.add(std::move(page.next)),
-                 std::move(page.keys));
+  return scanned(page.next.empty() ? 0 : make_cursor(scope.context, page.next), page.keys);
 }
 
-Result<Reply> keys(Suspend s, Args args, ServerContext& context) {
+Result<Reply> keys(Args args, Scope& scope) {
   const std::string_view pattern = args[1];
+  const std::optional<std::string> prefix = names_for(scope, pattern);
+  if (!prefix) return Reply::list({});
+  MemoryCharge& charge = scope.txn ? scope.txn->charge() : *scope.s.charge();
   std::vector<Reply> found;
   size_t bytes = 0;
-  RETURN_IF_ERROR(visit(s, context, prefix_of(pattern), [&](const std::string& key) {
-    if (!fits(pattern, key)) return true;
-    bytes += key.size() + sizeof(Reply);
-    s.charge()->add(2 * (key.size() + sizeof(Reply)));
-    found.push_back(Reply::bulk(key));
+  RETURN_IF_ERROR(visit_names(scope, *prefix, [&](const std::string& name) {
+    if (!fits(pattern, partition::split_database(name).key)) return true;
+    bytes += name.size() + sizeof(Reply);
+    charge.add(2 * (name.size() + sizeof(Reply)));
+    found.push_back(Reply::bulk(without_database(name)));
     return bytes <= kListedBytesMax;
   }));
   if (bytes > kListedBytesMax)
@@ -182,26 +177,60 @@ Result<Reply> keys(Suspend s, Args args, ServerContext& context) {
   return Reply::list(std::move(found));
 }
 
-Result<Reply> dbsize(Suspend s, Args, ServerContext& context) {
-  // A partition cannot count at a time that too many changes have followed.
-  constexpr int kAttempts = 3;
-  for (int attempt = 0; attempt < kAttempts; ++attempt) {
-    node::Request request;
-    request.command.kind = node::kListRequest;
-    request.command.body = make_body(
-        [](auto& builder) { return keys::CreateList(builder, 0, 0, false, /*counts=*/true); });
-    const node::Response response = context.cluster.call(s, std::move(request));
-    if (!response.ok()) return fail(response.error);
-    const auto listing = Body<keys::Listing>::read(response.body);
-    if (listing && (*listing)->count() >= 0) return Reply::integer((*listing)->count());
-  }
-  SOMETIMES(redis_counts_by_listing);  // a node runs an older program
-  int64_t count = 0;
-  RETURN_IF_ERROR(visit(s, context, "", [&](const std::string&) {
-    ++count;
-    return true;
-  }));
+Result<Reply> dbsize(Args, Scope& scope) {
+  ASSIGN_OR_RETURN(const std::vector<int64_t> counts, count_databases(scope));
+  int64_t count = counts[scope.database];
+  if (!scope.txn) return Reply::integer(count);
+  ASSIGN_OR_RETURN(const auto changed,
+                   scope.txn->changed_names(partition::database_key(scope.database, "")));
+  for (const auto& [name, exists] : changed)
+    if (partition::split_database(name).database == scope.database) count += exists ? 1 : -1;
   return Reply::integer(count);
+}
+
+// It chooses among the first keys, or among those from a random name on that begins like one of them.
+Result<Reply> randomkey(Args, Scope& scope) {
+  constexpr uint32_t kChoices = 100;
+  RandomStream& random = scope.context.cluster.random;
+  const std::string prefix = partition::database_key(scope.database, "");
+  NamePage page;
+  do {
+    ASSIGN_OR_RETURN(page, list_page(scope, prefix, page.next, kChoices));
+  } while (page.keys.empty() && !page.next.empty());
+  if (page.keys.empty()) return Reply::nil();
+  if (!page.next.empty()) {
+    std::string from = page.next.substr(0, random.between(prefix.size(), page.next.size()));
+    for (int i = 0; i < 3; ++i) from += static_cast<char>(random.between('0', i == 0 ? 'z' : '9'));
+    ASSIGN_OR_RETURN(const NamePage later, list_page(scope, prefix, from, kChoices));
+    page.keys.insert(page.keys.end(), later.keys.begin(), later.keys.end());
+  }
+  return Reply::bulk(without_database(page.keys[random.below(page.keys.size())]));
+}
+
+// FLUSHDB and FLUSHALL. In database 0 they leave the keys of other programs.
+Result<Reply> flush(Args args, Scope& scope) {
+  if (args.size() > 2 ||
+      (args.size() == 2 && !is_keyword(args[1], "sync") && !is_keyword(args[1], "async")))
+    return syntax_error();
+  RETURN_IF_ERROR(scope.context.cluster.is_upgraded());
+  std::vector<std::string> prefixes{partition::database_key(scope.database, "")};
+  if (is_keyword(args[0], "flushall")) {
+    prefixes.clear();
+    for (int database = 0; database < partition::kDatabases; ++database)
+      prefixes.push_back(partition::database_key(database, ""));
+  }
+  // It goes on after its client has gone.
+  if (!scope.txn) scope.s.charge()->set_abandoned_check({});
+  for (const std::string& prefix : prefixes) {
+    const auto kind = prefix.empty() ? partition::kind_of(partition::RequestKind::RedisDelete)
+                                     : partition::CommandKind::kDelete;
+    const Result<> flushed =
+        scope.txn ? flush_inside(scope, prefix) : delete_prefix(scope, prefix, kind);
+    if (flushed) continue;
+    const bool is_partial = !scope.txn && &prefix != prefixes.data();
+    return fail(is_partial ? ErrorCode::kUnknown : flushed.error().code, flushed.error().text);
+  }
+  return Reply::ok();
 }
 
 }  // namespace kahuna::gateway::redis

@@ -9,10 +9,22 @@
 namespace kahuna::gateway::redis {
 namespace {
 
-// Clients read cursors as numbers with a sign. Its upper half differs between nodes.
-uint64_t first_cursor(const Host& host) {
-  constexpr int kCounterBits = 32;
-  return host.random("redis cursors").next() >> (kCounterBits + 1) << kCounterBits;
+// The node may call these after the port has closed.
+void serve_other_nodes(const std::shared_ptr<ServerContext>& shared) {
+  node::FrontendChannel& channel = shared->cluster.service.frontends();
+  channel.serve_redis = [weak = std::weak_ptr(shared)](node::Call&& call) {
+    const std::shared_ptr<ServerContext> context = weak.lock();
+    if (!context) return call.done({.error = {ErrorCode::kClosed, "the node is stopping"}});
+    if (call.request.kind() == node::kRedisNoticeRequest)
+      context->notices.serve(std::move(call));
+    else if (call.request.kind() == node::kRedisWaitRequest)
+      context->waiters.serve(std::move(call));
+    else
+      context->executor.serve(std::move(call));
+  };
+  channel.on_collection = [weak = std::weak_ptr(shared)](const std::string& key) {
+    if (const auto context = weak.lock()) context->waiters.on_written(key);
+  };
 }
 
 }  // namespace
@@ -21,15 +33,32 @@ ServerContext::ServerContext(Host& host, Fibers& fibers, node::Service& service,
                              const http::Limits& its_limits, std::shared_ptr<PortState> its_port)
     : cluster(host, fibers, service),
       port(std::move(its_port)),
-      commands(*host.clock, port->scripts),
+      commands(*host.clock),
       seen(host.random("redis reads").next()),
       limits(its_limits),
-      began(host.clock->now()) {}
+      began(host.clock->now()) {
+  port->loops |= uint64_t{1} << service.loop();
+  notices.on(Notice::kCursor, [this](Unpacker& in, Packer&) {
+    const uint64_t cursor = in.number();
+    port->cursors.add(cursor, std::string(in.text()));
+  });
+  notices.on(Notice::kFindCursor, [this](Unpacker& in, Packer& out) {
+    if (const auto key = port->cursors.find(in.number())) out.text(*key);
+  });
+  notices.on(Notice::kForgetScripts, [this](Unpacker&, Packer&) { port->scripts.clear(); });
+  const auto list_clients = [this](Unpacker&, Packer& out) {
+    for (const auto& [id, client] : clients) out.bytes += describe(*client);
+  };
+  notices.on(Notice::kClients, list_clients, &port->loops);
+}
 
 node::Meter::Begun ServerContext::begin(const Command* command) {
   node::Meter& meter = cluster.service.meter();
   node::Meter::Operation*& its = counted[command];
-  if (!its) its = &meter.operation("redis", command ? command->name : "refused");
+  if (!its) {
+    its = &meter.operation("redis", command ? command->name : "refused");
+    its->may_last |= command && command->timeout_at != 0;
+  }
   return meter.begin(*its);
 }
 
@@ -37,15 +66,16 @@ node::OpenFrontend open_redis(Address listen, http::Limits limits) {
   return
       [listen = std::move(listen), limits = http::for_all_loops(std::move(limits)),
        port = std::make_shared<PortState>()](Host& host, Fibers& fibers, node::Service& service) {
-        if (service.loop() == 0) port->cursors.begin_at(first_cursor(host));
         const auto factory = [&](const http::Limits& its) -> http::MakeProtocol {
           const auto context = std::make_shared<ServerContext>(host, fibers, service, its, port);
+          serve_other_nodes(context);
           return [context](http::Transport& transport, std::string_view, bool is_refused) {
             return std::make_unique<Connection>(transport, *context, is_refused);
           };
         };
-        return http::on_every_loop(
-            http::serve(host, listen, factory, http::charged_to(service, limits)));
+        auto opened = http::serve(host, listen, factory, http::charged_to(service, limits));
+        if (opened && service.loop() == 0) port->number = (*opened)->address().port;
+        return http::on_every_loop(std::move(opened));
       };
 }
 

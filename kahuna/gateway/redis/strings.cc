@@ -1,11 +1,15 @@
 // Commands on string values.
+#include <algorithm>
 #include <utility>
 
+#include "kahuna/collections/collection.h"
 #include "kahuna/gateway/redis/commands.h"
 #include "kahuna/gateway/redis/expiry.h"
+#include "kahuna/gateway/redis/limits.h"
 #include "kahuna/gateway/redis/text.h"
 #include "kahuna/gateway/redis/values.h"
 #include "kahuna/partition/kinds.h"
+#include "runtime/hash.h"
 #include "runtime/probe.h"
 #include "schemas/body.h"
 #include "schemas/keys_generated.h"
@@ -13,42 +17,65 @@
 namespace kahuna::gateway::redis {
 namespace {
 
-// The options of SET, behind its value.
-struct SetOptions {
-  bool if_absent = false, if_exists = false, gets = false, keeps_expiry = false;
-  std::optional<std::string_view> if_value, unless_value;
-  std::optional<Unit> unit;  // of the expiry
-  std::optional<Expiry> expiry;
+constexpr size_t kDigestDigits = 16;
 
-  bool has_condition() const { return if_absent || if_exists || if_value || unless_value; }
-  bool allow(const Database::Seen& found) const {
-    if (if_absent) return !found.exists;
-    if (if_exists) return found.exists;
-    if (if_value) return found.exists && found.value == *if_value;
-    return !unless_value || !found.exists || found.value != *unless_value;
+std::string digest_of(std::string_view value) {
+  std::string digits(kDigestDigits, '0');
+  uint64_t hash = hash64(as_bytes(value));
+  for (size_t i = kDigestDigits; i-- > 0; hash >>= 4) digits[i] = "0123456789abcdef"[hash & 0xf];
+  return digits;
+}
+
+// IFEQ, IFNE, IFDEQ or IFDNE, with its argument.
+struct Comparison {
+  std::string_view with;
+  bool wants_same = true, is_of_digest = false;
+
+  static std::optional<Comparison> read(std::string_view option, std::string_view with) {
+    const bool is_of_digest = is_keyword(option, "ifdeq") || is_keyword(option, "ifdne");
+    if (!is_of_digest && !is_keyword(option, "ifeq") && !is_keyword(option, "ifne"))
+      return std::nullopt;
+    return Comparison{with, is_keyword(option.substr(option.size() - 2), "eq"), is_of_digest};
+  }
+  std::optional<Reply> refusal() const {
+    if (!is_of_digest || with.size() == kDigestDigits) return std::nullopt;
+    return Reply::error("ERR must be exactly 16 hexadecimal characters");
+  }
+  bool holds(std::string_view value) const {
+    return (is_of_digest ? digest_of(value) == lower_case(with) : value == with) == wants_same;
   }
 };
 
-// NX, XX, IFEQ and IFNE, of which there may be one. False: there is none at `i`.
+// The options of SET and its like.
+struct SetOptions {
+  bool if_absent = false, if_exists = false, gets = false, keeps_expiry = false;
+  std::optional<Comparison> comparison;
+  std::optional<TimeUnit> unit;  // of the expiry
+  std::optional<Expiry> expiry;
+
+  bool has_condition() const { return if_absent || if_exists || comparison; }
+  bool allow(const Database::Seen& found) const {
+    if (!found.exists) return !if_exists && (!comparison || !comparison->wants_same);
+    return !if_absent && (!comparison || comparison->holds(found.value));
+  }
+};
+
+// NX, XX or a comparison. False: there is none at `i`, or it contradicts an earlier one.
 bool read_condition(Args args, size_t& i, SetOptions& options) {
-  const std::string_view arg = args[i];
-  const bool has_next = i + 1 < args.size();
-  if (options.has_condition()) return false;
-  if (is_keyword(arg, "nx"))
-    options.if_absent = true;
-  else if (is_keyword(arg, "xx"))
-    options.if_exists = true;
-  else if (is_keyword(arg, "ifeq") && has_next)
-    options.if_value = args[++i];
-  else if (is_keyword(arg, "ifne") && has_next)
-    options.unless_value = args[++i];
-  return options.has_condition();
+  if (is_keyword(args[i], "nx")) return options.if_absent = !options.if_exists;
+  if (is_keyword(args[i], "xx")) return options.if_exists = !options.if_absent;
+  const auto comparison =
+      i + 1 < args.size() ? Comparison::read(args[i], args[i + 1]) : std::nullopt;
+  const std::optional<Comparison> earlier = std::exchange(options.comparison, comparison);
+  ++i;
+  return comparison && (!earlier || (earlier->wants_same == comparison->wants_same &&
+                                     earlier->is_of_digest == comparison->is_of_digest));
 }
 
-// Returns the error if the options are invalid.
-std::optional<Reply> read_options(Args args, SetOptions& options) {
+// Returns the error if the options, which begin at `first`, are invalid.
+std::optional<Reply> read_options(Args args, SetOptions& options, size_t first = 3) {
   std::string_view expires;
-  for (size_t i = 3; i < args.size(); ++i) {
+  for (size_t i = first; i < args.size(); ++i) {
     const std::string_view arg = args[i];
     const bool has_next = i + 1 < args.size();
     const auto unit = unit_of(arg);
@@ -64,7 +91,8 @@ std::optional<Reply> read_options(Args args, SetOptions& options) {
     }
   }
   if (!options.unit) return std::nullopt;
-  const ExpiryRead read = read_expiry(expires, *options.unit, "set", /*takes_past=*/false);
+  const ExpiryRead read =
+      read_expiry(expires, *options.unit, lower_case(args[0]), /*takes_past=*/false);
   options.expiry = read.expiry;
   return read.refusal;
 }
@@ -79,6 +107,19 @@ void put_until(Database& db, std::string_view key, std::string_view value,
   db.put(key, value, ttl_ms);
 }
 
+void put_as(Database& db, std::string_view key, std::string_view value, const SetOptions& options,
+            Now now) {
+  if (options.keeps_expiry) return db.replace(key, value);
+  put_until(db, key, value,
+            options.expiry ? std::optional(options.expiry->left(now)) : std::nullopt);
+}
+
+// The position of MSETEX' options; 0: its number of keys is wrong.
+size_t options_of_msetex(Args args) {
+  const int64_t count = read_integer(args[1]).value_or(0);
+  return count > 0 && count <= (std::ssize(args) - 2) / 2 ? 2 + 2 * count : 0;
+}
+
 // --- as one request ---
 
 bool encode_get(Args args, partition::Command& command) {
@@ -89,34 +130,39 @@ bool encode_get(Args args, partition::Command& command) {
 
 std::optional<Reply> decode_get(Args, node::Response& response) {
   if (response.answer != node::Answer::kFound) return Reply::nil();
-  return is_hash(response.value) ? wrong_type() : Reply::bulk(std::move(response.value));
+  return is_collection(response.value) ? wrong_type() : Reply::bulk(std::move(response.value));
 }
 
 // False: a transaction reports the error.
 bool write_text(std::string_view key, std::string_view value, partition::Command& command,
                 int64_t ttl_ms = 0, bool keeps_expiry = false) {
   if (refuse_text(value)) return false;
-  command.kind = partition::CommandKind::kSet;
+  const auto body_of = [](int64_t ms, bool keeps) {
+    return make_body([&](auto& builder) {
+      return keys::CreatePut(builder, static_cast<uint64_t>(ms), keeps, 0, 0, 0,
+                             /*from_redis=*/true);
+    });
+  };
+  static const std::string kPlain = body_of(0, false);
+  command.kind = partition::kPut;
   command.key = key;
   command.value = value;
-  if (ttl_ms == 0 && !keeps_expiry) return true;
-  command.kind = partition::kPut;
-  command.body = make_body([&](auto& builder) {
-    return keys::CreatePut(builder, static_cast<uint64_t>(ttl_ms), keeps_expiry);
-  });
+  command.body = ttl_ms == 0 && !keeps_expiry ? kPlain : body_of(ttl_ms, keeps_expiry);
   return true;
 }
 
 bool encode_set(Args args, partition::Command& command) {
   SetOptions options;
   if (args.size() > 3 && read_options(args, options)) return false;
-  if (options.gets || options.unless_value || (options.expiry && options.expiry->is_moment) ||
-      (options.if_value && is_hash(*options.if_value)))
+  const std::optional<Comparison>& comparison = options.comparison;
+  if (options.gets || (options.expiry && options.expiry->is_moment) ||
+      (comparison && (!comparison->wants_same || comparison->is_of_digest ||
+                      is_collection(comparison->with) || args[2].size() > kArgBytesMax / 2)))
     return false;
   command.conditions.if_absent = options.if_absent;
   // An empty value is that of an absent key, too.
-  command.conditions.if_exists = options.if_exists || options.if_value;
-  if (options.if_value) command.conditions.if_value = *options.if_value;
+  command.conditions.if_exists = options.if_exists || comparison;
+  if (comparison) command.conditions.if_value = comparison->with;
   return write_text(args[1], args[2], command, options.expiry ? options.expiry->ms : 0,
                     options.keeps_expiry);
 }
@@ -125,8 +171,8 @@ std::optional<Reply> decode_set(Args args, node::Response& response) {
   if (response.answer == node::Answer::kDone) return Reply::ok();
   SetOptions options;
   (void)read_options(args, options);
-  // There may be a hash, which is an error.
-  if (options.if_value) return std::nullopt;
+  // There may be a collection, which is an error.
+  if (options.comparison) return std::nullopt;
   return Reply::nil();
 }
 
@@ -139,8 +185,8 @@ std::optional<Reply> decode_setnx(Args, node::Response& response) {
   return Reply::integer(response.answer == node::Answer::kDone ? 1 : 0);
 }
 
-Unit unit_of_setex(std::string_view name) {
-  return is_keyword(name, "psetex") ? Unit::kMillis : Unit::kSeconds;
+TimeUnit unit_of_setex(std::string_view name) {
+  return is_keyword(name, "psetex") ? TimeUnit::kMillis : TimeUnit::kSeconds;
 }
 
 bool encode_setex(Args args, partition::Command& command) {
@@ -166,7 +212,7 @@ bool encode_delex(Args args, partition::Command& command) {
   command.kind = partition::CommandKind::kDelete;
   command.key = args[1];
   if (args.size() == 2) return true;
-  if (args.size() != 4 || !is_keyword(args[2], "ifeq") || is_hash(args[3])) return false;
+  if (args.size() != 4 || !is_keyword(args[2], "ifeq") || is_collection(args[3])) return false;
   command.conditions.if_value = args[3];
   return true;
 }
@@ -197,7 +243,14 @@ Result<Reply> strlen(Args args, Database& db) {
 
 Result<Reply> type(Args args, Database& db) {
   ASSIGN_OR_RETURN(const Database::Seen seen, db.lookup(args[1]));
-  return Reply::simple(!seen.exists ? "none" : is_hash(seen.value) ? "hash" : "string");
+  return Reply::simple(
+      std::string(seen.exists ? name_of(collections::type_of(seen.value)) : "none"));
+}
+
+Result<Reply> digest(Args args, Database& db) {
+  ASSIGN_OR_RETURN(Text found, lookup_text(db, args[1]));
+  if (found.refusal) return *std::move(found.refusal);
+  return found.seen.exists ? Reply::bulk(digest_of(found.seen.value)) : Reply::nil();
 }
 
 Result<Reply> exists(Args args, Database& db) {
@@ -214,7 +267,7 @@ Result<Reply> mget(Args args, Database& db) {
   for (const std::string_view key : args.subspan(1)) {
     ASSIGN_OR_RETURN(Database::Seen seen, db.lookup(key));
     RETURN_IF_ERROR(db.reserve(seen.value.size()));
-    values.push_back(is_hash(seen.value) ? Reply::nil() : value_or_nil(std::move(seen)));
+    values.push_back(is_collection(seen.value) ? Reply::nil() : value_or_nil(std::move(seen)));
   }
   return Reply::list(std::move(values));
 }
@@ -230,14 +283,12 @@ Result<Reply> set(Args args, Database& db, Now now) {
   if (options.has_condition() || options.gets) {
     ASSIGN_OR_RETURN(seen, db.lookup(key));
   }
-  const bool reads_text = options.gets || options.if_value || options.unless_value;
-  if (reads_text && is_hash(seen.value)) return wrong_type();
+  const bool reads_text = options.gets || options.comparison;
+  if (reads_text && is_collection(seen.value)) return wrong_type();
+  if (seen.exists && options.comparison)
+    if (auto refusal = options.comparison->refusal()) return *std::move(refusal);
   const bool is_allowed = options.allow(seen);
-  if (is_allowed && options.keeps_expiry)
-    db.replace(key, args[2]);
-  else if (is_allowed)
-    put_until(db, key, args[2],
-              options.expiry ? std::optional(options.expiry->left(now)) : std::nullopt);
+  if (is_allowed) put_as(db, key, args[2], options, now);
   if (options.gets) return value_or_nil(std::move(seen));
   return is_allowed ? Reply::ok() : Reply::nil();
 }
@@ -274,18 +325,27 @@ Result<Reply> getdel(Args args, Database& db) {
 }
 
 Result<Reply> getex(Args args, Database& db, Now now) {
-  std::optional<int64_t> ttl_ms;
-  const bool persists = args.size() == 3 && is_keyword(args[2], "persist");
-  if (args.size() > 2 && !persists) {
-    const auto unit = unit_of(args[2]);
-    if (!unit || args.size() != 4) return syntax_error();
-    const ExpiryRead read = read_expiry(args[3], *unit, "getex", /*takes_past=*/false);
-    if (read.refusal) return *read.refusal;
-    ttl_ms = read.expiry.left(now);
+  bool persists = false;
+  std::optional<TimeUnit> unit;
+  std::string_view expires;
+  for (size_t i = 2; i < args.size(); ++i) {
+    const std::optional<TimeUnit> named = unit_of(args[i]);
+    if (is_keyword(args[i], "persist") && !unit) {
+      persists = true;
+    } else if (named && !persists && unit.value_or(*named) == *named && i + 1 < args.size()) {
+      unit = named;
+      expires = args[++i];
+    } else {
+      return syntax_error();
+    }
   }
   ASSIGN_OR_RETURN(Text found, lookup_text(db, args[1]));
   if (found.refusal) return *std::move(found.refusal);
-  if (found.seen.exists && ttl_ms) set_expiry(db, args[1], *ttl_ms);
+  if (found.seen.exists && unit) {
+    const ExpiryRead read = read_expiry(expires, *unit, "getex", /*takes_past=*/false);
+    if (read.refusal) return *read.refusal;
+    set_expiry(db, args[1], read.expiry.left(now));
+  }
   if (found.seen.ttl_ms && persists) db.expire(args[1], std::nullopt);
   return value_or_nil(std::move(found.seen));
 }
@@ -309,6 +369,23 @@ Result<Reply> msetnx(Args args, Database& db) {
   return Reply::integer(1);
 }
 
+Result<Reply> msetex(Args args, Database& db, Now now) {
+  const size_t end = options_of_msetex(args);
+  if (read_integer(args[1]).value_or(0) <= 0) return Reply::error("ERR invalid numkeys value");
+  if (end == 0) return Reply::error("ERR wrong number of key-value pairs");
+  SetOptions options;
+  if (auto refusal = read_options(args, options, end)) return *std::move(refusal);
+  if (options.gets || options.comparison) return syntax_error();
+  for (size_t i = 2; i < end; i += 2) {
+    if (auto refusal = refuse_text(args[i + 1])) return *std::move(refusal);
+    if (!options.has_condition()) continue;
+    ASSIGN_OR_RETURN(const Database::Seen seen, db.lookup(args[i]));
+    if (!options.allow(seen)) return Reply::integer(0);
+  }
+  for (size_t i = 2; i < end; i += 2) put_as(db, args[i], args[i + 1], options, now);
+  return Reply::integer(1);
+}
+
 Result<Reply> del(Args args, Database& db) {
   int64_t count = 0;
   for (const std::string_view key : args.subspan(1)) {
@@ -323,11 +400,14 @@ Result<Reply> del(Args args, Database& db) {
 Result<Reply> delex(Args args, Database& db) {
   if (args.size() == 2) return del(args, db);
   if (args.size() != 4) return wrong_arity("delex");
-  const bool if_same = is_keyword(args[2], "ifeq");
-  if (!if_same && !is_keyword(args[2], "ifne")) return syntax_error();
   ASSIGN_OR_RETURN(const Text found, lookup_text(db, args[1]));
-  if (found.refusal) return *found.refusal;
-  const bool is_allowed = found.seen.exists && (found.seen.value == args[3]) == if_same;
+  if (!found.seen.exists) return Reply::integer(0);
+  if (found.refusal)
+    return Reply::error("ERR Key should be of string type if conditions are specified");
+  const std::optional<Comparison> comparison = Comparison::read(args[2], args[3]);
+  if (!comparison) return Reply::error("ERR Invalid condition. Use IFEQ, IFNE, IFDEQ, or IFDNE");
+  if (auto refusal = comparison->refusal()) return *std::move(refusal);
+  const bool is_allowed = comparison->holds(found.seen.value);
   if (is_allowed) db.remove(args[1]);
   return Reply::integer(is_allowed ? 1 : 0);
 }

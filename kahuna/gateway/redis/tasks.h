@@ -8,13 +8,18 @@
 #include "kahuna/gateway/redis/context.h"
 #include "kahuna/gateway/redis/entry.h"
 #include "kahuna/gateway/redis/transaction.h"
+#include "kahuna/gateway/redis/txn_database.h"
 
 namespace kahuna::gateway::redis {
+
+// Leaves out the commands that need no cluster.
+Unit unit_of(std::span<const CountedPtr<Entry>> entries);
 
 void run_transaction(ServerContext& context, CountedPtr<Entry> entry);
 // Runs commands that write. They take effect in order.
 void run_writes(ServerContext& context, Entries entries);
-void run_search(ServerContext& context, CountedPtr<Entry> entry);
+void run_in_scope(ServerContext& context, CountedPtr<Entry> entry);
+void run_blocking(ServerContext& context, CountedPtr<Entry> entry);  // blocking.cc
 
 using WatchList = std::shared_ptr<std::vector<Watched>>;
 // Adds the keys of `entry` to the list.

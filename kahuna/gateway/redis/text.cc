@@ -11,7 +11,7 @@ namespace kahuna::gateway::redis {
 namespace {
 
 constexpr size_t kShownMax = 128;
-constexpr size_t kFloatBytesMax = 255;
+constexpr size_t kFloatBytesMax = 5'119;
 
 char lower(char c) {
   return c >= 'A' && c <= 'Z' ? static_cast<char>(c - 'A' + 'a') : c;
@@ -58,13 +58,14 @@ long double with_64_digits(long double number) {
 }  // namespace
 
 std::optional<long double> read_float(std::string_view text) {
-  const bool begins_well = !text.empty() && (text.front() == '-' || text.front() == '+' ||
-                                             text.front() == '.' || std::isdigit(text.front()));
-  if (!begins_well || text.size() > kFloatBytesMax) return std::nullopt;
+  if (text.empty() || std::isspace(static_cast<uint8_t>(text.front())) ||
+      text.size() > kFloatBytesMax)
+    return std::nullopt;
   const std::string copy(text);
   char* end = nullptr;
   const long double number = with_64_digits(std::strtold(copy.c_str(), &end));
-  if (end != copy.c_str() + copy.size() || !std::isfinite(number)) return std::nullopt;
+  if (end != copy.c_str() + copy.size() || std::isnan(number)) return std::nullopt;
+  if (std::isinf(number) && !lower_case(text).contains("inf")) return std::nullopt;
   return number;
 }
 
@@ -112,6 +113,10 @@ char take_escape(std::string_view& text) {
     case 'a': return '\a';
     default: return letter;
   }
+}
+
+std::string_view literal_prefix(std::string_view pattern) {
+  return pattern.substr(0, pattern.find_first_of("*?[\\"));
 }
 
 // Without recursion: a star that was passed takes one more character when what follows does not fit.

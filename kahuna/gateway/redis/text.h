@@ -10,7 +10,7 @@ namespace kahuna::gateway::redis {
 
 // 64 bits in decimal, without '+', blanks and leading zeros.
 std::optional<int64_t> read_integer(std::string_view text);
-// A number as INCRBYFLOAT takes it. None: it is no number, or infinite.
+// A number as INCRBYFLOAT takes it. It may be infinite. None: it is no number.
 std::optional<long double> read_float(std::string_view text);
 // With 17 digits behind the point at most, and no trailing zeros.
 std::string float_text(long double number);
@@ -22,6 +22,8 @@ std::string lower_case(std::string_view text);
 std::string printable(std::string_view text);
 // Takes an escape such as \n or \x41 off the front of a text that begins with one.
 char take_escape(std::string_view& text);
+// The text with which all names begin that fit the pattern.
+std::string_view literal_prefix(std::string_view pattern);
 // Whether a text fits a pattern of Redis: * ? [a-z] [^a] and \ before a character that means itself.
 bool fits(std::string_view pattern, std::string_view text);
 

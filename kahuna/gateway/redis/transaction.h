@@ -1,42 +1,48 @@
-// Executes commands on keys as one atomic transaction.
+// Runs units as one atomic transaction.
 //
 //   RT1 after a conflict the transaction retries with the age of its first attempt, until its
 //       deadline;
-//   RT2 a command that fails has written nothing, and the others still run, as in Redis' MULTI.
+//   RT2 a command with an error reply has written nothing, unless it is a script. The other commands
+//       still run, as in Redis' MULTI;
+//   RT3 a unit that passes a limit has no effect, and the transaction runs again without it;
+//   RT4 a unit with a receipt takes effect once, whichever node runs it and however often.
 #pragma once
 
 #include <cstdint>
 #include <optional>
 #include <span>
-#include <string>
 #include <string_view>
 #include <vector>
 
 #include "kahuna/gateway/redis/cluster.h"
-#include "kahuna/gateway/redis/command.h"
-#include "kahuna/gateway/redis/txn_database.h"
+#include "kahuna/gateway/redis/unit.h"
 
 namespace kahuna::gateway::redis {
 
-struct Job {
-  const Command* command;  // that has `run`
-  Args args;
+// A unit in a transaction.
+struct Execution {
+  const Unit* unit = nullptr;
+  OperationId receipt;   // client 0: it has none
+  bool again = false;    // it may have run before
+  bool may_last = true;  // false: a slow script ends early, and leaves no result
+  // kOverloaded: every attempt met a conflict.
+  std::optional<Result<Outcome>> result;
 };
 
-// A key that must not change before EXEC.
-struct Watched {
-  std::string key;
-  KeyState state;
-};
-
-// The replies, in the order of the jobs. None: a watched key has changed. kOverloaded: every
-// attempt met a conflict.
-using Replies = std::optional<std::vector<Reply>>;
 inline constexpr size_t kAttemptsMax = 1'000;
-Result<Replies> execute(Suspend s, Cluster& cluster, std::span<const Job> jobs,
-                        std::span<const Watched> watched = {}, size_t attempts_max = kAttemptsMax);
+struct TransactionSettings {
+  Time deadline;
+  size_t attempts_max = kAttemptsMax;
+  // The first key of all units, if they come from its queue (executor.h). It stores their receipts.
+  std::string_view anchor;
+};
+void execute(Suspend s, ServerContext& context, std::span<Execution* const> all,
+             const TransactionSettings& settings);
+// Runs one unit on this node.
+Result<Outcome> execute(Suspend s, ServerContext& context, const Unit& unit,
+                        size_t attempts_max = kAttemptsMax);
 
-Result<std::vector<Watched>> watch(Suspend s, Cluster& cluster,
+Result<std::vector<Watched>> watch(Suspend s, Cluster& cluster, int database,
                                    std::span<const std::string_view> keys);
 
 }  // namespace kahuna::gateway::redis

@@ -5,6 +5,7 @@
 #include <vector>
 
 #include "kahuna/gateway/redis/limits.h"
+#include "kahuna/partition/redis_keys.h"
 #include "runtime/probe.h"
 #include "runtime/sync.h"
 
@@ -31,14 +32,23 @@ std::optional<Duration> duration_of(std::optional<int64_t> ttl_ms) {
 
 }  // namespace
 
-TxnDatabase::Found TxnDatabase::found_of(txn::Attempt::Seen&& its) {
-  Found found{
-      .seen = {},
-      .state = {its.exists, its.value.revision, its.exists ? its.value.version : Timestamp()}};
-  if (!its.exists) return found;
-  found.seen = {.exists = true, .value = std::move(its.value.value), .ttl_ms = {}};
-  if (its.ttl > Duration()) found.seen.ttl_ms = its.ttl.millis();
-  return found;
+Result<> TxnDatabase::note_found(std::string_view key, txn::Attempt::Seen&& its) {
+  bytes_ += its.value.value.size();
+  Found& found = slot_of(key).found.emplace(
+      Found{.state = {its.exists, its.value.revision, its.exists ? its.value.version : Timestamp()},
+            .from_redis = its.from_redis});
+  if (its.exists) found.seen = {.exists = true, .value = std::move(its.value.value), .ttl_ms = {}};
+  if (its.exists && its.ttl > Duration()) found.seen.ttl_ms = its.ttl.millis();
+  if (found.seen.ttl_ms == 1 && attempt_.snapshot()) ending_.emplace_back(key);
+  if (bytes_ <= kReadBytesMax) return {};
+  return fail(ErrorCode::kTooLarge, "the values that are read have more than " +
+                                        std::to_string(kReadBytesMax) +
+                                        " bytes together; ask for fewer keys");
+}
+
+TxnDatabase::Slot& TxnDatabase::slot_to_write(std::string_view key) {
+  ++writes_;
+  return slot_of(key);
 }
 
 TxnDatabase::Slot& TxnDatabase::slot_of(std::string_view key) {
@@ -54,10 +64,6 @@ Result<> TxnDatabase::fetch(const Names& keys) {
     for (; next != keys.end() && some.size() < at_once; ++next) some.push_back(*next);
     count += some.size();
     RETURN_IF_ERROR(fetch_at_once(some));
-    if (bytes_ > kReadBytesMax)
-      return fail(ErrorCode::kTooLarge, "the values that are read have more than " +
-                                            std::to_string(kReadBytesMax) +
-                                            " bytes together; ask for fewer keys");
   }
   return {};
 }
@@ -80,21 +86,38 @@ Result<> TxnDatabase::fetch_at_once(const std::vector<std::string_view>& keys) {
   for (size_t i = 0; i < keys.size(); ++i) {
     auto& seen = *reads->seen[i];
     if (!seen) return fail(std::move(seen.error()));
-    bytes_ += seen->value.value.size();
-    slot_of(keys[i]).found = found_of(*std::move(seen));
+    RETURN_IF_ERROR(note_found(keys[i], *std::move(seen)));
   }
   return {};
 }
 
-KeyState TxnDatabase::state_of(std::string_view key) const {
-  return slots_.find(key)->second.found->state;
+std::optional<KeyState> TxnDatabase::state_of(std::string_view key) const {
+  const Slot& slot = slots_.find(key)->second;
+  return slot.is_written() ? std::nullopt : std::optional(slot.found->state);
+}
+
+bool TxnDatabase::is_from_redis(std::string_view key) const {
+  const Slot& slot = slots_.find(key)->second;
+  return slot.value || (slot.found && (slot.found->from_redis || slot.found->seen.value.starts_with(
+                                                                     partition::kCollectionBegin)));
+}
+
+Result<std::map<std::string, bool>> TxnDatabase::changed_names(std::string_view prefix) {
+  std::map<std::string, bool> names;
+  for (auto it = slots_.lower_bound(prefix); it != slots_.end() && it->first.starts_with(prefix);
+       ++it) {
+    if (!it->second.removes && !it->second.value) continue;
+    if (!it->second.found) RETURN_IF_ERROR(fetch_at_once({it->first}));
+    if (it->second.found->seen.exists == it->second.removes) names[it->first] = !it->second.removes;
+  }
+  return names;
 }
 
 Result<Database::Seen> TxnDatabase::lookup(std::string_view key) {
   Slot& slot = slot_of(key);
   if (!slot.found && !slot.is_whole()) {
     ASSIGN_OR_RETURN(auto seen, attempt_.look(s_, key));
-    slot.found = found_of(std::move(seen));
+    RETURN_IF_ERROR(note_found(key, std::move(seen)));
   }
   if (slot.removes) return Seen();
   Seen seen =
@@ -104,13 +127,18 @@ Result<Database::Seen> TxnDatabase::lookup(std::string_view key) {
 }
 
 Result<> TxnDatabase::reserve(size_t bytes) {
+  RETURN_IF_ERROR(charge_.take(kReplyCopies * bytes));
   reserved_ += bytes;
-  return charge_.take(kReplyCopies * bytes);
+  return {};
 }
 
 Result<> TxnDatabase::charge_for(const Reply& reply) {
   const size_t bytes = reply_bytes(reply);
   return charge_.take(kReplyCopies * (bytes - std::min(bytes, std::exchange(reserved_, 0))));
+}
+
+void TxnDatabase::release_reserved() {
+  charge_.set(charge_.bytes() - (kReplyCopies * std::exchange(reserved_, 0)));
 }
 
 void TxnDatabase::set_value(Slot& slot, std::string_view value) {
@@ -120,7 +148,7 @@ void TxnDatabase::set_value(Slot& slot, std::string_view value) {
 }
 
 void TxnDatabase::put(std::string_view key, std::string_view value, std::optional<int64_t> ttl_ms) {
-  Slot& slot = slot_of(key);
+  Slot& slot = slot_to_write(key);
   set_value(slot, value);
   slot.ttl_ms = ttl_ms;
   slot.sets_expiry = true;
@@ -128,32 +156,33 @@ void TxnDatabase::put(std::string_view key, std::string_view value, std::optiona
 }
 
 void TxnDatabase::replace(std::string_view key, std::string_view value) {
-  Slot& slot = slot_of(key);
+  Slot& slot = slot_to_write(key);
   // There is no expiry left to keep.
   if (std::exchange(slot.removes, false)) slot.sets_expiry = true;
   set_value(slot, value);
 }
 
 void TxnDatabase::expire(std::string_view key, std::optional<int64_t> ttl_ms) {
-  Slot& slot = slot_of(key);
+  Slot& slot = slot_to_write(key);
   if (slot.removes) return;
   slot.ttl_ms = ttl_ms;
   slot.sets_expiry = true;
 }
 
 void TxnDatabase::remove(std::string_view key) {
-  Slot& slot = slot_of(key);
+  Slot& slot = slot_to_write(key);
   slot.value.reset();
   slot.ttl_ms.reset();
   slot.sets_expiry = false;
   slot.removes = true;
 }
 
-Result<> TxnDatabase::finish() {
-  size_t keys = 0, bytes = 0;
+Result<> TxnDatabase::finish(size_t other_bytes) {
+  size_t keys = 0, bytes = other_bytes;
   for (const auto& [key, slot] : slots_) {
-    if (!slot.removes && !slot.value && !slot.sets_expiry) continue;
+    if (!slot.is_written()) continue;
     ++keys;
+    bytes += finish_pages(key, slot);
     bytes += key.size() + (slot.value ? slot.value->size() : 0) + kPerKeyBytes;
     if (slot.removes)
       attempt_.remove(key);
@@ -168,6 +197,25 @@ Result<> TxnDatabase::finish() {
   return fail(ErrorCode::kTooLarge,
               "one command or transaction may write " + std::to_string(kKeysMax) + " keys and " +
                   std::to_string(kWrittenBytesMax) + " bytes at most; do it in parts");
+}
+
+std::string NumberedDatabase::name(std::string_view key) const {
+  return partition::database_key(number_, key);
+}
+
+void add_keys_read(const Job& job, TxnDatabase::Names& keys) {
+  const Command& command = *job.command;
+  if (!command.run) return;
+  if (!command.may_be_blind) {
+    each_key(command, job.args, [&](std::string_view key) {
+      keys.insert(partition::database_key(job.database, key));
+    });
+    return;
+  }
+  KeyRecorder recorder;
+  NumberedDatabase db(recorder, job.database);
+  (void)command.run(job.args, db);
+  keys.merge(recorder.keys);
 }
 
 }  // namespace kahuna::gateway::redis

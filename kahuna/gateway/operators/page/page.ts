@@ -261,6 +261,42 @@ async function look(): Promise<void> {
 // --- keys, locks and sequences ---
 
 // Text as it is; anything else in hexadecimal.
+// A collection of Redis clients (kahuna/collections/README.md): its type, its size and its first elements.
+function collection(data: Uint8Array): string | undefined {
+  const head = /^\xff\0kahuna (hash|list|set|zset|tree) 1\0/.exec(String.fromCharCode(...data.subarray(0, 16)));
+  if (!head) return undefined;
+  const view = new DataView(data.buffer, data.byteOffset, data.length), kShown = 20;
+  let at = head[0].length;
+  const varint = (): number => {
+    let number = 0;
+    for (let factor = 1; ; factor *= 128) {
+      const byte = view.getUint8(at++);
+      number += (byte & 127) * factor;
+      if (byte < 128) return number;
+    }
+  };
+  const text = (): string => {
+    const size = head[1] === "hash" ? view.getUint32((at += 4) - 4, true) : varint();
+    if (at + size > data.length) throw new RangeError();
+    return readable(data.subarray(at, (at += size)));
+  };
+  const score = (): number => {
+    const bits = view.getBigUint64((at += 8) - 8), sign = 1n << 63n;
+    return new Float64Array(BigUint64Array.of(bits & sign ? bits ^ sign : ~bits).buffer)[0];
+  };
+  try {
+    if (head[1] === "tree") {
+      const type = ["", "hash", "list", "set", "zset"][view.getUint8((at += 9) - 1)];
+      return type ? `${type} of ${varint().toLocaleString("en")}` : undefined;
+    }
+    const items: string[] = [];
+    while (at < data.length)
+      items.push(head[1] === "hash" ? `${text()}: ${text()}` : head[1] === "zset" ? `${text()} (${score()})` : text());
+    return `${head[1]} of ${items.length}: ${items.slice(0, kShown).join(", ")}${items.length > kShown ? ", …" : ""}`;
+  } catch {
+    return undefined; // It is damaged.
+  }
+}
 function readable(data: Uint8Array): string {
   const kMost = 2000, part = data.subarray(0, kMost), rest = data.length > kMost ? ` … (${bytes(data.length)})` : "";
   try {
@@ -352,6 +388,10 @@ function moment(time: { l?: number } | number | undefined): string {
   return ms > 0 ? new Date(ms).toLocaleString() : "never";
 }
 
+function stored(value: Uint8Array): string {
+  return collection(value) ?? readable(value);
+}
+
 type Found = HTMLElement | string;
 const finders: Record<string, (name: Uint8Array) => Promise<Found>> = {
   async keys(name) {
@@ -361,7 +401,7 @@ const finders: Record<string, (name: Uint8Array) => Promise<Found>> = {
     const found = table(["Key", "Revision", "Value"],
       keys.map((each) => row(
         cell(shown(each.key_base64 ? decoded(each.key_base64) : new TextEncoder().encode(each.key)), "value"),
-        cell(String(each.revision)), cell(readable(decoded(each.value)), "value"))));
+        cell(String(each.revision)), cell(stored(decoded(each.value)), "value"))));
     if (keys.length === 100) found.createCaption().textContent = "The first 100 keys";
     return found;
   },
@@ -373,7 +413,7 @@ const finders: Record<string, (name: Uint8Array) => Promise<Found>> = {
     if (!answer.ok) throw new Error(await answer.text());
     const expires = Number(answer.headers.get("x-kahuna-expires-ms") ?? 0);
     return table(["Revision", "Expires", "Value"], [row(cell((answer.headers.get("etag") ?? "").replace(/"/g, "")),
-      cell(moment(expires)), cell(readable(new Uint8Array(await answer.arrayBuffer())), "value"))]);
+      cell(moment(expires)), cell(stored(new Uint8Array(await answer.arrayBuffer())), "value"))]);
   },
   async lock(name) {
     const lock = await ask<{ type: number; owner: string | null; expires: { l?: number }; fencingToken: Whole }>(

@@ -1,0 +1,216 @@
+#include "kahuna/gateway/redis/executor.h"
+
+#include <algorithm>
+#include <utility>
+
+#include "kahuna/gateway/redis/context.h"
+#include "kahuna/gateway/redis/packing.h"
+#include "runtime/probe.h"
+
+namespace kahuna::gateway::redis {
+namespace {
+
+constexpr size_t kBatchUnitsMax = 256, kBatchBytesMax = size_t{256} << 10;
+// A larger unit runs on the client's node, and a larger outcome travels in parts.
+constexpr size_t kSentBytesMax = size_t{2} << 20;
+constexpr Duration kPartsKept = Duration::seconds(5);
+constexpr size_t kUnitCopies = 3, kUnitBytes = 512;
+
+// The response has the first part. Its body names the node that has the whole, the key there, and its size.
+Result<> fetch_parts(Suspend s, ServerContext& context, node::Response& response) {
+  Unpacker in(response.body);
+  const NodeId node(in.number());
+  const uint64_t id = in.number();
+  const uint64_t size = in.number();
+  MemoryCharge charge(make_counted<MemoryAccount>(context.cluster.service.budget(),
+                                                  MemoryAccount::Kind::kSignedIn));
+  RETURN_IF_ERROR(charge.take(size));
+  while (response.value.size() < size) {
+    const std::string notice =
+        make_notice(Notice::kPart).number(id).number(response.value.size()).bytes;
+    const auto part = await<node::Response>(s, [&](auto done) {
+      context.notices.send(node, notice, kRequestTimeout, std::move(done));
+    });
+    if (part.value.empty()) return fail(ErrorCode::kUnavailable, "a part of the reply was lost");
+    response.value += part.value;
+  }
+  return {};
+}
+
+Result<Outcome> run_unit_at_leader(Suspend s, ServerContext& context, const Unit& unit) {
+  const bool is_for_leader =
+      std::ranges::any_of(unit.jobs, [](const Job& job) { return job.command->runs_at_leader; });
+  if (!is_for_leader || !context.cluster.is_upgraded()) return execute(s, context, unit);
+  const bool writes =
+      std::ranges::any_of(unit.jobs, [](const Job& job) { return job.command->writes; });
+  node::Request request{
+      .command = {.kind = writes ? node::kRedisRunRequest : node::kRedisReadRequest,
+                  .key = first_key(unit),
+                  .value = pack(unit)}};
+  if (request.command.key.empty() || request.command.value.size() > kSentBytesMax)
+    return execute(s, context, unit);
+  node::Response response = context.cluster.call(s, std::move(request));
+  // The leader has no Redis port.
+  if (response.error.code == ErrorCode::kVersion) return execute(s, context, unit);
+  if (!response.ok()) return fail(std::move(response.error));
+  if (!response.body.empty())
+    if (Result<> fetched = fetch_parts(s, context, response); !fetched)
+      return fail(writes ? ErrorCode::kUnknown : fetched.error().code, fetched.error().text);
+  std::optional<Outcome> outcome = unpack_outcome(response.value);
+  if (!outcome || (outcome->replies && outcome->replies->size() != unit.jobs.size()))
+    return fail(ErrorCode::kUnknown, "the leader's answer is not understood");
+  return *std::move(outcome);
+}
+
+}  // namespace
+
+Result<Replies> submit(Suspend s, ServerContext& context, const Unit& unit) {
+  ASSIGN_OR_RETURN(Outcome outcome, run_unit_at_leader(s, context, unit));
+  if (outcome.messages.empty()) return std::move(outcome.replies);
+  ASSIGN_OR_RETURN(const std::vector<int64_t> receivers,
+                   context.publisher.publish(s, std::move(outcome.messages)));
+  // A PUBLISH of an EXEC has replied with the place of its message.
+  for (size_t i = 0; outcome.replies && i < unit.jobs.size(); ++i) {
+    Reply& reply = (*outcome.replies)[i];
+    if (unit.jobs[i].command->run_in_scope == publish && reply.kind == Reply::Kind::kInteger)
+      reply.number = receivers.at(reply.number);
+  }
+  return std::move(outcome.replies);
+}
+
+struct Executor::Pending {
+  node::Call call;
+  MemoryCharge charge;
+  Time deadline;
+  std::vector<std::string_view> args;
+  Unit unit;
+  Execution execution;
+
+  const std::string& key() const { return call.request.command.key; }
+};
+
+Executor::Executor(ServerContext& context) : context_(context) {
+  context.notices.on(Notice::kPart, [&context](Unpacker& in, Packer& out) {
+    const auto whole = context.port->parts.find(in.number());
+    if (const uint64_t from = in.number(); whole && from < whole->size())
+      out.bytes = whole->substr(from, kSentBytesMax);
+  });
+}
+
+void Executor::serve(node::Call&& call) {
+  Cluster& cluster = context_.cluster;
+  // The unit ends early enough for a response that says that it had no effect.
+  const Time deadline = cluster.host.clock->now() + call.request.timeout * 9 / 10;
+  const auto pending =
+      std::make_shared<Pending>(std::move(call),
+                                MemoryCharge(make_counted<MemoryAccount>(
+                                    cluster.service.budget(), MemoryAccount::Kind::kSignedIn)),
+                                deadline);
+  const node::Request& request = pending->call.request;
+  const bool writes = request.kind() == node::kRedisRunRequest;
+  pending->execution = {.unit = &pending->unit,
+                        .receipt = writes ? request.command.operation : OperationId(),
+                        .again = writes && request.again,
+                        .may_last = false};
+  if (Result<> taken =
+          pending->charge.take(kUnitBytes + (kUnitCopies * request.command.value.size()));
+      !taken)
+    return pending->call.done({.error = std::move(taken.error())});
+  // The node of the client knows of the new level before this one does.
+  if (!cluster.is_upgraded())
+    return pending->call.done({.error = {ErrorCode::kUnavailable, "the leader is being upgraded"}});
+  if (!unpack(request.command.value, context_.commands, pending->unit, pending->args))
+    return pending->call.done({.error = {ErrorCode::kVersion, "the commands are not understood"}});
+  if (pending->unit.ticket.since_ns == 0 || request.again) return enqueue(pending);
+  context_.waiters.admit(pending->key(), pending->unit.ticket, [this, pending](bool may_pop) {
+    if (may_pop) return enqueue(pending);
+    pending->call.done({.answer = node::Answer::kDone, .value = pack(Outcome())});
+  });
+}
+
+void Executor::enqueue(const Shared& pending) {
+  const auto [queue, is_new] = queues_.try_emplace(pending->key());
+  queue->second.push_back(pending);
+  if (is_new) context_.spawn("redis batch", [this, at = queue](Suspend s) { drain(s, at); });
+}
+
+std::vector<Executor::Shared> Executor::take_batch(std::deque<Shared>& queue) {
+  std::vector<Shared> batch;
+  for (size_t bytes = 0;
+       !queue.empty() && batch.size() < kBatchUnitsMax && bytes < kBatchBytesMax;) {
+    const Shared next = queue.front();
+    const OperationId& id = next->execution.receipt;
+    const auto is_same = [&id](const Shared& each) {
+      return each->execution.receipt.client == id.client &&
+             each->execution.receipt.sequence == id.sequence;
+    };
+    if (id.client != 0 && std::ranges::any_of(batch, is_same)) break;
+    queue.pop_front();
+    if (context_.cluster.host.clock->now() < next->deadline) {
+      bytes += next->call.request.command.value.size();
+      batch.push_back(next);
+      continue;
+    }
+    next->execution.result =
+        fail(ErrorCode::kOverloaded, "too many commands wait for the same key; nothing was done");
+    finish(*next);
+  }
+  return batch;
+}
+
+void Executor::drain(Suspend s, Queues::iterator queue) {
+  while (!queue->second.empty()) {
+    const std::vector<Shared> batch = take_batch(queue->second);
+    std::vector<Execution*> executions;
+    Time deadline;
+    for (const Shared& each : batch) {
+      executions.push_back(&each->execution);
+      deadline = std::max(deadline, each->deadline);
+    }
+    execute(s, context_, executions, {.deadline = deadline, .anchor = queue->first});
+    for (const Shared& each : batch) each->execution.result ? finish(*each) : run_beside(each);
+  }
+  queues_.erase(queue);
+}
+
+void Executor::run_beside(const Shared& pending) {
+  SOMETIMES(redis_slow_script_leaves_its_batch);
+  context_.spawn("redis script", [this, pending](Suspend s) {
+    Execution& execution = pending->execution;
+    execution.may_last = true;
+    execute(s, context_, std::array{&execution},
+            {.deadline = pending->deadline, .attempts_max = 1, .anchor = pending->key()});
+    const auto& result = execution.result;
+    if (!result || *result || result->error().code != ErrorCode::kOverloaded)
+      return finish(*pending);
+    execution.result.reset();
+    enqueue(pending);
+  });
+}
+
+void Executor::finish(Pending& pending) {
+  CHECK(pending.execution.result.has_value());
+  Result<Outcome>& result = *pending.execution.result;
+  if (pending.unit.ticket.since_ns != 0)
+    context_.waiters.on_popped(pending.key(), pending.unit.ticket,
+                               result && result->replies && !is_nil(result->replies->front()));
+  if (!result) return pending.call.done({.error = std::move(result.error())});
+  node::Response response{.answer = node::Answer::kDone, .value = pack(*result)};
+  if (response.value.size() > kSentBytesMax) {
+    SOMETIMES(redis_reply_goes_in_parts);
+    const OperationId operation = context_.cluster.next_operation();
+    const uint64_t id = operation.client ^ operation.sequence;
+    const size_t size = response.value.size();
+    response.body =
+        Packer().number(context_.cluster.service.self().value()).number(id).number(size).bytes;
+    std::string first = response.value.substr(0, kSentBytesMax);
+    context_.port->parts.add(id, std::exchange(response.value, std::move(first)));
+    pending.charge.set(size);
+    context_.cluster.host.clock->call_at(
+        context_.cluster.host.clock->now() + kPartsKept,
+        [port = context_.port, id, charge = std::move(pending.charge)] { port->parts.remove(id); });
+  }
+  pending.call.done(std::move(response));
+}
+
+}  // namespace kahuna::gateway::redis

@@ -1,0 +1,290 @@
+// The commands that monitors and GUIs send: INFO, CONFIG and their like. The numbers are those of
+// the node that answers, except for the keys.
+#include <algorithm>
+#include <array>
+#include <numeric>
+#include <utility>
+
+#include "kahuna/gateway/redis/context.h"
+#include "kahuna/gateway/redis/listing.h"
+#include "kahuna/gateway/redis/text.h"
+#include "kahuna/node/loops/status.h"
+
+namespace kahuna::gateway::redis {
+namespace {
+
+// Many clients send a plain INFO with each connection. It shows the numbers of this age.
+constexpr Duration kInfoAgeMax = Duration::seconds(1);
+
+class InfoText {
+ public:
+  explicit InfoText(Args sections) : sections_(sections) {}
+
+  bool shows(std::string_view section, bool is_default = true) const {
+    return (sections_.empty() && is_default) || names(section) || names("all") ||
+           names("everything") || (is_default && names("default"));
+  }
+  bool names(std::string_view section) const {
+    return std::ranges::any_of(sections_, [&](auto arg) { return is_keyword(arg, section); });
+  }
+  // Lines count from here on if the section is wanted.
+  void section(std::string_view title, bool is_default = true) {
+    is_shown_ = shows(lower_case(title), is_default);
+    if (is_shown_) text_.append(text_.empty() ? "# " : "\r\n# ").append(title).append("\r\n");
+  }
+  void line(std::string_view name, std::string_view value) {
+    if (is_shown_) text_.append(name).append(":").append(value).append("\r\n");
+  }
+  void line(std::string_view name, uint64_t value) { line(name, std::to_string(value)); }
+  void bytes(const std::string& name, uint64_t value) {
+    line(name, value);
+    line(name + "_human", std::to_string(value >> 20) + "M");
+  }
+  Reply take() { return {.kind = Reply::Kind::kVerbatim, .text = "txt:" + text_}; }
+
+ private:
+  Args sections_;
+  std::string text_;
+  bool is_shown_ = false;
+};
+
+void measure_node(Suspend s, ServerContext& context) {
+  NodeFigures& figures = context.figures;
+  figures = await<NodeFigures>(s, [&](auto done) {
+    context.cluster.service.collect_status(
+        [done = std::move(done)](const node::NodeStatus& status) mutable {
+          NodeFigures its{.memory_max = status.memory_bytes};
+          for (const node::LoopStatus& part : status.parts) {
+            const auto& [keys, operations, log, events, ephemeral] = part.counters.memory;
+            its.memory +=
+                keys + operations + log + events + ephemeral + part.counters.store.cache_bytes;
+            its.store_bytes += part.counters.store_bytes;
+          }
+          for (const node::Meter::Operation& each : status.operations)
+            if (each.protocol == "redis") its.commands.push_back(each);
+          done(std::move(its));
+        });
+  });
+  figures.memory += context.cluster.service.budget()->used();
+  context.figures_until = context.cluster.host.clock->now() + kInfoAgeMax;
+}
+
+node::Latencies all_endings(const node::Meter::Operation& command) {
+  node::Latencies all;
+  for (const node::Latencies& each : command.endings) all.add(each);
+  return all;
+}
+
+void add_server(InfoText& out, const ServerContext& context) {
+  const Clock& clock = *context.cluster.host.clock;
+  const auto up = static_cast<uint64_t>((clock.now() - context.began).millis() / 1000);
+  out.section("Server");
+  out.line("redis_version", kRedisVersion);
+  out.line("redis_mode", "standalone");
+  out.line("server_name", "kahuna");
+  out.line("os", "Linux");
+  out.line("arch_bits", 64);
+  out.line("tcp_port", context.port->number);
+  out.line("server_time_usec", clock.wall().nanos() / 1000);
+  out.line("uptime_in_seconds", up);
+  out.line("uptime_in_days", up / (uint64_t{24} * 60 * 60));
+  out.section("Clients");
+  out.line("connected_clients", context.port->clients);
+  out.line("maxclients", context.limits.connections_max);
+  out.line("blocked_clients", context.port->blocked);
+}
+
+void add_figures(InfoText& out, const ServerContext& context) {
+  const NodeFigures& figures = context.figures;
+  out.section("Memory");
+  out.bytes("used_memory", figures.memory);
+  out.bytes("maxmemory", figures.memory_max);
+  out.line("maxmemory_policy", "noeviction");
+  out.line("number_of_cached_scripts", context.port->scripts.size());
+  out.section("Persistence");
+  out.line("loading", context.cluster.service.is_open() ? 0 : 1);
+  out.line("rdb_bgsave_in_progress", 0);
+  out.line("aof_enabled", 1);
+  out.line("aof_rewrite_in_progress", 0);
+  out.line("aof_current_size", figures.store_bytes);
+  uint64_t commands = 0;
+  uint64_t errors = 0;
+  for (const node::Meter::Operation& each : figures.commands) {
+    commands += all_endings(each).count();
+    errors += all_endings(each).count() - each.endings[0].count();
+  }
+  out.section("Stats");
+  out.line("total_connections_received", context.port->last_client);
+  out.line("total_commands_processed", commands);
+  out.line("total_error_replies", errors);
+  out.line("rejected_connections", context.port->refused_clients);
+  out.line("evicted_keys", 0);
+  out.section("Replication");
+  out.line("role", "master");
+  out.line("connected_slaves", 0);
+  out.section("Commandstats", /*is_default=*/false);
+  for (const node::Meter::Operation& each : figures.commands) {
+    const node::Latencies all = all_endings(each);
+    if (all.count() == 0 || each.name == "refused") continue;
+    const uint64_t micros = all.nanos / 1000;
+    out.line("cmdstat_" + each.name, "calls=" + std::to_string(all.count()) +
+                                         ",usec=" + std::to_string(micros) +
+                                         ",usec_per_call=" + std::to_string(micros / all.count()) +
+                                         ".00,rejected_calls=0,failed_calls=" +
+                                         std::to_string(all.count() - each.endings[0].count()));
+  }
+  out.section("Cluster");
+  out.line("cluster_enabled", 0);
+}
+
+// A plain INFO does not wait for a cluster that is down.
+void refresh_counts(ServerContext& context) {
+  const Time now = context.cluster.host.clock->now();
+  if (now < context.counts_until) return;
+  context.counts_until = Time::max();
+  context.spawn("redis counts", [&context](Suspend s) {
+    Scope scope{.s = s, .context = context};
+    if (auto counts = count_databases(scope)) context.counts = *std::move(counts);
+    context.counts_until = context.cluster.host.clock->now() + kInfoAgeMax;
+    context.counted_keys.all();
+  });
+}
+
+// Redis shows the classes in this order.
+std::optional<std::string> events_setting(std::string_view flags) {
+  constexpr std::string_view kOfAll = "g$lshzxetd";
+  if (flags.find_first_not_of("Ag$lshzxetdnocKEm") != std::string_view::npos) return std::nullopt;
+  const bool has_all =
+      flags.contains('A') || std::ranges::all_of(kOfAll, [&](char c) { return flags.contains(c); });
+  std::string setting = has_all ? "A" : "";
+  for (const char flag : std::string(has_all ? "" : kOfAll) + "nocKEm")
+    if (flags.contains(flag)) setting += flag;
+  return setting;
+}
+
+Result<Reply> config_set(Args args, Scope& scope) {
+  for (size_t i = 2; i < args.size(); i += 2)
+    if (!is_keyword(args[i], "notify-keyspace-events"))
+      return Reply::error("ERR Unknown option or number of arguments for CONFIG SET - '" +
+                          printable(args[i]) + "'");
+  const std::optional<std::string> setting = events_setting(args.back());
+  if (!setting)
+    return Reply::error(
+        "ERR CONFIG SET failed (possibly related to argument 'notify-keyspace-events') - Invalid "
+        "event class character. Use 'Ag$lshzxeKEtmdn'.");
+  Cluster& cluster = scope.context.cluster;
+  RETURN_IF_ERROR(cluster.is_upgraded());
+  const node::Response response =
+      cluster.call(scope.s, {.command = {.key = events_setting_key(), .value = *setting}});
+  if (!response.ok()) return fail(response.error);
+  scope.context.notices.ask_all(
+      scope.s,
+      make_notice(Notice::kSettings).number(response.revision.value()).text(*setting).bytes);
+  return Reply::ok();
+}
+
+Result<Reply> config_get(Args args, Scope& scope) {
+  ServerContext& context = scope.context;
+  const auto is_wanted = [&](std::string_view name) {
+    return std::ranges::any_of(args.subspan(2),
+                               [&](auto pattern) { return fits(lower_case(pattern), name); });
+  };
+  std::vector<std::pair<std::string_view, std::string>> settings{
+      {"appendfsync", "always"},
+      {"appendonly", "yes"},
+      {"databases", std::to_string(partition::kDatabases)},
+      {"maxclients", std::to_string(context.limits.connections_max)},
+      {"maxmemory-policy", "noeviction"},
+      {"replica-read-only", "yes"},
+      {"save", ""},
+      {"timeout", "0"}};
+  if (is_wanted("notify-keyspace-events") && context.cluster.is_upgraded()) {
+    node::Response response = context.cluster.call(
+        scope.s, {.command = {.kind = partition::CommandKind::kGet, .key = events_setting_key()}});
+    if (!response.ok()) return fail(response.error);
+    settings.emplace_back("notify-keyspace-events", std::move(response.value));
+  }
+  Reply found{.kind = Reply::Kind::kMap};
+  for (const auto& [name, value] : settings)
+    if (is_wanted(name))
+      found.items.insert(found.items.end(), {Reply::bulk(std::string(name)), Reply::bulk(value)});
+  return found;
+}
+
+}  // namespace
+
+void needs_to_inform(Args args, const NeedRight& need) {
+  if (InfoText(args.subspan(1)).names("keyspace")) need(access::Right::kRead, "", true);
+}
+
+void needs_to_configure(Args args, const NeedRight& need) {
+  if (is_keyword(args[1], "set")) need(access::Right::kWrite, "", true);
+}
+
+Result<Reply> info(Args args, Scope& scope) {
+  ServerContext& context = scope.context;
+  const Clock& clock = *context.cluster.host.clock;
+  const bool is_open = context.cluster.service.is_open();
+  InfoText out(args.subspan(1));
+  if (is_open && (out.shows("memory") || out.shows("stats") || out.shows("commandstats", false)) &&
+      (args.size() > 1 || clock.now() >= context.figures_until))
+    measure_node(scope.s, context);
+  add_server(out, context);
+  add_figures(out, context);
+  out.section("Keyspace");
+  if (!is_open || !out.shows("keyspace") ||
+      (scope.grants && access::right_on(*scope.grants, "") < access::Right::kRead))
+    return out.take();
+  if (out.names("keyspace")) {
+    ASSIGN_OR_RETURN(context.counts, count_databases(scope));
+  } else {
+    constexpr Duration kCountsWait = Duration::millis(200);
+    if (args.size() > 1 && context.counts_until != Time::max()) context.counts_until = Time();
+    refresh_counts(context);
+    if (context.counts_until == Time::max())
+      context.counted_keys.wait(scope.s, clock.now() + kCountsWait);
+  }
+  // Monitors need all three fields. The partitions do not count the keys that expire.
+  for (size_t i = 0; i < context.counts.size(); ++i)
+    if (context.counts[i] > 0)
+      out.line("db" + std::to_string(i),
+               "keys=" + std::to_string(context.counts[i]) + ",expires=0,avg_ttl=0");
+  return out.take();
+}
+
+Result<Reply> config(Args args, Scope& scope) {
+  if (is_keyword(args[1], "get") && args.size() >= 3) return config_get(args, scope);
+  if (is_keyword(args[1], "set") && args.size() >= 4 && args.size() % 2 == 0)
+    return config_set(args, scope);
+  return other_subcommand(args,
+                          {"GET pattern [pattern ...]", "SET notify-keyspace-events classes"});
+}
+
+Reply role(Args, Client&) {
+  return Reply::list({Reply::bulk("master"), Reply::integer(0), Reply::list({})});
+}
+
+// A write is on a majority before its reply. Redis has no replicas here.
+Reply wait(Args args, Client&) {
+  return read_integer(args[1]) && read_integer(args[2]) ? Reply::integer(0) : not_an_integer();
+}
+
+// SLOWLOG, LATENCY and MODULE have nothing to show.
+Reply slowlog(Args args, Client&) {
+  if (is_keyword(args[1], "get")) return Reply::list({});
+  if (is_keyword(args[1], "len")) return Reply::integer(0);
+  if (is_keyword(args[1], "reset")) return Reply::ok();
+  return other_subcommand(args, {"GET [count]", "LEN", "RESET"});
+}
+
+Reply latency(Args args, Client&) {
+  if (is_keyword(args[1], "latest")) return Reply::list({});
+  if (is_keyword(args[1], "histogram")) return {.kind = Reply::Kind::kMap};
+  return other_subcommand(args, {"HISTOGRAM", "LATEST"});
+}
+
+Reply module(Args args, Client&) {
+  return is_keyword(args[1], "list") ? Reply::list({}) : other_subcommand(args, {"LIST"});
+}
+
+}  // namespace kahuna::gateway::redis

@@ -1,0 +1,36 @@
+#include "kahuna/gateway/redis/types/types.h"
+
+#include "kahuna/gateway/redis/types/arguments.h"
+#include "kahuna/gateway/redis/types/rows.h"
+
+namespace kahuna::gateway::redis {
+
+std::vector<Command> collection_commands() {
+  using namespace types;
+  std::vector<Command> commands;
+  for (const auto rows : {common_rows(), hash_rows(), list_rows(), set_rows(), sorted_set_rows(),
+                          range_rows(), algebra_rows(), sort_rows()}) {
+    for (const Row& row : rows) {
+      const auto run = [run_row = row.run](Args args, Database& db) -> Result<Reply> {
+        Result<Reply> reply = run_row(args, db);
+        if (!reply && is_refusal(reply.error())) return Reply::error(std::move(reply.error().text));
+        return reply;
+      };
+      commands.push_back({.name = row.name,
+                          .arity = row.arity,
+                          .keys = row.keys,
+                          .writes = row.effect == Effect::kWrites,
+                          .run = run,
+                          .runs_at_leader = true,
+                          .timeout_at = row.timeout_at});
+    }
+  }
+  return commands;
+}
+
+std::optional<int64_t> blocking_timeout_ms(std::string_view text) {
+  const Result<int64_t> ms = types::parse_timeout_ms(text);
+  return ms ? std::optional(*ms) : std::nullopt;
+}
+
+}  // namespace kahuna::gateway::redis

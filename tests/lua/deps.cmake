@@ -1,0 +1,1 @@
+set(deps kahuna_gateway kahuna_text kahuna_runtime)
