@@ -7,10 +7,12 @@
 #include <map>
 #include <unordered_map>
 
+#include "kahuna/cli/data/elements.h"
 #include "kahuna/cli/json.h"
 #include "kahuna/cli/text.h"
 #include "kahuna/console/setting.h"
 #include "kahuna/keyspace/messages.h"
+#include "kahuna/partition/redis_keys.h"
 #include "kahuna/partition/state_machine.h"
 
 namespace kahuna::cli {
@@ -54,10 +56,29 @@ Result<> fit_for_keyspace(KeyEntry& entry, std::string_view lease) {
   return {};
 }
 
-Result<KeyEntry> entry_of(NamedFields fields, bool for_keyspace) {
+// The database and the elements of a key of Redis clients.
+Result<> read_redis_fields(NamedFields& fields, const Json& object, KeyEntry& entry) {
+  const std::string_view text = console::trimmed(fields["redis_db"]);
+  int database = 0;
+  if (std::from_chars(text.begin(), text.end(), database).ptr != text.end() || database < 0 ||
+      database >= partition::kDatabases || text.size() > 2)
+    return bad_entry("'redis_db' must be a number from 0 to 15");
+  if (!entry.key.empty()) entry.key = partition::database_key(database, entry.key);
+  if (!fields.contains("redis_type")) return {};
+  const bool is_base64 = object["elements_base64"].kind != Json::Kind::kNull;
+  return read_elements(fields["redis_type"], object[is_base64 ? "elements_base64" : "elements"],
+                       is_base64, entry);
+}
+
+Result<KeyEntry> entry_of(NamedFields fields, const Json& object, bool for_keyspace) {
   KeyEntry entry;
   ASSIGN_OR_RETURN(entry.key, bytes_named(fields, "key"));
-  ASSIGN_OR_RETURN(entry.value, bytes_named(fields, "value"));
+  if (for_keyspace && (fields.contains("redis_type") || fields.contains("redis_db")))
+    return bad_entry("a keyspace holds no databases or collections of Redis");
+  RETURN_IF_ERROR(read_redis_fields(fields, object, entry));
+  if (entry.elements.empty()) {
+    ASSIGN_OR_RETURN(entry.value, bytes_named(fields, "value"));
+  }
   RETURN_IF_ERROR(for_keyspace ? fit_for_keyspace(entry, console::trimmed(fields["lease"]))
                                : partition::validate_key(entry.key));
   if (!for_keyspace && entry.value.size() > partition::kValueBytesMax)
@@ -85,7 +106,8 @@ std::string known_name(std::string_view written, bool for_keyspace) {
   for (char& c : name) c = c == ' ' || c == '-' ? '_' : static_cast<char>(std::tolower(uint8_t(c)));
   if (name == "lease" && for_keyspace) return name;
   if (name == "ttlms") return "ttl_ms";
-  for (const char* known : {"key", "value", "key_base64", "value_base64", "ttl_ms", "encoding"})
+  for (const char* known : {"key", "value", "key_base64", "value_base64", "ttl_ms", "encoding",
+                            "redis_db", "redis_type"})
     if (name == known) return name;
   // An import that ignored one of these would write keys that never expire.
   for (const char* expiry : {"ttl", "tll", "expir", "time_to_live"})
@@ -102,7 +124,19 @@ class EntryReader {
   bool has_more() const { return !rest_.empty(); }
   size_t line() const { return line_; }
   // No fields: the line is empty or a header.
-  Result<NamedFields> next() { return is_json_ ? next_object() : next_row(); }
+  Result<NamedFields> next() {
+    if (is_json_) {
+      const std::string_view text = take(rest_.find('\n'));
+      take(1);
+      return fields_of(console::trimmed(text));
+    }
+    ASSIGN_OR_RETURN(NamedFields row, next_row());
+    const auto encoding = row.find("encoding");
+    if (encoding == row.end() || console::trimmed(encoding->second) != "json") return row;
+    return fields_of(row["value"]);
+  }
+  // The last JSON object, without the texts of its fields.
+  const Json& object() const { return object_; }
 
  private:
   std::string_view take(size_t bytes) {
@@ -112,9 +146,7 @@ class EntryReader {
     return taken;
   }
 
-  Result<NamedFields> next_object() {
-    const std::string_view text = console::trimmed(take(rest_.find('\n')));
-    take(1);
+  Result<NamedFields> fields_of(std::string_view text) {
     NamedFields fields;
     if (text.empty()) return fields;
     Result<Json> object = parse_json(text);
@@ -131,6 +163,7 @@ class EntryReader {
         return bad_entry("'" + name + "' stands twice");
     }
     if (fields.empty()) return bad_entry("the object has no 'key'");
+    object_ = *std::move(object);
     return fields;
   }
 
@@ -196,6 +229,7 @@ class EntryReader {
   bool is_json_ = false;
   char separator_ = ',';
   std::vector<std::string> columns_;
+  Json object_;
 };
 
 // Whether the text survives as a cell, and no spreadsheet takes it for a formula.
@@ -217,6 +251,13 @@ std::string csv_cell(const std::string& text) {
 
 std::string csv_line(const KeyEntry& entry) {
   const std::string ttl = entry.ttl_ms > 0 ? std::to_string(entry.ttl_ms) : "";
+  if (const auto [database, key] = partition::split_database(entry.key);
+      database != 0 || !entry.elements.empty()) {
+    std::string json = json_line(entry);
+    json.pop_back();
+    return fmt::format("{},{},,json\n", is_plain_cell(key) ? csv_cell(std::string(key)) : "",
+                       csv_cell(json));
+  }
   if (is_plain_cell(entry.key) && is_plain_cell(entry.value) &&
       !console::trimmed(entry.key).empty())
     return fmt::format("{},{},{},\n", csv_cell(entry.key), csv_cell(entry.value), ttl);
@@ -226,7 +267,13 @@ std::string csv_line(const KeyEntry& entry) {
 
 std::string json_line(const KeyEntry& entry) {
   Object out;
-  out.text_or_bytes("key", entry.key).text_or_bytes("value", entry.value);
+  const auto [database, key] = partition::split_database(entry.key);
+  out.text_or_bytes("key", key);
+  if (database != 0) out.number("redis_db", database);
+  if (entry.elements.empty())
+    out.text_or_bytes("value", entry.value);
+  else
+    add_elements(out, entry);
   if (entry.ttl_ms > 0) out.number("ttl_ms", entry.ttl_ms);
   if (entry.lease != 0) out.text("lease", fmt::format("{:x}", entry.lease));
   return out.take() + "\n";
@@ -245,7 +292,7 @@ Result<std::vector<KeyEntry>> read_entries(std::string_view text, bool for_keysp
     Result<NamedFields> fields = reader.next();
     if (fields && fields->empty()) continue;
     Result<KeyEntry> entry =
-        fields ? entry_of(*std::move(fields), for_keyspace) : fail(fields.error());
+        fields ? entry_of(*std::move(fields), reader.object(), for_keyspace) : fail(fields.error());
     if (!entry) return bad_entry(fmt::format("line {}: {}", line, entry.error().text));
     entries.emplace_back(*std::move(entry)).line = line;
   }

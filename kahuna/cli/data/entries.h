@@ -6,6 +6,7 @@
 #include <string_view>
 #include <vector>
 
+#include "kahuna/collections/collection.h"
 #include "runtime/error.h"
 
 namespace kahuna::cli {
@@ -15,6 +16,9 @@ struct KeyEntry {
   uint64_t ttl_ms = 0;  // 0: the key does not expire
   size_t line = 0;      // of the text that it was read from
   int64_t lease = 0;    // in a keyspace
+  // A collection of Redis has its elements in place of a value. `key` has the prefix of its database.
+  collections::Type type = collections::Type::kString;
+  std::vector<collections::Item> elements = {};
 };
 
 inline constexpr std::string_view kCsvHeader = "key,value,ttl_ms,encoding\n";

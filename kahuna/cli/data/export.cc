@@ -1,6 +1,7 @@
 // `kahuna export` and `kahuna import`.
 #include "kahuna/cli/data/direct.h"
 #include "kahuna/cli/data/keyspace_files.h"
+#include "kahuna/cli/data/redis_entries.h"
 #include "kahuna/cli/data/verbs.h"
 #include "kahuna/cli/pager.h"
 #include "kahuna/cli/settings.h"
@@ -9,6 +10,7 @@
 #include "kahuna/client/batches.h"
 #include "kahuna/console/files.h"
 #include "kahuna/console/output.h"
+#include "kahuna/partition/redis_keys.h"
 
 namespace kahuna::cli {
 namespace {
@@ -64,14 +66,25 @@ class Export final : public Verb {
   }
 
   Result<> print_all(World& world, client::Client& client) const {
-    client::ListOptions how{.limit = kKeysAtOnce};
-    ASSIGN_OR_RETURN(how.at, resolve(world, client, as_of_));
+    ASSIGN_OR_RETURN(Timestamp at, resolve(world, client, as_of_));
     if (format_ == "csv") console::write(kCsvHeader);
     Pager pager(world, client);
+    const int databases =
+        prefix_.starts_with(partition::kReservedPrefix) ? 1 : partition::kDatabases;
+    for (int database = 0; database < databases; ++database)
+      RETURN_IF_ERROR(
+          print_prefix(world, client, pager, partition::database_key(database, prefix_), at));
+    return {};
+  }
+
+  // The first page chooses `at`, if that is kLatest.
+  Result<> print_prefix(World& world, client::Client& client, Pager& pager,
+                        const std::string& prefix, Timestamp& at) const {
+    client::ListOptions how{.at = at, .limit = kKeysAtOnce};
     do {
       ASSIGN_OR_RETURN(const auto page,
                        ask<client::Listing>(world, client, [&](auto& asked, auto done) {
-                         client::list(asked, prefix_, how, done);
+                         client::list(asked, prefix, how, done);
                        }));
       if (!page.next.empty()) pager.keep(page.at);
       const auto read = [&](size_t i, auto done) {
@@ -82,13 +95,17 @@ class Export final : public Verb {
       std::string text;
       for (size_t i = 0; i < found.size(); ++i) {
         if (!found[i]) continue;
-        const KeyEntry entry{page.items[i].key, std::move(found[i]->value.value),
-                             static_cast<uint64_t>(found[i]->ttl.value_or(Duration()).millis())};
+        KeyEntry entry{page.items[i].key, std::move(found[i]->value.value),
+                       static_cast<uint64_t>(found[i]->ttl.value_or(Duration()).millis())};
+        if (partition::tree_of(entry.value)) pager.keep(page.at);
+        // Any other bytes, such as the stub of an unfinished import, are exported as they are.
+        if (collections::size_of(entry.value) > 0)
+          RETURN_IF_ERROR(read_collection(world, client, page.at, entry));
         text += format_ == "csv" ? csv_line(entry) : json_line(entry);
       }
       pager.write(text);
       how.from = page.next;
-      how.at = page.at;
+      at = how.at = page.at;
     } while (!how.from.empty());
     return {};
   }
@@ -121,7 +138,7 @@ class Import final : public Verb {
   }
 
   int run(World& world, const ConnectOptions& connect) override {
-    const auto entries = read();
+    auto entries = read();
     if (!entries)
       return failed({ErrorCode::kInvalid, "nothing was imported: " + entries.error().text},
                     connect);
@@ -129,6 +146,7 @@ class Import final : public Verb {
       for (const KeyEntry& entry : *entries) console::write(json_line(entry));
       return kSuccess;
     }
+    for (KeyEntry& entry : *entries) flatten_if_small(entry);
     const Result<size_t> written = write(world, connect, *entries);
     if (!written) return failed(written.error(), connect);
     if (connect.json)
@@ -163,9 +181,17 @@ class Import final : public Verb {
     const auto writer = std::make_shared<BatchWriter>(client);
     size_t written = 0;
     while (!left.empty()) {
+      if (!left.front().elements.empty()) {
+        const Result<bool> done = write_collection(world, client, left.front(), if_absent_);
+        if (!done) return fail(stopped_in(left.first(1), done.error()));
+        written += *done ? 1 : 0;
+        left = left.subspan(1);
+        continue;
+      }
       std::vector<client::BatchedWrite> writes;
       size_t bytes = 0;
       for (const KeyEntry& entry : left.first(std::min(left.size(), BatchWriter::kGatheredKeys))) {
+        if (!entry.elements.empty()) break;
         writes.push_back({entry.key, entry.value, entry.ttl_ms, if_absent_});
         bytes += entry.key.size() + entry.value.size();
         if (bytes >= BatchWriter::kGatheredBytes) break;
