@@ -15,6 +15,11 @@ namespace {
 bool matches(const Value& expected, const Value& reply) {
   if (expected.type != reply.type) return false;
   if (expected.is_error()) return reply.text.starts_with(expected.text);
+  if (expected.form == Value::Form::kUnordered || expected.form == Value::Form::kPairs) {
+    std::vector<Value> items = expected.form == Value::Form::kPairs ? flatten(reply) : reply.items;
+    if (expected.form == Value::Form::kUnordered) std::ranges::sort(items, {}, &Value::text);
+    return std::ranges::equal(expected.items, items, matches);
+  }
   return expected.text == reply.text && reply.number >= expected.number &&
          reply.number <= expected.number + expected.slack &&
          std::ranges::equal(expected.items, reply.items, matches);
@@ -115,10 +120,15 @@ class SessionChecker {
       return true;
     }
     if (name == "WATCH") return watch(command, reply);
-    // An unknown write may take effect between two pages, or behind the snapshot of a listing.
-    if ((name == "SCAN" || name == "KEYS" || name == "DBSIZE") && !unknown_.empty()) return true;
+    if (is_open_listing(command)) return true;
     return advance(reply,
                    [&](Store& store, Moment& moment) { return apply(store, command, moment); });
+  }
+
+  // An unknown write may take effect between two pages, or behind the snapshot of a listing.
+  bool is_open_listing(const Command& command) const {
+    const std::string& name = command[0];
+    return (name == "SCAN" || name == "KEYS" || name == "DBSIZE") && !unknown_.empty();
   }
 
   bool watch(const Command& command, const Value& reply) {
@@ -148,7 +158,14 @@ class SessionChecker {
     }
     return advance(reply, [&](Store& store, Moment& moment) {
       if (is_aborted_by_watch(store, moment)) return Value::nil();
-      return apply_all(store, queue->commands, moment);
+      Value replies = Value::list({});
+      for (const Command& command : queue->commands) {
+        const size_t i = replies.items.size();
+        const bool is_skipped =
+            i < reply.items.size() && (reply.items[i].needs_upgrade() || is_open_listing(command));
+        replies.items.push_back(is_skipped ? reply.items[i] : apply(store, command, moment));
+      }
+      return replies;
     });
   }
 
@@ -157,6 +174,8 @@ class SessionChecker {
   }
 
   void unwatch() {
+    if (std::ranges::all_of(states_, [](const State& each) { return each.store.watched.empty(); }))
+      return;
     std::set<State> states;
     for (State state : states_) {
       state.store.watched.clear();

@@ -13,13 +13,33 @@ Connection::Connection(Issuer& issuer, std::string host, bool wants_resp3,
                        const std::optional<Time>& stopped_at)
     : issuer_(issuer), host_(std::move(host)), stopped_at_(stopped_at), is_resp3_(wants_resp3) {}
 
-std::vector<Value> Connection::call(Suspend s, std::span<const Command> commands) {
+std::vector<Value> Connection::call(Suspend s, std::span<const Command> commands, int database) {
   if (!stream_ && !is_closed_ && !stopped_at_) connect(s);
+  if (!is_closed_ && !stopped_at_ && std::exchange(database_, database) != database &&
+      exchange(s, std::array{Command{"SELECT", std::to_string(database)}})[0].text != "OK")
+    close();
   if (is_closed_ || stopped_at_) {
     close();
     return {commands.size(), Value::error("NOTSENT the client has no connection")};
   }
   return exchange(s, commands);
+}
+
+void Connection::listen(Suspend s, const Command& command,
+                        const std::function<bool(const Value&)>& take) {
+  if (!stopped_at_) connect(s);
+  if (is_closed_ || stopped_at_) return close();
+  is_listening_ = true;
+  unsent_ += encode(command);
+  on_writable();
+  while (!is_closed_) {
+    wait(s, [this] { return !replies_.empty(); });
+    for (Value& frame : std::exchange(replies_, {})) {
+      if (!frame.is_error() && (frame.form == Value::Form::kPush) != is_resp3_)
+        frame = {Value::Type::kMalformed, "no push in RESP3: " + describe(frame)};
+      if (!take(frame)) return close();
+    }
+  }
 }
 
 void Connection::connect(Suspend s) {
@@ -78,7 +98,8 @@ void Connection::on_data(ByteView bytes) {
     taken = unread_.size() - rest.size();
   }
   unread_.erase(0, taken);
-  if (stopped_at_ && issuer_.host().clock->now() > *stopped_at_ + kDrainTimeout) return close();
+  if (stopped_at_ && !is_listening_ && issuer_.host().clock->now() > *stopped_at_ + kDrainTimeout)
+    return close();
   wake();
 }
 
@@ -98,10 +119,7 @@ void Connection::close() {
 
 std::unique_ptr<Connection> Pool::take(RandomStream& random) {
   std::erase_if(idle_, [](const auto& each) { return each->is_closed(); });
-  if (idle_.empty() || random.chance(1, 8)) {
-    const std::vector<Address>& nodes = issuer_.endpoints();
-    return open(nodes[random.below(nodes.size())].host, random);
-  }
+  if (idle_.empty() || random.chance(1, 8)) return open(random);
   std::swap(idle_[random.below(idle_.size())], idle_.back());
   std::unique_ptr<Connection> connection = std::move(idle_.back());
   idle_.pop_back();
@@ -112,9 +130,14 @@ std::unique_ptr<Connection> Pool::open(std::string host, RandomStream& random) {
   return std::make_unique<Connection>(issuer_, std::move(host), random.chance(1, 3), stopped_at_);
 }
 
+std::unique_ptr<Connection> Pool::open(RandomStream& random) {
+  const std::vector<Address>& nodes = issuer_.endpoints();
+  return open(nodes[random.below(nodes.size())].host, random);
+}
+
 void Pool::give_back(std::unique_ptr<Connection> connection) {
   constexpr size_t kIdleMax = 3;
-  if (connection->is_closed()) return;
+  if (connection->is_closed() || is_stopped()) return;
   if (idle_.size() == kIdleMax) idle_.erase(idle_.begin());
   idle_.push_back(std::move(connection));
 }

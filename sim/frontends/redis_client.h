@@ -23,7 +23,10 @@ class Connection final : private StreamHandler {
 
   // Sends the commands as one pipeline, and returns a reply for each. A command that was not sent
   // gets an error.
-  std::vector<Value> call(Suspend s, std::span<const Command> commands);
+  std::vector<Value> call(Suspend s, std::span<const Command> commands, int database = 0);
+  // Sends a SUBSCRIBE or PSUBSCRIBE, and passes on all that arrives, also after Pool::stop(). Returns
+  // when the connection has ended or `take` has returned false.
+  void listen(Suspend s, const Command& command, const std::function<bool(const Value&)>& take);
   bool is_closed() const { return is_closed_; }
 
  private:
@@ -41,7 +44,8 @@ class Connection final : private StreamHandler {
   Issuer& issuer_;
   const std::string host_;
   const std::optional<Time>& stopped_at_;
-  bool is_resp3_, is_closed_ = false;
+  bool is_resp3_, is_closed_ = false, is_listening_ = false;
+  int database_ = 0;
   std::unique_ptr<Stream> stream_;
   std::function<bool()> is_live_;  // set with the stream
   std::string unsent_, unread_;
@@ -57,11 +61,16 @@ class Pool {
   // Usually an idle connection; otherwise a new one to a random node.
   std::unique_ptr<Connection> take(RandomStream& random);
   std::unique_ptr<Connection> open(std::string host, RandomStream& random);
+  // A new connection to a random node.
+  std::unique_ptr<Connection> open(RandomStream& random);
   // The connection has no open MULTI or WATCH.
   void give_back(std::unique_ptr<Connection> connection);
   void close_idle() { idle_.clear(); }
   // From now on no command is sent.
-  void stop() { stopped_at_ = issuer_.host().clock->now(); }
+  void stop() {
+    stopped_at_ = issuer_.host().clock->now();
+    close_idle();
+  }
   bool is_stopped() const { return stopped_at_.has_value(); }
 
  private:

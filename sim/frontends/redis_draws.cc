@@ -36,14 +36,38 @@ constexpr std::string_view kReadPatterns[] = {
     "HGETALL $H"};
 constexpr std::string_view kLockPatterns[] = {"SET $L $T NX PX $P", "MSET $4 t1 $5 t1|t1|t2"};
 constexpr std::string_view kOddPatterns[] = {
-    "GET", "LPUSH $S a", "SET $S", "SET $S $V NX XX", "SET $S $V EX|PX 0|-1",
+    "GET", "NOSUCH $S a", "SET $S", "SET $S $V NX XX", "SET $S $V EX|PX 0|-1",
     "SET $S $V EX 10 KEEPTTL", "INCRBY $N x", "PING", "ECHO $V"};
+// $C is a large collection, $m an element, $i an index and $s a score. A run of elements is $r, with
+// values $h, with scores $z, and as names of fields $f.
+constexpr std::string_view kLargeHashPatterns[] = {
+    "HSET $C $h", "HSET $C $h", "HSET $C $h", "HDEL $C $f", "HDEL $C $f", "HSET|HSETNX $C $n $m",
+    "HGET|HEXISTS $C $n", "HINCRBY $C $F $I", "HGETALL|HKEYS|HLEN $C"};
+constexpr std::string_view kListPatterns[] = {
+    "LPUSH|RPUSH $C $r", "LPUSH|RPUSH $C $r", "LPUSH|RPUSH $C $r", "LPUSH|RPUSH $C $m",
+    "LPOP|RPOP $C _|1|3|30", "LSET $C $i $m", "LINSERT $C BEFORE|AFTER $m $m", "LREM $C -2|0|1 $m",
+    "LTRIM $C $i $i", "LRANGE $C $i $i", "LINDEX $C $i", "LLEN $C"};
+constexpr std::string_view kSetPatterns[] = {
+    "SADD $C $r", "SADD $C $r", "SADD $C $r", "SREM $C $r", "SREM $C $r", "SADD|SREM|SISMEMBER $C $m",
+    "SCARD|SMEMBERS $C"};
+constexpr std::string_view kSortedSetPatterns[] = {
+    "ZADD $C $z", "ZADD $C $z", "ZADD $C _|NX|XX $z", "ZINCRBY $C $I $m", "ZREM $C $r",
+    "ZPOPMIN|ZPOPMAX $C _|3|30", "ZREMRANGEBYRANK $C $i $i", "ZREMRANGEBYSCORE $C $s $s",
+    "ZRANGE $C $i $i _|WITHSCORES", "ZRANGEBYSCORE $C $s $s _|WITHSCORES", "ZCOUNT $C $s $s",
+    "ZSCORE|ZRANK $C $m", "ZCARD $C"};
+constexpr std::string_view kWholeKeyPatterns[] = {
+    "RENAME|RENAMENX $C $C", "RENAME $7 $6", "COPY $6 $7 _|REPLACE", "COPY $C $C REPLACE",
+    "RENAME|RENAMENX|COPY $S $S", "DEL|UNLINK $C", "PEXPIRE $C 1|30|300", "SET $C $V PX 200"};
 // clang-format on
 
 class Drawer {
  public:
-  Drawer(RandomStream& random, size_t session, std::optional<int64_t> wall_ms)
-      : random_(random), session_(session), wall_ms_(wall_ms) {}
+  Drawer(RandomStream& random, const DrawOptions& options)
+      : random_(random),
+        session_(options.session),
+        kind_(options.kind),
+        wall_ms_(options.wall_ms),
+        has_older_members_(options.has_older_members) {}
 
   void add(std::string_view pattern) { commands.push_back(fill(pattern)); }
 
@@ -53,7 +77,7 @@ class Drawer {
       if (left < first && commands.back()[0] != "EVALSHA" && random_.chance(1, 8))
         commands.push_back(Command(commands.back()));
       else
-        add_command(random_.chance(1, 2) ? favourite_ : random_.below(kPercent), is_queued);
+        add_command(random_.chance(1, 2) ? favourite_ : random_.below(kShares), is_queued);
     }
   }
 
@@ -66,6 +90,7 @@ class Drawer {
     }
     add("MULTI");
     add_commands(1, 4, /*is_queued=*/true);
+    if (!has_older_members_ && random_.chance(1, 16)) add("KEYS $*");
     add("EXEC|EXEC|EXEC|EXEC|DISCARD");
     add_commands(0, 2);
   }
@@ -75,26 +100,55 @@ class Drawer {
     const std::string key = fill("$K")[0];
     for (const char* name : {"PTTL", "MGET"}) commands.push_back({name, key});
     if (key == private_key(session_, kHashKey)) commands.push_back({"HGETALL", key});
+    if (key >= private_key(session_, kFirstLargeKey)) commands.push_back(read_of_all(kind_, key));
   }
 
   std::vector<Command> commands;
 
  private:
-  static constexpr uint64_t kPercent = 100, kCounterKey = 2, kHashKey = 3, kFirstLockKey = 4;
+  static constexpr uint64_t kShares = 160, kCounterKey = 2, kHashKey = 3, kFirstLockKey = 4;
 
   template <class Items>
   auto one_of(const Items& items) {
     return items[random_.below(std::size(items))];
   }
 
-  void add_command(uint64_t percent, bool is_queued) {
-    if (percent < 25) return add(one_of(kStringPatterns));
-    if (percent < 37) return add(one_of(kNumberPatterns));
-    if (percent < 52) return add(one_of(kHashPatterns));
-    if (percent < 66) return add(one_of(kKeyPatterns));
-    if (percent < 79) return add(one_of(kReadPatterns));
-    if (percent < 83) return add(one_of(kLockPatterns));
-    if (percent < 86) return add(one_of(kOddPatterns));
+  void add_command(uint64_t share, bool is_queued) {
+    if (is_queued && has_older_members_) share %= 86;
+    if (share < 25) return add(one_of(kStringPatterns));
+    if (share < 37) return add(one_of(kNumberPatterns));
+    if (share < 52) return add(one_of(kHashPatterns));
+    if (share < 66) return add(one_of(kKeyPatterns));
+    if (share < 79) return add(one_of(kReadPatterns));
+    if (share < 83) return add(one_of(kLockPatterns));
+    if (share < 86) return add(one_of(kOddPatterns));
+    if (share < 100) return add_lock_script(is_queued);
+    if (share < 144) return commands.push_back(collection_command());
+    if (share < 152) return add(one_of(kWholeKeyPatterns));
+    add_collection_script();
+  }
+
+  Command collection_command() {
+    if (kind_ == Kind::kHash) return fill(one_of(kLargeHashPatterns));
+    if (kind_ == Kind::kList) return fill(one_of(kListPatterns));
+    return fill(kind_ == Kind::kSet ? one_of(kSetPatterns) : one_of(kSortedSetPatterns));
+  }
+
+  void add_collection_script() {
+    const bool fails = has_older_members_ || random_.chance(1, 4);
+    const Command first = collection_command();
+    Command command{"EVAL", fails ? kFailingScript : kTwoCommandsScript};
+    const auto append = [&](const Command& words) {
+      command.insert(command.end(), words.begin(), words.end());
+    };
+    append(fill(random_.chance(1, 4) ? "0" : "1 $C|$C|$K"));
+    if (!fails) command.push_back(std::to_string(first.size()));
+    append(first);
+    if (!fails) append(random_.chance(1, 2) ? collection_command() : fill("APPEND $S|$S|$C $V"));
+    commands.push_back(std::move(command));
+  }
+
+  void add_lock_script(bool is_queued) {
     const Script& script = scripts()[random_.below(scripts().size())];
     Command command{"EVAL", script.text};
     if (!is_queued && random_.chance(1, 4)) {
@@ -111,12 +165,31 @@ class Drawer {
       const std::string word = one_of(split_list(choices, '|'));
       if (word == "$X" || word == "$A") {
         for (std::string& each : fill(expiry_pattern(word))) command.push_back(std::move(each));
+      } else if (word == "$r" || word == "$h" || word == "$z" || word == "$f") {
+        add_run(word[1], command);
       } else if (word != "_") {
         command.push_back(word[0] == '$' ? draw(word[1]) : word);
       }
     }
     return command;
   }
+
+  // Short runs take a collection across the size of one value, and long ones to dozens of pages.
+  void add_run(char kind, Command& command) {
+    const bool is_long = random_.chance(1, 3);
+    const uint64_t first = random_.below(is_long ? 120 : 6);
+    const uint64_t end = first + (is_long ? random_.between(16, 48) : random_.between(1, 4));
+    for (uint64_t number = first; number < end; ++number) {
+      if (kind == 'z') command.push_back(draw('s'));
+      if (kind == 'h' || kind == 'f') command.push_back(fmt::format("f{}", number));
+      if (kind != 'f') command.push_back(element(kind == 'h' ? random_.below(100) : number));
+    }
+  }
+  static std::string element(uint64_t number) {
+    const std::string name = fmt::format("m{}", number);
+    return number % 8 == 3 ? name : long_word(name, 100 + number * 137 % 301);
+  }
+  uint64_t element_number() { return random_.below(random_.chance(1, 2) ? 8 : 150); }
 
   // $X: an option that sets an expiry. $A: a command that sets one at a time of day.
   std::string_view expiry_pattern(const std::string& word) {
@@ -127,7 +200,7 @@ class Drawer {
     return in_seconds ? "EX $E" : "PX $P";
   }
 
-  // Now and then a command meets a key of another type. Locks never hold hashes.
+  // Now and then a command meets a key of another type. Locks never hold collections.
   std::string key_for(uint64_t usual) {
     return private_key(session_, random_.chance(1, 8) ? random_.below(kFirstLockKey) : usual);
   }
@@ -140,6 +213,13 @@ class Drawer {
       case 'S': return key_for(random_.below(2));
       case 'N': return key_for(kCounterKey);
       case 'H': return key_for(kHashKey);
+      case 'C':
+        if (random_.chance(1, 32)) return key_for(kHashKey);
+        return private_key(session_, kFirstLargeKey + (random_.chance(1, 5) ? 1 : 0));
+      case 'm': return element(element_number());
+      case 'n': return fmt::format("f{}", element_number());
+      case 'i': return one_of(std::array{"0", "0", "1", "2", "9", "40", "-1", "-1", "-2", "-20"});
+      case 's': return std::to_string(random_.below(40));
       case 'L': return private_key(session_, kFirstLockKey + random_.below(2));
       case 'K': return private_key(session_, random_.below(kPrivateKeys));
       case 'V':
@@ -165,8 +245,10 @@ class Drawer {
 
   RandomStream& random_;
   const size_t session_;
+  const Kind kind_;
   const std::optional<int64_t> wall_ms_;
-  const uint64_t favourite_ = random_.below(kPercent);
+  const bool has_older_members_;
+  const uint64_t favourite_ = random_.below(kShares);
 };
 
 }  // namespace
@@ -177,35 +259,41 @@ std::string private_key(size_t session, uint64_t number) {
 }
 
 std::optional<size_t> session_of(std::string_view key) {
+  key.remove_prefix(key.rfind(':') + 1);
   if (!key.starts_with(kPrivatePrefix)) return std::nullopt;
   size_t session = 0;
   std::from_chars(key.begin() + kPrivatePrefix.size(), key.end(), session);
   return session;
 }
 
-std::vector<Command> draw_pipeline(RandomStream& random, size_t session,
-                                   std::optional<int64_t> wall_ms) {
-  Drawer drawer(random, session, wall_ms);
-  const uint64_t percent = random.below(100);
-  if (percent < 3) {
+Command read_of_all(Kind kind, std::string key) {
+  if (kind == Kind::kList) return {"LRANGE", std::move(key), "0", "-1"};
+  if (kind == Kind::kSortedSet) return {"ZRANGE", std::move(key), "0", "-1", "WITHSCORES"};
+  return {kind == Kind::kSet ? "SMEMBERS" : "HGETALL", std::move(key)};
+}
+
+std::vector<Command> draw_pipeline(RandomStream& random, const DrawOptions& options) {
+  Drawer drawer(random, options);
+  const uint64_t share = random.below(100);
+  if (share < 3) {
     drawer.add("SCAN 0 MATCH $* COUNT 1|2|10");
-  } else if (percent < 5) {
-    drawer.add("SCAN 0 MATCH $* COUNT 2|10 TYPE string|hash");
-  } else if (percent < 8) {
+  } else if (share < 5) {
+    drawer.add("SCAN 0 MATCH $* COUNT 2|10 TYPE string|string|hash|list|set|zset");
+  } else if (share < 8) {
     drawer.add_commands(0, 1);
     drawer.add(random.chance(1, 8) ? "DBSIZE" : "KEYS $*");
-  } else if (percent < 35) {
+  } else if (share < 35) {
     drawer.add_transaction();
   } else {
     // A command that is alone takes another path through the node than one of a pipeline.
-    drawer.add_commands(1, percent < 55 ? 1 : 8);
+    drawer.add_commands(1, share < 55 ? 1 : 8);
     drawer.add_inspection();
   }
   return std::move(drawer.commands);
 }
 
-std::vector<Command> draw_transaction(RandomStream& random, size_t session) {
-  Drawer drawer(random, session, std::nullopt);
+std::vector<Command> draw_transaction(RandomStream& random, const DrawOptions& options) {
+  Drawer drawer(random, options);
   for (const char* pattern : {"MULTI", "SET $S $V"}) drawer.add(pattern);
   drawer.add_commands(0, 2, /*is_queued=*/true);
   drawer.add("EXEC");

@@ -22,11 +22,6 @@ std::vector<ValueId> list_in(const Value& reply) {
   return reply.type == Value::Type::kBulk ? list_of(reply.text) : std::vector{kGarbage};
 }
 
-void flatten(const Value& reply, std::vector<Value>& values) {
-  if (reply.type != Value::Type::kList) values.push_back(reply);
-  for (const Value& item : reply.items) flatten(item, values);
-}
-
 }  // namespace
 
 // One command, or MULTI up to EXEC.
@@ -171,8 +166,7 @@ void Lists::end(OperationNumber number, Unit& unit, const Value& reply) {
   if (reply.is_error()) return issuer_.fail(number, {ErrorCode::kUnavailable, reply.text});
   if (unit.commands.back()[0] == "EXEC" && reply.type == Value::Type::kNil)
     return issuer_.fail(number, {ErrorCode::kTimeout, "a watched key has changed"});
-  std::vector<Value> values;
-  flatten(reply, values);
+  std::vector<Value> values = flatten(reply);
   values.resize(unit.steps.size());
   for (size_t i = 0; i < unit.steps.size(); ++i) {
     Step& step = unit.steps[i];

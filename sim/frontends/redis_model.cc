@@ -7,8 +7,8 @@
 #include <cmath>
 #include <cstdlib>
 
+#include "sim/frontends/redis_collections.h"
 #include "sim/frontends/redis_scripts.h"
-#include "sim/frontends/redis_transcript.h"
 
 namespace kahuna::sim::redis {
 namespace {
@@ -19,7 +19,9 @@ constexpr const char *kWrongType = "WRONGTYPE", *kSyntax = "ERR syntax error",
                      *kNoHashInteger = "ERR hash value is not an integer",
                      *kOverflow = "ERR increment or decrement would overflow",
                      *kBadExpiry = "ERR invalid expire time", *kUnknownName = "ERR unknown command",
-                     *kArity = "ERR wrong number of arguments";
+                     *kArity = "ERR wrong number of arguments", *kNoKey = "ERR no such key",
+                     *kSameKey = "ERR source and destination objects are the same",
+                     *kNoString = "ERR Key should be of string type";
 
 // Redis takes only the shortest spelling of a number.
 std::optional<int64_t> integer_in(const std::string& text) {
@@ -38,8 +40,9 @@ class Execution {
         entry_(store.find(key_)),
         moment_(moment) {}
 
-  bool holds_hash() const { return entry_ && !entry_->fields.empty(); }
-  bool holds_string() const { return entry_ && entry_->fields.empty(); }
+  bool holds_other_than(Kind kind) const { return entry_ && entry_->kind != kind; }
+  bool holds_collection() const { return holds_other_than(Kind::kString); }
+  bool holds_string() const { return entry_ && !holds_collection(); }
 
   // --- strings ---
 
@@ -56,7 +59,8 @@ class Execution {
     if ((has("NX", 3) && has("XX", 3)) || (ttl && has("KEEPTTL", 3))) return Value::error(kSyntax);
     if (ttl && std::stoll(arguments_[*ttl + 1]) <= 0) return Value::error(kBadExpiry);
     const auto if_equal = has("IFEQ", 3), if_other = has("IFNE", 3);
-    if (holds_hash() && (has("GET", 3) || if_equal || if_other)) return Value::error(kWrongType);
+    if (holds_collection() && (has("GET", 3) || if_equal || if_other))
+      return Value::error(kWrongType);
     Value before = get();
     const bool is_allowed = has("NX", 3)   ? !entry_
                             : has("XX", 3) ? entry_ != nullptr
@@ -103,7 +107,7 @@ class Execution {
   Value append() { return Value::integer(std::ssize(store_.write(key_).text += arguments_[2])); }
   Value delex() {
     if (arguments_.size() == 2 || !entry_) return del_one();
-    if (holds_hash()) return Value::error(kWrongType);
+    if (holds_collection()) return Value::error(kNoString);
     return (entry_->text == arguments_[3]) == (arguments_[2] == "IFEQ") ? del_one()
                                                                         : Value::integer(0);
   }
@@ -113,7 +117,7 @@ class Execution {
   Value incr() {
     const std::optional<int64_t> amount = arguments_.size() > 2 ? integer_in(arguments_[2]) : 1;
     if (!amount) return Value::error(kNoInteger);
-    if (holds_hash()) return Value::error(kWrongType);
+    if (holds_collection()) return Value::error(kWrongType);
     Value sum = add(get(), name_.starts_with("DECR") ? -*amount : *amount, kNoInteger);
     if (!sum.is_error()) store_.write(key_).text = std::to_string(sum.number);
     return sum;
@@ -145,7 +149,25 @@ class Execution {
     return Value::integer(std::ranges::count_if(
         rest(1), [&](const std::string& key) { return store_.find(key) != nullptr; }));
   }
-  Value type() { return Value::status(!entry_ ? "none" : holds_hash() ? "hash" : "string"); }
+  Value type() {
+    constexpr const char* kNames[] = {"string", "hash", "list", "set", "zset"};
+    return Value::status(entry_ ? kNames[size_t(entry_->kind)] : "none");
+  }
+  Value rename() {
+    if (!entry_) return Value::error(kNoKey);
+    const bool moves = key_ != arguments_[2] && (name_ == "RENAME" || !store_.find(arguments_[2]));
+    if (moves) {
+      store_.write(arguments_[2]) = *entry_;
+      store_.erase(key_);
+    }
+    return name_ == "RENAME" ? Value::status("OK") : Value::integer(moves);
+  }
+  Value copy() {
+    if (key_ == arguments_[2]) return Value::error(kSameKey);
+    if (!entry_ || (store_.find(arguments_[2]) && !has("REPLACE", 3))) return Value::integer(0);
+    store_.write(arguments_[2]) = *entry_;
+    return Value::integer(1);
+  }
   Value keys() {
     const std::string& pattern = arguments_[has("MATCH", 1).value_or(0) + 1];
     const auto type = has("TYPE", 1);
@@ -154,7 +176,7 @@ class Execution {
       if (fnmatch(pattern.c_str(), key.c_str(), 0) == 0 &&
           (!type || run({"TYPE", key}).text == arguments_[*type + 1]))
         found.push_back(Value::bulk(key));
-    return Value::list(std::move(found));
+    return Value::list(std::move(found), Value::Form::kUnordered);
   }
   // Other sessions and workloads have keys, too.
   Value dbsize() { return Value::integer(std::ssize(store_.keys), INT32_MAX); }
@@ -206,6 +228,7 @@ class Execution {
   Value hexists() { return Value::integer(hget().type == Value::Type::kBulk); }
   Value hlen() { return Value::integer(entry_ ? std::ssize(entry_->fields) : 0); }
   Value hset() {
+    store_.write(key_).kind = Kind::kHash;
     auto& fields = store_.write(key_).fields;
     const int64_t before = std::ssize(fields);
     for (size_t i = 2; i < arguments_.size(); i += 2) {
@@ -233,6 +256,7 @@ class Execution {
 
   // --- others ---
 
+  Value collection() { return apply_to_collection(store_, arguments_); }
   Value eval() { return run_script(store_, arguments_, moment_); }
   Value script_load() { return Value::bulk(sha_of(arguments_[2])); }
   Value ping() { return Value::status("PONG"); }
@@ -297,17 +321,17 @@ class Execution {
   Moment& moment_;
 };
 
-enum class Needs : uint8_t { kAnyType, kString, kHash };
 struct Definition {
   std::string_view names;  // between blanks
   size_t arguments_min;
-  Needs needs;
+  std::optional<Kind> needs;
   bool writes;
   Value (Execution::*body)();
 };
 
 const Definition* definition_of(const std::string& name) {
-  using enum Needs;
+  using enum Kind;
+  constexpr std::optional<Kind> kAnyType;
   using E = Execution;
   static constexpr Definition kDefinitions[] = {
       {" GET ", 2, kString, false, &E::get},
@@ -328,6 +352,8 @@ const Definition* definition_of(const std::string& name) {
       {" DEL UNLINK ", 2, kAnyType, true, &E::del},
       {" EXISTS ", 2, kAnyType, false, &E::exists},
       {" TYPE ", 2, kAnyType, false, &E::type},
+      {" RENAME RENAMENX ", 3, kAnyType, true, &E::rename},
+      {" COPY ", 3, kAnyType, true, &E::copy},
       {" KEYS SCAN ", 2, kAnyType, false, &E::keys},
       {" DBSIZE ", 1, kAnyType, false, &E::dbsize},
       {" EXPIRE PEXPIRE EXPIREAT PEXPIREAT ", 3, kAnyType, true, &E::expire},
@@ -342,6 +368,13 @@ const Definition* definition_of(const std::string& name) {
       {" HSETNX ", 4, kHash, true, &E::hsetnx},
       {" HINCRBY ", 4, kHash, true, &E::hincrby},
       {" HDEL ", 3, kHash, true, &E::hdel},
+      {" LPUSH RPUSH LPOP RPOP LSET LINSERT LREM LTRIM ", 2, kList, true, &E::collection},
+      {" LLEN LINDEX LRANGE ", 2, kList, false, &E::collection},
+      {" SADD SREM ", 3, kSet, true, &E::collection},
+      {" SCARD SISMEMBER SMEMBERS ", 2, kSet, false, &E::collection},
+      {" ZADD ZINCRBY ZREM ZPOPMIN ZPOPMAX ", 2, kSortedSet, true, &E::collection},
+      {" ZREMRANGEBYRANK ZREMRANGEBYSCORE ", 4, kSortedSet, true, &E::collection},
+      {" ZCARD ZSCORE ZRANK ZCOUNT ZRANGE ZRANGEBYSCORE ", 2, kSortedSet, false, &E::collection},
       {" EVAL EVALSHA ", 3, kAnyType, true, &E::eval},
       {" SCRIPT ", 3, kAnyType, false, &E::script_load},
       {" PING ", 1, kAnyType, false, &E::ping},
@@ -389,13 +422,13 @@ Value apply(Store& store, const Command& command, Moment& moment) {
   const Definition* definition = definition_of(command[0]);
   if (!is_well_formed(command)) return Value::error(definition ? kArity : kUnknownName);
   Execution execution(store, command, moment);
-  if ((definition->needs == Needs::kString && execution.holds_hash()) ||
-      (definition->needs == Needs::kHash && execution.holds_string()))
+  if (definition->needs && execution.holds_other_than(*definition->needs))
     return Value::error(kWrongType);
   return (execution.*definition->body)();
 }
 
 bool is_command_error(const Value& reply) {
+  if (reply.needs_upgrade()) return false;
   for (const char* start : {kWrongType,
                             kSyntax,
                             kNoInteger,
@@ -407,8 +440,11 @@ bool is_command_error(const Value& reply) {
                             kArity,
                             "EXECABORT",
                             "NOSCRIPT",
-                            "ERR scripts are not",
-                            "ERR this script",
+                            kNoKey,
+                            kSameKey,
+                            kNoString,
+                            kHalfway,
+                            "ERR index out of range",
                             "ERR invalid cursor",
                             "ERR Protocol error: expected",
                             "ERR Unsupported option",

@@ -7,7 +7,7 @@
 #include <span>
 
 #include "runtime/time.h"
-#include "sim/frontends/redis_protocol.h"
+#include "sim/frontends/redis_transcript.h"
 
 namespace kahuna::sim::redis {
 
@@ -21,8 +21,10 @@ struct Expiry {
 };
 
 struct Entry {
+  Kind kind = Kind::kString;
   std::string text;
-  std::vector<std::pair<std::string, std::string>> fields;  // not empty: it is a hash
+  // The elements of a collection in their order, each with its value, its score or nothing.
+  std::vector<std::pair<std::string, std::string>> fields;
   std::optional<Expiry> expiry;
   auto operator<=>(const Entry&) const = default;
 };

@@ -13,12 +13,17 @@ using Command = std::vector<std::string>;  // the name in upper case, and the ar
 
 struct Value {
   // kNoReply: the command was sent, or may have been. A map is the list of its fields and values.
+  // A set or a push is a list, a double or a verbatim string is a bulk, and a boolean is an integer.
   enum class Type : uint8_t { kNoReply, kStatus, kError, kInteger, kBulk, kNil, kList, kMalformed };
   Type type = Type::kNoReply;
   std::string text;
   int64_t number = 0;
   int64_t slack = 0;  // in a reply of the model: the number may be higher by so much
   std::vector<Value> items;
+  // kUnordered and kPairs occur in replies of the model: the items are sorted and may arrive in any
+  // order, or they may arrive as nested pairs.
+  enum class Form : uint8_t { kPlain, kPush, kUnordered, kPairs };
+  Form form = Form::kPlain;
 
   static Value status(std::string text) { return {Type::kStatus, std::move(text)}; }
   static Value error(std::string text) { return {Type::kError, std::move(text)}; }
@@ -27,20 +32,32 @@ struct Value {
   }
   static Value bulk(std::string text) { return {Type::kBulk, std::move(text)}; }
   static Value nil() { return {Type::kNil}; }
-  static Value list(std::vector<Value> items) { return {Type::kList, {}, 0, 0, std::move(items)}; }
+  static Value list(std::vector<Value> items, Form form = Form::kPlain) {
+    return {Type::kList, {}, 0, 0, std::move(items), form};
+  }
 
   bool is_error() const { return type == Type::kError; }
   // The command may have taken effect, or may do so later. After any other error it never does.
   bool is_unknown() const {
     return type == Type::kNoReply || (is_error() && text.starts_with("ERR outcome unknown"));
   }
+  // A node of an older level keeps the cluster from serving the command.
+  bool needs_upgrade() const { return is_error() && text.contains("this cluster does not know"); }
 };
+
+// The items of nested lists in one list. A value that is no list is its only item.
+std::vector<Value> flatten(const Value& value);
+
+// A short word that stands for an element of `bytes` bytes, such as "m7*300*". encode() repeats it to
+// that size and decode() shortens it again, so transcripts and states of the model stay small. Words
+// sort as their elements do. `name` has no "*", and at most eight letters.
+std::string long_word(std::string_view name, size_t bytes);
 
 // Splits "SET a 1" at its blanks.
 Command command_of(std::string_view text);
 std::string encode(const Command& command);
 // Takes one reply from the front of `bytes`. None: it is not whole yet, and `bytes` is unspecified.
-// A nil or a map in the form of the other version is kMalformed.
+// A type in the form of the other version is kMalformed.
 std::optional<Value> decode(std::string_view& bytes, bool is_resp3);
 
 // For people.

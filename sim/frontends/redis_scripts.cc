@@ -89,6 +89,18 @@ class ScriptRun {
     return call({"SET", keys[0], args[0], "PX", args[2]});
   }
 
+  Value two_commands() {
+    const auto middle = args.begin() + 1 + std::stol(args[0]);
+    Value first = call({args.begin() + 1, middle});
+    if (first.is_error()) return first;
+    Value second = call({middle, args.end()});
+    return second.is_error() ? second : Value::list({std::move(first), std::move(second)});
+  }
+  Value fail_halfway() {
+    Value reply = call({args.begin(), args.end()});
+    return reply.is_error() ? reply : Value::error(kHalfway);
+  }
+
   const std::span<const std::string> keys, args;
 
  private:
@@ -103,7 +115,6 @@ Script script(std::string_view arguments, std::string text) {
   return {arguments, std::move(text), [](ScriptRun& run) { return (run.*kBody)(); }};
 }
 
-// One text for each thing that the server can do for a script.
 std::vector<Script> make_scripts() {
   using R = ScriptRun;
   const std::string if_held = "if redis.call('get', KEYS[1]) == ARGV[1] then return ";
@@ -178,11 +189,11 @@ std::string sha_of(std::string_view text) {
 }
 
 Value run_script(Store& store, const Command& command, Moment& moment) {
-  for (const Script& each : scripts()) {
-    if (command[1] != (command[0] == "EVAL" ? each.text : sha_of(each.text))) continue;
-    ScriptRun run(store, command, moment);
-    return each.body(run);
-  }
+  ScriptRun run(store, command, moment);
+  if (command[1] == kTwoCommandsScript) return run.two_commands();
+  if (command[1] == kFailingScript) return run.fail_halfway();
+  for (const Script& each : scripts())
+    if (command[1] == (command[0] == "EVAL" ? each.text : sha_of(each.text))) return each.body(run);
   UNREACHABLE("the workload sends only its own scripts");
 }
 

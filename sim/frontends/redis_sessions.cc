@@ -1,5 +1,7 @@
 #include "sim/frontends/redis_sessions.h"
 
+#include <fmt/core.h>
+
 #include <algorithm>
 #include <array>
 
@@ -13,11 +15,11 @@ namespace kahuna::sim::redis {
 namespace {
 
 // Follows the cursor to its end, and returns the keys of all pages.
-Value scan_all(Suspend s, Connection& connection, Command command) {
+Value scan_all(Suspend s, Connection& connection, Command command, int database) {
   constexpr int kPagesMax = 1000;
   std::vector<Value> keys;
   for (int page = 0; page < kPagesMax; ++page) {
-    Value reply = connection.call(s, std::array{command})[0];
+    Value reply = connection.call(s, std::array{command}, database)[0];
     if (reply.is_error() || reply.is_unknown()) return reply;
     if (reply.items.size() != 2) break;
     keys.insert(keys.end(), reply.items[1].items.begin(), reply.items[1].items.end());
@@ -48,27 +50,31 @@ int64_t Sessions::wall_ms() const {
   return issuer_.host().clock->wall().nanos() / 1'000'000;
 }
 
-size_t Sessions::take_session() {
+DrawOptions Sessions::take_session(RandomStream& random) {
+  const bool has_older_members = issuer_.state().workload.has_older_members;
   if (idle_.empty()) {
-    transcript().sessions.emplace_back();
-    return transcript().sessions.size() - 1;
+    idle_.push_back(transcript().sessions.size());
+    Session& fresh = transcript().sessions.emplace_back();
+    fresh.kind = Kind(random.between(uint64_t(Kind::kHash), uint64_t(Kind::kSortedSet)));
+    if (!has_older_members && random.chance(1, 3)) fresh.database = int(random.between(1, 15));
   }
   const size_t session = idle_.back();
   idle_.pop_back();
-  return session;
+  return {session, transcript().sessions[session].kind,
+          transcript().has_right_clocks ? std::optional(wall_ms()) : std::nullopt,
+          has_older_members};
 }
 
 void Sessions::send_pipeline(Suspend s, uint64_t arrival, RandomStream& random) {
-  const size_t session = take_session();
-  std::vector<Command> commands = draw_pipeline(
-      random, session, transcript().has_right_clocks ? std::optional(wall_ms()) : std::nullopt);
-  run(s, session, arrival, std::move(commands), pool_.take(random));
+  const DrawOptions options = take_session(random);
+  std::vector<Command> commands = draw_pipeline(random, options);
+  run(s, options.session, arrival, std::move(commands), pool_.take(random));
 }
 
 void Sessions::send_transaction(Suspend s, const std::string& host, RandomStream& random) {
-  const size_t session = take_session();
-  std::vector<Command> commands = draw_transaction(random, session);
-  run(s, session, kNoArrival, std::move(commands), pool_.open(host, random));
+  const DrawOptions options = take_session(random);
+  std::vector<Command> commands = draw_transaction(random, options);
+  run(s, options.session, kNoArrival, std::move(commands), pool_.open(host, random));
 }
 
 void Sessions::run(Suspend s, size_t session, uint64_t arrival, std::vector<Command> commands,
@@ -76,7 +82,9 @@ void Sessions::run(Suspend s, size_t session, uint64_t arrival, std::vector<Comm
   std::deque<Pipeline>& pipelines = transcript().sessions[session].pipelines;
   const bool writes = std::ranges::any_of(commands, is_write);
   // The keys of the operations are read after healing, and splits aim at them.
-  const std::string key = private_key(session, pipelines.size() % kPrivateKeys);
+  std::string key = private_key(session, (kFirstLargeKey + pipelines.size()) % kPrivateKeys);
+  const int database = transcript().sessions[session].database;
+  if (database != 0) key = fmt::format("__kahuna:~db{}:{}", database, key);
   const OperationNumber number =
       issuer_.begin({.family = family(),
                      .writes = writes,
@@ -85,12 +93,10 @@ void Sessions::run(Suspend s, size_t session, uint64_t arrival, std::vector<Comm
                      .key = issuer_.state().history.name(key)});
   Pipeline& pipeline = pipelines.emplace_back(number, commands, std::vector<Value>(commands.size()),
                                               now(), now(), wall_ms());
-  pipeline.replies = commands[0][0] == "SCAN" ? std::vector{scan_all(s, *connection, commands[0])}
-                                              : connection->call(s, commands);
+  pipeline.replies = commands[0][0] == "SCAN"
+                         ? std::vector{scan_all(s, *connection, commands[0], database)}
+                         : connection->call(s, commands, database);
   pipeline.answered = now();
-  // Redis promises no order of the keys.
-  if (commands.back()[0] == "SCAN" || commands.back()[0] == "KEYS")
-    std::ranges::sort(pipeline.replies.back().items, {}, &Value::text);
   end(pipeline);
   pool_.give_back(std::move(connection));
   if (!is_used_up(transcript().sessions[session])) idle_.push_back(session);
@@ -108,24 +114,30 @@ void Sessions::end(const Pipeline& pipeline) {
                {did_nothing ? ErrorCode::kUnavailable : ErrorCode::kUnknown, "a command failed"});
 }
 
-void Sessions::read(std::string_view key, Issuer::Done done) {
-  const OperationNumber number =
-      issuer_.begin({.family = family(), .key = issuer_.state().history.name(key)});
-  auto on_found = [this, number, key = std::string(key), sent = now(),
+void Sessions::read(Suspend s, const std::string& stored_key, Issuer::Done done) {
+  const OperationNumber number = caller_.begin(stored_key, kNoArrival, false).operation;
+  const std::string key = stored_key.substr(stored_key.rfind(':') + 1);
+  Session& session = transcript().sessions[*session_of(key)];
+  if (key >= private_key(*session_of(key), kFirstLargeKey)) {
+    const Command command = read_of_all(session.kind, key);
+    const Duration sent = now();
+    if (const std::optional<Value> all = caller_.read_healed(s, command, session.database))
+      session.final_reads.push_back({number, {command}, {*all}, sent, now()});
+  }
+  auto on_found = [this, number, key, &session, sent = now(),
                    done = std::move(done)](Result<std::optional<client::Value>> found) mutable {
     if (!found) return issuer_.fail(number, found.error(), done);
-    // The workload's strings are printable, and the encoding of a hash is not.
+    // The workload's strings are printable, and the encoding of a collection is not.
     const bool is_string = *found && std::ranges::all_of((*found)->value, [](char letter) {
       return letter >= ' ' && letter <= '~';
     });
     const Command command{is_string ? "GET" : "EXISTS", key};
     const Value reply =
         is_string ? Value::bulk((*found)->value) : Value::integer(found->has_value());
-    Session& session = transcript().sessions[*session_of(key)];
     session.final_reads.push_back({number, {command}, {reply}, sent, now()});
     issuer_.end(number, Reply{.done = true}, done);
   };
-  issuer_.client().get(key, std::nullopt, std::move(on_found));
+  issuer_.client().get(stored_key, std::nullopt, std::move(on_found));
 }
 
 }  // namespace kahuna::sim::redis

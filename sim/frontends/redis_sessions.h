@@ -1,31 +1,33 @@
-// The part of the workload `redis` on private keys. A session owns six keys and sends one pipeline at
+// The part of the workload `redis` on private keys. A session owns eight keys and sends one pipeline at
 // a time, each through any node. redis_checker.h compares the replies with a model.
 #pragma once
 
-#include "sim/frontends/redis_client.h"
-#include "sim/frontends/redis_transcript.h"
+#include "sim/frontends/redis_caller.h"
+#include "sim/frontends/redis_draws.h"
 
 namespace kahuna::sim::redis {
 
 class Sessions {
  public:
-  Sessions(Issuer& issuer, Pool& pool) : issuer_(issuer), pool_(pool) {}
+  explicit Sessions(Caller& caller) : caller_(caller), issuer_(caller.issuer), pool_(caller.pool) {}
 
   void send_pipeline(Suspend s, uint64_t arrival, RandomStream& random);
   // Sends a transaction at once on a new connection to that host.
   void send_transaction(Suspend s, const std::string& host, RandomStream& random);
-  // Reads a private key through the native protocol.
-  void read(std::string_view key, Issuer::Done done);
+  // Reads a private key through the native protocol, and before that all elements of a large
+  // collection through the Redis port.
+  void read(Suspend s, const std::string& stored_key, Issuer::Done done);
 
  private:
   Transcript& transcript() const;
-  size_t take_session();
+  DrawOptions take_session(RandomStream& random);
   void run(Suspend s, size_t session, uint64_t arrival, std::vector<Command> commands,
            std::unique_ptr<Connection> connection);
   void end(const Pipeline& pipeline);
   Duration now() const;
   int64_t wall_ms() const;
 
+  Caller& caller_;
   Issuer& issuer_;
   Pool& pool_;
   std::vector<size_t> idle_;  // sessions without a pipeline in flight

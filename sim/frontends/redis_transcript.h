@@ -1,7 +1,9 @@
-// The commands and replies on private keys. It is the only input of redis_checker.h.
+// The commands and replies that a History cannot hold. The checkers of private keys, the limiter, the
+// queues and the channels read nothing else.
 #pragma once
 
 #include <deque>
+#include <map>
 
 #include "runtime/time.h"
 #include "sim/frontends/redis_protocol.h"
@@ -18,18 +20,86 @@ struct Pipeline {
   int64_t wall_ms = 0;         // the client's time of day when it was sent
 };
 
+enum class Kind : uint8_t { kString, kHash, kList, kSet, kSortedSet };
+
 // The pipelines on one set of keys. Each begins after the one before it has ended.
 struct Session {
   std::deque<Pipeline> pipelines;
   std::deque<Pipeline> final_reads;  // after healing; they may overlap each other
+  int database = 0;
+  Kind kind = Kind::kHash;  // of its large collections
+};
+
+// One command or transaction on shared keys. Its moments count Transcript::events.
+struct Call {
+  enum class Outcome : uint8_t { kUnknown, kDone, kRefused };
+  static constexpr uint64_t kNever = UINT64_MAX;
+
+  uint32_t operation = 0;  // its number in the History
+  uint64_t began = 0;
+  uint64_t ended = kNever;  // unless it is done, since an unknown call may take effect at any time
+  Outcome outcome = Outcome::kUnknown;
+
+  bool is_done() const { return outcome == Outcome::kDone; }
+  bool is_refused() const { return outcome == Outcome::kRefused; }
+  bool precedes(const Call& other) const { return ended < other.began; }
+};
+
+// A call that adds 1 to a counter, or its final read.
+struct Count {
+  Call call;
+  std::string key;
+  int64_t value = 0;  // as answered
+  bool is_read = false;
+};
+
+struct Push {
+  Call call;
+  std::string key;
+  std::vector<std::string> elements;  // unique in the run, first in first
+};
+
+// A final read counts as a pop of all elements.
+struct Pop {
+  Call call;
+  std::vector<std::string> keys;
+  size_t count = 1;  // the most that it takes
+  bool blocks = false;
+  std::string destination;  // of a BLMOVE
+  std::string key;          // the source of the elements
+  std::vector<std::string> elements;
+};
+
+// Its text is its place in Transcript::messages.
+struct Message {
+  Call call;
+  std::string channel;
+  uint64_t publisher = 0;  // messages of one publisher were sent on one connection, in their order
+};
+
+struct Subscription {
+  Call call;
+  std::string channel;                                        // empty: a pattern of all channels
+  std::vector<std::pair<std::string, std::string>> received;  // channels and texts
+  bool is_connected = true;
+  bool has_settled = false;  // it stayed connected for long after healing
 };
 
 struct Transcript {
   // Wall clocks differ by less than kWallErrorMs, so the model can predict EXPIREAT and its like.
   bool has_right_clocks = false;
   std::deque<Session> sessions;
+  std::deque<Count> counts;
+  std::deque<Push> pushes;
+  std::deque<Pop> pops;
+  std::map<std::string, std::vector<std::string>> destinations;  // of BLMOVE, after healing
+  std::deque<Message> messages;
+  std::deque<Subscription> subscriptions;
+  std::vector<std::string> wrong_replies;  // on shared keys: no state explains their form
   // Counters that all client hosts share.
   int64_t appends = 0, list_pipelines = 0;
+  uint64_t events = 0, elements = 0, queue_rounds = 0, publishers = 0;
+  bool has_limiter_script = false;  // a SCRIPT LOAD of it was acknowledged
 };
 
 inline constexpr int64_t kWallErrorMs = 300'000;

@@ -3,9 +3,13 @@
 #include <algorithm>
 
 #include "sim/faults/fault_plan.h"
+#include "sim/frontends/redis_channels.h"
 #include "sim/frontends/redis_checker.h"
 #include "sim/frontends/redis_draws.h"
+#include "sim/frontends/redis_limiter.h"
 #include "sim/frontends/redis_lists.h"
+#include "sim/frontends/redis_queue_checker.h"
+#include "sim/frontends/redis_queues.h"
 #include "sim/frontends/redis_sessions.h"
 #include "sim/workloads/arrivals.h"
 #include "sim/workloads/workload.h"
@@ -21,10 +25,13 @@ class RedisGenerator final : public Generator {
   void issue(uint64_t arrival) override {
     fibers_.spawn("redis", [this, arrival, random = issuer_.draws()](Suspend s) mutable {
       const uint64_t percent = random.below(100);
-      if (percent < 65) return sessions_.send_pipeline(s, arrival, random);
-      if (percent < 80) return lists_.send_pipeline(s, arrival, random);
-      if (percent < 90) return lists_.check_and_set(s, arrival, random);
-      lists_.race(s, arrival, random);
+      if (percent < 52) return sessions_.send_pipeline(s, arrival, random);
+      if (percent < 61) return lists_.send_pipeline(s, arrival, random);
+      if (percent < 67) return lists_.check_and_set(s, arrival, random);
+      if (percent < 73) return lists_.race(s, arrival, random);
+      if (percent < 79) return limiter_.burst(s, arrival, random);
+      if (percent < 92) return queues_.round(s, arrival, random);
+      channels_.round(s, arrival, random);
     });
   }
 
@@ -36,7 +43,16 @@ class RedisGenerator final : public Generator {
   }
 
   void read(std::string_view key, Issuer::Done done) override {
-    session_of(key) ? sessions_.read(key, std::move(done)) : lists_.read(key, std::move(done));
+    if (key.starts_with(Limiter::kPrefix)) return limiter_.read(key, std::move(done));
+    fibers_.spawn("redis",
+                  [this, key = std::string(key), done = std::move(done)](Suspend s) mutable {
+                    if (session_of(key)) return sessions_.read(s, key, std::move(done));
+                    if (key.starts_with(Queues::kPrefix))
+                      return queues_.read(s, key, std::move(done));
+                    if (key.starts_with(Channels::kPrefix))
+                      return channels_.settle(s, std::move(done));
+                    lists_.read(key, std::move(done));
+                  });
   }
   void release_client() override {
     fibers_.cancel_all();
@@ -46,7 +62,11 @@ class RedisGenerator final : public Generator {
 
  private:
   Pool pool_{issuer_};
-  Sessions sessions_{issuer_, pool_};
+  Caller caller_{issuer_, pool_};
+  Sessions sessions_{caller_};
+  Limiter limiter_{caller_};
+  Queues queues_{caller_};
+  Channels channels_{caller_};
   Lists lists_{issuer_, pool_};
   uint64_t starts_ = 0;  // of nodes
   Fibers fibers_;        // last, since its fibers use the other members
@@ -68,9 +88,13 @@ class RedisFamily final : public Family {
     return operation.is_transaction() ? operation.value != kNothing : operation.writes;
   }
   Judgement check(const History& history) const override {
-    if (!history.redis_transcript()) return {};
-    Judgement replies = check_replies(*history.redis_transcript());
-    return replies.finding == Finding::kOk ? check_lists(history) : replies;
+    const Transcript* transcript = history.redis_transcript();
+    if (!transcript) return {};
+    if (!transcript->wrong_replies.empty()) return violation(transcript->wrong_replies[0]);
+    for (const auto checker : {check_replies, check_limiter, check_queues, check_channels})
+      if (Judgement judgement = checker(*transcript); judgement.finding != Finding::kOk)
+        return judgement;
+    return check_lists(history);
   }
 };
 
@@ -83,15 +107,18 @@ const Family* family() {
 
 void prepare(const Spec& spec, WorkloadState& state, const FaultSet& faults,
              const WorldOptions& world) {
-  constexpr uint64_t kArrivalsMax = 10;  // each sends about ten commands
-  constexpr uint64_t kValueBytes = 4000;
+  constexpr uint64_t kArrivalsMax = 10;     // each sends about ten commands
+  constexpr uint64_t kValueBytes = 16'000;  // a transaction then holds some thirty pages
   if (!limit_arrivals(state.workload, family(), kArrivalsMax, spec)) return;
   state.workload.request_bytes_min = std::max(state.workload.request_bytes_min, kValueBytes);
   const bool has_right_clocks = world.clock.wall_skew_max < Duration::millis(kWallErrorMs / 10) &&
                                 !faults.has(FaultKind::kClockStep) &&
                                 !faults.has(FaultKind::kClockFreeze) &&
                                 !faults.has(FaultKind::kClockLeap);
-  state.history.attach(std::make_shared<Transcript>(has_right_clocks));
+  const auto transcript = std::make_shared<Transcript>(has_right_clocks);
+  transcript->queue_rounds =
+      spec.stream("redis-queues").below(Queues::kStyles) * Queues::kRoundsPerEra;
+  state.history.attach(transcript);
 }
 
 }  // namespace kahuna::sim::redis

@@ -1,5 +1,6 @@
 // Scenarios that check the guarantees of one Redis connection.
 #include <algorithm>
+#include <array>
 #include <memory>
 #include <optional>
 #include <string>
@@ -184,6 +185,52 @@ void reads_beyond_the_memory_budget(Stage& s) {
     s.must("each read of it returns the value, and not " + reply.substr(0, 100), reply == value);
 }
 
+using Replies = RedisConnection::Replies;
+
+// Sends a command without waiting for its reply.
+std::shared_ptr<Replies> send_command(Stage& s, RedisConnection& client,
+                                      const std::string& command) {
+  auto replies = std::make_shared<Replies>();
+  s.as_client([&](Host&) {
+    client.send({command}, [replies](Replies all) { *replies = std::move(all); });
+  });
+  s.run(Duration::millis(300));
+  return replies;
+}
+
+void blocked_clients(Stage& s) {
+  s.settle();
+  RedisConnection first(s, 2), second(s, 1), third(s, 0), pusher(s, 1);
+  {
+    RedisConnection gone(s, 0);
+    send_command(s, gone, "BLPOP jobs 0");
+  }
+  const std::array served{send_command(s, first, "BLPOP jobs 0"),
+                          send_command(s, second, "BLPOP other jobs 0"),
+                          send_command(s, third, "BLPOP jobs 0")};
+  s.prove("the elements are pushed", pusher.call({"RPUSH jobs a b c d"}) == Replies{"4"});
+  s.must("each client gets an element at once",
+         s.happens([&] { return std::ranges::none_of(served, &Replies::empty); },
+                   Duration::millis(300)));
+  s.must("the clients are served in their order", *served[0] == Replies{"jobs a"} &&
+                                                      *served[1] == Replies{"jobs b"} &&
+                                                      *served[2] == Replies{"jobs c"});
+  s.must("the client that has gone gets nothing",
+         pusher.call({"LRANGE jobs 0 -1"}) == Replies{"d"});
+}
+
+void subscriber_cut_off(Stage& s) {
+  s.lead_all(0);
+  RedisConnection subscriber(s, 2), publisher(s, 0);
+  s.prove("it subscribes", subscriber.call({"SUBSCRIBE news"}) == Replies{"subscribe news 1"});
+  s.must("a message reaches another node", publisher.call({"PUBLISH news a"}) == Replies{"1"});
+  s.isolate(2);
+  s.prove("the next one does not", publisher.call({"PUBLISH news b"}) == Replies{"0"});
+  s.heal();
+  s.run(Duration::seconds(5));
+  s.must("the subscriber that has missed it is disconnected", !subscriber.is_connected());
+}
+
 constexpr Scenario kRedisScenarios[] = {
     {"R-1", "pipelined reads of several leaders take effect in their order",
      "groups=4,door=redis,rate=20,sessions-spare=0,disk.kind=fast,slow-disk-after-ms=0", "",
@@ -196,6 +243,11 @@ constexpr Scenario kRedisScenarios[] = {
      "door=redis,rate=20,sessions-spare=0,disk.kind=fast,value-bytes-max=20000,"
      "request-memory-bytes=1048576",
      "", reads_beyond_the_memory_budget},
+    {"R-5", "blocked Redis clients of three nodes are served in their order, and a gone one is not",
+     "door=redis,rate=20,sessions-spare=0,disk.kind=fast,slow-disk-after-ms=0", "",
+     blocked_clients},
+    {"R-6", "a Redis subscriber's node is cut off while a message is published",
+     "door=redis,rate=20,sessions-spare=0,disk.kind=fast", "", subscriber_cut_off},
 };
 
 }  // namespace

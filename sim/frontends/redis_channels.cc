@@ -1,0 +1,168 @@
+#include "sim/frontends/redis_channels.h"
+
+#include <fmt/core.h>
+
+#include <algorithm>
+#include <set>
+
+#include "sim/faults/spec.h"
+
+namespace kahuna::sim::redis {
+namespace {
+
+constexpr const char* kAllChannels = "redis-channel*";
+
+std::string draw_channel(RandomStream& random) {
+  return fmt::format("{}{}", Channels::kPrefix, random.below(2));
+}
+
+// The last command decides whether the message leaves. A DISCARD or an EXEC that answers nil drops it.
+std::vector<Command> draw_publish(const std::string& channel, const std::string& text,
+                                  RandomStream& random) {
+  const Command publish{"PUBLISH", channel, text}, write{"INCR", "redis-published"};
+  switch (random.below(10)) {
+    case 0: return {{"MULTI"}, publish, {"DISCARD"}};
+    case 1: return {{"WATCH", write[1]}, write, {"MULTI"}, publish, {"EXEC"}};
+    case 2:
+    case 3: return {{"MULTI"}, publish, write, {"EXEC"}};
+    case 4:
+    case 5:
+      return {{"EVAL", "redis.call('publish', ARGV[1], ARGV[2]) return redis.call('incr', KEYS[1])",
+               "1", write[1], channel, text}};
+    default: return {publish};
+  }
+}
+
+bool covers(const Subscription& subscription, const Message& message) {
+  return subscription.channel.empty() || subscription.channel == message.channel;
+}
+
+// RP3. Null: the subscriber has all of its messages.
+const Message* first_missed(const Transcript& transcript, const Subscription& subscription) {
+  std::set<std::string_view> texts;
+  for (const auto& [channel, text] : subscription.received) texts.insert(text);
+  for (size_t i = 0; i < transcript.messages.size(); ++i) {
+    const Message& message = transcript.messages[i];
+    if (message.call.is_done() && subscription.call.precedes(message.call) &&
+        covers(subscription, message) && !texts.contains(std::to_string(i)))
+      return &message;
+  }
+  return nullptr;
+}
+
+std::optional<std::string> check_subscription(const Transcript& transcript,
+                                              const Subscription& subscription) {
+  std::set<uint64_t> seen;
+  std::map<uint64_t, uint64_t> last_of_publisher;
+  for (const auto& [channel, text] : subscription.received) {
+    const uint64_t number = parse_number(text).value_or(UINT64_MAX);
+    if (number >= transcript.messages.size())
+      return "gets " + text + ", which nobody has published";
+    const Message& message = transcript.messages[number];
+    const auto gets = [&](std::string_view how) {
+      return fmt::format("gets the message of #{} {}", message.call.operation, how);
+    };
+    if (message.channel != channel || !covers(subscription, message))
+      return gets("on a wrong channel");
+    if (message.call.is_refused()) return gets("although that was refused or aborted");
+    if (!seen.insert(number).second) return gets("twice");
+    if (message.call.is_done() &&
+        std::exchange(last_of_publisher[message.publisher], number) > number)
+      return gets("behind a later one of the same connection");
+  }
+  const Message* missed =
+      subscription.has_settled ? first_missed(transcript, subscription) : nullptr;
+  if (!missed) return std::nullopt;
+  return fmt::format("misses the message of #{}, and stays connected", missed->call.operation);
+}
+
+}  // namespace
+
+void Channels::round(Suspend s, uint64_t arrival, RandomStream& random) {
+  constexpr int kSubscribersMax = 4;
+  Transcript& transcript = caller_.transcript();
+  if (std::ranges::count_if(transcript.subscriptions, &Subscription::is_connected) <
+      kSubscribersMax)
+    s.fibers().spawn("redis subscriber", [this, arrival, its = random.split("subscriber")](
+                                             Suspend w) mutable { subscribe(w, arrival, its); });
+  std::unique_ptr<Connection> connection = caller_.pool.take(random);
+  const uint64_t publisher = ++transcript.publishers;
+  for (uint64_t left = random.between(1, 2); left > 0 && !connection->is_closed(); --left)
+    publish(s, *connection, arrival, publisher, random);
+  caller_.pool.give_back(std::move(connection));
+}
+
+void Channels::subscribe(Suspend s, uint64_t arrival, RandomStream& random) {
+  const bool is_pattern = random.chance(1, 2);
+  const size_t messages_max = random.chance(1, 4) ? random.between(1, 20) : SIZE_MAX;
+  Subscription& subscription = caller_.transcript().subscriptions.emplace_back(
+      caller_.begin(kPrefix, arrival, false), is_pattern ? "" : draw_channel(random));
+  // Also runs when the fiber is cancelled.
+  const auto disconnect = [](Subscription* its) { its->is_connected = false; };
+  const std::unique_ptr<Subscription, decltype(disconnect)> guard(&subscription);
+  const Command command{is_pattern ? "PSUBSCRIBE" : "SUBSCRIBE",
+                        is_pattern ? kAllChannels : subscription.channel};
+  Call& call = subscription.call;
+  caller_.pool.open(random)->listen(s, command, [&](const Value& frame) {
+    const std::vector<Value>& items = frame.items;
+    if (frame.is_error()) return false;
+    if (!call.is_done() && items.size() == 3 && items[0].text.ends_with("subscribe"))
+      return caller_.end(call, frame);
+    if (!call.is_done() || items.size() != (is_pattern ? 4 : 3) ||
+        items[0].text != (is_pattern ? "pmessage" : "message") || items[1].text != command[1]) {
+      caller_.reject(call, command, frame);
+      return false;
+    }
+    subscription.received.emplace_back(items[items.size() - 2].text, items.back().text);
+    return subscription.received.size() < messages_max;
+  });
+  if (!call.is_done()) caller_.end(call, Value::error("the subscription has failed"));
+}
+
+void Channels::publish(Suspend s, Connection& connection, uint64_t arrival, uint64_t publisher,
+                       RandomStream& random) {
+  std::deque<Message>& messages = caller_.transcript().messages;
+  std::vector<Command> commands;
+  std::vector<std::pair<Message*, size_t>> last_commands;
+  for (uint64_t left = random.between(1, 4); left > 0; --left) {
+    const std::string text = std::to_string(messages.size());
+    Message& message =
+        messages.emplace_back(caller_.begin(kPrefix, arrival), draw_channel(random), publisher);
+    for (Command& command : draw_publish(message.channel, text, random))
+      commands.push_back(std::move(command));
+    last_commands.emplace_back(&message, commands.size() - 1);
+  }
+  const std::vector<Value> replies = connection.call(s, commands);
+  for (const auto& [message, place] : last_commands) {
+    const Value& reply = replies[place];
+    if (reply.type == Value::Type::kMalformed)
+      caller_.reject(message->call, commands[place], reply);
+    const bool is_dropped = commands[place][0] == "DISCARD" || reply.type == Value::Type::kNil;
+    caller_.end(message->call, is_dropped ? Value::error("the transaction was aborted") : reply);
+  }
+}
+
+void Channels::settle(Suspend s, Issuer::Done done) {
+  // A node takes about 5 s to disconnect a subscriber that has missed a message.
+  constexpr Duration kTimeout = Duration::seconds(20), kPause = Duration::millis(250);
+  Transcript& transcript = caller_.transcript();
+  Call call = caller_.begin(kPrefix, kNoArrival, false);
+  const Clock& clock = s.fibers().clock();
+  const Time deadline = clock.now() + kTimeout;
+  const auto waits = [&](const Subscription& each) {
+    return each.is_connected && first_missed(transcript, each) != nullptr;
+  };
+  while (clock.now() < deadline && std::ranges::any_of(transcript.subscriptions, waits))
+    s.sleep_until(clock.now() + kPause);
+  for (Subscription& each : transcript.subscriptions) each.has_settled = each.is_connected;
+  caller_.end(call, Value::nil(), std::move(done));
+}
+
+Judgement check_channels(const Transcript& transcript) {
+  for (const Subscription& subscription : transcript.subscriptions)
+    if (const std::optional<std::string> text = check_subscription(transcript, subscription))
+      return violation(fmt::format("the subscriber of #{} {}", subscription.call.operation, *text));
+  return {.checked = transcript.subscriptions.size()};
+}
+
+}  // namespace kahuna::sim::redis

@@ -1,0 +1,190 @@
+#include "sim/frontends/redis_collections.h"
+
+#include <algorithm>
+
+namespace kahuna::sim::redis {
+namespace {
+
+// One command on a copy of a collection's elements.
+class CollectionEdit {
+ public:
+  using Element = std::pair<std::string, std::string>;  // a member and its score
+  using Elements = std::vector<Element>;
+
+  CollectionEdit(const Command& command, Elements& elements)
+      : words_(command), name_(command[0]), all_(elements) {}
+
+  Value read() {
+    if (name_ == "LLEN" || name_.ends_with("CARD")) return size();
+    if (name_ == "SMEMBERS")
+      return Value::list(reply_of(all_, false).items, Value::Form::kUnordered);
+    if (name_ == "ZCOUNT") return Value::integer(std::ssize(by_score()));
+    const bool with_scores = words_.back() == "WITHSCORES";
+    if (name_ == "ZRANGEBYSCORE") return reply_of(by_score(), with_scores);
+    if (name_.ends_with("RANGE")) return reply_of(by_rank(), with_scores);
+    if (name_ == "LINDEX") return at_index() ? Value::bulk(at_index()->first) : Value::nil();
+    const auto found = find(words_[2]);
+    if (name_ == "SISMEMBER") return Value::integer(found != all_.end());
+    if (found == all_.end()) return Value::nil();
+    return name_ == "ZRANK" ? Value::integer(found - all_.begin()) : Value::bulk(found->second);
+  }
+
+  Value write() {
+    if (name_.ends_with("PUSH")) return push();
+    if (name_.contains("POP")) return pop();
+    if (name_ == "LSET") return set();
+    if (name_ == "LINSERT") return insert();
+    if (name_ == "LREM") return remove_equal();
+    if (name_ == "LTRIM") return trim();
+    if (name_ == "SADD") return add_members();
+    if (name_ == "ZADD") return add_scores();
+    if (name_ == "ZINCRBY") return increment();
+    if (name_ == "SREM" || name_ == "ZREM") return remove_members();
+    const std::span<Element> range = name_ == "ZREMRANGEBYRANK" ? by_rank() : by_score();
+    const auto first = all_.begin() + (range.data() - all_.data());
+    all_.erase(first, first + std::ssize(range));
+    return Value::integer(std::ssize(range));
+  }
+
+ private:
+  Value push() {
+    for (const std::string& word : std::span(words_).subspan(2))
+      all_.emplace(name_ == "LPUSH" ? all_.begin() : all_.end(), word, "");
+    return size();
+  }
+  Value pop() {
+    const bool has_count = words_.size() > 2, has_scores = name_[0] == 'Z';
+    if (all_.empty() && !has_scores) return Value::nil();
+    Elements taken;
+    for (int64_t left = has_count ? number(2) : 1; left > 0 && !all_.empty(); --left) {
+      const auto end = name_ == "LPOP" || name_ == "ZPOPMIN" ? all_.begin() : all_.end() - 1;
+      taken.push_back(*end);
+      all_.erase(end);
+    }
+    return has_count || has_scores ? reply_of(taken, has_scores) : Value::bulk(taken[0].first);
+  }
+  Value set() {
+    if (!at_index())
+      return Value::error(all_.empty() ? "ERR no such key" : "ERR index out of range");
+    at_index()->first = words_[3];
+    return Value::status("OK");
+  }
+  Value insert() {
+    const auto pivot = find(words_[3]);
+    if (pivot == all_.end()) return Value::integer(all_.empty() ? 0 : -1);
+    all_.emplace(words_[2] == "AFTER" ? pivot + 1 : pivot, words_[4], "");
+    return size();
+  }
+  Value remove_equal() {
+    const int64_t most = number(2) == 0 ? INT64_MAX : std::abs(number(2));
+    int64_t count = 0;
+    if (number(2) < 0) std::ranges::reverse(all_);
+    while (count < most && erase(words_[3])) ++count;
+    if (number(2) < 0) std::ranges::reverse(all_);
+    return Value::integer(count);
+  }
+  Value trim() {
+    const std::span<Element> kept = by_rank();
+    all_ = Elements(kept.begin(), kept.end());
+    return Value::status("OK");
+  }
+
+  Value add_members() {
+    const int64_t before = std::ssize(all_);
+    for (const std::string& word : std::span(words_).subspan(2))
+      if (find(word) == all_.end()) all_.emplace_back(word, "");
+    std::ranges::sort(all_);
+    return Value::integer(std::ssize(all_) - before);
+  }
+  Value remove_members() {
+    int64_t count = 0;
+    for (const std::string& word : std::span(words_).subspan(2)) count += erase(word) ? 1 : 0;
+    return Value::integer(count);
+  }
+  Value add_scores() {
+    const int64_t before = std::ssize(all_);
+    for (size_t i = words_[2].ends_with('X') ? 3 : 2; i < words_.size(); i += 2)
+      if (words_[2] != (find(words_[i + 1]) == all_.end() ? "XX" : "NX"))
+        set_score(words_[i + 1], number(i));
+    return Value::integer(std::ssize(all_) - before);
+  }
+  Value increment() {
+    const auto found = find(words_[3]);
+    const int64_t score = number(2) + (found == all_.end() ? 0 : score_of(*found));
+    set_score(words_[3], score);
+    return Value::bulk(std::to_string(score));
+  }
+
+  static int64_t score_of(const Element& element) { return std::stoll(element.second); }
+  static Value reply_of(std::span<const Element> elements, bool with_scores) {
+    Value reply = Value::list({}, with_scores ? Value::Form::kPairs : Value::Form::kPlain);
+    for (const auto& [member, score] : elements) {
+      reply.items.push_back(Value::bulk(member));
+      if (with_scores) reply.items.push_back(Value::bulk(score));
+    }
+    return reply;
+  }
+
+  Value size() const { return Value::integer(std::ssize(all_)); }
+  int64_t number(size_t place) const { return std::stoll(words_[place]); }
+  // Negative indexes count from the end.
+  int64_t index(size_t place) const {
+    return number(place) + (number(place) < 0 ? size().number : 0);
+  }
+  Element* at_index() {
+    return index(2) >= 0 && index(2) < size().number ? &all_[index(2)] : nullptr;
+  }
+  Elements::iterator find(const std::string& member) {
+    return std::ranges::find(all_, member, &Element::first);
+  }
+  bool erase(const std::string& member) {
+    const auto found = find(member);
+    if (found == all_.end()) return false;
+    all_.erase(found);
+    return true;
+  }
+  void set_score(const std::string& member, int64_t score) {
+    erase(member);
+    const auto place = std::ranges::partition_point(all_, [&](const Element& each) {
+      return score_of(each) != score ? score_of(each) < score : each.first < member;
+    });
+    all_.emplace(place, member, std::to_string(score));
+  }
+  // Both ranges include their bounds.
+  std::span<Element> by_rank() {
+    const int64_t first = std::clamp<int64_t>(index(2), 0, size().number);
+    return {all_.begin() + first, all_.begin() + std::clamp(index(3) + 1, first, size().number)};
+  }
+  std::span<Element> by_score() {
+    const auto first = std::ranges::lower_bound(all_, number(2), {}, score_of);
+    return {first, std::ranges::upper_bound(first, all_.end(), number(3), {}, score_of)};
+  }
+
+  const Command& words_;
+  const std::string& name_;
+  Elements& all_;
+};
+
+}  // namespace
+
+Value apply_to_collection(Store& store, const Command& command) {
+  const std::string& key = command[1];
+  const Entry* entry = store.find(key);
+  CollectionEdit::Elements elements = entry ? entry->fields : CollectionEdit::Elements();
+  CollectionEdit edit(command, elements);
+  if (!is_write(command)) return edit.read();
+  Value reply = edit.write();
+  if (elements.empty()) {
+    store.erase(key);
+  } else if (entry && elements == entry->fields) {
+    store.set_expiry(key, entry->expiry);  // a write that changes nothing may abort a WATCH
+  } else {
+    const char letter = command[0][0];
+    Entry& changed = store.write(key);
+    changed.kind = letter == 'Z' ? Kind::kSortedSet : letter == 'S' ? Kind::kSet : Kind::kList;
+    changed.fields = std::move(elements);
+  }
+  return reply;
+}
+
+}  // namespace kahuna::sim::redis

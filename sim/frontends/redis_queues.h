@@ -1,0 +1,31 @@
+// The part of the workload `redis` on shared queues of unique elements. redis_queue_checker.h checks it.
+//
+// An era has two queues of one style: lists that fill from the right or from the left, or sorted sets
+// with rising scores. Its poppers first wait on short queues. Then the queues grow to many pages, and
+// shrink again.
+#pragma once
+
+#include "sim/frontends/redis_caller.h"
+
+namespace kahuna::sim::redis {
+
+class Queues {
+ public:
+  static constexpr std::string_view kPrefix = "redis-queue";
+  static constexpr uint64_t kStyles = 3, kRoundsPerEra = 15;
+
+  explicit Queues(Caller& caller) : caller_(caller) {}
+
+  // A few pushers and poppers, each on its own connection.
+  void round(Suspend s, uint64_t arrival, RandomStream& random);
+  // Reads the elements that are left in a queue, and those that BLMOVE has moved from it.
+  void read(Suspend s, const std::string& key, Issuer::Done done);
+
+ private:
+  void push(Suspend s, uint64_t arrival, uint64_t era, uint64_t count, RandomStream& random);
+  void pop(Suspend s, uint64_t arrival, uint64_t era, uint64_t count, RandomStream& random);
+
+  Caller& caller_;
+};
+
+}  // namespace kahuna::sim::redis
