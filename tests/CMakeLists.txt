@@ -67,10 +67,15 @@ if(TARGET kahuna)
   # What a Redis has answered.
   add_test(NAME redis COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/gateway/resp.py $<TARGET_FILE:kahuna>)
   set_tests_properties(redis PROPERTIES LABELS "release-only;gateway" TIMEOUT 180)
+  # What a Redis answers to random commands.
+  add_test(NAME redis_random COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/gateway/redis_random.py $<TARGET_FILE:kahuna>)
+  set_tests_properties(redis_random PROPERTIES LABELS "release-only;gateway" TIMEOUT 300)
   # Clients as released. The first run installs them.
   add_test(NAME redis_clients COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/redis_clients/run.py $<TARGET_FILE:kahuna>
            ${CMAKE_CURRENT_BINARY_DIR}/redis-clients)
   set_tests_properties(redis_clients PROPERTIES LABELS "release-only;gateway" TIMEOUT 1800 SKIP_RETURN_CODE 77)
+  add_test(NAME redis_failures COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/gateway/redis_failures.py $<TARGET_FILE:kahuna>)
+  set_tests_properties(redis_failures PROPERTIES LABELS "release-only;gateway" TIMEOUT 600)
   foreach(story recorded statements failures keyspaces edges)
     add_test(NAME etcd_${story} COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/etcd/${story}.py $<TARGET_FILE:kahuna>)
     set_tests_properties(etcd_${story} PROPERTIES LABELS "release-only;etcd" TIMEOUT 600)

@@ -13,6 +13,7 @@ import shutil
 import subprocess
 import sys
 import time
+from collections.abc import Callable
 
 HERE = pathlib.Path(__file__).resolve().parent
 sys.path.insert(0, str(HERE.parent))
@@ -20,6 +21,9 @@ from nodes import Cluster  # noqa: E402
 from packages import Missing, install, python_packages  # noqa: E402
 
 REDIS_PY = "redis==8.1.0"
+
+Words = list[str | pathlib.Path]
+Prepare = Callable[[pathlib.Path], Words]
 
 
 def need(*tools):
@@ -34,8 +38,11 @@ def redis_cli(_):
     return [HERE / "cli.sh"]
 
 
-def redis_py(folder):
-    return ["env", f"PYTHONPATH={python_packages(folder, REDIS_PY)}", sys.executable, HERE / "redis_py.py"]
+def python(program: str, *requirements: str) -> Prepare:
+    def prepare(folder: pathlib.Path) -> Words:
+        packages = python_packages(folder, REDIS_PY, *requirements)
+        return ["env", f"PYTHONPATH={packages}", sys.executable, HERE / program]
+    return prepare
 
 
 def node(program):
@@ -57,21 +64,38 @@ def go_redis(folder):
     return [folder / "go-client"]
 
 
-def jedis(folder):
-    need("java", "javac")
-    wanted = (HERE / "java/pom.xml").read_bytes()
-    installed = folder / "java/pom.xml"
-    if not installed.exists() or installed.read_bytes() != wanted:
-        need("mvn")
-        shutil.rmtree(folder / "java", ignore_errors=True)
-        install(["mvn", "--quiet", "--batch-mode", "-f", HERE / "java/pom.xml", "dependency:copy-dependencies",
-                 f"-DoutputDirectory={folder / 'java'}"], folder)
-        installed.write_bytes(wanted)
-    return ["java", "-cp", f"{folder / 'java'}/*", HERE / "java/Jedis.java"]
+def java(program: str) -> Prepare:
+    def prepare(folder: pathlib.Path) -> Words:
+        need("java", "javac")
+        wanted = (HERE / "java/pom.xml").read_bytes()
+        installed = folder / "java/pom.xml"
+        if not installed.exists() or installed.read_bytes() != wanted:
+            need("mvn")
+            shutil.rmtree(folder / "java", ignore_errors=True)
+            install(["mvn", "--quiet", "--batch-mode", "-f", HERE / "java/pom.xml", "dependency:copy-dependencies",
+                     f"-DoutputDirectory={folder / 'java'}"], folder)
+            installed.write_bytes(wanted)
+        return ["java", "-cp", f"{folder / 'java'}/*", HERE / "java" / program]
+    return prepare
 
 
-CLIENTS = {"redis-cli": redis_cli, "redis-py": redis_py, "ioredis, redlock": node("ioredis.js"),
-           "node-redis": node("node_redis.js"), "go-redis, redsync, redislock": go_redis, "Jedis": jedis}
+CLIENTS = {
+    "redis-cli": redis_cli,
+    "redis-py": python("redis_py.py"),
+    "Flask-Limiter": python("python/limiter.py", "Flask-Limiter==4.1.1", "limits==5.8.0", "Flask==3.1.3"),
+    "django-redis": python("python/cache.py", "django-redis==7.0.0", "Django==5.2.20"),
+    "python-redis-lock, pottery": python("python/locks.py", "python-redis-lock==4.0.1", "pottery==3.0.1"),
+    "Celery": python("python/celery_tasks.py", "celery==5.7.0", "kombu==5.7.0"),
+    "Dramatiq": python("python/dramatiq_actors.py", "dramatiq==2.2.1"),
+    "ioredis, redlock": node("ioredis.js"),
+    "node-redis": node("node_redis.js"),
+    "rate-limiter-flexible, redis-semaphore": node("limits.js"),
+    "rate-limit-redis, connect-redis": node("express.js"),
+    "socket.io": node("socket_io.js"),
+    "go-redis, redsync, redislock": go_redis,
+    "Jedis": java("Jedis.java"),
+    "Redisson": java("RedissonObjects.java"),
+}
 
 
 def check(name, words, address):

@@ -1,0 +1,235 @@
+#!/usr/bin/env python3
+"""redis_failures.py KAHUNA [-k NAME]: Redis clients of three real nodes, which are killed, exported and restored."""
+import pathlib
+import select
+import shutil
+import subprocess
+import sys
+import time
+import unittest
+from collections.abc import Sequence
+from typing import Any
+
+sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[1]))
+from nodes import Cluster  # noqa: E402
+from redis_loads import Channel, Limiter, Queue  # noqa: E402
+from redis_wire import TIMEOUT_S, Client, ErrorReply, Word, await_true  # noqa: E402
+
+PROGRAM = sys.argv.pop(1)
+DATABASES = (0, 2, 15)
+READS: dict[str, list[Word]] = {"string": ["GET"], "list": ["LRANGE", 0, -1], "set": ["SMEMBERS"], "hash": ["HGETALL"],
+                                "zset": ["ZRANGE", 0, -1, "WITHSCORES"]}
+
+
+def fill(client: Client, command: str, key: Word, words: Sequence[Word]) -> None:
+    for start in range(0, len(words), 2000):
+        client(command, key, *words[start:start + 2000])
+
+
+def fill_all_types(client: Client, prefix: bytes, size: int) -> None:
+    elements = [b"", b"\x00\xff\r\n", b'=a,"b"', "\u0101".encode(), *(b"\xfe%d" % i for i in range(size))]
+    scores = ["-inf", "inf", "0.1", "1e-300", *(str(i / 7) for i in range(size))]
+    fill(client, "RPUSH", prefix + b"list", elements)
+    fill(client, "SADD", prefix + b"set", elements)
+    fill(client, "HSET", prefix + b"hash", [word for pair in zip(elements, reversed(elements)) for word in pair])
+    fill(client, "ZADD", prefix + b"zset", [word for pair in zip(scores, elements) for word in pair])
+    client("SET", prefix + b"string", b"".join(elements))
+
+
+class Nodes(unittest.TestCase):
+    """The tests of a class share a cluster."""
+
+    cluster: Cluster
+
+    @classmethod
+    def setUpClass(cls) -> None:
+        cls.cluster = cls.enterClassContext(Cluster(PROGRAM, door="redis"))
+
+    def tearDown(self) -> None:
+        self.assertEqual(self.cluster.ended(), 0)
+
+    def connect(self, node: int, database: int = 0) -> Client:
+        client = self.enterContext(Client(self.cluster.ports[node]))
+        client("SELECT", database)
+        return client
+
+    def endpoints(self) -> list[str]:
+        return [f"127.0.0.1:{port}" for port in self.cluster.peers]
+
+    def cli(self, *words: str) -> bytes:
+        command = [PROGRAM, *words, "--endpoints", ",".join(self.endpoints()), "--timeout", "60"]
+        return subprocess.check_output(command, timeout=TIMEOUT_S)
+
+    def contents(self) -> dict[tuple[int, bytes], tuple[str, Any, int]]:
+        """Each key's type, value, and hours to live."""
+        found = {}
+        for database in DATABASES:
+            client = self.connect(database % 3, database)
+            for key in client("KEYS", "*"):
+                kind = client("TYPE", key)
+                value = client(READS[kind][0], key, *READS[kind][1:])
+                value = set(value) if kind == "set" else dict(zip(value[::2], value[1::2])) if kind == "hash" else value
+                found[database, key] = kind, value, round(client("TTL", key) / 3600)
+        return found
+
+    def assert_contents(self, want: dict[tuple[int, bytes], tuple[str, Any, int]]) -> None:
+        got = self.contents()
+        self.assertEqual([key for key in sorted({*want, *got}) if want.get(key) != got.get(key)], [])
+
+
+class Failures(Nodes):
+    def test_each_node_is_killed_in_turn(self) -> None:
+        ports = self.cluster.ports
+        loads = [Limiter(ports), Queue(ports), Channel(ports)]
+        for load in loads:
+            self.addCleanup(load.stopped.set)
+
+        def await_progress(alive: list[int]) -> None:
+            for load in loads:
+                load.await_progress(alive)
+
+        await_progress(ports)
+        for node in range(3):
+            self.cluster.kill(node)
+            await_progress(ports[:node] + ports[node + 1:])
+            self.cluster.start(node)
+            await_progress(ports)
+        for load in loads:
+            with self.subTest(type(load).__name__):
+                load.finish()
+
+
+class Restores(Nodes):
+    def test_a_backup_keeps_large_collections(self) -> None:
+        fill_all_types(self.connect(0), b"large ", 5000)
+        fill_all_types(self.connect(1, 2), b"other ", 500)
+        before, backups = self.contents(), f"{self.cluster.place}/backups"
+        self.cli("backup", backups)
+        for node in range(3):
+            self.cluster.kill(node)
+            shutil.rmtree(f"{self.cluster.place}/n{node + 1}")
+        founders = ",".join(f"n{i + 1}={each}" for i, each in enumerate(self.endpoints()))
+        subprocess.check_output([PROGRAM, "restore", backups, "--data", self.cluster.place, "--founders", founders])
+        for node in range(3):
+            self.cluster.start(node)
+        self.cluster.await_ready()
+        self.assert_contents(before)
+        self.assertEqual(self.connect(2)("RPUSH", "large list", "more"), len(before[0, b"large list"][1]) + 1)
+
+
+class AcrossNodes(Nodes):
+    def setUp(self) -> None:
+        self.clients = [self.connect(node) for node in range(3)]
+        self.clients[0]("FLUSHALL")
+
+    def await_blocked(self, node: int, count: int) -> None:
+        await_true(f"{count} blocked clients", lambda: b"blocked_clients:%d\r" % count in self.clients[node]("INFO", "clients"))
+
+    def block(self, node: int, key: str, count: int) -> Client:
+        """Returns the node's `count`th blocked client."""
+        client = self.connect(node)
+        client.send("BLPOP", key, 0)
+        self.await_blocked(node, count)
+        time.sleep(0.2)  # No command shows whether the key's leader has heard of it.
+        return client
+
+    def test_a_cursor_continues_on_other_nodes(self) -> None:
+        keys = [b"scan:%d" % i for i in range(300)]
+        self.clients[0]("MSET", *(word for key in keys for word in (key, b"1")))
+        cursor, found, pages = b"0", [], 0
+        while cursor != b"0" or pages == 0:
+            cursor, page = self.clients[pages % 3]("SCAN", cursor, "COUNT", 20)
+            found += page
+            pages += 1
+        self.assertGreater(pages, 3)
+        self.assertEqual(set(found), set(keys))
+
+    def test_blocked_clients_are_served_in_order(self) -> None:
+        waiting = [self.block(turn % 3, "turns", turn // 3 + 1) for turn in range(6)]
+        self.clients[1]("RPUSH", "turns", 0)
+        self.clients[2]("RPUSH", "turns", *range(1, 6))
+        self.assertEqual([int(client.reply()[1]) for client in waiting], list(range(6)))
+
+    def test_a_client_that_has_gone_is_not_served(self) -> None:
+        for node in range(3):
+            self.block(node, "jobs", 1).close()
+            self.await_blocked(node, 0)
+        patient = self.block(0, "jobs", 1)
+        self.clients[1]("RPUSH", "jobs", "first", "second")
+        self.assertEqual(patient.reply(), [b"jobs", b"first"])
+        self.assertEqual(self.clients[2]("LRANGE", "jobs", 0, -1), [b"second"])
+
+    def test_notifications_of_deleted_and_expired_keys(self) -> None:
+        self.clients[0]("CONFIG", "SET", "notify-keyspace-events", "Egx")
+        self.addCleanup(self.clients[0], "CONFIG", "SET", "notify-keyspace-events", "")
+        for database in 0, 2:
+            subscriber, writer = self.connect(1), self.connect(2, database)
+            deleted, expired = (b"__keyevent@%d__:%s" % (database, event) for event in (b"del", b"expired"))
+            subscriber("SUBSCRIBE", deleted)
+            subscriber("SUBSCRIBE", expired)
+            writer("SET", "deleted", 1)
+            writer("DEL", "deleted")
+            self.assertEqual(subscriber.reply(), [b"message", deleted, b"deleted"])
+            writer("SET", "expired", 1, "PX", 50)
+            self.assertEqual(subscriber.reply(), [b"message", expired, b"expired"])
+
+    def test_flushdb_leaves_native_keys(self) -> None:
+        self.cli("put", "native", "stays")
+        self.addCleanup(self.clients[0], "DEL", "native")
+        fill_all_types(self.clients[0], b"cached ", 500)
+        self.clients[1]("FLUSHDB")
+        self.assertEqual(self.clients[2]("KEYS", "*"), [b"native"])
+        self.assertEqual(self.cli("get", "native").strip(), b"stays")
+
+    def test_a_key_is_never_read_after_its_end(self) -> None:
+        for turn in range(30):
+            writer, reader, key = self.clients[turn % 3], self.clients[turn // 3 % 3], f"brief:{turn}"
+            if turn % 2:
+                writer("SET", key, 1, "PX", 20)
+            else:
+                fill(writer, "RPUSH", key, range(500))
+                writer("PEXPIRE", key, 20)
+            time.sleep(0.022)
+            self.assertFalse(reader("GET", key) if turn % 2 else reader("LRANGE", key, 0, 0), key)
+            self.assertEqual(reader("EXISTS", key), 0, key)
+
+    def test_an_endless_script_ends_and_delays_nobody(self) -> None:
+        endless, answered = self.connect(0), 0
+        endless.send("EVAL", "while true do end", 0)
+        until = time.monotonic() + TIMEOUT_S
+        while not select.select([endless.socket], [], [], 0)[0] and time.monotonic() < until:
+            answered = self.clients[0]("INCR", "meanwhile")
+        with self.assertRaisesRegex(ErrorReply, "steps"):
+            endless.reply()
+        self.assertGreater(answered, 3)
+        self.assertEqual(endless("EVAL", "return 1", 0), 1)
+
+    def test_a_long_list_is_read_through_every_node(self) -> None:
+        elements = [b"element %d" % i for i in range(300_000)]
+        fill(self.clients[0], "RPUSH", "long", elements)
+        for client in self.clients:
+            self.assertTrue(client("LRANGE", "long", 0, -1) == elements)
+
+    def test_an_import_restores_an_export(self) -> None:
+        for database in DATABASES:
+            client = self.connect(0, database)
+            for prefix, size in (b"small ", database), (b"large\xff", 2500 + database):
+                fill_all_types(client, prefix, size)
+                fill_all_types(client, prefix + b"mortal ", size)
+                for hours, kind in enumerate(READS, 1):
+                    client("EXPIRE", prefix + b"mortal " + kind.encode(), hours * 3600)
+        before = self.contents()
+        self.assertEqual(len(before), len(DATABASES) * len(READS) * 4)
+        files = {form: pathlib.Path(self.cluster.place, f"export.{form}") for form in ("jsonl", "csv")}
+        for form, file in files.items():
+            file.write_bytes(self.cli("export", "", "--format", form))
+        for form, file in files.items():
+            with self.subTest(form):
+                self.clients[1]("FLUSHALL")
+                self.assert_contents({})
+                self.cli("import", str(file))
+                self.assert_contents(before)
+
+
+if __name__ == "__main__":
+    unittest.main(warnings="ignore")

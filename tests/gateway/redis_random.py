@@ -1,0 +1,214 @@
+#!/usr/bin/env python3
+"""Sends the same random commands to a Redis and to a cluster of three nodes, and compares the replies and the data.
+
+Only what Redis leaves open may differ: the order of sets and large hashes, random choices, the time that has passed, and
+the digits of a double. redis_patterns.py has the commands.
+"""
+import argparse
+import contextlib
+import os
+import re
+import socket
+import subprocess
+import sys
+import tempfile
+import time
+from collections.abc import Iterator
+from typing import Any
+
+sys.path.insert(0, os.path.dirname(os.path.dirname(os.path.abspath(__file__))))
+from nodes import Cluster, free_ports  # noqa: E402
+from redis_patterns import CHOICES, SCANS, TIMES, UNORDERED, Command, Draws  # noqa: E402
+from redis_replies import Connection, Reply, pairs, shape, shortest, shown, texts, typed  # noqa: E402
+
+State = dict[tuple[str, str], tuple[str, Reply, Reply]]  # for a database and a key: type, content and PEXPIRETIME
+DATABASES = ("0", "1", "15")
+READ = {"string": ["GET"], "hash": ["HGETALL"], "list": ["LRANGE", "0", "-1"], "set": ["SMEMBERS"],
+        "zset": ["ZRANGE", "0", "-1", "WITHSCORES"]}
+SECONDS_APART_MAX, NAMES_MAX, COMMANDS_BETWEEN_STATES = 20, 20, 200
+
+
+class Comparison:
+    def __init__(self, redis: str, addresses: list[str], seed: int) -> None:
+        self.redis, self.nodes = Connection(redis), [Connection(address) for address in addresses]
+        self.node = self.nodes[0]
+        version = re.findall(r"redis_version:(\d+)\.(\d+)", self.redis.call("INFO", "server")[1])[0]
+        self.version = tuple(map(int, version))
+        self.draws = Draws(seed, self.version)
+        self.database, self.protocol = "0", "2"
+        self.sent, self.differences, self.largest = 0, 0, 0
+        self.names: set[str] = set()
+        self.history: list[Command] = []  # since the data were last equal
+
+    def normal(self, command: Command, reply: Reply) -> Reply:
+        kind, value = reply
+        if isinstance(value, list):
+            items = [self.normal(command, each) for each in value]
+            if command[0] not in UNORDERED or command[1] == "small":
+                return kind, items
+            return kind, [x for pair in sorted(pairs(items)) for x in pair] if command[0] == "HGETALL" else sorted(items)
+        if self.version < (7, 2) and kind in "$," and value and "." in value:
+            return kind, shortest(value)
+        return reply
+
+    def same(self, command: Command, want: Reply, got: Reply) -> bool:
+        if command[0] in TIMES and want[0] == got[0] == ":" and min(int(want[1]), int(got[1])) >= 0:
+            return abs(int(want[1]) - int(got[1])) <= SECONDS_APART_MAX * TIMES[command[0]]
+        return want == got or self.normal(command, want) == self.normal(command, got)
+
+    def report(self, command: Command, want: Reply, got: Reply, how: str) -> None:
+        self.differences += 1
+        name = command[3] if command[0].startswith("EVAL") and "unpack" in command[1] else command[0]
+        if name in self.names:
+            return
+        self.names.add(name)
+        a, b = shown(self.normal(command, want)), shown(self.normal(command, got))
+        start = max(0, len(os.path.commonprefix([a, b])) - 100)
+        print(f"{typed(command)}\n    {how}, near command {self.sent}, database {self.database}, RESP{self.protocol}")
+        for who, text in (("Redis ", a), ("Kahuna", b)):
+            print(f"    {who} {text[:8] + ' ... ' if start else ''}{text[start:start + 240]}", flush=True)
+
+    def both(self, commands: list[Command]) -> Iterator[tuple[Command, Reply, Reply]]:
+        self.sent += len(commands)
+        self.history += commands
+        return zip(commands, self.redis.send(commands), self.node.send(commands))
+
+    def batch(self, commands: list[Command]) -> None:
+        """Reports the first difference only: the others may follow from it."""
+        results, how = list(self.both(commands)), "alone" if len(commands) == 1 else "in a pipeline"
+        last, want, got = results[-1]
+        if last == ["EXEC"] and want[0] == got[0] == "*" and len(want[1] or []) == len(got[1] or []) > 0:
+            queued = [command for command, reply, _ in results if reply == ("+", "QUEUED")]
+            results, how = results[:-1] + list(zip(queued, want[1], got[1])), "in MULTI"
+        for command, want, got in results:
+            if not self.same(command, want, got):
+                return self.report(command, want, got, how)
+            if command[0] == "SELECT" and want == ("+", "OK"):
+                self.database = command[1]
+
+    def scan(self, command: Command) -> None:
+        at, found = 1 if command[0] == "SCAN" else 2, []
+        for connection in (self.redis, self.node):
+            words, items = list(command), set()
+            while (reply := connection.call(*words))[0] == "*":
+                words[at], *page = texts(reply)
+                items.update(page if command[0] in ("SCAN", "SSCAN") else [f"{a}={shortest(b)}" for a, b in pairs(page)])
+                if words[at] == "0":
+                    reply = "*", [("$", item) for item in sorted(items)]
+                    break
+            found.append(reply)
+        self.sent += 1
+        if found[0] != found[1]:
+            self.report(command, found[0], found[1], "to its end")
+
+    def choice(self, command: Command) -> None:
+        """The replies have one shape, and Kahuna's is a possible one."""
+        name, paired = command[0], len(command) == 4
+        kind = {"S": "set", "H": "hash", "Z": "zset"}.get(name[0])
+        every = texts(self.redis.call(*([READ[kind][0], command[1], *READ[kind][1:]] if kind else ["KEYS", "*"])))
+        _, want, got = next(self.both([command]))
+        chosen: list[Any] = [(a, shortest(b)) for a, b in pairs(texts(got))] if paired else texts(got)
+        members = every[::2] if name[0] in "HZ" else every
+        possible: list[Any] = [(a, shortest(b)) for a, b in pairs(every)] if paired else members
+        repeats = len(set(chosen)) < len(chosen) and int(command[2]) > 0
+        if shape(want) != shape(got) or not set(chosen) <= set(possible) or repeats:
+            self.report(command, want, got, "no possible choice")
+        elif name == "SPOP" and set(chosen) != set(texts(want)):
+            self.redis.send([["SADD", command[1], *texts(want)], ["SREM", command[1], *chosen]])
+
+    def state(self, connection: Connection) -> State:
+        state: State = {}
+        connection.call("HELLO", "2")
+        for database in DATABASES:
+            keys = texts(connection.send([["SELECT", database], ["KEYS", "*"]])[1])
+            kinds = [reply[1] for reply in connection.send([["TYPE", key] for key in keys])]
+            for key, kind in zip(keys, kinds):
+                name, *rest = READ.get(kind, ["GET"])
+                content, expiry = connection.send([[name, key, *rest], ["PEXPIRETIME", key]])
+                state[database, key] = kind, content, expiry
+                self.largest = max(self.largest, len(content[1]) if name in ("LRANGE", "SMEMBERS") else 0)
+        return state
+
+    def settle(self, quietly: bool) -> None:
+        """Compares all data, and deletes the keys that differ. Goes on at another node, perhaps in another protocol."""
+        self.node = self.draws.random.choice(self.nodes)
+        wanted, found = self.state(self.redis), self.state(self.node)
+        absent = "none", ("_", None), (":", "-2")
+        for self.database, key in sorted(wanted.keys() | found.keys()):
+            want, got = wanted.get((self.database, key), absent), found.get((self.database, key), absent)
+            checks = [(["TYPE", key], ("+", want[0]), ("+", got[0])), ([READ.get(want[0], ["GET"])[0], key], want[1], got[1]),
+                      (["PEXPIRETIME", key], want[2], got[2])]
+            if wrong := [check for check in checks if not self.same(*check)]:
+                if not quietly:
+                    last = "".join(f"\n        {typed(command)}" for command in [c for c in self.history if key in c][-6:])
+                    self.report(*wrong[0], f"the data differ after{last}\n    found")
+                self.both([["SELECT", self.database], ["DEL", key]])
+        self.database, self.protocol = self.draws.random.choice("0001"), self.draws.random.choice("23")
+        self.both([["HELLO", self.protocol], ["SELECT", self.database]])
+        self.history = []
+
+    def step(self) -> None:
+        draws, chance = self.draws, self.draws.random.random()
+        if chance < 0.05:
+            self.scan(draws.one_of(SCANS))
+        elif chance < 0.12:
+            self.choice(draws.one_of(CHOICES))
+        elif chance < 0.2:
+            watch = [draws.one_of("WATCH { key }"), draws.command()] if chance < 0.14 else []
+            queued = [draws.command() for _ in range(draws.random.randrange(8))]
+            self.batch(watch + [["MULTI"], *queued, ["DISCARD" if chance > 0.195 else "EXEC"]])
+        else:
+            self.batch([draws.command() for _ in range(draws.random.randint(2, 20) if chance < 0.3 else 1)])
+
+    def run(self, commands: int) -> int:
+        self.settle(quietly=True)
+        while self.sent < commands and len(self.names) < NAMES_MAX:
+            before = self.differences
+            self.step()
+            if self.differences > before or len(self.history) >= COMMANDS_BETWEEN_STATES:
+                self.settle(quietly=self.differences > before)
+        self.settle(quietly=False)
+        print(f"{self.differences} differences in {self.sent} commands; collections of up to {self.largest} elements")
+        return self.differences
+
+
+@contextlib.contextmanager
+def redis_server(program: str) -> Iterator[str]:
+    port = free_ports(1)[0]
+    with tempfile.TemporaryDirectory(prefix="kahuna-redis-") as place:
+        words = [program, "--bind", "127.0.0.1", "--port", str(port), "--save", "", "--dir", place, "--hz", "500"]
+        server = subprocess.Popen(words, stdout=subprocess.DEVNULL, env={**os.environ, "LC_ALL": "C"})  # for SORT ALPHA
+        try:
+            for _ in range(200):
+                with contextlib.suppress(OSError), socket.create_connection(("127.0.0.1", port)):
+                    break
+                time.sleep(0.05)
+            yield f"127.0.0.1:{port}"
+        finally:
+            server.kill()
+            server.wait()
+
+
+def main() -> int:
+    parser = argparse.ArgumentParser(description=__doc__)
+    parser.add_argument("kahuna", nargs="?", help="the program")
+    parser.add_argument("--seed", type=int, default=1)
+    parser.add_argument("--commands", type=int, default=6000)
+    parser.add_argument("--redis", default="redis-server", metavar="PATH")
+    parser.add_argument("--server", metavar="HOST:PORT", help="in place of a cluster; its data are deleted")
+    options = parser.parse_args()
+    if not options.kahuna and not options.server:
+        parser.error("name the program or a --server")
+    with redis_server(options.redis) as redis:
+        if options.server:
+            return 1 if Comparison(redis, [options.server], options.seed).run(options.commands) else 0
+        with Cluster(options.kahuna, door="redis") as cluster:
+            try:
+                wrong = Comparison(redis, [f"127.0.0.1:{port}" for port in cluster.ports], options.seed).run(options.commands)
+            finally:
+                ended = cluster.ended()
+            return 1 if wrong + ended else 0
+
+
+if __name__ == "__main__":
+    sys.exit(main())
