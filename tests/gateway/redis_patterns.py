@@ -44,7 +44,7 @@ ZADD lexical {{ 0 member }}; ZADD lexical < 0 many >; ( ZLEXCOUNT | ZREMRANGEBYL
 ( ZRANGEBYLEX | ZREVRANGEBYLEX ) lexical lex lex {LIMIT}; ZRANGE lexical lex lex BYLEX [ REV ] {LIMIT}
 ( ZUNION | ZINTER ) keys:zset {STORE} [ WITHSCORES ]; ZDIFF keys:zset [ WITHSCORES ]; ZDIFFSTORE zset keys:zset
 ( ZUNIONSTORE | ZINTERSTORE ) zset 2 zset ( zset | set ) [ WEIGHTS weight weight ] {STORE}; ZINTERCARD keys:zset [ LIMIT count ]
-( SORT | SORT_RO ) ( list | set | zset ) {LIMIT} [ ASC | DESC ] [ ALPHA ]; SORT ( list | set | zset ) ALPHA {LIMIT} STORE list
+( SORT | SORT_RO ) ( list | set | zset ) {LIMIT} [ ASC | DESC ] [ ALPHA ]
 PING [ value ]; ECHO value; PUBLISH letter value
 """.replace("\n", ";")
 SINCE = {
