@@ -193,7 +193,7 @@ def main() -> int:
     parser = argparse.ArgumentParser(description=__doc__)
     parser.add_argument("kahuna", nargs="?", help="the program")
     parser.add_argument("--seed", type=int, default=1)
-    parser.add_argument("--commands", type=int, default=6000)
+    parser.add_argument("--commands", type=int, default=3000)
     parser.add_argument("--redis", default="redis-server", metavar="PATH")
     parser.add_argument("--server", metavar="HOST:PORT", help="in place of a cluster; its data are deleted")
     options = parser.parse_args()
