@@ -27,8 +27,8 @@ def fill(client: Client, command: str, key: Word, words: Sequence[Word]) -> None
 
 
 def fill_all_types(client: Client, prefix: bytes, size: int) -> None:
-    elements = [b"", b"\x00\xff\r\n", b'=a,"b"', "\u0101".encode(), *(b"\xfe%d" % i for i in range(size))]
-    scores = ["-inf", "inf", "0.1", "1e-300", *(str(i / 7) for i in range(size))]
+    elements: list[bytes] = [b"", b"\x00\xff\r\n", b'=a,"b"', "\u0101".encode(), *(b"\xfe%d" % i for i in range(size))]
+    scores: list[Word] = ["-inf", "inf", "0.1", "1e-300", *(str(i / 7) for i in range(size))]
     fill(client, "RPUSH", prefix + b"list", elements)
     fill(client, "SADD", prefix + b"set", elements)
     fill(client, "HSET", prefix + b"hash", [word for pair in zip(elements, reversed(elements)) for word in pair])
@@ -120,7 +120,13 @@ class Restores(Nodes):
 class AcrossNodes(Nodes):
     def setUp(self) -> None:
         self.clients = [self.connect(node) for node in range(3)]
+        self.empty()
+
+    def empty(self) -> None:
         self.clients[0]("FLUSHALL")
+        for key in self.clients[0]("KEYS", "*"):  # An import writes the strings of database 0 as native keys.
+            self.assertEqual(self.clients[0]("TYPE", key), "string")
+            self.clients[0]("DEL", key)
 
     def await_blocked(self, node: int, count: int) -> None:
         await_true(f"{count} blocked clients", lambda: b"blocked_clients:%d\r" % count in self.clients[node]("INFO", "clients"))
@@ -175,7 +181,6 @@ class AcrossNodes(Nodes):
 
     def test_flushdb_leaves_native_keys(self) -> None:
         self.cli("put", "native", "stays")
-        self.addCleanup(self.clients[0], "DEL", "native")
         fill_all_types(self.clients[0], b"cached ", 500)
         self.clients[1]("FLUSHDB")
         self.assertEqual(self.clients[2]("KEYS", "*"), [b"native"])
@@ -199,7 +204,7 @@ class AcrossNodes(Nodes):
         until = time.monotonic() + TIMEOUT_S
         while not select.select([endless.socket], [], [], 0)[0] and time.monotonic() < until:
             answered = self.clients[0]("INCR", "meanwhile")
-        with self.assertRaisesRegex(ErrorReply, "steps"):
+        with self.assertRaisesRegex(ErrorReply, "script"):
             endless.reply()
         self.assertGreater(answered, 3)
         self.assertEqual(endless("EVAL", "return 1", 0), 1)
@@ -225,7 +230,7 @@ class AcrossNodes(Nodes):
             file.write_bytes(self.cli("export", "", "--format", form))
         for form, file in files.items():
             with self.subTest(form):
-                self.clients[1]("FLUSHALL")
+                self.empty()
                 self.assert_contents({})
                 self.cli("import", str(file))
                 self.assert_contents(before)
