@@ -209,8 +209,9 @@ class Channel(Sending):
             await_true("all messages, or the end of the subscription",
                        lambda: not subscription.is_open or set(due) <= set(subscription.received))
             self.check_received(subscription.received)
+            # A node learns of a gap within a moment, so later messages can arrive before it disconnects.
+            got = list(filter(set(self.acknowledged).__contains__, subscription.received))
             for port in self.ports:
-                sent = [text for text in due if text.startswith(b"%d:" % port)]
-                got = list(filter(set(sent).__contains__, subscription.received))
-                wrong = next((pair for pair in zip(got, sent) if pair[0] != pair[1]), None)
-                assert not wrong, f"a subscriber got {wrong[0]!r} in place of {wrong[1]!r}"
+                numbers = [int(text.split(b":")[1]) for text in got if text.startswith(b"%d:" % port)]
+                swapped = [pair for pair in itertools.pairwise(numbers) if pair[0] > pair[1]]
+                assert not swapped, f"out of their publisher's order: {swapped[:10]}"
