@@ -152,22 +152,21 @@ class BlockedCommand {
 }  // namespace
 
 void run_blocking(ServerContext& context, CountedPtr<Entry> entry) {
-  // Without keys the command checks its arguments, and gives the reply of a timeout.
+  // Without keys the command only checks its arguments.
   KeyRecorder no_keys;
   Result<Reply> nothing = entry->command->run(entry->args(), no_keys);
   if (const Result<> upgraded = context.cluster.is_upgraded(); !upgraded)
     return entry->reply(reply_of(upgraded.error()));
   if (!nothing || !is_nil(*nothing))
     return entry->reply(nothing ? *nothing : reply_of(nothing.error()));
-  context.spawn("redis blocking",
-                [&context, entry = std::move(entry), nothing = *std::move(nothing)](Suspend s) {
-                  ++context.port->blocked;
-                  const std::optional<Reply> reply = BlockedCommand(s, context, *entry).run();
-                  --context.port->blocked;
-                  entry->on_leaving = {};
-                  if (!reply && entry->is_leaving()) return entry->end_connection();
-                  entry->reply(reply ? *reply : nothing);
-                });
+  context.spawn("redis blocking", [&context, entry = std::move(entry)](Suspend s) {
+    ++context.port->blocked;
+    const std::optional<Reply> reply = BlockedCommand(s, context, *entry).run();
+    --context.port->blocked;
+    entry->on_leaving = {};
+    if (!reply && entry->is_leaving()) return entry->end_connection();
+    entry->reply(reply ? *reply : Reply{.kind = Reply::Kind::kNilList});
+  });
 }
 
 }  // namespace kahuna::gateway::redis

@@ -34,7 +34,8 @@ Result<std::vector<int64_t>> Publisher::publish(Suspend s, std::vector<Message> 
 void Publisher::drain(Suspend s) {
   const node::Service& service = context_.cluster.service;
   while (!waiting_.empty()) {
-    last_ = context_.cluster.next_operation();
+    if (last_.client == 0) last_ = context_.cluster.next_operation();
+    ++last_.sequence;
     Packer notice = make_notice(Notice::kMessages);
     notice.number(service.self().value()).number(service.loop());
     notice.number(last_.client).number(last_.sequence);

@@ -143,7 +143,7 @@ class ScriptHost final : public lua::Host {
     if (!command->takes(args.size()))
       return "ERR Wrong number of args calling Redis command from script";
     if (!command->is_for_scripts) return "ERR This Redis command is not allowed from script";
-    if (command->writes && !may_write_)
+    if ((command->writes || command->run_in_scope == publish) && !may_write_)
       return "ERR Write commands are not allowed from read-only scripts.";
     if (args.size() > kArgsMax ||
         std::ranges::any_of(args, [](std::string_view arg) { return arg.size() > kArgBytesMax; }))
@@ -194,11 +194,13 @@ Result<Reply> flush_scripts(Scope& scope) {
 
 }  // namespace
 
-// The script's own commands need the rights on their keys.
+// The script's own commands also need their rights.
 void needs_to_evaluate(Args args, const NeedRight& need) {
   const auto count = static_cast<size_t>(read_integer(args[2]).value_or(0));
   if (count > args.size() - 3) return;
-  for (const std::string_view key : args.subspan(3, count)) need(access::Right::kRead, key, false);
+  const bool only_reads = lower_case(args[0]).ends_with("_ro");
+  for (const std::string_view key : args.subspan(3, count))
+    need(only_reads ? access::Right::kRead : access::Right::kWrite, key, false);
 }
 
 void needs_to_manage_scripts(Args args, const NeedRight& need) {

@@ -63,6 +63,7 @@ void Subscriptions::monitor(Suspend s) {
   context_.port->subscribed_loops &= ~loop;
   is_monitoring_ = false;
   gap_.reset();
+  last_batches_.clear();
 }
 
 void Subscriptions::disconnect_all() {
@@ -119,6 +120,7 @@ void Subscriptions::on_messages(Unpacker& in, Packer& out) {
   OperationId& last = last_batches_[sender];
   // PUB1. Its publisher has given up waiting for it, and has written the gap key.
   if (batch.client == last.client && batch.sequence <= last.sequence) return;
+  if (batch.client == last.client && batch.sequence > last.sequence + 1) disconnect_all();
   last = batch;
   while (!in.is_at_end()) {
     const std::string_view channel = in.text();

@@ -2,7 +2,8 @@
 //
 //   SUB1 a subscription begins only while this node's gap key (publisher.h) is absent;
 //   SUB2 while there are subscribers, the loop reads that key twice a second. It disconnects them
-//        all when the key has been written, or cannot be read.
+//        all when the key has been written, or cannot be read;
+//   SUB3 a batch that skips a number disconnects them at once.
 #pragma once
 
 #include <map>

@@ -1,0 +1,100 @@
+// The keys of Redis clients in a partition: databases, marks, and the pages of collections.
+#include "kahuna/partition/pages.h"
+
+#include <gtest/gtest.h>
+
+#include "kahuna/partition/redis_keys.h"
+#include "schemas/body.h"
+#include "schemas/keys_generated.h"
+#include "tests/partition/replica.h"
+
+namespace kahuna::partition {
+namespace {
+
+class RedisKeys : public ::testing::Test {
+ protected:
+  static constexpr uint64_t kTree = 0x3131313131313131;
+
+  // Each command comes a second after the last.
+  Reply run(Command command, SemanticLevel level = kRedisLevel) {
+    command.operation = {.client = 1, .sequence = ++commands_, .birth = state().last_stamp()};
+    return store_.stage(command, LogTime(1000 * commands_), level);
+  }
+  static Command put(std::string key, uint64_t ttl_ms, bool from_redis) {
+    return {.kind = kPut, .key = std::move(key), .body = make_body([&](auto& builder) {
+                                                   return keys::CreatePut(builder, ttl_ms, false, 0,
+                                                                          0, 0, from_redis);
+                                                 })};
+  }
+  void write_tree(const std::string& key, uint64_t pages) {
+    run({.key = key, .value = std::string(kTreeBegin) + "11111111"});
+    for (uint64_t page = 1; page <= pages; ++page)
+      run({.key = page_key(key, kTree, page), .value = "p"});
+    store_.write();
+  }
+  bool has(const std::string& key) { return state().get(key).value().has_value(); }
+  StateMachine& state() { return store_.machine(); }
+
+ private:
+  TestReplica store_;
+  uint64_t commands_ = 0;
+};
+
+TEST_F(RedisKeys, PageLiesBehindItsKey) {
+  const std::string key("a/\0b", 4), page = page_key(key, kTree, 7);
+  EXPECT_EQ(key_of(position_of(page)), page);
+  EXPECT_GT(position_of(page), position_of(key));
+  EXPECT_LT(position_of(page), position_of(key + '\0'));
+  EXPECT_FALSE(is_user_key(position_of(page)));
+}
+
+TEST_F(RedisKeys, PatchTurnsOneValueIntoAnother) {
+  for (const char* before : {"", "aaa", "abcdef"})
+    for (const char* after : {"a", "aaaa", "abXYef", "def"})
+      EXPECT_EQ(patched(before, make_patch(before, after)), after);
+}
+
+TEST_F(RedisKeys, ScanOfABucketSkipsPages) {
+  for (const char* key : {"b/1", "b/2"}) write_tree(key, 5);
+  for (const bool descending : {false, true}) {
+    const ScanPage page =
+        state().scan({.bucket = "b", .limit = 2, .descending = descending}).value();
+    EXPECT_EQ(page.items.size(), 2U);
+    EXPECT_EQ(page.cursor, "");
+  }
+}
+
+TEST_F(RedisKeys, DroppedTreeLosesItsPagesInSteps) {
+  constexpr uint64_t kPages = 300;
+  write_tree("k", kPages);
+  run({.key = "k", .value = "text"});
+  const std::string first = page_key("k", kTree, 0);
+  const Command expiry{.kind = kExpire, .body = expiry_of({position_of(first)})};
+  run(expiry);
+  EXPECT_FALSE(has(page_key("k", kTree, 1)));
+  EXPECT_TRUE(has(page_key("k", kTree, kPages)));
+  run(expiry);
+  EXPECT_FALSE(has(page_key("k", kTree, kPages)));
+  EXPECT_FALSE(has(first));
+  EXPECT_TRUE(has("k"));
+}
+
+TEST_F(RedisKeys, DeletionOfRedisLeavesOtherKeys) {
+  run(put("old", 0, true), SemanticLevel(7));
+  for (const char* key : {"marked", "overwritten"}) run(put(key, 0, true));
+  run({.key = "overwritten"});
+  for (const std::string key : {"old", "marked", "overwritten"}) {
+    run({.kind = kind_of(RequestKind::RedisDelete), .key = key});
+    EXPECT_EQ(has(key), key != "marked") << key;
+  }
+}
+
+TEST_F(RedisKeys, WriteExpiresItsKeyFirst) {
+  run(put("k", 10, false), SemanticLevel(7));
+  const Command take{.key = "k", .conditions = {.if_absent = true}};
+  EXPECT_EQ(run(take, SemanticLevel(7)).outcome, Outcome::kNotSet);
+  EXPECT_EQ(run(take).outcome, Outcome::kDone);
+}
+
+}  // namespace
+}  // namespace kahuna::partition
