@@ -145,7 +145,8 @@ Result<Tree::Spot> Tree::locate(std::string_view node, uint64_t height, Position
     spot.end = node.size() - rest.size();
     bool is_here = height > 0 && rest.empty();
     if (!position.key) {
-      is_here |= position.rank - spot.skipped < count;
+      // Rank 0 is in the first child, also in a tree whose counts are all 0.
+      is_here |= position.rank == 0 || position.rank - spot.skipped < count;
     } else if (height == 0) {
       is_here = entry.key >= *position.key;
     } else if (std::string_view ahead = rest, bound; take_string(ahead, bound)) {
