@@ -96,7 +96,7 @@ TEST_F(RedisCommands, HashesHaveALimitBesideOlderMembers) {
   work_.is_upgraded = false;
   const std::string half(partition::kValueBytesMax / 2, 'x');
   EXPECT_EQ(run({"HSET", "h", "a", half}), "1");
-  EXPECT_EQ(run({"HSET", "h", "b", half}), "failed");
+  EXPECT_TRUE(run({"HSET", "h", "b", half}).starts_with("ERR the hash is too large"));
   EXPECT_EQ(run({"HLEN", "h"}), "1");
   // Its expiry stays.
   run({"PEXPIRE", "h", "5000"});

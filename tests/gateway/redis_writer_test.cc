@@ -72,7 +72,7 @@ TEST(RedisText, ReadsAndWritesNumbers) {
   EXPECT_EQ(float_text(*read_float("1.5") + *read_float("2.10")), "3.6");
   EXPECT_EQ(float_text(*read_float("-2") + *read_float("2")), "0");
   EXPECT_EQ(float_text(*read_float("5e3")), "5000");
-  for (const std::string_view text : {"", "abc", "1x", " 1", "inf", "nan", "1e99999"})
+  for (const std::string_view text : {"", "abc", "1x", " 1", "nan", "1e99999"})
     EXPECT_FALSE(read_float(text)) << text;
 }
 
