@@ -79,7 +79,7 @@ std::optional<std::string> check_subscription(const Transcript& transcript,
 }  // namespace
 
 void Channels::round(Suspend s, uint64_t arrival, RandomStream& random) {
-  constexpr int kSubscribersMax = 4;
+  constexpr int kSubscribersMax = 3;  // a port may accept few connections
   Transcript& transcript = caller_.transcript();
   if (std::ranges::count_if(transcript.subscriptions, &Subscription::is_connected) <
       kSubscribersMax)

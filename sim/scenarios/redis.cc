@@ -1,4 +1,4 @@
-// Scenarios that check the guarantees of one Redis connection.
+// Scenarios that check the guarantees of the Redis frontend.
 #include <algorithm>
 #include <array>
 #include <memory>
@@ -231,6 +231,85 @@ void subscriber_cut_off(Stage& s) {
   s.must("the subscriber that has missed it is disconnected", !subscriber.is_connected());
 }
 
+// `expected` has the replies with " | " between them.
+void must_answer(Stage& s, RedisConnection& client, const std::vector<std::string>& commands,
+                 const std::string& expected) {
+  std::string replies;
+  for (const std::string& reply : client.call(commands))
+    replies += (replies.empty() ? "" : " | ") + reply;
+  s.must("the pipeline of " + commands[0] + " answers " + expected + ", and not " + replies,
+         replies == expected);
+}
+
+// The workload is idle, since FLUSHDB would delete the keys of its Redis clients.
+void flush_of_one_database(Stage& s) {
+  s.settle();
+  s.write({"native"});
+  RedisConnection client(s, s.random().below(3));
+  std::string push = "RPUSH large";
+  for (int i = 0; i < 8; ++i) push += " " + std::string(200, 'e');
+  must_answer(s, client, {"SET a 0", push, "SELECT 1", "SET a 1", push, "SELECT 2", "SET a 2"},
+              "OK | 8 | OK | OK | 8 | OK | OK");
+  must_answer(s, client, {"SELECT 0", "FLUSHDB", "EXISTS a large", "EXISTS native"},
+              "OK | OK | 0 | 1");
+  must_answer(s, client, {"SELECT 1", "GET a", "MOVE large 2", "FLUSHDB", "DBSIZE"},
+              "OK | 1 | 1 | OK | 0");
+  must_answer(s, client, {"SELECT 2", "GET a", "LLEN large", "DBSIZE"}, "OK | 2 | 8 | 2");
+}
+
+void notification_of_an_expiry(Stage& s) {
+  s.settle();
+  RedisConnection client(s, s.random().below(3)), subscriber(s, s.random().below(3));
+  must_answer(s, client, {"CONFIG SET notify-keyspace-events Egx"}, "OK");
+  must_answer(s, subscriber, {"SUBSCRIBE __keyevent@0__:expired"},
+              "subscribe __keyevent@0__:expired 1");
+  s.run(Duration::seconds(3));  // the setting reaches all nodes
+  must_answer(s, client, {"SET session 1 PX 500"}, "OK");
+  s.must("a notification arrives", [&] { return !subscriber.unasked().empty(); });
+  must_answer(s, client, {"EXISTS session"}, "0");
+  s.run(Duration::seconds(2));
+  s.must(
+      "it names the key, once",
+      subscriber.unasked() == RedisConnection::Replies{"message __keyevent@0__:expired session"});
+}
+
+void endless_script(Stage& s) {
+  s.settle();
+  RedisConnection client(s, s.random().below(3));
+  const RedisConnection::Replies replies =
+      client.call({"EVAL \"redis.call('set', KEYS[1], 1) while true do end\" 1 endless"});
+  s.must("the script ends with an error", replies.size() == 1 && replies[0].starts_with("-ERR") &&
+                                              !replies[0].contains("outcome unknown"));
+  must_answer(s, client, {"EXISTS endless", "INCR endless"}, "0 | 1");
+}
+
+// The replies are too long for a receipt.
+void pops_while_leaders_move(Stage& s) {
+  constexpr size_t kRounds = 12;
+  s.settle();
+  RedisConnection client(s, s.random().below(3));
+  const std::string element(400, 'e');
+  for (size_t round = 0; round < kRounds; ++round) {
+    std::string push = "RPUSH jobs";
+    for (int i = 0; i < 40; ++i) push += " " + element;
+    must_answer(s, client, {push}, "40");
+    const auto popped = std::make_shared<Replies>();
+    const auto pop = std::make_shared<std::function<void()>>();
+    *pop = [&client, popped, again = pop.get()] {
+      client.send({"LPOP jobs"}, [popped, again](const Replies& replies) {
+        popped->push_back(replies.empty() ? "lost" : replies[0]);
+        if (popped->size() < 40) (*again)();
+      });
+    };
+    s.as_client([&](Host&) { (*pop)(); });
+    s.lead_all(round % 3);
+    s.must("all pops end", [&] { return popped->size() == 40; });
+    s.must("each pop answers its element", *popped == Replies(40, element));
+  }
+}
+
+constexpr std::string_view kQuietRedis = "door=redis,rate=20,sessions-spare=0,disk.kind=fast";
+
 constexpr Scenario kRedisScenarios[] = {
     {"R-1", "pipelined reads of several leaders take effect in their order",
      "groups=4,door=redis,rate=20,sessions-spare=0,disk.kind=fast,slow-disk-after-ms=0", "",
@@ -246,8 +325,15 @@ constexpr Scenario kRedisScenarios[] = {
     {"R-5", "blocked Redis clients of three nodes are served in their order, and a gone one is not",
      "door=redis,rate=20,sessions-spare=0,disk.kind=fast,slow-disk-after-ms=0", "",
      blocked_clients},
-    {"R-6", "a Redis subscriber's node is cut off while a message is published",
-     "door=redis,rate=20,sessions-spare=0,disk.kind=fast", "", subscriber_cut_off},
+    {"R-6", "a Redis subscriber's node is cut off while a message is published", kQuietRedis, "",
+     subscriber_cut_off},
+    {"R-7", "FLUSHDB keeps native keys and other databases",
+     "door=redis,rate=0,sessions-spare=0,disk.kind=fast", "", flush_of_one_database},
+    {"R-8", "a subscriber is notified of an expired key", kQuietRedis, "",
+     notification_of_an_expiry},
+    {"R-9", "an endless Lua script ends without its writes", kQuietRedis, "", endless_script},
+    {"R-10", "leaders move while a Redis client pops long elements", kQuietRedis, "",
+     pops_while_leaders_move},
 };
 
 }  // namespace

@@ -29,6 +29,8 @@ class RedisConnection final : private StreamHandler {
   Replies call(const std::vector<std::string>& commands);
   // Likewise, and closes the sending side behind the commands.
   Replies call_and_half_close(const std::vector<std::string>& commands);
+  // All that has arrived since the last call ended, such as the messages of a subscription.
+  const Replies& unasked() const { return replies_; }
   bool is_connected() const { return stream_ != nullptr; }
 
  private:

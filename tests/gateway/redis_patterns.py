@@ -44,7 +44,10 @@ ZADD lexical {{ 0 member }}; ZADD lexical < 0 many >; ( ZLEXCOUNT | ZREMRANGEBYL
 ( ZRANGEBYLEX | ZREVRANGEBYLEX ) lexical lex lex {LIMIT}; ZRANGE lexical lex lex BYLEX [ REV ] {LIMIT}
 ( ZUNION | ZINTER ) keys:zset {STORE} [ WITHSCORES ]; ZDIFF keys:zset [ WITHSCORES ]; ZDIFFSTORE zset keys:zset
 ( ZUNIONSTORE | ZINTERSTORE ) zset 2 zset ( zset | set ) [ WEIGHTS weight weight ] {STORE}; ZINTERCARD keys:zset [ LIMIT count ]
-( SORT | SORT_RO ) ( list | set | zset ) {LIMIT} [ ASC | DESC ] [ ALPHA ]
+( SORT | SORT_RO ) ( list | set | zset ) {LIMIT} [ ASC | DESC ] [ ALPHA ]; SORT ( list | set | zset ) ALPHA STORE list
+SORT ( list | zset ) BY ( str:* | hash:*->a | nothing ) {LIMIT} [ DESC ] [ GET # ] [ GET str:* ] [ GET hash:*->b ] [ STORE list ]
+LCS str str [ LEN | IDX [ MINMATCHLEN count ] [ WITHMATCHLEN ] ]; BITFIELD_RO str {{ GET field offset }}
+BITFIELD str {{ [ OVERFLOW ( WRAP | SAT | FAIL ) ] ( GET field offset | ( SET | INCRBY ) field ( offset | #2 ) index ) }}
 PING [ value ]; ECHO value; PUBLISH letter value
 """.replace("\n", ";")
 SINCE = {
@@ -130,6 +133,8 @@ class Draws:
                 return str(pick([below(3), below(6), below(6), below(99), below(1500)]))
             case "offset":
                 return str(below(pick([8, 40, 600, 5000])))
+            case "field":
+                return pick(["u1", "i1", "u4", "i5", "u8", "i16", "u63", "i64"])
             case "page":
                 return pick(["7", "100", "5000"])
             case "db":

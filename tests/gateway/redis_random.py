@@ -116,6 +116,18 @@ class Comparison:
         elif name == "SPOP" and set(chosen) != set(texts(want)):
             self.redis.send([["SADD", command[1], *texts(want)], ["SREM", command[1], *chosen]])
 
+    def exchange_dumps(self, key: str) -> None:
+        """Each server restores the other's dump of the key. The next comparison of the data checks the result."""
+        dumps = [connection.call("DUMP", key)[1] for connection in (self.node, self.redis)]
+        if None in dumps or max(map(len, dumps)) > 100_000:
+            return
+        command = ["RESTORE", key, "0", "...", "REPLACE"]
+        want, got = (each.call(*command[:3], dump, "REPLACE") for each, dump in zip((self.redis, self.node), dumps))
+        self.sent += 1
+        self.history.append(command)
+        if want != got:
+            self.report(command, want, got, "with the other server's dump")
+
     def state(self, connection: Connection) -> State:
         state: State = {}
         connection.call("HELLO", "2")
@@ -157,6 +169,8 @@ class Comparison:
             watch = [draws.one_of("WATCH { key }"), draws.command()] if chance < 0.14 else []
             queued = [draws.command() for _ in range(draws.random.randrange(8))]
             self.batch(watch + [["MULTI"], *queued, ["DISCARD" if chance > 0.195 else "EXEC"]])
+        elif chance > 0.97:
+            self.exchange_dumps(draws.word("key"))
         else:
             self.batch([draws.command() for _ in range(draws.random.randint(2, 20) if chance < 0.3 else 1)])
 

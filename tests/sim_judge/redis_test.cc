@@ -2,6 +2,7 @@
 
 #include "sim/frontends/redis_checker.h"
 #include "sim/frontends/redis_lists.h"
+#include "sim/frontends/redis_scripts.h"
 #include "sim/frontends/redis_workload.h"
 
 namespace kahuna::sim::redis {
@@ -71,6 +72,60 @@ TEST(RedisChecker, RequiresAnAbortExactlyAfterAWatchedKeyHasChanged) {
   EXPECT_EQ(after({"SET a 1", "+OK"}, "*1\r\n+PONG"), Finding::kViolation);
   EXPECT_EQ(after({"SET b 1", "+OK"}, "*1\r\n+PONG"), Finding::kOk);
   EXPECT_EQ(after({"SET b 1", "+OK"}, "*-1"), Finding::kViolation);
+}
+
+TEST(RedisChecker, KnowsTheOrderOfEachCollection) {
+  const char *ab = "*2\r\n$1\r\na\r\n$1\r\nb", *ba = "*2\r\n$1\r\nb\r\n$1\r\na";
+  const auto after = [](const char* write, const char* read, const char* reply) {
+    return finding_of({{{write, ":2"}, {read, reply}}});
+  };
+  EXPECT_EQ(after("LPUSH k a b", "LRANGE k 0 -1", ba), Finding::kOk);
+  EXPECT_EQ(after("LPUSH k a b", "LRANGE k 0 -1", ab), Finding::kViolation);
+  EXPECT_EQ(after("ZADD k 10 a 9 b", "ZRANGE k 0 -1", ba), Finding::kOk);
+  EXPECT_EQ(after("ZADD k 10 a 9 b", "ZRANGE k 0 -1", ab), Finding::kViolation);
+  EXPECT_EQ(after("SADD k a b", "SMEMBERS k", ba), Finding::kOk);
+  EXPECT_EQ(after("SADD k a c", "SMEMBERS k", ba), Finding::kViolation);
+}
+
+TEST(RedisChecker, MovesTheExpiryWithARenamedKey) {
+  const std::vector<Exchange> rename{{"SET a 1 EX 5", "+OK"}, {"RENAME a b", "+OK"}};
+  EXPECT_EQ(finding_of({rename, {{"EXISTS a", ":0"}, {"TTL b", ":4"}}}), Finding::kOk);
+  EXPECT_EQ(finding_of({rename, {{"TTL b", ":-1"}}}), Finding::kViolation);
+}
+
+TEST(RedisChecker, SkipsTheCommandsOfATransactionThatNeedAnUpgrade) {
+  const std::vector<Exchange> multi{{"MULTI", "+OK"},
+                                    {"INCR a", "+QUEUED"},
+                                    {"SADD b x", "+QUEUED"},
+                                    {"EXEC", "*2\r\n:1\r\n-ERR this cluster does not know sets"}};
+  EXPECT_EQ(finding_of({multi, {{"EXISTS a b", ":1"}}}), Finding::kOk);
+  EXPECT_EQ(finding_of({multi, {{"EXISTS a b", ":2"}}}), Finding::kViolation);
+}
+
+TEST(RedisModel, KeepsTheWritesOfAScriptThatFails) {
+  Store store;
+  Moment moment;
+  EXPECT_EQ(apply(store, {"EVAL", kFailingScript, "0", "SADD", "k", "a"}, moment).text, kHalfway);
+  EXPECT_EQ(apply(store, {"SCARD", "k"}, moment).number, 1);
+}
+
+TEST(RedisProtocol, ShortensALongElementOnlyIfItIsIntact) {
+  const std::string word = long_word("m7", 300);
+  std::string bytes = encode({word});
+  EXPECT_GT(bytes.size(), 300u);
+  std::string_view rest = bytes;
+  EXPECT_EQ(decode(rest, false)->items[0].text, word);
+  bytes[200] = '?';
+  rest = bytes;
+  EXPECT_NE(decode(rest, false)->items[0].text, word);
+}
+
+TEST(RedisProtocol, TakesTheTypesOfResp3OnlyInResp3) {
+  for (const std::string_view bytes : {"~0\r\n", ">0\r\n", ",5\r\n", "#t\r\n", "=5\r\ntxt:a\r\n"})
+    for (const bool is_resp3 : {false, true}) {
+      std::string_view rest = bytes;
+      EXPECT_EQ(decode(rest, is_resp3)->type != Value::Type::kMalformed, is_resp3) << bytes;
+    }
 }
 
 // Two reads overlap a transaction that appends to both keys. The first read shows it, and the second not.

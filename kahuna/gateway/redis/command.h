@@ -109,5 +109,6 @@ void each_key(const Command& command, Args args, Take take) {
 void each_right(const Command& command, Args args, const NeedRight& need);
 // The error for keys that no command may name; empty: they are all right.
 std::string refuse_keys(const Command& command, Args args);
+std::string refuse_key(std::string_view key);
 
 }  // namespace kahuna::gateway::redis

@@ -123,11 +123,16 @@ std::vector<Command> key_commands(const Clock& clock) {
       reads("bitcount", -2, kFirst, bitcount),
       reads("bitpos", -3, kFirst, bitpos),
       writes("bitop", -4, {2, -1}, bitop),
+      at_leader(writes("bitfield", -2, kFirst, bitfield)),
+      reads("bitfield_ro", -2, kFirst, bitfield),
+      reads("lcs", -3, kFirstTwo, lcs),
 
       at_leader(writes("rename", 3, kFirstTwo, rename)),
       at_leader(writes("renamenx", 3, kFirstTwo, rename)),
       at_leader(writes("copy", -3, kFirstTwo, copy)),
       at_leader(writes("move", 3, kFirst, move)),
+      at_leader(reads("dump", 2, kFirst, dump)),
+      at_leader(writes_at("restore", -4, restore, clock)),
       reads("object", -2, kSecond, object),
       reads("memory", -2, kSecond, memory),
 
@@ -189,7 +194,7 @@ std::vector<Command> server_commands() {
       not_for_scripts(scoped("client|list", -2, client_list, needs_to_list_clients)),
       local("command", -1, command),
       local("time", 1, time),
-      local("cluster", -2, cluster),
+      not_for_scripts(local("cluster", -2, cluster)),
 
       controls("multi", 1, Control::kMulti),
       controls("exec", 1, Control::kExec),
@@ -247,17 +252,22 @@ void each_right(const Command& command, Args args, const NeedRight& need) {
   });
 }
 
+std::string refuse_key(std::string_view key) {
+  if (key.empty()) return "ERR key is empty: it must have 1 byte at least";
+  if (key.size() > partition::kKeyBytesMax)
+    return "ERR key is too long: " + std::to_string(key.size()) + " bytes, at most " +
+           std::to_string(partition::kKeyBytesMax);
+  if (key.starts_with(partition::kReservedPrefix))
+    return "ERR keys that begin with __kahuna: are reserved";
+  return "";
+}
+
 std::string refuse_keys(const Command& command, Args args) {
   std::string refusal;
   size_t keys = 0;
   each_key(command, args, [&](std::string_view key) {
     ++keys;
-    if (key.empty()) refusal = "ERR key is empty: it must have 1 byte at least";
-    if (key.starts_with(partition::kReservedPrefix))
-      refusal = "ERR keys that begin with __kahuna: are reserved";
-    if (key.size() > partition::kKeyBytesMax)
-      refusal = "ERR key is too long: " + std::to_string(key.size()) + " bytes, at most " +
-                std::to_string(partition::kKeyBytesMax);
+    if (refusal.empty()) refusal = refuse_key(key);
   });
   if (keys <= kKeysMax) return refusal;
   return "ERR too many keys: " + std::to_string(keys) + ", at most " + std::to_string(kKeysMax);

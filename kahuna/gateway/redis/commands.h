@@ -80,6 +80,10 @@ Result<Reply> bitcount(Args args, Database& db);
 Result<Reply> bitpos(Args args, Database& db);
 Result<Reply> bitop(Args args, Database& db);
 
+// --- bitfield.cc and lcs.cc ---
+Result<Reply> bitfield(Args args, Database& db);  // BITFIELD_RO, too
+Result<Reply> lcs(Args args, Database& db);
+
 // --- keys.cc ---
 Result<Reply> rename(Args args, Database& db);  // RENAMENX, too
 Result<Reply> move(Args args, Database& db);

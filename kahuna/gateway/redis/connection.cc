@@ -182,6 +182,7 @@ void Connection::add(Reader::Found found) {
   waiting_memory_ += entry->memory();
   commands_.add(entry->memory());
   entry->begun = context_.begin(entry->command);
+  client_.last_command = entry->command;
   waiting_bytes_ += entry->size();
   entries_.push_back(std::move(entry));
 }

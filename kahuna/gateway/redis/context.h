@@ -34,6 +34,7 @@ struct PortState {
   TextCache<uint64_t> cursors{kCursorsMax, kCursorBytesMax};  // their keys (scan.cc)
   TextCache<std::string> scripts{kScriptsMax, kScriptBytesMax};
   TextCache<uint64_t> parts{SIZE_MAX, SIZE_MAX};  // large outcomes; the executor charges for them
+  TextCache<uint64_t> outcomes{kOutcomesMax, kOutcomeBytesMax};  // receipt_notes.h
   Notices::Loops loops = 0, subscribed_loops = 0;
   std::atomic<size_t> clients = 0, blocked = 0;
   std::atomic<uint64_t> last_client = 0, refused_clients = 0;
@@ -96,6 +97,7 @@ struct Client {
   // For CLIENT LIST.
   std::string address = {}, library = {}, library_version = {};
   Time since = {};
+  const Command* last_command = nullptr;
   const Subscriber* subscriber = nullptr;
 };
 // Its line of CLIENT LIST.

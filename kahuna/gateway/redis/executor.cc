@@ -5,6 +5,7 @@
 
 #include "kahuna/gateway/redis/context.h"
 #include "kahuna/gateway/redis/packing.h"
+#include "kahuna/gateway/redis/receipt_notes.h"
 #include "runtime/probe.h"
 
 namespace kahuna::gateway::redis {
@@ -90,6 +91,7 @@ struct Executor::Pending {
 };
 
 Executor::Executor(ServerContext& context) : context_(context) {
+  serve_kept_outcomes(context);
   context.notices.on(Notice::kPart, [&context](Unpacker& in, Packer& out) {
     const auto whole = context.port->parts.find(in.number());
     if (const uint64_t from = in.number(); whole && from < whole->size())

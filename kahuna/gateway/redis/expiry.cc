@@ -89,9 +89,10 @@ ExpiryRead read_expiry(std::string_view number, TimeUnit unit, std::string_view 
   const bool is_in_seconds = unit == TimeUnit::kSeconds || unit == TimeUnit::kSecondOfEpoch;
   const bool is_moment = unit == TimeUnit::kSecondOfEpoch || unit == TimeUnit::kMillisOfEpoch;
   int64_t ms = 0;
-  // Redis refuses a time to live that overflows when it adds the date.
+  // Redis refuses a time to live that overflows when it adds the date, which is 56 years or more.
+  constexpr int64_t kDateMs = kLongestMs / 100 * 56;
   if (__builtin_mul_overflow(*count, is_in_seconds ? kMillisPerSecond : 1, &ms) ||
-      (!is_moment && ms > INT64_MAX - (kLongestMs / 2)) || (ms <= 0 && !takes_past))
+      (!is_moment && ms > INT64_MAX - kDateMs) || (ms <= 0 && !takes_past))
     return {.expiry = {},
             .refusal =
                 Reply::error("ERR invalid expire time in '" + std::string(command) + "' command")};

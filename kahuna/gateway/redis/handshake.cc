@@ -165,6 +165,7 @@ std::string describe(const Client& client) {
          " db=" + std::to_string(client.database) +
          " sub=" + std::to_string(subscriber.channels.size()) +
          " psub=" + std::to_string(subscriber.patterns.size()) +
+         " cmd=" + std::string(client.last_command ? client.last_command->name : "NULL") +
          " resp=" + std::to_string(static_cast<int>(client.version)) +
          " lib-name=" + client.library + " lib-ver=" + client.library_version + "\n";
 }

@@ -4,6 +4,7 @@
 #include <utility>
 
 #include "kahuna/gateway/redis/context.h"
+#include "runtime/probe.h"
 #include "schemas/body.h"
 #include "schemas/tables.h"
 #include "schemas/watch_generated.h"
@@ -89,7 +90,8 @@ void KeyEvents::watch(Suspend s) {
       for (const watch::Position* each : *list)
         if (each->index() > 0) positions[each->partition()] = each->index();
     for (const watch::Event* event : all((*events)->events()))
-      notify(view_of(event->key()), event->what() == watch::What::Expire);
+      notify(view_of(event->key()),
+             event->what() == watch::What::Expire && !MUTANT(redis_expiry_is_notified_as_del));
     changed_.all();
     s.yield();  // new subscribers count from here on
   }

@@ -49,6 +49,9 @@ inline constexpr size_t kWrittenBytesMax = size_t{2} << 20, kPerKeyBytes = 100;
 // ... and so many for each page of a collection beside its name, and for each receipt.
 inline constexpr size_t kPerPageBytes = 72, kPerReceiptBytes = 320;
 
+// The product of the lengths of the two strings of LCS.
+inline constexpr size_t kLcsCellsMax = size_t{1} << 24;
+
 // SCAN, KEYS and DBSIZE read so many names at once; KEYS answers with so many bytes at most.
 inline constexpr uint32_t kPageMax = 1'000;
 inline constexpr size_t kListedBytesMax = size_t{16} << 20;
@@ -56,6 +59,8 @@ inline constexpr size_t kListedBytesMax = size_t{16} << 20;
 inline constexpr size_t kCursorsMax = 100'000, kCursorBytesMax = size_t{16} << 20;
 // Texts of scripts in a node's memory.
 inline constexpr size_t kScriptsMax = 10'000, kScriptBytesMax = size_t{16} << 20;
+// Long replies of writes that a node keeps for commands that are sent again.
+inline constexpr size_t kOutcomesMax = 20'000, kOutcomeBytesMax = size_t{16} << 20;
 // Channels and patterns of one connection, and the messages that it has not read.
 inline constexpr size_t kSubscriptionsMax = 100'000, kUnreadMessagesBytesMax = size_t{32} << 20;
 

@@ -24,6 +24,7 @@ enum class Notice : uint8_t {
   kFindCursor = 5,
   kForgetScripts = 6,
   kPart = 7,
+  kOutcome = 8,
   kCount
 };
 // The notice's own values follow.

@@ -8,6 +8,7 @@
 
 #include "kahuna/gateway/redis/context.h"
 #include "kahuna/gateway/redis/listing.h"
+#include "kahuna/gateway/redis/lua/shebang.h"
 #include "kahuna/gateway/redis/scope.h"
 #include "kahuna/gateway/redis/text.h"
 #include "kahuna/gateway/redis/txn_database.h"
@@ -24,6 +25,8 @@ constexpr uint64_t kEvaluatedKeptMs = 3'600'000;
 constexpr size_t kShaDigits = 40, kIdleInterpretersMax = 8;
 // A script that has paused so often is slow. A command counts as a part of a pause.
 constexpr size_t kPausesInBatchMax = 20, kCallsInOnePause = 64;
+// A command that works on many bytes counts as several.
+constexpr size_t kBytesInOneCall = size_t{16} << 10;
 
 using ScriptText = TextCache<std::string>::Text;
 
@@ -99,7 +102,10 @@ class ScriptHost final : public lua::Host {
         memory_(scope.txn->charge().account()) {}
 
   Result<Reply> call(Args args) override {
-    if (++calls_ % kCallsInOnePause == 0) RETURN_IF_ERROR(pause(memory_.bytes()));
+    if (++calls_ >= kCallsInOnePause) {
+      calls_ = 0;
+      RETURN_IF_ERROR(pause(memory_.bytes()));
+    }
     const Command* command = scope_.context.commands.find(args[0]);
     if (std::string refusal = refuse(command, args); !refusal.empty())
       return Reply::error(std::move(refusal));
@@ -110,7 +116,7 @@ class ScriptHost final : public lua::Host {
       return reply;
     }
     Result<Reply> reply = run_inside(*command, args, scope_);
-    scope_.txn->release_reserved();
+    calls_ += scope_.txn->release_reserved() / kBytesInOneCall;
     // The number of receivers is known only after the commit.
     if (reply && command->run_in_scope == publish) reply->number = 0;
     return reply;
@@ -130,6 +136,8 @@ class ScriptHost final : public lua::Host {
     cluster.take_turns(scope_.s);
     return {};
   }
+
+  uint32_t random_seed() override { return static_cast<uint32_t>(scope_.txn->random()); }
 
   std::optional<bool> may_call(Args args) override {
     const Command* command = scope_.context.commands.find(args[0]);
@@ -172,7 +180,8 @@ class ScriptHost final : public lua::Host {
 };
 
 bool declares_no_writes(std::string_view text) {
-  return text.starts_with("#!") && text.substr(0, text.find('\n')).contains("no-writes");
+  const Result<lua::Shebang> shebang = lua::parse_shebang(text);
+  return shebang && shebang->no_writes;
 }
 
 Result<Reply> load_script(Scope& scope, std::string_view text) {

@@ -21,11 +21,6 @@ Interval interval_of(int64_t first, int64_t last, int64_t size) {
   return {std::min(index(first), end), end};
 }
 
-Reply string_too_long() {
-  return Reply::error("ERR string exceeds maximum allowed size (" + std::to_string(kArgBytesMax) +
-                      " bytes)");
-}
-
 Reply store_text(Database& db, std::string_view key, std::string_view value, int64_t answer) {
   if (auto refusal = refuse_text(value)) return *std::move(refusal);
   db.replace(key, value);

@@ -4,6 +4,7 @@
 #include <utility>
 
 #include "kahuna/gateway/redis/context.h"
+#include "kahuna/gateway/redis/receipt_notes.h"
 #include "kahuna/gateway/redis/scope.h"
 #include "kahuna/gateway/redis/txn_database.h"
 #include "kahuna/node/routing/router_sender.h"
@@ -173,16 +174,9 @@ class SharedRun {
         leave(*asked[i],
               fail(ErrorCode::kTooOld, "the partition no longer knows whether it has run"));
       else if (partition::Verdict{(*shown)->verdict()} == partition::Verdict::kCommitted)
-        leave(*asked[i], outcome_in(view_of((*shown)->note())));
+        leave(*asked[i], outcome_of_note(s_, context_, view_of((*shown)->note())));
     }
     return {};
-  }
-
-  // The router of the unit's node knows of an earlier attempt, and reports an error as kUnknown.
-  static Result<Outcome> outcome_in(std::string_view note) {
-    SOMETIMES(redis_unit_finds_its_first_run);
-    if (std::optional<Outcome> outcome = unpack_outcome(note)) return *std::move(outcome);
-    return fail(ErrorCode::kInvalid, "it has run, but its reply was lost with its leader");
   }
 
   void leave(Execution& execution, std::optional<Result<Outcome>> result) {
@@ -255,7 +249,7 @@ class SharedRun {
       if (!outcome) return refuse(*each, std::move(outcome.error()), attempt);
       // A receipt also stops an earlier attempt that is still under way.
       if (each->receipt.client != 0 && (db.writes() > writes || each->again))
-        how.receipts.push_back({each->receipt, note_of(*outcome)});
+        how.receipts.push_back({each->receipt, make_note(context_, *outcome)});
       outcomes.push_back(*std::move(outcome));
     }
     if (awaits_expiry(db)) return End::kUnitHasLeft;
@@ -271,12 +265,6 @@ class SharedRun {
     if (!*committed && !MUTANT(redis_overlooks_a_conflict)) return End::kConflict;
     for (size_t i = 0; i < open_.size(); ++i) open_[i]->result = std::move(outcomes[i]);
     return End::kDone;
-  }
-
-  static std::string note_of(const Outcome& outcome) {
-    std::string note = pack(outcome);
-    if (note.size() > partition::kReplyBodyBytesMax) note.clear();
-    return note;
   }
 
   Suspend s_;

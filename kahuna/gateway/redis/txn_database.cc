@@ -68,6 +68,13 @@ Result<> TxnDatabase::fetch(const Names& keys) {
   return {};
 }
 
+Result<> TxnDatabase::prefetch(std::span<const std::string> keys) {
+  Names unknown;
+  for (const std::string& key : keys)
+    if (!key.empty() && !slots_.contains(key)) unknown.insert(key);
+  return fetch(unknown);
+}
+
 Result<> TxnDatabase::fetch_at_once(const std::vector<std::string_view>& keys) {
   // It outlives a fiber that is cancelled.
   struct Reads {
@@ -137,8 +144,9 @@ Result<> TxnDatabase::charge_for(const Reply& reply) {
   return charge_.take(kReplyCopies * (bytes - std::min(bytes, std::exchange(reserved_, 0))));
 }
 
-void TxnDatabase::release_reserved() {
-  charge_.set(charge_.bytes() - (kReplyCopies * std::exchange(reserved_, 0)));
+size_t TxnDatabase::release_reserved() {
+  charge_.set(charge_.bytes() - (kReplyCopies * reserved_));
+  return std::exchange(reserved_, 0);
 }
 
 void TxnDatabase::set_value(Slot& slot, std::string_view value) {
@@ -201,6 +209,13 @@ Result<> TxnDatabase::finish(size_t other_bytes) {
 
 std::string NumberedDatabase::name(std::string_view key) const {
   return partition::database_key(number_, key);
+}
+
+Result<> NumberedDatabase::prefetch(std::span<const std::string> keys) {
+  std::vector<std::string> names;
+  for (const std::string& key : keys)
+    if (!key.empty()) names.push_back(name(key));
+  return all_.prefetch(names);
 }
 
 void add_keys_read(const Job& job, TxnDatabase::Names& keys) {

@@ -50,6 +50,7 @@ class TxnDatabase final : public Database {
   MemoryCharge& charge() { return charge_; }
 
   Result<Seen> lookup(std::string_view key) override;
+  Result<> prefetch(std::span<const std::string> keys) override;
   Result<> reserve(size_t bytes) override;
   void put(std::string_view key, std::string_view value, std::optional<int64_t> ttl_ms) override;
   void replace(std::string_view key, std::string_view value) override;
@@ -64,8 +65,8 @@ class TxnDatabase final : public Database {
 
   // After each command. An error: the memory budget has no room for it.
   Result<> charge_for(const Reply& reply);
-  // After a script's command, whose reply is gone.
-  void release_reserved();
+  // After a script's command, whose reply is gone. Returns the bytes.
+  size_t release_reserved();
   // Passes the buffered writes to the attempt. kTooLarge: with so many other bytes, they exceed a limit.
   Result<> finish(size_t other_bytes);
 
@@ -121,6 +122,7 @@ class NumberedDatabase final : public Database {
   Database& all() override { return all_; }
   int number() const override { return number_; }
   Result<Seen> lookup(std::string_view key) override { return all_.lookup(name(key)); }
+  Result<> prefetch(std::span<const std::string> keys) override;
   Result<> reserve(size_t bytes) override { return all_.reserve(bytes); }
   void put(std::string_view key, std::string_view value, std::optional<int64_t> ttl_ms) override {
     all_.put(name(key), value, ttl_ms);

@@ -4,6 +4,11 @@
 
 namespace kahuna::gateway::redis {
 
+Reply string_too_long() {
+  return Reply::error("ERR string exceeds maximum allowed size (" + std::to_string(kArgBytesMax) +
+                      " bytes)");
+}
+
 Reply wrong_type() {
   return Reply::error("WRONGTYPE Operation against a key holding the wrong kind of value");
 }

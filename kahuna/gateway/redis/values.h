@@ -14,6 +14,7 @@ inline bool is_collection(std::string_view value) {
   return value.starts_with(partition::kCollectionBegin);
 }
 Reply wrong_type();
+Reply string_too_long();
 
 // The string value of a key, or the error if it is a collection.
 struct Text {

@@ -136,7 +136,7 @@ Result<Reply> apply_delete(const CommandView& command, Change& change) {
 Result<Reply> apply_redis_delete(const CommandView& command, Change& change) {
   ASSIGN_OR_RETURN(const Head* found, change.newest(change.position()));
   // Older programs left no mark, but only a Redis client has written a collection.
-  if (found->alive && found->fields.type != kRedisType &&
+  if (found->alive && found->fields.type != kRedisType && !MUTANT(redis_flush_takes_native_keys) &&
       !found->value.starts_with(kCollectionBegin))
     return unchanged(Outcome::kNotSet, *found);
   return apply_delete(command, change);

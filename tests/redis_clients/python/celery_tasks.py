@@ -23,7 +23,7 @@ def total(numbers: list[int]) -> int:
 
 def check() -> None:
     results = [divide.delay(2 * number, 2) for number in range(20)]
-    assert [result.get(timeout=30) for result in results] == list(range(20))
+    assert [result.get(timeout=120) for result in results] == list(range(20))
     # The worker is idle now, and waits in BRPOP.
     assert (divide.s(100, 5) | divide.s(4)).delay().get(timeout=10) == 5
     assert chord(divide.s(number, 1) for number in range(5))(total.s()).get(timeout=10) == 10

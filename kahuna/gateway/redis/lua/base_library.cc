@@ -197,7 +197,7 @@ void open_base(lua_State* vm) {
       {"setmetatable", base_setmetatable, 12},
       {"tonumber", base_tonumber, 20},
       {"tostring", base_tostring},
-      {"type", stock("_G", "type")},
+      {.name = "type", .body = stock("_G", "type"), .takes_text = true},
       {"unpack", base_unpack},
       {"xpcall", base_xpcall, 12},
   };

@@ -221,6 +221,7 @@ Result<Reply> Interpreter::run(const Script& script, std::span<const std::string
   state_->heap.allow_large_blocks();
   Run run(state_->heap, &host);
   run.attach(vm, (*compiled)->longest_string_bytes);
+  run.settings.seed_random(host.random_seed());
   run.add_code(script.text.size());
   Reply reply;
   RETURN_IF_ERROR(protect(vm, run, [&] {

@@ -10,6 +10,7 @@
 #pragma once
 
 #include <cstddef>
+#include <cstdint>
 #include <memory>
 #include <optional>
 #include <span>
@@ -31,6 +32,8 @@ class Host {
   virtual Result<> pause(size_t bytes) = 0;
   // For redis.acl_check_cmd(). None: there is no such command.
   virtual std::optional<bool> may_call(std::span<const std::string_view> args) = 0;
+  // The seed of math.random() in this run. Redis continues one sequence from script to script.
+  virtual uint32_t random_seed() { return 0; }
 };
 
 struct Script {

@@ -27,7 +27,7 @@ int math_random(lua_State* vm) {
 
 int math_randomseed(lua_State* vm) {
   const auto seed = static_cast<uint32_t>(to_int64(luaL_checknumber(vm, 1)));
-  Run::of(vm).settings.random = uint64_t{seed} << 16 | 0x330e;
+  Run::of(vm).settings.seed_random(seed);
   return 0;
 }
 

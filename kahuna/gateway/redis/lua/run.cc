@@ -14,6 +14,8 @@ constexpr size_t kIntervalMax = 256;
 constexpr size_t kBytesPerSample = size_t{1} << 20;
 constexpr uint64_t kSampleSteps = 6;
 constexpr uint64_t kAllocationSteps = 12;  // with the collector's work
+// The bucket of a new string is walked several times, and its entries are seldom in the cache.
+constexpr uint64_t kCollisionWeight = 8;
 constexpr uint64_t kThrowSteps = 1500;
 
 }  // namespace
@@ -72,8 +74,8 @@ void Run::inspect_newest_block() {
   const uint64_t length = bucket_length(vm_, std::exchange(newest_block_, nullptr), newest_size_);
   if (length == 0) return;
   const uint64_t steps = (length - 1) * (1 + newest_size_ / (16 * kBytesPerStep));
-  steps_ += steps;
-  longest_bucket_ = std::max(longest_bucket_, steps);
+  steps_ += kCollisionWeight * steps;
+  longest_bucket_ = std::max(longest_bucket_, length - 1);
   longest_string_ = std::max(longest_string_, newest_size_);
 }
 

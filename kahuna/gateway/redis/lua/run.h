@@ -36,9 +36,11 @@ struct JsonSettings {
 };
 
 struct Settings {
-  int protocol = 2;          // of redis.setresp()
-  uint64_t random = 0x330e;  // the state of lrand48() after srand48(0)
+  int protocol = 2;     // of redis.setresp()
+  uint64_t random = 0;  // the state of lrand48()
   JsonSettings json;
+
+  void seed_random(uint32_t seed) { random = uint64_t{seed} << 16 | 0x330e; }
 };
 
 class Run {

@@ -22,6 +22,7 @@ struct Row {
   Result<Reply> (*run)(Args args, Database& db) = nullptr;
   Keys keys = kOneKey;
   int timeout_at = 0;
+  void (*needs)(Args args, const NeedRight& need) = nullptr;
 };
 
 std::span<const Row> common_rows();

@@ -1,4 +1,4 @@
-// SORT and SORT_RO, without the options that name other keys.
+// SORT and SORT_RO. Their patterns name further keys, which the transaction reads, too.
 #include <algorithm>
 #include <tuple>
 
@@ -13,7 +13,8 @@ namespace {
 struct SortOptions {
   bool is_descending = false, is_alphabetic = false, sorts = true;
   int64_t offset = 0, limit = -1;
-  size_t gets = 0;
+  std::optional<std::string_view> by, destination;
+  std::vector<std::string_view> gets;
 };
 
 Result<SortOptions> parse_sort_options(Args args) {
@@ -28,13 +29,14 @@ Result<SortOptions> parse_sort_options(Args args) {
       ASSIGN_OR_RETURN(options.offset, parse_integer(args[++i]));
       ASSIGN_OR_RETURN(options.limit, parse_integer(args[++i]));
     } else if (following >= 1 && is_keyword(args[i], "by")) {
-      if (args[++i].contains('*')) return refuse("SORT does not support BY with a pattern");
-      options.sorts = false;
+      options.by = args[++i];
+      options.sorts = options.sorts && options.by->contains('*');
     } else if (following >= 1 && is_keyword(args[i], "get")) {
-      if (args[++i] != "#") return refuse("SORT does not support GET with a pattern");
-      ++options.gets;
+      options.gets.push_back(args[++i]);
     } else if (following >= 1 && is_keyword(args[i], "store") && is_keyword(args[0], "sort")) {
-      return refuse("SORT does not support STORE");
+      options.destination = args[++i];
+      if (std::string refusal = refuse_key(args[i]); !refusal.empty())
+        return refuse(Reply::error(std::move(refusal)));
     } else {
       return refuse_syntax();
     }
@@ -42,41 +44,112 @@ Result<SortOptions> parse_sort_options(Args args) {
   return options;
 }
 
-Result<Reply> sort_elements(Args args, Database& db) {
-  ASSIGN_OR_RETURN(const SortOptions options, parse_sort_options(args));
-  ASSIGN_OR_RETURN(Database::Seen seen, db.lookup(args[1]));
-  if (!seen.exists) return Reply::list({});
-  const Type type = collections::type_of(seen.value);
-  if (type == Type::kString || type == Type::kHash) return wrong_type();
-  ASSIGN_OR_RETURN(Collection source, Collection::open(db, args[1], type, std::move(seen.value)));
-  ASSIGN_OR_RETURN(Items items, all_items(db, source));
-  if (options.sorts) {
-    for (Item& item : items) {
-      const auto score = options.is_alphabetic || item.name.empty() ? 0 : read_score(item.name);
-      if (!score) return refuse("One or more scores can't be converted into double");
-      item.score = *score;
-    }
-    std::ranges::sort(items, {}, [](const Item& item) { return std::tie(item.score, item.name); });
+void needs_to_sort(Args args, const NeedRight& need) {
+  need(access::Right::kRead, args[1], false);
+  Result<SortOptions> options = parse_sort_options(args);
+  if (!options) return;
+  if (options->destination) need(access::Right::kWrite, *options->destination, false);
+  options->gets.push_back(options->by.value_or(""));
+  for (const std::string_view pattern : options->gets)
+    if (pattern.contains('*'))
+      need(access::Right::kRead, pattern.substr(0, pattern.find('*')), true);
+}
+
+using Texts = std::vector<std::optional<std::string>>;
+
+// For each item, the string or the field of a hash that `key*` or `key*->field` names.
+Result<Texts> follow_pattern(Database& db, std::string_view pattern, std::span<const Item> items) {
+  Texts texts(items.size());
+  const size_t star = pattern.find('*');
+  for (size_t i = 0; pattern == "#" && i < items.size(); ++i) {
+    RETURN_IF_ERROR(reserve_element(db, items[i].name.size()));
+    texts[i] = items[i].name;
   }
-  if (options.is_descending && (options.sorts || type != Type::kSet)) std::ranges::reverse(items);
+  if (star == std::string_view::npos) return texts;
+  const size_t arrow = pattern.substr(0, pattern.size() - 1).find("->", star);
+  const bool names_field = arrow != std::string_view::npos;
+  std::vector<std::string> keys;
+  for (const Item& item : items) {
+    RETURN_IF_ERROR(reserve_element(db, pattern.size() + item.name.size()));
+    keys.push_back(std::string(pattern.substr(0, arrow)).replace(star, 1, item.name));
+    if (!refuse_key(keys.back()).empty()) keys.back().clear();
+  }
+  RETURN_IF_ERROR(db.prefetch(keys));
+  for (size_t i = 0; i < keys.size(); ++i) {
+    if (keys[i].empty()) continue;
+    ASSIGN_OR_RETURN(Database::Seen seen, db.lookup(keys[i]));
+    const Type wanted = names_field ? Type::kHash : Type::kString;
+    if (!seen.exists || collections::type_of(seen.value) != wanted) continue;
+    if (names_field) {
+      ASSIGN_OR_RETURN(Collection hash, open_key(db, keys[i], Type::kHash));
+      ASSIGN_OR_RETURN(const auto found, hash.find(pattern.substr(arrow + 2)));
+      if (found) texts[i] = found->value;
+    } else {
+      texts[i] = std::move(seen.value);
+    }
+    if (texts[i]) RETURN_IF_ERROR(db.reserve(texts[i]->size()));
+  }
+  return texts;
+}
+
+// Orders by score, then by value, then by name. A missing weight sorts first.
+Result<> sort_items(Database& db, const SortOptions& options, Items& items) {
+  ASSIGN_OR_RETURN(Texts weights, follow_pattern(db, options.by.value_or("#"), items));
+  for (size_t i = 0; i < items.size(); ++i) {
+    std::string weight = weights[i].value_or("");
+    std::optional<double> score = weights[i] ? 1 : 0;
+    if (options.is_alphabetic)
+      items[i].value = std::move(weight);
+    else  // Redis reads a weight up to its first zero byte.
+      score = weight[0] == '\0' ? 0 : read_score(weight.substr(0, weight.find('\0')));
+    if (!score) return refuse("One or more scores can't be converted into double");
+    items[i].score = *score;
+  }
+  std::ranges::sort(items, {},
+                    [](const Item& item) { return std::tie(item.score, item.value, item.name); });
+  return {};
+}
+
+Result<Reply> sort_elements(Args args, Database& db) {
+  ASSIGN_OR_RETURN(SortOptions options, parse_sort_options(args));
+  ASSIGN_OR_RETURN(const Database::Seen seen, db.lookup(args[1]));
+  const Type type = seen.exists ? collections::type_of(seen.value) : Type::kList;
+  if (type == Type::kString || type == Type::kHash) return wrong_type();
+  ASSIGN_OR_RETURN(Collection source, open_key(db, args[1], type));
+  ASSIGN_OR_RETURN(Items items, all_items(db, source));
+  // A set has no order of its own.
+  if (!options.sorts && type == Type::kSet) {
+    options.sorts = options.is_alphabetic = true;
+    options.by.reset();
+  }
+  if (options.sorts) RETURN_IF_ERROR(sort_items(db, options, items));
+  if (options.is_descending) std::ranges::reverse(items);
   const size_t first = std::min<size_t>(std::max<int64_t>(options.offset, 0), items.size());
   const size_t count = std::min(static_cast<size_t>(options.limit), items.size() - first);
-  Reply reply = Reply::list({});
-  for (const Item& item : std::span(items).subspan(first, count)) {
-    for (size_t i = 0; i < std::max<size_t>(options.gets, 1); ++i) {
-      if (i > 0) RETURN_IF_ERROR(reserve_element(db, item.name.size()));
-      reply.items.push_back(bulk_reply(item.name));
-    }
+
+  if (options.gets.empty()) options.gets.emplace_back("#");
+  const size_t width = options.gets.size();
+  RETURN_IF_ERROR(db.reserve(count * width * sizeof(Reply)));
+  Reply reply = Reply::list(std::vector<Reply>(count * width));
+  for (size_t column = 0; column < width; ++column) {
+    ASSIGN_OR_RETURN(Texts texts, follow_pattern(db, options.gets[column],
+                                                 std::span(items).subspan(first, count)));
+    for (size_t row = 0; row < count; ++row)
+      if (auto& text = texts[row])
+        reply.items[(row * width) + column] = Reply::bulk(*std::move(text));
   }
-  return reply;
+  if (!options.destination) return reply;
+  Items stored;
+  for (Reply& each : reply.items) stored.push_back({.name = std::move(each.text)});
+  return store_new(db, *options.destination, Type::kList, stored);
 }
 
 }  // namespace
 
 std::span<const Row> sort_rows() {
   static constexpr Row kRows[] = {
-      {"sort", -2, Effect::kReads, sort_elements},
-      {"sort_ro", -2, Effect::kReads, sort_elements},
+      {"sort", -2, Effect::kWrites, sort_elements, kOneKey, 0, needs_to_sort},
+      {"sort_ro", -2, Effect::kReads, sort_elements, kOneKey, 0, needs_to_sort},
   };
   return kRows;
 }

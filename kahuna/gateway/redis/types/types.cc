@@ -5,16 +5,19 @@
 
 namespace kahuna::gateway::redis {
 
+Result<Reply> with_refusal_as_reply(Result<Reply> reply) {
+  if (reply || !types::is_refusal(reply.error())) return reply;
+  return Reply::error(std::move(reply.error().text));
+}
+
 std::vector<Command> collection_commands() {
   using namespace types;
   std::vector<Command> commands;
   for (const auto rows : {common_rows(), hash_rows(), list_rows(), set_rows(), sorted_set_rows(),
                           range_rows(), algebra_rows(), sort_rows()}) {
     for (const Row& row : rows) {
-      const auto run = [run_row = row.run](Args args, Database& db) -> Result<Reply> {
-        Result<Reply> reply = run_row(args, db);
-        if (!reply && is_refusal(reply.error())) return Reply::error(std::move(reply.error().text));
-        return reply;
+      const auto run = [run_row = row.run](Args args, Database& db) {
+        return with_refusal_as_reply(run_row(args, db));
       };
       commands.push_back({.name = row.name,
                           .arity = row.arity,
@@ -22,7 +25,8 @@ std::vector<Command> collection_commands() {
                           .writes = row.effect == Effect::kWrites,
                           .run = run,
                           .runs_at_leader = true,
-                          .timeout_at = row.timeout_at});
+                          .timeout_at = row.timeout_at,
+                          .needs = row.needs});
     }
   }
   return commands;

@@ -11,6 +11,11 @@
 namespace kahuna::gateway::redis {
 
 std::vector<Command> collection_commands();
+// Turns a refusal (arguments.h) into its error reply.
+Result<Reply> with_refusal_as_reply(Result<Reply> reply);
+
+Result<Reply> dump(Args args, Database& db);
+Result<Reply> restore(Args args, Database& db, int64_t now_ms);
 
 // The timeout of a blocking command, given in seconds. 0: for ever. None: it is invalid, and the
 // command's `run` returns the error.
