@@ -75,7 +75,7 @@ def java(program: str) -> Prepare:
             install(["mvn", "--quiet", "--batch-mode", "-f", HERE / "java/pom.xml", "dependency:copy-dependencies",
                      f"-DoutputDirectory={folder / 'java'}"], folder)
             installed.write_bytes(wanted)
-        return ["java", "-cp", f"{folder / 'java'}/*", HERE / "java" / program]
+        return ["java", "-XX:TieredStopAtLevel=1", "-cp", f"{folder / 'java'}/*", HERE / "java" / program]
     return prepare
 
 
