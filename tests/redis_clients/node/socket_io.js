@@ -55,5 +55,6 @@ async function main() {
   assert.deepEqual((await blue.io.timeout(10_000).emitWithAck('question')).sort(), ['blue', 'red']);
   await red.close();
   await blue.close();
+  process.exit(0);  // The adapter keeps the timers of its requests running.
 }
 main().catch((error) => { console.error(error); process.exit(1); });
