@@ -21,8 +21,16 @@ void add_entry(std::string& out, Entry entry) {
   add_string(out, entry.payload);
 }
 
-[[gnu::always_inline]] inline bool take_entry(std::string_view& in, Entry& entry) {
+bool take_entry(std::string_view& in, Entry& entry) {
   return take_string(in, entry.key) && take_string(in, entry.payload);
+}
+
+// Most keys differ in their first bytes, where a loop is faster than a call of memcmp.
+bool is_below(std::string_view a, std::string_view b) {
+  const size_t head = std::min({a.size(), b.size(), size_t{8}});
+  for (size_t i = 0; i < head; ++i)
+    if (a[i] != b[i]) return static_cast<uint8_t>(a[i]) < static_cast<uint8_t>(b[i]);
+  return a < b;
 }
 
 struct Child {
@@ -135,7 +143,8 @@ struct Tree::Walk {
 };
 
 // Makes the rank of `position` relative to the child that it finds.
-Result<Tree::Spot> Tree::locate(std::string_view node, uint64_t height, Position& position) {
+[[gnu::flatten]] Result<Tree::Spot> Tree::locate(std::string_view node, uint64_t height,
+                                                 Position& position) {
   Spot spot;
   for (std::string_view rest = node; !rest.empty();) {
     Entry entry;
@@ -145,12 +154,12 @@ Result<Tree::Spot> Tree::locate(std::string_view node, uint64_t height, Position
     spot.end = node.size() - rest.size();
     bool is_here = height > 0 && rest.empty();
     if (!position.key) {
-      // Rank 0 is in the first child, also in a tree whose counts are all 0.
+      // Rank 0 is the first child even in a tree without counts.
       is_here |= position.rank == 0 || position.rank - spot.skipped < count;
     } else if (height == 0) {
-      is_here = entry.key >= *position.key;
+      is_here = !is_below(entry.key, *position.key);
     } else if (std::string_view ahead = rest, bound; take_string(ahead, bound)) {
-      is_here = bound > *position.key;
+      is_here = is_below(*position.key, bound);
     }
     if (is_here) break;
     spot.skipped += count;
@@ -278,10 +287,7 @@ Result<bool> Tree::edit_node(std::string& node, uint64_t height, Edit& edit) {
     pages_.remove(page.number);
     return unlink();
   }
-  if (is_changed && size > kPageBytes) {
-    RETURN_IF_ERROR(split(node, spot, std::move(page), height - 1, edit));
-    return true;
-  }
+  if (is_changed && size > kPageBytes) return split(node, spot, std::move(page), height - 1, edit);
   page.is_dirty |= is_changed;
   pages_.put(std::move(page));
   const size_t size_before = node.size();
@@ -310,8 +316,9 @@ Result<bool> Tree::edit_leaf(std::string& node, const Spot& spot, Edit& edit) {
 }
 
 // Stores `page`, of that height, as one or more pages, and links them in place of `spot`.
-Result<> Tree::split(std::string& parent, const Spot& spot, Pages::Page page, uint64_t height,
-                     const Edit& edit) {
+// False: `parent` is unchanged.
+Result<bool> Tree::split(std::string& parent, const Spot& spot, Pages::Page page, uint64_t height,
+                         const Edit& edit) {
   Layout layout;
   if (!layout.read(page.bytes, height)) return damaged();
   const size_t count = layout.entries.size(), entries_min = height == 0 ? 1 : 2;
@@ -347,8 +354,9 @@ Result<> Tree::split(std::string& parent, const Spot& spot, Pages::Page page, ui
     links += encode(child);
     begin = end;
   }
+  if (parent.compare(spot.begin, spot.end - spot.begin, links) == 0) return false;
   parent.replace(spot.begin, spot.end - spot.begin, links);
-  return {};
+  return true;
 }
 
 // Joins the child at that offset and the next one, both of that height, if they fit in a page.

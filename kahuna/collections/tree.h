@@ -83,8 +83,8 @@ class Tree {
   Result<> apply(Edit& edit);
   Result<bool> edit_node(std::string& node, uint64_t height, Edit& edit);
   Result<bool> edit_leaf(std::string& node, const Spot& spot, Edit& edit);
-  Result<> split(std::string& parent, const Spot& spot, Pages::Page page, uint64_t height,
-                 const Edit& edit);
+  Result<bool> split(std::string& parent, const Spot& spot, Pages::Page page, uint64_t height,
+                     const Edit& edit);
   Result<> merge(std::string& parent, size_t left_at, uint64_t height);
   Result<> fit_root(const Edit& edit);
   Result<> drop(uint64_t number, uint64_t height);

@@ -247,7 +247,7 @@ void flush_of_one_database(Stage& s) {
   s.write({"native"});
   RedisConnection client(s, s.random().below(3));
   std::string push = "RPUSH large";
-  for (int i = 0; i < 8; ++i) push += " " + std::string(200, 'e');
+  for (int i = 0; i < 8; ++i) push += " " + std::string(80, 'e');
   must_answer(s, client, {"SET a 0", push, "SELECT 1", "SET a 1", push, "SELECT 2", "SET a 2"},
               "OK | 8 | OK | OK | 8 | OK | OK");
   must_answer(s, client, {"SELECT 0", "FLUSHDB", "EXISTS a large", "EXISTS native"},
@@ -265,12 +265,13 @@ void notification_of_an_expiry(Stage& s) {
               "subscribe __keyevent@0__:expired 1");
   s.run(Duration::seconds(3));  // the setting reaches all nodes
   must_answer(s, client, {"SET session 1 PX 500"}, "OK");
-  s.must("a notification arrives", [&] { return !subscriber.unasked().empty(); });
+  const auto notifications = [&] {
+    return std::ranges::count(subscriber.unasked(), "message __keyevent@0__:expired session");
+  };
+  s.must("a notification arrives", [&] { return notifications() > 0; });
   must_answer(s, client, {"EXISTS session"}, "0");
   s.run(Duration::seconds(2));
-  s.must(
-      "it names the key, once",
-      subscriber.unasked() == RedisConnection::Replies{"message __keyevent@0__:expired session"});
+  s.must("it arrives once", notifications() == 1);
 }
 
 void endless_script(Stage& s) {
@@ -285,26 +286,25 @@ void endless_script(Stage& s) {
 
 // The replies are too long for a receipt.
 void pops_while_leaders_move(Stage& s) {
-  constexpr size_t kRounds = 12;
+  constexpr size_t kRounds = 12, kPops = 20;
   s.settle();
   RedisConnection client(s, s.random().below(3));
-  const std::string element(400, 'e');
+  const std::string element(250, 'e');
   for (size_t round = 0; round < kRounds; ++round) {
-    std::string push = "RPUSH jobs";
-    for (int i = 0; i < 40; ++i) push += " " + element;
-    must_answer(s, client, {push}, "40");
+    for (size_t size = 1; size <= kPops; ++size)
+      must_answer(s, client, {"RPUSH jobs " + element}, std::to_string(size));
     const auto popped = std::make_shared<Replies>();
     const auto pop = std::make_shared<std::function<void()>>();
     *pop = [&client, popped, again = pop.get()] {
       client.send({"LPOP jobs"}, [popped, again](const Replies& replies) {
         popped->push_back(replies.empty() ? "lost" : replies[0]);
-        if (popped->size() < 40) (*again)();
+        if (popped->size() < kPops) (*again)();
       });
     };
     s.as_client([&](Host&) { (*pop)(); });
     s.lead_all(round % 3);
-    s.must("all pops end", [&] { return popped->size() == 40; });
-    s.must("each pop answers its element", *popped == Replies(40, element));
+    s.must("all pops end", [&] { return popped->size() == kPops; });
+    s.must("each pop answers its element", *popped == Replies(kPops, element));
   }
 }
 

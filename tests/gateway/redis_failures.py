@@ -209,6 +209,18 @@ class AcrossNodes(Nodes):
         self.assertGreater(answered, 3)
         self.assertEqual(endless("EVAL", "return 1", 0), 1)
 
+    def test_a_command_reads_many_keys_that_it_does_not_name(self) -> None:
+        client, numbers = self.clients[0], range(9000)
+        for part in (numbers[:3000], numbers[3000:6000], numbers[6000:]):
+            client("MSET", *(word for number in part for word in (f"weight:{number}", -number)))
+        client("RPUSH", "numbers", *numbers)
+        client("RPUSH", "few", 1, 2)
+        self.assertEqual(client("SORT_RO", "few", "GET", "weight:*"), [b"-1", b"-2"])
+        self.assertEqual(client("SORT", "numbers", "BY", "weight:*", "LIMIT", 0, 2), [b"8999", b"8998"])
+
+    def test_scripts_draw_different_random_numbers(self) -> None:
+        self.assertGreater(len({self.clients[0]("EVAL", "return math.random(1e9)", 0) for _ in range(5)}), 1)
+
     def test_a_long_list_is_read_through_every_node(self) -> None:
         elements = [b"element %d" % i for i in range(300_000)]
         fill(self.clients[0], "RPUSH", "long", elements)

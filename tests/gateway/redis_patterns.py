@@ -45,7 +45,7 @@ ZADD lexical {{ 0 member }}; ZADD lexical < 0 many >; ( ZLEXCOUNT | ZREMRANGEBYL
 ( ZUNION | ZINTER ) keys:zset {STORE} [ WITHSCORES ]; ZDIFF keys:zset [ WITHSCORES ]; ZDIFFSTORE zset keys:zset
 ( ZUNIONSTORE | ZINTERSTORE ) zset 2 zset ( zset | set ) [ WEIGHTS weight weight ] {STORE}; ZINTERCARD keys:zset [ LIMIT count ]
 ( SORT | SORT_RO ) ( list | set | zset ) {LIMIT} [ ASC | DESC ] [ ALPHA ]; SORT ( list | set | zset ) ALPHA STORE list
-SORT ( list | zset ) BY ( str:* | hash:*->a | nothing ) {LIMIT} [ DESC ] [ GET # ] [ GET str:* ] [ GET hash:*->b ] [ STORE list ]
+SORT ( list | zset ) BY ( hash:*->c | nothing ) {LIMIT} [ DESC ] [ GET # ] [ GET str:* ] [ GET hash:*->b ] [ STORE list ]
 LCS str str [ LEN | IDX [ MINMATCHLEN count ] [ WITHMATCHLEN ] ]; BITFIELD_RO str {{ GET field offset }}
 BITFIELD str {{ [ OVERFLOW ( WRAP | SAT | FAIL ) ] ( GET field offset | ( SET | INCRBY ) field ( offset | #2 ) index ) }}
 PING [ value ]; ECHO value; PUBLISH letter value

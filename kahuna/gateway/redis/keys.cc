@@ -30,10 +30,14 @@ Result<bool> transfer(Database& db, const Transfer& how) {
   return true;
 }
 
+Reply no_such_database() {
+  return Reply::error("ERR DB index is out of range");
+}
+
 Result<Reply> transfer_to_another(Database& db, const Transfer& how) {
   if (how.to_database < 0 || how.to_database >= partition::kDatabases ||
       (how.to_database != 0 && !db.has_collections()))
-    return Reply::error("ERR DB index is out of range");
+    return no_such_database();
   if (how.to_database == db.number() && how.key == how.to_key)
     return Reply::error("ERR source and destination objects are the same");
   ASSIGN_OR_RETURN(const bool is_done, transfer(db, how));
@@ -79,6 +83,7 @@ Result<Reply> copy(Args args, Database& db) {
     } else if (is_keyword(args[i], "db") && i + 1 < args.size()) {
       const std::optional<int64_t> number = read_integer(args[++i]);
       if (!number) return not_an_integer();
+      if (*number < 0 || *number >= partition::kDatabases) return no_such_database();
       how.to_database = *number;
     } else {
       return syntax_error();

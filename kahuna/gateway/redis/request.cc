@@ -11,17 +11,23 @@
 namespace kahuna::gateway::redis {
 namespace {
 
-// A key that was read already, for a command that only looks at it. Its pages need a transaction.
+// A key that was read already, for a command that only looks at it. Its pages and other keys need a
+// transaction.
 class Read final : public KeyRecorder {
  public:
-  Read(node::Response& response, RandomStream& random) : random_(random) {
+  Read(std::string_view key, node::Response& response, RandomStream& random)
+      : key_(key), random_(random) {
     if (response.answer != node::Answer::kFound) return;
     seen_ = {.exists = true, .value = std::move(response.value), .ttl_ms = {}};
     const auto details = Body<keys::Details>::read(response.body);
     if (details && (*details)->ttl_ms() > 0)
       seen_.ttl_ms = static_cast<int64_t>((*details)->ttl_ms());
   }
-  Result<Seen> lookup(std::string_view) override { return seen_; }
+  Result<Seen> lookup(std::string_view key) override {
+    if (key == key_) return seen_;
+    needs_transaction = true;
+    return fail(ErrorCode::kInvalid, "the command needs a transaction");
+  }
   uint64_t random() override { return random_.next(); }
   // Only a command that names a field many times returns more than the value holds.
   Result<> reserve(size_t bytes) override {
@@ -32,6 +38,7 @@ class Read final : public KeyRecorder {
   }
 
  private:
+  std::string_view key_;
   RandomStream& random_;
   Seen seen_;
   size_t reserved_ = 0;
@@ -67,7 +74,7 @@ std::optional<Reply> read_response(const Command& command, Args args, node::Resp
   if (response.error.code == ErrorCode::kInvalid && command.writes) return std::nullopt;
   if (!response.ok()) return reply_of(response.error);
   if (command.fast_path) return command.fast_path->decode(args, response);
-  Read read(response, random);
+  Read read(args[1], response, random);
   Result<Reply> reply = command.run(args, read);
   if (read.needs_transaction) return std::nullopt;
   return reply ? *std::move(reply) : reply_of(reply.error());

@@ -107,6 +107,7 @@ class SharedRun {
       restart = attempt.restart();
       // Writers cannot starve a reader of a snapshot.
       if (++conflicts >= 2 && db.writes() == 0) reads_snapshot_ = true;
+      if (db.reads() > TxnDatabase::kReadsWithoutSnapshotMax) reads_snapshot_ = true;
       const auto half = static_cast<uint64_t>(backoff.next().nanos() / 2);
       const Time again = cluster_.host.clock->now() +
                          Duration::nanos(static_cast<int64_t>(half + random_.below(half + 1)));

@@ -45,6 +45,9 @@ class TxnDatabase final : public Database {
   const std::vector<std::string>& ending() const { return ending_; }
   // The attempt has read a state that no longer holds.
   bool is_overtaken() const { return is_overtaken_ || attempt_.is_overtaken(); }
+  // A commit validates so many revisions at most. An attempt that reads more needs a snapshot.
+  static constexpr size_t kReadsWithoutSnapshotMax = 2048;
+  size_t reads() const { return reads_; }
   // Counts the calls that write.
   size_t writes() const { return writes_; }
   MemoryCharge& charge() { return charge_; }
@@ -110,7 +113,7 @@ class TxnDatabase final : public Database {
   std::vector<std::string> ending_;
   size_t bytes_ = 0;                        // read
   size_t page_reads_ = 0, page_bytes_ = 0;  // the bytes: read since forget_read_pages()
-  size_t writes_ = 0;
+  size_t reads_ = 0, writes_ = 0;
   bool is_overtaken_ = false;
 };
 

@@ -13,7 +13,7 @@ namespace {
 
 enum class Operation : uint8_t { kUnion, kIntersection, kDifference };
 enum class Output : uint8_t { kReply, kStore, kCount };
-enum class Aggregate : uint8_t { kSum, kMin, kMax };
+enum class Aggregate : uint8_t { kSum, kMin, kMax, kCount };
 
 double zero_if_nan(double score) {
   return std::isnan(score) ? 0 : score;
@@ -24,8 +24,9 @@ struct Operand {
   double weight = 1;
 
   // The members of a set have the score 1.
-  double score(const Element& element) const {
-    return weight * (collection.type() == Type::kSet ? 1 : element.score);
+  double score(const Element& element, Aggregate aggregate) const {
+    if (collection.type() == Type::kSet || aggregate == Aggregate::kCount) return weight;
+    return weight * element.score;
   }
   Result<> each(const Collection::Visit& visit) {
     return collection.visit(0, collection.size(), Direction::kForward, visit);
@@ -39,8 +40,8 @@ struct Formula {
   bool has_scores = false;
 
   double combine(double total, double score) const {
-    if (aggregate == Aggregate::kSum) return zero_if_nan(total + score);
-    return aggregate == Aggregate::kMin ? std::min(total, score) : std::max(total, score);
+    if (aggregate == Aggregate::kMin) return std::min(total, score);
+    return aggregate == Aggregate::kMax ? std::max(total, score) : zero_if_nan(total + score);
   }
 };
 
@@ -63,11 +64,11 @@ Result<> intersect(Formula& formula, const Collection::Visit& visit) {
   sort_operands(formula);
   Operand& smallest = formula.operands[0];
   return smallest.each([&](const Element& element) -> Result<bool> {
-    double total = zero_if_nan(smallest.score(element));
+    double total = zero_if_nan(smallest.score(element, formula.aggregate));
     for (Operand& other : std::span(formula.operands).subspan(1)) {
       ASSIGN_OR_RETURN(const std::optional<Element> found, other.collection.find(element.name));
       if (!found) return true;
-      total = formula.combine(total, other.score(*found));
+      total = formula.combine(total, other.score(*found, formula.aggregate));
     }
     return visit({.name = element.name, .score = total});
   });
@@ -77,7 +78,7 @@ using Scores = std::map<std::string, double, std::less<>>;
 
 Result<> unite(Database& db, const Formula& formula, Operand& operand, Scores& scores) {
   return operand.each([&](const Element& element) -> Result<bool> {
-    const double score = zero_if_nan(operand.score(element));
+    const double score = zero_if_nan(operand.score(element, formula.aggregate));
     const auto [place, is_new] = scores.try_emplace(std::string(element.name), score);
     if (is_new)
       RETURN_IF_ERROR(reserve_element(db, element.name.size()));
@@ -158,6 +159,14 @@ Result<Reply> sintercard(Args args, Database& db) {
   return count_intersection(formula);
 }
 
+Result<Aggregate> parse_aggregate(std::string_view text) {
+  if (is_keyword(text, "sum")) return Aggregate::kSum;
+  if (is_keyword(text, "min")) return Aggregate::kMin;
+  if (is_keyword(text, "max")) return Aggregate::kMax;
+  if (is_keyword(text, "count")) return Aggregate::kCount;
+  return refuse_syntax();
+}
+
 Result<> parse_formula_options(Args rest, Operation operation, Output output, Formula& formula) {
   const bool combines = operation != Operation::kDifference && output != Output::kCount;
   for (size_t i = 0; i < rest.size(); ++i) {
@@ -169,10 +178,7 @@ Result<> parse_formula_options(Args rest, Operation operation, Output output, Fo
         operand.weight = *weight;
       }
     } else if (combines && following > 0 && is_keyword(rest[i], "aggregate")) {
-      formula.aggregate = Aggregate::kSum;
-      if (is_keyword(rest[++i], "sum")) continue;
-      ASSIGN_OR_RETURN(const bool is_max, parse_either(rest[i], "min", "max"));
-      formula.aggregate = is_max ? Aggregate::kMax : Aggregate::kMin;
+      ASSIGN_OR_RETURN(formula.aggregate, parse_aggregate(rest[++i]));
     } else if (output == Output::kReply && is_keyword(rest[i], "withscores")) {
       formula.has_scores = true;
     } else if (output == Output::kCount && following > 0 && is_keyword(rest[i], "limit")) {

@@ -100,8 +100,8 @@ Result<> sort_items(Database& db, const SortOptions& options, Items& items) {
     std::optional<double> score = weights[i] ? 1 : 0;
     if (options.is_alphabetic)
       items[i].value = std::move(weight);
-    else  // Redis reads a weight up to its first zero byte.
-      score = weight[0] == '\0' ? 0 : read_score(weight.substr(0, weight.find('\0')));
+    else
+      score = weight.empty() ? 0 : read_score(weight);
     if (!score) return refuse("One or more scores can't be converted into double");
     items[i].score = *score;
   }
