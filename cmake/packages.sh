@@ -2,11 +2,12 @@
 # The system packages that Kahuna needs, under Debian's names, and the function that installs them. ./dev reads this file.
 # An entry is a regular expression, since some names differ between the releases of Debian and Ubuntu.
 
-tool_packages=('g\+\+' cmake ninja-build ccache mold pkgconf git flatbuffers-compiler protobuf-compiler esbuild
+tool_packages=('g\+\+' cmake ninja-build ccache mold pkgconf git flatbuffers-compiler protobuf-compiler esbuild 'node-chart\.js'
   libcli11-dev libprotozero-dev)
 library_packages=('libboost-context1\.(8[1-9]|9[0-9])-dev' librocksdb-dev libflatbuffers-dev libgtest-dev libgmock-dev
   librapidcheck-dev libbenchmark-dev liburing-dev libfmt-dev libtomlplusplus-dev libxxhash-dev libisal-dev libssl-dev
-  libnghttp2-dev libedit-dev libsystemd-dev libmimalloc-dev 'liblua5\.1-0-dev')
+  libnghttp2-dev libedit-dev libsystemd-dev libmimalloc-dev 'liblua5\.1-0-dev' libzstd-dev zlib1g-dev
+  'libcurl4-(openssl|gnutls)-dev')
 clang_packages=(clang-19 libclang-rt-19-dev lld-19 llvm-19)
 format_packages=(clang-format-22 clang-tidy-22 python3)  # tests/lint/run says why this release
 # Network namespaces; the reader of report pages; earlier releases; models; HTTP; clients of Redis and etcd; types of the dashboard.

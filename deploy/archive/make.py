@@ -20,7 +20,8 @@ from pathlib import Path
 SOURCE = Path(__file__).resolve().parents[2]
 GLIBC = re.compile(r"(ld-linux.*|lib(c|m|dl|rt|pthread|resolv))\.so\.\d+")
 # A header of each library that is compiled into the program.
-COMPILED_IN = ["boost/json.hpp", "flatbuffers/flatbuffers.h", "CLI/CLI.hpp", "toml++/toml.h", "protozero/types.hpp", "xxhash.h"]
+COMPILED_IN = ["boost/json.hpp", "flatbuffers/flatbuffers.h", "CLI/CLI.hpp", "toml++/toml.h", "protozero/types.hpp", "xxhash.h",
+               "/usr/share/nodejs/chart.js/package.json"]
 
 
 def output_of(*words: str | Path) -> str:

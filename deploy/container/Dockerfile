@@ -7,7 +7,7 @@ RUN --mount=type=bind,target=/package \
     useradd --uid 10001 --user-group --no-log-init --home-dir /var/lib/kahuna --shell /usr/sbin/nologin kahuna \
     && tar -xzf /package/kahuna-*-linux-"$(uname -m)".tar.gz -C /usr --strip-components=1 --no-overwrite-dir \
     && apt-get update \
-    && apt-get install -y --no-install-recommends curl \
+    && apt-get install -y --no-install-recommends curl ca-certificates \
     && rm -rf /var/lib/apt/lists/*
 
 USER 10001:10001

@@ -16,6 +16,7 @@ set(CPACK_DEBIAN_PROGRAM_DESCRIPTION "Kahuna replicates every write with Raft, a
 This package has the server, the command line and the simulator.")
 set(CPACK_DEBIAN_PROGRAM_PACKAGE_SHLIBDEPS ON)
 set(CPACK_DEBIAN_PROGRAM_PACKAGE_DEPENDS adduser)
+set(CPACK_DEBIAN_PROGRAM_PACKAGE_RECOMMENDS "libcurl4t64 | libcurl4, ca-certificates")  # for S3
 set(CPACK_DEBIAN_PROGRAM_PACKAGE_CONTROL_EXTRA ${debian}/conffiles ${debian}/postinst ${debian}/prerm ${debian}/postrm)
 set(CPACK_DEBIAN_PROGRAM_PACKAGE_CONTROL_STRICT_PERMISSION ON)
 
@@ -25,6 +26,6 @@ set(CPACK_DEBIAN_LIBRARY_DESCRIPTION "This package has the C++ headers, static l
 the client, an embeddable node, Raft, actors and the simulator.")
 string(JOIN ", " CPACK_DEBIAN_LIBRARY_PACKAGE_DEPENDS libboost${Boost_VERSION_MAJOR}.${Boost_VERSION_MINOR}-dev
        libboost-context${Boost_VERSION_MAJOR}.${Boost_VERSION_MINOR}-dev librocksdb-dev
-       libflatbuffers-dev flatbuffers-compiler libfmt-dev libssl-dev liburing-dev libnghttp2-dev libisal-dev
+       libflatbuffers-dev flatbuffers-compiler libfmt-dev libssl-dev liburing-dev libnghttp2-dev libzstd-dev zlib1g-dev liblua5.1-0-dev libisal-dev
        libxxhash-dev pkg-config)
 include(CPack)

@@ -1,17 +1,18 @@
 #include "kahuna/backup/archive.h"
 
-#include <fcntl.h>
 #include <fmt/format.h>
-#include <unistd.h>
+#include <zstd.h>
 
-#include "kahuna/backup/place.h"
+#include <filesystem>
 
 namespace kahuna::backup {
 namespace {
 
-constexpr std::string_view kMagic = "KAHUNAB1";
-constexpr uint32_t kSummaryFrame = 1, kPageFrame = 2;
+constexpr std::string_view kMagic = "KAHUNAB2", kFirstMagic = "KAHUNAB1";
+constexpr uint32_t kSummaryFrame = 1, kPageFrame = 2, kKeyFrame = 3, kPackedFrame = 4;
 constexpr uint32_t kPayloadBytesMax = 8 << 20;
+// A node compresses beside its loops.
+constexpr int kZstdLevel = 1;
 
 template <class T>
 std::string_view bytes_of(const T& value) {
@@ -34,10 +35,11 @@ uint64_t fold(uint64_t sum, uint64_t hash) {
 
 struct FrameReader {
   std::string name;
-  OpenFile file;
+  std::unique_ptr<Input> input;
   uint64_t offset = 0;
   Frame frame;
   std::string payload;
+  std::optional<Cipher> cipher;
 
   std::unexpected<Error> damaged(std::string_view why) const {
     return fail(ErrorCode::kDamaged,
@@ -45,19 +47,16 @@ struct FrameReader {
                             name, offset, why));
   }
   Result<> read(void* into, size_t bytes) {
-    const size_t got = std::fread(into, 1, bytes, file.get());
+    ASSIGN_OR_RETURN(const size_t got, input->read(static_cast<char*>(into), bytes));
     offset += got;
-    if (got == bytes) return {};
-    return std::ferror(file.get()) != 0 ? system_failure("read " + name)
-                                        : damaged("its end is missing");
+    return got == bytes ? Result<>() : damaged("its end is missing");
   }
-  Result<> open(const std::string& path) {
+  Result<> open(const std::string& path, const Access& access) {
     name = path == "-" ? "standard input" : path;
-    file.reset(path == "-" ? fdopen(dup(STDIN_FILENO), "r") : std::fopen(path.c_str(), "re"));
-    if (!file) return system_failure("open " + name);
+    ASSIGN_OR_RETURN(input, storage_of(path, access)->open(path));
     std::string magic(kMagic.size(), '\0');
     RETURN_IF_ERROR(read(magic.data(), magic.size()));
-    if (magic == kMagic) return {};
+    if (magic == kMagic || magic == kFirstMagic) return {};
     if (magic.starts_with(kMagic.substr(0, kMagic.size() - 1)))
       return fail(ErrorCode::kVersion, name + " needs a newer version of this program");
     return fail(ErrorCode::kDamaged,
@@ -71,13 +70,48 @@ struct FrameReader {
     if (frame.hash != frame.hash_with(payload)) return damaged("a checksum is wrong");
     return {};
   }
-  Result<Summary> next_summary() {
-    RETURN_IF_ERROR(next());
-    Summary summary;
-    if (frame.kind != kSummaryFrame || payload.size() != sizeof summary)
+  Result<Summary> summary() const {
+    Summary its;
+    if (frame.kind != kSummaryFrame || payload.size() != sizeof its)
       return damaged("a summary is missing");
-    payload.copy(reinterpret_cast<char*>(&summary), sizeof summary);
-    return summary;
+    payload.copy(reinterpret_cast<char*>(&its), sizeof its);
+    return its;
+  }
+
+  // Returns the first summary, with the frame of the first page as the present one.
+  Result<Summary> begin(const std::string& path, const Access& access) {
+    RETURN_IF_ERROR(open(path, access));
+    RETURN_IF_ERROR(next());
+    ASSIGN_OR_RETURN(const Summary first, summary());
+    RETURN_IF_ERROR(next());
+    if (frame.kind != kKeyFrame) return first;
+    if (access.passphrase.empty())
+      return fail(ErrorCode::kInvalid, name + " is encrypted; name its key with --key-file");
+    const std::string_view salt = std::string_view(payload).substr(0, Cipher::kSaltBytes);
+    if (!cipher.emplace(access.passphrase, salt).open(payload.substr(salt.size()), bytes_of(first)))
+      return fail(ErrorCode::kInvalid, name + " is encrypted with another key");
+    RETURN_IF_ERROR(next());
+    return first;
+  }
+
+  Result<partition::DumpPage> page() {
+    if (cipher) {
+      std::optional<std::string> opened = cipher->open(payload, bytes_of(frame.read_ms));
+      if (!opened || frame.kind != kPackedFrame) return damaged("a page was changed or moved");
+      payload = *std::move(opened);
+    }
+    if (frame.kind == kPackedFrame) {
+      const uint64_t size = ZSTD_getFrameContentSize(payload.data(), payload.size());
+      std::string whole(size <= kPayloadBytesMax ? size : 0, '\0');
+      if (ZSTD_decompress(whole.data(), whole.size(), payload.data(), payload.size()) !=
+          whole.size())
+        return damaged("a page cannot be unpacked");
+      payload = std::move(whole);
+    } else if (frame.kind != kPageFrame) {
+      return damaged("a page is missing");
+    }
+    auto its = partition::decode_dump_page(payload);
+    return its ? std::move(its) : damaged("a page is missing");
   }
 };
 
@@ -89,15 +123,16 @@ std::string Summary::id() const {
   return text;
 }
 
-Result<> ArchiveWriter::begin(const std::string& path, const Summary& summary) {
-  path_ = path;
-  const int descriptor = path == "-" ? dup(STDOUT_FILENO)
-                                     : ::open((path + ".partial").c_str(),
-                                              O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, 0600);
-  if (descriptor >= 0) file_.reset(fdopen(descriptor, "w"));
-  if (!file_) return system_failure("create " + path);
-  bytes_ = std::fwrite(kMagic.data(), 1, kMagic.size(), file_.get());
+Result<> ArchiveWriter::begin(const std::string& path, const Summary& summary,
+                              const Access& access) {
+  ASSIGN_OR_RETURN(output_, storage_of(path, access)->create(path));
+  RETURN_IF_ERROR(output_->write(kMagic));
+  bytes_ = kMagic.size();
   RETURN_IF_ERROR(write_frame(kSummaryFrame, 0, bytes_of(summary)));
+  if (access.passphrase.empty()) return {};
+  const std::string salt = Cipher::draw_salt();
+  cipher_.emplace(access.passphrase, salt);
+  RETURN_IF_ERROR(write_frame(kKeyFrame, 0, salt + cipher_->seal({}, bytes_of(summary))));
   return {};
 }
 
@@ -106,20 +141,20 @@ Result<uint64_t> ArchiveWriter::write_frame(uint32_t kind, uint64_t read_ms,
   Frame frame{static_cast<uint32_t>(payload.size()), kind, read_ms};
   frame.hash = frame.hash_with(payload);
   for (const std::string_view part : {bytes_of(frame), payload})
-    if (std::fwrite(part.data(), 1, part.size(), file_.get()) != part.size())
-      return system_failure("write the backup");
+    RETURN_IF_ERROR(output_->write(part));
   bytes_ += sizeof frame + payload.size();
   return frame.hash;
 }
 
 Result<> ArchiveWriter::add(std::string_view page, uint64_t read_ms) {
-  constexpr uint64_t kStep = 256 << 10;
-  const uint64_t from = bytes_ / kStep * kStep;
-  ASSIGN_OR_RETURN(const uint64_t hash, write_frame(kPageFrame, read_ms, page));
+  std::string packed(ZSTD_compressBound(page.size()), '\0');
+  const size_t size =
+      ZSTD_compress(packed.data(), packed.size(), page.data(), page.size(), kZstdLevel);
+  if (ZSTD_isError(size) != 0) return fail(ErrorCode::kIo, ZSTD_getErrorName(size));
+  packed.resize(size);
+  if (cipher_) packed = cipher_->seal(packed, bytes_of(read_ms));
+  ASSIGN_OR_RETURN(const uint64_t hash, write_frame(kPackedFrame, read_ms, packed));
   pages_hash_ = fold(pages_hash_, hash);
-  // One large sync at the end would delay the journal of a node on the same disk.
-  if (const uint64_t to = bytes_ / kStep * kStep; to > from)
-    sync_file_range(fileno(file_.get()), off_t(from), off_t(to - from), SYNC_FILE_RANGE_WRITE);
   return {};
 }
 
@@ -127,51 +162,67 @@ Result<Summary> ArchiveWriter::finish(Summary summary) {
   summary.pages_hash = pages_hash_;
   summary.bytes = bytes_ + sizeof(Frame) + sizeof summary;
   RETURN_IF_ERROR(write_frame(kSummaryFrame, 0, bytes_of(summary)));
-  // A pipe cannot be synced.
-  if (std::fflush(file_.get()) != 0 || (fsync(fileno(file_.get())) != 0 && errno != EINVAL))
-    return system_failure("write the backup");
-  if (path_ != "-") RETURN_IF_ERROR(move_durably(path_ + ".partial", path_));
-  file_.reset();
+  RETURN_IF_ERROR(output_->finish());
+  output_.reset();
   return summary;
 }
 
-ArchiveWriter::~ArchiveWriter() {
-  if (file_ && path_ != "-") unlink((path_ + ".partial").c_str());
+void ArchiveWriter::abandon() {
+  if (output_) std::exchange(output_, nullptr)->abandon();
 }
 
-Result<Summary> read_archive(const std::string& path, const PageVisitor& visit) {
+Result<Summary> read_archive(const std::string& path, const Access& access,
+                             const PageVisitor& visit) {
   FrameReader in;
-  RETURN_IF_ERROR(in.open(path));
-  ASSIGN_OR_RETURN(const Summary first, in.next_summary());
+  ASSIGN_OR_RETURN(const Summary first, in.begin(path, access));
   std::string position;
   uint64_t records = 0, pages_hash = 0;
   do {
-    RETURN_IF_ERROR(in.next());
-    const auto page = partition::decode_dump_page(in.payload);
-    if (in.frame.kind != kPageFrame || !page || page->from != position)
-      return in.damaged("a page is missing");
-    const auto its = page->records();
+    ASSIGN_OR_RETURN(const partition::DumpPage page, in.page());
+    if (page.from != position) return in.damaged("a page is missing");
+    const auto its = page.records();
     if (!its) return in.damaged(its.error().text);
     records += its->size();
     pages_hash = fold(pages_hash, in.frame.hash);
-    if (visit) RETURN_IF_ERROR(visit(first, *page, in.frame.read_ms));
-    position = page->next;
+    if (visit) RETURN_IF_ERROR(visit(first, page, in.frame.read_ms));
+    position = page.next;
+    RETURN_IF_ERROR(in.next());
   } while (!position.empty());
-  ASSIGN_OR_RETURN(const Summary last, in.next_summary());
-  if (last.id() != first.id() || last.records != records || last.pages_hash != pages_hash)
+  ASSIGN_OR_RETURN(const Summary last, in.summary());
+  if (last.id() != first.id() || last.since != first.since || last.records != records ||
+      last.pages_hash != pages_hash)
     return in.damaged("its pages do not match its summary");
-  if (std::fgetc(in.file.get()) != EOF) return in.damaged("other data follows its end");
-  return last;
+  char more = 0;
+  ASSIGN_OR_RETURN(const size_t got, in.input->read(&more, 1));
+  return got == 0 ? Result<Summary>(last) : in.damaged("other data follows its end");
 }
 
-Result<Summary> read_summary(const std::string& path) {
+Result<Summary> read_summary(const std::string& path, const Access& access) {
   FrameReader in;
-  RETURN_IF_ERROR(in.open(path));
-  if (std::fseek(in.file.get(), -long{sizeof(Frame) + sizeof(Summary)}, SEEK_END) == 0) {
-    in.offset = static_cast<uint64_t>(std::ftell(in.file.get()));
-    if (auto summary = in.next_summary()) return summary;
-  }
-  return in.damaged("its end is missing or wrong");
+  RETURN_IF_ERROR(in.open(path, access));
+  ASSIGN_OR_RETURN(const std::string tail, in.input->tail(sizeof(Frame) + sizeof(Summary)));
+  tail.copy(reinterpret_cast<char*>(&in.frame), sizeof in.frame);
+  in.payload = tail.substr(std::min(tail.size(), sizeof in.frame));
+  if (auto summary = in.summary(); summary && in.frame.hash == in.frame.hash_with(in.payload))
+    return summary;
+  return fail(
+      ErrorCode::kDamaged,
+      path + " is damaged: its end is missing or wrong; use another copy or another backup");
+}
+
+Result<> check_key(const std::string& path, const Access& access) {
+  // A pipe can be read only once.
+  if (std::error_code code; !is_in_s3(path) && !std::filesystem::is_regular_file(path, code))
+    return {};
+  const Result<Summary> first = FrameReader().begin(path, access);
+  return first || first.error().code != ErrorCode::kInvalid ? Result<>() : fail(first.error());
+}
+
+Result<bool> has_same_key(const std::string& path, const Access& access) {
+  FrameReader in;
+  const Result<Summary> first = in.begin(path, access);
+  if (!first && first.error().code == ErrorCode::kIo) return fail(first.error());
+  return first && in.cipher.has_value() == !access.passphrase.empty();
 }
 
 }  // namespace kahuna::backup

@@ -1,7 +1,11 @@
 // Reads and writes one backup, as a file or a stream. Numbers are little endian. All calls block.
 //
-//   backup = "KAHUNAB1" · frame(Summary) · frame(dump::Page)… · frame(Summary)
-//   frame  = length u32 · kind u32 (1 summary, 2 page) · read_ms u64 · XXH3 u64 · payload
+//   backup = "KAHUNAB2" · frame(Summary) · [frame(key)] · frame(page)… · frame(Summary)
+//   frame  = length u32 · kind u32 (1 summary, 3 key, 4 page) · read_ms u64 · XXH3 u64 · payload
+//   key    = salt · the tag of an empty text, with the first summary as its context (cipher.h)
+//   page   = zstd(dump::Page); after a key it is sealed, with read_ms as its context
+//
+// "KAHUNAB1" has no key, and its pages are of kind 2 and not compressed.
 //
 //   A1 the hash covers the frame's other fields and its payload;
 //   A2 the last summary counts the pages' records and folds their hashes in order. So a backup that
@@ -11,6 +15,8 @@
 #include <cstdio>
 #include <functional>
 
+#include "kahuna/backup/cipher.h"
+#include "kahuna/backup/storage.h"
 #include "kahuna/partition/dump.h"
 
 namespace kahuna::backup {
@@ -37,28 +43,34 @@ using OpenFile = std::unique_ptr<std::FILE, FileCloser>;
 
 class ArchiveWriter {
  public:
-  // Writes PATH.partial, which only the owner may read, or standard output for "-".
-  Result<> begin(const std::string& path, const Summary& summary);
+  Result<> begin(const std::string& path, const Summary& summary, const Access& access = {});
   // `read_ms`: the cluster's time when the page was read, or a little more.
   Result<> add(std::string_view page, uint64_t read_ms);
   // Completes the summary, syncs the file and gives it its name.
   Result<Summary> finish(Summary summary);
-  ~ArchiveWriter();  // removes an unfinished file
+  // As Output::abandon().
+  void abandon();
 
  private:
   Result<uint64_t> write_frame(uint32_t kind, uint64_t read_ms, std::string_view payload);
 
-  std::string path_;
-  OpenFile file_;
+  std::unique_ptr<Output> output_;
+  std::optional<Cipher> cipher_;
   uint64_t bytes_ = 0, pages_hash_ = 0;
 };
 
 // Gets the backup's first summary with each page. Later pages may still turn out damaged.
 using PageVisitor =
     std::function<Result<>(const Summary&, const partition::DumpPage&, uint64_t read_ms)>;
-// Reads and verifies all of a file, or of standard input for "-". kDamaged, kVersion, kNotFound, kIo.
-Result<Summary> read_archive(const std::string& path, const PageVisitor& visit = {});
-// Reads only the end of a file.
-Result<Summary> read_summary(const std::string& path);
+// Reads and verifies all of a file, or of standard input for "-". kDamaged, kVersion, kNotFound, kIo,
+// and kInvalid without its key.
+Result<Summary> read_archive(const std::string& path, const Access& access = {},
+                             const PageVisitor& visit = {});
+// Reads only the end of a file, and needs no key.
+Result<Summary> read_summary(const std::string& path, const Access& access = {});
+// Fails with kInvalid if the backup is encrypted with another key.
+Result<> check_key(const std::string& path, const Access& access);
+// Whether a new backup would be encrypted as that one is.
+Result<bool> has_same_key(const std::string& path, const Access& access);
 
 }  // namespace kahuna::backup

@@ -1,10 +1,10 @@
 #include "kahuna/backup/catalog.h"
 
 #include <sys/file.h>
-#include <sys/stat.h>
-#include <unistd.h>
 
 #include <algorithm>
+#include <ranges>
+#include <set>
 
 #include "kahuna/backup/place.h"
 
@@ -15,11 +15,11 @@ std::string path_of(const std::string& directory, const std::string& id) {
 }
 
 bool is_directory(const std::string& path) {
-  struct stat about = {};
-  return path != "-" && stat(path.c_str(), &about) == 0 && S_ISDIR(about.st_mode);
+  return storage_of(path)->is_directory(path);
 }
 
 Result<OpenFile> lock_directory(const std::string& directory) {
+  if (is_in_s3(directory)) return OpenFile();
   RETURN_IF_ERROR(make_directories(directory));
   OpenFile file(std::fopen(directory.c_str(), "re"));
   if (!file) return system_failure("open " + directory);
@@ -28,14 +28,16 @@ Result<OpenFile> lock_directory(const std::string& directory) {
   return fail(ErrorCode::kInUse, "another command writes to " + directory + "; wait for its end");
 }
 
-Result<Catalog> read_catalog(const std::string& directory) {
-  ASSIGN_OR_RETURN(const auto names, names_in(directory));
+Result<Catalog> read_catalog(const std::string& directory, const Access& access) {
+  ASSIGN_OR_RETURN(const auto names, storage_of(directory, access)->names(directory));
   Catalog catalog;
   for (const std::string& name : names) {
     if (!name.ends_with(".backup") || name.starts_with('.')) continue;
     const std::string path = directory + "/" + name;
-    if (const Result<Summary> summary = read_summary(path))
+    if (const Result<Summary> summary = read_summary(path, access))
       catalog.push_back({summary->id(), path, *summary});
+    else if (is_in_s3(path) && summary.error().code == ErrorCode::kIo)
+      return fail(summary.error());
     else
       catalog.push_back({name.substr(0, name.rfind('.')), path, {}, summary.error().text});
   }
@@ -59,25 +61,33 @@ Result<Catalog> chain_of(const Catalog& catalog, const std::string& id) {
   return chain;
 }
 
-void verify(Catalog& catalog) {
+void verify(Catalog& catalog, const Access& access) {
   for (Stored& each : catalog) {
-    if (const auto read = read_archive(each.path); !read) each.flaw = read.error().text;
+    if (const auto read = read_archive(each.path, access); !read) each.flaw = read.error().text;
     if (const auto chain = chain_of(catalog, each.id); !chain) each.flaw = chain.error().text;
   }
 }
 
-Result<Leftovers> sweep(const std::string& directory, bool removes) {
-  ASSIGN_OR_RETURN(const auto names, names_in(directory));
-  Leftovers found;
-  for (const std::string& name : names) {
-    const std::string path = directory + "/" + name;
-    struct stat about = {};
-    if (!name.ends_with(".backup.partial") || lstat(path.c_str(), &about) != 0) continue;
-    if (removes && unlink(path.c_str()) != 0) return system_failure("remove " + path);
-    found.names.push_back(name);
-    found.bytes += static_cast<uint64_t>(about.st_size);
+// The newest go first, so an interruption leaves no backup without its parent.
+Result<> remove_old(const std::string& directory, ClusterId cluster, size_t kept,
+                    const Access& access) {
+  ASSIGN_OR_RETURN(const Catalog catalog, read_catalog(directory, access));
+  const std::unique_ptr<Storage> storage = storage_of(directory, access);
+  std::set<std::string> parents;
+  for (const Stored& each : catalog | std::views::reverse) {
+    if (each.summary.cluster != cluster) continue;
+    if (kept == 0 && !parents.contains(each.id)) {
+      RETURN_IF_ERROR(storage->remove(each.path));
+      continue;
+    }
+    parents.insert(each.summary.parent_id());
+    if (kept > 0 && chain_of(catalog, each.id)) --kept;
   }
-  return found;
+  return {};
+}
+
+Result<Leftovers> sweep(const std::string& directory, bool removes) {
+  return storage_of(directory)->sweep(directory, ".backup", removes);
 }
 
 }  // namespace kahuna::backup

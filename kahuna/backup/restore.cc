@@ -20,7 +20,7 @@ Result<Chosen> choose_chain(const Source& source) {
         ErrorCode::kInvalid,
         "--backup and --as-of choose from a directory of backups, and " + source.path + " is none");
   }
-  ASSIGN_OR_RETURN(Catalog catalog, read_catalog(source.path));
+  ASSIGN_OR_RETURN(Catalog catalog, read_catalog(source.path, source.access));
   if (catalog.empty()) return fail(ErrorCode::kNotFound, source.path + " holds no finished backup");
   if (!source.id.empty()) {
     ASSIGN_OR_RETURN(catalog, chain_of(catalog, source.id));
@@ -46,7 +46,7 @@ class Layers {
   Layers(NewCluster& cluster, Timestamp moment) : cluster_(cluster), moment_(moment) {}
   Timestamp moment() const { return moment_; }
 
-  Result<> read(const std::string& path, bool is_oldest) {
+  Result<> read(const std::string& path, const Access& access, bool is_oldest) {
     std::vector<partition::PositionRange> whole;
     previous_.clear();
     const auto visit = [&](const Summary& summary, const partition::DumpPage& page,
@@ -61,7 +61,7 @@ class Layers {
       }
       return add(page, read_ms);
     };
-    RETURN_IF_ERROR(read_archive(path, visit));
+    RETURN_IF_ERROR(read_archive(path, access, visit));
     if (!whole.empty()) closed_.push_back(std::move(whole));
     is_newest_ = false;
     return {};
@@ -101,11 +101,14 @@ class Layers {
 
 Result<Founded> restore(const Source& source, const Target& target) {
   ASSIGN_OR_RETURN(const Chosen chosen, choose_chain(source));
+  // A wrong key leaves no directory behind.
+  if (const std::string& path = chosen.chain.back().path; path != "-")
+    RETURN_IF_ERROR(check_key(path, source.access));
   NewCluster cluster(target);
   RETURN_IF_ERROR(cluster.begin());
   Layers layers(cluster, chosen.moment);
   for (size_t i = chosen.chain.size(); i-- > 0;)
-    RETURN_IF_ERROR(layers.read(chosen.chain[i].path, i == 0));
+    RETURN_IF_ERROR(layers.read(chosen.chain[i].path, source.access, i == 0));
   return cluster.finish(layers.moment());
 }
 

@@ -10,6 +10,7 @@ struct Source {
   std::string id = {};  // only this backup and its ancestors count; empty: all
   // 0: the newest backup. A time in the millisecond of a backup names that backup.
   Timestamp moment = {};
+  Access access = {};
 };
 
 // kInvalid: no backup covers the moment. Other errors: read_archive(), chain_of(), NewCluster::begin().

@@ -52,7 +52,7 @@ Result<> RestoredState::add(const partition::DumpPage& page,
     }
     ASSIGN_OR_RETURN(const auto moved, moved_ahead(position, record));
     if (moved) record.value = *moved;
-    if (position < partition::user_positions()) founded_.has_users = true;
+    if (partition::is_record_of_users(position)) founded_.has_users = true;
     put_record(batch, position, record, kRestoredBase.index);
   }
   founded_.records += records.size();

@@ -20,23 +20,36 @@ constexpr uint64_t kPagesPerSecond = 256, kPageBytesMin = 16 << 10;
 
 // An empty summary: the backup is a full one.
 Result<Summary> choose_parent(const TakeOptions& options, ClusterId cluster) {
-  RETURN_IF_ERROR(sweep(options.directory, /*removes=*/true));
+  const std::string& directory = options.directory;
+  if (!is_in_s3(directory)) {
+    RETURN_IF_ERROR(sweep(directory, /*removes=*/true));
+  } else if (options.kept > 0) {
+    // An id ends with the cluster's. The credentials may lack the right to list uploads.
+    const std::string id = Summary{cluster}.id();
+    (void)storage_of(directory, options.access)
+        ->sweep(directory, id.substr(id.rfind('-')) + ".backup", /*removes=*/true);
+  }
   if (options.full) return Summary();
-  ASSIGN_OR_RETURN(const Catalog catalog, read_catalog(options.directory));
+  ASSIGN_OR_RETURN(const Catalog catalog, read_catalog(directory, options.access));
   std::string id = options.parent;
   for (const Stored& each : catalog)
     if (options.parent.empty() && each.summary.cluster == cluster) id = each.id;
   const Result<Catalog> chain = chain_of(catalog, id);
   if (!chain && !options.parent.empty()) return fail(chain.error());
-  if (!chain || chain->size() >= kChainMax || chain->back().summary.cluster != cluster)
+  if (!chain || chain->size() >= options.chain_max || chain->back().summary.cluster != cluster)
     return Summary();
-  return chain->back().summary;
+  ASSIGN_OR_RETURN(const bool is_same, has_same_key(chain->back().path, options.access));
+  return is_same ? chain->back().summary : Summary();
 }
 
 class Taking {
  public:
   Taking(Host& host, const Call& ask, const TakeOptions& options)
-      : host_(host), call_(ask), options_(options) {}
+      : host_(host), call_(ask), options_(options) {
+    options_.access.is_cancelled = is_cancelled_;
+  }
+  // A worker may still wait for S3 when the fiber is cancelled.
+  ~Taking() { *is_cancelled_ = true; }
 
   Result<Summary> run(Suspend s) {
     RETURN_IF_ERROR(prepare(s));
@@ -45,10 +58,17 @@ class Taking {
     summary_.at = now.version;
     RETURN_IF_ERROR(hold(s, summary_, kHoldTime));
     Result<Summary> written = write(s);
+    if (!written) off_loop(s, host_, [out = out_] { return out->abandon(), true; });
     // A hold that cannot be released now expires.
     if (!written || written->keeps_history == 0) (void)hold(s, summary_, {});
     if (written && parent_.keeps_history != 0) (void)hold(s, parent_, {});
-    return written;
+    if (!written || options_.kept == 0) return written;
+    const Result<> removed = off_loop(s, host_, [its = options_, cluster = written->cluster] {
+      return remove_old(its.directory, cluster, its.kept, its.access);
+    });
+    if (removed) return written;
+    return fail(removed.error().code,
+                "the backup was taken, but old ones remain: " + removed.error().text);
   }
 
  private:
@@ -88,8 +108,10 @@ class Taking {
   Result<Summary> write(Suspend s) {
     const std::string path =
         options_.directory == "-" ? "-" : path_of(options_.directory, summary_.id());
-    RETURN_IF_ERROR(off_loop(
-        s, host_, [out = out_, path, first = summary_] { return out->begin(path, first); }));
+    RETURN_IF_ERROR(
+        off_loop(s, host_, [out = out_, path, first = summary_, access = options_.access] {
+          return out->begin(path, first, access);
+        }));
     summary_.has_history = parent_.keeps_history;
     partition::DumpRequest next{.since = parent_.at, .history = parent_.keeps_history != 0};
     if (options_.bytes_per_second > 0)
@@ -132,7 +154,9 @@ class Taking {
 
   Host& host_;
   const Call& call_;
-  const TakeOptions& options_;
+  TakeOptions options_;
+  const std::shared_ptr<std::atomic<bool>> is_cancelled_ =
+      std::make_shared<std::atomic<bool>>(false);
   OpenFile lock_;
   const std::shared_ptr<ArchiveWriter> out_ = std::make_shared<ArchiveWriter>();
   Summary summary_, parent_;

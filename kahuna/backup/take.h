@@ -16,6 +16,10 @@ struct TakeOptions {
   std::string parent = {};        // an id; empty: the cluster's newest backup there
   uint64_t bytes_per_second = 0;  // that the cluster reads; 0: no limit
   Duration keep_history = {};
+  Access access = {};
+  size_t chain_max = kChainMax;
+  // For a schedule: as in remove_old(). It also aborts the cluster's unfinished uploads. 0: all stay.
+  size_t kept = 0;
 };
 
 // Sends a request to the cluster, and retries across changes of leader.
