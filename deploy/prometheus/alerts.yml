@@ -78,3 +78,17 @@ groups:
         annotations:
           summary: "{{ $labels.instance }} has begun to lead {{ $value }} times in 15 minutes"
           description: "Nodes lose sight of each other. Check processors, disks and network."
+      - alert: KahunaBackupTooOld
+        expr: min by (job) (kahuna_backup_age_seconds) > 2 * max by (job) (kahuna_backup_interval_seconds) + 600
+        for: 5m
+        labels: {severity: critical}
+        annotations:
+          summary: "The last good backup is {{ $value | humanizeDuration }} old"
+          description: "kahuna backup schedule prints the error of the last attempt."
+      - alert: KahunaQuotaFull
+        expr: max by (job) (kahuna_quotas_full) > 0
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $value }} prefixes or databases refuse writes for their quotas"
+          description: "kahuna quota list names them. Delete keys there, or raise the quota."

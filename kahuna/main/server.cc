@@ -15,11 +15,13 @@
 
 #include "kahuna/cli/advertise.h"
 #include "kahuna/cli/cores.h"
+#include "kahuna/cli/data/backup_key.h"
 #include "kahuna/cli/log.h"
 #include "kahuna/cli/memory.h"
 #include "kahuna/client/limits.h"
 #include "kahuna/engine/memory_engine.h"
 #include "kahuna/engine/rocks_engine.h"
+#include "kahuna/gateway/backups/scheduled.h"
 #include "kahuna/gateway/backups/site.h"
 #include "kahuna/gateway/etcd/frontend.h"
 #include "kahuna/gateway/native/native.h"
@@ -28,6 +30,7 @@
 #include "kahuna/gateway/server/server.h"
 #include "kahuna/main/descriptors.h"
 #include "kahuna/main/loop_world.h"
+#include "kahuna/main/process_figures.h"
 #include "kahuna/main/protection.h"
 #include "kahuna/node/node.h"
 #include "kahuna/partition/state_machine.h"
@@ -40,6 +43,7 @@ namespace {
 constexpr Duration kBootCheckInterval = Duration::millis(10);
 constexpr Duration kBootPatience = Duration::seconds(10);
 constexpr Duration kWaitingInterval = Duration::seconds(60);
+constexpr Duration kHistoryInterval = Duration::seconds(10);
 constexpr size_t kSegmentsInUse = 4;
 // A disk may go on damaging: it is given some time.
 constexpr Duration kPauseBeforeStartingAgain = Duration::seconds(1);
@@ -91,7 +95,8 @@ node::OpenFrontend etcd_front(const cli::ServerOptions& options,
 }
 
 node::Options node_options(const cli::ServerOptions& options, const cli::Advertised& advertised,
-                           const Descriptors& descriptors, Protection& protection, cli::Log& log) {
+                           const Descriptors& descriptors, Protection& protection, cli::Log& log,
+                           const backup::Access& backups) {
   node::Options result;
   result.security = protection.of_node();
   result.open_door = gateway::open_native;
@@ -123,7 +128,15 @@ node::Options node_options(const cli::ServerOptions& options, const cli::Adverti
   const gateway::http::Limits limits = port_limits(options, descriptors);
   const gateway::http::MakeSite site = gateway::backups::with_backups(
       gateway::http::make_root,
-      {options.backup_dir, options.name, options.listen, options.partitions});
+      {options.backup_dir, options.name, options.listen, options.partitions, backups});
+  result.take_backup = gateway::backups::take_scheduled(backups.passphrase);
+  result.on_backup = [&log](const Result<node::TakenBackup>& taken) {
+    if (!taken) return log.warn("backup-failed", {{"text", taken.error().text}});
+    log.info("backup", {{"id", taken->id}, {"bytes", std::to_string(taken->bytes)}});
+  };
+  result.history_interval = kHistoryInterval;
+  result.measure_process = measure_process;
+  measure_process();
   if (options.http)
     result.fronts.push_back(
         protection.around_http(gateway::http::open_http(*options.http, protection.around(site), limits)));
@@ -234,6 +247,11 @@ class Server {
       std::fprintf(stderr, "kahuna: %s\n", opened.error().text.c_str());
       return cli::kUsage;
     }
+    const Result<backup::Access> backups = cli::read_backup_key(options_.backup_key_file);
+    if (!backups) {
+      std::fprintf(stderr, "kahuna: --backup-key-file: %s\n", backups.error().text.c_str());
+      return cli::kUsage;
+    }
     const net::Loop& loop = world_.loop();
     if (!loop.fallback_reason().empty()) {
       log_.warn("io-fallback",
@@ -248,7 +266,7 @@ class Server {
     if (!advertised_.warning.empty()) log_.warn("address", {{"text", advertised_.warning}});
     world_.on_signal([this](int number) { on_signal(number); });
     started_ = world_.host().clock->now();
-    node::Options options = node_options(options_, advertised_, descriptors_, protection_, log_);
+    node::Options options = node_options(options_, advertised_, descriptors_, protection_, log_, *backups);
     const std::string memory_mib = std::to_string(options.memory_bytes >> 20);
     if (std::max(options.memory_bytes, options.request_memory_bytes) > cli::machine_memory_bytes())
       log_.warn("memory", {{"mib", memory_mib},
@@ -430,7 +448,9 @@ int run_server(const cli::ServerOptions& given) {
   if (!options.backup_dir.empty()) ++loop_options.offload_threads;  // a restore keeps one for long
   std::vector<std::unique_ptr<net::Loop>> loops;
   for (size_t i = 0; i < options.loops; ++i) {
-    Result<std::unique_ptr<net::Loop>> loop = net::Loop::create(loop_options);
+    net::LoopOptions its = loop_options;
+    if (i == 0) ++its.offload_threads;  // a scheduled backup keeps one while it waits for S3
+    Result<std::unique_ptr<net::Loop>> loop = net::Loop::create(its);
     if (!loop) {
       std::fprintf(stderr, "kahuna: %s\n", loop.error().text.c_str());
       return cli::kNegative;

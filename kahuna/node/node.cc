@@ -145,6 +145,9 @@ NodeStatus NodeImpl::status() {
   status.loops = loops();
   status.memory_bytes = options_.memory_bytes;
   status.disk_full = shards_.is_disk_full();
+  status.wall_ms = host_.clock->wall().nanos() / 1'000'000;
+  status.segment_bytes = options_.journal.segment_bytes;
+  operations_.describe(status);
   if (identity_ && identity_->founding()) {
     status.cluster = identity_->founding()->cluster;
     status.roster = peers_.roster();

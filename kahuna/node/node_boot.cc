@@ -108,6 +108,7 @@ Result<> NodeImpl::start_groups(Suspend s) {
   reconciler_.open(founding, identity_->node());
   horizon_.open(*engine_);
   gate_.directory.update();
+  operations_.on_meta();
   if (!options_.security.tls) gate_.directory.trust_own_log();
   service_.open(map_.map(), identity_->node());
   RETURN_IF_ERROR(peers_.open(s));

@@ -11,6 +11,7 @@
 #include "kahuna/node/loops/local_meta.h"
 #include "kahuna/node/loops/shards.h"
 #include "kahuna/node/node.h"
+#include "kahuna/node/operations/operations.h"
 #include "kahuna/node/peers/peers.h"
 #include "kahuna/node/scrubber.h"
 #include "kahuna/node/services/watches.h"
@@ -193,6 +194,7 @@ class NodeImpl final : public Node,
   Scrubber scrubber_;
   const std::unique_ptr<Placing> placing_ = Placing::create(
       {host_, options_, identity_, meta_, map_, shards_, service_, serving_.router, peers_});
+  Operations operations_{host_, options_, meta_, service_, serving_.router, *shared_.quotas};
   std::unique_ptr<Listener> listener_;
   OtherLoops other_loops_{serving_, shards_, peers_, map_};
 };

@@ -42,6 +42,7 @@ void NodeImpl::subscribe() {
   });
   events_.subscribe<MetaServing>([this](const auto&) {
     peers_.on_meta_serving();
+    operations_.on_meta();
     placing_->on_meta();
   });
   events_.subscribe<MetaApplied>([this](const auto&) {
@@ -49,6 +50,7 @@ void NodeImpl::subscribe() {
     horizon_.update();
     placing_->on_meta();
     gate_.directory.update();
+    operations_.on_meta();
   });
   events_.subscribe<ShapeChanged>([this](const auto&) { placing_->on_shape(); });
   events_.subscribe<StorageFailed>([this](const auto& event) {

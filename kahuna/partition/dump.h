@@ -1,7 +1,7 @@
 // The query behind backups: raw records in the order of their positions, a page at a time. A request
 // names a position and no partition, so a walk follows splits and merges.
 //
-//   U1 the pages of a walk tile all positions. Of meta's records they hold only the users;
+//   U1 the pages of a walk tile all positions. Of meta's records they hold only the users and the quotas;
 //   U2 a page waits for the intents in its range, as every read does;
 //   U3 a page of changes holds all records written after `since`, tombstones included, and all live
 //      records with a deadline. If the partition has purged a later deletion, the page is whole.
@@ -45,6 +45,9 @@ struct DumpPage {
   Result<Records> records() const;
 };
 Result<DumpPage> decode_dump_page(std::string_view body);
+
+// Whether a page has the users there.
+bool is_record_of_users(std::string_view position);
 
 // Ignores intents, and leaves `log_time` at the applied one. The partition owns `ask.from`.
 Result<DumpPage> dump_page(StateMachine& state, const DumpRequest& ask, Timestamp at);

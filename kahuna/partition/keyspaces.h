@@ -21,6 +21,8 @@ Result<Answer> read_keyspace(StateMachine& state, const Query& query);
 Result<> expire_in_keyspace(Change& change, std::string_view position, size_t& work);
 // For a record of kKeyspaceType: whether it is a root.
 bool is_keyspace_root(std::string_view position);
+// The position behind all records of the keyspace that has this one, which is no root.
+std::string behind_keyspace(std::string_view position);
 // keyspace::restored_root() for a root that was written at `at` and is restored at `now`.
 Result<std::string> restored_keyspace_root(std::string_view root, Timestamp at, Timestamp now);
 // Whether the keyspace of that key lies here and has not reached the revision.

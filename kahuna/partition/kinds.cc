@@ -11,6 +11,7 @@
 #include "kahuna/partition/redis_keys.h"
 #include "kahuna/partition/reshape.h"
 #include "kahuna/partition/transactions.h"
+#include "kahuna/partition/usage.h"
 #include "runtime/check.h"
 #include "runtime/probe.h"
 
@@ -380,6 +381,14 @@ constexpr std::array kKinds{
     of_keyspaces(kKeyspaceWrite, "keyspace-write"),
     of_keyspaces(kKeyspaceRead, "keyspace-read"),
     of_keyspaces(kKeyspaceAwait, "keyspace-await"),
+    Kind{.number = kUsage,
+         .name = "usage",
+         .permission = Permission::kAdmin,
+         .level = kUsageLevel,
+         .read = read_usage,
+         .is_durable = true,
+         .checks_itself = true,
+         .is_of_nodes = true},
     Kind{.number = kDump,
          .name = "backup",
          .permission = Permission::kAdmin,

@@ -23,6 +23,12 @@ inline constexpr uint8_t kLeaseType = 1;  // of a record (record.h)
 inline constexpr LogTime kLeaseEnded{1};  // the deadline of a lease whose keys await the drop
 inline constexpr size_t kLeaseKeysMax = 100'000;
 
+struct LeaseTerms {
+  uint64_t ttl_ms = 0, keys = 0;
+};
+// Of the value of its record.
+LeaseTerms terms_of_lease(std::string_view value);
+
 // Ids are written as 16 hexadecimal digits.
 std::string lease_name(uint64_t id);
 std::optional<uint64_t> lease_id(std::string_view name);

@@ -1,4 +1,4 @@
-// A StateMachine's private state, for state_machine.cc, state_reads.cc, state_reshape.cc and commands/dump.cc only.
+// A StateMachine's private state, for state_machine.cc, state_reads.cc, state_reshape.cc, commands/dump.cc and commands/usage.cc only.
 #pragma once
 
 #include <deque>
@@ -12,6 +12,7 @@
 #include "kahuna/partition/gaps.h"
 #include "kahuna/partition/head_cache.h"
 #include "kahuna/partition/operation_table.h"
+#include "kahuna/partition/prefix_sizes.h"
 #include "kahuna/partition/reshape.h"
 #include "kahuna/partition/restored.h"
 #include "kahuna/partition/rows.h"
@@ -61,6 +62,7 @@ struct StateMachine::State {
   bool ephemeral_whole = false;  // all its parts are here
   std::vector<std::string> ephemeral_parts, ephemeral_taken;
   Derived derived;
+  PrefixSizes prefix_sizes;
   Gaps gaps;
   Transactions transactions;
   Timestamp purged;              // as in the header

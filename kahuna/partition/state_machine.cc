@@ -193,6 +193,7 @@ class StateMachine::Applying final : public Change {
       if (const auto tree = tree_of(found.value); tree && tree != tree_of(head.value))
         dropped_.emplace_back(at, *tree);
     state_.derived.on_write(at, found, head, log_time());
+    state_.prefix_sizes.on_write(at, found, head);
     if (found.alive && !head.alive) {
       const auto writes = uint64_t(found.revision.value() - found.created.revision.value()) + 1;
       const uint64_t rows = std::min<uint64_t>(writes, state_.limits.revisions);

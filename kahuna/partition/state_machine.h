@@ -223,6 +223,8 @@ struct Reshaped {
 };
 
 struct DumpRequest;
+struct Answer;
+struct Query;
 struct DumpPage;
 struct ListRequest;
 struct ListPage;
@@ -390,6 +392,7 @@ class StateMachine {
  private:
   struct State;
   class Applying;
+  friend Result<Answer> read_usage(StateMachine& machine, const Query& query);
   friend Result<DumpPage> dump_page(StateMachine& machine, const DumpRequest& ask, Timestamp at);
   explicit StateMachine(std::unique_ptr<State> state);
   std::unique_ptr<State> state_;

@@ -32,12 +32,13 @@ Result<Outcome> work_on_files(const Settings& settings, const Job& job) {
   ASSIGN_OR_RETURN(outcome.backups, backup::chain_of(outcome.backups, job.id));
   if (job.action == Action::kValidate)
     for (const backup::Stored& each : outcome.backups)
-      RETURN_IF_ERROR(backup::read_archive(each.path));
+      RETURN_IF_ERROR(backup::read_archive(each.path, settings.access));
   if (job.action != Action::kRestore) return outcome;
   if (job.time_ms < 0 || job.time_ms >= int64_t{1} << 47)
     return fail(ErrorCode::kInvalid, "targetTimeMs must be 0, or milliseconds since 1970");
   ASSIGN_OR_RETURN(outcome.target, confined(settings, job.target));
-  const backup::Source source{settings.directory, job.id, txn::timestamp_of(uint64_t(job.time_ms))};
+  const backup::Source source{settings.directory, job.id, txn::timestamp_of(uint64_t(job.time_ms)),
+                              settings.access};
   const backup::Target target{
       outcome.target, {{settings.name, settings.address}}, settings.partitions};
   ASSIGN_OR_RETURN(outcome.founded, backup::restore(source, target));
@@ -60,21 +61,26 @@ Result<Outcome> Runner::execute(Suspend s, const Job& job) {
   return outcome;
 }
 
-Result<Outcome> Runner::take(Suspend s, const Job& job) {
-  const backup::Call send = [this](Suspend its, txn::Request wanted) -> Result<txn::Reply> {
+backup::Call call_by(Requests& requests) {
+  return [&requests](Suspend its, txn::Request wanted) -> Result<txn::Reply> {
     node::Request request;
     request.command.kind = partition::CommandKind(wanted.kind);
     request.command.key = std::move(wanted.key);
     request.command.body = std::move(wanted.body);
     request.at = wanted.at;
-    node::Response response = requests_.call(its, std::move(request));
+    node::Response response = requests.call(its, std::move(request));
     if (!response.ok()) return fail(ErrorCode::kUnavailable, std::move(response.error.text));
     return txn::Reply{.body = std::move(response.body), .version = response.version};
   };
+}
+
+Result<Outcome> Runner::take(Suspend s, const Job& job) {
   const backup::TakeOptions options{.directory = settings_.directory,
                                     .full = job.action != Action::kIncremental,
-                                    .parent = job.id};
-  ASSIGN_OR_RETURN(const backup::Summary taken, backup::take(s, requests_.host, send, options));
+                                    .parent = job.id,
+                                    .access = settings_.access};
+  ASSIGN_OR_RETURN(const backup::Summary taken,
+                   backup::take(s, requests_.host, call_by(requests_), options));
   return Outcome{.backups = {{taken.id(), {}, taken}}};
 }
 

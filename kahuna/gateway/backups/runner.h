@@ -6,6 +6,7 @@
 
 #include "kahuna/backup/catalog.h"
 #include "kahuna/backup/new_cluster.h"
+#include "kahuna/backup/take.h"
 #include "kahuna/gateway/server/requests.h"
 
 namespace kahuna::gateway::backups {
@@ -42,13 +43,18 @@ struct Settings {
   std::string name;
   Address address;
   size_t partitions = 0;
+  backup::Access access = {};
   std::shared_ptr<std::atomic<bool>> is_busy = std::make_shared<std::atomic<bool>>(false);
 };
+
+inline constexpr Duration kBackupTimeout = Duration::seconds(15);
+// `requests` outlives the result.
+backup::Call call_by(Requests& requests);
 
 class Runner {
  public:
   Runner(Host& host, Fibers& fibers, node::Service& service, Settings settings)
-      : requests_(host, fibers, service, "backups", Duration::seconds(15)),
+      : requests_(host, fibers, service, "backups", kBackupTimeout),
         settings_(std::move(settings)) {}
 
   const Settings& settings() const { return settings_; }

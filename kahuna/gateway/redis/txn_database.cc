@@ -4,6 +4,8 @@
 #include <utility>
 #include <vector>
 
+#include "kahuna/collections/collection.h"
+#include "kahuna/gateway/redis/cluster.h"
 #include "kahuna/gateway/redis/limits.h"
 #include "kahuna/partition/redis_keys.h"
 #include "runtime/probe.h"
@@ -189,11 +191,22 @@ void TxnDatabase::remove(std::string_view key) {
   slot.removes = true;
 }
 
+// A command that removes elements counts as a deletion.
+Result<> TxnDatabase::admit_by_quotas(const std::string& key, const Slot& slot) const {
+  const node::SharedQuotas& quotas = cluster_.service.quotas();
+  if (!quotas.has_full_prefix() || !slot.value) return {};
+  if (slot.found && collections::size_of(*slot.value) > 0 &&
+      collections::size_of(*slot.value) < collections::size_of(slot.found->seen.value))
+    return {};
+  return quotas.get()->admit(key);
+}
+
 Result<> TxnDatabase::finish(size_t other_bytes) {
   size_t keys = 0, bytes = other_bytes;
   for (const auto& [key, slot] : slots_) {
     if (!slot.is_written()) continue;
     ++keys;
+    RETURN_IF_ERROR(admit_by_quotas(key, slot));
     bytes += finish_pages(key, slot);
     bytes += key.size() + (slot.value ? slot.value->size() : 0) + kPerKeyBytes;
     if (slot.removes)

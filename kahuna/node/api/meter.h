@@ -38,7 +38,8 @@ class Meter {
   struct Operation {
     std::string protocol, name;
     std::array<Latencies, kEndings.size()> endings{};
-    bool may_last = false;  // its client chooses how long it waits
+    bool may_last = false;                                   // its client chooses how long it waits
+    uint64_t begun = 0, received_bytes = 0, sent_bytes = 0;  // only the etcd frontend counts these
   };
 
   // One request that is under way.

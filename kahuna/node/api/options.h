@@ -9,6 +9,7 @@
 
 #include "kahuna/engine/engine.h"
 #include "kahuna/journal/journal.h"
+#include "kahuna/node/api/backup_schedule.h"
 #include "kahuna/node/api/frontend.h"
 #include "kahuna/node/api/meter.h"
 #include "kahuna/node/api/security.h"
@@ -132,6 +133,15 @@ struct Options {
   // This node reaches too few members to serve with them, and why; "": it reaches enough again. May
   // be empty.
   std::function<void(std::string_view why)> on_cut_off;
+  // Empty: this node takes no scheduled backups.
+  TakeBackup take_backup;
+  std::function<void(const Result<TakenBackup>&)> on_backup;  // may be empty
+  Duration history_interval;  // between the samples for the dashboard; zero: there are none
+  struct Process {
+    double cpu_seconds = 0, start_seconds = 0;
+    uint64_t resident_bytes = 0, virtual_bytes = 0, open_files = 0, open_files_max = 0;
+  };
+  std::function<Process()> measure_process;  // for metrics; may be empty
   // The frontend for clients of the native protocol. Empty: the node talks to nodes only.
   OpenNativeFrontend open_door;
   std::vector<OpenFrontend> fronts;  // for other protocols

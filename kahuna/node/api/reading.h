@@ -23,6 +23,7 @@ struct ReadRequest {
   std::shared_ptr<const ScriptTurn> script = {};
   raft::Confirmation confirmation = {};
   uint8_t misses = 0;  // replica/disk_reads.h
+  bool is_local = false;     // as in Request
   bool has_expired = false;  // an expiry of its key was proposed for it
 };
 

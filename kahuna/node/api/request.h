@@ -43,6 +43,14 @@ inline constexpr partition::CommandKind kPlaceRequest =
                                         kReportRequest =
                                             partition::kind_of(partition::RequestKind::Report);
 
+// For operators (operations/README.md).
+inline constexpr partition::CommandKind kReportsRequest =
+                                            partition::kind_of(partition::RequestKind::Reports),
+                                        kActivityRequest =
+                                            partition::kind_of(partition::RequestKind::Activity),
+                                        kSettingRequest =
+                                            partition::kind_of(partition::RequestKind::Setting);
+
 // The age of a write that does not wait for a transaction's lock. It is refused with kNotSet and the body
 // "locked".
 inline constexpr Timestamp kNoWait{1};
@@ -73,6 +81,7 @@ struct Request {
   bool again = false;      // an earlier attempt may have been executed
   bool regroups = false;   // Router: kWrongPartition ends it, and its sender regroups the work
   bool was_held = false;   // Service: it has waited for a new partition's leader
+  bool is_local = false;   // a read of this node's replica, however old its state is
   uint8_t crossings = 0;   // Service: how often it has gone from loop to loop
   raft::Confirmation confirmation = {};  // of a forwarded read
   std::shared_ptr<Caller>

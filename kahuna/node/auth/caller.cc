@@ -201,6 +201,7 @@ Result<> Caller::may_all(Right right, std::string_view prefix) {
 
 Result<> Caller::may_use(Right right, std::string_view name, bool is_prefix) {
   RETURN_IF_ERROR(identify_now());
+  gate_.count_access(user_, right > Right::kRead);
   std::string_view noun = "key";
   name = named_by_client(name);
   if (name.starts_with(partition::kLockPrefix)) {

@@ -28,7 +28,8 @@ Gate::Gate(Host& host, const Security& security, Meta* meta, Service& service,
       passwords(*host.offload),
       directory(host, meta, service, std::move(connected)),
       host_(host),
-      security_(security) {
+      security_(security),
+      users_(service.activity().users) {
   service.links().gate = this;
   service.handlers().add(kUsersRequest, {.permission = partition::Permission::kUsers,
                                          .runs_on = Place::kAnyNode,

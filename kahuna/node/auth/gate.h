@@ -46,6 +46,11 @@ class Gate {
   // Answers a kUsersRequest.
   void serve(Request&& request, Directory::Answered done);
 
+  // Counts one access of that user to a key, for `kahuna top`.
+  void count_access(const std::string& user, bool writes) {
+    if (users_.is_due()) users_.add(now(), user, writes);
+  }
+
   Audit audit;
   Passwords passwords;
   Directory directory;
@@ -55,6 +60,7 @@ class Gate {
  private:
   Host& host_;
   const Security& security_;
+  Sampler& users_;
   std::multimap<std::string_view, tls::SecuredHost> hosts_;  // by frontend
 };
 

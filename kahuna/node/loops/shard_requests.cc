@@ -44,8 +44,10 @@ Result<> Shard::propose(PartitionId partition, partition::Command command, Writt
 
 Result<> Shard::read(ReadRequest request, Reader reader) {
   const Token token = reads_.add(std::move(reader));
-  auto accepted = groups_->reads().read(request.partition, token, request.query.at, &request.query,
-                                        request.confirmation);
+  auto accepted = request.is_local
+                      ? groups_->reads().read_locally(request.partition, token)
+                      : groups_->reads().read(request.partition, token, request.query.at,
+                                              &request.query, request.confirmation);
   if (!accepted) {
     reads_.take(token);
     return accepted;

@@ -110,6 +110,9 @@ void add_part(NodeStatus& status, LoopStatus part) {
     });
     if (same == status.operations.end())
       same = status.operations.insert(same, {operation.protocol, operation.name});
+    same->begun += operation.begun;
+    same->received_bytes += operation.received_bytes;
+    same->sent_bytes += operation.sent_bytes;
     auto all = std::ranges::find(status.requests, operation.protocol, &NodeStatus::Requests::protocol);
     if (all == status.requests.end()) all = status.requests.insert(all, {.protocol = operation.protocol});
     for (size_t i = 0; i < kEndings.size(); ++i) {
@@ -127,6 +130,20 @@ StageTimes stages_of(const NodeStatus& status) {
     for (size_t i = 0; i < all.size(); ++i) all[i].add(part.counters.stages[i]);
   all[static_cast<size_t>(Stage::kSent)].add(status.writes_sent);
   return all;
+}
+
+std::string figures_json(const NodeStatus& status) {
+  Latencies syncs;
+  uint64_t store_bytes = 0, segments = 0;
+  for (const LoopStatus& part : status.parts) {
+    syncs.add(part.counters.syncs);
+    store_bytes += part.counters.store_bytes;
+    segments += part.journal.segments;
+  }
+  text::Object out;
+  out.number("at_ms", status.wall_ms).number("boot", status.boot);
+  out.number("store_bytes", store_bytes).number("journal_bytes", segments * status.segment_bytes);
+  return out.list("requests", requests_json(status)).values("sync_latencies", syncs.counts).take();
 }
 
 std::string to_json(const NodeStatus& status) {
@@ -160,6 +177,7 @@ std::string to_json(const NodeStatus& status) {
   out.list("peers", peers_json(status)).list("certificates", certificates_json(status));
   out.list("members", members_json(status)).list("partitions", partitions_json(status));
   out.list("damaged", std::move(damaged)).object("journal", written);
+  out.number("at_ms", status.wall_ms).number("journal_bytes", j.segments * status.segment_bytes);
   out.number("store_bytes", store_bytes).list("requests", requests_json(status));
   out.values("sync_latencies", syncs.counts).raw("stages", stages_json(stages_of(status)));
   return out.take();

@@ -7,6 +7,7 @@
 #include <string>
 #include <vector>
 
+#include "kahuna/node/api/backup_schedule.h"
 #include "kahuna/node/api/meter.h"
 #include "kahuna/node/cluster/roster.h"
 #include "kahuna/node/loops/shard_batches.h"
@@ -34,6 +35,10 @@ struct NodeStatus {
   size_t loops = 1;
   size_t memory_bytes = 0;  // its limit
   bool disk_full = false;
+  int64_t wall_ms = 0;
+  size_t segment_bytes = 0;  // of the journal
+  BackupSchedule backup_schedule;
+  BackupState backups;
   ClusterId cluster;
   Roster roster;
   Watermark watermark;
@@ -63,5 +68,7 @@ void add_part(NodeStatus& status, LoopStatus part);
 // Of all loops together.
 StageTimes stages_of(const NodeStatus& status);
 std::string to_json(const NodeStatus& status);
+// The part of it that the dashboard draws over time.
+std::string figures_json(const NodeStatus& status);
 
 }  // namespace kahuna::node

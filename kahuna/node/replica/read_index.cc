@@ -71,9 +71,15 @@ Result<> ReadIndex::read(PartitionId id, Token token, Timestamp at, const partit
 Result<> ReadIndex::repeat(PartitionId id, Token token, const partition::Query& query) {
   // A snapshot depends on the leader's term. Any later state is recent enough for another read.
   if (query.at != kLatest || groups_.stopped()) return read(id, token, query.at, &query);
-  Group& group = *groups_.find(id);
-  group.reads.push_back({group.applied, token});
-  groups_.touch(group);
+  return read_locally(id, token);
+}
+
+Result<> ReadIndex::read_locally(PartitionId id, Token token) {
+  Group* group = groups_.find(id);
+  if (!group) return fail(ErrorCode::kWrongPartition, "this node does not host the partition");
+  if (groups_.stopped()) return fail(ErrorCode::kUnavailable, "this node is stopping");
+  group->reads.push_back({group->applied, token});
+  groups_.touch(*group);
   return {};
 }
 

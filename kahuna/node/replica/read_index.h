@@ -20,6 +20,8 @@ class ReadIndex : GroupsPart {
   Result<> read(PartitionId id, Token token, Timestamp at = kLatest,
                 const partition::Query* query = nullptr,
                 const raft::Confirmation& confirmation = {});
+  // As read(), for the applied state of any replica.
+  Result<> read_locally(PartitionId id, Token token);
   // As read(), for one that was granted and has waited for the disk since.
   Result<> repeat(PartitionId id, Token token, const partition::Query& query);
   // Confirms leadership in the next round.

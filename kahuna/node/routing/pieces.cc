@@ -7,6 +7,7 @@
 #include "kahuna/partition/commands/commands.h"
 #include "kahuna/partition/dump.h"
 #include "kahuna/partition/scan.h"
+#include "kahuna/partition/usage.h"
 #include "runtime/probe.h"
 #include "schemas/body.h"
 #include "schemas/keys_generated.h"
@@ -230,6 +231,9 @@ PositionRange reach_of(const Request& request) {
   if (kind == partition::kDump)
     if (const auto ask = partition::decode_dump_request(request.command.body))
       return {ask->from, {}};
+  if (kind == partition::kUsage)
+    if (const auto query = partition::decode_usage_query(request.command.body))
+      return {query->from, {}};
   if (kind == partition::kTxnLock || kind == partition::kTxnUnlock)
     if (const auto lock = Body<txn::Lock>::read(request.command.body)) {
       if ((*lock)->piece()) return {text_of((*lock)->piece()), {}};

@@ -4,6 +4,7 @@
 
 #include "kahuna/node/cluster/roster.h"
 #include "kahuna/node/routing/pieces.h"
+#include "kahuna/node/routing/request_keys.h"
 #include "kahuna/node/routing/requests.h"
 #include "kahuna/partition/position.h"
 #include "kahuna/partition/transactions.h"
@@ -109,6 +110,9 @@ void Service::ask(Request& request, Origin origin) {
   // A request that ends a transaction must not wait behind other requests.
   if (in_flight() >= options_.requests_max && !request.own && !kind->is_of_nodes)
     return refuse(origin, overloaded());
+  if (quotas().has_full_prefix() && !request.forwarded)
+    if (auto admitted = admit_by_quotas(*quotas().get(), request); !admitted)
+      return refuse(origin, std::move(admitted.error()));
   if (!request.forwarded && has_unseen_timestamp(request))
     return check_time(request, std::move(origin));
   route(request, std::move(origin));
@@ -181,7 +185,7 @@ bool Service::is_served_here(Request& request, PartitionId id, size_t loop, Orig
     refuse(origin, stopping(), id);
     return false;
   }
-  const NodeId leader = request.forwarded ? self_ : leader_of(id);
+  const NodeId leader = request.forwarded || request.is_local ? self_ : leader_of(id);
   if (leader == self_ && loop == loop_) return true;
   if (leader == self_)
     cross(request, loop, std::move(origin));
@@ -276,8 +280,10 @@ void Service::dispatch(const Handler& handler, Request& request, Origin origin) 
                           }});
   const size_t loop = handler.runs_on == Place::kKeyLeader ? partitions_.loop_of(id) : 0;
   if (handler.runs_on != Place::kAnyNode && !is_served_here(request, id, loop, origin)) return;
-  if (handler.runs_on == Place::kKeyLeader)
+  if (handler.runs_on == Place::kKeyLeader) {
+    if (activity_.keys.is_due()) sample(request);
     return call_at_leader(handler, request, id, std::move(origin));
+  }
 
   const Token token = add(request, id, std::move(origin));
   if (!handler.reads_meta || MUTANT(wish_judged_by_old_members))
@@ -350,7 +356,13 @@ Error Service::stopping() const {
   return {ErrorCode::kClosed, "node '" + options_.name + "' is about to stop; ask another"};
 }
 
+void Service::sample(const Request& request) {
+  activity_.keys.add(host_.clock->now(), sampled_key(request, request.command.operation.sequence),
+                     handlers_.writes(request.kind()));
+}
+
 void Service::serve(Request& request, PartitionId id, Origin origin) {
+  if (activity_.keys.is_due()) sample(request);
   partition::Command& command = request.command;
   const bool writes = handlers_.writes(command.kind);
   if (writes)
@@ -375,6 +387,7 @@ void Service::serve(Request& request, PartitionId id, Origin origin) {
                                .body = std::move(command.body),
                                .age = request.age}};
     read.ephemeral = request.ephemeral;
+    read.is_local = request.is_local;
     if (request.forwarded) read.confirmation = request.confirmation;
     if (handler && handler->before_read) handler->before_read(read.query, read.ephemeral);
     return this->read(token, std::move(read));

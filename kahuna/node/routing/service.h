@@ -23,12 +23,14 @@
 #include <string>
 #include <vector>
 
+#include "kahuna/node/api/activity.h"
 #include "kahuna/node/api/handlers.h"
 #include "kahuna/node/api/high_water.h"
 #include "kahuna/node/api/interfaces.h"
 #include "kahuna/node/api/meta.h"
 #include "kahuna/node/api/meter.h"
 #include "kahuna/node/api/options.h"
+#include "kahuna/node/api/quotas.h"
 #include "kahuna/node/api/request.h"
 #include "kahuna/node/api/waiting.h"
 #include "kahuna/node/routing/frontend_channel.h"
@@ -53,6 +55,7 @@ class Service {
     TimeSource* time = nullptr;
     WriteBarrier* barrier = nullptr;
     LeaderHints::Candidates possible_leaders;
+    std::shared_ptr<SharedQuotas> quotas = std::make_shared<SharedQuotas>();
     // For frontends.
     Gate* gate = nullptr;
     std::function<std::vector<NodeId>()> members;
@@ -147,6 +150,9 @@ class Service {
   const CountedPtr<MemoryBudget>& budget() const { return budget_; }
   size_t deadlines() const { return dated_; }
   Meter& meter() { return meter_; }
+  Activity& activity() { return activity_; }
+  const SharedQuotas& quotas() const { return *links_.quotas; }
+  const Options& options() const { return options_; }
   Gate& gate() { return *links_.gate; }
   // Answers and counts a request that the gate has refused.
   void turn_away(const Request& request, const CountedPtr<Asker>& asker, uint64_t id, Error error) {
@@ -207,6 +213,7 @@ class Service {
     return request.timeout > Duration() ? request.timeout : options_.request_timeout;
   }
   Token add(const Request& request, PartitionId partition, Origin origin);
+  void sample(const Request& request);
   void serve(Request& request, PartitionId partition, Origin origin);
   void propose(Token token, PartitionId partition, partition::Command& command);
   void apply_ephemeral(Token token, PartitionId partition, partition::Command& command);
@@ -258,6 +265,7 @@ class Service {
   size_t dated_ = 0;  // tokens there
   Timer timer_{*host_.clock};
   Meter meter_;
+  Activity activity_;
   std::array<Meter::Operation*, 256> native_{};  // by kind
 };
 

@@ -10,7 +10,7 @@ Keyspaces::Keyspaces(Host& host, Service& service)
       ids_(random_.next()) {}
 
 void Keyspaces::send(std::string_view name, keyspace::Request operation, Done done,
-                     Duration timeout, std::shared_ptr<MemoryCharge> charge) {
+                     Duration timeout, std::shared_ptr<MemoryCharge> charge, Reading reading) {
   if (operation.what == keyspace::Request::What::kGrant && operation.leases.size() == 1 &&
       operation.leases[0] == 0)
     operation.leases[0] = int64_t(random_.next() >> 1 | uint64_t{1} << 62);
@@ -18,7 +18,7 @@ void Keyspaces::send(std::string_view name, keyspace::Request operation, Done do
     return done(keyspace::Reply{refusal});
   read_page(std::make_unique<Pending>(std::string(keyspace::kNamePrefix).append(name),
                                       keyspace::Pages(std::move(operation)), std::move(done),
-                                      timeout, std::move(charge)));
+                                      timeout, std::move(charge), reading));
 }
 
 void Keyspaces::read_page(std::unique_ptr<Pending> pending) {
@@ -28,6 +28,7 @@ void Keyspaces::read_page(std::unique_ptr<Pending> pending) {
                               .key = pending->key,
                               .body = keyspace::encode(operation)}};
   if (kind == keyspace::kWriteKind) request.command.operation = ids_.next(service_.watermark());
+  request.is_local = pending->reading.is_local;
   const Time deadline = clock_.now() + pending->timeout;
   std::shared_ptr<MemoryCharge> charge = pending->charge;
   auto on_response = [this, pending = std::move(pending)](Response&& response) mutable {
@@ -42,6 +43,7 @@ void Keyspaces::on_page(std::unique_ptr<Pending> pending, Response& response) {
   if (!response.ok() && pending->pages.has_written()) response.error.code = ErrorCode::kUnknown;
   if (!response.ok()) return pending->done(fail(std::move(response.error)));
   auto page = keyspace::decode_reply(response.body);
+  if (page && pending->reading.is_one_page) return pending->done(*std::move(page));
   auto whole = page ? pending->pages.add(std::move(*page)) : std::nullopt;
   if (!page || (whole && whole->refusal == keyspace::Refusal::kReplyLost))
     return pending->done(fail(ErrorCode::kUnknown, "the keyspace's reply was lost"));

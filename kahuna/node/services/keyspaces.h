@@ -18,13 +18,19 @@ class Keyspaces {
   static constexpr Duration kTimeout = Duration::seconds(7);
   using Done = Callback<void(Result<keyspace::Reply>)>;
 
+  struct Reading {
+    bool is_local;     // as in Request
+    bool is_one_page;  // the caller continues with the reply's cursor
+  };
+
   // A node has one at most. Both outlive it.
   Keyspaces(Host& host, Service& service);
   // `done` runs once, perhaps inside this call. `timeout` applies to each page. After kUnknown a write may have
   // happened; after any other error it has not. A grant of the lease 0 gets an id that is drawn here. The pages
   // are added to `charge`.
   void send(std::string_view name, keyspace::Request operation, Done done,
-            Duration timeout = kTimeout, std::shared_ptr<MemoryCharge> charge = nullptr);
+            Duration timeout = kTimeout, std::shared_ptr<MemoryCharge> charge = nullptr,
+            Reading reading = {false, false});
 
  private:
   struct Pending {
@@ -33,6 +39,7 @@ class Keyspaces {
     Done done;
     Duration timeout;
     std::shared_ptr<MemoryCharge> charge;
+    Reading reading;
   };
   void read_page(std::unique_ptr<Pending> pending);
   void on_page(std::unique_ptr<Pending> pending, Response& response);

@@ -67,6 +67,15 @@ uint64_t LockQueues::place_for(Queue& queue, const std::string& owner) {
   return number;
 }
 
+std::vector<LockWait> LockQueues::first_waiters() const {
+  std::vector<LockWait> all;
+  for (const auto& [lock, queue] : queues_)
+    if (const Waiter* first = queue.waiters.empty() ? nullptr : queue.waiters[0].get();
+        first && first->has_waited)
+      all.push_back({first->request.command.key, first->owner, first->since, host_.clock->now()});
+  return all;
+}
+
 Request LockQueues::withdrawal_of(const Request& waiting) {
   Request request;
   request.command.kind = kWithdrawRequest;
@@ -108,6 +117,8 @@ void LockQueues::add(Request&& request, CountedPtr<Service::Asker> asker, Done d
   waiter->owner = partition::lock_owner(request.command.body);
   waiter->number = place_for(queue, waiter->owner);
   waiter->shared = partition::is_shared(request.command.body);
+  waiter->since = host_.clock->now();
+  waiter->has_waited = !queue.waiters.empty();
   // An eighth of the time is reserved for the final response.
   const Duration wait =
       std::min(Duration::millis(static_cast<int64_t>(
@@ -192,6 +203,7 @@ void LockQueues::on_answer(const std::string& lock, uint64_t number, Response&& 
       response = connection_closed();
   }
   if (response.ok() && response.answer == Answer::kWaits) {
+    waiter->has_waited = true;
     const bool missed = waiter->seen != queue.freed;
     if (waiter->last || missed) return attempt(lock, queue, *waiter);
     SOMETIMES(request_waits_for_a_lock);
@@ -208,6 +220,11 @@ void LockQueues::answer(const std::string& lock, Queue& queue, size_t at, Respon
   host_.clock->cancel(waiter->timer);
   // A hold that was granted long ago may be over.
   const bool granted = response.ok() && response.answer == Answer::kDone && !response.replayed;
+  const Time now = host_.clock->now();
+  if (LockWaits& waits = service_.activity().waits;
+      waiter->has_waited && waits.would_keep(now, now - waiter->since))
+    waits.add({waiter->request.command.key, waiter->owner, waiter->since, now,
+               granted ? LockWait::End::kGranted : LockWait::End::kGaveUp});
   // A client whose operation was too old retries at once. The waiters behind it wait for that.
   const bool returns = response.error.code == ErrorCode::kTooOld && !waiter->is_gone();
   const Time next_offer = host_.clock->now() + (returns ? kReturn : Duration());

@@ -58,6 +58,8 @@ class LockQueues {
   // From now on no request waits here.
   void close();
   uint32_t waiting(std::string_view lock) const;
+  // For each lock, the waiter that is next.
+  std::vector<LockWait> first_waiters() const;
   size_t waiters() const {
     size_t count = 0;
     for (const auto& [lock, queue] : queues_) count += queue.waiters.size();
@@ -75,9 +77,11 @@ class LockQueues {
     bool under_way = false;  // proposed, and not answered
     bool given_up = false;   // its owner has unlocked meanwhile
     bool withdrawn = false;
-    bool last = false;  // it has timed out: the next response is final
-    uint64_t seen = 0;  // Queue::freed when it was proposed
+    bool has_waited = false;  // it has found the lock taken, or others ahead
+    bool last = false;        // it has timed out: the next response is final
+    uint64_t seen = 0;        // Queue::freed when it was proposed
     TimerId timer = 0;
+    Time since;
 
     bool is_gone() const { return withdrawn || !asker->is_there(); }
   };

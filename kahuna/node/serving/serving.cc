@@ -2,6 +2,8 @@
 
 #include <utility>
 
+#include "kahuna/node/services/activity_report.h"
+
 namespace kahuna::node {
 
 Serving::Serving(World its_world)
@@ -30,6 +32,8 @@ Serving::Serving(World its_world)
                 .programs = world.shared.programs}),
       frontends_(world.options.fronts.size()) {
   service.links().members = world.members;
+  service.links().quotas = world.shared.quotas;
+  serve_activity(world.host, service, lock_queues_);
   service.budget()->share(world.shared.memory);
   world.shared.entries[service.loop()]->accept = [this](size_t place, uint16_t port, auto stream,
                                                         size_t full) {

@@ -7,6 +7,7 @@
 #include <vector>
 
 #include "kahuna/node/api/high_water.h"
+#include "kahuna/node/api/quotas.h"
 #include "kahuna/node/api/request.h"
 #include "kahuna/node/loops/shard_batches.h"
 #include "kahuna/node/scripting/program_cache.h"
@@ -80,6 +81,7 @@ struct SharedParts {
   HighWater high_water;
   std::shared_ptr<MemoryBudget::Totals> memory = std::make_shared<MemoryBudget::Totals>();
   std::shared_ptr<ProgramCache> programs = std::make_shared<ProgramCache>();
+  std::shared_ptr<SharedQuotas> quotas = std::make_shared<SharedQuotas>();
   std::vector<std::shared_ptr<LoopEntry>> entries;  // by loop
 };
 

@@ -12,15 +12,16 @@
 namespace kahuna::partition {
 namespace {
 
-// kahuna/node/auth/directory.cc and kahuna/node/cluster/registry.cc
+// auth/directory.cc, operations/settings.cc and cluster/registry.cc of kahuna/node
 constexpr std::string_view kDumpedUsersKey = "__kahuna:users",
+                           kDumpedQuotasKey = "__kahuna:setting:quotas",
                            kDumpedFoundingKey = "__kahuna:founding";
 // The work for a record beside its bytes, so that a page of small records takes no longer than others.
 constexpr size_t kDumpedRecordBytes = 64;
 
 PositionRange dumped_range(const Descriptor& descriptor, const DumpRequest& ask) {
   if (descriptor.id != PartitionId(0)) return {ask.from, descriptor.end};
-  PositionRange users{position_of(kDumpedUsersKey), position_of(kDumpedUsersKey)};
+  PositionRange users{position_of(kDumpedQuotasKey), position_of(kDumpedUsersKey)};
   users.end.back() = '\x02';
   return users;
 }
@@ -99,6 +100,10 @@ std::optional<DumpRequest> decode_dump_request(std::string_view body) {
                      ask.history(), std::clamp(ask.bytes(), 1u, kDumpBytesMax)};
 }
 
+bool is_record_of_users(std::string_view position) {
+  return position < user_positions() && key_of(position) == kDumpedUsersKey;
+}
+
 std::string dump_key(const DumpRequest& ask) {
   const std::string key = key_of(ask.from);
   return validate_key(key) ? key : "backup";
@@ -146,7 +151,11 @@ Result<DumpPage> dump_page(StateMachine& machine, const DumpRequest& ask, Timest
                 .partition = state.descriptor.id};
   DumpedRows rows;
   const auto take = [&](std::string_view position, const Head& head) {
-    if (page.read_bytes >= ask.bytes) {
+    if (page.partition == PartitionId(0)) {
+      if (const std::string key = key_of(position);
+          key != kDumpedUsersKey && key != kDumpedQuotasKey)
+        return true;
+    } else if (page.read_bytes >= ask.bytes) {
       page.next = position;
       return false;
     }

@@ -133,6 +133,8 @@ Result<> validate_keyspace(const CommandView& command) {
 Result<Reply> apply_keyspace(const CommandView& command, Change& change) {
   auto ask = keyspace::decode_request(command.body);
   keyspace::Reply reply{refusal_of(ask, command.kind)};
+  if (ask && ask->what == keyspace::Request::What::kLoad && change.level() < keyspace::kLoadLevel)
+    reply.refusal = keyspace::Refusal::kMalformed;
   if (reply.refusal != keyspace::Refusal::kNone) return Reply{.body = keyspace::encode(reply)};
   // The old cluster may have had a keyspace of this name that the backup lacks.
   if (ask->what == keyspace::Request::What::kCreate && change.is_restored())
@@ -188,6 +190,11 @@ Result<> expire_in_keyspace(Change& change, std::string_view position, size_t& w
 
 bool is_keyspace_root(std::string_view position) {
   return position.find(kBehindRoot, space_start(position).size()) == std::string_view::npos;
+}
+
+std::string behind_keyspace(std::string_view position) {
+  const size_t end = position.find(kBehindRoot, space_start(position).size());
+  return std::string(position.substr(0, end + 1)) + '\3';
 }
 
 Result<std::string> restored_keyspace_root(std::string_view root, Timestamp at, Timestamp now) {

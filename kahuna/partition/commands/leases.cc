@@ -154,6 +154,11 @@ Result<Reply> apply_attach(const CommandView& command, Change& change) {
                })};
 }
 
+LeaseTerms terms_of_lease(std::string_view value) {
+  const auto lease = read<Lease>(value);
+  return {lease.ttl_ms, lease.keys};
+}
+
 Result<Answer> read_lease(StateMachine& state, const Query& query) {
   const auto body = Body<leases::Show>::read(query.body);
   if (!body || !lease_id(query.key))

@@ -1,0 +1,37 @@
+#include "kahuna/main/process_figures.h"
+
+#include <sys/resource.h>
+#include <unistd.h>
+
+#include <ctime>
+#include <filesystem>
+#include <fstream>
+
+namespace kahuna {
+namespace {
+
+double seconds_of(clockid_t clock) {
+  timespec now{};
+  clock_gettime(clock, &now);
+  return static_cast<double>(now.tv_sec) + (static_cast<double>(now.tv_nsec) / 1e9);
+}
+
+}  // namespace
+
+node::Options::Process measure_process() {
+  static const double began = seconds_of(CLOCK_REALTIME);
+  node::Options::Process process{seconds_of(CLOCK_PROCESS_CPUTIME_ID), began};
+  std::ifstream("/proc/self/statm") >> process.virtual_bytes >> process.resident_bytes;
+  const auto page_bytes = static_cast<uint64_t>(sysconf(_SC_PAGESIZE));
+  process.virtual_bytes *= page_bytes;
+  process.resident_bytes *= page_bytes;
+  std::error_code code;
+  for (std::filesystem::directory_iterator each("/proc/self/fd", code), end; !code && each != end;
+       each.increment(code))
+    ++process.open_files;
+  if (rlimit limit{}; getrlimit(RLIMIT_NOFILE, &limit) == 0)
+    process.open_files_max = limit.rlim_cur;
+  return process;
+}
+
+}  // namespace kahuna

@@ -1,0 +1,74 @@
+// Samples of one loop's recent work, for `kahuna top`: keys at their leader, users where they are
+// authorized, and waits for locks. Its memory is bounded, and it uses none of the host's randomness.
+#pragma once
+
+#include <cstdint>
+#include <deque>
+#include <string>
+#include <string_view>
+
+#include "runtime/time.h"
+
+namespace kahuna::node {
+
+// Takes about 1,000 samples a second. Each stands for the events since the one before.
+class Sampler {
+ public:
+  static constexpr size_t kSamplesMax = 4096, kNameBytesMax = 256;
+  static constexpr Duration kWindow = Duration::seconds(3);
+
+  struct Sample {
+    Time at;
+    std::string name;
+    uint32_t weight = 1;
+    bool writes = false;
+  };
+
+  // Counts an event. True: the caller must pass it to add().
+  bool is_due() { return --countdown_ == 0; }
+  // An empty name is not kept.
+  void add(Time now, std::string_view name, bool writes);
+  // Those of the window, and the seconds that they span.
+  const std::deque<Sample>& recent(Time now);
+  double seconds(Time now) const;
+
+ private:
+  void draw_countdown();
+
+  std::deque<Sample> samples_;
+  uint32_t stride_ = 1, drawn_ = 1, countdown_ = 1;
+  uint64_t random_ = 0;
+  Time last_, adapted_;
+  uint32_t since_adapted_ = 0;
+};
+
+struct LockWait {
+  std::string lock, owner;
+  Time since, until;
+  enum class End : uint8_t { kWaiting, kGranted, kGaveUp } end = End::kWaiting;
+
+  Duration length() const { return until - since; }
+};
+
+// The longest waits that have ended in the last minute.
+class LockWaits {
+ public:
+  static constexpr size_t kWaitsMax = 64;
+  static constexpr Duration kWindow = Duration::seconds(60);
+
+  // False: a wait of that length would not be kept.
+  bool would_keep(Time now, Duration length);
+  void add(LockWait wait);
+  const std::deque<LockWait>& recent(Time now);
+
+ private:
+  std::deque<LockWait> waits_;  // the longest first
+  Time next_expiry_ = Time::max();
+};
+
+struct Activity {
+  Sampler keys, users;
+  LockWaits waits;
+};
+
+}  // namespace kahuna::node

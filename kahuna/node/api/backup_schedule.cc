@@ -1,0 +1,48 @@
+#include "kahuna/node/api/backup_schedule.h"
+
+#include "kahuna/text/reader.h"
+#include "kahuna/text/writer.h"
+
+namespace kahuna::node {
+
+std::string encode(const BackupSchedule& schedule) {
+  text::Object out;
+  out.text("target", schedule.target).number("every_seconds", schedule.every_seconds);
+  out.number("keep", schedule.kept).number("full_every", schedule.chain_max);
+  out.number("mib_per_second", schedule.mib_per_second).truth("encrypted", schedule.is_encrypted);
+  return out.number("set_ms", schedule.set_ms).take();
+}
+
+std::string encode(const BackupState& state) {
+  text::Object out;
+  out.text("running_on", state.runner).number("renewals", state.renewals);
+  out.text("id", state.id).text("node", state.node).text("target", state.target);
+  out.number("began_ms", state.began_ms).number("bytes", state.bytes);
+  out.text("error", state.error).text("failed_node", state.failed_node);
+  return out.number("failed_ms", state.failed_ms).take();
+}
+
+Result<BackupSchedule> decode_backup_schedule(std::string_view text) {
+  constexpr uint64_t kSecondsMax = uint64_t{366} * 24 * 60 * 60;
+  ASSIGN_OR_RETURN(const text::Reader in, text::Reader::parse(text.empty() ? "{}" : text));
+  BackupSchedule schedule{
+      in.text("target"),        in.natural("every_seconds"),  in.natural("keep"),
+      in.natural("full_every"), in.natural("mib_per_second"), in.truth("encrypted"),
+      in.long_integer("set_ms")};
+  if (!in.wrong().empty()) return fail(ErrorCode::kInvalid, in.wrong());
+  if (!schedule.target.empty() &&
+      (schedule.every_seconds == 0 || schedule.every_seconds > kSecondsMax || schedule.kept == 0))
+    return fail(ErrorCode::kInvalid,
+                "a schedule needs an interval of 1s to 366d, and keeps a backup");
+  return schedule;
+}
+
+Result<BackupState> decode_backup_state(std::string_view text) {
+  ASSIGN_OR_RETURN(const text::Reader in, text::Reader::parse(text.empty() ? "{}" : text));
+  return BackupState{
+      in.text("running_on"),  in.natural("renewals"),      in.text("id"),       in.text("node"),
+      in.text("target"),      in.long_integer("began_ms"), in.natural("bytes"), in.text("error"),
+      in.text("failed_node"), in.long_integer("failed_ms")};
+}
+
+}  // namespace kahuna::node

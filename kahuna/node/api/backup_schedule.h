@@ -1,0 +1,55 @@
+// The schedule of backups and the state of its runs, as two settings hold them (operations/settings.h).
+#pragma once
+
+#include <functional>
+#include <string>
+
+#include "runtime/error.h"
+#include "runtime/fiber.h"
+#include "runtime/host.h"
+
+namespace kahuna::node {
+
+class Service;
+
+inline constexpr std::string_view kBackupScheduleSetting = "backup-schedule",
+                                  kBackupStateSetting = "backup-state";
+
+// Times are milliseconds since 1970, by the wall clock of the node that wrote them; 0: never.
+struct BackupSchedule {
+  std::string target;  // a directory or s3://BUCKET/PREFIX; empty: there is no schedule
+  uint64_t every_seconds = 0;
+  uint64_t kept = 0;       // the newest so many backups stay, with those on which they build
+  uint64_t chain_max = 0;  // a longer chain begins anew with a full backup
+  uint64_t mib_per_second = 0;
+  bool is_encrypted = false;
+  int64_t set_ms = 0;
+};
+
+struct BackupState {
+  std::string runner;  // the node that takes a backup now; empty: none
+  uint64_t renewals = 0;
+  // The last backup that has succeeded.
+  std::string id, node, target;
+  int64_t began_ms = 0;
+  uint64_t bytes = 0;
+  // The last attempt, if it has failed.
+  std::string error, failed_node;
+  int64_t failed_ms = 0;
+};
+
+// JSON. An empty text holds the defaults.
+std::string encode(const BackupSchedule& schedule);
+std::string encode(const BackupState& state);
+Result<BackupSchedule> decode_backup_schedule(std::string_view text);
+Result<BackupState> decode_backup_state(std::string_view text);
+
+struct TakenBackup {
+  std::string id;
+  uint64_t bytes = 0;
+};
+// Takes one backup, and removes those that the schedule no longer keeps. Its fiber may be cancelled.
+using TakeBackup = std::function<Result<TakenBackup>(Suspend s, Host& host, Service& service,
+                                                     const BackupSchedule& schedule)>;
+
+}  // namespace kahuna::node

@@ -1,0 +1,79 @@
+#include "kahuna/node/api/quotas.h"
+
+#include <algorithm>
+
+#include "kahuna/access/users.h"
+#include "kahuna/partition/prefix_sizes.h"
+#include "kahuna/partition/redis_keys.h"
+#include "kahuna/placement/survey.h"
+#include "kahuna/text/reader.h"
+#include "kahuna/text/writer.h"
+
+namespace kahuna::node {
+
+std::string Quota::describe() const {
+  if (is_of_keyspace) return "the keyspace " + access::shown(name);
+  const auto [database, prefix] = partition::split_database(name);
+  const std::string place = "database " + std::to_string(database);
+  if (prefix.empty()) return place;
+  return "the prefix " + access::shown(prefix) + (database == 0 ? "" : " in " + place);
+}
+
+Result<> Quotas::admit(std::string_view key) const {
+  for (const Quota& quota : all)
+    if (quota.is_full && partition::lies_below(key, quota.name))
+      return fail(ErrorCode::kTooLarge,
+                  "the quota of " + placement::bytes_text(quota.bytes_max) + " for " +
+                      quota.describe() +
+                      " is used up; delete keys there, or raise it with 'kahuna quota set'");
+  return {};
+}
+
+uint64_t Quotas::of_keyspace(std::string_view name) const {
+  for (const Quota& quota : all)
+    if (quota.is_of_keyspace && quota.name == name) return quota.bytes_max;
+  return 0;
+}
+
+bool Quotas::has_full_prefix() const {
+  return std::ranges::any_of(all, &Quota::is_full);
+}
+
+std::string encode(const Quotas& quotas) {
+  std::vector<std::string> all;
+  all.reserve(quotas.all.size());
+  for (const Quota& quota : quotas.all)
+    all.push_back(text::Object()
+                      .truth("keyspace", quota.is_of_keyspace)
+                      .bytes("name", quota.name)
+                      .number("bytes", quota.bytes_max)
+                      .truth("full", quota.is_full)
+                      .take());
+  return text::Object().list("quotas", std::move(all)).take();
+}
+
+Result<Quotas> decode_quotas(std::string_view text) {
+  Quotas quotas;
+  ASSIGN_OR_RETURN(const text::Reader in, text::Reader::parse(text.empty() ? "{}" : text));
+  for (const text::Reader& each : in.objects("quotas").value_or(std::vector<text::Reader>())) {
+    const bool is_of_keyspace = each.truth("keyspace");
+    quotas.all.push_back({is_of_keyspace, each.bytes("name").value_or(""), each.natural("bytes"),
+                          !is_of_keyspace && each.truth("full")});
+  }
+  if (!in.wrong().empty()) return fail(ErrorCode::kInvalid, in.wrong());
+  return quotas;
+}
+
+void SharedQuotas::publish(Quotas quotas) {
+  const std::scoped_lock lock(mutex_);
+  has_full_prefix_ = quotas.has_full_prefix();
+  has_any_ = !quotas.all.empty();
+  quotas_ = std::make_shared<const Quotas>(std::move(quotas));
+}
+
+std::shared_ptr<const Quotas> SharedQuotas::get() const {
+  const std::scoped_lock lock(mutex_);
+  return quotas_;
+}
+
+}  // namespace kahuna::node

@@ -1,0 +1,39 @@
+// The parts of this folder, in the order of their construction.
+#pragma once
+
+#include "kahuna/node/loops/status.h"
+#include "kahuna/node/operations/quota_monitor.h"
+#include "kahuna/node/operations/reports.h"
+
+namespace kahuna::node {
+
+class Operations {
+ public:
+  // All outlive it.
+  Operations(Host& host, const Options& options, Meta& meta, Service& service, Router& router,
+             SharedQuotas& quotas)
+      : settings_(host, meta, service, router),
+        monitor_(host, meta, service, router, settings_, quotas),
+        backups_(host, options, service, settings_),
+        history_(host, service, options.history_interval),
+        reports_(host, service, router, backups_, history_) {}
+
+  // This node's replica of meta has opened, has applied entries, or has begun to lead.
+  void on_meta() {
+    monitor_.update();
+    backups_.update();
+  }
+  void describe(NodeStatus& status) const {
+    status.backup_schedule = backups_.schedule();
+    status.backups = backups_.state();
+  }
+
+ private:
+  Settings settings_;
+  QuotaMonitor monitor_;
+  BackupScheduler backups_;
+  History history_;
+  Reports reports_;
+};
+
+}  // namespace kahuna::node

@@ -1,0 +1,58 @@
+#include "kahuna/node/operations/quota_monitor.h"
+
+#include <algorithm>
+
+#include "kahuna/node/operations/usage_walk.h"
+#include "runtime/probe.h"
+
+namespace kahuna::node {
+namespace {
+
+constexpr Duration kMeasureInterval = Duration::millis(50),
+                   kIntervalPerPartition = Duration::millis(3);
+constexpr Duration kCountingPause = Duration::millis(10), kMeasureTimeout = Duration::seconds(5);
+
+}  // namespace
+
+std::vector<std::string> QuotaMonitor::prefixes_of(const Quotas& quotas) {
+  std::vector<std::string> prefixes;
+  for (const Quota& quota : quotas.all)
+    if (!quota.is_of_keyspace) prefixes.push_back(quota.name);
+  return prefixes;
+}
+
+void QuotaMonitor::update() {
+  if (const auto setting = settings_.local(kQuotasSetting);
+      setting && setting->revision != published_) {
+    published_ = setting->revision;
+    shared_.publish(decode_quotas(setting->value).value_or(Quotas()));
+  }
+  if (fibers_.live() > 0 || !has_work()) return;
+  fibers_.spawn("quotas", [this](Suspend s) {
+    while (has_work()) {
+      const bool is_open = service_.is_open();
+      const auto partitions = static_cast<int64_t>(is_open ? service_.map()->size() : 0);
+      const Duration pause = is_open && !measure(s)
+                                 ? kCountingPause
+                                 : std::max(kMeasureInterval, kIntervalPerPartition * partitions);
+      s.sleep_until(clock_.now() + pause);
+    }
+  });
+}
+
+bool QuotaMonitor::measure(Suspend s) {
+  const Revision revision = published_;
+  const std::shared_ptr<const Quotas> before = shared_.get();
+  const Time deadline = clock_.now() + kMeasureTimeout;
+  const auto sizes = UsageWalk{service_, router_, deadline}.try_prefixes(s, prefixes_of(*before));
+  if (!sizes) return false;
+  Quotas after = *before;
+  auto size = sizes->begin();
+  for (Quota& quota : after.all)
+    if (!quota.is_of_keyspace) quota.is_full = (size++)->bytes >= quota.bytes_max;
+  if (after.all == before->all) return true;
+  SOMETIMES(quota_changes_its_mark);
+  return settings_.replace(s, kQuotasSetting, revision, encode(after), deadline).has_value();
+}
+
+}  // namespace kahuna::node

@@ -1,0 +1,48 @@
+// Publishes the quotas of this node's replica of meta to its loops. On the leader of meta it also
+// measures their prefixes, and records which of them are full.
+//
+//   QTA1 a prefix is full while its last measured bytes reach its quota. Writes that were admitted
+//        before a node has learnt that may pass the quota;
+//   QTA2 a prefix keeps its mark while it cannot be measured;
+//   QTA3 a cluster without such quotas sends no request.
+#pragma once
+
+#include "kahuna/node/api/quotas.h"
+#include "kahuna/node/operations/settings.h"
+
+namespace kahuna::node {
+
+class QuotaMonitor {
+ public:
+  // All outlive it.
+  QuotaMonitor(Host& host, Meta& meta, Service& service, Router& router, Settings& settings,
+               SharedQuotas& shared)
+      : clock_(*host.clock),
+        meta_(meta),
+        service_(service),
+        router_(router),
+        settings_(settings),
+        shared_(shared),
+        fibers_(*host.clock, *host.scheduler) {}
+
+  // Meta has applied entries, or has another leader.
+  void update();
+  // The prefixes in the order in which partitions count them.
+  static std::vector<std::string> prefixes_of(const Quotas& quotas);
+
+ private:
+  bool has_work() const { return meta_.leads() && !prefixes_of(*shared_.get()).empty(); }
+  // False: it has no result.
+  bool measure(Suspend s);
+
+  Clock& clock_;
+  Meta& meta_;
+  Service& service_;
+  Router& router_;
+  Settings& settings_;
+  SharedQuotas& shared_;
+  Revision published_;
+  Fibers fibers_;
+};
+
+}  // namespace kahuna::node

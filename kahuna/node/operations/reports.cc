@@ -1,0 +1,245 @@
+#include "kahuna/node/operations/reports.h"
+
+#include <array>
+
+#include "kahuna/keyspace/prefixes.h"
+#include "kahuna/node/operations/quota_monitor.h"
+#include "kahuna/node/services/activity_report.h"
+#include "kahuna/partition/keyspaces.h"
+#include "kahuna/partition/redis_keys.h"
+#include "kahuna/placement/survey.h"
+#include "kahuna/text/reader.h"
+#include "kahuna/text/writer.h"
+#include "runtime/sync.h"
+
+namespace kahuna::node {
+namespace {
+
+using partition::UsageRow;
+
+constexpr size_t kReportsAtOnce = 8;
+constexpr Duration kActivityTimeout = Duration::seconds(1), kCountingRetry = Duration::millis(20);
+
+// "name", and where it lies: "database", "keyspace", or "kind" for a lock or a sequence.
+text::Object named(std::string_view name) {
+  text::Object out;
+  for (const auto& [mark, kind] :
+       {std::pair(partition::kLockPrefix, "lock"), {partition::kSequencePrefix, "sequence"}})
+    if (name.starts_with(mark))
+      return out.text_or_bytes("name", name.substr(mark.size())).text("kind", kind);
+  if (const auto [space, key] = keyspace::split_grant(name); !space.empty())
+    return out.text_or_bytes("name", key).text("keyspace", space);
+  const auto [database, key] = partition::split_database(name);
+  out.text_or_bytes("name", key);
+  return database == 0 ? out : out.number("database", database);
+}
+
+text::Object with_rate(text::Object out, const ActivityReport::Rate& rate) {
+  return out.fixed("reads_per_second", rate.reads, 1).fixed("writes_per_second", rate.writes, 1);
+}
+
+Result<std::string> sizes(Suspend s, const UsageWalk& walk, const text::Reader& parameters) {
+  constexpr std::array<std::string_view, 10> kKinds{
+      "prefix", "keys",      "key",    "database", "keyspace",
+      "locks",  "sequences", "leases", "lease",    "other_prefixes"};
+  const int database = parameters.integer("database");
+  if (database < 0 || database >= partition::kDatabases)
+    return fail(ErrorCode::kInvalid, "the databases of Redis are 0 to 15");
+  const auto stored = [&](std::string_view field) {
+    return partition::database_key(database, parameters.bytes(field).value_or(""));
+  };
+  ASSIGN_OR_RETURN(const auto rows,
+                   walk.rows(s, {.prefixes = {stored("prefix")}, .after = stored("after")}));
+  std::vector<std::string> list;
+  uint64_t keys = 0;
+  uint64_t bytes = 0;
+  for (const UsageRow& row : rows) {
+    text::Object out = named(row.name);
+    out.text("kind", kKinds.at(static_cast<size_t>(row.kind) % kKinds.size()));
+    list.push_back(out.number("keys", row.keys).number("bytes", row.bytes).take());
+    const bool has_keys =
+        row.kind < UsageRow::Kind::kLocks || row.kind == UsageRow::Kind::kOtherPrefixes;
+    if (row.kind == UsageRow::Kind::kKey) continue;
+    keys += has_keys ? row.keys : 0;
+    bytes += row.bytes;
+  }
+  return text::Object()
+      .number("keys", keys)
+      .number("bytes", bytes)
+      .list("rows", std::move(list))
+      .take();
+}
+
+Result<std::string> leases(Suspend s, const UsageWalk& walk, const text::Reader& parameters) {
+  ASSIGN_OR_RETURN(const auto rows, walk.rows(s, {.what = partition::UsageQuery::What::kLeases,
+                                                  .after = parameters.text("after")}));
+  std::vector<std::string> list;
+  for (const UsageRow& row : rows) {
+    text::Object out;
+    out.text("lease", row.name).number("ttl_ms", row.granted_ms).number("left_ms", row.left_ms);
+    list.push_back(out.number("keys", row.keys).take());
+  }
+  return text::Object()
+      .list("leases", std::move(list))
+      .truth("more", rows.size() == UsageWalk::kRowsMax)
+      .take();
+}
+
+Result<std::string> partitions(Suspend s, const UsageWalk& walk) {
+  placement::Survey survey;
+  std::string cursor;
+  do {
+    Response page =
+        walk.router.call(s, {.command = {.kind = kSurveyRequest}, .cursor = cursor}, walk.deadline);
+    if (!page.ok()) return fail(std::move(page.error));
+    ASSIGN_OR_RETURN(cursor, placement::add_page(page.body, survey));
+  } while (!cursor.empty());
+  std::vector<std::string> list;
+  for (const placement::Survey::Partition& each : survey.partitions)
+    list.push_back(text::tuple_of(each.id.value(), each.bytes, each.requests_per_second));
+  return text::Object().list("partitions", std::move(list)).take();
+}
+
+Result<keyspace::Status> status_of_keyspace(Suspend s, const UsageWalk& walk,
+                                            const std::string& name) {
+  const keyspace::Request status{.what = keyspace::Request::What::kStatus};
+  Response response =
+      walk.router.call(s,
+                       {.command = {.kind = partition::kKeyspaceRead,
+                                    .key = std::string(keyspace::kNamePrefix) + name,
+                                    .body = keyspace::encode(status)}},
+                       walk.deadline);
+  if (!response.ok()) return fail(std::move(response.error));
+  return keyspace::decode_reply(response.body).value_or(keyspace::Reply()).status;
+}
+
+}  // namespace
+
+Reports::Reports(Host& host, Service& service, Router& router, const BackupScheduler& backups,
+                 const History& history)
+    : clock_(*host.clock),
+      service_(service),
+      router_(router),
+      backups_(backups),
+      history_(history),
+      fibers_(*host.clock, *host.scheduler) {
+  service.handlers().add(kReportsRequest,
+                         {.name = "reports",
+                          .permission = partition::Permission::kReadAll,
+                          .runs_on = Place::kAnyNode,
+                          .level = partition::kUsageLevel,
+                          .is_limited = true,
+                          .is_long_poll = true,
+                          .serve = [this](Call&& call) { serve(std::move(call)); }});
+}
+
+void Reports::serve(Call&& call) {
+  if (fibers_.live() >= kReportsAtOnce)
+    return call.done({.error = {ErrorCode::kOverloaded, "this node works on too many reports"}});
+  fibers_.spawn("report", [this, its = std::move(call)](Suspend s) mutable {
+    Result<std::string> report = make(s, its.request);
+    its.done(report ? Response{.answer = Answer::kDone, .body = *std::move(report)}
+                    : Response{.error = std::move(report.error())});
+  });
+}
+
+Result<std::string> Reports::make(Suspend s, const Request& request) {
+  const std::string& name = request.command.key;
+  const std::string& body = request.command.body;
+  if (body.size() > 8 * partition::kKeyBytesMax)
+    return fail(ErrorCode::kTooLarge, "the prefix is longer than a key may be");
+  ASSIGN_OR_RETURN(const text::Reader parameters, text::Reader::parse(body.empty() ? "{}" : body));
+  const UsageWalk walk{service_, router_,
+                       clock_.now() + std::min(request.timeout, Service::kTimeoutMax) * 9 / 10};
+  if (name == "top") return top(s, parameters);
+  if (name == "du") return sizes(s, walk, parameters);
+  if (name == "leases") return leases(s, walk, parameters);
+  if (name == "quotas") return quotas(s, walk);
+  if (name == "partitions") return partitions(s, walk);
+  if (name == "history") return history_.json();
+  if (name != "backups") return fail(ErrorCode::kVersion, "this server has no such report");
+  text::Object out;
+  out.raw("schedule", encode(backups_.schedule())).raw("last", encode(backups_.state()));
+  return out.number("now_ms", clock_.wall().nanos() / 1'000'000).take();
+}
+
+Result<std::string> Reports::top(Suspend s, const text::Reader& parameters) {
+  constexpr std::array<std::string_view, 3> kEnds{"waiting", "granted", "gave up"};
+  struct Collection {
+    ActivityReport report;
+    size_t silent = 0;
+    WaitGroup pending;
+  };
+  const auto all = std::make_shared<Collection>();
+  for (const NodeId member : service_.members()) {
+    Request request{
+        .command = {.kind = kActivityRequest, .body = parameters.bytes("prefix").value_or("")},
+        .timeout = kActivityTimeout,
+        .own = true};
+    const auto add = [all](const Response& response) {
+      all->report.add(response.body);
+      all->silent += response.ok() ? 0 : 1;
+      all->pending.done();
+    };
+    all->pending.add(1);
+    request.forwarded = member != service_.self();
+    request.forwarded ? service_.send_via(member, std::move(request), add)
+                      : service_.ask(std::move(request), add);
+  }
+  all->pending.wait(s);
+
+  const ActivityReport& report = all->report;
+  const auto count = static_cast<size_t>(parameters.integer("limit", 10));
+  text::Object out = with_rate({}, report.all);
+  for (const auto& [field, rates] : {std::pair("keys", &report.keys),
+                                     {"prefixes", &report.prefixes},
+                                     {"users", &report.users}}) {
+    std::vector<std::string> rows;
+    for (const auto& [name, rate] : ActivityReport::first(*rates, count))
+      rows.push_back(with_rate(named(name), rate).take());
+    out.list(field, std::move(rows));
+  }
+  std::vector<std::string> waits;
+  for (const LockWait& wait : report.longest_waits(count))
+    waits.push_back(named(wait.lock)
+                        .text("owner", wait.owner)
+                        .number("waited_ms", wait.length().millis())
+                        .text("state", kEnds.at(static_cast<size_t>(wait.end) % kEnds.size()))
+                        .take());
+  return out.list("lock_waits", std::move(waits)).number("silent_nodes", all->silent).take();
+}
+
+Result<std::string> Reports::quotas(Suspend s, const UsageWalk& walk) {
+  std::shared_ptr<const Quotas> quotas;
+  Result<std::vector<UsageRow>> sizes;
+  for (;; s.sleep_until(clock_.now() + kCountingRetry)) {
+    // The monitor must not count other prefixes meanwhile.
+    quotas = service_.quotas().get();
+    sizes = walk.try_prefixes(s, QuotaMonitor::prefixes_of(*quotas));
+    if (sizes) break;
+    if (sizes.error().code != ErrorCode::kUnavailable || clock_.now() >= walk.deadline)
+      return fail(sizes.error());
+  }
+  auto size = sizes->begin();
+  std::vector<std::string> list;
+  for (const Quota& quota : quotas->all) {
+    UsageRow used;
+    if (quota.is_of_keyspace) {
+      ASSIGN_OR_RETURN(const keyspace::Status status, status_of_keyspace(s, walk, quota.name));
+      used = {.keys = static_cast<uint64_t>(status.keys),
+              .bytes = static_cast<uint64_t>(status.bytes)};
+    } else {
+      used = *size++;
+    }
+    text::Object out = named(quota.is_of_keyspace ? keyspace::grant_scope(quota.name) : quota.name);
+    out.number("quota_bytes", quota.bytes_max)
+        .number("bytes", used.bytes)
+        .number("keys", used.keys);
+    list.push_back(
+        out.truth("full", quota.is_of_keyspace ? used.bytes >= quota.bytes_max : quota.is_full)
+            .take());
+  }
+  return text::Object().list("quotas", std::move(list)).take();
+}
+
+}  // namespace kahuna::node

@@ -1,0 +1,83 @@
+#include "kahuna/node/operations/settings.h"
+
+#include "kahuna/node/api/backup_schedule.h"
+#include "kahuna/node/api/quotas.h"
+#include "kahuna/partition/usage.h"
+
+namespace kahuna::node {
+namespace {
+
+constexpr size_t kSettingBytesMax = size_t{512} << 10;
+
+// kahuna/partition/commands/dump.cc names the key of the quotas.
+std::string setting_key(std::string_view name) {
+  return std::string("__kahuna:setting:").append(name);
+}
+
+Result<> validate_setting(std::string_view name, std::string_view value) {
+  if (value.size() > kSettingBytesMax)
+    return fail(ErrorCode::kTooLarge, "the setting is too large");
+  if (name == kBackupScheduleSetting) RETURN_IF_ERROR(decode_backup_schedule(value));
+  if (name == kBackupStateSetting) RETURN_IF_ERROR(decode_backup_state(value));
+  if (name == kBackupScheduleSetting || name == kBackupStateSetting) return {};
+  if (name != kQuotasSetting) return fail(ErrorCode::kVersion, "this server has no such setting");
+  ASSIGN_OR_RETURN(const Quotas quotas, decode_quotas(value));
+  if (quotas.all.size() <= partition::kQuotasMax) return {};
+  return fail(ErrorCode::kTooLarge,
+              "a cluster has at most " + std::to_string(partition::kQuotasMax) + " quotas");
+}
+
+}  // namespace
+
+Settings::Settings(Host& host, Meta& meta, Service& service, Router& router)
+    : meta_(meta), service_(service), router_(router), ids_(host.random("settings").next()) {
+  service.handlers().add(kSettingRequest,
+                         {.name = "setting",
+                          .permission = partition::Permission::kAdmin,
+                          .runs_on = Place::kMetaLeader,
+                          .effect = Effect::kWrites,
+                          .level = partition::kUsageLevel,
+                          .reads_meta = true,
+                          .serve = [this](Call&& call) { serve(std::move(call)); }});
+}
+
+std::optional<Setting> Settings::local(std::string_view name) const {
+  if (!meta_.state()) return std::nullopt;
+  auto record = meta_.read(setting_key(name));
+  if (!record) return std::nullopt;
+  return *record ? Setting{std::move((*record)->value), (*record)->revision} : Setting();
+}
+
+void Settings::serve(Call&& call) {
+  const partition::Command& command = call.request.command;
+  if (Result<> valid = validate_setting(command.key, command.body); !valid)
+    return call.done({.error = std::move(valid.error())});
+  if (service_.level() < partition::kUsageLevel)
+    return call.done(
+        {.error = {ErrorCode::kVersion, "quotas and schedules need this version on all members"}});
+  if (!command.body.empty())
+    return service_.write_meta(
+        call, partition::Command{.key = setting_key(command.key),
+                                 .value = command.body,
+                                 .conditions = {.if_revision = command.conditions.if_revision}});
+  std::optional<Setting> setting = local(command.key);
+  if (!setting) return call.done({.error = {ErrorCode::kUnavailable, "meta cannot be read now"}});
+  call.done(
+      {.answer = Answer::kDone, .revision = setting->revision, .body = std::move(setting->value)});
+}
+
+Result<Revision> Settings::replace(Suspend s, std::string_view name, Revision revision,
+                                   std::string value, Time deadline) {
+  Response response = router_.call(s,
+                                   {.command = {.kind = kSettingRequest,
+                                                .operation = ids_.next(service_.watermark()),
+                                                .key = std::string(name),
+                                                .body = std::move(value),
+                                                .conditions = {.if_revision = revision}}},
+                                   deadline);
+  if (!response.ok()) return fail(std::move(response.error));
+  if (response.answer != Answer::kDone) return fail(ErrorCode::kInUse, "the setting has changed");
+  return response.revision;
+}
+
+}  // namespace kahuna::node

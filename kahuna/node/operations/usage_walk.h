@@ -1,0 +1,27 @@
+// Sends the query of partition/usage.h to all partitions, and adds up their pages.
+#pragma once
+
+#include <vector>
+
+#include "kahuna/node/routing/router.h"
+#include "kahuna/partition/usage.h"
+
+namespace kahuna::node {
+
+struct UsageWalk {
+  // So many rows of prefixes or leases remain. The smallest prefixes become kOtherPrefixes.
+  static constexpr size_t kRowsMax = 5'000;
+
+  // For kGroups and kLeases. The rows are ordered by kind and name. Of too many leases, those
+  // after `query.after` with the lowest ids remain.
+  Result<std::vector<partition::UsageRow>> rows(Suspend s, partition::UsageQuery query) const;
+  // One row for each prefix. kUnavailable: a partition still counts, or has just been split or merged.
+  Result<std::vector<partition::UsageRow>> try_prefixes(Suspend s,
+                                                        std::vector<std::string> prefixes) const;
+
+  Service& service;
+  Router& router;
+  Time deadline;
+};
+
+}  // namespace kahuna::node

@@ -1,0 +1,84 @@
+#include "kahuna/node/routing/request_keys.h"
+
+#include "kahuna/keyspace/prefixes.h"
+#include "kahuna/partition/dump.h"
+#include "kahuna/partition/keyspaces.h"
+#include "kahuna/partition/redis_keys.h"
+#include "kahuna/partition/steps.h"
+#include "kahuna/partition/transactions.h"
+#include "kahuna/partition/usage.h"
+#include "schemas/body.h"
+#include "schemas/tables.h"
+#include "schemas/txn_generated.h"
+
+namespace kahuna::node {
+namespace {
+
+Result<> admit_commit(const Quotas& quotas, const Request& request) {
+  const auto transaction = Body<txn::Transaction>::read(request.command.body);
+  if (!transaction) return {};
+  for (const txn::Write* write : all((*transaction)->writes())) {
+    // Only the Redis frontend can tell a pop from a push, so it checks its own transactions.
+    if (request.own && write->from_redis()) return {};
+    if (write->deletes() || partition::Keeps{write->keeps()} == partition::Keeps::kValue) continue;
+    const std::string_view owner = partition::owner_of_page(view_of(write->key()));
+    RETURN_IF_ERROR(quotas.admit(owner.empty() ? view_of(write->key()) : owner));
+  }
+  for (const auto* steps : {(*transaction)->then(), (*transaction)->otherwise()})
+    for (const txn::Step* step : all(steps))
+      if (partition::Step::What{step->what()} == partition::Step::What::kPut)
+        RETURN_IF_ERROR(quotas.admit(view_of(step->key())));
+  return {};
+}
+
+std::string key_in_keyspace(const Request& request) {
+  const auto operation = keyspace::decode_request(request.command.body);
+  if (!operation || operation->what != keyspace::Request::What::kStep) return {};
+  const keyspace::Step& step = operation->step;
+  const std::string_view name =
+      std::string_view(request.command.key).substr(keyspace::kNamePrefix.size());
+  std::string_view key = step.keys.key;
+  if (!step.compares.empty()) key = step.compares[0].keys.key;
+  if (!step.then.empty()) key = step.then[0].keys.key;
+  return key.empty() || name.starts_with('.') ? "" : keyspace::grant_scope(name).append(key);
+}
+
+std::string key_in_commit(const Request& request, uint64_t choice) {
+  const auto transaction = Body<txn::Transaction>::read(request.command.body);
+  // The units of a Redis batch were sampled as they arrived.
+  if (!transaction || (*transaction)->receipts()) return {};
+  const auto* writes = (*transaction)->writes();
+  if (!writes || writes->size() == 0) return request.command.key;
+  return text_of(writes->Get(choice % writes->size())->key());
+}
+
+}  // namespace
+
+Result<> admit_by_quotas(const Quotas& quotas, const Request& request) {
+  const partition::CommandKind kind = request.kind();
+  // An earlier attempt may have succeeded, and only the partition can tell.
+  if (request.ephemeral || request.again) return {};
+  if (kind == partition::kCommit) return admit_commit(quotas, request);
+  const bool stores = kind == partition::CommandKind::kSet || kind == partition::kPut ||
+                      kind == partition::kind_of(partition::RequestKind::Add);
+  return stores ? quotas.admit(request.command.key) : Result<>();
+}
+
+std::string sampled_key(const Request& request, uint64_t choice) {
+  const partition::CommandKind kind = request.kind();
+  const partition::Kind* row = partition::find_kind(kind);
+  if (!row) return kind == kRedisRunRequest || kind == kRedisReadRequest ? request.command.key : "";
+  if (kind == partition::kKeyspaceRead || kind == partition::kKeyspaceWrite)
+    return key_in_keyspace(request);
+  if (row->is_inner || row->is_of_nodes || row->names_a_partition || row->names_a_lease ||
+      kind == partition::kDump || kind == partition::kUsage || kind == partition::kKeyspaceAwait ||
+      (request.own && kind == partition::kTxnRead))
+    return {};
+  std::string key =
+      kind == partition::kCommit ? key_in_commit(request, choice) : request.command.key;
+  const std::string_view owner = partition::owner_of_page(key);
+  if (key.starts_with(partition::kRedisStatePrefix)) return {};
+  return owner.empty() ? key : std::string(owner);
+}
+
+}  // namespace kahuna::node

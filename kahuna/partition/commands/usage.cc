@@ -1,0 +1,230 @@
+#include "kahuna/partition/usage.h"
+
+#include <algorithm>
+#include <map>
+
+#include "kahuna/keyspace/layout.h"
+#include "kahuna/partition/commands/commands.h"
+#include "kahuna/partition/keyspaces.h"
+#include "kahuna/partition/lease.h"
+#include "kahuna/partition/redis_keys.h"
+#include "kahuna/partition/state.h"
+#include "schemas/body.h"
+#include "schemas/tables.h"
+#include "schemas/usage_generated.h"
+
+namespace kahuna::partition {
+namespace {
+
+constexpr size_t kUsageRecords = 8192, kUsageReadBytes = size_t{4} << 20;
+constexpr size_t kUsageNameBytes = size_t{256} << 10;
+
+std::string encode_usage_page(const UsagePage& page) {
+  return make_body([&](auto& builder) {
+    std::vector<flatbuffers::Offset<usage::Row>> rows;
+    rows.reserve(page.rows.size());
+    for (const UsageRow& row : page.rows)
+      rows.push_back(usage::CreateRow(builder, static_cast<uint8_t>(row.kind),
+                                      bytes_in(builder, row.name), row.keys, row.bytes,
+                                      row.granted_ms, row.left_ms));
+    const auto list = builder.CreateVector(rows);
+    const auto from = bytes_in(builder, page.from);
+    const auto next = bytes_in(builder, page.next);
+    return usage::CreatePage(builder, from, next, list);
+  });
+}
+
+// Adds up the live records of one page.
+class UsageRows {
+ public:
+  UsageRows(const UsageQuery& query, LogTime now)
+      : query_(query), prefix_(query.prefixes.empty() ? "" : query.prefixes[0]), now_(now) {}
+
+  bool is_full() const { return name_bytes_ > kUsageNameBytes; }
+
+  void add(std::string_view position, const Head& head) {
+    if (head.fields.type == kLeaseType) return add_lease(position, head);
+    if (query_.what == UsageQuery::What::kLeases) return;
+    const std::string whole = key_of(position);
+    const std::string_view owner = owner_of_page(whole);
+    const std::string_view name = owner.empty() ? whole : owner;
+    if (name.empty() || !name.starts_with(prefix_)) return;
+    UsageRow* row = row_of(name, head);
+    if (!row) return;
+    const uint64_t bytes = head.value.size() + (owner.empty() ? name.size() : 0);
+    row->keys += owner.empty() ? 1 : 0;
+    row->bytes += bytes;
+    if (row->kind == Kind::kLooseKeys && name > query_.after) add_key(name, owner.empty(), bytes);
+  }
+
+  std::vector<UsageRow> take() {
+    std::vector<UsageRow> all;
+    for (auto& [id, row] : rows_) all.push_back(std::move(row));
+    for (auto& [name, row] : keys_) all.push_back(std::move(row));
+    return all;
+  }
+
+ private:
+  using Kind = UsageRow::Kind;
+
+  UsageRow& row(Kind kind, std::string_view name = {}) {
+    const auto [found, is_new] = rows_.try_emplace({kind, std::string(name)});
+    if (is_new) found->second = {kind, std::string(name)};
+    if (is_new) name_bytes_ += name.size();
+    return found->second;
+  }
+
+  // Null: the record needs no more counting.
+  UsageRow* row_of(std::string_view name, const Head& head) {
+    if (lies_below(name, prefix_)) {
+      const size_t bytes = group_bytes(name, prefix_.size());
+      return bytes == 0 ? &row(Kind::kLooseKeys) : &row(Kind::kPrefix, name.substr(0, bytes));
+    }
+    if (!prefix_.empty()) return nullptr;
+    if (name.starts_with(kLockPrefix)) return &row(Kind::kLocks);
+    if (name.starts_with(kSequencePrefix))
+      return head.fields.deadline ? nullptr : &row(Kind::kSequences);
+    if (const int database = split_database(name).database; database != 0)
+      return &row(Kind::kDatabase, std::to_string(database));
+    keyspace::Root root;
+    if (head.fields.type != kKeyspaceType || head.value.size() < sizeof root) return nullptr;
+    head.value.copy(reinterpret_cast<char*>(&root), sizeof root);
+    name.remove_prefix(keyspace::kNamePrefix.size());
+    if (root.is_destroyed != 0 || name.starts_with('.')) return nullptr;
+    UsageRow& its = row(Kind::kKeyspace, name);
+    its.keys = root.status.keys;
+    its.bytes = root.status.bytes;
+    return nullptr;
+  }
+
+  void add_key(std::string_view name, bool is_key, uint64_t bytes) {
+    if (keys_.size() == kUsageKeysMax && name > keys_.rbegin()->first) return;
+    const auto [found, is_new] =
+        keys_.try_emplace(std::string(name), Kind::kKey, std::string(name));
+    found->second.keys += is_key ? 1 : 0;
+    found->second.bytes += bytes;
+    if (is_new) name_bytes_ += name.size();
+    if (keys_.size() <= kUsageKeysMax) return;
+    name_bytes_ -= keys_.rbegin()->first.size();
+    keys_.erase(std::prev(keys_.end()));
+  }
+
+  void add_lease(std::string_view position, const Head& head) {
+    const std::optional<std::string> name = lease_at(position);
+    if (!name || head.fields.deadline == kLeaseEnded) return;
+    if (query_.what == UsageQuery::What::kLeases) {
+      const LeaseTerms terms = terms_of_lease(head.value);
+      UsageRow& its = row(Kind::kLease, *name);
+      its.keys = terms.keys;
+      its.granted_ms = terms.ttl_ms;
+      its.left_ms = time_left(head.fields.deadline, now_);
+    } else if (prefix_.empty()) {
+      ++row(Kind::kLeases).keys;
+    }
+  }
+
+  const UsageQuery& query_;
+  const std::string prefix_;
+  const LogTime now_;
+  std::map<std::pair<Kind, std::string>, UsageRow> rows_;
+  std::map<std::string, UsageRow> keys_;  // the first by name
+  size_t name_bytes_ = 0;
+};
+
+Result<UsagePage> walk_usage(engine::Engine& engine, const HeadCache& heads, std::string end,
+                             const UsageQuery& query, LogTime now) {
+  if (!query.to.empty() && (end.empty() || query.to < end)) end = query.to;
+  UsagePage page{.from = query.from, .next = end};
+  UsageRows rows(query, now);
+  WalkBudget budget{kUsageRecords, kUsageReadBytes};
+  const auto take = [&](std::string_view position, const Head& head) {
+    // The root of a keyspace has its sizes.
+    const bool is_skipped = head.fields.type == kKeyspaceType && !is_keyspace_root(position);
+    if (is_skipped || rows.is_full() || !budget.spend(head.value.size())) {
+      page.next = is_skipped ? behind_keyspace(position) : std::string(position);
+      return false;
+    }
+    if (head.alive) rows.add(position, head);
+    return true;
+  };
+  const RecordScan scan{.range = {query.from, end},
+                        .skips_pages = query.what == UsageQuery::What::kLeases};
+  RETURN_IF_ERROR(visit_records(engine, heads, scan, take));
+  page.rows = rows.take();
+  return page;
+}
+
+}  // namespace
+
+size_t group_bytes(std::string_view name, size_t prefix_bytes) {
+  // A separator at the very beginning, as in /registry/pods, ends no group.
+  const size_t separator = name.find_first_of("/:", std::max<size_t>(prefix_bytes, 1));
+  return separator == std::string_view::npos ? 0 : separator + 1;
+}
+
+std::string encode(const UsageQuery& query) {
+  return make_body([&](auto& builder) {
+    std::vector<flatbuffers::Offset<usage::Prefix>> prefixes;
+    prefixes.reserve(query.prefixes.size());
+    for (const std::string& prefix : query.prefixes)
+      prefixes.push_back(usage::CreatePrefix(builder, bytes_in(builder, prefix)));
+    const auto list = builder.CreateVector(prefixes);
+    const auto from = bytes_in(builder, query.from);
+    const auto to = bytes_in(builder, query.to);
+    const auto after = bytes_in(builder, query.after);
+    return usage::CreateQuery(builder, static_cast<uint8_t>(query.what), from, to, list, after);
+  });
+}
+
+std::optional<UsageQuery> decode_usage_query(std::string_view body) {
+  const auto table = Body<usage::Query>::read(body);
+  if (!table) return std::nullopt;
+  const usage::Query& its = **table;
+  UsageQuery query{UsageQuery::What{its.what()},
+                   text_of(its.from()),
+                   text_of(its.to()),
+                   {},
+                   text_of(its.after())};
+  for (const usage::Prefix* prefix : all(its.prefixes())) {
+    if (query.prefixes.size() == kQuotasMax || view_of(prefix->bytes()).size() > 2 * kKeyBytesMax)
+      return std::nullopt;
+    query.prefixes.push_back(text_of(prefix->bytes()));
+  }
+  const bool is_sound = query.what <= UsageQuery::What::kPrefixes &&
+                        query.from >= user_positions() && query.from.size() <= 8 * kKeyBytesMax &&
+                        (query.to.empty() || query.from < query.to);
+  return is_sound ? std::optional(std::move(query)) : std::nullopt;
+}
+
+Result<UsagePage> decode_usage_page(std::string_view body) {
+  const auto table = Body<usage::Page>::read(body);
+  if (!table) return fail(ErrorCode::kVersion, "a node's answer is not understood");
+  UsagePage page{text_of((*table)->from()), text_of((*table)->next())};
+  for (const usage::Row* row : all((*table)->rows()))
+    page.rows.push_back({UsageRow::Kind{row->kind()}, text_of(row->name()), row->keys(),
+                         row->bytes(), row->granted_ms(), row->left_ms()});
+  return page;
+}
+
+Result<Answer> read_usage(StateMachine& machine, const Query& query) {
+  const std::optional<UsageQuery> usage = decode_usage_query(query.body);
+  if (!usage) return fail(ErrorCode::kInvalid, "the request's body is not understood");
+  auto& state = *machine.state_;
+  const Descriptor& descriptor = state.descriptor;
+  if (!descriptor.contains(usage->from))
+    return fail(ErrorCode::kWrongPartition, "the position belongs to another partition");
+  UsagePage page{descriptor.start, descriptor.end};
+  if (usage->what == UsageQuery::What::kPrefixes) {
+    ASSIGN_OR_RETURN(const auto sizes, state.prefix_sizes.measure(state.engine, state.heads,
+                                                                  descriptor, usage->prefixes));
+    for (const PrefixSizes::Size& size : sizes)
+      page.rows.push_back(
+          {.keys = static_cast<uint64_t>(size.keys), .bytes = static_cast<uint64_t>(size.bytes)});
+  } else {
+    ASSIGN_OR_RETURN(page, walk_usage(state.engine, state.heads, descriptor.end, *usage,
+                                      std::max(query.now, state.log_time)));
+  }
+  return Answer{.body = encode_usage_page(page)};
+}
+
+}  // namespace kahuna::partition
