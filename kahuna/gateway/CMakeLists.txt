@@ -17,12 +17,15 @@ target_sources(kahuna_gateway PRIVATE ${descriptors}.cc)
 
 # The dashboard.
 find_program(ESBUILD esbuild REQUIRED)
+find_path(NODE_MODULES chart.js/package.json PATHS /usr/share/nodejs REQUIRED NO_CMAKE_FIND_ROOT_PATH)
 set(page ${CMAKE_CURRENT_SOURCE_DIR}/operators/page)
 set(page_files ${CMAKE_CURRENT_BINARY_DIR}/page_files.cc)
+file(GLOB page_sources CONFIGURE_DEPENDS ${page}/*)
 add_custom_command(
   OUTPUT ${page_files}
-  COMMAND ${ESBUILD} ${page}/page.ts --bundle --minify --target=es2021 --log-level=warning --outfile=${CMAKE_CURRENT_BINARY_DIR}/page.js
-  COMMAND ${CMAKE_COMMAND} -D FROM=${page}/index.html,${page}/style.css,${CMAKE_CURRENT_BINARY_DIR}/page.js -D TO=${page_files}
-          -P ${CMAKE_CURRENT_SOURCE_DIR}/operators/embed.cmake
-  DEPENDS ${page}/index.html ${page}/style.css ${page}/page.ts operators/embed.cmake VERBATIM)
+  COMMAND ${CMAKE_COMMAND} -E env NODE_PATH=${NODE_MODULES} ${ESBUILD} ${page}/page.ts ${page}/lookup.ts --bundle --minify --target=es2021
+          --log-level=warning --outdir=${CMAKE_CURRENT_BINARY_DIR}
+  COMMAND ${CMAKE_COMMAND} -D FROM=${page}/index.html,${page}/style.css,${CMAKE_CURRENT_BINARY_DIR}/page.js,${CMAKE_CURRENT_BINARY_DIR}/lookup.js
+          -D TO=${page_files} -P ${CMAKE_CURRENT_SOURCE_DIR}/operators/embed.cmake
+  DEPENDS ${page_sources} operators/embed.cmake VERBATIM)
 target_sources(kahuna_gateway PRIVATE ${page_files})

@@ -85,18 +85,34 @@ std::optional<Footprint> footprint_of(const Step& step) {
   return either;
 }
 
+Refusal check_load(const Request& ask) {
+  if (ask.loaded.size() > kStepsMax || ask.revision > kFirstRevisionMax) return Refusal::kTooLarge;
+  size_t bytes = 0;
+  for (const auto& [pair, order] : ask.loaded) {
+    bytes += pair.key.size() + pair.value.size();
+    if (pair.key.empty()) return Refusal::kEmptyKey;
+    if (pair.key.size() > kKeyBytesMax || bytes > kRequestBytesMax) return Refusal::kTooLarge;
+    if (pair.version < 1 || pair.created < 1 || pair.modified < pair.created ||
+        pair.modified > ask.revision)
+      return Refusal::kMalformed;
+  }
+  const bool has_wrong_lease = std::ranges::count(ask.leases, 0) > 0 ||
+                               (!ask.leases.empty() && ask.seconds < kLeaseSecondsMin);
+  return ask.revision < 1 || has_wrong_lease ? Refusal::kMalformed : Refusal::kNone;
+}
+
 }  // namespace
 
 uint8_t kind_of(const Request& ask) {
   if (ask.what == Request::What::kStep) return has_writes(ask.step) ? kWriteKind : kReadKind;
   if (ask.what == Request::What::kAwaitEvents) return kAwaitKind;
-  return ask.what < Request::What::kStatus ? kWriteKind : kReadKind;
+  return ask.what < Request::What::kStatus || ask.what == Request::What::kLoad ? kWriteKind
+                                                                               : kReadKind;
 }
 
 Refusal check(const Request& ask) {
   using enum Request::What;
-  if (ask.what > kAwaitEvents || (ask.what != kGrant && ask.seconds < 0))
-    return Refusal::kMalformed;
+  if (ask.what > kLoad || (ask.what != kGrant && ask.seconds < 0)) return Refusal::kMalformed;
   if (ask.seconds > kSecondsMax) return Refusal::kTooManySeconds;
   if (ask.leases.size() > kRenewalsMax || (ask.what == kCreate && ask.revision > kFirstRevisionMax))
     return Refusal::kTooLarge;
@@ -104,6 +120,7 @@ Refusal check(const Request& ask) {
       ask.what == kGrant || ask.what == kRevoke || ask.what == kShowLease || ask.what == kLeaseKeys;
   if (names_a_lease && (ask.leases.size() != 1 || (ask.what == kGrant && ask.leases[0] == 0)))
     return Refusal::kMalformed;
+  if (ask.what == kLoad) return check_load(ask);
   if (ask.what != kStep) return Refusal::kNone;
   Extent extent;
   if (const Refusal refusal = check_step(ask.step, kBranchStepsMax, 0, extent);

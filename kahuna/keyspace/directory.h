@@ -5,6 +5,8 @@
 #include <cstdint>
 #include <string_view>
 
+#include "runtime/ids.h"
+
 namespace kahuna::keyspace {
 
 inline constexpr std::string_view kDefaultName = "default", kDirectoryName = ".directory";
@@ -12,6 +14,9 @@ inline constexpr int64_t kDirectoryHistorySeconds = 86'400;
 
 // A port's number or a user's name follows. The value is the name of a keyspace.
 inline constexpr std::string_view kPortEntry = "port/", kUserEntry = "user/";
+// The name of a keyspace follows. The value holds its own users and roles (gateway/etcd/accounts.h).
+inline constexpr std::string_view kAccountsEntry = "auth/";
+inline constexpr SemanticLevel kAccountsLevel{8};
 // Its value seals the tokens of etcd's clients.
 inline constexpr std::string_view kSecretEntry = "secret";
 

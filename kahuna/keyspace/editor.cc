@@ -1,6 +1,7 @@
 #include "kahuna/keyspace/editor.h"
 
 #include <algorithm>
+#include <set>
 #include <utility>
 
 #include "runtime/probe.h"
@@ -91,6 +92,37 @@ void Editor::write_change(const Pair& pair, Place place, bool is_last) {
   if (old.lease != 0 && !(pair.version > 0 && MUTANT(keyspace_keeps_keys_attached)))
     records_.remove(name(Shelf::kAttached, number_part(old.lease) + key));
   if (pair.lease != 0) records_.put(name(Shelf::kAttached, number_part(pair.lease) + key), {});
+}
+
+// The loaded changes lie below the compact revision, where no watch and no sweep visits them.
+Refusal Editor::load(const Request& ask) {
+  Status& status = root_.status;
+  const bool is_empty = status.bytes == 0;
+  // The first lease may end before the last one is loaded.
+  if (!is_empty && ask.loaded.empty()) {
+    for (const int64_t id : ask.leases)
+      if (lease(id).granted_seconds > 0) prolong(id, ask.seconds);
+    return Refusal::kNone;
+  }
+  if (!is_empty && (status.compacted != status.revision || status.revision < ask.revision ||
+                    root_.swept != first_place_of(status.revision + 1)))
+    return Refusal::kInUse;
+  std::set<std::string> names;
+  std::set<std::string_view> keys;
+  const auto place_of = [](const Loaded& each) {
+    return first_place_of(each.pair.modified) + std::min<size_t>(each.order, kChangesMax);
+  };
+  for (const Loaded& each : ask.loaded) {
+    const std::string change = change_name(place_of(each), each.pair.key);
+    if (!keys.insert(each.pair.key).second || !names.insert(change).second ||
+        newest(each.pair.key).place != 0 || records_.get(change))
+      return Refusal::kDuplicateKey;
+  }
+  status.compacted = status.revision = std::max(status.revision, ask.revision);
+  root_.swept = first_place_of(status.revision + 1);
+  for (const int64_t id : ask.leases) prolong(id, ask.seconds);
+  for (const Loaded& each : ask.loaded) write_change(each.pair, place_of(each), /*is_last=*/true);
+  return Refusal::kNone;
 }
 
 // --- leases ---

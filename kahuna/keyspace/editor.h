@@ -19,6 +19,8 @@ class Editor : public View {
   void set_history(int64_t seconds);
   // Commits the changes as the next revision, unless there are none.
   void commit(const std::vector<Pair>& changes);
+  // For Request::What::kLoad.
+  Refusal load(const Request& ask);
   Refusal compact(int64_t revision);
 
   // The lease lasts so long from now on.

@@ -43,6 +43,7 @@ Refusal edit(Editor& editor, const Request& ask, SemanticLevel level, Reply& rep
       editor.end_lease(ask.leases[0]);
       break;
     case Request::What::kSetHistory: editor.set_history(ask.seconds); break;
+    case Request::What::kLoad: return editor.load(ask);
     case Request::What::kDestroy: editor.destroy(); break;
     default: UNREACHABLE("a read is executed");
   }
@@ -127,6 +128,7 @@ void prefetch(Records& records, const Request& ask) {
   View view(records);
   if (ask.what == Request::What::kStep) prefetch_step(view, ask.step);
   for (const int64_t id : ask.leases) (void)view.lease(id);
+  for (const Loaded& each : ask.loaded) (void)view.newest(each.pair.key);
 }
 
 Reply repeat(Records& records, const Request& ask, const Receipt& receipt) {

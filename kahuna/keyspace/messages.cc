@@ -120,8 +120,11 @@ std::string encode(const Request& ask) {
   flatten(b, ask.step, list);
   const auto steps = b.CreateVector(list);
   const auto leases = list_in(b, ask.leases, [](Builder&, int64_t id) { return id; });
+  const auto loaded = list_in(b, ask.loaded, [](Builder& to, const Loaded& each) {
+    return tables::CreateLoaded(to, pair_in(to, each.pair), each.order);
+  });
   return finished(b, tables::CreateAsk(b, uint8_t(ask.what), steps, ask.revision, leases,
-                                       ask.seconds, bytes_in(b, ask.cursor)));
+                                       ask.seconds, bytes_in(b, ask.cursor), loaded));
 }
 
 std::optional<Request> decode_request(std::string_view body) {
@@ -133,6 +136,13 @@ std::optional<Request> decode_request(std::string_view body) {
               .seconds = t.seconds(),
               .cursor = text_of(t.cursor())};
   if (!StepReader(t, body.size()).read(ask.step)) return std::nullopt;
+  size_t bytes = 0;
+  for (const tables::Loaded* each : all(t.loaded())) {
+    if (!each->pair()) return std::nullopt;
+    bytes += view_of(each->pair()->key()).size() + view_of(each->pair()->value()).size();
+    if (bytes > body.size()) return std::nullopt;
+    ask.loaded.push_back({pair_in_table(*each->pair()), each->order()});
+  }
   if (t.leases() && t.leases()->size() > 0) {
     // The verifier does not look at the alignment of a vector's numbers.
     ask.leases.resize(t.leases()->size());

@@ -9,6 +9,7 @@
 #include <string_view>
 #include <vector>
 
+#include "runtime/ids.h"
 #include "schemas/kinds_generated.h"
 
 namespace kahuna::keyspace {
@@ -78,6 +79,13 @@ struct Step {
   std::vector<Step> then, otherwise;
 };
 
+// A key of another store.
+struct Loaded {
+  Pair pair;
+  uint32_t order = 0;  // among the changes of its revision
+};
+inline constexpr SemanticLevel kLoadLevel{8};
+
 struct Request {
   enum class What : uint8_t {
     kStep,
@@ -95,7 +103,11 @@ struct Request {
     // Events from `revision` on, of `step.keys` (an empty key: of all), with `step.wants_previous`.
     kEvents,
     // Likewise, but the leader waits up to 2 s for that revision. Its Status may be stale.
-    kAwaitEvents
+    kAwaitEvents,
+    // Adds `loaded` with their own revisions, and lets `leases` last `seconds`. The keyspace must be empty, or have
+    // no change since its compaction. It is then compacted at `revision`, unless it has passed that. Without `loaded`,
+    // a keyspace that is not empty only changes the seconds of leases that it has.
+    kLoad
   };
   What what = What::kStep;
   Step step;
@@ -103,6 +115,7 @@ struct Request {
   std::vector<int64_t> leases;
   int64_t seconds = 0;
   std::string cursor;  // pages.h
+  std::vector<Loaded> loaded;
 };
 
 // A refused request has changed nothing, except for kReplyLost.
@@ -124,7 +137,8 @@ enum class Refusal : uint8_t {
   kLeaseNotFound,
   kLeaseExists,
   kTooManySeconds,
-  kReplyLost  // an earlier attempt was executed, and its revision has been compacted since
+  kReplyLost,  // an earlier attempt was executed, and its revision has been compacted since
+  kInUse       // a load has met the writes of a client
 };
 
 struct Status {

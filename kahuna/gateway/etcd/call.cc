@@ -3,14 +3,22 @@
 #include <algorithm>
 
 #include "kahuna/gateway/etcd/methods.h"
+#include "kahuna/node/auth/gate.h"
 
 namespace kahuna::gateway::etcd {
 namespace {
+
+const keyspace::Keys kAllKeys = keys_under("");
 
 bool prefix_covers(const std::string& prefix, const keyspace::Keys& keys) {
   if (!keys.key.starts_with(prefix)) return false;
   const keyspace::Keys granted = keys_under(prefix);
   return granted.is_open() || (!keys.is_open() && keys.end <= granted.end);
+}
+
+bool has_put(const Step& step) {
+  return step.what == Step::What::kPut || std::ranges::any_of(step.then, has_put) ||
+         std::ranges::any_of(step.otherwise, has_put);
 }
 
 }  // namespace
@@ -23,6 +31,8 @@ Call::Call(ServerContext& its_context, const Method& its_method,
     operation = &context.service.meter().operation("etcd", method.name);
     operation->may_last = method.span != Span::kShort;
   }
+  counted = operation;
+  ++counted->begun;
   begun_ = context.service.meter().begin(*operation);
 }
 
@@ -49,13 +59,52 @@ bool Call::accepts(const Result<Reply>& reply) {
   return false;
 }
 
+bool Call::adds_data(const Request& operation) {
+  return operation.what == Request::What::kGrant ||
+         (operation.what == Request::What::kStep && has_put(operation.step));
+}
+
+// A compaction may have made room since this loop's last request.
+void Call::refuse_if_still_full() {
+  space->read_status_batched([self = shared_from_this()](const Result<Reply>& status) {
+    if (!is_served(status)) self->fail(failure_of(status));
+    if (self->is_open() && self->space->is_full()) self->fail(kNoSpace);
+    if (self->is_open()) self->method.run(*self);
+  });
+}
+
 // --- rights ---
 
+const Accounts* Call::accounts() const {
+  const Accounts* its = context.directory.accounts_of(space->name);
+  return its && its->is_enabled ? its : nullptr;
+}
+
+Outcome<> Call::authorize_account(Right right, const keyspace::Keys* keys) const {
+  const Accounts* its = accounts();
+  if (!its && !context.service.gate().has_users()) return {};
+  if (account.empty() && token.empty())
+    return std::unexpected(Failure{Code::kInvalidArgument, "etcdserver: user name is empty"});
+  if (!its || !its->users.contains(account) ||
+      (!token.empty() && its->users.at(account).password_hash != account_hash))
+    return std::unexpected(token.empty() ? kPermissionDenied : kInvalidToken);
+  if (right == Right::kNone || !keys || its->permits(account, right, *keys)) return {};
+  return std::unexpected(kPermissionDenied);
+}
+
+Outcome<> Call::authorize_management() const {
+  if (!is_guarded()) return {};
+  if (caller) return authorize(Right::kAdmin, &kAllKeys);
+  const Outcome<> known = authorize_account(Right::kNone, nullptr);
+  if (!known || !accounts() || accounts()->is_root(account)) return known;
+  return std::unexpected(kPermissionDenied);
+}
+
 Outcome<> Call::authorize(Right right, const keyspace::Keys* keys) const {
-  if (!caller) return {};
+  if (!caller) return is_guarded() ? authorize_account(right, keys) : Outcome<>();
   const Result<access::Grants> grants = caller->grants_in(space->name);
   if (!grants && grants.error().code == ErrorCode::kUnauthenticated && !token.empty())
-    return std::unexpected(Failure{Code::kUnauthenticated, "etcdserver: invalid auth token"});
+    return std::unexpected(kInvalidToken);
   // Without a token, only the certificate of an unknown user is refused here.
   if (!grants && grants.error().code == ErrorCode::kUnauthenticated)
     return std::unexpected(
@@ -78,9 +127,13 @@ bool Call::passes(const Outcome<>& permission) {
 }
 
 bool Call::may(const Step& step) {
-  if (!caller) return true;
-  if (step.what != Step::What::kTxn)
-    return may(step.what == Step::What::kRange ? Right::kRead : Right::kWrite, step.keys);
+  if (!is_guarded()) return true;
+  if (step.what != Step::What::kTxn) {
+    const bool writes = step.what != Step::What::kRange;
+    if (!may(writes ? Right::kWrite : Right::kRead, step.keys)) return false;
+    context.service.gate().count_access(caller ? caller->user() : account, writes);
+    return !step.wants_previous || may(Right::kRead, step.keys);
+  }
   const auto may_compare = [this](const keyspace::Compare& each) {
     return may(Right::kRead, each.keys);
   };

@@ -21,6 +21,7 @@ class Call : public std::enable_shared_from_this<Call> {
   // When the keyspace "default" is missing, it is created and the method runs again.
   template <std::invocable<Call&, Reply&> Then>
   void submit(Request operation, Then then) {
+    if (space->is_full() && adds_data(operation)) return refuse_if_still_full();
     context.keyspaces.send(
         space->name, std::move(operation),
         [self = shared_from_this(), then = std::move(then)](Result<Reply> reply) mutable {
@@ -33,12 +34,21 @@ class Call : public std::enable_shared_from_this<Call> {
 
   // Checks against the current users. Null for `keys` means any key of the keyspace.
   Outcome<> authorize(Right right, const keyspace::Keys* keys) const;
+  // For the keyspace's accounts, and its leader.
+  Outcome<> authorize_management() const;
+  // Null unless the keyspace has enabled them.
+  const Accounts* accounts() const;
+  // False: every client has all rights.
+  bool is_guarded() const { return caller || !account.empty() || accounts(); }
   // False: the call has failed for that reason.
   bool passes(const Outcome<>& permission);
   bool may(Right right, const keyspace::Keys& keys) { return passes(authorize(right, &keys)); }
   bool may(const Step& step);
 
-  void send(std::string_view message) { responder_->send(message); }
+  void send(std::string_view message) {
+    counted->sent_bytes += message.size();
+    responder_->send(message);
+  }
   void finish();
   // See http::Response.
   void set_open_ended() { responder_->response().set_open_ended(); }
@@ -56,22 +66,27 @@ class Call : public std::enable_shared_from_this<Call> {
 
   ServerContext& context;
   const Method& method;
+  node::Meter::Operation* counted = nullptr;
   std::string request;     // of a method that takes one message
   Space* space = nullptr;  // set before the method runs
   uint16_t port = 0;       // PortBinding::port
   bool needs_leader = false;
   Callback<void()> on_end;  // runs a turn after end(), and must not own the call
 
-  // These are set only on a node with users.
+  // These are set only with users or accounts. A call has a caller or an account, and not both.
   Address from;
   Certified certified;
   std::string token;
   std::shared_ptr<node::Caller> caller;
+  std::string account, account_hash;  // the hash is that which its token has matched
 
  private:
   // Null for a call that waits: it polls, and keeps no reply.
   std::shared_ptr<MemoryCharge> charge_for_replies() const;
   bool accepts(const Result<Reply>& reply);
+  static bool adds_data(const Request& operation);
+  void refuse_if_still_full();
+  Outcome<> authorize_account(Right right, const keyspace::Keys* keys) const;
   void count(node::Ending ending) { std::exchange(begun_, {}).end(ending); }
 
   const std::shared_ptr<grpc::Responder> responder_;

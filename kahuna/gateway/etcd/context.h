@@ -30,6 +30,7 @@ class ServerContext {
   Time now() const { return host.clock->now(); }
   // Both drop the task when the context ends first. A deferred task must own no call.
   void later(Duration pause, Callback<void()> task);
+  Callback<void()> guard(Callback<void()> task) { return alarm_.guard(std::move(task)); }
   void defer(Callback<void()> task) { host.scheduler->defer(alarm_.guard(std::move(task))); }
 
   Host& host;

@@ -18,6 +18,11 @@ std::string_view Directory::keyspace_of(const std::string& user) const {
   return found == owners_.end() ? std::string_view() : found->second;
 }
 
+const Accounts* Directory::accounts_of(std::string_view name) const {
+  const auto found = accounts_.find(name);
+  return found == accounts_.end() ? nullptr : &found->second;
+}
+
 void Directory::submit(Request operation, void (Directory::*then)(const Reply&)) {
   auto done = [this, then](const Result<Reply>& reply) {
     if (context_.is_closing) return;
@@ -39,12 +44,15 @@ void Directory::adopt(const Reply& reply) {
   status_ = reply.status;
   ports_.clear();
   owners_.clear();
+  accounts_.clear();
   secret_.clear();
   for (const keyspace::Pair& pair : reply.step.pairs) {
     const std::string_view item = std::string_view(pair.key).substr(pair.key.find('/') + 1);
     uint16_t port = 0;
     std::from_chars(item.begin(), item.end(), port);
     if (pair.key == keyspace::kSecretEntry) secret_ = pair.value;
+    if (pair.key.starts_with(keyspace::kAccountsEntry))
+      accounts_.emplace(item, decode_accounts(pair.value));
     if (pair.key.starts_with(keyspace::kUserEntry)) owners_.emplace(item, pair.value);
     if (pair.key.starts_with(keyspace::kPortEntry) && port != 0) ports_[port] = pair.value;
   }
@@ -54,7 +62,7 @@ void Directory::adopt(const Reply& reply) {
 void Directory::await_change(const Reply& reply) {
   if (reply.status.id != status_.id || reply.status.revision > status_.revision) return read();
   on_refresh_();
-  if (!secret_.empty() || !context_.service.gate().has_users())
+  if (!secret_.empty() || (accounts_.empty() && !context_.service.gate().has_users()))
     return submit({.what = Request::What::kAwaitEvents, .revision = status_.revision + 1},
                   &Directory::await_change);
   const keyspace::Keys entry{std::string(keyspace::kSecretEntry)};

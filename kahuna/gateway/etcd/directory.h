@@ -5,7 +5,7 @@
 #include <map>
 #include <string>
 
-#include "kahuna/gateway/etcd/protobuf.h"
+#include "kahuna/gateway/etcd/accounts.h"
 #include "kahuna/keyspace/directory.h"
 
 namespace kahuna::gateway::etcd {
@@ -21,7 +21,11 @@ class Directory {
   const std::map<uint16_t, std::string>& ports() const { return ports_; }
   // Empty: the user owns none.
   std::string_view keyspace_of(const std::string& user) const;
-  // Empty until a node with users has read the directory.
+  // Null: that keyspace has none.
+  const Accounts* accounts_of(std::string_view name) const;
+  // Until then it does not know which keyspaces have accounts.
+  bool is_read() const { return status_.id != 0; }
+  // Empty until a node has read the directory of a cluster with users or accounts.
   const std::string& secret() const { return secret_; }
 
  private:
@@ -35,6 +39,7 @@ class Directory {
   keyspace::Status status_;  // of the copy
   std::map<uint16_t, std::string> ports_;
   std::map<std::string, std::string> owners_;
+  std::map<std::string, Accounts, std::less<>> accounts_;
   std::string secret_;
 };
 

@@ -1,5 +1,6 @@
 #include "kahuna/gateway/etcd/dispatcher.h"
 
+#include "kahuna/gateway/etcd/members.h"
 #include "kahuna/gateway/etcd/tokens.h"
 #include "kahuna/node/auth/gate.h"
 
@@ -19,20 +20,26 @@ class Dispatcher final : public grpc::Handler, public std::enable_shared_from_th
   void identify() {
     node::Gate& gate = context_.service.gate();
     const bool has_users = gate.has_users();
-    const bool awaits_users =
-        !has_users && gate.may_have_users() &&
-        (call_->method.right != Right::kNone || call_->method.run == authenticate);
+    const Method& method = call_->method;
+    const bool needs_user = method.right != Right::kNone || method.run == authenticate;
+    const bool awaits_users = !has_users && gate.may_have_users() && needs_user;
+    const bool awaits_accounts =
+        needs_user && method.run != show_status && !context_.directory.is_read();
     if (awaits_users) gate.directory.refresh();
-    if (!context_.self || awaits_users || (has_users && context_.directory.secret().empty())) {
+    if (!context_.self || awaits_users || awaits_accounts ||
+        ((has_users || call_->accounts()) && context_.directory.secret().empty())) {
       if (context_.now() >= deadline_) return call_->fail(kNoLeader);
       return context_.later(kRetryPause, while_open(&Dispatcher::identify));
     }
-    if (!has_users || call_->method.run == authenticate) return admit();
+    if (method.run == authenticate) return admit();
+    if (call_->accounts() && find_account(*call_, while_open(&Dispatcher::admit))) return;
+    if (!has_users) return admit();
     call_->caller = caller_of(*call_);
     call_->caller->sign_in(call_->charge()->account(), while_open(&Dispatcher::admit));
   }
 
   void on_message(grpc::Message message) override {
+    call_->counted->received_bytes += message.bytes.size();
     if (message.is_cut || message.bytes.size() > kRequestBytesMax)
       return call_->fail(failure_of(Refusal::kTooLarge));
     if (!Fields(message.bytes).is_valid()) return call_->fail(failure_of(Refusal::kMalformed));
@@ -84,7 +91,8 @@ class Dispatcher final : public grpc::Handler, public std::enable_shared_from_th
       return call_->fail(kLeaderChanged);
     if (method.right != Right::kNone && !call_->passes(call_->authorize(method.right, nullptr)))
       return;
-    if (method.span != Span::kShort && (call_->caller || call_->needs_leader || waits_for_events()))
+    if (method.span != Span::kShort &&
+        (call_->is_guarded() || call_->needs_leader || waits_for_events()))
       context_.later(kReviewInterval, while_open(&Dispatcher::prepare_review));
   }
   void prepare_review() {

@@ -44,13 +44,12 @@ Failure failure_of(const Error& error) {
   if (did_it_happen(error.code) == Happened::kUnknown) return kTimedOut;
   switch (error.code) {
     case ErrorCode::kOverloaded: return kTooManyRequests;
-    case ErrorCode::kNoSpace:
-      return {Code::kResourceExhausted, "etcdserver: mvcc: database space exceeded"};
+    case ErrorCode::kNoSpace: return kNoSpace;
     case ErrorCode::kTooLarge:
       return is_beyond_memory_budget(error)
                  ? Failure{Code::kResourceExhausted, "kahuna: " + error.text}
                  : failure_of(keyspace::Refusal::kTooLarge);
-    case ErrorCode::kDenied: return {Code::kPermissionDenied, "etcdserver: permission denied"};
+    case ErrorCode::kDenied: return kPermissionDenied;
     case ErrorCode::kUnauthenticated:
       return {Code::kInvalidArgument, "etcdserver: user name is empty"};
     case ErrorCode::kInvalid:

@@ -22,6 +22,10 @@ inline const Failure kLeaderChanged{Code::kUnavailable, "etcdserver: leader chan
 // The only failure after which a write may have happened.
 inline const Failure kTimedOut{Code::kUnavailable, "etcdserver: request timed out"};
 inline const Failure kStopped{Code::kUnavailable, "etcdserver: server stopped"};
+inline const Failure kNoSpace{Code::kResourceExhausted,
+                              "etcdserver: mvcc: database space exceeded"};
+inline const Failure kPermissionDenied{Code::kPermissionDenied, "etcdserver: permission denied"};
+inline const Failure kInvalidToken{Code::kUnauthenticated, "etcdserver: invalid auth token"};
 inline const Failure kTooManyRequests{Code::kResourceExhausted, "etcdserver: too many requests"};
 
 Failure failure_of(keyspace::Refusal refusal);

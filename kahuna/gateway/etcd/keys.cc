@@ -13,20 +13,36 @@ std::optional<Request> allowed_step(Call& call, Step::What what) {
   return Request{.step = *std::move(step)};
 }
 
+void send_step_reply(Call& call, const Outline& outline, Reply& reply) {
+  std::string message = call.space->header(reply.status.revision);
+  add_step_reply(message, outline, std::exchange(reply.step, {}));
+  call.send(message);
+  call.finish();
+}
+
 void run_step(Call& call, Request operation) {
   Outline outline(operation.step);
   call.submit(std::move(operation), [outline = std::move(outline)](Call& self, Reply& reply) {
-    std::string message = self.space->header(reply.status.revision);
-    add_step_reply(message, outline, std::exchange(reply.step, {}));
-    self.send(message);
-    self.finish();
+    send_step_reply(self, outline, reply);
   });
+}
+
+void read_serializable(Call& call) {
+  const std::optional<Request> operation = allowed_step(call, Step::What::kRange);
+  if (!operation) return;
+  auto on_reply = [self = call.shared_from_this(), operation](Result<Reply> reply) {
+    // The ordinary path creates a missing keyspace.
+    if (is_refused(reply, Refusal::kNoKeyspace)) return run_step(*self, *operation);
+    is_served(reply) ? send_step_reply(*self, Outline(operation->step), *reply)
+                     : self->fail(failure_of(reply));
+  };
+  call.space->read_serializable(*operation, std::move(on_reply), call.charge());
 }
 
 void take_step(Call& call, Step::What what) {
   std::optional<Request> operation = allowed_step(call, what);
   if (!operation) return;
-  if (!call.caller) return run_step(call, *std::move(operation));
+  if (!call.is_guarded()) return run_step(call, *std::move(operation));
   std::vector<int64_t> leases = leases_named_in(operation->step);
   if_may_use_leases(call, std::move(leases),
                     [operation = *std::move(operation)](Call& self) mutable {
@@ -58,7 +74,7 @@ void send_chunks(Call& call, Reply reply, size_t next, MemoryCharge charge) {
 }  // namespace
 
 void range(Call& call) {
-  take_step(call, Step::What::kRange);
+  Fields(call.request).flag(7) ? read_serializable(call) : take_step(call, Step::What::kRange);
 }
 
 void stream_range(Call& call) {

@@ -47,6 +47,18 @@ struct LeaseCheck : std::enable_shared_from_this<LeaseCheck> {
   Callback<void(Call&)> then;
 };
 
+void check_leases(CallPtr call, access::Grants grants, std::vector<int64_t> leases,
+                  Callback<void(Call&)> then) {
+  std::ranges::sort(leases);
+  leases.erase(std::ranges::unique(leases).begin(), leases.end());
+  const auto check = std::make_shared<LeaseCheck>();
+  check->call = std::move(call);
+  check->grants = std::move(grants);
+  check->leases_left = leases.size();
+  check->then = std::move(then);
+  for (const int64_t lease : leases) check->read(lease, {});
+}
+
 void add_leases(const Step& step, std::vector<int64_t>& leases) {
   if (step.what == Step::What::kPut && step.lease != 0) leases.push_back(step.lease);
   for (const auto* branch : {&step.then, &step.otherwise})
@@ -57,7 +69,13 @@ void add_leases(const Step& step, std::vector<int64_t>& leases) {
 
 void if_may_use_leases(Call& call, std::vector<int64_t> leases, Callback<void(Call&)> then) {
   std::erase(leases, 0);
-  if (!call.caller || leases.empty()) return then(call);
+  if (!call.is_guarded() || leases.empty()) return then(call);
+  if (!call.caller) {
+    const keyspace::Keys all = keys_under("");
+    return call.authorize(Right::kWrite, &all)
+               ? then(call)
+               : check_leases(call.shared_from_this(), {}, std::move(leases), std::move(then));
+  }
   // A stream outlasts the confirmation of the users.
   call.caller->prepare([call = call.shared_from_this(), leases = std::move(leases),
                         then = std::move(then)]() mutable {
@@ -66,14 +84,7 @@ void if_may_use_leases(Call& call, std::vector<int64_t> leases, Callback<void(Ca
     if (access::right_on(grants, "") >= Right::kWrite ||
         call->context.directory.keyspace_of(call->caller->user()) == call->space->name)
       return then(*call);
-    std::ranges::sort(leases);
-    leases.erase(std::ranges::unique(leases).begin(), leases.end());
-    const auto check = std::make_shared<LeaseCheck>();
-    check->call = call;
-    check->grants = std::move(grants);
-    check->leases_left = leases.size();
-    check->then = std::move(then);
-    for (const int64_t lease : leases) check->read(lease, {});
+    check_leases(call, std::move(grants), std::move(leases), std::move(then));
   });
 }
 

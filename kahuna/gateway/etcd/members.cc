@@ -89,19 +89,24 @@ void send_status(Call& call, bool has_leader) {
   const keyspace::Status& known = call.space->known();
   const auto route = call.context.service.route_of(call.space->partition());
   const int64_t bytes = std::max<int64_t>(known.bytes, 1);  // etcdctl divides by it
-  call.reply(known.revision,
-             Writer()
-                 .text(2, kEtcdVersion)
-                 .number(3, bytes)
-                 .number(4, has_leader && route ? int64_t(route->leader.value()) : 0)
-                 .number(5, known.revision)
-                 .number(6, int64_t(known.term))
-                 .number(7, known.revision)
-                 .text(8, has_leader ? "" : kNoLeader.text)
-                 .number(9, bytes)
-                 .text(11, kEtcdSeries)
-                 .message(13, {})
-                 .take());
+  call.reply(
+      known.revision,
+      Writer()
+          .text(2, kEtcdVersion)
+          .number(3, bytes)
+          .number(4, has_leader && route ? int64_t(route->leader.value()) : 0)
+          .number(5, known.revision)
+          .number(6, int64_t(known.term))
+          .number(7, known.revision)
+          .text(8, has_leader ? "" : kNoLeader.text)
+          .text(8, call.space->is_full()
+                       ? "memberID:" + std::to_string(call.context.self.value()) + " alarm:NOSPACE "
+                       : "")
+          .number(9, bytes)
+          .text(11, kEtcdSeries)
+          .number(12, int64_t(call.space->quota()))
+          .message(13, {})
+          .take());
 }
 
 void move_to_member(Call& call, const node::Roster& roster) {
@@ -109,6 +114,8 @@ void move_to_member(Call& call, const node::Roster& roster) {
       node::find_member(roster, NodeId(Fields(call.request).number(1)));
   if (!target) return call.fail({Code::kFailedPrecondition, "etcdserver: bad leader transferee"});
   // Other keyspaces and native keys share the partition.
+  if (!call.caller && call.context.service.gate().has_users()) return call.fail(kPermissionDenied);
+  if (!call.caller && !call.passes(call.authorize_management())) return;
   if (call.caller)
     if (const Result<> may =
             call.caller->may_administer("move-leader " + access::shown(target->name));
@@ -155,9 +162,18 @@ void serve_alarm(Call& call) {
   const auto action = uint64_t(fields.number(1)), type = uint64_t(fields.number(3));
   if (action > kLastValue || type > kLastValue) return call.fail(failure_of(Refusal::kMalformed));
   if (action == kActivate)
-    return call.fail({Code::kUnimplemented, "kahuna: there are no alarms; use: kahuna doctor"});
-  call.send({});
-  call.finish();
+    return call.fail(
+        {Code::kUnimplemented, "kahuna: only a quota raises an alarm; use: kahuna quota"});
+  // The alarm lasts exactly while the keyspace is full, so there is none to disarm.
+  auto answer = [self = call.shared_from_this(),
+                 lists = action == 0](const Result<Reply>& = Reply()) {
+    constexpr int64_t kNoSpaceAlarm = 1;
+    const std::string alarm =
+        Writer().number(1, int64_t(self->context.self.value())).number(2, kNoSpaceAlarm).take();
+    self->send(lists && self->space->is_full() ? Writer().message(2, alarm).take() : "");
+    self->finish();
+  };
+  call.space->quota() == 0 ? answer() : call.space->read_status(answer, kStatusTimeout);
 }
 
 // The engine frees space by itself.

@@ -1,5 +1,6 @@
 #include "kahuna/gateway/etcd/methods.h"
 
+#include "kahuna/gateway/etcd/auth.h"
 #include "kahuna/gateway/etcd/members.h"
 #include "kahuna/gateway/etcd/tokens.h"
 
@@ -48,12 +49,49 @@ constexpr Method kMethods[] = {
      kAnybody, list_members},
     {"status", "/etcdserverpb.Maintenance/Status", "maintenance/status", "Empty", "Status",
      kReaders, show_status},
-    {"alarm", "/etcdserverpb.Maintenance/Alarm", "maintenance/alarm", "Alarm", "Done", kAnybody,
+    {"alarm", "/etcdserverpb.Maintenance/Alarm", "maintenance/alarm", "Alarm", "Alarms", kAnybody,
      serve_alarm},
     {"defragment", "/etcdserverpb.Maintenance/Defragment", "maintenance/defragment", "Empty",
      "Done", kWriters, defragment},
     {"move-leader", "/etcdserverpb.Maintenance/MoveLeader", "maintenance/transfer-leadership",
      "MoveLeader", "Done", kWriters, move_leader},
+    {"snapshot", "/etcdserverpb.Maintenance/Snapshot", "maintenance/snapshot", "Empty", "Blob",
+     kReaders, send_snapshot, Span::kStream},
+    {"hash-kv", "/etcdserverpb.Maintenance/HashKV", "maintenance/hashkv", "Compact", "Hash",
+     kReaders, hash_keys, Span::kWaits},
+    {"hash", "/etcdserverpb.Maintenance/Hash", "maintenance/hash", "Empty", "Hash", kReaders,
+     hash_keys, Span::kWaits},
+
+    {"auth-enable", "/etcdserverpb.Auth/AuthEnable", "auth/enable", "Empty", "Done", kReaders,
+     manage_accounts},
+    {"auth-disable", "/etcdserverpb.Auth/AuthDisable", "auth/disable", "Empty", "Done", kReaders,
+     manage_accounts},
+    {"user-add", "/etcdserverpb.Auth/UserAdd", "auth/user/add", "NewUser", "Done", kReaders,
+     manage_accounts},
+    {"user-get", "/etcdserverpb.Auth/UserGet", "auth/user/get", "Name", "Roles", kReaders,
+     manage_accounts},
+    {"user-list", "/etcdserverpb.Auth/UserList", "auth/user/list", "Empty", "Users", kReaders,
+     manage_accounts},
+    {"user-delete", "/etcdserverpb.Auth/UserDelete", "auth/user/delete", "Name", "Done", kReaders,
+     manage_accounts},
+    {"user-password", "/etcdserverpb.Auth/UserChangePassword", "auth/user/changepw", "NewPassword",
+     "Done", kReaders, manage_accounts},
+    {"user-grant", "/etcdserverpb.Auth/UserGrantRole", "auth/user/grant", "UserAndRole", "Done",
+     kReaders, manage_accounts},
+    {"user-revoke", "/etcdserverpb.Auth/UserRevokeRole", "auth/user/revoke", "NameAndRole", "Done",
+     kReaders, manage_accounts},
+    {"role-add", "/etcdserverpb.Auth/RoleAdd", "auth/role/add", "Name", "Done", kReaders,
+     manage_accounts},
+    {"role-get", "/etcdserverpb.Auth/RoleGet", "auth/role/get", "Role", "Permissions", kReaders,
+     manage_accounts},
+    {"role-list", "/etcdserverpb.Auth/RoleList", "auth/role/list", "Empty", "Roles", kReaders,
+     manage_accounts},
+    {"role-delete", "/etcdserverpb.Auth/RoleDelete", "auth/role/delete", "Role", "Done", kReaders,
+     manage_accounts},
+    {"role-grant", "/etcdserverpb.Auth/RoleGrantPermission", "auth/role/grant", "NewPermission",
+     "Done", kReaders, manage_accounts},
+    {"role-revoke", "/etcdserverpb.Auth/RoleRevokePermission", "auth/role/revoke", "OldPermission",
+     "Done", kReaders, manage_accounts},
     {"authenticate", "/etcdserverpb.Auth/Authenticate", "auth/authenticate", "Password", "Token",
      kAnybody, authenticate},
     {"auth-status", "/etcdserverpb.Auth/AuthStatus", "auth/status", "Empty", "AuthStatus", kAnybody,
@@ -65,17 +103,16 @@ constexpr Method instead(std::string_view grpc_prefix, std::string_view json_pre
 }
 
 constexpr Method kRefusedMethods[] = {
-    instead("/etcdserverpb.Maintenance/Snapshot", "maintenance/snapshot", "use: kahuna backup"),
-    instead("/etcdserverpb.Maintenance/Hash", "maintenance/hash", "use: kahuna scrub"),
     instead("/etcdserverpb.Maintenance/Downgrade", "maintenance/downgrade",
             "use: kahuna backup, and see docs/upgrades.md"),
     instead("/etcdserverpb.Cluster/Member", "cluster/member/", "use: kahuna members"),
-    instead("/etcdserverpb.Auth/User", "auth/user/", "use: kahuna user"),
-    instead("/etcdserverpb.Auth/Role", "auth/role/", "use: kahuna role"),
-    instead("/etcdserverpb.Auth/", "auth/", "use: kahuna user, on nodes with --root-password-file"),
     instead("/", {}, "see docs/etcd.md")};
 
 }  // namespace
+
+std::span<const Method> served_methods() {
+  return kMethods;
+}
 
 bool has_service(std::string_view name) {
   const std::string prefix = "/" + std::string(name) + "/";

@@ -23,6 +23,7 @@ struct Method {
 
 // Null: there is none.
 const Method* find_method(std::string_view path, bool is_grpc);
+std::span<const Method> served_methods();
 // Whether a method of that gRPC service is served.
 bool has_service(std::string_view name);
 
@@ -43,6 +44,10 @@ void revoke_lease(Call& call);
 void show_lease(Call& call);
 void list_leases(Call& call);
 std::shared_ptr<grpc::Handler> keep_alive(CallPtr call);
+
+// snapshot.cc and hashes.cc
+void send_snapshot(Call& call);
+void hash_keys(Call& call);
 
 // locks.cc
 void lock(Call& call);

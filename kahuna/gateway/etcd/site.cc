@@ -5,6 +5,7 @@
 
 #include "kahuna/gateway/etcd/dispatcher.h"
 #include "kahuna/gateway/etcd/json_call.h"
+#include "kahuna/gateway/etcd/metrics.h"
 #include "kahuna/gateway/etcd/tokens.h"
 #include "kahuna/gateway/grpc/health.h"
 #include "kahuna/gateway/operators/probes.h"
@@ -29,7 +30,7 @@ class EtcdSite final : public http::Site {
       : context_(context),
         space_(context.space(binding.port != 0 ? binding.keyspace : keyspace::kDefaultName)),
         port_(binding.port),
-        operators_(operators::make_site(context.service)) {}
+        operators_(operators::make_site(context.service, metrics_of(context, space_))) {}
 
   std::unique_ptr<http::Exchange> open(http::Head head,
                                        std::shared_ptr<http::Response> response) override {

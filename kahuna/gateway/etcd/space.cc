@@ -7,6 +7,7 @@ namespace {
 
 // A renewal or a probe may be repeated, so it does not wait long for a leader that may be dead.
 constexpr Duration kShortTimeout = Duration::seconds(1);
+constexpr Duration kLocalTimeout = Duration::millis(500);
 constexpr Duration kLeaderlessAfter = Duration::seconds(3), kCutOffAfter = Duration::seconds(10);
 
 }  // namespace
@@ -17,6 +18,38 @@ void Space::submit(Request operation, Done done, Duration timeout) {
     done(std::move(reply));
   };
   context_.keyspaces.send(name, std::move(operation), std::move(noted), timeout);
+}
+
+// A local read fails at once or not at all, so its timeout only ends the router's retries.
+void Space::read_page(Request range, bool is_local, Done done) {
+  context_.keyspaces.send(name, std::move(range), std::move(done),
+                          is_local ? kLocalTimeout : kRequestTimeout, nullptr,
+                          {.is_local = is_local, .is_one_page = true});
+}
+
+void Space::read_serializable(Request range, Done done, std::shared_ptr<MemoryCharge> charge) {
+  auto read_locally = [this, range, charge](Done then) {
+    auto on_local = [this, range, charge, then = std::move(then)](Result<Reply> reply) mutable {
+      if (is_served(reply)) return then(std::move(reply));
+      context_.keyspaces.send(name, range, std::move(then), kRequestTimeout, charge);
+    };
+    context_.keyspaces.send(name, range, std::move(on_local), kLocalTimeout, charge,
+                            {.is_local = true, .is_one_page = false});
+  };
+  if (silent_since_ || !context_.service.leader_of(partition()))
+    return read_locally(std::move(done));
+  auto on_reply = [this, read_locally, done = std::move(done)](Result<Reply> reply) mutable {
+    if (reply || may_retry(reply.error().code) == Retry::kNever) return done(std::move(reply));
+    note_silence();
+    read_locally(std::move(done));
+  };
+  context_.keyspaces.send(name, std::move(range), std::move(on_reply), kShortTimeout,
+                          std::move(charge));
+}
+
+uint64_t Space::quota() const {
+  const node::SharedQuotas& quotas = context_.service.quotas();
+  return quotas.has_any() ? quotas.get()->of_keyspace(name) : 0;
 }
 
 void Space::note(const Result<Reply>& reply) {

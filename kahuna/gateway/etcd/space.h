@@ -24,6 +24,10 @@ class Space {
 
   // As node::Keyspaces::send().
   void submit(Request operation, Done done, Duration timeout = kRequestTimeout);
+  // One page of a range. `is_local`: from this node's replica, which need not exist.
+  void read_page(Request range, bool is_local, Done done);
+  // From the leader if it answers at once, and else from this node's replica.
+  void read_serializable(Request range, Done done, std::shared_ptr<MemoryCharge> charge);
   // Reads the status. The keyspace "default" is created if it is missing.
   void read_status(Done done, Duration timeout = kRequestTimeout);
   // Likewise, with one request at the end of the turn.
@@ -34,6 +38,10 @@ class Space {
   // Learns from any reply of this keyspace.
   void note(const Result<Reply>& reply);
   const keyspace::Status& known() const { return known_; }
+  // In bytes; 0: it has none.
+  uint64_t quota() const;
+  // By known().
+  bool is_full() const { return quota() > 0 && uint64_t(known_.bytes) >= quota(); }
   // No leader has answered for longer than an election takes.
   bool is_leaderless() const;
   // ... for so long that another node probably serves a stream better.

@@ -30,11 +30,101 @@ std::string token_text(const access::Credentials& credentials) {
   return (user.contains(':') ? "\n" + user + "\n" : user + ":") + credentials.secret;
 }
 
+// The token of an account is sealed with a secret of its keyspace, so it is void in every other one.
+std::string account_secret(const Call& call) {
+  return call.context.directory.secret() + "/" + call.space->name;
+}
+
+// `done` runs once call.account is set, if the password matches. False: there is no such account.
+bool check_account(Call& call, const std::string& name, const std::string& password,
+                   Callback<void()> done) {
+  const auto user = call.accounts()->users.find(name);
+  if (user == call.accounts()->users.end() || user->second.password_hash.empty()) return false;
+  auto on_checked = [weak = call.weak_from_this(), name, hash = user->second.password_hash,
+                     done = std::move(done)](const Result<bool>& matches) mutable {
+    const CallPtr self = weak.lock();
+    if (!self) return;
+    if (!matches) return self->fail(failure_of(matches.error()));
+    if (*matches) {
+      self->account = name;
+      self->account_hash = hash;
+      if (const auto& memory = self->charge()->account(); memory && !memory->is_signed_in())
+        memory->sign_in();
+    }
+    done();
+  };
+  node::Passwords& passwords = call.context.service.gate().passwords;
+  if (passwords.has_matched(user->second.password_hash, password))
+    on_checked(true);
+  else
+    passwords.check(user->second.password_hash, password, std::move(on_checked));
+  return true;
+}
+
+const Failure kWrongPassword{Code::kInvalidArgument,
+                             "etcdserver: authentication failed, invalid user ID or password"};
+
+void authenticate_user(Call& call) {
+  if (!call.context.service.gate().has_users())
+    return call.fail(call.accounts() ? kWrongPassword
+                                     : Failure{Code::kFailedPrecondition,
+                                               "etcdserver: authentication is not enabled"});
+  const Fields fields(call.request);
+  const access::Credentials credentials{fields.text(1), fields.text(2)};
+  if (credentials.user.empty()) return call.fail(kWrongPassword);
+  call.caller = make_caller(call, credentials);
+  call.caller->prepare([weak = call.weak_from_this(), credentials] {
+    const CallPtr self = weak.lock();
+    if (!self) return;
+    if (const Result<> known = self->caller->may_enter(); !known)
+      return self->fail(known.error().code == ErrorCode::kUnauthenticated
+                            ? kWrongPassword
+                            : failure_of(known.error()));
+    const Directory& directory = self->context.directory;
+    if (const auto name = directory.keyspace_of(credentials.user); self->port == 0 && !name.empty())
+      self->space = &self->context.space(name);
+    const std::string sealed = access::seal(directory.secret(), token_text(credentials));
+    self->reply_without_term(Writer().text(2, text::to_base64(sealed)).take());
+  });
+}
+
 }  // namespace
+
+bool find_account(Call& call, Callback<void()> done) {
+  if (call.token.empty()) {
+    // Without users of the cluster, a certificate of nobody is refused as etcd refuses it.
+    if (!call.accounts()->users.contains(call.certified.name) &&
+        call.context.service.gate().has_users())
+      return false;
+    call.account = call.certified.name;
+    done();
+    return true;
+  }
+  const auto text =
+      access::unseal(account_secret(call), text::from_base64(call.token).value_or(""));
+  const Fields fields(text ? std::string_view(*text) : "");
+  return text && check_account(call, fields.text(1), fields.text(2), std::move(done));
+}
+
+void authenticate(Call& call) {
+  const Fields fields(call.request);
+  auto on_checked = [weak = call.weak_from_this(),
+                     text = Writer().text(1, fields.bytes(1)).text(2, fields.bytes(2)).take()] {
+    const CallPtr self = weak.lock();
+    if (self->account.empty()) return authenticate_user(*self);
+    self->reply_without_term(
+        Writer().text(2, text::to_base64(access::seal(account_secret(*self), text))).take());
+  };
+  if (!call.accounts() ||
+      !check_account(call, fields.text(1), fields.text(2), std::move(on_checked)))
+    authenticate_user(call);
+}
 
 void read_credentials(Call& call, const http::Head& head) {
   // A node that is starting may yet learn of users.
-  if (call.context.self && !call.context.service.gate().may_have_users()) return;
+  if (call.context.directory.is_read() && !call.context.service.gate().may_have_users() &&
+      !call.accounts())
+    return;
   call.from = head.stream->peer();
   // A browser adds its user's certificate to requests that pages of other sites make.
   if (head["origin"].empty()) call.certified = head.stream->certified();
@@ -51,34 +141,14 @@ std::shared_ptr<node::Caller> caller_of(const Call& call) {
   return caller;
 }
 
-void authenticate(Call& call) {
-  static const Failure kWrong{Code::kInvalidArgument,
-                              "etcdserver: authentication failed, invalid user ID or password"};
-  if (!call.context.service.gate().has_users())
-    return call.fail({Code::kFailedPrecondition, "etcdserver: authentication is not enabled"});
-  const Fields fields(call.request);
-  const access::Credentials credentials{fields.text(1), fields.text(2)};
-  if (credentials.user.empty()) return call.fail(kWrong);
-  call.caller = make_caller(call, credentials);
-  call.caller->prepare([weak = call.weak_from_this(), credentials] {
-    const CallPtr self = weak.lock();
-    if (!self) return;
-    if (const Result<> known = self->caller->may_enter(); !known)
-      return self->fail(
-          known.error().code == ErrorCode::kUnauthenticated ? kWrong : failure_of(known.error()));
-    const Directory& directory = self->context.directory;
-    if (const auto name = directory.keyspace_of(credentials.user); self->port == 0 && !name.empty())
-      self->space = &self->context.space(name);
-    const std::string sealed = access::seal(directory.secret(), token_text(credentials));
-    self->reply_without_term(Writer().text(2, text::to_base64(sealed)).take());
-  });
-}
-
 void show_auth_status(Call& call) {
   node::Gate& gate = call.context.service.gate();
   // The users' record has the revision -1 before its first change, where etcd has 1.
+  const Accounts* accounts = call.context.directory.accounts_of(call.space->name);
+  const int64_t revision =
+      gate.directory.revision().value() + (accounts ? accounts->revision + 1 : 2);
   call.reply_without_term(
-      Writer().number(2, gate.has_users()).number(3, gate.directory.revision().value() + 2).take());
+      Writer().number(2, gate.has_users() || call.accounts()).number(3, revision).take());
 }
 
 }  // namespace kahuna::gateway::etcd

@@ -11,6 +11,9 @@ void read_credentials(Call& call, const http::Head& head);
 // Requires the directory's secret.
 std::shared_ptr<node::Caller> caller_of(const Call& call);
 
+// For a keyspace with accounts. False: the call names none, and `done` does not run.
+bool find_account(Call& call, Callback<void()> done);
+
 void authenticate(Call& call);
 void show_auth_status(Call& call);
 

@@ -1,1 +1,1 @@
-kahuna_library(kahuna_grpc DEPENDS kahuna_http kahuna_runtime)
+kahuna_library(kahuna_grpc DEPENDS kahuna_http kahuna_runtime ZLIB::ZLIB)

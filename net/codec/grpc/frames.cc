@@ -1,5 +1,7 @@
 #include "net/codec/grpc/frames.h"
 
+#include <zlib.h>
+
 #include <algorithm>
 #include <charconv>
 
@@ -8,6 +10,35 @@ namespace {
 
 constexpr size_t kHeadBytes = 5;
 constexpr size_t kKeptBytes = 1024;  // of an idle stream
+
+Result<Message> gunzip(Message packed) {
+  constexpr int kGzipWindow = 16 + MAX_WBITS;
+  constexpr size_t kStepBytes = 16 << 10;
+  if (!packed.bytes.starts_with("\x1f\x8b"))
+    return fail(ErrorCode::kInvalid,
+                "messages that are compressed with other than gzip are not supported");
+  if (packed.is_cut) return Message{.is_cut = true};
+  z_stream stream{};
+  if (inflateInit2(&stream, kGzipWindow) != Z_OK)
+    return fail(ErrorCode::kInvalid, "gzip is not available");
+  stream.next_in = reinterpret_cast<Bytef*>(packed.bytes.data());
+  stream.avail_in = static_cast<uInt>(packed.bytes.size());
+  Message message;
+  int status = Z_OK;
+  while (status == Z_OK && stream.total_out <= kMessageBytesMax) {
+    message.bytes.resize(stream.total_out + kStepBytes);
+    stream.next_out = reinterpret_cast<Bytef*>(message.bytes.data() + stream.total_out);
+    stream.avail_out = kStepBytes;
+    status = inflate(&stream, Z_NO_FLUSH);
+  }
+  message.is_cut = stream.total_out > kMessageBytesMax;
+  message.bytes =
+      message.bytes.substr(0, message.is_cut ? FrameReader::kCutBytes : stream.total_out);
+  inflateEnd(&stream);
+  if (!message.is_cut && status != Z_STREAM_END)
+    return fail(ErrorCode::kInvalid, "the gzip of a message is damaged");
+  return message;
+}
 
 }  // namespace
 
@@ -20,7 +51,9 @@ void FrameReader::add(ByteView bytes) {
 Result<std::optional<Message>> FrameReader::next() {
   const std::string_view waiting = std::string_view(buffer_).substr(at_);
   if (waiting.size() < kHeadBytes) return std::nullopt;
-  if (waiting[0] != 0) return fail(ErrorCode::kInvalid, "compressed messages are not supported");
+  const bool is_packed = waiting[0] == 1;
+  if (waiting[0] != 0 && !is_packed)
+    return fail(ErrorCode::kInvalid, "a message has an unknown flag");
   size_t size = 0;
   for (size_t i = 1; i < kHeadBytes; ++i) size = size << 8 | static_cast<unsigned char>(waiting[i]);
   Message message{.is_cut = size > kMessageBytesMax};
@@ -36,6 +69,7 @@ Result<std::optional<Message>> FrameReader::next() {
     at_ = 0;
     if (buffer_.capacity() > 2 * buffer_.size() + kKeptBytes) buffer_.shrink_to_fit();
   }
+  if (is_packed) return gunzip(std::move(message));
   return message;
 }
 

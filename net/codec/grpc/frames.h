@@ -27,7 +27,7 @@ class FrameReader {
   static constexpr size_t kCutBytes = 64;
 
   void add(ByteView bytes);
-  // Nothing: it needs more bytes. An error: the client compresses, and what follows is not read.
+  // Nothing: it needs more bytes. It unpacks gzip. After an error, what follows is not read.
   Result<std::optional<Message>> next();
   // Of a message that is not whole yet.
   size_t kept_bytes() const { return buffer_.size() - at_; }
