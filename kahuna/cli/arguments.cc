@@ -15,8 +15,9 @@ namespace kahuna::cli {
 namespace {
 
 // In the order of Takes. TEXT, INT and UINT are also the names that CLI11 derives from a variable.
-constexpr std::array<std::string_view, 10> kTypeNames{
-    "TEXT", "[TEXT]", "INT", "UINT", "MS", "SECONDS", "PATH", "PATH|-", "NAME", "BYTES"};
+constexpr std::array<std::string_view, 11> kTypeNames{"TEXT",      "[TEXT]",  "INT",  "UINT",
+                                                      "MS",        "SECONDS", "PATH", "PATH|-",
+                                                      "PATH|S3|-", "NAME",    "BYTES"};
 
 std::unexpected<Error> bad_argument(std::string why) {
   return fail(ErrorCode::kInvalid, std::move(why));
@@ -88,7 +89,8 @@ Result<std::string> clean_argument(std::string_view typed, Takes takes) {
   const std::string_view core = takes < Takes::kKey ? console::trimmed(typed) : typed;
   if (core.empty() && takes != Takes::kBytes && takes != Takes::kTextOrNone)
     return bad_argument("the value is empty; give one, or leave it out (is a variable unset?)");
-  if (takes >= Takes::kKey || (takes == Takes::kPathOrStream && core == "-"))
+  if (takes >= Takes::kKey || (takes >= Takes::kPathOrStream && core == "-") ||
+      (takes == Takes::kBackupPlace && core.starts_with("s3://")))
     return std::string(core);
   if (takes >= Takes::kPath) return console::clean_setting(core, Setting::kPath);
   const bool is_text = takes <= Takes::kTextOrNone && !canonical_number<int64_t>(std::string(core));

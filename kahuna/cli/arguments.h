@@ -23,6 +23,7 @@ enum class Takes : uint8_t {
   kSeconds,       // a count of seconds, or a duration with a unit
   kPath,          // on this machine
   kPathOrStream,  // ... or "-"
+  kBackupPlace,   // ... or s3://BUCKET/PREFIX
   kKey,           // exact bytes, not empty
   kBytes          // exact bytes
 };

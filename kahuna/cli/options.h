@@ -160,6 +160,7 @@ struct ServerOptions {
   size_t replicas = 3;  // 0: one on every node
   std::string zone;
   std::string backup_dir;  // empty: no backups over HTTP
+  std::string backup_key_file;
   placement::Policy placement;
   size_t loops = 0;              // event loops, each with a thread; 0: cores.h decides
   std::string engine = "rocks";  // rocks | memory

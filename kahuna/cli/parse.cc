@@ -239,12 +239,14 @@ Result<> declare_server(CLI::App& app, RawServer& raw, bool called, const Words&
   settings.add("join", raw.join,
                "HOST:PORT,… of nodes of a cluster that this node, on an empty directory, is to "
                "join; or 'wait', until "
-               "'kahuna members add' names it");
+               "'kahuna members add' names it; or 'founders', unless --founders lists this node");
   settings.add("partitions", raw.partitions, "user partitions of a cluster founded now, 1..16384");
   settings.add("replicas", raw.replicas,
                "replicas of each partition of a cluster founded now, 1..9; 0: one on every node");
   settings.add("backup-dir", raw.backup_dir,
                "directory for the backups that clients ask for over REST or gRPC", Takes::kPath);
+  settings.add("backup-key-file", raw.backup_key_file,
+               "file with the key that encrypts this node's backups", Takes::kPath);
   settings.add("zone", raw.zone,
                "this node's rack or site; the replicas of a partition spread over zones",
                Takes::kTextOrNone);

@@ -11,6 +11,28 @@
 namespace kahuna::cli {
 namespace {
 
+Result<> read_join(const RawServer& raw, ServerOptions& options) {
+  options.joins = !raw.join.empty();
+  if (options.joins && !raw.founders.empty())
+    return fail(ErrorCode::kInvalid,
+                "--join and --founders exclude each other: a node founds a cluster or joins one. "
+                "With --join founders, a node that --founders does not list joins them");
+  ASSIGN_OR_RETURN(options.join, read_addresses("--join", raw.join == "wait" ? "" : raw.join));
+  return {};
+}
+
+// So that all pods of a StatefulSet can have the same settings.
+Result<> join_unless_founder(ServerOptions& options) {
+  if (options.founders.empty())
+    return fail(ErrorCode::kInvalid, "--join founders needs --founders");
+  for (const auto& [name, address] : options.founders)
+    if (name == options.name) return {};
+  for (auto& [name, address] : std::exchange(options.founders, {}))
+    options.join.push_back(std::move(address));
+  options.joins = true;
+  return {};
+}
+
 Result<> check_placement(const RawServer& raw, ServerOptions& options) {
   if (raw.replicas > 9)
     return fail(ErrorCode::kInvalid, "--replicas must be 1..9, or 0 for a replica on every node");
@@ -85,6 +107,7 @@ Result<ServerOptions> check_server(const RawServer& raw) {
   if (!raw.backup_dir.empty() && (raw.http.empty() || raw.backup_dir == "-"))
     return fail(ErrorCode::kInvalid, "--backup-dir names a directory, and needs --http");
   options.backup_dir = raw.backup_dir;
+  options.backup_key_file = raw.backup_key_file;
   for (const std::string& part : parts_of(raw.founders)) {
     const size_t equals = part.find('=');
     if (equals == std::string::npos || equals == 0) {
@@ -106,11 +129,7 @@ Result<ServerOptions> check_server(const RawServer& raw) {
   if ((!raw.founders.empty() && options.founders.empty()) ||
       (!raw.join.empty() && parts_of(raw.join).empty()))
     return fail(ErrorCode::kInvalid, "--founders or --join has commas only, and names no node");
-  options.joins = !raw.join.empty();
-  if (options.joins && !raw.founders.empty())
-    return fail(ErrorCode::kInvalid,
-                "--join and --founders exclude each other: a node founds a cluster or joins one");
-  ASSIGN_OR_RETURN(options.join, read_addresses("--join", raw.join == "wait" ? "" : raw.join));
+  RETURN_IF_ERROR(raw.join == "founders" ? join_unless_founder(options) : read_join(raw, options));
   if (!options.join.empty() && std::all_of(options.join.begin(), options.join.end(),
                                            [&](const Address& a) { return a == options.listen; }))
     return fail(ErrorCode::kInvalid,

@@ -15,7 +15,7 @@ struct RawServer {
   uint64_t partitions = 16;
   uint64_t replicas = 3;
   std::string zone, balance = "on";
-  std::string backup_dir;
+  std::string backup_dir, backup_key_file;
   uint64_t split_mib = 512, split_requests_per_second = 20'000, merge_after_s = 600;
   uint64_t loops = 0;
   std::string engine = "rocks", io = "uring", reads = "quorum", log_level = "info";

@@ -68,6 +68,19 @@ std::string short_duration(Duration duration) {
                        : fmt::format("{:.0f}{}", value, unit);
 }
 
+std::string long_duration(Duration duration) {
+  const int64_t seconds = duration.nanos() / 1'000'000'000;
+  const auto two_units = [seconds](int64_t large, char large_name, int64_t small, char small_name) {
+    const int64_t rest = seconds % large / small;
+    return fmt::format("{}{}", seconds / large, large_name) +
+           (rest == 0 ? "" : fmt::format("{}{}", rest, small_name));
+  };
+  if (seconds >= 86'400) return two_units(86'400, 'd', 3'600, 'h');
+  if (seconds >= 3'600) return two_units(3'600, 'h', 60, 'm');
+  if (seconds >= 60) return two_units(60, 'm', 1, 's');
+  return fmt::format("{}s", seconds);
+}
+
 std::string micros(Duration duration) {
   return fmt::format("{:.3f}", static_cast<double>(duration.nanos()) / 1e3);
 }

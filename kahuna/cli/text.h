@@ -23,6 +23,8 @@ std::string table(const std::vector<std::vector<std::string>>& rows);
 
 // "850ns", "12.3us", "4.56ms", "1.2s".
 std::string short_duration(Duration duration);
+// Whole seconds in the two largest units: "0s", "2m5s", "1h", "7d12h".
+std::string long_duration(Duration duration);
 // Microseconds with three decimals, for JSON.
 std::string micros(Duration duration);
 

@@ -135,7 +135,10 @@ TEST(Arguments, EndpointsMayBeUrls) {
 
 TEST(Arguments, APathIsOnThisMachine) {
   for (const char* path : {"s3://bucket/x", "host:/srv/b", "ada@host:b", "C:\\backups"}) {
-    expect_refusal({"backup", path}, "another machine");
+    if (std::string_view(path).starts_with("s3://"))
+      EXPECT_TRUE(parse_words({"backup", path}));
+    else
+      expect_refusal({"backup", path}, "another machine");
     expect_refusal({"restore", "b", "--data", path}, "another machine");
     expect_refusal({"server", "--data", "d", "--backup-dir", path}, "another machine");
   }

@@ -58,6 +58,10 @@ TEST(Text, ShortensDurations) {
   EXPECT_EQ(short_duration(Duration::millis(1500)), "1.5s");
   EXPECT_EQ(short_duration(Duration::micros(999'900)), "1s");
   EXPECT_EQ(short_duration(Duration::seconds(1500)), "1500s");
+  EXPECT_EQ(long_duration(Duration::millis(999)), "0s");
+  EXPECT_EQ(long_duration(Duration::seconds(125)), "2m5s");
+  EXPECT_EQ(long_duration(Duration::seconds(3'659)), "1h");
+  EXPECT_EQ(long_duration(Duration::seconds(648'000)), "7d12h");
 }
 
 RC_GTEST_PROP(Json, ReadsBackWhatWasWritten, (std::string text)) {

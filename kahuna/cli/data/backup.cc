@@ -1,8 +1,10 @@
-// `kahuna backup`, `backup list` and `backup check`.
+// `kahuna backup`, `backup list` and `backup check`. backup_schedule.h has `backup schedule`.
 #include <unistd.h>
 
 #include "kahuna/backup/catalog.h"
 #include "kahuna/backup/take.h"
+#include "kahuna/cli/data/backup_key.h"
+#include "kahuna/cli/data/backup_schedule.h"
 #include "kahuna/cli/data/direct.h"
 #include "kahuna/cli/data/verbs.h"
 #include "kahuna/cli/settings.h"
@@ -37,25 +39,31 @@ bool is_command_word(std::string word) {
   if (address && address->port >= 1024 && !word.contains('/')) return true;
   for (char& c : word) c = static_cast<char>(std::tolower(static_cast<uint8_t>(c)));
   return kCommands.contains(" " + word + " ") || edit_distance(word, "list") <= 1 ||
-         edit_distance(word, "check") <= 1;
+         edit_distance(word, "check") <= 1 || edit_distance(word, "schedule") <= 2;
 }
 
 class Backup final : public Verb {
  public:
   std::string_view name() const override { return "backup"; }
   std::string_view help() const override {
-    return "save one moment of the whole cluster; or list or check saved ones";
+    return "save one moment of the whole cluster; or list, check or schedule backups";
   }
   bool is_about_keys() const override { return false; }
   std::vector<Argument> arguments() override {
-    return {{"target", "a directory, or - for standard output; or the word list or check",
-             &take_.directory, true, Takes::kPathOrStream},
-            {"path", "after list or check: a directory, a file, or - for standard input", &path_,
-             false, Takes::kPathOrStream}};
+    return {{"target",
+             "a directory, s3://BUCKET/PREFIX, or - for standard output; or the word list, check "
+             "or schedule",
+             &take_.directory, true, Takes::kBackupPlace},
+            {"path",
+             "after list or check: a directory, a file, s3://BUCKET/PREFIX, or - for standard "
+             "input; after schedule: "
+             "its target, or off",
+             &path_, false, Takes::kBackupPlace}};
   }
   std::vector<Flag> flags() override {
-    return {
-        {"--full", "save everything, even if the directory has an earlier backup", &take_.full}};
+    return {{"--full", "save everything, even if the directory has an earlier backup", &take_.full},
+            {"--encrypt", "schedule: encrypt with the --backup-key-file of each node",
+             &scheduled_.encrypts}};
   }
   std::vector<Argument> options() override {
     return {
@@ -63,9 +71,29 @@ class Backup final : public Verb {
         {"--keep-history",
          "keep all versions for the next backup, up to 7d; every moment between the two can then "
          "be restored",
-         &history_, false}};
+         &history_, false},
+        {"--key-file", "file with the key that encrypts the backups", &key_file_, false,
+         Takes::kPath},
+        {"--every", "schedule: the time between two backups, such as 1h", &scheduled_.every, false},
+        {"--keep", "schedule: the backups that stay: a number, or a time such as 7d",
+         &scheduled_.keep, false},
+        {"--full-every",
+         "schedule: one in so many backups is full; default: half of those that stay, up to 24",
+         &scheduled_.full_every, false}};
   }
   Result<> check() override {
+    uint64_t mib = 0;
+    RETURN_IF_ERROR(assign(mib, console::Setting::kNumber, rate_, "--mib-per-second"));
+    if (mib > 65'536) return fail(ErrorCode::kInvalid, "--mib-per-second must be 0..65536");
+    take_.bytes_per_second = mib << 20;
+    if (schedules()) return check_schedule(mib);
+    if (scheduled_.encrypts ||
+        !(scheduled_.every + scheduled_.keep + scheduled_.full_every).empty())
+      return fail(ErrorCode::kInvalid,
+                  "--every, --keep, --full-every and --encrypt go with 'backup schedule TARGET'; "
+                  "--key-file encrypts a single backup");
+    RETURN_IF_ERROR(backup::check_place(inspects() ? path_ : take_.directory));
+    ASSIGN_OR_RETURN(take_.access, read_backup_key(key_file_));
     if (inspects() == path_.empty() || take_.directory.empty())
       return fail(
           ErrorCode::kInvalid,
@@ -77,10 +105,6 @@ class Backup final : public Verb {
                               take_.directory));
     if (inspects() && (take_.full || !history_.empty()))
       return fail(ErrorCode::kInvalid, "--full and --keep-history go with 'backup DIRECTORY'");
-    uint64_t mib = 0;
-    RETURN_IF_ERROR(assign(mib, console::Setting::kNumber, rate_, "--mib-per-second"));
-    if (mib > 65'536) return fail(ErrorCode::kInvalid, "--mib-per-second must be 0..65536");
-    take_.bytes_per_second = mib << 20;
     if (streams() && isatty(STDOUT_FILENO) != 0)
       return fail(ErrorCode::kInvalid, "a backup is binary; send it to a file or a pipe");
     if (history_.empty()) return {};
@@ -95,12 +119,25 @@ class Backup final : public Verb {
   }
 
   int run(World& world, const ConnectOptions& connect) override {
+    if (schedules()) return run_schedule(world, connect, schedule_);
     return inspects() ? inspect(connect) : take(world, connect);
   }
 
  private:
   bool inspects() const { return take_.directory == "list" || take_.directory == "check"; }
+  bool schedules() const { return take_.directory == "schedule"; }
   bool streams() const { return take_.directory == "-"; }
+
+  Result<> check_schedule(uint64_t mib_per_second) {
+    if (take_.full || !history_.empty() || !key_file_.empty())
+      return fail(ErrorCode::kInvalid,
+                  "a schedule takes no --full, --keep-history or --key-file; see --full-every, and "
+                  "--encrypt with the nodes' --backup-key-file");
+    scheduled_.target = path_;
+    scheduled_.mib_per_second = mib_per_second;
+    ASSIGN_OR_RETURN(schedule_, read_schedule(scheduled_));
+    return {};
+  }
 
   int take(World& world, ConnectOptions connect) const {
     const auto client = make_client(world, connect);
@@ -125,12 +162,12 @@ class Backup final : public Verb {
 
   Result<backup::Catalog> read() const {
     if (!backup::is_directory(path_)) {
-      ASSIGN_OR_RETURN(const backup::Summary summary, backup::read_archive(path_));
+      ASSIGN_OR_RETURN(const backup::Summary summary, backup::read_archive(path_, take_.access));
       return backup::Catalog{{summary.id(), path_, summary}};
     }
     ASSIGN_OR_RETURN(backup::Catalog catalog, backup::read_catalog(path_));
     if (catalog.empty()) return fail(ErrorCode::kNotFound, path_ + " holds no finished backup");
-    if (take_.directory == "check") backup::verify(catalog);
+    if (take_.directory == "check") backup::verify(catalog, take_.access);
     return catalog;
   }
 
@@ -158,7 +195,9 @@ class Backup final : public Verb {
   }
 
   backup::TakeOptions take_;
-  std::string path_, rate_ = "0", history_;
+  std::string path_, rate_ = "0", history_, key_file_;
+  ScheduleArguments scheduled_;
+  std::optional<node::BackupSchedule> schedule_;
 };
 
 }  // namespace

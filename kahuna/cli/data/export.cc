@@ -1,6 +1,9 @@
 // `kahuna export` and `kahuna import`.
 #include "kahuna/cli/data/direct.h"
+#include "kahuna/cli/data/etcd_import.h"
+#include "kahuna/cli/data/etcd_snapshot.h"
 #include "kahuna/cli/data/keyspace_files.h"
+#include "kahuna/cli/data/mapped_file.h"
 #include "kahuna/cli/data/redis_entries.h"
 #include "kahuna/cli/data/verbs.h"
 #include "kahuna/cli/pager.h"
@@ -118,11 +121,12 @@ class Import final : public Verb {
  public:
   std::string_view name() const override { return "import"; }
   std::string_view help() const override {
-    return "write the keys and values of a file of JSON Lines or CSV";
+    return "write the keys and values of a file of JSON Lines or CSV, or of a snapshot of etcd";
   }
   bool is_about_keys() const override { return false; }
   std::vector<Argument> arguments() override {
-    return {{"file", "up to 1 GiB; - reads standard input", &path_, true, Takes::kPathOrStream}};
+    return {{"file", "up to 1 GiB, or a snapshot of any size; - reads standard input", &path_, true,
+             Takes::kPathOrStream}};
   }
   std::vector<Flag> flags() override {
     return {{"--nx", "leave keys that have a value as they are", &if_absent_},
@@ -138,7 +142,13 @@ class Import final : public Verb {
   }
 
   int run(World& world, const ConnectOptions& connect) override {
-    auto entries = read();
+    if (const MappedFile file(path_ == "-" ? "" : path_); is_etcd_snapshot(file.bytes()))
+      return import_etcd_snapshot(world, connect, file.bytes(), keyspace_, is_dry_);
+    Result<std::string> bytes = path_ == "-" ? console::read_standard_input(kImportBytesMax)
+                                             : console::read_file(path_, kImportBytesMax);
+    if (bytes && is_etcd_snapshot(*bytes))
+      return import_etcd_snapshot(world, connect, *bytes, keyspace_, is_dry_);
+    auto entries = read(std::move(bytes));
     if (!entries)
       return failed({ErrorCode::kInvalid, "nothing was imported: " + entries.error().text},
                     connect);
@@ -158,9 +168,8 @@ class Import final : public Verb {
   }
 
  private:
-  Result<std::vector<KeyEntry>> read() {
-    ASSIGN_OR_RETURN(std::string text, path_ == "-" ? console::read_standard_input(kImportBytesMax)
-                                                    : console::read_file(path_, kImportBytesMax));
+  Result<std::vector<KeyEntry>> read(Result<std::string> bytes) {
+    ASSIGN_OR_RETURN(std::string text, std::move(bytes));
     ASSIGN_OR_RETURN(text, text::decode_text(text));
     ASSIGN_OR_RETURN(revision_, take_revision_line(text));
     if (revision_ != 0 && keyspace_.empty())

@@ -131,7 +131,16 @@ class KeyspaceVerb final : public Verb {
           client.ask(name_, {.what = history_text_.empty() ? What::kStatus : What::kSetHistory,
                              .seconds = history_}));
     RETURN_IF_ERROR(edit_directory(client, edit));
-    if (deletes) RETURN_IF_ERROR(client.ask(name_, {.what = What::kDestroy}));
+    if (!deletes) return {};
+    // The accounts go last, so that the keys are never open to all.
+    const Result<keyspace::Reply> destroyed = client.ask(name_, {.what = What::kDestroy});
+    if (!destroyed && destroyed.error().code != ErrorCode::kNotFound)
+      return fail(destroyed.error());
+    if (const std::string accounts = std::string(keyspace::kAccountsEntry) + name_;
+        directory_.contains(accounts))
+      RETURN_IF_ERROR(edit_directory(
+          client, {.what = Step::What::kTxn, .then = {{Step::What::kDelete, {accounts}}}}));
+    if (!destroyed) return fail(destroyed.error());
     return {};
   }
 

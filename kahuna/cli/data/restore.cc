@@ -4,6 +4,7 @@
 #include <algorithm>
 
 #include "kahuna/backup/recover.h"
+#include "kahuna/cli/data/backup_key.h"
 #include "kahuna/cli/data/direct.h"
 #include "kahuna/cli/data/verbs.h"
 #include "kahuna/cli/settings.h"
@@ -126,8 +127,9 @@ class Restore final : public Founder {
     return "make the data directories of a new cluster from a backup";
   }
   std::vector<Argument> arguments() override {
-    return {{"source", "a directory of backups, a file, or - for standard input", &source_.path,
-             true, Takes::kPathOrStream}};
+    return {{"source",
+             "a directory of backups, s3://BUCKET/PREFIX, a file, or - for standard input",
+             &source_.path, true, Takes::kBackupPlace}};
   }
   std::vector<Argument> options() override {
     std::vector<Argument> all = Founder::options();
@@ -136,7 +138,14 @@ class Restore final : public Founder {
     all.push_back({"--as-of",
                    "a moment that a backup covers: 2026-12-21T08:30:00Z, 10m (ago), or a version",
                    &as_of_, false});
+    all.push_back(
+        {"--key-file", "file with the key of encrypted backups", &key_file_, false, Takes::kPath});
     return all;
+  }
+  Result<> check() override {
+    RETURN_IF_ERROR(backup::check_place(source_.path));
+    ASSIGN_OR_RETURN(source_.access, read_backup_key(key_file_));
+    return Founder::check();
   }
 
   int run(World& world, const ConnectOptions& connect) override {
@@ -162,7 +171,7 @@ class Restore final : public Founder {
 
  private:
   backup::Source source_;
-  std::string as_of_;
+  std::string as_of_, key_file_;
 };
 
 // The hash of a bucket, and perhaps a key inside it.

@@ -4,6 +4,7 @@
 
 #include <random>
 
+#include "kahuna/cli/data/verbs.h"
 #include "kahuna/cli/settings.h"
 #include "kahuna/cli/text.h"
 #include "kahuna/cli/times.h"
@@ -22,13 +23,18 @@ class Lease final : public Verb {
     return "manage leases: keys that expire together unless the lease is renewed";
   }
   std::vector<Argument> arguments() override {
-    return {{"what", "grant | renew | revoke | show", &what_},
+    return {{"what", "grant | renew | revoke | show | list", &what_},
             {"argument", "grant: for how long (30s, 10m); otherwise the lease, as grant printed it",
-             &argument_, true, Takes::kText}};
+             &argument_, false, Takes::kText}};
   }
   Result<> check() override {
     RETURN_IF_ERROR(
-        one_of("the argument after 'lease'", what_, {"grant", "renew", "revoke", "show"}));
+        one_of("the argument after 'lease'", what_, {"grant", "renew", "revoke", "show", "list"}));
+    if (argument_.empty() != (what_ == "list"))
+      return fail(
+          ErrorCode::kInvalid,
+          "write: kahuna lease grant TIME | renew LEASE | revoke LEASE | show LEASE | list");
+    if (what_ == "list") return {};
     if (what_ == "grant") {
       ASSIGN_OR_RETURN(ttl_, read_duration("the lease's time", argument_));
       if (ttl_ >= Duration::seconds(1)) return {};
@@ -45,6 +51,9 @@ class Lease final : public Verb {
   }
 
   int run(World& world, const ConnectOptions& connect) override {
+    if (what_ == "list" && connect.ephemeral)
+      return failed({ErrorCode::kInvalid, "leases are never ephemeral"}, connect);
+    if (what_ == "list") return list_leases(world, connect);
     if (what_ == "grant") return grant(world, connect);
     if (what_ == "renew") return renew(world, connect);
     if (what_ == "revoke") return revoke(world, connect);

@@ -1,0 +1,22 @@
+// `kahuna backup schedule`.
+#pragma once
+
+#include "kahuna/cli/data/operator_client.h"
+#include "kahuna/node/api/backup_schedule.h"
+
+namespace kahuna::cli {
+
+// The texts of the command line. An empty target shows the schedule, and "off" ends it.
+struct ScheduleArguments {
+  std::string target, every, keep, full_every;
+  bool encrypts = false;
+  uint64_t mib_per_second = 0;
+};
+
+// None: the command only shows the schedule.
+Result<std::optional<node::BackupSchedule>> read_schedule(const ScheduleArguments& arguments);
+// Returns the exit status, which is 1 while the last attempt has failed.
+int run_schedule(World& world, const ConnectOptions& connect,
+                 std::optional<node::BackupSchedule> schedule);
+
+}  // namespace kahuna::cli

@@ -1,0 +1,202 @@
+#include "kahuna/cli/data/etcd_snapshot.h"
+
+#include <functional>
+#include <protozero/pbf_reader.hpp>
+
+#include "kahuna/access/sha256.h"
+#include "kahuna/keyspace/bolt.h"
+
+namespace kahuna::cli {
+namespace {
+
+namespace bolt = keyspace::bolt;
+
+std::unexpected<Error> damaged_snapshot(const std::string& why) {
+  return fail(ErrorCode::kInvalid, "the snapshot is damaged: " + why + "; save it again");
+}
+
+// Zeros if the bytes end before it.
+template <class Struct>
+Struct struct_at(std::string_view bytes, size_t offset) {
+  Struct value{};
+  if (offset <= bytes.size() && sizeof value <= bytes.size() - offset)
+    bytes.copy(reinterpret_cast<char*>(&value), sizeof value, offset);
+  return value;
+}
+
+int64_t big_endian_at(std::string_view bytes, size_t offset) {
+  return static_cast<int64_t>(std::byteswap(struct_at<uint64_t>(bytes, offset)));
+}
+
+// The fields 1 to 6 of a protobuf message.
+struct SmallMessage {
+  explicit SmallMessage(std::string_view bytes) {
+    try {
+      for (protozero::pbf_reader in(bytes.data(), bytes.size()); in.next();) {
+        const size_t field = in.tag() < numbers.size() ? in.tag() : 0;
+        if (in.wire_type() == protozero::pbf_wire_type::varint) {
+          numbers[field] = in.get_int64();
+        } else if (in.wire_type() == protozero::pbf_wire_type::length_delimited) {
+          const protozero::data_view view = in.get_view();
+          texts[field] = {view.data(), view.size()};
+        } else {
+          in.skip();
+        }
+      }
+    } catch (const protozero::exception&) {
+      is_valid = false;
+    }
+  }
+  std::array<int64_t, 7> numbers{};
+  std::array<std::string_view, 7> texts{};
+  bool is_valid = true;
+};
+
+class BoltFile {
+ public:
+  using Visit = std::function<Result<>(std::string_view key, std::string_view value)>;
+
+  Result<> open(std::string_view bytes) {
+    const auto meta_at = [bytes](size_t offset) {
+      const auto meta = struct_at<bolt::Meta>(bytes, offset + sizeof(bolt::PageHead));
+      return meta.checksum == meta.sum() && meta.version == bolt::kVersion ? std::optional(meta)
+                                                                           : std::nullopt;
+    };
+    const std::optional<bolt::Meta> first = meta_at(0);
+    const std::optional<bolt::Meta> second =
+        meta_at(struct_at<bolt::Meta>(bytes, sizeof(bolt::PageHead)).page_bytes);
+    const std::optional<bolt::Meta> meta =
+        !first || (second && second->transaction > first->transaction) ? second : first;
+    if (!meta || meta->page_bytes < 512) return damaged_snapshot("its first pages are wrong");
+    if (meta->pages > bytes.size() / meta->page_bytes)
+      return damaged_snapshot("its end is missing");
+    bytes_ = bytes.substr(0, meta->pages * meta->page_bytes);
+    page_bytes_ = meta->page_bytes;
+    visited_.assign(meta->pages, false);
+    return visit_page(meta->root.root, 0, [this](std::string_view name, std::string_view value) {
+      buckets_[name] = value;
+      return Result<>();
+    });
+  }
+
+  bool has(std::string_view bucket) const { return buckets_.contains(bucket); }
+  // In the order of the keys.
+  Result<> visit(std::string_view bucket, const Visit& visit) {
+    if (!has(bucket)) return {};
+    const std::string_view value = buckets_[bucket];
+    if (value.size() < sizeof(bolt::Bucket)) return damaged_snapshot("a bucket is cut short");
+    const uint64_t root = struct_at<bolt::Bucket>(value, 0).root;
+    return root != 0 ? visit_page(root, 0, visit)
+                     : visit_node(value.substr(sizeof(bolt::Bucket)), 0, visit);
+  }
+
+ private:
+  static constexpr size_t kBoltDepthMax = 32;
+
+  Result<> visit_page(uint64_t id, size_t depth, const Visit& visit) {
+    if (id >= visited_.size() || visited_[id] || depth > kBoltDepthMax)
+      return damaged_snapshot("a link between pages is wrong");
+    visited_[id] = true;
+    const std::string_view rest = bytes_.substr(id * page_bytes_);
+    return visit_node(
+        rest.substr(0, (struct_at<bolt::PageHead>(rest, 0).overflow + size_t{1}) * page_bytes_),
+        depth, visit);
+  }
+
+  Result<> visit_node(std::string_view page, size_t depth, const Visit& visit) {
+    const auto head = struct_at<bolt::PageHead>(page, 0);
+    if ((head.flags != bolt::kBranch && head.flags != bolt::kLeaf) ||
+        (head.count + size_t{1}) * sizeof head > page.size())
+      return damaged_snapshot("a page is malformed");
+    for (size_t at = sizeof head; at <= head.count * sizeof head; at += sizeof head) {
+      if (head.flags == bolt::kBranch) {
+        RETURN_IF_ERROR(
+            visit_page(struct_at<bolt::BranchElement>(page, at).page, depth + 1, visit));
+        continue;
+      }
+      const auto element = struct_at<bolt::LeafElement>(page, at);
+      const size_t key = at + element.offset;
+      if (key + element.key_bytes + element.value_bytes > page.size())
+        return damaged_snapshot("an entry leaves its page");
+      RETURN_IF_ERROR(visit(page.substr(key, element.key_bytes),
+                            page.substr(key + element.key_bytes, element.value_bytes)));
+    }
+    return {};
+  }
+
+  std::string_view bytes_;
+  size_t page_bytes_ = 0;
+  std::vector<bool> visited_;
+  std::map<std::string_view, std::string_view> buckets_;
+};
+
+Result<> add_change(EtcdSnapshot& snapshot, std::string_view key, std::string_view value) {
+  const SmallMessage pair(value);
+  const int64_t revision = big_endian_at(key, 0);
+  if (key.size() < bolt::kRevisionKeyBytes || !pair.is_valid || pair.texts[1].empty())
+    return damaged_snapshot("a key is malformed");
+  snapshot.revision = std::max(snapshot.revision, revision);
+  if (key.size() > bolt::kRevisionKeyBytes) {
+    snapshot.keys.erase(pair.texts[1]);
+    return {};
+  }
+  if (pair.numbers[3] != revision || pair.numbers[2] < 1 || pair.numbers[2] > revision ||
+      pair.numbers[4] < 1)
+    return damaged_snapshot("the revisions of a key are wrong");
+  const auto order = std::clamp<int64_t>(big_endian_at(key, sizeof revision + 1), 0, UINT32_MAX);
+  snapshot.keys[pair.texts[1]] = {value, static_cast<uint32_t>(order)};
+  return {};
+}
+
+}  // namespace
+
+bool is_etcd_snapshot(std::string_view bytes) {
+  return struct_at<uint32_t>(bytes, sizeof(bolt::PageHead)) == bolt::kMagic;
+}
+
+Result<EtcdSnapshot> read_etcd_snapshot(std::string_view bytes) {
+  constexpr size_t kSectorBytes = 512;
+  if (bytes.size() % kSectorBytes == access::Sha256::kBytes) {
+    const std::string_view digest = bytes.substr(bytes.size() - access::Sha256::kBytes);
+    bytes.remove_suffix(digest.size());
+    if (access::Sha256().add(bytes).finish() != digest)
+      return damaged_snapshot("its SHA-256 is wrong");
+  } else if (bytes.size() % kSectorBytes != 0) {
+    return damaged_snapshot("its end is missing");
+  }
+  BoltFile file;
+  RETURN_IF_ERROR(file.open(bytes));
+  if (!file.has("key"))
+    return fail(ErrorCode::kInvalid, "the file is a bbolt database, but not one of etcd");
+  EtcdSnapshot snapshot;
+  RETURN_IF_ERROR(file.visit("key", std::bind_front(add_change, std::ref(snapshot))));
+  RETURN_IF_ERROR(file.visit("meta", [&](std::string_view name, std::string_view value) {
+    if (name.ends_with("CompactRev"))
+      snapshot.revision = std::max(snapshot.revision, big_endian_at(value, 0));
+    return Result<>();
+  }));
+  RETURN_IF_ERROR(file.visit("lease", [&](std::string_view, std::string_view value) -> Result<> {
+    const SmallMessage lease(value);
+    if (!lease.is_valid || lease.numbers[1] == 0) return damaged_snapshot("a lease is malformed");
+    snapshot.leases[lease.numbers[1]] =
+        std::clamp(lease.numbers[2], keyspace::kLeaseSecondsMin, keyspace::kSecondsMax);
+    return {};
+  }));
+  RETURN_IF_ERROR(file.visit("authUsers", [&](std::string_view, std::string_view) {
+    ++snapshot.users;
+    return Result<>();
+  }));
+  return snapshot;
+}
+
+keyspace::Pair pair_of(const EtcdSnapshot::Change& change) {
+  const SmallMessage its(change.pair);
+  return {std::string(its.texts[1]),
+          std::string(its.texts[5]),
+          its.numbers[2],
+          its.numbers[3],
+          its.numbers[4],
+          its.numbers[6]};
+}
+
+}  // namespace kahuna::cli

@@ -1,0 +1,143 @@
+// `kahuna quota`.
+#include <algorithm>
+#include <charconv>
+
+#include "kahuna/cli/data/keyspaces.h"
+#include "kahuna/cli/data/operator_client.h"
+#include "kahuna/cli/data/verbs.h"
+#include "kahuna/cli/settings.h"
+#include "kahuna/cli/text.h"
+#include "kahuna/cli/verb.h"
+#include "kahuna/console/output.h"
+#include "kahuna/node/api/quotas.h"
+#include "kahuna/partition/redis_keys.h"
+#include "kahuna/placement/survey.h"
+
+namespace kahuna::cli {
+namespace {
+
+// "1048576", "512KiB", "1.5 GB", "10Gi". A letter alone counts in powers of 1,024.
+Result<uint64_t> read_size(const std::string& text) {
+  double number = 0;
+  const auto [end, error] =
+      std::from_chars(text.data(), text.data() + text.size(), number, std::chars_format::fixed);
+  std::string unit(console::trimmed(std::string_view(end, text.data() + text.size())));
+  for (char& c : unit) c = static_cast<char>(std::tolower(static_cast<uint8_t>(c)));
+  const size_t power = unit.empty() ? 0 : std::string_view("bkmgt").find(unit[0]);
+  const std::string rest = unit.empty() ? "" : unit.substr(1);
+  const bool is_unit = rest.empty() || (power > 0 && (rest == "b" || rest == "i" || rest == "ib"));
+  if (error == std::errc() && power != std::string_view::npos && is_unit) {
+    for (size_t i = 0; i < power; ++i) number *= rest == "b" ? 1000 : 1024;
+    if (number >= 1 && number <= 1e18) return static_cast<uint64_t>(number);
+  }
+  return fail(
+      ErrorCode::kInvalid,
+      "'" + text + "' is no size: write a number of bytes above 0, or one like 512MiB or 10GB");
+}
+
+class QuotaVerb final : public Verb {
+ public:
+  std::string_view name() const override { return "quota"; }
+  std::string_view help() const override {
+    return "limit the bytes of a prefix, a Redis database or a keyspace";
+  }
+  bool is_about_keys() const override { return false; }
+  std::vector<Argument> arguments() override {
+    return {{"what", "list | set SIZE | remove", &what_},
+            {"size", "set: such as 512MiB or 10GB", &size_text_, false, Takes::kText}};
+  }
+  std::vector<Argument> options() override {
+    return {{"--prefix", "the keys with this prefix; in database 0 without --db", &prefix_, false,
+             Takes::kKey},
+            {"--db", "this Redis database", &database_, false},
+            {"--keyspace", "this keyspace of etcd's clients, with its history", &keyspace_, false}};
+  }
+  Result<> check() override {
+    RETURN_IF_ERROR(one_of("the argument after 'quota'", what_, {"list", "set", "remove"}));
+    const int scopes = (prefix_.empty() && database_.empty() ? 0 : 1) + (keyspace_.empty() ? 0 : 1);
+    if (scopes != (what_ == "list" ? 0 : 1) || size_text_.empty() == (what_ == "set"))
+      return fail(ErrorCode::kInvalid,
+                  "write: kahuna quota list | set SIZE SCOPE | remove SCOPE, where SCOPE is "
+                  "--prefix P, --db N, "
+                  "both, or --keyspace NAME");
+    if (prefix_.starts_with(partition::kReservedPrefix) || prefix_.size() > kQuotaPrefixBytesMax)
+      return fail(ErrorCode::kInvalid,
+                  "--prefix has at most 1024 bytes, and does not begin with __kahuna:");
+    if (!keyspace_.empty()) RETURN_IF_ERROR(check_keyspace_name("--keyspace", keyspace_));
+    ASSIGN_OR_RETURN(const int database, read_database(database_));
+    quota_ = {!keyspace_.empty(),
+              keyspace_.empty() ? partition::database_key(database, prefix_) : keyspace_};
+    if (what_ == "set") {
+      ASSIGN_OR_RETURN(quota_.bytes_max, read_size(size_text_));
+    }
+    return {};
+  }
+
+  int run(World& world, const ConnectOptions& connect) override {
+    OperatorClient client(world, connect);
+    const Result<> changed =
+        what_ == "list" ? Result<>()
+                        : client.edit(node::kQuotasSetting,
+                                      [this](const std::string& its) { return change(its); });
+    if (!changed && changed.error().code == ErrorCode::kNotFound)
+      return report_error(changed.error(), connect.json), kNegative;
+    if (!changed) return failed(changed.error(), connect);
+    const auto report = settled_report(client);
+    if (!report) return failed(report.error(), connect);
+    std::vector<std::vector<std::string>> rows{{"QUOTA", "USED", "KEYS", "STATE", "NAME"}};
+    for (const Json& each : report->json["quotas"].items)
+      rows.push_back({placement::bytes_text(whole_number(each["quota_bytes"])),
+                      placement::bytes_text(whole_number(each["bytes"])), each["keys"].text,
+                      each["full"].is_true() ? "full" : "ok", name_in_report(each)});
+    console::write(connect.json ? report->text + "\n" : table(rows));
+    return kSuccess;
+  }
+
+ private:
+  static constexpr size_t kQuotaPrefixBytesMax = 1024;
+
+  Result<std::string> change(const std::string& stored) const {
+    ASSIGN_OR_RETURN(node::Quotas quotas, node::decode_quotas(stored));
+    const auto found = std::ranges::find_if(quotas.all, [this](const node::Quota& each) {
+      return each.is_of_keyspace == quota_.is_of_keyspace && each.name == quota_.name;
+    });
+    if (found == quotas.all.end() && what_ == "remove")
+      return fail(ErrorCode::kNotFound,
+                  quota_.describe() + " has no quota; see 'kahuna quota list'");
+    if (found == quotas.all.end())
+      quotas.all.push_back(quota_);
+    else if (what_ == "remove")
+      quotas.all.erase(found);
+    else
+      found->bytes_max = quota_.bytes_max;
+    return encode(quotas);
+  }
+
+  // After a change, the command ends once the marks follow from the sizes.
+  Result<OperatorClient::Report> settled_report(OperatorClient& client) const {
+    constexpr Duration kSpread = Duration::millis(100);
+    constexpr int kAttemptsMax = 30;
+    if (what_ == "list") return client.report("quotas");
+    for (int attempt = 1;; ++attempt) {
+      client.sleep(kSpread);
+      ASSIGN_OR_RETURN(OperatorClient::Report report, client.report("quotas"));
+      const bool is_settled =
+          std::ranges::all_of(report.json["quotas"].items, [](const Json& each) {
+            return each["full"].is_true() ==
+                   (whole_number(each["bytes"]) >= whole_number(each["quota_bytes"]));
+          });
+      if (is_settled || attempt == kAttemptsMax) return report;
+    }
+  }
+
+  std::string what_, size_text_, prefix_, database_, keyspace_;
+  node::Quota quota_;
+};
+
+}  // namespace
+
+std::shared_ptr<Verb> quota_verb() {
+  return std::make_shared<QuotaVerb>();
+}
+
+}  // namespace kahuna::cli
