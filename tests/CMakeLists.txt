@@ -125,7 +125,8 @@ if(TARGET kahuna)
   add_test(NAME watches COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/gateway/watches.py $<TARGET_FILE:kahuna>)
   set_tests_properties(watches PROPERTIES LABELS "release-only;gateway" TIMEOUT 600)
   add_test(NAME dashboard_types COMMAND tsc --noEmit --strict --target es2021 --lib es2021,dom,dom.iterable
-           ${PROJECT_SOURCE_DIR}/kahuna/gateway/operators/page/page.ts)
+           --moduleResolution node --baseUrl ${NODE_MODULES}
+           ${PROJECT_SOURCE_DIR}/kahuna/gateway/operators/page/page.ts ${PROJECT_SOURCE_DIR}/kahuna/gateway/operators/page/lookup.ts)
   set_tests_properties(dashboard_types PROPERTIES LABELS "release-only;gateway" TIMEOUT 120)
   add_test(NAME grpc_reflection COMMAND python3 -B ${CMAKE_CURRENT_SOURCE_DIR}/gateway/reflection.py $<TARGET_FILE:kahuna>
            ${CMAKE_CURRENT_BINARY_DIR}/gateway-pip)

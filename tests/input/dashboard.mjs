@@ -16,6 +16,6 @@ class Element {
 
 const elements = { look: new Element(), found: new Element(), kind: { value: kind }, name: { value: name } };
 const document = { getElementById: (id) => elements[id], createElement: () => new Element() };
-const relative = (path, how) => (path === '/dashboard/summary' ? new Promise(() => {}) : fetch(origin + path, how));
-new Function('document', 'fetch', await (await relative('/dashboard/page.js')).text())(document, relative);
+const relative = (path, how) => fetch(origin + path, how);
+new Function('document', 'fetch', await (await relative('/dashboard/lookup.js')).text())(document, relative);
 elements.look.submit({ preventDefault() {} });

@@ -23,6 +23,12 @@ class Exposition {
   void sample(Number value, const Labels& labels = {}) {
     line(name_, labels, std::to_string(value));
   }
+  void sample(double value) { line(name_, {}, std::to_string(value)); }
+  // A family with one sample.
+  void gauge(std::string_view name, std::string_view help, auto value) {
+    family(name, Kind::kGauge, help);
+    sample(value);
+  }
   void sample(const node::Latencies& latencies, const Labels& labels = {});
 
   const std::string& text() const { return text_; }

@@ -5,7 +5,7 @@
 
 namespace kahuna::gateway::operators {
 
-// "index.html", "style.css" or "page.js"; "" for others.
+// "index.html", "style.css", "page.js" or "lookup.js"; "" for others.
 std::string_view page_file(std::string_view name);
 
 }  // namespace kahuna::gateway::operators

@@ -6,6 +6,8 @@
 #include "kahuna/gateway/operators/metrics.h"
 #include "kahuna/gateway/operators/page.h"
 #include "kahuna/gateway/operators/probes.h"
+#include "kahuna/gateway/operators/process_metrics.h"
+#include "kahuna/gateway/operators/reports.h"
 #include "kahuna/gateway/operators/summary.h"
 #include "kahuna/gateway/server/admission.h"
 #include "kahuna/node/loops/status.h"
@@ -26,7 +28,7 @@ void respond(const Sent& response, int status, std::string_view type, std::strin
 
 class Operators final : public http::Site {
  public:
-  explicit Operators(node::Service& service) : service_(service) {}
+  Operators(node::Service& service, MoreMetrics more) : service_(service), more_(std::move(more)) {}
 
   std::unique_ptr<http::Exchange> open(http::Head head, Sent response) override {
     return http::collect(
@@ -61,21 +63,32 @@ class Operators final : public http::Site {
     }
     if (head.path == "/dashboard/style.css")
       return respond(response, 200, "text/css; charset=utf-8", page_file("style.css"));
-    if (head.path == "/dashboard/page.js")
-      return respond(response, 200, "text/javascript; charset=utf-8", page_file("page.js"));
+    if (head.path == "/dashboard/page.js" || head.path == "/dashboard/lookup.js")
+      return respond(response, 200, "text/javascript; charset=utf-8",
+                     page_file(head.path.substr(head.path.rfind('/') + 1)));
     if (head.path == "/dashboard/summary")
       return collect_summary(service_, [response](const std::string& summary) {
         respond(response, 200, "application/json", summary);
       });
+    if (serve_report(service_, head, response)) return;
     if (head.path.starts_with("/dashboard/"))
       return respond(response, 404, kText, "there is nothing here\n");
-    service_.collect_status([this, response](const node::NodeStatus& status) {
-      respond(response, 200, "text/plain; version=0.0.4; charset=utf-8",
-              metrics_of(status, *service_.budget()));
-    });
+    service_.collect_status(
+        [&service = service_, more = more_, response](const node::NodeStatus& status) {
+          Exposition out;
+          add_backups(out, status);
+          add_quotas(out, *service.quotas().get());
+          if (const auto& measure = service.options().measure_process) add_process(out, measure());
+          const auto send = [response, text = metrics_of(status, *service.budget()) +
+                                              out.text()](const std::string& rest) {
+            respond(response, 200, "text/plain; version=0.0.4; charset=utf-8", text + rest);
+          };
+          more ? more(status, send) : send("");
+        });
   }
 
   node::Service& service_;
+  const MoreMetrics more_;
 };
 
 }  // namespace
@@ -84,8 +97,8 @@ bool is_for_operators(std::string_view path) {
   return path == "/" || path.starts_with("/dashboard/") || is_probe(path) || path == "/metrics";
 }
 
-std::unique_ptr<http::Site> make_site(node::Service& service) {
-  return std::make_unique<Operators>(service);
+std::unique_ptr<http::Site> make_site(node::Service& service, MoreMetrics more) {
+  return std::make_unique<Operators>(service, std::move(more));
 }
 
 }  // namespace kahuna::gateway::operators

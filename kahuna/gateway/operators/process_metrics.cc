@@ -1,0 +1,37 @@
+#include "kahuna/gateway/operators/process_metrics.h"
+
+namespace kahuna::gateway::operators {
+
+void add_process(Exposition& out, const node::Options::Process& process) {
+  out.family("process_cpu_seconds_total", Exposition::Kind::kCounter,
+             "Processor time of the process.");
+  out.sample(process.cpu_seconds);
+  out.gauge("process_start_time_seconds", "When the process began, since 1970.",
+            process.start_seconds);
+  out.gauge("process_resident_memory_bytes", "Resident memory.", process.resident_bytes);
+  out.gauge("process_virtual_memory_bytes", "Virtual memory.", process.virtual_bytes);
+  out.gauge("process_open_fds", "Open files.", process.open_files);
+  out.gauge("process_max_fds", "The limit of open files.", process.open_files_max);
+}
+
+void add_backups(Exposition& out, const node::NodeStatus& status) {
+  const node::BackupSchedule& schedule = status.backup_schedule;
+  const node::BackupState& last = status.backups;
+  if (schedule.target.empty()) return;
+  const int64_t since_ms = last.target == schedule.target ? last.began_ms : schedule.set_ms;
+  out.gauge("kahuna_backup_age_seconds",
+            "Since the moment of the last good scheduled backup; before the first one, since the "
+            "schedule was set.",
+            std::max<int64_t>(status.wall_ms - since_ms, 0) / 1000);
+  out.gauge("kahuna_backup_interval_seconds", "Between two scheduled backups.",
+            schedule.every_seconds);
+  out.gauge("kahuna_backup_failing", "1: the last attempt has failed.", last.error.empty() ? 0 : 1);
+  out.gauge("kahuna_backup_bytes", "Size of the last good scheduled backup.", last.bytes);
+}
+
+void add_quotas(Exposition& out, const node::Quotas& quotas) {
+  out.gauge("kahuna_quotas_full", "Prefixes and databases that refuse writes for their quotas.",
+            std::ranges::count_if(quotas.all, &node::Quota::is_full));
+}
+
+}  // namespace kahuna::gateway::operators

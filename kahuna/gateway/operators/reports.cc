@@ -1,0 +1,89 @@
+#include "kahuna/gateway/operators/reports.h"
+
+#include <algorithm>
+#include <array>
+#include <charconv>
+
+#include "kahuna/gateway/server/admission.h"
+#include "kahuna/text/writer.h"
+#include "net/codec/http/url.h"
+
+namespace kahuna::gateway::operators {
+namespace {
+
+constexpr std::array<std::string_view, 6> kReportNames{"top",    "du",         "leases",
+                                                       "quotas", "partitions", "backups"};
+constexpr Duration kReportTimeout = Duration::seconds(120), kHistoryTimeout = Duration::seconds(2);
+
+void send_json(http::Response& response, int status, std::string_view json) {
+  response.respond(status, {{"content-type", "application/json"}, {"cache-control", "no-store"}},
+                   json);
+}
+
+node::Request report_request(std::string_view name, std::string body, Duration timeout) {
+  return {
+      .command = {.kind = node::kReportsRequest, .key = std::string(name), .body = std::move(body)},
+      .timeout = timeout};
+}
+
+// One array of samples for each member that answers.
+void collect_history(node::Service& service, const std::shared_ptr<http::Response>& response) {
+  struct Collection {
+    size_t left = 0;
+    std::vector<std::string> nodes;
+  };
+  const std::vector<NodeId> members = service.members();
+  const auto all = std::make_shared<Collection>(members.size());
+  if (members.empty()) return send_json(*response, 200, "{}");
+  for (const NodeId member : members) {
+    const auto add = [all, response, member](const node::Response& its) {
+      if (its.ok())
+        all->nodes.push_back(text::Object()
+                                 .text("node", std::to_string(member.value()))
+                                 .raw("samples", its.body)
+                                 .take());
+      if (--all->left == 0)
+        send_json(*response, 200, text::Object().list("nodes", std::move(all->nodes)).take());
+    };
+    node::Request request = report_request("history", {}, kHistoryTimeout);
+    member == service.self() ? service.ask(std::move(request), add)
+                             : service.send_via(member, std::move(request), add);
+  }
+}
+
+std::string parameters_of(std::string_view name, http::Query query) {
+  text::Object out;
+  out.bytes("prefix", query["prefix"]);
+  name == "leases" ? out.text("after", query["after"]) : out.bytes("after", query["after"]);
+  for (const char* field : {"database", "limit"}) {
+    const std::string text = query[field];
+    int number = 0;
+    if (std::from_chars(text.data(), text.data() + text.size(), number).ec == std::errc())
+      out.number(field, number);
+  }
+  return out.take();
+}
+
+}  // namespace
+
+bool serve_report(node::Service& service, const http::Head& head,
+                  const std::shared_ptr<http::Response>& response) {
+  const std::string_view name = std::string_view(head.path).substr(head.path.rfind('/') + 1);
+  if (head.path != std::string("/dashboard/").append(name)) return false;
+  if (name == "history") return collect_history(service, response), true;
+  if (std::ranges::count(kReportNames, name) == 0) return false;
+  // Reports name keys and users.
+  if (head.admission &&
+      !head.admission->passes(head.admission->caller->may_all(access::Right::kRead, "")))
+    return true;
+  const http::Query query = http::read_query(head.query).value_or(http::Query());
+  service.ask(report_request(name, parameters_of(name, query), kReportTimeout),
+              [response](const node::Response& report) {
+                if (report.ok()) return send_json(*response, 200, report.body);
+                send_json(*response, may_retry(report.error.code) == Retry::kNever ? 400 : 503,
+                          text::Object().text("error", report.error.text).take());
+              });
+  return true;
+}
+
+}  // namespace kahuna::gateway::operators
