@@ -38,7 +38,7 @@ metadata:
   name: kahuna
 spec:
   serviceName: kahuna-nodes
-  replicas: 3
+  replicas: 3  # further pods join the first three
   # No node becomes ready alone. Updates still replace one pod at a time.
   podManagementPolicy: Parallel
   minReadySeconds: 10
@@ -81,6 +81,10 @@ spec:
               value: kahuna-nodes.$(NAMESPACE).svc
             - name: KAHUNA_FOUNDERS
               value: kahuna-0=kahuna-0.$(DOMAIN):2073,kahuna-1=kahuna-1.$(DOMAIN):2073,kahuna-2=kahuna-2.$(DOMAIN):2073
+            - name: KAHUNA_JOIN
+              value: founders
+            - name: KAHUNA_ADVERTISE
+              value: $(KAHUNA_NAME).$(DOMAIN):2073
           ports:
             - {name: native, containerPort: 2073}
             - {name: http, containerPort: 8081}

@@ -16,7 +16,7 @@ ENTRYPOINT, CMD, HEALTHCHECK = (json.loads(re.search(rf"^{word} .*?(\[.*)", IMAG
                                 for word in ("ENTRYPOINT", "CMD", "HEALTHCHECK"))
 
 
-def check(containers, volume, probes=()):
+def check(containers, volume, probes=(), founders=3):
     """`containers` maps each host name to its arguments and variables. `probes` are (port, path)."""
     free = iter(free_ports(2 * len(containers)))
     ports = {(host, port): next(free) for host in containers for port in ("2073", "8081")}
@@ -33,7 +33,7 @@ def check(containers, volume, probes=()):
         assert env["KAHUNA_DATA"].startswith(str(PLACE)), "the data is outside the volume"
         (PLACE / host / "lost+found").mkdir(parents=True)
         nodes.append(start(*ENTRYPOINT, *(here(host, word) for word in arguments), env=env))
-        if len(nodes) < len(containers):  # a waiting founder is alive, but not healthy
+        if len(nodes) < min(len(containers), founders):  # a waiting founder is alive, but not healthy
             until_success("curl", "-f", env["KAHUNA_HTTP"] + "/livez", env=env)
             run(*HEALTHCHECK, env=env, status=1)
     for count, (host, env) in enumerate(environments.items(), 1):
@@ -41,6 +41,8 @@ def check(containers, volume, probes=()):
         for port, path in probes:
             until_success("curl", "-f", here(host, f"{host}:{port}{path}"), env=env)
         assert run("kahuna", "add", "nodes", "1", "--timeout", "60", env=env) == f"{count}\n"
+    members = json.loads(run("kahuna", "members", "list", "--json", env=env))["members"]
+    assert len(members) == len(containers), members
     for node in nodes:
         node.kill()
 
@@ -55,7 +57,7 @@ def check_kubernetes():
     *_, stateful = yaml.safe_load_all((SOURCE / "deploy/kubernetes/kahuna.yaml").read_text())
     spec, pods = stateful["spec"], {}
     [container] = spec["template"]["spec"]["containers"]
-    for number in range(spec["replicas"]):
+    for number in range(spec["replicas"] + 2):  # as after `kubectl scale`
         name, env = f"{stateful['metadata']['name']}-{number}", {}
         fields = {"metadata.name": name, "metadata.namespace": "shop"}
         for each in container["env"]:
