@@ -372,6 +372,15 @@ node::Options Cluster::node_options(size_t node) {
     judge_scrub(node, text);
     slots_[node].damage_told.emplace_back(text);
   };
+  o.take_backup = [this, node](Suspend s, Host& host, node::Service&,
+                               const node::BackupSchedule&) -> Result<node::TakenBackup> {
+    ScheduledBackups& backups = workload_.scheduled_backups;
+    backups.overlaps += backups.runners.empty() ? 0 : 1;
+    const std::shared_ptr<void> runs(
+        nullptr, [&backups, its = backups.runners.insert(node)](void*) { backups.runners.erase(its); });
+    s.sleep_until(host.clock->now() + Duration::seconds(20));  // longer than a claim lasts
+    return node::TakenBackup{.id = std::to_string(++backups.finished)};
+  };
   if (options_.sessions_spare > 0)
     o.sessions_max = 2 * slots_.size() + clients_.size() + options_.sessions_spare;
   if (options_.engine == EngineKind::kRocks) {

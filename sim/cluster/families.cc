@@ -21,6 +21,7 @@ std::span<const Family* const> families() {
     each.push_back(backups_family());
     each.push_back(etcd::family());
     each.push_back(redis::family());
+    each.push_back(usage_family());
     return each;
   }();
   return all;

@@ -446,7 +446,7 @@ std::vector<Scenario> scenarios() {
                      addresses_scenarios(), learners_scenarios(), slow_scenarios(),
                      journal_scenarios(), upgrade_scenarios(), transaction_scenarios()})
     all.insert(all.end(), part.begin(), part.end());
-  for (auto part : {link_scenarios(), redis_scenarios(), order_scenarios()})
+  for (auto part : {link_scenarios(), redis_scenarios(), order_scenarios(), operator_scenarios()})
     all.insert(all.end(), part.begin(), part.end());
   // H-R2 before H-R10.
   std::sort(all.begin(), all.end(), [](const Scenario& a, const Scenario& b) {

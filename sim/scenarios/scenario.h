@@ -87,6 +87,7 @@ class Stage final : private ClusterListener {
   // still included; zero when there were none.
   Duration write_latency(TrueTime since, size_t percent) const;
   uint64_t asked() const { return workload_.history.counts().invoked; }
+  const ScheduledBackups& scheduled_backups() const { return workload_.scheduled_backups; }
   RandomStream& random() { return random_; }
 
   // --- waiting; true when it is so ---
@@ -318,7 +319,7 @@ inline constexpr std::string_view kScenarioSpec =
     "client-stall-ms=30000,"
     "request-memory-bytes=536870912,"
     "answer-bytes-max=16777216,vacancies=0,flushes-take-time=off,older-programs=0,counters=0,"
-    "redis=0,etcd=0,"
+    "redis=0,etcd=0,usage=0,"
     "rest=0,grpc=0,"
     "relays=off,"
     "secure=off,door=native,locks=0,sequences=0,ephemerals=0,watches=0,"
@@ -355,6 +356,7 @@ std::span<const Scenario> members_scenarios();
 std::span<const Scenario> addresses_scenarios();
 std::span<const Scenario> link_scenarios();
 std::span<const Scenario> redis_scenarios();
+std::span<const Scenario> operator_scenarios();
 std::span<const Scenario> learners_scenarios();
 std::span<const Scenario> slow_scenarios();
 std::span<const Scenario> journal_scenarios();

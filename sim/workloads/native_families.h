@@ -6,6 +6,7 @@
 namespace kahuna::sim {
 
 const Family* backups_family();
+const Family* usage_family();
 const Family* counters_family();
 const Family* ephemerals_family();
 const Family* expiry_family();

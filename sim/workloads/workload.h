@@ -16,6 +16,7 @@
 #include <memory>
 #include <numeric>
 #include <optional>
+#include <set>
 #include <string>
 #include <vector>
 
@@ -118,6 +119,12 @@ struct Workload {
 Result<> restrict_workload(Workload& workload, std::string_view list);
 Workload draw_workload(Spec& spec);
 
+// In a run, a scheduled backup only takes time. The workload `backups` checks the contents of backups.
+struct ScheduledBackups {
+  std::multiset<size_t> runners;  // the nodes that take one now
+  uint64_t finished = 0, overlaps = 0;
+};
+
 // What all clients of a run share.
 struct WorkloadState {
   Workload workload;
@@ -138,6 +145,7 @@ struct WorkloadState {
   // Takes a client's plain stream. The result says whether its node runs and its bytes still arrive.
   std::function<std::function<bool()>(const Stream&)> monitor;
   bool stopped = false;
+  ScheduledBackups scheduled_backups;
   World* world = nullptr;  // for checks that need the true state of a connection or a link
 
   Time now() const { return true_time(true_time_context); }

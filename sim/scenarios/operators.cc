@@ -1,0 +1,152 @@
+// Scenarios of quotas, scheduled backups and `kahuna top`.
+#include <fmt/core.h>
+
+#include <array>
+#include <memory>
+#include <optional>
+
+#include "kahuna/client/keys.h"
+#include "kahuna/node/api/backup_schedule.h"
+#include "kahuna/node/api/quotas.h"
+#include "kahuna/text/reader.h"
+#include "schemas/kinds_generated.h"
+#include "sim/scenarios/scenario.h"
+
+namespace kahuna::sim {
+namespace operators {
+namespace {
+
+using namespace literals;
+
+// Each call runs the world until it has its answer.
+class Operator {
+ public:
+  explicit Operator(Stage& s) : s_(s) {
+    s.settle(kMeta);
+    s.settle();
+    client::Options options{.timeout = 30_s, .entity = uint64_t{1} << 40};
+    for (size_t node = 0; node < s.nodes(); ++node) options.endpoints.push_back(s.address(node));
+    s.as_client([&](Host& host) { client_ = client::Client::create(host, options); });
+  }
+  ~Operator() {
+    s_.as_client([this](Host&) { client_.reset(); });
+  }
+  Operator(const Operator&) = delete;
+  Operator& operator=(const Operator&) = delete;
+
+  void set(std::string_view setting, const std::string& value) {
+    const auto reply = ask({.kind = static_cast<uint8_t>(wire::RequestKind::Setting),
+                            .writes = true,
+                            .key = std::string(setting),
+                            .body = value});
+    s_.must("the setting is stored", reply && reply->done);
+  }
+  text::Reader report(const std::string& name) {
+    const auto reply = ask({.kind = static_cast<uint8_t>(wire::RequestKind::Reports), .key = name});
+    s_.must("the report is made", reply.has_value());
+    return text::Reader::parse(reply ? reply->body : "{}").value();
+  }
+  ErrorCode put(const std::string& key) {
+    return code_of(call<client::WriteReply>(
+        [&](auto done) { client::put(*client_, key, std::string(100, 'v'), {}, done); }));
+  }
+  ErrorCode remove(const std::string& key) {
+    return code_of(call<client::WriteReply>([&](auto done) { client_->remove(key, {}, done); }));
+  }
+
+ private:
+  static ErrorCode code_of(const Result<client::WriteReply>& reply) {
+    return reply ? ErrorCode::kOk : reply.error().code;
+  }
+  Result<client::Reply> ask(const client::Request& request) {
+    return call<client::Reply>([&](auto done) { client_->ask(request, done); });
+  }
+  template <class T, class Start>
+  Result<T> call(Start start) {
+    const auto answer = std::make_shared<std::optional<Result<T>>>();
+    if (s_.going())
+      s_.as_client([&](Host&) { start([answer](Result<T> got) { *answer = std::move(got); }); });
+    s_.must("the request is answered", [&] { return answer->has_value(); });
+    return answer->value_or(fail(ErrorCode::kTimeout, "no answer"));
+  }
+
+  Stage& s_;
+  std::unique_ptr<client::Client> client_;
+};
+
+void a_quota_outlasts_splits_and_crashes(Stage& s) {
+  Operator user(s);
+  const auto key = [](size_t i) { return fmt::format("team/{}/k", i); };
+  user.set(node::kQuotasSetting, encode(node::Quotas{{{.name = "team/", .bytes_max = 1000}}}));
+  for (size_t i = 0; i < 10; ++i)
+    s.must("a write below the quota succeeds", user.put(key(i)) == ErrorCode::kOk);
+  const auto check_full = [&] {
+    s.run(5_s);
+    s.must("the full prefix refuses a write", user.put(key(0)) == ErrorCode::kTooLarge);
+    s.must("another prefix takes one", user.put("other/k") == ErrorCode::kOk);
+  };
+  check_full();
+  s.split(key(5));
+  check_full();
+  const size_t leader = s.settle(kMeta);
+  s.crash(leader);
+  check_full();
+  s.start(leader);
+  s.settle(kMeta);
+  check_full();
+  for (const size_t i : {0, 9})
+    s.must("a deletion succeeds", user.remove(key(i)) == ErrorCode::kOk);
+  s.run(5_s);
+  s.must("the prefix takes writes again", user.put(key(0)) == ErrorCode::kOk);
+}
+
+void one_node_at_a_time_takes_backups(Stage& s) {
+  Operator user(s);
+  const ScheduledBackups& backups = s.scheduled_backups();
+  user.set(node::kBackupScheduleSetting,
+           encode(node::BackupSchedule{.target = "/b", .every_seconds = 30, .kept = 1}));
+  for (const bool crashes : {true, false}) {
+    if (!s.must("a backup begins", [&] { return !backups.runners.empty(); })) return;
+    const size_t runner = *backups.runners.begin();
+    const uint64_t finished = backups.finished;
+    crashes ? s.crash(runner) : s.isolate(runner);
+    s.must("another node finishes a backup", [&] { return backups.finished > finished; }, 90_s);
+    crashes ? s.start(runner) : s.heal();
+  }
+  s.must("no two backups ran at once", backups.overlaps == 0);
+  s.prove("a claim was taken over", s.probe("backup_is_taken_over") >= 2);
+}
+
+void top_names_the_hot_key(Stage& s) {
+  Operator user(s);
+  const auto check = [&](uint64_t silent_nodes) {
+    s.run(5_s);
+    const text::Reader top = user.report("top");
+    const auto keys = top.objects("keys").value_or(std::vector<text::Reader>());
+    s.must("the hot key comes first", !keys.empty() && keys[0].text("name") == "b0/k0");
+    s.must("the report counts the silent nodes", top.natural("silent_nodes") == silent_nodes);
+  };
+  check(0);
+  const size_t leader = s.settle();
+  s.crash(leader);
+  s.writes_go_on("another node leads");
+  check(1);
+}
+
+constexpr std::array kOperatorScenarios{
+    Scenario{"O-1",
+             "a full prefix refuses writes through a split and a crash, until keys are deleted",
+             "reshapes=on,rate=10", "", a_quota_outlasts_splits_and_crashes},
+    Scenario{"O-2", "another node takes the scheduled backup of one that crashes or is cut off",
+             "rate=5", "", one_node_at_a_time_takes_backups},
+    Scenario{"O-3", "top names the hot key, also while a node is down", "keys=200,hot-percent=30",
+             "", top_names_the_hot_key}};
+
+}  // namespace
+}  // namespace operators
+
+std::span<const Scenario> operator_scenarios() {
+  return operators::kOperatorScenarios;
+}
+
+}  // namespace kahuna::sim

@@ -1,0 +1,145 @@
+// Clients put and delete keys of known sizes below a prefix, change its quota, and ask for the bytes
+// that it uses. Each report must lie between the least and the most that the writes allow. Now and
+// then they also set or remove a schedule of backups, so that the scheduler meets the faults.
+
+#include <fmt/core.h>
+
+#include <algorithm>
+#include <map>
+
+#include "kahuna/node/api/backup_schedule.h"
+#include "kahuna/node/api/quotas.h"
+#include "kahuna/text/reader.h"
+#include "kahuna/text/writer.h"
+#include "schemas/kinds_generated.h"
+#include "sim/workloads/anomaly.h"
+#include "sim/workloads/native_families.h"
+#include "sim/workloads/workload.h"
+
+namespace kahuna::sim {
+namespace {
+
+constexpr std::string_view kUsedPrefix = "used-", kUsedSetting = "usage-setting";
+constexpr uint64_t kUsedKeys = 6, kUsedValueBytesMax = 100;
+
+// The argument of a write is the bytes of its key and value. kExists is a report, whose reply has
+// the bytes as its value, and is not done if the node knew no quota.
+class UsageGenerator final : public Generator {
+ public:
+  using Generator::Generator;
+
+  void issue(uint64_t arrival) override {
+    RandomStream& draws = issuer_.draws();
+    const std::string key = fmt::format("{}{}/k", kUsedPrefix, draws.below(kUsedKeys));
+    const uint64_t kind = issuer_.state().workload.has_older_members ? 0 : draws.below(20);
+    if (kind < 8) return put(key, arrival, draws.between(1, kUsedValueBytesMax));
+    if (kind < 11) return remove(key, arrival);
+    if (kind < 18) return measure(arrival, draws.chance(1, 2));
+    if (kind < 19) {
+      const node::Quota quota{.name = std::string(kUsedPrefix),
+                              .bytes_max = draws.between(1, kUsedKeys * kUsedValueBytesMax)};
+      return set(arrival, node::kQuotasSetting,
+                 encode(draws.chance(1, 5) ? node::Quotas() : node::Quotas{{quota}}));
+    }
+    set(arrival, node::kBackupScheduleSetting,
+        encode(node::BackupSchedule{
+            .target = draws.chance(1, 3) ? "" : "/b", .every_seconds = 2, .kept = 1}));
+  }
+
+ private:
+  void put(const std::string& key, uint64_t arrival, size_t value_bytes) {
+    Operation op = operation(key, arrival, Function::kWrite);
+    op.argument = static_cast<int64_t>(key.size() + value_bytes);
+    client::put(issuer_.client(), key, std::string(value_bytes, 'u'), {},
+                record(issuer_.begin(op), unstamped_reply_of));
+  }
+
+  void remove(const std::string& key, uint64_t arrival) {
+    issuer_.client().remove(
+        key, std::nullopt,
+        record(issuer_.begin(operation(key, arrival, Function::kDelete)), unstamped_reply_of));
+  }
+
+  // `du` walks the records. The report of quotas has the counts that writes keep.
+  void measure(uint64_t arrival, bool walks) {
+    const auto bytes_of = [walks](const client::Reply& reply) {
+      const text::Reader report = text::Reader::parse(reply.body).value();
+      const auto rows = walks ? std::vector{report} : report.objects("quotas").value();
+      return Reply{.done = !rows.empty(),
+                   .value = rows.empty() ? 0 : rows[0].long_integer("bytes")};
+    };
+    issuer_.client().ask(
+        {.kind = static_cast<uint8_t>(wire::RequestKind::Reports),
+         .key = walks ? "du" : "quotas",
+         .body = text::Object().bytes("prefix", std::string(kUsedPrefix)).take()},
+        record(issuer_.begin(operation(kUsedPrefix, arrival, Function::kExists)), bytes_of));
+  }
+
+  void set(uint64_t arrival, std::string_view setting, std::string value) {
+    issuer_.client().ask(
+        {.kind = static_cast<uint8_t>(wire::RequestKind::Setting),
+         .writes = true,
+         .key = std::string(setting),
+         .body = std::move(value)},
+        record(issuer_.begin(operation(kUsedSetting, arrival, Function::kScan)),
+               [](const client::Reply& reply) { return done_reply_of(reply.done); }));
+  }
+};
+
+// The least and the most bytes that a key with these writes may have had during `report`.
+std::pair<int64_t, int64_t> possible_bytes(const Operations& writes, const Operation& report) {
+  EventNumber newest = 0;  // the latest invocation of a write that had ended before
+  for (const Operation* op : writes)
+    if (op->is_ok() && op->completed < report.invoked) newest = std::max(newest, op->invoked);
+  int64_t least = newest == 0 ? 0 : INT64_MAX;
+  int64_t most = 0;
+  for (const Operation* op : writes) {
+    if (op->invoked > report.completed || (op->is_ok() && op->completed < newest)) continue;
+    least = std::min(least, op->argument);
+    most = std::max(most, op->argument);
+  }
+  return {least, most};
+}
+
+Judgement check_usage(const History& history, const Family* family) {
+  const Operations all = operations_of(history, family);
+  const auto failed = [&](std::string text, const Operation* op) {
+    return judgement_of(history, all.size(), "usage", Anomaly{std::move(text), op});
+  };
+  std::map<NameId, Operations> writes;
+  for (const Operation* op : all) {
+    if (op->function == Function::kDelete && op->error == ErrorCode::kTooLarge)
+      return failed("a quota refuses a deletion", op);
+    if (op->function <= Function::kDelete && op->completion != Completion::kFail)
+      writes[op->key].push_back(op);
+  }
+  for (const Operation* op : all) {
+    if (op->function != Function::kExists || !op->is_ok() || !op->reply.done) continue;
+    int64_t least = 0;
+    int64_t most = 0;
+    for (const auto& [key, its] : writes) {
+      const auto [low, high] = possible_bytes(its, *op);
+      least += low;
+      most += high;
+    }
+    if (const auto bytes = op->reply.value; bytes < least || bytes > most)
+      return failed(fmt::format("a report has {} bytes, not {} to {}", bytes, least, most), op);
+  }
+  return {.checked = all.size()};
+}
+
+}  // namespace
+
+const Family* usage_family() {
+  static const FamilyOf<UsageGenerator> family(
+      {.name = "usage",
+       .functions = {{"put-used", Function::kWrite, true},
+                     {"delete-used", Function::kDelete, true},
+                     {"read-used", Function::kRead},
+                     {"measure", Function::kExists},
+                     {"configure", Function::kScan, true}}},
+      {{0, 88}, {10, 12}}, check_usage);
+  return &family;
+}
+
+}  // namespace kahuna::sim
