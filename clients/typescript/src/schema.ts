@@ -191,6 +191,7 @@ export interface Put {
   lease: bigint;
   place: bigint;
   attached: bigint;
+  fromRedis: boolean;
 }
 export const Put = new Table<Put>([
   ['ttlMs', 0, 'Q', 0n],
@@ -198,6 +199,7 @@ export const Put = new Table<Put>([
   ['lease', 2, 'Q', 0n],
   ['place', 3, 'Q', 0n],
   ['attached', 4, 'Q', 0n],
+  ['fromRedis', 5, '?', false],
 ]);
 
 export interface Extend {
@@ -329,9 +331,11 @@ export const Hold = new Table<Hold>([
 
 export interface Add {
   amount: bigint;
+  fromRedis: boolean;
 }
 export const Add = new Table<Add>([
   ['amount', 0, 'q', 0n],
+  ['fromRedis', 1, '?', false],
 ]);
 
 export interface Added {
@@ -545,6 +549,7 @@ export interface Write {
   at: bigint;
   revision: bigint;
   keeps: number;
+  fromRedis: boolean;
 }
 export const Write = new Table<Write>([
   ['key', 0, 'bytes', EMPTY],
@@ -554,6 +559,7 @@ export const Write = new Table<Write>([
   ['at', 4, 'Q', 0n],
   ['revision', 5, 'q', -2n],
   ['keeps', 6, 'B', 0],
+  ['fromRedis', 7, '?', false],
 ]);
 
 export interface Condition {
@@ -646,11 +652,13 @@ export interface Checked {
   holds: boolean;
   ttlMs: bigint;
   sum: bigint;
+  fromRedis: boolean;
 }
 export const Checked = new Table<Checked>([
   ['holds', 0, '?', false],
   ['ttlMs', 1, 'Q', 0n],
   ['sum', 2, 'Q', 0n],
+  ['fromRedis', 3, '?', false],
 ]);
 
 export interface Key {

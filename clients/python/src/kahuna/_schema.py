@@ -202,12 +202,14 @@ class Put(Table):
     lease: int = 0
     place: int = 0
     attached: int = 0
+    from_redis: bool = False
     LAYOUT = (
         ("ttl_ms", 0, "Q"),
         ("keep_ttl", 1, "?"),
         ("lease", 2, "Q"),
         ("place", 3, "Q"),
         ("attached", 4, "Q"),
+        ("from_redis", 5, "?"),
     )
 
 
@@ -352,8 +354,10 @@ class Hold(Table):
 @dataclass
 class Add(Table):
     amount: int = 0
+    from_redis: bool = False
     LAYOUT = (
         ("amount", 0, "q"),
+        ("from_redis", 1, "?"),
     )
 
 
@@ -586,6 +590,7 @@ class Write(Table):
     at: int = 0
     revision: int = -2
     keeps: int = 0
+    from_redis: bool = False
     LAYOUT = (
         ("key", 0, "bytes"),
         ("value", 1, "bytes"),
@@ -594,6 +599,7 @@ class Write(Table):
         ("at", 4, "Q"),
         ("revision", 5, "q"),
         ("keeps", 6, "B"),
+        ("from_redis", 7, "?"),
     )
 
 
@@ -694,10 +700,12 @@ class Checked(Table):
     holds: bool = False
     ttl_ms: int = 0
     sum: int = 0
+    from_redis: bool = False
     LAYOUT = (
         ("holds", 0, "?"),
         ("ttl_ms", 1, "Q"),
         ("sum", 2, "Q"),
+        ("from_redis", 3, "?"),
     )
 
 
