@@ -47,6 +47,8 @@ class Comparison:
             if command[0] not in UNORDERED or command[1] == "small":
                 return kind, items
             return kind, [x for pair in sorted(pairs(items)) for x in pair] if command[0] == "HGETALL" else sorted(items)
+        if kind == "$" and value and "ALPHA" in command:
+            return kind, value.partition("\0")[0]  # Redis compares no further, and leaves the order of such elements open
         if self.version < (7, 2) and kind in "$," and value and "." in value:
             return kind, shortest(value)
         return reply
@@ -54,6 +56,8 @@ class Comparison:
     def same(self, command: Command, want: Reply, got: Reply) -> bool:
         if command[0] in TIMES and want[0] == got[0] == ":" and min(int(want[1]), int(got[1])) >= 0:
             return abs(int(want[1]) - int(got[1])) <= SECONDS_APART_MAX * TIMES[command[0]]
+        if got[0] == "-" and "too long for LCS" in got[1]:  # a stated limit
+            return want[0] != "-"
         return want == got or self.normal(command, want) == self.normal(command, got)
 
     def report(self, command: Command, want: Reply, got: Reply, how: str) -> None:

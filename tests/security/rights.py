@@ -219,9 +219,9 @@ class Rights(Secured):
         clients = {user: self.redis(user) for user in ("root", "keeper", "writer", "reader", "stranger")}
         commands = [("read", "SCAN 0 MATCH app/*"), ("read", "KEYS app/*"), ("write", "EVAL x 1 app/c"), ("all", "SCAN 0"),
                     ("all", "SCAN 0 MATCH app/* MATCH *"), ("all", "KEYS app*"), ("all", "DBSIZE"), ("all", "INFO keyspace"),
-                    ("all", "MSET app/c 1 other 1")]
+                    ("all", "MSET app/c 1 other 1"), ("read", "SORT app/c"), ("write", "SORT app/c STORE app/d"), ("all", "SORT app/c BY *")]
         for name, arity, flags, first, *_ in clients["root"].send(["COMMAND"]):
-            if first == 1:
+            if first == 1 and name["bulk"] != "sort":
                 commands.append(("write" if "+write" in flags else "read", name["bulk"] + " app/c" * (abs(arity) - 1)))
         self.assertGreater(len(commands), 45)
         for right, line in commands:
