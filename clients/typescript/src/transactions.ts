@@ -201,6 +201,7 @@ export class Transaction {
       deletes: !value,
       ttlMs,
       keeps: keepTtl ? KEEPS_EXPIRY : 0,
+      fromRedis: false,
     };
     this.#writes.set(toText(key), { ...write, at: this.#start.at, revision: ANY_REVISION });
   }
