@@ -64,8 +64,8 @@ bool Call::adds_data(const Request& operation) {
          (operation.what == Request::What::kStep && has_put(operation.step));
 }
 
-// A compaction may have made room since this loop's last request.
-void Call::refuse_if_still_full() {
+// Other loops may have written or compacted since this loop's last request.
+void Call::refuse_if_full() {
   space->read_status_batched([self = shared_from_this()](const Result<Reply>& status) {
     if (!is_served(status)) self->fail(failure_of(status));
     if (self->is_open() && self->space->is_full()) self->fail(kNoSpace);

@@ -21,7 +21,7 @@ class Call : public std::enable_shared_from_this<Call> {
   // When the keyspace "default" is missing, it is created and the method runs again.
   template <std::invocable<Call&, Reply&> Then>
   void submit(Request operation, Then then) {
-    if (space->is_full() && adds_data(operation)) return refuse_if_still_full();
+    if (space->may_be_full() && adds_data(operation)) return refuse_if_full();
     context.keyspaces.send(
         space->name, std::move(operation),
         [self = shared_from_this(), then = std::move(then)](Result<Reply> reply) mutable {
@@ -85,7 +85,7 @@ class Call : public std::enable_shared_from_this<Call> {
   std::shared_ptr<MemoryCharge> charge_for_replies() const;
   bool accepts(const Result<Reply>& reply);
   static bool adds_data(const Request& operation);
-  void refuse_if_still_full();
+  void refuse_if_full();
   Outcome<> authorize_account(Right right, const keyspace::Keys* keys) const;
   void count(node::Ending ending) { std::exchange(begun_, {}).end(ending); }
 

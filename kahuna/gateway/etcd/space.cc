@@ -8,6 +8,7 @@ namespace {
 // A renewal or a probe may be repeated, so it does not wait long for a leader that may be dead.
 constexpr Duration kShortTimeout = Duration::seconds(1);
 constexpr Duration kLocalTimeout = Duration::millis(500);
+constexpr Duration kSizeAgeMax = Duration::millis(100);
 constexpr Duration kLeaderlessAfter = Duration::seconds(3), kCutOffAfter = Duration::seconds(10);
 
 }  // namespace
@@ -52,6 +53,12 @@ uint64_t Space::quota() const {
   return quotas.has_any() ? quotas.get()->of_keyspace(name) : 0;
 }
 
+bool Space::may_be_full() const {
+  const uint64_t bytes_max = quota();
+  return bytes_max > 0 &&
+         (uint64_t(known_.bytes) >= bytes_max || context_.now() - known_at_ > kSizeAgeMax);
+}
+
 void Space::note(const Result<Reply>& reply) {
   if (!reply) return note_silence();
   const keyspace::Status& status = reply->status;
@@ -60,6 +67,7 @@ void Space::note(const Result<Reply>& reply) {
   const uint64_t term = status.id == known_.id ? known_.term : 0;
   if (status.id != known_.id || status.revision >= known_.revision) known_ = status;
   known_.term = std::max(term, status.term);
+  known_at_ = context_.now();
   if (std::exchange(has_set_history_, true) || name != keyspace::kDefaultName) return;
   if (const int64_t seconds = context_.options.history_seconds; seconds != status.history_seconds)
     submit({.what = Request::What::kSetHistory, .seconds = seconds},

@@ -42,6 +42,8 @@ class Space {
   uint64_t quota() const;
   // By known().
   bool is_full() const { return quota() > 0 && uint64_t(known_.bytes) >= quota(); }
+  // Also if known() is too old to tell, since other loops and nodes write too.
+  bool may_be_full() const;
   // No leader has answered for longer than an election takes.
   bool is_leaderless() const;
   // ... for so long that another node probably serves a stream better.
@@ -69,6 +71,7 @@ class Space {
 
   ServerContext& context_;
   keyspace::Status known_;
+  Time known_at_;
   std::vector<Shared> status_waiters_;
   std::vector<Renewals> renewals_;
   std::optional<Time> silent_since_;
