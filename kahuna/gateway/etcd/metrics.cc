@@ -119,7 +119,8 @@ void add_keyspace(Exposition& out, ServerContext& context, const Space& space, b
     out.gauge("etcd_server_quota_backend_bytes", "The keyspace's quota.", quota);
   out.gauge("etcd_debugging_mvcc_keys_total", "The keyspace's keys.", known.keys);
   out.gauge("etcd_debugging_mvcc_current_revision", "The keyspace's revision.", known.revision);
-  out.gauge("etcd_debugging_mvcc_compact_revision", "Its compact revision.", known.compacted);
+  out.gauge("etcd_debugging_mvcc_compact_revision", "Its compact revision.",
+            std::max<int64_t>(known.compacted, 0));
 }
 
 }  // namespace
