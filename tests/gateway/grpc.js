@@ -201,7 +201,8 @@ async function more(grpc, client, address) {
   const script = Buffer.concat([Buffer.from([0x12, 10]), Buffer.from('sleep 3000')]);
   assert.equal(await status(address, path, script, { 'grpc-timeout': '200m' }), grpc.status.DEADLINE_EXCEEDED);
   assert.equal(await status(address, path, script, { 'grpc-timeout': 'soon' }), grpc.status.INVALID_ARGUMENT);
-  assert.equal(await status(address, path, script, { 'grpc-encoding': 'gzip' }), grpc.status.UNIMPLEMENTED);
+  assert.equal(await status(address, path, script, { 'grpc-encoding': 'snappy' }), grpc.status.UNIMPLEMENTED);
+  assert.equal(await status(address, path, Buffer.from([0xff]), { 'grpc-encoding': 'gzip' }), grpc.status.INVALID_ARGUMENT);
   assert.equal(await status(address, path, Buffer.from([0xff])), grpc.status.INVALID_ARGUMENT);
   assert.equal(await status(address, path, Buffer.alloc(5 << 20)), grpc.status.RESOURCE_EXHAUSTED);
   assert.equal(await status(address, '/KeyValuer/TryCommitMutations', Buffer.alloc(0)), grpc.status.UNIMPLEMENTED);

@@ -2,6 +2,7 @@
 
 #include "net/codec/grpc/call.h"
 #include "tests/client/memory_host.h"
+#include "tests/gateway/gzip_frame.h"
 
 namespace kahuna::gateway::grpc {
 namespace {
@@ -54,6 +55,16 @@ TEST_F(GrpcCall, KeepsMessagesWhileTheHandlerIsFull) {
   host.advance(Duration::millis(100));
   EXPECT_FALSE(response->is_paused);
   EXPECT_EQ(handler->messages, std::vector<std::string>{"a"});
+  EXPECT_TRUE(handler->is_half_closed);
+}
+
+TEST_F(GrpcCall, UnpacksFewMegabytesInOneTurn) {
+  const std::string bomb = gzip_frame(std::string(kMessageBytesMax + 1, 'a'));
+  call->on_body(as_bytes(bomb + bomb + bomb));
+  call->on_end();
+  EXPECT_EQ(handler->messages.size(), 2u);
+  host.advance(Duration::millis(100));
+  EXPECT_EQ(handler->messages.size(), 3u);
   EXPECT_TRUE(handler->is_half_closed);
 }
 

@@ -2,6 +2,7 @@
 
 #include "net/codec/grpc/frames.h"
 #include "net/codec/grpc/message.h"
+#include "tests/gateway/gzip_frame.h"
 
 namespace kahuna::gateway::grpc {
 namespace {
@@ -29,10 +30,25 @@ TEST(GrpcFrames, KeepsOnlyTheBeginningOfALongMessage) {
   EXPECT_EQ(reader.next().value()->bytes, "b");
 }
 
-TEST(GrpcFrames, RefusesCompressedMessages) {
+TEST(GrpcFrames, UnpacksGzipOnlyUpToTheLimit) {
   FrameReader reader;
-  reader.add(as_bytes(std::string("\1\0\0\0\0", 5)));
-  EXPECT_FALSE(reader.next());
+  for (const size_t size : {kMessageBytesMax, kMessageBytesMax + 1, 4 * kMessageBytesMax}) {
+    reader.add(as_bytes(gzip_frame(std::string(size, 'a'))));
+    const auto message = reader.next().value();
+    ASSERT_TRUE(message);
+    EXPECT_EQ(message->is_cut, size > kMessageBytesMax);
+    EXPECT_TRUE(message->bytes ==
+                std::string(message->is_cut ? FrameReader::kCutBytes : size, 'a'));
+  }
+}
+
+TEST(GrpcFrames, RefusesDamagedGzipAndOtherCompressions) {
+  for (const std::string& frame :
+       {gzip_frame("abc", 1), std::string("\1\0\0\0\1a", 6), std::string("\2\0\0\0\0", 5)}) {
+    FrameReader reader;
+    reader.add(as_bytes(frame));
+    EXPECT_FALSE(reader.next());
+  }
 }
 
 TEST(GrpcFrames, ReadsTimeouts) {

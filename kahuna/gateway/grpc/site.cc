@@ -32,8 +32,8 @@ class GrpcSite final : public http::Site {
     const std::string_view encoding = head["grpc-encoding"], timeout = head["grpc-timeout"];
     const auto limit = parse_timeout(timeout);
     std::shared_ptr<Handler> handler;
-    if (!encoding.empty() && encoding != "identity") {
-      responder->finish(Code::kUnimplemented, "messages must not be compressed");
+    if (!encoding.empty() && encoding != "identity" && encoding != "gzip") {
+      responder->finish(Code::kUnimplemented, "messages may be compressed only with gzip");
     } else if (!timeout.empty() && !limit) {
       responder->finish(Code::kInvalidArgument, "grpc-timeout is malformed");
     } else {

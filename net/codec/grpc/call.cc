@@ -33,11 +33,13 @@ class Call final : public http::Exchange {
 
   void advance() {
     if (timer_.is_pending()) return;
-    while (responder_->is_open()) {
-      if (handler_->is_full()) return wait();
+    // A few bytes of gzip unpack to megabytes, so other clients get a turn in between.
+    for (size_t bytes = 0; responder_->is_open();) {
+      if (handler_->is_full() || bytes > kMessageBytesMax) return wait();
       auto message = reader_.next();
       if (!message) return responder_->finish(Code::kUnimplemented, message.error().text);
       if (!*message) break;
+      bytes += (*message)->is_cut ? kMessageBytesMax : (*message)->bytes.size();
       handler_->on_message(std::move(**message));
     }
     if (!has_ended_ || !responder_->is_open()) return;

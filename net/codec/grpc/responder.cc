@@ -22,7 +22,8 @@ void refuse(http::Response& response, Code code, std::string_view text) {
 
 void Responder::open(http::Headers more) {
   if (std::exchange(is_begun_, true) || is_finished_) return;
-  http::Headers headers{{"content-type", "application/grpc"}, {"grpc-accept-encoding", "identity"}};
+  http::Headers headers{{"content-type", "application/grpc"},
+                        {"grpc-accept-encoding", "identity,gzip"}};
   for (http::Header& header : more) headers.push_back(std::move(header));
   response_->begin(200, std::move(headers));
 }
