@@ -298,10 +298,9 @@ class Statements(Case):
 
     @only_kahuna
     def test_39_refusals_name_the_verb_to_use(self):
-        self.assertIn("kahuna backup", self.k.at(0).ctl("snapshot", "save", "snapshot", fails=True))
         self.refuses("kahuna members", "member", "add", "n4", f"--peer-urls=http://{self.k.addresses[0]}")
-        self.refuses("kahuna user", "user", "list")
-        self.refuses("kahuna role", "role", "list")
+        self.assertRaisesRegex(Refused, "kahuna backup", self.k, "maintenance/downgrade")
+        self.assertRaisesRegex(Refused, "kahuna quota", self.k, "maintenance/alarm", action="ACTIVATE", alarm="NOSPACE")
 
     def test_41_pages_of_a_list_show_one_revision(self):
         keys = [f"/registry/configmaps/{i:04}" for i in range(1000)]
