@@ -1,6 +1,7 @@
 #include "kahuna/partition/prefix_sizes.h"
 
 #include "kahuna/partition/names.h"
+#include "kahuna/partition/redis_keys.h"
 #include "kahuna/partition/rows.h"
 #include "kahuna/partition/scan.h"
 #include "runtime/probe.h"
@@ -28,8 +29,9 @@ void PrefixSizes::add(std::vector<Size>& sizes, std::string_view position, const
     const bool is_key = is_user_key(position);
     if (!is_key && owner_bytes_of_page(position) == 0) return;
     sizes[i].keys += is_key ? sign : 0;
-    sizes[i].bytes +=
-        sign * static_cast<int64_t>((is_key ? name.size() - 2 : 0) + head.value.size());
+    // A name ends with 00 01, and the prefix of its database does not count.
+    const size_t key_bytes = is_key ? split_database(name).key.size() - 2 : 0;
+    sizes[i].bytes += sign * static_cast<int64_t>(key_bytes + head.value.size());
   }
 }
 

@@ -51,7 +51,8 @@ class UsageRows {
     if (name.empty() || !name.starts_with(prefix_)) return;
     UsageRow* row = row_of(name, head);
     if (!row) return;
-    const uint64_t bytes = head.value.size() + (owner.empty() ? name.size() : 0);
+    const uint64_t bytes =
+        head.value.size() + (owner.empty() ? split_database(name).key.size() : 0);
     row->keys += owner.empty() ? 1 : 0;
     row->bytes += bytes;
     if (row->kind == Kind::kLooseKeys && name > query_.after) add_key(name, owner.empty(), bytes);
