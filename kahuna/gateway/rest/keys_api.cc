@@ -59,6 +59,7 @@ void get(Suspend s, compat::Operations& operations, const KeysRequest& request) 
 
 void respond_to_write(http::Response& response, const Entry& entry) {
   if (entry.type == Type::kNotSet) return precondition_failed(response, entry);
+  if (!entry.reason.empty()) return refuse(response, 400, entry.reason);
   if (entry.type != Type::kSet && entry.type != Type::kDeleted)
     return refuse_type(response, entry.type);
   respond(response, 200, text::Object().number("revision", entry.revision).json() + "\n",
