@@ -107,7 +107,8 @@ Result<int64_t> take_revision_line(std::string& text) {
 }
 
 Result<size_t> import_keyspace(KeyspaceClient& client, const std::string& name, int64_t revision,
-                               std::span<const KeyEntry> entries, bool if_absent) {
+                               std::span<const KeyEntry> entries, bool if_absent,
+                               uint64_t bytes_max) {
   RETURN_IF_ERROR(client.create(name, revision, KeyspaceClient::kUsualHistorySeconds));
   Result<keyspace::Reply> last = client.ask(name, {.what = KeyspaceRequest::kStatus});
   if (!last) return fail(last.error());
@@ -119,6 +120,10 @@ Result<size_t> import_keyspace(KeyspaceClient& client, const std::string& name, 
   size_t written = 0;
   while (!entries.empty()) {
     const auto batch = entries.first(batch_size(entries));
+    if (bytes_max > 0 && static_cast<uint64_t>(last->status.bytes) >= bytes_max)
+      return fail(stopped_in(
+          batch, {ErrorCode::kTooLarge, "the quota of the keyspace '" + name +
+                                            "' is used up; raise it with 'kahuna quota set'"}));
     last = put_batch(client, name, last->status.revision, batch, if_absent);
     if (!last) return fail(stopped_in(batch, last.error()));
     written += std::ranges::count(last->step.replies, true, &keyspace::StepReply::succeeded);

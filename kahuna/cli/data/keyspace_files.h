@@ -17,7 +17,9 @@ void warn_of_keyspaces(KeyspaceClient& client);
 // Erases the line with which the export of a keyspace begins, and returns its revision. 0: there is no such line.
 Result<int64_t> take_revision_line(std::string& text);
 // A missing keyspace is created at `revision`. Returns the number of keys written.
+// It stops with kTooLarge once the keyspace has `bytes_max`; 0: it has no quota.
 Result<size_t> import_keyspace(KeyspaceClient& client, const std::string& name, int64_t revision,
-                               std::span<const KeyEntry> entries, bool if_absent);
+                               std::span<const KeyEntry> entries, bool if_absent,
+                               uint64_t bytes_max);
 
 }  // namespace kahuna::cli
