@@ -105,8 +105,9 @@ Error error_in(const S3Request& request, const S3Response& response) {
   if (code == "NoSuchBucket") advice = "; create the bucket first";
   if (code == "PermanentRedirect" || code == "AuthorizationHeaderMalformed")
     advice = "; set AWS_REGION to the bucket's region";
-  const std::string message =
+  std::string message =
       text::printable((code + " " + xml_text(response.body, "Message")).substr(0, 300));
+  if (message.ends_with('.')) message.pop_back();
   return {response.status == 404 ? ErrorCode::kNotFound : ErrorCode::kIo,
           fmt::format("S3 answers {} with {} {}{}", describe(request), response.status, message,
                       advice)};

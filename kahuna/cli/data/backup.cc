@@ -93,6 +93,10 @@ class Backup final : public Verb {
                   "--every, --keep, --full-every and --encrypt go with 'backup schedule TARGET'; "
                   "--key-file encrypts a single backup");
     RETURN_IF_ERROR(backup::check_place(inspects() ? path_ : take_.directory));
+    if (backup::is_in_s3(take_.directory) && !backup::is_directory(take_.directory))
+      return fail(
+          ErrorCode::kInvalid,
+          "name a prefix that does not end with .backup; each backup gets its id as a name");
     ASSIGN_OR_RETURN(take_.access, read_backup_key(key_file_));
     if (inspects() == path_.empty() || take_.directory.empty())
       return fail(

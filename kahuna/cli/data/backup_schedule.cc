@@ -36,11 +36,11 @@ std::string schedule_text(const node::BackupSchedule& schedule, const node::Back
   std::string text =
       "there is no schedule; 'kahuna backup schedule TARGET --every 1h --keep 7d' sets one\n";
   if (!schedule.target.empty())
-    text =
-        fmt::format("every {} to {}{}; the newest {} stay; one in {} is full\n",
-                    long_duration(Duration::seconds(static_cast<int64_t>(schedule.every_seconds))),
-                    console::listed(schedule.target), schedule.is_encrypted ? ", encrypted" : "",
-                    schedule.kept, schedule.chain_max);
+    text = fmt::format(
+        "every {} to {}{}; the newest {} stay; {} full\n",
+        long_duration(Duration::seconds(static_cast<int64_t>(schedule.every_seconds))),
+        console::listed(schedule.target), schedule.is_encrypted ? ", encrypted" : "", schedule.kept,
+        schedule.chain_max == 1 ? "all are" : fmt::format("one in {} is", schedule.chain_max));
   if (!last.id.empty())
     text += fmt::format("last good backup: {}, {}, {}, by {}\n", last.id,
                         age_text(now_ms, last.began_ms), placement::bytes_text(last.bytes),
