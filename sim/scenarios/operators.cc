@@ -82,6 +82,8 @@ void a_quota_outlasts_splits_and_crashes(Stage& s) {
     s.must("a write below the quota succeeds", user.put(key(i)) == ErrorCode::kOk);
   const auto check_full = [&] {
     s.run(5_s);
+    // A write that first goes to a crashed node has an unknown outcome.
+    s.must("the full prefix takes no write", user.put(key(0)) != ErrorCode::kOk);
     s.must("the full prefix refuses a write", user.put(key(0)) == ErrorCode::kTooLarge);
     s.must("another prefix takes one", user.put("other/k") == ErrorCode::kOk);
   };
@@ -139,8 +141,9 @@ constexpr std::array kOperatorScenarios{
              "reshapes=on,rate=10", "", a_quota_outlasts_splits_and_crashes},
     Scenario{"O-2", "another node takes the scheduled backup of one that crashes or is cut off",
              "rate=5", "", one_node_at_a_time_takes_backups},
-    Scenario{"O-3", "top names the hot key, also while a node is down", "keys=200,hot-percent=30",
-             "", top_names_the_hot_key}};
+    Scenario{"O-3", "top names the hot key, also while a node is down",
+             "keys=200,hot-percent=30,expiry=0,leases=0,listings=0,snapshots=0", "",
+             top_names_the_hot_key}};
 
 }  // namespace
 }  // namespace operators

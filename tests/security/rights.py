@@ -29,6 +29,7 @@ VERBS = {
     "admin": ["unlock app/l --force", "seq alter app/s --max 9999", "seq delete app/s"],
     "all": ["list", "list app", "locks", "list __kahuna:", "hold h", "hold reader-1 --ttl 11m", "txn < \nput app/k 1\nput other 1\n", "move-leader 1 n1", "split app/k", "drain n1 --undo", "partitions replicas 3", "partitions",
             'txn < value("other") = "1"\n\nget app/k\n',
+            "top", "du", "quota list", "lease list", "quota set 1GiB --prefix app/", "backup schedule off",
             "scrub --node n0", "members promote n1", "user list", "role list", "role add new", "user add new --no-password"],
 }
 ROUTES = {

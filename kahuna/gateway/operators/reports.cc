@@ -5,6 +5,7 @@
 #include <charconv>
 
 #include "kahuna/gateway/server/admission.h"
+#include "kahuna/node/api/reports.h"
 #include "kahuna/text/writer.h"
 #include "net/codec/http/url.h"
 
@@ -77,12 +78,14 @@ bool serve_report(node::Service& service, const http::Head& head,
       !head.admission->passes(head.admission->caller->may_all(access::Right::kRead, "")))
     return true;
   const http::Query query = http::read_query(head.query).value_or(http::Query());
-  service.ask(report_request(name, parameters_of(name, query), kReportTimeout),
-              [response](const node::Response& report) {
-                if (report.ok()) return send_json(*response, 200, report.body);
-                send_json(*response, may_retry(report.error.code) == Retry::kNever ? 400 : 503,
-                          text::Object().text("error", report.error.text).take());
-              });
+  node::Request request = report_request(name, parameters_of(name, query), kReportTimeout);
+  if (head.admission && !head.admission->caller->has(access::Right::kAdmin, ""))
+    request.command.value = node::kWithoutKeyspaces;
+  service.ask(std::move(request), [response](const node::Response& report) {
+    if (report.ok()) return send_json(*response, 200, report.body);
+    send_json(*response, may_retry(report.error.code) == Retry::kNever ? 400 : 503,
+              text::Object().text("error", report.error.text).take());
+  });
   return true;
 }
 

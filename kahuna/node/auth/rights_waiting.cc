@@ -1,5 +1,6 @@
 // send_as(), and the two checks of rights that wait for a response: of leases and of watches.
 #include "kahuna/keyspace/prefixes.h"
+#include "kahuna/node/api/reports.h"
 #include "kahuna/node/auth/rights.h"
 #include "kahuna/partition/kinds.h"
 #include "runtime/probe.h"
@@ -93,6 +94,8 @@ void send_as(const std::shared_ptr<Caller>& caller, Service& service, Request&& 
   if (permission == Permission::kWatch)
     asker = make_counted<AuthorizedWatch>(Admitted{caller, service, request, asker, id});
   if (request.kind() == kScriptRequest || request.kind() == kUsersRequest) request.caller = caller;
+  if (request.kind() == kReportsRequest && !caller->has(access::Right::kAdmin, ""))
+    request.command.value = kWithoutKeyspaces;
   service.ask(std::move(request), std::move(asker), id);
 }
 

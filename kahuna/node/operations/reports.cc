@@ -3,6 +3,7 @@
 #include <array>
 
 #include "kahuna/keyspace/prefixes.h"
+#include "kahuna/node/api/reports.h"
 #include "kahuna/node/operations/quota_monitor.h"
 #include "kahuna/node/services/activity_report.h"
 #include "kahuna/partition/keyspaces.h"
@@ -151,7 +152,7 @@ Result<std::string> Reports::make(Suspend s, const Request& request) {
   ASSIGN_OR_RETURN(const text::Reader parameters, text::Reader::parse(body.empty() ? "{}" : body));
   const UsageWalk walk{service_, router_,
                        clock_.now() + std::min(request.timeout, Service::kTimeoutMax) * 9 / 10};
-  if (name == "top") return top(s, parameters);
+  if (name == "top") return top(s, parameters, request.command.value == kWithoutKeyspaces);
   if (name == "du") return sizes(s, walk, parameters);
   if (name == "leases") return leases(s, walk, parameters);
   if (name == "quotas") return quotas(s, walk);
@@ -163,7 +164,7 @@ Result<std::string> Reports::make(Suspend s, const Request& request) {
   return out.number("now_ms", clock_.wall().nanos() / 1'000'000).take();
 }
 
-Result<std::string> Reports::top(Suspend s, const text::Reader& parameters) {
+Result<std::string> Reports::top(Suspend s, const text::Reader& parameters, bool hides_keyspaces) {
   constexpr std::array<std::string_view, 3> kEnds{"waiting", "granted", "gave up"};
   struct Collection {
     ActivityReport report;
@@ -188,7 +189,12 @@ Result<std::string> Reports::top(Suspend s, const text::Reader& parameters) {
   }
   all->pending.wait(s);
 
-  const ActivityReport& report = all->report;
+  ActivityReport& report = all->report;
+  for (ActivityReport::Rates* rates : {&report.keys, &report.prefixes})
+    std::erase_if(*rates, [hides_keyspaces](const auto& each) {
+      const auto [space, key] = keyspace::split_grant(each.first);
+      return hides_keyspaces && !space.empty() && !key.empty();
+    });
   const auto count = static_cast<size_t>(parameters.integer("limit", 10));
   text::Object out = with_rate({}, report.all);
   for (const auto& [field, rates] : {std::pair("keys", &report.keys),

@@ -21,7 +21,7 @@ class Reports {
  private:
   void serve(Call&& call);
   Result<std::string> make(Suspend s, const Request& request);
-  Result<std::string> top(Suspend s, const text::Reader& parameters);
+  Result<std::string> top(Suspend s, const text::Reader& parameters, bool hides_keyspaces);
   Result<std::string> quotas(Suspend s, const UsageWalk& walk);
 
   Clock& clock_;

@@ -10,6 +10,7 @@
 #include "kahuna/partition/keyspaces.h"
 #include "kahuna/partition/kinds.h"
 #include "kahuna/partition/reshape.h"
+#include "kahuna/partition/usage.h"
 #include "runtime/probe.h"
 
 namespace kahuna::node {
@@ -40,7 +41,8 @@ Result<> ReadIndex::read(PartitionId id, Token token, Timestamp at, const partit
                 "too many reads wait until this node has applied what was written");
   if (query && query->kind == partition::kKeyspaceAwait && await_revision(*group, token, *query))
     return {};
-  if (query && query->kind != partition::kReplicas && query->kind != partition::kListPart) {
+  if (query && query->kind != partition::kReplicas && query->kind != partition::kListPart &&
+      query->kind != partition::kUsage) {
     group->load.note(query->key);
     maintenance_.pace.on_request(host_.clock->now());
   }

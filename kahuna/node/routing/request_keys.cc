@@ -40,6 +40,7 @@ std::string key_in_keyspace(const Request& request) {
   std::string_view key = step.keys.key;
   if (!step.compares.empty()) key = step.compares[0].keys.key;
   if (!step.then.empty()) key = step.then[0].keys.key;
+  if (key == std::string_view("\0", 1)) key = {};  // the range of all keys
   return key.empty() || name.starts_with('.') ? "" : keyspace::grant_scope(name).append(key);
 }
 
@@ -56,8 +57,8 @@ std::string key_in_commit(const Request& request, uint64_t choice) {
 
 Result<> admit_by_quotas(const Quotas& quotas, const Request& request) {
   const partition::CommandKind kind = request.kind();
-  // An earlier attempt may have succeeded, and only the partition can tell.
-  if (request.ephemeral || request.again) return {};
+  // A retry is refused, too: any client may call its request one. Its sender reports an unknown outcome.
+  if (request.ephemeral) return {};
   if (kind == partition::kCommit) return admit_commit(quotas, request);
   const bool stores = kind == partition::CommandKind::kSet || kind == partition::kPut ||
                       kind == partition::kind_of(partition::RequestKind::Add);

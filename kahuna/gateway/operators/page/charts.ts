@@ -63,6 +63,9 @@ function draw(id: string, all: [number, Step][], lines: Line[], print: (value: n
     const pointRadius = data.map((_, at) => (Number.isNaN(data[at - 1]?.y ?? NaN) && Number.isNaN(data[at + 1]?.y ?? NaN) ? 2 : 0));
     return { label, data, pointRadius, hidden: hidden.has(label), borderWidth: 2, borderColor: colorAt(i), backgroundColor: colorAt(i) };
   });
+  // Sizes read best in powers of two.
+  const top = Math.max(4, ...chart.data.datasets.flatMap((each) => each.data.map((point) => point.y || 0)));
+  const stepSize = id === "disks" ? 2 ** Math.ceil(Math.log2(top / 4)) : undefined;
   chart.options = {
     animation: false,
     maintainAspectRatio: false,
@@ -70,7 +73,7 @@ function draw(id: string, all: [number, Step][], lines: Line[], print: (value: n
     scales: {
       x: { type: "linear", min: begin, max: end, grid: { display: false },
            ticks: { color, stepSize: 60_000, maxTicksLimit: 7, maxRotation: 0, includeBounds: false, callback: (ms) => clock(Number(ms)) } },
-      y: { beginAtZero: true, grid, ticks: { color, maxTicksLimit: 5, callback: (value) => print(Number(value)) } },
+      y: { beginAtZero: true, grid, ticks: { color, maxTicksLimit: 5, stepSize, callback: (value) => print(Number(value)) } },
     },
     plugins: {
       legend: { position: "bottom", labels: { color, boxWidth: 10, boxHeight: 10 } },

@@ -60,7 +60,7 @@ export async function showSequencesAndLeases(): Promise<void> {
         const its = await call<Sequence>("Sequences/Get", { name });
         return [text(name), its.exhausted ? "used up" : whole(its.next), whole(its.increment)];
       }));
-      return withRest(figures(["Sequence", "Next", "Increment"], rows, "There is no sequence."),
+      return withRest(figures(["Sequence", "Next unreserved", "Increment"], rows, "There is no sequence."),
         names.length > kRowsMax || Boolean(nextPageToken), "kahuna seq list");
     }),
     fill("leases", async () => {

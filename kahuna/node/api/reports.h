@@ -1,0 +1,11 @@
+// The frontend's loop checks a client's rights, and the main loop makes the report.
+#pragma once
+
+#include <string_view>
+
+namespace kahuna::node {
+
+// A kReportsRequest with this value names no key of a keyspace, since `read` on all keys gives no right there.
+inline constexpr std::string_view kWithoutKeyspaces = "without keyspaces";
+
+}  // namespace kahuna::node
