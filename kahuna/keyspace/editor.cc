@@ -11,6 +11,12 @@ namespace {
 
 // A step of a sweep holds up the partition's other entries.
 constexpr size_t kSweptRecords = 512, kSweptBytes = 2 << 20;
+constexpr SemanticLevel kReleaseLevel{8};
+
+// Of the key's change before this one.
+int64_t replaced_bytes(const Mark& mark) {
+  return mark.version == 1 ? 0 : int64_t(sizeof mark + mark.key_bytes + mark.earlier_value_bytes);
+}
 
 }  // namespace
 
@@ -177,48 +183,65 @@ Refusal Editor::compact(int64_t revision) {
   return Refusal::kNone;
 }
 
-// Scans one step's changes once, and moves `swept` past them. A step takes a shared place whole.
-std::vector<std::pair<Mark, std::string>> Editor::take_compacted() {
+// Scans one step's changes below the revision `end`, and moves `next` past them. A step takes a shared place whole.
+std::vector<std::pair<Mark, std::string>> Editor::take_changes(Place& next, int64_t end) {
   std::vector<std::pair<Mark, std::string>> changes;
-  if (revision_at(root_.swept) >= root_.status.compacted) return changes;
+  if (revision_at(next) >= end) return changes;
   size_t bytes = 0;
   const auto take = [&](std::string_view, std::string_view change) {
     const auto mark = stored_as<Mark>(change, records_);
     const bool shares = !changes.empty() && changes.back().first.place == mark.place;
     if (!shares && (changes.size() >= kSweptRecords || bytes > kSweptBytes)) return false;
-    if ((!shares && mark.place != root_.swept) ||
+    if ((!shares && mark.place != next) ||
         change.size() != sizeof mark + mark.key_bytes + mark.value_bytes)
       return records_.report_damage(), false;
     changes.emplace_back(mark, change.substr(sizeof mark, mark.key_bytes));
-    root_.swept = past_jumps(mark.next_place());
+    next = past_jumps(mark.next_place());
     bytes += mark.key_bytes + mark.value_bytes;
     return true;
   };
-  records_.visit(name(Shelf::kChange, number_part(root_.swept)),
-                 name(Shelf::kChange, number_part(first_place_of(root_.status.compacted))), take);
+  records_.visit(name(Shelf::kChange, number_part(next)),
+                 name(Shelf::kChange, number_part(first_place_of(end))), take);
   if (changes.empty()) records_.report_damage();
   return changes;
 }
 
 // A change below the compact revision makes the key's change before it needless. A deletion there is needless itself.
 size_t Editor::sweep_history() {
-  const auto drop = [this](Place place, const std::string& key, size_t value_bytes) {
-    records_.remove_once(change_name(place, key));
-    root_.status.bytes -= int64_t(sizeof(Mark) + key.size() + value_bytes);
-  };
-  const auto changes = take_compacted();
+  Status& status = root_.status;
+  const auto stored = records_.get(name(Shelf::kReleased));
+  Place released = stored ? stored_as<Place>(stored->bytes, records_) : 0;
+  const auto changes = take_changes(root_.swept, status.compacted);
   for (const auto& [mark, key] : changes) {
-    if (mark.version != 1) drop(mark.earlier[0], key, mark.earlier_value_bytes);
+    if (mark.version != 1) records_.remove_once(change_name(mark.earlier[0], key));
+    if (mark.place >= released) status.bytes -= replaced_bytes(mark);
     if (mark.version != 0) continue;
-    drop(mark.place, key, 0);
+    records_.remove_once(change_name(mark.place, key));
+    status.bytes -= int64_t(sizeof mark + key.size());
     const Mark last = newest(key);
     if (last.place == mark.place || MUTANT(keyspace_sweeps_reborn_keys))
       records_.remove(name(last.shelf(), key_part(key)));
   }
-  if (revision_at(root_.swept) < root_.status.compacted)
+  const bool is_swept = revision_at(root_.swept) >= status.compacted;
+  const size_t more = is_swept ? release_replaced(released) : 0;
+  if (stored && released <= root_.swept) records_.remove(name(Shelf::kReleased));
+  if (!is_swept || (more > 0 && revision_at(released) == status.compacted))
     records_.put(name(Shelf::kSweep), {}, after_ms(0));
   else
     records_.remove(name(Shelf::kSweep));
+  return changes.size() + more;
+}
+
+// The events of the compact revision need the values that they replaced, until a later compaction. A full keyspace gets
+// no later revision. So after a compaction at the newest revision, the size no longer counts these values.
+size_t Editor::release_replaced(Place& released) {
+  Status& status = root_.status;
+  const bool has_begun = released > root_.swept;
+  if (level_ < kReleaseLevel || (status.compacted < status.revision && !has_begun)) return 0;
+  released = std::max(released, root_.swept);
+  const auto changes = take_changes(released, status.compacted + 1);
+  for (const auto& [mark, key] : changes) status.bytes -= replaced_bytes(mark);
+  if (!changes.empty()) records_.put(name(Shelf::kReleased), stored_bytes(released));
   return changes.size();
 }
 

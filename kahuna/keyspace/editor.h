@@ -35,8 +35,9 @@ class Editor : public View {
  private:
   void write_change(const Pair& pair, Place place, bool is_last);
   void tick(Ticks ticks);
-  std::vector<std::pair<Mark, std::string>> take_compacted();
+  std::vector<std::pair<Mark, std::string>> take_changes(Place& next, int64_t end);
   size_t sweep_history();
+  size_t release_replaced(Place& released);
   size_t sweep_everything(const std::string& from);
   LogTime after_ms(int64_t millis) const;
 

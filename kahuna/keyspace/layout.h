@@ -31,6 +31,7 @@ enum class Shelf : char {
   kDeleted = 'd',
   kKey = 'k',
   kLease = 'l',
+  kReleased = 'r',
   kSweep = 's',
   kTicks = 't'
 };

@@ -375,6 +375,23 @@ TEST_F(Keyspace, FreesOldHistoryByItself) {
   EXPECT_LT(ask({kStatus}).status.bytes, 100);
 }
 
+TEST_F(Keyspace, ShrinksOnceByACompactionAtItsNewestRevision) {
+  for (const SemanticLevel each : {SemanticLevel(7), kCurrentSemanticLevel}) {
+    level = each;
+    key += "2";
+    ask({kCreate});
+    fill(700);
+    const int64_t deleted = run(erase(kEveryKey)).status.revision;
+    ask({.what = kCompact, .revision = deleted});
+    pass(1);
+    EXPECT_EQ(ask({kStatus}).status.bytes, 700 * (level.value() == 7 ? 78 + 79 : 78));
+    EXPECT_EQ(ask({kEvents, {.wants_previous = true}, deleted}).events.at(0).previous->value, "v");
+    ask({.what = kCompact, .revision = run(put("k")).status.revision});
+    pass(1);
+    EXPECT_EQ(ask({kStatus}).status.bytes, 74);
+  }
+}
+
 // Replicas of older versions apply the same log.
 TEST_F(Keyspace, KeepsItsHistoryWithoutAMarginBelowLevel7) {
   level = SemanticLevel(6);
