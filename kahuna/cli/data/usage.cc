@@ -11,6 +11,7 @@
 #include "kahuna/cli/verb.h"
 #include "kahuna/console/names.h"
 #include "kahuna/console/output.h"
+#include "kahuna/partition/position.h"
 #include "kahuna/placement/survey.h"
 #include "kahuna/text/encoding.h"
 
@@ -112,6 +113,8 @@ class DiskUsage final : public Verb {
   Result<> check() override {
     if (!keyspace_.empty() && !database_text_.empty())
       return fail(ErrorCode::kInvalid, "name --db or --keyspace, and not both");
+    if (keyspace_.empty() && prefix_.starts_with(partition::kReservedPrefix))
+      return fail(ErrorCode::kInvalid, "keys that begin with __kahuna: are reserved");
     if (!keyspace_.empty()) RETURN_IF_ERROR(check_keyspace_name("--keyspace", keyspace_));
     ASSIGN_OR_RETURN(database_, read_database(database_text_));
     ASSIGN_OR_RETURN(limit_, read_bounded("--limit", limit_text_, INT32_MAX));
