@@ -130,7 +130,7 @@ struct Entry {
   Moment expires, modified;
   bool ephemeral = false;
   bool is_too_large = false;  // kInvalidInput, because all that was read together is too large
-  std::string reason;         // of a write that exceeds a limit or a quota
+  std::string reason;         // kInvalidInput: the limit or quota that a write exceeds
 };
 struct Bounds {  // of keys that begin with "prefix/"
   std::string prefix;
