@@ -123,6 +123,8 @@ class DiskUsage final : public Verb {
 
   int run(World& world, const ConnectOptions& connect) override {
     auto rows = keyspace_.empty() ? read_rows(world, connect) : read_keyspace(world, connect);
+    if (!rows && rows.error().code == ErrorCode::kNotFound)
+      return report_error(rows.error(), connect.json), kNegative;
     if (!rows) return failed(rows.error(), connect);
     std::ranges::stable_sort(*rows, std::greater(), &Row::bytes);
     Row total{"total", "total"};
