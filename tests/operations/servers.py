@@ -1,5 +1,7 @@
 """Nodes with all ports open, on free ports of this machine. The first argument of a test is the program."""
 
+import contextlib
+import http.client
 import json
 import os
 import pathlib
@@ -24,6 +26,15 @@ def until(what: str, holds: Callable[[], object]) -> None:
     while not holds():
         assert time.monotonic() < end, f"did not happen: {what}"
         time.sleep(0.05)
+
+
+def fetch(port: int, path: str, body: object = None, method: str = "POST") -> tuple[int, str]:
+    """GET, or `method` if there is a body."""
+    with contextlib.closing(http.client.HTTPConnection("127.0.0.1", port, timeout=120)) as connection:
+        method, text = ("GET", None) if body is None else (method, json.dumps(body))
+        connection.request(method, path, text, {"content-type": "application/json"})
+        response = connection.getresponse()
+        return response.status, response.read().decode()
 
 
 class Node:
@@ -68,17 +79,30 @@ class WithNodes(unittest.TestCase):
     """Each test has four nodes that are not started yet. The first three are the founders."""
 
     def setUp(self) -> None:
-        place = pathlib.Path(self.enterContext(tempfile.TemporaryDirectory(prefix="kahuna-operations-")))
+        self.place = pathlib.Path(self.enterContext(tempfile.TemporaryDirectory(prefix="kahuna-operations-")))
         ports = free_ports(4 * len(PORTS))
-        self.nodes = [Node(f"n{i + 1}", place, ports[i::4]) for i in range(4)]
+        self.nodes = [Node(f"n{i + 1}", self.place, ports[i::4]) for i in range(4)]
         self.founders = self.nodes[:3]
         self.founding = "--founders=" + ",".join(f"{node.name}={node.address}" for node in self.founders)
         for node in self.nodes:
             self.addCleanup(node.kill)
 
-    def kahuna(self, *words: str, at: Node | None = None) -> subprocess.CompletedProcess[str]:
+    def kahuna(self, *words: str, at: Node | None = None, feed: str = "") -> subprocess.CompletedProcess[str]:
         endpoints = ",".join(node.address for node in ([at] if at else self.founders))
-        return subprocess.run([PROGRAM, *words, "--endpoints", endpoints], capture_output=True, text=True, timeout=120)
+        return subprocess.run([PROGRAM, *words, "--endpoints", endpoints], input=feed, capture_output=True, text=True, timeout=120)
+
+    def done(self, *words: str, feed: str = "") -> str:
+        ran = self.kahuna(*words, "--timeout=60", feed=feed)
+        self.assertEqual(ran.returncode, 0, (words, ran.stdout, ran.stderr))
+        return ran.stdout
+
+    def refused(self, status: int, reason: str, *words: str, feed: str = "") -> None:
+        ran = self.kahuna(*words, "--timeout=60", feed=feed)
+        self.assertEqual(ran.returncode, status, (words, ran.stdout, ran.stderr))
+        self.assertRegex(ran.stdout + ran.stderr, reason)
+
+    def write(self, keys: dict[str, str], *flags: str) -> None:
+        self.done("import", "-", *flags, feed="\n".join(json.dumps({"key": key, "value": keys[key]}) for key in keys))
 
     def json(self, *words: str) -> Any:
         return json.loads(self.kahuna(*words, "--json").stdout)

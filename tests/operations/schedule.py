@@ -1,0 +1,233 @@
+#!/usr/bin/env python3
+"""Backups run by themselves, to a directory and to S3, while nodes and the S3 server fail."""
+
+import base64
+import collections
+import os
+import pathlib
+import platform
+import random
+import re
+import subprocess
+import sys
+import tempfile
+import unittest
+import unittest.mock
+from typing import Any
+
+import seaweed
+from servers import PROGRAM, TESTS, WithNodes, fetch, until
+
+WEED = seaweed.find_weed()
+ZSTD_MAGIC = b"\x28\xb5\x2f\xfd"
+
+
+def noise(mib: int) -> dict[str, str]:
+    """Values that take so much room after compression."""
+    return {f"noise/{i}": base64.b64encode(random.Random(i).randbytes(1 << 17)).decode() for i in range(8 * mib)}
+
+
+class WithBackups(WithNodes):
+    def key_file(self, name: str) -> str:
+        (self.place / name).write_text(name * 16)
+        return str(self.place / name)
+
+    def start_alone(self, *flags: str) -> None:
+        self.founders = self.founders[:1]
+        self.founders[0].start(*flags)
+        self.await_cluster()
+
+    def last(self) -> Any:
+        return self.json("backup", "schedule").get("last", {"id": "", "running_on": "", "error": ""})
+
+    def await_backup(self) -> None:
+        """Waits for a backup that has begun after this call."""
+        now_ms = self.json("backup", "schedule", "--timeout=60")["now_ms"]
+        until("there is a new backup", lambda: self.last().get("began_ms", 0) > now_ms)
+
+    def stop_schedule(self) -> None:
+        self.done("backup", "schedule", "off")
+        until("no backup runs", lambda: not self.last()["running_on"])
+
+    def metric(self, name: str) -> int:
+        found = re.search(rf"(?m)^kahuna_backup_{name} (\d+)$", fetch(self.founders[0].ports["http"], "/metrics")[1])
+        return int(found[1]) if found else -1
+
+    def start_restored(self, source: str, *flags: str) -> None:
+        """The fourth node replaces the cluster."""
+        new = self.nodes[3]
+        founding = f"--founders={new.name}={new.address}"
+        self.done("restore", source, f"--data={new.data}", founding, "--partitions=2", *flags)
+        for node in self.founders:
+            node.kill()
+        self.founders = [new]
+        new.start(founding)
+        new.await_log("event=serving")
+
+    def assert_restores(self, source: str, *flags: str) -> None:
+        expected = self.done("export").splitlines()
+        self.start_restored(source, *flags)
+        self.assertTrue(self.done("export").splitlines() == expected, "the restored keys differ")
+
+
+class InDirectory(WithBackups):
+    def test_old_backups_go_and_all_are_encrypted(self) -> None:
+        key, target = self.key_file("a"), self.place / "saved"
+        self.start_alone(f"--backup-key-file={key}")
+        self.write({"secret": "secret", "gone": "1"})
+        self.done("quota", "set", "1GB", "--prefix=team/")
+        self.done("backup", str(self.place / "plain"))
+        self.assertIn(ZSTD_MAGIC, next((self.place / "plain").iterdir()).read_bytes())
+        self.assertEqual(self.metric("age_seconds"), -1)
+        self.done("backup", "schedule", str(target), "--every=1s", "--keep=2", "--full-every=2", "--encrypt")
+        until("there is a backup", lambda: self.last()["id"])
+        first = target / f"{self.last()['id']}.backup"
+        until("the first backup is removed", lambda: not first.exists())
+        self.done("delete", "gone")
+        self.await_backup()
+        self.assertEqual((self.metric("interval_seconds"), self.metric("failing")), (1, 0))
+        self.stop_schedule()
+        kinds = [each["kind"] for each in self.json("backup", "check", str(target), f"--key-file={key}")["backups"]]
+        self.assertIn(kinds, (["full", "incremental"], ["full", "incremental", "full"]))
+        self.assertFalse([file for file in target.iterdir() for plain in (b"secret", ZSTD_MAGIC) if plain in file.read_bytes()])
+        self.done("backup", "list", str(target))
+        for flags, reason in ((), "is encrypted; name its key"), ((f"--key-file={self.key_file('b')}",), "with another key"):
+            self.refused(2, reason, "restore", str(target), f"--data={self.place}/refused", *flags)
+            self.refused(1, reason, "backup", "check", str(target), *flags)
+        self.assertFalse(list(self.place.glob("refused/*")))
+        self.assert_restores(str(target), f"--key-file={key}")
+        self.assertRegex(self.done("quota", "list"), "ok +team/")
+        self.assertIn("there is no schedule", self.done("backup", "schedule"))
+
+    def test_another_node_takes_over_from_a_killed_one(self) -> None:
+        self.start_cluster()
+        self.write(noise(2))
+        target = self.place / "saved"
+        with subprocess.Popen([PROGRAM, "backup", "schedule", str(target), "--every=1h", "--keep=7d", "--mib-per-second=1",
+                               "--endpoints", self.founders[0].address], stdout=subprocess.DEVNULL) as command:
+            until("a backup is being written", lambda: list(target.glob("*.partial")))
+            name = self.last()["running_on"]
+            runner = next(node for node in self.founders if node.name == name)
+            runner.kill()
+            command.kill()
+        self.founders.remove(runner)
+        until("there is a backup", lambda: self.last()["id"])
+        last = self.last()
+        self.assertNotEqual(last["node"], runner.name)
+        self.assertEqual([file.name for file in target.iterdir()], [f"{last['id']}.backup"])
+        self.assertGreaterEqual(self.metric("age_seconds"), 1)
+        self.assert_restores(str(target))
+
+    def test_a_schedule_that_cannot_work_says_why(self) -> None:
+        for line, reason in {
+            "/a": "--every 1h --keep 7d", "off --keep 1": "backup schedule off", "a --every 1h --keep 1": "absolute path",
+            "/a --every 1ms --keep 1": "--every must", "/a --every 1h --keep 0": "--keep is", "/a --every 1s --keep 7d": "--keep is",
+            "gs://a --every 1h --keep 1": "is a URL", "s3:// --every 1h --keep 1": "s3://BUCKET",
+        }.items():
+            with self.subTest(line):
+                self.refused(2, reason, "backup", "schedule", *line.split())
+        self.start_alone()
+        for words, reason in ([f"{self.place}/saved", "--encrypt"], "no --backup-key-file"), ([f"{self.key_file('a')}/b"], "Not a directory"):
+            self.kahuna("backup", "schedule", *words, "--every=1h", "--keep=1")
+            until(reason, lambda: reason in self.last()["error"])
+            self.refused(1, f"last attempt: failed .* on n1: .*{reason}", "backup", "schedule")
+        self.assertEqual(self.metric("failing"), 1)
+        self.done("backup", "schedule", f"{self.place}/saved", "--every=1h", "--keep=1")
+        until("the metric is cleared", lambda: self.metric("failing") == 0)
+
+    def test_a_backup_of_the_first_format_is_a_parent(self) -> None:
+        release, target = self.place / "release", self.place / "saved"
+        subprocess.run(["zstd", "-dq", TESTS / "released/ec29909/kahuna.zst", "-o", release], check=True)
+        release.chmod(0o700)
+        if platform.machine() != "x86_64" or subprocess.run([release, "version"], capture_output=True).returncode != 0:
+            return print("left out the first format: the released program does not run here")
+        self.start_alone()
+        self.write({"kept": "1", "changed": "1", "gone": "1"})
+        subprocess.run([release, "backup", target, "--endpoints", self.founders[0].address], check=True, stdout=subprocess.DEVNULL)
+        self.write({"changed": "2", "new": "2"})
+        self.done("delete", "gone")
+        self.assertEqual(self.json("backup", str(target))["kind"], "incremental")
+        self.assertEqual([file.read_bytes()[:8] for file in sorted(target.iterdir())], [b"KAHUNAB1", b"KAHUNAB2"])
+        self.assert_restores(str(target))
+
+
+class InS3(WithBackups):
+    port: int
+
+    @classmethod
+    def setUpClass(cls) -> None:
+        assert WEED
+        place = pathlib.Path(cls.enterClassContext(tempfile.TemporaryDirectory(prefix="kahuna-s3-")))
+        cls.port = cls.enterClassContext(seaweed.seaweed(WEED, place / "weed"))
+
+    def setUp(self) -> None:
+        self.proxy = self.enterContext(seaweed.Proxy(self.port))
+        super().setUp()
+        others = {name: value for name, value in os.environ.items() if not name.startswith("AWS_")}
+        self.enterContext(unittest.mock.patch.dict(os.environ, others, clear=True, no_proxy="*", AWS_ACCESS_KEY_ID=seaweed.KEY_ID,
+                          AWS_SECRET_ACCESS_KEY=seaweed.SECRET, AWS_ENDPOINT_URL=f"http://127.0.0.1:{self.proxy.server_port}"))
+
+    def test_a_multipart_upload_outlasts_faults_of_every_request(self) -> None:
+        self.start_alone()
+        self.write(noise(9))
+        target = f"s3://{seaweed.BUCKET}/a b+c&d=é%20<'\">?#/~x"
+        attempts: collections.Counter[str] = collections.Counter()
+        faults = [500, 503, seaweed.DROP_REQUEST, seaweed.DROP_RESPONSE]
+
+        def fail_once(line: str) -> int:
+            attempts[line] += 1
+            if line.startswith("POST") and "uploadId" in line:  # 200 with an error, and then the lost response of a success
+                return {1: 200, 2: seaweed.DROP_RESPONSE}.get(attempts[line], 0)
+            return faults[attempts.total() % 4] if attempts[line] == 1 else 0
+
+        self.proxy.fault = fail_once
+        full = self.json("backup", target)
+        self.assertEqual(full.get("kind"), "full", full)
+        self.assertTrue([line for line in self.proxy.passed if "partNumber=2" in line])
+        self.done("delete", "noise/1")
+        incremental = self.json("backup", target + "/")
+        self.assertEqual(self.json("backup", "list", target)["backups"], [full, incremental])
+        self.assertEqual(self.done("backup", "check", target).count(" ok"), 2)
+        self.done("backup", "check", f"{target}/{incremental['id']}.backup")
+        self.assert_restores(target)
+
+    def test_a_schedule_goes_on_after_an_outage(self) -> None:
+        key, target = self.key_file("a"), f"s3://{seaweed.BUCKET}/scheduled"
+        self.start_alone(f"--backup-key-file={key}")
+        self.done("backup", "schedule", target, "--every=1s", "--keep=1", "--encrypt")
+        until("there is a backup", lambda: self.last()["id"])
+        self.proxy.fault = lambda _: random.choice([500, 503, seaweed.DROP_REQUEST])
+        until("the age grows", lambda: self.metric("age_seconds") >= 2)
+        self.proxy.fault = lambda _: 403
+        until("the failure shows", lambda: self.metric("failing") == 1)
+        self.refused(1, "last attempt: failed .* S3 answers .* with 403", "backup", "schedule")
+        self.done("put", "later", "1")
+        self.proxy.fault = lambda _: 0
+        self.await_backup()
+        self.stop_schedule()
+        self.assertLessEqual(len(self.json("backup", "list", target)["backups"]), 2)
+        self.assertTrue([line for line in self.proxy.passed if line.startswith("DELETE")])
+        self.assert_restores(target, f"--key-file={key}")
+
+    def test_wrong_settings_are_named(self) -> None:
+        self.start_alone()
+        target = f"s3://{seaweed.BUCKET}/unused"
+        for words in ("backup",), ("backup", "list"), ("restore", f"--data={self.place}/refused"):
+            for name, value, reason in (("AWS_SECRET_ACCESS_KEY", "wrong", "SignatureDoesNotMatch.*check AWS_"),
+                                        ("AWS_ACCESS_KEY_ID", "wrong", "InvalidAccessKeyId.*check AWS_"),
+                                        ("AWS_ACCESS_KEY_ID", "", "S3 needs AWS_ACCESS_KEY_ID")):
+                with self.subTest(reason, words=words), unittest.mock.patch.dict(os.environ, {name: value}):
+                    self.refused(1 if value else 2, reason, *words, target)
+            with self.subTest(words=words):
+                self.refused(1, "NoSuchBucket.*create the bucket", *words, "s3://missing/a")
+        self.refused(1, "holds no finished backup", "backup", "list", target)
+        self.refused(2, "does not end with .backup", "backup", f"{target}/a.backup")
+        self.refused(1, "NoSuchKey", "backup", "check", f"{target}/a.backup")
+
+
+if __name__ == "__main__":
+    if not unittest.main(defaultTest=None if WEED else "InDirectory", exit=False).result.wasSuccessful():
+        sys.exit(1)
+    if not WEED:
+        print("the tests of S3 need SeaweedFS: install weed or micromamba")
+        sys.exit(77)
