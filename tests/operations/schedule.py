@@ -88,7 +88,7 @@ class InDirectory(WithBackups):
         self.assertEqual((self.metric("interval_seconds"), self.metric("failing")), (1, 0))
         self.stop_schedule()
         kinds = [each["kind"] for each in self.json("backup", "check", str(target), f"--key-file={key}")["backups"]]
-        self.assertIn(kinds, (["full", "incremental"], ["full", "incremental", "full"]))
+        self.assertRegex(" ".join(kinds), "^full incremental( full( incremental)?)?$")  # "off" may cancel a removal
         self.assertFalse([file for file in target.iterdir() for plain in (b"secret", ZSTD_MAGIC) if plain in file.read_bytes()])
         self.done("backup", "list", str(target))
         for flags, reason in ((), "is encrypted; name its key"), ((f"--key-file={self.key_file('b')}",), "with another key"):
@@ -154,12 +154,6 @@ class InDirectory(WithBackups):
 class InS3(WithBackups):
     port: int
 
-    @classmethod
-    def setUpClass(cls) -> None:
-        assert WEED
-        place = pathlib.Path(cls.enterClassContext(tempfile.TemporaryDirectory(prefix="kahuna-s3-")))
-        cls.port = cls.enterClassContext(seaweed.seaweed(WEED, place / "weed"))
-
     def setUp(self) -> None:
         self.proxy = self.enterContext(seaweed.Proxy(self.port))
         super().setUp()
@@ -223,6 +217,13 @@ class InS3(WithBackups):
         self.refused(1, "holds no finished backup", "backup", "list", target)
         self.refused(2, "does not end with .backup", "backup", f"{target}/a.backup")
         self.refused(1, "NoSuchKey", "backup", "check", f"{target}/a.backup")
+
+
+def setUpModule() -> None:
+    """SeaweedFS stores nothing in its first 15 seconds, so it starts before the other tests."""
+    if WEED:
+        place = pathlib.Path(unittest.enterModuleContext(tempfile.TemporaryDirectory(prefix="kahuna-s3-")))
+        InS3.port = unittest.enterModuleContext(seaweed.seaweed(WEED, place / "weed"))
 
 
 if __name__ == "__main__":

@@ -21,7 +21,7 @@ from servers import PROGRAM, TESTS, WithNodes, fetch, until
 sys.path.append(str(TESTS / "gateway"))
 from redis_wire import Client, ErrorReply  # noqa: E402
 
-GOAL_KEYS = int(sys.argv.pop(2)) if sys.argv[1:2] == ["--keys"] and sys.argv.pop(1) else 0
+GOAL_KEYS = int(sys.argv[2]) if sys.argv[1:2] == ["--keys"] else 0
 KILOBYTE = "x" * 1000
 
 
@@ -267,4 +267,4 @@ class Goal(WithClients):
 
 
 if __name__ == "__main__":
-    unittest.main(defaultTest="Goal.measure" if GOAL_KEYS else None)
+    unittest.main(argv=[sys.argv[0], "Goal.measure"] if GOAL_KEYS else None)
