@@ -11,7 +11,7 @@ library_packages=('libboost-context1\.(8[1-9]|9[0-9])-dev' librocksdb-dev libfla
 clang_packages=(clang-19 libclang-rt-19-dev lld-19 llvm-19)
 format_packages=(clang-format-22 clang-tidy-22 python3)  # tests/lint/run says why this release
 # Network namespaces; the reader of report pages; earlier releases; models; HTTP; Redis, etcd and their clients; types of the dashboard.
-test_packages=(iproute2 chromium zstd python3 curl jq openssl redis-tools redis-server etcd-client etcd-server node-typescript)
+test_packages=(iproute2 chromium zstd python3 curl jq openssl redis-tools redis-server etcd-client node-typescript)
 packaging_packages=(dpkg-dev file python3 patchelf openssl)
 install_test_packages=(mandoc python3-yaml)
 compare_packages=(etcd-server)

@@ -2,6 +2,7 @@
 """operating.py KAHUNA [--keys N] [-k NAME]: snapshots, users, quotas, hashes, probes and metrics."""
 import argparse
 import contextlib
+import functools
 import gzip
 import hashlib
 import pathlib
@@ -25,6 +26,18 @@ options, sys.argv[1:] = parser.parse_known_args()
 DENIED = "etcdserver: permission denied"
 
 
+@functools.cache
+def etcd_program() -> str:
+    """Debian's package is only unpacked: to install it would start a service on etcd's port."""
+    if found := shutil.which("etcd"):
+        return found
+    place = pathlib.Path(tempfile.mkdtemp(dir=".")).resolve()
+    if subprocess.run("apt-get download -q etcd-server && dpkg -x etcd-server*.deb .", shell=True, cwd=place, check=False,
+                      stdout=subprocess.DEVNULL).returncode != 0:
+        raise unittest.SkipTest("needs etcd (Debian: etcd-server)")
+    return str(place / "usr/bin/etcd")
+
+
 @contextlib.contextmanager
 def real_etcd(snapshot: str = "") -> Iterator[Caller]:
     """One member, which is empty or restored from the snapshot."""
@@ -35,7 +48,7 @@ def real_etcd(snapshot: str = "") -> Iterator[Caller]:
         if snapshot:
             subprocess.run([shutil.which("etcdutl") or "etcdctl", "snapshot", "restore", snapshot, *member], check=True,
                            capture_output=True, timeout=PATIENCE)
-        with subprocess.Popen(["etcd", *member, f"--listen-peer-urls=http://{peer}", f"--listen-client-urls=http://{client}",
+        with subprocess.Popen([etcd_program(), *member, f"--listen-peer-urls=http://{peer}", f"--listen-client-urls=http://{client}",
                                f"--advertise-client-urls=http://{client}", "--heartbeat-interval=20", "--election-timeout=200"],
                               stdout=log, stderr=log) as process:
             try:
@@ -142,7 +155,6 @@ class Operating(Case):
     # --- snapshots ---
 
     @only_kahuna
-    @unittest.skipUnless(shutil.which("etcd"), "needs etcd (Debian: etcd-server)")
     def test_a_snapshot_goes_from_etcd_to_kahuna_and_back(self) -> None:
         with real_etcd() as source:
             fill(source, options.keys, options.keys if options.keys > parser.get_default("keys") else 150)

@@ -15,6 +15,7 @@
 #include "kahuna/console/files.h"
 #include "kahuna/console/output.h"
 #include "kahuna/node/api/quotas.h"
+#include "kahuna/partition/position.h"
 #include "kahuna/partition/redis_keys.h"
 
 namespace kahuna::cli {

@@ -10,6 +10,7 @@
 #include "kahuna/cli/verb.h"
 #include "kahuna/console/output.h"
 #include "kahuna/node/api/quotas.h"
+#include "kahuna/partition/position.h"
 #include "kahuna/partition/redis_keys.h"
 #include "kahuna/placement/survey.h"
 
@@ -84,6 +85,7 @@ class QuotaVerb final : public Verb {
     if (!changed) return failed(changed.error(), connect);
     const auto report = settled_report(client);
     if (!report) return failed(report.error(), connect);
+    if (what_ == "set" && quota_.is_of_keyspace) warn_without_keyspace(world, connect);
     std::vector<std::vector<std::string>> rows{{"QUOTA", "USED", "KEYS", "STATE", "NAME"}};
     for (const Json& each : report->json["quotas"].items)
       rows.push_back({placement::bytes_text(whole_number(each["quota_bytes"])),
@@ -95,6 +97,15 @@ class QuotaVerb final : public Verb {
 
  private:
   static constexpr size_t kQuotaPrefixBytesMax = 1024;
+
+  void warn_without_keyspace(World& world, const ConnectOptions& connect) const {
+    const auto status =
+        KeyspaceClient(world, connect).ask(keyspace_, {.what = keyspace::Request::What::kStatus});
+    if (!status && status.error().code == ErrorCode::kNotFound)
+      report_error({ErrorCode::kNotFound,
+                    quota_.describe() + " does not exist; the quota applies once it is created"},
+                   /*json=*/false);
+  }
 
   Result<std::string> change(const std::string& stored) const {
     ASSIGN_OR_RETURN(node::Quotas quotas, node::decode_quotas(stored));

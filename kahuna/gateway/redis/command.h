@@ -18,7 +18,7 @@ namespace kahuna::gateway::redis {
 
 struct Client;
 struct Scope;
-struct ServerContext;
+struct ServerContext;  // NOLINT(bugprone-forward-declaration-namespace): context.h defines it
 
 // A command's name, followed by its arguments.
 using Args = std::span<const std::string_view>;

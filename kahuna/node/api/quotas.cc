@@ -14,7 +14,7 @@ namespace kahuna::node {
 std::string Quota::describe() const {
   if (is_of_keyspace) return "the keyspace " + access::shown(name);
   const auto [database, prefix] = partition::split_database(name);
-  const std::string place = "database " + std::to_string(database);
+  std::string place = "database " + std::to_string(database);
   if (prefix.empty()) return place;
   return "the prefix " + access::shown(prefix) + (database == 0 ? "" : " in " + place);
 }

@@ -11,7 +11,7 @@ History::History(Host& host, Service& service, Duration interval)
 }
 
 void History::sample() {
-  constexpr Duration kKept = Duration::seconds(3600);
+  static constexpr Duration kKept = Duration::seconds(3600);
   timer_.start_after(interval_, [this] { sample(); });
   if (!service_.is_open()) return;
   service_.collect_status([this](const NodeStatus& status) {
