@@ -2,6 +2,7 @@
 """operating.py KAHUNA [--keys N] [-k NAME]: snapshots, users, quotas, hashes, probes and metrics."""
 import argparse
 import contextlib
+import copy
 import functools
 import gzip
 import hashlib
@@ -362,6 +363,17 @@ class Accounts(Case):
     def caller(self, user: str) -> Caller:
         issue(user, f"/CN={user}", "trusted")
         return Caller(self.k.addresses, flags=["--cacert=trusted.pem", f"--cert={user}.pem", f"--key={user}.key"], tls=context(user))
+
+    def test_top_names_the_keys_of_a_keyspace_only_to_an_administrator(self) -> None:
+        for words in ("user", "add", "viewer", "--no-password"), ("role", "add", "viewer"), ("role", "grant", "viewer", "read", ""), (
+                "user", "grant", "viewer", "viewer"):
+            self.cluster.run(*words)
+        issue("viewer", "/CN=viewer", "trusted")
+        viewer = copy.copy(self.cluster)
+        viewer.login = ["--tls-ca", "trusted.pem", "--tls-cert", "viewer.pem", "--tls-key", "viewer.key"]
+        with meanwhile(lambda _: self.k.put("secret", "1")):
+            until("top names the key", lambda: "secret" in self.cluster.run("top"))
+            self.assertNotIn("secret", viewer.run("top"))
 
     def test_only_root_manages_users_and_roles(self) -> None:
         root, app = self.k, self.app

@@ -161,6 +161,9 @@ class Quotas(WithClients):
         self.assertRegex(f"{status} {body}", f"^400 .*{reason}")
         status, body = fetch(self.founders[1].ports["http"], "/v1/kv/try-set", {"key": "team/new", "value": "", "durability": 1})
         self.assertEqual(json.loads(body)["type"], 100)
+        port = self.founders[1].ports["http"]
+        request_id = json.loads(fetch(port, "/kahuna.v1.Cluster/Status", {})[1])["watermark"] + ":1234567"
+        self.assertRegex(fetch(port, "/kahuna.v1.Keys/Put", {"key": "team/new", "requestId": request_id})[1], reason)
         redis = self.redis(node=2)
         for command in ("SET", "team/new", 1), ("MSET", "a", 1, "team/new", 1), ("APPEND", "team/0", 1), ("RPUSH", "team/list", 1):
             self.assertRaisesRegex(ErrorReply, reason, redis, *command)
