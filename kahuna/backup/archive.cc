@@ -59,8 +59,9 @@ struct FrameReader {
     if (magic == kMagic || magic == kFirstMagic) return {};
     if (magic.starts_with(kMagic.substr(0, kMagic.size() - 1)))
       return fail(ErrorCode::kVersion, name + " needs a newer version of this program");
-    return fail(ErrorCode::kDamaged,
-                name + " is not a backup; unpack it first if it is compressed");
+    return fail(ErrorCode::kDamaged, name +
+                                         " is not a backup; unpack it first if it is compressed. "
+                                         "'kahuna import' reads a snapshot of etcd");
   }
   Result<> next() {
     RETURN_IF_ERROR(read(&frame, sizeof frame));

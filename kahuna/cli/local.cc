@@ -54,6 +54,10 @@ Result<Plan> make_plan(const LocalOptions& options) {
   Plan plan;
   struct stat found;
   if (::stat(path.c_str(), &found) != 0) {
+    if (::stat((options.data + "/identity").c_str(), &found) == 0)
+      return fail(ErrorCode::kInvalid,
+                  options.data + " holds the data of one node; start it with 'kahuna server --data " +
+                      options.data + "', or name another directory");
     plan.nodes = options.nodes.value_or(plan.nodes);
     plan.partitions = options.partitions.value_or(plan.partitions);
     plan.base_port = options.base_port.value_or(plan.base_port);

@@ -142,7 +142,7 @@ TEST(Arguments, APathIsOnThisMachine) {
     expect_refusal({"restore", "b", "--data", path}, "another machine");
     expect_refusal({"server", "--data", "d", "--backup-dir", path}, "another machine");
   }
-  for (const char* word : {"verify", "lsit", "Check", "127.0.0.1:2073"})
+  for (const char* word : {"verify", "off", "lsit", "Check", "127.0.0.1:2073"})
     expect_refusal({"backup", word}, "is no command");
   for (const char* path : {"./verify", "nightly", "2026-12-21T08:30:00", "b/08:30/x"})
     EXPECT_TRUE(parse_words({"backup", path})) << path;

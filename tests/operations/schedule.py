@@ -90,7 +90,9 @@ class InDirectory(WithBackups):
         kinds = [each["kind"] for each in self.json("backup", "check", str(target), f"--key-file={key}")["backups"]]
         self.assertRegex(" ".join(kinds), "^full incremental( full( incremental)?)?$")  # "off" may cancel a removal
         self.assertFalse([file for file in target.iterdir() for plain in (b"secret", ZSTD_MAGIC) if plain in file.read_bytes()])
-        self.done("backup", "list", str(target))
+        self.assertIn("encrypted", self.done("backup", "list", str(target)))
+        self.refused(2, "newest backup there is encrypted", "backup", str(target))
+        self.refused(2, "'kahuna restore' reads it", "import", str(next(target.glob("*.backup"))))
         for flags, reason in ((), "is encrypted; name its key"), ((f"--key-file={self.key_file('b')}",), "with another key"):
             self.refused(2, reason, "restore", str(target), f"--data={self.place}/refused", *flags)
             self.refused(1, reason, "backup", "check", str(target), *flags)
@@ -121,7 +123,8 @@ class InDirectory(WithBackups):
     def test_a_schedule_that_cannot_work_says_why(self) -> None:
         for line, reason in {
             "/a": "--every 1h --keep 7d", "off --keep 1": "backup schedule off", "a --every 1h --keep 1": "absolute path",
-            "/a --every 1ms --keep 1": "--every must", "/a --every 1h --keep 0": "--keep is", "/a --every 1s --keep 7d": "--keep is",
+            "/a --every 1ms --keep 1": "--every must", "/a --every 24 --keep 1": "needs a unit",
+            "/a --every 1h --keep 0": "--keep is", "/a --every 1s --keep 7d": "--keep is",
             "gs://a --every 1h --keep 1": "is a URL", "s3:// --every 1h --keep 1": "s3://BUCKET",
         }.items():
             with self.subTest(line):
@@ -134,6 +137,10 @@ class InDirectory(WithBackups):
         self.assertEqual(self.metric("failing"), 1)
         self.done("backup", "schedule", f"{self.place}/saved", "--every=1h", "--keep=1")
         until("the metric is cleared", lambda: self.metric("failing") == 0)
+        self.kahuna("backup", "schedule", f"{self.place}/saved", "--every=1h", "--keep=1", "--encrypt")
+        until("the new setting is tried at once", lambda: "no --backup-key-file" in self.last()["error"])
+        local = subprocess.run([PROGRAM, "local", f"--data={self.founders[0].data}"], capture_output=True, text=True, timeout=60, check=False)
+        self.assertIn("holds the data of one node", local.stderr)
 
     def test_a_backup_of_the_first_format_is_a_parent(self) -> None:
         release, target = self.place / "release", self.place / "saved"

@@ -117,6 +117,7 @@ class Reports(WithClients):
         self.assertEqual(self.sizes("--db=2"), {"s:": (2, 11), "(keys)": (1, 1)})
         self.assertEqual(self.sizes("--keyspace=team"), {"/e/": (2, 14), "/f/": (1, 4)})
         self.assertRegex(self.done("du", "b:"), r"BYTES +KEYS +NAME\n.*\n9 B +2 +total\n")
+        self.assertFalse([row for row in self.json("du", "--db=0")["rows"] if row["kind"] not in ("prefix", "keys")])
         self.refused(1, "nobody", "du", "--keyspace=nobody")
 
         self.assertEqual(self.json("lease", "list"), {"leases": []})
@@ -218,6 +219,7 @@ class Quotas(WithClients):
                     self.assertTrue(is_refused(*line.replace("%", name).split()))
         self.assertTrue(is_refused("EVAL", "return redis.call('SET', KEYS[1], 1)", "1", "text"))
         for line in ("LPOP %:RPUSH", "BRPOP %:RPUSH 1", f"LREM %:RPUSH 1 {member}", "LTRIM %:RPUSH 1 -1", "SPOP %:SADD",
+                     "BLMOVE %:RPUSH %:taken LEFT RIGHT 1",
                      "ZPOPMIN %:ZADD", f"ZREM %:ZADD {member}", f"HDEL %:HSET {member}", "EXPIRE %:HSET 1000", "HLEN %:HSET"):
             for name in "small", "paged":
                 with self.subTest(line, name=name):

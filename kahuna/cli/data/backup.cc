@@ -20,13 +20,20 @@ std::string kind_of(const backup::Summary& summary) {
   return summary.since ? "incremental" : "full";
 }
 
-std::string json_of(const backup::Stored& stored) {
+// False also if the file cannot be read, or only once.
+bool is_encrypted(const backup::Stored& stored) {
+  const Result<> opened = stored.path.empty() ? Result<>() : backup::check_key(stored.path, {});
+  return !opened;
+}
+
+std::string json_of(const backup::Stored& stored, bool has_key) {
   Object out;
   out.text("id", stored.id);
   if (!stored.flaw.empty()) return out.text("flaw", stored.flaw).take();
   const backup::Summary& its = stored.summary;
   out.text("kind", kind_of(its)).text("parent", its.parent_id());
   out.text("earliest", time_text(its.earliest())).number("records", its.records);
+  out.truth("encrypted", has_key);
   return out.number("bytes", its.bytes).append(version_fields(its.at)).take();
 }
 
@@ -34,7 +41,7 @@ std::string json_of(const backup::Stored& stored) {
 bool is_command_word(std::string word) {
   constexpr std::string_view kCommands =
       " verify validate inspect show info status ls create take save start run now full "
-      "incremental restore delete remove rm prune gc help ";
+      "incremental restore delete remove rm prune gc help off on stop none cancel disable enable ";
   const Result<Address> address = parse_address(word);
   if (address && address->port >= 1024 && !word.contains('/')) return true;
   for (char& c : word) c = static_cast<char>(std::tolower(static_cast<uint8_t>(c)));
@@ -143,7 +150,20 @@ class Backup final : public Verb {
     return {};
   }
 
+  // A forgotten --key-file must not leave the data readable.
+  bool would_drop_encryption() const {
+    if (streams() || take_.full || !key_file_.empty() || !backup::is_directory(take_.directory))
+      return false;
+    const Result<backup::Catalog> catalog = backup::read_catalog(take_.directory);
+    return catalog && !catalog->empty() && is_encrypted(catalog->back());
+  }
+
   int take(World& world, ConnectOptions connect) const {
+    if (would_drop_encryption())
+      return failed({ErrorCode::kInvalid,
+                     "the newest backup there is encrypted; name the key with --key-file, or add "
+                     "--full for a backup without encryption"},
+                    connect);
     const auto client = make_client(world, connect);
     const backup::Call ask = [&](Suspend s, txn::Request request) {
       return await<Result<txn::Reply>>(
@@ -156,7 +176,7 @@ class Backup final : public Verb {
       return failed_with_files(taken.error(), connect);
     }
     const std::string line = connect.json
-                                 ? json_of({taken->id(), {}, *taken})
+                                 ? json_of({taken->id(), {}, *taken}, !key_file_.empty())
                                  : fmt::format("{} backup {} of {}: {} records, {}",
                                                kind_of(*taken), taken->id(), time_text(taken->at),
                                                taken->records, placement::bytes_text(taken->bytes));
@@ -175,6 +195,16 @@ class Backup final : public Verb {
     return catalog;
   }
 
+  std::string note_of(const backup::Catalog& catalog, const backup::Stored& stored,
+                      bool has_key) const {
+    if (take_.directory == "check") return has_key ? "ok, encrypted" : "ok";
+    const std::string parent = stored.summary.parent_id();
+    if (!parent.empty() && stored.path != path_ &&
+        std::ranges::count(catalog, parent, &backup::Stored::id) == 0)
+      return "its parent is missing";
+    return has_key ? "encrypted" : "";
+  }
+
   int inspect(const ConnectOptions& connect) const {
     const Result<backup::Catalog> catalog = read();
     if (!catalog) return failed_with_files(catalog.error(), connect);
@@ -184,13 +214,14 @@ class Backup final : public Verb {
     bool is_sound = true;
     for (const backup::Stored& each : *catalog) {
       const backup::Summary& its = each.summary;
-      json.push_back(json_of(each));
+      const bool has_key = each.flaw.empty() && is_encrypted(each);
+      json.push_back(json_of(each, has_key));
       is_sound = is_sound && each.flaw.empty();
       const std::string from = its.has_history != 0 ? time_text(its.since) + " to " : "";
       if (each.flaw.empty())
         rows.push_back({each.id, kind_of(its), from + time_text(its.at),
                         std::to_string(its.records), placement::bytes_text(its.bytes),
-                        take_.directory == "check" ? "ok" : ""});
+                        note_of(*catalog, each, has_key)});
       else
         rows.push_back({each.id, "unusable", "", "", "", each.flaw});
     }

@@ -42,9 +42,10 @@ std::string schedule_text(const node::BackupSchedule& schedule, const node::Back
         console::listed(schedule.target), schedule.is_encrypted ? ", encrypted" : "", schedule.kept,
         schedule.chain_max == 1 ? "all are" : fmt::format("one in {} is", schedule.chain_max));
   if (!last.id.empty())
-    text += fmt::format("last good backup: {}, {}, {}, by {}\n", last.id,
+    text += fmt::format("last good backup: {}, {}, {}, by {}{}\n", last.id,
                         age_text(now_ms, last.began_ms), placement::bytes_text(last.bytes),
-                        console::listed(last.node));
+                        console::listed(last.node),
+                        last.target == schedule.target ? "" : ", of an earlier schedule");
   if (schedule.target.empty()) return text;
   if (!last.error.empty())
     text += fmt::format("last attempt: failed {} on {}: {}\n", age_text(now_ms, last.failed_ms),
@@ -79,8 +80,18 @@ Result<int> change_and_show(World& world, const ConnectOptions& connect,
   const auto now_ms = static_cast<int64_t>(whole_number(report.json["now_ms"]));
   if (schedule) {
     schedule->set_ms = now_ms;
-    RETURN_IF_ERROR(client.edit(node::kBackupScheduleSetting,
-                                [&](const std::string&) { return encode(*schedule); }));
+    bool was_encrypted = false;
+    RETURN_IF_ERROR(client.edit(node::kBackupScheduleSetting, [&](const std::string& its) {
+      was_encrypted = node::decode_backup_schedule(its).value_or(*schedule).is_encrypted;
+      return encode(*schedule);
+    }));
+    // A backup without the key does not count for the schedule, so the next one is due now.
+    if (schedule->is_encrypted && !was_encrypted && last.target == schedule->target) {
+      last.target.clear();
+      last.runner.clear();
+      RETURN_IF_ERROR(
+          client.edit(node::kBackupStateSetting, [&](const std::string&) { return encode(last); }));
+    }
     if (!schedule->target.empty() && (last.target != schedule->target || !last.error.empty())) {
       ASSIGN_OR_RETURN(last, await_first_attempt(client, last));
     }
@@ -116,6 +127,8 @@ Result<std::optional<node::BackupSchedule>> read_schedule(const ScheduleArgument
     return fail(ErrorCode::kInvalid,
                 "the nodes write the backups, so TARGET is s3://BUCKET/PREFIX or an absolute path "
                 "on their machines");
+  if (std::isdigit(static_cast<uint8_t>(arguments.every.back())) != 0)
+    return fail(ErrorCode::kInvalid, "--every needs a unit, as in 30m, 1h or 1d");
   ASSIGN_OR_RETURN(const Duration every, read_duration("--every", arguments.every));
   if (every < Duration::seconds(1) || every > Duration::seconds(366 * 86'400))
     return fail(ErrorCode::kInvalid, "--every must be 1s to 366d");

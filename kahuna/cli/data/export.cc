@@ -171,8 +171,24 @@ class Import final : public Verb {
   }
 
  private:
+  static Result<> refuse_other_format(std::string_view bytes) {
+    constexpr std::string_view kOfRedis =
+                                   "a file of Redis; docs/redis.md shows how to move its data",
+                               kPacked = "compressed; unpack it first";
+    for (const auto& [magic, what] :
+         {std::pair<std::string_view, std::string_view>("REDIS00", kOfRedis),
+          {"*2\r\n$6\r\nSELECT", kOfRedis},
+          {"KAHUNAB", "a backup; 'kahuna restore' reads it"},
+          {"\x1f\x8b", kPacked},
+          {"\x28\xb5\x2f\xfd", kPacked},
+          {"PK\x03\x04", kPacked}})
+      if (bytes.starts_with(magic)) return fail(ErrorCode::kInvalid, "it is " + std::string(what));
+    return {};
+  }
+
   Result<std::vector<KeyEntry>> read(Result<std::string> bytes) {
     ASSIGN_OR_RETURN(std::string text, std::move(bytes));
+    RETURN_IF_ERROR(refuse_other_format(text));
     ASSIGN_OR_RETURN(text, text::decode_text(text));
     ASSIGN_OR_RETURN(revision_, take_revision_line(text));
     if (revision_ != 0 && keyspace_.empty())

@@ -44,7 +44,7 @@ class QuotaVerb final : public Verb {
   }
   bool is_about_keys() const override { return false; }
   std::vector<Argument> arguments() override {
-    return {{"what", "list | set SIZE | remove", &what_},
+    return {{"what", "list | set SIZE | remove; default: list", &what_, false},
             {"size", "set: such as 512MiB or 10GB", &size_text_, false, Takes::kText}};
   }
   std::vector<Argument> options() override {
@@ -86,6 +86,9 @@ class QuotaVerb final : public Verb {
     const auto report = settled_report(client);
     if (!report) return failed(report.error(), connect);
     if (what_ == "set" && quota_.is_of_keyspace) warn_without_keyspace(world, connect);
+    if (what_ == "set" && prefix_.ends_with('*'))
+      console::write_error(
+          "kahuna: a prefix is no pattern, so this quota concerns keys with a *\n");
     std::vector<std::vector<std::string>> rows{{"QUOTA", "USED", "KEYS", "STATE", "NAME"}};
     for (const Json& each : report->json["quotas"].items)
       rows.push_back({placement::bytes_text(whole_number(each["quota_bytes"])),
@@ -141,7 +144,7 @@ class QuotaVerb final : public Verb {
     }
   }
 
-  std::string what_, size_text_, prefix_, database_, keyspace_;
+  std::string what_ = "list", size_text_, prefix_, database_, keyspace_;
   node::Quota quota_;
 };
 

@@ -186,10 +186,11 @@ class DiskUsage final : public Verb {
             .report("du", Object().bytes("prefix", prefix_).number("database", database_)));
     std::vector<Row> rows;
     for (const Json& each : report.json["rows"].items) {
-      if (each["kind"].text == "key") continue;
-      Row& row = rows.emplace_back(
-          row_of(each["kind"].text,
-                 text::from_base64(each["name_base64"].text).value_or("") + each["name"].text));
+      const std::string& kind = each["kind"].text;
+      const bool is_of_database = kind == "prefix" || kind == "keys" || kind == "other_prefixes";
+      if (kind == "key" || (!database_text_.empty() && !is_of_database)) continue;
+      Row& row = rows.emplace_back(row_of(
+          kind, text::from_base64(each["name_base64"].text).value_or("") + each["name"].text));
       row.keys = whole_number(each["keys"]);
       row.bytes = whole_number(each["bytes"]);
     }

@@ -49,8 +49,9 @@ void Connection::queue(Entry& entry) {
   const Control control = entry.command->control;
   if (control == Control::kSubscribe || control == Control::kUnsubscribe || !has_room) {
     queued_->is_void = true;
-    return entry.reply(Reply::error(has_room ? "ERR this command is not allowed inside MULTI"
-                                             : "ERR there are too many commands since MULTI"));
+    return entry.reply(Reply::error(
+        has_room ? "ERR this command is not allowed inside MULTI"
+                 : "ERR there are too many commands since MULTI: at most 4096, of 4 MiB together"));
   }
   auto kept = make_counted<Entry>();
   kept->begin(nullptr, entry.args());

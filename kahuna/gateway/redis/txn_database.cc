@@ -191,22 +191,31 @@ void TxnDatabase::remove(std::string_view key) {
   slot.removes = true;
 }
 
-// A command that removes elements counts as a deletion.
-Result<> TxnDatabase::admit_by_quotas(const std::string& key, const Slot& slot) const {
-  const node::SharedQuotas& quotas = cluster_.service.quotas();
-  if (!quotas.has_full_prefix() || !slot.value) return {};
-  if (slot.found && collections::size_of(*slot.value) > 0 &&
-      collections::size_of(*slot.value) < collections::size_of(slot.found->seen.value))
-    return {};
-  return quotas.get()->admit(key);
+// Below full prefixes a transaction may remove elements and move them, so that queues can drain.
+Result<> TxnDatabase::admit_by_quotas() const {
+  if (!cluster_.service.quotas().has_full_prefix()) return {};
+  const std::shared_ptr<const node::Quotas> quotas = cluster_.service.quotas().get();
+  Result<> refusal;
+  uint64_t added = 0, removed = 0;
+  for (const auto& [key, slot] : slots_) {
+    if (!slot.value && !slot.removes) continue;
+    Result<> admitted = quotas->admit(key);
+    if (admitted) continue;
+    const uint64_t before = slot.found ? collections::size_of(slot.found->seen.value) : 0;
+    const uint64_t after = slot.value ? collections::size_of(*slot.value) : 0;
+    if (slot.value && (after == 0 || after == before)) return admitted;
+    (after > before ? added : removed) += std::max(after, before) - std::min(after, before);
+    refusal = std::move(admitted);
+  }
+  return added > removed ? refusal : Result<>();
 }
 
 Result<> TxnDatabase::finish(size_t other_bytes) {
+  RETURN_IF_ERROR(admit_by_quotas());
   size_t keys = 0, bytes = other_bytes;
   for (const auto& [key, slot] : slots_) {
     if (!slot.is_written()) continue;
     ++keys;
-    RETURN_IF_ERROR(admit_by_quotas(key, slot));
     bytes += finish_pages(key, slot);
     bytes += key.size() + (slot.value ? slot.value->size() : 0) + kPerKeyBytes;
     if (slot.removes)

@@ -98,7 +98,7 @@ class TxnDatabase final : public Database {
   Slot& slot_to_write(std::string_view key);
   void set_value(Slot& slot, std::string_view value);
   Result<std::string> fetch_page(std::string_view key, Revision revision, const std::string& name);
-  Result<> admit_by_quotas(const std::string& key, const Slot& slot) const;
+  Result<> admit_by_quotas() const;
   void forget_read_pages();
   // Returns the bytes that they add to the commit.
   size_t finish_pages(const std::string& key, const Slot& slot);
