@@ -164,6 +164,9 @@ def main():
         compare_under_load(cluster, 3)
         eventually("pings to both peers", lambda: all(
             total(http[:1], "kahuna_peer_round_trip_seconds_sum", peer=peer) > 0 for peer in ("n2", "n3")))
+        subprocess.run([program, "backup", "schedule", f"{cluster.place}/backups", "--every=1h", "--keep=1", "--timeout=60",
+                        f"--endpoints=127.0.0.1:{cluster.peers[0]}"], stdout=subprocess.DEVNULL, check=True)
+        eventually("the metrics of backups", lambda: "kahuna_backup_age_seconds" in metrics(http[0]))
         known = metrics(http[0])
         text = "".join(open(os.path.join(deploy, folder, name)).read()
                        for folder in ("prometheus", "grafana") for name in os.listdir(os.path.join(deploy, folder)))

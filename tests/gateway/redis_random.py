@@ -49,7 +49,7 @@ class Comparison:
             return kind, [x for pair in sorted(pairs(items)) for x in pair] if command[0] == "HGETALL" else sorted(items)
         if kind == "$" and value and "ALPHA" in command:
             return kind, value.partition("\0")[0]  # Redis compares no further, and leaves the order of such elements open
-        if self.version < (7, 2) and kind in "$," and value and "." in value:
+        if kind in "$," and value and (value == "-0" or (self.version < (7, 2) and "." in value)):
             return kind, shortest(value)
         return reply
 

@@ -65,4 +65,6 @@ def typed(command: Command) -> str:
 
 
 def shortest(text: str) -> str:
+    if text == "-0":  # Redis keeps that score in some encodings, and Kahuna stores 0
+        return "0"
     return repr(float(text)) if re.fullmatch(r"-?\d+\.\d+(e[-+]\d+)?", text) else text

@@ -41,7 +41,7 @@ def check(containers, volume, probes=(), founders=3):
         for port, path in probes:
             until_success("curl", "-f", here(host, f"{host}:{port}{path}"), env=env)
         assert run("kahuna", "add", "nodes", "1", "--timeout", "60", env=env) == f"{count}\n"
-    members = json.loads(run("kahuna", "members", "list", "--json", env=env))["members"]
+    members = json.loads(run("kahuna", "members", "list", "--json", env=env))
     assert len(members) == len(containers), members
     for node in nodes:
         node.kill()
