@@ -217,6 +217,11 @@ void blocked_clients(Stage& s) {
                                                       *served[2] == Replies{"jobs c"});
   s.must("the client that has gone gets nothing",
          pusher.call({"LRANGE jobs 0 -1"}) == Replies{"d"});
+  // Among several clients, one always renews its request soon.
+  const auto alone = send_command(s, first, "BLPOP later 0");
+  s.prove("one more element is pushed", pusher.call({"RPUSH later e"}) == Replies{"1"});
+  s.must("the push wakes the only client",
+         s.happens([&] { return !alone->empty(); }, Duration::millis(300)));
 }
 
 void subscriber_cut_off(Stage& s) {
