@@ -11,6 +11,9 @@ namespace {
 constexpr Duration kMeasureInterval = Duration::millis(50),
                    kIntervalPerPartition = Duration::millis(3);
 constexpr Duration kCountingPause = Duration::millis(10), kMeasureTimeout = Duration::seconds(5);
+// Measurements cost the writers time. No client fills this room during the longer pause.
+constexpr uint64_t kAmpleRoomBytes = uint64_t{256} << 20;
+constexpr Duration kAmpleRoomPause = Duration::millis(450);
 
 }  // namespace
 
@@ -48,9 +51,17 @@ bool QuotaMonitor::measure(Suspend s) {
   if (!sizes) return false;
   Quotas after = *before;
   auto size = sizes->begin();
-  for (Quota& quota : after.all)
-    if (!quota.is_of_keyspace) quota.is_full = (size++)->bytes >= quota.bytes_max;
-  if (after.all == before->all) return true;
+  bool has_ample_room = true;
+  for (Quota& quota : after.all) {
+    if (quota.is_of_keyspace) continue;
+    const uint64_t bytes = (size++)->bytes;
+    quota.is_full = bytes >= quota.bytes_max;
+    has_ample_room = has_ample_room && bytes + kAmpleRoomBytes < quota.bytes_max;
+  }
+  if (after.all == before->all) {
+    if (has_ample_room) s.sleep_until(clock_.now() + kAmpleRoomPause);
+    return true;
+  }
   SOMETIMES(quota_changes_its_mark);
   return settings_.replace(s, kQuotasSetting, revision, encode(after), deadline).has_value();
 }
