@@ -20,7 +20,7 @@ struct BackupSchedule {
   std::string target;  // a directory or s3://BUCKET/PREFIX; empty: there is no schedule
   uint64_t every_seconds = 0;
   uint64_t kept = 0;       // the newest so many backups stay, with those on which they build
-  uint64_t chain_max = 0;  // a longer chain begins anew with a full backup
+  uint64_t chain_max = 0;  // a full backup follows a chain of this length
   uint64_t mib_per_second = 0;
   bool is_encrypted = false;
   int64_t set_ms = 0;

@@ -11,7 +11,7 @@ namespace {
 constexpr Duration kMeasureInterval = Duration::millis(50),
                    kIntervalPerPartition = Duration::millis(3);
 constexpr Duration kCountingPause = Duration::millis(10), kMeasureTimeout = Duration::seconds(5);
-// Measurements cost the writers time. No client fills this room during the longer pause.
+// Each measurement asks all partitions, so the monitor pauses longer while no quota is near.
 constexpr uint64_t kAmpleRoomBytes = uint64_t{256} << 20;
 constexpr Duration kAmpleRoomPause = Duration::millis(450);
 

@@ -73,7 +73,7 @@ export interface Interval {
   latencies: number[];
   syncs: number[];
 }
-// Undefined after a restart, which begins all counts anew.
+// Undefined after a restart, which resets all counters.
 export function between(before: Figures | undefined, now: Figures): Interval | undefined {
   if (!before || before.boot !== now.boot || now.at_ms <= before.at_ms) return undefined;
   const rates = new Map<string, number>(), latencies: number[][] = [];
