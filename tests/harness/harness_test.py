@@ -1,0 +1,80 @@
+#!/usr/bin/env python3
+"""Tests this package: harness_test.py KAHUNA"""
+import pathlib
+import socket
+import subprocess
+import sys
+import tempfile
+import unittest
+from concurrent.futures import ThreadPoolExecutor
+
+sys.path.append(str(pathlib.Path(__file__).resolve().parents[1]))
+from harness import Cluster, Local, ProcessError, accepts, reserve_port, reserve_range, spawn, until
+from harness.packages import once
+from harness.resp import Client
+
+PROGRAM = pathlib.Path(sys.argv.pop(1)).resolve()
+SMALL = ["--partitions", 1, "--loops", 1]
+
+
+class Harness(unittest.TestCase):
+    def test_each_port_of_a_range_is_held_and_takes_a_server(self) -> None:
+        for port in reserve_range(5):
+            self.assertRaises(OSError, reserve_port, port)
+            self.assertFalse(accepts(port))
+            socket.create_server(("127.0.0.1", port)).close()
+            self.assertRaises(OSError, reserve_port, port)
+
+    def test_a_port_is_held_across_a_restart_and_then_released(self) -> None:
+        cluster = Cluster(PROGRAM, 1, flags=SMALL)
+        self.addCleanup(cluster.close)
+        for _ in range(2):  # no client connects, since a closed connection would hold the port too
+            cluster.nodes[0].start().await_log("event=serving")
+            cluster.kill()
+            self.assertRaises(OSError, reserve_port, cluster.ports()[0])
+        cluster.close()
+        until("the port is free", lambda: reserve_port(cluster.ports()[0]), ignoring=(OSError,))
+
+    def test_a_node_joins_and_outlives_the_thread_that_started_it(self) -> None:
+        with Cluster(PROGRAM, 1, protocols=["redis"], flags=SMALL) as cluster:
+            cluster.run("put", "a", 1)
+            with ThreadPoolExecutor() as pool:
+                node = pool.submit(cluster.add().start).result()
+            cluster.await_ready()
+            with Client(node.ports["redis"]) as redis:
+                self.assertEqual(redis("MGET", "a", "b"), [b"1", None])
+
+    def test_a_node_dies_with_its_parent(self) -> None:
+        script = ("import harness, sys\nwith harness.Cluster(sys.argv[1], 1, directory=sys.argv[2]) as cluster:\n"
+                  "    print(*cluster.ports(), flush=True)\n    input()")
+        with spawn([sys.executable, "-c", script, PROGRAM, self.enterContext(tempfile.TemporaryDirectory())],
+                   cwd=pathlib.Path(__file__).resolve().parents[1], stdin=subprocess.PIPE, stdout=subprocess.PIPE) as parent:
+            assert parent.stdout
+            port = int(parent.stdout.readline())
+            self.assertTrue(accepts(port))
+            parent.kill()
+        until("the node ends", lambda: not accepts(port))
+
+    def test_a_node_that_ends_fails_the_test_with_its_log(self) -> None:
+        self.assertRaisesRegex(ProcessError, "--no-such-flag", Cluster(PROGRAM, 1, flags=["--no-such-flag"]).__enter__)
+        with self.assertRaisesRegex(ProcessError, "n1 has ended with -9"), Cluster(PROGRAM, 1, flags=SMALL) as cluster:
+            cluster.nodes[0].child.kill()
+            cluster.nodes[0].child.wait()
+
+    def test_local_serves_on_reserved_ports(self) -> None:
+        with Local(PROGRAM, *SMALL) as local, Client(local.ports("redis")[2]) as redis:
+            self.assertEqual(redis("INCR", "a"), 1)
+            self.assertEqual(len(local.pids()), 3)
+
+    def test_an_installation_repeats_only_after_a_change_or_a_failure(self) -> None:
+        folder = pathlib.Path(self.enterContext(tempfile.TemporaryDirectory()))
+        made: list[str] = []
+        with ThreadPoolExecutor() as pool:
+            list(pool.map(lambda _: once(folder, ["a"], lambda: made.append("first")), range(4)))
+        self.assertRaises(ZeroDivisionError, once, folder, ["b"], lambda: 1 / 0)
+        once(folder, ["a"], lambda: made.append("again"))
+        self.assertEqual(made, ["first", "again"])
+
+
+if __name__ == "__main__":
+    unittest.main()

@@ -1,0 +1,42 @@
+"""Installs the libraries that tests need, once, also when tests run at the same time."""
+import fcntl
+import hashlib
+import os
+import sys
+from collections.abc import Callable, Iterable, Sequence
+from pathlib import Path
+
+from .process import run
+
+
+class Missing(Exception):
+    """A library cannot be installed."""
+
+
+def install(arguments: Sequence[object], folder: Path, **environment: str) -> None:
+    """Runs a package manager in `folder`."""
+    done = run(*arguments, cwd=folder, env=os.environ | environment, check=False, timeout_s=None)
+    if done.returncode != 0:
+        lines = [line for line in (done.stdout + done.stderr).splitlines() if line.strip()]
+        raise Missing(f"{arguments[0]} cannot install it: {lines[-1] if lines else 'it does not say why'}")
+
+
+def once(folder: Path, inputs: Iterable[Path | str], make: Callable[[], object]) -> None:
+    """Calls `make` to fill `folder`, unless it has succeeded with the same texts and file contents. Other callers wait."""
+    digest = hashlib.sha256(repr([each.read_bytes() if isinstance(each, Path) else each for each in inputs]).encode()).hexdigest()
+    folder.mkdir(parents=True, exist_ok=True)
+    with open(folder / ".made", "a+", encoding="ascii") as stamp:
+        fcntl.flock(stamp, fcntl.LOCK_EX)
+        stamp.seek(0)
+        if stamp.read() != digest:
+            stamp.truncate(0)
+            make()
+            stamp.write(digest)
+
+
+def python_packages(folder: Path, *requirements: str) -> Path:
+    """Installs them below `folder`. Returns the directory for the module path."""
+    packages = folder.resolve() / ",".join((sys.implementation.cache_tag, *requirements))
+    pip = [sys.executable, "-m", "pip", "install", "--quiet", "--disable-pip-version-check", "--upgrade"]
+    once(packages, requirements, lambda: install([*pip, "--target", packages, *requirements], folder))
+    return packages
