@@ -1,4 +1,7 @@
 """Starts servers for tests and benchmarks. README.md has examples."""
+import sys
+from pathlib import Path
+
 from .cluster import Cluster
 from .local import Local
 from .node import Node
@@ -9,3 +12,6 @@ from .redis_server import redis_server
 
 __all__ = ["TIMEOUT_S", "Cluster", "Local", "Node", "Process", "ProcessError", "accepts", "address", "redis_server",
            "release_ports", "reserve_port", "reserve_range", "run", "spawn", "until"]
+
+# `import kahuna` finds the Python client of this tree.
+sys.path.insert(1, str(Path(__file__).resolve().parents[2] / "clients/python/src"))

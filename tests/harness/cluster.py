@@ -2,6 +2,7 @@
 import contextlib
 import itertools
 import json
+import shutil
 import subprocess
 import tempfile
 from collections.abc import Iterable
@@ -76,6 +77,14 @@ class Cluster:
     def kill(self) -> None:
         for node in self.nodes:
             node.kill()
+
+    def restore(self, backup: Path | str) -> None:
+        """Replaces a cluster of several founders with a new one, made from the backup."""
+        self.kill()
+        for node in self.nodes:
+            shutil.rmtree(node.data)
+        run(self.program, "restore", backup, "--data", self.directory, *self.founders[0].membership())
+        self.start()
 
     def check(self) -> None:
         """Raises ProcessError if a node has ended by itself."""

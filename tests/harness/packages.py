@@ -2,6 +2,7 @@
 import fcntl
 import hashlib
 import os
+import shutil
 import sys
 from collections.abc import Callable, Iterable, Sequence
 from pathlib import Path
@@ -40,3 +41,16 @@ def python_packages(folder: Path, *requirements: str) -> Path:
     pip = [sys.executable, "-m", "pip", "install", "--quiet", "--disable-pip-version-check", "--upgrade"]
     once(packages, requirements, lambda: install([*pip, "--target", packages, *requirements], folder))
     return packages
+
+
+def npm_packages(folder: Path, project: Path) -> Path:
+    """Installs the locked packages of `project` into node_modules of `folder`, and returns that folder."""
+    files = [project / "package.json", project / "package-lock.json"]
+
+    def make() -> None:
+        for file in files:
+            shutil.copy(file, folder)
+        install(["npm", "ci", "--no-audit", "--no-fund", "--ignore-scripts", "--prefer-offline"], folder)
+
+    once(folder, files, make)
+    return folder.resolve()
