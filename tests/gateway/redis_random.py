@@ -5,31 +5,28 @@ Only what Redis leaves open may differ: the order of sets and large hashes, rand
 the digits of a double. redis_patterns.py has the commands.
 """
 import argparse
-import contextlib
 import os
+import pathlib
 import re
-import socket
-import subprocess
 import sys
-import tempfile
-import time
 from collections.abc import Iterator
 from typing import Any
 
-sys.path.insert(0, os.path.dirname(os.path.dirname(os.path.abspath(__file__))))
-from nodes import Cluster, free_ports  # noqa: E402
-from redis_patterns import CHOICES, SCANS, TIMES, UNORDERED, Command, Draws  # noqa: E402
-from redis_replies import Connection, Reply, pairs, shape, shortest, shown, texts, typed  # noqa: E402
+sys.path.append(str(pathlib.Path(__file__).resolve().parents[1]))
+from harness import Cluster, redis_server
+from redis_patterns import CHOICES, SCANS, TIMES, UNORDERED, Command, Draws
+from redis_replies import Connection, Reply, pairs, shape, shortest, shown, texts, typed
 
 State = dict[tuple[str, str], tuple[str, Reply, Reply]]  # for a database and a key: type, content and PEXPIRETIME
 DATABASES = ("0", "1", "15")
 READ = {"string": ["GET"], "hash": ["HGETALL"], "list": ["LRANGE", "0", "-1"], "set": ["SMEMBERS"],
         "zset": ["ZRANGE", "0", "-1", "WITHSCORES"]}
+TOO_MANY_READS = "-", "ERR a transaction reads at most 4096 keys and ranges"
 SECONDS_APART_MAX, NAMES_MAX, COMMANDS_BETWEEN_STATES = 20, 20, 200
 
 
 class Comparison:
-    def __init__(self, redis: str, addresses: list[str], seed: int) -> None:
+    def __init__(self, redis: int, addresses: list[str], seed: int) -> None:
         self.redis, self.nodes = Connection(redis), [Connection(address) for address in addresses]
         self.node = self.nodes[0]
         version = re.findall(r"redis_version:(\d+)\.(\d+)", self.redis.call("INFO", "server")[1])[0]
@@ -75,7 +72,11 @@ class Comparison:
     def both(self, commands: list[Command]) -> Iterator[tuple[Command, Reply, Reply]]:
         self.sent += len(commands)
         self.history += commands
-        return zip(commands, self.redis.send(commands), self.node.send(commands))
+        got = self.node.send(commands)
+        if commands[-1] == ["EXEC"] and got[-1] == TOO_MANY_READS and any({"SORT", "BY"} <= set(each) for each in commands):
+            # A stated limit, which the patterns of SORT can reach. The data must then be as after a DISCARD.
+            return zip(commands[:-1], self.redis.send([*commands[:-1], ["DISCARD"]]), got)
+        return zip(commands, self.redis.send(commands), got)
 
     def batch(self, commands: list[Command]) -> None:
         """Reports the first difference only: the others may follow from it."""
@@ -190,42 +191,21 @@ class Comparison:
         return self.differences
 
 
-@contextlib.contextmanager
-def redis_server(program: str) -> Iterator[str]:
-    port = free_ports(1)[0]
-    with tempfile.TemporaryDirectory(prefix="kahuna-redis-") as place:
-        words = [program, "--bind", "127.0.0.1", "--port", str(port), "--save", "", "--dir", place, "--hz", "500"]
-        server = subprocess.Popen(words, stdout=subprocess.DEVNULL, env={**os.environ, "LC_ALL": "C"})  # for SORT ALPHA
-        try:
-            for _ in range(200):
-                with contextlib.suppress(OSError), socket.create_connection(("127.0.0.1", port)):
-                    break
-                time.sleep(0.05)
-            yield f"127.0.0.1:{port}"
-        finally:
-            server.kill()
-            server.wait()
-
-
 def main() -> int:
     parser = argparse.ArgumentParser(description=__doc__)
     parser.add_argument("kahuna", nargs="?", help="the program")
     parser.add_argument("--seed", type=int, default=1)
-    parser.add_argument("--commands", type=int, default=3000)
+    parser.add_argument("--commands", type=int, default=6000)
     parser.add_argument("--redis", default="redis-server", metavar="PATH")
     parser.add_argument("--server", metavar="HOST:PORT", help="in place of a cluster; its data are deleted")
     options = parser.parse_args()
     if not options.kahuna and not options.server:
         parser.error("name the program or a --server")
-    with redis_server(options.redis) as redis:
+    with redis_server("--hz", 500, program=options.redis) as (_, redis):
         if options.server:
             return 1 if Comparison(redis, [options.server], options.seed).run(options.commands) else 0
-        with Cluster(options.kahuna, door="redis") as cluster:
-            try:
-                wrong = Comparison(redis, [f"127.0.0.1:{port}" for port in cluster.ports], options.seed).run(options.commands)
-            finally:
-                ended = cluster.ended()
-            return 1 if wrong + ended else 0
+        with Cluster(options.kahuna, protocols=["redis"]) as cluster:
+            return 1 if Comparison(redis, cluster.addresses("redis"), options.seed).run(options.commands) else 0
 
 
 if __name__ == "__main__":

@@ -1,39 +1,30 @@
 """A connection for redis_random.py, and its replies in both versions of the protocol."""
 import re
-import socket
 from typing import Any
 
+from harness.resp import Client, Frame, encode
 from redis_patterns import Command
 
 Reply = tuple[str, Any]  # the byte that it begins with, and a text, a list of replies or None
 
 
 class Connection:
-    def __init__(self, address: str) -> None:
-        host, port = address.rsplit(":", 1)
-        self.socket = socket.create_connection((host, int(port)), timeout=30)
-        self.file = self.socket.makefile("rb")
+    def __init__(self, server: int | str) -> None:
+        self.client = Client(server)
 
     def send(self, commands: list[Command]) -> list[Reply]:
-        text = "".join(f"*{len(words)}\r\n" + "".join(f"${len(w)}\r\n{w}\r\n" for w in words) for words in commands)
-        self.socket.sendall(text.encode("latin-1"))
-        return [self.reply() for _ in commands]
+        self.client.socket.sendall(b"".join(encode(*(each.encode("latin-1") for each in command)) for command in commands))
+        return [decoded(self.client.frame()) for _ in commands]
 
     def call(self, *words: str) -> Reply:
         return self.send([list(words)])[0]
 
-    def reply(self) -> Reply:
-        line = self.file.readline().decode("latin-1")
-        if not line:
-            raise ConnectionError("the server has closed the connection")
-        kind, rest = line[0], line[1:-2]
-        if kind not in "$=*~%":
-            return kind, rest
-        if rest == "-1":
-            return kind, None
-        if kind in "$=":
-            return kind, self.file.read(int(rest) + 2)[:-2].decode("latin-1")
-        return kind, [self.reply() for _ in range(int(rest) * (2 if kind == "%" else 1))]
+
+def decoded(frame: Frame) -> Reply:
+    kind, content = frame
+    if isinstance(content, list):
+        return kind, list(map(decoded, content))
+    return kind, None if content is None else content.decode("latin-1")
 
 
 def texts(reply: Reply) -> list[str]:
