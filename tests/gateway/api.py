@@ -9,15 +9,15 @@ import re
 import socket
 import subprocess
 import sys
-import time
 import unittest
 import uuid
 
-ROOT = pathlib.Path(__file__).resolve().parents[2]
-sys.path.append(str(ROOT / "tests"))
-from nodes import Cluster  # noqa: E402
+sys.path.append(str(pathlib.Path(__file__).resolve().parents[1]))
+from harness import Cluster, until
 
-CLUSTER = Cluster(sys.argv.pop(1))
+ROOT = pathlib.Path(__file__).resolve().parents[2]
+CLUSTER = Cluster(sys.argv.pop(1), protocols=["http"])
+PORTS = CLUSTER.ports("http")
 
 
 class Failure(Exception):
@@ -31,7 +31,7 @@ def b64(text):
 
 
 def send(path, body, node=0, verb="POST", **headers):
-    connection = http.client.HTTPConnection("127.0.0.1", CLUSTER.ports[node], timeout=60)
+    connection = http.client.HTTPConnection("127.0.0.1", PORTS[node], timeout=60)
     try:
         named = {name.replace("_", "-"): value for name, value in headers.items()}
         connection.request(verb, path, body, {"content-type": "application/json"} | named)
@@ -63,13 +63,6 @@ def put_step(key, value):
 
 def request_id():
     return f"{call('Cluster/Status')['watermark']}:{uuid.uuid4()}"
-
-
-def until(condition):
-    deadline = time.monotonic() + 60
-    while not condition():
-        assert time.monotonic() < deadline
-        time.sleep(0.02)
 
 
 class Case(unittest.TestCase):
@@ -109,7 +102,7 @@ class Keys(Case):
         self.assertNotIn("ttlMs", call("Keys/Get", key="ttl")["entry"])
         self.fails("invalid_argument", call, "Keys/Extend", key="ttl", says="ttl_ms or forever")
         call("Keys/Extend", key="ttl", ttl_ms=1)
-        until(lambda: get("ttl") is None)
+        until("the key ends", lambda: get("ttl") is None)
         self.fails("not_found", call, "Keys/Extend", key="ttl", ttl_ms=1)
 
     def test_pages_show_one_version_and_a_watch_continues_it(self):
@@ -175,14 +168,13 @@ class RequestIds(Case):
     def test_an_id_that_is_too_old_has_an_unknown_outcome(self):
         old = request_id()
         call("Keys/Add", key="old/sum", request_id=old)
-        endpoints = ",".join(f"127.0.0.1:{port}" for port in CLUSTER.peers)
         items = json.dumps({"items": [{"key": f"old/{i}", "value": "", "durability": 1} for i in range(1000)]})
         for _ in range(70):  # a partition remembers 65,536 writes
             self.assertEqual(send("/v1/kv/try-set-many", items)[0], 200)
         with self.assertRaises(Failure) as raised:
             call("Keys/Add", key="old/sum", request_id=old)
         self.assertEqual((raised.exception.code, raised.exception.outcome), ("unknown", "id-too-old"))
-        self.assertEqual(subprocess.check_output([CLUSTER.program, "get", "old/sum", "--endpoints", endpoints]).strip(), b"1")
+        self.assertEqual(CLUSTER.run("get", "old/sum").stdout.strip(), "1")
 
     def test_an_invented_watermark_stops_nobody(self):
         self.fails("invalid_argument", put, "invented", "", request_id=f"{2**62}:a", says="watermark")
@@ -198,12 +190,12 @@ class LeasesAndLocks(Case):
         self.assertEqual(call("Leases/Get", lease=lease)["keys"], ["leased"])
         self.assertEqual(call("Leases/Renew", lease=lease)["ttlMs"], "60000")
         self.assertTrue(call("Leases/Revoke", lease=lease)["deleted"])
-        until(lambda: get("leased") is None)
+        until("the key ends", lambda: get("leased") is None)
         self.fails("not_found", call, "Leases/Renew", lease=lease)
         self.fails("not_found", put, "leased", "", lease=lease)
 
-    def waiting(self, name):
-        return int(call("Locks/Get", name=name)["lock"]["waiting"])
+    def await_waiters(self, name, count):
+        until(f"{name} has {count} waiters", lambda: int(call("Locks/Get", name=name)["lock"]["waiting"]) == count)
 
     def test_a_lock_waits_and_is_shared(self):
         first = call("Locks/Acquire", name="queue", about="first")
@@ -211,7 +203,7 @@ class LeasesAndLocks(Case):
         self.fails("invalid_argument", call, "Locks/Release", name="queue", says="owner")
         with concurrent.futures.ThreadPoolExecutor() as pool:
             waiters = [pool.submit(call, "Locks/Acquire", node, name="queue", shared=True, wait_ms=50_000) for node in (1, 2)]
-            until(lambda: self.waiting("queue") == 2)
+            self.await_waiters("queue", 2)
             leader = pool.submit(call, "Elections/Leader", name="queue", known_token=first["token"], wait_ms=50_000)
             call("Locks/Renew", name="queue", owner=first["owner"])
             self.assertTrue(call("Locks/Release", name="queue", owner=first["owner"])["released"])
@@ -225,7 +217,7 @@ class LeasesAndLocks(Case):
         request = {"name": "ended", "owner": "me", "request_id": request_id()}
         with concurrent.futures.ThreadPoolExecutor() as pool:
             waiter = pool.submit(call, "Locks/Acquire", name="ended", owner="you", wait_ms=50_000)
-            until(lambda: self.waiting("ended") == 1)
+            self.await_waiters("ended", 1)
             call("Locks/Release", 1, name="ended", owner="you")
             self.assertEqual(waiter.exception(timeout=30).outcome, "not-applied")
         self.fails("failed_precondition", call, "Locks/Acquire", **request)
@@ -235,12 +227,12 @@ class LeasesAndLocks(Case):
     def test_a_waiter_that_leaves_gets_no_lock(self):
         holder = call("Locks/Acquire", name="left", ttl_ms=60_000)
         body = b'{"name":"left","owner":"gone","waitMs":60000}'
-        for port in CLUSTER.ports:
+        for port in PORTS:
             with socket.create_connection(("127.0.0.1", port)) as connection:
                 connection.sendall(b"POST /kahuna.v1.Locks/Acquire HTTP/1.1\r\nhost: localhost\r\n"
                                    b"content-type: application/json\r\ncontent-length: %d\r\n\r\n%s" % (len(body), body))
-                until(lambda: self.waiting("left") == 1)
-            until(lambda: self.waiting("left") == 0)
+                self.await_waiters("left", 1)
+            self.await_waiters("left", 0)
         call("Locks/Release", name="left", owner=holder["owner"])
         call("Locks/Acquire", name="left")
 
@@ -254,13 +246,12 @@ class LeasesAndLocks(Case):
         for node in 1, 2:  # one of them forwards the request
             with concurrent.futures.ThreadPoolExecutor() as pool:
                 waiter = pool.submit(call, "Locks/Acquire", node, name="stop", wait_ms=50_000)
-                until(lambda: self.waiting("stop") == 1)
-                CLUSTER.nodes[node].terminate()
+                self.await_waiters("stop", 1)
+                CLUSTER.nodes[node].child.terminate()
                 self.assertIsInstance(waiter.exception(), Failure)
             self.assertEqual(CLUSTER.nodes[node].wait(), 0)
-            CLUSTER.start(node)
-            CLUSTER.await_ready()
-            until(lambda: self.waiting("stop") == 0)
+            CLUSTER.start()
+            self.await_waiters("stop", 0)
 
     def test_sequences(self):
         self.fails("not_found", call, "Sequences/Next", name="ids")
@@ -380,12 +371,11 @@ class Protocol(Case):
 
     def test_the_manual_is_right(self):
         examples = re.findall(r"(?s)```sh\n(.*?)```", (ROOT / "docs/api.md").read_text())
-        script = "\n".join(each for each in examples if "api " in each).replace(":8081", f":{CLUSTER.ports[0]}")
+        script = "\n".join(each for each in examples if "api " in each).replace(":8081", f":{PORTS[0]}")
         printed = subprocess.run(["bash", "-ec", script], stdout=subprocess.PIPE, text=True, check=True).stdout
         self.assertEqual(printed.splitlines(), re.findall(r"# prints (.*)", script))
 
 
 if __name__ == "__main__":
     with CLUSTER:
-        passed = unittest.main(exit=False).result.wasSuccessful()
-        sys.exit(1 if CLUSTER.ended() or not passed else 0)
+        unittest.main()

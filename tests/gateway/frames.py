@@ -8,12 +8,12 @@ KAHUNA is the program.
 import base64
 import http.client
 import json
-import os
+import pathlib
 import sys
 import time
 
-sys.path.insert(0, os.path.dirname(os.path.dirname(os.path.abspath(__file__))))
-from nodes import Cluster  # noqa: E402
+sys.path.append(str(pathlib.Path(__file__).resolve().parents[1]))
+from harness import Cluster
 
 EVENT, REFUSED, OPENED = 0, 5, 6
 GOT, INVALID, ON_EPHEMERAL = 3, 100, 109
@@ -94,8 +94,8 @@ def run(ports):
 
 
 def main():
-    with Cluster(sys.argv[1], int(sys.argv[2]) if len(sys.argv) > 2 else None) as cluster:
-        run(cluster.ports)
+    with Cluster(sys.argv[1], protocols=["http"], first_port=int(sys.argv[2]) if len(sys.argv) > 2 else None) as cluster:
+        run(cluster.ports("http"))
 
 
 if __name__ == "__main__":

@@ -1,40 +1,19 @@
-// Starts a node, and has it answer the recorded calls of vectors/grpc.jsonl and some that gRPC clients depend on.
+// Sends a node the recorded calls of vectors/grpc.jsonl, and some that gRPC clients depend on.
 //
-//   node grpc.js KAHUNA FOLDER [FIRST_PORT]
+//   node grpc.js HOST:PORT FOLDER
 //
-// KAHUNA is the program. The npm packages are installed into FOLDER.
+// grpc_calls.py starts the node, and installs the npm packages into FOLDER.
 'use strict';
 const assert = require('node:assert/strict');
-const { execFileSync, spawn } = require('node:child_process');
+const { once } = require('node:events');
 const fs = require('node:fs');
 const http2 = require('node:http2');
 const { createRequire } = require('node:module');
-const net = require('node:net');
-const os = require('node:os');
 const path = require('node:path');
 const { setTimeout: sleep } = require('node:timers/promises');
 
-const [program, folder] = process.argv.slice(2, 4).map((name) => path.resolve(name));
-const firstPort = Number(process.argv[4] ?? 0);
+const TIMEOUT_MS = 60_000;
 const protos = path.join(__dirname, '../../kahuna/gateway/grpc/proto');
-
-function install() {
-  fs.mkdirSync(folder, { recursive: true });
-  for (const name of ['package.json', 'package-lock.json']) fs.copyFileSync(path.join(__dirname, name), path.join(folder, name));
-  if (!fs.existsSync(path.join(folder, 'node_modules/@grpc/grpc-js')))
-    execFileSync('npm', ['ci', '--no-audit', '--no-fund', '--ignore-scripts'], { cwd: folder, stdio: 'inherit' });
-  const load = createRequire(folder + path.sep);
-  return [load('@grpc/grpc-js'), load('@grpc/proto-loader')];
-}
-
-async function freePort(place) {
-  if (firstPort) return firstPort + place;
-  const server = net.createServer().listen(0, '127.0.0.1');
-  await new Promise((done) => server.once('listening', done));
-  const { port } = server.address();
-  await new Promise((done) => server.close(done));
-  return port;
-}
 
 // Texts of errors are ours, cursors are opaque, and the others help only the .NET client.
 const OURS = new Set(['Reason', 'NextCursor', 'Observation', 'BaseObserved', 'BaseRevision']);
@@ -78,19 +57,20 @@ function begin(client, method, messages, inTurn = false) {
   ended.catch(() => {});
   both.on('data', (reply) => replies.push(reply));
   if (!inTurn) for (const message of messages) both.write(message);
-  return async (count) => {
+  const take = async (count) => {
     for (const [sent, message] of inTurn ? messages.entries() : []) {
       both.write(message);
-      for (const until = Date.now() + 10_000; replies.length <= sent && Date.now() < until; ) await sleep(5);
+      for (const until = Date.now() + TIMEOUT_MS; replies.length <= sent && Date.now() < until; ) await sleep(5);
     }
-    const until = Date.now() + (count ? 10_000 : 500);
+    const until = Date.now() + (count ? TIMEOUT_MS : 500);
     while (Date.now() < until && (replies.length < count || !count)) await sleep(5);
     both.end();
     await ended;
     return replies;
   };
+  return { take, firstReply: () => replies[0] ?? once(both, 'data') };
 }
-const stream = (client, method, messages, count) => begin(client, method, messages)(count);
+const stream = (client, method, messages, count) => begin(client, method, messages).take(count);
 
 async function replay(client) {
   const known = {};
@@ -99,7 +79,7 @@ async function replay(client) {
   const filled = (request) => Object.fromEntries(Object.entries(request).map(([name, value]) => [name, known[value] ?? value]));
   // Watches show what the calls before them in the file do.
   const watches = new Map(lines.filter((line) => line.stream === 'KeyValuer/Watch').map((line) => [line, begin(client('KeyValuer'), 'Watch', line.send)]));
-  await sleep(500);
+  for (const watch of watches.values()) await watch.firstReply();
   for (const line of lines) {
     const [service, method] = (line.call ?? line.stream).split('/');
     let found;
@@ -110,7 +90,7 @@ async function replay(client) {
       found = differences(line.ours ?? line.reply, reply, line.ours, service);
     } else {
       const wanted = line.ours ?? line.replies;
-      const replies = await (watches.get(line) ?? begin(client(service), method, line.send, line.send.length === wanted.length))(wanted.length);
+      const replies = await (watches.get(line) ?? begin(client(service), method, line.send, line.send.length === wanted.length)).take(wanted.length);
       const inOrder = (list) => [...list].sort((a, b) => (a.RequestId ?? 0) - (b.RequestId ?? 0));
       found = differences(inOrder(wanted), inOrder(replies), line.ours, service);
     }
@@ -223,33 +203,14 @@ async function more(grpc, client, address) {
   await failure(call(health, 'Check', { service: 'none' }), grpc.status.NOT_FOUND);
 }
 
-async function main() {
-  const [grpc, loader] = install();
-  const data = fs.mkdtempSync(path.join(os.tmpdir(), 'kahuna-grpc-'));
-  const [listen, http] = [`127.0.0.1:${await freePort(0)}`, `127.0.0.1:${await freePort(1)}`];
-  const log = fs.openSync(path.join(data, 'log'), 'w');
-  const words = ['server', '--name', 'n1', '--listen', listen, '--http', http, '--data', path.join(data, 'n1'), '--founders', `n1=${listen}`];
-  const server = spawn(program, [...words, '--backup-dir', path.join(data, 'backups')], { stdio: ['ignore', log, log] });
-  try {
-    const client = open(grpc, loader, http);
-    const until = Date.now() + 60_000;
-    const isReady = () => call(client('KeyValuer'), 'TrySetKeyValue', { Key: 'ready', Durability: 'PERSISTENT' }).then((reply) => !reply.Type, () => false);
-    while (!(await isReady())) {
-      if (Date.now() > until) throw new Error('the node has not begun to serve');
-      await sleep(100);
-    }
-    const isRight = await replay(client);
-    await more(grpc, client, http);
-    assert.equal(server.exitCode, null, 'the node has ended');
-    process.exitCode = isRight ? 0 : 1;
-  } catch (error) {
-    console.log(error, '\n' + fs.readFileSync(path.join(data, 'log'), 'utf8').slice(-4000));
-    process.exitCode = 1;
-  } finally {
-    server.kill('SIGKILL');
-    fs.rmSync(data, { recursive: true, force: true });
-    setTimeout(() => process.exit(), 100);
-  }
+async function main(address, folder) {
+  const load = createRequire(path.resolve(folder) + path.sep);
+  const grpc = load('@grpc/grpc-js');
+  const client = open(grpc, load('@grpc/proto-loader'), address);
+  const isRight = await replay(client);
+  await more(grpc, client, address);
+  process.exit(isRight ? 0 : 1);
 }
 
-main();
+process.exitCode = 1;  // until main has reached its end
+main(...process.argv.slice(2));

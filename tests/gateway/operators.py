@@ -6,17 +6,18 @@
 KAHUNA is the program, DEPLOY the folder whose dashboard and alert rules must name metrics that there are.
 """
 import collections
+import contextlib
 import json
 import os
+import pathlib
 import re
 import subprocess
 import sys
-import time
 import urllib.error
 import urllib.request
 
-sys.path.insert(0, os.path.dirname(os.path.dirname(os.path.abspath(__file__))))
-from nodes import Cluster  # noqa: E402
+sys.path.append(str(pathlib.Path(__file__).resolve().parents[1]))
+from harness import TIMEOUT_S, Cluster, spawn, until
 
 SAMPLE = re.compile(r'([a-z_]+)(?:\{(.*)\})? ([0-9.e+-]+)')
 LABEL = re.compile(r'([a-z]+)="((?:[^"\\]|\\.)*)"')
@@ -24,7 +25,7 @@ LABEL = re.compile(r'([a-z]+)="((?:[^"\\]|\\.)*)"')
 
 def get(port, path):
     try:
-        with urllib.request.urlopen(f"http://127.0.0.1:{port}{path}", timeout=10) as answer:
+        with urllib.request.urlopen(f"http://127.0.0.1:{port}{path}", timeout=TIMEOUT_S) as answer:
             return answer.status, answer.read().decode()
     except urllib.error.HTTPError as error:
         return error.code, error.read().decode()
@@ -61,18 +62,10 @@ def expect(what, wanted, found):
         sys.exit(f"{what}: expected {wanted}, found {found}")
 
 
-def eventually(what, holds):
-    until = time.time() + 60
-    while not holds():
-        if time.time() > until:
-            sys.exit(f"never seen: {what}")
-        time.sleep(0.1)
-
-
 def compare_under_load(cluster, up):
     """Compares /metrics and the dashboard's data with `kahuna status` and `kahuna bench`. The first `up` nodes run."""
-    ports, names = cluster.ports[:up], ["n1", "n2", "n3"][:up]
-    connect = ["--json", "--endpoints", f"127.0.0.1:{cluster.peers[0]}"]
+    ports, names = cluster.ports("http")[:up], ["n1", "n2", "n3"][:up]
+    connect = ["--json", "--endpoints", cluster.nodes[0].address()]
     load = [cluster.program, "bench", "--workload", "put", "--connections", "8", "--warmup", "0", *connect]
 
     def by_name(nodes):
@@ -87,7 +80,7 @@ def compare_under_load(cluster, up):
             shown.update(by_name(nodes))
             return len(nodes) == 3 and sorted(shown) == names
 
-        eventually("the dashboard shows which nodes are up", is_whole)
+        until("the dashboard shows which nodes are up", is_whole)
         return shown
 
     def roles(nodes):
@@ -104,13 +97,13 @@ def compare_under_load(cluster, up):
     def requests(**labels):
         return total(ports, "kahuna_request_duration_seconds_count", protocol="native", outcome="ok", **labels)
 
-    eventually("all partitions are led", roles_agree)
+    until("all partitions are led", roles_agree)
     before = requests(operation="set")
-    bench = subprocess.Popen([*load, "--stages", "--duration", "600"], stdout=subprocess.PIPE)
+    bench = spawn([*load, "--stages", "--duration", "600"], stdout=subprocess.PIPE)
     try:
-        eventually("load", lambda: requests(operation="set") > before + 2000)
+        until("load", lambda: requests(operation="set") > before + 2000)
         # Leaders may move between two looks.
-        eventually("status, dashboard and /metrics agree on leaders and peers", roles_agree)
+        until("status, dashboard and /metrics agree on leaders and peers", roles_agree)
         least = requests()
         shown = sum(each["ok"] for status in dashboard().values() for each in status["requests"] if each["protocol"] == "native")
         expect(f"the dashboard's {shown} requests lie between two scrapes", True, least <= shown <= requests())
@@ -136,37 +129,30 @@ def compare_under_load(cluster, up):
 
 def main():
     program, deploy = sys.argv[1:3]
-    cluster = Cluster(program)
-    http = cluster.ports
+    cluster = Cluster(program, protocols=["http"])
+    http = cluster.ports("http")
 
     def wait(port, path, wanted):
-        until = time.time() + 60
-        while time.time() < until:
-            try:
-                status, text = get(port, path)
-                if status == wanted:
-                    return text
-            except OSError:
-                pass
-            time.sleep(0.2)
-        sys.exit(f"{path} of port {port} did not answer {wanted}")
+        def answer():
+            status, text = get(port, path)
+            return status == wanted and text
 
-    try:
+        return until(f"{path} of port {port} answers {wanted}", answer, ignoring=(OSError,))
+
+    with contextlib.closing(cluster):
         # One node alone lives, is not ready, and says why.
-        cluster.start(0)
+        cluster.nodes[0].start()
         expect("/livez", "ok\n", wait(http[0], "/livez", 200))
         expect("a reason", True, "founded" in wait(http[0], "/readyz", 503))
-        cluster.start(1)
-        cluster.start(2)
+        cluster.start()
         for port in http:
             wait(port, "/readyz", 200)
 
         compare_under_load(cluster, 3)
-        eventually("pings to both peers", lambda: all(
+        until("pings to both peers", lambda: all(
             total(http[:1], "kahuna_peer_round_trip_seconds_sum", peer=peer) > 0 for peer in ("n2", "n3")))
-        subprocess.run([program, "backup", "schedule", f"{cluster.place}/backups", "--every=1h", "--keep=1", "--timeout=60",
-                        f"--endpoints=127.0.0.1:{cluster.peers[0]}"], stdout=subprocess.DEVNULL, check=True)
-        eventually("the metrics of backups", lambda: "kahuna_backup_age_seconds" in metrics(http[0]))
+        cluster.run("backup", "schedule", cluster.directory / "backups", "--every=1h", "--keep=1", "--timeout=60")
+        until("the metrics of backups", lambda: "kahuna_backup_age_seconds" in metrics(http[0]))
         known = metrics(http[0])
         text = "".join(open(os.path.join(deploy, folder, name)).read()
                        for folder in ("prometheus", "grafana") for name in os.listdir(os.path.join(deploy, folder)))
@@ -174,12 +160,11 @@ def main():
             expect(f"{name}, which {deploy} names, is a metric", True, name in known)
 
         # One is down: the others lead all, and say that it is gone.
-        cluster.kill(2)
-        eventually("n3 is missed", lambda: total(http[:2], "kahuna_peer_connected", peer="n3") == 0)
+        cluster.nodes[2].kill()
+        until("n3 is missed", lambda: total(http[:2], "kahuna_peer_connected", peer="n3") == 0)
         compare_under_load(cluster, 2)
         wait(http[0], "/readyz", 200)
-    finally:
-        cluster.end()
+        cluster.check()
     print("operators: what the nodes tell agrees with what was asked of them")
 
 

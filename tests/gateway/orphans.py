@@ -8,12 +8,11 @@ KAHUNA is the program.
 import base64
 import http.client
 import json
-import os
-import signal
+import pathlib
 import sys
 
-sys.path.insert(0, os.path.dirname(os.path.dirname(os.path.abspath(__file__))))
-from nodes import Cluster  # noqa: E402
+sys.path.append(str(pathlib.Path(__file__).resolve().parents[1]))
+from harness import Cluster
 
 SET, COMMITTED, ROLLED_BACK, ABORTED, ERRORED, MISSING, LOCKED = 0, 8, 9, 102, 99, 103, 5
 PERSISTENT = 1
@@ -45,7 +44,7 @@ class Story:
         self.cluster = cluster
 
     def ask(self, node, path, **body):
-        connection = http.client.HTTPConnection("127.0.0.1", self.cluster.ports[node], timeout=60)
+        connection = http.client.HTTPConnection("127.0.0.1", self.cluster.ports("http")[node], timeout=60)
         connection.request("POST", f"/v1/{path}", json.dumps(body), {"content-type": "application/json"})
         response = connection.getresponse()
         text = response.read()
@@ -81,14 +80,14 @@ class Story:
         frozen.set(0, "frozen/a")
 
         # It does not answer, and is told to commit later all the same.
-        self.cluster.nodes[0].send_signal(signal.SIGSTOP)
+        self.cluster.nodes[0].pause()
         self.is_told(ABORTED, frozen.end(1))
-        self.cluster.nodes[0].send_signal(signal.SIGCONT)
+        self.cluster.nodes[0].resume()
         self.cluster.await_ready()
         self.is_told(ABORTED, frozen.end(0))
         assert not self.exists(0, "frozen/a")
 
-        self.cluster.kill(0)
+        self.cluster.nodes[0].kill()
         for node in (1, 2):
             for session in committed:
                 self.is_told(COMMITTED, session.end(node))
@@ -102,8 +101,7 @@ class Story:
             self.is_told(SET, self.set(2, session.keys[0], "2"))
 
         # The node has come back, and remembers no session.
-        self.cluster.start(0)
-        self.cluster.await_ready()
+        self.cluster.start()
         for session in committed:
             self.is_told(COMMITTED, session.end(0))
             assert all(self.exists(0, key) for key in session.keys)
@@ -116,11 +114,11 @@ class Story:
 
 
 def main():
-    with Cluster(sys.argv[1], int(sys.argv[2]) if len(sys.argv) > 2 else None) as cluster:
+    with Cluster(sys.argv[1], protocols=["http"], first_port=int(sys.argv[2]) if len(sys.argv) > 2 else None) as cluster:
         try:
             Story(cluster).run()
         except Exception:
-            print("\n".join(cluster.log(node)[-2000:] for node in range(3)))
+            print("\n".join(node.log()[-2000:] for node in cluster.nodes))
             raise
 
 

@@ -7,23 +7,18 @@ import json
 import pathlib
 import socket
 import ssl
-import struct
-import subprocess
 import sys
-import tempfile
 import unittest
 from collections.abc import Iterator
 
-TESTS = pathlib.Path(__file__).resolve().parent.parent
-sys.path[:0] = [str(TESTS), str(TESTS / "security"), str(TESTS.parent / "clients/python/src")]
-from kahuna._protocol import LEVEL, PROTOCOL, Frame, Kind, Outcome, make_frame, take_frame  # noqa: E402
-from kahuna._schema import Acquire, Hello, Request, Response  # noqa: E402
-from nodes import free_ports  # noqa: E402
-from secured import PROGRAM, certificate_of, context, issue, until  # noqa: E402
+sys.path.append(str(pathlib.Path(__file__).resolve().parents[1]))
+from harness import Cluster, until
+from harness.http2 import DATA, END_HEADERS, END_STREAM, HEADERS, MAGIC, SETTINGS, field, frame, head, message
+from kahuna._protocol import LEVEL, PROTOCOL, Frame, Kind, Outcome, make_frame, take_frame
+from kahuna._schema import Acquire, Hello, Request, Response
+from security.secured import PROGRAM, certificate_of, context, issue
 
-DATA, HEADERS = 0, 1
-END_STREAM, END_HEADERS = 1, 4
-PREFACE = b"PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n" + b"\0\0\0\4\0\0\0\0\0"
+PREFACE = MAGIC + frame(SETTINGS, 0, 0)
 SERVING, NOT_SERVING = b"\0\0\0\0\2\x08\1", b"\0\0\0\0\2\x08\2"
 
 
@@ -73,24 +68,8 @@ def http1(method: str, path: str, body: bytes = b"") -> bytes:
     return f"{method} {path} HTTP/1.1\r\nHost: 127.0.0.1\r\nContent-Length: {len(body)}\r\n\r\n".encode() + body
 
 
-def h2_frame(kind: int, flags: int, stream: int, payload: bytes) -> bytes:
-    return struct.pack(">I", len(payload))[1:] + struct.pack(">BBI", kind, flags, stream) + payload
-
-
-def h2_head(stream: int, method: str, path: str, **more: str) -> bytes:
-    fields = {":method": method, ":scheme": "http", ":authority": "127.0.0.1", ":path": path, **more}
-    block = b"".join(bytes([0, len(name)]) + name.replace("_", "-").encode() + bytes([len(value)]) + value.encode()
-                     for name, value in fields.items())
-    return h2_frame(HEADERS, END_HEADERS, stream, block)
-
-
-def field(number: int, value: bytes) -> bytes:
-    return bytes([number << 3 | 2, len(value)]) + value
-
-
-def rpc(stream: int, path: str, message: bytes, flags: int = END_STREAM) -> bytes:
-    return (h2_head(stream, "POST", path, content_type="application/grpc", te="trailers") +
-            h2_frame(DATA, flags, stream, struct.pack(">BI", 0, len(message)) + message))
+def rpc(stream: int, path: str, request: bytes, flags: int = END_STREAM) -> bytes:
+    return head(stream, "POST", path, content_type="application/grpc", te="trailers") + frame(DATA, flags, stream, message(request))
 
 
 def h2_frames(parts: Iterator[bytes]) -> Iterator[tuple[int, int, bytes]]:
@@ -111,25 +90,20 @@ def b64(text: str) -> str:
 class Nodes(unittest.TestCase):
     """Its tests speak with the first node."""
     tls = notifies = False
-    io = "uring"
+    io, size = "uring", 1
 
     @classmethod
     def setUpClass(cls) -> None:
-        cls.enterClassContext(contextlib.chdir(cls.enterClassContext(tempfile.TemporaryDirectory(prefix="kahuna-protocols-"))))
-        cls.native, cls.http, cls.redis, cls.etcd, cls.other = free_ports(5)
-        issue("trusted", "/CN=ca", None)
-        issue("n1", "/OU=kahuna-node/CN=n1", "trusted")
-        cls.trust = ["--tls-ca", "trusted.pem"] if cls.tls else []
-
-    @classmethod
-    def start(cls, name: str, *words: str) -> subprocess.Popen[bytes]:
-        ports = {"listen": cls.native, "http": cls.http, "redis": cls.redis, "etcd": cls.etcd} if name == "n1" else {"listen": cls.other}
-        node = cls.enterClassContext(subprocess.Popen(
-            [PROGRAM, "server", "--name", name, "--data", name, "--partitions", "2", "--io", cls.io, "--log-level", "error",
-             *(f"--{flag}=127.0.0.1:{port}" for flag, port in ports.items()), *cls.trust,
-             *certificate_of(name if cls.tls else None), *words]))
-        cls.addClassCleanup(node.kill)
-        return node
+        trust = ["--tls-ca", "trusted.pem"] if cls.tls else []
+        cls.cluster = Cluster(PROGRAM, cls.size, protocols=["http", "redis", "etcd"], client_flags=trust,
+                              flags=["--partitions", 2, "--io", cls.io, *trust, *certificate_of("n1" if cls.tls else None)])
+        cls.addClassCleanup(cls.cluster.close)
+        cls.addClassCleanup(cls.cluster.check)
+        cls.enterClassContext(contextlib.chdir(cls.cluster.directory))
+        if cls.tls:
+            issue("trusted", "/CN=ca", None)
+            issue("n1", "/OU=kahuna-node/CN=n1", "trusted")
+        cls.native, cls.http, cls.redis, cls.etcd = cls.cluster.nodes[0].start().ports.values()
 
     @classmethod
     def request(cls, port: int, method: str, path: str, body: bytes | None = None) -> tuple[int, bytes]:
@@ -154,7 +128,7 @@ class HalfClose(Nodes):
     @classmethod
     def setUpClass(cls) -> None:
         super().setUpClass()
-        cls.start("n1")
+        cls.cluster.await_ready()
         until("the node serves", lambda: cls.request(cls.etcd, "POST", "/v3/kv/range", b'{"key":"eA=="}')[0] == 200)
 
     def talk(self, port: int, data: bytes) -> bytes:
@@ -204,7 +178,7 @@ class HalfClose(Nodes):
         puts = b"".join(rpc(2 * number + 1, "/etcdserverpb.KV/Put", field(1, b"g%d" % number)) for number in range(50))
         frames = list(h2_frames(iter([self.talk(self.etcd, PREFACE + puts)])))
         self.assertEqual(sum(kind == DATA and payload != b"" for kind, _, payload in frames), 50)
-        uploads = b"".join(h2_head(stream, "PUT", f"/v1/keys/u/{stream}") + h2_frame(DATA, flags, stream, b"v")
+        uploads = b"".join(head(stream, "PUT", f"/v1/keys/u/{stream}") + frame(DATA, flags, stream, b"v")
                            for stream, flags in ((1, END_STREAM), (3, 0)))
         self.assertIn(b"revision", self.talk(self.http, PREFACE + uploads))
         self.assertEqual(self.stored("u/"), 1)
@@ -234,8 +208,7 @@ class HalfClose(Nodes):
             return Request(kind=Kind.LOCK, key=b"__kahuna:~lock:l", body=Acquire(owner=owner, ttl_ms=600_000, wait_ms=240_000).encode())
 
         def waiting() -> int:
-            words = [PROGRAM, "locks", "--json", "--timeout", "60", "--endpoints", f"127.0.0.1:{self.native}", *self.trust]
-            return int(subprocess.check_output(words).split(b'"waiting":')[1].split(b",")[0])
+            return int(self.cluster.run("locks", "--json", "--timeout", 60).stdout.split('"waiting":')[1].split(",")[0])
         self.assertEqual([(each.outcome, each.text) for each in self.native_talk(lock(b"first"))], [(Outcome.DONE, b"")])
         self.assertIn(b"has closed", self.native_talk(lock(b"second"))[0].text)
         gone = self.connect(self.native)
@@ -258,6 +231,8 @@ class CloseNotify(HalfClose):
 
 
 class Health(Nodes):
+    size = 2
+
     def frames(self, port: int, request: bytes) -> Iterator[tuple[int, int, bytes]]:
         peer = self.connect(port)
         peer.send(PREFACE + request)
@@ -286,13 +261,11 @@ class Health(Nodes):
         self.assertEqual(self.request(self.etcd, "GET", "/health?serializable=false")[0], 200 if is_ready else 503)
 
     def test_readiness_follows_the_majority_and_liveness_does_not(self) -> None:
-        founders = f"--founders=n1=127.0.0.1:{self.native},n2=127.0.0.1:{self.other}"
-        self.start("n1", founders)
         until("the node answers", lambda: all(self.request(port, "GET", "/livez")[0] == 200 for port in (self.http, self.etcd)))
         watch = self.health(self.http, "Watch")
         self.assertEqual(next(watch), NOT_SERVING)
         self.assert_probes(False)
-        second = self.start("n2", founders)
+        second = self.cluster.nodes[1].start()
         self.assertEqual(next(watch), SERVING)
         until("the keyspace serves", lambda: self.request(self.etcd, "GET", "/health")[0] == 200)
         self.assert_probes(True)
@@ -305,7 +278,7 @@ class Health(Nodes):
                            (self.http, "/KeyValuer/None"), (self.http, "/grpc.health.v1.Health/Check")):
             self.assertEqual(next(self.frames(port, rpc(1, path, field(1, b"k"))))[:2], (HEADERS, END_STREAM | END_HEADERS), path)
         # The client sends its body only after the interim answer.
-        interim = next(self.frames(self.http, h2_head(1, "PUT", "/v1/keys/k", expect="100-Continue")))
+        interim = next(self.frames(self.http, head(1, "PUT", "/v1/keys/k", expect="100-Continue")))
         self.assertEqual(interim[:2], (HEADERS, END_HEADERS))
 
 

@@ -10,8 +10,11 @@ The texts are those of redlock and redis-py (MIT), redsync (BSD) and redislock (
 """
 import json
 import pathlib
-import socket
 import sys
+
+sys.path.append(str(pathlib.Path(__file__).resolve().parents[1]))
+from harness.resp import Client
+from resp import as_recorded
 
 FILE = pathlib.Path(__file__).parent / "vectors/redis_scripts.jsonl"
 MINE, FOREVER, OTHER = ["mine", 500_000], ["mine", None], ["other", 500_000]
@@ -19,22 +22,11 @@ STATES = [{}, {"a": MINE}, {"a": FOREVER}, {"a": OTHER}, {"b": MINE}, {"a": MINE
           {"a": FOREVER, "b": MINE}, {"a": MINE, "b": OTHER}]
 
 
-class Server:
+class Server(Client):
     """Answers as the protocol has them: ":1", "+OK", "$-1", but a text alone."""
 
-    def __init__(self, address):
-        host, _, port = address.rpartition(":")
-        self.file = socket.create_connection((host, int(port))).makefile("rwb")
-
-    def ask(self, *words):
-        self.file.write(b"*%d\r\n" % len(words))
-        for word in map(str.encode, words):
-            self.file.write(b"$%d\r\n%s\r\n" % (len(word), word))
-        self.file.flush()
-        line = self.file.readline().decode().strip()
-        if line[0] != "$" or line == "$-1":
-            return line
-        return self.file.read(int(line[1:]) + 2)[:-2].decode()
+    def ask(self, *arguments):
+        return as_recorded(self.record(*arguments))
 
 
 def rounded(ttl):

@@ -2,33 +2,31 @@
 """redis_failures.py KAHUNA [-k NAME]: Redis clients of three real nodes, which are killed, exported and restored."""
 import pathlib
 import select
-import shutil
-import subprocess
 import sys
 import time
 import unittest
 from collections.abc import Sequence
 from typing import Any
 
-sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[1]))
-from nodes import Cluster  # noqa: E402
-from redis_loads import Channel, Limiter, Queue  # noqa: E402
-from redis_wire import TIMEOUT_S, Client, ErrorReply, Word, await_true  # noqa: E402
+sys.path.append(str(pathlib.Path(__file__).resolve().parents[1]))
+from harness import TIMEOUT_S, Cluster, until
+from harness.resp import Argument, Client, ErrorReply
+from redis_loads import Channel, Limiter, Queue
 
 PROGRAM = sys.argv.pop(1)
 DATABASES = (0, 2, 15)
-READS: dict[str, list[Word]] = {"string": ["GET"], "list": ["LRANGE", 0, -1], "set": ["SMEMBERS"], "hash": ["HGETALL"],
+READS: dict[str, list[Argument]] = {"string": ["GET"], "list": ["LRANGE", 0, -1], "set": ["SMEMBERS"], "hash": ["HGETALL"],
                                 "zset": ["ZRANGE", 0, -1, "WITHSCORES"]}
 
 
-def fill(client: Client, command: str, key: Word, words: Sequence[Word]) -> None:
+def fill(client: Client, command: str, key: Argument, words: Sequence[Argument]) -> None:
     for start in range(0, len(words), 2000):
         client(command, key, *words[start:start + 2000])
 
 
 def fill_all_types(client: Client, prefix: bytes, size: int) -> None:
     elements: list[bytes] = [b"", b"\x00\xff\r\n", b'=a,"b"', "\u0101".encode(), *(b"\xfe%d" % i for i in range(size))]
-    scores: list[Word] = ["-inf", "inf", "0.1", "1e-300", *(str(i / 7) for i in range(size))]
+    scores: list[Argument] = ["-inf", "inf", "0.1", "1e-300", *(str(i / 7) for i in range(size))]
     fill(client, "RPUSH", prefix + b"list", elements)
     fill(client, "SADD", prefix + b"set", elements)
     fill(client, "HSET", prefix + b"hash", [word for pair in zip(elements, reversed(elements)) for word in pair])
@@ -43,22 +41,18 @@ class Nodes(unittest.TestCase):
 
     @classmethod
     def setUpClass(cls) -> None:
-        cls.cluster = cls.enterClassContext(Cluster(PROGRAM, door="redis"))
+        cls.cluster = cls.enterClassContext(Cluster(PROGRAM, protocols=["redis"]))
 
     def tearDown(self) -> None:
-        self.assertEqual(self.cluster.ended(), 0)
+        self.cluster.check()
 
     def connect(self, node: int, database: int = 0) -> Client:
-        client = self.enterContext(Client(self.cluster.ports[node]))
+        client = self.enterContext(Client(self.cluster.ports("redis")[node]))
         client("SELECT", database)
         return client
 
-    def endpoints(self) -> list[str]:
-        return [f"127.0.0.1:{port}" for port in self.cluster.peers]
-
-    def cli(self, *words: str) -> bytes:
-        command = [PROGRAM, *words, "--endpoints", ",".join(self.endpoints()), "--timeout", "60"]
-        return subprocess.check_output(command, timeout=TIMEOUT_S)
+    def cli(self, *arguments: str) -> bytes:
+        return bytes(self.cluster.run(*arguments, "--timeout", 60, input=b"").stdout)
 
     def contents(self) -> dict[tuple[int, bytes], tuple[str, Any, int]]:
         """Each key's type, value, and hours to live."""
@@ -79,7 +73,7 @@ class Nodes(unittest.TestCase):
 
 class Failures(Nodes):
     def test_each_node_is_killed_in_turn(self) -> None:
-        ports = self.cluster.ports
+        ports = self.cluster.ports("redis")
         loads = [Limiter(ports), Queue(ports), Channel(ports)]
         for load in loads:
             self.addCleanup(load.stopped.set)
@@ -90,9 +84,9 @@ class Failures(Nodes):
 
         await_progress(ports)
         for node in range(3):
-            self.cluster.kill(node)
+            self.cluster.nodes[node].kill()
             await_progress(ports[:node] + ports[node + 1:])
-            self.cluster.start(node)
+            self.cluster.nodes[node].start()
             await_progress(ports)
         for load in loads:
             with self.subTest(type(load).__name__):
@@ -103,16 +97,9 @@ class Restores(Nodes):
     def test_a_backup_keeps_large_collections(self) -> None:
         fill_all_types(self.connect(0), b"large ", 5000)
         fill_all_types(self.connect(1, 2), b"other ", 500)
-        before, backups = self.contents(), f"{self.cluster.place}/backups"
+        before, backups = self.contents(), f"{self.cluster.directory}/backups"
         self.cli("backup", backups)
-        for node in range(3):
-            self.cluster.kill(node)
-            shutil.rmtree(f"{self.cluster.place}/n{node + 1}")
-        founders = ",".join(f"n{i + 1}={each}" for i, each in enumerate(self.endpoints()))
-        subprocess.check_output([PROGRAM, "restore", backups, "--data", self.cluster.place, "--founders", founders])
-        for node in range(3):
-            self.cluster.start(node)
-        self.cluster.await_ready()
+        self.cluster.restore(backups)
         self.assert_contents(before)
         self.assertEqual(self.connect(2)("RPUSH", "large list", "more"), len(before[0, b"large list"][1]) + 1)
 
@@ -129,7 +116,7 @@ class AcrossNodes(Nodes):
             self.clients[0]("DEL", key)
 
     def await_blocked(self, node: int, count: int) -> None:
-        await_true(f"{count} blocked clients", lambda: b"blocked_clients:%d\r" % count in self.clients[node]("INFO", "clients"))
+        until(f"{count} blocked clients", lambda: b"blocked_clients:%d\r" % count in self.clients[node]("INFO", "clients"))
 
     def block(self, node: int, key: str, count: int) -> Client:
         """Returns the node's `count`th blocked client."""
@@ -201,8 +188,8 @@ class AcrossNodes(Nodes):
     def test_an_endless_script_ends_and_delays_nobody(self) -> None:
         endless, answered = self.connect(0), 0
         endless.send("EVAL", "while true do end", 0)
-        until = time.monotonic() + TIMEOUT_S
-        while not select.select([endless.socket], [], [], 0)[0] and time.monotonic() < until:
+        deadline = time.monotonic() + TIMEOUT_S
+        while not select.select([endless.socket], [], [], 0)[0] and time.monotonic() < deadline:
             answered = self.clients[0]("INCR", "meanwhile")
         with self.assertRaisesRegex(ErrorReply, "script"):
             endless.reply()
@@ -237,7 +224,7 @@ class AcrossNodes(Nodes):
                     client("EXPIRE", prefix + b"mortal " + kind.encode(), hours * 3600)
         before = self.contents()
         self.assertEqual(len(before), len(DATABASES) * len(READS) * 4)
-        files = {form: pathlib.Path(self.cluster.place, f"export.{form}") for form in ("jsonl", "csv")}
+        files = {form: pathlib.Path(self.cluster.directory, f"export.{form}") for form in ("jsonl", "csv")}
         for form, file in files.items():
             file.write_bytes(self.cli("export", "", "--format", form))
         for form, file in files.items():

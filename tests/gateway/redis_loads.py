@@ -10,7 +10,8 @@ import time
 from collections.abc import Callable
 from typing import Any
 
-from redis_wire import Client, Refused, Unanswered, Word, await_true
+from harness import until
+from harness.resp import Argument, Client, Refused, Unanswered
 
 PAUSE_S = 0.003
 
@@ -22,7 +23,7 @@ class Caller:
         self.port = port
         self.client: Client | None = None
 
-    def __call__(self, *words: Word) -> Any:
+    def __call__(self, *words: Argument) -> Any:
         time.sleep(PAUSE_S)
         try:
             self.client = self.client or Client(self.port)
@@ -57,8 +58,8 @@ class Load(abc.ABC):
 
     def await_progress(self, ports: list[int]) -> None:
         goals = {port: self.progress[port] + 20 for port in ports}
-        await_true(f"progress of {type(self).__name__}",
-                   lambda: self.failures or all(self.progress[port] >= goal for port, goal in goals.items()))
+        until(f"progress of {type(self).__name__}",
+              lambda: self.failures or all(self.progress[port] >= goal for port, goal in goals.items()))
         if self.failures:
             raise self.failures[0]
 
@@ -206,8 +207,8 @@ class Channel(Sending):
     def check(self) -> None:
         for subscription in self.subscriptions:
             due = [text for text in self.acknowledged if self.begun[text] > subscription.since]
-            await_true("all messages, or the end of the subscription",
-                       lambda: not subscription.is_open or set(due) <= set(subscription.received))
+            until("all messages, or the end of the subscription",
+                  lambda: not subscription.is_open or set(due) <= set(subscription.received))  # noqa: B023
             self.check_received(subscription.received)
             # A node learns of a gap within a moment, so later messages can arrive before it disconnects.
             got = list(filter(set(self.acknowledged).__contains__, subscription.received))

@@ -6,16 +6,12 @@
 KAHUNA is the program. The gRPC packages are installed into FOLDER; ends with 77 when that fails.
 """
 import pathlib
-import shutil
-import socket
-import subprocess
 import sys
-import tempfile
-import time
 from typing import Any
 
-sys.path.insert(0, str(pathlib.Path(__file__).resolve().parent.parent))
-from packages import Missing, python_packages  # noqa: E402
+sys.path.append(str(pathlib.Path(__file__).resolve().parents[1]))
+from harness import TIMEOUT_S, Cluster, until
+from harness.packages import Missing, python_packages
 
 PACKAGES = "grpcio==1.85.1", "grpcio-reflection==1.85.1", "grpcio-health-checking==1.85.1", "protobuf==7.36.2"
 try:
@@ -29,12 +25,6 @@ from google.protobuf import json_format, message_factory  # noqa: E402
 from google.protobuf.descriptor_pool import DescriptorPool  # noqa: E402
 from grpc_health.v1 import health_pb2, health_pb2_grpc  # noqa: E402
 from grpc_reflection.v1alpha.proto_reflection_descriptor_database import ProtoReflectionDescriptorDatabase  # noqa: E402
-
-
-def free_port() -> int:
-    with socket.socket() as found:
-        found.bind(("127.0.0.1", 0))
-        return int(found.getsockname()[1])
 
 
 class Services:
@@ -78,29 +68,12 @@ def check(channel: grpc.Channel) -> None:
 
 def main() -> None:
     first = int(sys.argv[3]) if len(sys.argv) > 3 else 0
-    listen, http = (f"127.0.0.1:{first + place if first else free_port()}" for place in range(2))
-    data = tempfile.mkdtemp(prefix="kahuna-grpc-")
-    node = subprocess.Popen([sys.argv[1], "server", "--name", "n1", "--listen", listen, "--http", http,
-                             "--data", f"{data}/n1", "--founders", f"n1={listen}"], stdout=subprocess.DEVNULL)
-    try:
-        with grpc.insecure_channel(http) as channel:
-            health = health_pb2_grpc.HealthStub(channel)
-            until = time.time() + 60
-            while True:
-                try:
-                    reply = health.Check(health_pb2.HealthCheckRequest(), wait_for_ready=True, timeout=60)
-                    if reply.status == health_pb2.HealthCheckResponse.SERVING:
-                        break
-                except grpc.RpcError as error:
-                    if time.time() > until:
-                        raise error
-                time.sleep(0.1)
-            check(channel)
-        print("the services are as they describe themselves")
-    finally:
-        node.kill()
-        node.wait()
-        shutil.rmtree(data, ignore_errors=True)
+    with (Cluster(sys.argv[1], 1, protocols=["http"], first_port=first) as cluster,
+          grpc.insecure_channel(cluster.endpoints("http")) as channel):
+        health, request = health_pb2_grpc.HealthStub(channel), health_pb2.HealthCheckRequest()
+        until("the node serves", lambda: health.Check(request, timeout=TIMEOUT_S).status == health_pb2.HealthCheckResponse.SERVING)
+        check(channel)
+    print("the services are as they describe themselves")
 
 
 if __name__ == "__main__":

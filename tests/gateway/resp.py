@@ -11,47 +11,15 @@ another node; "about": 5 allows a number that far off; "order": false takes a li
 but no error. Where this product answers otherwise on purpose, "ours" has the reply and "why" the reason.
 """
 import json
-import os
-import socket
+import pathlib
 import sys
 import time
 
-HERE = os.path.dirname(os.path.abspath(__file__))
-sys.path.insert(0, os.path.dirname(HERE))
-from nodes import Cluster  # noqa: E402
+sys.path.append(str(pathlib.Path(__file__).resolve().parents[1]))
+from harness import Cluster
+from harness.resp import Client
 
-
-class Connection:
-    def __init__(self, address):
-        host, port = address.rsplit(":", 1)
-        self.socket = socket.create_connection((host, int(port)), timeout=20)
-        self.file = self.socket.makefile("rb")
-
-    def send(self, words):
-        parts = [word.encode() for word in words]
-        self.socket.sendall(b"*%d\r\n" % len(parts) + b"".join(b"$%d\r\n%s\r\n" % (len(p), p) for p in parts))
-        return self.reply()
-
-    def reply(self):
-        line = self.file.readline()
-        if not line:
-            return "closed"
-        kind, rest = line[:1], line[1:].rstrip(b"\r\n").decode(errors="replace")
-        if kind in b"+-":
-            return kind.decode() + rest
-        if kind == b":":
-            return int(rest)
-        if kind == b"_":
-            return None
-        if kind == b"$":
-            if int(rest) < 0:
-                return None
-            return {"bulk": self.file.read(int(rest) + 2)[:-2].decode(errors="backslashreplace")}
-        if kind == b"*":
-            return None if int(rest) < 0 else [self.reply() for _ in range(int(rest))]
-        if kind == b"%":
-            return {"map": [[self.reply(), self.reply()] for _ in range(int(rest))]}
-        raise AssertionError(f"no reply begins like {line!r}")
+HERE = pathlib.Path(__file__).resolve().parent
 
 
 def in_order(reply):
@@ -77,8 +45,8 @@ def replay(addresses):
         time.sleep(line.get("wait_ms", 0) / 1000)
         number = line.get("on", 1)
         if number not in connections:
-            connections[number] = Connection(addresses[(number - 1) % len(addresses)])
-        got = connections[number].send(line["send"])
+            connections[number] = Client(addresses[(number - 1) % len(addresses)])
+        got = connections[number].record(*line["send"])
         if got == "closed":
             del connections[number]
         want = line.get("ours", line["reply"])
@@ -100,17 +68,17 @@ def as_recorded(reply):
 
 def replay_scripts(address):
     """How many runs of the scripts of lock libraries differ from those of record_scripts.py."""
-    send, wrong = Connection(address).send, 0
+    send, wrong = Client(address).record, 0
     for script in map(json.loads, open(f"{HERE}/vectors/redis_scripts.jsonl", encoding="utf-8")):
-        assert send(["SCRIPT", "LOAD", script["text"]]) == {"bulk": script["sha1"]}
+        assert send("SCRIPT", "LOAD", script["text"]) == {"bulk": script["sha1"]}
         for run in script["runs"]:
-            send(["DEL", "a", "b"])
+            send("DEL", "a", "b")
             for key, (value, ms) in run["before"].items():
-                send(["SET", key, value] + (["PX", str(ms)] if ms else []))
-            reply = send(["EVALSHA", script["sha1"], str(len(run["keys"])), *run["keys"], *script["args"]])
+                send("SET", key, value, *(["PX", str(ms)] if ms else []))
+            reply = send("EVALSHA", script["sha1"], str(len(run["keys"])), *run["keys"], *script["args"])
             reply = round(reply, -5) if isinstance(reply, int) and reply > 1000 else reply
-            left = {key: send(["PTTL", key]) for key in "ab"}
-            after = {key: [send(["GET", key])["bulk"], round(ms, -5) if ms > 0 else None] for key, ms in left.items() if ms != -2}
+            left = {key: send("PTTL", key) for key in "ab"}
+            after = {key: [send("GET", key)["bulk"], round(ms, -5) if ms > 0 else None] for key, ms in left.items() if ms != -2}
             if (as_recorded(reply), after) != (run["reply"], run["after"]):
                 wrong += 1
                 print(f"{script['library'][0]}: {reply} and {after}, not {run}")
@@ -120,10 +88,8 @@ def replay_scripts(address):
 def main():
     if sys.argv[1] == "--server":
         return 1 if replay([sys.argv[2]]) else 0
-    with Cluster(sys.argv[1], int(sys.argv[2]) if len(sys.argv) > 2 else None, door="redis") as cluster:
-        wrong = replay([f"127.0.0.1:{port}" for port in cluster.ports])
-        wrong += replay_scripts(f"127.0.0.1:{cluster.ports[0]}")
-        return 1 if wrong + cluster.ended() else 0
+    with Cluster(sys.argv[1], protocols=["redis"], first_port=int(sys.argv[2]) if len(sys.argv) > 2 else None) as cluster:
+        return 1 if replay(cluster.ports("redis")) + replay_scripts(cluster.ports("redis")[0]) else 0
 
 
 if __name__ == "__main__":

@@ -1,17 +1,17 @@
 #!/usr/bin/env python3
-"""Starts a cluster of three nodes, and has them answer the recorded requests of one file, each the next one.
+"""Starts a cluster of three nodes, which take turns to answer the recorded requests.
 
-    rest.py KAHUNA FILE.jsonl [FIRST_PORT]
+    rest.py KAHUNA FILE.jsonl... [FIRST_PORT]
 
-KAHUNA is the program. Each file needs an empty cluster, which is gone afterwards.
+KAHUNA is the program. The files share the cluster. keys.jsonl and scripts.jsonl use the same keys, so they need separate runs.
+ranges.jsonl splits partitions, so it comes last.
 """
-import os
+import pathlib
 import sys
 
-HERE = os.path.dirname(os.path.abspath(__file__))
-sys.path[:0] = [HERE, os.path.dirname(HERE)]
-import replay  # noqa: E402
-from nodes import Cluster  # noqa: E402
+sys.path.append(str(pathlib.Path(__file__).resolve().parents[1]))
+import replay
+from harness import Cluster
 
 
 class Everywhere(replay.Replay):
@@ -28,10 +28,10 @@ class Everywhere(replay.Replay):
 
 
 def main():
-    program, path = sys.argv[1:3]
-    with Cluster(program, int(sys.argv[3]) if len(sys.argv) > 3 else None) as cluster:
-        wrong = Everywhere([f"127.0.0.1:{port}" for port in cluster.ports]).run(path)
-        return 1 if wrong + cluster.ended() else 0
+    program, *paths = sys.argv[1:]
+    first_port = int(paths.pop()) if paths[-1].isdigit() else None
+    with Cluster(program, protocols=["http"], first_port=first_port) as cluster:
+        return 1 if sum(Everywhere(cluster.addresses("http")).run(path) for path in paths) else 0
 
 
 if __name__ == "__main__":

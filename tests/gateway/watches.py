@@ -3,33 +3,27 @@
 import http.client
 import json
 import pathlib
-import shutil
 import signal
 import subprocess
 import sys
 import unittest
 from typing import Any
 
-sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[1]))
-from nodes import Cluster  # noqa: E402
+sys.path.append(str(pathlib.Path(__file__).resolve().parents[1]))
+from harness import TIMEOUT_S, Cluster, spawn
 
 PROGRAM = sys.argv.pop(1)
-TIMEOUT_S = 90
 
 
 class Watches(unittest.TestCase):
     def setUp(self) -> None:
-        self.cluster = self.enterContext(Cluster(PROGRAM))
-        self.endpoints = [f"127.0.0.1:{port}" for port in self.cluster.peers]
+        self.cluster = self.enterContext(Cluster(PROGRAM, protocols=["http"], client_flags=["--timeout", 60]))
 
-    def words(self, *words: str) -> list[str]:
-        return [PROGRAM, *words, "--endpoints", ",".join(self.endpoints), "--timeout", "60"]
-
-    def cli(self, *words: str, feed: str = "") -> str:
-        return subprocess.check_output(self.words(*words), input=feed, text=True, timeout=TIMEOUT_S)
+    def cli(self, *arguments: str, feed: str = "") -> str:
+        return str(self.cluster.run(*arguments, input=feed).stdout)
 
     def request(self, node: int, method: str, path: str, **more: Any) -> http.client.HTTPResponse:
-        connection = http.client.HTTPConnection("127.0.0.1", self.cluster.ports[node], timeout=TIMEOUT_S)
+        connection = http.client.HTTPConnection("127.0.0.1", self.cluster.ports("http")[node], timeout=TIMEOUT_S)
         self.addCleanup(connection.close)
         connection.request(method, path, **more)
         return connection.getresponse()
@@ -55,8 +49,8 @@ class Watches(unittest.TestCase):
 
     def follow(self) -> "subprocess.Popen[str]":
         """Returns a `kahuna watch` that has begun."""
-        words = self.words("watch", "w/", "--prefix", "--progress", "--json")
-        command = self.enterContext(subprocess.Popen(words, stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True))
+        arguments = self.cluster.command("watch", "w/", "--prefix", "--progress", "--json")
+        command = self.enterContext(spawn(arguments, stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True))
         self.addCleanup(command.kill)
         assert command.stdout and "progress" in command.stdout.readline()
         return command
@@ -84,10 +78,8 @@ class Watches(unittest.TestCase):
                 self.cluster.nodes[node].send_signal(how)
             for node in nodes:
                 self.cluster.nodes[node].wait(TIMEOUT_S)
-            for node in nodes:
-                self.cluster.start(node)
-            self.cluster.await_ready()
-        self.cluster.kill(2)
+            self.cluster.start()
+        self.cluster.nodes[2].kill()
         self.cluster.await_ready()
         self.assertCountEqual(self.keys(self.watch(0, token), len(written)), written)
         assert command.stdout
@@ -103,33 +95,26 @@ class Watches(unittest.TestCase):
         token = self.block(streams[0])["id"]
         self.block(streams[0])  # the next one comes after an idle time
         for node in 1, 2:
-            self.cluster.nodes[node].send_signal(signal.SIGSTOP)
+            self.cluster.nodes[node].pause()
         for stream in streams:
             self.assertEqual(self.events(stream, 1)[0]["event"], "end")
         self.assertEqual([json.loads(each["data"])["frame"] for each in self.events(frames, 2)], [6, 3])
         self.assertEqual(self.watch(0, token).status, 503)
 
     def test_a_restore_ends_every_watch(self) -> None:
-        backups = f"{self.cluster.place}/backups"
+        backups = f"{self.cluster.directory}/backups"
         self.cli("backup", backups)
         token, command = self.block(self.watch(0))["id"], self.follow()
         version = json.loads(self.cli("put", "w/lost", "1", "--json"))["version"]
-        for node in range(3):
-            self.cluster.kill(node)
-            shutil.rmtree(f"{self.cluster.place}/n{node + 1}")
-        founders = ",".join(f"n{i + 1}={each}" for i, each in enumerate(self.endpoints))
-        subprocess.check_output([PROGRAM, "restore", backups, "--data", self.cluster.place, "--founders", founders])
-        for node in range(3):
-            self.cluster.start(node)
-        self.cluster.await_ready()
+        self.cluster.restore(backups)
         self.assertIn("another cluster", command.communicate(timeout=TIMEOUT_S)[0])
         self.assertNotEqual(command.returncode, 0)
         # The first release's tokens name no cluster, and their positions may lie ahead of the new logs.
         released = token.split(".")[0] + "".join(f".{partition:x}-ffff" for partition in range(1, 17))
         for old in token, released:
             self.assertEqual(self.watch(1, old).status, 410)
-        ended = subprocess.run(self.words("watch", "w/lost", "--from", version), capture_output=True, timeout=TIMEOUT_S)
-        self.assertIn(b"restored", ended.stderr)
+        ended = self.cluster.run("watch", "w/lost", "--from", version, check=False)
+        self.assertIn("restored", ended.stderr)
         stream = self.watch(2)
         self.cli("put", "w/new", "1")
         self.assertEqual(self.keys(stream, 1), ["w/new"])

@@ -1,6 +1,7 @@
 #!/usr/bin/env python3
 """stories.py KAHUNA: a real node refuses requests that cannot be meant, shows any name, and outlasts slow readers."""
 import base64
+import contextlib
 import http.client
 import json
 import os
@@ -13,16 +14,19 @@ import tempfile
 import time
 import unittest
 import urllib.parse
+from concurrent.futures import ThreadPoolExecutor
+
+sys.path.append(str(pathlib.Path(__file__).resolve().parents[1]))
+from harness import Cluster, spawn, until
+import kahuna
 
 HERE = pathlib.Path(__file__).resolve().parent
-sys.path[:0] = [str(HERE.parent), str(HERE.parent.parent / "clients/python/src")]
-import kahuna  # noqa: E402
-from nodes import free_ports  # noqa: E402
-
 PROGRAM = os.path.abspath(sys.argv.pop(1))
-NATIVE, HTTP = (f"127.0.0.1:{port}" for port in free_ports(2))
-RETENTION_S = 10
-os.environ["KAHUNA_ENDPOINTS"] = NATIVE
+RETENTION_S = 10  # the least that a node accepts
+FLAGS = ["--partitions", 2, "--retention-s", RETENTION_S, "--flush-mib", 1]
+CLUSTER = Cluster(PROGRAM, 1, protocols=["http"], flags=FLAGS)
+HTTP = CLUSTER.endpoints("http")
+os.environ["KAHUNA_ENDPOINTS"] = CLUSTER.endpoints()
 NAMES = [b"n/a", b"n/a ", b"n/a\n", b"n/a\\n", b"n/a\x1b[2J", b"n/a\xc2\x9b", b"n/a\xe2\x80\x8b", b"n/a\xfe", b"n/a\xff"]
 SHOWN = ["n/a", r'"n/a\n"', r'"n/a\x1b[2J"', '"n/a "', r"n/a\n", r'"n/a\u009b"', r'"n/a\u200b"', r'"n/a\xfe"', r'"n/a\xff"']
 
@@ -70,10 +74,7 @@ def dashboard(kind: str, name: str) -> list[list[str]]:
 
 
 def setUpModule() -> None:
-    place = unittest.enterModuleContext(tempfile.TemporaryDirectory(prefix="kahuna-input-"))
-    words = f"server --data {place} --listen {NATIVE} --http {HTTP} --partitions 2 --retention-s {RETENTION_S} --flush-mib 1"
-    node = unittest.enterModuleContext(subprocess.Popen([PROGRAM, *words.split()], stderr=subprocess.DEVNULL))
-    unittest.addModuleCleanup(node.kill)
+    unittest.enterModuleContext(CLUSTER)
     for name in NAMES:
         cli("put", name, name)
 
@@ -165,30 +166,36 @@ class Names(unittest.TestCase):
 class SlowReaders(unittest.TestCase):
     def test_listings_outlast_the_retention(self) -> None:
         names = [f"slow/{i:04}" + "." * 200 for i in range(2500)]
-        cli("import", "-", given="".join(json.dumps({"key": name, "value": "v"}) + "\n" for name in names).encode())
-        db = self.enterContext(kahuna.Client(timeout=60))
+        entries = "".join(json.dumps({"key": name, "value": "v"}) + "\n" for name in names)
         readers = [command("list", "slow/"), command("export", "slow/"), command("scan", "slow", "--as-of", "0s")]
         bundle = ["esbuild", "--bundle", "--platform=node", "--log-level=error"]
         script = self.enterContext(tempfile.NamedTemporaryFile(suffix=".cjs"))
         subprocess.run(bundle, input=TYPESCRIPT_READER, stdout=script, cwd=HERE.parent.parent, check=True)
         readers.append(["node", script.name])
-        # The oldest hold protects the others too, so each reader has its own turn.
-        for words in (*readers, None):
-            earlier = db.now()
-            time.sleep(0.2)
-            reader = subprocess.Popen(words, stdout=subprocess.PIPE) if words else None
-            lines = iter(self.enterContext(reader).stdout or ()) if reader else db.keys("slow/")
-            next(lines)
-            time.sleep(RETENTION_S + 2)
-            self.await_loss_of(db, earlier)
-            self.assertEqual(1 + sum(1 for _ in lines), len(names), words)
+
+        def read_slowly(reader: list[str | bytes] | None) -> None:
+            with (Cluster(PROGRAM, 1, flags=FLAGS) as cluster, kahuna.Client(cluster.endpoints(), timeout=60) as db,
+                  contextlib.ExitStack() as stack):
+                cluster.run("import", "-", "--timeout", 60, input=entries)
+                earlier = db.now()
+                time.sleep(0.2)
+                environment = os.environ | {"KAHUNA_ENDPOINTS": cluster.endpoints()}
+                process = stack.enter_context(spawn(reader, stdout=subprocess.PIPE, env=environment)) if reader else None
+                lines = iter(process.stdout or ()) if process else db.keys("slow/")
+                next(lines)
+                time.sleep(RETENTION_S + 2)
+                self.await_loss_of(db, earlier)
+                self.assertEqual(1 + sum(1 for _ in lines), len(names), reader)
+
+        # The oldest hold protects the others too, so each reader has its own node.
+        with ThreadPoolExecutor(len(readers) + 1) as pool:
+            list(pool.map(read_slowly, [*readers, None]))
 
     def test_a_deletion_outlasts_the_retention_and_spares_later_writes(self) -> None:
         cli("import", "-", given=b"key,value\n" + b"".join(b"doomed/%05d,v\n" % i for i in range(50000)))
         db = self.enterContext(kahuna.Client(timeout=60))
-        deletion = self.enterContext(subprocess.Popen(command("delete", "--prefix", "doomed/"), stdout=subprocess.DEVNULL))
-        while db.get("doomed/00000"):
-            pass
+        deletion = self.enterContext(spawn(command("delete", "--prefix", "doomed/"), stdout=subprocess.DEVNULL))
+        until("the deletion begins", lambda: not db.get("doomed/00000"), interval_s_max=0.002)
         deletion.send_signal(signal.SIGSTOP)
         try:
             for key in ("doomed/49999", "doomed/new"):
@@ -200,9 +207,10 @@ class SlowReaders(unittest.TestCase):
 
     def test_a_pause_in_a_pipe_counts_against_no_timeout(self) -> None:
         cli("import", "-", given=b"key,value\n" + b"".join(b"paused/%04d,%s\n" % (i, b"v" * 999) for i in range(600)))
-        for line, last in (("$0 scan paused --timeout 10 | (sleep 11; wc -l)", b"600\n"),
-                           ("(echo get ready; sleep 11; echo :exists paused/0000) | $0 shell --keep-going --timeout 10", b"yes\n")):
-            self.assertEqual(subprocess.run(["sh", "-c", line, PROGRAM], capture_output=True).stdout, last)
+        lines = ["$0 scan paused --timeout 10 | (sleep 11; wc -l)",
+                 "(echo get ready; sleep 11; echo :exists paused/0000) | $0 shell --keep-going --timeout 10"]
+        pipes = [spawn(["sh", "-c", line, PROGRAM], stdout=subprocess.PIPE, stderr=subprocess.PIPE) for line in lines]
+        self.assertEqual([pipe.communicate()[0] for pipe in pipes], [b"600\n", b"yes\n"])
 
     def test_only_a_readable_time_is_held(self) -> None:
         for when in ("2001-01-01", "2199-01-01"):

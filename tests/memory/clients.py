@@ -6,16 +6,11 @@ import pathlib
 import re
 import socket
 import struct
-import subprocess
-import sys
-import tempfile
-import time
 
-sys.path.insert(0, str(pathlib.Path(__file__).parent.parent))
-from nodes import free_ports  # noqa: E402
+from harness import Cluster, Node, address, spawn
+from harness.http2 import DATA, HEADERS, MAGIC, PING, RESET, SETTINGS, WINDOW_UPDATE, field, frame, head
 
 MIB = 1 << 20
-DATA, HEADERS, RESET, SETTINGS, PING, WINDOW_UPDATE = 0, 1, 3, 4, 6, 8
 BATCH = "/KeyValuer/BatchClientKeyValueRequests"
 
 
@@ -23,48 +18,33 @@ def b64(data: bytes) -> str:
     return base64.b64encode(data).decode()
 
 
-class Node:
+class SingleNode(Cluster):
     """With `has_users`, `token` is that of a user who may write everything."""
 
     def __init__(self, program: str, *flags: str, has_users: bool = False) -> None:
-        self.program, self.token = program, ""
-        self.place = tempfile.TemporaryDirectory(prefix="kahuna-memory-")
-        self.native, self.http, self.redis, self.etcd = free_ports(4)
-        words = [program, "server", "--name", "n1", "--data", f"{self.place.name}/data", "--partitions", "2",
-                 "--log-level", "error", "--audit-log", "/dev/null", *flags]
-        for flag, port in (("listen", self.native), ("http", self.http), ("redis", self.redis), ("etcd", self.etcd)):
-            words += [f"--{flag}", f"127.0.0.1:{port}"]
-        password = pathlib.Path(self.place.name, "password")
-        password.write_text("root-password", encoding="ascii")
-        self.as_root = ["--user", "root", "--password-file", str(password)] if has_users else []
-        self.process = subprocess.Popen(words + (["--root-password-file", str(password)] if has_users else []))
+        super().__init__(program, 1, protocols=["http", "redis", "etcd"], client_flags=["--timeout", 60],
+                         flags=["--partitions", 2, "--log-level", "error", "--audit-log", "/dev/null", *flags])
+        self.native, self.http, self.redis, self.etcd = self.nodes[0].ports.values()
+        self.has_users, self.token = has_users, ""
+        if has_users:
+            password = self.directory / "password"
+            password.write_text("root-password", encoding="ascii")
+            self.nodes[0].flags += ["--root-password-file", password]
+            self.client_flags += ["--user", "root", "--password-file", password]
 
-    def __enter__(self) -> "Node":
-        deadline = time.monotonic() + 120
-        while not self.is_ready():
-            assert self.process.poll() is None and time.monotonic() < deadline, "the node does not start"
-            time.sleep(0.1)
-        if self.as_root:
-            for words in ("role add all", "user add ada --no-password", "user grant ada all"):
-                self.run(*words.split())
+    def start(self) -> None:
+        super().start()
+        if self.has_users:
+            for command in ("role add all", "user add ada --no-password", "user grant ada all"):
+                self.run(*command.split())
             self.run("role", "grant", "all", "admin", "")
-            self.token = self.run("user", "add-token", "ada", "test").strip()
-        return self
+            self.token = self.run("user", "add-token", "ada", "test").stdout.strip()
 
-    def __exit__(self, *_: object) -> None:
-        self.process.kill()
-        self.process.wait()
-        self.place.cleanup()
-
-    def is_ready(self) -> bool:
+    def serves(self, node: Node) -> bool:
         try:
             return self.ask("GET", "/readyz")[0] == 200
         except OSError:
             return False
-
-    def run(self, *words: str) -> str:
-        return subprocess.run([self.program, *words, "--endpoints", f"127.0.0.1:{self.native}", *self.as_root],
-                              check=True, capture_output=True, text=True).stdout
 
     def ask(self, method: str, path: str, body: object = None, port: int = 0) -> tuple[int, bytes]:
         connection = http.client.HTTPConnection("127.0.0.1", port or self.http, timeout=120)
@@ -83,20 +63,18 @@ class Node:
 
     def memory(self, field: str) -> int:
         """In bytes. VmRSS: now. VmHWM: the most since reset_peak()."""
-        found = re.search(rf"{field}:\s*(\d+) kB", pathlib.Path(f"/proc/{self.process.pid}/status").read_text("ascii"))
-        assert found, field
-        return int(found[1]) << 10
+        return int(self.nodes[0].memory_mib(field) * MIB)
 
     def reset_peak(self) -> int:
-        pathlib.Path(f"/proc/{self.process.pid}/clear_refs").write_text("5", encoding="ascii")
+        pathlib.Path(f"/proc/{self.nodes[0].pid}/clear_refs").write_text("5", encoding="ascii")
         return self.memory("VmRSS")
 
     def record_native(self, token: str, *words: str) -> list[bytes]:
         """The frames that `kahuna WORDS` sends, up to its first request: a relay records them."""
         frames: list[bytes] = []
         with socket.create_server(("127.0.0.1", 0)) as relay, connect(self.native) as node:
-            command = [self.program, *words, "--endpoints", f"127.0.0.1:{relay.getsockname()[1]}"]
-            with subprocess.Popen(command, env={"KAHUNA_TOKEN": token} if token else {}) as program:
+            command = [self.program, *words, "--endpoints", address(relay.getsockname()[1])]
+            with spawn(command, env={"KAHUNA_TOKEN": token} if token else {}) as program:
                 with relay.accept()[0] as client:
                     frames.append(read_frame(client))
                     node.sendall(frames[0])
@@ -128,25 +106,6 @@ def read_frame(connection: socket.socket) -> bytes:
     return header + read_exactly(connection, (int.from_bytes(header[:4], "little") + 7) & ~7)
 
 
-def resp(*words: bytes) -> bytes:
-    return b"*%d\r\n" % len(words) + b"".join(b"$%d\r\n%s\r\n" % (len(word), word) for word in words)
-
-
-def varint(number: int) -> bytes:
-    number &= 2**64 - 1
-    return bytes([number]) if number < 128 else bytes([number & 127 | 128]) + varint(number >> 7)
-
-
-def field(number: int, value: int | bytes) -> bytes:
-    if isinstance(value, int):
-        return varint(number << 3) + varint(value)
-    return varint(number << 3 | 2) + varint(len(value)) + value
-
-
-def message(payload: bytes) -> bytes:
-    return b"\0" + struct.pack(">I", len(payload)) + payload
-
-
 def grpc_get(key: bytes) -> bytes:
     return field(4, key) + field(5, -1) + field(6, 1)
 
@@ -163,14 +122,14 @@ class Http2:
         self.credit, self.first_credit = {0: 65535}, 0
         self.received: dict[int, int] = {}  # bytes of each answer's body
         self.ended: set[int] = set()
-        connection.sendall(b"PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n")
+        connection.sendall(MAGIC)
         self.send_frame(SETTINGS, 0, 0, struct.pack(">HI", 4, window))
         self.send_frame(WINDOW_UPDATE, 0, 0, struct.pack(">I", 2**31 - 65536))
         while not self.first_credit:
             self.read()
 
     def send_frame(self, kind: int, flags: int, stream: int, payload: bytes = b"") -> None:
-        self.connection.sendall(len(payload).to_bytes(3, "big") + struct.pack(">BBI", kind, flags, stream) + payload)
+        self.connection.sendall(frame(kind, flags, stream, payload))
 
     def read(self) -> None:
         header = read_exactly(self.connection, 9)
@@ -190,11 +149,8 @@ class Http2:
     def open(self, path: str, content_type: str = "application/grpc", method: str = "POST") -> int:
         self.last += 2
         self.credit[self.last], self.received[self.last] = self.first_credit, 0
-        headers = {":method": method, ":scheme": "http", ":path": path, ":authority": "127.0.0.1",
-                   "content-type": content_type} | ({"authorization": f"Bearer {self.token}"} if self.token else {})
-        self.send_frame(HEADERS, 4, self.last, b"".join(
-            bytes([0, len(name)]) + name.encode() + bytes([len(value)]) + value.encode()
-            for name, value in headers.items()))
+        login = {"authorization": f"Bearer {self.token}"} if self.token else {}
+        self.connection.sendall(head(self.last, method, path, content_type=content_type, **login))
         return self.last
 
     def send(self, stream: int, data: bytes, ends: bool = True) -> None:

@@ -9,6 +9,7 @@ served meanwhile, and the count returns to zero. The seed draws the behaviours a
 import contextlib
 import http.client
 import json
+import pathlib
 import random
 import socket
 import struct
@@ -17,7 +18,11 @@ import threading
 import time
 from collections.abc import Callable
 
-from clients import BATCH, MIB, Http2, Node, b64, batch_get, connect, field, grpc_get, message, read_frame, resp
+sys.path.append(str(pathlib.Path(__file__).resolve().parents[1]))
+from clients import BATCH, MIB, Http2, SingleNode, b64, batch_get, connect, grpc_get, read_frame
+from harness import until
+from harness.http2 import field, message
+from harness.resp import encode
 
 BUDGET = 64 * MIB
 THREADS, ROUNDS, KEYS = 24, 8, 24
@@ -28,7 +33,7 @@ OVERHEAD = BUDGET + THREADS * CONNECTIONS_MAX * (256 << 10)
 class Client:
     """One thread. Its connections stay open until it has too many, or all threads have ended."""
 
-    def __init__(self, node: Node, seed: str, recorded: dict[str, list[bytes]]) -> None:
+    def __init__(self, node: SingleNode, seed: str, recorded: dict[str, list[bytes]]) -> None:
         self.node, self.random, self.recorded = node, random.Random(seed), recorded
         self.connections: list[socket.socket] = []
         self.token = ""
@@ -44,7 +49,7 @@ class Client:
 
     def redis(self) -> socket.socket:
         connection = self.connect(self.node.redis)
-        connection.sendall(resp(b"AUTH", self.token.encode()) if self.token else b"")
+        connection.sendall(encode(b"AUTH", self.token.encode()) if self.token else b"")
         return connection
 
     def post(self, path: str, body: bytes, port: int = 0, missing: int = 0) -> socket.socket:
@@ -158,24 +163,24 @@ def etcd_json_range(client: Client) -> None:
 
 def redis_half_command(client: Client) -> None:
     words = client.random.choice([[bytes(MIB)] * 3, [b""] * 90_000])
-    client.redis().sendall(resp(b"MGET", *words)[:-3])
+    client.redis().sendall(encode(b"MGET", *words)[:-3])
 
 
 def redis_unread_values(client: Client) -> None:
-    client.redis().sendall(resp(b"GET", b"big/0") * client.size(1000))
+    client.redis().sendall(encode(b"GET", b"big/0") * client.size(1000))
 
 
 def redis_many_keys(client: Client) -> None:
     large = [b"big/%d" % i for i in range(KEYS)]
     keys = client.random.choice([large, large[:1] * 1000, [b"none/%d" % i for i in range(10_000)]])
-    client.redis().sendall(resp(b"MGET", *keys) * 4)
+    client.redis().sendall(encode(b"MGET", *keys) * 4)
 
 
 def redis_small_commands_with_large_results(client: Client) -> None:
     commands = client.random.choice([
-        [resp(b"HMGET", b"hash", *[b"field"] * 1000)],
-        [resp(b"MULTI"), resp(b"GET", b"big/0") * 1000, resp(b"EXEC")],
-        [resp(b"MULTI"), *(resp(b"APPEND", b"big/%d" % (i % KEYS), b"x") for i in range(100)), resp(b"EXEC")]])
+        [encode(b"HMGET", b"hash", *[b"field"] * 1000)],
+        [encode(b"MULTI"), encode(b"GET", b"big/0") * 1000, encode(b"EXEC")],
+        [encode(b"MULTI"), *(encode(b"APPEND", b"big/%d" % (i % KEYS), b"x") for i in range(100)), encode(b"EXEC")]])
     client.redis().sendall(b"".join(commands))
 
 
@@ -200,8 +205,8 @@ def script_with_many_keys(client: Client) -> None:
 
 
 def redis_open_transaction(client: Client) -> None:
-    watch = resp(b"WATCH", *(b"%8000d" % i for i in range(client.size(400))))
-    client.redis().sendall(watch + resp(b"MULTI") + resp(b"SET", b"k", bytes(MIB - 100)) * 4)
+    watch = encode(b"WATCH", *(b"%8000d" % i for i in range(client.size(400))))
+    client.redis().sendall(watch + encode(b"MULTI") + encode(b"SET", b"k", bytes(MIB - 100)) * 4)
 
 
 def native_half_frame(client: Client) -> None:
@@ -232,7 +237,7 @@ def misbehave(client: Client, behaviours: list[Callable[[Client], None]]) -> Non
         time.sleep(client.random.random() / 2)
 
 
-def behave(node: Node, small_get: list[bytes], number: int) -> None:
+def behave(node: SingleNode, small_get: list[bytes], number: int) -> None:
     """Small requests on every port, each of which must succeed."""
     value = b"value-%d" % number
     assert node.ask("GET", "/livez")[0] == node.ask("GET", "/readyz")[0] == 200
@@ -246,7 +251,7 @@ def behave(node: Node, small_get: list[bytes], number: int) -> None:
         http2.read_all()
         assert http2.received == {1: len(message(field(1, 1)))}
     with connect(node.redis) as connection, connection.makefile("rb") as replies:
-        connection.sendall((resp(b"AUTH", node.token.encode()) if node.token else resp(b"PING")) + resp(b"INCR", b"n"))
+        connection.sendall((encode(b"AUTH", node.token.encode()) if node.token else encode(b"PING")) + encode(b"INCR", b"n"))
         assert replies.readline().startswith(b"+") and replies.readline() == b":%d\r\n" % number
     with connect(node.native) as connection:
         connection.sendall(b"".join(small_get))
@@ -255,7 +260,7 @@ def behave(node: Node, small_get: list[bytes], number: int) -> None:
 
 
 def run(program: str, seed: str, behaviours: list[Callable[[Client], None]], has_users: bool) -> None:
-    with Node(program, "--loops=2", "--request-memory-mib", str(BUDGET // MIB), has_users=has_users) as node:
+    with SingleNode(program, "--loops=2", "--request-memory-mib", str(BUDGET // MIB), has_users=has_users) as node:
         for i in range(KEYS):
             assert node.ask("PUT", f"/v1/keys/big/{i}", bytes(1_000_000))[0] == 200
             pair = {"key": b64(b"big/%d" % i), "value": b64(bytes(500_000))}
@@ -264,7 +269,7 @@ def run(program: str, seed: str, behaviours: list[Callable[[Client], None]], has
             items = [{"key": f"many/{i}", "value": ""} for i in range(first, first + 1000)]
             assert node.ask("POST", "/v1/kv/try-set-many", {"items": items})[0] == 200
         with connect(node.redis) as connection:
-            connection.sendall(resp(b"AUTH", node.token.encode()) + resp(b"HSET", b"hash", b"field", bytes(1_000_000)))
+            connection.sendall(encode(b"AUTH", node.token.encode()) + encode(b"HSET", b"hash", b"field", bytes(1_000_000)))
             while not connection.recv(1000).endswith(b":1\r\n"):
                 pass
         recorded = {token: node.record_native(token, "get", "big/0") for token in ("", node.token)}
@@ -289,10 +294,8 @@ def run(program: str, seed: str, behaviours: list[Callable[[Client], None]], has
             for connection in client.connections:
                 connection.close()
 
-        deadline = time.monotonic() + 200  # sessions end 20 s after their timeout
-        while (count := node.metric("kahuna_request_memory_bytes")) > count_when_idle:
-            assert time.monotonic() < deadline, f"{count - count_when_idle} bytes stay charged"
-            time.sleep(0.2)
+        until("no bytes stay charged", lambda: node.metric("kahuna_request_memory_bytes") <= count_when_idle,
+              timeout_s=200, interval_s_max=1)  # sessions end 20 s after their timeout
         grown = node.memory("VmHWM") - memory_when_idle
         print(f"seed {seed}, {'with' if has_users else 'without'} users: memory grew by {grown // MIB} MiB under a "
               f"budget of {BUDGET // MIB}; {refusals} refusals; {served} rounds of small requests", flush=True)

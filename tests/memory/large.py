@@ -5,22 +5,27 @@
 """
 import base64
 import json
+import pathlib
 import sys
 import time
 import unittest
 
-from clients import BATCH, MIB, Http2, Node, b64, batch_get, connect, field, grpc_get, message, read_exactly, resp
+sys.path.append(str(pathlib.Path(__file__).resolve().parents[1]))
+from clients import BATCH, MIB, Http2, SingleNode, b64, batch_get, connect, grpc_get, read_exactly
+from harness import until
+from harness.http2 import field, message
+from harness.resp import encode
 
 KEYS, VALUE = 140, bytes(1_000_000)
 SET, ABORTED, INVALID_INPUT = 0, 102, 100
 
 
 class Large(unittest.TestCase):
-    node: Node
+    node: SingleNode
 
     @classmethod
     def setUpClass(cls) -> None:
-        cls.node = cls.enterClassContext(Node(sys.argv[1], "--request-memory-mib", "128", has_users=True))
+        cls.node = cls.enterClassContext(SingleNode(sys.argv[1], "--request-memory-mib", "128", has_users=True))
         for i in range(KEYS):
             assert cls.node.ask("PUT", f"/v1/keys/big/{i:03}", VALUE)[0] == 200
 
@@ -52,7 +57,7 @@ class Large(unittest.TestCase):
 
     def test_a_redis_pipeline_of_large_reads_is_answered(self) -> None:
         connection = self.enterContext(connect(self.node.redis))
-        connection.sendall(resp(b"AUTH", self.node.token.encode()) + resp(b"GET", b"big/000") * 400)
+        connection.sendall(encode(b"AUTH", self.node.token.encode()) + encode(b"GET", b"big/000") * 400)
         self.assertEqual(read_exactly(connection, 5), b"+OK\r\n")
         reply = b"$1000000\r\n" + VALUE + b"\r\n"
         for _ in range(400):
@@ -84,10 +89,9 @@ class Large(unittest.TestCase):
     def test_clients_that_do_not_read_make_room_for_one_that_does(self) -> None:
         for _ in range(40):
             connection = self.enterContext(connect(self.node.redis))
-            connection.sendall(resp(b"AUTH", self.node.token.encode()) + resp(b"GET", b"big/000") * 200)
+            connection.sendall(encode(b"AUTH", self.node.token.encode()) + encode(b"GET", b"big/000") * 200)
             time.sleep(0.05)
-        while (answer := self.node.ask("GET", "/v1/keys/big/001"))[0] == 503:  # on a slow machine
-            pass
+        answer = until("there is room", lambda: (got := self.node.ask("GET", "/v1/keys/big/001"))[0] != 503 and got)
         self.assertEqual(answer, (200, VALUE))
 
     def test_a_session_refuses_what_its_commit_could_not_write(self) -> None:
