@@ -14,11 +14,12 @@ import subprocess
 import sys
 import tempfile
 
+sys.path.append(str(pathlib.Path(__file__).resolve().parents[1]))
+from clients.packed import typescript_client
+from harness.packages import Missing, python_packages
+
 HERE = pathlib.Path(__file__).resolve().parent
 ROOT = HERE.parent.parent
-sys.path.append(str(HERE.parent))
-from packages import Missing, python_packages
-
 PYTHON = "/usr/bin/python3"  # ./dev installs pip and setuptools for Debian's Python
 NOT_SOURCE = shutil.ignore_patterns("node_modules", "dist", "build", "*.egg-info")
 
@@ -67,11 +68,8 @@ def try_python(cache: pathlib.Path, seeds: str) -> None:
 
 
 def try_typescript(seeds: str) -> None:
-    shutil.copytree(ROOT / "clients/typescript", "source", ignore=NOT_SOURCE)
+    os.symlink(typescript_client(), "source")
     os.environ.update(npm_config_audit="false", npm_config_fund="false", npm_config_prefer_offline="true")
-    with contextlib.chdir("source"):
-        run("npm", "ci", "--ignore-scripts")
-        run("npm", "pack")
     pathlib.Path("package.json").write_text("{}")
     run("npm", "install", *(f"./{each}" for each in pathlib.Path("source").glob("*.tgz")))
     run("source/node_modules/.bin/tsc", "--strict", "--skipLibCheck", "--module", "node16", "--target", "es2022",

@@ -6,26 +6,27 @@ each below a prefix of its own. They then go on while each node is paused, and w
 """
 import concurrent.futures
 import contextlib
+import functools
 import os
 import pathlib
 import shutil
-import signal
 import subprocess
 import sys
 import tempfile
 import threading
-import time
+
+sys.path.append(str(pathlib.Path(__file__).resolve().parents[1]))
+from harness import Cluster, spawn, until
+from packed import CACHE, typescript_client
 
 HERE = pathlib.Path(__file__).resolve().parent
 ROOT = HERE.parent.parent
-sys.path.append(str(HERE.parent))
-from nodes import Cluster  # noqa: E402
 
 
 class Driver:
     def __init__(self, name, command):
         self.name = name
-        self.process = subprocess.Popen(command, stdin=subprocess.PIPE, stdout=subprocess.PIPE, text=True)
+        self.process = spawn(command, stdin=subprocess.PIPE, stdout=subprocess.PIPE, text=True)
 
     def __call__(self, *words):
         """A ~ stands for the client's prefix, in the words and in the answer."""
@@ -39,10 +40,7 @@ class Driver:
         assert got == str(answer), f"{self.name}: {line} gives {got!r}, and not {answer!r}"
 
     def eventually(self, line, answer):
-        deadline = time.monotonic() + 60
-        while self(*line.split(" ")) != answer:
-            assert time.monotonic() < deadline, f"{self.name}: {line} never gives {answer}"
-            time.sleep(0.05)
+        until(f"{self.name}: {line} gives {answer}", lambda: self(*line.split(" ")) == answer)
 
     def end(self):
         self.process.kill()
@@ -148,38 +146,36 @@ class Steady:
 
 
 def disturb(cluster, steadies, futures):
-    def await_progress():
-        before, deadline = [each.rounds for each in steadies], time.monotonic() + 120
-        while any(each.rounds < rounds + 3 for each, rounds in zip(steadies, before)):
-            for future in futures:
-                if future.done():
-                    future.result()
-            assert time.monotonic() < deadline, [(each.do.name, each.rounds - rounds) for each, rounds in zip(steadies, before)]
-            time.sleep(0.05)
+    def has_reached(steady, rounds):
+        for future in futures:
+            if future.done():
+                future.result()
+        return steady.rounds >= rounds
 
-    for node in range(3):
+    def await_progress():
+        for steady, rounds in [(each, each.rounds + 3) for each in steadies]:
+            until(f"{steady.do.name} makes progress", functools.partial(has_reached, steady, rounds), interval_s_max=0.05)
+
+    for node in cluster.nodes:
         await_progress()
-        cluster.nodes[node].send_signal(signal.SIGSTOP)
+        node.pause()
         await_progress()
-        cluster.nodes[node].send_signal(signal.SIGCONT)
+        node.resume()
         cluster.await_ready()
-    for node in range(3):
-        cluster.kill(node)
+    for node in cluster.nodes:
+        node.kill()
         await_progress()
-        cluster.start(node)
-        cluster.await_ready()
+        cluster.start()
 
 
 def build_typescript():
-    shutil.copytree(ROOT / "clients/typescript", "typescript", ignore=shutil.ignore_patterns("node_modules", "dist"))
-    subprocess.run("npm ci --silent --ignore-scripts --prefer-offline --no-audit && node_modules/.bin/tsc", shell=True, check=True,
-                   cwd="typescript")
+    os.symlink(typescript_client(), "typescript")
     return ["node", shutil.copy(HERE / "drivers/driver.mjs", ".")]
 
 
 def build_go():
-    subprocess.run(["go", "build", "-buildvcs=false", "-o", os.path.abspath("go-driver"), "."], cwd=HERE / "drivers/go", check=True)
-    return ["./go-driver"]
+    subprocess.run(["go", "build", "-buildvcs=false", "-o", CACHE / "go-driver", "."], cwd=HERE / "drivers/go", check=True)
+    return [CACHE / "go-driver"]
 
 
 def main(program, cpp_driver, *wanted):
@@ -189,10 +185,10 @@ def main(program, cpp_driver, *wanted):
                 "typescript": build_typescript, "go": build_go}
     names = [name for name in wanted or builders if name != "go" or shutil.which("go")]
     commands = {name: builders[name]() for name in names}
-    with Cluster(program) as cluster, contextlib.ExitStack() as stack, concurrent.futures.ThreadPoolExecutor(len(names)) as pool:
+    with (Cluster(program, protocols=["http"]) as cluster, contextlib.ExitStack() as stack,
+          concurrent.futures.ThreadPoolExecutor(len(names)) as pool):
         def start(name):
-            ports = cluster.ports if name == "go" else cluster.peers
-            driver = Driver(name, [*commands[name], ",".join(f"127.0.0.1:{port}" for port in ports)])
+            driver = Driver(name, [*commands[name], cluster.endpoints("http" if name == "go" else "native")])
             stack.callback(driver.end)
             return driver
 

@@ -6,15 +6,15 @@ import shutil
 import subprocess
 import sys
 
-ROOT = pathlib.Path(__file__).resolve().parents[2]
-sys.path.append(str(ROOT / "tests"))
-from nodes import Cluster  # noqa: E402
+sys.path.append(str(pathlib.Path(__file__).resolve().parents[1]))
+from harness import Cluster
 
+ROOT = pathlib.Path(__file__).resolve().parents[2]
 if not shutil.which("cargo"):
     sys.exit("cargo is missing; install Rust 1.88 or later")
 os.environ["CARGO_TARGET_DIR"] = str(ROOT / "build/rust-example")
-with Cluster(sys.argv[1]) as cluster:
-    endpoint = f"127.0.0.1:{cluster.ports[0]}"
+with Cluster(sys.argv[1], protocols=["http"]) as cluster:
+    endpoint = cluster.nodes[0].address("http")
     for run, (language, command) in enumerate(
         [("Java", f"mvn -q -B compile exec:java -Dexec.args={endpoint}"), ("Rust", f"cargo run -q {endpoint}")], 1
     ):

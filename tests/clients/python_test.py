@@ -304,7 +304,7 @@ class ClientTest(unittest.TestCase):
                 db.put(f"{bucket}/\0c" if limit is None else f"{bucket}/z", "")
             txn.put("counted", str(len(seen[-1])))
 
-        for bucket, isolation, limit, runs in (("s", "serializable", None, 2), ("t" * 300, "serializable", None, 2),
+        for bucket, isolation, limit, runs in (("s", "serializable", None, 2), ("t" * 300, "serializable", None, 2),  # noqa: B007
                                                ("u", "snapshot", None, 1), ("v", "serializable", 1, 1)):
             seen = []
             db.put_many({f"{bucket}/a": "", f"{bucket}/b": ""})

@@ -4,16 +4,13 @@ The key of a write can ask for more: "mute" loses all answers, "forgotten" refus
 the first operation id as too old without passing it on. The first request for the lock "late" is passed on after its unlock.
 """
 import contextlib
-import pathlib
 import socket
 import socketserver
-import sys
 import threading
 
-sys.path.append(str(pathlib.Path(__file__).resolve().parents[2] / "clients/python/src"))
-import kahuna  # noqa: E402
-from kahuna._protocol import Code, Frame, Kind, make_frame, take_frame  # noqa: E402
-from kahuna._schema import Request, Response  # noqa: E402
+import kahuna
+from kahuna._protocol import Code, Frame, Kind, make_frame, take_frame
+from kahuna._schema import Request, Response
 
 
 def frames(connection):

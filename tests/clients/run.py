@@ -10,17 +10,19 @@ import os
 import pathlib
 import re
 import shutil
+import signal
 import subprocess
 import sys
 import tempfile
 
+sys.path.append(str(pathlib.Path(__file__).resolve().parents[1]))
+from harness import Cluster, address, reserve_port, spawn
+from packed import CACHE, typescript_client
+from relay import Relay
+from security.secured import PASSWORD, PROGRAM, issue, read, write
+
 HERE = pathlib.Path(__file__).resolve().parent
 ROOT = HERE.parent.parent
-sys.path += [str(HERE.parent), str(HERE.parent / "security")]
-from nodes import Cluster, free_ports  # noqa: E402
-from relay import Relay  # noqa: E402
-from secured import PASSWORD, PROGRAM, issue, read, write  # noqa: E402
-
 PYTHON = "/usr/bin/python3"  # ./dev installs pip and setuptools for Debian's Python
 os.environ.update(npm_config_audit="false", npm_config_fund="false", npm_config_prefer_offline="true",
                   npm_config_update_notifier="false", PIP_ROOT_USER_ACTION="ignore")
@@ -55,7 +57,7 @@ def write_examples(language, ending):
 
 @contextlib.contextmanager
 def started(*words):
-    with subprocess.Popen(words, stdout=subprocess.PIPE, text=True) as process:
+    with spawn(words, stdout=subprocess.PIPE, text=True) as process:
         try:
             yield process
         finally:
@@ -95,19 +97,17 @@ def install_python(url):
     run(*pip, "install", *offline, "--target", "from-git", f"{url}#subdirectory=clients/python")
     assert os.path.exists("from-archive/kahuna/py.typed")
     examples = write_examples("python", ".py")
-    run("mypy", "--strict", "--python-version", "3.10", "from-git/kahuna", ROOT / "clients/generate.py", *examples,
-        shutil.copy(ROOT / "examples/scheduler.py", "from-git"))
+    run("mypy", "--strict", "--python-version", "3.10", "--cache-dir", CACHE / "mypy", "from-git/kahuna",
+        ROOT / "clients/generate.py", *examples, shutil.copy(ROOT / "examples/scheduler.py", "from-git"))
     tests = shutil.copy(HERE / "python_test.py", "from-archive")
     return {(sys.executable, name): output for name, output in examples.items()}, [sys.executable, tests]
 
 
 def install_typescript(url):
-    package = pathlib.Path("repo/clients/typescript").resolve()
+    package = typescript_client()
     outer, inner = (json.loads(read(folder / "package.json")) for folder in (ROOT, package))
     for field in ("name", "version", "engines", "devDependencies"):
         assert outer[field] == inner[field], f"the two package.json files differ in {field}"
-    run("npm", "ci", "--ignore-scripts", cwd=package)
-    run("npm", "pack", "--loglevel=warn", cwd=package)
     for folder, source in (("from-archive", *package.glob("*.tgz")), ("from-git", url)):
         os.mkdir(folder)
         write(f"{folder}/package.json", "{}")
@@ -120,40 +120,38 @@ def install_typescript(url):
 
 
 @contextlib.contextmanager
-def secured_node(*flags):
+def secured_node(protocol):
     """The user ada may write below shop/. Only the CN of the node's certificate says localhost, which must not count."""
     issue("ca", "/CN=ca", None)
     issue("other-ca", "/CN=other", None)
     issue("n1", "/OU=kahuna-node/CN=localhost")
     issue("ada", "/CN=ada")
     write("password", PASSWORD)
-    address = f"127.0.0.1:{free_ports(1)[0]}"
-    words = f"server --name localhost --data data --partitions 1 --listen {address} --tls-cert n1.pem --tls-key n1.key --tls-ca ca.pem"
-    with subprocess.Popen([PROGRAM, *words.split(), "--root-password-file", "password", *flags], stderr=subprocess.DEVNULL) as node:
-        try:
-            as_root = f" --endpoints {address} --tls-ca ca.pem --user root --password-file password --timeout 60"
-            for words in ("role add shop", "role grant shop write shop/", "user add ada --no-password", "user grant ada shop"):
-                run(PROGRAM, *(words + as_root).split())
-            write("token", run(PROGRAM, *("user add-token ada test" + as_root).split()))
-            yield address
-        finally:
-            node.kill()
+    cluster = Cluster(PROGRAM, 1, protocols=["http"],
+                      flags="--partitions 1 --tls-cert n1.pem --tls-key n1.key --tls-ca ca.pem --root-password-file password".split(),
+                      client_flags="--tls-ca ca.pem --user root --password-file password --timeout 60".split())
+    cluster.nodes[0].name = "localhost"
+    with cluster:
+        for command in ("role add shop", "role grant shop write shop/", "user add ada --no-password", "user grant ada shop"):
+            cluster.run(*command.split())
+        write("token", cluster.run("user", "add-token", "ada", "test").stdout)
+        yield cluster.endpoints(protocol)
 
 
 def try_client(examples, tests, try_application):
-    with Cluster(PROGRAM) as cluster, secured_node() as secured:
-        pids = {f"127.0.0.1:{port}": node.pid for port, node in zip(cluster.peers, cluster.nodes)}
+    with Cluster(PROGRAM, protocols=["http"]) as cluster, secured_node("native") as secured:
+        pids = {node.address(): node.pid for node in cluster.nodes}
         os.environ["KAHUNA_ENDPOINTS"] = ",".join(pids)
         for command, promised in examples.items():
             printed = run(*command).splitlines()
             assert promised and printed == promised, (command, printed, promised)
         try_application()
-        relay = Relay(cluster.peers[0])
-        world = {"program": PROGRAM, "pids": pids, "secured": secured, "http": f"127.0.0.1:{cluster.ports[0]}",
-                 "lossy": "%s:%d" % relay.server_address, "spare": f"127.0.0.1:{free_ports(1)[0]}"}
+        relay = Relay(cluster.ports()[0])
+        world = {"program": PROGRAM, "pids": pids, "secured": secured, "http": cluster.nodes[0].address("http"),
+                 "lossy": "%s:%d" % relay.server_address, "spare": address(reserve_port())}
         print(run(*tests, WORLD=json.dumps(world)))
         assert len(relay.lost) >= 10, "the relay has lost too few answers"
-        assert sum(node.poll() is None for node in cluster.nodes) == 2, "the tests must kill one node"
+        assert [node.wait() for node in cluster.nodes if not node.runs()] == [-signal.SIGKILL], "the tests must kill one node"
 
 
 def try_orders(orders):
@@ -180,10 +178,9 @@ def try_go(url):
         run("go", "vet", "./...", cwd=folder)
         assert not run("gofmt", "-l", folder)
     run("go", "build", "-o", "orders", ".", cwd=orders)
-    secured, spare = (f"127.0.0.1:{port}" for port in free_ports(2))
-    with Cluster(PROGRAM) as cluster, secured_node("--http", secured):
-        for name, ports in ("KAHUNA_ENDPOINTS", cluster.peers), ("KAHUNA_HTTP_ENDPOINTS", cluster.ports):
-            os.environ[name] = ",".join(f"127.0.0.1:{port}" for port in ports)
+    spare = address(reserve_port())
+    with Cluster(PROGRAM, protocols=["http"]) as cluster, secured_node("http") as secured:
+        os.environ.update(KAHUNA_ENDPOINTS=cluster.endpoints(), KAHUNA_HTTP_ENDPOINTS=cluster.endpoints("http"))
         assert run("go", "run", ".", cwd="from-git").splitlines() == re.findall("// prints (.*)", page)
         try_orders(f"{orders}/orders")
         print(run("go", "test", "-count=1", "-v", ".", cwd=package, SECURED=secured, SPARE=spare, CA=read("ca.pem"), TOKEN=read("token")))

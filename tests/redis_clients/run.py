@@ -8,6 +8,7 @@ missing is left out, and named; tests/skips reports it. With --server, another s
 Ends with 77 when no client can be installed.
 """
 import argparse
+import os
 import pathlib
 import shutil
 import subprocess
@@ -15,12 +16,13 @@ import sys
 import time
 from collections.abc import Callable
 
-HERE = pathlib.Path(__file__).resolve().parent
-sys.path.insert(0, str(HERE.parent))
-from nodes import Cluster  # noqa: E402
-from packages import Missing, install, python_packages  # noqa: E402
+sys.path.append(str(pathlib.Path(__file__).resolve().parents[1]))
+from harness import Cluster, run
+from harness.packages import Missing, install, npm_packages, once, python_packages
 
+HERE = pathlib.Path(__file__).resolve().parent
 REDIS_PY = "redis==8.1.0"
+QUICK_JVM = "-XX:TieredStopAtLevel=1"  # short programs do not repay the optimizing compiler
 
 Words = list[str | pathlib.Path]
 Prepare = Callable[[pathlib.Path], Words]
@@ -48,34 +50,32 @@ def python(program: str, *requirements: str) -> Prepare:
 def node(program):
     def prepare(folder):
         need("node", "npm")
-        lock = (HERE / "node/package-lock.json").read_bytes()
-        installed = folder / "node/installed.json"
-        if not installed.exists() or installed.read_bytes() != lock:
-            shutil.copytree(HERE / "node", folder / "node", dirs_exist_ok=True)
-            install(["npm", "ci", "--no-audit", "--no-fund", "--ignore-scripts"], folder / "node")
-            installed.write_bytes(lock)
-        return ["node", HERE / "node" / program, folder / "node"]
+        return ["node", HERE / "node" / program, npm_packages(folder / "node", HERE / "node")]
     return prepare
 
 
 def go_redis(folder):
     need("go")
-    install(["go", "build", "-o", folder / "go-client", "."], HERE / "go", GOTOOLCHAIN="local", GOFLAGS="-mod=readonly")
+    install(["go", "build", "-buildvcs=false", "-o", folder / "go-client", "."], HERE / "go",
+            GOTOOLCHAIN="local", GOFLAGS="-mod=readonly")
     return [folder / "go-client"]
 
 
 def java(program: str) -> Prepare:
     def prepare(folder: pathlib.Path) -> Words:
         need("java", "javac")
-        wanted = (HERE / "java/pom.xml").read_bytes()
-        installed = folder / "java/pom.xml"
-        if not installed.exists() or installed.read_bytes() != wanted:
+        jars, classes, source = folder / "java/jars", folder / "java" / program, HERE / "java" / f"{program}.java"
+        project = HERE / "java/pom.xml"
+
+        def download() -> None:
             need("mvn")
-            shutil.rmtree(folder / "java", ignore_errors=True)
-            install(["mvn", "--quiet", "--batch-mode", "-f", HERE / "java/pom.xml", "dependency:copy-dependencies",
-                     f"-DoutputDirectory={folder / 'java'}"], folder)
-            installed.write_bytes(wanted)
-        return ["java", "-XX:TieredStopAtLevel=1", "-cp", f"{folder / 'java'}/*", HERE / "java" / program]
+            shutil.rmtree(jars, ignore_errors=True)
+            install(["mvn", "--quiet", "--batch-mode", "-f", project, "dependency:copy-dependencies", f"-DoutputDirectory={jars}"],
+                    folder, MAVEN_OPTS=f"{os.environ.get('MAVEN_OPTS', '')} {QUICK_JVM}")
+
+        once(folder / "java", [project], download)
+        once(classes, [project, source], lambda: run("javac", f"-J{QUICK_JVM}", "-cp", f"{jars}/*", "-d", classes, source))
+        return ["java", QUICK_JVM, "-cp", f"{classes}:{jars}/*", program]
     return prepare
 
 
@@ -93,8 +93,8 @@ CLIENTS = {
     "rate-limit-redis, connect-redis": node("express.js"),
     "socket.io": node("socket_io.js"),
     "go-redis, redsync, redislock": go_redis,
-    "Jedis": java("Jedis.java"),
-    "Redisson": java("RedissonObjects.java"),
+    "Jedis": java("Jedis"),
+    "Redisson": java("RedissonObjects"),
 }
 
 
@@ -137,10 +137,10 @@ def main():
     if options.server:
         host, _, port = options.server.rpartition(":")
         sys.exit(0 if all([check(name, words, (host, port)) for name, words in ready.items()]) else 1)
-    with Cluster(options.program, options.first_port, door="redis") as cluster:
-        works = [check(name, words, ("127.0.0.1", cluster.ports[place % 3]))
+    with Cluster(options.program, protocols=["redis"], first_port=options.first_port) as cluster:
+        works = [check(name, words, ("127.0.0.1", cluster.ports("redis")[place % 3]))
                  for place, (name, words) in enumerate(ready.items())]
-        sys.exit(0 if all(works) and not cluster.ended() else 1)
+        sys.exit(0 if all(works) else 1)
 
 
 if __name__ == "__main__":
