@@ -23,7 +23,7 @@ class SingleNode(Cluster):
 
     def __init__(self, program: str, *flags: str, has_users: bool = False) -> None:
         super().__init__(program, 1, protocols=["http", "redis", "etcd"], client_flags=["--timeout", 60],
-                         flags=["--partitions", 2, "--log-level", "error", "--audit-log", "/dev/null", *flags])
+                         flags=["--partitions", 2, "--audit-log", "/dev/null", *flags])
         self.native, self.http, self.redis, self.etcd = self.nodes[0].ports.values()
         self.has_users, self.token = has_users, ""
         if has_users:
