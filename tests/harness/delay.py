@@ -14,7 +14,6 @@ import sys
 from collections import deque
 from collections.abc import Iterable
 from contextlib import ExitStack, suppress
-from functools import partial
 from pathlib import Path
 from typing import cast
 
@@ -34,6 +33,16 @@ class Delay:
 
     def close(self) -> None:
         self.process.communicate()
+
+    def bypassed_by(self, pids: Iterable[int]) -> bool:
+        """Whether one of these processes has a direct connection to a server's port."""
+        rows = [line.split() for line in Path("/proc/net/tcp").read_text().splitlines()[1:]]
+        direct = {f"socket:[{row[9]}]" for row in rows if int(row[2].partition(":")[2], 16) in self.ports}
+        for descriptor in (each for pid in pids for each in Path(f"/proc/{pid}/fd").iterdir()):
+            with suppress(FileNotFoundError):  # it was closed meanwhile
+                if str(descriptor.readlink()) in direct:
+                    return True
+        return False
 
     def environment(self, directory: Path) -> dict[str, str]:
         """Variables that make a dynamically linked program connect through the relay. Builds a library in `directory`."""
@@ -55,6 +64,10 @@ class _End(asyncio.Protocol):
     def __init__(self, seconds: float) -> None:
         self.seconds = seconds
         self.received: deque[bytes] = deque()  # keeps the order, which timers of equal time do not; b"" is the end
+
+    def itself(self) -> "_End":
+        """asyncio takes a factory."""
+        return self
 
     def connection_made(self, transport: asyncio.BaseTransport) -> None:
         self.transport = cast(asyncio.Transport, transport)
@@ -94,7 +107,7 @@ async def _relay(listener: socket.socket, port: int, seconds: float) -> None:
         near, far = _End(seconds), _End(seconds)
         near.other, far.other = far, near
         # Both ends get their transports in one turn of the loop, before either reads.
-        await asyncio.gather(*(loop.create_connection(partial(lambda it: it, end), sock=its)
+        await asyncio.gather(*(loop.create_connection(end.itself, sock=its)
                                for end, its in ((near, accepted), (far, dialed))))
 
 
