@@ -192,9 +192,9 @@ class Load {
     if (!worker.held.empty())
       return worker.connection->call("/v3lockpb.Lock/Unlock", unlock_request(worker.held));
     worker.started = now();
-    worker.connection->call(
-        "/v3lockpb.Lock/Lock",
-        lock_request(key(static_cast<uint64_t>(&worker - workers_.data())), worker.lease));
+    // A run leaves its last locks held until their leases expire, so no later run uses their names.
+    const std::string name = key(static_cast<uint64_t>(worker.lease));
+    worker.connection->call("/v3lockpb.Lock/Lock", lock_request(name, worker.lease));
   }
   // False: the pair goes on.
   static bool ends_pair(Worker& worker) {
