@@ -1,0 +1,1 @@
+"""The runner of the benchmarks with real servers. bench/README.md describes its method."""

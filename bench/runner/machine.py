@@ -1,0 +1,62 @@
+"""Reads the kernel's counters."""
+import contextlib
+import os
+import platform
+import time
+from collections.abc import Iterable
+from pathlib import Path
+
+from harness import run
+
+
+def cpu_seconds(pid: int) -> float:
+    """Reads the clock of clock_getcpuclockid(3), since /proc counts in steps of 10 ms."""
+    return time.clock_gettime(~pid << 3 | 2)
+
+
+def thread_seconds(pid: int) -> dict[str, float]:
+    seconds = {}
+    for task in Path(f"/proc/{pid}/task").iterdir():
+        with contextlib.suppress(FileNotFoundError, ProcessLookupError):  # the thread has ended
+            seconds[task.name] = int((task / "schedstat").read_bytes().split()[0]) / 1e9
+    return seconds
+
+
+def written_bytes(pid: int) -> int:
+    counters = Path(f"/proc/{pid}/io")
+    return int(counters.read_bytes().partition(b"write_bytes:")[2].split()[0]) if counters.exists() else 0
+
+
+def foreign_seconds(children: Iterable[int]) -> float:
+    """Grows by the processor time of other programs, and of other virtual machines. `children` are the running ones."""
+    user, nice, system, _, _, _, _, stolen = map(int, Path("/proc/stat").read_bytes().split()[1:9])
+    return (user + nice + system + stolen) / os.sysconf("SC_CLK_TCK") - sum(os.times()[:4]) - sum(map(cpu_seconds, children))
+
+
+def disk_writes(directory: Path) -> int:
+    """Writes and flushes of the directory's disk, by all programs."""
+    device = directory.stat().st_dev
+    counters = Path(f"/sys/dev/block/{os.major(device)}:{os.minor(device)}/stat")
+    return int(counters.read_bytes().split()[4]) if counters.exists() else 0
+
+
+def loopback_bytes() -> int:
+    return int(Path("/proc/net/dev").read_bytes().partition(b" lo:")[2].split()[0])
+
+
+def file_sizes(directory: Path) -> dict[Path, int]:
+    sizes = {}
+    for top, _, names in os.walk(directory):
+        for name in names:
+            with contextlib.suppress(FileNotFoundError):  # a compaction has deleted it
+                sizes[Path(top, name)] = Path(top, name).stat().st_size
+    return sizes
+
+
+def file_system(directory: Path) -> str:
+    return str(run("stat", "--file-system", "--format=%T", directory).stdout.strip())
+
+
+def description() -> dict[str, object]:
+    model = Path("/proc/cpuinfo").read_text().partition("model name")[2].partition("\n")[0].strip("\t :")
+    return {"cpus": len(os.sched_getaffinity(0)), "cpu": model or platform.machine(), "kernel": platform.release()}

@@ -1,0 +1,62 @@
+"""Takes samples, and charges each system's processor time to the load that caused it."""
+import statistics
+import time
+from collections.abc import Sequence
+from concurrent.futures import ThreadPoolExecutor
+from pathlib import Path
+
+from . import machine
+from .loads import Load
+from .results import Results
+from .rounds import Sample
+from .system import IDLE_WINDOW_S, SETTLE_S, System
+
+
+class Meter:
+    """A sample stays open until its system's next turn or `close`, so it includes a flush that a timer starts later."""
+
+    def __init__(self, systems: Sequence[System], directory: Path, results: Results) -> None:
+        self.systems, self.directory, self.results = systems, directory, results
+        self.open: dict[System, tuple[Sample, float, float]] = {}  # with the time and processor time up to which it is charged
+
+    def foreign_seconds(self) -> float:
+        relays = [system.delay.process.pid for system in self.systems if system.delay]
+        return machine.foreign_seconds([*relays, *(pid for system in self.systems for pid in system.pids())])
+
+    def settle(self, system: System, round_s: float) -> None:
+        timeout_s = min(12 * round_s, SETTLE_S)
+        if not system.settle(timeout_s, min(round_s, IDLE_WINDOW_S)):
+            self.results.warn(f"{system.name} was still busy {timeout_s:g} s after a load, which slowed the next turn")
+
+    def take(self, load: Load, seconds: float, warmup: float) -> Sample:
+        system, warmup = load.system, max(warmup, load.warmup_s)
+        self.close(system)
+        began, foreign, relay = time.monotonic(), self.foreign_seconds(), system.relay_seconds()
+
+        def counters(after_s: float = 0) -> tuple[float, int, list[dict[str, float]]]:
+            time.sleep(after_s)
+            return system.cpu_seconds(), machine.disk_writes(self.directory), list(map(machine.thread_seconds, system.pids()))
+
+        with ThreadPoolExecutor(1) as pool:
+            before = pool.submit(counters, warmup)
+            if not warmup:
+                before.result()
+            report = load.drive(seconds, warmup)
+        (cpu_before, writes, threads_before), (cpu, _, threads), ended = before.result(), counters(), time.monotonic()
+        nodes = [[used - earlier.get(thread, 0) for thread, used in later.items()] for earlier, later in zip(threads_before, threads)]
+        sample = Sample(report, cpu - cpu_before,
+                        busiest_thread=max((max(node) / sum(node) for node in nodes if sum(node)), default=0),
+                        foreign_cores=(self.foreign_seconds() - foreign) / (ended - began),
+                        relay_cores=(system.relay_seconds() - relay) / (ended - began))
+        self.open[system] = sample, ended, cpu
+        self.settle(system, seconds)
+        self.close(system)  # in two parts, so that an error of the idle cost over a long pause cannot cancel this work
+        self.open[system] = sample, time.monotonic(), system.cpu_seconds()
+        sample.disk_writes = machine.disk_writes(self.directory) - writes
+        return sample
+
+    def close(self, system: System) -> None:
+        if system in self.open:
+            sample, ended, cpu = self.open.pop(system)
+            idle = statistics.median(system.idle_cores or [0]) * (time.monotonic() - ended)
+            sample.deferred_seconds += max(system.cpu_seconds() - cpu - idle, 0)
