@@ -112,6 +112,7 @@ class Runner(unittest.TestCase):
         listener = self.enterContext(socket.create_server(("127.0.0.1", 0)))
         delay = self.enterContext(contextlib.closing(Delay([listener.getsockname()[1]], 50)))
         near = self.enterContext(socket.create_connection(("127.0.0.1", *delay.ports.values())))
+        listener.accept()[0].close()  # the relay checks that the server has started
         far = self.enterContext(listener.accept()[0])
         for sender, receiver in (near, far), (far, near):
             began = time.monotonic()

@@ -97,6 +97,11 @@ class _End(asyncio.Protocol):
 async def _relay(listener: socket.socket, port: int, seconds: float) -> None:
     loop = asyncio.get_running_loop()
     listener.setblocking(False)
+    # Connections wait for the server's first start. They have succeeded already, so a peer may not dial again.
+    while True:
+        with suppress(OSError), socket.create_connection((HOST, port), timeout=1):
+            break
+        await asyncio.sleep(0.05)
     while True:
         accepted, _ = await loop.sock_accept(listener)
         try:
