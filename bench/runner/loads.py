@@ -43,7 +43,7 @@ def report_of(generator: Child, stop: bool = False) -> Report:
         generator.terminate()
     output = generator.communicate()[0].decode()
     if '"latency_us"' not in output:
-        raise Failure(f"{generator.args!r} exited with {generator.returncode}: {output}")
+        raise Failure(f"the load generator exited with {generator.returncode}: {output}")
     return {"failed": 0, "unknown": 0, **json.loads(output)}
 
 

@@ -2,7 +2,7 @@
 import statistics
 import time
 from collections.abc import Sequence
-from concurrent.futures import ThreadPoolExecutor
+from concurrent.futures import ThreadPoolExecutor, wait
 from pathlib import Path
 
 from . import machine
@@ -10,6 +10,8 @@ from .loads import Load
 from .results import Results
 from .rounds import Sample
 from .system import IDLE_WINDOW_S, SETTLE_S, System
+
+READING_S = 0.1
 
 
 class Meter:
@@ -28,21 +30,23 @@ class Meter:
         if not system.settle(timeout_s, min(round_s, IDLE_WINDOW_S)):
             self.results.warn(f"{system.name} was still busy {timeout_s:g} s after a load, which slowed the next turn")
 
+    def read(self, system: System) -> tuple[float, float, int, list[dict[str, float]]]:
+        """The time, the processor time, the disk's writes, and the processor time of each node's threads."""
+        threads = list(map(machine.thread_seconds, system.pids()))
+        return time.monotonic(), system.cpu_seconds(), machine.disk_writes(self.directory), threads
+
     def take(self, load: Load, seconds: float, warmup: float) -> Sample:
         system, warmup = load.system, max(warmup, load.warmup_s)
         self.close(system)
         began, foreign, relay = time.monotonic(), self.foreign_seconds(), system.relay_seconds()
-
-        def counters(after_s: float = 0) -> tuple[float, int, list[dict[str, float]]]:
-            time.sleep(after_s)
-            return system.cpu_seconds(), machine.disk_writes(self.directory), list(map(machine.thread_seconds, system.pids()))
-
+        readings = [self.read(system)]
         with ThreadPoolExecutor(1) as pool:
-            before = pool.submit(counters, warmup)
-            if not warmup:
-                before.result()
-            report = load.drive(seconds, warmup)
-        (cpu_before, writes, threads_before), (cpu, _, threads), ended = before.result(), counters(), time.monotonic()
+            turn = pool.submit(load.drive, seconds, warmup)
+            while warmup and wait([turn], READING_S).not_done:
+                readings.append(self.read(system))
+        report, (ended, cpu, _, threads) = turn.result(), self.read(system)
+        # A generator's start takes an unknown time, so the end of its warm-up is counted back from its exit.
+        _, cpu_before, writes, threads_before = min(readings, key=lambda reading: abs(ended - seconds - reading[0]))
         nodes = [[used - earlier.get(thread, 0) for thread, used in later.items()] for earlier, later in zip(threads_before, threads)]
         sample = Sample(report, cpu - cpu_before,
                         busiest_thread=max((max(node) / sum(node) for node in nodes if sum(node)), default=0),

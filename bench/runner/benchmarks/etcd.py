@@ -2,6 +2,7 @@
 
 etcd_load drives both. The baseline is one etcd cluster with as many connections. Each keyspace has --keys keys.
 1,000 watchers of one key have a connection each: the time runs from sending a put until the last watcher has its event.
+That load pauses between puts, so compare its p50 and not its rate.
 """
 from argparse import ArgumentParser
 

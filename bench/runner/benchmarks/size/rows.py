@@ -179,12 +179,14 @@ class Size:
             return latency_ms(load.drive(seconds, 0), "max" if split else "p50")
         cursor = b"0"
 
-        def scan() -> None:
+        def request() -> None:
             nonlocal cursor
-            cursor = redis("SCAN", cursor, "COUNT", 100)[0]
+            if what == "SCAN":
+                cursor = redis("SCAN", cursor, "COUNT", 100)[0]
+            else:
+                redis("DBSIZE")
 
         with node.redis() as redis:
-            request: Callable[[], object] = scan if what == "SCAN" else functools.partial(redis, "DBSIZE")
             if split:
                 node.split()
             end = time.monotonic() + seconds
