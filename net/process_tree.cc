@@ -62,7 +62,7 @@ int shell_status(int wait_status) {
 void close_inherited_descriptors() {
   for (const int number : numbered_entries("/proc/self/fd"))
     if (number > STDERR_FILENO && fcntl(number, F_GETFD) == 0) close(number);
-  const int null = open("/dev/null", O_RDWR | O_CLOEXEC);
+  const int null = ::open("/dev/null", O_RDWR | O_CLOEXEC);
   dup2(null, STDIN_FILENO);
   dup2(null, STDOUT_FILENO);
   struct stat errors = {};

@@ -128,7 +128,8 @@ export class Transaction {
       throw new InvalidRequest('ephemeral keys have no snapshots; read their bucket in a script');
     const limit =
       options.limit === undefined ? Infinity : Number(integer('limit', options.limit, 1n));
-    let [name, range] = boundsOf(this.#name(bucket), options);
+    const [given, range] = boundsOf(this.#name(bucket), options);
+    let name = given;
     let entries = await this.#scan(name, range, limit);
     // "a/" means "a", unless it has keys such as "a//1".
     while (entries.length === 0 && name.at(-1) === SLASH[0] && !options.start && !options.end)

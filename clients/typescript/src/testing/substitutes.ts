@@ -10,9 +10,10 @@ import { NODE } from '../runtime';
 import { recorders } from './calls';
 import { context, Machine, Timer } from './kernel';
 
-// The originals have many signatures.
-type Substitute = (machine: Machine, ...args: any[]) => unknown;
-export type Change = [owner: any, key: string, wrap: (original: any) => unknown];
+// eslint-disable-next-line @typescript-eslint/no-explicit-any -- the originals have many signatures
+type Untyped = any;
+type Substitute = (machine: Machine, ...args: Untyped[]) => unknown;
+export type Change = [owner: Untyped, key: string, wrap: (original: Untyped) => unknown];
 
 class Timeout {
   private timer?: Timer;
@@ -46,7 +47,7 @@ class Timeout {
 }
 
 function simulated(owner: object, key: string, substitute: Substitute): Change {
-  const wrap = (original: any) =>
+  const wrap = (original: Untyped) =>
     new Proxy(original, {
       apply(target, self, args) {
         const machine = context.getStore();
@@ -64,7 +65,7 @@ function* timerChanges(owner: object): Generator<Change> {
   yield simulated(owner, 'setImmediate', (machine, task, ...args) => {
     return new Timeout(machine, () => task(...args), 0, false);
   });
-  const clear = (original: any) => (timer: unknown) =>
+  const clear = (original: Untyped) => (timer: unknown) =>
     timer instanceof Timeout ? void timer.close() : original(timer);
   for (const key of ['clearTimeout', 'clearInterval', 'clearImmediate']) yield [owner, key, clear];
 }
@@ -101,7 +102,7 @@ function* changes(): Generator<Change> {
     return controller.signal;
   });
   yield simulated(Date, 'now', (machine) => machine.wallMs);
-  const construct = (target: any, args: unknown[], kind: any): object =>
+  const construct = (target: Untyped, args: unknown[], kind: Untyped): object =>
     Reflect.construct(target, args.length > 0 ? args : [Date.now()], kind);
   yield [globalThis, 'Date', (original) => new Proxy(original, { construct })];
   yield simulated(performance, 'now', (machine) => machine.monotonicNs / 1e6);
@@ -127,7 +128,7 @@ function* changes(): Generator<Change> {
 }
 
 let tests = 0;
-let originals: [any, string, unknown][] = [];
+let originals: [Untyped, string, unknown][] = [];
 
 /** Tests may overlap. */
 export async function withSubstitutes<T>(work: () => Promise<T>): Promise<T> {

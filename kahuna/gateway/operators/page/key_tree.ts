@@ -49,7 +49,8 @@ async function listed(prefix: Uint8Array): Promise<HTMLElement[]> {
 // Without `after` it lists the prefixes, too. Names lose their first `skipped` bytes.
 async function load(list: HTMLElement, database: number, prefix: Uint8Array, skipped: number, after?: Uint8Array): Promise<void> {
   const place = make("li", "hint", "counting …"), items: HTMLElement[] = [], groups: HTMLElement[] = [];
-  after ? list.append(place) : list.replaceChildren(place);
+  if (after) list.append(place);
+  else list.replaceChildren(place);
   try {
     const { rows } = await report<{ rows: Row[] }>(`du?database=${database}&prefix=${inAddress(prefix)}&after=${inAddress(after ?? new Uint8Array())}`);
     const keys = rows.filter((row) => row.kind === "key");

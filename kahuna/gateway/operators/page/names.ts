@@ -42,6 +42,7 @@ export function readable(data: Uint8Array): string {
   const kMost = 2000, part = data.subarray(0, kMost), rest = data.length > kMost ? ` … (${bytes(data.length)})` : "";
   try {
     const text = new TextDecoder("utf-8", { fatal: true, ignoreBOM: true }).decode(part, { stream: data.length > kMost });
+    // eslint-disable-next-line no-control-regex -- control characters mark a value as binary
     if (!/[\u0000-\u0008\u000e-\u001f\u007f-\u009f\u202a-\u202e\u2066-\u2069]/.test(text)) return text + rest;
   } catch {
     // It is no text.
