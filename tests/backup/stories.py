@@ -15,8 +15,8 @@ import tempfile
 import threading
 import time
 
-sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[1]))
-from nodes import free_ports
+sys.path.append(str(pathlib.Path(__file__).resolve().parents[1]))
+from harness import Cluster, spawn, until
 
 PROGRAM = os.path.abspath(sys.argv[1])
 
@@ -28,43 +28,33 @@ def run(*words, status=0, feed=b""):
     return done.stdout + (done.stderr if done.returncode else b"")
 
 
-def until(holds):
-    end = time.time() + 60
-    while not holds():
-        assert time.time() < end, "it never came to pass"
-        time.sleep(0.05)
-
-
 class Nodes:
-    """The servers run inside a `with`."""
+    """The servers run inside a `with`, and keep their ports and data for the next one."""
 
-    def __init__(self, data, count=1, flags=(), login=()):
-        self.data, self.flags, self.servers = data, flags, {}
-        self.addresses = {f"n{i + 1}": f"127.0.0.1:{port}" for i, port in enumerate(free_ports(count))}
-        self.founders = ",".join(f"{name}={address}" for name, address in self.addresses.items())
-        self.target = ["--data", data, "--founders", self.founders, "--partitions", "3"]
-        self.connect = ["--endpoints", ",".join(self.addresses.values()), "--timeout", "60", *login]
-
-    def words(self, name):
-        home = f"{self.data}/{name}" if len(self.addresses) > 1 else self.data
-        return ["server", "--name", name, "--listen", self.addresses[name], "--data", home, "--founders", self.founders,
-                "--partitions", "4", "--log-level", "warn", *self.flags]
-
-    def start(self, name):
-        self.servers[name] = subprocess.Popen([PROGRAM, *self.words(name)])
-
-    def kill(self, name):
-        self.servers[name].kill()
-        self.servers[name].wait()
+    def __init__(self, data, count=1, flags=(), login=(), protocols=()):
+        self.cluster = Cluster(PROGRAM, count, protocols=protocols, flags=["--partitions", 4, *flags], directory=f"{data}.logs")
+        self.servers = {node.name: node for node in self.cluster.nodes}
+        for name, node in self.servers.items():
+            node.data = pathlib.Path(data, name if count > 1 else "")
+        self.target = ["--data", data, *self.servers["n1"].membership(), "--partitions", "3"]
+        self.connect = ["--endpoints", self.cluster.endpoints(), "--timeout", "60", *login]
 
     def __enter__(self):
-        for name in self.addresses:
-            self.start(name)
+        for node in self.cluster.nodes:
+            node.start()
         return self
 
     def __exit__(self, *_):
-        for name in self.servers:
-            self.kill(name)
+        try:
+            self.cluster.check()
+        finally:
+            self.cluster.kill()
+
+    def failed_start(self):
+        """The log of n1, which must refuse to start."""
+        node = self.servers["n1"].start()
+        assert node.wait() == 1, node.log()
+        return node.log()
 
     def __call__(self, *words, **how):
         return run(*words, *self.connect, **how)
@@ -146,7 +136,7 @@ def restores(old):
         assert new.json("lock", "fleeting", "--ephemeral")["token"] > fleeting
         new("get", "leased")
         new("lease", "revoke", lease)
-        until(lambda: not new("list", "leased") and not new("list", "brief"))
+        until("the lease and the brief key end", lambda: not new("list", "leased") and not new("list", "brief"))
         assert int(new.json("put", "later", "1")["version"]) > int(second["version"])
     assert b"empty directory" in run("restore", "saved", *new.target, status=1)
 
@@ -173,28 +163,28 @@ def damage(old):
         run("backup", "check", "-", feed=wrong, status=1)
     new = Nodes("streamed")
     assert b"damaged" in run("restore", "-", *new.target, feed=whole[:-1], status=1)
-    assert b"unfinished-restore" in run(*new.words("n1"), status=1)
+    assert "unfinished-restore" in new.failed_start()
     run("restore", "-", *new.target, feed=whole)
     with new:
         assert new.content() == old.content()
 
 
 def recovery(old):
-    until(lambda: b"problem" not in old("doctor", "cluster", status=None))
+    until("the doctor finds no problem", lambda: b"problem" not in old("doctor", "cluster", status=None))
     assert b"in use" in run("recover", "--new-cluster", "old/n1", "--data", "never", status=1)
     # From here on every acknowledged write is in the log of n1.
-    old.kill("n3")
+    old.servers["n3"].kill()
     old("split", "k-odd/")
     old("split", "k-odd/g")
     old("txn", feed=b"\n" + b"".join(b"put k%d/last 1\n" % i for i in range(7)) + b"put k-odd/z 1\n")
     content = old.content()
-    old.kill("n2")
+    old.servers["n2"].kill()
     assert b"Lost quorum" in old("doctor", status=1)
-    old.kill("n1")
+    old.servers["n1"].kill()
     new = Nodes("recovered")
     run("recover", "old/n1", *new.target, status=2)
     assert json.loads(run("recover", "--new-cluster", "old/n3", "old/n1", *new.target, "--json"))["lost"] == []
-    assert b"removed" in run(*old.words("n1"), status=1)
+    assert "removed" in old.failed_start()
     with new:
         assert new.content() == content
         new("put", "goes", "on")
@@ -210,9 +200,9 @@ def crash_in_transactions():
                 script = pathlib.Path(f"script-{writer}")
                 script.write_text("".join(f"begin {' '.join(f'set `k{j}/{writer}` {i}' for j in range(6))} commit end\n" for i in range(3000)))
                 with script.open() as lines:
-                    shells.append(subprocess.Popen([PROGRAM, "shell", *old.connect], stdin=lines, stdout=subprocess.DEVNULL))
-            until(lambda: len(old("list").split()) == 24)
-            old.kill("n1")
+                    shells.append(spawn([PROGRAM, "shell", *old.connect], stdin=lines, stdout=subprocess.DEVNULL))
+            until("every writer has committed", lambda: len(old("list").split()) == 24)
+            old.servers["n1"].kill()
         finally:
             for shell in shells:
                 shell.kill()
@@ -228,10 +218,11 @@ def loss():
     with Nodes("thin", 2) as old:
         old("put", *[word for i in range(40) for word in (f"k{i}", "1")])
         old("partitions", "move", "2", "n2")
-        hosted = lambda: [node["status"]["partitions"] for node in old.json("status") if node["status"]["name"] == "n1"][0]
-        until(lambda: all(each["id"] != 2 for each in hosted()))
-        old.servers["n1"].terminate()
-        old.servers["n1"].wait()
+
+        def hosted():
+            return next(node["status"]["partitions"] for node in old.json("status") if node["status"]["name"] == "n1")
+        until("the partition leaves n1", lambda: all(each["id"] != 2 for each in hosted()))
+        old.servers["n1"].stop()
     new = Nodes("rest")
     assert b"lost: keys from 4" in run("recover", "--new-cluster", "thin/n1", *new.target, status=1)
     run("recover", "--new-cluster", "thin/n1", *new.target, "--accept-loss")
@@ -280,12 +271,11 @@ def nothing_repeats():
 
 def routes():
     pathlib.Path("password").write_text("a long password")
-    (port,) = free_ports(1)
-    nodes = Nodes("door", flags=["--http", f"127.0.0.1:{port}", "--backup-dir", "served", "--root-password-file", "password"],
+    nodes = Nodes("door", protocols=["http"], flags=["--backup-dir", "served", "--root-password-file", "password"],
                   login=["--user", "root", "--password-file", "password"])
 
     def call(path, body=None, status=200, login="Basic cm9vdDphIGxvbmcgcGFzc3dvcmQ="):
-        connection = http.client.HTTPConnection("127.0.0.1", port, timeout=100)
+        connection = http.client.HTTPConnection(nodes.cluster.endpoints("http"), timeout=100)
         connection.request("GET" if body is None else "POST", "/v1/" + path, body and json.dumps(body) or None, {"authorization": login})
         answer = connection.getresponse()
         assert answer.status == status, (path, answer.status, answer.read())
@@ -307,7 +297,7 @@ def routes():
         pathlib.Path("served/x.backup.partial").write_text("cut")
         assert [call(f"backups/gc?dryRun={dry}", {})["bytesReclaimed"] for dry in ("true", "false", "true")] == [3, 3, 0]
         call("restore", {**leaf, "targetDir": "../out"}, 403)
-        nodes.data = call("restore", {**leaf, "targetDir": "again"})["targetDir"]
+        nodes.servers["n1"].data = call("restore", {**leaf, "targetDir": "again"})["targetDir"]
         call("restore", {**leaf, "targetDir": "again"}, 409)
     with nodes:
         assert nodes("get", "k") == b"1\n" and b"laptop" in nodes("user", "list")

@@ -11,7 +11,8 @@ import signal
 import subprocess
 import threading
 
-PATIENCE = 60  # seconds
+from harness import TIMEOUT_S, spawn
+
 ALL = {"key": "\0", "range_end": "\0"}
 BYTES = ("key", "keys", "range_end", "value")
 
@@ -48,12 +49,11 @@ class Refused(Exception):
     """Its arguments are the gRPC code and the text."""
 
 
-class Process:
-    """A program and its children. They end with the `with`."""
+class Interactive:
+    """A program with pipes for lines. It and its children end with the `with`."""
 
     def __init__(self, words, **how):
-        self.process = subprocess.Popen([*map(str, words)], stdin=subprocess.PIPE, stdout=subprocess.PIPE, text=True,
-                                        start_new_session=True, **how)
+        self.process = spawn(words, stdin=subprocess.PIPE, stdout=subprocess.PIPE, text=True, start_new_session=True, **how)
         self.output = queue.Queue()
         threading.Thread(target=self.collect, daemon=True).start()
 
@@ -63,15 +63,15 @@ class Process:
                 self.output.put(line.rstrip("\n"))
         self.output.put(None)
 
-    def line(self, patience=PATIENCE):
-        line = self.output.get(timeout=patience)
+    def line(self, timeout_s=TIMEOUT_S):
+        line = self.output.get(timeout=timeout_s)
         assert line is not None, f"{self.process.args} has ended"
         return line
 
     def lines(self, count):
         return [self.line() for _ in range(count)]
 
-    def tell(self, text):
+    def send(self, text):
         self.process.stdin.write(text)
         self.process.stdin.flush()
 
@@ -110,8 +110,8 @@ class Caller:
     @contextlib.contextmanager
     def open(self, path, body=None):
         address = next(self.turn)
-        connection = (http.client.HTTPSConnection(address, timeout=PATIENCE, context=self.tls) if self.tls
-                      else http.client.HTTPConnection(address, timeout=PATIENCE))
+        connection = (http.client.HTTPSConnection(address, timeout=TIMEOUT_S, context=self.tls) if self.tls
+                      else http.client.HTTPConnection(address, timeout=TIMEOUT_S))
         with contextlib.closing(connection):
             connection.request("GET" if body is None else "POST", path, body and body.encode(),
                                {"Authorization": self.token} if self.token else {})
@@ -165,12 +165,12 @@ class Caller:
 
     def words(self, *words):
         endpoints = ",".join(("https://" if self.tls else "") + address for address in self.addresses)
-        return ["etcdctl", f"--endpoints={endpoints}", f"--dial-timeout={PATIENCE}s", f"--command-timeout={PATIENCE}s",
+        return ["etcdctl", f"--endpoints={endpoints}", f"--dial-timeout={TIMEOUT_S}s", f"--command-timeout={TIMEOUT_S}s",
                 *self.flags, *map(str, words)]
 
     def ctl(self, *words, given="", fails=False):
         """Standard output; of a failure, standard error too."""
-        done = subprocess.run(self.words(*words), input=given, capture_output=True, text=True, timeout=3 * PATIENCE)
+        done = subprocess.run(self.words(*words), input=given, capture_output=True, text=True, timeout=2 * TIMEOUT_S)
         assert (done.returncode != 0) == fails, (words, done.stdout[-2000:], done.stderr[-2000:])
         return done.stdout + (done.stderr if fails else "")
 
@@ -178,4 +178,4 @@ class Caller:
         return decode(self.ctl(*words, "-w", "json", **how))
 
     def spawn(self, *words):
-        return Process(self.words(*words))
+        return Interactive(self.words(*words))

@@ -5,6 +5,7 @@ import contextlib
 import functools
 import http.server
 import os
+import pathlib
 import re
 import shutil
 import subprocess
@@ -13,20 +14,21 @@ import threading
 import time
 import unittest
 
-import recorded
-from caller import Process, decode, encode
-from postgres import Postgres
-from servers import HERE, Case, Guarded, Kahuna, leader, only_kahuna, until
+sys.path.append(str(pathlib.Path(__file__).resolve().parents[1]))
+from etcd import recorded
+from etcd.caller import Interactive, decode, encode
+from etcd.postgres import Postgres
+from etcd.servers import HERE, Case, Guarded, Kahuna, leader, only_kahuna
+from harness import TIMEOUT_S, until
 
 OUTPUT = HERE.parents[1] / "build/etcd-clients"
+GO_FLAGS = ["-gcflags=all=-N -l -dwarf=false", "-buildvcs=false"]  # without optimization, Kubernetes compiles much sooner
 
 
 @functools.cache
 def compiled(module, package, verb="test -c -vet=off"):
     program = OUTPUT / f"{module}-{os.path.basename(package).strip('.') or 'client'}"
-    # Without optimization, Kubernetes compiles much sooner.
-    subprocess.run(["go", *verb.split(), "-gcflags=all=-N -l -dwarf=false", "-ldflags=-s -w", "-buildvcs=false", "-o", program,
-                    package], cwd=HERE / module, check=True)
+    subprocess.run(["go", *verb.split(), *GO_FLAGS, "-ldflags=-s -w", "-o", program, package], cwd=HERE / module, check=True)
     return program
 
 
@@ -38,11 +40,11 @@ def go_test(name, keyspace, module="go"):
 
 class GrpcReplay(recorded.Replay):
     def bridge(self, rpc):
-        return Process([compiled("go", "./bridge", "build"), self.keyspace.addresses[0], rpc])
+        return Interactive([compiled("go", "./bridge", "build"), self.keyspace.addresses[0], rpc])
 
     def ask(self, rpc, request):
         with self.bridge(rpc) as call:
-            call.tell(encode(request))
+            call.send(encode(request))
             return decode(call.line())
 
     def begin(self, line):
@@ -50,8 +52,15 @@ class GrpcReplay(recorded.Replay):
         requests = iter(line["send"])
         for reply in line["replies"]:
             if "events" not in reply and "compact_revision" not in reply:
-                call.tell(encode(next(requests)))
+                call.send(encode(next(requests)))
             yield decode(call.line())
+
+
+class Sources(unittest.TestCase):
+    def test_go_vet_passes(self):
+        """The lint leaves these modules to this test, which compiles their dependencies anyway."""
+        for module, replaced in ("go", ["go.etcd.io/etcd/server/v3/embed"]), ("go350", []):
+            subprocess.run(["go", "vet", *GO_FLAGS, "./...", *replaced], cwd=HERE / module, check=True)
 
 
 class Go(Case):
@@ -98,7 +107,7 @@ class Etcdctl(Case):
         observer, second = self.spawn("elect", "-l", "e"), self.spawn("elect", "e", "two")
         self.assertEqual(observer.lines(2)[1], "one")
         first.kill()
-        second.line(patience=120)
+        second.line(timeout_s=60 + TIMEOUT_S)
         self.assertGreaterEqual(time.monotonic() - began, 60)
         self.assertEqual([second.line(), observer.lines(2)[1]], ["two", "two"])
 
@@ -113,16 +122,16 @@ class Patroni(Case):
 
     def insert(self, servers, rows):
         until("a living server leads", lambda: self.primary() in servers)
-        until("it takes a row", lambda: time.sleep(0.5) or "INSERT" in servers[self.primary()].sql(
+        until("it takes a row", lambda: "INSERT" in servers[self.primary()].sql(
             "create table if not exists t (n int); insert into t values (1)"))
         for server in servers.values():
-            until("all have the rows", lambda: time.sleep(0.5) or server.sql("select count(*) from t") == str(rows))
+            until("all have the rows", lambda server=server: server.sql("select count(*) from t") == str(rows))
         self.assertEqual([name for name in servers if servers[name].sql("select pg_is_in_recovery()") == "f"], [self.primary()])
 
     def test_40_postgresql_outlives_both_leaders(self):
         self.reader = self.k
         with contextlib.ExitStack() as stack:
-            servers = {name: stack.enter_context(Postgres(name, self.k, self.cluster.spare_ports)) for name in ("a", "b", "c")}
+            servers = {name: stack.enter_context(Postgres(name, self.k)) for name in ("a", "b", "c")}
             self.insert(servers, 1)
             servers.pop(self.primary()).kill()
             self.insert(servers, 2)
@@ -170,7 +179,6 @@ class Kubernetes(unittest.TestCase):
         print(f"\n{len(made)} keyspaces; output in {log}")
         for nested, kind in enumerate(("tests", "subtests")):
             print(f"{kind}: {counts[nested, 'PASS']} passed, {counts[nested, 'FAIL']} failed, {counts[nested, 'SKIP']} skipped")
-        self.assertFalse(any(cluster.ended() for cluster in clusters.values()))
         self.assertEqual(done.returncode, 0, [name for result, name in results if result == "FAIL"])
         self.assertTrue(made)
 

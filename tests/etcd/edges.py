@@ -2,17 +2,21 @@
 """edges.py KAHUNA [-k NAME]: clients that are slow or leave, nodes that stop, and settings that change under clients."""
 import http.client
 import json
+import pathlib
 import socket
-import subprocess
+import sys
 import unittest
 
-from caller import ALL, PATIENCE, Caller, Refused, b64, decode, encode, events, put
-from servers import PASSWORD, PROGRAM, Case, Guarded, context, leader, until
+sys.path.append(str(pathlib.Path(__file__).resolve().parents[1]))
+from etcd.caller import ALL, Caller, Refused, b64, decode, encode, events, put
+from etcd.servers import PASSWORD, Case, Guarded, leader
+from harness import TIMEOUT_S, until
+from security.secured import context
 
 
 class Edges(Case):
     def send(self, path, headers=None, **request):
-        connection = http.client.HTTPConnection(self.k.addresses[0], timeout=PATIENCE)
+        connection = http.client.HTTPConnection(self.k.addresses[0], timeout=TIMEOUT_S)
         self.addCleanup(connection.close)
         connection.request("POST", f"/v3/{path}", encode(request), headers or {})
         return connection
@@ -66,30 +70,30 @@ class Edges(Case):
         self.assertTrue(decode(strict.readline())["result"]["created"])
         with self.k.at(0).watch(**ALL) as patient:
             for node in 1, 2:
-                self.cluster.kill(node)
+                self.cluster.nodes[node].kill()
             try:
                 self.assertEqual(decode(strict.readline())["error"]["message"], "etcdserver: no leader")
                 self.assertNotIn("leader", self.k.at(0)("maintenance/status"))
                 self.assertEqual(next(patient)["error"]["message"], "etcdserver: leader changed")
             finally:
                 for node in 1, 2:
-                    self.cluster.start(node)
+                    self.cluster.nodes[node].start()
                 until("all serve", self.k.serves)
 
     def test_a_node_that_stops_sends_its_watchers_elsewhere(self):
         node = leader(self.k)
         with self.k.at(node).watch(**ALL) as watch:
-            self.cluster.nodes[node].terminate()
+            self.cluster.nodes[node].child.terminate()
             self.assertEqual(next(watch)["error"]["message"], "etcdserver: server stopped")
-        self.assertEqual(self.cluster.nodes[node].wait(PATIENCE), 0)
-        self.cluster.start(node)
+        self.assertEqual(self.cluster.nodes[node].wait(TIMEOUT_S), 0)
+        self.cluster.nodes[node].start()
         until("all serve", self.k.serves)
 
     def test_the_default_keyspace_begins_anew_after_its_deletion(self):
         default = self.cluster.default
         default.put("old")
         with default.watch(**ALL) as watch:
-            self.cluster.run("keyspace", "delete", "default")
+            self.cluster.cli("keyspace", "delete", "default")
             self.assertEqual([default.put("new") for _ in range(3)], [2, 3, 4])
             self.assertIn("was deleted", next(watch)["error"]["message"])
 
@@ -97,7 +101,7 @@ class Edges(Case):
         self.k.put("k")
         port = next(self.cluster.spare_ports)
         with socket.create_server(("127.0.0.1", port)):
-            self.cluster.run("keyspace", "alter", self.k.name, "--port", port, "--history=0")
+            self.cluster.cli("keyspace", "alter", self.k.name, "--port", port, "--history=0")
             until("the old port is closed", lambda: not self.k.at(0).serves())
         moved = Caller([f"127.0.0.1:{port}"])
         until("the new port is open", moved.serves)
@@ -105,15 +109,14 @@ class Edges(Case):
 
     def test_files_of_keyspaces(self):
         self.k("kv/txn", success=[put("a"), put("b")])
-        text = self.cluster.run("export", "--keyspace", self.k.name)
-        self.assertIn("--keyspace", self.cluster.run("import", "-", given=text, fails=True))
+        text = self.cluster.cli("export", "--keyspace", self.k.name)
+        self.assertIn("--keyspace", self.cluster.cli("import", "-", given=text, fails=True))
         self.k("kv/txn", success=[put("a", "new"), {"request_delete_range": {"key": "b"}}])
         words = "import", "-", "--nx", "--keyspace", self.k.name
-        self.assertIn("line 4", self.cluster.run(*words, given=text + '{"key":"c","value":"","lease":"x"}', fails=True))
-        self.assertEqual(self.cluster.run(*words, given="\ufeff" + text.strip().replace("\n", "\r\n")), "1 written, 1 skipped\n")
+        self.assertIn("line 4", self.cluster.cli(*words, given=text + '{"key":"c","value":"","lease":"x"}', fails=True))
+        self.assertEqual(self.cluster.cli(*words, given="\ufeff" + text.strip().replace("\n", "\r\n")), "1 written, 1 skipped\n")
         self.assertEqual([pair["value"] for pair in self.k.pairs()], ["new", "v"])
-        plain = subprocess.run([PROGRAM, "export", f"--endpoints=127.0.0.1:{self.cluster.peers[0]}", f"--timeout={PATIENCE}"],
-                               capture_output=True, text=True, check=True)
+        plain = self.cluster.run("export", "--timeout", TIMEOUT_S)
         self.assertIn("leaves out the keyspaces", plain.stderr)
 
 
@@ -126,14 +129,17 @@ class Rights(Case):
         return made
 
     def test_grants_stay_on_their_side(self):
-        run = self.cluster.run
+        run = self.cluster.cli
         self.cluster.add_user("ana", "admin", "", self.k.name[:-1])
         self.assertIn({"name": "ana", "grants": [{"right": "admin", "prefix": "", "keyspace": self.k.name[:-1]}]},
                       json.loads(run("role", "list", "--json"))["roles"])
+        # The hash of a password may outlast an attempt, and the refusal of a repeated write counts as an unknown outcome.
+        token = run("user", "add-token", "ana", "t").strip()
+        pathlib.Path("token").write_text(token)
         for words in ["get", "k"], ["lease", "grant", "5s"], ["keyspace", "list"]:
-            self.assertIn("lacks the right", run(*words, "--user=ana", "--password-file=password", fails=True))
+            self.assertIn("lacks the right", run(*words, "--token-file=token", fails=True))
         run("role", "grant", "ana", "write", "")
-        ana = Caller(self.k.addresses, tls=context(), token=run("user", "add-token", "ana", "t").strip())
+        ana = Caller(self.k.addresses, tls=context(), token=token)
         self.assertRaisesRegex(Refused, "permission denied", ana.get, "k")
         run("role", "grant", "ana", "read", "k", "--keyspace", self.k.name)
         self.assertIsNone(ana.get("k", range_end="l"))
@@ -142,15 +148,15 @@ class Rights(Case):
 
     def test_changes_reach_watches_and_tokens(self):
         self.cluster.add_user("kai", "read", "a", self.k.name)
-        self.cluster.run("role", "grant", "kai", "read", "b", "--keyspace", self.k.name)
+        self.cluster.cli("role", "grant", "kai", "read", "b", "--keyspace", self.k.name)
         kai = self.signed_in("kai").at(1)
         damaged = Caller(kai.addresses, tls=context(), token=kai.token[:20] + kai.token[20:36][::-1] + kai.token[36:])
         self.assertRaisesRegex(Refused, "invalid auth token", damaged.get, "a")
         with kai.watch(key="a") as revoked, kai.watch(key="b") as other:
-            self.cluster.run("role", "revoke", "kai", "a", "--keyspace", self.k.name)
+            self.cluster.cli("role", "revoke", "kai", "a", "--keyspace", self.k.name)
             self.k.put("a")
             self.assertIn("permission denied", next(revoked)["cancel_reason"])
-            self.cluster.run("user", "password", "kai", given="another-password")
+            self.cluster.cli("user", "password", "kai", given="another-password")
             self.assertEqual(next(other)["error"]["message"], "etcdserver: invalid auth token")
         self.assertRaisesRegex(Refused, "invalid auth token", kai.get, "b")
 

@@ -3,11 +3,14 @@
 import contextlib
 import http.client
 import pathlib
+import sys
 import time
 import unittest
 
-from caller import PATIENCE, Refused, b64, decode
-from servers import Case, leader, meanwhile, only_kahuna, until
+sys.path.append(str(pathlib.Path(__file__).resolve().parents[1]))
+from etcd.caller import Refused, b64, decode
+from etcd.servers import Case, leader, meanwhile, only_kahuna
+from harness import TIMEOUT_S, until
 
 
 class Failures(Case):
@@ -71,9 +74,9 @@ class Failures(Case):
         for turns in 7, 14:
             with self.cluster.without(leader(self.k), self.k):
                 tickets.write_text("\n" * 2 * turns)
-                until("the lock moves on", lambda: log.read_text().count("in") > turns)
+                until("the lock moves on", lambda turns=turns: log.read_text().count("in") > turns)
         tickets.write_text("\n" * 40)
-        self.assertEqual([holder.process.wait(PATIENCE) for holder in holders], [0] * 20)
+        self.assertEqual([holder.process.wait(TIMEOUT_S) for holder in holders], [0] * 20)
         self.assertEqual(log.read_text().split(), ["in", "out"] * 20)
 
     @only_kahuna

@@ -2,12 +2,17 @@
 """keyspaces.py KAHUNA [-k NAME]: many keyspaces, moving their data, users and TLS."""
 import contextlib
 import http.client
+import pathlib
+import re
 import shutil
-import subprocess
+import sys
 import unittest
 
-from caller import ALL, PATIENCE, Caller, Process, Refused, b64, events, put
-from servers import PASSWORD, PROGRAM, Case, Guarded, context, issue, leader, meanwhile, only_kahuna, reserve_ports, until
+sys.path.append(str(pathlib.Path(__file__).resolve().parents[1]))
+from etcd.caller import ALL, Caller, Refused, b64, events, put
+from etcd.servers import PASSWORD, Case, Guarded, leader, meanwhile, only_kahuna
+from harness import TIMEOUT_S, Local, run, until
+from security.secured import PROGRAM, context, issue
 
 
 def values(keyspace, **more):
@@ -35,14 +40,14 @@ class Many(Case):
             each("kv/compaction", revision=3)
         listed = self.cluster.listing()
         self.assertEqual({(listed[each.name]["revision"], listed[each.name]["keys"]) for each in many}, {(3, 0)})
-        self.assertEqual(self.cluster.run("export"), "")
+        self.assertEqual(self.cluster.cli("export"), "")
         until("every node leads some", lambda: set(map(leader, many)) == {0, 1, 2})
 
     def test_a_deleted_keyspace_leaves_nothing(self):
         port = self.cluster.listing()[self.k.name]["port"]
         self.k.put("old", lease=self.k.grant(600))
         with self.k.watch(**ALL) as watch:
-            self.cluster.run("keyspace", "delete", self.k.name)
+            self.cluster.cli("keyspace", "delete", self.k.name)
             with contextlib.suppress(ConnectionError, http.client.IncompleteRead):
                 self.assertNotIn("events", next(watch, {}))
         self.assertNotIn(self.k.name, self.cluster.listing())
@@ -59,7 +64,7 @@ class Many(Case):
                              (["create", "a", "--port=65536"], "--port"), (["create", "a", "--history=-1"], "--history"),
                              (["create", "a b"], "name"), (["create", "a" * 65], "name"), (["drop", "a"], "delete")):
             with self.subTest(words):
-                self.assertIn(cause, self.cluster.run("keyspace", *words, fails=True))
+                self.assertIn(cause, self.cluster.cli("keyspace", *words, fails=True))
         self.assertEqual(self.cluster.listing(), before)
 
     def test_an_import_has_the_keys_and_leases_of_the_export(self):
@@ -70,9 +75,9 @@ class Many(Case):
                                              put("large", "x" * 1_400_000)])["header"]["revision"]
         self.k.put("later")
         for form in "jsonl", "csv":
-            text = self.cluster.run("export", "--keyspace", self.k.name, "--revision", revision, "--format", form)
+            text = self.cluster.cli("export", "--keyspace", self.k.name, "--revision", revision, "--format", form)
             copy = self.cluster.keyspace()
-            self.cluster.run("import", "-", "--keyspace", copy.name, given=text)
+            self.cluster.cli("import", "-", "--keyspace", copy.name, given=text)
             self.assertTrue(values(copy) == values(self.k, revision=revision))
             told = copy("lease/timetolive", ID=copy.get("leased")["lease"], keys=True)
             self.assertEqual((told["grantedTTL"], told["keys"]), (600, ["leased"]))
@@ -80,7 +85,7 @@ class Many(Case):
     def test_an_import_goes_on_from_the_revision_of_the_export(self):
         old = self.cluster.keyspace("--revision", 5000)
         self.assertEqual(old.put("k"), 5001)
-        self.cluster.run("import", "-", "--keyspace=imported", given=self.cluster.run("export", "--keyspace", old.name))
+        self.cluster.cli("import", "-", "--keyspace=imported", given=self.cluster.cli("export", "--keyspace", old.name))
         self.assertEqual(self.cluster.listing()["imported"]["revision"], 5002)
 
     def test_make_mirror_copies_and_follows(self):
@@ -95,15 +100,9 @@ class Many(Case):
         self.assertEqual(values(copy), values(self.k))
 
     def test_local_tells_how_to_reach_it(self):
-        port = self.enterContext(reserve_ports()).getsockname()[1] + 1
-        with Process([PROGRAM, "local", "--etcd", "--data=local", "--partitions=2", "--base-port", port]) as local:
-            try:
-                export = next(line for line in iter(local.line, None) if "export ETCDCTL_ENDPOINTS=" in line)
-                script = f"{export}\n{local.line()} --command-timeout={PATIENCE}s"
-                self.assertEqual(subprocess.check_output(["sh", "-ec", script], text=True), "OK\n")
-            finally:
-                local.process.terminate()
-                local.process.wait(PATIENCE)
+        with Local(PROGRAM, "--etcd", "--partitions=2") as local:
+            advice = local.until("it names etcd's ports", lambda: re.search(r"(.*export ETCDCTL_ENDPOINTS=.*\n.*)\n", local.log()))[1]
+            self.assertEqual(run("sh", "-ec", f"{advice} --command-timeout={TIMEOUT_S}s").stdout, "OK\n")
 
 
 @only_kahuna
@@ -117,21 +116,19 @@ class Backup(Case):
         gone = cluster.keyspace()
         with meanwhile(lambda i: busy.put(f"k{i % 9}", str(i))):
             until("writes run", lambda: busy.revision() > 50)
-            cluster.run("backup", "saved")
-            cluster.run("keyspace", "delete", gone.name)
+            cluster.cli("backup", "saved")
+            cluster.cli("keyspace", "delete", gone.name)
             self.k("kv/deleterange", key="a")
             earliest = busy.revision()
-            cluster.run("backup", "saved")
+            cluster.cli("backup", "saved")
         latest = busy.put("too late")
         quiet_history, busy_history = history(self.k, 4, 6), history(busy, 2, latest)
 
-        for node in range(3):
-            cluster.kill(node)
-        shutil.rmtree(cluster.place)
-        founders = ",".join(f"n{i + 1}=127.0.0.1:{port}" for i, port in enumerate(cluster.peers))
-        subprocess.check_output([PROGRAM, "restore", "saved", "--data", cluster.place, "--founders", founders, "--partitions=3"])
-        for node in range(3):
-            cluster.start(node)
+        cluster.kill()
+        for node in cluster.nodes:
+            shutil.rmtree(node.data)
+        run(PROGRAM, "restore", "saved", "--data", cluster.directory, *cluster.nodes[0].membership(), "--partitions=3")
+        cluster.start()
         until("both serve", lambda: busy.serves() and self.k.serves())
 
         self.assertCountEqual(cluster.listing(), [busy.name, self.k.name])
@@ -203,12 +200,12 @@ class Users(Case):
         own, mixed = ada.grant(600), ada.grant(600)
         for lease in own, mixed:
             ada("kv/txn", success=[put(f"ada/{lease}/{i}", lease=lease) for i in range(100)])
-        leader = bob("election/campaign", name=b64("bob/vote"))["leader"]
+        elected = bob("election/campaign", name=b64("bob/vote"))["leader"]
         for path, request in (("kv/put", {"key": "bob/k", "lease": own}), ("lease/revoke", {"ID": own}),
                               ("kv/txn", {"failure": [{"request_txn": {"success": [put("bob/k", lease=own)]}}]}),
                               ("lock/lock", {"name": b64("bob/lock"), "lease": own}),
                               ("election/campaign", {"name": b64("bob/other"), "lease": own}),
-                              ("election/proclaim", {"leader": leader | {"lease": own}})):
+                              ("election/proclaim", {"leader": elected | {"lease": own}})):
             with self.subTest(path):
                 self.assertRaisesRegex(Refused, "7, 'etcdserver: permission denied", bob, path, **request)
         for user, reply in (bob, "permission denied"), (ada, "'TTL': 600"):
@@ -230,7 +227,7 @@ class Users(Case):
 
     def test_a_user_gets_its_own_keyspace(self):
         for name in "ana", "kai":
-            self.cluster.run("user", "add", name, "--new-password-file", "password")
+            self.cluster.cli("user", "add", name, "--new-password-file", "password")
             own = self.cluster.keyspace("--for-user", name)
             self.assertEqual(self.caller(self.cluster.default, name).json("put", "k", name)["header"]["revision"], 2)
             self.assertEqual(values(own), {"k": name})
@@ -242,7 +239,7 @@ class Users(Case):
             with Caller(each.addresses).open("/version") as response:
                 self.assertEqual(response.status, 400)
                 self.assertIn(b"TLS", response.read())
-            until("all are listed", lambda: all(f"https://{address}" in each.ctl("member", "list") for address in each.addresses))
+            until("all are listed", lambda each=each: all(f"https://{address}" in each.ctl("member", "list") for address in each.addresses))
             each.ctl("endpoint", "health", "--cluster")
 
 

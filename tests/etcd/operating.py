@@ -6,6 +6,7 @@ import copy
 import functools
 import gzip
 import hashlib
+import itertools
 import pathlib
 import re
 import shutil
@@ -17,9 +18,12 @@ import unittest
 from collections.abc import Iterator
 from typing import Any
 
-from caller import ALL, PATIENCE, Caller, Refused, b64, events, put
-from servers import Case, Guarded, context, issue, leader, meanwhile, only_kahuna, together, until
-from nodes import free_ports
+sys.path.append(str(pathlib.Path(__file__).resolve().parents[1]))
+from etcd.caller import ALL, Caller, Refused, b64, events, put
+from etcd.servers import Case, Guarded, leader, meanwhile, only_kahuna, together
+from harness import TIMEOUT_S, run, until
+from harness.etcd import EtcdCluster
+from security.secured import context, issue
 
 parser = argparse.ArgumentParser(add_help=False, allow_abbrev=False)
 parser.add_argument("--keys", type=int, default=1500)
@@ -42,23 +46,13 @@ def etcd_program() -> str:
 @contextlib.contextmanager
 def real_etcd(snapshot: str = "") -> Iterator[Caller]:
     """One member, which is empty or restored from the snapshot."""
-    peer, client = (f"127.0.0.1:{port}" for port in free_ports(2))
-    with tempfile.TemporaryDirectory(dir=".") as place, open(f"{place}/log", "w") as log:
-        member = ["--name=e", f"--data-dir={place}/data", f"--initial-cluster=e=http://{peer}",
-                  f"--initial-advertise-peer-urls=http://{peer}"]
-        if snapshot:
-            subprocess.run([shutil.which("etcdutl") or "etcdctl", "snapshot", "restore", snapshot, *member], check=True,
-                           capture_output=True, timeout=PATIENCE)
-        with subprocess.Popen([etcd_program(), *member, f"--listen-peer-urls=http://{peer}", f"--listen-client-urls=http://{client}",
-                               f"--advertise-client-urls=http://{client}", "--heartbeat-interval=20", "--election-timeout=200"],
-                              stdout=log, stderr=log) as process:
-            try:
-                made = Caller([client])
-                until("etcd serves", lambda: process.poll() is not None or made.serves())
-                assert process.poll() is None, pathlib.Path(log.name).read_text()
-                yield made
-            finally:
-                process.kill()
+    cluster = EtcdCluster(etcd_program(), 1, flags=["--heartbeat-interval=20", "--election-timeout=200"])
+    if snapshot:
+        flags = dict(itertools.pairwise(cluster.nodes[0].command()))
+        run(shutil.which("etcdutl") or "etcdctl", "snapshot", "restore", snapshot,
+            *(f"{flag}={flags[flag]}" for flag in ("--name", "--data-dir", "--initial-cluster", "--initial-advertise-peer-urls")))
+    with cluster:
+        yield Caller([cluster.endpoints()])
 
 
 @contextlib.contextmanager
@@ -109,7 +103,7 @@ def grpc(keyspace: Caller, method: str, message: bytes, encoding: str = "identit
     """The status and the reply of a call."""
     done = subprocess.run(["curl", "-sS", "--noproxy", "*", "--http2-prior-knowledge", "-D", "head", "--data-binary", "@-",
                            "-H", "content-type:application/grpc", "-H", "te:trailers", "-H", f"grpc-encoding:{encoding}",
-                           f"http://{keyspace.addresses[0]}/{method}"], check=True, capture_output=True, timeout=PATIENCE,
+                           f"http://{keyspace.addresses[0]}/{method}"], check=True, capture_output=True, timeout=TIMEOUT_S,
                           input=bytes([encoding != "identity"]) + len(message).to_bytes(4) + message)
     return int(re.findall(r"grpc-status: (\d+)", pathlib.Path("head").read_text())[0]), done.stdout[5:]
 
@@ -162,7 +156,7 @@ class Operating(Case):
             wanted = content(source)
             self.save(source, "etcd.db")
         with timed("import"):
-            self.cluster.run("import", "etcd.db", "--keyspace", self.k.name)
+            self.cluster.cli("import", "etcd.db", "--keyspace", self.k.name)
         self.assert_equal_content(content(self.k), wanted)
         self.assertRaisesRegex(Refused, "has been compacted", self.k.get, "again", revision=wanted[None] - 1)
         with self.k.watch(**ALL, start_revision=wanted[None] + 1, prev_kv=True) as watch:
@@ -191,13 +185,13 @@ class Operating(Case):
             self.save(self.k, "busy.db")
         revision = self.k.json("snapshot", "status", "busy.db")["revision"]
         copy = self.cluster.keyspace()
-        self.cluster.run("import", "busy.db", "--keyspace", copy.name)
+        self.cluster.cli("import", "busy.db", "--keyspace", copy.name)
         self.assert_equal_content(content(copy), {None: revision} | {each["key"]: each for each in self.k.pairs(revision=revision)})
 
     @only_kahuna
     def test_import_refuses_damaged_files_and_used_keyspaces(self) -> None:
         self.save(self.k, "empty.db")
-        self.assertIn("0 keys and 0 leases", self.cluster.run("import", "empty.db", "--keyspace", self.k.name))
+        self.assertIn("0 keys and 0 leases", self.cluster.cli("import", "empty.db", "--keyspace", self.k.name))
         source = self.cluster.keyspace()
         source.put("k", "precious")
         good = self.save(source, "good.db")
@@ -209,13 +203,13 @@ class Operating(Case):
                               ("not one of etcd", bare.replace(b"key", b"kez")), ("nothing was imported", gzip.compress(good))):
             with self.subTest(text):
                 pathlib.Path("bad.db").write_bytes(damaged)
-                self.assertIn(text, self.cluster.run("import", "bad.db", "--keyspace", self.k.name, fails=True))
-        self.assertIn("--keyspace", self.cluster.run("import", "good.db", fails=True))
-        self.assertIn("has keys or history", self.cluster.run("import", "good.db", "--keyspace", source.name, fails=True))
-        self.assertIn("precious", self.cluster.run("import", "good.db", "--dry-run"))
+                self.assertIn(text, self.cluster.cli("import", "bad.db", "--keyspace", self.k.name, fails=True))
+        self.assertIn("--keyspace", self.cluster.cli("import", "good.db", fails=True))
+        self.assertIn("has keys or history", self.cluster.cli("import", "good.db", "--keyspace", source.name, fails=True))
+        self.assertIn("precious", self.cluster.cli("import", "good.db", "--dry-run"))
         self.assertEqual(content(self.k), {None: 1})
         pathlib.Path("bare.db").write_bytes(bare)
-        self.cluster.run("import", "bare.db", "--keyspace", self.k.name)
+        self.cluster.cli("import", "bare.db", "--keyspace", self.k.name)
         self.assertEqual(content(self.k), content(source))
 
     @only_kahuna
@@ -223,7 +217,7 @@ class Operating(Case):
         self.k.put("k", lease=self.k("lease/grant", ID=7, TTL=127)["ID"])
         bare = self.save(self.k, "long.db")[:-32]
         pathlib.Path("short.db").write_bytes(bare.replace(bytes([8, 7, 16, 127]), bytes([8, 7, 16, 2])))  # now it has 2 s
-        self.cluster.run("import", "short.db", "--keyspace", (copy := self.cluster.keyspace()).name)
+        self.cluster.cli("import", "short.db", "--keyspace", (copy := self.cluster.keyspace()).name)
         with copy.watch(**ALL, start_revision=3) as watch:
             self.assertEqual(events(watch, 1), [{"type": "DELETE", "kv": {"key": "k", "mod_revision": 3}}])
 
@@ -247,7 +241,7 @@ class Operating(Case):
         one("auth/user/changepw", name="root", password="second")
         await_range(one, "k", "invalid auth token")
         port = self.cluster.listing()[self.k.name]["port"]
-        self.cluster.run("keyspace", "delete", self.k.name)
+        self.cluster.cli("keyspace", "delete", self.k.name)
         self.assertEqual(self.cluster.keyspace(port=port).ctl("user", "list"), "")
 
     # --- quotas, probes and metrics ---
@@ -255,7 +249,7 @@ class Operating(Case):
     @only_kahuna
     def test_a_full_keyspace_raises_the_alarm_until_it_is_compacted(self) -> None:
         lease = self.k.grant(600)
-        self.cluster.run("quota", "set", "100KiB", "--keyspace", self.k.name)
+        self.cluster.cli("quota", "set", "100KiB", "--keyspace", self.k.name)
         self.assertEqual(self.k.ctl("alarm", "list"), "")
         until("every node has the quota", lambda: all("etcd_server_quota_backend_bytes" in metrics(self.k.at(node))
                                                       for node in range(3)))
@@ -333,15 +327,15 @@ class Operating(Case):
         alone, others = self.k.at(node), [(node + 1) % 3, (node + 2) % 3]
         try:
             for other in others:
-                self.cluster.kill(other)
+                self.cluster.nodes[other].kill()
             self.assertEqual(alone.ctl("get", "k", "--consistency=s"), "k\nkept\n")
             self.assertIn("deadline exceeded", alone.ctl("get", "k", "--command-timeout=300ms", fails=True))
             until("the metric tells", lambda: metrics(alone)["etcd_server_has_leader"] == 0)
             self.assertEqual(alone.get("k", serializable=True)["value"], "kept")
         finally:
             for other in others:
-                self.cluster.start(other)
-            self.cluster.await_ready()
+                self.cluster.nodes[other].start()
+            until("all serve", self.k.serves)
 
 
 @only_kahuna
@@ -367,13 +361,13 @@ class Accounts(Case):
     def test_top_names_the_keys_of_a_keyspace_only_to_an_administrator(self) -> None:
         for words in ("user", "add", "viewer", "--no-password"), ("role", "add", "viewer"), ("role", "grant", "viewer", "read", ""), (
                 "user", "grant", "viewer", "viewer"):
-            self.cluster.run(*words)
+            self.cluster.cli(*words)
         issue("viewer", "/CN=viewer", "trusted")
         viewer = copy.copy(self.cluster)
-        viewer.login = ["--tls-ca", "trusted.pem", "--tls-cert", "viewer.pem", "--tls-key", "viewer.key"]
+        viewer.client_flags = ["--tls-ca", "trusted.pem", "--tls-cert", "viewer.pem", "--tls-key", "viewer.key"]
         with meanwhile(lambda _: self.k.put("secret", "1")):
-            until("top names the key", lambda: "secret" in self.cluster.run("top"))
-            self.assertNotIn("secret", viewer.run("top"))
+            until("top names the key", lambda: "secret" in self.cluster.cli("top"))
+            self.assertNotIn("secret", viewer.cli("top"))
 
     def test_only_root_manages_users_and_roles(self) -> None:
         root, app = self.k, self.app

@@ -9,10 +9,12 @@ import signal
 import subprocess
 import tempfile
 
+from harness import reserve_port
+
 
 class Postgres:
-    def __init__(self, name, keyspace, ports):
-        self.name, self.port, rest = name, next(ports), f"127.0.0.1:{next(ports)}"
+    def __init__(self, name, keyspace):
+        self.name, self.port, rest = name, reserve_port(), f"127.0.0.1:{reserve_port()}"
         self.place = pathlib.Path(tempfile.mkdtemp(prefix="kahuna-patroni-"))
         self.bin = max(glob.glob("/usr/lib/postgresql/*/bin"))
         self.password = os.environ.setdefault("PGPASSWORD", os.urandom(16).hex())

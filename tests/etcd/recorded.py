@@ -2,11 +2,15 @@
 """recorded.py KAHUNA: the recorded answers of etcd 3.4.23."""
 import contextlib
 import json
+import pathlib
+import sys
 import time
 import unittest
 
-from caller import Refused, b64, events, leaves
-from servers import HERE, Case, until
+sys.path.append(str(pathlib.Path(__file__).resolve().parents[1]))
+from etcd.caller import Refused, b64, events, leaves
+from etcd.servers import HERE, Case
+from harness import until
 
 PATHS = {"KV/Compact": "kv/compaction", "Watch/Watch": "watch", "Cluster/MemberList": "cluster/member/list"}
 SERVERS_OWN = ("cluster_id", "member_id", "raft_term")

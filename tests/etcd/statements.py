@@ -1,12 +1,16 @@
 #!/usr/bin/env python3
 """statements.py KAHUNA [-k NUMBER]: behaviour that etcd's clients rely on, while all nodes run."""
 import json
+import pathlib
 import subprocess
+import sys
 import time
 import unittest
 
-from caller import ALL, PATIENCE, Process, Refused, b64, decode, events, put
-from servers import Case, leader, meanwhile, only_kahuna, together, until
+sys.path.append(str(pathlib.Path(__file__).resolve().parents[1]))
+from etcd.caller import ALL, Interactive, Refused, b64, decode, events, put
+from etcd.servers import Case, leader, meanwhile, only_kahuna, together
+from harness import TIMEOUT_S, until
 
 
 def marks(pair):
@@ -145,10 +149,10 @@ class Statements(Case):
 
     def test_20_progress_comes_after_the_events(self):
         watch = self.enterContext(self.k.at(0).spawn("watch", "-i", "-w", "json"))
-        watch.tell("watch k --rev=2\n")
+        watch.send("watch k --rev=2\n")
         together(10, lambda _: [self.k.at(0).put("k") for _ in range(100)])
         seen, progress = 1, 0
-        with meanwhile(lambda _: (watch.tell("progress\n"), time.sleep(0.1))):
+        with meanwhile(lambda _: (watch.send("progress\n"), time.sleep(0.1))):
             while progress < 1001:
                 if (line := watch.line()).startswith("progress notify: "):
                     progress = int(line.split()[-1])
@@ -272,14 +276,14 @@ class Statements(Case):
         self.assertEqual(json.loads(subprocess.check_output(self.curl("/health")))["health"], "true")
 
     def test_37_streams_of_json(self):
-        with Process(self.curl("/v3/watch", create_request={"key": "aw=="})) as watch:
+        with Interactive(self.curl("/v3/watch", create_request={"key": "aw=="})) as watch:
             self.assertTrue(decode(watch.line())["result"]["created"])
             for value in "ab":
                 self.k.put("k", value)
                 self.assertEqual(decode(watch.line())["result"]["events"][0]["kv"]["value"], value)
         lease = self.k.grant(2)
         until("the lease ends", lambda: "leases" not in self.k("lease/leases"))
-        reply = decode(subprocess.check_output(self.curl("/v3/lease/keepalive", ID=lease), timeout=PATIENCE))
+        reply = decode(subprocess.check_output(self.curl("/v3/lease/keepalive", ID=lease), timeout=TIMEOUT_S))
         self.assertCountEqual(reply["result"], ["header", "ID"])
 
     def test_38_large_values_and_deletions(self):

@@ -1,9 +1,11 @@
 #!/usr/bin/python3 -B
 """Makes the archive and the wheel. Each must run a seed with its own libraries, and have a licence notice for each."""
+import pathlib
 import re
 import sys
 
-from steps import BUILD, PLACE, SOURCE, run
+sys.path.append(str(pathlib.Path(__file__).resolve().parents[1]))
+from install.steps import BUILD, PLACE, SOURCE, run
 
 
 def check(prefix):

@@ -5,10 +5,15 @@ Only host names, ports and the volume's path are replaced: by loopback, free por
 """
 import json
 import os
+import pathlib
 import re
+import sys
 
 import yaml
-from steps import BUILD, PLACE, SOURCE, free_ports, run, start, until_success
+
+sys.path.append(str(pathlib.Path(__file__).resolve().parents[1]))
+from harness import reserve_port
+from install.steps import BUILD, PLACE, SOURCE, run, start, until_success
 
 IMAGE = (SOURCE / "deploy/container/Dockerfile").read_text().replace("\\\n", "")
 ENV = dict(re.findall(r"^ENV (\w+)=(.*)", IMAGE, re.MULTILINE))
@@ -18,8 +23,7 @@ ENTRYPOINT, CMD, HEALTHCHECK = (json.loads(re.search(rf"^{word} .*?(\[.*)", IMAG
 
 def check(containers, volume, probes=(), founders=3):
     """`containers` maps each host name to its arguments and variables. `probes` are (port, path)."""
-    free = iter(free_ports(2 * len(containers)))
-    ports = {(host, port): next(free) for host in containers for port in ("2073", "8081")}
+    ports = {(host, port): reserve_port() for host in containers for port in ("2073", "8081")}
 
     def here(host, text):
         def address(match):
@@ -32,7 +36,7 @@ def check(containers, volume, probes=(), founders=3):
         env["PATH"] = f"{BUILD}/bin:{os.defpath}"
         assert env["KAHUNA_DATA"].startswith(str(PLACE)), "the data is outside the volume"
         (PLACE / host / "lost+found").mkdir(parents=True)
-        nodes.append(start(*ENTRYPOINT, *(here(host, word) for word in arguments), env=env))
+        nodes.append(start("env", *ENTRYPOINT, *(here(host, word) for word in arguments), env=env))
         if len(nodes) < min(len(containers), founders):  # a waiting founder is alive, but not healthy
             until_success("curl", "-f", env["KAHUNA_HTTP"] + "/livez", env=env)
             run(*HEALTHCHECK, env=env, status=1)
@@ -62,7 +66,7 @@ def check_kubernetes():
         fields = {"metadata.name": name, "metadata.namespace": "shop"}
         for each in container["env"]:
             value = each.get("value") or fields[each["valueFrom"]["fieldRef"]["fieldPath"]]
-            env[each["name"]] = re.sub(r"\$\((\w+)\)", lambda match: env[match[1]], value)
+            env[each["name"]] = re.sub(r"\$\((\w+)\)", lambda match, env=env: env[match[1]], value)
         pods[f"{name}.{spec['serviceName']}.shop.svc"] = (container["args"], env)
     ports = {port["name"]: port["containerPort"] for port in container["ports"]}
     probes = [container[kind + "Probe"]["httpGet"] for kind in ("startup", "liveness", "readiness")]

@@ -1,19 +1,26 @@
 #!/usr/bin/python3 -B
 """Installs the library, builds and runs the examples against it, and configures the project that uses FetchContent."""
 import contextlib
+import os
+import pathlib
 import re
 import shutil
+import sys
 
-from steps import BUILD, PLACE, SOURCE, free_ports, run, start, until_success
+sys.path.append(str(pathlib.Path(__file__).resolve().parents[1]))
+from harness import reserve_port
+from install.steps import BUILD, PLACE, SOURCE, run, start, until_success
 
 
 def check_installed():
     # The installation must work in another place than the one that it was made for.
     run("cmake", "--install", BUILD, "--component", "library", "--prefix", PLACE / "first")
     prefix, built = (PLACE / "first").rename(PLACE / "moved prefix"), PLACE / "examples"
-    run("cmake", "-GNinja", "-S", prefix / "share/doc/libkahuna-dev/examples", "-B", built, f"-DCMAKE_PREFIX_PATH={prefix}")
+    run("cmake", "-GNinja", "-S", prefix / "share/doc/libkahuna-dev/examples", "-B", built, f"-DCMAKE_PREFIX_PATH={prefix}",
+        *(["-DCMAKE_CXX_COMPILER_LAUNCHER=ccache"] if shutil.which("ccache") else []),
+        "-DCMAKE_EXE_LINKER_FLAGS=-Wl,--strip-debug")
     assert f"{SOURCE}/" not in (built / "build.ninja").read_text()
-    run("ninja", "-C", built, "-j2")
+    run("ninja", "-C", built, "-j2", env=os.environ | {"CCACHE_BASEDIR": str(PLACE)})  # so that a later run hits the cache
 
     assert run(built / "state_machine") == "".join(f"replica {i}: words outlive leaders\n" for i in (1, 2, 3))
     assert run(built / "protocol") == "100 seeds pass\n"
@@ -21,7 +28,7 @@ def check_installed():
     with contextlib.chdir(PLACE):  # for the report
         assert "an increment is lost" in run(built / "lost_update", status=1)
         assert run(built / "lost_update", "--mended").startswith("200 seeds")
-    address = f"127.0.0.1:{free_ports(1)[0]}"
+    address = f"127.0.0.1:{reserve_port()}"
     for number in (1, 2):
         assert run(built / "embedded_node", PLACE / "data", address) == f"start number {number}\n"
     start(BUILD / "bin/kahuna", "server", "--name", "embedded", "--data", PLACE / "data", "--listen", address)

@@ -2,11 +2,15 @@
 """Makes the Debian packages and unpacks one. Then it reads the manuals, and starts three nodes as systemd would."""
 import gzip
 import os
+import pathlib
 import re
 import select
 import socket
+import sys
 
-from steps import BUILD, PLACE, free_ports, run, start, until_success
+sys.path.append(str(pathlib.Path(__file__).resolve().parents[1]))
+from harness import reserve_port
+from install.steps import BUILD, PLACE, run, start, until_success
 
 ROOT = PLACE / "root"
 KAHUNA = ROOT / "usr/bin/kahuna"
@@ -14,7 +18,8 @@ KAHUNA = ROOT / "usr/bin/kahuna"
 
 def unpack():
     builder = {"DEBFULLNAME": "A Builder", "DEBEMAIL": "builder@example.org", "KAHUNA_NAME": "of_the_builder"}
-    run("cpack", "--config", BUILD / "CPackConfig.cmake", "-B", PLACE, env=os.environ | builder, umask=0o077)
+    run("cpack", "--config", BUILD / "CPackConfig.cmake", "-B", PLACE, "-D", "CPACK_DEBIAN_COMPRESSION_TYPE=zstd",  # faster than gzip
+        env=os.environ | builder, umask=0o077)
     [program], [library] = PLACE.glob("kahuna_*.deb"), PLACE.glob("libkahuna-dev_*.deb")
     assert "librocksdb" in run("dpkg-deb", "-f", program, "Depends")
     assert run("dpkg-deb", "-f", program, "Maintainer") == "A Builder <builder@example.org>\n"
@@ -60,7 +65,7 @@ def unit(key):
 
 
 def check_service():
-    ports = free_ports(6)
+    ports = [reserve_port() for _ in range(6)]
     assert start_unit(0, ports, further="no_such_setting = 1\n").wait() == int(unit("RestartPreventExitStatus"))
     managers = [socket.socket(socket.AF_UNIX, socket.SOCK_DGRAM) for _ in range(3)]
     nodes = []

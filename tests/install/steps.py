@@ -4,15 +4,14 @@ import shutil
 import subprocess
 import sys
 import tempfile
-import time
 from pathlib import Path
+
+import harness
 
 SOURCE = Path(__file__).resolve().parents[2]
 BUILD = Path(sys.argv[1]).resolve()
 PLACE = Path(tempfile.mkdtemp(prefix="kahuna-install-"))
 atexit.register(shutil.rmtree, PLACE)
-sys.path.insert(0, str(SOURCE / "tests"))
-from nodes import free_ports  # noqa: E402, F401
 
 
 def run(*words, status=0, **options):
@@ -24,14 +23,11 @@ def run(*words, status=0, **options):
 
 def start(*words, **options):
     """Starts a process that ends with the test at the latest."""
-    process = subprocess.Popen(words, **options)
+    process = harness.spawn(words, **options)
     atexit.register(process.wait)
     atexit.register(process.kill)
     return process
 
 
 def until_success(*words, **options):
-    end = time.monotonic() + 120
-    while (ran := subprocess.run(words, capture_output=True, **options)).returncode != 0:
-        assert time.monotonic() < end, ran
-        time.sleep(0.1)
+    harness.until(f"{words} succeeds", lambda: harness.run(*words, **options), ignoring=(harness.ProcessError,))

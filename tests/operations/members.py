@@ -1,10 +1,14 @@
 #!/usr/bin/env python3
 """An operator meets dead nodes and lost volumes."""
 
+import pathlib
 import shutil
+import sys
 import unittest
 
-from servers import WithNodes, until
+sys.path.append(str(pathlib.Path(__file__).resolve().parents[1]))
+from harness import until
+from operations.servers import WithNodes
 
 
 class Members(WithNodes):
@@ -22,22 +26,22 @@ class Members(WithNodes):
         self.await_down(1)
         status = self.kahuna("status", at=n1)
         self.assertEqual((status.returncode, status.stderr), (0, ""))
-        self.assertRegex(status.stdout, rf"(?m)^n3 +{n3.address} +unreachable")
+        self.assertRegex(status.stdout, rf"(?m)^n3 +{n3.address()} +unreachable")
         self.assertEqual([node["name"] for node in self.json("status") if "error" in node], ["n3"])
-        self.assertIn(f"n3 at {n3.address}", self.kahuna("doctor", "cluster").stdout)
+        self.assertIn(f"n3 at {n3.address()}", self.kahuna("doctor", "cluster").stdout)
         n2.kill()
         self.await_down(2)
         for flags in (), ("--json",):
             status = self.kahuna("status", *flags, at=n1)
             self.assertEqual(status.returncode, 3)
             self.assertIn("3 of 3 partitions have no quorum; down: n2, n3", status.stderr)
-        n2.start(self.founding)
+        n2.start()
         until("status succeeds again", lambda: self.kahuna("status").returncode == 0)
 
     def test_a_healthy_member_is_removed_only_by_force_while_another_is_down(self) -> None:
         self.start_cluster()
         n4 = self.nodes[3]
-        n4.start("--join", self.nodes[0].address)
+        n4.start("--join", self.nodes[0].address())
         self.await_member("n4", "member")
         n4.kill()
         self.await_down(1)
@@ -56,16 +60,16 @@ class Members(WithNodes):
             node.kill()
             shutil.rmtree(node.data)
             (node.data / "lost+found").mkdir(parents=True)
-            node.start(self.founding)
+            node.start()
             self.assertEqual(node.wait(), 1)
             self.assertIn(f"run 'kahuna members remove {node.name}', then start this node again", node.log())
-            until("it is removed", lambda: self.kahuna("members", "remove", node.name).returncode == 0)
+            until("it is removed", lambda node=node: self.kahuna("members", "remove", node.name).returncode == 0)
             self.await_member(node.name, "removed")
-            node.start(self.founding)
+            node.start()
             node.await_log("event=serving")
             self.await_member(node.name, "member")
         for node in self.founders:
-            self.assertEqual(node.terminate(), 0)
+            self.assertEqual(node.stop(), 0)
         self.start_cluster()
         self.assertEqual(self.kahuna("get", "kept", "--timeout=60").stdout, "yes\n")
 

@@ -4,17 +4,23 @@
 import collections
 import contextlib
 import itertools
+import pathlib
 import random
 import socket
+import sys
 import threading
 import time
 import unittest
 from collections.abc import Iterator
 
-from servers import Node, WithNodes, until
-from vocabulary import VOCABULARY, resp
+sys.path.append(str(pathlib.Path(__file__).resolve().parents[1]))
+from harness import Node, accepts, until
+from operations.servers import WithNodes
+from operations.vocabulary import VOCABULARY, resp
 
 OPEN_MAX = 300  # connections; the oldest one is closed, perhaps in the middle of its request
+# Rounds of requests by which the sender may be ahead of the node. Without a limit, it starves a node on a busy machine.
+AHEAD_MAX = 4
 
 
 def send(port: int, request: bytes) -> socket.socket | None:
@@ -29,11 +35,6 @@ def send(port: int, request: bytes) -> socket.socket | None:
         return None
 
 
-def is_open(port: int) -> bool:
-    with socket.socket() as probe:
-        return probe.connect_ex(("127.0.0.1", port)) == 0
-
-
 @contextlib.contextmanager
 def under_requests(node: Node) -> Iterator[collections.Counter[str]]:
     """Sends all protocols in turn, each in a random order, as long as the block runs. Counts what was sent."""
@@ -43,14 +44,19 @@ def under_requests(node: Node) -> Iterator[collections.Counter[str]]:
     def run() -> None:
         orders = {name: itertools.cycle(random.sample(its, len(its))) for name, (_, its) in VOCABULARY.items()}
         connections: collections.deque[socket.socket] = collections.deque()
+        pages: collections.deque[socket.socket] = collections.deque()  # a node answers these in every phase
         while not has_ended.wait(0.002):
             for name, (port, _) in VOCABULARY.items():
                 if connection := send(node.ports[port], next(orders[name])):
                     sent[name] += 1
-                    connections.append(connection)
+                    (pages if name == "operators" else connections).append(connection)
+            if len(pages) > AHEAD_MAX:
+                with pages.popleft() as oldest, contextlib.suppress(OSError):
+                    oldest.settimeout(1)
+                    oldest.recv(1)
             while len(connections) > OPEN_MAX:
                 connections.popleft().close()
-        for connection in connections:
+        for connection in connections + pages:
             connection.close()
 
     thread = threading.Thread(target=run)
@@ -70,7 +76,7 @@ def await_more(sent: collections.Counter[str], node: Node, count: int) -> None:
 class Phases(WithNodes):
     def send_everything(self, node: Node) -> None:
         """Each request gets the first byte of an answer, or is still waiting at the end."""
-        until("the last port is open", lambda: is_open(node.ports["etcd"]))
+        until("the last port is open", lambda: accepts(node.ports["etcd"]))
         waiting = []
         for name, (port, requests) in VOCABULARY.items():
             for request in requests:
@@ -88,7 +94,7 @@ class Phases(WithNodes):
 
     def test_a_founder_waits_for_the_others(self) -> None:
         n1 = self.nodes[0]
-        n1.start(self.founding)
+        n1.start()
         self.send_everything(n1)
         connection = send(n1.ports["redis"], resp(["MULTI"], ["SET", "a", "1"], ["EXEC"], ["EXEC"]))
         assert connection
@@ -99,11 +105,11 @@ class Phases(WithNodes):
             await_more(sent, n1, 20)
             self.start_others()
             await_more(sent, n1, 20)
-            self.assertEqual(n1.terminate(), 0, n1.log())
+            self.assertEqual(n1.stop(), 0, n1.log())
 
     def start_others(self) -> None:
         for node in self.founders[1:]:
-            node.start(self.founding)
+            node.start()
         self.await_cluster()
 
     def test_a_node_waits_then_joins_then_leaves(self) -> None:
@@ -113,7 +119,7 @@ class Phases(WithNodes):
         self.send_everything(n4)
         with under_requests(n4) as sent:
             await_more(sent, n4, 20)
-            until("it is let in", lambda: self.kahuna("members", "add", n4.address).returncode in (0, 2))
+            until("it is let in", lambda: self.kahuna("members", "add", n4.address()).returncode in (0, 2))
             self.await_member("n4", "member")
             until("it is removed", lambda: self.kahuna("members", "remove", "n4").returncode == 0)
             self.assertEqual(n4.wait(), 1, n4.log())
@@ -125,8 +131,8 @@ class Phases(WithNodes):
         n1 = self.nodes[0]
         with under_requests(n1) as sent:
             for turn in range(12):
-                self.assertEqual(n1.terminate(), 0, n1.log())
-                n1.start(self.founding, f"--loops={1 + turn % 3}")
+                self.assertEqual(n1.stop(), 0, n1.log())
+                n1.start(f"--loops={1 + turn % 3}")
                 n1.await_log("event=starting")
                 if turn % 2 == 0:
                     await_more(sent, n1, 1)
@@ -140,10 +146,10 @@ class Phases(WithNodes):
         for node in self.founders:
             node.kill()
         n1 = self.nodes[0]
-        n1.start(self.founding, "--loops=2")
+        n1.start("--loops=2")
         with under_requests(n1) as sent:
             await_more(sent, n1, max(len(requests) for _, requests in VOCABULARY.values()))
-            self.assertEqual(n1.terminate(), 0, n1.log())
+            self.assertEqual(n1.stop(), 0, n1.log())
 
 
 if __name__ == "__main__":

@@ -15,8 +15,10 @@ import unittest
 import unittest.mock
 from typing import Any
 
-import seaweed
-from servers import PROGRAM, TESTS, WithNodes, fetch, until
+sys.path.append(str(pathlib.Path(__file__).resolve().parents[1]))
+from harness import Process, run, until
+from operations import seaweed
+from operations.servers import PROGRAM, WithNodes, fetch
 
 WEED = seaweed.find_weed()
 ZSTD_MAGIC = b"\x28\xb5\x2f\xfd"
@@ -27,14 +29,24 @@ def noise(mib: int) -> dict[str, str]:
     return {f"noise/{i}": base64.b64encode(random.Random(i).randbytes(1 << 17)).decode() for i in range(8 * mib)}
 
 
+def released_program(name: str, scratch: pathlib.Path) -> pathlib.Path | None:
+    """Looks where tests/released/README.md says."""
+    cache = pathlib.Path(os.getenv("XDG_CACHE_HOME") or pathlib.Path.home() / ".cache")
+    program = pathlib.Path(os.getenv("KAHUNA_RELEASED") or cache / "kahuna/released", name, "kahuna")
+    if not program.exists() and (packed := program.with_suffix(".zst")).exists():
+        run("zstd", "-dq", packed, "-o", program := scratch / name)
+        program.chmod(0o700)
+    assert program.exists() or not os.getenv("KAHUNA_RELEASED"), f"KAHUNA_RELEASED is set, but {program}[.zst] is missing"
+    return program if program.exists() else None
+
+
 class WithBackups(WithNodes):
     def key_file(self, name: str) -> str:
         (self.place / name).write_text(name * 16)
         return str(self.place / name)
 
     def start_alone(self, *flags: str) -> None:
-        self.founders = self.founders[:1]
-        self.founders[0].start(*flags)
+        self.start_single(*flags)
         self.await_cluster()
 
     def last(self) -> Any:
@@ -56,7 +68,7 @@ class WithBackups(WithNodes):
     def start_restored(self, source: str, *flags: str) -> None:
         """The fourth node replaces the cluster."""
         new = self.nodes[3]
-        founding = f"--founders={new.name}={new.address}"
+        founding = f"--founders={new.name}={new.address()}"
         self.done("restore", source, f"--data={new.data}", founding, "--partitions=2", *flags)
         for node in self.founders:
             node.kill()
@@ -105,13 +117,12 @@ class InDirectory(WithBackups):
         self.start_cluster()
         self.write(noise(2))
         target = self.place / "saved"
-        with subprocess.Popen([PROGRAM, "backup", "schedule", str(target), "--every=1h", "--keep=7d", "--mib-per-second=1",
-                               "--endpoints", self.founders[0].address], stdout=subprocess.DEVNULL) as command:
+        with Process(PROGRAM, "backup", "schedule", target, "--every=1h", "--keep=7d", "--mib-per-second=1",
+                     "--endpoints", self.founders[0].address()):
             until("a backup is being written", lambda: list(target.glob("*.partial")))
             name = self.last()["running_on"]
             runner = next(node for node in self.founders if node.name == name)
             runner.kill()
-            command.kill()
         self.founders.remove(runner)
         until("there is a backup", lambda: self.last()["id"])
         last = self.last()
@@ -132,7 +143,7 @@ class InDirectory(WithBackups):
         self.start_alone()
         for words, reason in ([f"{self.place}/saved", "--encrypt"], "no --backup-key-file"), ([f"{self.key_file('a')}/b"], "Not a directory"):
             self.kahuna("backup", "schedule", *words, "--every=1h", "--keep=1")
-            until(reason, lambda: reason in self.last()["error"])
+            until(reason, lambda reason=reason: reason in self.last()["error"])
             self.refused(1, f"last attempt: failed .* on n1: .*{reason}", "backup", "schedule")
         self.assertEqual(self.metric("failing"), 1)
         self.done("backup", "schedule", f"{self.place}/saved", "--every=1h", "--keep=1")
@@ -143,14 +154,14 @@ class InDirectory(WithBackups):
         self.assertIn("holds the data of one node", local.stderr)
 
     def test_a_backup_of_the_first_format_is_a_parent(self) -> None:
-        release, target = self.place / "release", self.place / "saved"
-        subprocess.run(["zstd", "-dq", TESTS / "released/ec29909/kahuna.zst", "-o", release], check=True)
-        release.chmod(0o700)
+        release, target = released_program("ec29909", self.place), self.place / "saved"
+        if not release:
+            return print("left out the first format: the released program is missing, and tests/released/build makes it")
         if platform.machine() != "x86_64" or subprocess.run([release, "version"], capture_output=True).returncode != 0:
             return print("left out the first format: the released program does not run here")
         self.start_alone()
         self.write({"kept": "1", "changed": "1", "gone": "1"})
-        subprocess.run([release, "backup", target, "--endpoints", self.founders[0].address], check=True, stdout=subprocess.DEVNULL)
+        subprocess.run([release, "backup", target, "--endpoints", self.founders[0].address()], check=True, stdout=subprocess.DEVNULL)
         self.write({"changed": "2", "new": "2"})
         self.done("delete", "gone")
         self.assertEqual(self.json("backup", str(target))["kind"], "incremental")

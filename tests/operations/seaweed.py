@@ -10,8 +10,8 @@ import subprocess
 import threading
 from collections.abc import Callable, Iterator
 
-from servers import PROGRAM, until
-from nodes import free_ports  # servers has added its folder to the path
+from harness import Process, reserve_port
+from operations.servers import PROGRAM
 
 BUCKET, KEY_ID, SECRET = "backups", "operator", "a/secret+of=the/test"
 DROP_REQUEST, DROP_RESPONSE = -1, -2
@@ -34,19 +34,18 @@ def seaweed(weed: str, place: pathlib.Path) -> Iterator[int]:
     identity = {"name": KEY_ID, "credentials": [{"accessKey": KEY_ID, "secretKey": SECRET}], "actions": ["Admin"]}
     (place / "s3.json").write_text(json.dumps({"identities": [identity]}))
     names = [f"{part}.port{grpc}" for part in ("master", "volume", "filer", "s3") for grpc in ("", ".grpc")]
-    ports = dict(zip(names, free_ports(len(names))))
+    ports = {name: reserve_port() for name in names}
     words = ("server -dir=. -ip=127.0.0.1 -ip.bind=127.0.0.1 -master.telemetry=false -master.peers=none -master.volumeSizeLimitMB=64 "
              "-volume.max=32 -volume.minFreeSpace=0 -filer.localSocket=filer.sock -s3 -s3.ip.bind=127.0.0.1 -s3.config=s3.json "
              "-s3.localSocket=s3.sock -s3.port.iceberg=0").split() + [f"-{name}={port}" for name, port in ports.items()]
 
     def has_made_bucket() -> bool:
-        assert server.poll() is None, (place / "log").read_text()
         return subprocess.run(["curl", "-sf", "-XPUT", "--noproxy", "*", "--aws-sigv4", "aws:amz:us-east-1:s3", "-u", f"{KEY_ID}:{SECRET}",
                                "-H", "x-amz-content-sha256: UNSIGNED-PAYLOAD", f"http://127.0.0.1:{ports['s3.port']}/{BUCKET}"]).returncode == 0
 
-    with open(place / "log", "w") as log, subprocess.Popen([weed, "-logtostderr", *words], cwd=place, stderr=log, stdout=log) as server:
+    with Process(weed, "-logtostderr", *words, cwd=place) as server:
         try:
-            until("SeaweedFS serves", has_made_bucket)
+            server.until("SeaweedFS serves", has_made_bucket)
             yield ports["s3.port"]
         finally:
             server.kill()

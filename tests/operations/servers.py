@@ -1,4 +1,4 @@
-"""Nodes with all ports open, on free ports of this machine. The first argument of a test is the program."""
+"""Nodes with all ports open. The first argument of a test is the program."""
 
 import contextlib
 import http.client
@@ -7,25 +7,13 @@ import os
 import pathlib
 import subprocess
 import sys
-import tempfile
-import time
 import unittest
-from collections.abc import Callable
 from typing import Any
 
+from harness import Cluster, Node, run, until
+
 TESTS = pathlib.Path(__file__).resolve().parent.parent
-sys.path.append(str(TESTS))
-from nodes import free_ports  # noqa: E402
-
 PROGRAM = os.path.abspath(sys.argv.pop(1))
-PORTS = ("listen", "http", "redis", "etcd")
-
-
-def until(what: str, holds: Callable[[], object]) -> None:
-    end = time.monotonic() + 120
-    while not holds():
-        assert time.monotonic() < end, f"did not happen: {what}"
-        time.sleep(0.05)
 
 
 def fetch(port: int, path: str, body: object = None, method: str = "POST") -> tuple[int, str]:
@@ -37,59 +25,21 @@ def fetch(port: int, path: str, body: object = None, method: str = "POST") -> tu
         return response.status, response.read().decode()
 
 
-class Node:
-    def __init__(self, name: str, place: pathlib.Path, ports: list[int]) -> None:
-        self.name, self.data, self.log_file = name, place / name, place / f"{name}.log"
-        self.ports = dict(zip(PORTS, ports))
-        self.address = f"127.0.0.1:{self.ports['listen']}"
-        self.process: subprocess.Popen[bytes] | None = None
-
-    def start(self, *flags: str) -> None:
-        words = [PROGRAM, "server", "--name", self.name, "--data", str(self.data), "--partitions", "2"]
-        words += [f"--{name}=127.0.0.1:{port}" for name, port in self.ports.items()]
-        with open(self.log_file, "w") as log:
-            self.process = subprocess.Popen([*words, "--backup-dir", f"{self.data}.backups", *flags], stderr=log)
-
-    def log(self) -> str:
-        return self.log_file.read_text(errors="replace")
-
-    def runs(self) -> bool:
-        return self.process is not None and self.process.poll() is None
-
-    def await_log(self, words: str) -> None:
-        until(f"{self.name} logs {words}", lambda: words in self.log() or not self.runs())
-        assert words in self.log(), self.log()
-
-    def wait(self) -> int:
-        assert self.process
-        return self.process.wait(120)
-
-    def terminate(self) -> int:
-        assert self.process
-        self.process.terminate()
-        return self.wait()
-
-    def kill(self) -> None:
-        if self.process:
-            self.process.kill()
-            self.process.wait()
-
-
 class WithNodes(unittest.TestCase):
     """Each test has four nodes that are not started yet. The first three are the founders."""
 
     def setUp(self) -> None:
-        self.place = pathlib.Path(self.enterContext(tempfile.TemporaryDirectory(prefix="kahuna-operations-")))
-        ports = free_ports(4 * len(PORTS))
-        self.nodes = [Node(f"n{i + 1}", self.place, ports[i::4]) for i in range(4)]
-        self.founders = self.nodes[:3]
-        self.founding = "--founders=" + ",".join(f"{node.name}={node.address}" for node in self.founders)
+        cluster = Cluster(PROGRAM, protocols=["http", "redis", "etcd"], flags=["--partitions", 2])
+        self.addCleanup(cluster.close)
+        self.addCleanup(cluster.check)
+        cluster.add().founders = []
+        self.place, self.nodes, self.founders = cluster.directory, cluster.nodes, cluster.nodes[:3]
         for node in self.nodes:
-            self.addCleanup(node.kill)
+            node.flags += ["--backup-dir", f"{node.data}.backups"]
 
     def kahuna(self, *words: str, at: Node | None = None, feed: str = "") -> subprocess.CompletedProcess[str]:
-        endpoints = ",".join(node.address for node in ([at] if at else self.founders))
-        return subprocess.run([PROGRAM, *words, "--endpoints", endpoints], input=feed, capture_output=True, text=True, timeout=120)
+        endpoints = ",".join(node.address() for node in ([at] if at else self.founders))
+        return run(PROGRAM, *words, "--endpoints", endpoints, input=feed, check=False)
 
     def done(self, *words: str, feed: str = "") -> str:
         ran = self.kahuna(*words, "--timeout=60", feed=feed)
@@ -110,9 +60,15 @@ class WithNodes(unittest.TestCase):
     def await_cluster(self) -> None:
         until("the cluster takes writes", lambda: self.kahuna("put", "ready", "1").returncode == 0)
 
+    def start_single(self, *flags: str) -> None:
+        """The first node is the whole cluster. This call does not wait for it."""
+        self.founders = self.founders[:1]
+        self.founders[0].founders = []
+        self.founders[0].start(*flags)
+
     def start_cluster(self) -> None:
         for node in self.founders:
-            node.start(self.founding)
+            node.start()
         for node in self.founders:
             node.await_log("event=serving")
         self.await_cluster()

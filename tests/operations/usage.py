@@ -7,19 +7,18 @@ With --keys, it only measures how soon `top` names one hot key among N, and how 
 """
 
 import base64
-import contextlib
 import json
+import pathlib
 import subprocess
 import sys
 import time
 import unittest
-from collections.abc import Iterator
 from typing import Any
 
-from servers import PROGRAM, TESTS, WithNodes, fetch, until
-
-sys.path.append(str(TESTS / "gateway"))
-from redis_wire import Client, ErrorReply  # noqa: E402
+sys.path.append(str(pathlib.Path(__file__).resolve().parents[1]))
+from harness import Process, until
+from harness.resp import Client, ErrorReply
+from operations.servers import PROGRAM, WithNodes, fetch
 
 GOAL_KEYS = int(sys.argv[2]) if sys.argv[1:2] == ["--keys"] else 0
 KILOBYTE = "x" * 1000
@@ -30,19 +29,15 @@ def encoded(text: str) -> str:
 
 
 class WithClients(WithNodes):
-    @contextlib.contextmanager
-    def running(self, *words: str) -> Iterator[None]:
-        with subprocess.Popen([PROGRAM, *words, "--endpoints", self.founders[0].address], stdout=subprocess.DEVNULL) as process:
-            try:
-                yield
-            finally:
-                process.kill()
+    def running(self, *words: str) -> Process:
+        return Process(PROGRAM, *words, "--endpoints", self.founders[0].address())
 
-    def load(self, prefix: str, keys: int, *flags: str) -> contextlib.AbstractContextManager[None]:
-        return self.running("bench", "--prefix", prefix, "--keys", str(keys), "--duration", "5m", "--connections", "2", *flags)
+    def load(self, prefix: str, keys: int, *flags: str) -> Process:
+        return self.running("bench", "--prefix", prefix, "--keys", str(keys), "--duration", "5m", "--connections", "2",
+                            "--timeout=60", *flags)
 
     def first(self, table: str, *words: str) -> Any:
-        return (self.json("top", *words)[table] or [{"name": ""}])[0]
+        return (self.json("top", "--timeout=60", *words)[table] or [{"name": ""}])[0]
 
     def sizes(self, *words: str) -> dict[str, tuple[int, int]]:
         rows = self.json("du", *words)["rows"]
@@ -80,14 +75,13 @@ class Reports(WithClients):
         password = self.place / "password"
         password.write_text("a long secret")
         root, ada = ((f"--user={name}", f"--password-file={password}") for name in ("root", "ada"))
-        self.founders = self.founders[:1]
-        self.founders[0].start(f"--root-password-file={password}")
+        self.start_single(f"--root-password-file={password}")
         until("root is known", lambda: self.kahuna("role", "add", "team", *root).returncode == 0)
         self.done("role", "grant", "team", "write", "team/", *root)
         self.done("user", "add", "ada", f"--new-password-file={password}", *root)
         self.done("user", "grant", "ada", "team", *root)
-        with self.load("team/", 10, "--workload=put", "--rate=100", *ada):
-            until("ada is first", lambda: self.first("users", *root)["name"] == "ada")
+        with self.load("team/", 10, "--workload=put", "--rate=100", *ada) as load:
+            load.until("ada is first", lambda: self.first("users", *root)["name"] == "ada")
         for words in ("top",), ("du",), ("lease", "list"), ("quota", "list"), ("quota", "set", "1", "--db=1"), ("backup", "schedule", "off"):
             self.assertEqual(self.kahuna(*words, *ada).returncode, 6, words)
 
@@ -144,7 +138,7 @@ class Reports(WithClients):
 class Quotas(WithClients):
     def await_all_nodes(self, key: str, status: int) -> None:
         for node in self.founders:
-            until(f"a put at {node.name} ends with {status}", lambda: self.kahuna("put", key, "", at=node).returncode == status)
+            until(f"a put at {node.name} ends with {status}", lambda node=node: self.kahuna("put", key, "", at=node).returncode == status)
 
     def test_a_full_prefix_refuses_writes_until_keys_are_deleted(self) -> None:
         self.start_cluster()
@@ -257,7 +251,7 @@ class Goal(WithClients):
     def measure(self) -> None:
         self.start_cluster()
         fill = ["bench", "--fill=only", "--prefix=k/", f"--keys={GOAL_KEYS}", "--value-size=16", "--pipeline=16"]
-        subprocess.run([PROGRAM, *fill, "--endpoints", self.founders[0].address], check=True)
+        subprocess.run([PROGRAM, *fill, "--endpoints", self.founders[0].address()], check=True)
         with self.load("k/", GOAL_KEYS, "--workload=get", "--fill=never", "--rate=5000"):
             until("the load runs", lambda: self.json("top")["reads_per_second"] > 2000)
             began = time.monotonic()

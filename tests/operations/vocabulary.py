@@ -11,6 +11,8 @@ import struct
 import sys
 from typing import Any
 
+from harness.resp import encode
+
 ROOT = pathlib.Path(__file__).resolve().parents[2]
 GATEWAY = ROOT / "kahuna/gateway"
 sys.path.append(str(ROOT / "clients/python/src"))
@@ -39,10 +41,7 @@ def native() -> list[bytes]:
 
 
 def resp(*commands: list[str]) -> bytes:
-    def bulk(word: str) -> bytes:
-        return b"$%d\r\n%s\r\n" % (len(word.encode()), word.encode())
-
-    return b"".join(b"*%d\r\n" % len(words) + b"".join(map(bulk, words)) for words in commands)
+    return b"".join(encode(*command) for command in commands)
 
 
 def redis() -> list[bytes]:
@@ -138,7 +137,7 @@ def etcd() -> list[bytes]:
 
 # By protocol: the port, and the requests.
 VOCABULARY = {
-    "native": ("listen", native()),
+    "native": ("native", native()),
     "redis": ("redis", redis()),
     "rest": ("http", rest()),
     "grpc": ("http", grpc()),

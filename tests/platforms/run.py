@@ -15,6 +15,9 @@ import subprocess
 import sys
 from pathlib import Path
 
+sys.path.append(str(Path(__file__).resolve().parents[1]))
+from harness import reserve_range
+
 SOURCE = Path(__file__).resolve().parents[2]
 PACKAGE = SOURCE / "build/package"
 # The mounts exist only in this namespace. The root is a mount point itself, as `ip netns` demands.
@@ -61,7 +64,7 @@ class Root:
 
 def archive() -> None:
     root = Root("bare", "trixie", fresh=True)
-    root.run(f"{UNPACK}; tests/readme/run /src /opt/host")
+    root.run(f"{UNPACK}; tests/readme/run /src /opt/host {reserve_range(30)[0]}")  # the root has no Python
     recipe = (SOURCE / "deploy/container/Dockerfile").read_text().replace("\\\n", "")
     root.run(re.findall(r"^RUN --mount=\S+ (.*)", recipe, re.MULTILINE)[0] + "; kahuna version")
     root.run(""". cmake/packages.sh; need python3-venv; python3 -m venv /opt/venv

@@ -2,12 +2,16 @@
 """browsers.py KAHUNA: pages of other sites are refused on every port, and programs, proxies and listed origins are served."""
 import http.client
 import os
+import pathlib
 import subprocess
+import sys
 import tempfile
 import unittest
 from email.message import Message
 
-from secured import PROGRAM, free_ports, read, until
+sys.path.append(str(pathlib.Path(__file__).resolve().parents[1]))
+from harness import Cluster
+from security.secured import PROGRAM, read
 
 Headers = dict[str, str]
 PAGE = {"user-agent": "Mozilla/5.0", "accept-language": "en"}
@@ -16,21 +20,10 @@ LISTED = "https://app.example.com"
 
 class Node:
     def __init__(self, name: str, *words: str) -> None:
-        self.name = name
-        native, self.http, self.etcd = free_ports(3)
-        addresses = f"--listen 127.0.0.1:{native} --http 127.0.0.1:{self.http} --etcd 127.0.0.1:{self.etcd}"
-        self.process = subprocess.Popen([PROGRAM, "server", "--data", name, "--partitions", "1", "--audit-log", f"{name}.audit",
-                                         "--backup-dir", f"{name}.backups", *addresses.split(), *words], stderr=subprocess.DEVNULL)
-        unittest.addModuleCleanup(self.process.wait)
-        unittest.addModuleCleanup(self.process.kill)
-        until("it serves", self.serves)
-
-    def serves(self) -> bool:
-        assert self.process.poll() is None
-        try:
-            return self.writes({}) == [200, 200]
-        except ConnectionError:
-            return False
+        flags = ["--partitions", 1, "--audit-log", f"{name}.audit", "--backup-dir", f"{name}.backups", *words]
+        [node] = unittest.enterModuleContext(Cluster(PROGRAM, 1, protocols=["http", "etcd"], flags=flags)).nodes
+        self.http, self.etcd = node.ports["http"], node.ports["etcd"]
+        node.until("it takes writes", lambda: self.writes({}) == [200, 200])
 
     def ask(self, port: int, method: str, path: str, headers: Headers, body: str | None = None) -> tuple[int, Message]:
         connection = http.client.HTTPConnection("127.0.0.1", port, timeout=60)

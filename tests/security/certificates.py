@@ -2,12 +2,16 @@
 """certificates.py KAHUNA: wrong certificates and settings are refused with the cause, and right ones are replaced under load."""
 import http.client
 import json
-import signal
+import pathlib
 import ssl
+import sys
 import time
 import unittest
 
-from secured import PASSWORD, Connection, Secured, certificate_of, free_ports, issue, read, until, write
+sys.path.append(str(pathlib.Path(__file__).resolve().parents[1]))
+from harness import until
+from harness.resp import Client
+from security.secured import PASSWORD, Secured, certificate_of, issue, read, write
 
 
 class Certificates(Secured):
@@ -16,9 +20,8 @@ class Certificates(Secured):
         plain = http.client.HTTPConnection(self.web[0])
         plain.request("GET", "/")
         self.assertIn(b"https://", plain.getresponse().read())
-        client = Connection(self.resp[0])
-        with client.socket:
-            self.assertIn("rediss://", client.send(["PING"]))
+        with Client(self.resp[0]) as client:
+            self.assertIn("rediss://", client.record("PING"))
 
     def test_foreign_certificates_are_refused(self):
         issue("foreign", "/CN=foreign", None)
@@ -30,48 +33,44 @@ class Certificates(Secured):
         self.assertIn("hostname mismatch", self.kahuna("root", "status", KAHUNA_ENDPOINTS=by_name).stdout)
 
     def test_wrong_settings_stop_the_server(self):
-        listen = "127.0.0.1:%d" % free_ports(1)[0]
+        node = self.separate_node("wrong")
         for words, text in [("--tls-cert n1.pem --tls-key n1.key --tls-ca ca.pem", "and CN=wrong"),
                             ("--tls-cert n1.pem --tls-key n2.key --tls-ca ca.pem", "another certificate"),
                             ("--tls-cert n1.key --tls-key n1.key --tls-ca ca.pem", "PEM format"),
                             ("--tls-cert n1.pem --tls-key n1.key --tls-ca missing", "missing"),
                             ("--tls-cert n1.pem --tls-key n1.key", "all three"), ("--without-tls native", "one of http"),
                             ("--root-password-file password --join wait", "users need --tls-cert")]:
-            self.assertEqual(self.start("wrong", "--listen", listen, *words.split()).wait(60), 2)
-            self.assertIn(text, read("wrong.log"))
+            self.assertEqual(node.start(*words.split()).wait(), 2)
+            self.assertIn(text, node.log())
 
     def test_an_open_port_is_named_in_the_log(self):
         # No machine has this address (RFC 5737), so the server warns and then fails to listen.
-        self.start("open", "--listen", "127.0.0.1:%d" % free_ports(1)[0], "--http", "192.0.2.1:8081").wait(60)
+        self.separate_node("open").start("--http", "192.0.2.1:8081").wait()
         self.assertRegex(read("open.log"), "event=unprotected port=http .*without TLS and without users")
         self.assertNotIn("port=native", read("open.log"))
 
     def test_each_port_has_its_own_settings(self):
         issue("lone", "/OU=kahuna-node/CN=lone")
         issue("site", "/CN=site")
-        native, web, resp = free_ports(3)
-        self.start("lone", *certificate_of("lone"), *f"""--listen 127.0.0.1:{native} --http 127.0.0.1:{web} --tls-ca ca.pem
-                   --redis 127.0.0.1:{resp} --http-tls-cert site.pem --http-tls-key site.key --without-tls redis
-                   --root-password-file password""".split())
-        until("it serves", lambda: "event=serving" in read("lone.log"))
-        self.assertEqual(ssl.get_server_certificate(("127.0.0.1", web)), read("site.pem"))
-        client = Connection(f"127.0.0.1:{resp}")
-        with client.socket:
-            self.assertEqual(client.send(["AUTH", "root", PASSWORD]), "+OK")
+        node = self.separate_node("lone", "http", "redis")
+        node.start(*certificate_of("lone"), "--tls-ca=ca.pem", "--http-tls-cert=site.pem", "--http-tls-key=site.key",
+                   "--without-tls=redis", "--root-password-file=password").await_log("event=serving")
+        self.assertEqual(ssl.get_server_certificate(("127.0.0.1", node.ports["http"])), read("site.pem"))
+        with Client(node.ports["redis"]) as client:
+            self.assertEqual(client.record("AUTH", "root", PASSWORD), "+OK")
 
     def test_users_outlast_a_restart_without_the_password_file(self):
         self.add_user("ada", "read", "app/")
-        self.nodes[2].terminate()
-        self.assertEqual(self.nodes[2].wait(60), 0)
-        self.nodes[2] = self.start_member(2)
-        until("it serves", lambda: "event=serving" in read("n2.log"))
+        self.assertEqual(self.cluster.nodes[2].stop(), 0)
+        self.cluster.nodes[2].start().await_log("event=serving")
         self.assertEqual([self.open(user, "GET", "/v1/keys/app/k", node=2).status for user in ("ada", None)], [404, 401])
 
     def test_a_certificate_near_its_end_shows_in_the_log_doctor_and_metrics(self):
         issue("ending-ca", "/CN=ending-ca", None, days=5)
         issue("lasting-ca", "/CN=lasting-ca", None, days=400000)
         write("bundle.pem", read("ending-ca.pem") + read("lasting-ca.pem"))
-        native, web = ("127.0.0.1:%d" % port for port in free_ports(2))
+        node = self.separate_node("solo", "http")
+        native, web = node.address(), node.address("http")
 
         def warnings():
             done = self.kahuna(None, "doctor", "cluster", "--json", KAHUNA_ENDPOINTS=native, KAHUNA_TLS_CA="bundle.pem")
@@ -91,8 +90,7 @@ class Certificates(Secured):
                 ssl.get_server_certificate(tuple(port.split(":"))) == read("solo.pem") for port in (native, web)))
 
         issue("solo", "/OU=kahuna-node/CN=solo", "lasting-ca", days=90)
-        self.start("solo", "--listen", native, "--http", web, "--tls-ca", "bundle.pem", *certificate_of("solo"))
-        until("it serves", lambda: "event=serving" in read("solo.log"))
+        node.start("--tls-ca", "bundle.pem", *certificate_of("solo")).await_log("event=serving")
         self.assertEqual((warnings(), days_left("own"), days_left("issuer")), ([], 90, 400000))
         self.assertNotIn("certificate-expires", read("solo.log"))
         renew("lasting-ca", 3)
@@ -131,7 +129,8 @@ class Certificates(Secured):
         issue("root", "/CN=root")
         self.root("put", "after", "1")
         for load in loads:
-            load.send_signal(signal.SIGINT)
+            load.terminate()  # a background job ignores SIGINT
+        for load in loads:
             told = json.loads(load.communicate(timeout=120)[0])
             self.assertEqual((told["failed"], told["unknown"]), (0, 0), told)
             self.assertGreater(told["operations"], 20)

@@ -4,13 +4,17 @@ import contextlib
 import http.client
 import json
 import os
+import pathlib
 import re
 import socket
 import ssl
 import subprocess
+import sys
 import unittest
 
-from secured import TESTS, Secured, certificate_of, context, free_ports, issue, read, until, write
+sys.path.append(str(pathlib.Path(__file__).resolve().parents[1]))
+from harness import until
+from security.secured import TESTS, Secured, certificate_of, context, issue, read, write
 
 
 def converse(port: int, user: str | None, request: bytes) -> bytes:
@@ -30,11 +34,9 @@ class Entry(Secured):
     def start_alone(self, name: str, *words: str) -> list[int]:
         """Returns the ports: native, HTTP, Redis, etcd."""
         issue(name, f"/OU=kahuna-node/CN={name}")
-        ports = free_ports(4)
-        flags = [f"--{flag}=127.0.0.1:{port}" for flag, port in zip(("listen", "http", "redis", "etcd"), ports)]
-        self.start(name, *flags, "--tls-ca", "ca.pem", *certificate_of(name), *words)
-        until("it serves", lambda: "event=serving" in read(f"{name}.log"))
-        return ports
+        node = self.separate_node(name, "http", "redis", "etcd")
+        node.start("--tls-ca", "ca.pem", *certificate_of(name), *words).await_log("event=serving")
+        return list(node.ports.values())
 
     def test_client_cert_auth_closes_every_port(self) -> None:
         write("strict.toml", "client_cert_auth = true\n")
@@ -46,8 +48,8 @@ class Entry(Secured):
             self.assertIn(b"secret", converse(resp, user, b"GET k\r\n"))
             self.assertIn(b" 200 ", converse(etcd, user, get("/version")))
         self.assertIn("present a client certificate", self.kahuna(None, "status", KAHUNA_ENDPOINTS=f"127.0.0.1:{native}").stdout)
-        # Nothing listens at the other endpoints, and their refusals must not hide the reason.
-        refused = self.kahuna(None, "get", "k", KAHUNA_ENDPOINTS=f"127.0.0.1:{native},127.0.0.2:{native},127.0.0.3:{native}")
+        # Nothing listens at the other endpoints, and their refusals must not hide the reason. The call lasts until its timeout.
+        refused = self.kahuna(None, "get", "k", timeout_s=5, KAHUNA_ENDPOINTS=f"127.0.0.1:{native},127.0.0.2:{native},127.0.0.3:{native}")
         self.assertIn("TLS", refused.stderr)
         self.assertEqual([converse(resp, None, b"GET k\r\n"), converse(etcd, None, get("/version"))], [b"", b""])
         for path in "/v1/keys/k", "/metrics", "/dashboard/summary", "/v1/backups":
@@ -73,23 +75,22 @@ class Entry(Secured):
                                         ("ca", None, "wrong", "and CN=renewed"), ("ca", "clientAuth", "renewed", "serverAuth")]:
             before = len(read("renewed.log"))
             issue("renewed", f"/OU=kahuna-node/CN={name}", ca, usage=usage)
-            until(reason, lambda: len(re.findall(f"tls-not-reloaded .*{reason}", read("renewed.log")[before:])) == len(ports))
+            until(reason, lambda reason=reason, before=before:
+                  len(re.findall(f"tls-not-reloaded .*{reason}", read("renewed.log")[before:])) == len(ports))
             self.assertEqual(presented(), first)
         issue("renewed", "/OU=kahuna-node/CN=renewed", usage="serverAuth,clientAuth")
         until("all ports have the fit one", lambda: presented() == {read("renewed.pem")})
 
     def test_a_member_does_not_start_with_a_certificate_for_servers_only(self) -> None:
         issue("half", "/OU=kahuna-node/CN=half", usage="serverAuth")
-        words = ["--listen", "127.0.0.1:%d" % free_ports(1)[0], "--join", "wait", "--tls-ca", "ca.pem", *certificate_of("half")]
-        self.assertEqual(self.start("half", *words).wait(60), 2)
+        self.assertEqual(self.separate_node("half").start("--join", "wait", "--tls-ca", "ca.pem", *certificate_of("half")).wait(), 2)
         self.assertIn("extendedKeyUsage=serverAuth,clientAuth", read("half.log"))
 
     def test_a_request_that_began_before_the_node_knew_of_users_is_refused(self) -> None:
         self.add_user("ada", "read", "app/")
         issue("late", "/OU=kahuna-node/CN=late")
-        native, web = free_ports(2)
-        self.start("late", "--listen", f"127.0.0.1:{native}", "--http", f"127.0.0.1:{web}", "--join", "wait", "--tls-ca", "ca.pem",
-                   *certificate_of("late"))
+        node = self.separate_node("late", "http").start("--join", "wait", "--tls-ca", "ca.pem", *certificate_of("late"))
+        native, web = node.ports.values()
         until("it listens", lambda: converse(web, None, get("/livez")))
         with contextlib.closing(http.client.HTTPSConnection("127.0.0.1", web, context=context(), timeout=60)) as early:
             early.request("PUT", "/v1/keys/early", headers={"content-length": "1"})
@@ -101,16 +102,15 @@ class Entry(Secured):
         self.assertEqual(self.kahuna("root", "get", "early").returncode, 1)
 
     def test_a_single_node_finds_its_users_in_the_log(self) -> None:
-        native, web = ("127.0.0.1:%d" % port for port in free_ports(2))
-        node = self.start("single", "--listen", native, "--http", web, "--root-password-file", "password")
+        node = self.separate_node("single", "http").start("--root-password-file", "password")
+        native, web = node.address(), node.address("http")
         done = self.kahuna(None, *"user add ada --no-password --user root --password-file password".split(),
                            KAHUNA_ENDPOINTS=native, KAHUNA_TLS_CA="")
         self.assertEqual(done.returncode, 0, done)
-        node.kill()
-        node.wait()
-        node, status = self.start("single", "--listen", native, "--http", web), None
-        while status != 401:
-            self.assertIsNone(node.poll())
+        node.restart()
+        status = None
+        while status != 401:  # without a pause, to meet the first moment at which the port is open
+            node.check()
             with contextlib.suppress(ConnectionError), contextlib.closing(http.client.HTTPConnection(web, timeout=60)) as stranger:
                 stranger.request("PUT", "/v1/keys/k", "1")
                 status = stranger.getresponse().status

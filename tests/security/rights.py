@@ -3,12 +3,17 @@
 import base64
 import contextlib
 import json
+import pathlib
 import select
 import shlex
 import socket
+import sys
 import unittest
 
-from secured import PASSWORD, Secured, basic, context, issue, read, until
+sys.path.append(str(pathlib.Path(__file__).resolve().parents[1]))
+from harness import until
+from harness.resp import recorded
+from security.secured import PASSWORD, Secured, basic, context, issue, read
 
 REFUSED = 6  # exit status
 # For each right: a user that has it, and a user that just misses it.
@@ -73,12 +78,12 @@ class Rights(Secured):
         yield
         until(text, lambda: text in read("audit")[before:] or "left-out" in read("audit")[before:])
 
-    def check(self, right, what, is_refused):
+    def check(self, right, what, is_refused, *request):
         allowed, user = USERS[right]
         with self.subTest(what):
             with self.audited(f"action=denied user={user} "):
-                self.assertTrue(is_refused(user), user)
-            self.assertFalse(is_refused(allowed))
+                self.assertTrue(is_refused(user, *request), user)
+            self.assertFalse(is_refused(allowed, *request))
 
     def verb_is_refused(self, user, line):
         words, _, given = line.partition(" < ")
@@ -92,12 +97,12 @@ class Rights(Secured):
         return response.status == 403 and b"lacks the right" in response.read()
 
     def test_placement_needs_the_right_to_read_all(self):
-        self.check("all", "placement", lambda user: self.route_is_refused(user, "GET", "/v1/cluster/placement"))
+        self.check("all", "placement", self.route_is_refused, "GET", "/v1/cluster/placement")
 
     def test_verbs(self):
         for right, lines in VERBS.items():
             for line in lines:
-                self.check(right, line, lambda user: self.verb_is_refused(user, line))
+                self.check(right, line, self.verb_is_refused, line)
 
     def test_the_api(self):
         def is_refused(user, method, request):
@@ -108,7 +113,7 @@ class Rights(Secured):
 
         for right, methods in API.items():
             for method, request in methods.items():
-                self.check(right, method, lambda user: is_refused(user, method, request))
+                self.check(right, method, is_refused, method, request)
         self.assertEqual(self.open(None, "POST", "/kahuna.v1.Cluster/Status", {}, {"content-type": "application/json"}).status, 401)
 
     def test_any_reader_may_hold_the_snapshot_of_its_listing(self):
@@ -124,9 +129,8 @@ class Rights(Secured):
 
     def test_a_lease_is_checked_beyond_its_first_page_of_keys(self):
         lease = self.root("lease", "grant", "1h")
-        for first in range(0, 300, 20):  # a page has 256 KiB
-            puts = [self.launch("root", "put", f"app/{i:0>1000}", "1", "--lease", lease) for i in range(first, first + 20)]
-            self.assertEqual([put.communicate()[1] for put in puts], [""] * 20)
+        self.root("shell", given="".join(f"put app/{i:0>1000} 1 --lease {lease}\n" for i in range(300)))  # a page has 256 KiB
+        self.assertEqual(len(self.root("list", "app/000").split()), 300)
         self.assertFalse(self.verb_is_refused("writer", f"put app/more 1 --lease {lease}"))
         self.root("put", "last", "1", "--lease", lease)
         self.assertTrue(self.verb_is_refused("writer", f"put app/more 1 --lease {lease}"))
@@ -169,17 +173,17 @@ class Rights(Secured):
             self.assertEqual(self.kahuna("named", "get", "app/none").returncode, 1)
             self.assertEqual(self.kahuna(None, "get", "app/none", KAHUNA_USER=name, KAHUNA_PASSWORD=PASSWORD).returncode, 1)
             self.assertEqual(self.open(None, "GET", "/v1/keys/app/none", None, basic(name, PASSWORD)).status, 404)
-            self.assertEqual(self.redis().send(["AUTH", name, PASSWORD]), "+OK")
+            self.assertEqual(self.redis().record("AUTH", name, PASSWORD), "+OK")
         self.assertEqual(self.open(None, "GET", "/metrics", None, basic("system", "other")).status, 200)
         self.assertIn("a name alone", self.kahuna(None, "status", KAHUNA_USER="ada:secret").stderr)
 
     def test_rest(self):
         for right, routes in ROUTES.items():
             for route in routes.split():
-                self.check(right, route, lambda user: self.route_is_refused(user, "POST", f"/v1/{route}", BODY))
+                self.check(right, route, self.route_is_refused, "POST", f"/v1/{route}", BODY)
         for right, method, path in [("write", "PUT", "/app/p"), ("read", "GET", "/app/p"), ("read", "GET", "?prefix=app/"),
                                     ("all", "GET", "?prefix=app"), ("write", "DELETE", "/app/p")]:
-            self.check(right, method + path, lambda user: self.route_is_refused(user, method, "/v1/keys" + path))
+            self.check(right, method + path, self.route_is_refused, method, "/v1/keys" + path)
         self.assertTrue(self.route_is_refused("stranger", "GET", "/v1/keys?prefix=app/&watch"))
         self.assertEqual(self.open("root", "POST", "/v1/kv/try-set", BODY, {"sec-fetch-site": "cross-site"}).status, 401)
 
@@ -221,16 +225,16 @@ class Rights(Secured):
         commands = [("read", "SCAN 0 MATCH app/*"), ("read", "KEYS app/*"), ("write", "EVAL x 1 app/c"), ("all", "SCAN 0"),
                     ("all", "SCAN 0 MATCH app/* MATCH *"), ("all", "KEYS app*"), ("all", "DBSIZE"), ("all", "INFO keyspace"),
                     ("all", "MSET app/c 1 other 1"), ("read", "SORT app/c"), ("write", "SORT app/c STORE app/d"), ("all", "SORT app/c BY *")]
-        for name, arity, flags, first, *_ in clients["root"].send(["COMMAND"]):
+        for name, arity, flags, first, *_ in clients["root"].record("COMMAND"):
             if first == 1 and name["bulk"] != "sort":
                 commands.append(("write" if "+write" in flags else "read", name["bulk"] + " app/c" * (abs(arity) - 1)))
         self.assertGreater(len(commands), 45)
         for right, line in commands:
-            self.check(right, line, lambda user: str(clients[user].send(line.split())).startswith("-NOPERM"))
+            self.check(right, line, lambda user, sent: str(clients[user].record(*sent)).startswith("-NOPERM"), line.split())
         writer = clients["writer"]
         writer.socket.sendall(b"SET app/1 1\r\nSET no 1\r\nSET app/2 1\r\nMULTI\r\nSET no 1\r\nEXEC\r\n")
-        self.assertEqual([writer.reply().split()[0] for _ in range(6)], ["+OK", "-NOPERM", "+OK", "+OK", "-NOPERM", "-EXECABORT"])
-        self.assertEqual(clients["root"].send(["EXISTS", "no"]), 0)
+        self.assertEqual([recorded(writer.frame()).split()[0] for _ in range(6)], ["+OK", "-NOPERM", "+OK", "+OK", "-NOPERM", "-EXECABORT"])
+        self.assertEqual(clients["root"].record("EXISTS", "no"), 0)
 
     def test_credentials(self):
         self.root("user", "add", "ada", given="first\n")
@@ -241,7 +245,7 @@ class Rights(Secured):
                             ("HELLO 3 AUTH ada wrong", "-WRONGPASS"), (f"AUTH {token}", "+OK"), ("SET app/a 1", "+OK"),
                             ("RESET", "+RESET"), ("PING", "-NOAUTH"), ("HELLO 3 SETNAME a AUTH ada first", "proto"),
                             ("SET app/a 1", "+OK")]:
-            self.assertIn(reply, str(client.send(line.split())), line)
+            self.assertIn(reply, str(client.record(*line.split())), line)
 
         def statuses():
             return [self.kahuna(None, "get", "app/a", KAHUNA_USER="ada", KAHUNA_PASSWORD="first").returncode,
@@ -255,7 +259,7 @@ class Rights(Secured):
             self.root("user", "password", "ada", given="second")
         self.root("user", "delete-token", "ada", "ci")
         until("the old secrets are refused", lambda: statuses() == [REFUSED, REFUSED, 401, 401])
-        self.assertIn("-NOAUTH", client.send(["GET", "app/a"]))
+        self.assertIn("-NOAUTH", client.record("GET", "app/a"))
         for secret in token, "first", "second":
             self.assertNotIn(secret, read("audit").replace("last second", ""))
 
@@ -291,7 +295,7 @@ class Rights(Secured):
         streams = [self.open("guest", "POST", "/v1/kv/watch", {"scopeValue": "w/k"}),
                    self.open("guest", "GET", "/v1/keys/w/k?watch", None, {"last-event-id": "w2"})]
         client = self.redis("guest")
-        self.assertEqual([client.send(["MULTI"]), client.send(["GET", "w/k"])], ["+OK", "+QUEUED"])
+        self.assertEqual([client.record("MULTI"), client.record("GET", "w/k")], ["+OK", "+QUEUED"])
         self.root("role", "revoke", "guest", "w/")
         until("all nodes know", lambda: all(self.open("guest", "GET", "/v1/keys/w/k", node=n).status == 403 for n in range(3)))
         self.root("put", "w/k", "hidden")
@@ -299,7 +303,7 @@ class Rights(Secured):
         for text in (stream.read() for stream in streams):
             self.assertIn(b"lacks the right", text)
             self.assertNotIn(base64.b64encode(b"hidden"), text)
-        self.assertIn("-NOPERM", client.send(["EXEC"]))
+        self.assertIn("-NOPERM", client.record("EXEC"))
 
     def test_changes_at_once_all_count(self):
         for process in [self.launch("root", "role", "add", f"many{i}") for i in range(8)]:

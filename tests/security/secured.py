@@ -1,4 +1,4 @@
-"""A cluster with TLS and users on free ports of this machine, and its clients."""
+"""A cluster with TLS and users, and its clients. The first argument of a test is the program."""
 import base64
 import http.client
 import json
@@ -8,16 +8,15 @@ import ssl
 import subprocess
 import sys
 import tempfile
-import time
 import unittest
 
-TESTS = pathlib.Path(__file__).resolve().parent.parent
-sys.path += [str(TESTS), str(TESTS / "gateway")]
-from nodes import free_ports  # noqa: E402
-from resp import Connection  # noqa: E402
+from harness import Cluster, spawn, until
+from harness.resp import Client
 
+TESTS = pathlib.Path(__file__).resolve().parent.parent
 PROGRAM = os.path.abspath(sys.argv.pop(1))
 PASSWORD = "a pass:word é"
+FLAGS = ["--partitions", 4, "--audit-log", "audit"]
 
 
 def issue(name, subject, ca="ca", hosts="IP:127.0.0.1", days=30, usage=None):
@@ -37,13 +36,6 @@ def read(path):
 def write(path, text):
     pathlib.Path("next").write_bytes(text.encode())
     os.replace("next", path)
-
-
-def until(what, holds):
-    end = time.monotonic() + 120
-    while not holds():
-        assert time.monotonic() < end, f"did not happen: {what}"
-        time.sleep(0.05)
 
 
 def basic(user, password):
@@ -71,37 +63,32 @@ class Secured(unittest.TestCase):
         issue("root", "/CN=root")
         write("trusted.pem", "\ufeff" + read("ca.pem").replace("\n", "\r\n"))
         write("password", f"\ufeff{PASSWORD}\r\n")
-        ports = free_ports(9)
-        cls.native, cls.web, cls.resp = (["127.0.0.1:%d" % port for port in ports[i::3]] for i in range(3))
-        for node in range(3):
-            issue(f"n{node}", f"/OU=kahuna-node/CN=n{node}")
-        cls.nodes = [cls.start_member(node, "--root-password-file", "password") for node in range(3)]
-        until("the cluster serves", lambda: cls.kahuna("root", "list").returncode == 0)
+        cls.cluster = Cluster(PROGRAM, 0, protocols=["http", "redis"], flags=[*FLAGS, "--tls-ca", "trusted.pem"], directory=".",
+                              client_flags=["--tls-ca", "trusted.pem", *certificate_of("root")])
+        cls.addClassCleanup(cls.cluster.close)
+        for name in "n0", "n1", "n2":
+            issue(name, f"/OU=kahuna-node/CN={name}")
+            cls.cluster.founders.append(cls.cluster.add(*certificate_of(name), name=name))
+        cls.native, cls.web, cls.resp = map(cls.cluster.addresses, ("native", "http", "redis"))
+        for node in cls.cluster.nodes:
+            node.start("--root-password-file", "password")
+        cls.cluster.await_ready()
+        until("the cluster has its users", lambda: cls.kahuna("root", "list").returncode == 0)
 
-    @classmethod
-    def start_member(cls, node, *more):
-        founders = ",".join(f"n{i}={address}" for i, address in enumerate(cls.native))
-        return cls.start(f"n{node}", "--listen", cls.native[node], "--http", cls.web[node], "--redis", cls.resp[node],
-                         "--founders", founders, "--tls-ca", "trusted.pem", *certificate_of(f"n{node}"), *more)
-
-    @classmethod
-    def start(cls, name, *words):
-        with open(f"{name}.log", "w") as log:
-            server = subprocess.Popen([PROGRAM, "server", "--name", name, "--data", name, "--partitions", "4",
-                                       "--audit-log", "audit", *words], stderr=log)
-        cls.addClassCleanup(server.wait)
-        cls.addClassCleanup(server.kill)
-        return server
+    def separate_node(self, name, *protocols):
+        """A node outside the cluster. It is not started yet, and ends with the test."""
+        own = Cluster(PROGRAM, 0, protocols=protocols, flags=FLAGS, directory=".")
+        self.addCleanup(own.close)
+        return own.add(name=name)
 
     def tearDown(self):
-        for number, node in enumerate(self.nodes):
-            self.assertIsNone(node.poll(), read(f"n{number}.log"))
+        self.cluster.check()
 
     @classmethod
-    def launch(cls, user, *words, **variables):
+    def launch(cls, user, *words, timeout_s=60, **variables):
         environment = {"KAHUNA_ENDPOINTS": ",".join(cls.native), "KAHUNA_TLS_CA": "trusted.pem", **variables}
-        return subprocess.Popen([PROGRAM, *words, "--timeout", "60", *certificate_of(user)], env=environment, text=True,
-                                stdin=subprocess.PIPE, stdout=subprocess.PIPE, stderr=subprocess.PIPE)
+        return spawn([PROGRAM, *words, "--timeout", timeout_s, *certificate_of(user)], env=environment, text=True,
+                     stdin=subprocess.PIPE, stdout=subprocess.PIPE, stderr=subprocess.PIPE)
 
     @classmethod
     def kahuna(cls, user, *words, given="", **variables):
@@ -125,15 +112,14 @@ class Secured(unittest.TestCase):
 
     def open(self, user, method, path, body=None, headers=None, node=0):
         """The response. Asks again while a busy machine keeps the node from confirming its users."""
-        for _ in range(100):
+
+        def attempt():
             connection = http.client.HTTPSConnection(self.web[node], context=context(user), timeout=60)
             self.addCleanup(connection.close)
             connection.request(method, path, None if body is None else json.dumps(body), headers or {})
             response = connection.getresponse()
-            if response.status != 503:
-                break
-            time.sleep(0.5)
-        return response
+            return response.status != 503 and response
+        return until("the node confirms its users", attempt)
 
     def grpc(self, user, method, *messages):
         """The status and the body."""
@@ -147,7 +133,4 @@ class Secured(unittest.TestCase):
 
     def redis(self, user=None):
         self.open(user, "GET", "/v1/keys/users-are-confirmed")
-        connection = Connection(self.resp[0])
-        connection.socket = self.enterContext(context(user).wrap_socket(connection.socket, server_hostname="127.0.0.1"))
-        connection.file = connection.socket.makefile("rb")
-        return connection
+        return self.enterContext(Client(self.resp[0], context(user)))
