@@ -55,7 +55,7 @@ def findings(*command: str | Path, cwd: str = ".", **environment: str) -> str:
     """The output of a failure. It is empty only after a success."""
     done = subprocess.run(command, stdin=subprocess.DEVNULL, stdout=subprocess.PIPE, stderr=subprocess.STDOUT, errors="replace",
                           cwd=cwd, env=os.environ | environment, check=False)
-    return f"{done.stdout}lint: {Path(command[0]).name} exited with {done.returncode}" if done.returncode else ""
+    return f"{done.stdout}lint: the tool exited with {done.returncode}" if done.returncode else ""
 
 
 def passes(*command: str | Path, cwd: str = ".", **environment: str) -> bool:
