@@ -59,8 +59,8 @@ class GrpcReplay(recorded.Replay):
 class Sources(unittest.TestCase):
     def test_go_vet_passes(self):
         """The lint leaves these modules to this test, which compiles their dependencies anyway."""
-        for module, replaced in ("go", ["go.etcd.io/etcd/server/v3/embed"]), ("go350", []):
-            subprocess.run(["go", "vet", *GO_FLAGS, "./...", *replaced], cwd=HERE / module, check=True)
+        for module in "go", "go/server", "go350":
+            subprocess.run(["go", "vet", *GO_FLAGS, "./..."], cwd=HERE / module, check=True)
 
 
 class Go(Case):
