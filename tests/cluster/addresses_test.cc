@@ -6,6 +6,7 @@
 
 #include "kahuna/cli/json.h"
 #include "tests/cluster/cluster.h"
+#include "tests/cluster/ports.h"
 
 namespace kahuna::testing {
 namespace {
@@ -16,7 +17,7 @@ class Addresses : public ::testing::Test {
     cluster_.start_all();
     ASSERT_TRUE(cluster_.await_ready()) << cluster_.log(0);
   }
-  Address elsewhere() { return {"127.0.0.1", free_ports(1).front()}; }
+  Address elsewhere() { return {"127.0.0.1", reserve_ports(1).front()}; }
   // A majority needs all that run.
   void expect_write(const std::string& why) {
     const Ran ran = cluster_.run({"put", "k", "v", "--timeout", "30"});

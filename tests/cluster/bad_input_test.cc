@@ -20,6 +20,7 @@
 #include "schemas/meta_generated.h"
 #include "schemas/wire_generated.h"
 #include "tests/cluster/cluster.h"
+#include "tests/cluster/ports.h"
 
 namespace kahuna::testing {
 namespace {
@@ -174,7 +175,7 @@ TEST_F(BadInput, ASecondServerOnTheDirectoryIsRefused) {
   start();
   std::vector<std::string> words = cluster_->server_words(0);
   const std::string log = cluster_->place() + "/second.log";
-  const std::string other = "127.0.0.1:" + std::to_string(free_ports(1)[0]);
+  const std::string other = "127.0.0.1:" + std::to_string(reserve_ports(1)[0]);
   for (size_t i = 0; i + 1 < words.size(); ++i) {
     if (words[i] == "--listen") words[i + 1] = other;
   }
@@ -338,7 +339,10 @@ class FullDisk : public ::testing::Test {
   static std::string value_of(int i) {
     RandomStream random(static_cast<uint64_t>(i), "value");
     std::string value(1'000'000, '\0');
-    for (char& c : value) c = static_cast<char>('!' + random.below(90));  // nothing to compress
+    for (size_t at = 0; at < value.size(); at += sizeof(uint64_t)) {
+      const uint64_t bits = random.next();  // nothing to compress
+      std::memcpy(value.data() + at, &bits, sizeof bits);
+    }
     return value;
   }
   // Megabytes, until one is refused; what the client was told then.
@@ -418,8 +422,8 @@ class FullDisk : public ::testing::Test {
     expect_them();
   }
 
-  const TemporaryDirectory place_;
-  const Address address_{"127.0.0.1", free_ports(1)[0]};
+  const TemporaryDirectory place_{Storage::kMemory};
+  const Address address_{"127.0.0.1", reserve_ports(1)[0]};
   std::vector<std::string> words_;
   std::unique_ptr<Process> server_;
   std::vector<int> acknowledged_;

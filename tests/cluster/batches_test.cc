@@ -1,21 +1,18 @@
 // `import` and `delete --prefix` count exactly when their batches meet conflicts and boundaries.
 #include <gtest/gtest.h>
 
-#include "tests/cluster/cluster.h"
+#include "tests/cluster/shared_cluster.h"
 
 namespace kahuna::testing {
 namespace {
 
-class BatchedVerbs : public ::testing::Test {
+class SharedBatchedVerbs : public SharedCluster {
  protected:
-  void SetUp() override {
-    cluster_.start_all();
-    ASSERT_TRUE(cluster_.await_ready()) << cluster_.log(0);
-  }
+  SharedBatchedVerbs() : SharedCluster(3, {"--partitions", "4"}) {}
 
   std::string output_of(std::vector<std::string> words, const std::string& input = "") {
     words.insert(words.end(), {"--timeout", "60"});
-    const Ran ran = cluster_.run(words, input);
+    const Ran ran = cluster_->run(words, input);
     EXPECT_EQ(ran.status, 0) << words[0] << ": " << ran.err;
     return ran.out;
   }
@@ -24,11 +21,9 @@ class BatchedVerbs : public ::testing::Test {
     for (int i = 0; i < keys; ++i) text += prefix + std::to_string(i) + ",new\n";
     return text;
   }
-
-  Cluster cluster_{3, {"--partitions", "4"}};
 };
 
-TEST_F(BatchedVerbs, ABatchMaySpanTheSplitOfItsBucket) {
+TEST_F(SharedBatchedVerbs, ABatchMaySpanTheSplitOfItsBucket) {
   output_of({"put", "b/1", "old", "b/7", "old"});
   output_of({"split", "b/5"});
   EXPECT_EQ(output_of({"import", "-", "--nx"}, file_of("b/", 3000)), "2998 written, 2 skipped\n");
@@ -39,13 +34,13 @@ TEST_F(BatchedVerbs, ABatchMaySpanTheSplitOfItsBucket) {
   EXPECT_EQ(output_of({"export", "b/"}), "");
 }
 
-TEST_F(BatchedVerbs, KeysOfManyBucketsAreCountedOverSeveralCalls) {
+TEST_F(SharedBatchedVerbs, KeysOfManyBucketsAreCountedOverSeveralCalls) {
   EXPECT_EQ(output_of({"import", "-"}, file_of("user:", 16'000)), "16000 written, 0 skipped\n");
   EXPECT_EQ(output_of({"delete", "--prefix", "user:"}), "16000\n");
   EXPECT_EQ(output_of({"import", "-", "--nx"}, file_of("user:", 500)), "500 written, 0 skipped\n");
 }
 
-TEST_F(BatchedVerbs, EphemeralKeysAreDeletedInBatchesToo) {
+TEST_F(SharedBatchedVerbs, EphemeralKeysAreDeletedInBatchesToo) {
   std::vector<std::string> words{"put", "--ephemeral"};
   for (int i = 0; i < 200; ++i) words.insert(words.end(), {"e:" + std::to_string(i), "v"});
   output_of(words);

@@ -6,6 +6,7 @@
 #include "tests/cluster/chaos.h"
 
 #include <gtest/gtest.h>
+#include <unistd.h>
 
 #include <algorithm>
 #include <cstdlib>
@@ -43,7 +44,8 @@ class ChaosRun {
         seed_(seed),
         cluster_(3, network,
                  {"--partitions", "4", "--election-timeout-ms-min", "250",
-                  "--election-timeout-ms-max", "500", "--heartbeat-ms", "50"}) {}
+                  "--election-timeout-ms-max", "500", "--heartbeat-ms", "50"},
+                 Storage::kDisk) {}
 
   // False: the cluster did not come up, or not again when all was over.
   bool run(Duration length) {
@@ -69,7 +71,8 @@ class ChaosRun {
   Verdict judge() { return judge_history(load_->history(), history_path()); }
 
   std::string history_path() const {
-    return ::testing::TempDir() + "kahuna-chaos-" + std::string(network_.name()) + ".jsonl";
+    return ::testing::TempDir() + "kahuna-chaos-" + std::string(network_.name()) + "-" +
+           std::to_string(::getpid()) + ".jsonl";
   }
   std::string logs() const {
     std::string all;

@@ -1,38 +1,36 @@
 #include "tests/cluster/cluster.h"
 
+#include <algorithm>
 #include <chrono>
 #include <csignal>
 #include <thread>
 
 #include "kahuna/cli/json.h"
 #include "runtime/check.h"
+#include "tests/cluster/caller.h"
 
 namespace kahuna::testing {
 namespace {
 
 // What one node says of itself; null when it does not answer.
 cli::Json status_of(const Address& address) {
-  const Ran ran =
-      run_kahuna({"status", "--json", "--timeout", "1", "--endpoints", to_string(address)});
-  const Result<cli::Json> list = cli::parse_json(ran.out);
-  if (!list) return {};
-  for (const cli::Json& node : list->items) {
-    if (node["address"].text == to_string(address)) return node["status"];
-  }
-  return {};
+  const Result<std::string> text = Caller({address}).status(address);
+  return text ? cli::parse_json(*text).value_or(cli::Json()) : cli::Json();
 }
 
 }  // namespace
 
-Cluster::Cluster(size_t nodes, std::vector<std::string> flags)
-    : own_network_(TestNetwork::loopback(nodes)),
+Cluster::Cluster(size_t nodes, std::vector<std::string> flags, Storage storage)
+    : place_(storage),
+      own_network_(TestNetwork::loopback(nodes)),
       network_(*own_network_),
       flags_(std::move(flags)) {
   add(nodes);
 }
 
-Cluster::Cluster(size_t nodes, TestNetwork& network, std::vector<std::string> flags)
-    : network_(network), flags_(std::move(flags)) {
+Cluster::Cluster(size_t nodes, TestNetwork& network, std::vector<std::string> flags,
+                 Storage storage)
+    : place_(storage), network_(network), flags_(std::move(flags)) {
   add(nodes);
 }
 
@@ -67,6 +65,8 @@ std::vector<std::string> Cluster::server_words(size_t node) const {
                                     self.joins ? "--join" : "--founders",
                                     self.joins ? others : founders};
   words.insert(words.end(), flags_.begin(), flags_.end());
+  if (std::ranges::count(flags_, "--loops") == 0)
+    words.insert(words.end(), {"--loops", binary_ == kahuna_binary() ? "2" : "1"});
   return words;
 }
 

@@ -1,4 +1,7 @@
 // A cluster of real server processes, in a temporary directory.
+//
+// Unless the flags have --loops, a server has two loops on any machine, and a server of an earlier
+// release has one.
 #pragma once
 
 #include <memory>
@@ -14,9 +17,11 @@ namespace kahuna::testing {
 
 class Cluster {
  public:
-  explicit Cluster(size_t nodes, std::vector<std::string> flags = {});
+  explicit Cluster(size_t nodes, std::vector<std::string> flags = {},
+                   Storage storage = Storage::kMemory);
   // `network` outlives the cluster.
-  Cluster(size_t nodes, TestNetwork& network, std::vector<std::string> flags);
+  Cluster(size_t nodes, TestNetwork& network, std::vector<std::string> flags,
+          Storage storage = Storage::kMemory);
 
   size_t size() const { return nodes_.size(); }
   // Of every server started from now on.

@@ -3,15 +3,17 @@
 
 #include "kahuna/cli/json.h"
 #include "tests/cluster/cluster.h"
+#include "tests/cluster/ports.h"
 
 namespace kahuna::testing {
 namespace {
 
 TEST(Doors, TheBenchAsksEachOfThemWithoutAFailure) {
+  constexpr uint64_t kOperationsMin = 200;
   Cluster cluster(3);
   std::string http;
   for (size_t i = 0; i < cluster.size(); ++i) {
-    const std::string address = "127.0.0.1:" + std::to_string(free_ports(1)[0]);
+    const std::string address = "127.0.0.1:" + std::to_string(reserve_ports(1)[0]);
     cluster.set_flags({"--http", address});
     cluster.start(i);
     http += (http.empty() ? "" : ",") + address;
@@ -19,22 +21,28 @@ TEST(Doors, TheBenchAsksEachOfThemWithoutAFailure) {
   ASSERT_TRUE(cluster.await_ready()) << cluster.log(0);
   for (const std::string protocol : {"native", "http", "grpc", "v1"}) {
     for (const char* workload : {"put", "mixed"}) {
-      const Ran ran =
-          run_kahuna({"bench", "--protocol", protocol, "--workload", workload, "--connections", "6",
-                      "--pipeline", "4", "--keys", "100", "--duration", "1.5", "--warmup", "0",
-                      "--json", "--endpoints", protocol == "native" ? cluster.endpoints() : http});
-      EXPECT_EQ(ran.status, 0) << protocol << ": " << ran.err;
-      const Result<cli::Json> report = cli::parse_json(ran.out);
-      ASSERT_TRUE(report.has_value()) << ran.out;
-      EXPECT_GT(std::stod((*report)["operations"].text), 0) << protocol;
-      EXPECT_EQ((*report)["failed"].text, "0") << protocol << ": " << ran.err;
-      EXPECT_EQ((*report)["unknown"].text, "0") << protocol << ": " << ran.err;
+      // A busy machine may finish few operations in one short run.
+      uint64_t operations = 0;
+      for (int ms = 100; ms < 30'000 && operations < kOperationsMin; ms *= 2) {
+        const Ran ran =
+            run_kahuna({"bench", "--protocol", protocol, "--workload", workload, "--connections",
+                        "6", "--pipeline", "4", "--keys", "100", "--duration",
+                        std::to_string(ms) + "ms", "--warmup", "0", "--json", "--endpoints",
+                        protocol == "native" ? cluster.endpoints() : http});
+        EXPECT_EQ(ran.status, 0) << protocol << ": " << ran.err;
+        const Result<cli::Json> report = cli::parse_json(ran.out);
+        ASSERT_TRUE(report.has_value()) << ran.out;
+        operations = std::stoull((*report)["operations"].text);
+        EXPECT_EQ((*report)["failed"].text, "0") << protocol << ": " << ran.err;
+        EXPECT_EQ((*report)["unknown"].text, "0") << protocol << ": " << ran.err;
+      }
+      EXPECT_GE(operations, kOperationsMin) << protocol;
     }
   }
 }
 
 TEST(Doors, ABenchOfNobodyFailsAtOnce) {
-  const std::string nobody = "127.0.0.1:" + std::to_string(free_ports(1)[0]);
+  const std::string nobody = "127.0.0.1:" + std::to_string(reserve_ports(1)[0]);
   for (const char* protocol : {"http", "grpc", "v1"}) {
     const Ran ran = run_kahuna({"bench", "--protocol", protocol, "--workload", "put", "--duration",
                                 "30", "--endpoints", nobody});

@@ -34,7 +34,6 @@ TEST_F(Failover, KillingTheLeaderLosesNothing) {
   load_->run_for(200_ms);
   const Time killed = load_->now();
   cluster_.kill(leader);
-  load_->run_for(4_s);
   const std::optional<Duration> recovery = load_->await_recovery(killed);
   ASSERT_TRUE(recovery) << "some key was never written again";
   std::printf("  every key was writable again %ld ms after the kill\n", recovery->millis());
@@ -49,7 +48,6 @@ TEST_F(Failover, KillingEveryNodeLosesNothing) {
   load_->run_for(200_ms);
   cluster_.start_all();
   const Time started = load_->now();
-  load_->run_for(5_s);
   const std::optional<Duration> recovery = load_->await_recovery(started);
   ASSERT_TRUE(recovery) << cluster_.log(0);
   std::printf("  every key was writable %ld ms after the restart\n", recovery->millis());
@@ -62,7 +60,7 @@ TEST_F(Failover, KillingNodesOneAfterAnotherLosesNothing) {
     cluster_.kill(i);
     load_->run_for(700_ms);
     cluster_.start(i);
-    load_->run_for(1500_ms);
+    EXPECT_TRUE(load_->await([&] { return cluster_.status(i)["serving"].is_true(); }));
   }
   judge();
 }
@@ -72,8 +70,8 @@ TEST_F(Failover, AFrozenLeaderIsReplacedAndDoesNoHarmWhenItThaws) {
   const size_t leader = cluster_.busiest();
   const Time frozen = load_->now();
   cluster_.signal(leader, SIGSTOP);
-  load_->run_for(6_s);
   EXPECT_TRUE(load_->await_recovery(frozen)) << "nobody took over";
+  load_->run_for(500_ms);
   cluster_.signal(leader, SIGCONT);
   load_->run_for(1_s);
   judge();
@@ -87,7 +85,7 @@ TEST_F(Failover, ShortFreezesEverywhereLoseNothing) {
     load_->run_for(400_ms);
     cluster_.signal(node, SIGCONT);
   }
-  load_->run_for(2_s);
+  EXPECT_TRUE(load_->await_recovery(load_->now()));
   judge();
 }
 
@@ -98,7 +96,7 @@ TEST_F(Failover, AGracefulStopLosesNothingAndFailsNothing) {
   load_->run_for(500_ms);
   const Time stopped = load_->now();
   cluster_.signal(leader, SIGTERM);
-  load_->run_for(1500_ms);
+  load_->await([&] { return !cluster_.process(leader).running(); });
   EXPECT_EQ(cluster_.process(leader).wait(20_s), 0) << cluster_.log(leader);
   const std::optional<Duration> recovery = load_->await_recovery(stopped);
   ASSERT_TRUE(recovery) << "some key was never written again";
@@ -135,7 +133,7 @@ TEST_F(Failover, WithoutAMajorityNothingIsAcknowledgedWrongly) {
   load_->run_for(3_s);
   cluster_.start(1);
   cluster_.start(2);
-  load_->run_for(3_s);
+  EXPECT_TRUE(load_->await_recovery(load_->now()));
   judge();
 }
 

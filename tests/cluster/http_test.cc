@@ -4,6 +4,7 @@
 
 #include <csignal>
 
+#include "tests/cluster/ports.h"
 #include "tests/cluster/process.h"
 #include "tests/cluster/socket.h"
 
@@ -29,9 +30,9 @@ class Http : public ::testing::Test {
   static std::string at(uint16_t port) { return "127.0.0.1:" + std::to_string(port); }
   std::string url(const std::string& path) const { return "http://" + at(ports_[1]) + path; }
 
-  const TemporaryDirectory place_;
+  const TemporaryDirectory place_{Storage::kMemory};
   const std::string log_ = place_.path() + "/log";
-  const std::vector<uint16_t> ports_ = free_ports(2);
+  const std::vector<uint16_t> ports_ = reserve_ports(2);
   std::optional<Process> server_;
 };
 

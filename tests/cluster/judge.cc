@@ -1,6 +1,7 @@
 #include "tests/cluster/judge.h"
 
 #include <gtest/gtest.h>
+#include <unistd.h>
 
 #include <cstdio>
 #include <fstream>
@@ -73,8 +74,11 @@ void expect_right(Cluster& cluster, RecordedLoad& load) {
   load.drain();
   ASSERT_TRUE(cluster.await_ready());
   EXPECT_TRUE(load.read_all());
-  const std::string path = ::testing::TempDir() + "kahuna-history.jsonl";
-  EXPECT_EQ(judge_history(load.history(), path).wrong, "") << "the history is in " << path;
+  const std::string path =
+      ::testing::TempDir() + "kahuna-history-" + std::to_string(::getpid()) + ".jsonl";
+  const std::string wrong = judge_history(load.history(), "").wrong;
+  if (!wrong.empty()) std::ofstream(path) << load.history().to_json_lines();
+  EXPECT_EQ(wrong, "") << "the history is in " << path;
   std::printf("  %lu ok, %lu failed, %lu unknown\n", load.successes(), load.failures(),
               load.unknown());
 }

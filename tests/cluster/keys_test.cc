@@ -5,19 +5,13 @@
 #include <thread>
 
 #include "kahuna/cli/json.h"
-#include "tests/cluster/cluster.h"
+#include "tests/cluster/shared_cluster.h"
 
 namespace kahuna::testing {
 namespace {
 
-class Keys : public ::testing::Test {
+class SharedKeys : public SharedCluster {
  protected:
-  static void SetUpTestSuite() {
-    cluster_ = std::make_unique<Cluster>(3);
-    cluster_->start_all();
-    ASSERT_TRUE(cluster_->await_ready()) << cluster_->log(0);
-  }
-  static void TearDownTestSuite() { cluster_.reset(); }
   static Ran run(std::vector<std::string> words) { return cluster_->run(std::move(words)); }
   static void expect(std::vector<std::string> words, const std::string& out, int status = 0) {
     const Ran ran = run(words);
@@ -39,11 +33,9 @@ class Keys : public ::testing::Test {
     }
     return false;
   }
-  static std::unique_ptr<Cluster> cluster_;
 };
-std::unique_ptr<Cluster> Keys::cluster_;
 
-TEST_F(Keys, ExpireWhenTheirTimeIsOver) {
+TEST_F(SharedKeys, ExpireWhenTheirTimeIsOver) {
   expect({"put", "short", "v", "--ttl", "300ms"}, "revision 0\n");
   EXPECT_TRUE(await_gone("short"));
   expect({"put", "short", "v"}, "revision 1\n");
@@ -61,7 +53,7 @@ TEST_F(Keys, ExpireWhenTheirTimeIsOver) {
   EXPECT_EQ(run({"put", "k", "v", "--ttl", "soon"}).status, 2);
 }
 
-TEST_F(Keys, GoWithTheirLease) {
+TEST_F(SharedKeys, GoWithTheirLease) {
   std::string lease = run({"lease", "grant", "1h"}).out;
   ASSERT_EQ(lease.size(), 17u);
   lease.pop_back();
@@ -78,7 +70,7 @@ TEST_F(Keys, GoWithTheirLease) {
   EXPECT_EQ(run({"lease", "renew", lease}).status, 1);
 }
 
-TEST_F(Keys, AreListedByPrefixWhereverTheyLie) {
+TEST_F(SharedKeys, AreListedByPrefixWhereverTheyLie) {
   expect({"put", "tree/a", "1", "tree/a/b", "2", "tree/c", "3", "treetop", "4"},
          "tree/a\trevision 0\ntree/a/b\trevision 0\ntree/c\trevision 0\ntreetop\trevision 0\n");
   expect({"list", "tree"}, "tree/a\ntree/a/b\ntree/c\ntreetop\n");
@@ -94,7 +86,7 @@ TEST_F(Keys, AreListedByPrefixWhereverTheyLie) {
   expect({"list", "tree"}, "treetop\n");
 }
 
-TEST_F(Keys, AreReadAsTheyWere) {
+TEST_F(SharedKeys, AreReadAsTheyWere) {
   // Writes of one moment share a version: the next one comes when the leader has heard of a later time.
   const auto pass = [&](const std::string& version) {
     for (int i = 0; i < 1000; ++i)
@@ -125,7 +117,7 @@ TEST_F(Keys, AreReadAsTheyWere) {
   expect({"hold", "prices", "--release"}, "");
 }
 
-TEST_F(Keys, ManyAreJudgedEachByItself) {
+TEST_F(SharedKeys, ManyAreJudgedEachByItself) {
   expect({"put", "m1", "a", "m2", "b"}, "m1\trevision 0\nm2\trevision 0\n");
   expect({"put", "m2", "c", "m3", "d", "--nx"}, "m2\tnot done\nm3\trevision 0\n", 1);
   expect({"get", "m1", "nothing", "m2"}, "m1\ta\nm2\tb\n", 1);

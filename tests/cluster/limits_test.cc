@@ -11,6 +11,7 @@
 #include <thread>
 
 #include "tests/cluster/cluster.h"
+#include "tests/cluster/ports.h"
 #include "tests/cluster/socket.h"
 
 namespace kahuna::testing {
@@ -47,7 +48,7 @@ size_t count(const std::string& text, std::string_view words) {
 
 class Limits : public ::testing::TestWithParam<const char*> {
  protected:
-  Limits() : port_(free_ports(1).front()), address_("127.0.0.1:" + std::to_string(port_)) {}
+  Limits() : port_(reserve_ports(1).front()), address_("127.0.0.1:" + std::to_string(port_)) {}
   void start(size_t files_max) {
     server_.emplace(std::vector<std::string>{"server", "--listen", address_, "--data",
                                              place_.path() + "/data", "--io", GetParam()},
@@ -82,7 +83,7 @@ TEST_P(Limits, IdleClientsTakeNoDescriptorThatTheNodeNeeds) {
 }
 
 TEST_P(Limits, AFullPortClosesAnIdleConnectionOfAnyLoop) {
-  const uint16_t redis = free_ports(1).front();
+  const uint16_t redis = reserve_ports(1).front();
   server_.emplace(
       std::vector<std::string>{"server", "--listen", address_, "--redis",
                                "127.0.0.1:" + std::to_string(redis), "--data",

@@ -8,6 +8,7 @@
 #include <cstdlib>
 #include <thread>
 
+#include "tests/cluster/ports.h"
 #include "tests/cluster/process.h"
 
 namespace kahuna::testing {
@@ -37,10 +38,9 @@ class Local : public ::testing::Test {
     return run_kahuna(verb);
   }
 
-  TemporaryDirectory place_;
+  TemporaryDirectory place_{Storage::kMemory};
   std::string log_ = place_.path() + "/log";
-  // Three ports ten apart, below the range that the kernel hands out.
-  int port_ = 21'000 + static_cast<int>(::getpid() % 900) * 10;
+  int port_ = reserve_base_port(3);
 };
 
 TEST_F(Local, RunsStopsAndRunsAgain) {

@@ -6,7 +6,8 @@
 #include <fstream>
 #include <thread>
 
-#include "tests/cluster/cluster.h"
+#include "tests/cluster/ports.h"
+#include "tests/cluster/shared_cluster.h"
 #include "tests/cluster/terminal.h"
 
 namespace kahuna::testing {
@@ -24,22 +25,15 @@ echo 'trap "" TERM; echo $$ >worker; exec sleep 100' >worker.sh
 echo 'echo $$ >program; setsid sh worker.sh & wait' >job.sh
 )sh";
 
-class LockProgram : public ::testing::Test {
+class SharedLockProgram : public SharedCluster {
  protected:
-  static void SetUpTestSuite() {
-    cluster = std::make_unique<Cluster>(3);
-    cluster->start_all();
-    ASSERT_TRUE(cluster->await_ready()) << cluster->log(0);
-  }
-  static void TearDownTestSuite() { cluster.reset(); }
-
   // Runs a bash script in an empty directory. $LOCK names a lock of its own.
   static Ran script(const std::string& text) {
     static int runs = 0;
     const TemporaryDirectory place;
     std::ofstream(place.path() + "/test.sh")
         << fmt::format("export KAHUNA_ENDPOINTS={} LOCK=job{}-\nPATH=$(dirname {}):$PATH\ncd {}",
-                       cluster->endpoints(), ++runs, kahuna_binary(), place.path())
+                       cluster_->endpoints(), ++runs, kahuna_binary(), place.path())
         << kLockPrelude << text;
     return run_kahuna({place.path() + "/test.sh"}, "", "/bin/bash");
   }
@@ -48,13 +42,12 @@ class LockProgram : public ::testing::Test {
     EXPECT_EQ(ran.out, expected) << text << "\n" << ran.err;
   }
   static std::vector<std::string> environment() {
-    return {"KAHUNA_ENDPOINTS=" + cluster->endpoints(), "K=" + kahuna_binary(), "PS1=ready> ",
+    return {"KAHUNA_ENDPOINTS=" + cluster_->endpoints(), "K=" + kahuna_binary(), "PS1=ready> ",
             "HISTFILE=/dev/null"};
   }
-  static inline std::unique_ptr<Cluster> cluster;
 };
 
-TEST_F(LockProgram, EndsBeforeTheNextHolderWhenKahunaIsKilled) {
+TEST_F(SharedLockProgram, EndsBeforeTheNextHolderWhenKahunaIsKilled) {
   for (const char* kill : {"-KILL $!", "-KILL -- -$!", "-XCPU $!"})
     expect_output(fmt::format(R"sh(ulimit -c 0; set -m
       kahuna lock $LOCK -- sh job.sh &
@@ -63,7 +56,7 @@ TEST_F(LockProgram, EndsBeforeTheNextHolderWhenKahunaIsKilled) {
                   "alone\n");
 }
 
-TEST_F(LockProgram, EndsBeforeTheNextHolderWhenTheSupervisorIsKilled) {
+TEST_F(SharedLockProgram, EndsBeforeTheNextHolderWhenTheSupervisorIsKilled) {
   expect_output(R"sh(
     kahuna lock $LOCK --ttl 4s -- sh job.sh 2>errors &
     await '[ -s worker ]'; kill -KILL $(parent $(<program))
@@ -71,7 +64,7 @@ TEST_F(LockProgram, EndsBeforeTheNextHolderWhenTheSupervisorIsKilled) {
                 "3\n1\nalone\n");
 }
 
-TEST_F(LockProgram, EndsWithAllItsProcessesWhenTheLockIsLost) {
+TEST_F(SharedLockProgram, EndsWithAllItsProcessesWhenTheLockIsLost) {
   expect_output(R"sh(
     kahuna lock $LOCK --ttl 4s -- sh job.sh 2>errors &
     await '[ -s worker ]'; kill -STOP $! $(<program) $(parent $(<program))
@@ -80,13 +73,13 @@ TEST_F(LockProgram, EndsWithAllItsProcessesWhenTheLockIsLost) {
                 "143\n1\n");
 }
 
-TEST_F(LockProgram, ReportsALossThatOnlyTheReleaseShows) {
+TEST_F(SharedLockProgram, ReportsALossThatOnlyTheReleaseShows) {
   const Ran ran = script("kahuna lock $LOCK --ttl 5m -- kahuna unlock $LOCK --force");
   EXPECT_EQ(ran.status, 3);
   EXPECT_NE(ran.err.find("lock was lost"), std::string::npos) << ran.err;
 }
 
-TEST_F(LockProgram, KeepsTheLockWhileItIsStopped) {
+TEST_F(SharedLockProgram, KeepsTheLockWhileItIsStopped) {
   expect_output(R"sh(set -m
     kahuna lock $LOCK --ttl 4s -- sh -c 'touch began; until [ -e go ]; do sleep .02; done' &
     await '[ -e began ]'; kill -STOP -- -$!
@@ -95,7 +88,7 @@ TEST_F(LockProgram, KeepsTheLockWhileItIsStopped) {
                 "0\n");
 }
 
-TEST_F(LockProgram, HoldsTheLockForProcessesThatItLeaves) {
+TEST_F(SharedLockProgram, HoldsTheLockForProcessesThatItLeaves) {
   expect_output(R"sh(
     echo $(kahuna lock $LOCK -- sh -c 'setsid sh worker.sh >/dev/null 2>&1 & exit 7' 2>&1; echo $?)
     await '[ -s worker ]'; kahuna lock $LOCK --wait 0 -- echo overlap
@@ -106,7 +99,7 @@ TEST_F(LockProgram, HoldsTheLockForProcessesThatItLeaves) {
                 "7\nalone\noverlap\n");
 }
 
-TEST_F(LockProgram, GetsTheSignalsOfKahuna) {
+TEST_F(SharedLockProgram, GetsTheSignalsOfKahuna) {
   expect_output(R"sh(set -m
     echo 'for s in HUP INT QUIT USR1 USR2; do trap "echo $s >>got" $s; done; trap "exit 9" TERM
           touch got; while :; do sleep .02; done' >traps.sh
@@ -117,7 +110,7 @@ TEST_F(LockProgram, GetsTheSignalsOfKahuna) {
                 "9 HUP INT QUIT USR1 USR2\n");
 }
 
-TEST_F(LockProgram, InheritsWhatKahunaInherited) {
+TEST_F(SharedLockProgram, InheritsWhatKahunaInherited) {
   expect_output(R"sh(
     show='grep -E ^Sig(Ign|Blk) /proc/self/status'
     for how in --default-signal --ignore-signal=HUP,INT,PIPE --block-signal=TERM,USR1; do
@@ -129,7 +122,7 @@ TEST_F(LockProgram, InheritsWhatKahunaInherited) {
                 "same\nsame\nsame\n5\ninput\nfive\n126\n");
 }
 
-TEST_F(LockProgram, WaitsThroughIgnoredSignals) {
+TEST_F(SharedLockProgram, WaitsThroughIgnoredSignals) {
   expect_output(R"sh(
     kahuna lock $LOCK --ttl 5m >/dev/null
     nohup kahuna lock $LOCK -- echo ran &
@@ -138,8 +131,8 @@ TEST_F(LockProgram, WaitsThroughIgnoredSignals) {
                 "ran\n0\n");
 }
 
-TEST_F(LockProgram, DeadWaiterLeavesTheQueueWhicheverNodeItAsked) {
-  for (const Address& node : cluster->addresses())
+TEST_F(SharedLockProgram, DeadWaiterLeavesTheQueueWhicheverNodeItAsked) {
+  for (const Address& node : cluster_->addresses())
     for (const char* kind : {"", "--ephemeral"})
       expect_output(fmt::format(R"sh(
         waiting() {{ kahuna elect $LOCK {1} --json | grep -q "\"waiting\":$1"; }}
@@ -152,13 +145,13 @@ TEST_F(LockProgram, DeadWaiterLeavesTheQueueWhicheverNodeItAsked) {
 }
 
 // The next statement's timeout must not count from before the program.
-TEST_F(LockProgram, MayOutlastTheTimeoutOfTheKahunaShell) {
-  expect_output(R"sh(printf '%s\n' "lock $LOCK -- sleep 6" ":put after done" ":get after" |
-                     kahuna shell | tail -1)sh",
+TEST_F(SharedLockProgram, MayOutlastTheTimeoutOfTheKahunaShell) {
+  expect_output(R"sh(printf '%s\n' "lock $LOCK -- sleep 3" ":put after done" ":get after" |
+                     kahuna shell --timeout 2 | tail -1)sh",
                 "done\n");
 }
 
-TEST_F(LockProgram, IsPartOfTheShellsJob) {
+TEST_F(SharedLockProgram, IsPartOfTheShellsJob) {
   Terminal terminal({"lock", "terminal", "--", "bash", "--norc", "--noediting", "-i"},
                     environment());
   ASSERT_TRUE(terminal.await("ready> "));
@@ -194,7 +187,7 @@ TEST_F(LockProgram, IsPartOfTheShellsJob) {
   EXPECT_EQ(terminal.wait(), 0);
 }
 
-TEST_F(LockProgram, IsNotStoppedWhereNoShellWouldResumeIt) {
+TEST_F(SharedLockProgram, IsNotStoppedWhereNoShellWouldResumeIt) {
   Terminal terminal({"lock", "no-shell", "--", "sh", "-c", "echo began; read x; exit 4"},
                     environment());
   ASSERT_TRUE(terminal.await("began"));
@@ -205,7 +198,7 @@ TEST_F(LockProgram, IsNotStoppedWhereNoShellWouldResumeIt) {
   EXPECT_EQ(terminal.wait(), 4);
 }
 
-TEST_F(LockProgram, ServersOutliveAHangupUnderNohupAndStopWhenAsked) {
+TEST_F(SharedLockProgram, ServersOutliveAHangupUnderNohupAndStopWhenAsked) {
   for (const char* verb : {"server --listen 127.0.0.1:", "local --nodes 1 --base-port "})
     expect_output(fmt::format(R"sh(export KAHUNA_ENDPOINTS=127.0.0.1:{1}
       env --ignore-signal=HUP,INT,TERM,CHLD --block-signal=INT,TERM \
@@ -213,7 +206,7 @@ TEST_F(LockProgram, ServersOutliveAHangupUnderNohupAndStopWhenAsked) {
       await 'kahuna put k v --timeout 1 &>/dev/null'; kill -HUP $!
       kahuna get k >/dev/null && kahuna put k w >/dev/null && ! grep -q stopping log && echo serves
       kill -INT $!; wait $!; echo $?)sh",
-                              verb, free_ports(1)[0]),
+                              verb, reserve_base_port(1)),
                   "serves\n0\n");
 }
 

@@ -7,19 +7,13 @@
 #include <thread>
 
 #include "kahuna/cli/json.h"
-#include "tests/cluster/cluster.h"
+#include "tests/cluster/shared_cluster.h"
 
 namespace kahuna::testing {
 namespace {
 
-class Locks : public ::testing::Test {
+class SharedLocks : public SharedCluster {
  protected:
-  static void SetUpTestSuite() {
-    cluster_ = std::make_unique<Cluster>(3);
-    cluster_->start_all();
-    ASSERT_TRUE(cluster_->await_ready()) << cluster_->log(0);
-  }
-  static void TearDownTestSuite() { cluster_.reset(); }
   static Ran run(std::vector<std::string> words) {
     words.insert(words.begin() + 1, {"--endpoints", cluster_->endpoints()});
     return run_kahuna(words);
@@ -32,11 +26,9 @@ class Locks : public ::testing::Test {
     }
     return false;
   }
-  static std::unique_ptr<Cluster> cluster_;
 };
-std::unique_ptr<Cluster> Locks::cluster_;
 
-TEST_F(Locks, HaveAProgramRunWhileTheyAreHeld) {
+TEST_F(SharedLocks, HaveAProgramRunWhileTheyAreHeld) {
   const Ran ran = run({"lock", "job", "--", "sh", "-c", "echo $KAHUNA_FENCING_TOKEN -x; exit 3"});
   EXPECT_EQ(ran.out, "0 -x\n") << ran.err;
   EXPECT_EQ(ran.status, 3);
@@ -46,7 +38,7 @@ TEST_F(Locks, HaveAProgramRunWhileTheyAreHeld) {
   EXPECT_EQ(run({"lock", ""}).status, 2);
 }
 
-TEST_F(Locks, AreGivenInTheOrderOfTheQueue) {
+TEST_F(SharedLocks, AreGivenInTheOrderOfTheQueue) {
   const std::string place = cluster_->place();
   const std::string owner = run({"lock", "queue", "--ttl", "1m"}).out.substr(0, 32);
   std::vector<std::unique_ptr<Process>> waiting;
@@ -68,7 +60,7 @@ TEST_F(Locks, AreGivenInTheOrderOfTheQueue) {
 }
 
 // Somebody takes it by force: the holder learns it when it renews, and stops the program.
-TEST_F(Locks, StopTheProgramWhenTheyAreLost) {
+TEST_F(SharedLocks, StopTheProgramWhenTheyAreLost) {
   Process holder(
       {"lock", "lost", "--ttl", "1s", "--endpoints", cluster_->endpoints(), "--", "sleep", "60"},
       cluster_->place() + "/lost.log");
@@ -78,7 +70,7 @@ TEST_F(Locks, StopTheProgramWhenTheyAreLost) {
   EXPECT_EQ(holder.wait(Duration::seconds(30)), 128 + 15);
 }
 
-TEST_F(Locks, AreFreeAtOnceWhenAWaiterGivesUp) {
+TEST_F(SharedLocks, AreFreeAtOnceWhenAWaiterGivesUp) {
   const std::string owner = run({"lock", "patience", "--ttl", "1m"}).out.substr(0, 32);
   Process waiter({"lock", "patience", "--endpoints", cluster_->endpoints(), "--", "true"},
                  cluster_->place() + "/patience.log");
@@ -90,7 +82,7 @@ TEST_F(Locks, AreFreeAtOnceWhenAWaiterGivesUp) {
   EXPECT_EQ(run({"lock", "patience", "--wait", "0", "--", "true"}).status, 0);
 }
 
-TEST_F(Locks, SequencesSayWhatIsWrong) {
+TEST_F(SharedLocks, SequencesSayWhatIsWrong) {
   EXPECT_EQ(run({"seq", "next", "none"}).status, 1);
   EXPECT_EQ(run({"seq", "create", "short", "--max", "2"}).status, 0);
   EXPECT_EQ(run({"seq", "create", "short"}).status, 1);
@@ -106,7 +98,7 @@ TEST_F(Locks, SequencesSayWhatIsWrong) {
   EXPECT_EQ(run({"seq", "next", "short", "--ephemeral"}).status, 2);
 }
 
-TEST_F(Locks, WatchesGoOnBehindAnEvent) {
+TEST_F(SharedLocks, WatchesGoOnBehindAnEvent) {
   for (const char* value : {"1", "2", "3"}) run({"put", "watched/k", value});
   const std::string version = run({"history", "watched/k", "--json"}).out;
   // Since the first: versions of the last ten minutes can be watched.
@@ -123,7 +115,7 @@ TEST_F(Locks, WatchesGoOnBehindAnEvent) {
 }
 
 // docs/recipes.md: each program, and what it prints.
-TEST_F(Locks, RecipesWork) {
+TEST_F(SharedLocks, RecipesWork) {
   std::ifstream file(KAHUNA_RECIPES);
   const std::string page((std::istreambuf_iterator<char>(file)), {});
   size_t at = 0, recipes = 0;

@@ -30,7 +30,7 @@ class Loops : public ::testing::TestWithParam<Kind> {
 };
 
 TEST_P(Loops, KillsAndRestartsWithOtherNumbersOfLoopsLoseNothing) {
-  Cluster cluster(3, flags(2));
+  Cluster cluster(3, flags(2), Storage::kDisk);
   cluster.start_all();
   ASSERT_TRUE(cluster.await_ready()) << cluster.log(0);
   RecordedLoad load(RecordedLoad::Options{.endpoints = cluster.addresses()});
@@ -38,7 +38,7 @@ TEST_P(Loops, KillsAndRestartsWithOtherNumbersOfLoopsLoseNothing) {
   // The leader of most dies, and comes back with another number.
   const size_t leader = cluster.busiest();
   kill(cluster, leader);
-  load.run_for(1500_ms);
+  EXPECT_TRUE(load.await_recovery(load.now()));
   cluster.set_flags(flags(3));
   cluster.start(leader);
   load.run_for(1_s);
@@ -50,16 +50,11 @@ TEST_P(Loops, KillsAndRestartsWithOtherNumbersOfLoopsLoseNothing) {
       cluster.start(i);
     }
     const Time started = load.now();
-    load.run_for(3_s);
-    ASSERT_TRUE(cluster.await_ready()) << cluster.log(0);
     EXPECT_TRUE(load.await_recovery(started)) << cluster.log(0);
+    ASSERT_TRUE(cluster.await_ready()) << cluster.log(0);
+    load.run_for(300_ms);
   }
-  EXPECT_TRUE(load.await_successes(200));
-  load.drain();
-  ASSERT_TRUE(cluster.await_ready());
-  EXPECT_TRUE(load.read_all());
-  const std::string path = ::testing::TempDir() + "kahuna-loops-history.jsonl";
-  EXPECT_EQ(judge_history(load.history(), path).wrong, "") << "the history is in " << path;
+  expect_right(cluster, load);
   const Ran status = cluster.run({"status", "--json"});
   EXPECT_NE(status.out.find("\"loops\":2"), std::string::npos) << status.out;
   EXPECT_NE(status.out.find("\"loop\":1"), std::string::npos) << status.out;

@@ -14,6 +14,7 @@
 #include "kahuna/cli/json.h"
 #include "tests/cluster/cluster.h"
 #include "tests/cluster/judge.h"
+#include "tests/cluster/ports.h"
 #include "tests/cluster/recorded_load.h"
 
 namespace kahuna::testing {
@@ -82,7 +83,6 @@ TEST_F(Members, ReplacingADeadOneUnderLoadLosesNothing) {
   // Now the majority needs the new one.
   cluster_.kill(other);
   const Time killed = load_->now();
-  load_->run_for(4_s);
   EXPECT_TRUE(load_->await_recovery(killed)) << "some key was never written again";
   cluster_.start(other);
   load_->run_for(1_s);
@@ -115,7 +115,7 @@ class MembersByHand : public ::testing::Test {
 
     std::string name, address;
     std::vector<std::string> words;
-    TemporaryDirectory place;
+    TemporaryDirectory place{Storage::kMemory};
     std::optional<Process> process;
   };
 
@@ -169,7 +169,7 @@ class MembersByHand : public ::testing::Test {
 TEST_F(MembersByHand, ThoseWhoWaitAreLetInALearnerIsPromotedAndTheFounderGoes) {
   Cluster founder(1);
   founder.start_all();
-  const std::vector<uint16_t> ports = free_ports(3);
+  const std::vector<uint16_t> ports = reserve_ports(3);
   Waiting n2("n2", ports[0]), n3("n3", ports[1]);
   ASSERT_TRUE(founder.await_ready()) << founder.log(0);
   ASSERT_TRUE(await_word(n2, "starting")) << n2.log();
@@ -219,11 +219,11 @@ TEST_F(MembersByHand, ThoseWhoWaitAreLetInALearnerIsPromotedAndTheFounderGoes) {
 }
 
 TEST_F(MembersByHand, OneThatIsNotLetInSaysWhy) {
-  const std::vector<uint16_t> ports = free_ports(3);
+  const std::vector<uint16_t> ports = reserve_ports(3);
   const std::string own = "127.0.0.1:" + std::to_string(ports[0]),
                     nobody = "127.0.0.1:" + std::to_string(ports[1]);
   Waiting other("n2", ports[2]);
-  TemporaryDirectory place;
+  TemporaryDirectory place{Storage::kMemory};
   const std::string log = place.path() + "/log";
   Process server({"server", "--name", "n1", "--listen", own, "--data", place.path() + "/data",
                   "--join", nobody + "," + other.address},
@@ -243,7 +243,7 @@ TEST_F(MembersByHand, OneThatIsNotLetInSaysWhy) {
 }
 
 TEST_F(MembersByHand, AFounderSaysWhomItWaitsFor) {
-  const std::vector<uint16_t> ports = free_ports(4);
+  const std::vector<uint16_t> ports = reserve_ports(4);
   auto at = [&](size_t i) { return "127.0.0.1:" + std::to_string(ports[i]); };
   // n2 was not told of n1, and n4 is not there.
   const Waiting n1(

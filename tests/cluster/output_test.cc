@@ -5,22 +5,20 @@
 #include <fstream>
 
 #include "kahuna/cli/json.h"
-#include "tests/cluster/cluster.h"
+#include "tests/cluster/ports.h"
+#include "tests/cluster/shared_cluster.h"
 
 namespace kahuna::testing {
 namespace {
 
-class Output : public ::testing::Test {
+class SharedOutput : public SharedCluster {
  protected:
-  static void SetUpTestSuite() {
-    cluster_ = std::make_unique<Cluster>(1);
-    cluster_->start_all();
-    ASSERT_TRUE(cluster_->await_ready()) << cluster_->log(0);
+  SharedOutput() : SharedCluster(1, {"--scrub-mib-per-second", "1000"}) {}
+  void SetUp() override {
     // More than a pipe holds.
-    for (const char* key : {"big/1", "big/2", "big/3"})
-      ASSERT_EQ(cluster_->run({"put", key, "-"}, std::string(100'000, 'x')).status, 0);
+    const std::string big(100'000, 'x');
+    ASSERT_EQ(cluster_->run({"put", "big/1", big, "big/2", big, "big/3", big}).status, 0);
   }
-  static void TearDownTestSuite() { cluster_.reset(); }
 
   // What bash makes of the script, in which $K is the program and $E says which cluster to ask.
   static std::string shell(const std::string& script) {
@@ -34,13 +32,11 @@ class Output : public ::testing::Test {
         << script;
     return read_file(out);
   }
-  static std::unique_ptr<Cluster> cluster_;
 };
-std::unique_ptr<Cluster> Output::cluster_;
 
-TEST_F(Output, AClosedPipeEndsEveryVerbQuietly) {
-  // It takes several ports, so they lie below those that the kernel gives to other connections.
-  const std::string local = "local --nodes 1 --data data --base-port 24570";
+TEST_F(SharedOutput, AClosedPipeEndsEveryVerbQuietly) {
+  const std::string local =
+      "local --nodes 1 --data data --base-port " + std::to_string(reserve_base_port(1));
   for (const std::string& verb : std::vector<std::string>{
            "scan big $E", "scan big $E --json", "get big/1 $E", "status $E", "members list $E",
            "scrub $E", "bench --duration 0.1 --warmup 0 --keys 9 --connections 2 $E", "version",
@@ -56,7 +52,7 @@ TEST_F(Output, AClosedPipeEndsEveryVerbQuietly) {
   EXPECT_EQ(shell("$K scan big $E | head -c 5; echo \" ${PIPESTATUS[0]}\""), "big/1 141\n");
 }
 
-TEST_F(Output, AFullDiskIsToldAndReturned) {
+TEST_F(SharedOutput, AFullDiskIsToldAndReturned) {
   for (const char* verb :
        {"scan big $E", "get big/1 $E", "get big/1 --raw $E", "put k v $E", "exists big/1 $E",
         "status $E", "members list $E", "scrub $E", "move-leader 1 n1 $E",
@@ -72,7 +68,7 @@ TEST_F(Output, AFullDiskIsToldAndReturned) {
   EXPECT_EQ(shell("$K get '' $E 2>/dev/full; echo status $?"), "status 2\n");
 }
 
-TEST_F(Output, AProgressLineIsForTerminals) {
+TEST_F(SharedOutput, AProgressLineIsForTerminals) {
   // The line appears after a delay. The campaign grows until it lasts that long on this machine.
   std::string campaign, seen;
   for (int seeds = 4; seeds <= 256 && !seen.contains(" seeds ("); seeds *= 2) {
@@ -84,16 +80,16 @@ TEST_F(Output, AProgressLineIsForTerminals) {
   EXPECT_NE(seen.find("\r\033[Kfault "), std::string::npos) << "the line stays: " << seen;
 }
 
-TEST_F(Output, RawIsTheExactBytes) {
+TEST_F(SharedOutput, RawIsTheExactBytes) {
   const std::string value("a\0b\xff", 4);
   ASSERT_EQ(cluster_->run({"put", "raw", "-"}, value).status, 0);
   EXPECT_EQ(cluster_->run({"get", "raw", "--raw"}).out, value);
   EXPECT_EQ(cluster_->run({"get", "raw"}).out, value + "\n");
 }
 
-TEST_F(Output, AnErrorInTheMiddleOfAScanIsOneValue) {
+TEST_F(SharedOutput, AnErrorInTheMiddleOfAScanIsOneValue) {
   const Ran ran = run_kahuna({"scan", "big", "--json", "--timeout", "0.3", "--endpoints",
-                              "127.0.0.1:" + std::to_string(free_ports(1)[0])});
+                              "127.0.0.1:" + std::to_string(reserve_ports(1)[0])});
   EXPECT_EQ(ran.status, 3);
   const Result<cli::Json> json = cli::parse_json(ran.out);
   ASSERT_TRUE(json.has_value()) << ran.out;

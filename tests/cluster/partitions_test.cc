@@ -6,6 +6,7 @@
 
 #include "tests/cluster/cluster.h"
 #include "tests/cluster/judge.h"
+#include "tests/cluster/ports.h"
 #include "tests/cluster/recorded_load.h"
 
 namespace kahuna::testing {
@@ -22,8 +23,7 @@ class Partitions : public ::testing::Test {
   Ran run(std::vector<std::string> words) {
     words.insert(words.end(), {"--timeout", "30"});
     auto ran = std::async(std::launch::async, [&] { return cluster_.run(words); });
-    while (ran.wait_for(std::chrono::seconds(0)) != std::future_status::ready)
-      load_.run_for(Duration::millis(10));
+    load_.await([&] { return ran.wait_for(std::chrono::seconds(0)) == std::future_status::ready; });
     return ran.get();
   }
   cli::Json json(std::vector<std::string> words) {
@@ -39,9 +39,9 @@ class Partitions : public ::testing::Test {
   }
   template <class Condition>
   ::testing::AssertionResult comes_true(Condition condition) {
-    for (int i = 0; i < 600; ++i) {
+    for (int i = 0; i < 200; ++i) {
       if (condition(json({"partitions"}))) return ::testing::AssertionSuccess();
-      load_.run_for(Duration::millis(100));
+      load_.run_for(Duration::millis(300));
     }
     return ::testing::AssertionFailure() << run({"partitions"}).out;
   }
@@ -51,8 +51,8 @@ class Partitions : public ::testing::Test {
       const std::string name = "n" + std::to_string(4 + joiners_.size()),
                         data = cluster_.place() + "/" + name;
       const std::vector<std::string> words{
-          "server", "--name", name,     "--listen",          "127.0.0.1:" + std::to_string(port),
-          "--data", data,     "--join", cluster_.endpoints()};
+          "server", "--name", name,     "--listen",           "127.0.0.1:" + std::to_string(port),
+          "--data", data,     "--join", cluster_.endpoints(), "--loops=2"};
       joiners_.push_back(std::make_unique<Process>(words, data + ".log"));
     }
   }
@@ -61,8 +61,9 @@ class Partitions : public ::testing::Test {
   RecordedLoad load_{{.endpoints = cluster_.addresses(),
                       .workers = 8,
                       .keys = 8,
-                      .timeout = Duration::seconds(30)}};
-  const std::vector<uint16_t> ports_ = free_ports(2);
+                      .timeout = Duration::seconds(30),
+                      .interval = Duration::millis(20)}};
+  const std::vector<uint16_t> ports_ = reserve_ports(2);
   std::vector<std::unique_ptr<Process>> joiners_;
 };
 

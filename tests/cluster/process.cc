@@ -1,12 +1,9 @@
 #include "tests/cluster/process.h"
 
-#include <arpa/inet.h>
 #include <fcntl.h>
-#include <netinet/in.h>
 #include <sched.h>
 #include <sys/prctl.h>
 #include <sys/resource.h>
-#include <sys/socket.h>
 #include <sys/wait.h>
 #include <unistd.h>
 
@@ -15,15 +12,17 @@
 #include <cstdlib>
 #include <filesystem>
 #include <fstream>
-#include <iterator>
+#include <sstream>
 #include <thread>
 
+#include "kahuna/cli/memory.h"
 #include "runtime/check.h"
 
 namespace kahuna::testing {
 namespace {
 
 constexpr Duration kToolPatience = Duration::seconds(60);
+constexpr const char* kMemoryFolder = "/dev/shm";
 
 pid_t start(const std::string& binary, const std::vector<std::string>& words, int input, int out,
             int err, int name_space = -1, size_t files_max = 0) {
@@ -46,6 +45,13 @@ pid_t start(const std::string& binary, const std::vector<std::string>& words, in
   ::_exit(127);
 }
 
+bool may_use_memory() {
+  constexpr uint64_t kRoomBytes = uint64_t{4} << 30;  // for all tests that run at once
+  if (std::getenv("TMPDIR") || std::getenv("KAHUNA_KEEP")) return false;
+  return ::access(kMemoryFolder, W_OK) == 0 && cli::machine_memory_bytes() >= 3 * kRoomBytes &&
+         std::filesystem::space(kMemoryFolder).available >= kRoomBytes;
+}
+
 }  // namespace
 
 std::string kahuna_binary() {
@@ -54,13 +60,18 @@ std::string kahuna_binary() {
   return (here.parent_path().parent_path() / "bin" / "kahuna").string();
 }
 
-TemporaryDirectory::TemporaryDirectory() {
-  std::string name = (std::filesystem::temp_directory_path() / "kahuna-cluster-XXXXXX").string();
-  CHECK(::mkdtemp(name.data()) != nullptr);
-  path_ = name;
+TemporaryDirectory::TemporaryDirectory(Storage storage) {
+  const bool in_memory = storage == Storage::kMemory && may_use_memory();
+  path_ = (in_memory ? kMemoryFolder : std::filesystem::temp_directory_path()) /
+          "kahuna-cluster-XXXXXX";
+  CHECK(::mkdtemp(path_.data()) != nullptr);
+  // A test that crashes or is interrupted must free the memory too.
+  if (in_memory)
+    cleaner_ = ::popen(("trap '' HUP INT TERM; read _; rm -rf " + path_).c_str(), "we");
 }
 
 TemporaryDirectory::~TemporaryDirectory() {
+  if (cleaner_) ::pclose(cleaner_);
   if (std::getenv("KAHUNA_KEEP")) return;  // for looking at what a failure left
   std::error_code ignored;
   std::filesystem::remove_all(path_, ignored);
@@ -125,26 +136,9 @@ Ran run_kahuna(const std::vector<std::string>& words, const std::string& input,
 }
 
 std::string read_file(const std::string& path) {
-  std::ifstream file(path, std::ios::binary);
-  return std::string(std::istreambuf_iterator<char>(file), std::istreambuf_iterator<char>());
-}
-
-std::vector<uint16_t> free_ports(size_t count) {
-  std::vector<uint16_t> ports;
-  std::vector<int> sockets;
-  while (ports.size() < count) {
-    const int socket = ::socket(AF_INET, SOCK_STREAM | SOCK_CLOEXEC, 0);
-    sockaddr_in address{};
-    address.sin_family = AF_INET;
-    address.sin_addr.s_addr = htonl(INADDR_LOOPBACK);
-    socklen_t size = sizeof address;
-    CHECK_EQ(::bind(socket, reinterpret_cast<sockaddr*>(&address), size), 0);
-    CHECK_EQ(::getsockname(socket, reinterpret_cast<sockaddr*>(&address), &size), 0);
-    ports.push_back(ntohs(address.sin_port));
-    sockets.push_back(socket);  // held, so that the next one differs
-  }
-  for (const int socket : sockets) ::close(socket);
-  return ports;
+  std::ostringstream text;
+  text << std::ifstream(path, std::ios::binary).rdbuf();
+  return std::move(text).str();
 }
 
 }  // namespace kahuna::testing

@@ -3,6 +3,7 @@
 
 #include <sys/types.h>
 
+#include <cstdio>
 #include <optional>
 #include <string>
 #include <vector>
@@ -14,16 +15,24 @@ namespace kahuna::testing {
 // The kahuna binary: $KAHUNA_BINARY, or ../bin/kahuna beside this test.
 std::string kahuna_binary();
 
+// A new node writes 68 MB of zeros for each of its loops, and tests that share a disk would wait
+// for each other's writes.
+enum class Storage : uint8_t {
+  kDisk,    // $TMPDIR, or /tmp
+  kMemory,  // /dev/shm; as kDisk where memory is short, or $TMPDIR or $KAHUNA_KEEP is set
+};
+
 // A directory that is removed with its contents at the end.
 class TemporaryDirectory {
  public:
-  TemporaryDirectory();
+  explicit TemporaryDirectory(Storage storage = Storage::kDisk);
   ~TemporaryDirectory();
   TemporaryDirectory(const TemporaryDirectory&) = delete;
   const std::string& path() const { return path_; }
 
  private:
   std::string path_;
+  std::FILE* cleaner_ = nullptr;  // the input of a shell that removes the directory when it closes
 };
 
 // A child of this process: killed (SIGKILL) by the destructor, and by the death of this process.
@@ -58,7 +67,5 @@ Ran run_kahuna(const std::vector<std::string>& words, const std::string& input =
                const std::string& binary = kahuna_binary());
 
 std::string read_file(const std::string& path);
-// TCP ports of 127.0.0.1 that were free a moment ago, all different.
-std::vector<uint16_t> free_ports(size_t count);
 
 }  // namespace kahuna::testing

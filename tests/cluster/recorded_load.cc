@@ -8,8 +8,8 @@ namespace kahuna::testing {
 namespace {
 
 constexpr Duration kTurnMax = Duration::millis(20);
-constexpr Duration kAwaitStep = Duration::millis(100);
-constexpr int kAwaitStepsMax = 600;
+constexpr Duration kAwaitTimeout = Duration::seconds(60);
+constexpr uint64_t kBurstPerWorker = 8;
 
 sim::ValueId number_of(const std::string& text) {
   if (text.empty()) return sim::kBlank;
@@ -42,6 +42,7 @@ RecordedLoad::RecordedLoad(Options options)
   for (size_t key = 0; key < options_.keys; ++key) history_.name("load-" + std::to_string(key));
   for (size_t i = 0; i < options_.workers; ++i) {
     workers_.push_back({history_.next_process(), static_cast<sim::NameId>(i % options_.keys)});
+    idle_.push_back(i);
   }
 }
 
@@ -53,34 +54,59 @@ Time RecordedLoad::now() const {
   return loop_->host().clock->now();
 }
 
-void RecordedLoad::run_for(Duration duration) {
-  if (!running_) {
-    running_ = true;
-    loop_->turn(Duration());
-    for (size_t i = 0; i < workers_.size(); ++i) next(i);
-  }
+void RecordedLoad::burst(uint64_t operations) {
+  credit_ = std::max(credit_, operations);
   loop_->turn(Duration());
+  for (const size_t worker : std::exchange(idle_, {})) next(worker);
+}
+
+void RecordedLoad::run_paced(Duration duration) {
   const Time end = now() + duration;
-  while (now() < end) loop_->turn(kTurnMax);
+  while (now() < end) {
+    burst(idle_.size());
+    const Time until = std::min(end, now() + options_.interval);
+    while (now() < until) loop_->turn(until - now());
+  }
+}
+
+void RecordedLoad::run_for(Duration duration) {
+  const uint64_t operations = kBurstPerWorker * workers_.size();
+  burst(operations);
+  run_paced(duration);
+  // In the middle of a burst, the operations in flight are at different stages.
+  burst(operations);
+  const Time end = now() + options_.interval;
+  while (credit_ > operations / 2 && now() < end) loop_->turn(end - now());
+}
+
+bool RecordedLoad::await(const std::function<bool()>& condition) {
+  burst(kBurstPerWorker * workers_.size());
+  const Time end = now() + kAwaitTimeout;
+  while (!condition()) {
+    if (now() >= end) return false;
+    run_paced(options_.interval);
+  }
+  return true;
 }
 
 std::optional<Duration> RecordedLoad::await_recovery(Time instant) {
-  for (int i = 0; i < kAwaitStepsMax && !recovery_since(instant); ++i) run_for(kAwaitStep);
+  await([&] { return recovery_since(instant).has_value(); });
   return recovery_since(instant);
 }
 
 bool RecordedLoad::await_successes(uint64_t count) {
-  for (int i = 0; i < kAwaitStepsMax && successes_ <= count; ++i) run_for(kAwaitStep);
-  return successes_ > count;
+  const uint64_t goal = successes_ + count;
+  burst(count);
+  return await([&] { return successes_ >= goal; });
 }
 
 void RecordedLoad::drain() {
-  running_ = false;
+  credit_ = 0;
   while (in_flight_ > 0) loop_->turn(kTurnMax);
 }
 
 bool RecordedLoad::read_all() {
-  CHECK(!running_);
+  CHECK_EQ(idle_.size(), workers_.size());
   loop_->turn(Duration());  // its time may be long ago, and the deadlines would count from there
   const uint64_t before = failures_;
   for (size_t i = 0; i < options_.keys; ++i) {
@@ -88,6 +114,7 @@ bool RecordedLoad::read_all() {
     operation.function = sim::Function::kRead;
     operation.process = workers_[i % workers_.size()].process;
     operation.key = static_cast<sim::NameId>(i);
+    std::erase(idle_, i % workers_.size());
     read(i % workers_.size(), operation);
     while (in_flight_ > 0) loop_->turn(kTurnMax);
   }
@@ -95,7 +122,8 @@ bool RecordedLoad::read_all() {
 }
 
 void RecordedLoad::next(size_t worker) {
-  if (!running_) return;
+  if (credit_ == 0) return idle_.push_back(worker);
+  --credit_;
   sim::Operation operation;
   operation.process = workers_[worker].process;
   operation.key = workers_[worker].key;

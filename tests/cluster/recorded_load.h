@@ -2,8 +2,12 @@
 //
 // One loop, one client library instance, `workers` logical processes in a closed loop. Worker i
 // writes key i % keys only, so that the recovery of every key can be timed; reads go everywhere.
+//
+// The workers run at full speed only around the test's actions: at the start of run_for() and
+// await(), and at the end of run_for(). In between, they begin together once per `interval`.
 #pragma once
 
+#include <functional>
 #include <memory>
 #include <optional>
 #include <string>
@@ -21,16 +25,19 @@ class RecordedLoad {
     std::vector<Address> endpoints;
     size_t workers = 32, keys = 16;
     Duration timeout = Duration::seconds(10);
+    Duration interval = Duration::millis(50);
   };
   explicit RecordedLoad(Options options);
   ~RecordedLoad();
 
-  // Real time passes; operations run.
+  // Real time passes; operations run. All workers have an operation in flight when it returns.
   void run_for(Duration duration);
+  // Operations run until the condition holds; false when it does not within a minute.
+  bool await(const std::function<bool()>& condition);
   // Operations run until each key has had a successful write that began after `instant`. Returns
   // recovery_since(instant): nothing when the cluster hangs.
   std::optional<Duration> await_recovery(Time instant);
-  // Operations run until more than `count` have succeeded in all; false when the cluster hangs.
+  // Operations run at full speed until `count` more have succeeded; false when the cluster hangs.
   bool await_successes(uint64_t count);
   // Starts nothing new and waits until everything in flight has ended.
   void drain();
@@ -54,6 +61,9 @@ class RecordedLoad {
   struct Success {
     Time began, ended;
   };
+  // Wakes the idle workers. The next `operations` begin without a pause.
+  void burst(uint64_t operations);
+  void run_paced(Duration duration);
   void next(size_t worker);
   void write(size_t worker, sim::Operation operation);
   void remove(size_t worker, sim::Operation operation);
@@ -70,7 +80,8 @@ class RecordedLoad {
   std::vector<std::vector<Success>> writes_;  // per key
   sim::ValueId last_value_ = 0;
   size_t in_flight_ = 0;
-  bool running_ = false;
+  std::vector<size_t> idle_;  // workers without an operation
+  uint64_t credit_ = 0;       // operations that may begin at once
   uint64_t successes_ = 0, unknown_ = 0, failures_ = 0;
 };
 

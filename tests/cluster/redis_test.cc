@@ -6,6 +6,7 @@
 #include <sstream>
 #include <thread>
 
+#include "tests/cluster/ports.h"
 #include "tests/cluster/process.h"
 #include "tests/cluster/socket.h"
 #include "tests/runtime/sanitized.h"
@@ -60,9 +61,9 @@ class Redis : public ::testing::Test {
     EXPECT_TRUE(server_->running()) << read_file(log_);
   }
 
-  const TemporaryDirectory place_;
+  const TemporaryDirectory place_{Storage::kMemory};
   const std::string log_ = place_.path() + "/log";
-  const std::vector<uint16_t> ports_ = free_ports(2);
+  const std::vector<uint16_t> ports_ = reserve_ports(2);
   std::optional<Process> server_;
 };
 

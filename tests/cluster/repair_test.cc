@@ -24,6 +24,7 @@ using namespace literals;
 
 constexpr size_t kVictim = 2;
 constexpr int kRounds = 4;
+constexpr uint64_t kOperationsPerRound = 3'000;
 constexpr int kPlacesPerRound = 25;  // a third of them where something was written
 
 struct File {
@@ -67,6 +68,7 @@ void damage(const std::string& directory, RandomStream& random, bool written,
     file.put(static_cast<char>(byte ^ (1 << random.below(8))));
     return;
   }
+  ADD_FAILURE() << "found nothing to damage in " << directory;
 }
 
 // Flips a bit of that text wherever a file has it; false: none has.
@@ -84,13 +86,26 @@ bool damage_text(const std::string& directory, const std::string& text) {
   return found;
 }
 
+// Waits until a file has that text.
+bool await_text(const std::string& directory, const std::string& text) {
+  for (int tries = 0; tries < 100; ++tries) {
+    for (const File& each : files_in(directory))
+      if (read_file(each.path).contains(text)) return true;
+    std::this_thread::sleep_for(std::chrono::milliseconds(300));
+  }
+  return false;
+}
+
 class Repair : public ::testing::Test {
  protected:
   // Starts the victim, again as long as it stops to set up its store anew. False: it refuses.
   bool start_victim() {
     for (int starts = 0; starts < 4; ++starts) {
       cluster_.start(kVictim);
-      if (!cluster_.process(kVictim).wait(2_s)) return true;
+      Process& victim = cluster_.process(kVictim);
+      load_->await(
+          [&] { return !victim.running() || cluster_.status(kVictim)["serving"].is_true(); });
+      if (victim.running()) return true;
       ++restarts_;
     }
     return false;
@@ -149,7 +164,8 @@ TEST_F(Repair, OfANodeDamagedInAHundredPlaces) {
   RandomStream random(seed(), "damage");
   bool refuses = false;
   for (int round = 0; round < kRounds && !refuses; ++round) {
-    load_->run_for(1_s);
+    ASSERT_TRUE(load_->await_successes(kOperationsPerRound));
+    load_->run_for(100_ms);
     // Asked to stop it saves its states; killed it has its log only.
     if (round % 2 == 0) {
       cluster_.signal(kVictim, SIGTERM);
@@ -174,7 +190,7 @@ TEST_F(Repair, OfANodeDamagedInAHundredPlaces) {
     ASSERT_TRUE(repaired()) << cluster_.log(kVictim);
     // Now the majority needs it.
     cluster_.kill(0);
-    load_->run_for(4_s);
+    EXPECT_TRUE(load_->await_recovery(load_->now()));
     cluster_.start(0);
   }
   expect_right(cluster_, *load_);
@@ -192,7 +208,7 @@ TEST_F(Repair, OfANodeDamagedWhileItServes) {
   load_ = std::make_unique<RecordedLoad>(RecordedLoad::Options{.endpoints = cluster_.addresses()});
   RandomStream random(seed(), "damage");
   for (int round = 0; round < kRounds; ++round) {
-    load_->run_for(1_s);
+    ASSERT_TRUE(load_->await_successes(3 * kOperationsPerRound));  // so that the store is flushed
     for (int i = 0; i < kPlacesPerRound; ++i)
       damage(cluster_.directory(kVictim), random, i % 3 == 0, "identity");
     load_->run_for(3_s);
@@ -223,7 +239,7 @@ TEST_F(Repair, OfALogThatRotsWhileItsNodeServes) {
   load_ = std::make_unique<RecordedLoad>(RecordedLoad::Options{.endpoints = cluster_.addresses()});
   RandomStream random(1, "rot");
   for (int round = 0; round < 5; ++round) {
-    load_->run_for(500_ms);
+    ASSERT_TRUE(load_->await_successes(kOperationsPerRound));
     damage(cluster_.directory(kVictim) + "/journal", random, true);
     const Ran found = cluster_.run({"scrub", "--node", "n3"});
     EXPECT_EQ(found.status, 1) << found.out << found.err;
@@ -237,10 +253,7 @@ TEST_F(Repair, OfALogThatRotsWhileItsNodeServes) {
   ASSERT_TRUE(start_victim()) << cluster_.log(kVictim);
   ASSERT_TRUE(cluster_.await_ready());
   EXPECT_EQ(cluster_.log(kVictim).find("has lost"), std::string::npos) << cluster_.log(kVictim);
-  load_->drain();
-  EXPECT_TRUE(load_->read_all());
-  const std::string path = ::testing::TempDir() + "kahuna-history.jsonl";
-  EXPECT_EQ(judge_history(load_->history(), path).wrong, "") << "the history is in " << path;
+  expect_right(cluster_, *load_);
 }
 
 // A server that is about to start again with a new store is asked to stop. It does not start again.
@@ -283,6 +296,8 @@ TEST_F(Repair, OfAPartitionThatHasStopped) {
   ASSERT_EQ(cluster_.run({"put", "k", value}).status, 0);
   // All have it, and none has saved it elsewhere.
   ASSERT_EQ(cluster_.run({"put", "k", "another"}).status, 0);
+  for (size_t node = 1; node < 3; ++node)
+    ASSERT_TRUE(await_text(cluster_.directory(node), "another"));
   for (size_t node = 0; node < 3; ++node) cluster_.kill(node);
   for (size_t node = 1; node < 3; ++node)
     ASSERT_TRUE(damage_text(cluster_.directory(node), value)) << node;
@@ -292,8 +307,8 @@ TEST_F(Repair, OfAPartitionThatHasStopped) {
     return run_kahuna({"status", "--endpoints", to_string(cluster_.addresses()[node])}).out;
   };
   const auto await = [&](auto so) {
-    for (int i = 0; i < 300 && !so(); ++i)
-      std::this_thread::sleep_for(std::chrono::milliseconds(100));
+    for (int i = 0; i < 120 && !so(); ++i)
+      std::this_thread::sleep_for(std::chrono::milliseconds(500));
     return so();
   };
   ASSERT_TRUE(await([&] {

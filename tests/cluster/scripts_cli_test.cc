@@ -4,21 +4,14 @@
 #include <fstream>
 
 #include "kahuna/cli/json.h"
-#include "tests/cluster/cluster.h"
+#include "tests/cluster/shared_cluster.h"
 #include "tests/cluster/terminal.h"
 
 namespace kahuna::testing {
 namespace {
 
-class ScriptsCli : public ::testing::Test {
+class SharedScriptsCli : public SharedCluster {
  protected:
-  static void SetUpTestSuite() {
-    cluster_ = std::make_unique<Cluster>(3);
-    cluster_->start_all();
-    ASSERT_TRUE(cluster_->await_ready()) << cluster_->log(0);
-  }
-  static void TearDownTestSuite() { cluster_.reset(); }
-
   static Ran run(std::vector<std::string> words, const std::string& input = "") {
     return cluster_->run(std::move(words), input);
   }
@@ -41,15 +34,13 @@ class ScriptsCli : public ::testing::Test {
     return told(run(std::move(flags), input));
   }
 
-  static std::unique_ptr<Cluster> cluster_;
   const TemporaryDirectory place_;
   const std::string file_ = place_.path() + "/script";
 };
-std::unique_ptr<Cluster> ScriptsCli::cluster_;
 
 // --- kahuna run ---
 
-TEST_F(ScriptsCli, RunPrintsWhatTheScriptReturns) {
+TEST_F(SharedScriptsCli, RunPrintsWhatTheScriptReturns) {
   EXPECT_EQ(told(run_file("set run/a @v\nlet n = get run/a\nreturn n", {"v=5"})),
             "2: |kahuna: " + file_ +
                 ": Syntax error at line 1, column 5: a name with '/' in it is written in quotes: "
@@ -63,7 +54,7 @@ TEST_F(ScriptsCli, RunPrintsWhatTheScriptReturns) {
   EXPECT_EQ(told(run_file("\xef\xbb\xbfset run_b 2\r\nreturn 'done'")), "0: done/");
 }
 
-TEST_F(ScriptsCli, RunExitsAsOtherVerbsDo) {
+TEST_F(SharedScriptsCli, RunExitsAsOtherVerbsDo) {
   const std::string where = "|kahuna: " + file_ + ": ";
   EXPECT_EQ(told(run_file("get never")), told(run({"get", "never"})));
   EXPECT_EQ(told(run_file("set run_c 1 xx")),
@@ -79,7 +70,7 @@ TEST_F(ScriptsCli, RunExitsAsOtherVerbsDo) {
   EXPECT_EQ(run({"run"}).status, 2);
 }
 
-TEST_F(ScriptsCli, RunTellsProgramsAllThatIsKnown) {
+TEST_F(SharedScriptsCli, RunTellsProgramsAllThatIsKnown) {
   run({"put", "run/json", "v", "--ttl", "1h"});
   const auto found = cli::parse_json(run_file("get @k", {"k=run/json", "--json"}).out);
   ASSERT_TRUE(found.has_value());
@@ -98,7 +89,7 @@ TEST_F(ScriptsCli, RunTellsProgramsAllThatIsKnown) {
   EXPECT_EQ((*error)["reason"].text, "no at line 1");
 }
 
-TEST_F(ScriptsCli, RunOnlyReadsTheScriptWhenAsked) {
+TEST_F(SharedScriptsCli, RunOnlyReadsTheScriptWhenAsked) {
   const Ran checked = run_file("set run_d 1", {"--check"});
   EXPECT_EQ(checked.status, 0) << checked.err;
   EXPECT_EQ(checked.out.size(), 65u) << "a SHA-256 in digits: " << checked.out;
@@ -111,7 +102,7 @@ TEST_F(ScriptsCli, RunOnlyReadsTheScriptWhenAsked) {
 
 // --- kahuna shell, from a pipe ---
 
-TEST_F(ScriptsCli, ShellRunsStatementsOneAfterTheOther) {
+TEST_F(SharedScriptsCli, ShellRunsStatementsOneAfterTheOther) {
   EXPECT_EQ(shell("set sh 5\n"
                   "get sh\n"
                   "# a remark\n"
@@ -131,7 +122,7 @@ TEST_F(ScriptsCli, ShellRunsStatementsOneAfterTheOther) {
   EXPECT_EQ(shell(""), "0: ");
 }
 
-TEST_F(ScriptsCli, ShellStopsAtTheFirstErrorAndNamesItsLine) {
+TEST_F(SharedScriptsCli, ShellStopsAtTheFirstErrorAndNamesItsLine) {
   EXPECT_EQ(shell("return 1\n\nthrow 'no'\nreturn 2"), "2: 1/|kahuna: no at line 3/");
   EXPECT_EQ(shell("get never\nreturn 2"), "1: |kahuna: line 1: there is no such key/");
   EXPECT_EQ(shell("return 1\nput k\nreturn 2").substr(0, 6), "2: 1/|");
@@ -144,7 +135,7 @@ TEST_F(ScriptsCli, ShellStopsAtTheFirstErrorAndNamesItsLine) {
             "1: 2/|kahuna: line 1: there is no such key/kahuna: no at line 3/");
 }
 
-TEST_F(ScriptsCli, ShellSaysWhatToWriteInstead) {
+TEST_F(SharedScriptsCli, ShellSaysWhatToWriteInstead) {
   const auto advises = [](const std::string& line, const std::string& advice) {
     const std::string told = shell(line);
     EXPECT_TRUE(told.starts_with("2: |kahuna: Syntax error at line 1")) << told;
@@ -155,7 +146,7 @@ TEST_F(ScriptsCli, ShellSaysWhatToWriteInstead) {
   advises("set config/a 5", "/  a key with such characters stands in quotes: 'config/a'");
 }
 
-TEST_F(ScriptsCli, ShellVerbsForgetTheWordsOfEarlierOnes) {
+TEST_F(SharedScriptsCli, ShellVerbsForgetTheWordsOfEarlierOnes) {
   EXPECT_EQ(shell("seq create sh1 --start 5 --cycle\nseq create sh2\nseq next sh1\nseq next sh2\n"
                   "put sh3 1 --ttl 1h\nput sh3 2 --nx",
                   {"--keep-going"})
@@ -165,13 +156,13 @@ TEST_F(ScriptsCli, ShellVerbsForgetTheWordsOfEarlierOnes) {
   EXPECT_EQ(shown.find("cycles"), std::string::npos) << shown;
 }
 
-TEST_F(ScriptsCli, ShellGivesItsOptionsToVerbs) {
+TEST_F(SharedScriptsCli, ShellGivesItsOptionsToVerbs) {
   const std::string json = shell("get never\n:get never", {"--json", "--keep-going"});
   EXPECT_NE(json.find("\"kind\":\"does-not-exist\""), std::string::npos) << json;
   EXPECT_NE(json.find("{\"found\":false}"), std::string::npos) << json;
 }
 
-TEST_F(ScriptsCli, ShellRefusesWhatWouldReadItsStatements) {
+TEST_F(SharedScriptsCli, ShellRefusesWhatWouldReadItsStatements) {
   for (const char* line : {"put k -", "txn", "run -"}) {
     const std::string refused = shell(std::string(line) + "\nreturn 1");
     EXPECT_TRUE(refused.starts_with("2: |")) << refused;
@@ -184,7 +175,7 @@ TEST_F(ScriptsCli, ShellRefusesWhatWouldReadItsStatements) {
 
 constexpr std::string_view kPrompt = "kahuna> ", kMore = "... ";
 
-class ShellPrompt : public ScriptsCli {
+class SharedShellPrompt : public SharedScriptsCli {
  protected:
   std::unique_ptr<Terminal> open(std::vector<std::string> environment = {}) const {
     environment.insert(environment.begin(),
@@ -197,7 +188,7 @@ class ShellPrompt : public ScriptsCli {
   std::string history() const { return read_file(place_.path() + "/kahuna/history"); }
 };
 
-TEST_F(ShellPrompt, TakesScriptsAndVerbs) {
+TEST_F(SharedShellPrompt, TakesScriptsAndVerbs) {
   const auto shell = open();
   EXPECT_EQ(shell->answer("set tty 5", kPrompt), "revision 0\r\n");
   EXPECT_EQ(shell->answer("get tty", kPrompt), "5\r\n");
@@ -212,7 +203,7 @@ TEST_F(ShellPrompt, TakesScriptsAndVerbs) {
   EXPECT_EQ(shell->wait(), 0);
 }
 
-TEST_F(ShellPrompt, GoesOnUntilAStatementIsComplete) {
+TEST_F(SharedShellPrompt, GoesOnUntilAStatementIsComplete) {
   const auto shell = open();
   EXPECT_EQ(shell->answer("if true then", kMore), "    ");
   EXPECT_EQ(shell->answer("return (1 +", kMore), "    ");
@@ -226,7 +217,7 @@ TEST_F(ShellPrompt, GoesOnUntilAStatementIsComplete) {
   EXPECT_EQ(shell->answer("return 1", kPrompt), "1\r\n");
 }
 
-TEST_F(ShellPrompt, InterruptsEndTheWaitingAlone) {
+TEST_F(SharedShellPrompt, InterruptsEndTheWaitingAlone) {
   const auto first = cli::parse_json(run({"put", "tty_watched", "1", "--json"}).out);
   ASSERT_TRUE(first.has_value());
   run({"put", "tty_watched", "2"});
@@ -242,7 +233,7 @@ TEST_F(ShellPrompt, InterruptsEndTheWaitingAlone) {
   EXPECT_EQ(shell->wait(), 0);
 }
 
-TEST_F(ShellPrompt, EscapesWhatWouldMoveTheTerminal) {
+TEST_F(SharedShellPrompt, EscapesWhatWouldMoveTheTerminal) {
   run({"put", "tty_bytes", "-"}, "\x1b[2J\x07");
   const auto shell = open();
   EXPECT_EQ(shell->answer("get tty_bytes", kPrompt), "\\x1b[2J\\x07\r\n");
@@ -251,7 +242,7 @@ TEST_F(ShellPrompt, EscapesWhatWouldMoveTheTerminal) {
             "kahuna: \\x1b[2J\\x07 at line 1\r\n");
 }
 
-TEST_F(ShellPrompt, CompletesKeysOfTheCluster) {
+TEST_F(SharedShellPrompt, CompletesKeysOfTheCluster) {
   run({"put", "complete_me", "here"});
   run({"put", "completed/deeply/nested", "there"});
   const auto shell = open();
@@ -261,7 +252,7 @@ TEST_F(ShellPrompt, CompletesKeysOfTheCluster) {
   EXPECT_EQ(shell->answer("vers\t", kPrompt).substr(0, 7), "kahuna ");
 }
 
-TEST_F(ShellPrompt, RemembersStatements) {
+TEST_F(SharedShellPrompt, RemembersStatements) {
   {
     const auto shell = open();
     EXPECT_EQ(shell->answer("if true then", kMore), "    ");
@@ -275,7 +266,7 @@ TEST_F(ShellPrompt, RemembersStatements) {
   EXPECT_TRUE(shell->await("\r\nagain\r\n"));
 }
 
-TEST_F(ShellPrompt, KeepsNoHistoryWhenAskedNotTo) {
+TEST_F(SharedShellPrompt, KeepsNoHistoryWhenAskedNotTo) {
   const auto shell = open({"KAHUNA_HISTORY="});
   EXPECT_EQ(shell->answer("return 1", kPrompt), "1\r\n");
   EXPECT_EQ(history(), "");

@@ -13,7 +13,7 @@
 #include "kahuna/client/transactions.h"
 #include "net/loop.h"
 #include "runtime/fiber.h"
-#include "tests/cluster/cluster.h"
+#include "tests/cluster/shared_cluster.h"
 #include "tests/script/recorded.h"
 
 namespace kahuna::testing {
@@ -23,16 +23,9 @@ using namespace literals;
 using client::ScriptOutcome;
 using Parameters = std::vector<std::pair<std::string, std::string>>;
 
-class Scripts : public ::testing::Test {
+class SharedScripts : public SharedCluster {
  protected:
-  static void SetUpTestSuite() {
-    cluster_ = std::make_unique<Cluster>(3);
-    cluster_->start_all();
-    ASSERT_TRUE(cluster_->await_ready()) << cluster_->log(0);
-  }
-  static void TearDownTestSuite() { cluster_.reset(); }
-
-  Scripts()
+  SharedScripts()
       : loop_(*net::Loop::create({.io = net::IoBackend::kEpoll})),
         client_(client::Client::create(loop_->host(), {.endpoints = cluster_->addresses()})) {}
 
@@ -59,11 +52,9 @@ class Scripts : public ::testing::Test {
     return all;
   }
 
-  static std::unique_ptr<Cluster> cluster_;
   std::unique_ptr<net::Loop> loop_;
   std::unique_ptr<client::Client> client_;
 };
-std::unique_ptr<Cluster> Scripts::cluster_;
 
 script::Outcome as_script_outcome(const Result<ScriptOutcome>& from) {
   if (!from) return {.kind = script::Kind::kAborted, .reason = from.error().text};
@@ -74,7 +65,7 @@ script::Outcome as_script_outcome(const Result<ScriptOutcome>& from) {
   return outcome;
 }
 
-TEST_F(Scripts, AnswerAsTheFirstKahunaDoes) {
+TEST_F(SharedScripts, AnswerAsTheFirstKahunaDoes) {
   using std::chrono::milliseconds;
   std::string name, moment;
   size_t scripts = 0;
@@ -113,7 +104,7 @@ TEST_F(Scripts, AnswerAsTheFirstKahunaDoes) {
   EXPECT_GT(scripts, 270u);
 }
 
-TEST_F(Scripts, RunOnceThoughManyWantTheSameKey) {
+TEST_F(SharedScripts, RunOnceThoughManyWantTheSameKey) {
   constexpr int kEach = 25, kAtOnce = 8;
   int left = kAtOnce, failed = 0;
   std::function<void(int)> go = [&](int times) {
@@ -134,7 +125,7 @@ TEST_F(Scripts, RunOnceThoughManyWantTheSameKey) {
   EXPECT_EQ(told("get 'many/sum'"), std::to_string(2 * kEach * kAtOnce));
 }
 
-TEST_F(Scripts, MoveMoneyBetweenPartitions) {
+TEST_F(SharedScripts, MoveMoneyBetweenPartitions) {
   for (const char* account : {"alice", "bob", "carol", "dave"})
     told("set @k 100", {{"@k", account}});
   constexpr std::string_view kMove = R"(
@@ -150,7 +141,7 @@ TEST_F(Scripts, MoveMoneyBetweenPartitions) {
             "30\n170\n100");
 }
 
-TEST_F(Scripts, TakeNumbersOfSequences) {
+TEST_F(SharedScripts, TakeNumbersOfSequences) {
   EXPECT_EQ(told("next orders"),
             "There is no sequence 'orders', or it has reached its end at line 1");
   const auto created = wait<Result<bool>>([&](auto done) {
@@ -163,7 +154,7 @@ TEST_F(Scripts, TakeNumbersOfSequences) {
   EXPECT_EQ(told("next orders"), "9");
 }
 
-TEST_F(Scripts, WriteOnlyWithTheTokenOfTheLock) {
+TEST_F(SharedScripts, WriteOnlyWithTheTokenOfTheLock) {
   const auto lock = [&](std::string holder) {
     return wait<Result<client::Grant>>([&](auto done) {
       client::acquire_lock(*client_, "job",
@@ -180,7 +171,7 @@ TEST_F(Scripts, WriteOnlyWithTheTokenOfTheLock) {
             "The lock 'job' is not held with the token 99 at line 1");
 }
 
-TEST_F(Scripts, OfEphemeralKeysAlone) {
+TEST_F(SharedScripts, OfEphemeralKeysAlone) {
   // A fixed window: three of each second.
   constexpr std::string_view kLimit = R"(
     let used = eget @key
@@ -199,7 +190,7 @@ TEST_F(Scripts, OfEphemeralKeysAlone) {
             "Transaction aborted");
 }
 
-TEST_F(Scripts, AreKnownByTheirHashOnAllNodes) {
+TEST_F(SharedScripts, AreKnownByTheirHashOnAllNodes) {
   const std::string text = "return 'as ' + @x";
   const auto prepared = wait<Result<std::string>>(
       [&](auto done) { client::prepare_script(*client_, text, std::nullopt, std::move(done)); });
@@ -221,6 +212,9 @@ TEST_F(Scripts, AreKnownByTheirHashOnAllNodes) {
   EXPECT_EQ(wrong.error().text,
             "Syntax error at line 1, column 1: expected a statement, found 'retrun'");
 }
+
+// The scripts outlast the test, so it has a cluster of its own.
+using Scripts = SharedScripts;
 
 TEST_F(Scripts, ThatComputeForLongDelayNobody) {
   bool ended = false;
@@ -246,7 +240,7 @@ std::string name_of(std::string_view bucket, int key) {
   return std::string(bucket) + (key % 2 == 0 ? "/" : "-") + std::to_string(key);
 }
 
-TEST_F(Scripts, DoWhatTheSameTransactionDoesInCpp) {
+TEST_F(SharedScripts, DoWhatTheSameTransactionDoesInCpp) {
   constexpr int kKeys = 5;
   EXPECT_TRUE(rc::check("random scripts", [&] {
     const auto ops = *rc::gen::container<std::vector<std::tuple<int, int, int>>>(rc::gen::tuple(

@@ -3,7 +3,6 @@
 #include <gtest/gtest.h>
 
 #include <algorithm>
-#include <regex>
 
 #include "tests/cluster/cluster.h"
 #include "tests/cluster/judge.h"
@@ -21,12 +20,13 @@ class Snapshots : public ::testing::TestWithParam<const char*> {
                      "0", "--flush-mib", "1"}) {}
   // What each server that answers says of a partition.
   std::vector<uint64_t> numbers(const std::string& field, int partition) {
-    const std::string out = cluster_.run({"status", "--json"}).out;
-    const std::regex pattern("\"id\":" + std::to_string(partition) + ",[^}]*\"" + field +
-                             "\":([0-9]+)");
     std::vector<uint64_t> found;
-    for (std::sregex_iterator at(out.begin(), out.end(), pattern), end; at != end; ++at)
-      found.push_back(std::stoull((*at)[1]));
+    for (size_t node = 0; node < cluster_.size(); ++node) {
+      const cli::Json status = cluster_.status(node);
+      for (const cli::Json& each : status["partitions"].items)
+        if (each["id"].text == std::to_string(partition))
+          found.push_back(std::stoull(each[field].text));
+    }
     return found;
   }
   bool all_above(const std::string& field, int partition, uint64_t bound, size_t servers) {
@@ -35,9 +35,9 @@ class Snapshots : public ::testing::TestWithParam<const char*> {
            std::all_of(found.begin(), found.end(), [&](uint64_t n) { return n > bound; });
   }
   void write_much() {
-    const Ran ran =
-        cluster_.run({"bench", "--workload", "put", "--value-size", "1000", "--keys", "2000",
-                      "--connections", "4", "--warmup", "0", "--duration", "2"});
+    const Ran ran = cluster_.run({"bench", "--workload", "put", "--value-size", "1000", "--keys",
+                                  "2000", "--connections", "4", "--warmup", "0", "--duration",
+                                  "0.1", "--fill", "always", "--timeout", "30"});
     EXPECT_EQ(ran.status, 0) << ran.err;
   }
 
@@ -59,24 +59,19 @@ TEST_P(Snapshots, AServerThatWasAwayForLongCatchesUpUnderLoad) {
   auto compacted = [&](size_t servers) {
     return all_above("base", 1, had[1], servers) && all_above("base", 2, had[2], servers);
   };
-  for (int i = 0; i < 20 && !compacted(2); ++i) {
+  for (int i = 0; i < 100 && !compacted(2); ++i) {
     write_much();
     load.run_for(100_ms);
   }
   ASSERT_TRUE(compacted(2)) << cluster_.run({"status", "--json"}).out;
   cluster_.start(2);
-  for (int i = 0; i < 60 && !compacted(3); ++i) load.run_for(500_ms);
+  load.await([&] { return compacted(3); });
   EXPECT_TRUE(compacted(3)) << cluster_.run({"status", "--json"}).out << cluster_.log(2);
   // Without another that has been there all the while.
   cluster_.kill(0);
-  load.run_for(3_s);
+  EXPECT_TRUE(load.await_recovery(load.now()));
   cluster_.start(0);
-  EXPECT_TRUE(load.await_successes(200));
-  load.drain();
-  ASSERT_TRUE(cluster_.await_ready());
-  EXPECT_TRUE(load.read_all());
-  const std::string path = ::testing::TempDir() + "kahuna-snapshot-history.jsonl";
-  EXPECT_EQ(judge_history(load.history(), path).wrong, "") << "the history is in " << path;
+  expect_right(cluster_, load);
 }
 
 INSTANTIATE_TEST_SUITE_P(Engines, Snapshots, ::testing::Values("rocks", "memory"),

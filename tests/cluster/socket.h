@@ -19,11 +19,13 @@ class Socket {
     address.sin_family = AF_INET;
     address.sin_port = htons(port);
     address.sin_addr.s_addr = htonl(INADDR_LOOPBACK);
-    (void)::connect(socket_, reinterpret_cast<const sockaddr*>(&address), sizeof address);
+    connected_ =
+        ::connect(socket_, reinterpret_cast<const sockaddr*>(&address), sizeof address) == 0;
   }
   ~Socket() { ::close(socket_); }
   Socket(const Socket&) = delete;
   Socket& operator=(const Socket&) = delete;
+  bool is_connected() const { return connected_; }
   void send(std::string_view text) {
     (void)::send(socket_, text.data(), text.size(), MSG_NOSIGNAL);
   }
@@ -47,6 +49,7 @@ class Socket {
 
  private:
   const int socket_;
+  bool connected_ = false;
 };
 
 }  // namespace kahuna::testing

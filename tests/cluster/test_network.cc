@@ -1,14 +1,14 @@
 #include "tests/cluster/test_network.h"
 
 #include "runtime/check.h"
-#include "tests/cluster/process.h"
+#include "tests/cluster/ports.h"
 
 namespace kahuna::testing {
 namespace {
 
 class Loopback final : public TestNetwork {
  public:
-  explicit Loopback(size_t nodes) : ports_(free_ports(nodes)) {}
+  explicit Loopback(size_t nodes) : ports_(reserve_ports(nodes)) {}
   std::string_view name() const override { return "loopback"; }
   Address listen(size_t node) const override { return {"127.0.0.1", ports_[node]}; }
   Address address(size_t, size_t to) const override { return listen(to); }

@@ -21,7 +21,7 @@
 #include <vector>
 
 #include "runtime/check.h"
-#include "tests/cluster/process.h"
+#include "tests/cluster/ports.h"
 #include "tests/cluster/test_network.h"
 
 namespace kahuna::testing {
@@ -108,7 +108,7 @@ struct Connection {
 class Proxies final : public TestNetwork {
  public:
   explicit Proxies(size_t nodes) : size_(nodes), cut_(nodes * nodes), wake_(::eventfd(0, 0)) {
-    const std::vector<uint16_t> ports = free_ports(nodes + nodes * nodes);
+    const std::vector<uint16_t> ports = reserve_ports(nodes + nodes * nodes);
     listens_.assign(ports.begin(), ports.begin() + static_cast<ptrdiff_t>(nodes));
     for (size_t from = 0; from < nodes; ++from) {
       for (size_t to = 0; to < nodes; ++to) {

@@ -44,6 +44,8 @@ class Socket {
 
   void listen(const Address& address) {
     const sockaddr_in at = raw(address);
+    const int on = 1;
+    CHECK_EQ(::setsockopt(fd_, SOL_SOCKET, SO_REUSEADDR, &on, sizeof on), 0);
     CHECK_EQ(::bind(fd_, reinterpret_cast<const sockaddr*>(&at), sizeof at), 0);
     CHECK_EQ(::listen(fd_, 8), 0);
   }

@@ -7,7 +7,7 @@
 
 #include "net/loop.h"
 #include "runtime/fiber.h"
-#include "tests/cluster/cluster.h"
+#include "tests/cluster/shared_cluster.h"
 
 namespace kahuna::testing {
 namespace {
@@ -19,16 +19,9 @@ using client::Transaction;
 using client::TransactionOptions;
 using Keys = std::vector<std::string>;
 
-class Transactions : public ::testing::Test {
+class SharedTransactions : public SharedCluster {
  protected:
-  static void SetUpTestSuite() {
-    cluster_ = std::make_unique<Cluster>(3);
-    cluster_->start_all();
-    ASSERT_TRUE(cluster_->await_ready()) << cluster_->log(0);
-  }
-  static void TearDownTestSuite() { cluster_.reset(); }
-
-  explicit Transactions(bool ephemeral = false)
+  explicit SharedTransactions(bool ephemeral = false)
       : loop_(*net::Loop::create({.io = net::IoBackend::kEpoll})),
         client_(client::Client::create(
             loop_->host(), {.endpoints = cluster_->addresses(), .ephemeral = ephemeral})),
@@ -77,19 +70,17 @@ class Transactions : public ::testing::Test {
     return ended && *ended;
   }
 
-  static std::unique_ptr<Cluster> cluster_;
   std::unique_ptr<net::Loop> loop_;
   std::unique_ptr<client::Client> client_;
   Fibers fibers_;
 };
-std::unique_ptr<Cluster> Transactions::cluster_;
 
 // Both ways to run one: over any keys, and in one bucket.
 std::vector<TransactionOptions> anywhere_and_in(const std::string& bucket) {
   return {{}, {.bucket = bucket}};
 }
 
-TEST_F(Transactions, ReadTheirOwnWritesAndNobodyElseDoes) {
+TEST_F(SharedTransactions, ReadTheirOwnWritesAndNobodyElseDoes) {
   run([&](Suspend s) {
     for (const TransactionOptions& options : anywhere_and_in("own")) {
       put(s, "own/1", "before");
@@ -107,7 +98,7 @@ TEST_F(Transactions, ReadTheirOwnWritesAndNobodyElseDoes) {
   });
 }
 
-TEST_F(Transactions, ShowTheirOwnWritesInScans) {
+TEST_F(SharedTransactions, ShowTheirOwnWritesInScans) {
   run([&](Suspend s) {
     for (const char* key : {"s/1", "s/2", "s/4", "s/deeper/1"}) put(s, key, "old");
     for (const TransactionOptions& options : anywhere_and_in("s")) {
@@ -125,7 +116,7 @@ TEST_F(Transactions, ShowTheirOwnWritesInScans) {
   });
 }
 
-TEST_F(Transactions, ScanMoreThanAPage) {
+TEST_F(SharedTransactions, ScanMoreThanAPage) {
   run([&](Suspend s) {
     Transaction fill(*client_, {.bucket = "pages"});
     for (int i = 1000; i < 2100; ++i) fill.put("pages/" + std::to_string(i), "v");
@@ -141,7 +132,7 @@ TEST_F(Transactions, ScanMoreThanAPage) {
   });
 }
 
-TEST_F(Transactions, AllReadsShowOneInstant) {
+TEST_F(SharedTransactions, AllReadsShowOneInstant) {
   run([&](Suspend s) {
     put(s, "instant1", "old");
     put(s, "instant2", "old");
@@ -156,7 +147,7 @@ TEST_F(Transactions, AllReadsShowOneInstant) {
 }
 
 // In one bucket there is no instant to go back to.
-TEST_F(Transactions, OfOneBucketHearAtOnceThatSomebodyWasFaster) {
+TEST_F(SharedTransactions, OfOneBucketHearAtOnceThatSomebodyWasFaster) {
   run([&](Suspend s) {
     put(s, "near/1", "old");
     put(s, "near/2", "old");
@@ -168,7 +159,7 @@ TEST_F(Transactions, OfOneBucketHearAtOnceThatSomebodyWasFaster) {
   });
 }
 
-TEST_F(Transactions, AreNotCommittedWhenWhatTheyReadHasChanged) {
+TEST_F(SharedTransactions, AreNotCommittedWhenWhatTheyReadHasChanged) {
   run([&](Suspend s) {
     for (const TransactionOptions& options : anywhere_and_in("changed")) {
       put(s, "changed/1", "old");
@@ -183,7 +174,7 @@ TEST_F(Transactions, AreNotCommittedWhenWhatTheyReadHasChanged) {
   });
 }
 
-TEST_F(Transactions, AScanRestsOnWhatItHasSeen) {
+TEST_F(SharedTransactions, AScanRestsOnWhatItHasSeen) {
   run([&](Suspend s) {
     for (const TransactionOptions& options : anywhere_and_in("seen")) {
       for (const char* key : {"seen/2", "seen/4", "seen/6"}) put(s, key, "old");
@@ -203,7 +194,7 @@ TEST_F(Transactions, AScanRestsOnWhatItHasSeen) {
   });
 }
 
-TEST_F(Transactions, BeginAnewUntilTheyAreCommitted) {
+TEST_F(SharedTransactions, BeginAnewUntilTheyAreCommitted) {
   run([&](Suspend s) {
     for (const TransactionOptions& options : anywhere_and_in("retry")) {
       put(s, "retry/1", "1");
@@ -228,7 +219,7 @@ TEST_F(Transactions, BeginAnewUntilTheyAreCommitted) {
   });
 }
 
-TEST_F(Transactions, GiveUpWhenTheirTimeIsOver) {
+TEST_F(SharedTransactions, GiveUpWhenTheirTimeIsOver) {
   run([&](Suspend s) {
     const auto committed =
         client::run(s, loop_->host(), *client_, {.timeout = 300_ms},
@@ -247,7 +238,7 @@ TEST_F(Transactions, GiveUpWhenTheirTimeIsOver) {
   });
 }
 
-TEST_F(Transactions, AnErrorOfTheirBodyIsTheAnswer) {
+TEST_F(SharedTransactions, AnErrorOfTheirBodyIsTheAnswer) {
   run([&](Suspend s) {
     const auto committed =
         client::run(s, loop_->host(), *client_, {}, [](Suspend, Transaction& txn) -> Result<> {
@@ -262,7 +253,8 @@ TEST_F(Transactions, AnErrorOfTheirBodyIsTheAnswer) {
 
 // --- isolation ---
 
-class TransactionsIsolation : public Transactions, public ::testing::WithParamInterface<Isolation> {
+class TransactionsIsolation : public SharedTransactions,
+                              public ::testing::WithParamInterface<Isolation> {
  protected:
   // Two that have read both keys, and write one each. Which of them are committed.
   std::vector<bool> race(const std::string& first, const std::string& second) {
@@ -290,7 +282,7 @@ TEST_P(TransactionsIsolation, ReadsAreGuardedIfItIsSerializable) {
   EXPECT_EQ(race("left", "right"), (std::vector{true, is_snapshot}));
 }
 
-INSTANTIATE_TEST_SUITE_P(Levels, TransactionsIsolation,
+INSTANTIATE_TEST_SUITE_P(SharedLevels, TransactionsIsolation,
                          ::testing::Values(Isolation::kSerializable, Isolation::kSnapshot),
                          [](const auto& level) {
                            return level.param == Isolation::kSnapshot ? "Snapshot" : "Serializable";
@@ -298,7 +290,7 @@ INSTANTIATE_TEST_SUITE_P(Levels, TransactionsIsolation,
 
 // --- locks ---
 
-TEST_F(Transactions, CountTogetherWithLocksAndWithout) {
+TEST_F(SharedTransactions, CountTogetherWithLocksAndWithout) {
   for (const bool locks : {true, false}) {
     const std::string key = locks ? "count-locked" : "count";
     const auto count = [&](Suspend s) {
@@ -318,7 +310,7 @@ TEST_F(Transactions, CountTogetherWithLocksAndWithout) {
   }
 }
 
-TEST_F(Transactions, OthersWaitForWhatIsLocked) {
+TEST_F(SharedTransactions, OthersWaitForWhatIsLocked) {
   std::string order;
   Transaction first(*client_, {.timeout = 60_s});
   run([&](Suspend s) {
@@ -345,7 +337,7 @@ TEST_F(Transactions, OthersWaitForWhatIsLocked) {
   EXPECT_EQ(order, "first second");
 }
 
-TEST_F(Transactions, LockABucketAgainstNewKeys) {
+TEST_F(SharedTransactions, LockABucketAgainstNewKeys) {
   run([&](Suspend s) {
     put(s, "fenced/1", "v");
     Transaction txn(*client_, {});
@@ -364,7 +356,7 @@ TEST_F(Transactions, LockABucketAgainstNewKeys) {
 }
 
 // The older one takes the lock from the younger.
-TEST_F(Transactions, LocksInOppositeOrdersMakeNobodyWaitForEver) {
+TEST_F(SharedTransactions, LocksInOppositeOrdersMakeNobodyWaitForEver) {
   const auto lock_both = [&](const std::string& first, const std::string& second) {
     return [&, first, second](Suspend s) {
       for (int i = 0; i < 5; ++i) {
@@ -382,7 +374,7 @@ TEST_F(Transactions, LocksInOppositeOrdersMakeNobodyWaitForEver) {
 
 // --- limits ---
 
-TEST_F(Transactions, OfOneBucketStayThere) {
+TEST_F(SharedTransactions, OfOneBucketStayThere) {
   run([&](Suspend s) {
     Transaction txn(*client_, {.bucket = "here"});
     const auto found = txn.get(s, "there/1");
@@ -399,7 +391,7 @@ TEST_F(Transactions, OfOneBucketStayThere) {
   });
 }
 
-TEST_F(Transactions, SayWhichLimitTheyHaveMet) {
+TEST_F(SharedTransactions, SayWhichLimitTheyHaveMet) {
   run([&](Suspend s) {
     const auto expect_said = [](const std::string& said, const auto& result) {
       ASSERT_FALSE(result.has_value());
@@ -429,12 +421,12 @@ TEST_F(Transactions, SayWhichLimitTheyHaveMet) {
 
 // --- ephemeral keys ---
 
-class EphemeralTransactions : public Transactions {
+class SharedEphemeralTransactions : public SharedTransactions {
  protected:
-  EphemeralTransactions() : Transactions(/*ephemeral=*/true) {}
+  SharedEphemeralTransactions() : SharedTransactions(/*ephemeral=*/true) {}
 };
 
-TEST_F(EphemeralTransactions, WorkInOneBucket) {
+TEST_F(SharedEphemeralTransactions, WorkInOneBucket) {
   run([&](Suspend s) {
     put(s, "memory/1", "1");
     const TransactionOptions options{.bucket = "memory"};

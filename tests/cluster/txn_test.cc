@@ -6,22 +6,16 @@
 #include "kahuna/cli/json.h"
 #include "kahuna/partition/map.h"
 #include "kahuna/partition/position.h"
-#include "tests/cluster/cluster.h"
+#include "tests/cluster/shared_cluster.h"
 
 namespace kahuna::testing {
 namespace {
 
 constexpr size_t kPartitions = 4;
 
-class Txn : public ::testing::Test {
+class SharedTxn : public SharedCluster {
  protected:
-  static void SetUpTestSuite() {
-    cluster_ = std::make_unique<Cluster>(
-        3, std::vector<std::string>{"--partitions", std::to_string(kPartitions)});
-    cluster_->start_all();
-    ASSERT_TRUE(cluster_->await_ready()) << cluster_->log(0);
-  }
-  static void TearDownTestSuite() { cluster_.reset(); }
+  SharedTxn() : SharedCluster(3, {"--partitions", std::to_string(kPartitions)}) {}
 
   static Ran txn(const std::string& text, std::vector<std::string> words = {}) {
     words.insert(words.begin(), "txn");
@@ -53,11 +47,9 @@ class Txn : public ::testing::Test {
     }
     return keys;
   }
-  static std::unique_ptr<Cluster> cluster_;
 };
-std::unique_ptr<Cluster> Txn::cluster_;
 
-TEST_F(Txn, DoesOneThingOrTheOtherAndSaysWhich) {
+TEST_F(SharedTxn, DoesOneThingOrTheOtherAndSaysWhich) {
   const std::string text =
       "mod(\"job\") > \"0\"\n\nget job\nput job \"taken over\"\n\nput job \"begun\"\nget none\n";
   expect(text, "FAILURE\n\nOK\n\n", 1);
@@ -66,7 +58,7 @@ TEST_F(Txn, DoesOneThingOrTheOtherAndSaysWhich) {
   EXPECT_EQ(get("job"), "");
 }
 
-TEST_F(Txn, ReadsAFileOfAnyEditor) {
+TEST_F(SharedTxn, ReadsAFileOfAnyEditor) {
   const std::string path = cluster_->place() + "/transaction.txt";
   std::ofstream(path, std::ios::binary)
       << "\xef\xbb\xbf# no conditions\r\n\r\nput from-file \"1 2\"\r\n";
@@ -75,7 +67,7 @@ TEST_F(Txn, ReadsAFileOfAnyEditor) {
   EXPECT_EQ(txn("\nget from-file", {"-"}).out, "SUCCESS\n\nfrom-file\n1 2\n");
 }
 
-TEST_F(Txn, ComparesValuesVersionsAndCounts) {
+TEST_F(SharedTxn, ComparesValuesVersionsAndCounts) {
   const std::string created = put("c", "1"), modified = put("c", "2");
   const auto holds = [](const std::string& condition) {
     return txn(condition + "\n\nget c\n\nget c").status == 0;
@@ -94,7 +86,7 @@ TEST_F(Txn, ComparesValuesVersionsAndCounts) {
   EXPECT_FALSE(holds("value(\"none\") != \"x\"")) << "a key that is not there has no value";
 }
 
-TEST_F(Txn, PrintsJson) {
+TEST_F(SharedTxn, PrintsJson) {
   put("j/old", "1");
   const Ran ran = txn("\nput j/new 2\nget j/new\ndel j/old\nget j/old\n", {"--json"});
   EXPECT_EQ(ran.status, 0) << ran.err;
@@ -114,7 +106,7 @@ TEST_F(Txn, PrintsJson) {
   EXPECT_FALSE(json(refused)["succeeded"].is_true());
 }
 
-TEST_F(Txn, WritesKeysOfAllPartitionsAtOnce) {
+TEST_F(SharedTxn, WritesKeysOfAllPartitionsAtOnce) {
   const std::vector<std::string> keys = spread("far");
   ASSERT_EQ(keys.size(), kPartitions);
   std::string conditions, puts;
@@ -137,7 +129,7 @@ TEST_F(Txn, WritesKeysOfAllPartitionsAtOnce) {
   EXPECT_EQ(get(keys[0]), "mine\n");
 }
 
-TEST_F(Txn, OfEphemeralKeysLiesInOneBucket) {
+TEST_F(SharedTxn, OfEphemeralKeysLiesInOneBucket) {
   const std::string text = "ver(\"e/1\") = \"0\"\n\nput e/1 a\nput e/2 b\n\nget e/2\n";
   EXPECT_EQ(txn(text, {"--ephemeral"}).out, "SUCCESS\n\nOK\n\nOK\n");
   EXPECT_EQ(txn(text, {"--ephemeral"}).out, "FAILURE\n\ne/2\nb\n");
@@ -149,7 +141,7 @@ TEST_F(Txn, OfEphemeralKeysLiesInOneBucket) {
   EXPECT_EQ(cluster_->run({"get", keys[0], "--ephemeral"}).status, 1);
 }
 
-TEST_F(Txn, SaysWhatIsWrongAndDoesNothing) {
+TEST_F(SharedTxn, SaysWhatIsWrongAndDoesNothing) {
   const auto expect_said = [](const std::string& said, const Ran& ran) {
     EXPECT_EQ(ran.status, 2) << ran.err;
     EXPECT_EQ(ran.out, "");

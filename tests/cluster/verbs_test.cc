@@ -8,25 +8,19 @@
 #include "kahuna/cli/json.h"
 #include "kahuna/client/client.h"
 #include "net/loop.h"
-#include "tests/cluster/cluster.h"
+#include "tests/cluster/ports.h"
+#include "tests/cluster/shared_cluster.h"
 
 namespace kahuna::testing {
 namespace {
 
-class Verbs : public ::testing::Test {
+class SharedVerbs : public SharedCluster {
  protected:
-  static void SetUpTestSuite() {
-    cluster_ = std::make_unique<Cluster>(3);
-    cluster_->start_all();
-    ASSERT_TRUE(cluster_->await_ready()) << cluster_->log(0);
-  }
-  static void TearDownTestSuite() { cluster_.reset(); }
+  SharedVerbs() : SharedCluster(3, {"--scrub-mib-per-second", "1000"}) {}
   static Ran run(std::vector<std::string> words, const std::string& input = "") {
     return cluster_->run(std::move(words), input);
   }
-  static std::unique_ptr<Cluster> cluster_;
 };
-std::unique_ptr<Cluster> Verbs::cluster_;
 
 TEST(Shell, CompletesVerbsAndFlags) {
   TemporaryDirectory dir;
@@ -47,7 +41,7 @@ TEST(Shell, VersionIsAVerbAndAFlag) {
   EXPECT_EQ(run_kahuna({"--version"}).out, verb.out);
 }
 
-TEST_F(Verbs, PutThenGetPrintsTheValueAlone) {
+TEST_F(SharedVerbs, PutThenGetPrintsTheValueAlone) {
   EXPECT_EQ(run({"put", "greeting", "aloha"}).status, 0);
   const Ran got = run({"get", "greeting"});
   EXPECT_EQ(got.status, 0);
@@ -55,7 +49,7 @@ TEST_F(Verbs, PutThenGetPrintsTheValueAlone) {
   EXPECT_EQ(got.err, "");
 }
 
-TEST_F(Verbs, EveryNodeAcceptsEveryRequest) {
+TEST_F(SharedVerbs, EveryNodeAcceptsEveryRequest) {
   for (size_t i = 0; i < 3; ++i) {
     const std::string endpoint = to_string(cluster_->addresses()[i]);
     const std::string key = "any-" + std::to_string(i);
@@ -66,7 +60,7 @@ TEST_F(Verbs, EveryNodeAcceptsEveryRequest) {
   }
 }
 
-TEST_F(Verbs, MoveLeaderMakesThatNodeLead) {
+TEST_F(SharedVerbs, MoveLeaderMakesThatNodeLead) {
   for (const char* node : {"n1", "n2", "n3", "n1"}) {
     const Ran moved = run({"move-leader", "2", node});
     EXPECT_EQ(moved.status, 0) << moved.err;
@@ -77,14 +71,14 @@ TEST_F(Verbs, MoveLeaderMakesThatNodeLead) {
   EXPECT_EQ((*json)["leader"].text, "n2");
 }
 
-TEST_F(Verbs, MoveLeaderRefusesWhatIsNotThere) {
+TEST_F(SharedVerbs, MoveLeaderRefusesWhatIsNotThere) {
   const Ran node = run({"move-leader", "2", "nobody"});
   EXPECT_EQ(node.status, 2);
   EXPECT_NE(node.err.find("no node of this cluster is named 'nobody'"), std::string::npos);
   EXPECT_EQ(run({"move-leader", "99", "n1"}).status, 2);
 }
 
-TEST_F(Verbs, ScrubReadsWhatNodesHaveOnTheirDisks) {
+TEST_F(SharedVerbs, ScrubReadsWhatNodesHaveOnTheirDisks) {
   const Ran all = run({"scrub"});
   EXPECT_EQ(all.status, 0) << all.out << all.err;
   for (const char* node : {"n1", "n2", "n3"})
@@ -105,13 +99,13 @@ TEST_F(Verbs, ScrubReadsWhatNodesHaveOnTheirDisks) {
       << nobody.err;
 }
 
-TEST_F(Verbs, GetOfNothingExitsWithOne) {
+TEST_F(SharedVerbs, GetOfNothingExitsWithOne) {
   const Ran got = run({"get", "nothing"});
   EXPECT_EQ(got.status, 1);
   EXPECT_EQ(got.out, "");
 }
 
-TEST_F(Verbs, AValueMayComeFromStdinAndBeAnyBytes) {
+TEST_F(SharedVerbs, AValueMayComeFromStdinAndBeAnyBytes) {
   const std::string value("a\0b\xff\n", 5);
   EXPECT_EQ(run({"put", "bytes", "-"}, value).status, 0);
   EXPECT_EQ(run({"get", "bytes"}).out, value + "\n");
@@ -120,7 +114,7 @@ TEST_F(Verbs, AValueMayComeFromStdinAndBeAnyBytes) {
   EXPECT_EQ((*json)["value_base64"].text, "YQBi/wo=");
 }
 
-TEST_F(Verbs, ConditionsDecide) {
+TEST_F(SharedVerbs, ConditionsDecide) {
   EXPECT_EQ(run({"put", "c", "1", "--xx"}).status, 1);
   EXPECT_EQ(run({"put", "c", "1", "--nx"}).status, 0);
   const Ran refused = run({"put", "c", "2", "--nx"});
@@ -132,7 +126,7 @@ TEST_F(Verbs, ConditionsDecide) {
   EXPECT_EQ(run({"get", "c"}).out, "3\n");
 }
 
-TEST_F(Verbs, DeleteAndExists) {
+TEST_F(SharedVerbs, DeleteAndExists) {
   run({"put", "d", "1"});
   EXPECT_EQ(run({"exists", "d"}).out, "yes\n");
   EXPECT_EQ(run({"delete", "d"}).status, 0);
@@ -142,7 +136,7 @@ TEST_F(Verbs, DeleteAndExists) {
   EXPECT_EQ(gone.out, "no\n");
 }
 
-TEST_F(Verbs, ScanListsOneBucketInOrder) {
+TEST_F(SharedVerbs, ScanListsOneBucketInOrder) {
   for (const char* key : {"s/b", "s/a", "s/c", "s/deeper/x", "sx"}) run({"put", key, "v"});
   EXPECT_EQ(run({"scan", "s"}).out, "s/a\tv\ns/b\tv\ns/c\tv\n");
   const Ran first = run({"scan", "s", "--limit", "2", "--json"});
@@ -161,7 +155,7 @@ TEST_F(Verbs, ScanListsOneBucketInOrder) {
   EXPECT_EQ(run({"scan", "s/", "--cursor", "s//x"}).out, "");
 }
 
-TEST_F(Verbs, AValueThatIsTooLargeIsToldOfTheLimitOfValues) {
+TEST_F(SharedVerbs, AValueThatIsTooLargeIsToldOfTheLimitOfValues) {
   const std::string largest(1 << 20, 'x');
   EXPECT_EQ(run({"put", "large", "-"}, largest).status, 0);
   for (const size_t bytes : {largest.size() + 1, size_t{50} << 20}) {
@@ -172,7 +166,7 @@ TEST_F(Verbs, AValueThatIsTooLargeIsToldOfTheLimitOfValues) {
   EXPECT_EQ(run({"get", "large", "--raw"}).out, largest);
 }
 
-TEST_F(Verbs, StatusNamesEveryNode) {
+TEST_F(SharedVerbs, StatusNamesEveryNode) {
   // One endpoint is enough: its greeting names the others.
   const Ran ran = run_kahuna({"status", "--endpoints", to_string(cluster_->addresses()[0])});
   EXPECT_EQ(ran.status, 0);
@@ -180,7 +174,7 @@ TEST_F(Verbs, StatusNamesEveryNode) {
     EXPECT_NE(ran.out.find(name), std::string::npos) << ran.out;
 }
 
-TEST_F(Verbs, StatusTellsLogTime) {
+TEST_F(SharedVerbs, StatusTellsLogTime) {
   // A leader's first writes may come in the millisecond of its election, and those who follow apply
   // them later.
   double longest = 0;
@@ -196,7 +190,7 @@ TEST_F(Verbs, StatusTellsLogTime) {
   EXPECT_GT(longest, 0);
 }
 
-TEST_F(Verbs, BenchReportsPercentiles) {
+TEST_F(SharedVerbs, BenchReportsPercentiles) {
   const Ran ran = run({"bench", "--workload", "mixed", "--connections", "4", "--duration", "0.5",
                        "--warmup", "0.1", "--keys", "100", "--json"});
   EXPECT_EQ(ran.status, 0) << ran.err;
@@ -207,7 +201,7 @@ TEST_F(Verbs, BenchReportsPercentiles) {
             std::stod((*report)["latency_us"]["p50"].text));
 }
 
-TEST_F(Verbs, BenchFillsOnlyWhenKeysAreMissing) {
+TEST_F(SharedVerbs, BenchFillsOnlyWhenKeysAreMissing) {
   const auto filled = [](std::vector<std::string> words) -> std::string {
     words.insert(words.begin(), {"bench", "--prefix", "fill/", "--connections", "1", "--duration",
                                  "0.1", "--warmup", "0", "--timeout", "30", "--json"});
@@ -226,10 +220,11 @@ TEST_F(Verbs, BenchFillsOnlyWhenKeysAreMissing) {
   EXPECT_EQ(filled({"--keys", "1", "--workload", "put", "--fill", "always"}), "1");
 }
 
-TEST_F(Verbs, BenchRunsTheMixesOfYcsb) {
+TEST_F(SharedVerbs, BenchRunsTheMixesOfYcsb) {
   for (const std::string mix : {"a", "b", "c", "d", "e", "f"}) {
     const Ran ran = run({"bench", "--workload", "ycsb-" + mix, "--prefix", mix + "-ycsb-", "--keys",
-                         "100", "--connections", "4", "--duration", "0.5", "--warmup", "0", "--json"});
+                         "100", "--connections", "4", "--duration", "0.5", "--warmup", "0",
+                         "--rate", "500", "--json"});
     EXPECT_EQ(ran.status, 0) << ran.err;
     const Result<cli::Json> report = cli::parse_json(ran.out);
     ASSERT_TRUE(report.has_value()) << ran.out;
@@ -243,7 +238,7 @@ TEST_F(Verbs, BenchRunsTheMixesOfYcsb) {
   }
 }
 
-TEST_F(Verbs, OpenLoopKeepsItsSchedule) {
+TEST_F(SharedVerbs, OpenLoopKeepsItsSchedule) {
   for (const char* workload : {"put", "get"}) {
     const Ran ran = run({"bench", "--workload", workload, "--connections", "8", "--duration", "1",
                          "--warmup", "0.2", "--keys", "10", "--rate", "200", "--json"});
@@ -257,7 +252,7 @@ TEST_F(Verbs, OpenLoopKeepsItsSchedule) {
 }
 
 TEST(VerbsAlone, NobodyThereExitsWithThreeAndSaysWhatToDo) {
-  const uint16_t port = free_ports(1)[0];
+  const uint16_t port = reserve_ports(1)[0];
   const Ran ran = run_kahuna(
       {"put", "k", "v", "--timeout", "0.5", "--endpoints", "127.0.0.1:" + std::to_string(port)});
   EXPECT_EQ(ran.status, 3);
@@ -265,7 +260,7 @@ TEST(VerbsAlone, NobodyThereExitsWithThreeAndSaysWhatToDo) {
 }
 
 TEST(VerbsAlone, ABenchOfNobodySaysSoAndNothingElse) {
-  const std::string nobody = "127.0.0.1:" + std::to_string(free_ports(1)[0]);
+  const std::string nobody = "127.0.0.1:" + std::to_string(reserve_ports(1)[0]);
   for (const char* workload : {"put", "get", "mixed"}) {
     std::vector<std::string> words = {"bench",      "--workload", workload,      "--timeout", "0.2",
                                       "--duration", "30",         "--endpoints", nobody};
@@ -310,7 +305,7 @@ uint64_t connections_opened() {
 
 // One of three is down.
 TEST(VerbsOfTwo, TellOfTheNodeThatIsSilent) {
-  Cluster cluster(3);
+  Cluster cluster(3, {"--scrub-mib-per-second", "1000"});
   cluster.start_all();
   ASSERT_TRUE(cluster.await_ready()) << cluster.log(0);
   cluster.kill(2);
@@ -334,7 +329,7 @@ TEST(VerbsOfTwo, TellOfTheNodeThatIsSilent) {
   EXPECT_EQ(cluster.run({"scrub", "--node", "n2", "--timeout", "1"}).status, 0);
   EXPECT_EQ(cluster.run({"scrub", "--node", "n3", "--timeout", "1"}).status, 3);
   // An endpoint that names no member does not matter.
-  const std::string nobody = "127.0.0.1:" + std::to_string(free_ports(1)[0]);
+  const std::string nobody = "127.0.0.1:" + std::to_string(reserve_ports(1)[0]);
   cluster.start(2);
   ASSERT_TRUE(cluster.await_ready());
   const Ran all = run_kahuna(
@@ -359,7 +354,7 @@ TEST(VerbsOfTwo, TellOfTheNodeThatIsSilent) {
 }
 
 TEST(VerbsOfNobody, SayWhatToTryNext) {
-  const std::string nobody = "127.0.0.1:" + std::to_string(free_ports(1)[0]);
+  const std::string nobody = "127.0.0.1:" + std::to_string(reserve_ports(1)[0]);
   for (const std::vector<std::string>& verb : std::vector<std::vector<std::string>>{
            {"get", "k"}, {"scrub"}, {"members", "list"}, {"members", "remove", "n1"}}) {
     std::vector<std::string> words = verb;

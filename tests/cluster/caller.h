@@ -38,6 +38,9 @@ class Caller {
   Result<PartitionId> split_at(std::string_view key) {
     return wait<PartitionId>([&](auto done) { client::split_at(*client_, key, std::move(done)); });
   }
+  Result<std::string> status(const Address& node) {
+    return wait<std::string>([&](auto done) { client_->status(node, std::move(done)); });
+  }
 
  private:
   template <class T, class Begin>
