@@ -5,8 +5,8 @@
 #include <map>
 #include <set>
 
+#include "tests/cluster/caller.h"
 #include "tests/cluster/test_network.h"
-#include "tests/released/caller.h"
 #include "tests/released/release.h"
 
 namespace kahuna::testing {

@@ -1,11 +1,12 @@
-// The new program opens the directories and the backup of ec29909, and serves every feature in them
-// through the native, Redis and etcd frontends.
+// The new program opens the directories and the backups of releases, and serves every feature in
+// them through the native, Redis and etcd frontends.
 #include <gtest/gtest.h>
 
 #include <csignal>
 #include <optional>
 
 #include "kahuna/cli/json.h"
+#include "tests/cluster/socket.h"
 #include "tests/cluster/test_network.h"
 #include "tests/released/release.h"
 
@@ -14,7 +15,7 @@ namespace {
 
 using namespace literals;
 
-class Features : public ::testing::Test {
+class Features : public ::testing::TestWithParam<std::string> {
  protected:
   static constexpr int64_t kTenYearsMs = int64_t{3650} * 24 * 60 * 60 * 1000;
 
@@ -33,7 +34,7 @@ class Features : public ::testing::Test {
   bool start(const std::vector<std::string>& arguments) {
     server_.emplace(arguments, log_);
     for (int i = 0; i < 300 && !server_->wait(100_ms); ++i)
-      if (etcdctl(2400, {"get", "none"}, "200ms").empty()) return true;
+      if (Socket(2400).is_connected() && etcdctl(2400, {"get", "none"}).empty()) return true;
     return false;
   }
 
@@ -49,9 +50,8 @@ class Features : public ::testing::Test {
     arguments.insert(arguments.begin(), {"redis-cli", "-h", "127.0.0.1", "-p", "2074"});
     return output_of(run_kahuna(arguments, "", "/usr/bin/env"));
   }
-  static std::string etcdctl(int port, std::vector<std::string> arguments,
-                             const char* timeout = "20s") {
-    arguments.insert(arguments.begin(), {"ETCDCTL_API=3", "etcdctl", "--command-timeout", timeout,
+  static std::string etcdctl(int port, std::vector<std::string> arguments) {
+    arguments.insert(arguments.begin(), {"ETCDCTL_API=3", "etcdctl", "--command-timeout", "20s",
                                          "--endpoints", "127.0.0.1:" + std::to_string(port)});
     return output_of(run_kahuna(arguments, "", "/usr/bin/env"));
   }
@@ -99,11 +99,36 @@ class Features : public ::testing::Test {
     EXPECT_EQ(etcdctl(2400, {"get", "/service/leader"}), "/service/leader\npg1\n");
     EXPECT_EQ(etcdctl(2400, {"get", "/service/leader", "--rev", "2"}), "/service/leader\npg0\n");
   }
+  static void expect_redis_collections() {
+    EXPECT_EQ(redis_cli({"llen", "jobs"}), "3000\n");
+    EXPECT_EQ(redis_cli({"lindex", "jobs", "1234"}), "1235\n");
+    EXPECT_EQ(redis_cli({"scard", "seen"}), "3000\n");
+    EXPECT_EQ(redis_cli({"sismember", "seen", "2999"}), "1\n");
+    EXPECT_EQ(redis_cli({"zcard", "board"}), "3000\n");
+    EXPECT_EQ(redis_cli({"zrank", "board", "p2000"}), "1999\n");
+    EXPECT_EQ(redis_cli({"zscore", "board", "p7"}), "7\n");
+    EXPECT_EQ(redis_cli({"hlen", "wide"}), "3000\n");
+    EXPECT_EQ(redis_cli({"hget", "wide", "f42"}), "42\n");
+    EXPECT_EQ(redis_cli({"lrange", "few", "0", "-1"}), "a\nb\nc\n");
+    EXPECT_EQ(redis_cli({"zscore", "two", "b"}), "2.5\n");
+  }
+  static void expect_database_script_and_quota() {
+    EXPECT_EQ(redis_cli({"-n", "3", "get", "only"}), "three\n");
+    EXPECT_EQ(redis_cli({"-n", "3", "dbsize"}), "1\n");
+    // The SHA-1 of "return 7".
+    EXPECT_EQ(redis_cli({"evalsha", "59b6ab2fbe0ee4b25733de0f62e6cda4899ef8e9", "0"}), "7\n");
+    const std::string quotas = kahuna({"quota", "list"});
+    EXPECT_TRUE(quotas.contains("team/")) << quotas;
+    EXPECT_EQ(quotas.find("team/"), quotas.rfind("team/")) << quotas;
+  }
   static void expect_everything() {
     expect_keys();
     expect_deadlines();
     expect_numbers_to_go_on();
     expect_redis_and_etcd();
+    if (GetParam() == "ec29909") return;
+    expect_redis_collections();
+    expect_database_script_and_quota();
   }
   void expect_directory_to_open(const std::string& archive) {
     ASSERT_TRUE(start({"local", "--etcd", "--data", release_.unpack(archive)})) << read_file(log_);
@@ -112,21 +137,21 @@ class Features : public ::testing::Test {
   }
 
   std::unique_ptr<TestNetwork> network_;
-  const Release release_{kReleaseWithFeatures};
-  const TemporaryDirectory place_;
+  const Release release_{GetParam()};
+  const TemporaryDirectory place_{Storage::kMemory};
   const std::string log_ = place_.path() + "/log";
   std::optional<Process> server_;
 };
 
-TEST_F(Features, AreInTheDirectoryOfAStoppedCluster) {
+TEST_P(Features, AreInTheDirectoryOfAStoppedCluster) {
   expect_directory_to_open("stopped");
 }
 
-TEST_F(Features, AreInTheDirectoryOfACrashedCluster) {
+TEST_P(Features, AreInTheDirectoryOfACrashedCluster) {
   expect_directory_to_open("crashed");
 }
 
-TEST_F(Features, AreInTheBackup) {
+TEST_P(Features, AreInTheBackup) {
   const std::string backup = release_.unpack("backup", "backup"), data = place_.path() + "/data";
   const Ran checked = run_kahuna({"backup", "check", backup});
   EXPECT_EQ(checked.status, 0) << checked.out << checked.err;
@@ -138,6 +163,9 @@ TEST_F(Features, AreInTheBackup) {
       << read_file(log_);
   expect_everything();
 }
+
+INSTANTIATE_TEST_SUITE_P(Releases, Features, ::testing::ValuesIn(releases_with_features()),
+                         [](const auto& info) { return info.param; });
 
 }  // namespace
 }  // namespace kahuna::testing

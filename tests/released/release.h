@@ -1,4 +1,4 @@
-// An earlier release, as tests/released/NAME/ holds it: its program, and directories that it wrote.
+// An earlier release, with the directories that it wrote (tests/released/NAME/) and its program.
 #pragma once
 
 #include <string>
@@ -10,24 +10,23 @@ namespace kahuna::testing {
 
 class Release {
  public:
-  // Unpacks the program.
-  explicit Release(const std::string& name);
+  explicit Release(std::string name) : name_(std::move(name)) {}
 
-  // The program needs x86-64 and the libraries of Debian 12.
-  bool runs_here() const;
+  // Finds the program, as README.md describes. Without a program that runs, it skips or fails the
+  // current test and returns false.
+  bool require_program();
+  // Empty before require_program().
   const std::string& binary() const { return binary_; }
   // Unpacks NAME/`archive`.tar.zst; returns the path of the directory `top` that was in it.
   std::string unpack(const std::string& archive, const std::string& top = "data") const;
 
  private:
-  std::string folder_;
-  TemporaryDirectory place_;
-  std::string binary_ = place_.path() + "/kahuna";
-};
+  void find_program();
 
-// Why a test that runs the program of a release is skipped.
-inline constexpr const char* kReleaseCannotRun =
-    "the released program needs x86-64 and the libraries of Debian 12";
+  std::string name_, binary_;
+  TemporaryDirectory data_{Storage::kMemory};
+  TemporaryDirectory unpacked_program_;  // /dev/shm may forbid programs
+};
 
 // Every release that has a folder.
 std::vector<std::string> releases();
@@ -35,8 +34,7 @@ std::vector<std::string> releases();
 std::vector<std::string> releases_without_counters();
 // Those whose directories have the keys that `record` writes.
 std::vector<std::string> recorded_releases();
-
-// Its directories and its backup have one thing of each feature instead.
-inline constexpr const char* kReleaseWithFeatures = "ec29909";
+// Those whose directories and backup have one thing of each feature instead.
+std::vector<std::string> releases_with_features();
 
 }  // namespace kahuna::testing

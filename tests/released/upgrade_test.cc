@@ -6,10 +6,10 @@
 #include <csignal>
 
 #include "kahuna/cli/json.h"
+#include "tests/cluster/caller.h"
 #include "tests/cluster/cluster.h"
 #include "tests/cluster/judge.h"
 #include "tests/cluster/recorded_load.h"
-#include "tests/released/caller.h"
 #include "tests/released/release.h"
 
 namespace kahuna::testing {
@@ -22,7 +22,7 @@ constexpr size_t kPartitions = 3;  // meta, and two for users
 class Upgrade : public ::testing::TestWithParam<std::string> {
  protected:
   void SetUp() override {
-    if (!release_.runs_here()) GTEST_SKIP() << kReleaseCannotRun;
+    if (!release_.require_program()) return;
     cluster_.set_binary(release_.binary());
     cluster_.start_all();
     ASSERT_TRUE(cluster_.await_ready()) << cluster_.log(0);
@@ -30,17 +30,7 @@ class Upgrade : public ::testing::TestWithParam<std::string> {
     load_ =
         std::make_unique<RecordedLoad>(RecordedLoad::Options{.endpoints = cluster_.addresses()});
   }
-  // The load goes on meanwhile; false after half a minute.
-  template <class Condition>
-  bool await(Condition holds) {
-    load_->run_for(Duration());
-    const Time end = load_->now() + 30_s;
-    while (load_->now() < end) {
-      if (holds()) return true;
-      load_->run_for(50_ms);
-    }
-    return false;
-  }
+  bool await(const std::function<bool()>& holds) { return load_->await(holds); }
   bool stop(size_t node) {
     cluster_.signal(node, SIGTERM);
     return await([&] { return !cluster_.process(node).running(); });
@@ -85,9 +75,10 @@ class Upgrade : public ::testing::TestWithParam<std::string> {
   bool stop_for_long(size_t node) {
     if (!stop(node)) return false;
     const std::vector<uint64_t> last = settled((node + 1) % 3, "last");
-    Process bench({"bench", "--workload", "put", "--value-size", "1000", "--keys", "2000",
-                   "--connections", "4", "--duration", "60", "--endpoints", cluster_.endpoints()},
-                  cluster_.place() + "/bench.log");
+    Process bench(
+        {"bench", "--workload", "put", "--value-size", "1000", "--keys", "2000", "--connections",
+         "4", "--pipeline", "16", "--duration", "60", "--endpoints", cluster_.endpoints()},
+        cluster_.place() + "/bench.log");
     return await_numbers((node + 1) % 3, "base", last) &&
            await_numbers((node + 2) % 3, "base", last);
   }
@@ -96,9 +87,21 @@ class Upgrade : public ::testing::TestWithParam<std::string> {
     return std::ranges::count(releases_without_counters(), GetParam()) > 0;
   }
   // The node has heard that all members run the new program.
+  bool has_new_level(size_t node) const {
+    return cluster_.status(node)["level"].text == std::to_string(kCurrentSemanticLevel.value());
+  }
   bool await_new_level(size_t node) {
-    const std::string level = std::to_string(kCurrentSemanticLevel.value());
-    return await([&] { return cluster_.status(node)["level"].text == level; });
+    return await([&] { return has_new_level(node); });
+  }
+  void expect_release_to_refuse(size_t node) {
+    cluster_.set_binary(release_.binary());
+    cluster_.start(node);
+    ASSERT_TRUE(await([&] { return !cluster_.process(node).running(); })) << cluster_.log(node);
+    EXPECT_EQ(cluster_.process(node).wait(Duration()), 1) << cluster_.log(node);
+    // The journal changes its format a moment after the level has risen.
+    EXPECT_TRUE(cluster_.log(node).contains("needs a newer version") ||
+                cluster_.log(node).contains("journal format 2 is not readable"))
+        << cluster_.log(node);
   }
   // Some server is of the release: additions are refused, unless the release knows them.
   void expect_old_level() {
@@ -126,7 +129,7 @@ class Upgrade : public ::testing::TestWithParam<std::string> {
     EXPECT_EQ(load_->failures() + load_->unknown(), 0u);
   }
 
-  const Release release_{GetParam()};
+  Release release_{GetParam()};
   Cluster cluster_{3, {"--partitions", "2", "--log-keep-mib", "0", "--flush-mib", "1"}};
   std::unique_ptr<Caller> caller_;
   std::unique_ptr<RecordedLoad> load_;
@@ -169,7 +172,10 @@ TEST_P(Upgrade, ThatIsHalfDoneCanBeTakenBack) {
 }
 
 // After SIGTERM the store has the newer formats. After SIGKILL only the log may have them.
-TEST_P(Upgrade, ThatIsDoneRefusesADowngradeAndLosesNothing) {
+// A release of the current level knows all formats, so it has to serve again.
+TEST_P(Upgrade, ThatIsDoneRefusesADowngradeToALowerLevelAndLosesNothing) {
+  ASSERT_TRUE(load_->await_successes(1));
+  const bool same_level = has_new_level(0);
   for (const size_t node : {0, 1, 2})
     ASSERT_TRUE(replace(node, (node + 1) % 3)) << cluster_.log(node);
   for (const size_t node : {0, 1, 2}) ASSERT_TRUE(await_new_level(node)) << cluster_.log(node);
@@ -179,14 +185,11 @@ TEST_P(Upgrade, ThatIsDoneRefusesADowngradeAndLosesNothing) {
     ASSERT_TRUE(await_numbers(node, "applied", settled(0, "commit")));
     cluster_.signal(node, signal);
     ASSERT_TRUE(await(ended));
-    cluster_.set_binary(release_.binary());
-    cluster_.start(node);
-    ASSERT_TRUE(await(ended)) << cluster_.log(node);
-    EXPECT_EQ(cluster_.process(node).wait(Duration()), 1) << cluster_.log(node);
-    // The journal changes its format a moment after the level has risen.
-    EXPECT_TRUE(cluster_.log(node).contains("needs a newer version") ||
-                cluster_.log(node).contains("journal format 2 is not readable"))
-        << cluster_.log(node);
+    if (same_level) {
+      ASSERT_TRUE(start(node, release_.binary(), 0) && stop(node)) << cluster_.log(node);
+    } else {
+      ASSERT_NO_FATAL_FAILURE(expect_release_to_refuse(node));
+    }
     ASSERT_TRUE(start(node, kahuna_binary(), 0)) << cluster_.log(node);
   }
   // Now the majority needs both directories that the release has opened.
@@ -231,7 +234,7 @@ TEST_P(UpgradeWithFeatures, KeepsTimesToLiveLocksAndEphemeralKeys) {
 }
 
 INSTANTIATE_TEST_SUITE_P(Releases, UpgradeWithFeatures,
-                         ::testing::Values(std::string(kReleaseWithFeatures)),
+                         ::testing::ValuesIn(releases_with_features()),
                          [](const auto& info) { return info.param; });
 
 }  // namespace

@@ -1,8 +1,8 @@
 // Verbs of one release, servers of another.
 #include <gtest/gtest.h>
 
+#include "tests/cluster/caller.h"
 #include "tests/cluster/cluster.h"
-#include "tests/released/caller.h"
 #include "tests/released/release.h"
 
 namespace kahuna::testing {
@@ -10,9 +10,7 @@ namespace {
 
 class Verbs : public ::testing::TestWithParam<std::string> {
  protected:
-  void SetUp() override {
-    if (!release_.runs_here()) GTEST_SKIP() << kReleaseCannotRun;
-  }
+  void SetUp() override { release_.require_program(); }
   void start(const std::string& server) {
     cluster_.set_binary(server);
     cluster_.start_all();
@@ -50,13 +48,14 @@ class Verbs : public ::testing::TestWithParam<std::string> {
     EXPECT_NE(scrub.find("n3"), std::string::npos) << scrub;
     EXPECT_EQ(run({"move-leader", "1", "n2"}), "partition 1 is led by n2\n");
     // Clients that live longer learn which server leads what.
-    const std::string bench = run({"bench", "--duration", "1", "--warmup", "0"});
+    const std::string bench = run({"bench", "--duration", "1", "--warmup", "0", "--keys", "200",
+                                   "--connections", "4", "--rate", "300"});
     EXPECT_NE(bench.find("; 0 failed, 0 of unknown outcome"), std::string::npos) << bench;
   }
 
-  const Release release_{GetParam()};
+  Release release_{GetParam()};
   std::string client_ = kahuna_binary();
-  Cluster cluster_{3};
+  Cluster cluster_{3, {"--scrub-mib-per-second", "1000"}};
 };
 
 TEST_P(Verbs, OfAnEarlierReleaseWorkWithNewServers) {
