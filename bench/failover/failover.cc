@@ -1,21 +1,6 @@
-// failover: how long clients of a local three-node cluster wait when a leader is killed, when one
-// hands over, and whether anybody is elected for no reason. Prints a summary, and all figures as
-// JSON.
-//
-//   failover [--kills N] [--moves N] [--idle SECONDS] [--busy] [--loops N] [--partitions N]
-//   [--pause-ms N]
-//            [--out FILE] [--flag WORD]…
-//
-// --kills: kill -9 of a node that leads, under load; from the kill to the first put that began
-// after it and was
-//   acknowledged, over the partitions that the node led: the first of them, and the last. Then the
-//   node is started again, and has caught up before the next.
-// --moves: move-leader, under the same load; the longest time without an acknowledgement in the
-// partition, from
-//   50 ms before to 100 ms after, and in as long a time before.
-// --idle: without load; terms before and after. --busy: as many processes as there are cores spin
-// meanwhile. Servers run with their defaults, in a temporary directory ($TMPDIR), on free ports of
-// 127.0.0.1, and end with this process.
+// failover: how long clients of a local three-node cluster wait when a leader is killed, falls
+// silent or hands over, and whether anybody is elected for no reason. Prints a summary, and all
+// figures as JSON. README.md describes the flags and the figures.
 #include <fmt/format.h>
 #include <signal.h>
 #include <sys/prctl.h>
@@ -41,12 +26,19 @@ constexpr size_t kNodes = 3;
 constexpr Duration kPatience = Duration::seconds(60);
 
 struct Settings {
-  size_t kills = 10, moves = 10, loops = 1, partitions = 16;
+  size_t kills = 10, pauses = 10, moves = 10, loops = 1, partitions = 16;
   int64_t pause_ms = 2, idle_s = 0;
   bool busy = false;
   std::string out;
   std::vector<std::string> flags;
 };
+
+// A way to lose a node. The connections of a killed node close; those of a paused node stay open.
+struct Fault {
+  const char* name;
+  int signal;
+};
+constexpr Fault kKill{"kill -9", SIGKILL}, kPause{"SIGSTOP", SIGSTOP};
 
 struct Figures {
   std::vector<double> ms;
@@ -107,7 +99,7 @@ class Bench {
       : settings_(settings),
         loop_(*net::Loop::create({.io = net::IoBackend::kEpoll})),
         random_(loop_->host().random("failover")),
-        cluster_(kNodes, flags(settings)) {
+        cluster_(kNodes, flags(settings), testing::Storage::kDisk) {
     cluster_.start_all();
     if (!cluster_.await_ready()) give_up("the cluster did not start:\n" + cluster_.log(0));
     loop_->turn(Duration());
@@ -125,7 +117,8 @@ class Bench {
                                    settings_.partitions, settings_.pause_ms);
     load_->begin();
     run_for(Duration::seconds(1));
-    if (settings_.kills > 0) json += ",\"kill\":" + kills();
+    if (settings_.kills > 0) json += ",\"kill\":" + failovers(kKill, settings_.kills);
+    if (settings_.pauses > 0) json += ",\"pause\":" + failovers(kPause, settings_.pauses);
     if (settings_.moves > 0) json += ",\"move\":" + moves();
     load_->stop();
     wait("puts in flight end", [&] { return load_->in_flight() == 0; });
@@ -199,7 +192,7 @@ class Bench {
     });
     return found;
   }
-  // All nodes serve, and none is far behind in any partition.
+  // All nodes serve and agree on the terms, and none is far behind in any partition.
   bool caught_up() {
     constexpr uint64_t kNear = 100;
     const auto statuses = survey();
@@ -210,6 +203,7 @@ class Bench {
       for (const cli::Json& status : statuses) {
         const cli::Json& mine = replica(status, partition);
         if (!status["serving"].is_true() || mine["leader"].text.empty() ||
+            mine["term"].text != replica(statuses[0], partition)["term"].text ||
             number(mine["commit"]) + kNear < most)
           return false;
       }
@@ -217,10 +211,20 @@ class Bench {
     return true;
   }
 
-  std::string kills() {
+  void recover(const Fault& fault, size_t node) {
+    if (fault.signal == SIGSTOP) {
+      cluster_.signal(node, SIGCONT);
+    } else {
+      cluster_.process(node).wait(kPatience);
+      cluster_.start(node);
+    }
+    wait("the node to catch up", [&] { return run_for(Duration::millis(50)), caught_up(); });
+  }
+
+  std::string failovers(const Fault& fault, size_t rounds) {
     Figures first, last;
     const uint64_t failed = load_->failed(), unknown = load_->unknown();
-    for (size_t round = 0; round < settings_.kills; ++round) {
+    for (size_t round = 0; round < rounds; ++round) {
       load_->forget();
       run_for(Duration::millis(static_cast<int64_t>(300 + random_.below(400))));
       std::vector<cli::Json> statuses;
@@ -229,24 +233,21 @@ class Bench {
       for (size_t partition = 1; partition <= settings_.partitions; ++partition)
         if (replica(statuses[node], partition)["role"].text == "leader") led.push_back(partition);
       loop_->turn(Duration());
-      const Time killed = now();
-      cluster_.signal(node, SIGKILL);
-      wait("puts after a kill", [&] {
+      const Time lost = now();
+      cluster_.signal(node, fault.signal);
+      wait("puts after the loss of a node", [&] {
         return std::all_of(led.begin(), led.end(),
-                           [&](size_t p) { return load_->first_after(p, killed).has_value(); });
+                           [&](size_t p) { return load_->first_after(p, lost).has_value(); });
       });
       std::vector<Duration> taken;
-      for (size_t partition : led) taken.push_back(*load_->first_after(partition, killed) - killed);
+      for (size_t partition : led) taken.push_back(*load_->first_after(partition, lost) - lost);
       first.add(*std::min_element(taken.begin(), taken.end()));
       last.add(*std::max_element(taken.begin(), taken.end()));
-      fmt::print(stderr, "kill {:3}: {} led {:2}; first {:7.1f} ms, last {:7.1f} ms\n", round + 1,
-                 name_of(node), led.size(), first.ms.back(), last.ms.back());
-      cluster_.process(node).wait(kPatience);
-      cluster_.start(node);
-      wait("the killed node to catch up",
-           [&] { return run_for(Duration::millis(50)), caught_up(); });
+      fmt::print(stderr, "{} {:3}: {} led {:2}; first {:7.1f} ms, last {:7.1f} ms\n", fault.name,
+                 round + 1, name_of(node), led.size(), first.ms.back(), last.ms.back());
+      recover(fault, node);
     }
-    fmt::print("kill -9, {} times: first partition  {}\n", settings_.kills, first.text());
+    fmt::print("{}, {} times: first partition  {}\n", fault.name, rounds, first.text());
     fmt::print("             {}      last partition   {}\n", "", last.text());
     return outcome(failed, unknown,
                    fmt::format("\"first\":{},\"last\":{}", first.json(), last.json()));
@@ -340,9 +341,16 @@ Settings parse(int argc, char** argv) {
       if (++i == argc) give_up(word + " wants a value");
       return argv[i];
     };
-    const auto count = [&] { return std::strtoull(value().c_str(), nullptr, 10); };
+    const auto count = [&] {
+      const std::string text = value();
+      if (text.empty() || text.find_first_not_of("0123456789") != std::string::npos)
+        give_up(word + " wants a whole number, not '" + text + "'");
+      return std::strtoull(text.c_str(), nullptr, 10);
+    };
     if (word == "--kills")
       s.kills = count();
+    else if (word == "--pauses")
+      s.pauses = count();
     else if (word == "--moves")
       s.moves = count();
     else if (word == "--loops")
@@ -361,8 +369,8 @@ Settings parse(int argc, char** argv) {
       s.flags.push_back(value());
     else
       give_up(
-          "failover [--kills N] [--moves N] [--idle SECONDS] [--busy] [--loops N] [--partitions N] "
-          "[--pause-ms N] [--out FILE] [--flag WORD]...");
+          "failover [--kills N] [--pauses N] [--moves N] [--idle SECONDS] [--busy] [--loops N] "
+          "[--partitions N] [--pause-ms N] [--out FILE] [--flag WORD]...");
   }
   return s;
 }
