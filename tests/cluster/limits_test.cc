@@ -58,7 +58,7 @@ class Limits : public ::testing::TestWithParam<const char*> {
     return run_kahuna({"put", key, "-", "--timeout", "60", "--endpoints", address_}, value);
   }
 
-  const TemporaryDirectory place_;
+  const TemporaryDirectory place_{Storage::kMemory};
   const std::string log_ = place_.path() + "/log";
   const uint16_t port_;
   const std::string address_;

@@ -47,7 +47,7 @@ uint16_t reserve_base_port(size_t nodes) {
   // Outgoing connections leave few long gaps among the ephemeral ports, which begin at 32768.
   constexpr uint16_t kFirst = 10'000, kStarts = 20'000, kEnd = 32'768;
   uint16_t base = kFirst + std::random_device()() % kStarts;
-  for (uint16_t port = base; port < base + nodes * kPortsPerNode; ++port) {
+  for (size_t port = base; port < base + nodes * kPortsPerNode; ++port) {
     CHECK_LT(port, kEnd);
     if (!reserve_port(port)) base = port + 1;
   }
