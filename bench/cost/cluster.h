@@ -1,7 +1,7 @@
 // Three servers and their clients in a simulated world without faults, for one operation.
 //
 // Latencies are constant, leaders have fixed places, and the clients call in step. So the sizes of
-// batches, on which most counts depend, do not vary with the seed.
+// batches, on which most counts depend, hardly vary with the seed.
 #pragma once
 
 #include <array>

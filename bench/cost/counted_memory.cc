@@ -18,8 +18,9 @@ size_t allocation(size_t bytes) {
 
 }  // namespace
 
-// A second entry to libc's memmove.
-void* libc_memmove(void* to, const void* from, size_t bytes, size_t room) asm("__memmove_chk");
+// A second entry to the memmove of libc. Clang would turn a direct call into one of our memmove.
+void* checked_memmove(void* to, const void* from, size_t bytes, size_t room) asm("__memmove_chk");
+constinit auto* volatile libc_memmove = checked_memmove;
 
 // The labels avoid a conflict with the declarations and inline wrappers of libc's headers.
 void* counted_memcpy(void* to, const void* from, size_t bytes) asm("memcpy");
