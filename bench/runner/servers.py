@@ -66,6 +66,12 @@ class Kahuna(System):
         check_delay(self)
         bench.add(self)
 
+    def place_leaders(self) -> None:
+        """Gives the leaders fixed nodes. Elections spread them unevenly, which changes the size of batches."""
+        nodes = self.cluster.founders
+        for partition in self.json("status")[0]["status"]["partitions"]:
+            self.run("move-leader", partition["id"], nodes[partition["id"] % len(nodes)].name)
+
     def command(self, *arguments: object) -> list[object]:
         """A verb of the servers' own binary."""
         return [self.cluster.program, *arguments, "--endpoints", self.endpoints["native"], "--timeout", 60, *self.cluster.client_flags]

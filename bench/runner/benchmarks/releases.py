@@ -20,7 +20,7 @@ def declare(parser: ArgumentParser) -> None:
     add("--quota", action="store_true", help="the keys of NEW's cluster lie below a quota")
     add("--client", type=options.program, help="the binary that sends the load (NEW)")
     options.add_keys(parser)
-    options.add_rounds(parser, 10)
+    options.add_rounds(parser, 20)
     options.add_servers(parser)
 
 
@@ -31,6 +31,8 @@ def measure(bench: Bench) -> None:
         raise options.Failure(f"--only matches none of: {'; '.join(cases)}")
     servers.choose_client(bench, given.client or given.new, given.old)
     old, new = servers.Kahuna(bench, "old", program=given.old), servers.Kahuna(bench, "new", program=given.new)
+    for system in old, new:
+        system.place_leaders()
     if given.quota:
         new.run("quota", "set", "1000GiB", "--prefix", "bench-")
     for title, (workload, count) in cases.items():
