@@ -182,9 +182,9 @@ function(kahuna_library name)
   cmake_language(EVAL CODE "cmake_language(DEFER CALL kahuna_compile_together ${name} ALONE ${ARG_ALONE} UNITS ${ARG_UNITS} COLD ${ARG_COLD})")
 endfunction()
 
-# kahuna_test(name SOURCES a.cc … DEPENDS lib …): one GoogleTest program, each TEST a ctest case.
+# kahuna_test(name SOURCES a.cc … DEPENDS lib … SUITE option…): one GoogleTest program. suites.cmake has the options.
 function(kahuna_test name)
-  cmake_parse_arguments(ARG "" "TIMEOUT" "SOURCES;DEPENDS;LABELS;ALONE" ${ARGN})
+  cmake_parse_arguments(ARG "" "" "SOURCES;DEPENDS;ALONE;SUITE" ${ARGN})
   add_executable(${name} ${ARG_SOURCES})
   target_include_directories(${name} PRIVATE ${PROJECT_SOURCE_DIR})
   target_precompile_headers(${name} REUSE_FROM kahuna_precompiled_tests)
@@ -198,17 +198,13 @@ function(kahuna_test name)
         COMPILE_DEFINITIONS KAHUNA_SOURCE_DIR="${PROJECT_SOURCE_DIR}")
     endif()
   endforeach()
-  target_link_libraries(${name} PRIVATE ${ARG_DEPENDS} GTest::gtest_main rapidcheck rapidcheck_gtest)
-  if(NOT ARG_TIMEOUT)
-    set(ARG_TIMEOUT 120)
-  endif()
-  # A test that hangs must end; one on a busy machine must not. Sanitizers make a seed about ten times as dear.
-  math(EXPR ARG_TIMEOUT "${ARG_TIMEOUT} * 3")
-  if(KAHUNA_SANITIZE)
-    math(EXPR ARG_TIMEOUT "${ARG_TIMEOUT} * 4")
-  endif()
-  gtest_discover_tests(${name} DISCOVERY_MODE PRE_TEST
-    PROPERTIES TIMEOUT ${ARG_TIMEOUT} LABELS "${ARG_LABELS}")
+  target_link_libraries(${name} PRIVATE ${KAHUNA_ALLOCATOR} ${ARG_DEPENDS} GTest::gtest_main rapidcheck rapidcheck_gtest)
+  # The linker keeps the first copy of each template and inline function. The product must get its own, not the tests' unoptimised one.
+  list(FILTER ARG_DEPENDS INCLUDE REGEX "^kahuna_")
+  list(REMOVE_ITEM ARG_DEPENDS kahuna_schemas)
+  list(TRANSFORM ARG_DEPENDS REPLACE ".+" "$<TARGET_FILE:\\0>")
+  target_link_options(${name} PRIVATE ${ARG_DEPENDS})
+  kahuna_program_tests(${name} ${ARG_SUITE})
 endfunction()
 
 # kahuna_bench(name SOURCES a.cc … DEPENDS lib …): one Google Benchmark program.
@@ -220,10 +216,10 @@ function(kahuna_bench name)
   target_precompile_headers(${name} REUSE_FROM kahuna_precompiled)
 endfunction()
 
-# kahuna_fuzz(name SOURCES a.cc … DEPENDS lib … RUNS N): the function in a.cc, driven by libFuzzer, or
+# kahuna_fuzz(name SOURCES a.cc … DEPENDS lib … RUNS N COVERS path…): the function in a.cc, driven by libFuzzer, or
 # without KAHUNA_FUZZ by fuzz/short_run.cc: a ctest case that tries N inputs around its corpus.
 function(kahuna_fuzz name)
-  cmake_parse_arguments(ARG "" "RUNS" "SOURCES;DEPENDS" ${ARGN})
+  cmake_parse_arguments(ARG "" "RUNS" "SOURCES;DEPENDS;COVERS" ${ARGN})
   add_executable(${name} ${ARG_SOURCES})
   target_include_directories(${name} PRIVATE ${PROJECT_SOURCE_DIR})
   target_link_libraries(${name} PRIVATE ${ARG_DEPENDS})
@@ -233,7 +229,7 @@ function(kahuna_fuzz name)
   else()
     target_link_libraries(${name} PRIVATE kahuna_fuzz_short_run)
     string(REPLACE "_fuzz" "" corpus ${name})
-    add_test(NAME ${name} COMMAND ${name} ${PROJECT_SOURCE_DIR}/fuzz/corpus/${corpus} ${ARG_RUNS})
-    set_tests_properties(${name} PROPERTIES LABELS fuzz TIMEOUT 600)
+    kahuna_command_test(${name} COMMAND $<TARGET_FILE:${name}> ${PROJECT_SOURCE_DIR}/fuzz/corpus/${corpus} ${ARG_RUNS}
+                        LABELS fuzz SLOW COVERS fuzz/${name}.cc fuzz/short_run.cc fuzz/corpus/${corpus} ${ARG_COVERS})
   endif()
 endfunction()

@@ -1,26 +1,22 @@
-# shellcheck shell=bash disable=SC2034
+# shellcheck shell=bash disable=SC2034,SC2016
 # The system packages that Kahuna needs, under Debian's names, and the function that installs them. ./dev reads this file.
 # An entry is a regular expression, since some names differ between the releases of Debian and Ubuntu.
 
 tool_packages=('g\+\+' cmake ninja-build ccache mold pkgconf git flatbuffers-compiler protobuf-compiler esbuild 'node-chart\.js'
-  libcli11-dev libprotozero-dev)
+  libcli11-dev libprotozero-dev valgrind)
 library_packages=('libboost-context1\.(8[1-9]|9[0-9])-dev' librocksdb-dev libflatbuffers-dev libgtest-dev libgmock-dev
   librapidcheck-dev libbenchmark-dev liburing-dev libfmt-dev libtomlplusplus-dev libxxhash-dev libisal-dev libssl-dev
   libnghttp2-dev libedit-dev libsystemd-dev libmimalloc-dev 'liblua5\.1-0-dev' libzstd-dev zlib1g-dev
   'libcurl4-(openssl|gnutls)-dev')
 clang_packages=(clang-19 libclang-rt-19-dev lld-19 llvm-19)
-format_packages=(clang-format-22 clang-tidy-22 python3)  # tests/lint/run says why this release
-# Network namespaces; the reader of report pages; earlier releases; models; HTTP; Redis, etcd and their clients; types of the dashboard.
-test_packages=(iproute2 chromium zstd python3 curl jq openssl redis-tools redis-server etcd-client node-typescript)
+format_packages=(clang-format-22 python3)  # tests/lint says why this release
+lint_packages=("${format_packages[@]}" clang-tidy-22 shellcheck python3-pip npm)
+# Each test names its own packages in tests/CMakeLists.txt.
 packaging_packages=(dpkg-dev file python3 patchelf openssl)
-install_test_packages=(mandoc python3-yaml)
-compare_packages=(etcd-server)
-# For the packages in clients/ and the clients of Redis. Node.js from other sources brings its own npm, which conflicts with
-# Debian's. Debian's Go is too old for go-redis, which is left out without Go 1.26.
-client_packages=(python3 redis-tools mypy python3-pip python3-setuptools python3-wheel)
-command -v npm >/dev/null || client_packages+=(npm)
-command -v javac >/dev/null || client_packages+=(default-jdk-headless)
-command -v mvn >/dev/null || client_packages+=(maven)
+# For the packages in clients/ and the clients of Redis. Debian's Go is too old for go-redis, which is left out without Go 1.26.
+client_packages=(python3 redis-tools python3-pip npm default-jdk-headless maven)
+# These programs often come from other sources, which conflict with Debian's packages.
+declare -A program_of=([npm]=npm [default-jdk-headless]=javac [maven]=mvn)
 
 say() { printf '\033[1m%s\033[0m\n' "$*" >&2; }
 
@@ -36,7 +32,9 @@ need() {
   fi
   local installed entry missing=()
   installed=$(dpkg-query -W -f='${db:Status-Status} ${Architecture} ${Package}\n' | sed -En "s/^installed ${FOREIGN:-[^ ]+} //p")
-  for entry in "$@"; do grep -Eqx "$entry" <<<"$installed" || missing+=("$entry"); done
+  for entry in "$@"; do
+    grep -Eqx "$entry" <<<"$installed" || command -v "${program_of[$entry]:-}" >/dev/null || missing+=("$entry")
+  done
   [ ${#missing[@]} -gt 0 ] || return 0
 
   local as=() chosen=() unknown=() updated=no

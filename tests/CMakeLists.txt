@@ -1,6 +1,5 @@
-# One program per tests/FOLDER: every .cc in it, linked to the libraries listed in its deps.cmake
-# (a file that sets `deps`, and optionally `timeout` in seconds and `alone`, the files that are compiled singly).
-include(GoogleTest)
+# One program per tests/FOLDER: every .cc in it, linked to the libraries listed in its deps.cmake. That file sets `deps`, and
+# optionally `alone`, the files that are compiled singly, and `suite`, the options of cmake/suites.cmake.
 file(GLOB folders CONFIGURE_DEPENDS LIST_DIRECTORIES true ${CMAKE_CURRENT_SOURCE_DIR}/*)
 foreach(folder ${folders})
   file(GLOB sources CONFIGURE_DEPENDS ${folder}/*.cc)
@@ -8,10 +7,10 @@ foreach(folder ${folders})
     get_filename_component(name ${folder} NAME)
     set(deps)
     set(alone)
-    set(timeout 120)
+    set(suite)
     include(${folder}/deps.cmake)
     if(sources)
-      kahuna_test(${name}_tests SOURCES ${sources} DEPENDS ${deps} TIMEOUT ${timeout} LABELS ${name} ALONE ${alone})
+      kahuna_test(${name}_tests SOURCES ${sources} DEPENDS ${deps} ALONE ${alone} SUITE LABELS ${name} ${suite})
     endif()
   elseif(sources)
     message(FATAL_ERROR "${folder} has sources but no deps.cmake, so its tests would not run")
@@ -19,130 +18,124 @@ foreach(folder ${folders})
 endforeach()
 
 # No test below depends on a tool that CMake has found: a test whose tool is missing must fail or skip, not vanish.
-add_test(NAME skip_report COMMAND python3 -B ${CMAKE_CURRENT_SOURCE_DIR}/skips/report_test.py)
-set_tests_properties(skip_report PROPERTIES LABELS skips TIMEOUT 300)
+set(server $<TARGET_FILE:kahuna>)
+set(scratch ${CMAKE_CURRENT_BINARY_DIR})
+set(pip python3-pip python3-setuptools python3-wheel)
+set(packaging dpkg-dev file patchelf openssl zstd)
 
 # Names tests that another command runs, so that the list of skips shows them.
-function(kahuna_left_out name reason)
-  add_test(NAME ${name} COMMAND sh -c "echo '${reason}' && exit 77")
-  set_tests_properties(${name} PROPERTIES SKIP_RETURN_CODE 77)
+function(kahuna_left_out name label reason)
+  kahuna_command_test(${name} COMMAND sh -c "echo '${reason}' && exit 77" LABELS ${label})
 endfunction()
-kahuna_left_out(etcd_clients "Go clients, Patroni and the tests of Kubernetes take long: ./dev etcd-clients runs them")
-kahuna_left_out(api_examples "the examples in Java and Rust take long to build: ./dev api-examples runs them")
+
+# kahuna_script_test(name FOLDER/script argument… [options]): a script that starts real nodes. Its label is its folder.
+# Sanitizers leave out the label release-only.
+function(kahuna_script_test name script)
+  cmake_path(GET script PARENT_PATH label)
+  kahuna_command_test(${name} LABELS ${label} release-only WAITS SLOW TARGETS kahuna SECONDS 20 COMMAND ${script} ${ARGN})
+endfunction()
+
+# kahuna_sim_test(name label argument… [options]): a run of `kahuna sim`.
+function(kahuna_sim_test name label)
+  kahuna_command_test(${name} LABELS ${label} release-only SLOW TIMEOUT 2400 SECONDS 20 COMMAND ${server} sim ${ARGN})
+endfunction()
+
+kahuna_left_out(etcd_clients etcd "Go clients, Patroni and the tests of Kubernetes take long: ./dev etcd-clients runs them")
+kahuna_left_out(api_examples clients "the examples in Java and Rust take long to build: ./dev api-examples runs them")
 if(NOT KAHUNA_MUTANTS)
-  kahuna_left_out(planted_bugs "their tests need a build of their own: ./dev mutants runs them, except the chaos test in tests/cluster/README.md")
+  kahuna_left_out(planted_bugs sim "their tests need a build of their own: ./dev mutants and ./dev test --full run them")
 endif()
+
+# The project's own tools.
+kahuna_command_test(runner COMMAND runner/runner_test.py LABELS runner COVERS cmake/suites.cmake SECONDS 20)
+kahuna_command_test(lint_tools COMMAND lint/lint_test.py LABELS lint release-only COVERS .clang-tidy .clang-format ruff.toml
+                    PACKAGES clang-format-22 clang-tidy-22 shellcheck python3-pip npm SECONDS 20)
+kahuna_script_test(harness harness/harness_test.py ${server})
 
 # The transaction protocol, in a random model.
-add_test(NAME txn_model COMMAND python3 ${CMAKE_CURRENT_SOURCE_DIR}/txn/model.py 1 100)
-set_tests_properties(txn_model PROPERTIES LABELS txn TIMEOUT 300 FAIL_REGULAR_EXPRESSION "[1-9][0-9]* violations")
-add_test(NAME keyspace_model COMMAND python3 -B ${CMAKE_CURRENT_SOURCE_DIR}/txn/keyspace_model.py)
-set_tests_properties(keyspace_model PROPERTIES LABELS txn TIMEOUT 300)
+kahuna_command_test(txn_model COMMAND txn/model.py 1 100 LABELS txn SECONDS 20)
+set_tests_properties(txn_model PROPERTIES FAIL_REGULAR_EXPRESSION "[1-9][0-9]* violations")
+kahuna_command_test(keyspace_model COMMAND txn/keyspace_model.py LABELS txn SECONDS 20)
 
-# What runs the binary itself. These need the whole product, and a build fast enough to be worth it.
-if(TARGET kahuna)
-  add_test(NAME readme COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/readme/run ${PROJECT_SOURCE_DIR} ${PROJECT_BINARY_DIR})
-  set_tests_properties(readme PROPERTIES LABELS release-only TIMEOUT 300 RUN_SERIAL ON)
-  add_test(NAME lint COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/lint/run ${PROJECT_BINARY_DIR})
-  # It takes minutes of one core: begun first, it ends beside the others.
-  set_tests_properties(lint PROPERTIES LABELS release-only TIMEOUT 3600 SKIP_RETURN_CODE 77 COST 1000)
-  foreach(story package archive library containers)
-    add_test(NAME install_${story} COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/install/${story}.py ${PROJECT_BINARY_DIR})
-    set_tests_properties(install_${story} PROPERTIES LABELS "release-only;install" TIMEOUT 900)
-  endforeach()
-  add_test(NAME report COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/report/run $<TARGET_FILE:kahuna>)
-  set_tests_properties(report PROPERTIES LABELS sim TIMEOUT 120 SKIP_RETURN_CODE 77)
-  add_test(NAME check COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/check/run $<TARGET_FILE:kahuna>)
-  set_tests_properties(check PROPERTIES LABELS sim TIMEOUT 120)
-  # What the first Kahuna has answered.
-  foreach(recorded keys locks sequences sessions scripts cluster own ranges)
-    add_test(NAME rest_${recorded} COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/gateway/rest.py $<TARGET_FILE:kahuna>
-             ${CMAKE_CURRENT_SOURCE_DIR}/gateway/vectors/${recorded}.jsonl)
-    set_tests_properties(rest_${recorded} PROPERTIES LABELS "release-only;gateway" TIMEOUT 180)
-  endforeach()
-  foreach(story orphans frames)
-    add_test(NAME rest_${story} COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/gateway/${story}.py $<TARGET_FILE:kahuna>)
-    set_tests_properties(rest_${story} PROPERTIES LABELS "release-only;gateway" TIMEOUT 180)
-  endforeach()
-  # What a Redis has answered.
-  add_test(NAME redis COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/gateway/resp.py $<TARGET_FILE:kahuna>)
-  set_tests_properties(redis PROPERTIES LABELS "release-only;gateway" TIMEOUT 180)
-  # What a Redis answers to random commands.
-  add_test(NAME redis_random COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/gateway/redis_random.py $<TARGET_FILE:kahuna>)
-  set_tests_properties(redis_random PROPERTIES LABELS "release-only;gateway" TIMEOUT 300)
-  # Clients as released. The first run installs them.
-  add_test(NAME redis_clients COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/redis_clients/run.py $<TARGET_FILE:kahuna>
-           ${CMAKE_CURRENT_BINARY_DIR}/redis-clients)
-  set_tests_properties(redis_clients PROPERTIES LABELS "release-only;gateway" TIMEOUT 1800 SKIP_RETURN_CODE 77)
-  add_test(NAME redis_failures COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/gateway/redis_failures.py $<TARGET_FILE:kahuna>)
-  set_tests_properties(redis_failures PROPERTIES LABELS "release-only;gateway" TIMEOUT 600)
-  foreach(story recorded statements failures keyspaces edges operating)
-    add_test(NAME etcd_${story} COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/etcd/${story}.py $<TARGET_FILE:kahuna>)
-    set_tests_properties(etcd_${story} PROPERTIES LABELS "release-only;etcd" TIMEOUT 600)
-  endforeach()
-  foreach(language python typescript go)
-    add_test(NAME clients_${language} COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/clients/run.py $<TARGET_FILE:kahuna> ${language})
-    set_tests_properties(clients_${language} PROPERTIES LABELS release-only TIMEOUT 900 SKIP_RETURN_CODE 77)
-  endforeach()
-  foreach(language python typescript)
-    add_test(NAME application_${language} COMMAND python3 -B ${CMAKE_CURRENT_SOURCE_DIR}/application/run.py $<TARGET_FILE:kahuna>
-             ${CMAKE_CURRENT_BINARY_DIR}/application-packages ${language})
-    set_tests_properties(application_${language} PROPERTIES LABELS application TIMEOUT 1800 SKIP_RETURN_CODE 77)
-  endforeach()
-  add_executable(behaviours_driver clients/drivers/driver.cc)
-  target_link_libraries(behaviours_driver PRIVATE kahuna::client)
-  target_precompile_headers(behaviours_driver REUSE_FROM kahuna_precompiled)
-  add_test(NAME clients_behaviours COMMAND python3 -B ${CMAKE_CURRENT_SOURCE_DIR}/clients/behaviours.py $<TARGET_FILE:kahuna>
-           $<TARGET_FILE:behaviours_driver>)
-  set_tests_properties(clients_behaviours PROPERTIES LABELS release-only TIMEOUT 900 SKIP_RETURN_CODE 77)
-  add_test(NAME api COMMAND python3 -B ${CMAKE_CURRENT_SOURCE_DIR}/gateway/api.py $<TARGET_FILE:kahuna>)
-  set_tests_properties(api PROPERTIES LABELS gateway TIMEOUT 900)
-  add_test(NAME grpc COMMAND node ${CMAKE_CURRENT_SOURCE_DIR}/gateway/grpc.js $<TARGET_FILE:kahuna>
-           ${CMAKE_CURRENT_BINARY_DIR}/gateway-npm)
-  set_tests_properties(grpc PROPERTIES LABELS "release-only;gateway" TIMEOUT 300)
-  add_test(NAME operators COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/gateway/operators.py $<TARGET_FILE:kahuna> ${PROJECT_SOURCE_DIR}/deploy)
-  set_tests_properties(operators PROPERTIES LABELS "release-only;gateway" TIMEOUT 180)
-  add_test(NAME protocols COMMAND python3 -B ${CMAKE_CURRENT_SOURCE_DIR}/gateway/protocols.py $<TARGET_FILE:kahuna>)
-  set_tests_properties(protocols PROPERTIES LABELS "release-only;gateway" TIMEOUT 600)
-  add_test(NAME greedy_clients COMMAND python3 -B ${CMAKE_CURRENT_SOURCE_DIR}/memory/greedy.py $<TARGET_FILE:kahuna>)
-  add_test(NAME large_requests COMMAND python3 -B ${CMAKE_CURRENT_SOURCE_DIR}/memory/large.py $<TARGET_FILE:kahuna>)
-  set_tests_properties(greedy_clients large_requests PROPERTIES LABELS "release-only;gateway" TIMEOUT 600)
-  add_test(NAME input COMMAND python3 -B ${CMAKE_CURRENT_SOURCE_DIR}/input/stories.py $<TARGET_FILE:kahuna>)
-  set_tests_properties(input PROPERTIES LABELS "release-only;gateway" TIMEOUT 600)
-  foreach(story phases members usage schedule)
-    add_test(NAME operations_${story} COMMAND python3 -B ${CMAKE_CURRENT_SOURCE_DIR}/operations/${story}.py $<TARGET_FILE:kahuna>)
-    set_tests_properties(operations_${story} PROPERTIES LABELS "release-only;operations" TIMEOUT 900 SKIP_RETURN_CODE 77)
-  endforeach()
-  foreach(story rights certificates browsers entry)
-    add_test(NAME security_${story} COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/security/${story}.py $<TARGET_FILE:kahuna>)
-    set_tests_properties(security_${story} PROPERTIES LABELS "release-only;security" TIMEOUT 600)
-  endforeach()
-  add_test(NAME security_twins COMMAND kahuna sim --twin --scenario A-2 --seeds 1..2)
-  set_tests_properties(security_twins PROPERTIES LABELS "release-only;security" TIMEOUT 300)
-  add_test(NAME backup COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/backup/stories.py $<TARGET_FILE:kahuna>)
-  add_test(NAME backup_sim COMMAND kahuna sim --seeds 1..10 --workload register,backups --groups 4 --rate 100 --spec reshapes=on)
-  set_tests_properties(backup backup_sim PROPERTIES LABELS "release-only;backup" TIMEOUT 600)
-  add_test(NAME watches COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/gateway/watches.py $<TARGET_FILE:kahuna>)
-  set_tests_properties(watches PROPERTIES LABELS "release-only;gateway" TIMEOUT 600)
-  add_test(NAME dashboard_types COMMAND tsc --noEmit --strict --target es2021 --lib es2021,dom,dom.iterable
-           --moduleResolution node --baseUrl ${NODE_MODULES}
-           ${PROJECT_SOURCE_DIR}/kahuna/gateway/operators/page/page.ts ${PROJECT_SOURCE_DIR}/kahuna/gateway/operators/page/lookup.ts)
-  set_tests_properties(dashboard_types PROPERTIES LABELS "release-only;gateway" TIMEOUT 120)
-  add_test(NAME grpc_reflection COMMAND python3 -B ${CMAKE_CURRENT_SOURCE_DIR}/gateway/reflection.py $<TARGET_FILE:kahuna>
-           ${CMAKE_CURRENT_BINARY_DIR}/gateway-pip)
-  set_tests_properties(grpc_reflection PROPERTIES LABELS "release-only;gateway" TIMEOUT 600 SKIP_RETURN_CODE 77)
-  add_test(NAME sim_campaign COMMAND kahuna sim --seeds 1..120 --jobs 2)
-  set_tests_properties(sim_campaign PROPERTIES LABELS "release-only;sim" TIMEOUT 1500 RUN_SERIAL ON)
-  # More seeds than tests/sim_judge gives each scenario.
-  foreach(scenario T-30-part T-30-passing H-R28-stop)
-    add_test(NAME sim_rocks_scenario_${scenario} COMMAND kahuna sim --scenario ${scenario} --seeds 1..8 --jobs 2)
-    set_tests_properties(sim_rocks_scenario_${scenario} PROPERTIES LABELS "release-only;sim" TIMEOUT 600 RUN_SERIAL ON)
-  endforeach()
-  add_test(NAME sim_etcd COMMAND kahuna sim --workload etcd --seeds 1..40 --jobs 1)
-  add_test(NAME sim_etcd_twins COMMAND kahuna sim --workload etcd --twin --seeds 1..4 --jobs 1 --spec reshapes=on)
-  add_test(NAME sim_redis COMMAND kahuna sim --workload redis --seeds 1..40 --jobs 1)
-  add_test(NAME sim_redis_twins COMMAND kahuna sim --workload redis --twin --seeds 1..4 --jobs 1)
-  set_tests_properties(sim_etcd sim_etcd_twins sim_redis sim_redis_twins PROPERTIES LABELS "release-only;sim" TIMEOUT 600)
-  add_test(NAME sim_twins COMMAND kahuna sim --twin --seeds 1..24)
-  set_tests_properties(sim_twins PROPERTIES LABELS "release-only;sim" TIMEOUT 1500)
-endif()
+# The README's commands. They are quick, so `./dev check` tries a real cluster after every change of the server.
+kahuna_command_test(readme COMMAND readme/run ${PROJECT_SOURCE_DIR} ${PROJECT_BINARY_DIR} LABELS readme release-only WAITS
+                    TARGETS kahuna COVERS README.md)
+kahuna_script_test(install_package install/package.py ${PROJECT_BINARY_DIR} PACKAGES ${packaging} mandoc
+                   COVERS deploy cmake/manuals.py cmake/install.cmake tests/readme)
+kahuna_script_test(install_archive install/archive.py ${PROJECT_BINARY_DIR} PACKAGES ${packaging} ${pip} COVERS deploy/archive tests/readme)
+kahuna_script_test(install_library install/library.py ${PROJECT_BINARY_DIR} COVERS examples cmake)
+kahuna_script_test(install_containers install/containers.py ${PROJECT_BINARY_DIR} PACKAGES python3-yaml curl COVERS deploy)
+
+# The recorded answers of Kahuna for .NET. The scripts use the keys of another recording, so they get a cluster of their own.
+set(rest COVERS kahuna/gateway/rest kahuna/gateway/compat)
+set(recordings cluster keys locks sequences sessions own ranges)
+list(TRANSFORM recordings REPLACE ".+" "${CMAKE_CURRENT_SOURCE_DIR}/gateway/vectors/\\0.jsonl")
+kahuna_script_test(rest gateway/rest.py ${server} ${recordings} ${rest})
+kahuna_script_test(rest_scripts gateway/rest.py ${server} ${CMAKE_CURRENT_SOURCE_DIR}/gateway/vectors/scripts.jsonl ${rest} kahuna/script)
+kahuna_script_test(rest_orphans gateway/orphans.py ${server} ${rest})
+kahuna_script_test(rest_frames gateway/frames.py ${server} ${rest} net/codec/http)
+kahuna_script_test(grpc gateway/grpc_calls.py ${server} ${scratch}/gateway-npm PACKAGES npm COVERS kahuna/gateway/grpc kahuna/gateway/compat)
+kahuna_script_test(grpc_reflection gateway/reflection.py ${server} ${scratch}/gateway-pip PACKAGES ${pip} COVERS kahuna/gateway/grpc)
+kahuna_command_test(api COMMAND gateway/api.py ${server} LABELS gateway WAITS SLOW PACKAGES curl jq COVERS kahuna/gateway/v1 docs/api.md
+                    SECONDS 20)
+kahuna_script_test(protocols gateway/protocols.py ${server} PACKAGES openssl COVERS kahuna/gateway/server)
+kahuna_script_test(watches gateway/watches.py ${server} COVERS kahuna/gateway/routes)
+kahuna_script_test(operators gateway/operators.py ${server} ${PROJECT_SOURCE_DIR}/deploy COVERS kahuna/gateway/operators deploy)
+set(page ${PROJECT_SOURCE_DIR}/kahuna/gateway/operators/page)
+kahuna_command_test(dashboard_types COMMAND tsc --noEmit --strict --target es2021 --lib es2021,dom,dom.iterable --moduleResolution node
+                    --baseUrl ${NODE_MODULES} ${page}/page.ts ${page}/lookup.ts
+                    LABELS gateway release-only PACKAGES node-typescript COVERS kahuna/gateway/operators/page)
+kahuna_script_test(greedy_clients memory/greedy.py ${server} LABELS gateway COVERS kahuna/node/memory)
+kahuna_script_test(large_requests memory/large.py ${server} LABELS gateway COVERS kahuna/node/memory)
+kahuna_script_test(input input/stories.py ${server} LABELS gateway PACKAGES npm COVERS kahuna/gateway/routes kahuna/gateway/operators)
+
+set(redis COVERS kahuna/gateway/redis kahuna/collections)
+kahuna_script_test(redis gateway/resp.py ${server} ${redis})
+kahuna_script_test(redis_random gateway/redis_random.py ${server} PACKAGES redis-server ${redis})
+kahuna_script_test(redis_failures gateway/redis_failures.py ${server} ${redis})
+kahuna_script_test(redis_clients redis_clients/run.py ${server} ${scratch}/redis-clients LABELS gateway TIMEOUT 1800
+                   PACKAGES redis-tools ${pip} npm default-jdk-headless maven)
+
+foreach(story recorded statements failures keyspaces edges operating)
+  kahuna_script_test(etcd_${story} etcd/${story}.py ${server} PACKAGES etcd-client curl openssl COVERS kahuna/gateway/etcd kahuna/keyspace)
+endforeach()
+foreach(story phases members usage)
+  kahuna_script_test(operations_${story} operations/${story}.py ${server} COVERS kahuna/node/operations kahuna/node/cluster)
+endforeach()
+kahuna_script_test(operations_schedule operations/schedule.py ${server} PACKAGES curl zstd COVERS kahuna/backup kahuna/gateway/backups)
+kahuna_script_test(backup backup/stories.py ${server} PACKAGES curl openssl redis-tools etcd-client zstd COVERS kahuna/backup)
+foreach(story rights certificates browsers entry)
+  kahuna_script_test(security_${story} security/${story}.py ${server} PACKAGES openssl curl
+                     COVERS kahuna/access kahuna/node/auth docs/security.md)
+endforeach()
+
+set(packages_of_python ${pip} mypy)
+set(packages_of_typescript npm)
+foreach(language python typescript go)
+  kahuna_script_test(clients_${language} clients/run.py ${server} ${language} TIMEOUT 1800 PACKAGES openssl ${packages_of_${language}}
+                     COVERS clients/${language} clients/${language}/README.md README.md examples schemas package.json)
+endforeach()
+foreach(language python typescript)
+  kahuna_command_test(application_${language} COMMAND application/run.py ${server} ${scratch}/application-packages ${language}
+                      LABELS application WAITS SLOW TIMEOUT 1800 SECONDS 40 PACKAGES ${packages_of_${language}}
+                      COVERS clients/${language} examples/bugs sim/application docs/testing-transactions.md)
+endforeach()
+add_executable(behaviours_driver clients/drivers/driver.cc)
+target_link_libraries(behaviours_driver PRIVATE kahuna::client)
+target_precompile_headers(behaviours_driver REUSE_FROM kahuna_precompiled)
+kahuna_script_test(clients_behaviours clients/behaviours.py ${server} $<TARGET_FILE:behaviours_driver> PACKAGES npm COVERS clients kahuna/client)
+
+kahuna_command_test(report COMMAND report/run ${server} LABELS sim report WAITS SLOW PACKAGES chromium COVERS sim/run)
+kahuna_command_test(check COMMAND check/run ${server} LABELS sim check)
+kahuna_sim_test(sim_campaign sim --seeds 1..400 SECONDS 300)
+kahuna_sim_test(sim_twins sim --twin --seeds 1..60 SECONDS 100)
+# More seeds than tests/sim_judge gives each scenario.
+foreach(scenario T-30-part T-30-passing H-R28-stop)
+  kahuna_sim_test(sim_rocks_scenario_${scenario} sim --scenario ${scenario} --seeds 1..8 --jobs 1 COVERS kahuna/engine)
+endforeach()
+kahuna_sim_test(sim_etcd sim --workload etcd --seeds 1..40 --jobs 1 COVERS kahuna/gateway/etcd kahuna/keyspace sim/etcd)
+kahuna_sim_test(sim_etcd_twins sim --workload etcd --twin --seeds 1..4 --jobs 1 --spec reshapes=on COVERS sim/etcd)
+kahuna_sim_test(sim_redis sim --workload redis --seeds 1..40 --jobs 1 ${redis} sim/frontends)
+kahuna_sim_test(sim_redis_twins sim --workload redis --twin --seeds 1..4 --jobs 1 COVERS sim/frontends)
+kahuna_sim_test(security_twins security --twin --scenario A-2 --seeds 1..2 COVERS kahuna/access kahuna/node/auth)
+kahuna_sim_test(backup_sim backup --seeds 1..10 --workload register,backups --groups 4 --rate 100 --spec reshapes=on COVERS kahuna/backup)

@@ -7,5 +7,5 @@ kahuna_compile_together(failover)
 set_target_properties(failover PROPERTIES OUTPUT_NAME failover_bench RUNTIME_OUTPUT_DIRECTORY ${PROJECT_BINARY_DIR}/bench)
 add_dependencies(failover kahuna)
 # That it does its work; how long anything took is not judged.
-add_test(NAME failover COMMAND failover --kills 1 --pauses 1 --moves 2 --idle 1 --busy --pause-ms 20)
-set_tests_properties(failover PROPERTIES LABELS cluster TIMEOUT 300)
+kahuna_command_test(failover COMMAND $<TARGET_FILE:failover> --kills 1 --pauses 1 --moves 2 --idle 1 --busy --pause-ms 20
+                    LABELS bench WAITS SLOW)

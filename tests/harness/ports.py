@@ -30,7 +30,7 @@ def reserve_port(port: int = 0) -> int:
     with socket.socket() as reservation:
         reservation.bind(("", port))
         reservation.setsockopt(socket.SOL_SOCKET, socket.SO_REUSEADDR, 1)
-        port = reservation.getsockname()[1]
+        port = int(reservation.getsockname()[1])
         _reservations[port] = reservation.dup()
     return port
 

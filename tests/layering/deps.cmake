@@ -1,1 +1,2 @@
 set(deps)
+set(suite COVERS .)

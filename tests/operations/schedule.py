@@ -156,7 +156,7 @@ class InDirectory(WithBackups):
     def test_a_backup_of_the_first_format_is_a_parent(self) -> None:
         release, target = released_program("ec29909", self.place), self.place / "saved"
         if not release:
-            return print("left out the first format: the released program is missing, and tests/released/build makes it")
+            return print("left out the first format: the released program is missing, and ./dev released builds it")
         if platform.machine() != "x86_64" or subprocess.run([release, "version"], capture_output=True).returncode != 0:
             return print("left out the first format: the released program does not run here")
         self.start_alone()

@@ -4,7 +4,7 @@
     run.py KAHUNA FOLDER [--only NAME] [--first-port N] [--server HOST:PORT]
 
 KAHUNA is the program. Packages are installed into FOLDER, and stay there. A client whose toolchain or packages are
-missing is left out, and named; tests/skips reports it. With --server, another server of Redis' protocol is checked instead.
+missing is left out, and named; tests/runner reports it. With --server, another server of Redis' protocol is checked instead.
 Ends with 77 when no client can be installed.
 """
 import argparse
