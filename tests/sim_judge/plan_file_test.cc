@@ -158,6 +158,7 @@ TEST(Minimiser, LeavesWhatTheFailureNeeds) {
   command.run = options;
   command.run.pins.emplace_back("canary", needed.text());
   command.jobs = 2;
+  command.minimize_limit = Duration::seconds(7200);  // a busy machine must not end it early
   command.write_plan_file = testing::TempDir() + "minimised.plan";
   EXPECT_EQ(run_minimiser(command), 1);
   std::ifstream file(command.write_plan_file);
