@@ -1,2 +1,2 @@
 set(deps kahuna_raft kahuna_runtime)
-set(suite COVERS tests/golden)
+set(suite LABELS golden COVERS tests/golden)

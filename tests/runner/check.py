@@ -54,9 +54,9 @@ def run_check(phases: Phases, *, since: str | None, with_slow: bool, only_lists:
         reached = [suite for suite in suites if changed & reach.inputs[suite]]
         chosen = [suite for suite in reached if with_slow or not suite.is_slow or changed & reach.own[suite]]
         programs = [program for program in programs_of(build) if changed & reach.sources(program)]
-    print_list(f"Changed since {since or 'the last check that passed'}", changed)
+    print_list("Changed files", changed)
     print_list("Suites to run", (suite.name for suite in chosen))
-    print_list("Slow suites that are left to `./dev test` or --slow", (suite.name for suite in reached if suite not in chosen))
+    print_list("Labels with slow suites that are left to `./dev test` or --slow", {suite.labels[0] for suite in reached if suite not in chosen})
     if only_lists:
         return []
 
@@ -64,7 +64,7 @@ def run_check(phases: Phases, *, since: str | None, with_slow: bool, only_lists:
         project.build("release", ["kahuna", *programs])
     failed = []
     with phases.measure("lint"):
-        if changed and not project.succeeds("./dev", "lint", "--changed", *sorted(changed)):
+        if (present := changed & set(now)) and not project.succeeds("./dev", "lint", "--changed", *sorted(present)):
             failed.append("lint")
     if tests := find_tests(build, chosen, phases):
         install_for(tests, phases)

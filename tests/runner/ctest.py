@@ -52,11 +52,16 @@ def list_tests(build: Path, suites: list[Suite]) -> list[Test]:
     return tests
 
 
+def last_failures(build: Path) -> set[str]:
+    log = build / "Testing/Temporary/LastTestsFailed.log"
+    return {short(line.partition(":")[2]) for line in log.read_text(errors="replace").splitlines()} if log.exists() else set()
+
+
 def read_result(case: ElementTree.Element, test: Test) -> Result:
     status = {"run": "passed", "disabled": "disabled"}.get(case.attrib["status"], "failed")
     if any(skipped.attrib["message"].startswith("SKIP_") for skipped in case.iter("skipped")):  # not: a missing program
         status = "skipped"
-    output, found, times = case.findtext("system-out", "").rpartition("\nprocessor time:\n")
+    output, found, times = case.findtext("system-out", "").rpartition("\nuser and system time of the launcher, and of the test:\n")
     if not found:  # after a timeout
         output, times = times, ""
     processor_s = sum(60 * int(minutes) + float(f"{seconds}.{rest}") for minutes, seconds, rest in re.findall(r"(\d+)m(\d+)\D(\d+)s", times))

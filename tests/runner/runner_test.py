@@ -93,6 +93,8 @@ class Selections(Project):
         self.append("tests/CMakeLists.txt", "kahuna_command_test(missing COMMAND no-such-program LABELS more)")
         self.dev("test", "-L", "more", status=1)
         self.assertCountEqual(self.output.rpartition("FAILED:")[2].split(), ["fails", "crashes", "missing"])
+        self.assertEqual(self.dev("test", "--rerun-failed", "-E", "crashes", "-j1", status=1), {"fails", "missing"})
+        self.assertEqual(self.dev("test", "--rerun-failed", "-L", "log", status=2), set())
         for words in ["-R", "nothing"], ["-L", "nothing"], ["-R", "("], ["log"], ["--ful"], ["--full", "-L", "log"]:
             self.assertEqual(self.dev("test", *words, status=2), set())
         self.append("tests/CMakeLists.txt", "add_test(NAME undeclared COMMAND true)")

@@ -3,7 +3,7 @@ from collections.abc import Sequence
 from pathlib import Path
 
 import project
-from ctest import Result, Test, list_tests, run_tests
+from ctest import Result, Test, last_failures, list_tests, run_tests
 from skips import passes, print_skips
 from suites import Selection, Suite, read_suites
 from timing import Phases, print_test_times
@@ -39,7 +39,11 @@ def run_selected(preset: str, selection: Selection, phases: Phases, *, is_strict
             project.build(preset, ["all"])  # the benchmarks must compile too
     tests = [test for test in find_tests(build, chosen, phases) if selection.has_name(test.name)]
     if not tests:
-        raise project.Failure("no test matches the selection; `./dev test -N` lists the names")
+        raise project.Failure("no test matches the selection; -N in place of -R lists the names")
+    if selection.only_failed:
+        failures = last_failures(build)
+        if not (tests := [test for test in tests if test.name in failures]):
+            raise project.Failure("none of the selected tests has failed; leave out --rerun-failed")
     if only_lists:
         print("\n".join(f"{test.name}  ({' '.join(test.suite.labels)})" for test in tests))
         return []

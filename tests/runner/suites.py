@@ -34,6 +34,7 @@ class Selection:
     excluded_labels: Sequence[str] = ()
     name: str = ""
     excluded_name: str = ""
+    only_failed: bool = False
 
     def has_name(self, name: str) -> bool:
         return bool(re.search(self.name, name)) and not (self.excluded_name and re.search(self.excluded_name, name))

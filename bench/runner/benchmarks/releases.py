@@ -2,7 +2,10 @@
 
 Each has one cluster of three nodes, and one client loads both. One binary against itself shows the noise of the machine.
 """
+import re
 from argparse import ArgumentParser
+
+from harness import run
 
 from .. import options, servers
 from ..bench import Bench
@@ -30,6 +33,10 @@ def measure(bench: Bench) -> None:
     if not any(given.only in title for title in cases):
         raise options.Failure(f"--only matches none of: {'; '.join(cases)}")
     servers.choose_client(bench, given.client or given.new, given.old)
+    refusal = run(given.program, "bench", "--workload", "?", check=False).stderr  # lists the workloads
+    for known in re.findall(r"one of (.*), not", refusal):
+        if unknown := set(given.workloads).difference(known.split(", ")):
+            raise options.Failure(f"--workloads: {min(unknown)} is none of {known}")
     old, new = servers.Kahuna(bench, "old", program=given.old), servers.Kahuna(bench, "new", program=given.new)
     for system in old, new:
         system.place_leaders()
