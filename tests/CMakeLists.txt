@@ -78,7 +78,7 @@ kahuna_script_test(grpc gateway/grpc_calls.py ${server} ${scratch}/gateway-npm P
 kahuna_script_test(grpc_reflection gateway/reflection.py ${server} ${scratch}/gateway-pip PACKAGES ${pip} COVERS kahuna/gateway/grpc)
 kahuna_command_test(api COMMAND gateway/api.py ${server} LABELS gateway WAITS SLOW PACKAGES curl jq COVERS kahuna/gateway/v1 docs/api.md
                     SECONDS 20)
-kahuna_script_test(protocols gateway/protocols.py ${server} PACKAGES openssl COVERS kahuna/gateway/server)
+kahuna_script_test(protocols gateway/protocols.py ${server} PACKAGES openssl curl COVERS kahuna/gateway/server)
 kahuna_script_test(watches gateway/watches.py ${server} COVERS kahuna/gateway/routes)
 kahuna_script_test(operators gateway/operators.py ${server} ${PROJECT_SOURCE_DIR}/deploy COVERS kahuna/gateway/operators deploy)
 set(page ${PROJECT_SOURCE_DIR}/kahuna/gateway/operators/page)
@@ -112,7 +112,7 @@ endforeach()
 set(packages_of_python ${pip} mypy)
 set(packages_of_typescript npm)
 foreach(language python typescript go)
-  kahuna_script_test(clients_${language} clients/run.py ${server} ${language} TIMEOUT 1800 PACKAGES openssl ${packages_of_${language}}
+  kahuna_script_test(clients_${language} clients/run.py ${server} ${language} TIMEOUT 1800 PACKAGES openssl curl ${packages_of_${language}}
                      COVERS clients/${language} clients/${language}/README.md README.md examples schemas package.json)
 endforeach()
 foreach(language python typescript)
