@@ -129,5 +129,33 @@ TEST_P(LargeStore, DeletedValuesGoOnceTheHorizonHasPassedEvenOverARestart) {
   EXPECT_FALSE(engine().awaits_horizon());
 }
 
+using SimulatedLargeStore = LargeStore;
+INSTANTIATE_TEST_SUITE_P(Rocks, SimulatedLargeStore, ::testing::Values(Kind::kRocksSimulated));
+
+TEST_P(SimulatedLargeStore, OpensAfterAnyWriteOfASweepHasFailed) {
+  constexpr int kFewKeys = 40;
+  ModelDisk& disk = machine_.disk();
+  uint8_t version = 1;
+  for (const bool is_torn : {false, true}) {  // a full disk, and then an I/O error
+    int passed = 0;
+    for (bool has_failed = true; has_failed; ++passed) {
+      write(++version, /*deletes=*/false, kFewKeys);
+      write(++version, /*deletes=*/true, kFewKeys);
+      disk.tears = is_torn;
+      disk.pass_appends = passed;
+      disk.fail_appends = 1;
+      engine().keep({.horizon = Timestamp(++version), .revisions = 16});
+      machine_.loop().settle();
+      has_failed = disk.fail_appends == 0;
+      disk.fail_appends = 0;
+      machine_.close();
+      const Result<> opened = machine_.try_open();
+      ASSERT_TRUE(opened) << "after " << passed << " writes: " << opened.error().text;
+      EXPECT_GE(versions_of(2).value(), 1U);
+    }
+    EXPECT_GT(passed, 3);  // a table, a manifest and CURRENT
+  }
+}
+
 }  // namespace
 }  // namespace kahuna::engine
