@@ -1,6 +1,8 @@
 // A file system that makes the names in a directory durable before it replaces the file CURRENT there. RocksDB syncs the
 // directory only afterwards, so a power loss could keep the new CURRENT and lose the manifest that it names.
-// It also keeps the manifest that CURRENT names, which RocksDB may delete after it has failed to replace CURRENT.
+//
+// After a failed replacement of CURRENT, RocksDB may delete the old manifest and the new tables. So the manifest that CURRENT
+// names stays. If only the last sync has failed, a restart may find either manifest, and all files stay until the next replacement.
 // One object serves one database.
 #pragma once
 

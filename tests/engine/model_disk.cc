@@ -117,8 +117,15 @@ void ModelDisk::write(Inode& inode, ByteView bytes, uint64_t offset) {
   trace.add(bytes);
 }
 
+Result<> ModelDisk::count_sync() {
+  if (!syncs_count || fail_appends == 0 || pass_appends-- > 0) return {};
+  --fail_appends;
+  return fail(tears ? ErrorCode::kIo : ErrorCode::kNoSpace, "the sync failed");
+}
+
 Result<> ModelDisk::sync(Inode& inode) {
   RETURN_IF_ERROR(usable());
+  RETURN_IF_ERROR(count_sync());
   if (fail_syncs > 0) {
     --fail_syncs;
     return fail(ErrorCode::kIo, "the sync failed");
@@ -227,6 +234,7 @@ Result<> ModelDisk::remove_dir(std::string_view path) {
 
 Result<> ModelDisk::sync_dir(std::string_view path) {
   RETURN_IF_ERROR(usable());
+  RETURN_IF_ERROR(count_sync());
   std::erase_if(durable_names_, [&](const auto& item) {
     return parent_of(item.first) == path && !names_.contains(item.first);
   });

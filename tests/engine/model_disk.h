@@ -35,6 +35,7 @@ class ModelDisk final : public Disk, public SyncFileSystem {
   int pass_appends = 0;         // so many appends or writes succeed before
   int fail_appends = 0;         // ... so many fail with kNoSpace, half done
   bool tears = false;           // such a failure is kIo, and leaves a wrong last byte
+  bool syncs_count = false;     // syncs of files and directories pass and fail as appends do
   int hasty_renames = 0;        // to CURRENT, while the name of a manifest was not durable
   Hash128 trace;                // of every change
   std::map<std::string, std::string> contents() const;
@@ -78,6 +79,8 @@ class ModelDisk final : public Disk, public SyncFileSystem {
   Result<> usable() const;
 
  private:
+  Result<> count_sync();
+
   Scheduler& scheduler_;
   mutable bool dead_ = false;
   std::map<std::string, InodeRef, std::less<>> names_, durable_names_;

@@ -132,13 +132,15 @@ TEST_P(LargeStore, DeletedValuesGoOnceTheHorizonHasPassedEvenOverARestart) {
 using SimulatedLargeStore = LargeStore;
 INSTANTIATE_TEST_SUITE_P(Rocks, SimulatedLargeStore, ::testing::Values(Kind::kRocksSimulated));
 
-TEST_P(SimulatedLargeStore, OpensAfterAnyWriteOfASweepHasFailed) {
+TEST_P(SimulatedLargeStore, OpensAfterAnyWriteOrSyncOfASweepHasFailed) {
   constexpr int kFewKeys = 40;
   ModelDisk& disk = machine_.disk();
+  disk.syncs_count = true;
   uint8_t version = 1;
   for (const bool is_torn : {false, true}) {  // a full disk, and then an I/O error
     int passed = 0;
     for (bool has_failed = true; has_failed; ++passed) {
+      ASSERT_LT(version, 250);
       write(++version, /*deletes=*/false, kFewKeys);
       write(++version, /*deletes=*/true, kFewKeys);
       disk.tears = is_torn;
@@ -150,7 +152,7 @@ TEST_P(SimulatedLargeStore, OpensAfterAnyWriteOfASweepHasFailed) {
       disk.fail_appends = 0;
       machine_.close();
       const Result<> opened = machine_.try_open();
-      ASSERT_TRUE(opened) << "after " << passed << " writes: " << opened.error().text;
+      ASSERT_TRUE(opened) << "after " << passed << " calls: " << opened.error().text;
       EXPECT_GE(versions_of(2).value(), 1U);
     }
     EXPECT_GT(passed, 3);  // a table, a manifest and CURRENT
