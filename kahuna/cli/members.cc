@@ -2,9 +2,9 @@
 #include <fmt/format.h>
 
 #include <algorithm>
-#include <set>
 
 #include "kahuna/cli/json.h"
+#include "kahuna/cli/member_list.h"
 #include "kahuna/cli/roll_call.h"
 #include "kahuna/cli/text.h"
 #include "kahuna/cli/verbs.h"
@@ -12,52 +12,6 @@
 
 namespace kahuna::cli {
 namespace {
-
-// What the nodes say, put together.
-struct Roster {
-  struct Member {
-    std::string name, node, address, state;  // state: voter, learner, removed
-    size_t votes = 0, learns = 0;            // in how many partitions, by the word of their leaders
-    size_t awaited = 0;                      // by so many partitions, as a new replica
-  };
-  std::vector<Member> members;
-  size_t partitions = 0;  // whose leader was heard
-};
-
-// The member that a status means: by its number, or by a name, which is that of the one that was
-// not removed, if there is one.
-Roster::Member* find(Roster& roster, const std::string& word) {
-  Roster::Member* removed = nullptr;
-  for (Roster::Member& member : roster.members) {
-    if (member.node == word || (member.name == word && member.state != "removed")) return &member;
-    if (member.name == word) removed = &member;
-  }
-  return removed;
-}
-
-void count(const Json& status, Roster& roster) {
-  auto each = [&](const Json& words, size_t Roster::Member::*counter) {
-    std::set<Roster::Member*> found;
-    for (const Json& word : words.items) found.insert(find(roster, word.text));
-    for (Roster::Member* member : found)
-      if (member) ++(member->*counter);
-  };
-  for (const Json& partition : status["partitions"].items) {
-    if (partition["role"].text != "leader") continue;
-    ++roster.partitions;
-    each(partition["voters"], &Roster::Member::votes);
-    each(partition["learners"], &Roster::Member::learns);
-    each(partition["coming"], &Roster::Member::awaited);
-    // An older leader wants every member, and a leader may not have heard of a new member yet.
-    for (Roster::Member& member : roster.members) {
-      const auto votes = [&](const Json& word) { return find(roster, word.text) == &member; };
-      const auto is_it = [&](const Json& its) { return its["node"].text == member.node; };
-      member.awaited += status["cluster_partitions"].text.empty()
-                            ? std::ranges::none_of(partition["voters"].items, votes)
-                            : std::ranges::none_of(status["members"].items, is_it);
-    }
-  }
-}
 
 // What is to be said of a node that is of no cluster yet.
 std::string outsider(const Address& address, const Json& status) {
@@ -70,13 +24,12 @@ std::string outsider(const Address& address, const Json& status) {
 
 // Asks the endpoints, and then whoever they know: all of them, or until one knows the members.
 enum class Ask : uint8_t { kAll, kUntilOneKnows };
-Result<Roster> survey(World& world, client::Client& client, const ConnectOptions& connect,
-                      Ask whom) {
-  Roster roster;
+Result<MemberList> survey(World& world, client::Client& client, const ConnectOptions& connect,
+                          Ask whom) {
+  std::vector<Json> statuses;
   Error why(ErrorCode::kUnavailable, "no node answers");
   bool outside = false;  // `why` is told of one that answers
   std::vector<Address> nodes = connect.endpoints;
-  std::set<std::string> heard;  // a node may have several addresses
   for (size_t i = 0; i < nodes.size(); ++i) {
     auto text =
         ask<std::string>(world, client, [&](auto& c, auto done) { c.status(nodes[i], done); });
@@ -87,28 +40,16 @@ Result<Roster> survey(World& world, client::Client& client, const ConnectOptions
       continue;
     }
     ASSIGN_OR_RETURN(Json status, parse_json(*text));
-    // A node that is still starting may have no number.
-    if (status["node"].text != "0" && !heard.insert(status["node"].text).second) continue;
     if (status["cluster"].text == "0") {
       outside = true;
       why = {ErrorCode::kUnavailable, outsider(nodes[i], status)};
     }
-    if (roster.members.empty())
-      for (const Json& m : status["members"].items)
-        roster.members.push_back(
-            {m["name"].text, m["node"].text, m["address"].text, m["state"].text});
-    count(status, roster);
-    if (whom == Ask::kUntilOneKnows && !roster.members.empty()) break;
+    if (status["members"].items.empty()) continue;
+    statuses.push_back(std::move(status));
+    if (whom == Ask::kUntilOneKnows) break;
   }
-  if (roster.members.empty()) return std::unexpected(why);
-  return roster;
-}
-
-// Where it is on its way to what it is to be.
-std::string state_of(const Roster::Member& member) {
-  if (member.state == "removed") return member.votes + member.learns > 0 ? "leaving" : "removed";
-  if (member.state == "voter" && member.awaited > 0) return "joining";
-  return member.state == "voter" ? "member" : "learner";
+  if (statuses.empty()) return std::unexpected(why);
+  return list_members(statuses);
 }
 
 int list(World& world, client::Client& client, const ConnectOptions& connect) {
@@ -116,11 +57,11 @@ int list(World& world, client::Client& client, const ConnectOptions& connect) {
   if (!roster) return failed(roster.error(), connect);
   std::vector<std::vector<std::string>> rows = {{"NAME", "ADDRESS", "STATE", "VOTES IN", "NODE"}};
   std::vector<std::string> json;
-  for (const Roster::Member& m : roster->members) {
-    rows.push_back({m.name, m.address, state_of(m),
+  for (const MemberList::Member& m : roster->members) {
+    rows.push_back({m.name, m.address, m.state(),
                     fmt::format("{} of {}", m.votes, roster->partitions), m.node});
     Object out;
-    out.text("name", m.name).text("address", m.address).text("state", state_of(m));
+    out.text("name", m.name).text("address", m.address).text("state", m.state());
     out.number("votes", m.votes).number("learns", m.learns).number("partitions", roster->partitions);
     json.push_back(out.text("node", m.node).take());
   }
@@ -128,6 +69,10 @@ int list(World& world, client::Client& client, const ConnectOptions& connect) {
     console::print("{}\n", text::list_of(json));
   else
     console::print("{}", table(rows));
+  if (!connect.json && std::ranges::count(roster->members, "unknown", &MemberList::Member::state))
+    console::print_error(
+        "kahuna: some states are unknown, because the leader of a partition did not answer; try "
+        "again, or see 'kahuna status'\n");
   return kSuccess;
 }
 
@@ -171,12 +116,12 @@ Result<> check_removal(World& world, client::Client& client, const ConnectOption
 Result<std::string> wish_about_member(World& world, client::Client& client,
                                       const ConnectOptions& connect,
                                       const MembersOptions& options) {
-  ASSIGN_OR_RETURN(Roster roster, survey(world, client, connect, Ask::kUntilOneKnows));
+  ASSIGN_OR_RETURN(MemberList roster, survey(world, client, connect, Ask::kUntilOneKnows));
   if (options.what == "remove" && !options.force)
     RETURN_IF_ERROR(check_removal(world, client, connect, options.name));
   std::string node = "0";
-  for (const Roster::Member& m : roster.members)
-    if (m.name == options.name && m.state != "removed") node = m.node;
+  for (const MemberList::Member& m : roster.members)
+    if (m.name == options.name && m.recorded != "removed") node = m.node;
   return options.what + " " + options.name + " " + node;
 }
 

@@ -7,6 +7,7 @@
 #include "kahuna/partition/map.h"
 #include "kahuna/partition/position.h"
 #include "runtime/check.h"
+#include "runtime/probe.h"
 #include "tests/node/manual_host.h"
 
 namespace kahuna::node {
@@ -158,6 +159,39 @@ class GroupsTest : public testing::Test, public Groups::Hooks {
 TEST_F(GroupsTest, AnswersBeforeTheEngineHasTheBatch) {
   write(1);
   EXPECT_EQ(answered_, 1u);
+}
+
+TEST_F(GroupsTest, AChangeOfVotersIsReportedAsJointUntilItsEndIsCommitted) {
+  const ReplicaId self{NodeId(1), 1}, leader{NodeId(2), 1}, added{NodeId(3), 1};
+  const raft::Configuration joint{{self, leader, added}, {self, leader}, {}};
+  raft::Message append;
+  append.kind = raft::MessageKind::kAppend;
+  append.group = descriptor_.id;
+  append.from = leader;
+  append.to = self;
+  append.term = Term(9);
+  append.prev = groups_->statuses()[0].raft.last;
+  Index index = append.prev.index;
+  for (const raft::Configuration& each : {joint, joint.left()}) {
+    index = index.next();
+    append.entries.push_back({.index = index,
+                              .term = append.term,
+                              .kind = raft::EntryKind::kConfiguration,
+                              .payload = raft::encode(each)});
+  }
+  const auto reported_at = [&](Index commit) {
+    append.commit = commit;
+    groups_->receive(append);
+    turns_.advance(Duration::millis(100));
+    return *groups_->statuses()[0].raft.configuration;
+  };
+  EXPECT_EQ(reported_at(index.prev()), joint);
+#ifdef KAHUNA_MUTANTS
+  set_active_mutant("uncommitted_members_reported");
+  EXPECT_EQ(reported_at(index.prev()), joint.left());
+  set_active_mutant("");
+#endif
+  EXPECT_EQ(reported_at(index), joint.left());
 }
 
 // The node may lead meta itself: then the answer comes in the turn of the question.

@@ -68,6 +68,8 @@ class Members(WithNodes):
             node.start()
             node.await_log("event=serving")
             self.await_member(node.name, "member")
+            added = self.json("members", "list")[-1]
+            self.assertEqual((added["name"], added["votes"], added["partitions"]), (node.name, 3, 3))
         for node in self.founders:
             self.assertEqual(node.stop(), 0)
         self.start_cluster()

@@ -146,6 +146,12 @@ std::vector<ReplicaStatus> Groups::statuses() const {
                         std::any_of(group->replica.configuration().voters.begin(),
                                     group->replica.configuration().voters.end(),
                                     [this](ReplicaId voter) { return voter.node != self_; })});
+    // A change is reported as complete only once it is committed. Until then the loss of this node
+    // can take the others back to the joint configuration, which needs the old majority.
+    if (!group->replica.settled() && !group->replica.configuration().joint() && !group->install &&
+        !MUTANT(uncommitted_members_reported))
+      statuses.back().raft.configuration =
+          std::make_shared<raft::Configuration>(members_.configuration_of(group->state, false));
   }
   return statuses;
 }
