@@ -167,13 +167,15 @@ bool Core::queue_from_memory(uint32_t life, size_t bytes_max) {
   for (auto& [id, group] : index_.groups()) {
     bool state_due = group.state_life == life;
     for (const Extent& extent : group.extents) {
-      if (extent.life != life || extent.faulty) continue;
+      if (extent.life != life || (extent.faulty && MUTANT(lost_base_keeps_its_segment))) continue;
       state_due |= extent.first <= group.queued.released;  // it says so
       const uint64_t first = std::max(extent.first, group.queued.released + 1);
       for (uint64_t i = first; i <= extent.last && i < group.pending_first; ++i) {
         auto entry = memory_ && copied < bytes_max && !FAULT_POINT(journal_memory_lacks_an_entry)
                          ? memory_(PartitionId(id), Index(i))
                          : std::nullopt;
+        // The replica fetches a lost entry and appends it itself, unless the entry is its base.
+        if (extent.faulty && (!entry || entry->kind != raft::EntryKind::kBase)) break;
         if (!entry || entry->payload.size() > entry_bytes_max(options_)) {
           all = false;
           if (copied >= bytes_max) break;

@@ -12,7 +12,7 @@
 //      nothing in the queue: as copies it cuts nothing, and a crash at any point leaves the group
 //      as it was;
 //   S4 an entry whose content is lost stays so: not memory but the other replicas have it
-//   (raft/repair.h).
+//   (raft/repair.h). The base of a log is the exception, since it needs no content.
 //
 // The rate holds for what is read and for what is appended again. What is read is asked of the disk
 // itself, where that is possible: pages that the system keeps show no rot.

@@ -305,6 +305,31 @@ void rot_is_scrubbed(Stage& s) {
   for (size_t node = 0; node < s.nodes(); ++node) s.must("all logs are whole", s.whole(node));
 }
 
+// A node starts without entries that its state covers, so it never fetches them. Another node is
+// down, so the log is not trimmed. A scrub removes their segments all the same.
+void applied_entries_are_lost(Stage& s) {
+  s.await_headers();
+  const size_t lead = s.settle(), node = s.others(lead)[0], down = s.others(lead)[1];
+  s.crash(down);
+  const uint64_t first = s.last(lead) + 5;
+  s.until("entries are committed", [&] { return s.commit(node) > first + 5; });
+  const uint64_t term = s.term(node);
+  s.restart(node);  // flushes its state
+  const uint64_t flushed = s.last(lead);
+  s.until("more are committed", [&] { return s.commit(node) > flushed + 5; });
+  s.crash(node);
+  for (uint64_t index = first; index <= flushed; ++index)
+    s.lose_entry(node, 1, {Index(index), Term(term)});
+  s.start(node);
+  s.must("its log is whole again", [&] { return s.whole(node); });
+  s.prove("its state covers lost entries", s.probe("raft_lost_entries_are_in_the_engine") > 0);
+  s.run(Duration::seconds(5));
+  const uint64_t found = s.probe("node_scrub_finds_damage_in_a_journal"),
+                 scrubs = s.probe("node_scrubbed");
+  s.until("scrubs go on", [&] { return s.probe("node_scrubbed") > scrubs + 6; });
+  s.must("they find no damage", s.probe("node_scrub_finds_damage_in_a_journal") == found);
+}
+
 // An engine rots beneath a node that runs and does not read what has rotted: it begins anew all the
 // same.
 void engine_rot_is_scrubbed(Stage& s) {
@@ -484,6 +509,11 @@ constexpr Scenario kDamageScenarios[] = {
      "rate=100,disk.kind=fast,segment-bytes=131072,scrub-interval-ms=100,scrub-bytes-per-second="
      "67108864",
      "drift", rot_is_scrubbed},
+    {"T-22-applied", "a node starts without entries that its state covers: a scrub repairs the log",
+     "disk.kind=fast,segment-bytes=131072,scrub-interval-ms=300,scrub-bytes-per-second=67108864,"
+     "flush-interval=1000s,flush-bytes=100000000,log-keep-bytes=67108864,log-keep-entries=1000000,"
+     "log-keep-total-bytes=1073741824,log-bytes-max=1073741824",
+     "drift", applied_entries_are_lost},
     {"T-30-scrub", "engines rot beneath nodes that run: it is found, and they begin anew",
      "rate=300,log-keep-bytes=0,log-keep-entries=20,flush-interval=200ms,save-entries=1,keys=40,"
      "value-bytes-max=1000,scrub-interval-ms=100,scrub-bytes-per-second=67108864",

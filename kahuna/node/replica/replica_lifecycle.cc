@@ -111,6 +111,9 @@ Result<> ReplicaLifecycle::add(const partition::Descriptor& descriptor, bool alo
   group.journaled_hard_state = found.hard_state;
   group.install = std::move(install);
   if (cut) log_.cut_journal(group, base, false, false);
+  // Recovery skips lost entries that the state covers, and all before them. No replica sends them
+  // again, so they would keep their damaged segment.
+  if (!nothing && !MUTANT(skipped_entries_stay)) journal_.release(id, base.index.prev());
   group.faulty = !group.replica.is_whole();
   group.damage = std::move(found.damage);
   if (state_lost) report_lost_state(group);
