@@ -1,5 +1,6 @@
 #!/usr/bin/env python3
 """Tests this package: harness_test.py KAHUNA"""
+import io
 import pathlib
 import socket
 import subprocess
@@ -9,7 +10,7 @@ import unittest
 from concurrent.futures import ThreadPoolExecutor
 
 sys.path.append(str(pathlib.Path(__file__).resolve().parents[1]))
-from harness import Cluster, Local, ProcessError, accepts, reserve_port, reserve_range, spawn, until
+from harness import Cluster, Local, Process, ProcessError, accepts, reserve_port, reserve_range, spawn, until
 from harness.packages import once
 from harness.resp import Client
 
@@ -60,6 +61,18 @@ class Harness(unittest.TestCase):
         with self.assertRaisesRegex(ProcessError, "n1 has ended with -9"), Cluster(PROGRAM, 1, flags=SMALL) as cluster:
             cluster.nodes[0].child.kill()
             cluster.nodes[0].child.wait()
+
+    def test_a_failed_test_shows_the_logs(self) -> None:
+        class Failing(unittest.TestCase):
+            def test(self) -> None:
+                self.enterContext(Process("echo", "open")).wait()
+                with Process("echo", "closed") as process:
+                    self.assertEqual(process.wait(), 1)
+
+        report = io.StringIO()
+        unittest.TextTestRunner(report).run(Failing("test"))
+        for line in "open", "closed":
+            self.assertRegex(report.getvalue(), rf"The log of echo ends with:\s+{line}")
 
     def test_local_serves_on_reserved_ports(self) -> None:
         with Local(PROGRAM, *SMALL) as local, Client(local.ports("redis")[2]) as redis:

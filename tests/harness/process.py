@@ -10,6 +10,7 @@ from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 from typing import Any, Self, TypeVar
 
+from . import failures
 from .polling import TIMEOUT_S, until
 
 T = TypeVar("T")
@@ -56,6 +57,7 @@ class Process:
         self._log_start = 0
         self._child: subprocess.Popen[bytes] | None = None
         self.should_run = False  # from `start` until `wait`, `stop` or `kill`
+        failures.register(self._log_tail)
 
     def __enter__(self) -> Self:
         return self.start()
@@ -65,6 +67,7 @@ class Process:
 
     def close(self) -> None:
         self.kill()
+        failures.unregister(self._log_tail)
         self._log.close()
 
     def command(self) -> list[str]:
@@ -129,6 +132,12 @@ class Process:
         size = os.fstat(self._log.fileno()).st_size
         return os.pread(self._log.fileno(), size, self._log_start).decode(errors="replace")
 
+    def _log_tail(self) -> str:
+        """Includes earlier runs. It is empty if the log is."""
+        start = max(0, os.fstat(self._log.fileno()).st_size - 4000)
+        text = os.pread(self._log.fileno(), 4000, start).decode(errors="replace")
+        return text and f"The log of {self.name} ends with:\n{text}"
+
     def until(self, what: str, condition: Callable[[], T | None], **options: Any) -> T:
         """`polling.until` that fails at once when the process ends, and shows the log after a timeout."""
         def holds() -> T | None:
@@ -143,7 +152,7 @@ class Process:
         try:
             return until(what, holds, **options)
         except AssertionError as error:
-            error.add_note(f"The log of {self.name} ends with:\n{self.log()[-4000:]}")
+            failures.attach(error, self._log_tail)
             raise
 
     def await_log(self, text: str) -> None:
