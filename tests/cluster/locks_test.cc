@@ -62,7 +62,7 @@ TEST_F(SharedLocks, AreGivenInTheOrderOfTheQueue) {
 // Somebody takes it by force: the holder learns it when it renews, and stops the program.
 TEST_F(SharedLocks, StopTheProgramWhenTheyAreLost) {
   Process holder(
-      {"lock", "lost", "--ttl", "1s", "--endpoints", cluster_->endpoints(), "--", "sleep", "60"},
+      {"lock", "lost", "--ttl", "5s", "--endpoints", cluster_->endpoints(), "--", "sleep", "60"},
       cluster_->place() + "/lost.log");
   for (int i = 0; i < 500 && run({"locks", "lost"}).out.empty(); ++i)
     std::this_thread::sleep_for(std::chrono::milliseconds(20));

@@ -54,7 +54,7 @@ class WithBackups(WithNodes):
 
     def await_backup(self) -> None:
         """Waits for a backup that has begun after this call."""
-        now_ms = self.json("backup", "schedule", "--timeout=60")["now_ms"]
+        now_ms = self.json("backup", "schedule")["now_ms"]
         until("there is a new backup", lambda: self.last().get("began_ms", 0) > now_ms)
 
     def stop_schedule(self) -> None:

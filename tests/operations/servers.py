@@ -55,7 +55,8 @@ class WithNodes(unittest.TestCase):
         self.done("import", "-", *flags, feed="\n".join(json.dumps({"key": key, "value": keys[key]}) for key in keys))
 
     def json(self, *words: str) -> Any:
-        return json.loads(self.kahuna(*words, "--json").stdout)
+        timeout = [] if words[0] in ("status", "members") else ["--timeout=60"]  # these two wait for dead nodes
+        return json.loads(self.kahuna(*words, *timeout, "--json").stdout)
 
     def await_cluster(self) -> None:
         until("the cluster takes writes", lambda: self.kahuna("put", "ready", "1").returncode == 0)

@@ -37,7 +37,7 @@ class WithClients(WithNodes):
                             "--timeout=60", *flags)
 
     def first(self, table: str, *words: str) -> Any:
-        return (self.json("top", "--timeout=60", *words)[table] or [{"name": ""}])[0]
+        return (self.json("top", *words)[table] or [{"name": ""}])[0]
 
     def sizes(self, *words: str) -> dict[str, tuple[int, int]]:
         rows = self.json("du", *words)["rows"]
@@ -58,14 +58,14 @@ class Reports(WithClients):
             until("its prefix is first", lambda: self.first("prefixes")["name"] == "hot/")
             until("it counts reads", lambda: self.first("keys")["reads_per_second"] > self.first("keys")["writes_per_second"])
             until("a prefix narrows it", lambda: self.first("keys", "cold/")["name"].startswith("cold/"))
-            self.assertRegex(self.kahuna("top", "--limit=1").stdout, r"READS/S +WRITES/S +KEY\n.*\n\nREADS/S +WRITES/S +PREFIX\n")
+            self.assertRegex(self.done("top", "--limit=1"), r"READS/S +WRITES/S +KEY\n.*\n\nREADS/S +WRITES/S +PREFIX\n")
         redis = self.redis(3)
         until("it sees Redis", lambda: redis("HINCRBY", "hits", "a", 1) and self.first("keys", "hits").get("database") == 3)
 
         self.done("lock", "door", "--owner=ada", "--ttl=1h")
         with self.running("lock", "door", "--owner=bob", "--ttl=1h"):
             until("bob waits", lambda: self.first("lock_waits").get("waited_ms", 0) > 0)
-            self.assertRegex(self.kahuna("top").stdout, r"waiting +bob +door\n")
+            self.assertRegex(self.done("top"), r"waiting +bob +door\n")
             self.done("unlock", "door", "--owner=ada")
             until("bob has the lock", lambda: self.first("lock_waits").get("state") == "granted")
         self.founders[2].kill()
@@ -151,7 +151,7 @@ class Quotas(WithClients):
         self.refused(2, reason, "run", "-", feed='SET `team/new` "1"')
         self.refused(2, reason, "txn", feed="\nput other 1\nput team/new 1\n")
         self.refused(2, reason, "import", "-", feed='{"key": "team/new", "value": "1"}')
-        self.assertEqual(self.kahuna("get", "other").returncode, 1)
+        self.assertEqual(self.kahuna("get", "other", "--timeout=60").returncode, 1)
         status, body = fetch(self.founders[1].ports["http"], "/v1/keys/team/new", "1", "PUT")
         self.assertRegex(f"{status} {body}", f"^400 .*{reason}")
         status, body = fetch(self.founders[1].ports["http"], "/v1/kv/try-set", {"key": "team/new", "value": "", "durability": 1})
