@@ -51,7 +51,8 @@ Page page(const wire::Response& response) {
                                              .stamp = Watermark(item->stamp()),
                                              .version = Timestamp(item->version())},
                               .ttl = Duration::millis(static_cast<int64_t>(
-                                  std::min<uint64_t>(item->ttl_ms(), kTtlMsMax)))});
+                                  std::min<uint64_t>(item->ttl_ms(), kTtlMsMax))),
+                              .identity = item->identity()});
   }
   return page;
 }

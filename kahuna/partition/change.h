@@ -67,7 +67,8 @@ class Change {
   // subtracts them from `rows`. If `rows` reaches 0, the result is not reliable.
   virtual Result<bool> is_unchanged(const PositionRange& range, Timestamp at, size_t& rows) = 0;
   // The checksum of the keys in the range (add_to_sum()). Counts `rows` as above.
-  virtual Result<uint64_t> sum_of(const PositionRange& range, size_t& rows) = 0;
+  virtual Result<uint64_t> sum_of(const PositionRange& range, size_t& rows,
+                                  bool has_identities) = 0;
   // An upper bound of the versions of purged tombstones.
   virtual Timestamp purged() const = 0;
   // Schedules the key's expiry again, since expiry may have skipped it while it had an intent.

@@ -119,8 +119,9 @@ std::string position_in(std::string_view space, std::string_view key) {
   return position;
 }
 
-uint64_t add_to_sum(uint64_t sum, std::string_view key, int64_t revision) {
-  return hash64(as_bytes(key), sum * 0x9e3779b97f4a7c15ull + static_cast<uint64_t>(revision) + 1);
+uint64_t add_to_sum(uint64_t sum, std::string_view key, int64_t revision, uint64_t identity) {
+  return hash64(as_bytes(key), sum * 0x9e3779b97f4a7c15ull + static_cast<uint64_t>(revision) + 1) +
+         identity;
 }
 
 std::string position_of_hash(uint64_t hash) {

@@ -49,9 +49,9 @@ PositionRange positions_of_space(std::string_view space);
 // there or behind.
 std::string position_in(std::string_view space, std::string_view key);
 
-// Adds a key to the sum of those before it in a range: two ranges with the same keys and revisions have the
-// same.
-uint64_t add_to_sum(uint64_t sum, std::string_view key, int64_t revision);
+// Adds a key to the sum of those before it in a range: two ranges with the same keys, revisions and
+// identities (identity.h) have the same.
+uint64_t add_to_sum(uint64_t sum, std::string_view key, int64_t revision, uint64_t identity = 0);
 
 // The first position of that hash, of those that are hash-routed.
 std::string position_of_hash(uint64_t hash);

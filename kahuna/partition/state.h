@@ -96,7 +96,7 @@ struct StateMachine::State {
   Result<bool> is_unchanged(const PositionRange& range, Timestamp since, Timestamp now,
                             size_t& rows, std::string& next);
   Result<uint64_t> sum_of(const PositionRange& range, size_t& rows, Timestamp at = kLatest,
-                          uint64_t sum = 0);
+                          RangeSum sum = {});
   // The reply to a command that has a record, or whose record may be evicted. nullopt: it may run.
   std::optional<Reply> known(const OperationId& id);
   Result<Reply> execute(const CommandView& command, const raft::Entry& entry);

@@ -111,8 +111,8 @@ class StateMachine::Applying final : public Change {
     std::string next;
     return state_.is_unchanged(range, at, kLatest, rows, next);
   }
-  Result<uint64_t> sum_of(const PositionRange& range, size_t& rows) override {
-    return state_.sum_of(range, rows);
+  Result<uint64_t> sum_of(const PositionRange& range, size_t& rows, bool has_identities) override {
+    return state_.sum_of(range, rows, kLatest, {.has_identities = has_identities});
   }
   Timestamp purged() const override { return state_.purged; }
   void reschedule_expiry(std::string_view at, const Head& found) override {

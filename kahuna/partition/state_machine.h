@@ -34,6 +34,7 @@
 #include <vector>
 
 #include "kahuna/engine/engine.h"
+#include "kahuna/partition/identity.h"
 #include "kahuna/partition/position.h"
 #include "kahuna/partition/record.h"
 #include "kahuna/raft/types.h"
@@ -150,6 +151,7 @@ struct ScanItem {
   std::string key;
   Record record;
   uint64_t ttl_ms = 0;  // what is left of it; 0: it does not expire, or was not asked for
+  uint64_t identity = 0;  // for a transaction
 };
 struct ScanPage {
   std::vector<ScanItem> items;
@@ -359,6 +361,7 @@ class StateMachine {
     Revision revision;
     Timestamp version;
     bool alive = false;
+    LogTime deadline;
   };
   Result<Seen> seen(const std::string& position, Timestamp at);
   // Whether all that there was at `now` is as old as `since`, or older. Looks at `rows` positions at most,
@@ -368,7 +371,7 @@ class StateMachine {
   // Of the keys that are there, as add_to_sum() makes it. Looks at `rows` positions at most, and counts them
   // down; none left: it is not complete.
   Result<uint64_t> sum_of(const PositionRange& range, size_t& rows, Timestamp at = kLatest,
-                          uint64_t sum_before = 0);
+                          RangeSum before = {});
   Timestamp purged() const;  // no deleted key that was forgotten had a higher version
 
   // Of everything that is applied: equal on replicas that applied equal entries (P6).

@@ -67,17 +67,21 @@ Result<bool> StateMachine::State::is_unchanged(const PositionRange& range, Times
 }
 
 Result<uint64_t> StateMachine::State::sum_of(const PositionRange& range, size_t& rows, Timestamp at,
-                                             uint64_t sum) {
+                                             RangeSum sum) {
+  const auto add = [&](std::string_view position, const Head& head) {
+    sum.value =
+        add_to_sum(sum.value, key_of(position), head.revision.value(),
+                   sum.has_identities ? identity_of(head.version, head.fields.deadline) : 0);
+  };
   RETURN_IF_ERROR(visit_records(engine, heads, {.range = range, .at = at, .skips_pages = true},
                                 [&](std::string_view position, const Head& head) {
                                   if (head.revision.value() < 0) return true;
                                   if (rows == 0) return false;
                                   --rows;
-                                  if (head.alive)
-                                    sum = add_to_sum(sum, key_of(position), head.revision.value());
+                                  if (head.alive) add(position, head);
                                   return true;
                                 }));
-  return sum;
+  return sum.value;
 }
 
 Result<std::optional<Record>> StateMachine::get(std::string_view key, Timestamp at) {
@@ -106,12 +110,12 @@ Result<std::optional<std::string_view>> StateMachine::page(std::string_view name
 
 Result<StateMachine::Seen> StateMachine::seen(const std::string& position, Timestamp at) {
   ASSIGN_OR_RETURN(const Head head, state_->head_at(position, at));
-  return Seen{head.revision, head.version, head.alive};
+  return Seen{head.revision, head.version, head.alive, head.fields.deadline};
 }
 
 Result<uint64_t> StateMachine::sum_of(const PositionRange& range, size_t& rows, Timestamp at,
-                                      uint64_t sum_before) {
-  return state_->sum_of(range, rows, at, sum_before);
+                                      RangeSum before) {
+  return state_->sum_of(range, rows, at, before);
 }
 
 Result<bool> StateMachine::is_unchanged(const PositionRange& range, Timestamp since, Timestamp now,

@@ -41,7 +41,8 @@ struct Value {
 struct Item {
   std::string key;
   Value value;
-  Duration ttl = {};  // remaining; zero: no expiry, or a scan of the first release
+  Duration ttl = {};      // remaining; zero: no expiry, or a scan of the first release
+  uint64_t identity = 0;  // for a transaction (partition/identity.h)
 };
 
 struct Page {

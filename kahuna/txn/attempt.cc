@@ -4,6 +4,7 @@
 #include <map>
 #include <utility>
 
+#include "kahuna/partition/identity.h"
 #include "kahuna/partition/position.h"
 #include "kahuna/partition/redis_keys.h"
 #include "kahuna/txn/receipts.h"
@@ -56,6 +57,7 @@ struct Attempt::State : std::enable_shared_from_this<State> {
     // Of a transaction in one bucket: the key's revision, -1 if there was none; or the sum of a range.
     int64_t revision = kAnyRevision;
     std::optional<uint64_t> sum;
+    uint64_t identity = 0;  // as in txn::Read
   };
   struct Write {
     std::optional<std::string> value;  // none: deleted
@@ -156,7 +158,8 @@ struct Attempt::State : std::enable_shared_from_this<State> {
     if (MUTANT(lock_moves_the_first_read)) before->second = read;
     const Read& first = before->second;
     const bool is_same =
-        !options.checks_at_commit || (first.revision == read.revision && first.sum == read.sum);
+        !options.checks_at_commit || (first.revision == read.revision && first.sum == read.sum &&
+                                      first.identity == read.identity);
     if (is_new || (first.version == read.version && is_same)) return {};
     has_conflict = true;
     return conflict_error();
@@ -272,7 +275,7 @@ struct Attempt::State : std::enable_shared_from_this<State> {
       if (only_expected && read.at != kLatest) continue;
       const auto from = bytes_in(builder, range.first), to = bytes_in(builder, range.second);
       all.push_back(CreateRead(builder, from, to, read.at.value(), read.revision,
-                               read.sum.has_value(), read.sum.value_or(0)));
+                               read.sum.has_value(), read.sum.value_or(0), read.identity));
     }
     return builder.CreateVector(all);
   }
@@ -342,7 +345,7 @@ struct Attempt::State : std::enable_shared_from_this<State> {
         const Read since = read_of(partition::position_of(key));
         all_writes.push_back(CreateWrite(builder, name, value, !write.value, millis_of(write.ttl),
                                          since.at.value(), since.revision, write.keeps,
-                                         options.from_redis));
+                                         options.from_redis, since.identity));
       }
       const auto its_writes = builder.CreateVector(all_writes);
       const auto receipts = put_receipts(builder, how.receipts);
@@ -403,21 +406,24 @@ void Attempt::State::look(const std::string& key, Callback<void(Result<Seen>)> d
                    done = std::move(done)](Result<Reply> reply) mutable {
     if (!reply) return done(fail(std::move(reply.error())));
     Read read{reply->at, reply->version};
-    if (self->is_single_partition())
-      read = {kLatest, {}, reply->done ? reply->revision.value() : -1, {}};
-    if (auto noted = self->note({partition::position_of(key), {}}, read, reply->uncertain); !noted)
-      return done(fail(std::move(noted.error())));
     uint64_t ttl_ms = 0;
     bool from_redis = false;
     if (self->is_single_partition()) {
+      read = {.at = kLatest,
+              .revision = reply->done ? reply->revision.value() : -1,
+              .identity = reply->done ? partition::identity_of(reply->version)
+                                      : partition::identity_of_absent(reply->revision)};
       if (const auto checked = Body<Checked>::read(reply->body)) {
         ttl_ms = (*checked)->ttl_ms();
+        if (ttl_ms > 0) read.identity = (*checked)->identity();
         from_redis = (*checked)->from_redis();
       }
     } else if (const auto details = Body<keys::Details>::read(reply->body)) {
       ttl_ms = (*details)->ttl_ms();
       from_redis = (*details)->type() == partition::kRedisType;
     }
+    if (auto noted = self->note({partition::position_of(key), {}}, read, reply->uncertain); !noted)
+      return done(fail(std::move(noted.error())));
     done(Seen{.exists = reply->done,
               .value = {.value = std::move(reply->value),
                         .revision = reply->revision,
@@ -523,10 +529,14 @@ void Attempt::scan(std::string_view bucket, ScanOptions options,
       if (!whole) range.second = position(last) + std::string("\0\2", 2);
       State::Read read{scan.at, {}};
       if (state.is_single_partition()) {
+        // A partition below kIdentityLevel sends none.
+        const bool has_identities = std::ranges::all_of(
+            scan.found, [](const auto& each) { return each.second.identity != 0; });
         uint64_t sum = 0;
         for (const auto& [key, item] : scan.found)
-          sum = partition::add_to_sum(sum, key, item.value.revision.value());
-        read = {kLatest, {}, kAnyRevision, sum};
+          sum = partition::add_to_sum(sum, key, item.value.revision.value(),
+                                      has_identities ? item.identity : 0);
+        read = {kLatest, {}, kAnyRevision, sum, has_identities ? 1U : 0U};
       }
       if (range.first < range.second)
         if (auto noted = state.note(std::move(range), read, scan.uncertain); !noted)

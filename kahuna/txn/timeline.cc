@@ -25,9 +25,8 @@ uint64_t Timeline::window_millis() const {
 
 std::optional<Timestamp> Timeline::issue(Time now, WallTime wall, Timestamp above) {
   read(now, wall);
-  Timestamp next = std::max({Timestamp(issued_.value() + 2),
-                             timestamp_of(static_cast<uint64_t>(reading_ / kNanosPerMilli)),
-                             Timestamp((above.value() / 2 + 1) * 2)});
+  const Timestamp next = std::max(last_version_after(std::max(issued_, above)).next(),
+                                  timestamp_of(static_cast<uint64_t>(reading_ / kNanosPerMilli)));
   // T3. A leader that is elected again hears the end of its own window, and so begins there too.
   if (millis_of(above) > std::max({millis_of(issued_), millis_of(wanted_),
                                    static_cast<uint64_t>(reading_ / kNanosPerMilli)}))

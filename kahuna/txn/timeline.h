@@ -5,7 +5,9 @@
 //   T2 the milliseconds follow a wall clock: they jump when it is ahead, and run at nine tenths of
 //      its pace when it is behind. A wrong clock only changes the time that a timestamp stands for;
 //   T3 a window ends at most kWindowMillis ahead of the wall clock, or as far ahead as its leader
-//      began. So the leads of successive leaders do not add up.
+//      began. So the leads of successive leaders do not add up;
+//   T4 each timestamp is a multiple of kSpacing. So a partition's leader can draw the versions up to
+//      the next multiple without a request, and every later timestamp still lies above them.
 //
 // A value. Its caller has confirmed that it leads.
 #pragma once
@@ -24,6 +26,15 @@ constexpr uint64_t millis_of(Timestamp timestamp) {
 }
 constexpr Timestamp timestamp_of(uint64_t millis) {
   return Timestamp(millis << 16);
+}
+
+// T4. A millisecond has 512 timestamps, and each is followed by 64 versions.
+inline constexpr uint64_t kSpacing = 128;
+// From this level on every leader of meta keeps to T4.
+inline constexpr SemanticLevel kSpacingLevel{9};
+// The highest version below all future timestamps, given an issued timestamp or a drawn version.
+constexpr Timestamp last_version_after(Timestamp known) {
+  return Timestamp(known.value() | (kSpacing - 1));
 }
 
 class Timeline {

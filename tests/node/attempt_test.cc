@@ -6,6 +6,7 @@
 
 #include "kahuna/node/routing/router_sender.h"
 #include "runtime/probe.h"
+#include "schemas/keys_generated.h"
 #include "tests/node/txn_node.h"
 
 namespace kahuna::node_test {
@@ -99,6 +100,45 @@ TEST(Attempt, AnUncertainReaderBeginsAgainOnceAfterAChange) {
   world.read_both(again);
   world.node.write_now(world.first, "newer", /*ephemeral=*/false);
   EXPECT_TRUE(world.commits(again));
+}
+
+enum class RivalWrite : uint8_t { kNone, kTimeToLive, kPutAndDelete };
+
+// The attempt has no snapshot. It reads "b/present" and "b/absent", or scans their bucket.
+bool commits_after(RivalWrite rival, bool scans, bool writes_its_reads, bool writes_elsewhere) {
+  AttemptWorld world;
+  const auto extend = [&](uint64_t ttl_ms) {
+    world.node.apply({.kind = partition::kind_of(partition::RequestKind::Extend),
+                      .operation = TxnNode::next_id(),
+                      .key = "b/present",
+                      .body = make_body([&](auto& to) { return keys::CreateExtend(to, ttl_ms); })});
+  };
+  world.node.write_now("b/present", "v", /*ephemeral=*/false);
+  extend(100'000);
+  txn::Attempt attempt(world.asks, {.one_partition = true});
+  const auto succeeds = [](const auto& found) { EXPECT_TRUE(found); };
+  for (const char* key : {"b/present", "b/absent"}) {
+    scans ? attempt.scan("b", {}, succeeds) : attempt.get(key, succeeds);
+    world.node.advance(10_ms);
+    if (writes_its_reads) attempt.put(key, "new");
+  }
+  if (writes_elsewhere)
+    for (const std::string& key : {world.first, world.second}) attempt.put(key, "new");
+  if (rival == RivalWrite::kTimeToLive) extend(200'000);
+  if (rival == RivalWrite::kPutAndDelete)
+    for (const CommandKind kind : {CommandKind::kSet, CommandKind::kDelete})
+      world.node.apply({.kind = kind, .operation = TxnNode::next_id(), .key = "b/absent"});
+  return world.commits(attempt);
+}
+
+TEST(Attempt, EveryChangeOfARecordIsAConflict) {
+  for (int shape = 0; shape < 8; ++shape) {
+    SCOPED_TRACE(shape);
+    const bool scans = shape % 2 == 1, writes = shape / 2 % 2 == 1, is_spread = shape >= 4;
+    EXPECT_TRUE(commits_after(RivalWrite::kNone, scans, writes, is_spread));
+    EXPECT_FALSE(commits_after(RivalWrite::kTimeToLive, scans, writes, is_spread));
+    EXPECT_FALSE(commits_after(RivalWrite::kPutAndDelete, /*scans=*/false, writes, is_spread));
+  }
 }
 
 TEST(Attempt, ABucketMayEndWithItsSlash) {

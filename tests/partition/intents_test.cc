@@ -294,6 +294,20 @@ TEST_F(TransactionsExpiry, PassesOverKeysWithAnIntentAndComesBack) {
   EXPECT_EQ(value("a"), "(none)");
 }
 
+TEST_F(TransactionsExpiry, ComesBackAfterACommitThatKeepsTheDeadline) {
+  put_for("a", 100, 1000);
+  const OperationId other = id();
+  ASSERT_EQ(
+      prepare(other,
+              {"else", {{.key = "a", .value = "new", .at = time(5), .keeps = Keeps::kExpiry}}}),
+      Verdict::kPrepared);
+  expire("a", 2000);
+  apply(settle_command({{other, time(10), {"a"}}}), 2000);
+  const auto& last = machine().changed().back();
+  EXPECT_EQ(last.deadline, LogTime(1100));
+  EXPECT_NE(last.before, last.deadline) << "the leader schedules only a deadline that has changed";
+}
+
 TEST_F(TransactionsExpiry, OfWhatATransactionWritesCountsFromTheEntryThatWritesIt) {
   apply(commit_command(id(), "a", {.writes = {{"a", "1", {}, kAnyRevision, 100}}}), 1000);
   const OperationId other = id();

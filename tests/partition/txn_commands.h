@@ -29,6 +29,7 @@ struct TxnWrite {
   Timestamp at = {};
   int64_t revision = kAnyRevision;
   uint64_t ttl_ms = 0;
+  Keeps keeps = Keeps::kNothing;
 };
 struct TxnCondition {
   std::string key;
@@ -87,7 +88,8 @@ inline auto writes(Builder& builder, const std::vector<TxnWrite>& list) {
   for (const TxnWrite& write : list) {
     const auto key = bytes(builder, write.key), value = bytes(builder, write.value.value_or(""));
     all.push_back(txn::CreateWrite(builder, key, value, !write.value, write.ttl_ms,
-                                   write.at.value(), write.revision));
+                                   write.at.value(), write.revision,
+                                   static_cast<uint8_t>(write.keeps)));
   }
   return builder.CreateVector(all);
 }

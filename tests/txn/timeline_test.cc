@@ -130,7 +130,7 @@ TEST(Timeline, RisesAcrossLeaders) {
       RC_ASSERT(*issued > last);
       RC_ASSERT(*issued > above);
       RC_ASSERT(*issued < recorded);
-      RC_ASSERT(issued->value() % 2 == 0u);
+      RC_ASSERT(issued->value() % kSpacing == 0u);
       last = *issued;
     }
   }));

@@ -134,6 +134,7 @@ export interface Item {
   stamp: bigint;
   version: bigint;
   ttlMs: bigint;
+  identity: bigint;
 }
 export const Item = new Table<Item>([
   ['key', 0, 'bytes', EMPTY],
@@ -142,6 +143,7 @@ export const Item = new Table<Item>([
   ['stamp', 3, 'Q', 0n],
   ['version', 4, 'Q', 0n],
   ['ttlMs', 5, 'Q', 0n],
+  ['identity', 6, 'Q', 0n],
 ]);
 
 export interface Response {
@@ -222,6 +224,7 @@ export interface Details {
   type: number;
   createdVersion: bigint;
   createdRevision: bigint;
+  identity: bigint;
 }
 export const Details = new Table<Details>([
   ['ttlMs', 0, 'Q', 0n],
@@ -229,6 +232,7 @@ export const Details = new Table<Details>([
   ['type', 2, 'B', 0],
   ['createdVersion', 3, 'Q', 0n],
   ['createdRevision', 4, 'q', 0n],
+  ['identity', 5, 'Q', 0n],
 ]);
 
 export interface History {
@@ -531,6 +535,7 @@ export interface TxnRead {
   revision: bigint;
   hasSum: boolean;
   sum: bigint;
+  identity: bigint;
 }
 export const TxnRead = new Table<TxnRead>([
   ['from', 0, 'bytes', EMPTY],
@@ -539,6 +544,7 @@ export const TxnRead = new Table<TxnRead>([
   ['revision', 3, 'q', -2n],
   ['hasSum', 4, '?', false],
   ['sum', 5, 'Q', 0n],
+  ['identity', 6, 'Q', 0n],
 ]);
 
 export interface Write {
@@ -550,6 +556,7 @@ export interface Write {
   revision: bigint;
   keeps: number;
   fromRedis: boolean;
+  identity: bigint;
 }
 export const Write = new Table<Write>([
   ['key', 0, 'bytes', EMPTY],
@@ -560,6 +567,7 @@ export const Write = new Table<Write>([
   ['revision', 5, 'q', -2n],
   ['keeps', 6, 'B', 0],
   ['fromRedis', 7, '?', false],
+  ['identity', 8, 'Q', 0n],
 ]);
 
 export interface Condition {
@@ -653,12 +661,14 @@ export interface Checked {
   ttlMs: bigint;
   sum: bigint;
   fromRedis: boolean;
+  identity: bigint;
 }
 export const Checked = new Table<Checked>([
   ['holds', 0, '?', false],
   ['ttlMs', 1, 'Q', 0n],
   ['sum', 2, 'Q', 0n],
   ['fromRedis', 3, '?', false],
+  ['identity', 4, 'Q', 0n],
 ]);
 
 export interface Key {

@@ -42,7 +42,14 @@ interface Restart {
 const FIRST: Restart = { age: 0n, failures: 0, at: 0n, certain: new Set() };
 
 function readOf(from: Buffer, to: Buffer, at: bigint, revision = ANY_REVISION): schema.TxnRead {
-  return { from, to, at, revision, hasSum: false, sum: 0n };
+  return { from, to, at, revision, hasSum: false, sum: 0n, identity: 0n };
+}
+
+/** As in kahuna/partition/identity.h. */
+function identityOf(found: schema.Response): bigint {
+  if (found.outcome !== Outcome.Found) return found.revision + 2n;
+  const details = found.body.length > 0 ? schema.Checked.decode(found.body) : undefined;
+  return details?.ttlMs ? details.identity : found.version;
 }
 
 function idOf(from: Buffer, to = EMPTY): string {
@@ -203,6 +210,7 @@ export class Transaction {
       ttlMs,
       keeps: keepTtl ? KEEPS_EXPIRY : 0,
       fromRedis: false,
+      identity: 0n,
     };
     this.#writes.set(toText(key), { ...write, at: this.#start.at, revision: ANY_REVISION });
   }
@@ -235,7 +243,8 @@ export class Transaction {
       throw new Conflict('another writer has changed a key that the transaction has read');
     }
     const revision = found.outcome === Outcome.Found ? found.revision : -1n;
-    this.#note(key, readOf(positionOf(key), EMPTY, LATEST, revision), false);
+    const read = readOf(positionOf(key), EMPTY, LATEST, revision);
+    this.#note(key, { ...read, identity: identityOf(found) }, false);
     this.#found.set(toText(key), found);
     return found;
   }

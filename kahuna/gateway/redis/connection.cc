@@ -334,7 +334,7 @@ void Connection::start_writes(const CountedPtr<Entry>& first) {
 }
 
 void Connection::send_request(const CountedPtr<Entry>& entry) {
-  node::Request request;
+  node::Request request{.hides_versions = true};
   if (!make_request(entry->job(), context_.cluster.service.level(), request.command))
     return run_transaction(context_, entry);
   if (entry->command->writes) {
@@ -349,7 +349,7 @@ void Connection::send_request(const CountedPtr<Entry>& entry) {
 // A request that was refused for the moment waits there for another leader, with the same id.
 void Connection::retry(Entry& entry) {
   entry.is_retried = true;
-  node::Request request;
+  node::Request request{.hides_versions = true};
   CHECK(make_request(entry.job(), context_.cluster.service.level(), request.command));
   if (MUTANT(redis_asks_again_as_new)) entry.operation = context_.cluster.next_operation();
   request.command.operation = entry.operation;

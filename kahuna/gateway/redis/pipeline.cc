@@ -166,7 +166,7 @@ class Run {
 
   void send_request(const Step& step) {
     Entry& entry = *entries_[step.begin];
-    node::Request request;
+    node::Request request{.hides_versions = true};
     if (!make_request(entry.job(), context_.cluster.service.level(), request.command))
       return execute_step(step.begin, step.end);
     node::Response response = context_.cluster.call(s_, std::move(request));

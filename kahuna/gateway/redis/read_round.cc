@@ -93,7 +93,7 @@ class ReadRound final : public node::Service::Asker {
   node::Request request_of(size_t i) const {
     static const std::string kNewest =
         make_body([](auto& builder) { return keys::CreateRead(builder); });
-    node::Request request;
+    node::Request request{.hides_versions = true};
     request.command.kind = kReadWithRevision;
     request.command.key = reads_[i].entry->key();
     request.command.body = kNewest;

@@ -71,18 +71,19 @@ struct Request {
   partition::Command command;
   std::string cursor;  // of scans
   uint32_t limit = 0;
-  PartitionId partition;   // MoveLeader
-  Timestamp at = kLatest;  // reads at that timestamp; not with kinds of the first release
-  Timestamp age;           // of the reading transaction (blocking_intents.h); 0: none
-  Duration timeout;        // zero: this node's default
-  bool forwarded = false;  // by another node: it is served here or not at all
-  bool ephemeral = false;  // for the partition's ephemeral store (ephemeral.h)
-  bool own = false;        // sent by a part of this node, on behalf of a client
-  bool again = false;      // an earlier attempt may have been executed
-  bool regroups = false;   // Router: kWrongPartition ends it, and its sender regroups the work
-  bool was_held = false;   // Service: it has waited for a new partition's leader
-  bool is_local = false;   // a read of this node's replica, however old its state is
-  uint8_t crossings = 0;   // Service: how often it has gone from loop to loop
+  PartitionId partition;        // MoveLeader
+  Timestamp at = kLatest;       // reads at that timestamp; not with kinds of the first release
+  Timestamp age;                // of the reading transaction (blocking_intents.h); 0: none
+  Duration timeout;             // zero: this node's default
+  bool forwarded = false;       // by another node: it is served here or not at all
+  bool ephemeral = false;       // for the partition's ephemeral store (ephemeral.h)
+  bool own = false;             // sent by a part of this node, on behalf of a client
+  bool again = false;           // an earlier attempt may have been executed
+  bool regroups = false;        // Router: kWrongPartition ends it, and its sender regroups the work
+  bool was_held = false;        // Service: it has waited for a new partition's leader
+  bool is_local = false;        // a read of this node's replica, however old its state is
+  bool hides_versions = false;  // a read whose versions no client can use in a condition
+  uint8_t crossings = 0;        // Service: how often it has gone from loop to loop
   raft::Confirmation confirmation = {};  // of a forwarded read
   std::shared_ptr<Caller>
       caller;  // of a script or a kUsersRequest, on the loop that it entered; null: trusted

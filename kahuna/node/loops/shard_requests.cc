@@ -140,6 +140,15 @@ void Shard::on_read(Token token, Result<> granted) {
     return;
   }
   if (answer && expires_first(token, request, *answer)) return;
+  if (answer && request.query.shows_versions) {
+    const Result<Index> entry = groups_->proposer().mark_shown(request, *answer);
+    if (!entry) return finish_read(token, fail(entry.error()));
+    if (*entry) {
+      groups_->reads().repeat_after(request.partition, token, *entry);
+      reading_[static_cast<uint32_t>(token)] = std::move(request);
+      return;
+    }
+  }
   if (request.query.kind == partition::kListPart) groups_->saver().on_listed(request.partition);
   if (!answer && answer.error().code == ErrorCode::kDamaged)
     publish(StorageFailed{answer.error(), /*is_engine_damaged=*/true});

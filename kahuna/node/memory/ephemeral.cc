@@ -162,6 +162,10 @@ Result<ReadAnswer> Ephemeral::serve(const ReadRequest& request) {
   return partition::find_kind(query.kind)->read(state_, query);
 }
 
+void Ephemeral::observe(Timestamp version) {
+  (void)apply({.kind = partition::kExpire, .heard = version, .body = partition::expiry_of({})});
+}
+
 Result<> Ephemeral::make_room() {
   if (!memory_.is_full() || memory_.make_room()) return {};
   SOMETIMES(ephemeral_memory_full_of_locks);

@@ -95,6 +95,10 @@ class Ephemeral {
   Ephemeral(const Ephemeral&) = delete;
 
   Result<ReadAnswer> serve(const ReadRequest& request);
+  void set_level(SemanticLevel level) { level_ = level; }
+  Timestamp last_version() const { return state_.last_version(); }
+  // No later write draws a lower version.
+  void observe(Timestamp version);
   bool empty() const { return uses_.empty(); }
   // Evicts these positions, except held locks. Returns the number evicted.
   size_t drop(const std::vector<std::string>& positions);
@@ -116,7 +120,7 @@ class Ephemeral {
   Host& host_;
   EphemeralMemory& memory_;
   partition::Descriptor descriptor_;  // with the id of the partition that created the store
-  const SemanticLevel level_;         // the cluster's
+  SemanticLevel level_;               // the cluster's
   std::unique_ptr<engine::Engine> engine_;
   partition::ForgottenNames forgotten_;
   size_t forgotten_bytes_ = 0;  // at the last call of EphemeralMemory::account()

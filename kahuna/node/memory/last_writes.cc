@@ -40,17 +40,20 @@ void LastWrites::proposed(const partition::Command& command, Index at) {
     note(partition::key_of(position));
 }
 
+Index LastWrites::of(std::string_view key) const {
+  return std::max(anywhere_, slots_ ? (*slots_)[slot_of(key)] : Index());
+}
+
 Index LastWrites::before(const partition::Query& query, Index last) const {
   if (MUTANT(snapshot_waits_for_no_write)) return {};
-  const auto at = [&](std::string_view key) { return slots_ ? (*slots_)[slot_of(key)] : Index(); };
   if (query.kind == kRead || query.kind == kHistory || query.kind == CommandKind::kGet ||
       query.kind == CommandKind::kExists)
-    return std::min(std::max(anywhere_, at(query.key)), last);
+    return std::min(of(query.key), last);
   if (query.kind != partition::kTxnCheck) return last;
   const std::optional<std::vector<std::string>> keys = partition::keys_checked(query);
   if (!keys) return last;
   Index latest = anywhere_;
-  for (const std::string& key : *keys) latest = std::max(latest, at(key));
+  for (const std::string& key : *keys) latest = std::max(latest, of(key));
   return std::min(latest, last);
 }
 

@@ -12,6 +12,16 @@ namespace kahuna::node {
 
 class LastWrites {
  public:
+  static size_t slot_of(std::string_view key);
+
+  // A new leader's log ends at `last`. Its entries may write any key.
+  void begin(Index last) {
+    slots_.reset();
+    anywhere_ = last;
+  }
+  Index anywhere() const { return anywhere_; }
+  // The last entry that may write the key.
+  Index of(std::string_view key) const;
   void proposed(const partition::Command& command, Index at);
   // The last write that the query can see. `last`, the end of the log, is returned if it may read any key.
   Index before(const partition::Query& query, Index last) const;
@@ -19,7 +29,6 @@ class LastWrites {
  private:
   static constexpr size_t kSlots = 1024;
   using Slots = std::array<Index, kSlots>;
-  static size_t slot_of(std::string_view key);
 
   std::unique_ptr<Slots> slots_;  // none until the first write
   Index anywhere_;                // of a command that may write any key

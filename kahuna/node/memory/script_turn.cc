@@ -31,7 +31,8 @@ class TurnStore final : public script::Store {
   struct Reading {
     std::string from, to;  // positions; `to` empty: `from` alone
     int64_t revision = 0;
-    uint64_t sum = 0;  // of a range
+    uint64_t sum = 0;       // of a range
+    uint64_t identity = 0;  // as in txn::Read
   };
 
   // `records_reads`: the commit validates the reads, so they must not meet an intent.
@@ -63,8 +64,10 @@ class TurnStore final : public script::Store {
       revision = gone.revision.value();
     }
     if (records_reads_)
-      readings_.push_back(
-          {.from = std::move(position), .revision = record ? record->revision.value() : -1});
+      readings_.push_back({.from = std::move(position),
+                           .revision = record ? record->revision.value() : -1,
+                           .identity = record ? identity_of(*record)
+                                              : partition::identity_of_absent(Revision(revision))});
     return record ? seen(*record) : Seen{.revision = revision};
   }
   Result<std::vector<Listed>> bucket(bool, const std::string& bucket, const Past& past,
@@ -74,6 +77,7 @@ class TurnStore final : public script::Store {
     const partition::PositionRange range{partition::position_in(bucket, bucket + "/"),
                                          partition::position_in(bucket, bucket + "0")};
     if (records_reads_ && state_.transactions().blocker_of(range, kLatest)) return too_long();
+    const bool has_identities = state_.level() >= partition::kIdentityLevel;
     uint64_t sum = 0;
     std::vector<Listed> found;
     size_t taken = 0;
@@ -81,7 +85,8 @@ class TurnStore final : public script::Store {
       ASSIGN_OR_RETURN(partition::ScanPage page, state_.scan(bucket, cursor, kTurnPageMax));
       for (partition::ScanItem& item : page.items) {
         taken += item.key.size() + item.record.value.size();
-        sum = partition::add_to_sum(sum, item.key, item.record.revision.value());
+        sum = partition::add_to_sum(sum, item.key, item.record.revision.value(),
+                                    has_identities ? identity_of(item.record) : 0);
         found.push_back({std::move(item.key), seen(item.record)});
       }
       // A script in a fiber may read more.
@@ -89,7 +94,11 @@ class TurnStore final : public script::Store {
         return too_long();
       cursor = std::move(page.cursor);
       if (!cursor.empty()) continue;
-      if (records_reads_) readings_.push_back({.from = range.start, .to = range.end, .sum = sum});
+      if (records_reads_)
+        readings_.push_back({.from = range.start,
+                             .to = range.end,
+                             .sum = sum,
+                             .identity = has_identities ? 1U : 0U});
       return found;
     }
   }
@@ -118,6 +127,9 @@ class TurnStore final : public script::Store {
   std::unexpected<Error> too_long() {
     too_long_ = true;
     return fail(ErrorCode::kOverloaded, "too long for one turn");
+  }
+  static uint64_t identity_of(const partition::Record& record) {
+    return partition::identity_of(record.version, record.fields.deadline);
   }
   Seen seen(const partition::Record& record) const {
     const LogTime deadline = record.fields.deadline;
@@ -148,7 +160,7 @@ std::string commit_of(const std::vector<TurnStore::Reading>& readings,
     for (const TurnStore::Reading& each : readings) {
       const auto from = bytes_in(builder, each.from), to = bytes_in(builder, each.to);
       reads.push_back(txn::CreateRead(builder, from, to, kLatest.value(), each.revision,
-                                      /*has_sum=*/!each.to.empty(), each.sum));
+                                      /*has_sum=*/!each.to.empty(), each.sum, each.identity));
     }
     std::vector<flatbuffers::Offset<txn::Write>> list;
     for (const Write& write : writes) {

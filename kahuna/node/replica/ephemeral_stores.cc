@@ -4,11 +4,13 @@
 #include <utility>
 
 #include "kahuna/node/memory/fair_shares.h"
+#include "kahuna/node/memory/script_turn.h"
 #include "kahuna/node/replica/leader_transfer.h"
 #include "kahuna/node/replica/proposer.h"
 #include "kahuna/node/replica/split_merge.h"
 #include "kahuna/partition/kinds.h"
 #include "kahuna/partition/reshape.h"
+#include "kahuna/txn/timeline.h"
 #include "runtime/probe.h"
 
 namespace kahuna::node {
@@ -36,13 +38,16 @@ void EphemeralStores::serve(ReadRequest request, Callback<void(Result<ReadAnswer
   const bool pauses = group->ephemeral_transfer ||
                       (group->split_or_merge &&
                        group->split_or_merge->phase == Group::SplitOrMerge::Phase::kProposing);
-  if (group->ephemeral && !pauses && !begins) return done(group->ephemeral->serve(request));
+  const bool is_open = group->ephemeral && !pauses && !begins;
+  if (is_open)
+    if (auto answer = execute(*group, request)) return done(*std::move(answer));
   // A store that began now would be lost with the leadership.
   if (!group->ephemeral && group->replica.transferring())
     return done(fail(ErrorCode::kUnavailable, "leadership of this partition is being handed over"));
   if (group->ephemeral_requests.size() >= kWaitingMax)
     return done(fail(ErrorCode::kOverloaded, "too many requests wait for the partition's leader"));
   group->ephemeral_requests.push_back({std::move(request), std::move(done)});
+  if (is_open) return;
   // A command that waited for a timestamp may have been refused afterwards.
   const Time now = host_.clock->now();
   if (pauses || (begins && now - *group->begins_ephemeral < options_.raft.election_timeout_max))
@@ -50,6 +55,35 @@ void EphemeralStores::serve(ReadRequest request, Callback<void(Result<ReadAnswer
   if (group->ephemeral) return begin(*group, EphemeralBegin::kGoesOn);
   begin(*group,
         group->state.has_whole_ephemeral() ? EphemeralBegin::kTakesOver : EphemeralBegin::kAnew);
+}
+
+void EphemeralStores::serve_waiting(Group& group) {
+  for (auto& [request, done] : std::exchange(group.ephemeral_requests, {}))
+    serve(std::move(request), std::move(done));
+}
+
+std::optional<Result<ReadAnswer>> EphemeralStores::execute(Group& group,
+                                                           const ReadRequest& request) {
+  Ephemeral& store = *group.ephemeral;
+  if (proposer_.level_of(group) < txn::kSpacingLevel) return store.serve(request);
+  store.set_level(proposer_.level_of(group));
+  ShownVersions& shown = group.ephemeral_shown;
+  const auto mark = [&](const auto& keys) {
+    for (const auto& key : keys) shown.mark(key, store.last_version());
+  };
+  const auto of_plan = request.command ? keys_shown(*request.command) : std::vector<std::string>();
+  mark(of_plan);
+  const bool script_writes = request.script && request.script->program->may_write_ephemeral;
+  if (request.command ? shown.needs_new_version(*request.command, store.last_version())
+                      : script_writes && shown.has_marks(store.last_version())) {
+    const std::optional<Timestamp> next = proposer_.version_after(group, store.last_version());
+    if (!next) return std::nullopt;
+    store.observe(*next);
+  }
+  Result<ReadAnswer> answer = store.serve(request);
+  mark(of_plan);
+  if (answer) mark(keys_shown(request, *answer, store.last_version()));
+  return answer;
 }
 
 // A loop that has more than its even share evicts keys when other loops need the memory.
@@ -91,9 +125,15 @@ void EphemeralStores::on_applied(Group& group, Index applied) {
         proposer_.level_of(group), losses, parts,
         [this, &group] { return proposer_.log_time(group); },
         [this](const std::string& lock) { hooks_.publish(LockExpired{lock, /*ephemeral=*/true}); });
+    group.ephemeral->observe(proposer_.heard());  // SV4
   }
   auto requests = std::exchange(group.ephemeral_requests, {});
-  for (auto& [request, done] : requests) done(group.ephemeral->serve(request));
+  for (auto& [request, done] : requests) {
+    if (auto answer = execute(group, request))
+      done(*std::move(answer));
+    else
+      group.ephemeral_requests.emplace_back(std::move(request), std::move(done));
+  }
 }
 
 void EphemeralStores::close(Group& group, const Error& error) {

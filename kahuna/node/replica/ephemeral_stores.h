@@ -14,6 +14,7 @@ class EphemeralStores : GroupsPart {
 
   // Serves a request that ReadIndex has granted. `done` runs once, unless the loop ends.
   void serve(ReadRequest request, Callback<void(Result<ReadAnswer>)> done);
+  void serve_waiting(Group& group);
   size_t bytes() const { return ephemeral_memory_.bytes(); }
   void on_applied(Group& group, Index applied);
   // Drops the store, and fails the requests that wait for it.
@@ -26,6 +27,8 @@ class EphemeralStores : GroupsPart {
   void resume_if_still_leader(Group& group);
 
  private:
+  // None: the request waits for a new version (memory/shown_versions.h).
+  std::optional<Result<ReadAnswer>> execute(Group& group, const ReadRequest& request);
   void begin(Group& group, partition::EphemeralBegin how);
   void write_next_part(Group& group);
   void update_limit();

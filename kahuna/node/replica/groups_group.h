@@ -13,6 +13,7 @@
 #include "kahuna/node/memory/last_writes.h"
 #include "kahuna/node/memory/load.h"
 #include "kahuna/node/memory/read_barriers.h"
+#include "kahuna/node/memory/shown_versions.h"
 #include "kahuna/node/memory/stages.h"
 #include "kahuna/partition/log_time.h"
 #include "kahuna/raft/replica.h"
@@ -94,11 +95,15 @@ struct Group {
   bool is_uncertified = false;  // in uncertified_
   ReadBarriers barriers;
   std::vector<Held> barred;  // writes that wait behind them, in order
+  ShownVersions shown;       // leader (Proposer), as are the next two
+  Timestamp drawn;           // no proposed command draws a higher version
+  std::vector<Held> unversioned;  // writes that wait for a new version, in order
   Expiry expiry;             // leader
   Time expires_at = Time::max();
   Time expiry_turn;  // ExpiryPace
   // Leader (EphemeralStores): null until it is asked for in this term.
   std::unique_ptr<Ephemeral> ephemeral;
+  ShownVersions ephemeral_shown;
   std::vector<std::pair<ReadRequest, Callback<void(Result<ReadAnswer>)>>> ephemeral_requests;
   struct EphemeralTransfer {
     std::vector<std::string> parts;  // of the ephemeral store, for the next leader

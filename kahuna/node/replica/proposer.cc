@@ -70,12 +70,12 @@ Result<> Proposer::propose(PartitionId id, const partition::Command& command, To
   propose_held(*group);
   const bool has_barriers = !group->barriers.empty() || !group->barred.empty();
   if (has_barriers && waits_at_barrier(*group, command, token)) return {};
-  return propose_now(*group, command, token);
+  return propose_versioned(*group, command, token);
 }
 
 Result<> Proposer::propose_now(Group& group, const partition::Command& command, Token token) {
   partition::Command proposed = command;
-  high_water_.version = std::max({high_water_.version, hooks_.high_water().version, command.heard});
+  high_water_.version = std::max(heard(), command.heard);
   proposed.heard = high_water_.version;
   const SemanticLevel level = std::max(level_of(group), command.level);
   ASSIGN_OR_RETURN(raft::LogPosition at,
@@ -83,6 +83,7 @@ Result<> Proposer::propose_now(Group& group, const partition::Command& command, 
                                          partition::encode(proposed, log_time(group)), level));
   CHECK(group.writes.empty() || group.writes.back().at.index < at.index);
   group.writes.push_back({at, token});
+  group.drawn = Timestamp(std::max(group.drawn, proposed.heard).value() | 1U);
   group.last_stamp = log_time(group);
   group.stages.proposed(at.index, host_.clock->now());
   group.stages.received(command.received, groups_.counters.stages);
@@ -160,6 +161,8 @@ void Proposer::begin_to_lead(Group& group) {
   group.log_level = {};
   group.certain = {};
   group.barriers = {};
+  group.shown = group.ephemeral_shown = {};
+  group.last_writes.begin(group.replica.status().last.index);
   certify_soon(group);
   group.expiry.begin();
   maintenance_.check_transactions_soon();
@@ -201,6 +204,7 @@ void Proposer::on_timestamp(uint64_t request, Timestamp timestamp) {
   // The reply may come in the turn of its request. A later request of that turn needs a new timestamp.
   if (request == request_of_turn_) request_of_turn_ = 0;
   high_water_.version = std::max(high_water_.version, timestamp);
+  if (request == versions_request_) return on_new_versions();
   if (request == certify_request_) certify(timestamp);
   for (auto& group : groups_) {
     if (group->has_timestamp || group->timestamp_request == 0 || group->timestamp_request > request)
@@ -216,7 +220,7 @@ void Proposer::propose_held(Group& group) {
   if (group.held.empty()) return;
   SOMETIMES(writes_wait_for_a_timestamp);
   for (const Held& each : take_held(group.held)) {
-    auto accepted = propose_now(group, each.command, each.token);
+    auto accepted = propose_versioned(group, each.command, each.token);
     // Requests wait for that entry, and nothing would propose it again.
     if (!accepted && each.command.kind == partition::kEphemeralBegin)
       ephemeral_.close(group, accepted.error());
@@ -228,9 +232,7 @@ Result<> Proposer::hold(std::vector<Held>& queue, const partition::Command& comm
   const size_t bytes = bytes_of(command);
   if (held_bytes_ + bytes > kHeldBytesMax)
     return fail(ErrorCode::kOverloaded,
-                "too many writes wait until the partition's new leader has a timestamp from the "
-                "leader of the "
-                "meta partition");
+                "too many writes wait for a timestamp from the leader of the meta partition");
   held_bytes_ += bytes;
   queue.push_back({command, token});
   return {};
@@ -242,7 +244,7 @@ std::vector<Held> Proposer::take_held(std::vector<Held>& queue) {
 }
 
 void Proposer::fail_held(Group& group) {
-  for (std::vector<Held>* queue : {&group.held, &group.barred})
+  for (std::vector<Held>* queue : {&group.held, &group.barred, &group.unversioned})
     for (const Held& each : take_held(*queue))
       hooks_.on_write(each.token, fail(ErrorCode::kNotLeader,
                                        "leadership was lost before the write was proposed"));

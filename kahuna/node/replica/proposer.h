@@ -1,6 +1,7 @@
 // Proposes the commands of the groups that a loop leads, and gives each its log time and version (G7 of groups.h).
 //
-// A command waits here while its leader has no timestamp of the present term, or while a read barrier covers it.
+// A command waits here while its leader has no timestamp of the present term, while a read barrier covers it,
+// or while it needs a new version and none is left.
 #pragma once
 
 #include <vector>
@@ -15,7 +16,7 @@ class Proposer : GroupsPart {
 
   // Ends in GroupHooks::on_write(token), unless it returns an error.
   Result<> propose(PartitionId id, const partition::Command& command, Token token);
-  // Skips the admission checks and both waits.
+  // Skips the admission checks and all waits.
   Result<> propose_now(Group& group, const partition::Command& command, Token token);
   // Leadership is lost.
   void fail_writes(Group& group);
@@ -43,6 +44,14 @@ class Proposer : GroupsPart {
   void note_versions(Group& group, bool has_new_range);
   Result<> serve_barrier(Group& group, const partition::Query& query);
 
+  // Marks the versions that the answer shows (memory/shown_versions.h). Unless the result is 0, the
+  // read is repeated once that entry is applied.
+  Result<Index> mark_shown(const ReadRequest& request, const ReadAnswer& answer);
+  // The highest timestamp or version that this loop knows.
+  Timestamp heard() const;
+  // A version above `last`. None: the group's waiting writes are tried again after a new timestamp.
+  std::optional<Timestamp> version_after(Group& group, Timestamp last);
+
  private:
   Result<> check_conditions_early(Group& group, partition::Command command, Token token);
   static LogTime last_log_time(const Group& group);
@@ -56,7 +65,9 @@ class Proposer : GroupsPart {
   void certify(Timestamp issued);
   // True: the command is proposed later.
   bool waits_at_barrier(Group& group, const partition::Command& command, Token token);
-  void propose_barred(Group& group);
+  void propose_again(Group& group, std::vector<Held>& queue);
+  Result<> propose_versioned(Group& group, const partition::Command& command, Token token);
+  void on_new_versions();
 
   SemanticLevel level_ = kFirstSemanticLevel;
   HighWaterMarks high_water_;
@@ -65,6 +76,8 @@ class Proposer : GroupsPart {
   std::vector<Group*> uncertified_;  // groups with versions for which no timestamp is requested yet
   std::vector<Group*> certifying_;   // groups that wait for the reply to certify_request_
   uint64_t certify_request_ = 0;
+  std::vector<Group*> out_of_versions_;  // groups that wait for the reply to versions_request_
+  uint64_t versions_request_ = 0;
 };
 
 }  // namespace kahuna::node

@@ -82,7 +82,7 @@ Result<> Proposer::serve_barrier(Group& group, const partition::Query& query) {
   }
   host_.clock->call_at(until, groups_.guard([this, &group] {
     group.barriers.expire(host_.clock->now());
-    if (!groups_.stopped()) propose_barred(group);
+    if (!groups_.stopped()) propose_again(group, group.barred);
   }));
   if (stands) return {};
   SOMETIMES(read_barrier_is_lost);
@@ -99,12 +99,12 @@ bool Proposer::waits_at_barrier(Group& group, const partition::Command& command,
     group.barriers = {};  // too many wait, and none may be refused
   }
   // Earlier writes of the same key go first.
-  if (group.barriers.empty()) propose_barred(group);
+  if (group.barriers.empty()) propose_again(group, group.barred);
   return false;
 }
 
-void Proposer::propose_barred(Group& group) {
-  for (const Held& each : take_held(group.barred))
+void Proposer::propose_again(Group& group, std::vector<Held>& queue) {
+  for (const Held& each : take_held(queue))
     if (auto accepted = propose(group.id, each.command, each.token); !accepted)
       hooks_.on_write(each.token, fail(std::move(accepted.error())));
 }

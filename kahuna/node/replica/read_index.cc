@@ -76,6 +76,12 @@ Result<> ReadIndex::repeat(PartitionId id, Token token, const partition::Query& 
   return read_locally(id, token);
 }
 
+void ReadIndex::repeat_after(PartitionId id, Token token, Index entry) {
+  Group& group = *groups_.find(id);
+  group.snapshots[token] = entry;
+  group.reads.push_back({entry, token});
+}
+
 Result<> ReadIndex::read_locally(PartitionId id, Token token) {
   Group* group = groups_.find(id);
   if (!group) return fail(ErrorCode::kWrongPartition, "this node does not host the partition");

@@ -24,6 +24,8 @@ class ReadIndex : GroupsPart {
   Result<> read_locally(PartitionId id, Token token);
   // As read(), for one that was granted and has waited for the disk since.
   Result<> repeat(PartitionId id, Token token, const partition::Query& query);
+  // Grants a read again once a proposed entry is applied, unless leadership is lost before.
+  void repeat_after(PartitionId id, Token token, Index entry);
   // Confirms leadership in the next round.
   void confirm(Group& group, Token token) {
     queued_reads_.push_back({group.id, token});

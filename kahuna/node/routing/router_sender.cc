@@ -26,7 +26,8 @@ Result<txn::Reply> reply_of(Response&& response) {
                                           .revision = item.record.revision,
                                           .stamp = item.record.stamp,
                                           .version = item.record.version},
-                                .ttl = Duration::millis(static_cast<int64_t>(item.ttl_ms))});
+                                .ttl = Duration::millis(static_cast<int64_t>(item.ttl_ms)),
+                                .identity = item.identity});
   return reply;
 }
 
@@ -56,6 +57,7 @@ void RouterSender::ask(txn::Request request, Callback<void(Result<txn::Reply>)> 
   asked.command.heard = heard_;
   if (writes && is_impatient_) asked.age = kNoWait;
   asked.ephemeral = ephemeral_;
+  asked.hides_versions = true;
   asked.own =
       !takes_numbers;  // a request of its own would not find the numbers that its leader holds
   auto on_response = [done = std::move(done)](Response&& response) mutable {

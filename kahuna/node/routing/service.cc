@@ -8,6 +8,7 @@
 #include "kahuna/node/routing/requests.h"
 #include "kahuna/partition/position.h"
 #include "kahuna/partition/transactions.h"
+#include "kahuna/txn/timeline.h"
 #include "runtime/probe.h"
 
 namespace kahuna::node {
@@ -218,7 +219,10 @@ void Service::note_answer(PartitionId partition, NodeId asked, const Response& r
 bool Service::has_unseen_timestamp(const Request& request) const {
   // Versions of before there was a timeline are watermarks, which credible() has validated.
   const Timestamp known = std::max(high_water_.version(), kTimelineBegins);
-  const bool writes_above = handlers_.writes(request.kind()) && request.command.heard > known;
+  const Timestamp heard = request.command.heard;
+  const bool writes_above =
+      heard > known && handlers_.writes(request.kind()) &&
+      (heard > txn::last_version_after(known) || level() < txn::kSpacingLevel);
   return writes_above || (request.at < kFresh && request.at > known);
 }
 
@@ -385,7 +389,8 @@ void Service::serve(Request& request, PartitionId id, Origin origin) {
                                .limit = request.limit,
                                .at = request.at,
                                .body = std::move(command.body),
-                               .age = request.age}};
+                               .age = request.age,
+                               .shows_versions = !request.hides_versions}};
     read.ephemeral = request.ephemeral;
     read.is_local = request.is_local;
     if (request.forwarded) read.confirmation = request.confirmation;

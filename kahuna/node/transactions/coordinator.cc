@@ -28,8 +28,12 @@ constexpr size_t kReadBytesMax = size_t{4} << 20;
 constexpr size_t kEarlierReadsMax = 4096;
 
 CheckedRead checked_read(const txn::Read& read) {
-  return {text_of(read.from()), text_of(read.to()), Timestamp(read.at()), read.revision(),
-          read.has_sum() ? std::optional(read.sum()) : std::nullopt};
+  return {text_of(read.from()),
+          text_of(read.to()),
+          Timestamp(read.at()),
+          read.revision(),
+          read.has_sum() ? std::optional(read.sum()) : std::nullopt,
+          read.identity()};
 }
 
 Request read_at(const std::string& key, Timestamp at, Timestamp age) {
@@ -51,6 +55,7 @@ struct Coordinator::Work {
     Timestamp at;
     int64_t revision = CheckedRead::kAnyRevision;
     bool from_redis = false;
+    uint64_t identity = 0;
   };
   OperationId id;  // of this run
   OperationId of;  // the client's
@@ -83,7 +88,7 @@ struct Coordinator::Work {
         const auto key = bytes_in(builder, write->key), value = bytes_in(builder, write->value);
         list.push_back(txn::CreateWrite(builder, key, value, write->deletes, write->ttl_ms,
                                         write->at.value(), write->revision, write->keeps,
-                                        write->from_redis));
+                                        write->from_redis, write->identity));
       }
       flatbuffers::Offset<flatbuffers::Vector<flatbuffers::Offset<txn::Key>>> names;
       if (has_anchor) {
@@ -142,7 +147,8 @@ Result<> Coordinator::read(const Request& request, Work& work) {
                            .keeps = write->keeps(),
                            .at = Timestamp(write->at()),
                            .revision = write->revision(),
-                           .from_redis = write->from_redis()});
+                           .from_redis = write->from_redis(),
+                           .identity = write->identity()});
   for (const txn::StoredReceipt* receipt : all((*body)->receipts()))
     if (const txn::Id* id = receipt->id())
       work.receipts.push_back(
@@ -238,8 +244,10 @@ Response Coordinator::serve_txn_read(Suspend s, const Request& request) {
   const auto details = Body<keys::Details>::read(response.body);
   const uint64_t ttl_ms = details ? (*details)->ttl_ms() : 0;
   const bool from_redis = details && (*details)->type() == partition::kRedisType;
-  response.body = make_body(
-      [&](auto& builder) { return txn::CreateChecked(builder, *holds, ttl_ms, 0, from_redis); });
+  response.body = make_body([&](auto& builder) {
+    return txn::CreateChecked(builder, *holds, ttl_ms, 0, from_redis,
+                              details ? (*details)->identity() : 0);
+  });
   return response;
 }
 
@@ -395,14 +403,16 @@ Result<bool> Coordinator::prepare(Suspend s, Work& work) {
 
 Result<bool> Coordinator::check(Suspend s, Work& work, Timestamp commit) {
   if (MUTANT(reads_not_checked)) return true;
-  std::map<std::string, int64_t> written;  // with the revision that Prepare has required
+  std::map<std::string, std::pair<int64_t, uint64_t>>
+      written;  // with the revision and identity that Prepare has required
   for (const Work::Write& write : work.writes)
-    written[partition::position_of(write.key)] = write.revision;
+    written[partition::position_of(write.key)] = {write.revision, write.identity};
   // An intent has guarded its key since Prepare. A script that was planned in one turn names revisions in its reads alone.
   std::erase_if(work.reads, [&](const CheckedRead& read) {
     const auto write = written.find(read.from);
     return read.to.empty() && write != written.end() &&
-           (write->second == read.revision || MUTANT(written_keys_not_checked));
+           (write->second == std::pair(read.revision, read.identity) ||
+            MUTANT(written_keys_not_checked));
   });
   return check_reads(s, {messages_, map_, work.id, work.age, commit, work.deadline},
                      std::move(work.reads));

@@ -18,7 +18,7 @@ Request check_request(const ReadCheck& check, PartitionId partition,
     for (const CheckedRead& read : reads) {
       const auto from = bytes_in(builder, read.from), to = bytes_in(builder, read.to);
       list.push_back(txn::CreateRead(builder, from, to, read.at.value(), read.revision,
-                                     read.sum.has_value(), read.sum.value_or(0)));
+                                     read.sum.has_value(), read.sum.value_or(0), read.identity));
     }
     const txn::Id id{check.id.client, check.id.sequence, check.id.birth.value()};
     return txn::CreateCheck(builder, &id, builder.CreateVector(list));

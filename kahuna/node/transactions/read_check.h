@@ -18,6 +18,7 @@ struct CheckedRead {
   Timestamp at;
   int64_t revision = kAnyRevision;
   std::optional<uint64_t> sum = {};
+  uint64_t identity = 0;
 };
 
 struct ReadCheck {

@@ -38,6 +38,7 @@ flatbuffers::Offset<wire::Route> put(flatbuffers::FlatBufferBuilder& builder, co
 
 // Of the request's kind. An older node knows no such kind, and refuses it.
 static constexpr uint8_t kEphemeralBit = 128;
+static constexpr uint8_t kHidesVersions = 16;  // of its flags
 
 void read_request(const wire::Request& r, Request& request) {
   partition::Command& c = request.command;
@@ -66,6 +67,7 @@ void read_request(const wire::Request& r, Request& request) {
   request.at = r.at() != 0 ? Timestamp(r.at()) : kLatest;
   request.age = Timestamp(r.age());
   request.again = r.again();
+  request.hides_versions = (r.flags() & kHidesVersions) != 0;
   request.confirmation = {};
   if (const wire::Confirmation* by = r.confirmation(); by && request.forwarded)
     request.confirmation = {
@@ -90,7 +92,8 @@ ByteView encode(const Request& request, uint64_t id, Watermark watermark,
                                             by.group.value(), by.term.value());
   const int flags =
       (c.conditions.if_exists ? kIfExists : 0) | (c.conditions.if_absent ? kIfAbsent : 0) |
-      (c.conditions.if_value ? kIfValue : 0) | (c.conditions.if_revision ? kIfRevision : 0);
+      (c.conditions.if_value ? kIfValue : 0) | (c.conditions.if_revision ? kIfRevision : 0) |
+      (request.hides_versions ? kHidesVersions : 0);
   b.Finish(wire::CreateRequest(
       b, id, wire::RequestKind(uint8_t(c.kind) | (request.ephemeral ? kEphemeralBit : 0)), key,
       value, c.operation.client, c.operation.sequence, c.operation.birth.value(), watermark.value(),
@@ -131,7 +134,8 @@ Response to_response(const wire::Response& r) {
                              .revision = Revision(item->revision()),
                              .stamp = Watermark(item->stamp()),
                              .version = Timestamp(item->version())},
-                            item->ttl_ms()});
+                            item->ttl_ms(),
+                            item->identity()});
   }
   page.cursor = view_of(r.cursor());
   return response;
@@ -153,7 +157,7 @@ ByteView encode(const Response& r, uint64_t id, Watermark watermark,
       const BytesOffset key = put(b, item.key), content = put(b, item.record.value);
       list.push_back(wire::CreateItem(b, key, content, item.record.revision.value(),
                                       item.record.stamp.value(), item.record.version.value(),
-                                      item.ttl_ms));
+                                      item.ttl_ms, item.identity));
     }
     items = b.CreateVector(list);
     cursor = put(b, r.page->cursor);

@@ -66,7 +66,8 @@ std::string details_of(const Record& record, LogTime now) {
   if (fields == Fields() && record.created == Origin{record.version, record.revision}) return {};
   return make_body([&](auto& builder) {
     return keys::CreateDetails(builder, time_left(fields.deadline, now), fields.lease, fields.type,
-                               record.created.version.value(), record.created.revision.value());
+                               record.created.version.value(), record.created.revision.value(),
+                               fields.deadline ? identity_of(record.version, fields.deadline) : 0);
   });
 }
 

@@ -154,12 +154,23 @@ bool has_read(const Descriptor& partition, const txn::Read& read) {
   return read.to() ? partition.covers(range_of(read)) : partition.contains(view_of(read.from()));
 }
 
-// Whether the newest record existed at the read's time, or has the revision that was read.
-bool is_as_read(const Head& newest, uint64_t at, int64_t revision) {
-  if (revision == -1 && newest.alive) return false;
-  if (revision >= 0 && (!newest.alive || newest.revision.value() != revision)) return false;
-  return MUTANT(ties_counted_as_older) ? newest.version.value() <= (at | 1)
-                                       : newest.version.value() <= at;
+// Whether the record has the revision and the identity that a txn::Read or txn::Write names.
+bool is_same_record(const StateMachine::Seen& record, const auto& read, SemanticLevel level) {
+  if (read.revision() > kAnyRevision &&
+      read.revision() != (record.alive ? record.revision.value() : -1))
+    return false;
+  if (read.identity() == 0 || level < kIdentityLevel || MUTANT(validation_ignores_fields))
+    return true;
+  return read.identity() == (record.alive ? identity_of(record.version, record.deadline)
+                                          : identity_of_absent(record.revision));
+}
+
+// Whether the newest record is the one that was read, and existed at the read's time.
+bool is_as_read(const Head& newest, const auto& read, const Change& change) {
+  const uint64_t at = MUTANT(ties_counted_as_older) ? read.at() | 1 : read.at();
+  return newest.version.value() <= at &&
+         is_same_record({newest.revision, newest.version, newest.alive, newest.fields.deadline},
+                        read, change.level());
 }
 
 // --- writing ---
@@ -237,7 +248,8 @@ Result<std::optional<Reply>> check_conflicts(const txn::Transaction& transaction
   for (const txn::Read* read : all(transaction.reads())) {
     if (Timestamp(read->at()) < change.purged()) return aborted();
     if (read->has_sum() && !MUTANT(ranges_not_validated)) {
-      ASSIGN_OR_RETURN(const uint64_t sum, change.sum_of(range_of(*read), rows));
+      const bool has_identities = read->identity() != 0 && change.level() >= kIdentityLevel;
+      ASSIGN_OR_RETURN(const uint64_t sum, change.sum_of(range_of(*read), rows, has_identities));
       if (rows == 0) return blocked_by_itself();
       if (sum != read->sum()) return aborted();
     } else if (read->to() && !MUTANT(ranges_not_validated)) {
@@ -247,16 +259,14 @@ Result<std::optional<Reply>> check_conflicts(const txn::Transaction& transaction
       if (rows == 0) return blocked_by_itself();
     } else if (!read->to()) {
       ASSIGN_OR_RETURN(const Head* found, change.newest(std::string(view_of(read->from()))));
-      if (!is_as_read(*found, read->at(), read->revision()) && !MUTANT(reads_not_validated))
-        return aborted();
+      if (!is_as_read(*found, *read, change) && !MUTANT(reads_not_validated)) return aborted();
     }
   }
   for (const txn::Write* write : all(transaction.writes())) {
     if (write->at() == 0) continue;  // it has read nothing
     if (Timestamp(write->at()) < change.purged()) return aborted();
     ASSIGN_OR_RETURN(const Head* found, change.newest(position_of(view_of(write->key()))));
-    if (!is_as_read(*found, write->at(), write->revision()) && !MUTANT(writes_without_at))
-      return aborted();
+    if (!is_as_read(*found, *write, change) && !MUTANT(writes_without_at)) return aborted();
   }
   return std::nullopt;
 }
@@ -303,14 +313,17 @@ Result<> settle(Change& change, const std::string& position, const OperationId& 
     change.write_at(commit);
     ASSIGN_OR_RETURN(const Head* found, change.newest(position));
     // The key was not written since Prepare, unless a coordinator names invalid timestamps.
-    if (found->version > commit) return {};
-    RETURN_IF_ERROR(
-        write(change, position, its.value, its.deletes, its.ttl_ms, its.keeps, its.from_redis));
-    return {};
+    if (found->version <= commit)
+      RETURN_IF_ERROR(
+          write(change, position, its.value, its.deletes, its.ttl_ms, its.keeps, its.from_redis));
+    if (MUTANT(expiry_lost_under_intent)) return {};
+  } else {
+    SOMETIMES(intent_is_dropped);
   }
-  SOMETIMES(intent_is_dropped);
+  // An expiry skips a key with an intent, and a commit may keep the deadline.
   ASSIGN_OR_RETURN(const Head* found, change.newest(position));
-  change.reschedule_expiry(position, *found);
+  if (!commit || found->fields.deadline < change.log_time())
+    change.reschedule_expiry(position, *found);
   return {};
 }
 
@@ -520,8 +533,7 @@ Result<Reply> apply_prepare(const CommandView& command, Change& change) {
   for (const auto& [position, write] : missing) {
     ASSIGN_OR_RETURN(const Head* found, change.newest(position));
     const bool purged = Timestamp(write->at()) < change.purged();
-    if ((purged || !is_as_read(*found, write->at(), write->revision())) &&
-        !MUTANT(prepares_without_at))
+    if ((purged || !is_as_read(*found, *write, change)) && !MUTANT(prepares_without_at))
       return verdict(Outcome::kNotSet, Verdict::kConflict);
   }
   for (auto& [position, write] : missing) {
@@ -708,7 +720,8 @@ Result<Answer> read_single_partition(StateMachine& state, const Query& query) {
       return answer;
     }
     if (read->has_sum()) {
-      ASSIGN_OR_RETURN(const uint64_t sum, state.sum_of(range, rows));
+      ASSIGN_OR_RETURN(const uint64_t sum,
+                       state.sum_of(range, rows, kLatest, {0, read->identity() != 0}));
       if (rows == 0 || ++ranges > kRangesMax)
         return fail(
             ErrorCode::kTooLarge,
@@ -718,8 +731,8 @@ Result<Answer> read_single_partition(StateMachine& state, const Query& query) {
                 "may read more");
       if (sum == read->sum()) continue;
     } else {
-      ASSIGN_OR_RETURN(const auto found, state.record_at(from));
-      if ((found ? found->revision.value() : -1) == read->revision()) continue;
+      ASSIGN_OR_RETURN(const auto seen, state.seen(from, kLatest));
+      if (read->revision() > kAnyRevision && is_same_record(seen, *read, state.level())) continue;
     }
     SOMETIMES(near_transaction_is_overtaken);
     answer.body = make_body([](auto& builder) { return txn::CreateChecked(builder, false); });
@@ -732,8 +745,9 @@ Result<Answer> read_single_partition(StateMachine& state, const Query& query) {
     answer.revision = seen.revision;
   } else if (const Fields& fields = answer.record->fields; fields.deadline || fields.type != 0) {
     answer.body = make_body([&](auto& builder) {
-      return txn::CreateChecked(builder, true, time_left(fields.deadline, query.now), 0,
-                                fields.type == kRedisType);
+      return txn::CreateChecked(
+          builder, true, time_left(fields.deadline, query.now), 0, fields.type == kRedisType,
+          fields.deadline ? identity_of(answer.record->version, fields.deadline) : 0);
     });
   }
   return answer;
@@ -780,7 +794,8 @@ Result<Answer> read_check(StateMachine& state, const Query& query) {
     }
     if (Timestamp(read->at()) < state.purged()) holds = false;
     if (read->has_sum()) {
-      ASSIGN_OR_RETURN(sum, state.sum_of(range, rows, query.at, read->sum()));
+      ASSIGN_OR_RETURN(sum,
+                       state.sum_of(range, rows, query.at, {read->sum(), read->identity() != 0}));
       if (rows == 0) return too_wide();
     } else if (read->to()) {
       std::string next;
@@ -790,9 +805,8 @@ Result<Answer> read_check(StateMachine& state, const Query& query) {
       holds = holds && unchanged;
     } else {
       ASSIGN_OR_RETURN(const auto seen, state.seen(from, query.at));
-      holds = holds && seen.version.value() <= read->at() &&
-              (read->revision() == kAnyRevision ||
-               (seen.alive ? seen.revision.value() : -1) == read->revision());
+      holds =
+          holds && seen.version.value() <= read->at() && is_same_record(seen, *read, state.level());
     }
     if (!holds) break;
   }

@@ -78,8 +78,12 @@ Result<Answer> read_range(StateMachine& state, const Query& query) {
                                             .at = query.at,
                                             .start = view_of((*body)->start()),
                                             .end = view_of((*body)->end())}));
-  for (ScanItem& item : answer.page.items)
+  const bool has_identities = (*body)->in_transaction() && state.level() >= kIdentityLevel;
+  for (ScanItem& item : answer.page.items) {
     item.ttl_ms = time_left(item.record.fields.deadline, query.now);
+    if (has_identities)
+      item.identity = identity_of(item.record.version, item.record.fields.deadline);
+  }
   answer.body =
       make_body([&](auto& builder) { return keys::CreateCounted(builder, answer.page.count); });
   return answer;

@@ -143,6 +143,7 @@ class Item(Table):
     stamp: int = 0
     version: int = 0
     ttl_ms: int = 0
+    identity: int = 0
     LAYOUT = (
         ("key", 0, "bytes"),
         ("value", 1, "bytes"),
@@ -150,6 +151,7 @@ class Item(Table):
         ("stamp", 3, "Q"),
         ("version", 4, "Q"),
         ("ttl_ms", 5, "Q"),
+        ("identity", 6, "Q"),
     )
 
 
@@ -236,12 +238,14 @@ class Details(Table):
     type: int = 0
     created_version: int = 0
     created_revision: int = 0
+    identity: int = 0
     LAYOUT = (
         ("ttl_ms", 0, "Q"),
         ("lease", 1, "Q"),
         ("type", 2, "B"),
         ("created_version", 3, "Q"),
         ("created_revision", 4, "q"),
+        ("identity", 5, "Q"),
     )
 
 
@@ -571,6 +575,7 @@ class TxnRead(Table):
     revision: int = -2
     has_sum: bool = False
     sum: int = 0
+    identity: int = 0
     LAYOUT = (
         ("from_", 0, "bytes"),
         ("to", 1, "bytes"),
@@ -578,6 +583,7 @@ class TxnRead(Table):
         ("revision", 3, "q"),
         ("has_sum", 4, "?"),
         ("sum", 5, "Q"),
+        ("identity", 6, "Q"),
     )
 
 
@@ -591,6 +597,7 @@ class Write(Table):
     revision: int = -2
     keeps: int = 0
     from_redis: bool = False
+    identity: int = 0
     LAYOUT = (
         ("key", 0, "bytes"),
         ("value", 1, "bytes"),
@@ -600,6 +607,7 @@ class Write(Table):
         ("revision", 5, "q"),
         ("keeps", 6, "B"),
         ("from_redis", 7, "?"),
+        ("identity", 8, "Q"),
     )
 
 
@@ -701,11 +709,13 @@ class Checked(Table):
     ttl_ms: int = 0
     sum: int = 0
     from_redis: bool = False
+    identity: int = 0
     LAYOUT = (
         ("holds", 0, "?"),
         ("ttl_ms", 1, "Q"),
         ("sum", 2, "Q"),
         ("from_redis", 3, "?"),
+        ("identity", 4, "Q"),
     )
 
 

@@ -49,6 +49,14 @@ class Restart(NamedTuple):
     certain: frozenset[Range] = frozenset()  # reads that need no confirmation at `at`
 
 
+def identity_of(found: Response) -> int:
+    """As in kahuna/partition/identity.h."""
+    if found.outcome != Outcome.FOUND:
+        return found.revision + 2
+    details = _schema.Checked.decode(found.body) if found.body else _schema.Checked()
+    return details.identity if details.ttl_ms else found.version
+
+
 class Transaction:
     """One attempt of Client.transaction(). Reads see its own writes."""
 
@@ -170,6 +178,7 @@ class Transaction:
             found = await self._read_ephemeral(key)
             revision = found.revision if found.outcome == Outcome.FOUND else -1
             read = TxnRead(position_of(key), at=LATEST, revision=revision)
+            read.identity = identity_of(found)
         else:
             found = await self._read(Request(kind=Kind.READ, key=key, body=_schema.Read().encode()))
             read = TxnRead(position_of(key), at=self._at)
