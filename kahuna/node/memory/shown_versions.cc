@@ -7,14 +7,15 @@
 #include "kahuna/partition/transactions.h"
 #include "runtime/probe.h"
 #include "schemas/body.h"
+#include "schemas/keys_generated.h"
 #include "schemas/tables.h"
 #include "schemas/txn_generated.h"
 
 namespace kahuna::node {
 
-std::vector<std::string_view> keys_shown(const ReadRequest& request, const ReadAnswer& answer,
-                                         Timestamp last) {
-  std::vector<std::string_view> keys;
+std::vector<std::string> keys_shown(const ReadRequest& request, const ReadAnswer& answer,
+                                    Timestamp last) {
+  std::vector<std::string> keys;
   const partition::Query& query = request.query;
   // An even version is the timestamp of one commit.
   if (!query.shows_versions || query.at != kLatest || request.is_local || last.value() % 2 == 0)
@@ -24,6 +25,11 @@ std::vector<std::string_view> keys_shown(const ReadRequest& request, const ReadA
     keys.push_back(query.key);
   for (const partition::ScanItem& item : answer.page.items)
     if (item.record.version == last) keys.push_back(item.key);
+  // A listing of ephemeral keys has no snapshot.
+  if (query.kind != partition::kListPart) return keys;
+  if (const auto listing = Body<keys::Listing>::read(answer.body))
+    for (const keys::Listed* item : all((*listing)->items()))
+      if (item->version() == last.value()) keys.push_back(text_of(item->key()));
   return keys;
 }
 

@@ -22,8 +22,8 @@ namespace kahuna::node {
 
 // The keys that the answer shows at `last`, the partition's newest version. No later write draws an
 // older version, and a snapshot protects its versions itself.
-std::vector<std::string_view> keys_shown(const ReadRequest& request, const ReadAnswer& answer,
-                                         Timestamp last);
+std::vector<std::string> keys_shown(const ReadRequest& request, const ReadAnswer& answer,
+                                    Timestamp last);
 // The keys of a plan's gets, and of its conditions on a version.
 std::vector<std::string> keys_shown(const partition::Command& command);
 

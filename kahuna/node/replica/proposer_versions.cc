@@ -21,11 +21,11 @@ Result<Index> Proposer::mark_shown(const ReadRequest& request, const ReadAnswer&
   if (leads && group.writes.empty() && group.applied >= group.last_writes.anywhere() &&
       high_water_.version > last)
     return Index();
-  const std::vector<std::string_view> keys = keys_shown(request, answer, last);
+  const std::vector<std::string> keys = keys_shown(request, answer, last);
   if (keys.empty() || level_of(group) < txn::kSpacingLevel) return Index();
   if (!leads) return fail(ErrorCode::kNotLeader, "leadership was lost before the read had ended");
   Index needed;
-  for (const std::string_view key : keys)
+  for (const std::string& key : keys)
     needed = std::max(needed, group.shown.mark(key, last, group.last_writes.of(key)));
   if (needed <= group.applied || MUTANT(version_shown_before_its_last_write)) return Index();
   SOMETIMES(read_waits_for_the_writes_of_its_version);
