@@ -14,6 +14,14 @@ struct Cancelled {};
 
 // The fiber that runs on this thread; null on the loop's own stack.
 thread_local Fiber* running_fiber_ = nullptr;
+
+// Most delays lie between 50 us and 25 ms, so that other requests overtake the fiber. One in 64
+// lasts up to 3.3 s, which is longer than an election and than the timeout of an intent.
+Duration injected_delay(Time now, uint64_t fiber) {
+  RandomStream random(static_cast<uint64_t>(now.nanos()), "fiber delay", fiber);
+  const uint64_t doublings = random.chance(1, 64) ? random.between(10, 16) : random.below(10);
+  return Duration::micros(int64_t{50} << doublings);
+}
 }  // namespace
 
 // Private to fiber.cc. Shared by its home's list, by wakers and by its posted resumption, so that
@@ -83,7 +91,10 @@ struct Fibers::State {
 
 void Fiber::make_ready() {
   phase_ = Phase::kReady;
-  home_->scheduler.post([self = CountedPtr<Fiber>(this)] { self->run_if_ready(); });
+  auto resume = [self = CountedPtr<Fiber>(this)] { self->run_if_ready(); };
+  if (!FAULT_POINT(fiber_resumes_late)) return home_->scheduler.post(std::move(resume));
+  const Time now = home_->clock.now();
+  home_->clock.call_at(now + injected_delay(now, number_), std::move(resume));
 }
 
 void Fiber::wake() {

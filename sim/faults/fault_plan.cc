@@ -259,6 +259,11 @@ bool FaultPoints::fires(const FaultSite& point) {
   if (!held_.empty() && held_.contains({point.name, world_->running_node()})) return true;
   Site& site = find(point);
   if (!site.active || !fires(site)) return false;
+  // The fibers of clients measure the servers.
+  if (point.name == std::string_view("fiber_resumes_late") &&
+      (!world_ || world_->running_node() == UINT32_MAX ||
+       world_->is_client({world_->running_node()})))
+    return false;
   ++fired_[point.name];
   return true;
 }
