@@ -122,7 +122,7 @@ struct StateMachine::State {
   Merges merges;
   bool merges_unsaved = false, merges_saving = false;
   std::optional<Reshaped> reshaped;  // by the last entry
-  engine::WriteBatch split_rows;     // of a split that is not collected yet
+  engine::WriteBatch split_rows;     // of a split or merge that is not collected yet
   std::function<bool(const Descriptor&)> may_reshape;
 
   bool must_wait(const CommandView& command) const;
@@ -132,6 +132,7 @@ struct StateMachine::State {
                    std::shared_ptr<const OperationTable> shared);
   void absorb(const reshape::Content& content, const Descriptor& right);
   void absorb_records(std::string_view rows, LogTime their_time);
+  void absorb_operations(std::string_view packed, Watermark their_last);
   void collect_reshapes(engine::WriteBatch& batch);
 };
 

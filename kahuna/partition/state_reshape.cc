@@ -4,6 +4,7 @@
 
 #include "kahuna/partition/lease.h"
 #include "kahuna/partition/lock.h"
+#include "kahuna/partition/operation_merge.h"
 #include "kahuna/partition/reshape_tables.h"
 #include "kahuna/partition/state.h"
 #include "runtime/probe.h"
@@ -121,7 +122,7 @@ Result<std::string> StateMachine::frozen_content(size_t bytes_max) {
   // After the rows, since another loop may have had versions dropped meanwhile.
   const Timestamp horizon = std::max(state.horizon, state.engine.kept().horizon);
   make_state_value(state.state_now(), state.value);
-  const auto encode = [&](bool cancels) {
+  const auto encode = [&](bool cancels, std::string_view operations = {}) {
     return make_body([&](auto& builder) {
       flatbuffers::Offset<reshape::Content> content;
       if (!cancels) {
@@ -129,13 +130,18 @@ Result<std::string> StateMachine::frozen_content(size_t bytes_max) {
         const auto its_state = bytes_in(builder, state.value);
         const auto its_merges = bytes_in(builder, encode_merges(state.merges));
         content = reshape::CreateContent(builder, its_rows, its_state, its_merges, horizon.value(),
-                                         state.applied.index.value());
+                                         state.applied.index.value(),
+                                         bytes_in(builder, operations));
       }
       return reshape::CreateReshape(builder, 0, state.merges.frozen_for, 0, 0, false,
                                     range_in(builder, state.descriptor), content);
     });
   };
   std::string body = encode(/*cancels=*/false);
+  constexpr size_t kFieldBytes = 64;  // of the field itself, its padding and the floor
+  if (const size_t used = body.size() + kFieldBytes;
+      used <= bytes_max && state.level >= kMergedOperationsLevel)
+    body = encode(false, pack_operations(state.operations, state.floor, bytes_max - used));
   if (body.size() <= bytes_max && !FAULT_POINT(merge_is_too_large)) return body;
   SOMETIMES(merge_is_cancelled);
   return encode(/*cancels=*/true);
@@ -147,12 +153,7 @@ void StateMachine::State::absorb(const reshape::Content& content, const Descript
   heads.drop_from(right.start);
   derived.absorb(right, theirs.version);
   absorb_records(view_of(content.records()), theirs.log_time);
-
-  // Their exactly-once records stay behind, so operations of that time are too old here.
-  last = std::max(last, theirs.last);
-  if (!MUTANT(merge_keeps_the_lower_floor)) floor = std::max(floor, theirs.last);
-  while (operations.size() > 0 && operations.oldest_stamp() <= floor) operations.evict_oldest();
-  unsaved_operations = std::min(unsaved_operations, operations.size());
+  absorb_operations(view_of(content.operations()), theirs.last);
 
   version = std::max(version, theirs.version);
   horizon = std::max(horizon, Timestamp(content.horizon()));
@@ -167,6 +168,21 @@ void StateMachine::State::absorb(const reshape::Content& content, const Descript
   merges.absorbed.push_back({.id = right.id, .start = right.start});
   merges.absorbed.insert(merges.absorbed.end(), earlier.absorbed.begin(), earlier.absorbed.end());
   reshaped = {.right = right, .index = Index(content.index())};
+}
+
+void StateMachine::State::absorb_operations(std::string_view packed, Watermark their_last) {
+  if (level < kMergedOperationsLevel || MUTANT(merge_invalidates_request_ids)) packed = {};
+  // Without their records, all operations of that time are too old here.
+  CarriedOperations theirs = unpack_operations(packed).value_or(CarriedOperations{their_last});
+  if (MUTANT(merge_keeps_the_lower_floor)) theirs = {};
+  floor = merge_operations(operations, floor, std::move(theirs), limits.operation_records_max);
+  last = std::max({last, their_last, operations.size() > 0 ? operations.newest_stamp() : floor});
+  // The records have a new order, so the next collect() replaces all their rows.
+  for (const Watermark highest : std::exchange(operations_rows, {})) {
+    make_operations_row(descriptor.id, highest, row);
+    split_rows.remove(row);
+  }
+  unsaved_operations = operations.size();
 }
 
 // Rows keep their log indexes. This engine may have held the same rows before, and a lower index would sort behind

@@ -9,6 +9,7 @@
 #include "kahuna/partition/transactions.h"
 #include "runtime/check.h"
 #include "runtime/probe.h"
+#include "sim/cluster/retry_checker.h"
 #include "sim/etcd/workload.h"
 
 namespace kahuna::sim {
@@ -68,6 +69,7 @@ class Cluster::Watcher final : public node::Observer {
       cluster_.report("log-time", *violation);
     cluster_.deadlines_.applied(group, entry.index, state);
     follow_lineage(group, entry, state);
+    if (auto wrong = retries_.on_apply(entry, state)) cluster_.report("lineage", *wrong);
     const Slot& slot = cluster_.slots_[node_];
     if (auto wrong = cluster_.indexes_.on_apply(const_cast<partition::StateMachine&>(state),
                                                 slot.engine->kept().horizon))
@@ -148,6 +150,8 @@ class Cluster::Watcher final : public node::Observer {
   Cluster& cluster_;
   const size_t node_;
   std::vector<bool> seen_;  // by partition
+  RetryChecker retries_{cluster_.options_.operation_records_max,
+                        2 * cluster_.options_.value_bytes_max};
 };
 
 Cluster::Cluster(World& world, ClusterOptions options, WorkloadState& workload)

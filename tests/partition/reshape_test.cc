@@ -6,6 +6,7 @@
 
 #include "kahuna/partition/kinds.h"
 #include "kahuna/partition/middle.h"
+#include "kahuna/partition/operation_merge.h"
 #include "kahuna/partition/rows.h"
 #include "schemas/body.h"
 #include "schemas/keys_generated.h"
@@ -16,11 +17,11 @@ namespace {
 
 class Reshapes : public testing::Test {
  protected:
-  static Result<Reply> offer(StateMachine& state, const Command& command, uint64_t now = 0) {
+  Result<Reply> offer(StateMachine& state, const Command& command, uint64_t now = 0) {
     return state.apply({.index = std::max(state.applied().index, raft::kFoundingBase.index).next(),
                         .term = Term(2),
                         .kind = raft::EntryKind::kCommand,
-                        .level = kReshapeLevel,
+                        .level = level_,
                         .payload = encode(command, LogTime(now))});
   }
   Reply run(StateMachine& state, const Command& command, uint64_t now = 0) {
@@ -57,6 +58,7 @@ class Reshapes : public testing::Test {
   StateMachine& left() { return store_.machine(); }
 
   TestReplica store_;
+  SemanticLevel level_ = kReshapeLevel;
 };
 
 TEST_F(Reshapes, SplitGivesTheChildItsKeysAndAllReplies) {
@@ -105,6 +107,51 @@ TEST_F(Reshapes, MergeBringsHistoryAndTheTimeThatIsLeft) {
   EXPECT_EQ(left().history("b/m", Revision(0), 1).value().at(0).record.value, "first");
   EXPECT_EQ(run(left(), set_command("b/m", "second", 2)).outcome, Outcome::kTooOld);
   EXPECT_EQ(reopened(1).digest().value(), left().digest().value());
+}
+
+TEST_F(Reshapes, ChainsOfSplitsAndMergesKeepAllReplies) {
+  level_ = kMergedOperationsLevel;
+  std::vector<std::pair<Command, Reply>> done;
+  const auto write = [&](StateMachine& state, const std::string& key) {
+    const Command command = set_command(key, "v", done.size() + 1);
+    done.emplace_back(command, run(state, command));
+    EXPECT_EQ(done.back().second.outcome, Outcome::kDone) << "an unused id is not too old";
+  };
+  for (uint64_t child = 2; child < 5; ++child) {
+    StateMachine right = split_at("b/m", child);
+    for (int i = 0; i < 3; ++i) {  // both sides draw the same stamps
+      write(left(), "b/a");
+      write(right, "b/z");
+    }
+    merge(right, freeze(right));
+    EXPECT_EQ(left().operation_records(), done.size());
+    EXPECT_EQ(reopened(1).digest().value(), left().digest().value());
+  }
+  for (const auto& [command, first] : done) {
+    const Reply again = run(left(), command);
+    EXPECT_TRUE(again.replayed);
+    EXPECT_EQ(std::tie(again.revision, again.version), std::tie(first.revision, first.version));
+  }
+}
+
+RC_GTEST_PROP(MergedOperations, AreRememberedOrBelowTheFloor, ()) {
+  std::array<OperationTable, 2> sides;
+  std::vector<OperationRow> all;
+  for (OperationTable& side : sides)
+    for (uint64_t stamp = 1; stamp < 30; stamp += *rc::gen::inRange<uint64_t>(1, 5)) {
+      all.push_back({*rc::gen::arbitrary<uint64_t>(), all.size(), Watermark(stamp),
+                     {.outcome = Outcome::kNotSet, .body = std::string(stamp, 'x')}});
+      side.append(all.back());
+    }
+  const std::string packed = pack_operations(sides[1], {}, *rc::gen::inRange<size_t>(0, 2000));
+  const size_t records_max = *rc::gen::inRange<size_t>(1, 70);
+  const Watermark floor =
+      merge_operations(sides[0], {}, unpack_operations(packed).value(), records_max);
+  RC_ASSERT(sides[0].size() <= records_max);
+  for (const OperationRow& row : all)
+    if (row.stamp > floor)
+      RC_ASSERT(sides[0].find(row.client, row.sequence).value().body == row.reply.body);
+  RC_ASSERT(!unpack_operations(packed.substr(0, packed.size() - 1)));
 }
 
 TEST_F(Reshapes, MergeIsRememberedThroughLaterSplits) {

@@ -109,7 +109,7 @@ void Router::on_response(uint64_t number, Response&& response) {
     const auto half = static_cast<uint64_t>(pending.backoff.next().nanos() / 2);
     const Time again =
         host_.clock->now() + Duration::nanos(static_cast<int64_t>(half + random_.below(half + 1)));
-    // A merge makes all operations in flight too old. One that has never run may take a new start watermark.
+    // An operation that is too old and has never run may take a new start watermark.
     // The id of an `own` request belongs to a client or a transaction, and others may have sent it.
     const bool is_reborn = code == ErrorCode::kTooOld && !pending.in_doubt &&
                            !pending.request.again && !pending.request.own;

@@ -1,0 +1,45 @@
+#include "sim/cluster/retry_checker.h"
+
+#include <fmt/core.h>
+
+#include <algorithm>
+#include <utility>
+
+#include "kahuna/partition/command.h"
+#include "kahuna/partition/operation_merge.h"
+#include "kahuna/partition/reshape_tables.h"
+#include "runtime/probe.h"
+
+namespace kahuna::sim {
+
+std::optional<std::string> RetryChecker::on_apply(const raft::Entry& entry,
+                                                  const partition::StateMachine& state) {
+  const PartitionId id = state.descriptor().id;
+  const Applied before = std::exchange(applied_[id], {entry.index, state.floor()});
+  if (!state.reshaped() || state.reshaped()->is_split || before.index.next() != entry.index)
+    return std::nullopt;
+  const std::string_view bytes = partition::read_command(entry.payload.view(), entry.level)->body;
+  const auto body = Body<reshape::Reshape>::read(bytes);
+  const reshape::Content& content = *(*body)->content();
+  const partition::StateRow right = *partition::read_state_value(view_of(content.state()));
+  if (std::min(right.level, state.level()) < partition::kMergedOperationsLevel) return std::nullopt;
+  SOMETIMES(sim_checks_the_operations_of_a_merge);
+
+  constexpr size_t kRecordBytesMax = 512;
+  // Two records with one stamp leave together.
+  const bool is_full = state.operation_records() + 1 >= records_max_ ||
+                       bytes.size() + kRecordBytesMax > body_bytes_max_;
+  if (!is_full && state.floor() != std::max(before.floor, right.floor))
+    return fmt::format(
+        "partition {}: a merge refuses ids below {}, but its sides did so below {} and {}",
+        id.value(), state.floor().value(), before.floor.value(), right.floor.value());
+  const auto carried = partition::unpack_operations(view_of(content.operations()));
+  if (!carried) return std::nullopt;
+  for (const partition::OperationRow& row : carried->records)
+    if (row.stamp > state.floor() && !state.executed({row.client, row.sequence}))
+      return fmt::format("partition {}: a merge has lost the reply with the stamp {}", id.value(),
+                         row.stamp.value());
+  return std::nullopt;
+}
+
+}  // namespace kahuna::sim
