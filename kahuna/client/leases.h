@@ -30,7 +30,7 @@ void revoke_lease(Client& client, uint64_t id, std::optional<Duration> timeout,
 
 struct LeaseInfo {
   Duration granted, left;
-  std::vector<std::string> keys;  // that were put under it; up to 1000
+  std::vector<std::string> keys;  // that belong to it; up to 1000
   bool more = false;
 };
 void show_lease(Client& client, uint64_t id, std::optional<Duration> timeout,

@@ -6,6 +6,7 @@
 #include "kahuna/partition/commands/commands.h"
 #include "kahuna/partition/dump.h"
 #include "kahuna/partition/keyspaces.h"
+#include "kahuna/partition/lease.h"
 #include "kahuna/partition/lock.h"
 #include "kahuna/partition/position.h"
 #include "kahuna/partition/redis_keys.h"
@@ -182,6 +183,22 @@ constexpr std::array kKinds{
          .read = read_lease,
          .is_durable = true,
          .names_a_lease = true},
+    Kind{.number = kind_of(RequestKind::LeaseDetach),
+         .name = "lease-detach",
+         .permission = Permission::kAdmin,
+         .level = kDetachLevel,
+         .validate = validate_detach,
+         .apply = apply_detach,
+         .prefetch = prefetch_lease,
+         .is_durable = true,
+         .names_a_lease = true},
+    Kind{.number = kind_of(RequestKind::LeaseClose),
+         .name = "lease-close",
+         .permission = Permission::kAdmin,
+         .level = kDetachLevel,
+         .validate = validate_drop,
+         .apply = apply_close,
+         .is_durable = true},
     Kind{.number = kLeaseDrop,
          .name = "lease-drop",
          .permission = Permission::kAdmin,

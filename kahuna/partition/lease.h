@@ -6,7 +6,11 @@
 //      (kahuna/node/services/leases.h). The key's partition records the drop as an operation of the
 //      lease, and refuses any later write under the lease;
 //   J3 a write names its attachment's stamp, and the drop has a higher one. Once the drop's record
-//      is evicted, the floor is above the attachment, so the write is still refused.
+//      is evicted, the floor is above the attachment, so the write is still refused;
+//   J4 a key that has left a living lease is detached in three steps (node/services/lease_keys.h).
+//      The lease retires the key's place, so a later attachment gets a new one. The key's partition
+//      closes the place, and refuses later writes with it as in J2 and J3. The lease then removes
+//      the attachment, unless the key belonged to it at that moment or has a new place.
 #pragma once
 
 #include <cstdint>
@@ -22,6 +26,11 @@ namespace kahuna::partition {
 inline constexpr uint8_t kLeaseType = 1;  // of a record (record.h)
 inline constexpr LogTime kLeaseEnded{1};  // the deadline of a lease whose keys await the drop
 inline constexpr size_t kLeaseKeysMax = 100'000;
+inline constexpr size_t kShownKeysMax = 1'000, kShownBytesMax = size_t{256} << 10;  // of a page
+
+inline constexpr SemanticLevel kDetachLevel{9};
+// The id of the operation that closes a place is the lease, and the place with this bit.
+inline constexpr uint64_t kClosedPlace = uint64_t{1} << 62;
 
 struct LeaseTerms {
   uint64_t ttl_ms = 0, keys = 0;

@@ -24,12 +24,17 @@ struct UsageQuery {
     kGroups,
     kLeases,
     // One row for each prefix, for the whole partition (prefix_sizes.h). No rows: it is still counting.
-    kPrefixes
+    kPrefixes,
+    // As kLeases, but a page counts its own keys that name a lease, not the lease's attachments.
+    // Only the row from the lease's own page has its times. Needs kDetachLevel (lease.h).
+    kLeasedKeys
   };
   What what = What::kGroups;
   std::string from = {}, to = {};  // positions; `to` empty: no bound
   std::vector<std::string> prefixes = {};
   std::string after = {};  // kGroups: only later keys get rows of their own
+
+  bool lists_leases() const { return what == What::kLeases || what == What::kLeasedKeys; }
 };
 
 struct UsageRow {

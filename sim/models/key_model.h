@@ -78,7 +78,6 @@ class KeyModel {
   struct Lease {
     bool alive = true;
     ModelTest::Deadline deadline;
-    std::set<std::string> attached;
   };
   struct Put {
     std::string value;

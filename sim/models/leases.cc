@@ -74,7 +74,6 @@ void KeyModel::put_under_lease() {
   if (!reply && lease.alive && test_.limits().drops_operation_records) return test_.abandon();
   test_.expect_equal(reply.has_value(), lease.alive, "whether a lease takes a put");
   if (!reply) return;
-  lease.attached.insert(name);
   test_.expect_equal(reply->done, holds, "whether a put takes effect");
   if (!holds) return expect_unchanged(keys_.at(name), *reply);
   note_put(name, {value, std::nullopt, id, reply->version, reply->revision.value()});
@@ -87,8 +86,10 @@ void KeyModel::show_lease() {
   if (!info) return;
   test_.expect_equal(info->granted.millis(), lease.deadline.ttl.millis(), "the time of a lease");
   test_.expect_left(info->left, lease.deadline);
-  test_.expect(!info->more && std::ranges::equal(info->keys, lease.attached),
-               "a lease shows the keys that were put under it");
+  std::vector<std::string> own;
+  for (const auto& [name, key] : keys_)
+    if (key.lease == id) own.push_back(name);
+  test_.expect(!info->more && info->keys == own, "a lease shows the keys that belong to it");
 }
 
 void KeyModel::end_lease() {

@@ -60,7 +60,7 @@ TEST_F(SharedKeys, GoWithTheirLease) {
   expect({"put", "leased/1", "v", "--lease", lease}, "revision 0\n");
   expect({"put", "leased/2", "v", "--lease", lease}, "revision 0\n");
   expect({"put", "leased/2", "mine"}, "revision 1\n");
-  EXPECT_EQ(json({"lease", "show", lease})["keys"].items.size(), 2u);
+  EXPECT_EQ(json({"lease", "show", lease})["keys"].items.size(), 1u);
   expect({"lease", "revoke", lease}, "");
   EXPECT_TRUE(await_gone("leased/1"));
   expect({"get", "leased/2"}, "mine\n");

@@ -117,6 +117,8 @@ class Reports(WithClients):
         self.assertEqual(self.json("lease", "list"), {"leases": []})
         used, idle, revoked = (self.json("lease", "grant", ttl)["lease"] for ttl in ("1h", "2h", "3h"))
         self.done("put", "leased", "1", "--lease", used)
+        self.done("put", "gone", "1", "--lease", used)
+        self.done("delete", "gone")
         self.done("lease", "revoke", revoked)
         leases = self.json("lease", "list")["leases"]
         self.assertEqual({each["lease"]: (each["ttl_ms"], each["keys"]) for each in leases}, {used: (3_600_000, 1), idle: (7_200_000, 0)})

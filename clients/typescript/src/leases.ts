@@ -19,7 +19,7 @@ export interface LeaseInfo {
   grantedMs: number;
   /** The time that is left unless it is renewed. */
   ttlMs: number;
-  /** All that were put under it, also those that were written again since. */
+  /** The keys that belong to it now. */
   keys: string[];
 }
 

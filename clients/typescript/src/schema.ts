@@ -419,34 +419,44 @@ export const Grant = new Table<Grant>([
 
 export interface Attach {
   key: Buffer;
+  waitsAt: bigint;
 }
 export const Attach = new Table<Attach>([
   ['key', 0, 'bytes', EMPTY],
+  ['waitsAt', 1, 'Q', 0n],
 ]);
 
 export interface Attached {
   place: bigint;
   stamp: bigint;
+  keys: bigint;
 }
 export const Attached = new Table<Attached>([
   ['place', 0, 'Q', 0n],
   ['stamp', 1, 'Q', 0n],
+  ['keys', 2, 'Q', 0n],
 ]);
 
 export interface Show {
   from: Buffer;
+  attachments: boolean;
 }
 export const Show = new Table<Show>([
   ['from', 0, 'bytes', EMPTY],
+  ['attachments', 1, '?', false],
 ]);
 
 export interface LeaseKey {
   bytes: Buffer;
   place: bigint;
+  version: bigint;
+  belongs: boolean;
 }
 export const LeaseKey = new Table<LeaseKey>([
   ['bytes', 0, 'bytes', EMPTY],
   ['place', 1, 'Q', 0n],
+  ['version', 2, 'Q', 0n],
+  ['belongs', 3, '?', false],
 ]);
 
 export interface Shown {

@@ -51,7 +51,7 @@ void authorize_lease(Admitted its, access::Right right, std::string_view from = 
   show.command.kind = partition::kLeaseShow;
   show.command.key = its.request.command.key;
   show.command.body = make_body(
-      [&](auto& builder) { return leases::CreateShow(builder, bytes_in(builder, from)); });
+      [&](auto& builder) { return leases::CreateShow(builder, bytes_in(builder, from), true); });
   show.timeout = its.request.timeout;
   Service& service = its.service;
   service.ask(std::move(show), [its = std::move(its), right](Response&& response) mutable {

@@ -7,6 +7,7 @@
 #include "kahuna/node/operations/quota_monitor.h"
 #include "kahuna/node/services/activity_report.h"
 #include "kahuna/partition/keyspaces.h"
+#include "kahuna/partition/lease.h"
 #include "kahuna/partition/redis_keys.h"
 #include "kahuna/placement/survey.h"
 #include "kahuna/text/reader.h"
@@ -72,18 +73,26 @@ Result<std::string> sizes(Suspend s, const UsageWalk& walk, const text::Reader& 
 }
 
 Result<std::string> leases(Suspend s, const UsageWalk& walk, const text::Reader& parameters) {
-  ASSIGN_OR_RETURN(const auto rows, walk.rows(s, {.what = partition::UsageQuery::What::kLeases,
-                                                  .after = parameters.text("after")}));
+  using What = partition::UsageQuery::What;
+  partition::UsageQuery query{
+      .what = walk.service.level() >= partition::kDetachLevel ? What::kLeasedKeys : What::kLeases,
+      .after = parameters.text("after")};
+  std::vector<UsageRow> rows;
+  bool has_more = true;
+  while (has_more && rows.empty()) {
+    ASSIGN_OR_RETURN(rows, walk.rows(s, query));
+    has_more = rows.size() == UsageWalk::kRowsMax;
+    if (has_more) query.after = rows.back().name;
+    // Keys name a lease for a moment after its end.
+    std::erase_if(rows, [](const UsageRow& row) { return row.granted_ms == 0; });
+  }
   std::vector<std::string> list;
   for (const UsageRow& row : rows) {
     text::Object out;
     out.text("lease", row.name).number("ttl_ms", row.granted_ms).number("left_ms", row.left_ms);
     list.push_back(out.number("keys", row.keys).take());
   }
-  return text::Object()
-      .list("leases", std::move(list))
-      .truth("more", rows.size() == UsageWalk::kRowsMax)
-      .take();
+  return text::Object().list("leases", std::move(list)).truth("more", has_more).take();
 }
 
 Result<std::string> partitions(Suspend s, const UsageWalk& walk) {

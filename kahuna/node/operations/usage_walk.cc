@@ -45,8 +45,10 @@ class RowSums {
   void add(UsageRow row) {
     Rows& rows = rows_[row.kind];
     const auto [sum, is_new] = rows.try_emplace(row.name, row);
-    if (!is_new) sum->second.keys += row.keys;
-    if (!is_new) sum->second.bytes += row.bytes;
+    if (!is_new)
+      for (const auto field :
+           {&UsageRow::keys, &UsageRow::bytes, &UsageRow::granted_ms, &UsageRow::left_ms})
+        sum->second.*field += row.*field;
     const size_t most =
         row.kind == UsageRow::Kind::kKey ? partition::kUsageKeysMax : UsageWalk::kRowsMax;
     if (row.kind != UsageRow::Kind::kPrefix && rows.size() > most)

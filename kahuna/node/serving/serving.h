@@ -10,6 +10,7 @@
 #include "kahuna/node/routing/router.h"
 #include "kahuna/node/scripting/scripts.h"
 #include "kahuna/node/services/blocks.h"
+#include "kahuna/node/services/lease_keys.h"
 #include "kahuna/node/services/leases.h"
 #include "kahuna/node/services/listing.h"
 #include "kahuna/node/services/lock_queues.h"
@@ -80,6 +81,7 @@ class Serving {
 
   Listing listing_;
   Leases leases_;
+  LeaseKeys lease_keys_;
   LockQueues lock_queues_;
   Blocks blocks_;
   TxnService transactions_;

@@ -1,5 +1,6 @@
 // Leases (partition/lease.h).
 #include <algorithm>
+#include <tuple>
 
 #include "kahuna/partition/change.h"
 #include "kahuna/partition/commands/commands.h"
@@ -13,9 +14,8 @@ namespace kahuna::partition {
 namespace {
 
 constexpr uint64_t kTtlMsMin = 1'000;
-constexpr size_t kKeysShown = 1'000, kShownBytes = 256 * 1024;  // whichever comes first
 
-// The value of a lease's record. That of an attachment is the key's place.
+// The value of a lease's record.
 struct Lease {
   uint64_t ttl_ms = 0;
   uint64_t keys = 0;        // attached
@@ -32,6 +32,19 @@ T read(std::string_view bytes) {
   T value{};
   if (bytes.size() == sizeof value) bytes.copy(reinterpret_cast<char*>(&value), sizeof value);
   return value;
+}
+
+// The value of an attachment. It ends after `place` unless a place is retired (J4).
+struct Places {
+  uint64_t place = 0;    // for new writes; 0: the next attachment draws one
+  uint64_t retired = 0;  // writes with it may still arrive
+};
+Places places_in(std::string_view value) {
+  return value.size() == sizeof(Places) ? read<Places>(value) : Places{read<uint64_t>(value)};
+}
+void put_places(Change& change, std::string_view position, const Head& found, Places places) {
+  change.put_copy(position, found, places.retired != 0 ? bytes_of(places) : bytes_of(places.place),
+                  {.type = kLeaseType});
 }
 
 bool is_ended(const Head& lease) {
@@ -138,20 +151,65 @@ Result<Reply> apply_attach(const CommandView& command, Change& change) {
   const std::string position = attachment_position(command.key, view_of((*body)->key()));
   const Head lease_head = *found;
   ASSIGN_OR_RETURN(const Head* before, change.newest(position));
-  uint64_t place = before->alive ? read<uint64_t>(before->value) : 0;
-  if (place == 0) {
+  Places places = before->alive ? places_in(before->value) : Places();
+  const bool is_swept = change.level() >= kDetachLevel, is_new = places.place == 0;
+  if (!before->alive) {
+    if (const uint64_t full = (*body)->waits_at(); is_swept && full > 0 && lease.keys >= full)
+      return Reply{.outcome = Outcome::kWaits};
     if (lease.keys == kLeaseKeysMax)
       return unfit("a lease has 100,000 keys at most; grant another");
-    place = lease.next_place++;
     ++lease.keys;
-    change.put_copy(position, *before, bytes_of(place), {.type = kLeaseType});
+  }
+  if (is_new) {
+    places.place = lease.next_place++;
+    put_places(change, position, *before, places);
     change.put_copy(lease_position(command.key), lease_head, bytes_of(lease), fields);
   }
   return Reply{.outcome = Outcome::kDone,
                .version = change.version(),
                .body = make_body([&](auto& builder) {
-                 return leases::CreateAttached(builder, place, change.stamp().value());
+                 return leases::CreateAttached(builder, places.place, change.stamp().value(),
+                                               is_swept && is_new ? lease.keys : 0);
                })};
+}
+
+Result<> validate_detach(const CommandView& command) {
+  return validate_body<leases::Detach>(command);
+}
+
+// J4. Each step names its place, so a late or repeated one changes nothing.
+Result<Reply> apply_detach(const CommandView& command, Change& change) {
+  ASSIGN_OR_RETURN(const Head* found, live_lease(command, change));
+  if (!found) return no_lease();
+  const Head lease_head = *found;
+  Lease lease = read<Lease>(found->value);
+  const auto body = Body<leases::Detach>::read(command.body);
+  for (const leases::Key* key : all((*body)->keys())) {
+    const std::string position = attachment_position(command.key, view_of(key->bytes()));
+    ASSIGN_OR_RETURN(const Head* attached, change.newest(position));
+    if (!attached->alive) continue;
+    const auto [place, retired] = places_in(attached->value);
+    if (!(*body)->is_closed()) {
+      if (place == key->place() && retired == 0) put_places(change, position, *attached, {0, place});
+    } else if (retired == key->place() && (place != 0 || key->belongs())) {
+      SOMETIMES(key_returns_to_its_lease);
+      put_places(change, position, *attached, {place != 0 ? place : lease.next_place++});
+    } else if (retired == key->place()) {
+      SOMETIMES(key_is_detached);
+      change.remove(position, *attached, /*expired=*/true);
+      --lease.keys;
+    }
+  }
+  change.put_copy(lease_position(command.key), lease_head, bytes_of(lease), lease_head.fields);
+  return Reply{.outcome = Outcome::kDone, .version = change.version()};
+}
+
+// J4. The record of this operation closes the place.
+Result<Reply> apply_close(const CommandView& command, Change& change) {
+  ASSIGN_OR_RETURN(const Head* found, change.newest(change.position()));
+  const uint64_t lease = (*Body<leases::Drop>::read(command.body))->lease();
+  const bool belongs = found->alive && found->fields.lease == lease;
+  return Reply{.outcome = belongs ? Outcome::kNotSet : Outcome::kDone, .version = change.version()};
 }
 
 LeaseTerms terms_of_lease(std::string_view value) {
@@ -166,34 +224,40 @@ Result<Answer> read_lease(StateMachine& state, const Query& query) {
   Answer answer;
   ASSIGN_OR_RETURN(const auto found, state.record_at(lease_position(query.key)));
   if (!found) return answer;
-  std::vector<std::pair<std::string, uint64_t>> keys;
+  std::vector<std::tuple<std::string, Places, Timestamp>> keys;
   std::string next;
   size_t bytes = 0;
   RETURN_IF_ERROR(state.visit(attachments(query.key, view_of((*body)->from())),
                               [&](std::string_view position, const Record& record) {
                                 std::string key = attached_key(query.key, position);
                                 bytes += key.size();
-                                if (keys.size() == kKeysShown || bytes > kShownBytes) {
+                                if (keys.size() == kShownKeysMax || bytes > kShownBytesMax) {
                                   next = std::move(key);
                                   return false;
                                 }
-                                keys.emplace_back(std::move(key), read<uint64_t>(record.value));
+                                keys.emplace_back(std::move(key), places_in(record.value),
+                                                  record.version);
                                 return true;
                               }));
   const LogTime deadline = found->fields.deadline;
+  const bool ended = deadline == kLeaseEnded;
   answer.body = make_body([&](auto& builder) {
     const auto bytes = [&](std::string_view text) {
       return builder.CreateVector(reinterpret_cast<const uint8_t*>(text.data()), text.size());
     };
     std::vector<flatbuffers::Offset<leases::Key>> all;
-    for (const auto& [key, place] : keys) {
+    for (const auto& [key, places, version] : keys) {
       const auto its = bytes(key);
-      all.push_back(leases::CreateKey(builder, its, place));
+      // A sweep closes the retired place first. The end of the lease must refuse writes with both.
+      for (const uint64_t place : {places.retired, places.place}) {
+        if (place == 0) continue;
+        all.push_back(leases::CreateKey(builder, its, place, version.value()));
+        if (!ended) break;
+      }
     }
     const auto list = builder.CreateVector(all);
     flatbuffers::Offset<flatbuffers::Vector<uint8_t>> rest;
     if (!next.empty()) rest = bytes(next);
-    const bool ended = deadline == kLeaseEnded;
     return leases::CreateShown(builder, read<Lease>(found->value).ttl_ms,
                                ended ? 0 : time_left(deadline, query.now), ended, list, rest);
   });

@@ -44,7 +44,9 @@ class UsageRows {
 
   void add(std::string_view position, const Head& head) {
     if (head.fields.type == kLeaseType) return add_lease(position, head);
-    if (query_.what == UsageQuery::What::kLeases) return;
+    if (query_.what == UsageQuery::What::kLeasedKeys && head.fields.lease != 0)
+      ++row(Kind::kLease, lease_name(head.fields.lease)).keys;
+    if (query_.lists_leases()) return;
     const std::string whole = key_of(position);
     const std::string_view owner = owner_of_page(whole);
     const std::string_view name = owner.empty() ? whole : owner;
@@ -113,10 +115,10 @@ class UsageRows {
   void add_lease(std::string_view position, const Head& head) {
     const std::optional<std::string> name = lease_at(position);
     if (!name || head.fields.deadline == kLeaseEnded) return;
-    if (query_.what == UsageQuery::What::kLeases) {
+    if (query_.lists_leases()) {
       const LeaseTerms terms = terms_of_lease(head.value);
       UsageRow& its = row(Kind::kLease, *name);
-      its.keys = terms.keys;
+      if (query_.what == UsageQuery::What::kLeases) its.keys = terms.keys;
       its.granted_ms = terms.ttl_ms;
       its.left_ms = time_left(head.fields.deadline, now_);
     } else if (prefix_.empty()) {
@@ -148,8 +150,7 @@ Result<UsagePage> walk_usage(engine::Engine& engine, const HeadCache& heads, std
     if (head.alive) rows.add(position, head);
     return true;
   };
-  const RecordScan scan{.range = {query.from, end},
-                        .skips_pages = query.what == UsageQuery::What::kLeases};
+  const RecordScan scan{.range = {query.from, end}, .skips_pages = query.lists_leases()};
   RETURN_IF_ERROR(visit_records(engine, heads, scan, take));
   page.rows = rows.take();
   return page;
@@ -191,7 +192,7 @@ std::optional<UsageQuery> decode_usage_query(std::string_view body) {
       return std::nullopt;
     query.prefixes.push_back(text_of(prefix->bytes()));
   }
-  const bool is_sound = query.what <= UsageQuery::What::kPrefixes &&
+  const bool is_sound = query.what <= UsageQuery::What::kLeasedKeys &&
                         query.from >= user_positions() && query.from.size() <= 8 * kKeyBytesMax &&
                         (query.to.empty() || query.from < query.to);
   return is_sound ? std::optional(std::move(query)) : std::nullopt;

@@ -1755,7 +1755,7 @@ type GetLeaseResponse struct {
 	GrantedTtlMs int64                  `protobuf:"varint,1,opt,name=granted_ttl_ms,json=grantedTtlMs,proto3" json:"granted_ttl_ms,omitempty"`
 	// What is left.
 	TtlMs int64 `protobuf:"varint,2,opt,name=ttl_ms,json=ttlMs,proto3" json:"ttl_ms,omitempty"`
-	// The first 1,000 keys that were put under it. Some may have been deleted or replaced since.
+	// The first 1,000 keys that belong to it.
 	Keys          []string `protobuf:"bytes,3,rep,name=keys,proto3" json:"keys,omitempty"`
 	HasMoreKeys   bool     `protobuf:"varint,4,opt,name=has_more_keys,json=hasMoreKeys,proto3" json:"has_more_keys,omitempty"`
 	Watermark     int64    `protobuf:"varint,15,opt,name=watermark,proto3" json:"watermark,omitempty"`

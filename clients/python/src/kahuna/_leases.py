@@ -61,7 +61,7 @@ class LeaseInfo:
     ttl: float
     """The seconds that are left unless it is renewed."""
     keys: tuple[str, ...]
-    """All that were put under it, also those that were written again since."""
+    """The keys that belong to it now."""
 
 
 def _key_of(lease: HasId | str) -> bytes:

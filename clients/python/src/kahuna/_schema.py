@@ -450,8 +450,10 @@ class Grant(Table):
 @dataclass
 class Attach(Table):
     key: bytes = b""
+    waits_at: int = 0
     LAYOUT = (
         ("key", 0, "bytes"),
+        ("waits_at", 1, "Q"),
     )
 
 
@@ -459,17 +461,21 @@ class Attach(Table):
 class Attached(Table):
     place: int = 0
     stamp: int = 0
+    keys: int = 0
     LAYOUT = (
         ("place", 0, "Q"),
         ("stamp", 1, "Q"),
+        ("keys", 2, "Q"),
     )
 
 
 @dataclass
 class Show(Table):
     from_: bytes = b""
+    attachments: bool = False
     LAYOUT = (
         ("from_", 0, "bytes"),
+        ("attachments", 1, "?"),
     )
 
 
@@ -477,9 +483,13 @@ class Show(Table):
 class LeaseKey(Table):
     bytes: bytes = b""
     place: int = 0
+    version: int = 0
+    belongs: bool = False
     LAYOUT = (
         ("bytes", 0, "bytes"),
         ("place", 1, "Q"),
+        ("version", 2, "Q"),
+        ("belongs", 3, "?"),
     )
 
 
