@@ -13,6 +13,7 @@ namespace kahuna::partition {
 Derived::Derived(engine::Engine& engine, const Descriptor& descriptor, const Limits& limits)
     : names(engine, descriptor, limits.index_step),
       counts(limits.index_step),
+      tombstones(std::min(limits.index_step, Gaps::kDeadMin)),
       engine_(engine),
       descriptor_(descriptor),
       split_deadlines_(4 * limits.index_step) {}
@@ -46,6 +47,7 @@ Result<> Derived::load(Index applied, Timestamp version) {
         hash64(as_bytes(make_number_value(applied.value())), descriptor_.id.value());
     counts.append(descriptor_.start, !has_records);
   }
+  counts.assume_deletions(version);
   RETURN_IF_ERROR(drop_rows_of_older_programs());
   saving_ = saved_ = now_;
   return {};
@@ -111,6 +113,8 @@ void Derived::absorb(const Descriptor& right, Timestamp version) {
   names.raise_floor(version);
   if (names.trust.end.empty() || names.trust.end > right.start) names.trust.end = right.start;
   counts.append(right.start, /*is_empty=*/true);
+  counts.assume_deletions(version);
+  tombstones.clear();
 }
 
 void Derived::on_write(std::string_view position, const Head& before, const Head& after,
@@ -121,6 +125,7 @@ void Derived::on_write(std::string_view position, const Head& before, const Head
     names.on_write(position, before, after, now);
     counts.on_write(position, before, after);
   }
+  if (after.alive && !before.alive) tombstones.cut(position);
   const LogTime was = before.fields.deadline, is = after.fields.deadline;
   if (was != is && !MUTANT(deadlines_not_saved)) deadlines_.note(position, was, is);
 }

@@ -1,8 +1,8 @@
 // Indexes derived from a partition's records: names (names.h), counts (key_counts.h) and deadlines. Writes maintain
 // them, and each node makes its own. After an upgrade or a snapshot, an incremental walk rebuilds them.
 //
-//   V1 only listings, counts and the schedule of expiry depend on them. A listing or a count is not answered before
-//      its index is complete;
+//   V1 listings, counts and the schedule of expiry depend on them. A listing or a count is not answered before
+//      its index is complete. Validations only skip rows by them (tombstones.h);
 //   V2 a split keeps names and counts. Each half gets the earliest deadlines at once, and a walk finds the others;
 //   V3 the progress row names the entry at which it was saved. An older program does not maintain these indexes, so
 //      another applied mark makes them void.
@@ -50,6 +50,7 @@ class Derived {
 
   Names names;
   KeyCounts counts;
+  Gaps tombstones;  // among the records, without pages (tombstones.h)
 
  private:
   // The records whose deadline changed since the last collect(), in order of first change.

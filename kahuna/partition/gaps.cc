@@ -9,13 +9,14 @@ static void set_behind(std::string& bound, std::string_view row) {
 }
 
 void Gaps::note(const Run& gap, std::string_view end) {
-  if (gap.dead < kDeadMin || gap.start >= end) return;
+  if (gap.dead < dead_min_ || gap.start >= end) return;
   if (gaps_.size() == kGapsMax) clear();
   Run joined = gap;
   std::string joined_end(end);
   for (auto at = gaps_.upper_bound(gap.start); at != gaps_.end() && at->second.start < end;
        at = gaps_.erase(at)) {
     joined.start = std::min(joined.start, at->second.start);
+    joined.newest = std::max(joined.newest, at->second.newest);
     joined_end = std::max(joined_end, at->first);
   }
   gaps_.emplace(std::move(joined_end), std::move(joined));
@@ -36,17 +37,20 @@ void Gaps::end_run(Run& run, std::string_view row) {
   note(run, row);
   set_behind(run.start, row);
   run.dead = 0;
+  run.newest = {};
 }
 
-Result<> Gaps::scan(const PositionRange& range, const Scan& scan) {
+Result<> Gaps::scan(const PositionRange& range, const Scan& scan, Timestamp since) {
   Run run{range.start};
   const auto is_inside = [&](std::string_view bound) {
     return range.end.empty() || bound < range.end;
   };
   for (std::string from = range.start; is_inside(from);) {
-    const auto gap = gaps_.upper_bound(from);
+    auto gap = gaps_.upper_bound(from);
+    while (gap != gaps_.end() && gap->second.newest > since) ++gap;
     if (gap != gaps_.end() && gap->second.start <= from) {
       run.dead += gap->second.dead;
+      run.newest = std::max(run.newest, gap->second.newest);
       from = gap->first;
       continue;
     }

@@ -11,22 +11,26 @@
 
 #include "kahuna/partition/position.h"
 #include "runtime/error.h"
+#include "runtime/ids.h"
 
 namespace kahuna::partition {
 
 class Gaps {
  public:
   static constexpr size_t kDeadMin = 64, kGapsMax = 1024;
+  // A gap has at least so many rows.
+  explicit Gaps(size_t dead_min = kDeadMin) : dead_min_(dead_min) {}
 
   // The dead rows since the last live one.
   struct Run {
     std::string start;
-    size_t dead = 0;  // about
+    size_t dead = 0;        // about
+    Timestamp newest = {};  // no row died later; only scans with `since` need to set it
   };
   // Calls `scan` for each part of the range that lies in no gap, until it returns false. It counts dead rows in the
-  // run, and calls end_run() at each live row.
+  // run, and calls end_run() at each live row. A gap with a row that died after `since` is scanned too.
   using Scan = std::function<Result<bool>(const PositionRange& part, Run& run)>;
-  Result<> scan(const PositionRange& range, const Scan& scan);
+  Result<> scan(const PositionRange& range, const Scan& scan, Timestamp since = kLatest);
   void end_run(Run& run, std::string_view row);
   // A row begins to live there.
   void cut(std::string_view row);
@@ -35,6 +39,7 @@ class Gaps {
  private:
   void note(const Run& gap, std::string_view end);
 
+  size_t dead_min_;
   std::map<std::string, Run, std::less<>> gaps_;  // by their ends; they do not overlap
 };
 

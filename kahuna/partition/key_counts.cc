@@ -63,6 +63,8 @@ void KeyCounts::on_write(std::string_view position, const Head& before, const He
   const int records = int{after.revision.value() >= 0} - int{before.revision.value() >= 0};
   if (keys == 0 && records == 0) return;
   Chunk& chunk = std::prev(chunks_.upper_bound(position))->second;
+  if (!after.alive && !MUTANT(skipped_chunk_hides_a_deletion))
+    chunk.deleted = std::max(chunk.deleted, after.version);
   if (!chunk.is_counted) return;
   if (is_listed(position)) {
     chunk.keys += keys;
@@ -102,6 +104,7 @@ Result<> KeyCounts::refine(engine::Engine& engine, const HeadCache& heads, const
     if (!is_user_key(position)) return (skip_to = behind_its_owner(position)).empty();
     front.records += head.revision.value() >= 0 ? 1 : 0;
     front.keys += head.alive && is_listed(position) ? 1 : 0;
+    if (!head.alive) front.deleted = std::max(front.deleted, head.version);
     if (head.alive) add_to_database(front.databases, position, 1);
     return true;
   };
@@ -114,7 +117,7 @@ Result<> KeyCounts::refine(engine::Engine& engine, const HeadCache& heads, const
     SOMETIMES(chunk_of_counts_is_divided);
     add_all(whole.databases, front.databases, -1);
     chunks_[next] = whole.is_counted ? Chunk{whole.keys - front.keys, whole.records - front.records,
-                                             true, std::move(whole.databases)}
+                                             true, std::move(whole.databases), whole.deleted}
                                      : Chunk();
   }
   has_changed_ = true;
@@ -136,6 +139,30 @@ std::optional<KeyCounts::Sum> KeyCounts::sum(const PositionRange& within,
   return sum;
 }
 
+std::optional<KeyCounts::Deleted> KeyCounts::deleted_from(std::string_view position,
+                                                          const PositionRange& within,
+                                                          Timestamp since, bool descending) const {
+  if (chunks_.empty() || position < chunks_.begin()->first) return std::nullopt;
+  Deleted run;
+  const std::string* bound = nullptr;
+  for (auto it = std::prev(chunks_.upper_bound(position));; descending ? --it : ++it) {
+    const Chunk& chunk = it->second;
+    if (!chunk.is_counted || chunk.keys > 0 || chunk.deleted > since) break;
+    run.records += chunk.records;
+    run.newest = std::max(run.newest, chunk.deleted);
+    const auto edge = descending ? it : std::next(it);
+    bound = edge == chunks_.end() ? &within.end : &edge->first;
+    if (descending ? *bound <= within.start || it == chunks_.begin() : *bound >= within.end) break;
+  }
+  if (!bound) return std::nullopt;
+  run.bound = *bound;
+  return run;
+}
+
+void KeyCounts::assume_deletions(Timestamp version) {
+  for (auto& [start, chunk] : chunks_) chunk.deleted = std::max(chunk.deleted, version);
+}
+
 void KeyCounts::join_small_chunks() {
   for (auto it = chunks_.begin(); std::next(it) != chunks_.end();) {
     Chunk& left = it->second;
@@ -146,6 +173,7 @@ void KeyCounts::join_small_chunks() {
     }
     left.keys += right.keys;
     left.records += right.records;
+    left.deleted = std::max(left.deleted, right.deleted);
     add_all(left.databases, right.databases);
     chunks_.erase(std::next(it));
   }

@@ -48,6 +48,19 @@ class KeyCounts {
   // The first run that lies within the range; nullopt: there is none. An empty end is no bound.
   std::optional<Sum> sum(const PositionRange& within, const std::string& end) const;
 
+  // A run of chunks without a listed key.
+  struct Deleted {
+    std::string bound;  // the position behind it, or its first one if it descends
+    uint64_t records = 0;
+    Timestamp newest;  // none of its tombstones has a higher version
+  };
+  // The run from the chunk of `position` on that has no deletion above `since`; nullopt: there is
+  // none. `within` has the position and an end.
+  std::optional<Deleted> deleted_from(std::string_view position, const PositionRange& within,
+                                      Timestamp since, bool descending) const;
+  // Any chunk may have tombstones up to that version.
+  void assume_deletions(Timestamp version);
+
   // The value of its row, if it has changed since the last call.
   std::optional<std::string> collect();
   // False: the value is malformed.
@@ -59,6 +72,7 @@ class KeyCounts {
     uint64_t records = 0;  // of keys, deleted ones included
     bool is_counted = false;
     std::vector<int64_t> databases = {};
+    Timestamp deleted = {};  // no tombstone has a higher version; not saved
   };
   bool needs_work(const Chunk& chunk) const {
     return !chunk.is_counted || chunk.records > 4 * chunk_records_;

@@ -6,6 +6,7 @@
 
 #include "kahuna/partition/position.h"
 #include "kahuna/partition/rows.h"
+#include "kahuna/partition/tombstones.h"
 #include "runtime/probe.h"
 
 namespace kahuna::partition {
@@ -154,7 +155,13 @@ Result<> fill_page(engine::Engine& engine, const HeadCache& heads, Derived& deri
       if (may_skip && page.dead_run() >= run_max) last = position;
       return last.empty();
     };
-    RETURN_IF_ERROR(visit_records(engine, heads, scan, offer));
+    // The names are quicker than the chunks, unless an old snapshot needs the dead ones.
+    Gaps::Run skipped;
+    const TombstoneSkipper skipper{engine, heads, derived, scan.at};
+    RETURN_IF_ERROR(may_skip && scan.at >= derived.names.floor()
+                        ? visit_records(engine, heads, scan, offer)
+                        : skipper.visit_chunks(scan, offer, skipped));
+    if (skipped.dead > 0) page.pass(0, derived.names.newest_drawn(scan.at));
     if (last.empty()) break;
     SOMETIMES(scan_skips_deleted_keys);
     last.back() = '\2';

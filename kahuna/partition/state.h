@@ -93,10 +93,13 @@ struct StateMachine::State {
   Result<Head> head_at(const std::string& position, Timestamp at, bool caches = true);
   // The engine's newest record at or below `at`. Its value lies in `value`.
   Result<Head> stored_head(std::string_view position, Timestamp at);
+  // The records that a validation counts: live ones, and tombstones above `since`.
+  Result<> visit_counted(const PositionRange& range, Timestamp since, Timestamp at, bool counts_all,
+                         const RecordVisitor& visit);
   Result<bool> is_unchanged(const PositionRange& range, Timestamp since, Timestamp now,
-                            size_t& rows, std::string& next);
+                            size_t& rows, std::string& next, bool counts_all = false);
   Result<uint64_t> sum_of(const PositionRange& range, size_t& rows, Timestamp at = kLatest,
-                          RangeSum sum = {});
+                          RangeSum sum = {}, bool counts_all = false);
   // The reply to a command that has a record, or whose record may be evicted. nullopt: it may run.
   std::optional<Reply> known(const OperationId& id);
   Result<Reply> execute(const CommandView& command, const raft::Entry& entry);

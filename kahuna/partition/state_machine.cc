@@ -19,6 +19,7 @@
 #include "kahuna/partition/rows.h"
 #include "kahuna/partition/scan.h"
 #include "kahuna/partition/state.h"
+#include "kahuna/partition/tombstones.h"
 #include "kahuna/partition/transactions.h"
 #include "runtime/check.h"
 #include "runtime/probe.h"
@@ -109,10 +110,11 @@ class StateMachine::Applying final : public Change {
   }
   Result<bool> is_unchanged(const PositionRange& range, Timestamp at, size_t& rows) override {
     std::string next;
-    return state_.is_unchanged(range, at, kLatest, rows, next);
+    return state_.is_unchanged(range, at, kLatest, rows, next, counts_tombstones());
   }
   Result<uint64_t> sum_of(const PositionRange& range, size_t& rows, bool has_identities) override {
-    return state_.sum_of(range, rows, kLatest, {.has_identities = has_identities});
+    return state_.sum_of(range, rows, kLatest, {.has_identities = has_identities},
+                         counts_tombstones());
   }
   Timestamp purged() const override { return state_.purged; }
   void reschedule_expiry(std::string_view at, const Head& found) override {
@@ -180,6 +182,10 @@ class StateMachine::Applying final : public Change {
   }
 
  private:
+  // An ephemeral store keeps the level of its start, and has no other replica.
+  bool counts_tombstones() const {
+    return state_.level < kLiveRowsLevel && !state_.limits.forgotten_names;
+  }
   // `found` is where `head` goes.
   Revision write(std::string_view at, const Head& found, Head head) {
     const Revision revision = head.revision;

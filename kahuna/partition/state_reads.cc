@@ -7,6 +7,7 @@
 
 #include "kahuna/partition/list.h"
 #include "kahuna/partition/state.h"
+#include "kahuna/partition/tombstones.h"
 #include "runtime/check.h"
 #include "runtime/probe.h"
 
@@ -49,10 +50,20 @@ Result<Head> StateMachine::State::head_at(const std::string& position, Timestamp
   return newest ? *newest : stored_head(position, at);
 }
 
+Result<> StateMachine::State::visit_counted(const PositionRange& range, Timestamp since,
+                                            Timestamp at, bool counts_all,
+                                            const RecordVisitor& visit) {
+  if (counts_all || MUTANT(deleted_keys_count))
+    return visit_records(engine, heads, {.range = range, .at = at, .skips_pages = true}, visit);
+  const TombstoneSkipper skipper{engine, heads, derived, std::min(since, at)};
+  return skipper.visit_since(range, at, visit);
+}
+
 Result<bool> StateMachine::State::is_unchanged(const PositionRange& range, Timestamp since,
-                                               Timestamp now, size_t& rows, std::string& next) {
+                                               Timestamp now, size_t& rows, std::string& next,
+                                               bool counts_all) {
   bool unchanged = true;
-  RETURN_IF_ERROR(visit_records(engine, heads, {.range = range, .at = now, .skips_pages = true},
+  RETURN_IF_ERROR(visit_counted(range, since, now, counts_all,
                                 [&](std::string_view position, const Head& head) {
                                   if (head.revision.value() < 0) return true;
                                   if (rows == 0) {
@@ -67,20 +78,20 @@ Result<bool> StateMachine::State::is_unchanged(const PositionRange& range, Times
 }
 
 Result<uint64_t> StateMachine::State::sum_of(const PositionRange& range, size_t& rows, Timestamp at,
-                                             RangeSum sum) {
+                                             RangeSum sum, bool counts_all) {
   const auto add = [&](std::string_view position, const Head& head) {
     sum.value =
         add_to_sum(sum.value, key_of(position), head.revision.value(),
                    sum.has_identities ? identity_of(head.version, head.fields.deadline) : 0);
   };
-  RETURN_IF_ERROR(visit_records(engine, heads, {.range = range, .at = at, .skips_pages = true},
-                                [&](std::string_view position, const Head& head) {
-                                  if (head.revision.value() < 0) return true;
-                                  if (rows == 0) return false;
-                                  --rows;
-                                  if (head.alive) add(position, head);
-                                  return true;
-                                }));
+  RETURN_IF_ERROR(
+      visit_counted(range, at, at, counts_all, [&](std::string_view position, const Head& head) {
+        if (head.revision.value() < 0) return true;
+        if (rows == 0) return false;
+        --rows;
+        if (head.alive) add(position, head);
+        return true;
+      }));
   return sum.value;
 }
 
@@ -155,13 +166,12 @@ Result<std::vector<ScanItem>> StateMachine::reserved(std::string_view prefix) {
   std::string start = position_of(prefix);
   start.resize(start.size() - 2);  // without the terminator
   std::vector<ScanItem> items;
-  RETURN_IF_ERROR(visit_records(state.engine, state.heads, {.range = {start, state.descriptor.end}},
-                                [&](std::string_view position, const Head& head) {
-                                  if (!position.starts_with(start)) return false;
-                                  if (head.alive)
-                                    items.push_back({key_of(position), state.told(head)});
-                                  return true;
-                                }));
+  const auto take = [&](std::string_view position, const Record& record) {
+    if (!position.starts_with(start)) return false;
+    items.push_back({key_of(position), record});
+    return true;
+  };
+  RETURN_IF_ERROR(visit({start, state.descriptor.end}, take));
   return items;
 }
 

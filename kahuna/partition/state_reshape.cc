@@ -129,9 +129,9 @@ Result<std::string> StateMachine::frozen_content(size_t bytes_max) {
         const auto its_rows = bytes_in(builder, rows.bytes());
         const auto its_state = bytes_in(builder, state.value);
         const auto its_merges = bytes_in(builder, encode_merges(state.merges));
-        content = reshape::CreateContent(builder, its_rows, its_state, its_merges, horizon.value(),
-                                         state.applied.index.value(),
-                                         bytes_in(builder, operations));
+        content =
+            reshape::CreateContent(builder, its_rows, its_state, its_merges, horizon.value(),
+                                   state.applied.index.value(), bytes_in(builder, operations));
       }
       return reshape::CreateReshape(builder, 0, state.merges.frozen_for, 0, 0, false,
                                     range_in(builder, state.descriptor), content);

@@ -64,6 +64,40 @@ std::optional<std::string> compare_indexes(StateMachine& state, const Keys& keys
   return std::nullopt;
 }
 
+// Validates the bucket of `key` as a transaction would, with room for its live keys only. So every
+// run with a deletion crosses the limit of a range.
+std::optional<std::string> compare_validation(StateMachine& state,
+                                              const std::set<std::string>& positions,
+                                              const std::string& key, Timestamp since,
+                                              Timestamp at) {
+  const std::string bucket(partition::space_of(key));
+  const partition::PositionRange range{partition::position_in(bucket, bucket + "/"),
+                                       partition::position_in(bucket, bucket + "0")};
+  if (!state.descriptor().covers(range)) return std::nullopt;
+  size_t live = 0;
+  uint64_t sum = 0;
+  Timestamp newest;
+  for (auto it = positions.lower_bound(range.start); it != positions.end() && *it < range.end;
+       ++it) {
+    const auto seen = state.seen(*it, at);
+    if (!seen) return std::nullopt;
+    newest = std::max(newest, seen->version);
+    live += seen->alive ? 1 : 0;
+    if (seen->alive)
+      sum = partition::add_to_sum(sum, partition::key_of(*it), seen->revision.value());
+  }
+  size_t rows = live + 1;
+  if (const auto found = state.sum_of(range, rows, at); found && (*found != sum || rows != 1))
+    return fmt::format("does not sum up just the {} keys of the bucket {}", live, bucket);
+  for (const Timestamp time : {since, newest, newest ? newest.prev() : newest}) {
+    std::string next;
+    const auto unchanged = state.is_unchanged(range, time, at, rows = live + 1, next);
+    if (unchanged && (*unchanged != (newest <= time) || !next.empty()))
+      return fmt::format("is wrong about changes of the bucket {} since {}", bucket, time.value());
+  }
+  return std::nullopt;
+}
+
 }  // namespace
 
 std::optional<std::string> IndexChecker::on_apply(StateMachine& state, Timestamp horizon) {
@@ -85,7 +119,13 @@ std::optional<std::string> IndexChecker::on_apply(StateMachine& state, Timestamp
   }
   std::ranges::sort(keys);
   SOMETIMES(sim_checks_the_indexes);
-  const auto wrong = compare_indexes(state, keys, at);
+  auto wrong = compare_indexes(state, keys, at);
+  if (!wrong && !positions_.empty()) {
+    constexpr uint64_t kStride = 7919;  // a prime, so that the checks come to all buckets
+    const auto place = static_cast<ptrdiff_t>(checks_ * kStride % positions_.size());
+    wrong = compare_validation(
+        state, positions_, partition::key_of(*std::next(positions_.begin(), place)), earlier, at);
+  }
   if (!wrong) return std::nullopt;
   return fmt::format("partition {} at entry {} and time {}: {}", state.descriptor().id.value(),
                      state.applied().index.value(), at.value(), *wrong);

@@ -11,6 +11,7 @@
 #include "schemas/body.h"
 #include "schemas/keys_generated.h"
 #include "tests/partition/replica.h"
+#include "tests/partition/txn_commands.h"
 
 namespace kahuna::partition {
 namespace {
@@ -22,10 +23,10 @@ class Indexes : public ::testing::Test {
   static constexpr size_t kStep = 16;
 
   // Each write has a version and a second of its own.
-  void run(Command command) {
+  Reply run(Command command) {
     command.operation = {.client = 1, .sequence = ++writes_, .birth = state().last_stamp()};
     command.heard = Timestamp(kTimelineBegins.value() + (2 * writes_));
-    store_.stage(command, LogTime(1000 * writes_), kCurrentSemanticLevel);
+    return store_.stage(command, LogTime(1000 * writes_), kCurrentSemanticLevel);
   }
   Timestamp now() const { return Timestamp(kTimelineBegins.value() + (2 * writes_) + 2); }
   static std::string key(std::string_view prefix, int number) {
@@ -84,6 +85,46 @@ TEST_F(Indexes, OnePagePassesAnyNumberOfDeadKeys) {
   EXPECT_EQ(page.count, 1U);
   EXPECT_EQ(page.cursor, "");
   EXPECT_EQ(state().count(now()).value(), 2U);
+}
+
+TEST_F(Indexes, OneEntryValidatesARangeWithAnyNumberOfDeadKeys) {
+  constexpr int kDone = 5000;
+  fill("jobs/", kDone + 3);
+  remove("jobs/", 0, kDone);
+  store_.write();
+  const auto take = [&](int job, Timestamp at) {
+    const TxnCommit commit{.reads = {bucket_read("jobs", at)}, .writes = {{key("jobs/", job), {}}}};
+    return run(commit_command({}, "jobs/", commit)).outcome;
+  };
+  for (int job = kDone; job < kDone + 3; ++job) {
+    const Timestamp before = now();
+    EXPECT_EQ(take(job, before), Outcome::kDone);
+    EXPECT_EQ(take(job, now()), Outcome::kDone);
+    EXPECT_EQ(take(job, before), Outcome::kNotSet) << "a deletion at the end of a gap";
+    const Timestamp later = now();
+    run({.key = key("jobs/", 2000)});
+    remove("jobs/", 2000, 2001);
+    EXPECT_EQ(take(job, later), Outcome::kNotSet) << "a deletion in the middle of a gap";
+    derive(state());
+    store_.reopen();
+  }
+}
+
+TEST_F(Indexes, ValidationsAndReverseScansReadNoTombstoneInsideALongRun) {
+  fill("jobs/", 1000);
+  remove("jobs/", 1, 999);
+  derive(state());
+  engine::WriteBatch damage;
+  std::string row;
+  make_record_row(position_of(key("jobs/", 500)), now(), Index(1), 0, row);
+  damage.put(row, "malformed");
+  ASSERT_TRUE(store_.engine().write(damage));
+  store_.reopen();
+  ASSERT_FALSE(state().get(key("jobs/", 500)));
+  size_t rows = 3;
+  EXPECT_TRUE(state().sum_of(positions_in_bucket("jobs"), rows));
+  EXPECT_EQ(rows, 1U);
+  EXPECT_EQ(state().scan({.bucket = "jobs", .limit = 5, .descending = true}).value().count, 2U);
 }
 
 TEST_F(Indexes, AnOldSnapshotListsTheKeysThatHaveDiedSince) {

@@ -139,7 +139,9 @@ RC_GTEST_PROP(MergedOperations, AreRememberedOrBelowTheFloor, ()) {
   std::vector<OperationRow> all;
   for (OperationTable& side : sides)
     for (uint64_t stamp = 1; stamp < 30; stamp += *rc::gen::inRange<uint64_t>(1, 5)) {
-      all.push_back({*rc::gen::arbitrary<uint64_t>(), all.size(), Watermark(stamp),
+      all.push_back({*rc::gen::arbitrary<uint64_t>(),
+                     all.size(),
+                     Watermark(stamp),
                      {.outcome = Outcome::kNotSet, .body = std::string(stamp, 'x')}});
       side.append(all.back());
     }

@@ -42,8 +42,8 @@ void Leases::read_page(const std::string& lease) {
   Request request;
   request.command.kind = partition::kLeaseShow;
   request.command.key = lease;
-  request.command.body = make_body(
-      [](auto& builder) { return leases::CreateShow(builder, 0, /*attachments=*/true); });
+  request.command.body =
+      make_body([](auto& builder) { return leases::CreateShow(builder, 0, /*attachments=*/true); });
   send(std::move(request), [this, lease](Response&& shown) {
     if (!shown.ok()) return retry(lease);
     const auto body = Body<leases::Shown>::read(shown.body);

@@ -190,7 +190,8 @@ Result<Reply> apply_detach(const CommandView& command, Change& change) {
     if (!attached->alive) continue;
     const auto [place, retired] = places_in(attached->value);
     if (!(*body)->is_closed()) {
-      if (place == key->place() && retired == 0) put_places(change, position, *attached, {0, place});
+      if (place == key->place() && retired == 0)
+        put_places(change, position, *attached, {0, place});
     } else if (retired == key->place() && (place != 0 || key->belongs())) {
       SOMETIMES(key_returns_to_its_lease);
       put_places(change, position, *attached, {place != 0 ? place : lease.next_place++});

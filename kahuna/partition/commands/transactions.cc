@@ -723,12 +723,10 @@ Result<Answer> read_single_partition(StateMachine& state, const Query& query) {
       ASSIGN_OR_RETURN(const uint64_t sum,
                        state.sum_of(range, rows, kLatest, {0, read->identity() != 0}));
       if (rows == 0 || ++ranges > kRangesMax)
-        return fail(
-            ErrorCode::kTooLarge,
-            "a transaction that keeps to one bucket scans it " + std::to_string(kRangesMax) +
-                " times at most, and " + std::to_string(kRowsMax) +
-                " keys, those of a day that were deleted included; without naming a bucket it "
-                "may read more");
+        return fail(ErrorCode::kTooLarge, "a transaction that keeps to one bucket scans it " +
+                                              std::to_string(kRangesMax) + " times at most, and " +
+                                              std::to_string(kRowsMax) +
+                                              " keys; without naming a bucket it may read more");
       if (sum == read->sum()) continue;
     } else {
       ASSIGN_OR_RETURN(const auto seen, state.seen(from, kLatest));
