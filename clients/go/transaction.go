@@ -168,7 +168,7 @@ func (t *Transaction) PutTTL(key string, value []byte, ttl time.Duration) {
 // Delete deletes a key at the commit.
 func (t *Transaction) Delete(key string) { t.writes[key] = OpDelete(key) }
 
-// Require makes the commit fail with ErrLost unless the lock is held and this token is its newest.
+// Require makes the commit fail with ErrLost unless the lock has a holder with this token.
 func (t *Transaction) Require(lock string, token int64) {
 	t.commit.Fences = append(t.commit.Fences, &pb.Fence{Lock: lock, Token: &token})
 }

@@ -83,6 +83,7 @@ struct Attempt::State : std::enable_shared_from_this<State> {
   Restart restart, next;      // from the attempt before, and for the next one
   bool is_uncertain = false;  // a read may show a write that was applied after `at` was issued
   std::map<Range, Read> reads;
+  std::map<std::pair<std::string, uint64_t>, Revision> fences;  // by position and identity
   std::map<std::string, Write, std::less<>> writes;
   std::string anchor;  // the first key written
   size_t bytes = 0;    // written
@@ -269,8 +270,13 @@ struct Attempt::State : std::enable_shared_from_this<State> {
                                          "' is not there");
   }
 
-  auto put_reads(flatbuffers::FlatBufferBuilder& builder, bool only_expected = false) const {
+  auto put_reads(flatbuffers::FlatBufferBuilder& builder, bool of_commit = false) const {
     std::vector<flatbuffers::Offset<txn::Read>> all;
+    const bool only_expected = of_commit && !validates_reads();
+    if (of_commit)
+      for (const auto& [hold, newest] : fences)
+        all.push_back(CreateRead(builder, bytes_in(builder, hold.first), 0, kLatest.value(),
+                                 newest.value(), false, 0, hold.second));
     for (const auto& [range, read] : reads) {
       if (only_expected && read.at != kLatest) continue;
       const auto from = bytes_in(builder, range.first), to = bytes_in(builder, range.second);
@@ -337,7 +343,7 @@ struct Attempt::State : std::enable_shared_from_this<State> {
   std::string body(const CommitAs& how) const {
     return make_body([&, this](auto& builder) {
       flatbuffers::Offset<flatbuffers::Vector<flatbuffers::Offset<txn::Read>>> its_reads;
-      if (validates_reads() || expects) its_reads = put_reads(builder, !validates_reads());
+      if (validates_reads() || expects) its_reads = put_reads(builder, /*of_commit=*/true);
       std::vector<flatbuffers::Offset<txn::Write>> all_writes;
       for (const auto& [key, write] : writes) {
         const auto name = bytes_in(builder, key);
@@ -635,6 +641,18 @@ void Attempt::expect(std::string_view name, Revision revision) {
   if (name.starts_with(partition::kReservedPrefix))
     name.remove_prefix(partition::kReservedPrefix.size());
   if (state_->first_read.empty()) state_->first_read = name;
+  state_->expects = true;
+}
+
+// As partition/fence.h describes it.
+void Attempt::require(std::string_view lock, Revision token, std::optional<Revision> newest) {
+  const std::string name = std::string(partition::kLockPrefix).append(lock);
+  if (MUTANT(fence_compares_the_newest_token)) return expect(name, newest.value_or(token));
+  state_->fences.try_emplace(
+      {partition::position_of(name), static_cast<uint64_t>(token.value()) + 1},
+      token.value() >= 0 && newest ? *newest : Revision(INT64_MAX));
+  if (state_->first_read.empty())
+    state_->first_read = name.substr(partition::kReservedPrefix.size());
   state_->expects = true;
 }
 

@@ -5,6 +5,8 @@
 #include <list>
 #include <map>
 
+#include "kahuna/client/scripts.h"
+#include "kahuna/client/transactions.h"
 #include "kahuna/partition/position.h"
 #include "runtime/probe.h"
 #include "sim/models/model_test.h"
@@ -49,6 +51,7 @@ class LockModel {
       disturb();
     }
     if (dice >= 17 || random.chance(1, 2)) show();
+    if (random.chance(1, 2)) write_fenced();
   }
 
   // Waiters come and go. A new leader would reorder them, so the test assumes calm.
@@ -204,6 +207,37 @@ class LockModel {
     test_.call<bool>("unlock the expired owner=" + owner, [&](auto done) {
       client::unlock(test_.client(), name_, owner, std::move(done));
     });
+  }
+
+  // With the token of a holder, of the newest hold, or of one just before or after it.
+  void write_fenced() {
+    if (test_.is_ephemeral() || test_.state().workload.has_older_members) return;
+    RandomStream& random = test_.random();
+    int64_t token = std::max<int64_t>(newest_token_ + 1 - static_cast<int64_t>(random.below(3)), 0);
+    if (!holders_.empty() && random.chance(1, 2)) token = holders_[draw_owner(1, 1)].token;
+    const bool is_held =
+        std::ranges::any_of(holders_, [&](const auto& each) { return each.second.token == token; });
+    const std::string key = fmt::format("{}-fenced{}", name_, random.below(4));
+    const std::string text =
+        fmt::format("require lock '{}' token {} set '{}' 1", name_, token, key);
+    if (random.chance(1, 4)) {
+      const auto ran = test_.call<client::ScriptOutcome>(text, [&](auto done) {
+        client::run_script(test_.host(), test_.client(), {.text = text}, std::move(done));
+      });
+      if (ran.can_succeed) return test_.abandon();
+      return test_.expect_equal(ran.ok(), is_held, "whether a script's fence passes");
+    }
+    // Faults may abort a commit that writes. One that only checks has no other reason to fail.
+    const bool writes = random.chance(1, 2);
+    client::Transaction txn(test_.client(), {});
+    if (writes) txn.put(key, "1");
+    txn.require(name_, Revision(token), std::nullopt);
+    const auto committed = test_.call<std::optional<client::Committed>>(
+        fmt::format("commit with the token {}, writes={}", token, writes),
+        [&](auto done) { txn.commit(std::move(done)); });
+    if (is_held && writes)
+      return test_.expect_when_calm(committed.has_value(), "a holder's write commits");
+    test_.expect_equal(committed.has_value(), is_held, "whether a fence passes");
   }
 
   // Neither a split, nor a key of the same name, nor a lack of memory changes a lock.

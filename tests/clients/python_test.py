@@ -278,6 +278,18 @@ class ClientTest(unittest.TestCase):
                 self.assertRaises(kahuna.LockLost, db.delete, "fenced/k", if_lock=lock)
             self.assertEqual(db.get("fenced/k").text, "in time")
 
+    def test_write_of_a_former_sharer_is_refused(self) -> None:
+        def body(txn: kahuna.Transaction) -> None:
+            txn.require(("sharers", token))
+            cli("unlock", "sharers", "--owner", "leaver")
+            txn.put("fenced/shared", "late")
+
+        with db.lock("sharers", ttl=600, shared=True) as lock:
+            cli("lock", "sharers", "--shared", "--ttl", "10m", "--owner", "leaver")
+            token = lock.token + 1
+            self.assertRaises(kahuna.LockLost, db.transaction, body)
+            db.put("fenced/shared", "in time", if_lock=lock, if_absent=True)
+
     def test_fenced_writes_have_the_results_of_plain_ones(self):
         def result(call, key, *arguments, **options):
             try:

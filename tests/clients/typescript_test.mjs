@@ -215,6 +215,19 @@ await test('a write of a former holder is refused', async () => {
   }
 });
 
+await test('a write of a former sharer is refused', async () => {
+  const ifLock = await db.lock('sharers', { ttlMs: 600_000, shared: true });
+  cli('lock', 'sharers', '--shared', '--ttl', '10m', '--owner', 'leaver');
+  const body = async (txn) => {
+    await txn.require({ name: 'sharers', token: ifLock.token + 1n });
+    cli('unlock', 'sharers', '--owner', 'leaver');
+    txn.put('fenced/shared', 'late');
+  };
+  await rejects(db.transaction(body), kahuna.LockLost);
+  await db.put('fenced/shared', 'in time', { ifLock, ifAbsent: true });
+  await ifLock.release();
+});
+
 await test('a range read conflicts with a new key, unless it is a snapshot', async () => {
   // The hash of a bucket's name takes another path at each of these lengths.
   const lengths = [1, 3, 4, 8, 9, 16, 17, 33, 97, 128, 129, 240, 241, 1024, 1025, 2100];

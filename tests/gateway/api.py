@@ -325,6 +325,17 @@ class Transactions(Case):
         later = call("Locks/Acquire", name="fence")
         self.assertEqual(writes(hold["token"]) + writes(later["token"]), [False] * 3 + [True] * 3)
 
+    def test_each_sharer_has_a_fence_of_its_own(self) -> None:
+        def commit(key: str, *holds: dict[str, str], lock: str = "sharers") -> None:
+            call("Transactions/Commit", writes=[put_step(key, "")], fences=[{"lock": lock, "token": each["token"]} for each in holds])
+
+        first, second, last = (call("Locks/Acquire", name="sharers", shared=True, ttl_ms=600_000) for _ in range(3))
+        call("Locks/Release", name="sharers", owner=last["owner"])
+        for key in "abcdefgh":  # in several partitions
+            commit(f"shared-{key}", first, second)
+            self.fails("failed_precondition", commit, f"shared-{key}", last)
+        self.fails("invalid_argument", commit, "never", first, lock="x" * 9000)
+
     def test_a_script_lists_keys_whatever_their_values(self):
         for number in range(34):
             put(f"heavy/{number}", "v" * (1 << 20))

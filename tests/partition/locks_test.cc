@@ -1,10 +1,12 @@
 // Locks, judged at apply (kahuna/partition/lock.h).
 #include <gtest/gtest.h>
 
+#include "kahuna/partition/fence.h"
 #include "kahuna/partition/kinds.h"
 #include "kahuna/partition/lock.h"
 #include "schemas/body.h"
 #include "schemas/locks_generated.h"
+#include "schemas/txn_generated.h"
 #include "tests/partition/replica.h"
 
 namespace kahuna::partition {
@@ -53,6 +55,27 @@ class LockTest : public testing::Test {
   TestReplica replica_;
   uint64_t sequence_ = 0;
 };
+
+TEST_F(LockTest, AFencePassesExactlyWhileItsHoldExists) {
+  const auto passes = [&](uint64_t token, uint64_t now) {
+    const std::string body = make_body([&](auto& builder) {
+      const auto from = bytes(builder, position_of(std::string(kLockPrefix) + "job"));
+      const auto read = txn::CreateRead(builder, from, 0, kLatest.value(), 2, false, 0, token + 1);
+      return txn::CreateTransaction(builder, 0, builder.CreateVector(&read, 1));
+    });
+    const Command commit{.kind = kCommit, .operation = {7, ++sequence_}, .key = "k", .body = body};
+    return replica_.stage(commit, LogTime(now), kFenceLevel).outcome == Outcome::kDone;
+  };
+  EXPECT_FALSE(passes(0, 0));
+  for (const char* owner : {"renews", "expires", "leaves"}) lock(owner, 0, 1000, /*shared=*/true);
+  unlock("leaves", 10);
+  renew("renews", 10, 5000);
+  EXPECT_FALSE(passes(2, 10));
+  EXPECT_TRUE(passes(1, 1000));
+  EXPECT_FALSE(passes(1, 1001)) << "before its expiry is in the log";
+  lock("joins", 1002, 1000, /*shared=*/true);
+  EXPECT_TRUE(passes(0, 1003));
+}
 
 TEST_F(LockTest, GivesEachNewHolderTheNextToken) {
   EXPECT_EQ(lock("a", 0).revision, Revision(0));

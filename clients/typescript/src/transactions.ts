@@ -173,10 +173,9 @@ export class Transaction {
     const [{ holders }, revision] = await showLock(this.#dispatcher, lock.name);
     if (!holders.some((holder) => holder.token === token))
       throw new LockLost(`the lock '${lock.name}' is not held with the token ${token}`);
-    this.#locks.set(
-      `${token} ${lock.name}`,
-      readOf(positionOf(lockKey(lock.name)), EMPTY, LATEST, revision),
-    );
+    // As in kahuna/partition/fence.h.
+    const read = readOf(positionOf(lockKey(lock.name)), EMPTY, LATEST, revision);
+    this.#locks.set(`${token} ${lock.name}`, { ...read, identity: token + 1n });
   }
 
   /** @internal The stored state of a key. A deleted key has a revision too. */

@@ -3,12 +3,11 @@
 
 #include <algorithm>
 #include <array>
-#include <map>
 
-#include "kahuna/client/locks.h"
 #include "kahuna/gateway/v1/call.h"
 #include "kahuna/gateway/v1/transaction_state.h"
-#include "kahuna/partition/position.h"
+#include "kahuna/partition/fence.h"
+#include "kahuna/txn/fence.h"
 
 namespace kahuna::gateway::v1 {
 namespace {
@@ -170,17 +169,18 @@ Outcome read_in_transaction(Call& call) {
   return {};
 }
 
-// A held lock is a key whose revision is its newest token.
-Result<> expect_fences(const Input& in, txn::Attempt& attempt) {
-  std::map<std::string_view, int64_t> tokens;
-  for (const Input& fence : in.messages("fences")) {
+Result<> require_fences(Call& call, txn::Attempt& attempt) {
+  for (const Input& fence : call.in.messages("fences")) {
     RETURN_IF_ERROR(fence.bounded("token", 0));
-    const int64_t token = fence.number("token");
-    if (fence.bytes("lock").empty() || !fence.has("token"))
+    const std::string lock = fence.text("lock");
+    const Revision token(fence.number("token"));
+    if (lock.empty() || !fence.has("token"))
       return fail(ErrorCode::kInvalid, "a fence needs the lock's name and the token of the hold");
-    if (tokens.emplace(fence.bytes("lock"), token).first->second != token)
-      return fail(ErrorCode::kInvalid, "two fences name one lock with different tokens");
-    attempt.expect(std::string(partition::kLockPrefix) + fence.text("lock"), Revision(token));
+    std::optional<Revision> newest;
+    if (call.backend.service.level() < partition::kFenceLevel) {
+      ASSIGN_OR_RETURN(newest, txn::find_hold(call.s, call.client, lock, token));
+    }
+    attempt.require(lock, token, newest);
   }
   return {};
 }
@@ -188,13 +188,13 @@ Result<> expect_fences(const Input& in, txn::Attempt& attempt) {
 // The commit itself checks the fences, so that a retry finds an earlier success.
 Outcome explain_conflict(Call& call) {
   for (const Input& fence : call.in.messages("fences")) {
-    const auto info = call.ask<client::LockInfo>(client::show_lock, fence.bytes("lock"));
-    if (!info) break;
-    Revision newest;
-    for (const client::LockHolder& holder : info->holders) newest = std::max(newest, holder.token);
-    if (newest.value() != fence.number("token"))
+    const std::string lock = fence.text("lock");
+    const auto hold = txn::find_hold(call.s, call.client, lock, Revision(fence.number("token")));
+    if (!hold && Failure(hold.error()).code == Code::kInvalidArgument) return fail(hold.error());
+    if (!hold) break;
+    if (!*hold)
       return refuse(Code::kFailedPrecondition,
-                    "the lock '" + info->name + "' is not held with that token any more");
+                    "the lock '" + lock + "' is not held with that token any more");
   }
   return refuse(Code::kAborted, "another transaction has changed these keys; begin this one again");
 }
@@ -219,7 +219,7 @@ Outcome commit(Call& call) {
     step.what == Step::What::kPut ? attempt.put(step.key, step.value, step.ttl)
                                   : attempt.remove(step.key);
   }
-  RETURN_IF_ERROR(expect_fences(in, attempt));
+  RETURN_IF_ERROR(require_fences(call, attempt));
   ASSIGN_OR_RETURN(const auto committed, attempt.commit(call.s));
   if (!committed) return explain_conflict(call);
   call.out.number("version", int64_t(committed->version.value()));

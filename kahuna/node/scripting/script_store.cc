@@ -5,11 +5,11 @@
 #include "kahuna/node/auth/rights.h"
 #include "kahuna/partition/kinds.h"
 #include "kahuna/partition/position.h"
+#include "kahuna/txn/fence.h"
 #include "kahuna/txn/timeline.h"
 #include "runtime/probe.h"
 #include "schemas/body.h"
 #include "schemas/keys_generated.h"
-#include "schemas/locks_generated.h"
 #include "schemas/sequences_generated.h"
 #include "schemas/tables.h"
 
@@ -176,19 +176,11 @@ Result<int64_t> ScriptStore::next(const std::string& sequence) {
 }
 
 Result<> ScriptStore::require(const std::string& lock, int64_t token) {
-  const std::string name = std::string(partition::kLockPrefix) + lock;
-  ASSIGN_OR_RETURN(const txn::Reply reply,
-                   call(/*ephemeral=*/false, {.kind = uint8_t(partition::kLockShow), .key = name}));
-  const auto held = Body<locks::Held>::read(reply.body);
-  if (!held) return malformed_reply();
-  bool is_held = false;
-  for (const locks::Holder* holder : all((*held)->holders()))
-    is_held = is_held || holder->token() == token;
-  if (!is_held)
+  ASSIGN_OR_RETURN(const auto newest, txn::find_hold(s_, world_.durable, lock, Revision(token)));
+  if (!newest)
     return fail(ErrorCode::kInvalid,
                 "The lock '" + lock + "' is not held with the token " + std::to_string(token));
-  // The commit fails if the lock changes hands.
-  world_.attempt.expect(name, reply.revision);
+  world_.attempt.require(lock, Revision(token), newest);
   return {};
 }
 

@@ -8,6 +8,7 @@
 
 #include "kahuna/partition/change.h"
 #include "kahuna/partition/commands/commands.h"
+#include "kahuna/partition/fence.h"
 #include "kahuna/partition/pages.h"
 #include "kahuna/partition/redis_keys.h"
 #include "kahuna/partition/steps.h"
@@ -257,6 +258,9 @@ Result<std::optional<Reply>> check_conflicts(const txn::Transaction& transaction
                        change.is_unchanged(range_of(*read), Timestamp(read->at()), rows));
       if (!unchanged) return aborted();
       if (rows == 0) return blocked_by_itself();
+    } else if (change.level() >= kFenceLevel && is_fence(*read)) {
+      ASSIGN_OR_RETURN(const Head* lock, change.newest(view_of(read->from())));
+      if (!fence_holds(*read, lock->value, change.log_time())) return aborted();
     } else if (!read->to()) {
       ASSIGN_OR_RETURN(const Head* found, change.newest(std::string(view_of(read->from()))));
       if (!is_as_read(*found, *read, change) && !MUTANT(reads_not_validated)) return aborted();
@@ -801,6 +805,10 @@ Result<Answer> read_check(StateMachine& state, const Query& query) {
                        state.is_unchanged(range, Timestamp(read->at()), query.at, rows, next));
       if (!next.empty()) return too_wide();
       holds = holds && unchanged;
+    } else if (is_fence(*read)) {
+      // A hold has no gaps, so one that still exists has existed at the time of the commit.
+      ASSIGN_OR_RETURN(const auto lock, state.record_at(from));
+      holds = holds && lock && fence_holds(*read, lock->value, query.now);
     } else {
       ASSIGN_OR_RETURN(const auto seen, state.seen(from, query.at));
       holds =

@@ -3375,7 +3375,7 @@ func (x *ListSequencesResponse) GetWatermark() int64 {
 	return 0
 }
 
-// Holds while the lock is held and this token is its newest.
+// Holds while the lock has a holder with this token.
 type Fence struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	Lock  string                 `protobuf:"bytes,1,opt,name=lock,proto3" json:"lock,omitempty"`

@@ -71,7 +71,7 @@ class Transaction:
         self._first_read: Signal | None = None  # while it gets the timestamp
         self._anchor = b""
         self._reads: dict[Range, TxnRead] = {}
-        self._locks: dict[bytes, TxnRead] = {}
+        self._locks: dict[tuple[str, int], TxnRead] = {}
         self._unchecked: dict[tuple[str, int], None] = {}  # required holds, in order
         self._found: dict[bytes, Response] = {}
         self._writes: dict[bytes, Write] = {}
@@ -138,8 +138,10 @@ class Transaction:
         info, revision = await show_lock(self._dispatcher, name)
         if all(holder.token != token for holder in info.holders):
             raise LockLost(f"the lock {name!r} is not held with the token {token}")
-        key = PREFIX + to_bytes(name)
-        self._locks.setdefault(key, TxnRead(position_of(key), at=LATEST, revision=revision))
+        position = position_of(PREFIX + to_bytes(name))
+        # As in kahuna/partition/fence.h.
+        fence = TxnRead(position, at=LATEST, revision=revision, identity=token + 1)
+        self._locks[name, token] = fence
         self._unchecked.pop((name, token), None)
 
     def _name(self, key: str) -> bytes:

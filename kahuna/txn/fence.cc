@@ -1,0 +1,26 @@
+#include "kahuna/txn/fence.h"
+
+#include "kahuna/partition/position.h"
+#include "schemas/body.h"
+#include "schemas/kinds_generated.h"
+#include "schemas/locks_generated.h"
+#include "schemas/tables.h"
+
+namespace kahuna::txn {
+
+Result<std::optional<Revision>> find_hold(Suspend s, Asks& asks, std::string_view lock,
+                                          Revision token) {
+  const auto show = [&](auto done) {
+    asks.ask({.kind = static_cast<uint8_t>(wire::RequestKind::LockShow),
+              .key = std::string(partition::kLockPrefix).append(lock)},
+             std::move(done));
+  };
+  ASSIGN_OR_RETURN(const Reply reply, await<Result<Reply>>(s, show));
+  const auto held = Body<locks::Held>::read(reply.body);
+  if (!held) return fail(ErrorCode::kVersion, "a node's answer is not understood");
+  for (const locks::Holder* holder : all((*held)->holders()))
+    if (holder->token() == token.value()) return reply.revision;
+  return std::nullopt;
+}
+
+}  // namespace kahuna::txn
