@@ -154,6 +154,7 @@ void test_keys(ModelTest& test);
 void test_leases(ModelTest& test);
 void test_locks(ModelTest& test);
 void test_order(ModelTest& test);
+void test_queue(ModelTest& test);
 void test_sequences(ModelTest& test);
 void test_transactions(ModelTest& test);
 void test_watches(ModelTest& test);
