@@ -4,6 +4,7 @@
 #include "sim/frontends/http_workload.h"
 #include "sim/frontends/redis_workload.h"
 #include "sim/models/workload.h"
+#include "sim/records/workload.h"
 #include "sim/workloads/family.h"
 #include "sim/workloads/native_families.h"
 
@@ -22,6 +23,7 @@ std::span<const Family* const> families() {
     each.push_back(etcd::family());
     each.push_back(redis::family());
     each.push_back(usage_family());
+    each.push_back(records::family());
     return each;
   }();
   return all;

@@ -95,6 +95,9 @@ class FamilyDescription;
 namespace etcd {
 struct Transcript;
 }
+namespace records {
+struct Transcript;
+}
 namespace redis {
 struct Transcript;
 }
@@ -190,6 +193,9 @@ class History {
   // Likewise of the workload `redis`.
   redis::Transcript* redis_transcript() const { return redis_transcript_.get(); }
   void attach(std::shared_ptr<redis::Transcript> its) { redis_transcript_ = std::move(its); }
+  // Likewise of the workload `records`.
+  records::Transcript* records_transcript() const { return records_transcript_.get(); }
+  void attach(std::shared_ptr<records::Transcript> its) { records_transcript_ = std::move(its); }
 
   struct Counts {
     uint64_t invoked = 0, ok = 0, fail = 0, info = 0, writes_done = 0;
@@ -211,6 +217,7 @@ class History {
   std::vector<std::vector<Step>> transactions_;
   std::shared_ptr<etcd::Transcript> transcript_;
   std::shared_ptr<redis::Transcript> redis_transcript_;
+  std::shared_ptr<records::Transcript> records_transcript_;
   std::map<OperationNumber, std::string> notes_;
   EventNumber events_ = 0;
   uint32_t processes_ = 0;

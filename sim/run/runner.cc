@@ -23,6 +23,7 @@
 #include "sim/faults/spec.h"
 #include "sim/frontends/http_workload.h"
 #include "sim/frontends/redis_workload.h"
+#include "sim/records/workload.h"
 #include "sim/run/runner_liveness.h"
 #include "sim/scenarios/scenario.h"
 #include "sim/workloads/family.h"
@@ -156,6 +157,7 @@ class Run {
     if (!options_.workload.empty())
       RETURN_IF_ERROR(restrict_workload(state_.workload, options_.workload));
     if (options_.workload.empty() && !scenario_) drop_workloads_beyond_rate(state_.workload, spec_);
+    if (options_.workload.empty() && scenario_) records::share_in(state_.workload) = 0;
     etcd::prepare(spec_, state_);
     if (!scenario_) raise_small_shares(state_.workload);
     cluster_options_ = draw_cluster(spec_);
@@ -185,6 +187,10 @@ class Run {
       return fail(ErrorCode::kInvalid,
                   fmt::format("more than {} nodes need reshapes=on", raft::kVotersMax));
     if (is_large || state_.workload.etcd) cluster_options_.older_programs = 0;
+    // The model of `records` describes the newest level alone.
+    uint32_t& records_share = records::share_in(state_.workload);
+    if (records_share > 0 && !options_.workload.empty()) cluster_options_.older_programs = 0;
+    if (cluster_options_.older_programs > 0) records_share = 0;
     cluster_options_.upgrades = !scenario_ && cluster_options_.older_programs > 0 &&
                                 state_.workload.total() > state_.workload.mix.total();
     if (faults == "off") cluster_options_.reshapes.crashes = 0;
@@ -196,6 +202,7 @@ class Run {
     cluster_options_.keep_images = faults_.has(FaultKind::kRollBack);
     world_options_ = draw_world(spec_, faults_, limits);
     redis::prepare(spec_, state_, faults_, world_options_);
+    records::prepare(spec_, state_);
     fit_to_world(cluster_options_, state_.workload, world_options_);
     return {};
   }

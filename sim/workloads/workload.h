@@ -78,7 +78,7 @@ struct Workload {
   Door door = Door::kNative;
   std::optional<EtcdDoor> etcd;  // only in runs with that workload
   uint64_t request_bytes_min = 0;  // nodes must take values of this size, whatever registers write
-  bool opens_all_ports = false;    // for an application
+  bool opens_all_ports = false;    // for an application, and for the workload `records`
   bool secure = false;  // nodes have TLS and users, and the clients are root
   std::vector<uint32_t> shares;  // of families(), beside the mix
   uint64_t total() const {

@@ -1,0 +1,156 @@
+// The calls of the workload `records`, in terms that no protocol owns. All client hosts share it.
+//
+//   RT1 a round has keys and leases of its own, so the checker takes each round alone;
+//   RT2 no two writes of a round have the same value, or the same long time to live;
+//   RT3 a condition names only a revision or version that an earlier, completed read has shown;
+//   RT4 times are milliseconds of World::fastest_clock(), which no node's clock outruns.
+#pragma once
+
+#include <array>
+#include <cstdint>
+#include <deque>
+#include <optional>
+#include <string>
+#include <vector>
+
+namespace kahuna::sim::records {
+
+// The first kBucketKeys keys share a bucket. Each other key has its own.
+inline constexpr size_t kKeys = 4, kBucketKeys = 2;
+inline constexpr size_t kLeases = 2;                        // numbered from 1; 0 means no lease
+inline constexpr size_t kCallsMax = 512, kWatchesMax = 64;  // of a round
+inline constexpr int64_t kNever = INT64_MAX;
+// A short time to live ends during the run. A long one is a multiple of kLongTtlMs.
+inline constexpr int64_t kShortTtlMsMax = 2'000, kLongTtlMs = 6 * 3'600'000;
+
+enum class Type : uint8_t { kNone, kString, kList };
+
+// The parts of a record that a reply has shown.
+struct Seen {
+  std::optional<bool> exists, expires;
+  std::optional<Type> type;
+  std::optional<std::string> value;  // of a list: each element with a blank behind it
+  std::optional<int64_t> ttl_ms;     // 0: none
+  std::optional<int64_t> revision, version;
+  std::optional<size_t> lease;
+};
+
+enum class If : uint8_t {
+  kAlways,
+  kAbsent,
+  kExists,
+  kValue,
+  kRevision,
+  kVersion,
+  kNewerVersion,
+  kLease,
+  kNoTtl,
+  kHasTtl,
+  kTtlBelow,
+  kTtlAbove,
+  kUnchanged  // since the kWatch step with that number
+};
+
+struct Condition {
+  If kind = If::kAlways;
+  size_t key = 0;
+  int64_t number = 0;
+  std::string value;
+};
+
+enum class Verb : uint8_t {
+  kGet,
+  kPut,
+  kDelete,
+  kExtend,
+  kAdd,
+  kAppend,
+  kPush,
+  kPop,
+  kRename,
+  kCopy,
+  kRange,  // reads the elements of a list
+  kWatch
+};
+
+struct Step {
+  Verb verb = Verb::kGet;
+  size_t key = 0, to = 0;  // `to`: of kRename and kCopy
+  std::string value;
+  int64_t number = 0;  // the amount of kAdd, or the number of kWatch
+  int64_t ttl_ms = 0;  // of kPut and kExtend; 0: none
+  bool keeps_ttl = false;
+  size_t lease = 0;
+  Condition condition;
+  bool needs_string = false;  // it leaves a list as it is
+
+  // From the reply:
+  Seen before;
+  std::optional<bool> is_done;
+  std::optional<std::string> result;         // the sum, the new length, or the popped element
+  std::optional<int64_t> revision, version;  // of the write
+
+  bool writes() const { return verb != Verb::kGet && verb != Verb::kRange && verb != Verb::kWatch; }
+  bool has_target() const { return verb == Verb::kRename || verb == Verb::kCopy; }
+};
+
+// A request or a transaction. It runs `steps` if all guards hold, and else `otherwise`.
+struct Call {
+  enum class Outcome : uint8_t { kOpen, kDone, kRefused, kUnknown };
+
+  std::string protocol;  // for reports
+  std::vector<Condition> guards;
+  std::vector<Step> steps, otherwise;
+  std::optional<bool> guards_held;
+  bool may_share_commit = false;  // Redis commits the commands of several clients together
+  bool is_snapshot = false;       // it is strict only for each key alone
+  Outcome outcome = Outcome::kOpen;
+  uint32_t operation = 0;                  // in the History
+  std::optional<uint32_t> follows;         // the last done operation before it in a pipeline
+  uint64_t began = 0, ended = UINT64_MAX;  // events of the History
+  int64_t began_ms = 0, ended_ms = kNever;
+
+  bool writes() const;
+};
+
+struct Lease {
+  uint64_t id = 0;  // 0: it is not granted
+  int64_t earliest_end_ms = kNever;
+  bool must_end = false;  // it is short, or revoked
+};
+
+// A change that a watch has reported.
+struct Event {
+  size_t key = 0;
+  Seen seen;  // it always has a revision
+  bool is_expiry = false;
+};
+
+struct Round {
+  size_t number = 0;
+  std::deque<Call> calls;  // in the order of their beginnings
+  std::array<Lease, kLeases + 1> leases;
+  std::deque<std::vector<Event>> events;  // of each watch
+
+  // For the clients:
+  bool is_busy = false;
+  int64_t values = 0, long_ttls = 0, watches = 0;  // drawn so far
+  int64_t latency_ms = 10;                         // of the last write
+  std::array<Seen, kKeys> shown;                   // by the last read with a version
+
+  std::string prefix() const;
+  std::string bucket(size_t key) const;
+  std::string name(size_t key) const;
+};
+
+struct Transcript {
+  std::deque<Round> rounds;
+};
+
+// For reports.
+char letter_of(size_t key);
+std::string describe(const Seen& seen);
+std::string describe(const Step& step);
+std::string describe(const Call& call);
+
+}  // namespace kahuna::sim::records
