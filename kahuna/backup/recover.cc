@@ -62,11 +62,10 @@ Result<> commit_intent(Replica& replica, const std::string& position,
                               .version = commit,
                               .value = intent.value};
   record.created = found ? found->created : partition::Origin{commit, record.revision};
-  if (found && intent.keeps != Keeps::kNothing) record.fields = found->fields;
+  if (found) record.fields = kept_fields(found->fields, intent.keeps);
   if (intent.keeps == Keeps::kValue) {
     record.revision = seen.revision;
     record.value = found->value;
-    record.fields.deadline = {};
   } else {
     record.fields.type = intent.from_redis && !intent.deletes ? partition::kRedisType : 0;
   }

@@ -20,6 +20,7 @@
 
 #include "kahuna/engine/engine.h"
 #include "kahuna/partition/position.h"
+#include "kahuna/partition/record.h"
 #include "runtime/error.h"
 #include "runtime/hash.h"
 #include "runtime/ids.h"
@@ -44,10 +45,17 @@ enum class Verdict : uint8_t {
 // The part of a key that a write leaves unchanged.
 enum class Keeps : uint8_t {
   kNothing = 0,
-  kExpiry = 1,
+  kExpiry = 1,  // its lease, and its deadline unless the write has a time to live
   kValue = 2,  // only the expiry changes; an absent key stays absent
-  kEnds = 3    // of a page: the value is a patch (pages.h). An intent has the whole value
+  kEnds = 3,   // of a page: the value is a patch (pages.h). An intent has the whole value
+  // From kKeptFieldsLevel on:
+  kDeadline = 4,
+  kLease = 5
 };
+inline constexpr SemanticLevel kKeptFieldsLevel{9};
+
+// The fields of a live key after such a write, before its type and its time to live are set.
+Fields kept_fields(Fields found, Keeps keeps);
 
 struct Intent {
   OperationId id;

@@ -226,6 +226,7 @@ Result<Outcome> Workspace::set(const Command& command, const std::string& key,
   Entry& entry = entry_of(name);
   write(entry, std::move(value));
   entry.ttl_ms = ttl_ms;
+  entry.leaves_lease = true;
   last_set_ = name;
   // complete() fills in the revision if it is reported.
   return outcome_of(Kind::kSet, key, entry.before ? entry.before->revision + 1 : -1);
@@ -261,6 +262,7 @@ Result<Outcome> Workspace::add(const Command& command, const std::string& key,
   Entry& entry = entry_of(name);
   // A newly created key does not expire.
   if (!seen.exists) entry.ttl_ms = 0;
+  entry.leaves_lease |= !seen.exists;
   write(entry, std::to_string(sum));
   Outcome done = outcome_of(Kind::kSet, key, entry.before->revision + 1);
   done.items[0].value = entry.value;
@@ -340,6 +342,7 @@ std::vector<Workspace::Write> Workspace::writes() const {
                                 : Write::What::kReplace;
     write.value = entry.value.value_or("");
     write.ttl_ms = entry.ttl_ms.value_or(0);
+    write.keeps_lease = write.what == Write::What::kPut && !entry.leaves_lease && !write.ephemeral;
     writes.push_back(std::move(write));
   }
   return writes;

@@ -80,6 +80,7 @@ class Workspace final : public Commands {
     bool ephemeral = false;
     std::string key, value;
     int64_t ttl_ms = 0;  // 0: it does not expire
+    bool keeps_lease = false;  // a kPut that stands for `add` and `extend`
   };
   // By key.
   std::vector<Write> writes() const;
@@ -94,6 +95,7 @@ class Workspace final : public Commands {
     bool exists = false;               // this and the next fields: once it is written
     std::optional<std::string> value;  // none: as before
     std::optional<int64_t> ttl_ms;     // none: as before
+    bool leaves_lease = false;
   };
 
   // A key as the script sees it now. The value stays until the next write.

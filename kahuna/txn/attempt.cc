@@ -604,6 +604,16 @@ void Attempt::replace(std::string_view key, std::string_view value) {
   constexpr uint8_t kExpiry = 1;
   state_->write(key, {.value = std::string(value), .keeps = kExpiry});
 }
+void Attempt::put_keeping_ttl(std::string_view key, std::string_view value) {
+  constexpr uint8_t kDeadline = 4;
+  state_->write(key, {.value = std::string(value), .keeps = kDeadline});
+}
+void Attempt::put_keeping_lease(std::string_view key, std::string_view value,
+                                std::optional<Duration> ttl) {
+  constexpr uint8_t kExpiry = 1, kLease = 5;
+  // A leader that has not learned of the new level yet takes kExpiry too.
+  state_->write(key, {.value = std::string(value), .ttl = ttl, .keeps = ttl ? kExpiry : kLease});
+}
 void Attempt::extend(std::string_view key, std::optional<Duration> ttl) {
   constexpr uint8_t kValue = 2;
   state_->write(key, {.value = std::string(), .ttl = ttl, .keeps = kValue});

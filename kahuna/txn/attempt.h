@@ -122,6 +122,9 @@ class Attempt {
   // Keeps the key's expiry. replace() and extend() discard earlier writes of the key, and get()
   // does not reflect them correctly.
   void replace(std::string_view key, std::string_view value);
+  // These two need partition::kKeptFieldsLevel. replace() keeps both the time to live and the lease.
+  void put_keeping_ttl(std::string_view key, std::string_view value);
+  void put_keeping_lease(std::string_view key, std::string_view value, std::optional<Duration> ttl);
   // Only its expiry changes; none: it does not expire.
   void extend(std::string_view key, std::optional<Duration> ttl);
   // Changes a page of a collection (partition/pages.h).

@@ -5,6 +5,8 @@
 #include <optional>
 #include <string>
 
+#include "kahuna/client/leases.h"
+#include "kahuna/client/scripts.h"
 #include "sim/scenarios/redis_connection.h"
 #include "sim/scenarios/scenario.h"
 
@@ -262,6 +264,39 @@ void flush_of_one_database(Stage& s) {
   must_answer(s, client, {"SELECT 2", "GET a", "LLEN large", "DBSIZE"}, "OK | 2 | 8 | 2");
 }
 
+void leased_keys_in_transactions(Stage& s) {
+  constexpr uint64_t kLease = 77;
+  s.settle();
+  std::unique_ptr<client::Client> native;
+  const auto call = [&](auto start) {
+    const auto has_succeeded = std::make_shared<bool>(false);
+    s.as_client([&](Host& host) {
+      if (!native)
+        native = client::Client::create(host, {.endpoints = {s.address(0)}, .entity = 1ULL << 40});
+      start(host, [has_succeeded](const auto& reply) { *has_succeeded = reply.has_value(); });
+    });
+    s.must("the native request succeeds", [&] { return *has_succeeded; });
+  };
+  call([&](Host&, auto done) {
+    client::grant_lease(*native, kLease, Duration::seconds(3600), {}, done);
+  });
+  for (const char* key : {"put", "expires", "persists", "scripted"})
+    call([&](Host&, auto done) { client::put_under_lease(*native, key, "1", kLease, {}, done); });
+  RedisConnection redis(s, s.random().below(3));
+  must_answer(s, redis, {"SET put 2 KEEPTTL GET"}, "1");
+  redis.call({"MULTI", "INCR expires", "EXPIRE expires 3600", "EXPIRE persists 3600",
+              "INCR persists", "PERSIST persists", "EXEC"});
+  call([&](Host& host, auto done) {
+    client::run_script(host, *native, {.text = "add scripted 1 extend scripted 3600000"}, done);
+  });
+  must_answer(s, redis, {"GET expires", "GET persists", "GET scripted"}, "2 | 2 | 2");
+  call([&](Host&, auto done) { client::revoke_lease(*native, kLease, {}, done); });
+  s.run(Duration::seconds(10));
+  RedisConnection reader(s, s.random().below(3));
+  must_answer(s, reader, {"GET put", "EXISTS expires persists scripted"}, "2 | 0");
+  s.as_client([&](Host&) { native.reset(); });
+}
+
 void notification_of_an_expiry(Stage& s) {
   s.settle();
   RedisConnection client(s, s.random().below(3)), subscriber(s, s.random().below(3));
@@ -334,6 +369,8 @@ constexpr Scenario kRedisScenarios[] = {
      subscriber_cut_off},
     {"R-7", "FLUSHDB keeps native keys and other databases",
      "door=redis,rate=0,sessions-spare=0,disk.kind=fast", "", flush_of_one_database},
+    {"R-lease", "in a transaction a put frees a key from its lease, and an update does not",
+     "door=redis,rate=0,sessions-spare=0,disk.kind=fast", "", leased_keys_in_transactions},
     {"R-8", "a subscriber is notified of an expired key", kQuietRedis, "",
      notification_of_an_expiry},
     {"R-9", "an endless Lua script ends without its writes", kQuietRedis, "", endless_script},

@@ -30,6 +30,10 @@ class Database : public collections::Storage {
   virtual void put(std::string_view key, std::string_view value, std::optional<int64_t> ttl_ms) = 0;
   // Its expiry stays as it is.
   virtual void replace(std::string_view key, std::string_view value) = 0;
+  // Likewise, but it frees the key from its lease, as put() does.
+  virtual void put_keeping_ttl(std::string_view key, std::string_view value) {
+    replace(key, value);
+  }
   // Its value stays as it is.
   virtual void expire(std::string_view key, std::optional<int64_t> ttl_ms) = 0;
   virtual void remove(std::string_view key) = 0;

@@ -165,7 +165,7 @@ void TxnDatabase::put(std::string_view key, std::string_view value, std::optiona
   Slot& slot = slot_to_write(key);
   set_value(slot, value);
   slot.ttl_ms = ttl_ms;
-  slot.sets_expiry = true;
+  slot.sets_expiry = slot.leaves_lease = true;
   slot.removes = false;
 }
 
@@ -174,6 +174,11 @@ void TxnDatabase::replace(std::string_view key, std::string_view value) {
   // There is no expiry left to keep.
   if (std::exchange(slot.removes, false)) slot.sets_expiry = true;
   set_value(slot, value);
+}
+
+void TxnDatabase::put_keeping_ttl(std::string_view key, std::string_view value) {
+  replace(key, value);
+  slot_of(key).leaves_lease = true;
 }
 
 void TxnDatabase::expire(std::string_view key, std::optional<int64_t> ttl_ms) {
@@ -188,7 +193,7 @@ void TxnDatabase::remove(std::string_view key) {
   slot.value.reset();
   slot.ttl_ms.reset();
   slot.sets_expiry = false;
-  slot.removes = true;
+  slot.removes = slot.leaves_lease = true;
 }
 
 // Below full prefixes a transaction may remove elements and move them, so that queues can drain.
@@ -210,6 +215,16 @@ Result<> TxnDatabase::admit_by_quotas() const {
   return added > removed ? refusal : Result<>();
 }
 
+void TxnDatabase::write_value(std::string_view key, const Slot& slot) {
+  const bool sets_ttl = slot.sets_expiry || MUTANT(redis_update_drops_the_expiry);
+  const bool leaves_lease =
+      cluster_.service.level() >= partition::kKeptFieldsLevel ? slot.leaves_lease : sets_ttl;
+  if (sets_ttl && leaves_lease) return attempt_.put(key, *slot.value, duration_of(slot.ttl_ms));
+  if (sets_ttl) return attempt_.put_keeping_lease(key, *slot.value, duration_of(slot.ttl_ms));
+  if (leaves_lease) return attempt_.put_keeping_ttl(key, *slot.value);
+  attempt_.replace(key, *slot.value);
+}
+
 Result<> TxnDatabase::finish(size_t other_bytes) {
   RETURN_IF_ERROR(admit_by_quotas());
   size_t keys = 0, bytes = other_bytes;
@@ -220,10 +235,8 @@ Result<> TxnDatabase::finish(size_t other_bytes) {
     bytes += key.size() + (slot.value ? slot.value->size() : 0) + kPerKeyBytes;
     if (slot.removes)
       attempt_.remove(key);
-    else if (slot.value && (slot.sets_expiry || MUTANT(redis_update_drops_the_expiry)))
-      attempt_.put(key, *slot.value, duration_of(slot.ttl_ms));
     else if (slot.value)
-      attempt_.replace(key, *slot.value);
+      write_value(key, slot);
     else if (slot.sets_expiry)
       attempt_.extend(key, duration_of(slot.ttl_ms));
   }

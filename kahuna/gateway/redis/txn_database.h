@@ -57,6 +57,7 @@ class TxnDatabase final : public Database {
   Result<> reserve(size_t bytes) override;
   void put(std::string_view key, std::string_view value, std::optional<int64_t> ttl_ms) override;
   void replace(std::string_view key, std::string_view value) override;
+  void put_keeping_ttl(std::string_view key, std::string_view value) override;
   void expire(std::string_view key, std::optional<int64_t> ttl_ms) override;
   void remove(std::string_view key) override;
 
@@ -86,7 +87,7 @@ class TxnDatabase final : public Database {
     std::optional<Found> found;        // the key as the cluster has it
     std::optional<std::string> value;  // written
     std::optional<int64_t> ttl_ms;     // likewise, if sets_expiry
-    bool sets_expiry = false, removes = false;
+    bool sets_expiry = false, removes = false, leaves_lease = false;
     std::map<collections::PageId, Page> pages;
 
     bool is_whole() const { return removes || (value && sets_expiry); }
@@ -96,6 +97,7 @@ class TxnDatabase final : public Database {
   Result<> note_found(std::string_view key, txn::Attempt::Seen&& seen);
   Slot& slot_of(std::string_view key);
   Slot& slot_to_write(std::string_view key);
+  void write_value(std::string_view key, const Slot& slot);
   void set_value(Slot& slot, std::string_view value);
   Result<std::string> fetch_page(std::string_view key, Revision revision, const std::string& name);
   Result<> admit_by_quotas() const;
@@ -133,6 +135,9 @@ class NumberedDatabase final : public Database {
   }
   void replace(std::string_view key, std::string_view value) override {
     all_.replace(name(key), value);
+  }
+  void put_keeping_ttl(std::string_view key, std::string_view value) override {
+    all_.put_keeping_ttl(name(key), value);
   }
   void expire(std::string_view key, std::optional<int64_t> ttl_ms) override {
     all_.expire(name(key), ttl_ms);

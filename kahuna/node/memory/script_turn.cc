@@ -154,7 +154,7 @@ class TurnStore final : public script::Store {
 
 std::string commit_of(const std::vector<TurnStore::Reading>& readings,
                       const std::vector<Write>& writes, const std::string& note,
-                      bool records_outcome) {
+                      bool records_outcome, SemanticLevel level = {}) {
   return make_body([&](auto& builder) {
     std::vector<flatbuffers::Offset<txn::Read>> reads;
     for (const TurnStore::Reading& each : readings) {
@@ -164,8 +164,10 @@ std::string commit_of(const std::vector<TurnStore::Reading>& readings,
     }
     std::vector<flatbuffers::Offset<txn::Write>> list;
     for (const Write& write : writes) {
+      const bool keeps_lease = write.keeps_lease && level >= partition::kKeptFieldsLevel;
       const auto keeps = write.what == Write::What::kReplace  ? partition::Keeps::kExpiry
                          : write.what == Write::What::kExtend ? partition::Keeps::kValue
+                         : keeps_lease                        ? partition::Keeps::kLease
                                                               : partition::Keeps::kNothing;
       const auto key = bytes_in(builder, write.key), value = bytes_in(builder, write.value);
       list.push_back(txn::CreateWrite(builder, key, value, write.what == Write::What::kDelete,
@@ -271,7 +273,7 @@ Result<partition::Answer> plan_in_turn(const ScriptTurn& turn, partition::StateM
   if (records_outcome) answer.reply->outcome = partition::Outcome::kDone;
   answer.body = commit_of(store.readings(), ended->writes,
                           records_outcome ? note_of({.outcome = ended->outcome}) : std::string(),
-                          records_outcome);
+                          records_outcome, state.level());
   return answer;
 }
 

@@ -216,9 +216,11 @@ class Run {
     return response;
   }
 
-  static void put(txn::Attempt& attempt, const Write& write) {
+  void put(txn::Attempt& attempt, const Write& write) const {
     const std::optional<Duration> ttl =
         write.ttl_ms > 0 ? std::optional(Duration::millis(write.ttl_ms)) : std::nullopt;
+    if (write.keeps_lease && runner_.level >= partition::kKeptFieldsLevel)
+      return attempt.put_keeping_lease(write.key, write.value, ttl);
     switch (write.what) {
       case Write::What::kPut: attempt.put(write.key, write.value, ttl); break;
       case Write::What::kReplace: attempt.replace(write.key, write.value); break;

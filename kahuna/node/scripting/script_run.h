@@ -30,6 +30,7 @@ struct ScriptRunner {
   // A timestamp that is issued after this call.
   std::function<void(Callback<void(Timestamp)>)> request_time;
   Time deadline;
+  SemanticLevel level;  // the cluster's
 };
 
 Response run_script(Suspend s, const ScriptRunner& runner, const ScriptCall& call);

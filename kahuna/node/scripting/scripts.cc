@@ -430,7 +430,8 @@ Response Scripts::carry_out(Suspend s, const Job& job) {
                                 [this, &job](Callback<void(Timestamp)> done) {
                                   world_.timestamps.request(std::move(done), job.deadline);
                                 },
-                            .deadline = job.deadline};
+                            .deadline = job.deadline,
+                            .level = world_.service.level()};
   return run_script(
       s, runner,
       {.program = *job.program,

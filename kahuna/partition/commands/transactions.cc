@@ -69,7 +69,10 @@ Result<> validate_writes(const List<txn::Write>* writes, SemanticLevel level) {
     RETURN_IF_ERROR(validate_ttl(write->ttl_ms()));
     if (size_of(write->value()) > kValueBytesMax)
       return fail(ErrorCode::kTooLarge, "a value is too large");
-    if (Keeps(write->keeps()) > (is_page ? Keeps::kEnds : Keeps::kValue)) return malformed();
+    const Keeps keeps{write->keeps()};
+    if (keeps > (level >= kKeptFieldsLevel ? Keeps::kLease : Keeps::kEnds) ||
+        (keeps == Keeps::kEnds && !is_page))
+      return malformed();
     if (size_of(writes) > 1 && !keys.insert(view_of(write->key())).second)
       return fail(ErrorCode::kInvalid, "a transaction writes each key once");
   }
@@ -183,13 +186,13 @@ Result<Revision> write(Change& change, const std::string& position, std::string_
   if (deletes) return found->alive ? change.remove(position, *found, false) : Revision();
   if (keeps == Keeps::kEnds)
     return change.put_copy(position, *found, patched(found->value, value), {});
-  Fields fields;
-  if (keeps != Keeps::kNothing && found->alive) fields = found->fields;
+  Fields fields = found->alive ? kept_fields(found->fields, keeps) : Fields();
   if (keeps != Keeps::kValue) fields.type = type_written(from_redis, change);
   if (ttl_ms > 0) fields.deadline = deadline_of(ttl_ms, change);
+  if (MUTANT(extended_update_leaves_its_lease) && keeps != Keeps::kValue && ttl_ms > 0)
+    fields.lease = 0;
   if (keeps != Keeps::kValue) return change.put_copy(position, *found, value, fields);
   if (!found->alive) return Revision();
-  if (ttl_ms == 0) fields.deadline = {};
   change.change_fields(position, *found, fields);
   return found->revision;
 }
@@ -332,6 +335,13 @@ Result<> settle(Change& change, const std::string& position, const OperationId& 
 }
 
 }  // namespace
+
+Fields kept_fields(Fields found, Keeps keeps) {
+  if (keeps == Keeps::kNothing) return {};
+  if (keeps == Keeps::kValue || keeps == Keeps::kLease) found.deadline = {};
+  if (keeps == Keeps::kDeadline && !MUTANT(kept_ttl_keeps_the_lease)) found.lease = 0;
+  return found;
+}
 
 bool lies_in(const Descriptor& partition, std::string_view body) {
   const auto read = Body<txn::Transaction>::read(body);
