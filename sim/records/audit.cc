@@ -14,6 +14,9 @@ void audit_past(Actor& actor) {
   if (call.outcome != Call::Outcome::kDone || call.steps.empty()) return;
   const Step& step = call.steps[0];
   if (!step.before.version || !step.before.value) return;
+  // An expiry may share the version of the write before it.
+  const int64_t ttl_ms = step.before.ttl_ms.value_or(1);
+  if (ttl_ms > 0 && ttl_ms <= kShortTtlMsMax) return;
   const client::ReadOptions options{.at = Timestamp(*step.before.version)};
   const auto found =
       actor.request<std::optional<client::Found>>(client::read, actor.name(step), options);

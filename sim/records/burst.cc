@@ -85,7 +85,11 @@ void Burst::make_calls(Actor& actor) {
     if (actor.random.chance(1, 20)) revoke_a_lease(actor);
     perform_random_call(actor, mix_);
   }
-  if (running_ == 1) audit(actor);
+  if (running_ > 1) return;
+  audit(actor);
+  if (is_full(actor.round, kDrawnCallsMax) || actor.random.chance(1, 2)) return;
+  perform_update_of_all(actor, /*under_leases=*/mix_.theme->lease_percent > 0);
+  audit(actor);
 }
 
 void Burst::start_last_audits(Transcript& transcript) {

@@ -38,6 +38,12 @@ const T& pick(RandomStream& random, const std::vector<T>& choices) {
   return choices[random.below(choices.size())];
 }
 
+const Protocol& protocol_named(std::string_view name) {
+  const auto found = std::ranges::find(protocols(), name, &Protocol::name);
+  CHECK(found != protocols().end());
+  return **found;
+}
+
 class CallDraw {
  public:
   CallDraw(Actor& actor, const Mix& mix)
@@ -72,11 +78,10 @@ class CallDraw {
     return step;
   }
 
- private:
   std::vector<Step> steps(const Protocol& protocol, size_t count) {
     std::vector<Step> steps;
     std::bitset<kKeys> written;
-    // Each theme has gets, and each protocol accepts them.
+    // Each theme has a verb that the protocol accepts.
     while (steps.size() < count) {
       Step step = outline(pick(random_, mix_.theme->verbs));
       const bool may_follow_write =
@@ -92,6 +97,7 @@ class CallDraw {
     return steps;
   }
 
+ private:
   // Draws the parts of a step that decide which protocols accept it.
   Step outline(Verb verb) {
     const Theme& theme = *mix_.theme;
@@ -102,13 +108,13 @@ class CallDraw {
     if (verb == Verb::kPut && random_.chance(theme.lease_percent, 100)) step.lease = lease();
     if (step.lease != 0) return step;
     if (!random_.chance(theme.ttl_percent, 100)) {
-      step.keeps_ttl = verb == Verb::kPut && random_.chance(1, 3);
+      step.keeps_ttl = verb == Verb::kPut && random_.chance(1, 2);
       return step;
     }
     // The model does not know the rest of a short time, so it could not compare two of them.
     const bool is_short = random_.chance(theme.short_ttl_percent, 100) &&
                           !is_any(step.condition.kind, If::kTtlBelow, If::kTtlAbove);
-    const int64_t short_max = std::min(8 * round_.latency_ms, kShortTtlMsMax);
+    const int64_t short_max = std::min(round_.latency_ms << random_.below(4), kShortTtlMsMax);
     step.ttl_ms = is_short ? int64_t(random_.between(1, short_max)) : kLongTtlMs;
     return step;
   }
@@ -195,13 +201,12 @@ Mix draw_mix(RandomStream& random) {
 }
 
 const Call& perform(Actor& actor, std::string_view protocol, Call call) {
-  const auto found = std::ranges::find(protocols(), protocol, &Protocol::name);
-  CHECK(found != protocols().end());
+  const Protocol& named = protocol_named(protocol);
   call.protocol = protocol;
-  call.is_snapshot = (*found)->shape == Shape::kListing;
-  if (!(*found)->accepts) prepend_scan(call, call.is_snapshot ? kKeys : kBucketKeys);
+  call.is_snapshot = named.shape == Shape::kListing;
+  if (!named.accepts) prepend_scan(call, call.is_snapshot ? kKeys : kBucketKeys);
   Call& begun = actor.begin(std::move(call));
-  actor.end(begun, (*found)->send(actor, begun));
+  actor.end(begun, named.send(actor, begun));
   return begun;
 }
 
@@ -212,6 +217,29 @@ void perform_random_call(Actor& actor, const Mix& mix) {
 
 void perform_random_put(Actor& actor, const Mix& mix) {
   perform(actor, "native", {.steps = {CallDraw(actor, mix).plain_put()}});
+}
+
+void perform_update_of_all(Actor& actor, bool under_leases) {
+  using enum Verb;
+  static const Theme due{{kAdd, kAdd, kAdd, kAppend, kExtend}, 100, 100, 0},
+      leased{{kPut}, 0, 0, 100}, updates{{kPut, kAdd, kAdd, kExtend, kExtend}, 40, 0, 0};
+  const Protocol& protocol =
+      protocol_named(pick<const char*>(actor.random, {"script", "redis MULTI", "redis EVAL"}));
+  Call puts, update;
+  for (size_t key = 0; key < kKeys; ++key) {
+    const Mix before{.theme = under_leases ? &leased : &due, .keys = {key}};
+    puts.steps.push_back(CallDraw(actor, before).plain_put());
+    const Mix mix{.theme = under_leases ? &updates : &due, .keys = {key}};
+    for (Step& step : CallDraw(actor, mix).steps(protocol, under_leases ? 2 : 1))
+      update.steps.push_back(std::move(step));
+  }
+  if (!under_leases) {
+    if (perform(actor, "native plan", puts).outcome != Call::Outcome::kDone) return;
+  } else {
+    for (const Step& put : puts.steps)
+      if (perform(actor, "native", {.steps = {put}}).outcome == Call::Outcome::kUnknown) return;
+  }
+  perform(actor, protocol.name, std::move(update));
 }
 
 }  // namespace kahuna::sim::records

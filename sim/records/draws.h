@@ -26,5 +26,8 @@ const Call& perform(Actor& actor, std::string_view protocol, Call call = {});
 void perform_random_call(Actor& actor, const Mix& mix);
 // Puts a value with a random time to live or lease.
 void perform_random_put(Actor& actor, const Mix& mix);
+// Gives each key a lease or a short time to live, and then changes all keys in one transaction.
+// Some of them fall due under its intents.
+void perform_update_of_all(Actor& actor, bool under_leases);
 
 }  // namespace kahuna::sim::records
