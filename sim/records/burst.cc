@@ -13,7 +13,7 @@ bool is_full(const Round& round, size_t calls_max) {
     return call.outcome == Call::Outcome::kUnknown && call.writes();
   };
   // After leaps of the clocks, two long times to live might change their order.
-  return round.calls.size() >= calls_max || round.long_ttls >= kLongTtlsMax ||
+  return round.is_closed || round.calls.size() >= calls_max || round.long_ttls >= kLongTtlsMax ||
          std::ranges::count_if(round.calls, is_unknown_write) >= kUnknownWritesMax ||
          (!round.calls.empty() &&
           round.calls.back().began_ms - round.calls.front().began_ms > kLongTtlMs / 4);
@@ -88,21 +88,31 @@ void Burst::make_calls(Actor& actor) {
   if (running_ > 1) return;
   audit(actor);
   if (is_full(actor.round, kDrawnCallsMax) || actor.random.chance(1, 2)) return;
-  perform_update_of_all(actor, /*under_leases=*/mix_.theme->lease_percent > 0);
-  audit(actor);
+  const bool under_leases = mix_.theme->lease_percent > 0;
+  // A get would expire a key that its leader has overlooked.
+  actor.round.is_closed = !under_leases && actor.random.chance(2, 3);
+  perform_update_of_all(actor, under_leases);
+  if (!actor.round.is_closed) audit(actor);
 }
 
 void Burst::start_last_audits(Transcript& transcript) {
-  constexpr size_t kAuditorsMax = 4;
+  constexpr size_t kAuditorsMax = 4, kHealedRounds = 3;
+  // A new leader finds overlooked keys again, so some keys fall due after the last fault.
+  for (size_t i = 0; i < kHealedRounds; ++i)
+    transcript.rounds.push_back({.number = transcript.rounds.size()});
   // The host of a busy round has crashed, so its open calls are not ours to end.
   for (Round& round : transcript.rounds)
     if (!round.is_busy) rounds_.push_back(&round);
   while (spawned_ < std::min(kAuditorsMax, rounds_.size())) audit_next_round();
-  if (rounds_.empty()) on_end_();
 }
 
 void Burst::audit_next_round() {
   spawn(*rounds_[spawned_], [this](Actor& actor) {
+    if (actor.round.calls.empty()) {
+      // The put measures the latency, on which short times to live depend.
+      perform(actor, "native", {.steps = {{.verb = Verb::kPut, .value = "1"}}});
+      perform_update_of_all(actor, /*under_leases=*/false);
+    }
     if (!audit_after_healing(actor)) return;
     if (spawned_ < rounds_.size()) return audit_next_round();
     if (running_ == 1) audit_key_count(actor);

@@ -114,7 +114,7 @@ class CallDraw {
     // The model does not know the rest of a short time, so it could not compare two of them.
     const bool is_short = random_.chance(theme.short_ttl_percent, 100) &&
                           !is_any(step.condition.kind, If::kTtlBelow, If::kTtlAbove);
-    const int64_t short_max = std::min(round_.latency_ms << random_.below(4), kShortTtlMsMax);
+    const int64_t short_max = std::min(round_.latency_ms << random_.between(1, 3), kShortTtlMsMax);
     step.ttl_ms = is_short ? int64_t(random_.between(1, short_max)) : kLongTtlMs;
     return step;
   }

@@ -134,6 +134,7 @@ struct Round {
 
   // For the clients:
   bool is_busy = false;
+  bool is_closed = false;                          // only the audit after healing follows
   int64_t values = 0, long_ttls = 0, watches = 0;  // drawn so far
   int64_t latency_ms = 10;                         // of the last write
   std::array<Seen, kKeys> shown;                   // by the last read with a version
