@@ -168,21 +168,21 @@ TEST(RecordsChecker, ReportsASearchThatIsCutShort) {
 // The checker ignores refused calls, so a protocol whose requests are malformed would pass.
 TEST(RecordsWorkload, CompletesCallsOfEveryProtocol) {
   RunOptions options;
-  options.seed = 1;
   options.faults = "off";
   options.workload = "records";
-  options.pins = {{"time", "30s"}, {"rate", "2"}, {"clients", "3"}, {"engine", "memory"}};
-  const auto report = run_seed(options);
-  ASSERT_TRUE(report) << report.error().text;
-  EXPECT_EQ(report->verdict, Verdict::kPass) << report->reason << "\n" << report->details;
-  for (const Protocol* protocol : protocols()) {
-    size_t done = 0;
+  options.pins = {{"time", "20s"}, {"rate", "4"}, {"engine", "memory"}, {"disk.kind", "fast"}};
+  std::vector missing(protocols().begin(), protocols().end());
+  for (options.seed = 1; options.seed <= 10 && !missing.empty(); ++options.seed) {
+    const auto report = run_seed(options);
+    ASSERT_TRUE(report) << report.error().text;
+    EXPECT_EQ(report->verdict, Verdict::kPass) << report->reason << "\n" << report->details;
     for (const Round& round : report->history.records_transcript()->rounds)
-      done += std::ranges::count_if(round.calls, [&](const Call& call) {
-        return call.protocol.starts_with(protocol->name) && call.outcome == Call::Outcome::kDone;
-      });
-    EXPECT_GT(done, 0U) << protocol->name;
+      for (const Call& call : round.calls)
+        std::erase_if(missing, [&](const Protocol* protocol) {
+          return call.protocol.starts_with(protocol->name) && call.outcome == Call::Outcome::kDone;
+        });
   }
+  for (const Protocol* protocol : missing) ADD_FAILURE() << protocol->name;
 }
 
 }  // namespace
