@@ -9,7 +9,7 @@ set(CMAKE_EXPORT_COMPILE_COMMANDS ON)
 option(KAHUNA_MUTANTS "Compile the planted bugs in; select one with --mutant NAME" OFF)
 option(KAHUNA_FUZZ "Let libFuzzer drive the fuzz targets (clang only)" OFF)
 set(KAHUNA_SANITIZE "" CACHE STRING "address;undefined or thread")
-set(KAHUNA_PROFILE "" CACHE STRING "generate or use: the two builds of deploy/optimize (g++ only)")
+set(KAHUNA_PROFILE "" CACHE STRING "generate or use: the two builds of deploy/optimize; lines: ./dev coverage (g++ only)")
 include(CMakeDependentOption)
 cmake_dependent_option(KAHUNA_CLIENT_ONLY "Inside another project, leave out the server and the simulator" ON
                        "NOT PROJECT_IS_TOP_LEVEL" OFF)

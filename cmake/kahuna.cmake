@@ -77,6 +77,10 @@ endif()
 if(KAHUNA_PROFILE STREQUAL "generate")
   add_compile_options(-fprofile-generate)
   add_link_options(-fprofile-generate)
+elseif(KAHUNA_PROFILE STREQUAL "lines")
+  # Counters in the libraries' headers would only cost time. A function that is inlined early into them would lose its own.
+  add_compile_options(--coverage -fprofile-update=single -fprofile-filter-files=/kahuna/ -fno-early-inlining)
+  add_link_options(--coverage -Wl,--undefined=__gcov_dump)
 elseif(KAHUNA_PROFILE STREQUAL "use")
   # Threads update the counters without locks. Code that the training has not reached is optimised as usual.
   set(profile_options -fprofile-use -fprofile-correction -fprofile-partial-training -Wno-missing-profile -flto=auto)

@@ -16,6 +16,9 @@
 #include "kahuna/console/output.h"
 #include "sim/cli/command.h"
 
+// Writes the counters of `./dev coverage`; null in other builds.
+extern "C" [[gnu::weak]] void __gcov_dump();
+
 namespace kahuna::sim {
 namespace {
 
@@ -57,6 +60,7 @@ bool make_pipe(int (&ends)[2]) {
   // Without the verb's own name, as main hands it over.
   int status = run_command(static_cast<int>(argv.size()) - 2, argv.data() + 1);
   console::flush();
+  if (__gcov_dump) __gcov_dump();
   _exit(status);
 }
 
