@@ -1,6 +1,7 @@
 // Scenarios that check the guarantees of the Redis frontend.
 #include <algorithm>
 #include <array>
+#include <deque>
 #include <memory>
 #include <optional>
 #include <string>
@@ -348,6 +349,22 @@ void pops_while_leaders_move(Stage& s) {
   }
 }
 
+// The port has room for one connection.
+void clients_retry_at_a_full_port(Stage& s) {
+  s.settle();
+  std::deque<RedisConnection> clients;  // the refused ones do not close
+  const auto is_served = [&] {
+    s.run(Duration::millis(200));
+    return clients.emplace_back(s, 0).call({"PING"}) == Replies{"PONG"};
+  };
+  {
+    RedisConnection first(s, 0);
+    must_answer(s, first, {"PING"}, "PONG");
+    for (int i = 0; i < 3; ++i) s.must("a further client is refused", !is_served());
+  }
+  s.must("a client is served when the first one has gone", is_served());
+}
+
 constexpr std::string_view kQuietRedis = "door=redis,rate=20,sessions-spare=0,disk.kind=fast";
 
 constexpr Scenario kRedisScenarios[] = {
@@ -362,6 +379,8 @@ constexpr Scenario kRedisScenarios[] = {
      "door=redis,rate=20,sessions-spare=0,disk.kind=fast,value-bytes-max=20000,"
      "request-memory-bytes=1048576",
      "", reads_beyond_the_memory_budget},
+    {"R-4-full", "refused clients retry at a full port, and get in when it has room",
+     "door=redis,rate=0,sessions-spare=1,disk.kind=fast", "", clients_retry_at_a_full_port},
     {"R-5", "blocked Redis clients of three nodes are served in their order, and a gone one is not",
      "door=redis,rate=20,sessions-spare=0,disk.kind=fast,slow-disk-after-ms=0", "",
      blocked_clients},

@@ -43,7 +43,7 @@ bool read_answer(std::string_view input, size_t& at, RedisAnswer& answer, bool& 
 Error error_of(const std::string& text) {
   const std::string message = "the server says: " + text;
   if (text.starts_with("ERR outcome unknown")) return {ErrorCode::kUnknown, message};
-  for (const std::string_view again : {"TRYAGAIN", "CLUSTERDOWN", "LOADING"})
+  for (const std::string_view again : {"TRYAGAIN", "CLUSTERDOWN", "LOADING", "ERR max number of"})
     if (text.starts_with(again)) return {ErrorCode::kUnavailable, message};
   if (text.starts_with("NOPERM")) return {ErrorCode::kDenied, message};
   if (text.starts_with("NOAUTH") || text.starts_with("WRONGPASS"))

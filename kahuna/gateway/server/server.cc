@@ -88,20 +88,29 @@ class Server final : public Ports {
     std::shared_ptr<const Port> port;
     std::unique_ptr<Connection> connection;
     SharedCount::Unit counted;
+    bool is_refused = false;
   };
 
   void accept(const std::shared_ptr<const Port>& port, std::unique_ptr<Stream> stream) {
     const bool is_refused = !make_room();
-    if (count_.value() >= connections_max() + limits_.refused_max) return;  // closes it
+    if (is_refused && refused_.value() >= refused_max()) return;  // closes it
+    // A refused connection lingers. If it took room, clients that retry would keep the port full.
+    const bool takes_room = !is_refused || MUTANT(refused_connections_take_room);
     const uint64_t id = next_++;
     connections_[id] = {port,
                         std::make_unique<Connection>(host_, std::move(stream), *port, is_refused,
                                                      [this, id] { drop(id); }),
-                        count_.add()};
+                        (takes_room ? count_ : refused_).add(), is_refused};
   }
 
   // Each further port takes the descriptor of a connection.
   size_t connections_max() const { return limits_.connections_max - (ports_.size() - 1); }
+
+  // This loop's share.
+  size_t refused_max() const {
+    const size_t loops = host_.loops ? host_.loops->count() : 1;
+    return (limits_.refused_max + loops - 1) / loops;
+  }
 
   bool evict_idle() {
     const Time now = host_.clock->now();
@@ -111,7 +120,7 @@ class Server final : public Ports {
       const bool is_older =
           oldest == connections_.end() ||
           it->second.connection->last_input() < oldest->second.connection->last_input();
-      if (it->second.connection->is_idle() && is_older) oldest = it;
+      if (!it->second.is_refused && it->second.connection->is_idle() && is_older) oldest = it;
     }
     const Time since = oldest == connections_.end() ? now : oldest->second.connection->last_input();
     if (since + kIdleMin > now) {
@@ -139,6 +148,7 @@ class Server final : public Ports {
   Host& host_;
   const Limits limits_;
   const SharedCount count_ = limits_.connections.value_or(SharedCount());
+  const SharedCount refused_;  // of this loop
   std::map<uint16_t, Opened> ports_;
   std::map<uint64_t, Client> connections_;
   uint64_t next_ = 1;
