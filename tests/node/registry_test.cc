@@ -35,6 +35,7 @@ class RegistryTest : public testing::Test, public Meta, public Registry::Hooks {
   Watermark watermark() const override { return {}; }  // no client ever wrote
   Result<> propose(partition::Command command, Partitions::Written done) override {
     ++proposals_;
+    command.heard = heard_;
     turns_.post([this, command, done = std::move(done)]() mutable {
       auto reply = meta_->apply({.index = next_,
                                  .term = Term(1),
@@ -51,6 +52,7 @@ class RegistryTest : public testing::Test, public Meta, public Registry::Hooks {
   std::unique_ptr<partition::StateMachine> meta_;
   Registry registry_{turns_.host(), *this, *this};
   Index next_ = raft::kFoundingBase.index.next();
+  Timestamp heard_;
   size_t proposals_ = 0, failures_ = 0;
   std::vector<raft::Entry> unapplied_;
 };
@@ -61,6 +63,17 @@ TEST_F(RegistryTest, RecordsTheFoundingAndBoots) {
   ASSERT_TRUE(turns_.settle());
   EXPECT_EQ(proposals_, 3u);
   EXPECT_EQ((*registry_.recorded(NodeId(2)))->number, 4u);
+}
+
+TEST_F(RegistryTest, PausesAfterARefusedCommand) {
+  heard_ = Timestamp(UINT64_MAX);
+  open(partition::kOperationRecordsMax);
+  ASSERT_TRUE(turns_.settle());
+  EXPECT_EQ(proposals_, 1u);
+  heard_ = {};
+  turns_.advance(Registry::kRetry);
+  ASSERT_TRUE(turns_.settle());
+  EXPECT_TRUE(registry_.recorded(NodeId(1))->has_value());
 }
 
 TEST_F(RegistryTest, RefusesEarlierBootsAndCopies) {

@@ -168,6 +168,8 @@ void Registry::proposal_done(const Result<partition::Reply>& reply) {
   if (reply) {
     if (reply->outcome == partition::Outcome::kTooOld) SOMETIMES(registry_record_too_old);
     heard_stamp_ = std::max(heard_stamp_, reply->stamp);
+    // The same command would be refused again, and fill the log.
+    if (reply->outcome == partition::Outcome::kRefused) return try_again();
   }
   update();
 }
