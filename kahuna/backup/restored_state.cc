@@ -25,9 +25,11 @@ constexpr size_t kRestoredReplicas = 3;
 
 RestoredState::RestoredState(Target target, Host& host) : target_(std::move(target)) {
   founded_.cluster = ClusterId(host.random("cluster").next() | 1);
+  int64_t wall_ms = host.clock->wall().nanos() / 1'000'000;
+  // A time before 1970 would wrap to a timestamp that every replica refuses.
+  if (!MUTANT(restore_wraps_an_early_clock)) wall_ms = std::max<int64_t>(wall_ms, 0);
   // After a crash a cluster's clock is up to one window ahead.
-  const auto wall_ms = static_cast<uint64_t>(host.clock->wall().nanos() / 1'000'000);
-  now_ = txn::timestamp_of(wall_ms + txn::Timeline::kWindowMillis);
+  now_ = txn::timestamp_of(static_cast<uint64_t>(wall_ms) + txn::Timeline::kWindowMillis);
 }
 
 Result<> RestoredState::add(const partition::DumpPage& page,

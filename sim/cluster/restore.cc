@@ -287,6 +287,11 @@ std::optional<Violation> Restore::run(std::vector<size_t> core) {
     while (!operator_->backup) s.sleep_until(s.fibers().clock().now() + kRestoreRetry);
     return operator_->take_numbers(s);
   });
+  if (result && world_.random("restore-clock").chance(1, 5)) {
+    MachineClock& clock = world_.clock(cluster_.handle(core[0]));
+    // To an hour before 1970.
+    clock.step_wall(Duration::nanos(-clock.wall(world_.now()).nanos()) - Duration::seconds(3600));
+  }
   if (result) result = restore_and_check(core);
   // A restore warns of a clock that is behind its backup, and a second one may then repeat tokens.
   if (result && world_.random("restores").chance(1, 2) && has_right_clock(core[0]))
