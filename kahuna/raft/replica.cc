@@ -249,13 +249,13 @@ void Replica::become_follower(Time now, Term term, ReplicaId leader) {
   if (led || was_quiet) rearm_election_timer(now);
 }
 
-Result<LogPosition> Replica::propose(Time now, EntryKind kind, Payload payload,
-                                     SemanticLevel level) {
+Result<LogPosition> Replica::propose(Time now, EntryKind kind, Payload payload, SemanticLevel level,
+                                     bool is_urgent) {
   if (role_ != Role::kLeader) return fail(ErrorCode::kNotLeader, "this replica does not lead");
   if (transfer_.stage >= Transfer::Stage::kHold && !MUTANT(serves_after_handing_over))
     return fail_handing_over();
   LogPosition last = log_.last();
-  if (log_.bytes_between(applied_, last.index) >= options_.uncommitted_bytes_max)
+  if (log_.bytes_between(applied_, last.index) >= options_.uncommitted_bytes_max && !is_urgent)
     return fail(ErrorCode::kOverloaded,
                 "too many bytes in this partition are not yet committed and applied");
   if (log_.bytes_between(log_.base().index, last.index) >= options_.log_bytes_max)
@@ -264,7 +264,7 @@ Result<LogPosition> Replica::propose(Time now, EntryKind kind, Payload payload,
   if (applied_ >= timed_) {
     timed_ = last.index.next();
     timed_since_ = now;
-  } else if (now - timed_since_ > options_.election_timeout_max &&
+  } else if (now - timed_since_ > options_.election_timeout_max && !is_urgent &&
              !MUTANT(proposals_wait_without_end)) {
     SOMETIMES(raft_refuses_while_proposals_wait);
     return fail(ErrorCode::kOverloaded,

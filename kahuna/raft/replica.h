@@ -220,8 +220,9 @@ class Replica {
   // it did no more than move the deadline later: nothing is ready, and nothing in status() changed.
   bool receive(Time now, Message message);
   // Appends an entry if this replica leads. Returns its position, or kNotLeader, kOverloaded.
+  // An urgent entry is accepted however many others wait, up to Options::log_bytes_max.
   Result<LogPosition> propose(Time now, EntryKind kind, Payload payload,
-                              SemanticLevel level = kFirstSemanticLevel);
+                              SemanticLevel level = kFirstSemanticLevel, bool is_urgent = false);
   // Starts confirming leadership for a read that arrived now; ends in granted_ or refused_reads.
   // kNotLeader at once when it does not lead. Reads asked for before one take_ready share a round.
   Result<> read(Time now, ReadToken token);

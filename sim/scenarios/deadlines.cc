@@ -278,6 +278,20 @@ void new_ephemeral_names_begin_at_zero(Stage& s) {
   s.must("a used key goes on after a loss", user.put(true, "again") >= used);
 }
 
+void ephemeral_keys_outlive_a_stalled_disk(Stage& s) {
+  User user(s);
+  for (int64_t round = 0; round < 3 && s.going(); ++round) {
+    s.must("the key has its next revision", user.put(true, "counted") == round);
+    user.create(User::kEphemeralKey, 600_s);
+    const size_t leader = s.settle();
+    s.disk(leader).stall_until(s.now() + 5_s);
+    user.put(false, "durable");
+    s.prove("another node leads", s.leader_but(leader).has_value());
+    s.must("it has the ephemeral key", user.left(User::kEphemeralKey) > Duration());
+    s.run(6_s);
+  }
+}
+
 // A slow disk would move leaders at times that the scenarios do not expect.
 constexpr Scenario kDeadlineScenarios[] = {
     {"L-4", "hand-overs, restarts, a split and a merge add nothing to a time to live",
@@ -290,6 +304,9 @@ constexpr Scenario kDeadlineScenarios[] = {
      "rate=1,slow-disk-after-ms=0", "", the_clock_stays_near_the_wall_clock},
     {"L-8", "new ephemeral names begin at 0 after others were forgotten, under planned new leaders",
      "reshapes=on,rate=1,slow-disk-after-ms=0", "", new_ephemeral_names_begin_at_zero},
+    {"L-8-disk", "a leader whose disk stalls passes on its ephemeral keys",
+     "rate=1,disk.kind=fast,operation-records-max=65536", "",
+     ephemeral_keys_outlive_a_stalled_disk},
 };
 
 }  // namespace

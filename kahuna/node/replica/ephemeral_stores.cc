@@ -171,17 +171,35 @@ void EphemeralStores::write_to_log(Group& group, Callback<void()> then) {
   write_next_part(group);
 }
 
+bool EphemeralStores::write_to_log_at_once(Group& group) {
+  // An empty part tests the log, since hand_over() is costly and may evict keys.
+  if (!propose_part(group, 0, /*is_last=*/false, "")) return false;
+  SOMETIMES(ephemeral_store_leaves_a_slow_disk);
+  group.begins_outdated = group.replica.status().last.index;
+  group.ephemeral_transfer.emplace(Group::EphemeralTransfer{.given = true});
+  const std::vector<std::string> parts = group.ephemeral->hand_over(
+      std::min(kPartBytes, options_.value_bytes_max), proposer_.level_of(group));
+  for (size_t i = 0; i < parts.size(); ++i)
+    if (!propose_part(group, i, i + 1 == parts.size(), parts[i])) break;
+  return true;
+}
+
+bool EphemeralStores::propose_part(Group& group, size_t number, bool is_last,
+                                   std::string_view bytes) {
+  const partition::Command part{.kind = partition::kEphemeralPart,
+                                .body = partition::ephemeral_part(number, is_last, bytes)};
+  return proposer_.propose(group.id, part, groups_.next_own_token()).has_value();
+}
+
 void EphemeralStores::write_next_part(Group& group) {
   Group::EphemeralTransfer& leaving = *group.ephemeral_transfer;
   if (!leaving.then || (leaving.proposed > 0 && group.state.ephemeral_parts() != leaving.proposed))
     return;
   if (leaving.proposed < leaving.parts.size()) {
     const size_t number = leaving.proposed++;
-    const partition::Command part{
-        .kind = partition::kEphemeralPart,
-        .body = partition::ephemeral_part(number, leaving.proposed == leaving.parts.size(),
-                                          leaving.parts[number])};
-    if (proposer_.propose(group.id, part, groups_.next_own_token())) return;
+    if (propose_part(group, number, leaving.proposed == leaving.parts.size(),
+                     leaving.parts[number]))
+      return;
     SOMETIMES(ephemeral_half_not_left);
   }
   // In a turn of its own, for an entry may be in the middle of being applied.

@@ -22,6 +22,9 @@ class EphemeralStores : GroupsPart {
 
   // Runs `then` once the store is in the log, or at once if there is none.
   void write_to_log(Group& group, Callback<void()> then);
+  // For a leader whose own disk is slow: proposes all parts at once, and waits for none. False: the
+  // log takes no entries, and the store serves on. The group has a store and no transfer of it.
+  bool write_to_log_at_once(Group& group);
   void take_over_if_logged(Group& group);
   // After a failed transfer, the leader continues with its store and voids the logged copy.
   void resume_if_still_leader(Group& group);
@@ -31,6 +34,7 @@ class EphemeralStores : GroupsPart {
   std::optional<Result<ReadAnswer>> execute(Group& group, const ReadRequest& request);
   void begin(Group& group, partition::EphemeralBegin how);
   void write_next_part(Group& group);
+  bool propose_part(Group& group, size_t number, bool is_last, std::string_view bytes);
   void update_limit();
 
   EphemeralMemory ephemeral_memory_{options_.ephemeral_bytes, heads_};

@@ -5,6 +5,7 @@
 
 #include "kahuna/node/api/meta.h"
 #include "kahuna/node/replica/applier.h"
+#include "kahuna/node/replica/ephemeral_stores.h"
 #include "kahuna/node/replica/leader_transfer.h"
 #include "kahuna/node/replica/split_merge.h"
 #include "kahuna/node/replica/state_saver.h"
@@ -174,11 +175,17 @@ void LogWriter::transfer_if_slow(Group& group) {
   const auto since = group.replica.holds_up_since();
   if (!since || group.replica.transferring()) return;
   const Time now = host_.clock->now();
-  if (!slow_disk_.is_slow(*since, now) || !slow_disk_.may_give_away(group.id, now)) return;
+  const bool is_slow = slow_disk_.is_slow(*since, now) && slow_disk_.may_give_away(group.id, now);
+  const bool has_store =
+      group.ephemeral && !group.split_or_merge && !MUTANT(slow_disk_loses_ephemeral_keys);
+  // After a whole election timeout the replica steps down, and that would lose the ephemeral store.
+  if (!is_slow && !(has_store && now - *since > options_.raft.election_timeout_max / 2)) return;
   const auto target = group.replica.quicker_successor(now);
   // The oracle can close its window only after the reply to its last write (clock/oracle.h, ORC3).
   if (target && group.id == kMetaPartition && applier_.owes_replies()) return;
-  if (!target || group.ephemeral_transfer || !transfers_.begin(group, *target)) return;
+  if (!target || group.ephemeral_transfer) return;
+  const bool is_logged = has_store && ephemeral_.write_to_log_at_once(group);
+  if ((!is_slow && !is_logged) || !transfers_.begin(group, *target)) return;
   SOMETIMES(node_gives_way_for_its_disk);
   slow_disk_.given_away(group.id, now);
   hooks_.publish(SlowDiskNotice{"partition " + std::to_string(group.id.value()) +

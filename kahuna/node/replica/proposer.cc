@@ -40,6 +40,12 @@ bool has_conditions(const partition::Command& command) {
   return c.if_exists || c.if_absent || c.if_value || c.if_revision;
 }
 
+// A refusal of these commands would lose the ephemeral store.
+bool is_urgent(const Group& group, const partition::Command& command) {
+  return command.kind == partition::kEphemeralPart ||
+         (command.kind == partition::kEphemeralBegin && group.ephemeral);
+}
+
 }  // namespace
 
 Result<> Proposer::propose(PartitionId id, const partition::Command& command, Token token) {
@@ -50,7 +56,7 @@ Result<> Proposer::propose(PartitionId id, const partition::Command& command, To
     return fail(ErrorCode::kNoSpace, "the disk of node '" + options_.name +
                                          "' is full: it takes no writes until there "
                                          "is room (reads go on); free some space there");
-  if (!group->stalled_persists.empty())
+  if (!group->stalled_persists.empty() && !is_urgent(*group, command))
     return fail(ErrorCode::kOverloaded,
                 "the disk of node '" + options_.name + "' cannot keep up at the moment");
   if (MUTANT(condition_at_propose) && has_conditions(command))
@@ -80,7 +86,8 @@ Result<> Proposer::propose_now(Group& group, const partition::Command& command, 
   const SemanticLevel level = std::max(level_of(group), command.level);
   ASSIGN_OR_RETURN(raft::LogPosition at,
                    group.replica.propose(host_.clock->now(), raft::EntryKind::kCommand,
-                                         partition::encode(proposed, log_time(group)), level));
+                                         partition::encode(proposed, log_time(group)), level,
+                                         is_urgent(group, command)));
   CHECK(group.writes.empty() || group.writes.back().at.index < at.index);
   group.writes.push_back({at, token});
   group.drawn = Timestamp(std::max(group.drawn, proposed.heard).value() | 1U);
